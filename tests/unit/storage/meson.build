@@ -40,6 +40,7 @@ unit_programs += {
     'log/unknown_data_test.cc',
     'object/directory_store_test.cc',
     'object/s3_test.cc',
+    'producer/producer_budget_test.cc',
     'producer/producer_state_test.cc',
     'remote/remote_formats_test.cc',
     'remote/remote_segments_test.cc',

@@ -179,7 +179,8 @@ def _commit(connection, group, offset):
 
 def _many_names(context, count, groups):
     broker = context.measured({"pelton.groups.max.bytes": 16 * _MIB, "log.flush.interval.messages": 10_000_000,
-                               "offsets.topic.num.partitions": 4, "pelton.transactions.max.bytes": 4 * _MIB})
+                               "offsets.topic.num.partitions": 4, "pelton.transactions.max.bytes": 4 * _MIB,
+                               "pelton.producers.max.bytes": 80_000 * 208})
     with Connection(broker.port) as connection:
         connection.create_topic("t")
         for number in range(2_000):  # what serving needs is there from now on
@@ -233,7 +234,9 @@ def _many_producers(broker, connection, count):
             {"TopicId": topic_id, "PartitionData": [{"Index": 0, "Records": kafka_codec.batch(
                 [(None, b"")], timestamp=now, producer_id=number, producer_epoch=0, sequence=0)}]}]})
             for number in numbers])
-    await_equal(lambda: connection.fetch(topic_id, 0, count, max_wait=0)["HighWatermark"], count, "records")
+    stored = count - int(metrics.value(broker, "pelton_producer_batches_rejected_total"))
+    expect(stored >= min(count, 70_000), f"only {stored} producers were accepted, which is below 7/8 of their budget")
+    await_equal(lambda: connection.fetch(topic_id, 0, stored, max_wait=0)["HighWatermark"], stored, "records")
     grown = (broker.rss_bytes() - before) / _MIB
     expect(0 < accepted < count, f"{accepted} of {count} transactional ids were accepted")
     expect(grown < 32, f"{count} producers and transactional ids took {grown:.0f} MiB")

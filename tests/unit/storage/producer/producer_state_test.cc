@@ -55,22 +55,22 @@ TEST_F(ProducerStateTest, OfTooManyThoseThatWroteLongestAgoAreForgotten) {
     state_.apply(proto::BatchView(batch), {state_.end_offset(), 0, 100});
   };
   ASSERT_EQ(append(0, 0, 1, /*transactional=*/true), ErrorCode::kNone);
-  constexpr int64_t kFirst = kProducer + 1, kLast = kProducer + ProducerState::kMostProducers;
+  constexpr int64_t kFirst = kProducer + 1, kLast = kProducer + ProducerTable::kMaxIdle;
   for (int64_t id = kFirst; id < kLast; ++id) write(id);
   write(kFirst);
-  EXPECT_EQ(state_.size(), ProducerState::kMostProducers);
+  EXPECT_EQ(state_.size(), ProducerTable::kMaxIdle);
   write(kLast);
-  EXPECT_EQ(state_.size(), ProducerState::kMostProducers - ProducerState::kForgottenAtOnce + 1);
+  EXPECT_EQ(state_.size(), ProducerTable::kMaxIdle);
   for (int64_t kept : {kProducer, kFirst, kLast - 1, kLast}) EXPECT_NE(state_.find(kept), nullptr) << kept;
   EXPECT_EQ(state_.find(kFirst + 1), nullptr);
 }
 
 TEST_F(ProducerStateTest, MarkersCountTowardsTheLimit) {
-  for (size_t id = 0; id <= ProducerState::kMostProducers; ++id) {
+  for (size_t id = 0; id <= ProducerTable::kMaxIdle; ++id) {
     std::vector<uint8_t> batch = test::make_marker(static_cast<int64_t>(id), 0, proto::ControlType::kAbort, 0);
     state_.apply(proto::BatchView(batch), {});
   }
-  EXPECT_EQ(state_.size(), ProducerState::kMostProducers - ProducerState::kForgottenAtOnce + 1);
+  EXPECT_EQ(state_.size(), ProducerTable::kMaxIdle);
 }
 
 TEST_F(ProducerStateTest, SequencesFollow) {

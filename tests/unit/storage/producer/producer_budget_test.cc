@@ -1,0 +1,151 @@
+#include "storage/producer/producer_budget.h"
+
+#include <gtest/gtest.h>
+
+#include <cstdint>
+#include <memory>
+#include <utility>
+
+#include "storage/producer/producer_table.h"
+#include "tests/unit/storage/harness.h"
+
+namespace pelton::storage::producer_budget_test {
+namespace {
+
+using proto::ErrorCode;
+
+constexpr int64_t kWindowMs = ProducerBudget::kRetryWindowMs;
+
+std::shared_ptr<ProducerBudget> budget_for(size_t producers) {
+  return std::make_shared<ProducerBudget>(producers * ProducerBudget::kBytesPerProducer);
+}
+
+// The budget holds 80 producers, so a single log is refused at 70.
+struct ProducerBudgetTest : testing::Test {
+  ProducerBudgetTest() {
+    h.storage->producer_budget = budget;
+    h.log->restart_at(0);  // The rebuilt log uses the new budget.
+    h.run_truncation();
+  }
+
+  static test::BatchSpec spec(int64_t id, int64_t timestamp = 0) {
+    return {.timestamp = timestamp, .producer_id = id, .producer_epoch = 0, .sequence = 0};
+  }
+  // Returns the number of accepted producers.
+  int produce(int64_t begin, int64_t end, int64_t timestamp = 0) {
+    int accepted = 0;
+    for (int64_t id = begin; id < end; ++id) accepted += h.append(spec(id, timestamp)).error == ErrorCode::kNone;
+    h.settle();
+    return accepted;
+  }
+  void replicate(int64_t begin, int64_t end, int64_t timestamp, int64_t high_watermark) {
+    for (int64_t id = begin; id < end; ++id) {
+      auto& batch = h.batches.emplace_back(test::make_batch(spec(id, timestamp)));
+      proto::set_base_offset(batch, h.log->next_offset());
+      proto::set_partition_leader_epoch(batch, 0);
+      ASSERT_EQ(h.log->append_replicated(batch, 0, h.io.wall_ms(), high_watermark).error, ErrorCode::kNone);
+    }
+    h.settle();
+  }
+  void pass_ms(int64_t ms) {
+    h.io.time_ns += static_cast<uint64_t>(ms) * 1'000'000;
+    h.turn();
+  }
+
+  std::shared_ptr<ProducerBudget> budget = budget_for(80);
+  test::Harness h{{.segment_ms = INT64_MAX, .replicated = true}};
+};
+
+TEST_F(ProducerBudgetTest, AnOldTimestampDoesNotMakeAProducerIdle) {
+  EXPECT_EQ(produce(0, 100), 70);
+  pass_ms(kWindowMs - 1);
+  h.log->expire_producers(h.io.wall_ms());
+  EXPECT_EQ(h.append(spec(100)).error, ErrorCode::kNotEnoughReplicas);
+  EXPECT_TRUE(h.append(spec(0)).duplicate);
+  pass_ms(1);
+  h.log->expire_producers(h.io.wall_ms());
+  EXPECT_EQ(budget->used(), 0U);
+}
+
+TEST_F(ProducerBudgetTest, AFutureTimestampDoesNotProtectAnIdleProducer) {
+  EXPECT_EQ(produce(0, 70, h.io.wall_ms() + 10 * kWindowMs), 70);
+  pass_ms(kWindowMs);
+  EXPECT_EQ(h.append({.producer_id = 0, .producer_epoch = 0, .sequence = 1}).error, ErrorCode::kNone);
+  EXPECT_EQ(produce(100, 200), 69);
+  EXPECT_TRUE(h.log->find_producer(0));
+}
+
+TEST_F(ProducerBudgetTest, AnOpenTransactionStaysUntilItHasEndedAndIsIdle) {
+  h.append({.producer_id = 0, .producer_epoch = 0, .sequence = 0, .transactional = true});
+  pass_ms(kWindowMs);
+  EXPECT_EQ(produce(100, 200), 69);
+  for (const int64_t id : {0, 1}) {
+    auto marker = test::make_marker(id, 0, proto::ControlType::kAbort, 0);
+    EXPECT_EQ(h.append_bytes(std::move(marker), 0, AppendOrigin::kCoordinator).error, ErrorCode::kNone);
+  }
+  EXPECT_TRUE(h.log->find_producer(0));
+  EXPECT_EQ(budget->used(), 70U);
+  pass_ms(kWindowMs);
+  EXPECT_EQ(produce(200, 300), 70);
+}
+
+TEST_F(ProducerBudgetTest, AFollowerKeepsRecentProducersBeyondItsBudget) {
+  replicate(0, 200, /*timestamp=*/0, /*high_watermark=*/0);
+  size_t quota = 1'000;
+  h.log->evict_producers(INT64_MAX, quota);
+  EXPECT_EQ(budget->used(), 200U);
+  pass_ms(kWindowMs);
+  h.log->evict_producers(INT64_MAX, quota);
+  EXPECT_EQ(budget->used(), 55U);
+  EXPECT_TRUE(h.log->find_producer(145));
+}
+
+TEST_F(ProducerBudgetTest, ALongHistoryDoesNotExceedTheBudget) {
+  replicate(0, 500, h.io.wall_ms() - kWindowMs, INT64_MAX);
+  replicate(500, 561, h.io.wall_ms(), INT64_MAX);
+  EXPECT_LE(budget->used(), 80U);
+  h.log->truncate(560);  // It scans the segment again.
+  h.run_truncation();
+  EXPECT_LE(budget->used(), 80U);
+  for (int64_t id = 500; id < 560; ++id) EXPECT_TRUE(h.append(spec(id)).duplicate) << id;
+}
+
+TEST_F(ProducerBudgetTest, ATruncationDoesNotCountItsProducersTwice) {
+  EXPECT_EQ(produce(0, 70), 70);
+  h.log->truncate(69);
+  h.run_truncation();
+  EXPECT_EQ(budget->used(), 69U);
+  h.crash();
+  EXPECT_EQ(budget->used(), 0U);
+}
+
+TEST(ProducerBudget, TheFullestLogsAreRefusedFirst) {
+  const auto budget = budget_for(8'000);
+  ProducerCharge first(budget);
+  ProducerCharge second(budget);
+  first.set(5'000);
+  second.set(2'000);
+  EXPECT_FALSE(budget->admits(5'000));
+  EXPECT_TRUE(budget->admits(2'000));
+  second.set(2'500);
+  EXPECT_FALSE(budget->admits(2'500));
+  EXPECT_TRUE(budget->admits(500));
+  second.set(20'000);
+  EXPECT_FALSE(budget->admits(ProducerBudget::kGuaranteedPerLog));
+  EXPECT_TRUE(budget->admits(ProducerBudget::kGuaranteedPerLog - 1));
+  EXPECT_FALSE(ProducerBudget().admits(ProducerBudget::kMaxPerLog));
+}
+
+TEST(ProducerBudget, TheLimitOfIdleProducersSparesRecentOnes) {
+  ProducerTable table;
+  table.join(std::make_shared<ProducerBudget>());
+  int64_t id = 0;
+  while (std::cmp_less(id, ProducerTable::kMaxIdle + 10)) table.write(id++);
+  EXPECT_NE(table.find(0), nullptr);
+  table.set_clock({.now_ms = kWindowMs});
+  for (int i = 0; i < 20; ++i) table.write(id++);
+  EXPECT_EQ(table.size(), ProducerTable::kMaxIdle);
+}
+
+}  // namespace
+}  // namespace pelton::storage::producer_budget_test
