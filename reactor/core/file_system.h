@@ -86,6 +86,11 @@ class FileSystem {
   virtual void close(FileFd fd) = 0;
   // Bytes read, short only at the end of the file.
   virtual Result<size_t> pread(FileFd fd, MutableBytes into, uint64_t position) = 0;
+  // Reads from the disk with O_DIRECT, which leaves the page cache as it is, or like pread() where that is impossible.
+  // It takes any alignment. It blocks, and no other thread may use the descriptor meanwhile.
+  virtual Result<size_t> pread_uncached(FileFd fd, MutableBytes into, uint64_t position) {
+    return pread(fd, into, position);
+  }
   // Writes everything or returns an error (a short write is continued inside). Bytes may be in the
   // page cache only; durable after sync.
   virtual Status pwritev(FileFd fd, const iovec* pieces, int count, uint64_t position) = 0;

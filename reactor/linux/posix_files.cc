@@ -145,6 +145,27 @@ Result<size_t> PosixFiles::pread(FileFd fd, MutableBytes into, uint64_t position
   return done;
 }
 
+Result<size_t> PosixFiles::pread_uncached(FileFd fd, MutableBytes into, uint64_t position) {
+  struct alignas(kDirectAlignment) Block {
+    uint8_t bytes[kDirectAlignment];
+  };
+  const int flags = ::fcntl(fd, F_GETFL);
+  if (flags < 0 || ::fcntl(fd, F_SETFL, flags | O_DIRECT) != 0) return pread(fd, into, position);
+  const size_t skipped = position % sizeof(Block);
+  const size_t count = (skipped + into.size() + sizeof(Block) - 1) / sizeof(Block);
+  const auto blocks = std::make_unique_for_overwrite<Block[]>(count);
+  const ssize_t got = retrying([&] {
+    return ::pread(fd, blocks.get(), count * sizeof(Block), static_cast<off_t>(position - skipped));
+  });
+  const int error = errno;
+  (void)::fcntl(fd, F_SETFL, flags);
+  if (got < 0 && error != EINVAL) return sys_error(error);
+  // Only pread() continues a short read, and so tells it from the end of the file.
+  if (std::cmp_less(got, skipped + into.size())) return pread(fd, into, position);
+  std::copy_n(reinterpret_cast<const uint8_t*>(blocks.get()) + skipped, into.size(), into.data());
+  return into.size();
+}
+
 Status PosixFiles::pwritev(FileFd fd, const iovec* pieces, int count, uint64_t position) {
   size_t left = total_bytes(pieces, count);
   std::vector<iovec> rest;

@@ -1,6 +1,8 @@
 sources = files(
+  'batch_order.cc',
   'checkpoint.cc',
   'durable_marks.cc',
+  'epoch_runs.cc',
   'index_file.cc',
   'journal_file.cc',
   'leader_epochs.cc',

@@ -341,6 +341,7 @@ class Log {
   friend class LogLoad;
   friend class LogMove;
   friend class LogRemoval;
+  friend class LogVerification;
   using VisitBatch = bool (*)(void* visitor, Bytes batch);
   Status visit_batches(int64_t from_offset, void* visitor, VisitBatch visit);
 

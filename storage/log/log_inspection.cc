@@ -1,11 +1,8 @@
 #include "storage/log/log_inspection.h"
 
 #include <fmt/format.h>
-#include <zlib.h>
 
 #include <algorithm>
-#include <array>
-#include <limits>
 #include <map>
 #include <mutex>
 #include <optional>
@@ -15,15 +12,12 @@
 #include "storage/format/placeholders.h"
 #include "storage/log/log_events.h"
 #include "storage/log/segment_scan.h"
+#include "storage/segment/batch_scanner.h"
 #include "storage/segment/kept_files.h"
 
 namespace pelton::storage {
 namespace {
 
-// Every message format begins with an offset and a length, and has its magic byte at the same position.
-constexpr size_t kMagicPosition = proto::kBatchMagicEnd - 1;
-// A v0 message has a CRC, a magic byte, attributes and the lengths of its key and value.
-constexpr int32_t kMinMessageLength = 14;
 constexpr size_t kInspectedBytes = size_t{256} << 10;
 
 // Where the valid batches of a segment end.
@@ -47,70 +41,28 @@ Result<bool> all_pieces(FileSystem& files, FileFd file, uint64_t position, uint6
   return true;
 }
 
-bool offset_fits(const Segment& segment, int64_t offset) {
-  return offset < std::numeric_limits<int64_t>::max() &&
-         offset - segment.base_offset() <= std::numeric_limits<int32_t>::max();
-}
-
-// Describes the batch at `at` if it is intact and its magic is not 2. The checksum of a future format is unknown, so
-// such a batch counts as intact if its offset and length are plausible.
+// Describes the batch at `at` if it is intact and its magic is not 2.
 Result<std::string> other_magic(FileSystem& files, Segment& segment, const ValidPrefix& at) {
-  std::array<uint8_t, proto::kBatchMagicEnd> front{};
-  if (segment.size() - at.position < front.size()) return std::string();
+  if (segment.size() - at.position < proto::kBatchMagicEnd) return std::string();
   Result<FileFd> fd = segment.file();
   if (!fd) return std::unexpected(fd.error());
-  if (Result<size_t> got = files.pread(*fd, front, at.position); !got) return std::unexpected(got.error());
-  auto offset = load_be<int64_t>(front.data());
-  auto length = load_be<int32_t>(front.data() + sizeof(offset));
-  int magic = front[kMagicPosition];
-  if (magic == proto::kBatchMagic || length < kMinMessageLength) return std::string();
-  uint64_t end = at.position + proto::kBatchLengthEnd + static_cast<uint64_t>(length);
-  if (end > segment.size()) return std::string();
-  if (magic > proto::kBatchMagic) {
-    bool plausible =
-        magic <= proto::kBatchMagic + kMaxVersionsAhead && offset >= at.next_offset && offset_fits(segment, offset);
-    return plausible ? fmt::format("the unknown message format v{}", magic) : std::string();
-  }
-  uLong crc = 0;
-  Result<bool> read = all_pieces(files, *fd, at.position + kMagicPosition, end, [&](Bytes piece) {
-    crc = crc32_z(crc, piece.data(), piece.size());
-    return true;
-  });
-  if (!read) return std::unexpected(read.error());
-  bool intact = *read && crc == load_be<uint32_t>(front.data() + proto::kBatchLengthEnd);
-  return intact ? fmt::format("message format v{}", magic) : std::string();
+  FileWindow bytes(files, *fd, segment.size(), /*read_ahead=*/0);
+  std::string format = other_format(bytes, at.position, at.next_offset);
+  if (!bytes.status()) return std::unexpected(bytes.status().error());
+  return format;
 }
 
-// Follows the valid batches from `prefix` on, but no more than `max_batches`.
-Result<ValidPrefix> follow_batches(FileSystem& files, Segment& segment, ValidPrefix prefix,
-                                   size_t max_batches = SIZE_MAX) {
+// Follows the valid batches from `from` on, until one reaches the position `pause_at`.
+Result<ValidPrefix> follow_batches(FileSystem& files, Segment& segment, const ValidPrefix& from, int64_t expected_end,
+                                   uint64_t pause_at = UINT64_MAX) {
   Result<FileFd> fd = segment.file();
   if (!fd) return std::unexpected(fd.error());
-  BatchReader batches(files, *fd, prefix.position, segment.size());
-  ReadStep step = batches.next();
-  for (; step == ReadStep::kBatch; step = batches.next()) {
-    proto::BatchView batch(batches.batch());
-    if (batch.crc() != batch.computed_crc()) break;
-    if (auto valid = proto::validate(batches.batch(), {proto::BatchOrigin::kLog, false}); !valid) {
-      prefix.unknown_format = fmt::format("an unknown variant of message format v2 ({})", to_string(valid.error()));
-      break;
-    }
-    // The CRC does not cover the base offset.
-    if (batch.base_offset() < prefix.next_offset || batch.last_offset() < batch.base_offset()) break;
-    if (!offset_fits(segment, batch.last_offset())) {
-      if (batch.base_offset() == prefix.next_offset) prefix.unknown_format = "a segment of more than 2^31 offsets";
-      break;
-    }
-    prefix.position = batches.position() + batch.size();
-    prefix.next_offset = batch.next_offset();
-    if (--max_batches == 0) break;
-  }
-  if (step == ReadStep::kFailed) return std::unexpected(batches.error());
-  if (step != ReadStep::kBad) return prefix;
-  Result<std::string> format = other_magic(files, segment, prefix);
-  if (!format) return std::unexpected(format.error());
-  prefix.unknown_format = std::move(*format);
-  return prefix;
+  FileWindow bytes(files, *fd, segment.size());
+  BatchScan scan = scan_batches(
+      bytes, {.base_offset = segment.base_offset(), .expected_end = expected_end},
+      {.from = ScanCursor{from.position, from.next_offset}, .pause_at = pause_at, .only_valid_prefix = true});
+  if (!bytes.status()) return std::unexpected(bytes.status().error());
+  return ValidPrefix{scan.position, scan.next_offset, std::move(scan.foreign)};
 }
 
 // The place at which an earlier load of a segment was refused. If the file is unchanged and still invalid there, a
@@ -259,17 +211,18 @@ class Inspector {
   }
 
   Result<ValidPrefix> valid_prefix(Segment& segment, int64_t first_offset) {
+    const int64_t end = log_.segments.end_of(log_.segments.index_of(segment.base_offset()), load_.durable_offset);
     if (std::optional<RefusedPlace> known = RefusedPlaces::of_process().take(segment.path(kLogSuffix))) {
       const RefusedPlace& place = *known;
       // The result may only repeat a refusal. A cut always rests on a full check.
       bool repeats = !request_.accept_loss && place.prefix.next_offset < load_.durable_offset &&
                      place.size == segment.size() && segment.modified_ms().value_or(-1) == place.modified_ms;
       if (repeats) {
-        Result<ValidPrefix> again = follow_batches(log_.files, segment, place.prefix, 1);
+        Result<ValidPrefix> again = follow_batches(log_.files, segment, place.prefix, end, place.prefix.position + 1);
         if (!again || again->position == place.prefix.position) return again;
       }
     }
-    return follow_batches(log_.files, segment, {0, first_offset, {}});
+    return follow_batches(log_.files, segment, {0, first_offset, {}}, end);
   }
 
   // Whether records are missing before this segment. Compaction leaves gaps too, and so does deletion when a power loss

@@ -37,6 +37,7 @@ units += {
     'log_compaction.cc',
     'log_deletion.cc',
     'log_swap.cc',
+    'log_verification.cc',
     'retention.cc',
     'segment_renames.cc',
     'unlink_queue.cc',

@@ -1,9 +1,11 @@
 sources = files(
+  'batch_scanner.cc',
   'descriptor_cache.cc',
   'kept_files.cc',
   'read_windows.cc',
   'segment.cc',
   'segment_indexes.cc',
   'segment_rewrite.cc',
+  'segment_window.cc',
   'timestamp_search.cc',
 )

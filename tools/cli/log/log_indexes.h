@@ -8,8 +8,8 @@
 #include <string>
 #include <vector>
 
+#include "storage/format/epoch_runs.h"
 #include "storage/format/transaction_index.h"
-#include "tools/cli/log/log_epochs.h"
 #include "tools/cli/log/log_plan.h"
 
 namespace pelton::cli::logs {
@@ -28,7 +28,7 @@ class IndexChecker {
   // `bytes` must consist of valid batches.
   Outcome<IndexFaults> check(const SegmentPlan& segment, SegmentBytes& bytes);
   // Returns the leader epochs of the batches so far.
-  [[nodiscard]] const EpochRuns& epochs() const { return epochs_; }
+  [[nodiscard]] const storage::EpochRuns& epochs() const { return epochs_; }
 
  private:
   struct Producer {
@@ -41,7 +41,7 @@ class IndexChecker {
                                                                 const storage::AbortedTransaction* indexed);
 
   const PartitionPlan* plan_;
-  EpochRuns epochs_;
+  storage::EpochRuns epochs_;
   std::map<int64_t, Producer> producers_;
   std::set<int64_t> open_;  // These are the first offsets of the open transactions.
 };

@@ -157,7 +157,7 @@ class PartitionChecker {
   }
 
   Outcome<> scan_segments(IndexChecker& indexes) {
-    std::vector<SegmentScan> scans;
+    std::vector<BatchScan> scans;
     std::vector<uint64_t> sizes;
     EpochRuns runs;
     bool intact = true;
@@ -166,11 +166,11 @@ class PartitionChecker {
       const bool last = i + 1 == plan_.segments.size();
       const int64_t limit = last ? INT64_MAX : plan_.segments[i + 1].base_offset;
       const SegmentLimits limits{segment.base_offset, limit, last ? durable_end_ : limit,
-                                 clean_ && epochs_ ? &*epochs_ : nullptr};
+                                 !is_recovered(i) && epochs_ ? &*epochs_ : nullptr};
       Outcome<SegmentBytes> bytes = segment.replayed();
       if (!bytes) return std::unexpected(bytes.error());
-      Outcome<SegmentScan> scan = bytes->size() > INT32_MAX ? SegmentScan{.foreign = "the file is larger than 2 GiB"}
-                                                            : scan_segment(*bytes, limits);
+      Outcome<BatchScan> scan = bytes->size() > INT32_MAX ? BatchScan{.foreign = "the file is larger than 2 GiB"}
+                                                          : scan_segment(*bytes, limits);
       if (!scan) return std::unexpected(scan.error());
       if (!scan->foreign.empty()) {
         plan_.note(Kind::kUnrepairable, log_file(segment), scan->foreign,
@@ -206,7 +206,7 @@ class PartitionChecker {
   }
 
   // Decides which holes of a segment are damage, and which one begins the torn tail of a crash.
-  void judge(size_t index, SegmentScan scan, const std::vector<uint64_t>& sizes) {
+  void judge(size_t index, BatchScan scan, const std::vector<uint64_t>& sizes) {
     SegmentPlan& segment = plan_.segments[index];
     const bool last = index + 1 == plan_.segments.size();
     const int64_t following = last ? durable_end_ : plan_.segments[index + 1].base_offset;

@@ -59,7 +59,7 @@ Outcome<SegmentBytes> SegmentBytes::open(const std::string& path) {
   if (!size) return file_error(path, size.error());
   bytes.path_ = path;
   bytes.file_.emplace(std::move(*file));
-  bytes.size_ = *size;
+  bytes.reset(*size);
   if (*size > 0) bytes.pieces_.push_back({.length = *size});
   return bytes;
 }
@@ -76,7 +76,7 @@ void SegmentBytes::apply(const std::vector<Edit>& edits) {
     result_size += length;
   };
   const auto keep = [&](uint64_t begin, uint64_t end) {
-    while (begin < std::min(end, size_)) {
+    while (begin < std::min(end, size())) {
       const Piece& piece = *piece_at(begin);
       const uint64_t length = std::min(end, piece.position + piece.length) - begin;
       append(length, piece.source, piece.source_position + (begin - piece.position));
@@ -91,16 +91,13 @@ void SegmentBytes::apply(const std::vector<Edit>& edits) {
     memory_.insert(memory_.end(), edit.bytes.begin(), edit.bytes.end());
     done = edit.end;
   }
-  keep(done, size_);
+  keep(done, size());
   pieces_ = std::move(result);
-  size_ = result_size;
-  window_.clear();
+  reset(result_size);
 }
 
-void SegmentBytes::fill_window(uint64_t position, size_t length) {
-  window_position_ = position;
-  window_.resize(std::min<uint64_t>(std::max(length, kWindowBytes), size_ - position));
-  MutableBytes rest(window_);
+bool SegmentBytes::fill(MutableBytes into, uint64_t position) {
+  MutableBytes rest = into;
   for (auto piece = piece_at(position); !rest.empty() && status_; ++piece) {
     const uint64_t skipped = position - piece->position;
     const MutableBytes part = rest.first(std::min<uint64_t>(rest.size(), piece->length - skipped));
@@ -116,20 +113,8 @@ void SegmentBytes::fill_window(uint64_t position, size_t length) {
     position += part.size();
     rest = rest.subspan(part.size());
   }
-  Progress::of_process().advance(window_.size());
-}
-
-Bytes SegmentBytes::read(uint64_t position, size_t length) {
-  if (!status_ || position >= size_ || length > size_ - position) return {};
-  if (position < window_position_ || position + length > window_position_ + window_.size()) {
-    fill_window(position, length);
-  }
-  return status_ ? Bytes(window_).subspan(position - window_position_, length) : Bytes();
-}
-
-std::optional<proto::BatchView> SegmentBytes::header(uint64_t position) {
-  const Bytes bytes = read(position, proto::kBatchHeaderSize);
-  return bytes.empty() ? std::nullopt : std::optional(proto::BatchView(bytes));
+  Progress::of_process().advance(into.size());
+  return status_.has_value();
 }
 
 }  // namespace pelton::cli::logs

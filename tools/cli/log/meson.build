@@ -5,7 +5,6 @@ cli_log_sources = files(
   'log_commands.cc',
   'log_directory.cc',
   'log_dump.cc',
-  'log_epochs.cc',
   'log_identity.cc',
   'log_indexes.cc',
   'log_journal.cc',

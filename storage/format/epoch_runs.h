@@ -6,7 +6,7 @@
 
 #include "storage/format/leader_epochs.h"
 
-namespace pelton::cli::logs {
+namespace pelton::storage {
 
 // Invariant: the runs ascend strictly by epoch and by offset.
 class EpochRuns {
@@ -16,9 +16,9 @@ class EpochRuns {
   void add(const EpochRuns& later);
 
   // Returns whether `listed` has the right epoch for every batch from `log_start` on.
-  [[nodiscard]] bool agree_with(const storage::LeaderEpochs& listed, int64_t log_start) const;
+  [[nodiscard]] bool agree_with(const LeaderEpochs& listed, int64_t log_start) const;
   // Returns epochs that begin with their first batches.
-  [[nodiscard]] storage::LeaderEpochs epochs() const;
+  [[nodiscard]] LeaderEpochs epochs() const;
 
  private:
   struct Run {
@@ -30,4 +30,4 @@ class EpochRuns {
   std::vector<Run> runs_;
 };
 
-}  // namespace pelton::cli::logs
+}  // namespace pelton::storage
