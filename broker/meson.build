@@ -22,7 +22,7 @@ broker_units = {
   'broker_cold' : [
     ['core/config'],
     ['security/tls', 'security/oauth', 'security/kerberos'],
-    ['replica/remote', 'replica/tiering', 'data/remote_metadata', 'server/tiered'],
+    ['replica/remote', 'replica/verifier', 'replica/tiering', 'data/remote_metadata', 'server/tiered'],
     ['control/local', 'control/remote'],
     ['coordinator/share_group', 'api/share_group'],
     ['coordinator/streams', 'api/streams'],

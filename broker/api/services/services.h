@@ -21,6 +21,7 @@ class FetchSessions;
 class FollowerShard;
 class IsrShard;
 class Listening;
+class LogVerifier;
 class PeerShard;
 class ProduceShard;
 class TieringShard;
@@ -58,6 +59,7 @@ class TransactionShard;
 struct CatalogShardServices {
   storage::LogStarts& log_starts;
   DiskSpace* disk_space;  // It is null in a server without threads, which keeps no disk reserve.
+  const LogVerifier& verifier;
   ConnectionLimits& connection_limits;
   TlsWatch& tls_watch;
   Listening& listening;

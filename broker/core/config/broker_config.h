@@ -136,6 +136,8 @@ struct BrokerConfig {
   int64_t metadata_retention_ms = 604'800'000;          // metadata.max.retention.ms; negative = no limit
 
   // background
+  int64_t verifier_bytes_per_second = 4'194'304;  // pelton.log.verifier.bytes.per.second
+  int64_t verifier_interval_ms = 604'800'000;     // pelton.log.verifier.interval.ms
   bool log_cleaner_enable = true;
   int32_t log_cleaner_threads = 1;
   int64_t log_cleaner_backoff_ms = 15'000;

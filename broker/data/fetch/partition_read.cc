@@ -32,6 +32,7 @@ Partition* PartitionRead::find() {
 }
 
 bool PartitionRead::prepare(const Request& request, bool first_read) {
+  first_read_ = first_read;
   if (log().failed()) {
     slot_.error = ErrorCode::kKafkaStorageError;
     return false;
@@ -64,7 +65,15 @@ bool PartitionRead::read(uint64_t bytes_before, std::unique_ptr<storage::ColdRea
   }
   const bool finished = storage::run_lookup(here_.storage, cold, waiter, resume, [&] { read_records(bytes_before); });
   if (finished && slot_.slice.length > 0 && limits_.follower < 0 && slot_.start.segment_base >= 0) count_records();
+  if (finished) watch_for_damage();
   return finished;
+}
+
+void PartitionRead::watch_for_damage() {
+  if (slot_.error == ErrorCode::kKafkaStorageError) return partition_->suspect_damage({slot_.fetch_offset});
+  // A fetch that has waited for more bytes reads the same offset again.
+  if (!first_read_ || slot_.slice.length == 0) return;
+  partition_->watch_for_repeats(limits_.reader, slot_.fetch_offset, slot_.slice, here_.shard.loop().now_ns());
 }
 
 void PartitionRead::set_error(ErrorCode error) {

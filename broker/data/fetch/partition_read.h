@@ -36,6 +36,7 @@ class PartitionRead {
   void read_records(uint64_t bytes_before);
   void read_remote(uint32_t max_bytes, bool first_batch_whole, bool needed);
   void count_records();
+  void watch_for_damage();
   void set_error(proto::ErrorCode error);
   [[nodiscard]] storage::Log& log() const { return partition_->log(); }
 
@@ -44,6 +45,7 @@ class PartitionRead {
   const DelayedFetch::Limits& limits_;
   FetchSlot& slot_;
   Partition* partition_ = nullptr;
+  bool first_read_ = false;
   const storage::LogPosition* limit_ = nullptr;
 };
 

@@ -54,8 +54,11 @@ void SourceReader::look_up() {
 
 // A cache miss is an error, so that a slow store occupies no lane. The download continues, and the retry finds it.
 Result<storage::FileSlice, proto::ErrorCode> SourceReader::find_slice(Partition& partition, int64_t offset) {
-  if (remote_ == nullptr || !is_only_remote(partition.log(), offset))
-    return partition.log().read(offset, max_bytes_, partition.high_watermark(), true);
+  if (remote_ == nullptr || !is_only_remote(partition.log(), offset)) {
+    auto slice = partition.log().read(offset, max_bytes_, partition.high_watermark(), true);
+    if (slice && slice->length > 0) partition.watch_for_repeats(this, offset, *slice, here_.shard.loop().now_ns());
+    return slice;
+  }
   RemoteResult<RemoteSlice> found = remote_->read(partition, {offset, partition.high_watermark(), max_bytes_});
   if (!found) return std::unexpected(proto::ErrorCode::kKafkaStorageError);
   return std::move(found->slice);

@@ -147,6 +147,7 @@ bool ShareFetchPart::acquire(ShareSlot& slot, Partition& partition, SharePartiti
   if (*outcome != ErrorCode::kNone) {
     if (scan.disk_error().code != 0 && storage::says_disk_failed(scan.disk_error()))
       partition.on_read_failed(scan.disk_error());
+    if (*outcome == ErrorCode::kKafkaStorageError) partition.suspect_damage({bounds.first_offset});
     slot.error = *outcome;
     return true;
   }
@@ -154,6 +155,7 @@ bool ShareFetchPart::acquire(ShareSlot& slot, Partition& partition, SharePartiti
   if (slot.records == 0) return true;
   slot.slice = scan.take_slice(slot.acquired.front().first_offset, slot.acquired.back().last_offset);
   shared.note_sent(slot.slice, slot.acquired.back().last_offset);
+  partition.watch_for_repeats(&shared, slot.acquired.front().first_offset, slot.slice, here.shard.loop().now_ns());
   fetch_.records_ += slot.records;
   fetch_.bytes_ += slot.slice.length;
   const bool is_small_and_local = fetch_.bytes_ <= kSmallRange && slot.slice.pin;

@@ -13,4 +13,5 @@ sources = files(
   'share_metrics.cc',
   'throttle_metrics.cc',
   'topic_metrics.cc',
+  'verifier_metrics.cc',
 )

@@ -16,6 +16,7 @@
 #include "broker/monitoring/metrics/share_metrics.h"
 #include "broker/monitoring/metrics/throttle_metrics.h"
 #include "broker/monitoring/metrics/topic_metrics.h"
+#include "broker/monitoring/metrics/verifier_metrics.h"
 #include "proto/messages/api.h"
 #include "proto/messages/error_code.h"
 
@@ -416,6 +417,7 @@ std::string metrics_page(Shards shards, const ProcessFacts& facts, std::span<con
   write_delayed(out, shards);
   write_storage(out, shards);
   write_disk_metrics(out, disks);
+  write_verifier_metrics(out, shards);
   write_topic_metrics(out, shards);
   write_partitions(out, shards);
   write_remote_metrics(out, shards);

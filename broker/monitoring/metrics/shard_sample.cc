@@ -16,6 +16,7 @@
 #include "broker/replica/partition/partition_set.h"
 #include "broker/replica/remote/remote_tier.h"
 #include "broker/replica/tiering/tiering_shard.h"
+#include "broker/replica/verifier/log_verifier.h"
 #include "broker/security/quota/quota_shard.h"
 #include "storage/producer/producer_budget.h"
 
@@ -104,6 +105,7 @@ void ShardSampler::take_process(BrokerShard& here) {
   process.producer_memory_used = producers.used() * storage::ProducerBudget::kBytesPerProducer;
   process.producer_memory_limit = producers.limit() * storage::ProducerBudget::kBytesPerProducer;
   for (const auto& place : here.log_dirs.places()) process.offline_log_directories += place.online() ? 0 : 1;
+  process.verifier = here.services->catalog_shard->verifier.status();
   const HostLimits& host = host_limits();
   process.memory_limit = memory_budgets(here.config, here.shard.count(), host).memory;
   process.cpu_limit = std::min<double>(host.cores, host.cpu_quota.value_or(host.cores));
@@ -159,6 +161,8 @@ void ShardSampler::take_partition(const BrokerShard& here, Partition& partition)
     return;
   }
   if (sample_.impaired.add(partition) || log.failed()) ++sample_.offline_partitions;
+  sample_.damaged_partitions += log.damage().empty() ? 0 : 1;
+  for (const auto& range : log.damage()) sample_.damaged_offsets += static_cast<uint64_t>(range.end - range.begin);
   const TieringShard* tiering = here.services->tiering;
   if (tiering != nullptr && tiering->is_loading(partition)) ++sample_.tiered_loading;
   if (sample_.partitions.size() == limits_.partitions) {

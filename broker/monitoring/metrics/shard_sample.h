@@ -31,6 +31,7 @@
 #include "broker/replica/partition/partition_walk.h"
 #include "broker/replica/remote/remote_health.h"
 #include "broker/replica/tiering/tiering_status.h"
+#include "broker/replica/verifier/verifier_status.h"
 #include "broker/security/quota/throttle_counts.h"
 #include "reactor/workers/helper_threads.h"
 
@@ -83,6 +84,7 @@ struct ProcessSample {
   uint64_t producer_memory_used = 0;
   uint64_t producer_memory_limit = 0;
   double cpu_limit = 0;
+  VerifierStatus verifier;
 };
 
 struct ShardSample {
@@ -131,6 +133,8 @@ struct ShardSample {
   uint64_t partition_count = 0;
   uint64_t offline_partitions = 0;
   uint64_t unopened_partitions = 0;
+  uint64_t damaged_partitions = 0;
+  uint64_t damaged_offsets = 0;
   std::optional<MembershipSample> membership;
   ImpairedReplicas impaired;
   LeaderSummary led;

@@ -1,8 +1,11 @@
 // The route /api/disks.
+#include <algorithm>
 #include <utility>
 
+#include "broker/api/services/services.h"
 #include "broker/monitoring/status/json.h"
 #include "broker/monitoring/status/query.h"
+#include "broker/replica/verifier/log_verifier.h"
 
 namespace pelton::broker::status {
 namespace {
@@ -14,6 +17,10 @@ class DisksQuery final : public Query {
 
   bool visit(BrokerShard& here, Slice&) override {
     log_dirs_ = &here.log_dirs;  // Any thread may read it.
+    if (here.shard.id() == kCatalogShard) {
+      verifier_ = here.services->catalog_shard->verifier.status();
+      now_ms_ = here.shard.loop().wall_ms();
+    }
     return true;
   }
 
@@ -32,6 +39,13 @@ class DisksQuery final : public Query {
       item["usable_bytes"] = disk.space ? Json(disk.space->usable_bytes) : Json();
       item["partitions"] = context_.totals ? Json(context_.totals->directories[index].partitions) : Json();
       item["log_bytes"] = context_.totals ? Json(context_.totals->directories[index].bytes) : Json();
+      item["damaged_partitions"] =
+          context_.totals ? Json(context_.totals->directories[index].damaged_partitions) : Json();
+      const auto pass = std::ranges::find(verifier_.passes, disk.path, &VerifierStatus::Pass::directory);
+      const bool has_pass = pass != verifier_.passes.end();
+      item["verified_percent"] = has_pass ? Json(static_cast<int>(100 * pass->progress)) : Json();
+      item["last_pass_age_ms"] =
+          has_pass && pass->finished_ms > 0 ? Json(std::max<int64_t>(now_ms_ - pass->finished_ms, 0)) : Json();
     }
     return page_response(std::move(items), std::nullopt);
   }
@@ -46,6 +60,8 @@ class DisksQuery final : public Query {
   size_t limit_;
   uint64_t cursor_;
   const storage::LogDirs* log_dirs_ = nullptr;
+  VerifierStatus verifier_;
+  int64_t now_ms_ = 0;
 };
 
 }  // namespace

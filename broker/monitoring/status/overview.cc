@@ -201,6 +201,12 @@ class OverviewQuery final : public Query {
     if (const uint64_t count = context_.totals->offline_partitions; count > 0) {
       fail("partitions_offline", fmt::format("Offline partitions: {}. The broker's log gives the reason.", count));
     }
+    if (const uint64_t count = context_.totals->damaged_partitions; count > 0) {
+      fail("partitions_damaged",
+           fmt::format("Partitions with damaged batches: {}, including {}. If no other replica has those records, stop "
+                       "the broker and run pelton-cli log repair.",
+                       count, fmt::join(context_.totals->damage_examples, ", ")));
+    }
     if (const uint64_t count = context_.totals->unopened_partitions; count > 0) {
       warn("partitions_unopened",
            fmt::format("Partitions that are still being opened after the startup: {}. Requests for them wait.", count));

@@ -54,10 +54,13 @@ struct Totals {
   struct Directory {
     uint64_t partitions = 0;
     uint64_t bytes = 0;
+    uint64_t damaged_partitions = 0;
   };
   std::vector<Directory> directories;  // They are in the order of LogDirs::places().
   uint64_t offline_partitions = 0;
   uint64_t unopened_partitions = 0;
+  uint64_t damaged_partitions = 0;
+  std::vector<std::string> damage_examples;
   uint64_t groups = 0;
   LeaderSummary led;
   ClusterCensus cluster;  // It is empty on a single node.

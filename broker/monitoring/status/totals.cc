@@ -1,4 +1,6 @@
 // Counts the Totals, which StatusPage keeps for the overview, the brokers and the disks.
+#include <fmt/format.h>
+
 #include <utility>
 
 #include "broker/monitoring/status/group_reading.h"
@@ -41,16 +43,23 @@ class TotalsQuery final : public Query {
  private:
   static constexpr size_t kPartitionsPerSlice = 500;
   static constexpr size_t kGroupsPerStep = 16;
+  static constexpr size_t kMaxDamageExamples = 5;
 
   void count(const BrokerShard& here, Partition& partition) {
     totals_->led.add(partition, here.shard.loop().now_ns());
     const PartitionState state = PartitionState::of(&partition);
     totals_->offline_partitions += state.kind == PartitionState::Kind::kOffline ? 1 : 0;
     totals_->unopened_partitions += state.kind == PartitionState::Kind::kUnopened ? 1 : 0;
+    const auto& damage = partition.log().damage();
+    if (!damage.empty() && totals_->damaged_partitions++ < kMaxDamageExamples) {
+      totals_->damage_examples.push_back(
+          fmt::format("{} at offset {}", partition.id().directory_name(), damage.front().begin));
+    }
     const auto& places = here.log_dirs.places();
     for (size_t index = 0; index < places.size() && state.directory != nullptr; ++index) {
       if (places[index].directory.get() != state.directory) continue;
       ++totals_->directories[index].partitions;
+      totals_->directories[index].damaged_partitions += damage.empty() ? 0 : 1;
       totals_->directories[index].bytes += state.extent ? state.extent->bytes : 0;
     }
   }

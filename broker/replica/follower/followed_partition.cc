@@ -16,6 +16,7 @@
 #include "reactor/base/event_log.h"
 #include "reactor/base/log.h"
 #include "storage/file/lookup_files.h"
+#include "storage/format/batch_order.h"
 #include "storage/format/placeholders.h"
 
 namespace pelton::broker {
@@ -200,6 +201,10 @@ void FollowedPartition::on_fetched(const proto::FetchResponse::PartitionData& ro
   }
   if (row.diverging_epoch.epoch >= 0) return on_diverged(row.diverging_epoch);
   records = clip_gap_marker(records);
+  const std::optional<Bytes> ordered =
+      storage::ordered_batches(records, offered_end_, partition_.log().log_start_offset() == offered_end_);
+  if (!ordered) return back_off(proto::ErrorCode::kCorruptMessage);
+  records = *ordered;
   if (resolve_overlap(records)) return;
   rebuild_attempts_ = 0;
   if (missed_deletions_.check(partition_, {records, row.high_watermark, fetcher_->requested_ms()},

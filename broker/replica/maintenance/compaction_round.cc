@@ -155,6 +155,10 @@ bool CompactionRound::take_step(Partition& partition) {
     case Step::kFailed:
       partition.log().set_clean_end(round_->clean_end());
       failures_.warnings.log_new(partition.topic_id(), partition.id(), round_->unreadable());
+      for (const storage::UnreadableData& place : round_->unreadable()) {
+        using enum storage::UnreadableData::Kind;
+        if (place.kind == kCorruptBatch || place.kind == kBadFraming) partition.suspect_segment(place.offset);
+      }
       if (step_ == Step::kFailed) take_failure(partition, round_->error());
       if (step_ == Step::kDone && round_->merges_everything()) partition.log().set_merge_done();
       if (step_ == Step::kDone) log_round(partition);

@@ -11,6 +11,7 @@ sources = files(
   'partition_remover.cc',
   'partition_set.cc',
   'read_watch.cc',
+  'repeated_reads.cc',
   'replica.cc',
   'stall_watch.cc',
   'watch_turns.cc',

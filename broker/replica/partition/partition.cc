@@ -109,6 +109,29 @@ storage::AppendResult Partition::append(MutableBytes batch, storage::AppendOrigi
   return result;
 }
 
+void Partition::suspect_damage(const Suspicion& cause) {
+  if (owner_ != nullptr && !retired_) owner_->on_suspected(*this, cause);
+}
+
+void Partition::suspect_segment(int64_t offset) {
+  const std::optional<storage::ClosedSegment> segment = retired_ ? std::nullopt : log_->closed_segment(offset);
+  if (!segment) return;
+  for (const storage::OffsetRange& known : log_->damage()) {
+    if (known.begin < segment->end_offset && known.end > segment->base_offset) return;
+  }
+  suspect_damage({std::max(segment->base_offset, log_->log_start_offset()), segment->size});
+}
+
+void Partition::watch_for_repeats(const void* reader, int64_t offset, const storage::FileSlice& slice,
+                                  uint64_t now_ns) {
+  if (const uint32_t repeats = repeated_reads_.note(reader, offset, now_ns)) {
+    suspect_damage({offset, slice.length, repeats});
+  } else if (slice.first_batch_offset > offset && slice.segment_base <= offset && !config_.compact_policy) {
+    // A consumer skips such a gap instead of getting stuck.
+    suspect_damage({.offset = offset, .weight = 1});
+  }
+}
+
 void Partition::note_read(const PartialReads::Read& read) {
   if (uint64_t records = partial_reads_.note(*log_, read); records > 0) count({.records_out = records});
 }

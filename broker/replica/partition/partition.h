@@ -12,6 +12,7 @@
 #include <memory>
 
 #include "broker/replica/partition/partial_reads.h"
+#include "broker/replica/partition/repeated_reads.h"
 #include "broker/replica/partition/replica_condition.h"
 #include "broker/replica/partition/topic_traffic.h"
 #include "broker/replica/partition/watch_turns.h"
@@ -52,6 +53,7 @@ class PartitionOwner {
   virtual void on_disk_full(Partition& partition, bool blocks_retention) = 0;
   // It does nothing on a single node.
   virtual void report_impairment(Partition& partition, Impairment cause) = 0;
+  virtual void on_suspected(Partition& partition, const Suspicion& cause) = 0;
 
  protected:
   ~PartitionOwner() = default;
@@ -147,6 +149,12 @@ class Partition final : public storage::LogObserver {
   }
   // Counts the records of earlier partial reads that this read by a consumer settles.
   void note_read(const PartialReads::Read& read);
+  // These two have a part of the log verified soon, on a worker thread. Its findings go to report_damage().
+  void suspect_damage(const Suspicion& cause);
+  // It covers the closed segment that holds `offset`, unless that is known to be damaged.
+  void suspect_segment(int64_t offset);
+  // Notes that a reader gets `slice` for `offset`, and suspects it if readers keep coming back to that offset.
+  void watch_for_repeats(const void* reader, int64_t offset, const storage::FileSlice& slice, uint64_t now_ns);
   // Hands the log over for deletion or closing, after retire.
   std::unique_ptr<storage::Log> release_log();
 
@@ -195,6 +203,7 @@ class Partition final : public storage::LogObserver {
   TopicTraffic* topic_traffic_ = nullptr;  // The metadata log has neither of these.
   TopicTraffic* shard_traffic_ = nullptr;
   PartialReads partial_reads_;
+  RepeatedReads repeated_reads_;
   uint32_t log_generation_ = 0;
   Waiters committed_waiters_;
   Waiters written_waiters_;

@@ -224,6 +224,10 @@ void PartitionSet::report_impairment(Partition& partition, Impairment cause) {
   for (ReplicaListener* listener : listeners_) listener->on_impaired(partition, cause);
 }
 
+void PartitionSet::on_suspected(Partition& partition, const Suspicion& cause) {
+  for (ReplicaListener* listener : listeners_) listener->on_suspected(partition, cause);
+}
+
 void PartitionSet::announce_condition(Partition& partition) {
   for (ReplicaListener* listener : listeners_) listener->on_condition_changed(partition);
 }

@@ -127,6 +127,7 @@ class PartitionSet final : private PartitionOwner {
   void announce(Partition& partition);
   void on_log_failed(Partition& partition, SysError error) override;
   void on_disk_full(Partition& partition, bool blocks_retention) override;
+  void on_suspected(Partition& partition, const Suspicion& cause) override;
   void remove(Partition& partition, proto::ErrorCode error, storage::LogRemoval::Files files);
   bool is_used_by_worker(const Partition& partition) const;
   std::vector<Partition*> leaving(const TopicChanges& changes);

@@ -17,6 +17,13 @@ enum class Impairment : uint8_t {
   kFailed,  // The log has failed and is loaded again.
 };
 
+// A reason to verify a part of a log at once.
+struct Suspicion {
+  int64_t offset = 0;
+  uint64_t bytes = 0;   // The batches at the offset are verified, and at least this much after them.
+  uint32_t weight = 2;  // A higher weight goes first. For a reader that repeats an offset, it counts the repeats.
+};
+
 // The reason why a follower has to copy its leader's log from the start.
 enum class Refill : uint8_t { kNone, kMissingSegments, kMissedDeletions };
 

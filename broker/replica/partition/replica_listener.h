@@ -21,6 +21,8 @@ class ReplicaListener {
   virtual void on_impaired(Partition& /*partition*/, Impairment /*cause*/) {}
   // The replica's ReplicaCondition has changed without a change of the catalog.
   virtual void on_condition_changed(Partition& /*partition*/) {}
+  // A part of the log may be damaged.
+  virtual void on_suspected(Partition& /*partition*/, const Suspicion& /*cause*/) {}
   // The partition has been retired and is destroyed after this call. Another one may follow with the same topic id and
   // index, even though the catalog has not changed.
   virtual void on_replica_removed(Partition& /*partition*/) {}

@@ -3,6 +3,7 @@
 #include <cerrno>
 #include <utility>
 
+#include "broker/replica/partition/partition_set.h"
 #include "reactor/base/event_log.h"
 #include "storage/remote/object_names.h"
 
@@ -34,6 +35,10 @@ SegmentCopy::SegmentCopy(TieringTarget& target, storage::Log& log, const storage
 
 void SegmentCopy::on_prepared(Result<storage::SegmentUpload> upload) {
   if (!upload) {
+    Partition* partition = target_.context.here.partitions->find(target_.id.topic_id, target_.id.index);
+    if (partition != nullptr && (upload.error().code == EBADMSG || storage::says_disk_failed(upload.error()))) {
+      partition->suspect_segment(manifest_.segment.start_offset);
+    }
     report(upload.error().code == EBADMSG
                ? "it is damaged or lacks records. Let another replica lead, or delete the records up to its end"
                : to_string(upload.error()));

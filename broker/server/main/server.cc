@@ -21,6 +21,7 @@
 #include "broker/replica/maintenance/disk_space.h"
 #include "broker/replica/maintenance/log_dir_failures.h"
 #include "broker/replica/partition/checkpoints.h"
+#include "broker/replica/verifier/log_verifier.h"
 #include "broker/server/backup/catalog_backup.h"
 #include "broker/server/main/member_startup.h"
 #include "broker/server/main/server_shard.h"
@@ -125,6 +126,7 @@ void Server::create_shared_services(const Options& options) {
                                               [this](ShardId id) { background_[id]->run_overdue_retention(); });
     log_dir_failures_->use_reserve(*disk_space_);
   }
+  verifier_ = std::make_unique<LogVerifier>(broker_shards_);
   log_starts_ = std::make_unique<storage::LogStarts>(shards_[kCatalogShard]->io(), *log_dirs_);
 }
 
@@ -158,8 +160,8 @@ void Server::create_network_services() {
   first.metadata_listeners.push_back(listening_.get());
   static const MembershipStatus kNotAMember;
   const MembershipStatus& membership = config_.cluster.enabled ? member_->membership().status() : kNotAMember;
-  first.provide(catalog_shard_.emplace(*log_starts_, disk_space_.get(), *connection_limits_, *tls_watch_, *listening_,
-                                       membership));
+  first.provide(catalog_shard_.emplace(*log_starts_, disk_space_.get(), *verifier_, *connection_limits_, *tls_watch_,
+                                       *listening_, membership));
 }
 
 std::shared_ptr<const CatalogSnapshot> Server::checkpoint_metadata() {
@@ -182,6 +184,7 @@ void Server::start_maintenance() {
     ++disk;
   }
   for (auto& each : compactors_) each->start();
+  verifier_->start();
   if (disk_space_) disk_space_->start();
   for (auto& each : shards_) shard(each->id()).start_tiering(*catalog_shard_);
 }

@@ -106,6 +106,7 @@ class Server {
   std::vector<std::unique_ptr<BrokerShard>> broker_shards_;
   std::unique_ptr<TlsWatch> tls_watch_;  // on the catalog's shard; before the helpers, which work in it
   std::unique_ptr<Listening> listening_;  // likewise
+  std::unique_ptr<LogVerifier> verifier_;
   std::vector<std::unique_ptr<Compactor>> compactors_;
   std::unique_ptr<CompactionScheduler> compaction_scheduler_;  // Its threads work in the compactors.
   std::vector<std::unique_ptr<Background>> background_;

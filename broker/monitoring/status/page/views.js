@@ -272,6 +272,9 @@ function disksTable() {
       number("Free", "usable_bytes", format.bytes),
       number("Capacity", "total_bytes", format.bytes),
       column("Disk usage", usage, "wide"),
+      number("Verified %", "verified_percent"),
+      number("Since last pass", "last_pass_age_ms", format.duration),
+      number("Damaged", "damaged_partitions"),
     ],
   });
 }
