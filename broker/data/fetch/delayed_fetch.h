@@ -56,7 +56,7 @@ struct FetchSlot {
   // The effect of leader.replication.throttled.rate on a follower's read.
   enum class Throttle : uint8_t {
     kNone,
-    kCounted,  // The follower is in sync, so its bytes only count against the rate.
+    kCounted,  // The follower is exempt, so its bytes only count against the rate.
     kLimited,  // The response holds about one second of the rate.
     kPaused,   // The follower gets no records.
   };

@@ -53,7 +53,7 @@ bool PartitionRead::is_idle() const {
   if (slot_.fetch_offset < limit_->offset || slot_.fetch_offset > log().written_end().offset) return false;
   if (limits_.follower < 0 || !partition_->is_replicated()) return true;
   // Every fetch visits a partition until its follower is in the ISR and the leader has recorded its offset.
-  return partition_->replica()->isr_state()->is_settled(limits_.follower);
+  return partition_->is_leader() && partition_->replica()->isr_state()->is_settled(limits_.follower);
 }
 
 bool PartitionRead::read(uint64_t bytes_before, std::unique_ptr<storage::ColdRead>& cold, void* waiter,
@@ -108,9 +108,11 @@ bool PartitionRead::apply_cluster_rules(const Request& request, bool first_read)
     slot_.preferred_replica = preferred_read_replica(here_, *partition_, slot_, limits_.rack, request);
     return slot_.preferred_replica < 0;
   }
+  slot_.throttle = FetchSlot::Throttle::kNone;
+  if (!partition_->is_leader()) return true;  // The reader is a leader that recovers.
   if (first_read) note_follower(owner_.isr, *partition_, slot_, limits_);
   slot_.has_news = has_news_for_follower(*partition_, slot_);
-  slot_.throttle = throttle_for(owner_.isr, *partition_, limits_.follower);
+  slot_.throttle = throttle_for(here_, owner_.isr, *partition_, limits_.follower);
   return true;
 }
 

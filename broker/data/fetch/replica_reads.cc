@@ -4,6 +4,7 @@
 #include <string_view>
 
 #include "broker/replica/isr/isr_shard.h"
+#include "broker/replica/partition/leader_check.h"
 #include "broker/replica/partition/replica.h"
 
 namespace pelton::broker {
@@ -12,9 +13,11 @@ using proto::ErrorCode;
 
 ErrorCode check_reader(const BrokerShard& here, const Partition& partition, const FetchSlot& slot,
                        const DelayedFetch::Limits& limits) {
-  if (!serves_reads(partition, limits.leader_only)) return ErrorCode::kNotLeaderOrFollower;
+  if (partition.replica()->recovering()) return ErrorCode::kNotLeaderOrFollower;
+  const bool for_leader = supplies_leader(partition, limits.follower);
+  if (!serves_reads(partition, limits.leader_only && !for_leader)) return ErrorCode::kNotLeaderOrFollower;
   if (partition.replica()->hides(slot.fetch_offset, limits.follower)) return ErrorCode::kNotLeaderOrFollower;
-  if (limits.follower < 0) return ErrorCode::kNone;
+  if (limits.follower < 0 || for_leader) return ErrorCode::kNone;
   const ErrorCode error = partition.replica()->isr_state()->check_follower(limits.follower, limits.follower_epoch,
                                                                            *here.catalog->brokers());
   return error != ErrorCode::kNone && slot.current_leader_epoch < 0 ? ErrorCode::kNotLeaderOrFollower : error;
@@ -37,11 +40,16 @@ bool ends_inside_batch(const FetchSlot& slot, const storage::FileSlice& slice) {
          slice.first_batch_offset < slot.fetch_offset;
 }
 
-FetchSlot::Throttle throttle_for(const IsrShard& isr, const Partition& partition, int32_t follower) {
+FetchSlot::Throttle throttle_for(const BrokerShard& here, const IsrShard& isr, const Partition& partition,
+                                 int32_t follower) {
   using enum FetchSlot::Throttle;
   if (!partition.replica()->leader_throttled()) return kNone;
-  if (partition.replica()->isr_state()->maybe_in_isr(follower)) return kCounted;
-  return isr.throttle().delay_ns() > 0 ? kPaused : kLimited;
+  if (partition.replica()->isr_state()->maybe_in_isr(follower)) return kNone;
+  const TopicInfo* topic = here.catalog->find(partition.topic_id());
+  const PartitionInfo* info = topic != nullptr ? topic->partition(partition.id().partition) : nullptr;
+  const ThrottlePriority priority = info != nullptr ? throttle_priority(*info, follower) : ThrottlePriority::kAdding;
+  if (priority == ThrottlePriority::kExempt) return kCounted;
+  return isr.throttle().delay_ns(priority) > 0 ? kPaused : kLimited;
 }
 
 // An offset that the session has already reported is no news, even if the follower could not adopt it.

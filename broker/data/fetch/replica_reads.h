@@ -20,7 +20,8 @@ void note_follower(IsrShard& isr, Partition& partition, const FetchSlot& slot, c
 // part of the records that a repair has replaced. Apache Kafka's followers give up unless they are told to truncate.
 bool ends_inside_batch(const FetchSlot& slot, const storage::FileSlice& slice);
 
-FetchSlot::Throttle throttle_for(const IsrShard& isr, const Partition& partition, int32_t follower);
+FetchSlot::Throttle throttle_for(const BrokerShard& here, const IsrShard& isr, const Partition& partition,
+                                 int32_t follower);
 
 // Returns whether a follower should get a response without records, to learn of a new high watermark or log start.
 bool has_news_for_follower(Partition& partition, const FetchSlot& slot);

@@ -123,10 +123,11 @@ void Fetcher::advance() {
   if (!need_start_.empty()) return send_list_offsets(need_start_, kListEarliest);
   if (!need_local_start_.empty()) return send_list_offsets(need_local_start_, kListEarliestLocal);
   if (!need_last_tiered_.empty()) return send_list_offsets(need_last_tiered_, kListLastTiered);
-  if (!throttled_.empty()) {
-    const uint64_t delay_ns = shard_.throttle_.delay_ns();
-    while (delay_ns > 0 && !throttled_.empty()) {
-      throttled_.front().pause(std::min(delay_ns, ns_of_ms(kMaxThrottlePauseMs)));
+  if (!throttled_.empty() && shard_.throttle_.delay_ns(ThrottlePriority::kAdding) > 0) {
+    for (auto next = throttled_.begin(); next != throttled_.end();) {
+      FollowedPartition& partition = *next++;  // A pause unlinks it.
+      const uint64_t delay_ns = shard_.throttle_.delay_ns(partition.priority());
+      if (delay_ns > 0) partition.pause(std::min(delay_ns, ns_of_ms(kMaxThrottlePauseMs)));
     }
   }
   if (session_.empty()) return;

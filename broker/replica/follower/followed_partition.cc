@@ -378,6 +378,8 @@ void FollowedPartition::rebuild(storage::RemotePrefix prefix) {
 
 void FollowedPartition::cut(int64_t offset, bool restart, std::string_view reason) {
   if (!is_current()) return back_off(proto::ErrorCode::kFencedLeaderEpoch);
+  // The source of a recovering leader has no authority over its log, and may have lost records since the comparison.
+  if (partition_.replica()->recovering() && !restart) return back_off(proto::ErrorCode::kOffsetOutOfRange);
   storage::Log& log = partition_.log();
   const int64_t committed = partition_.high_watermark().offset;
   // After a restart, records above the checkpointed high watermark may have been committed too.
@@ -456,9 +458,7 @@ void FollowedPartition::pause(uint64_t delay_ns) {
   loop.timers().start(retry_, shared_deadline_ns(loop.now_ns(), delay_ns));
 }
 
-bool FollowedPartition::obeys_throttle() const {
-  return role_.throttled && !role_.in_isr && (leader_high_watermark_ < 0 || lag() > 0);
-}
+bool FollowedPartition::obeys_throttle() const { return role_.throttled && (leader_high_watermark_ < 0 || lag() > 0); }
 
 int64_t FollowedPartition::lag() const {
   return fetcher_ == nullptr ? 0 : std::max<int64_t>(leader_high_watermark_ - partition_.log().next_offset(), 0);

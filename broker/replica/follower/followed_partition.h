@@ -39,6 +39,7 @@ class FollowedPartition final : public SessionMember, public ListHook<Fetcher> {
   struct Role {
     int32_t leader_epoch = -1;
     bool throttled = false;
+    ThrottlePriority priority = ThrottlePriority::kExisting;
     bool in_isr = false;
     Mode mode = Mode::kFetching;
   };
@@ -67,6 +68,7 @@ class FollowedPartition final : public SessionMember, public ListHook<Fetcher> {
   [[nodiscard]] int32_t leader_epoch() const { return role_.leader_epoch; }
   // Returns whether the follower throttle may hold this replica back.
   [[nodiscard]] bool obeys_throttle() const;
+  [[nodiscard]] ThrottlePriority priority() const { return role_.priority; }
   [[nodiscard]] int64_t lag() const;
   [[nodiscard]] bool failing() const;
   [[nodiscard]] bool warming() const { return warming_; }

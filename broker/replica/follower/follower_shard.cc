@@ -73,17 +73,19 @@ void FollowerShard::assign(Partition& partition) {
   const PartitionInfo* info = topic != nullptr ? topic->partition(partition.id().partition) : nullptr;
   if (stopped_ || info == nullptr || partition.retired()) return;
   const int32_t self = here_.config.node_id;
-  if (info->leader < 0 || info->leader == self) {
+  const int32_t source = info->leader == self ? partition.replica()->recovery_source() : info->leader;
+  if (source < 0) {
     if (FollowedPartition* followed = find(topic->id, info->index)) followed->unfollow();
     return;
   }
   std::unique_ptr<FollowedPartition>& followed = partitions_[{topic->id, info->index}];
   if (!followed) followed = std::make_unique<FollowedPartition>(*this, partition);
-  std::unique_ptr<Fetcher>& fetcher = fetchers_[{info->leader, partition.config().synced()}];
-  if (!fetcher) fetcher = std::make_unique<Fetcher>(*this, info->leader);
+  std::unique_ptr<Fetcher>& fetcher = fetchers_[{source, partition.config().synced()}];
+  if (!fetcher) fetcher = std::make_unique<Fetcher>(*this, source);
   const bool in_isr = std::ranges::count(info->isr, self) > 0;
   followed->follow(*fetcher, {.leader_epoch = info->leader_epoch,
-                              .throttled = topic->replication.follower_throttled.contains(info->index),
+                              .throttled = !in_isr && topic->replication.follower_throttled.contains(info->index),
+                              .priority = throttle_priority(*info, self),
                               .in_isr = in_isr,
                               .mode = follower_mode(here_.log_dirs, partition, info->directory, in_isr)});
 }

@@ -7,7 +7,15 @@
 
 namespace pelton::broker {
 
-uint64_t ThrottleClock::delay_ns(uint64_t now_ns) const {
+ThrottlePriority throttle_priority(const PartitionInfo& partition, int32_t replica) {
+  if (partition.extra == nullptr || partition.extra->adding_replicas.empty()) return ThrottlePriority::kExisting;
+  const bool adding = std::ranges::count(partition.extra->adding_replicas, replica) > 0;
+  return adding ? ThrottlePriority::kAdding : ThrottlePriority::kExempt;
+}
+
+uint64_t ThrottleClock::delay_ns(uint64_t now_ns, ThrottlePriority priority) const {
+  if (priority == ThrottlePriority::kExempt) return 0;
+  if (priority == ThrottlePriority::kExisting) now_ns += kExistingDebtNs;
   return std::max(paid_at_ns_.load(std::memory_order_relaxed), now_ns) - now_ns;
 }
 
@@ -21,8 +29,8 @@ void ThrottleClock::record(uint64_t bytes, int64_t bytes_per_second, uint64_t no
   }
 }
 
-uint64_t ReplicationThrottle::delay_ns() const {
-  return rate() == ClusterConfig::kUnthrottled ? 0 : clock_.delay_ns(here_.shard.loop().now_ns());
+uint64_t ReplicationThrottle::delay_ns(ThrottlePriority priority) const {
+  return rate() == ClusterConfig::kUnthrottled ? 0 : clock_.delay_ns(here_.shard.loop().now_ns(), priority);
 }
 
 void ReplicationThrottle::record(uint64_t bytes) const {

@@ -7,16 +7,28 @@
 namespace pelton::broker {
 
 struct BrokerShard;
+struct PartitionInfo;
+
+// The order in which the throttled replicas outside the ISR get the rate.
+enum class ThrottlePriority : uint8_t {
+  kExempt,  // The throttle is meant for other replicas, which are being added to the partition. The bytes still count.
+  kExisting,
+  kAdding,
+};
+
+ThrottlePriority throttle_priority(const PartitionInfo& partition, int32_t replica);
 
 // The time at which the bytes recorded so far are paid for. Any thread may use it.
 class ThrottleClock {
  public:
   // Unused time is saved up to this limit, so that a caller that wakes late still reaches the rate.
   static constexpr uint64_t kMaxCreditNs = 1'000'000'000;
-  // In-sync replicas may exceed the rate for any time. Apache Kafka forgets their traffic after this window too.
+  // Exempt replicas may exceed the rate for any time. Apache Kafka forgets traffic after this window too.
   static constexpr uint64_t kMaxDebtNs = 11'000'000'000;
+  // Existing replicas continue at this debt, so added ones get only the rate that they leave.
+  static constexpr uint64_t kExistingDebtNs = 2'000'000'000;
 
-  [[nodiscard]] uint64_t delay_ns(uint64_t now_ns) const;
+  [[nodiscard]] uint64_t delay_ns(uint64_t now_ns, ThrottlePriority priority = ThrottlePriority::kAdding) const;
   void record(uint64_t bytes, int64_t bytes_per_second, uint64_t now_ns);
 
  private:
@@ -32,7 +44,7 @@ class ReplicationThrottle {
       : here_(here), kind_(kind), clock_(clock) {}
 
   // Returns how long throttled traffic must pause, which is 0 if it may flow now.
-  [[nodiscard]] uint64_t delay_ns() const;
+  [[nodiscard]] uint64_t delay_ns(ThrottlePriority priority) const;
   void record(uint64_t bytes) const;
   // Returns the bytes per second, or ClusterConfig::kUnthrottled.
   [[nodiscard]] int64_t rate() const;

@@ -229,13 +229,12 @@ void unclean_leader_ends_inside_copy(Script& s) {
   s.controller.configure(ConfigOwner::kTopic, s.route.topic,
                          {{"local.retention.ms", "100000"}, {"leader.replication.throttled.replicas", "*"}});
   s.machine(3).process.set_clock_offset(200'000);
-  s.commit("a");
-  s.await("a roll", [&] { return s.segments(3, s.route).back() == 1; });
   s.controller.configure(ConfigOwner::kBroker, "1", {{"leader.replication.throttled.rate", "1"}});
   s.shut_down(3);
-  commit_singly(s, "bc");
-  s.start(3);
+  commit_singly(s, "abc");
   s.await("the upload", [&] { return s.replica(1, s.route)->log().remote_end() == 2; });
+  s.start(3);
+  s.await("a roll", [&] { return s.segments(3, s.route).back() == 1; });
   s.run_for(3 * kSecond);
   s.require(s.replica(3, s.route)->log().next_offset() == 1, "the throttle has held broker 3 back");
   for (int32_t id : {1, 2}) s.crash(id, CrashKind::kPowerLoss);

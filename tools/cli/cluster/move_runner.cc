@@ -14,6 +14,7 @@
 #include "tools/cli/cluster/move_throttle.h"
 #include "tools/cli/operations/cluster_format.h"
 #include "tools/cli/operations/cluster_reader.h"
+#include "tools/cli/rules/move_pace.h"
 
 namespace pelton::cli {
 namespace {
@@ -84,6 +85,30 @@ Error superseded(const Move& move) {
                       partition_label(move.partition->id))};
 }
 
+// Adds the copies of the move that have not caught up.
+void sample_copies(const Move& move, const PartitionState& now, const ReplicaLocations& locations,
+                   std::vector<CopySample>& samples) {
+  const ReplicaLocations::Location leader = locations.of(now.id, now.leader);
+  for (int32_t broker : move.copying()) {
+    const ReplicaLocations::Location own = locations.of(now.id, broker);
+    if (has_id(now.adding, broker) && !has_id(now.isr, broker) && !leader.path.empty()) {
+      samples.push_back({now.id, now.leader, broker, leader.bytes, own.bytes, now.replicas.size() - 1});
+    } else if (!own.future_path.empty()) {
+      samples.push_back({now.id, broker, broker, own.bytes, own.future_bytes, 1});
+    }
+  }
+}
+
+std::string stall_text(MovePace::Stall stall, int64_t throttle) {
+  const std::string advice =
+      std::cmp_greater(stall.needed_rate, throttle)
+          ? fmt::format("interrupt the command and repeat it with --throttle {} or more", stall.needed_rate)
+          : "the throttle allows for that, so check 'pelton-cli cluster status' for replicas that are served first, "
+            "and the brokers' disks and network";
+  return fmt::format("the copies are not catching up with their partitions, which receive {}/s; {}",
+                     size_text(stall.traffic), advice);
+}
+
 class MoveRunner {
  public:
   MoveRunner(client::Admin& admin, std::span<const Move> moves, MoveLimits limits)
@@ -150,6 +175,7 @@ class MoveRunner {
     const ReplicaLocations locations(*cluster);
     std::vector<Move> unfinished;
     std::vector<client::TopicPartition> elections;
+    std::vector<CopySample> samples;
     Error obstacle;
     for (const Move& move : pending_) {
       const PartitionState* now = cluster->find(move.partition->id);
@@ -168,6 +194,7 @@ class MoveRunner {
         continue;
       }
       unfinished.push_back(move);
+      sample_copies(move, *now, locations, samples);
       if (!obstacle) obstacle = move_obstacle(*cluster, *now, move);
       if (running || obstacle) {
         idle_since_.erase(now->id);
@@ -182,6 +209,7 @@ class MoveRunner {
     pending_ = std::move(unfinished);
     pending_bytes_ = 0;
     for (const Move& move : pending_) pending_bytes_ += locations.copied_bytes(move);
+    pace_.add(samples, MoveClock::now().time_since_epoch() / std::chrono::milliseconds(1));
     if (obstacle) return obstacle;
     return pending_.empty();
   }
@@ -192,6 +220,7 @@ class MoveRunner {
     report(fmt::format("moved {} of {}, copied {} of {}{}{}", finished_, count_text(moves_.size(), "partition"),
                        size_text(finished_bytes_ + pending_bytes_), size_text(total_bytes_),
                        obstacle ? "; waiting because " : "", obstacle.message()));
+    if (!obstacle && pace_.stall()) report(stall_text(*pace_.stall(), limits_.bytes_per_second));
   }
 
   client::Admin& admin_;
@@ -200,6 +229,7 @@ class MoveRunner {
   const uint64_t total_bytes_;
   std::vector<Move> pending_;  // These moves of the present batch have not finished.
   std::map<client::TopicPartition, MoveClock::time_point> idle_since_;  // These are neither running nor finished.
+  MovePace pace_;
   size_t finished_ = 0;
   uint64_t finished_bytes_ = 0;
   uint64_t pending_bytes_ = 0;

@@ -2,5 +2,7 @@ cli_rules_sources = files(
   'cluster_problems.cc',
   'cluster_state.cc',
   'group_lag.cc',
+  'recovery_plan.cc',
+  'move_pace.cc',
   'replica_planner.cc',
 )
