@@ -15,6 +15,7 @@
 //   are all zero.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -187,6 +188,9 @@ class LogDir final : public LogHome {
   // Syncs the files that have changed and then writes .kafka_cleanshutdown. Call after every log is closed and the
   // checkpoints are written. The marker holds `broker_epoch` unless a log is excluded from the clean shutdown.
   Status mark_clean_shutdown(int64_t broker_epoch = -1);
+
+  // The refills of all shards have reserved this many bytes here.
+  std::atomic<int64_t> refill_bytes{0};
 
  private:
   friend class LogLoad;

@@ -96,6 +96,7 @@ class LogRemoval::Rounds {
       entry.files = Files::kGone;
     } else if (renamed.error().code == EEXIST) {
       entry.files = Files::kDelete;
+      entry.delete_delay_ms = 0;
       note(sys_error(ENOSPC));  // A transient error repeats the round.
     } else {
       note(renamed);
@@ -148,9 +149,8 @@ void LogRemoval::forget(LogDir& home, const TopicPartition& id, Uuid topic_id) {
 void LogRemoval::withhold_broker_epoch(LogDir& home) { home.state_->has_incomplete_replica = true; }
 
 void LogRemoval::delete_refilled(LogDir& home, const TopicPartition& id, Uuid topic_id) {
-  storage_.deletions->delete_partition(
-      {.path = home.path() + "/" + stray_directory_name(id, topic_id),
-       .to = home.path() + "/" + deleted_directory_name(id, random_uuid(storage_.loop.io()))});
+  storage_.deletions->delete_partition({.path = home.path() + "/" + stray_directory_name(id, topic_id),
+                                        .to = home.path() + "/" + deleted_directory_name(id, topic_id)});
 }
 
 bool LogRemoval::holds(const TopicPartition& id) const {

@@ -40,7 +40,7 @@ class LogRemoval {
   void forget(LogDir& home, const TopicPartition& id, Uuid topic_id);
   // Keeps the broker epoch out of the clean-shutdown marker, because a replica was emptied and is not complete yet.
   static void withhold_broker_epoch(LogDir& home);
-  // Deletes the files that kKeepForRefill has left in `home`, if there are any.
+  // Deletes the files that kKeepForRefill has left in `home`, if there are any. Their -delete name has the topic id.
   void delete_refilled(LogDir& home, const TopicPartition& id, Uuid topic_id);
 
   // Returns whether a removal of this name is in progress. No log may get the name meanwhile.

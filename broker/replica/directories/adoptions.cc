@@ -24,10 +24,9 @@ Adoptions::~Adoptions() {
   if (polling_) here_.storage.files->work().detach(kAdoptionJobs, this);
 }
 
-bool Adoptions::watch(const ReplicaKey& key) {
-  const bool added = watched_.insert(key).second;
+void Adoptions::watch(const ReplicaKey& key) {
+  watched_.insert(key);
   schedule();
-  return added;
 }
 
 void Adoptions::schedule() {

@@ -20,7 +20,7 @@ class Adoptions {
   Adoptions& operator=(const Adoptions&) = delete;
 
   // Watches the replica until it is verified or gone. Returns false if it is being watched already.
-  bool watch(const ReplicaKey& key);
+  void watch(const ReplicaKey& key);
   [[nodiscard]] const std::set<ReplicaKey>& watched() const { return watched_; }
 
  private:

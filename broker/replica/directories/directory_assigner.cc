@@ -19,12 +19,12 @@ constexpr int kMaxRepeatsWithoutOpening = 30;
 
 }  // namespace
 
-DirectoryAssigner::DirectoryAssigner(BrokerShard& here, ControllerClient& controller)
+DirectoryAssigner::DirectoryAssigner(BrokerShard& here, PeerShard& peers, ControllerClient& controller)
     : here_(here),
       controller_(controller),
       enabled_(here.config.cluster.has_other_brokers() || here.log_dirs.several()) {
   if (!has_elections()) return;
-  guard_ = std::make_unique<ElectionGuard>(here);
+  guard_ = std::make_unique<ElectionGuard>(here, peers);
   here.partitions->add_listener(*this);
 }
 

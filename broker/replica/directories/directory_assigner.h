@@ -19,7 +19,7 @@ namespace pelton::broker {
 
 class DirectoryAssigner final : private ReplicaListener {
  public:
-  DirectoryAssigner(BrokerShard& here, ControllerClient& controller);
+  DirectoryAssigner(BrokerShard& here, PeerShard& peers, ControllerClient& controller);
 
   void on_catalog_applied();
   // Assigns a replica to the directory that it is about to move to, until the next call.

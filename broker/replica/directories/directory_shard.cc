@@ -7,8 +7,9 @@
 
 namespace pelton::broker {
 
-DirectoryShard::DirectoryShard(BrokerShard& here, ControllerClient& controller, ThrottleClock& move_clock)
-    : assigner_(std::make_unique<DirectoryAssigner>(here, controller)),
+DirectoryShard::DirectoryShard(BrokerShard& here, PeerShard& peers, ControllerClient& controller,
+                               ThrottleClock& move_clock)
+    : assigner_(std::make_unique<DirectoryAssigner>(here, peers, controller)),
       mover_(std::make_unique<LogMover>(here, move_clock, *assigner_)) {}
 
 DirectoryShard::~DirectoryShard() = default;

@@ -11,10 +11,11 @@ class ControllerClient;
 class ThrottleClock;
 class DirectoryAssigner;
 class LogMover;
+class PeerShard;
 
 class DirectoryShard final : public ClusterService {
  public:
-  DirectoryShard(BrokerShard& here, ControllerClient& controller, ThrottleClock& move_clock);
+  DirectoryShard(BrokerShard& here, PeerShard& peers, ControllerClient& controller, ThrottleClock& move_clock);
   ~DirectoryShard() override;
 
   // Returns whether the broker may be unfenced as far as this shard is concerned: every log has been opened, and the

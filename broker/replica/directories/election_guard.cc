@@ -18,6 +18,8 @@ namespace {
 constexpr uint64_t kAwaitOtherReplicasNs = 15'000'000'000;
 // After a handover it stays away this long, so that a successor with the same gap hands over to a third replica.
 constexpr uint64_t kMinHandoverNs = 3'000'000'000;
+// Brokers that start together need this long to elect a leader for an unverified copy.
+constexpr uint64_t kLeaderlessGraceNs = 5'000'000'000;
 constexpr uint64_t kUncreatedGraceNs = 3'000'000'000;
 
 bool has_broker(const std::vector<int32_t>& brokers, int32_t id) { return std::ranges::count(brokers, id) > 0; }
@@ -35,11 +37,11 @@ Uuid offline_id(Uuid directory) {
 
 }  // namespace
 
-ElectionGuard::ElectionGuard(BrokerShard& here)
+ElectionGuard::ElectionGuard(BrokerShard& here, PeerShard& peers)
     : here_(here),
       health_(here),
       adoptions_(here),
-      refills_(here.shard.loop(), LogLevel::kWarn, "replicas are being refilled on this shard"),
+      refills_(here, peers),
       unverified_(here.shard.loop(), LogLevel::kError,
                   "replicas on this shard cannot lead before they have rejoined the ISR or were adopted with "
                   "'pelton-cli log adopt'") {}
@@ -64,6 +66,7 @@ bool ElectionGuard::is_candidate(const PartitionInfo& info) const {
 // Only an unclean registration ends an eligibility. Apache Kafka would otherwise let the partial log lead, if it
 // started next on this directory.
 void ElectionGuard::stop() {
+  refills_.stop();
   for (const ReplicaKey& key : adoptions_.watched()) {
     Partition* partition = here_.partitions->find(key.topic_id, key.index);
     if (partition == nullptr || partition->replica()->condition().verified) continue;
@@ -79,8 +82,7 @@ bool ElectionGuard::follows(const PartitionInfo& info) const {
 }
 
 bool ElectionGuard::can_take_over(const PartitionInfo& info, int32_t broker) const {
-  return broker != here_.config.node_id && has_broker(info.isr, broker) && is_active_broker(here_, broker) &&
-         here_.catalog->find_broker(broker)->is_online(directory_of(info, broker));
+  return is_successor(here_, info, broker);
 }
 
 bool ElectionGuard::has_successor(const PartitionInfo& info) const {
@@ -95,25 +97,19 @@ ElectionGuard::Verdict ElectionGuard::withdraw(Uuid id, const PartitionInfo& inf
 
 ElectionGuard::Verdict ElectionGuard::judge(Partition& partition, const PartitionInfo& info,
                                             std::optional<Uuid> move_target) {
-  using Files = storage::LogRemoval::Files;
-  if (partition.log().failed()) return judge_offline(partition, info);
   ReplicaCondition& condition = partition.replica()->condition();
   if (!follows(info)) condition.refill = Refill::kNone;
-  if (condition.refill == Refill::kMissedDeletions) {
-    return refill(partition, info, Files::kKeepForRefill,
-                  "was behind for longer than delete.retention.ms, or was interrupted in its first copy, and may have "
-                  "missed deletions. Its files are kept in a -stray directory until it is in sync");
-  }
-  if (condition.refill == Refill::kMissingSegments) {
-    return refill(partition, info, Files::kKeepAsStray,
-                  "lacks segments. Its files are kept in a -stray directory. Keep that while another replica reports "
-                  "missing segments, because it may hold the only copy of them");
-  }
-  if (condition.damaged && follows(info)) {
-    return refill(partition, info, Files::kKeepAsStray,
-                  "has a damaged segment. Its files are kept in a -stray directory, which you can delete when it is in "
-                  "sync");
-  }
+  if (condition.verified || partition.log().failed()) condition.progress.excluded = false;
+  const Refills::Step step = refills_.advance(partition, info);
+  Verdict verdict = step.decides ? Verdict{.assign = step.assign} : judge_copy(partition, info, move_target);
+  verdict.check_again = verdict.check_again || step.pending;
+  return verdict;
+}
+
+ElectionGuard::Verdict ElectionGuard::judge_copy(Partition& partition, const PartitionInfo& info,
+                                                 std::optional<Uuid> move_target) {
+  if (partition.log().failed()) return judge_offline(partition, info);
+  ReplicaCondition& condition = partition.replica()->condition();
   if (!condition.verified && !verify(partition, info)) return judge_unverified(partition, info);
   // The repair of a gap must not write to a log that is switching directories.
   const bool for_gaps = !move_target && partition.log().gap_from(0) && withdraws_for_gaps(condition.gaps, info);
@@ -139,56 +135,60 @@ ElectionGuard::Verdict ElectionGuard::judge_offline(Partition& partition, const 
   }
   // Heartbeats take care of an offline directory.
   if (home == nullptr || home->offline() || !follows(info)) return {};
-  if (!here_.partitions->loaders().has_lost_records(partition)) return withdraw(info.directory, info);
-  return refill(partition, info, storage::LogRemoval::Files::kKeepAsStray,
-                "is missing or damaged. Any remaining files are kept in a -stray directory, which you can delete when "
-                "it is in sync");
-}
-
-// The metadata must show the replica as incomplete first, so that a crash cannot make the empty log pass for the old
-// one.
-ElectionGuard::Verdict ElectionGuard::refill(Partition& partition, const PartitionInfo& info,
-                                             storage::LogRemoval::Files files, const char* reason) {
-  if (const Verdict verdict = withdraw(kIncompleteDirectoryId, info); verdict.assign) return verdict;
-  const std::string name = partition.id().directory_name();
-  if (!here_.partitions->discard(partition, files)) return {.check_again = true};
-  refills_.tell("{} is refilled from broker {}, because it {}", name, info.leader, reason);
-  return {};
+  return withdraw(info.directory, info);
 }
 
 // An earlier copy may have made the broker a candidate, so that alone does not show that this one is complete. Being in
 // the ISR is not required, because one catalog can contain both the admission and the removal.
 bool ElectionGuard::verify(Partition& partition, const PartitionInfo& info) {
   ReplicaCondition& condition = partition.replica()->condition();
-  const bool rejoined = info.directory == kIncompleteDirectoryId && is_candidate(info) && condition.caught_up;
-  if (!rejoined && info.replicas.size() > 1) return false;
-  // If the new copy has a gap, the old files may be the last that hold those offsets.
-  if (rejoined && partition.config().compact_policy && !partition.log().gap_from(0)) {
-    for (storage::LogDir* directory : here_.log_dirs.online()) {
-      here_.partitions->remover().removal().delete_refilled(*directory, partition.id(), partition.topic_id());
-    }
+  RefillProgress& progress = condition.progress;
+  const bool incomplete = info.directory == kIncompleteDirectoryId;
+  if (incomplete && !is_candidate(info)) {
+    progress.excluded = !refills_.may_have_late_fetch({partition.topic_id(), info.index});
   }
+  const bool rejoined = incomplete && is_candidate(info) && (condition.caught_up || progress.excluded);
+  const bool moved = std::exchange(progress.moved_end, -1) == partition.log().next_offset();
+  if (!rejoined && !moved && info.replicas.size() > 1) return false;
+  if (rejoined) refills_.finish(partition);
+  progress = {};
   condition.verified = true;
   return true;
 }
 
-ElectionGuard::Verdict ElectionGuard::judge_unverified(Partition& partition, const PartitionInfo& info) {
-  const bool refilling = follows(info) && info.directory == kIncompleteDirectoryId;
-  const bool is_new = adoptions_.watch({partition.topic_id(), partition.id().partition});
-  if ((is_new && !refilling) || info.leader < 0) {
-    unverified_.tell(
-        "{0} may lack committed records, because the cluster's metadata does not name this copy. It cannot lead until "
-        "it has rejoined the ISR. If the partition has no leader, start the brokers of the other replicas and elect "
-        "one of them, or restore the right disk. To accept this copy anyway, run 'pelton-cli log adopt {0}'",
-        absolute_path(partition.log().directory()));
+// A copy that has a leader needs no operator. Returns true while it is too early to tell.
+bool ElectionGuard::report_leaderless(Partition& partition, const PartitionInfo& info) {
+  uint64_t& since_ns = partition.replica()->condition().progress.leaderless_ns;
+  if (info.leader >= 0 || !is_active_broker(here_, here_.config.node_id)) {
+    since_ns = 0;
+    return info.leader < 0;
   }
-  if (refilling) return {.check_again = is_candidate(info)};
+  if (since_ns == 0) since_ns = here_.shard.loop().now_ns();
+  if (here_.shard.loop().now_ns() < since_ns + kLeaderlessGraceNs) return true;
+  unverified_.tell(
+      "{0} may lack committed records, because the cluster's metadata does not name this copy, and the partition has "
+      "no leader. Restore the right disk, or start the brokers of the other replicas and run 'pelton-cli partition "
+      "elect --unclean'. To accept this copy anyway, run 'pelton-cli log adopt {0}'",
+      absolute_path(partition.log().directory()));
+  return false;
+}
+
+ElectionGuard::Verdict ElectionGuard::judge_unverified(Partition& partition, const PartitionInfo& info) {
+  adoptions_.watch({partition.topic_id(), partition.id().partition});
+  const bool awaits_leader = report_leaderless(partition, info);
+  if (follows(info) && info.directory == kIncompleteDirectoryId) {
+    // Only a fetch of an earlier copy can have admitted one that is behind.
+    Verdict verdict = partition.replica()->condition().progress.behind ? withdraw(info.directory, info) : Verdict{};
+    verdict.check_again = is_candidate(info);
+    return verdict;
+  }
   // The controller elects an eligible leader replica only if the ISR is empty. Repeating the assignment leaves it.
   const bool blocks_others = is_in_isr(info) && info.extra != nullptr && !info.extra->eligible_leader_replicas.empty();
   if (blocks_others && info.directory == kIncompleteDirectoryId) return {.assign = kIncompleteDirectoryId};
   // Until this copy starts to fetch, the one that the metadata names may return and is still complete.
   if (follows(info) || vouches_for(info, partition.log().home())) return {.assign = kIncompleteDirectoryId};
-  return {.assign = is_electable(info) ? std::optional(withdrawn_id(info.directory)) : std::nullopt};
+  return {.assign = is_electable(info) ? std::optional(withdrawn_id(info.directory)) : std::nullopt,
+          .check_again = awaits_leader};
 }
 
 // Only a leader serves a follower's fetches, so each other replica has to lead before it can supply the missing

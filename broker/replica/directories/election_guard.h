@@ -11,8 +11,8 @@
 #include "broker/core/common/notices.h"
 #include "broker/core/metadata/snapshot.h"
 #include "broker/replica/directories/adoptions.h"
+#include "broker/replica/directories/refills.h"
 #include "broker/replica/directories/replica_health.h"
-#include "storage/dir/log_removal.h"
 
 namespace pelton::broker {
 
@@ -24,7 +24,7 @@ class ElectionGuard {
     bool check_again = false;    // The verdict can change with time alone.
   };
 
-  explicit ElectionGuard(BrokerShard& here);
+  ElectionGuard(BrokerShard& here, PeerShard& peers);
 
   // An unopened log counts as offline. `move_target` is set if it is about to switch directories. The call may destroy
   // the partition, in order to refill it.
@@ -38,9 +38,10 @@ class ElectionGuard {
   void stop();
 
  private:
+  Verdict judge_copy(Partition& partition, const PartitionInfo& info, std::optional<Uuid> move_target);
   Verdict judge_offline(Partition& partition, const PartitionInfo& info);
   Verdict judge_unverified(Partition& partition, const PartitionInfo& info);
-  Verdict refill(Partition& partition, const PartitionInfo& info, storage::LogRemoval::Files files, const char* reason);
+  bool report_leaderless(Partition& partition, const PartitionInfo& info);
   Verdict withdraw(Uuid id, const PartitionInfo& info) const;
   bool verify(Partition& partition, const PartitionInfo& info);
   bool withdraws_for_gaps(GapSearch& gaps, const PartitionInfo& info) const;
@@ -56,7 +57,7 @@ class ElectionGuard {
   ReplicaHealth health_;
   Adoptions adoptions_;
   std::map<ReplicaKey, uint64_t> uncreated_since_ns_;
-  RepeatedNotice refills_;
+  Refills refills_;
   RepeatedNotice unverified_;
 };
 

@@ -4,5 +4,8 @@ sources = files(
   'directory_shard.cc',
   'election_guard.cc',
   'log_mover.cc',
+  'other_copies.cc',
+  'refill_budget.cc',
+  'refills.cc',
   'replica_health.cc',
 )

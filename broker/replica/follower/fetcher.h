@@ -43,6 +43,8 @@ class Fetcher {
   void request_epoch_end(FollowedPartition& partition);
   // Returns the wall clock time at which the last fetch was sent.
   [[nodiscard]] int64_t requested_ms() const { return requested_ms_; }
+  // Returns that time for the last fetch whose response has been applied.
+  [[nodiscard]] int64_t confirmed_ms() const { return confirmed_ms_; }
   // A partition is likely to be offered soon, so the next requests must not wait long at the leader.
   void expect_partition();
 
@@ -88,6 +90,7 @@ class Fetcher {
   uint64_t retry_ns_ = 0;
   uint64_t fetched_ns_ = 0;
   int64_t requested_ms_ = 0;
+  int64_t confirmed_ms_ = 0;
   uint64_t expecting_since_ns_ = 0;
   uint64_t poll_ends_ns_ = 0;  // The leader may hold the fetch in flight until then. It is 0 if there is none.
   TurnEnd advance_ = TurnEnd::bind<&Fetcher::advance>(this, kPhaseAnswer);

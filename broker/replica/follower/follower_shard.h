@@ -53,6 +53,9 @@ class FollowerShard final : public ClusterService, private ReplicaListener {
   // Returns the number of offsets between the end of the log and the leader's last reported high watermark.
   [[nodiscard]] int64_t lag(const Partition& partition) const;
 
+  // Gives the replica the fetcher that its role needs. Call it when Replica::recovery_source() has changed.
+  void assign(Partition& partition);
+
   void on_catalog_applied(BrokerShard& here) override;
   void start() override;
   void stop() override;
@@ -71,10 +74,10 @@ class FollowerShard final : public ClusterService, private ReplicaListener {
 
   void on_log_opened(Partition& partition) override;
   void on_log_offline(Partition& partition) override;
+  void on_condition_changed(Partition& partition) override;
   void on_replica_removed(Partition& partition) override;
 
   [[nodiscard]] FollowedPartition* find(Uuid topic_id, int32_t index) const;
-  void assign(Partition& partition);
   void collect_soon();
   void collect();
 

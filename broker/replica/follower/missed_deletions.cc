@@ -14,6 +14,7 @@ constexpr int64_t kNeverCaughtUpMs = 1;
 }  // namespace
 
 bool MissedDeletions::check(Partition& partition, const Response& response, int64_t now_ms) {
+  caught_up_ = false;
   if (!partition.config().compact_policy) return false;
   const storage::Log& log = partition.log();
   int64_t& caught_up_ms = partition.replica()->condition().caught_up_ms;
@@ -41,8 +42,8 @@ bool MissedDeletions::check(Partition& partition, const Response& response, int6
   last_high_watermark_ = response.high_watermark;
   const bool is_current = !overdue || advanced || response.records.empty();
   // The batches of this response may still fail to be written, so only the log counts.
-  const bool caught_up = is_current && log.next_offset() >= response.high_watermark;
-  if (caught_up) {
+  caught_up_ = is_current && log.next_offset() >= response.high_watermark;
+  if (caught_up_) {
     caught_up_ms = std::max(caught_up_ms, response.requested_ms);
     copy_.reset();
   } else if (copy_) {
@@ -51,9 +52,15 @@ bool MissedDeletions::check(Partition& partition, const Response& response, int6
   return false;
 }
 
+void MissedDeletions::on_idle(Partition& partition, int64_t requested_ms) const {
+  int64_t& caught_up_ms = partition.replica()->condition().caught_up_ms;
+  if (caught_up_) caught_up_ms = std::max(caught_up_ms, requested_ms);
+}
+
 void MissedDeletions::on_stored(Partition& partition) {
   if (!copy_ || partition.log().next_offset() < last_high_watermark_) return;
   partition.replica()->condition().caught_up_ms = copy_->fetched_ms;
+  caught_up_ = true;
   copy_.reset();
 }
 

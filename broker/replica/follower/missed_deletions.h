@@ -25,6 +25,8 @@ class MissedDeletions {
   bool check(Partition& partition, const Response& response, int64_t now_ms);
   // Call it when those batches have been written, because an idle partition gets no further response.
   void on_stored(Partition& partition);
+  // Call it if the leader has reported no change since that response, up to a fetch that was sent at this time.
+  void on_idle(Partition& partition, int64_t requested_ms) const;
 
  private:
   // The log was empty and has not caught up since. Only the leader from which it started keeps the deletions of the
@@ -36,6 +38,7 @@ class MissedDeletions {
 
   std::optional<CopyFromStart> copy_;
   int64_t last_high_watermark_ = -1;
+  bool caught_up_ = false;  // The last response has shown that the log has every committed record.
 };
 
 }  // namespace pelton::broker

@@ -73,6 +73,12 @@ Result<std::unique_ptr<Partition>, std::string> PartitionFactory::build(const To
     partition->join_cluster(replicas_, entry ? entry->high_watermark : 0);
     partition->replica()->condition() = {.verified = is_verified(topic, info, origin, home),
                                          .caught_up_ms = entry ? entry->caught_up_ms : 0};
+    const storage::LogDir* named = find_online_directory(here_.log_dirs, info.directory);
+    const bool moved = origin == Origin::kFound && named != nullptr && !partition->replica()->condition().verified;
+    if (const auto left = moved && named->clean_start() ? named->checkpoint_of(id) : std::nullopt) {
+      partition->replica()->condition().progress.moved_end = held_before(*named, id, topic.id, Origin::kNotFound);
+      partition->replica()->condition().caught_up_ms = left->caught_up_ms;
+    }
   }
   auto attached = attach_log(*partition, Partition::effective(topic.log_config, topic.internal), origin, home, when);
   if (!attached) return std::unexpected(std::move(attached.error()));

@@ -25,7 +25,28 @@ struct Suspicion {
 };
 
 // The reason why a follower has to copy its leader's log from the start.
-enum class Refill : uint8_t { kNone, kMissingSegments, kMissedDeletions };
+enum class Refill : uint8_t { kNone, kMissingSegments, kMissedDeletions, kLostRecords };
+
+// The steps that keep a fetch of a discarded copy from admitting its empty successor to the ISR.
+enum class Fetching : uint8_t {
+  kNever,
+  kActive,
+  kStopping,  // The follower waits until the leader has handled its last fetch.
+  kStopped,
+  kFencing,  // The incomplete id has been sent since then.
+};
+
+// The state of a copy that waits for a refill, or that is unverified.
+struct RefillProgress {
+  uint64_t leave_ns = 0;   // A working copy may leave the ISR at this time, unless it is 0.
+  bool postponed = false;  // Its wait for the other replicas has been logged.
+  bool watched = false;    // RefillBudget knows the copy.
+  bool behind = true;      // The copy is not known to have reached its leader's high watermark.
+  bool excluded = false;   // The controller has not listed the broker, and only a fetch of this copy can change that.
+  std::optional<int64_t> max_bytes;  // The follower pauses at this size, because its disk is short of space.
+  int64_t moved_end = -1;            // The log was closed cleanly at this offset, in another log directory.
+  uint64_t leaderless_ns = 0;        // The copy has had no leader since this time, unless it is 0.
+};
 
 // The attempts to get the missing segments of a log from other replicas.
 struct GapSearch {
@@ -41,6 +62,8 @@ struct GapSearch {
 };
 
 struct ReplicaCondition {
+  [[nodiscard]] bool stops_fetching() const { return fetching > Fetching::kActive; }
+
   // This copy is the one that the ISR and the eligible leader replicas refer to.
   bool verified = true;
   // This unverified copy has fetched everything that a leader had at some time after the copy was loaded.
@@ -52,6 +75,8 @@ struct ReplicaCondition {
   // A read has found bytes that are no batch. The replica is refilled as soon as another one leads.
   bool damaged = false;
   Refill refill = Refill::kNone;
+  Fetching fetching = Fetching::kNever;
+  RefillProgress progress;
   std::optional<Impairment> impairment;  // ReplicaHealth sets it while the replica should leave its work to others.
   GapSearch gaps;
 };

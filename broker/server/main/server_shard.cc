@@ -25,6 +25,7 @@
 #include "broker/replica/follower/follower_shard.h"
 #include "broker/replica/isr/isr_shard.h"
 #include "broker/replica/partition/partition_set.h"
+#include "broker/replica/recovery/recovery_shard.h"
 #include "broker/security/auth/audit_log.h"
 #include "broker/security/auth/authorizer.h"
 #include "broker/security/quota/quota_shard.h"
@@ -128,13 +129,16 @@ void ServerShard::create_replication(ShardLinks& links) {
     start(*peer_shard_);
     start(*isr_);
     start(*followers_);
+    recovery_ =
+        std::make_unique<RecoveryShard>(*this, *peer_shard_, *followers_, *isr_, tiered_ ? &tiered_->tier() : nullptr);
+    start(*recovery_);
     start(remote->forwarder());
     controller_ = std::move(remote);
   } else {
     controller_ = std::make_unique<LocalController>(*this);
   }
   links.controllers.add(*controller_);
-  directories_ = std::make_unique<DirectoryShard>(*this, *controller_, links.move_clock);
+  directories_ = std::make_unique<DirectoryShard>(*this, *peer_shard_, *controller_, links.move_clock);
   start(*directories_);
 }
 
@@ -157,6 +161,7 @@ void ServerShard::create_request_path(ShardLinks& links, coordinator::Transactio
                                  *directories_, *sessions_, *produce_, *groups_, *transactions_, channel, *shares_,
                                  *share_states_, *share_router_, *share_lag_, links.fetch, links.produce, links.shares);
   if (tiered_) services_->remote = &tiered_->tier();
+  services_->recovery = recovery_.get();
   services = services_.get();
 }
 
