@@ -111,6 +111,7 @@ unit_programs += {
   'folder' : 'broker',
   'uses' : [broker_dep],
   'files' : [
+    'cluster/metadata_copy_test.cc',
     'cluster/observed_log_test.cc',
     'config/cluster_member_test.cc',
     'isr/replication_throttle_test.cc',

@@ -9,6 +9,7 @@ import socket
 import uuid
 
 from tests.e2e.case import Impossible, await_log, await_that, case, expect, expect_equal
+from tests.e2e.cases.library.cli import _Tool
 from tests.support import kafka_tools, metrics
 from tests.support.cluster import BROKER, TOPIC, own_cluster, shared_cluster
 from tests.support.transactional import call_when_ready
@@ -171,6 +172,8 @@ def formatted_controllers_destroy_nothing(context):
     controller.wipe()
     controller.launch()
     _expect_exit(node, "Leaving the cluster")
+    _expect_exit(node.launch(), "Cannot join the cluster: the controller at")
+    _Tool().run(f"log accept-metadata {node.data_dir} --yes")
     _expect_exit(node.launch(), "know neither this broker nor any of its partitions")
     expect_equal(node.stored_batches("orders"), stored, "the stored batches")
 
