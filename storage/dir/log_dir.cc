@@ -229,6 +229,7 @@ Result<std::unique_ptr<Log>, LoadError> LogDir::load_log(ShardStorage& storage, 
   LoadOptions load{clean, checkpoint.recovery_point, checkpoint.log_start_offset, required, state_->sync_failed};
   LoadFindings findings;
   load.findings = &findings;
+  load.clean_end = checkpoint.clean_end;
   if (!clean) state_->unsettled = true;
   // Whose partition it is has to be on disk too: without that its records are a stray's.
   if (state_->sync_failed && !topic_id.is_zero()) {

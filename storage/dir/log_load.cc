@@ -129,7 +129,8 @@ Result<std::unique_ptr<Log::Parts>, LoadError> LogLoad::load_parts(ShardStorage&
                             .durable_offset = required_offset_,
                             .sync_failed = home_.state_->sync_failed,
                             .leftovers = &leftovers_,
-                            .findings = &findings_};
+                            .findings = &findings_,
+                            .clean_end = home_.checkpoint_of(id_).value_or(PartitionCheckpoint{}).clean_end};
   if (auto loaded = load_log_parts(*parts, options); !loaded) {
     return std::unexpected(LoadError{.text = std::move(loaded.error()), .cause = parts->state.failure()});
   }

@@ -301,10 +301,11 @@ class Inspector {
     OffsetRange gap{std::max(end_before, load_.log_start_offset), next_base};
     if (gap.begin >= gap.end || log_.files.exists(log_.path(segment_file_name(next_base, kAcceptedGapSuffix)))) return;
     const bool has_marker = !found_.gap_markers.empty() && found_.gap_markers.back().end > gap.begin;
-    if (log_.config.compact_policy && !has_marker) {
+    if ((log_.config.compact_policy || gap.end <= load_.clean_end) && !has_marker) {
       bool left_index = log_.files.exists(log_.path(segment_file_name(end_before, kOffsetIndexSuffix)));
       bool was_emptied = log_.files.exists(log_.path(segment_file_name(end_before, kLogSuffix)));
       bool inherited = log_.home != nullptr && log_.home->inherited && (!left_index || was_emptied);
+      if (inherited && !log_.config.compact_policy) found_.after_compacted_gaps.push_back(next_base);
       if (inherited || gap.end - gap.begin > kMaxGapInSegment) return;
     }
     auto is_inside = [&](int64_t base) { return base >= end_before && base < gap.end; };

@@ -43,6 +43,8 @@ struct Inspection {
   std::vector<OffsetRange> gaps;                    // The segments with these offsets are missing.
   std::vector<OffsetRange> gap_markers;             // These segments hold only a gap marker.
   std::vector<std::pair<size_t, uint64_t>> padded;  // Closed segments that end in zeros, and their sizes without those.
+  // Apache Kafka has left a gap before each of these segments, when the topic was still compacted.
+  std::vector<int64_t> after_compacted_gaps;
 };
 
 // Removes from `files.deleted` the segments that explain a gap, because their files have to stay.

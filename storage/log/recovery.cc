@@ -403,6 +403,10 @@ class Loader {
     if (Status removed = has_marker ? parts_.files.unlink(parts_.path(kAdoptMarker)) : Status(); !removed) {
       return removed;
     }
+    // The checkpoint entry that explains these gaps does not outlast a crash. The next load repeats a failed write.
+    for (const int64_t base : found.after_compacted_gaps) {
+      (void)write_file_atomically(parts_.files, parts_.path(segment_file_name(base, kAcceptedGapSuffix)), "");
+    }
     LoadFindings& findings = *options_.findings;
     findings.gaps = found.gaps;
     findings.gap_markers = found.gap_markers;

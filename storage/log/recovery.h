@@ -32,6 +32,7 @@ struct LoadOptions {
   // point on, but the batches are not checked.
   bool after_truncation = false;
   LoadFindings* findings = nullptr;  // If set, the load of a replicated log fills it.
+  int64_t clean_end = 0;             // The checkpoint shows that the log was compacted up to this offset.
 };
 
 // Fills `parts`, which has its directory and config and nothing else. After an error, which is a message for the
