@@ -34,6 +34,7 @@ enum class OpenMode {
   kDurableWrite,
   // The path is a directory. This creates a file without a name there, whose space is freed when it is closed.
   kTemporary,
+  kCreatePrivate,  // This is kCreateNew for a file that only its owner may access.
 };
 
 inline constexpr size_t kDirectAlignment = 4096;

@@ -23,6 +23,7 @@ namespace pelton {
 namespace {
 
 constexpr mode_t kFileMode = 0644;
+constexpr mode_t kPrivateFileMode = 0600;
 constexpr mode_t kDirectoryMode = 0755;
 constexpr int kMaxPieces = IOV_MAX;
 constexpr int kFuseMagic = 0x65735546;  // Older kernel headers lack FUSE_SUPER_MAGIC.
@@ -33,6 +34,7 @@ int open_flags(OpenMode mode) {
     case OpenMode::kRead: return O_RDONLY | O_NONBLOCK;
     case OpenMode::kReadWrite: return O_RDWR;
     case OpenMode::kCreate: return O_RDWR | O_CREAT;
+    case OpenMode::kCreatePrivate:
     case OpenMode::kCreateNew: return O_RDWR | O_CREAT | O_EXCL;
     case OpenMode::kDirectory: return O_RDONLY | O_DIRECTORY;
     case OpenMode::kDurableWrite: return O_RDWR | O_DIRECT | O_DSYNC;
@@ -105,7 +107,8 @@ bool is_directory(DIR* directory, const dirent* entry) {
 }  // namespace
 
 Result<FileFd> PosixFiles::open(const std::string& path, OpenMode mode) {
-  int fd = retrying([&] { return ::open(path.c_str(), open_flags(mode) | O_CLOEXEC, kFileMode); });
+  const mode_t permissions = mode == OpenMode::kCreatePrivate ? kPrivateFileMode : kFileMode;
+  int fd = retrying([&] { return ::open(path.c_str(), open_flags(mode) | O_CLOEXEC, permissions); });
   if (fd < 0 && mode == OpenMode::kTemporary && errno == EOPNOTSUPP) fd = create_and_unlink(path);
   if (fd < 0) return last_sys_error();
   probe_mappings::allow(fd);

@@ -256,7 +256,8 @@ groups:
           summary: "{{ $labels.instance }} had to cut committed records. Its log names the files that keep them."
 
       - alert: PeltonMetadataCopyOutdated
-        expr: pelton_metadata_copy_lag_seconds > 300
+        expr: pelton_metadata_copy_lag_seconds > 60
+        for: 5m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} cannot update its copy of the metadata. Check its disks and its log."

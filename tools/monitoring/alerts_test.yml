@@ -119,6 +119,19 @@ tests:
           - exp_labels: {group: far-stuck, topic: t, severity: warning}
             exp_annotations: {summary: "Share group far-stuck lags in t, and its start offset does not move."}
 
+  - name: An outdated metadata copy and unsafe controllers fire.
+    interval: 1m
+    input_series:
+      - {series: pelton_metadata_copy_lag_seconds, values: 0+60x10}
+      - {series: pelton_unsafe_controllers, values: 0x5 3x5}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 4m, exp_samples: []}
+      - expr: *firing
+        eval_time: 9m
+        exp_samples:
+          - {labels: '{alertname="PeltonMetadataCopyOutdated"}', value: 1}
+          - {labels: '{alertname="PeltonUnsafeControllers"}', value: 1}
+
   - name: Memory, open transactions and certificates fire at their thresholds.
     interval: 1m
     input_series:

@@ -8,6 +8,7 @@ cli_log_sources = files(
   'log_identity.cc',
   'log_indexes.cc',
   'log_journal.cc',
+  'log_metadata.cc',
   'log_partition.cc',
   'log_plan.cc',
   'log_repair.cc',
