@@ -19,7 +19,7 @@ class Adoptions {
   Adoptions(const Adoptions&) = delete;
   Adoptions& operator=(const Adoptions&) = delete;
 
-  // Watches the replica until it is verified or gone. Returns false if it is being watched already.
+  // Watches the replica until it is verified or gone.
   void watch(const ReplicaKey& key);
   [[nodiscard]] const std::set<ReplicaKey>& watched() const { return watched_; }
 

@@ -196,6 +196,7 @@ void Fetcher::on_fetched(PeerResult<proto::FetchResponse>& result) {
       partition->on_fetched(row, response);
     }
   }
+  confirmed_ms_ = requested_ms_;
   if (response->users > 0) response->buffer = result.response->retain();
 }
 

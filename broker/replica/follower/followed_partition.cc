@@ -25,6 +25,7 @@ namespace {
 // Most errors only mean that the leader has not seen the same metadata yet, which takes milliseconds.
 constexpr int64_t kFirstPartitionBackoffMs = 4;
 constexpr int64_t kReportFailureAfterMs = 10'000;
+constexpr int64_t kSpacePollMs = 100;
 constexpr int64_t kLogStartPollMs = 1'000;
 constexpr size_t kMaxRebuildDownloads = 32;
 
@@ -62,6 +63,7 @@ void FollowedPartition::follow(Fetcher& fetcher, const Role& role) {
 // A write or sync in progress continues, and its end calls advance() for the next leader.
 void FollowedPartition::unfollow() {
   if (fetcher_ == nullptr) return;
+  if (offered()) note_idle_fetches();
   std::exchange(fetcher_, nullptr)->leave(*this);
   shard_.here_.shard.loop().timers().cancel(retry_);
   records_ = {};
@@ -75,10 +77,15 @@ void FollowedPartition::unfollow() {
 
 void FollowedPartition::advance() {
   if (fetcher_ == nullptr || waits_for_disk() || retry_.active()) return;
+  ReplicaCondition& condition = partition_.replica()->condition();
+  stopped_ = condition.stops_fetching();
+  // The leader serves a connection in order, so its response follows the last fetch.
+  if (condition.fetching == Fetching::kStopping && !partition_.retired()) return fetcher_->request_epoch_end(*this);
+  if (stopped_) return fetcher_->withdraw(*this);
   if (partition_.retired() || partition_.log().failed() || partition_.log().truncating()) {
     return fetcher_->withdraw(*this);
   }
-  if (role_.mode == Mode::kWaiting || partition_.replica()->condition().refill != Refill::kNone) {
+  if (role_.mode == Mode::kWaiting || condition.refill == Refill::kMissedDeletions) {
     return fetcher_->withdraw(*this);
   }
   if (role_.mode == Mode::kWithdrawn) return stand_by();
@@ -94,9 +101,27 @@ void FollowedPartition::advance() {
   // The high watermark alone proves too little: it may be stale, and an earlier copy may have acknowledged more.
   if (needs_required_end()) return fetcher_->request_epoch_end(*this);
   if (required_end_ >= 0 && leader_high_watermark_ >= 0 && end >= std::max(required_end_, leader_high_watermark_)) {
-    partition_.replica()->condition().caught_up = true;
+    condition.caught_up = true;
   }
+  if (!condition.verified) {
+    RefillProgress& progress = condition.progress;
+    progress.behind = end < (leader_high_watermark_ >= 0 ? leader_high_watermark_ : required_end_);
+    if (progress.behind && progress.max_bytes && std::cmp_greater_equal(log.size_bytes(), *progress.max_bytes)) {
+      return pause(ns_of_ms(kSpacePollMs));
+    }
+  }
+  condition.fetching = Fetching::kActive;
+  offered_ms_ = shard_.here_.shard.loop().wall_ms();
   fetcher_->offer(*this);
+}
+
+void FollowedPartition::apply_stop() {
+  if (fetcher_ != nullptr && (stopped_ || partition_.replica()->condition().stops_fetching())) advance();
+}
+
+// A response omits a partition in which nothing has changed.
+void FollowedPartition::note_idle_fetches() {
+  if (fetcher_->confirmed_ms() > offered_ms_) missed_deletions_.on_idle(partition_, fetcher_->confirmed_ms());
 }
 
 bool FollowedPartition::needs_required_end() const {
@@ -105,6 +130,10 @@ bool FollowedPartition::needs_required_end() const {
 }
 
 void FollowedPartition::on_epoch_end(int64_t offset) {
+  if (Fetching& fetching = partition_.replica()->condition().fetching; fetching == Fetching::kStopping) {
+    fetching = Fetching::kStopped;
+    return shard_.here_.partitions->announce_condition(partition_);
+  }
   // Apache Kafka can forget an epoch without records when it moves the log to another directory.
   if (offset < 0) return fetcher_->list_offsets(*this);
   required_end_ = offset;
@@ -188,6 +217,7 @@ bool FollowedPartition::is_current() const {
 void FollowedPartition::on_fetched(const proto::FetchResponse::PartitionData& row,
                                    const std::shared_ptr<HeldResponse>& response) {
   const auto error = static_cast<proto::ErrorCode>(row.error_code);
+  note_idle_fetches();
   if (!is_current()) return back_off(proto::ErrorCode::kFencedLeaderEpoch);
   if (error == proto::ErrorCode::kOffsetOutOfRange) return fetcher_->list_offsets(*this);
   if (error == proto::ErrorCode::kOffsetMovedToTieredStorage && shard_.remote_ != nullptr) return on_moved_to_remote();

@@ -49,6 +49,8 @@ class FollowedPartition final : public SessionMember, public ListHook<Fetcher> {
 
   void follow(Fetcher& fetcher, const Role& role);
   void unfollow();
+  // Stops or resumes the fetches as ReplicaCondition::fetching requires.
+  void apply_stop();
   [[nodiscard]] Fetcher* fetcher() const { return fetcher_; }
 
   // The fetcher calls these functions.
@@ -76,6 +78,7 @@ class FollowedPartition final : public SessionMember, public ListHook<Fetcher> {
 
  private:
   void advance();
+  void note_idle_fetches();
   void stand_by();
   void write_repair();
   void on_repair_written(Status outcome, bool last, bool has_batches);
@@ -104,12 +107,14 @@ class FollowedPartition final : public SessionMember, public ListHook<Fetcher> {
   // These describe the log when it was last offered.
   int64_t offered_end_ = -1;
   int32_t offered_epoch_ = -1;
+  int64_t offered_ms_ = 0;
   // The leader's log starts at this offset, inside the batch at which the empty local log has restarted.
   int64_t min_fetch_offset_ = 0;
   int64_t last_cut_offset_ = -1;  // It is reset for each leader epoch.
   int64_t backoff_ms_ = 0;
   uint64_t failing_since_ns_ = 0;
   bool failure_logged_ = false;
+  bool stopped_ = false;  // A refill has stopped the fetches.
   bool warming_ = false;
   bool ends_in_gap_ = false;  // The last appended batch is a gap marker.
 

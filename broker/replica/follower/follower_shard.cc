@@ -98,6 +98,11 @@ void FollowerShard::on_log_opened(Partition& partition) {
 void FollowerShard::on_log_offline(Partition& partition) {
   FollowedPartition* followed = find(partition.topic_id(), partition.id().partition);
   if (followed != nullptr && followed->fetcher() != nullptr) followed->fetcher()->withdraw(*followed);
+  if (followed != nullptr) followed->apply_stop();
+}
+
+void FollowerShard::on_condition_changed(Partition& partition) {
+  if (FollowedPartition* followed = find(partition.topic_id(), partition.id().partition)) followed->apply_stop();
 }
 
 void FollowerShard::on_replica_removed(Partition& partition) {
