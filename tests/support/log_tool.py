@@ -1,5 +1,6 @@
 """Runs `pelton-cli log`, and builds and reads the log directories that its tests need."""
 
+import os
 import struct
 import subprocess
 import time
@@ -57,9 +58,12 @@ def positions(path):
 
 
 def flip(path, position, mask=1):
-    data = bytearray(path.read_bytes())
-    data[position] ^= mask
-    path.write_bytes(data)
+    """Changes one byte in place, so a broker may be running. A negative position counts from the end."""
+    with path.open("r+b") as file:
+        start = file.seek(position, os.SEEK_END if position < 0 else os.SEEK_SET)
+        byte = file.read(1)[0]
+        file.seek(start)
+        file.write(bytes([byte ^ mask]))
 
 
 def fill(broker, topic, partitions=1, count=20, configs=None, size=200):

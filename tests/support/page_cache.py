@@ -2,6 +2,7 @@
 plenty (DAMON's pageout): to have read a file is no promise."""
 
 import contextlib
+import ctypes
 import mmap
 import os
 
@@ -16,6 +17,15 @@ def held(paths):
                     mappings.enter_context(
                         mmap.mmap(file.fileno(), 0, mmap.MAP_PRIVATE | mmap.MAP_POPULATE, mmap.PROT_READ))
         yield
+
+
+def resident_bytes(path):
+    """Returns how much of a file that is not empty is in the page cache."""
+    with open(path, "rb") as file, mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_COPY) as mapped:
+        pages = ctypes.create_string_buffer(-(-len(mapped) // mmap.PAGESIZE))
+        address = ctypes.c_void_p(ctypes.addressof(ctypes.c_char.from_buffer(mapped)))
+        assert ctypes.CDLL(None).mincore(address, ctypes.c_size_t(len(mapped)), pages) == 0
+    return mmap.PAGESIZE * sum(page & 1 for page in pages.raw)
 
 
 def drop(paths):

@@ -22,6 +22,14 @@ groups:
         annotations:
           summary: "{{ $labels.directory }} is offline on {{ $labels.instance }}. Repair the disk, then restart."
 
+      - alert: PeltonLogDamaged
+        # A cluster usually repairs a finding within seconds.
+        expr: pelton_damaged_partitions > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} partitions have damaged batches on {{ $labels.instance }}. See pelton-cli log repair."
+
       - alert: PeltonStorageErrors
         # A series appears with its first error, which increase() alone would miss.
         expr: |

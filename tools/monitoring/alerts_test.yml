@@ -50,6 +50,14 @@ tests:
       - {expr: *firing, eval_time: 20m, exp_samples: []}
       - {expr: *firing, eval_time: 30m, exp_samples: *cut}
 
+  - name: Damage fires only if it is not repaired.
+    interval: 1m
+    input_series:
+      - {series: 'pelton_damaged_partitions{instance="a"}', values: 1x2 0x6 2x10}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 2m, exp_samples: []}
+      - {expr: *firing, eval_time: 16m, exp_samples: [{labels: '{alertname="PeltonLogDamaged"}', value: 1}]}
+
   - name: The first storage error fires, although its series is new.
     interval: 1m
     input_series:

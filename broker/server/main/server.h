@@ -33,6 +33,7 @@ struct ListenerTlsAtStart;
 class LogDirFailures;  // log_dir_failures.h
 class CatalogReplay;   // metadata/replay.h
 class CatalogBackup;
+class LogVerifier;
 class CatalogWriter;
 class ChangePlanner;
 class ProducerIdAllocator;

@@ -116,6 +116,7 @@ unit_programs += {
     'config/cluster_member_test.cc',
     'isr/replication_throttle_test.cc',
     'partition/isr_state_test.cc',
+    'partition/repeated_reads_test.cc',
     'shard/shard_calls_test.cc',
     'tiering/remote_budgets_test.cc',
     'tiering/remote_retention_test.cc',

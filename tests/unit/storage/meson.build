@@ -38,6 +38,7 @@ unit_programs += {
     'log/timestamps_test.cc',
     'log/transactions_test.cc',
     'log/unknown_data_test.cc',
+    'log/verification_test.cc',
     'object/directory_store_test.cc',
     'object/s3_test.cc',
     'producer/producer_budget_test.cc',

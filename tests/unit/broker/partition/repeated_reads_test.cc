@@ -1,0 +1,37 @@
+// Only a reader that comes back to an offset counts as stuck.
+#include "broker/replica/partition/repeated_reads.h"
+
+#include <gtest/gtest.h>
+
+#include <array>
+#include <cstdint>
+
+namespace pelton::broker::repeated_reads_test {
+namespace {
+
+TEST(RepeatedReads, FindsAReaderThatReconnectsAmongManyThatAdvance) {
+  RepeatedReads reads;
+  const std::array<int64_t, 50> healthy{};
+  const std::array<int64_t, 20> connections{};
+  int64_t tail = 1000;
+  for (uint32_t round = 0; round < connections.size(); ++round) {
+    const uint64_t now_ns = round * RepeatedReads::kMinPauseNs;
+    for (const int64_t& reader : healthy) EXPECT_EQ(reads.note(&reader, ++tail, now_ns), 0U);
+    EXPECT_EQ(reads.note(&connections[round], 7, now_ns), round);
+    EXPECT_EQ(reads.note(&connections[round], 7, now_ns + 1), 0U);
+  }
+}
+
+TEST(RepeatedReads, IgnoresAnOffsetThatAnotherReaderHasPassed) {
+  RepeatedReads reads;
+  const std::array<int, 2> readers{};
+  uint64_t now_ns = 0;
+  for (int64_t offset = 1; offset < 20; ++offset) {
+    now_ns += RepeatedReads::kMinPauseNs;
+    EXPECT_EQ(reads.note(&readers.front(), offset, now_ns), 0U);
+    EXPECT_EQ(reads.note(&readers.back(), offset - 1, now_ns), 0U);
+  }
+}
+
+}  // namespace
+}  // namespace pelton::broker::repeated_reads_test
