@@ -73,6 +73,21 @@ Expected<std::vector<TopicDescription>> Admin::list_topics() {
   });
 }
 
+Expected<std::map<TopicPartition, std::vector<int32_t>>> Admin::list_offline_replicas() {
+  using Offline = std::map<TopicPartition, std::vector<int32_t>>;
+  return core_->query<Offline>([](detail::Call& call, Offline& result) {
+    detail::query_metadata(call, std::nullopt, false, [&](const proto::MetadataResponse& reply) {
+      for (const detail::TopicReply& topic : reply.topics) {
+        for (const auto& partition : topic.partitions) {
+          for (const proto::BrokerId broker : partition.offline_replicas) {
+            result[{std::string(topic.name.value_or("")), partition.partition_index}].push_back(broker.value);
+          }
+        }
+      }
+    });
+  });
+}
+
 Expected<TopicDescription> Admin::describe_topic(const std::string& name) {
   if (Error error = detail::check_name("topic name", name)) return error;
   return core_->query<TopicDescription>([&](detail::Call& call, TopicDescription& result) {

@@ -7,6 +7,7 @@
 #include <string_view>
 #include <vector>
 
+#include "broker/replica/partition/isr_state.h"
 #include "reactor/base/printable.h"
 
 namespace pelton::broker::status {
@@ -37,14 +38,23 @@ bool lists_broker(const std::vector<int32_t>& brokers, int32_t id) { return std:
 // A replica that is being refilled joins the ISR by itself. One on a failed or full disk waits for an operator.
 bool is_expected_in_isr(const PartitionInfo& partition, const BrokerInfo& self) {
   if (partition.extra && lists_broker(partition.extra->adding_replicas, self.id)) return false;
-  return self.is_online(partition.directory) || partition.directory == kIncompleteDirectoryId;
+  return self.is_online(partition.directory) || partition.directory == kIncompleteDirectoryId ||
+         partition.directory == withdrawn_id(kIncompleteDirectoryId);
+}
+
+// The controller elects no member of the ISR whose directory is offline, such as a copy that is being refilled.
+int64_t count_successors(const CatalogSnapshot& catalog, const PartitionInfo& partition, int32_t self) {
+  return std::ranges::count_if(partition.isr, [&](int32_t id) {
+    const BrokerInfo* broker = catalog.find_broker(id);
+    return id != self && broker != nullptr && broker->is_online(directory_of(partition, id));
+  });
 }
 
 // The cap lets a broker stop whenever all replicas are in sync, because waiting could then gain nothing.
-bool can_lose_isr_member(const TopicInfo& topic, const PartitionInfo& partition) {
+bool can_lose_isr_member(const TopicInfo& topic, const PartitionInfo& partition, int64_t successors) {
   const int64_t adding = partition.extra ? std::ssize(partition.extra->adding_replicas) : 0;
   const int64_t other_replicas = std::ssize(partition.replicas) - adding - 1;
-  return std::ssize(partition.isr) > std::min<int64_t>(topic.replication.min_insync_replicas, other_replicas);
+  return successors >= std::min<int64_t>(topic.replication.min_insync_replicas, other_replicas);
 }
 
 }  // namespace
@@ -59,10 +69,12 @@ RestartChecks RestartChecks::of(const CatalogSnapshot& catalog, int32_t self) {
     for (const PartitionInfo& partition : topic->partitions) {
       // A partition without a leader may need a broker that starts only after this one is ready.
       if (partition.leader < 0 || !lists_broker(partition.replicas, self)) continue;
-      if (!lists_broker(partition.isr, self)) {
-        if (is_expected_in_isr(partition, *broker)) behind.add(*topic, partition);
-      } else if (!can_lose_isr_member(*topic, partition)) {
-        (partition.isr.size() == 1 ? offline : below_minimum).add(*topic, partition);
+      const bool in_isr = lists_broker(partition.isr, self);
+      const bool in_sync = in_isr && broker->is_online(partition.directory);
+      if (!in_sync && is_expected_in_isr(partition, *broker)) behind.add(*topic, partition);
+      const int64_t successors = count_successors(catalog, partition, self);
+      if (in_isr && !can_lose_isr_member(*topic, partition, successors)) {
+        (successors == 0 ? offline : below_minimum).add(*topic, partition);
       }
     }
   }

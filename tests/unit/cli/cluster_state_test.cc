@@ -40,6 +40,16 @@ TEST(ClusterState, NamesTheNodesThatAreDown) {
   EXPECT_EQ(cluster_problems(cluster), wanted);
 }
 
+TEST(ClusterState, AnOfflineMemberOfTheIsrDoesNotCount) {
+  const ClusterState cluster = with_up({1, 3});
+  PartitionState refilling = partition({1, 2, 3}, {1, 3});
+  refilling.min_isr = 1;
+  EXPECT_EQ(cluster.stop_effect(refilling, 1), StopEffect::kNone);
+  refilling.offline = {3};
+  EXPECT_EQ(cluster.stop_effect(refilling, 1), StopEffect::kHarmful);
+  EXPECT_TRUE(replica_lags(refilling, 3));
+}
+
 TEST(ClusterState, AStopMustLeaveTheMinimumIsr) {
   const ClusterState cluster = with_up({1, 2, 3});
   EXPECT_EQ(cluster.stop_effect(partition({1, 2, 3}, {1, 2, 3}), 1), StopEffect::kNone);

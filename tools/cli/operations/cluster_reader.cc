@@ -71,6 +71,11 @@ Expected<ClusterState> read_cluster(client::Admin& admin, const ListedReplicas& 
   auto topics = admin.list_topics();
   if (!topics) return topics.error();
   add_topics(*cluster, std::move(*topics));
+  auto offline = admin.list_offline_replicas();
+  if (!offline) return offline.error();
+  for (auto& [id, brokers] : *offline) {
+    if (PartitionState* partition = cluster->find(id)) partition->offline = std::move(brokers);
+  }
   for (const auto& [id, broker] : cluster->brokers) {
     for (const client::LogDirDescription& directory : broker.log_dirs) {
       for (const client::StoredReplica& replica : directory.replicas) {

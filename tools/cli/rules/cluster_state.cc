@@ -22,7 +22,7 @@ PartitionState* ClusterState::find(const client::TopicPartition& partition) {
 }
 
 BrokerIds ClusterState::live_isr(const PartitionState& partition) const {
-  BrokerIds ids = partition.isr;
+  BrokerIds ids = without_ids(partition.isr, partition.offline);
   std::erase_if(ids, [&](int32_t broker) { return !is_up(broker); });
   return ids;
 }
@@ -50,8 +50,8 @@ bool ClusterState::needs_adding_replicas(const PartitionState& partition) const 
 }
 
 bool replica_lags(const PartitionState& partition, int32_t broker) {
-  return partition.leader >= 0 && has_id(partition.replicas, broker) && !has_id(partition.isr, broker) &&
-         !has_id(partition.adding, broker);
+  const bool in_sync = has_id(partition.isr, broker) && !has_id(partition.offline, broker);
+  return partition.leader >= 0 && has_id(partition.replicas, broker) && !in_sync && !has_id(partition.adding, broker);
 }
 
 }  // namespace pelton::cli

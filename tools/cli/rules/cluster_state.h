@@ -37,6 +37,7 @@ struct PartitionState {
   BrokerIds removing;
   size_t min_isr = 1;
   uint64_t bytes = 0;  // It is the size of the largest replica.
+  BrokerIds offline;   // The controller cannot elect these replicas, even if they are in the ISR.
 
   [[nodiscard]] bool reassigning() const { return !adding.empty() || !removing.empty(); }
   // These return the replicas before and after the reassignment that is in progress, if there is one.
