@@ -336,6 +336,15 @@ void admit_broker_2(Script& s) {
   s.require(has(s.state().isr, 2), "the controller admits the broker");
 }
 
+void late_fetch_admits_no_empty_replica(Script& s) {
+  begin_stalled_refill(s, "3");
+  admit_broker_2(s);
+  s.run_for(kReplicaLagNs / 2);
+  s.require(!has(s.state().isr, 2) && !s.controller.is_online(s.state(), 2), "the empty replica leaves the ISR");
+  s.mend(2, {1, 3});
+  s.require_log(kLetters);
+}
+
 void refill_distrusts_a_stale_high_watermark(Script& s) {
   begin_stalled_refill(s, "3");
   for (int32_t id : {3, 1}) s.shut_down(id);
@@ -552,6 +561,7 @@ constexpr DirectedCase kDiskCases[] = {
     {"copied_gap_is_repaired", copied_gap_is_repaired},
     {"accepted_gap_is_not_copied", accepted_gap_is_not_copied},
     {"refill_misses_its_time_in_the_isr", refill_misses_its_time_in_the_isr},
+    {"late_fetch_admits_no_empty_replica", late_fetch_admits_no_empty_replica},
     {"refill_distrusts_a_stale_high_watermark", refill_distrusts_a_stale_high_watermark},
     {"restart_ends_eligibility_of_a_refill", restart_ends_eligibility_of_a_refill},
     {"different_segments_missing", different_segments_missing},

@@ -1,9 +1,135 @@
+// The directed cases for the rule and the budget of refills.
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <optional>
+#include <string>
 #include <vector>
 
+#include "broker/replica/partition/replica.h"
 #include "tests/sim/cluster/directed_cases.h"
+#include "tests/sim/cluster/replica_checks.h"
 
 namespace pelton::sim {
+namespace {
 
-std::vector<DirectedCase> refill_cases() { return {}; }
+constexpr int kBulkRecords = 60;
+constexpr size_t kBulkValueBytes = 10'000;
+
+size_t old_copies(Script& s, int32_t id) {
+  const auto is_stray = [](const std::string& name) { return name.ends_with("-stray"); };
+  return std::ranges::count_if(s.machine(id).disk.names_in("/data"), is_stray) +
+         std::ranges::count_if(s.machine(id).disk.names_in("/more"), is_stray);
+}
+
+void start_and_await(Script& s, int32_t id) {
+  s.start(id);
+  s.await("a restart", [&] { return s.machine(id).process.ready() && s.controller.is_active(id); });
+}
+
+// The brokers notice the request at the next change of the partition, which a new order of the replicas provides.
+void request_refills(Script& s, const BrokerIds& ids) {
+  for (int32_t id : ids) s.replica(id, s.route)->replica()->condition().refill = broker::Refill::kMissingSegments;
+  s.controller.reassign(s.route, {1, 3, 2});
+}
+
+// Both followers need a refill, while the controller receives requests late and in any order.
+void emptied_replica_is_never_a_candidate(Script& s) {
+  s.create();
+  for (const char* letter : {"a", "b", "c"}) s.commit(letter);
+  s.run_for(kSecond);
+  s.quorum.interfere = [&](proto::ApiKey api) -> ControllerQuorum::Interference {
+    const bool late = api == proto::ApiKey::kAlterPartition || api == proto::ApiKey::kAssignReplicasToDirs;
+    return {.request_delay_ns = late ? s.world.below(200) * kMilli : 0};
+  };
+  request_refills(s, {2, 3});
+  s.await("both refills", [&] {
+    s.require(s.state().isr.size() >= 2, "the partition keeps its minimum ISR");
+    for (int32_t id : s.state().isr) {
+      broker::Partition* replica = s.replica(id, s.route);
+      s.require(replica != nullptr && replica->log().next_offset() == 3, "each member of the ISR has every record");
+    }
+    return old_copies(s, 2) == 1 && old_copies(s, 3) == 1 && s.degradation().empty();
+  });
+  s.require_log("abc");
+}
+
+void refill_waits_for_the_minimum_isr(Script& s) {
+  s.create();
+  s.commit("a");
+  s.shut_down(3);
+  request_refills(s, {2});
+  s.run_for(10 * kSecond);
+  s.require(has(s.state().isr, 2) && old_copies(s, 2) == 0, "a replica that writes depend on keeps its log");
+  s.commit("b");
+  s.start(3);
+  s.await("the refill", [&] { return old_copies(s, 2) == 1; });
+  s.require_log("ab");
+}
+
+void overwrite_key_for(Script& s, uint64_t duration_ns) {
+  for (const uint64_t end_ns = s.world.now_ns() + duration_ns; s.world.now_ns() < end_ns; s.run_for(100 * kMilli)) {
+    s.commit("b");
+  }
+}
+
+// Broker 3 returns after delete.retention.ms with room for 2/3 of its log, while broker 2 is down.
+void old_copy_goes_only_when_others_suffice(Script& s) {
+  s.create({{"cleanup.policy", "compact"},
+            {"segment.ms", "500"},
+            {"delete.retention.ms", "1000"},
+            {"min.cleanable.dirty.ratio", "0"}});
+  for (int i = 0; i < kBulkRecords; ++i) {
+    proto::BatchBuilder builder;
+    builder.append(s.world.wall_ms(), as_bytes(fmt::to_string(i)), as_bytes(std::string(kBulkValueBytes, 'v')));
+    std::vector<uint8_t> batch;
+    CHECK(builder.build(batch).has_value());
+    s.caller.call_leader(s.route, append_request(s.route, batch, -1));
+  }
+  s.shut_down(3);
+  overwrite_key_for(s, 5 * kSecond);
+  s.shut_down(2);
+  s.cut(3, {1});
+  start_and_await(s, 3);
+  s.run_for(2 * kSecond);
+  SimDisk& disk = s.machine(3).disk;
+  disk.set_space(kBulkRecords * kBulkValueBytes * 2 / 3);
+  s.mend(3, {1});
+  s.run_for(15 * kSecond);
+  s.require(
+      !has(s.state().isr, 3) && s.replica(3, s.route)->log().next_offset() >= kBulkRecords && old_copies(s, 3) == 0,
+      "the old copy stays while the other replicas are too few");
+  s.start(2);
+  s.await("the refill", [&] { return has(s.state().isr, 3); });
+  s.require(disk.refusals() == 0, "the refill does not fill the disk");
+  disk.set_space(std::nullopt);
+  compare_replicas(s);
+  s.require(old_copies(s, 3) == 0, "the old copy is gone");
+}
+
+// The last write is older than delete.retention.ms, but the absence is short.
+void idle_replica_is_not_overdue(Script& s) {
+  s.create({{"cleanup.policy", "compact"}, {"internal.segment.bytes", "300"}, {"delete.retention.ms", "20000"}});
+  s.commit("ab");
+  s.run_for(30 * kSecond);
+  s.shut_down(3);
+  overwrite_key_for(s, 5 * kSecond);
+  s.start(3);
+  s.await("the return", [&] {
+    s.require(old_copies(s, 3) == 0, "the replica keeps its log");
+    return s.degradation().empty();
+  });
+}
+
+}  // namespace
+
+std::vector<DirectedCase> refill_cases() {
+  return {
+      {"emptied_replica_is_never_a_candidate", emptied_replica_is_never_a_candidate},
+      {"refill_waits_for_the_minimum_isr", refill_waits_for_the_minimum_isr},
+      {"old_copy_goes_only_when_others_suffice", old_copy_goes_only_when_others_suffice},
+      {"idle_replica_is_not_overdue", idle_replica_is_not_overdue},
+  };
+}
 
 }  // namespace pelton::sim
