@@ -7,6 +7,7 @@ broker_units = {
     ['network/net'],
     ['replica/partition', 'replica/isr', 'replica/remote_cache'],
     ['replica/follower', 'replica/directories', 'replica/maintenance'],
+    ['replica/recovery'],
     ['control/publication', 'control/forward', 'control/controller'],
     ['data/produce', 'data/fetch'],
     ['data/share', 'data/dead_letter', 'data/partition_client'],

@@ -113,8 +113,10 @@ bool look_up_time(BrokerShard& here, OffsetSlot& slot, Partition& partition) {
 
 bool look_up(BrokerShard& here, OffsetSlot& slot) {
   Partition* partition = here.partitions->find(slot.topic_id, slot.index);
-  slot.error = slot.replica_id == kDebuggingReplica ? check_replica(partition, slot.current_leader_epoch)
-                                                    : check_leader(partition, slot.current_leader_epoch);
+  const bool any_replica =
+      slot.replica_id == kDebuggingReplica || (partition != nullptr && supplies_leader(*partition, slot.replica_id));
+  slot.error = any_replica ? check_replica(partition, slot.current_leader_epoch)
+                           : check_leader(partition, slot.current_leader_epoch);
   if (slot.error != ErrorCode::kNone) return true;
   storage::Log& log = partition->log();
   slot.end = (slot.read_committed ? partition->last_stable() : partition->high_watermark()).offset;

@@ -23,6 +23,7 @@ class IsrShard;
 class Listening;
 class LogVerifier;
 class PeerShard;
+class RecoveryShard;
 class ProduceShard;
 class TieringShard;
 class TlsWatch;
@@ -88,6 +89,7 @@ struct Services {
   const Sharded<ProduceShard>& produce_shards;
   const Sharded<share::ShareShard>& share_shards;
   const CatalogShardServices* catalog_shard = nullptr;  // It is null on the other shards.
+  RecoveryShard* recovery = nullptr;                    // It is null on a single node.
   RemoteTier* remote = nullptr;                         // It is null unless the broker enables tiering.
   TieringShard* tiering = nullptr;                      // It is also null until the partitions are loaded.
 };

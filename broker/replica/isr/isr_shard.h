@@ -34,6 +34,8 @@ class IsrShard final : public ClusterService {
   void on_contact(int32_t broker);
   // Records a follower's progress in a partition that this broker leads.
   void on_fetch(Partition& partition, const FollowerFetch& fetch);
+  // Proposes the change that a partition needs, if this broker leads it.
+  void check(Partition& partition);
   void on_catalog_applied(BrokerShard& here) override;
   void stop() override;
 
@@ -43,7 +45,6 @@ class IsrShard final : public ClusterService {
  private:
   void check_after(uint64_t delay_ns);
   void check_some();
-  void check(Partition& partition);
   // Returns whether the ISR must stay as it is, so that a follower can take over.
   bool check_isolation(Partition& partition);
   void submit(const Partition& partition);

@@ -22,6 +22,11 @@ inline proto::ErrorCode check_leader(Partition* partition, int32_t leader_epoch 
   return proto::ErrorCode::kNotLeaderOrFollower;
 }
 
+// Returns whether the reader is the partition's leader, which copies from this replica after an unclean election.
+inline bool supplies_leader(const Partition& partition, int32_t reader) {
+  return reader >= 0 && !partition.is_leader() && reader == partition.leader_id();
+}
+
 // Returns whether a leader must withhold its end offset. The previous leader may have reported any offset up to the
 // start of this epoch (KIP-207).
 inline bool is_end_uncertain(const Partition& leader) {

@@ -32,6 +32,9 @@ class LogLoaders {
   [[nodiscard]] bool has_lost_records(const Partition& partition) const {
     return std::ranges::any_of(reloaders_, [&](const auto& entry) { return entry.second->is_damaged(partition); });
   }
+  [[nodiscard]] bool has_no_files(const Partition& partition) const {
+    return std::ranges::any_of(reloaders_, [&](const auto& entry) { return entry.second->is_missing(partition); });
+  }
   // Returns whether a worker is using the files of this partition.
   [[nodiscard]] bool uses(const Partition& partition) const {
     return opener_.uses(partition) ||

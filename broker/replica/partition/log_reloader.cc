@@ -64,6 +64,11 @@ void LogReloader::add_unloaded(Partition& partition, storage::LoadError error, s
 void LogReloader::add_missing(Partition& partition) {
   add(partition);
   watched_[{partition.topic_id(), partition.id().partition}] = true;
+  missing_.insert({partition.topic_id(), partition.id().partition});
+}
+
+bool LogReloader::is_missing(const Partition& partition) const {
+  return missing_.contains({partition.topic_id(), partition.id().partition});
 }
 
 bool LogReloader::is_damaged(const Partition& partition) const {
@@ -86,6 +91,7 @@ void LogReloader::add_failed(Partition& partition) {
 }
 
 void LogReloader::forget(const Partition& partition) {
+  missing_.erase({partition.topic_id(), partition.id().partition});
   disk_failed_.erase({partition.topic_id(), partition.id().partition});
   watched_.erase({partition.topic_id(), partition.id().partition});
 }
@@ -138,6 +144,7 @@ void LogReloader::on_inspected(int32_t /*result*/) {
     finish(/*again=*/false);
     return;
   }
+  if (exists_) missing_.erase({current_.topic_id, current_.index});
   const storage::Log& old = partition_->log();
   const bool disk_failed = disk_failed_.contains({current_.topic_id, current_.index});
   if (disk_failed && old.sync_has_failed()) {
@@ -154,6 +161,7 @@ void LogReloader::on_inspected(int32_t /*result*/) {
     return;
   }
   if (!exists_ && (old.next_offset() > 0 || (here_.config.cluster.can_refill_logs() && is_damaged(*partition_)))) {
+    missing_.insert({current_.topic_id, current_.index});
     note_failure(current_, *partition_, {.text = missing_directory(*partition_)}, 0);
     finish(/*again=*/true);
     return;

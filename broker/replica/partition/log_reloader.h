@@ -48,6 +48,8 @@ class LogReloader {
   void add_missing(Partition& partition);
   // Returns whether the last load has found the partition's files damaged or missing.
   [[nodiscard]] bool is_damaged(const Partition& partition) const;
+  // Returns whether a damaged partition had no directory at the last inspection.
+  [[nodiscard]] bool is_missing(const Partition& partition) const;
   // Stops watching a partition that is being retired. The partition must live until uses() returns false.
   void forget(const Partition& partition);
   // Returns whether a worker is using the files of this partition.
@@ -88,6 +90,7 @@ class LogReloader {
   std::map<ReplicaKey, bool> watched_;    // The value is the result of is_damaged().
   // A write or sync of these logs has failed. An Entry cannot record that, because it may outlive its log.
   std::set<ReplicaKey> disk_failed_;
+  std::set<ReplicaKey> missing_;
   bool busy_ = false;
   bool stopped_ = false;
 

@@ -69,6 +69,8 @@ class PartitionSet final : private PartitionOwner {
   ReadWatch& read_watch() { return read_watch_; }
   // Passes a change of the replica's condition on to the listeners.
   void announce_condition(Partition& partition);
+  // Reports a log that has been opened or created, or that has turned out to be offline.
+  void announce(Partition& partition);
 
   DirectoryChoice& directory_choice() { return choice_; }
   LogOpener& opener() { return loaders_.opener(); }
@@ -113,7 +115,7 @@ class PartitionSet final : private PartitionOwner {
   std::vector<std::string> close_all();
 
  private:
-  friend class PartitionCreator;  // It calls insert() and announce().
+  friend class PartitionCreator;  // It calls insert().
 
   using Key = ReplicaKey;
   struct KeyHash {
@@ -123,8 +125,6 @@ class PartitionSet final : private PartitionOwner {
   };
 
   void insert(std::unique_ptr<Partition> partition);
-  // Reports a log that has been opened or created, or that has turned out to be offline.
-  void announce(Partition& partition);
   void on_log_failed(Partition& partition, SysError error) override;
   void on_disk_full(Partition& partition, bool blocks_retention) override;
   void on_suspected(Partition& partition, const Suspicion& cause) override;

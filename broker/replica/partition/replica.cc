@@ -33,7 +33,7 @@ bool is_active_broker(const BrokerShard& here, int32_t id) {
 
 bool Replica::hides(int64_t offset, int32_t reader) const {
   // An old copy may hold records that the partition has lost and replaced since.
-  if (!isr_ && !condition_.verified) return true;
+  if (!isr_ && !condition_.verified && (reader < 0 || reader != partition_.leader_id())) return true;
   const std::optional<storage::OffsetRange> gap = partition_.log().gap_from(offset);
   if (!gap || offset < gap->begin) return false;
   // A leader that lacks the offsets too would send the consumer back here.
@@ -64,7 +64,11 @@ void Replica::apply(const TopicInfo& topic, const PartitionInfo& info) {
   const bool changed = std::exchange(partition_epoch_, info.partition_epoch) != info.partition_epoch;
   leader_throttled_ = topic.replication.leader_throttled.contains(info.index);
   if (new_epoch) leader_high_watermark_ = leader_log_start_ = -1;
-  if (info.leader == here.config.node_id) {
+  const bool elected = info.leader == here.config.node_id;
+  recovering_ = elected && led_epoch_ != info.leader_epoch && (recovering_ || may_be_behind(info));
+  if (new_epoch) recovery_source_ = -1;
+  if (elected && !recovering_) {
+    led_epoch_ = info.leader_epoch;
     if (!isr_) isr_ = std::make_unique<IsrState>(info.leader);
     isr_->apply(info, topic.replication.min_insync_replicas, here.shard.loop().now_ns());
     if (new_epoch || !partition_.leads_) start_leading();
@@ -74,6 +78,21 @@ void Replica::apply(const TopicInfo& topic, const PartitionInfo& info) {
     if (partition_.leads_) partition_.resign();
   }
   if (changed || new_epoch) partition_.tell_watches();
+}
+
+bool Replica::may_be_behind(const PartitionInfo& info) const {
+  if (info.replicas.size() < 2) return false;
+  if (info.extra && info.extra->leader_recovery_state != 0) return true;
+  // Without eligible leader replicas, the last member stays in the ISR after a crash, and its election counts as clean.
+  const auto& catalog = shard_.here_.catalog;
+  return led_epoch_ < 0 && !condition_.confirmed && info.leader_epoch > 0 && info.isr.size() == 1 && catalog &&
+         catalog->feature_level("eligible.leader.replicas.version") == 0;
+}
+
+void Replica::end_recovery(const TopicInfo& topic, const PartitionInfo& info) {
+  led_epoch_ = info.leader_epoch;
+  apply(topic, info);
+  partition_.tell_watches();
 }
 
 void Replica::stop() {

@@ -46,6 +46,15 @@ class Replica : public ListHook<ReplicaShard> {
   // Gives up a leadership that depends on followers, and ignores all further metadata.
   void stop();
 
+  // Returns whether the metadata names this broker as the leader, but it must first compare its log with the other
+  // replicas. It serves no client meanwhile, and has no isr_state().
+  [[nodiscard]] bool recovering() const { return recovering_; }
+  // Returns the broker that a recovering leader follows, or -1.
+  [[nodiscard]] int32_t recovery_source() const { return recovery_source_; }
+  void set_recovery_source(int32_t broker) { recovery_source_ = broker; }
+  // Starts to lead in the present epoch.
+  void end_recovery(const TopicInfo& topic, const PartitionInfo& info);
+
   // A follower appends to Partition::log() directly, and uses the following functions.
 
   // Adopts the offsets of a response without an error or a diverging epoch, as far as the local log reaches. They stay
@@ -61,6 +70,7 @@ class Replica : public ListHook<ReplicaShard> {
   friend class ReplicaShard;
 
   void apply(const TopicInfo& topic, const PartitionInfo& info);
+  [[nodiscard]] bool may_be_behind(const PartitionInfo& info) const;
   void on_log_replaced();
   void end_truncation();
   void on_rolled_back();
@@ -77,6 +87,9 @@ class Replica : public ListHook<ReplicaShard> {
   std::unique_ptr<IsrState> isr_;
   std::function<void()> truncated_;
   int32_t partition_epoch_ = -1;
+  int32_t led_epoch_ = -1;  // This is the last leader epoch in which this object has led.
+  int32_t recovery_source_ = -1;
+  bool recovering_ = false;
   bool leader_throttled_ = false;
   bool stopped_ = false;
   bool truncating_ = false;

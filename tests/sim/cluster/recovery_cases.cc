@@ -1,9 +1,178 @@
+// The directed cases in which a partition has lost all its in-sync replicas.
+#include <cstdint>
+#include <string>
 #include <vector>
 
+#include "broker/replica/partition/replica.h"
 #include "tests/sim/cluster/directed_cases.h"
 
 namespace pelton::sim {
+namespace {
 
-std::vector<DirectedCase> recovery_cases() { return {}; }
+constexpr const char* kAllowUnclean = "unclean.leader.election.enable";
+
+// Broker 1 becomes the last known leader.
+void crash_with_leader_last(Script& s, const BrokerIds& followers = {2, 3}, CrashKind kind = CrashKind::kPowerLoss) {
+  for (const int32_t id : followers) s.crash(id, kind);
+  s.await_isr({1});
+  s.crash(1, CrashKind::kPowerLoss);
+  s.await("the loss of the leader", [&] { return s.state().leader == -1; });
+}
+
+void start_one_by_one(Script& s, const BrokerIds& ids = {1, 2, 3}) {
+  for (const int32_t id : ids) {
+    s.start(id);
+    s.await("a startup", [&] { return s.machine(id).process.ready() && s.controller.is_active(id); });
+  }
+}
+
+void await_withdrawal_of_first(Script& s) {
+  s.await("the withdrawal", [&] {
+    const broker::Partition* partition = s.replica(1, s.route);
+    s.require(partition == nullptr || !partition->is_leader(), "broker 1 never leads");
+    return s.state().leader == -1 && !s.controller.is_online(s.state(), 1);
+  });
+}
+
+// Only broker 3 has all records, and it starts last.
+void snapshot_leader_copies(Script& s) {
+  s.create();
+  const std::string first = s.world.chance(0.7) ? "a" : "";
+  if (!first.empty()) s.commit(first);
+  const SimDisk::FilePtr snapshot = s.machine(1).disk.back_up();
+  s.move_leader(2);
+  s.commit("b");
+  s.move_leader(1);
+  s.shut_down(2);
+  s.commit("c");
+  crash_with_leader_last(s, {3});
+  s.machine(1).disk.restore(snapshot);
+  start_one_by_one(s);
+  s.await_leader(1);
+  s.commit("d");
+  s.require_log(first + "bcd");
+}
+
+void follower_is_ahead_after_power_loss(Script& s) {
+  s.create({{"flush.messages", std::to_string(INT64_MAX)}});
+  s.commit("ab");
+  s.machine(1).disk.faults.loses_page_cache = true;
+  crash_with_leader_last(s, {2, 3}, CrashKind::kProcessKill);
+  start_one_by_one(s);
+  s.await_leader(1);
+  s.require_log("ab");
+}
+
+void diverged_snapshot_withdraws(Script& s) {
+  s.create();
+  s.commit("a");
+  s.cut(1, {2, 3});
+  s.append(1, "xyz");
+  const SimDisk::FilePtr snapshot = s.machine(1).disk.back_up();
+  s.move_leader(2);
+  s.await_isr({2, 3});
+  s.mend(1, {2, 3});
+  s.await_healthy();
+  s.move_leader(1);
+  s.commit("b");
+  crash_with_leader_last(s);
+  s.machine(1).disk.restore(snapshot);
+  start_one_by_one(s);
+  await_withdrawal_of_first(s);
+  s.shut_down(1);
+  start_one_by_one(s, {1});
+  s.controller.elect(s.route, {.any_replica = true});
+  s.await_leader(2);
+  s.require_log("ab");
+}
+
+void leader_that_cannot_copy_withdraws(Script& s) {
+  s.create();
+  s.commit("a");
+  const SimDisk::FilePtr snapshot = s.machine(1).disk.back_up();
+  s.commit("b");
+  s.commit("c");
+  crash_with_leader_last(s);
+  s.machine(1).disk.restore(snapshot);
+  start_one_by_one(s, {2, 3});
+  for (const int32_t id : {2, 3}) s.make_unreadable(id, 1);
+  s.start(1);
+  await_withdrawal_of_first(s);
+}
+
+// Broker 2 has the latest epoch, but "b" was committed after that epoch.
+void uncommitted_epoch_is_not_ahead(Script& s) {
+  s.create();
+  s.commit("a");
+  s.cut(2, {1, 3});
+  s.append(1, "b");
+  s.move_leader(2);
+  s.append(2, "xy");
+  s.crash(2, CrashKind::kProcessKill);
+  s.move_leader(1);
+  s.await("the commit", [&] { return s.try_read(1, 0) == "ab"; });
+  crash_with_leader_last(s, {3});
+  s.mend(2, {1, 3});
+  start_one_by_one(s);
+  s.await_leader(1);
+  s.require_log("ab");
+}
+
+void empty_replica_leads_when_all_are_lost(Script& s) {
+  s.create();
+  s.commit("a");
+  crash_with_leader_last(s);
+  for (const int32_t id : kBrokerIds) s.machine(id).disk.wipe();
+  start_one_by_one(s);
+  s.run_for(10 * kSecond);
+  s.require(s.state().leader == -1, "no empty replica leads by default");
+  s.shut_down(3);
+  s.controller.unclean_in_file = s.world.chance(0.5);
+  if (!s.controller.unclean_in_file)
+    s.controller.configure(ConfigOwner::kTopic, s.route.topic, {{kAllowUnclean, "true"}});
+  s.run_for(15 * kSecond);
+  s.require(s.state().leader == -1, "no empty replica leads while a broker cannot report");
+  s.start(3);
+  s.await_healthy();
+  s.commit("b");
+  s.require_log("b");
+}
+
+void lost_replica_continues_after_remote(Script& s) {
+  s.controller.create_topic(s.route.topic, {{1}},
+                            {{"remote.storage.enable", "true"},
+                             {"retention.ms", "-1"},
+                             {"local.retention.ms", "500"},
+                             {"internal.segment.bytes", "150"},
+                             {kAllowUnclean, "true"}});
+  s.await_leader(1);
+  for (const char* letter : {"a", "b", "c"}) s.commit(letter);
+  s.await("the uploads", [&] { return s.replica(1, s.route)->log().local_log_start_offset() == 3; });
+  s.shut_down(1);
+  s.machine(1).disk.wipe();
+  s.start(1);
+  s.await_leader(1);
+  s.commit("d");
+  s.crash(1, CrashKind::kPowerLoss);
+  s.start(1);
+  s.await_leader(1);
+  std::string found;
+  s.await("all records", [&] { return (found += s.try_read(1, std::ssize(found)).value_or("")).size() >= 4; });
+  s.require(found == "abcd", "the log continues after its remote segments, but it has " + found);
+}
+
+}  // namespace
+
+std::vector<DirectedCase> recovery_cases() {
+  return {
+      {"snapshot_leader_copies", snapshot_leader_copies},
+      {"follower_is_ahead_after_power_loss", follower_is_ahead_after_power_loss},
+      {"diverged_snapshot_withdraws", diverged_snapshot_withdraws},
+      {"leader_that_cannot_copy_withdraws", leader_that_cannot_copy_withdraws},
+      {"uncommitted_epoch_is_not_ahead", uncommitted_epoch_is_not_ahead},
+      {"empty_replica_leads_when_all_are_lost", empty_replica_leads_when_all_are_lost},
+      {.name = "lost_replica_continues_after_remote", .run = lost_replica_continues_after_remote, .tiered = true},
+  };
+}
 
 }  // namespace pelton::sim

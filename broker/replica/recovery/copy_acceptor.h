@@ -1,0 +1,48 @@
+// CopyAcceptor makes a copy electable although it is unverified, missing or damaged. One shard owns it.
+//
+// For a log that is offline, it only writes the files that an operator could write, and LogReloader finds them.
+#pragma once
+
+#include <cstddef>
+#include <optional>
+#include <set>
+
+#include "broker/core/common/notices.h"
+#include "broker/core/metadata/replica_key.h"
+#include "broker/core/shard/lifetime.h"
+#include "broker/replica/recovery/copy_report.h"
+#include "storage/log/remote_prefix.h"
+
+namespace pelton::broker {
+
+struct RemoteTier;
+
+class CopyAcceptor {
+ public:
+  // `remote` is null unless the broker enables tiering.
+  CopyAcceptor(BrokerShard& here, RemoteTier* remote);
+
+  // Makes one attempt, if the partition has no leader and the copy is still in this state. The caller repeats the call
+  // until the state changes, so a decision does not outlive its caller.
+  void accept(Partition& partition, CopyState state);
+  // Returns whether an attempt is in progress, or its log has yet to be loaded.
+  [[nodiscard]] bool is_accepting(const ReplicaKey& key) const { return accepting_.contains(key); }
+  // Call it when the replica's log has been opened or removed.
+  void forget(const ReplicaKey& key) { accepting_.erase(key); }
+
+ private:
+  [[nodiscard]] bool may_accept(Partition& partition, CopyState state) const;
+  void continue_after_remote(Partition& partition, CopyState state);
+  void install(Partition& partition, CopyState state, std::optional<storage::RemotePrefix> prefix);
+  void adopt(Partition& partition, std::optional<storage::RemotePrefix> prefix);
+
+  BrokerShard& here_;
+  RemoteTier* remote_;
+  std::set<ReplicaKey> accepting_;
+  size_t downloads_ = 0;
+  RepeatedNotice accepted_;
+  RepeatedNotice delayed_;
+  Lifetime lifetime_;
+};
+
+}  // namespace pelton::broker

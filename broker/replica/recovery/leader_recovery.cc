@@ -1,0 +1,182 @@
+#include "broker/replica/recovery/leader_recovery.h"
+
+#include <algorithm>
+#include <iterator>
+#include <utility>
+
+#include "broker/core/shard/broker_shard.h"
+#include "broker/replica/follower/follower_shard.h"
+#include "broker/replica/isr/isr_shard.h"
+#include "broker/replica/partition/partition_set.h"
+#include "broker/replica/partition/replica.h"
+
+namespace pelton::broker {
+namespace {
+
+constexpr uint64_t kRecoveryCheckNs = 25'000'000;
+constexpr uint64_t kAwaitReportsNs = 5'000'000'000;
+// For this time after its startup, a broker assumes that fenced brokers are starting too.
+constexpr uint64_t kAwaitStartingBrokersNs = 10'000'000'000;
+constexpr uint64_t kStalledCopyNs = 5'000'000'000;
+constexpr int kMaxStalledCopies = 3;
+
+enum class CopyRelation : uint8_t { kNotAhead, kContinues, kDiverges };
+
+CopyRelation relate_copy(Partition& leader, const CopyReport& other) {
+  using enum CopyRelation;
+  const LogEnd own = log_end_of(leader.log());
+  if (other.end.epoch < 0 || !other.end.is_ahead_of(own)) return kNotAhead;
+  if (own.offset == 0 || (other.common.leader_epoch == own.epoch && other.common.end_offset >= own.offset)) {
+    return kContinues;
+  }
+  int64_t fork = own.offset;
+  for (const int64_t end : {other.common.end_offset, leader.log().end_of_epoch(other.common.leader_epoch).end_offset}) {
+    if (end >= 0) fork = std::min(fork, end);
+  }
+  // A later epoch alone proves nothing. Its leader may have committed none of its records, and may have been replaced
+  // by a leader that wrote nothing. That replacement and its loss take two more epochs.
+  if (other.high_watermark <= fork && other.end.epoch < leader.leader_epoch() - 2) return kNotAhead;
+  return own.epoch < 0 ? kContinues : kDiverges;
+}
+
+}  // namespace
+
+LeaderRecovery::LeaderRecovery(BrokerShard& here, CopyQueries& queries, FollowerShard& followers, IsrShard& isr)
+    : here_(here),
+      queries_(queries),
+      followers_(followers),
+      isr_(isr),
+      copying_(here.shard.loop(), LogLevel::kInfo, "leaders on this shard first copy records from another replica"),
+      withdrawn_(here.shard.loop(), LogLevel::kError,
+                 "leaders on this shard have withdrawn; run 'pelton-cli partition elect --unclean'") {}
+
+void LeaderRecovery::on_unfenced() {
+  if (!first_unfenced_ns_) first_unfenced_ns_ = here_.shard.loop().now_ns();
+}
+
+void LeaderRecovery::watch(Partition& partition) {
+  if (!partition.replica()->recovering()) return;
+  attempts_.try_emplace({partition.topic_id(), partition.id().partition});
+  if (!timer_.active()) here_.start_timer(timer_, 0);
+}
+
+void LeaderRecovery::check() {
+  if (here_.stopping) return;
+  for (auto entry = attempts_.begin(); entry != attempts_.end();) {
+    Partition* partition = here_.partitions->find(entry->first.topic_id, entry->first.index);
+    const bool ended = partition == nullptr || partition->retired() || advance(*partition, entry->second);
+    entry = ended ? attempts_.erase(entry) : std::next(entry);
+  }
+  // The coordinators have not seen these elections yet.
+  if (std::exchange(has_new_leaders_, false)) here_.notify_catalog_applied();
+  if (!attempts_.empty()) here_.start_timer(timer_, kRecoveryCheckNs);
+}
+
+bool LeaderRecovery::advance(Partition& partition, Attempt& attempt) {
+  Replica& replica = *partition.replica();
+  if (!replica.recovering()) return true;
+  // ElectionGuard takes the leadership from such a replica.
+  if (!replica.condition().verified || partition.log().failed()) {
+    copy_from(partition, -1);
+    return true;
+  }
+  const PartitionInfo* info = metadata_of(here_, partition);
+  if (info == nullptr || info->leader_epoch != partition.leader_epoch() || replica.truncating()) return false;
+  if (attempt.leader_epoch != info->leader_epoch) attempt = {.leader_epoch = info->leader_epoch};
+  if (replica.recovery_source() >= 0) return check_copy(partition, attempt);
+  if (!attempt.survey) {
+    attempt.survey = std::make_unique<CopySurvey>();
+    attempt.deadline_ns = here_.shard.loop().now_ns() + kAwaitReportsNs;
+  }
+  attempt.survey->advance(here_, queries_, partition, *info);
+  if (std::ranges::any_of(info->replicas, [&](int32_t id) { return waits_for(attempt, id); })) return false;
+  return compare(partition, attempt);
+}
+
+bool LeaderRecovery::waits_for(const Attempt& attempt, int32_t broker) const {
+  if (broker == here_.config.node_id || attempt.survey->reports().contains(broker)) return false;
+  const uint64_t now_ns = here_.shard.loop().now_ns();
+  if (first_unfenced_ns_ && now_ns < *first_unfenced_ns_ + kAwaitStartingBrokersNs) return true;
+  return now_ns < attempt.deadline_ns && is_active_broker(here_, broker);
+}
+
+bool LeaderRecovery::compare(Partition& partition, Attempt& attempt) {
+  const std::unique_ptr<CopySurvey> survey = std::move(attempt.survey);
+  int32_t source = -1;
+  attempt.target = attempt.reached = log_end_of(partition.log());
+  for (const auto& [id, report] : survey->reports()) {
+    const CopyRelation relation = relate_copy(partition, report);
+    // On a page-cache topic, an ordinary power loss takes committed records too, and must not need an operator.
+    const bool counts =
+        relation == CopyRelation::kContinues || (report.state == CopyState::kUnknown && partition.config().synced());
+    if (counts && report.high_watermark > attempt.committed) {
+      attempt.committed = report.high_watermark;
+      attempt.committed_on = id;
+    }
+    // After a stall, another replica with the same end gets its turn.
+    const bool better =
+        attempt.stalls % 2 == 0 ? report.end.is_ahead_of(attempt.target) : !attempt.target.is_ahead_of(report.end);
+    if (relation == CopyRelation::kNotAhead || !better) continue;
+    source = id;
+    attempt.target = report.end;
+  }
+  if (source < 0) return conclude(partition, attempt);
+  if (relate_copy(partition, survey->reports().at(source)) == CopyRelation::kDiverges) {
+    return withdraw(partition, source, "the two logs have diverged");
+  }
+  if (attempt.stalls >= kMaxStalledCopies) return withdraw(partition, source, "copying them makes no progress");
+  copying_.tell("{} copies offsets {} to {} from broker {} before it leads", partition.id().directory_name(),
+                attempt.reached.offset, attempt.target.offset - 1, source);
+  // The source does not know the epochs in which this log was empty.
+  if (attempt.reached.offset == 0) partition.log().truncate(0);
+  attempt.deadline_ns = here_.shard.loop().now_ns() + kStalledCopyNs;
+  copy_from(partition, source);
+  return false;
+}
+
+bool LeaderRecovery::check_copy(Partition& partition, Attempt& attempt) {
+  const uint64_t now_ns = here_.shard.loop().now_ns();
+  const LogEnd own = log_end_of(partition.log());
+  if (!attempt.target.is_ahead_of(own) && partition.log().written_end().offset == own.offset) {
+    return conclude(partition, attempt);
+  }
+  if (own.offset > attempt.reached.offset) {
+    attempt.reached = own;
+    attempt.deadline_ns = now_ns + kStalledCopyNs;
+  } else if (now_ns >= attempt.deadline_ns) {
+    ++attempt.stalls;
+    copy_from(partition, -1);
+  }
+  return false;
+}
+
+bool LeaderRecovery::conclude(Partition& partition, const Attempt& attempt) {
+  if (attempt.committed > partition.log().next_offset()) {
+    return withdraw(partition, attempt.committed_on, "they are committed and cannot be copied from there");
+  }
+  copy_from(partition, -1);
+  partition.replica()->end_recovery(*here_.catalog->find(partition.topic_id()), *metadata_of(here_, partition));
+  isr_.check(partition);
+  has_new_leaders_ = true;
+  return true;
+}
+
+// The metadata records an unverified copy, so a restart does not let it lead either.
+bool LeaderRecovery::withdraw(Partition& partition, int32_t ahead, std::string_view obstacle) {
+  copy_from(partition, -1);
+  ReplicaCondition& condition = partition.replica()->condition();
+  condition.verified = condition.caught_up = false;
+  withdrawn_.tell(
+      "{} withdraws as leader: broker {} has records that it lacks, and {}. Run 'pelton-cli partition elect "
+      "--unclean' to elect the most complete replica",
+      partition.id().directory_name(), ahead, obstacle);
+  here_.partitions->announce_condition(partition);
+  return true;
+}
+
+void LeaderRecovery::copy_from(Partition& partition, int32_t source) {
+  partition.replica()->set_recovery_source(source);
+  followers_.assign(partition);
+}
+
+}  // namespace pelton::broker

@@ -1,0 +1,65 @@
+// LeaderRecovery compares the logs of one shard's uncleanly elected leaders with the other replicas. It then lets each
+// one lead, copy what it lacks, or withdraw (docs/design/replicas.md#unclean-elections).
+//
+// It has no timer while no replica is recovering.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string_view>
+
+#include "broker/core/common/notices.h"
+#include "broker/replica/recovery/copy_queries.h"
+
+namespace pelton::broker {
+
+class FollowerShard;
+class IsrShard;
+
+class LeaderRecovery {
+ public:
+  LeaderRecovery(BrokerShard& here, CopyQueries& queries, FollowerShard& followers, IsrShard& isr);
+
+  // Call it with each catalog in which this broker is unfenced.
+  void on_unfenced();
+  // Does nothing unless the replica is recovering.
+  void watch(Partition& partition);
+
+ private:
+  struct Attempt {
+    int32_t leader_epoch = -1;
+    std::unique_ptr<CopySurvey> survey;  // It is null during a copy.
+    uint64_t deadline_ns = 0;            // The survey ends at this time, and so does a copy without progress.
+    int stalls = 0;
+    LogEnd target;
+    LogEnd reached;
+    int64_t committed = -1;  // This is the highest high watermark of the replicas that were ahead.
+    int32_t committed_on = -1;
+  };
+
+  void check();
+  // These return whether the attempt has ended.
+  bool advance(Partition& partition, Attempt& attempt);
+  bool check_copy(Partition& partition, Attempt& attempt);
+  bool compare(Partition& partition, Attempt& attempt);
+  bool conclude(Partition& partition, const Attempt& attempt);
+  bool withdraw(Partition& partition, int32_t ahead, std::string_view obstacle);
+
+  [[nodiscard]] bool waits_for(const Attempt& attempt, int32_t broker) const;
+  void copy_from(Partition& partition, int32_t source);
+
+  BrokerShard& here_;
+  CopyQueries& queries_;
+  FollowerShard& followers_;
+  IsrShard& isr_;
+  std::map<ReplicaKey, Attempt> attempts_;
+  std::optional<uint64_t> first_unfenced_ns_;
+  bool has_new_leaders_ = false;
+  RepeatedNotice copying_;
+  RepeatedNotice withdrawn_;
+  Timer timer_ = Timer::bind<&LeaderRecovery::check>(this);
+};
+
+}  // namespace pelton::broker
