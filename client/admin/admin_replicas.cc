@@ -19,7 +19,9 @@
 #include "proto/messages/alter_replica_log_dirs.h"
 #include "proto/messages/describe_log_dirs.h"
 #include "proto/messages/elect_leaders.h"
+#include "proto/messages/list_offsets.h"
 #include "proto/messages/list_partition_reassignments.h"
+#include "proto/messages/offset_for_leader_epoch.h"
 
 namespace pelton::client {
 namespace {
@@ -110,6 +112,60 @@ Error add_tiered_replicas(const proto::DescribeLogDirsResponse& reply, std::map<
 
 Error check_replica_broker(int32_t id) {
   return id < 0 ? Error(ErrorCode::kInvalidArgument, "a broker id must not be negative") : Error();
+}
+
+using ReplicaCopies = std::map<TopicPartition, ReplicaCopy>;
+
+constexpr int32_t kAnyReplicaResponds = -2;
+constexpr int64_t kCopyEndQuery = -1;
+constexpr int64_t kNewestRecordQuery = -3;
+constexpr int16_t kFirstVersionWithNewestRecord = 7;
+
+// A broker that reports no copies still lists offsets. Its newest record has the last epoch if it is also the last one.
+void list_unreported_copies(detail::Call& call, int32_t broker, ReplicaCopies& copies, int64_t timestamp) {
+  using Request = proto::ListOffsetsRequest;
+  auto write = [&call, &copies, timestamp](int16_t, auto send) {
+    EntriesByTopic<Request::ListOffsetsTopic, Request::ListOffsetsPartition> entries;
+    for (const auto& [id, copy] : copies) {
+      if (Error error = entries.add(id, {id.partition, -1, timestamp})) return call.fail(error);
+    }
+    send(Request{.replica_id = proto::BrokerId{kAnyReplicaResponds}, .topics = entries.topics()});
+  };
+  auto read = [&call, &copies, broker, timestamp](const proto::ListOffsetsResponse& reply, int16_t version) {
+    for (const auto& topic : reply.topics) {
+      TopicPartition id{std::string(topic.name)};
+      for (const auto& row : topic.partitions) {
+        id.partition = row.partition_index;
+        const auto found = copies.find(id);
+        if (found == copies.end() || row.error_code != 0 || row.offset < 0) continue;
+        if (timestamp == kCopyEndQuery) found->second.end_offset = row.offset;
+        if (row.offset == found->second.end_offset - 1) found->second.last_epoch = std::max(row.leader_epoch, -1);
+      }
+    }
+    if (timestamp == kCopyEndQuery && version >= kFirstVersionWithNewestRecord) {
+      list_unreported_copies(call, broker, copies, kNewestRecordQuery);
+    }
+  };
+  call.request<Request, proto::ListOffsetsResponse>(broker, Request::kMaxVersion, write, read);
+}
+
+Error read_copies(const proto::OffsetForLeaderEpochResponse& reply, ReplicaCopies& copies) {
+  for (const auto& topic : reply.topics) {
+    TopicPartition id{std::string(topic.topic)};
+    for (const auto& row : topic.partitions) {
+      id.partition = row.partition;
+      const auto found = copies.find(id);
+      if (found == copies.end()) continue;
+      const auto code = static_cast<ErrorCode>(row.error_code);
+      if (code == ErrorCode::kClusterAuthorizationFailed || code == ErrorCode::kTopicAuthorizationFailed) {
+        return detail::broker_error(row.error_code, detail::partition_name(id));
+      }
+      if (row.copy_state <= 0 || row.copy_state > static_cast<int8_t>(CopyState::kBusy)) continue;
+      found->second = {static_cast<CopyState>(row.copy_state), std::max(row.last_epoch, -1),
+                       std::max<int64_t>(row.log_end_offset, -1), row.has_offline_directory};
+    }
+  }
+  return {};
 }
 
 }  // namespace
@@ -247,6 +303,36 @@ Expected<std::map<TopicPartition, TieredReplica>> Admin::describe_tiering(
     auto write = [&](int16_t, auto send) { send(Request{.topics = entries.topics()}); };
     auto read = [&](const Reply& reply, int16_t) {
       if (Error failure = add_tiered_replicas(reply, result)) call.fail(failure);
+    };
+    call.request<Request, Reply>(broker, Request::kMaxVersion, write, read);
+  });
+  if (error) return error;
+  return result;
+}
+
+Expected<ReplicaCopies> Admin::describe_copies(int32_t broker, const std::vector<TopicPartition>& partitions) {
+  std::map<TopicPartition, CopyState> none;
+  for (const TopicPartition& partition : partitions) none[partition] = CopyState::kUnknown;
+  return accept_copies(broker, none);
+}
+
+Expected<ReplicaCopies> Admin::accept_copies(int32_t broker, const std::map<TopicPartition, CopyState>& copies) {
+  using Request = proto::OffsetForLeaderEpochRequest;
+  using Reply = proto::OffsetForLeaderEpochResponse;
+  if (Error error = check_replica_broker(broker)) return error;
+  EntriesByTopic<Request::OffsetForLeaderTopic, Request::OffsetForLeaderPartition> entries;
+  ReplicaCopies result;
+  for (const auto& [id, state] : copies) {
+    if (Error error = entries.add(id, {id.partition, -1, -1, static_cast<int8_t>(state)})) return error;
+    result.try_emplace(id);
+  }
+  if (result.empty()) return result;
+  Error error = core_->caller().run({.timeout_ms = core_->timeout_ms(), .retries = false}, [&](detail::Call& call) {
+    auto write = [&](int16_t, auto send) { send(Request{.topics = entries.topics(), .describe_copies = true}); };
+    auto read = [&](const Reply& reply, int16_t) {
+      if (Error failure = read_copies(reply, result)) return call.fail(failure);
+      const auto is_unreported = [](const auto& entry) { return entry.second.state == CopyState::kUnknown; };
+      if (std::ranges::all_of(result, is_unreported)) list_unreported_copies(call, broker, result, kCopyEndQuery);
     };
     call.request<Request, Reply>(broker, Request::kMaxVersion, write, read);
   });

@@ -159,6 +159,8 @@ class Admin {
   Expected<std::vector<int32_t>> list_brokers();
   // Returns all topics, sorted by name.
   Expected<std::vector<TopicDescription>> list_topics();
+  // Returns the replicas whose broker or log directory is offline, for each partition that has any.
+  Expected<std::map<TopicPartition, std::vector<int32_t>>> list_offline_replicas();
   Expected<TopicDescription> describe_topic(const std::string& name);
   // Returns the settings that are set on the topic itself.
   Expected<std::map<std::string, std::string>> topic_configs(const std::string& name);
@@ -263,6 +265,13 @@ class Admin {
   // reports only their local sizes.
   Expected<std::map<TopicPartition, TieredReplica>> describe_tiering(int32_t broker,
                                                                      const std::vector<TopicPartition>& partitions);
+  // Describes the broker's copies of these partitions, which need no leader. The call makes no retries.
+  Expected<std::map<TopicPartition, ReplicaCopy>> describe_copies(int32_t broker,
+                                                                  const std::vector<TopicPartition>& partitions);
+  // Lets unverified, missing or damaged copies lead, which loses the records that they lack. The broker acts only if
+  // the partition has no leader and the copy still has the given state. Repeat the call until it returns kElectable.
+  Expected<std::map<TopicPartition, ReplicaCopy>> accept_copies(int32_t broker,
+                                                                const std::map<TopicPartition, CopyState>& copies);
   // Starts to move replicas to other directories of their broker. Naming a replica's present directory cancels its
   // move. A replica that does not exist yet gets REPLICA_NOT_AVAILABLE, and is later created in that directory.
   Expected<PartitionErrors> alter_replica_log_dirs(int32_t broker, const std::map<TopicPartition, std::string>& paths);

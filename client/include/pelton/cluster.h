@@ -68,6 +68,25 @@ struct TieredReplica {
   std::string last_error{};    // It is empty unless uploads or deletions are failing.
 };
 
+enum class CopyState : int8_t {
+  kUnknown = 0,  // The broker reports no state, as Apache Kafka does. Its log may still have a known end.
+  kElectable = 1,
+  kWithdrawn = 2,   // The copy becomes electable by itself while the partition has no leader.
+  kUnverified = 3,  // The copy is old or unfinished.
+  kMissing = 4,
+  kDamaged = 5,  // The log does not load.
+  kOffline = 6,
+  kBusy = 7,  // The state is changing.
+};
+
+// What one broker has of a partition. The numbers are -1 if they are unknown.
+struct ReplicaCopy {
+  CopyState state = CopyState::kUnknown;
+  int32_t last_epoch = -1;  // It is the leader epoch of the last batch.
+  int64_t end_offset = -1;
+  bool has_offline_directory = false;  // That directory of the broker may hold another copy.
+};
+
 struct LogDirDescription {
   std::string path;
   bool online = true;

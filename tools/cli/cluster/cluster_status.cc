@@ -85,6 +85,10 @@ class StatusReport {
                               counts[Health::kOffline], counts[Health::kBelowMinIsr],
                               counts[Health::kUnderReplicated]));
     }
+    if (std::ranges::any_of(unhealthy, [](const PartitionState* each) { return each->leader < 0; })) {
+      add_problem(
+          "Some partitions have no leader. Start their brokers, or run 'pelton-cli partition elect --unclean'.");
+    }
     const int64_t reassigning = std::ranges::count_if(cluster_.partitions, &PartitionState::reassigning);
     add_table(health_table(cluster_, unhealthy));
     if (reassigning > 0) add_table(fmt::format("Reassignments in progress: {}\n", reassigning));

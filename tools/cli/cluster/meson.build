@@ -7,4 +7,5 @@ cli_cluster_sources = files(
   'move_runner.cc',
   'move_throttle.cc',
   'partition_elect.cc',
+  'unclean_election.cc',
 )

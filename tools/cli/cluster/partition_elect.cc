@@ -11,35 +11,26 @@
 #include "tools/cli/cluster/cluster_commands.h"
 #include "tools/cli/cluster/move_runner.h"
 #include "tools/cli/cluster/partition_selection.h"
+#include "tools/cli/cluster/unclean_election.h"
 #include "tools/cli/operations/cluster_format.h"
 #include "tools/cli/operations/cluster_reader.h"
 
 namespace pelton::cli {
 namespace {
 
-Error confirm_unclean(const Arguments& arguments, const PartitionList& partitions) {
-  TableRows rows = {{"PARTITION", "REPLICAS"}};
-  for (const PartitionState* each : partitions) rows.push_back({partition_label(each->id), ids_text(each->replicas)});
-  return confirm(arguments,
-                 fmt::format("This lets out-of-sync replicas lead {}. The records that they lack are lost.",
-                             count_text(partitions.size(), "partition")),
-                 table(std::move(rows)));
-}
-
-Expected<client::PartitionErrors> hold_elections(client::Admin& admin, const ClusterState& cluster,
-                                                 const PartitionList& partitions, bool unclean) {
+Expected<client::PartitionErrors> elect_preferred(client::Admin& admin, const ClusterState& cluster,
+                                                  const PartitionList& partitions) {
   client::PartitionErrors errors;
   std::vector<client::TopicPartition> batch;
   for (const PartitionState* partition : partitions) {
     // The controller would elect a dead broker until its session expires.
-    if (Error down = unclean ? Error() : check_up(cluster, partition->replicas.front())) {
+    if (Error down = check_up(cluster, partition->replicas.front())) {
       errors[partition->id] = down;
     } else {
       batch.push_back(partition->id);
     }
     if (batch.size() < kPartitionsPerRequest && partition != partitions.back()) continue;
-    auto result =
-        admin.elect_leaders(unclean ? client::ElectionType::kUnclean : client::ElectionType::kPreferred, batch);
+    auto result = admin.elect_leaders(client::ElectionType::kPreferred, batch);
     if (!result) return explain_denial(result.error(), "Alter on the cluster");
     errors.merge(*result);
     batch.clear();
@@ -48,7 +39,7 @@ Expected<client::PartitionErrors> hold_elections(client::Admin& admin, const Clu
   return errors;
 }
 
-std::string elections_json(const PartitionList& partitions, const client::PartitionErrors& errors) {
+JsonObject elections_json(const PartitionList& partitions, const client::PartitionErrors& errors) {
   std::vector<std::string> elected, failed;
   for (const PartitionState* partition : partitions) {
     JsonObject object = partition_object(partition->id);
@@ -56,7 +47,7 @@ std::string elections_json(const PartitionList& partitions, const client::Partit
     if (error != errors.end()) object.bytes("error", error->second.message());
     (error == errors.end() ? elected : failed).push_back(object.text());
   }
-  return JsonObject().raw("elected", json_array(elected)).raw("failed", json_array(failed)).line();
+  return JsonObject().raw("elected", json_array(elected)).raw("failed", json_array(failed));
 }
 
 std::string elections_text(const PartitionList& partitions, const client::PartitionErrors& errors) {
@@ -66,9 +57,19 @@ std::string elections_text(const PartitionList& partitions, const client::Partit
   return fmt::format("Elected {}.\n{}", count_text(partitions.size() - errors.size(), "leader"), short_table(rows));
 }
 
+Expected<client::PartitionErrors> elect_unclean(const Arguments& arguments, UncleanElection& election, size_t count) {
+  if (count == 0) return client::PartitionErrors();
+  election.plan();
+  const std::string plan = fmt::format("This lets out-of-sync replicas lead {}. The records that they lack are lost.",
+                                       count_text(count, "partition"));
+  if (Error error = confirm(arguments, plan, election.plan_table())) return error;
+  return election.execute();
+}
+
 Error run_partition_elect(Arguments& arguments) {
   const PartitionSelection selection(arguments);
   const bool unclean = arguments.has("--unclean");
+  if (!unclean && arguments.has("--force")) arguments.fail("--force needs --unclean");
   auto admin = cluster_admin(Clients(arguments));
   if (!admin) return admin.error();
   auto cluster = read_cluster(*admin, kNoReplicas);
@@ -81,11 +82,13 @@ Error run_partition_elect(Arguments& arguments) {
     if (unclean ? partition.leader < 0 : partition.leader != partition.replicas.front())
       partitions.push_back(&partition);
   }
-  if (Error error = unclean && !partitions.empty() ? confirm_unclean(arguments, partitions) : Error()) return error;
-  auto errors = hold_elections(*admin, *cluster, partitions, unclean);
+  UncleanElection election(*admin, *cluster, unclean ? partitions : PartitionList(), arguments.has("--force"));
+  const auto errors =
+      unclean ? elect_unclean(arguments, election, partitions.size()) : elect_preferred(*admin, *cluster, partitions);
   if (!errors) return errors.error();
-  if (Error error = print((arguments.has("--json") ? elections_json : elections_text)(partitions, *errors)))
-    return error;
+  JsonObject json = elections_json(partitions, *errors);
+  if (unclean) json.raw("replicas", election.plan_json());
+  if (Error error = print(arguments.has("--json") ? json.line() : elections_text(partitions, *errors))) return error;
   if (errors->empty()) return {};
   return {ErrorCode::kLeaderNotAvailable, fmt::format("{} failed", count_text(errors->size(), "election"))};
 }
@@ -95,13 +98,14 @@ Error run_partition_elect(Arguments& arguments) {
 Command partition_elect_command() {
   return {
       .name = "partition elect",
-      .summary = "Elect the preferred leaders, or any replica for partitions without a leader.",
+      .summary = "Elect the preferred leaders, or the best replicas for partitions without a leader.",
       .positional = "--topic",
       .options =
           {
               {"--topic", "TOPIC[:N,N...]", "A topic whose leaders to elect (default: all).", true},
               {"--partition", "N", "Elect only the leader of this partition."},
-              {"--unclean", "", "Let an out-of-sync replica lead where there is no leader. This can lose records."},
+              {"--unclean", "", "Elect the most complete replica where there is no leader. This can lose records."},
+              {"--force", "", "Let an empty, old or damaged copy lead even if a better one may exist."},
               kYesOption,
               kJsonReportOption,
           },

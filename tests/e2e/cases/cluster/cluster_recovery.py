@@ -1,0 +1,104 @@
+"""Partitions that have lost all in-sync replicas, with a real controller and `partition elect --unclean`.
+
+The cluster simulation has more histories (tests/sim/cluster/recovery_cases.cc)."""
+
+import json
+import shutil
+
+from tests.e2e.case import await_log, case, expect, expect_equal
+from tests.e2e.cases.library.cli import _Tool
+from tests.support.cluster import own_cluster
+
+_PELTON = ("pelton",)
+_ELECT = "partition elect --unclean"
+_UNCLEAN = "unclean.leader.election.enable"
+_VALUES = [b"%02d" % number for number in range(30)]
+
+
+def _elect(cluster, *more, code=0):
+    return json.loads(_Tool("-b", cluster.bootstrap).run(_ELECT, "--yes", "--json", *more, code=code)[0])
+
+
+def _copies(result, topic):
+    return [(row["state"], row["last_epoch"], row["end_offset"]) for row in result["replicas"] if row["topic"] == topic]
+
+
+def _kill_with_broker_1_last(cluster, follower):
+    cluster.brokers[follower].kill9()
+    cluster.await_brokers([1])
+    cluster.brokers[1].kill9()
+
+
+@case(long=True, brokers=_PELTON)
+def last_leader_returns_empty(context):
+    cluster = own_cluster(context, 3, session_ms=2000, controller_overrides={_UNCLEAN: "true"})
+    tool = _Tool("-b", cluster.bootstrap)
+    for topic, replicas in {"wide": [1, 2, 3], "pair": [1, 2], "lone": [1]}.items():
+        cluster.create_topic(topic, [replicas], {"min.insync.replicas": 1 + (topic == "wide"), _UNCLEAN: "false"})
+        cluster.produce(topic, _VALUES[:10])
+    cluster.create_topic("automatic", [[1]])
+    cluster.produce("automatic", _VALUES[:10])
+    cluster.brokers[2].stop()
+    cluster.produce("wide", _VALUES[10:])
+    _kill_with_broker_1_last(cluster, 3)
+    shutil.rmtree(cluster.brokers[1].data_dir)
+    cluster.brokers[1].start()
+    expect_equal(cluster.produce("automatic", [b"new"]), 0, "the first offset with the controller's setting")
+
+    expect(_ELECT.encode() in tool.run("cluster status", code=4)[0], "the status does not name the command")
+    tool.fails(_ELECT, "cannot report")
+    tool.fails("partition elect --force", "--force needs --unclean", code=2)
+    (failure,) = _elect(cluster, "pair", code=1)["failed"]
+    expect("broker 2 cannot report" in failure["error"] and "--force" in failure["error"], f"the error is {failure}")
+    _elect(cluster, "pair", "--force")
+    expect_equal(cluster.produce("pair", [b"new"]), 0, "the first offset after --force")
+
+    cluster.start()
+    expect_equal(cluster.leaders("wide") + cluster.leaders("lone"), [-1, -1], "the leaders before the command")
+    result = _elect(cluster)
+    expect_equal(_copies(result, "wide"), [("missing", -1, -1), ("online", 0, 10), ("online", 0, 30)], "the copies")
+    cluster.await_leader("wide", 3)
+    cluster.await_replicas("wide", [1, 2, 3])
+    cluster.await_in_sync()
+    expect_equal(cluster.read("wide"), _VALUES, "the records")
+    expect_equal(cluster.produce("lone", [b"new"]), 0, "the first offset of a sole replica")
+
+
+def _return_on_snapshot(context, cluster, stop):
+    node = cluster.brokers[1]
+    cluster.create_topic("t", [[1, 2]], {"min.insync.replicas": 1})
+    cluster.produce("t", _VALUES[:10])
+    node.pause()
+    snapshot = shutil.copytree(node.data_dir, context.folder("snapshot") / "data")
+    node.resume()
+    for value in _VALUES[10:]:
+        cluster.produce("t", [value])
+    stop(cluster.brokers[2])
+    cluster.await_isr("t", [1])
+    node.kill9()
+    shutil.rmtree(node.data_dir)
+    snapshot.rename(node.data_dir)
+    cluster.brokers[2].start()
+    node.start()
+
+
+@case(long=True, brokers=_PELTON)
+def snapshot_copies_without_eligible_leaders(context):
+    """The controller takes this election for a clean one."""
+    cluster = own_cluster(context, 2, format_arguments=["--feature", "eligible.leader.replicas.version=0"])
+    _return_on_snapshot(context, cluster, lambda node: node.kill9())
+    cluster.await_leader("t", 1)
+    cluster.await_in_sync()
+    expect_equal(cluster.read("t"), _VALUES, "the records")
+
+
+@case(long=True, brokers=_PELTON)
+def snapshot_withdraws_for_apache_kafka(context):
+    cluster = own_cluster(context, ["pelton", "kafka"])
+    _return_on_snapshot(context, cluster, lambda node: node.stop())
+    await_log(cluster.brokers[1], "t-0 withdraws as leader")
+    cluster.await_partition("t", lambda row: row["LeaderId"] == -1 and row["OfflineReplicas"] == [1], "no leader")
+    expect_equal(_copies(_elect(cluster), "t")[1][2], 30, "the end that Apache Kafka reports")
+    cluster.await_leader("t", 2)
+    cluster.await_in_sync()
+    expect_equal(cluster.read("t"), _VALUES, "the records")
