@@ -128,12 +128,14 @@ def restored_backup_does_not_lead(context):
 
 
 @contextlib.contextmanager
-def _on_small_disks(context, count):
-    """Yields a cluster whose brokers each have a file system of 32 MiB, and the paths of those file systems."""
-    cluster = own_cluster(context, count, {"log.segment.bytes": 1 << 20}, start=False)
+def on_small_disks(context, kinds, overrides=None):
+    """Yields a cluster whose Pelton brokers each have a file system of 32 MiB, and the paths of those file systems."""
+    cluster = own_cluster(context, kinds, {"log.segment.bytes": 1 << 20} | (overrides or {}), start=False)
     disks = []
     try:
         for node in cluster.brokers.values():
+            if node.kind != "pelton":
+                continue
             disk = context.folder("disk")
             if subprocess.run(["mount", "-t", "tmpfs", "-o", "size=32m", "none", disk], check=False).returncode != 0:
                 raise Impossible("no file system can be mounted")
@@ -158,7 +160,7 @@ def _fill(disk):
 def full_disks(context):
     """First the leader's disk is full, then a follower's, and then all of them."""
     large = [b"v" * 500_000]
-    with _on_small_disks(context, 3) as (cluster, disks):
+    with on_small_disks(context, 3) as (cluster, disks):
         cluster.create_topic("t", [[1, 2, 3]], {"min.insync.replicas": 1})
         _write(cluster, "t", large * 20)
         _fill(disks[0])
