@@ -316,6 +316,31 @@ Expected<ReplicaCopies> Admin::describe_copies(int32_t broker, const std::vector
   return accept_copies(broker, none);
 }
 
+Expected<std::vector<TopicPartition>> Admin::list_damaged_copies(int32_t broker,
+                                                                 const std::vector<TopicPartition>& partitions) {
+  using Request = proto::OffsetForLeaderEpochRequest;
+  using Reply = proto::OffsetForLeaderEpochResponse;
+  if (Error error = check_replica_broker(broker)) return error;
+  EntriesByTopic<Request::OffsetForLeaderTopic, Request::OffsetForLeaderPartition> entries;
+  for (const TopicPartition& id : partitions) {
+    if (Error error = entries.add(id, {id.partition, -1, -1})) return error;
+  }
+  std::vector<TopicPartition> damaged;
+  Error error = core_->caller().run({.timeout_ms = core_->timeout_ms(), .retries = false}, [&](detail::Call& call) {
+    auto write = [&](int16_t, auto send) { send(Request{.topics = entries.topics(), .describe_copies = true}); };
+    auto read = [&](const Reply& reply, int16_t) {
+      for (const auto& topic : reply.topics) {
+        for (const auto& row : topic.partitions) {
+          if (row.has_damage) damaged.push_back({std::string(topic.topic), row.partition});
+        }
+      }
+    };
+    call.request<Request, Reply>(broker, Request::kMaxVersion, write, read);
+  });
+  if (error) return error;
+  return damaged;
+}
+
 Expected<ReplicaCopies> Admin::accept_copies(int32_t broker, const std::map<TopicPartition, CopyState>& copies) {
   using Request = proto::OffsetForLeaderEpochRequest;
   using Reply = proto::OffsetForLeaderEpochResponse;

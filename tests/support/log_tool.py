@@ -23,6 +23,12 @@ def run(command, path, *options, code=0, wrapper=()):
     return text
 
 
+def cluster_status(bootstrap):
+    """Returns what `pelton-cli cluster status` prints, whatever its verdict."""
+    words = [built("tools/pelton-cli"), "-b", bootstrap, "cluster", "status"]
+    return subprocess.run(words, capture_output=True, text=True, timeout=120, check=False).stdout
+
+
 def contents(folder):
     return {path.relative_to(folder): path.read_bytes() for path in folder.rglob("*") if path.is_file()}
 

@@ -31,6 +31,7 @@ struct EpochSlot : FanOut<EpochSlot>::SlotBase {
   bool for_follower = false;
   ErrorCode error = ErrorCode::kNone;
   storage::EpochEnd end;
+  bool has_damage = false;  // A single node reports only this about its copy.
   CopyReport* copy = nullptr;  // It is set if the request asks for a report.
   CopyState accept = CopyState::kUnknown;
 };
@@ -45,6 +46,7 @@ bool look_up(BrokerShard& here, EpochSlot& slot) {
   slot.error = check_leader(partition, slot.current_leader_epoch);
   if (slot.error != ErrorCode::kNone) return true;
   slot.end = partition->log().end_of_epoch(slot.leader_epoch);
+  slot.has_damage = !partition->log().damage().empty();
   // A follower waits to reach this offset, but batches that are not written yet may still be dropped.
   if (slot.for_follower && slot.leader_epoch == partition->leader_epoch()) {
     slot.end.end_offset = std::min(slot.end.end_offset, partition->log().written_end().offset);
@@ -88,6 +90,7 @@ void respond(BrokerShard&, Request& request) {
       answer.error_code = static_cast<int16_t>(slot.error);
       answer.leader_epoch = slot.end.leader_epoch;
       answer.end_offset = slot.end.end_offset;
+      answer.has_damage = epochs.asked->describe_copies && slot.has_damage;
       if (slot.copy != nullptr) encode_copy(*slot.copy, answer);
     }
   }

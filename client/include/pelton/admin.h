@@ -268,6 +268,10 @@ class Admin {
   // Describes the broker's copies of these partitions, which need no leader. The call makes no retries.
   Expected<std::map<TopicPartition, ReplicaCopy>> describe_copies(int32_t broker,
                                                                   const std::vector<TopicPartition>& partitions);
+  // Returns those of the partitions in which the broker has found damaged batches. Apache Kafka reports none. The call
+  // makes no retries.
+  Expected<std::vector<TopicPartition>> list_damaged_copies(int32_t broker,
+                                                            const std::vector<TopicPartition>& partitions);
   // Lets unverified, missing or damaged copies lead, which loses the records that they lack. The broker acts only if
   // the partition has no leader and the copy still has the given state. Repeat the call until it returns kElectable.
   Expected<std::map<TopicPartition, ReplicaCopy>> accept_copies(int32_t broker,

@@ -128,6 +128,7 @@ Error run_cluster_status(Arguments& arguments) {
     if (!cluster) return cluster.error();
     auto unhealthy = [&](const PartitionState& partition) { return cluster->health(partition) != Health::kHealthy; };
     if (Error error = read_min_isr(admin, *cluster, unhealthy)) return error;
+    read_damage(admin, *cluster);
     if (Error error = read_controllers(admin, *cluster)) return error;
     StatusReport status(*cluster);
     for (const std::string& problem : cluster_problems(*cluster)) status.add_problem(problem);
@@ -145,7 +146,7 @@ Command cluster_status_command() {
       .name = "cluster status",
       .summary = "Show the brokers, the controllers and the unhealthy partitions.",
       .options = {kWaitOption, kJsonReportOption},
-      .notes = "The exit code is 4 if a node or a log directory is down, or if a replica is out of sync.",
+      .notes = "The exit code is 4 if a node or a log directory is down, or if a replica is out of sync or damaged.",
       .run = run_cluster_status,
   };
 }

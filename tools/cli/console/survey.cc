@@ -86,6 +86,7 @@ Expected<ClusterSurvey> survey_cluster(client::Admin& admin, const ClusterSurvey
   read_min_isr(admin, state, [&](const auto& each) { return state.health(each) == Health::kUnderReplicated; });
   const Error offsets_error = read_offsets(admin, survey);
   // This fails for a user who may not describe the cluster, which is no problem of the cluster.
+  read_damage(admin, state);
   read_controllers(admin, state);
   survey.problems = cluster_problems(state);
   if (offsets_error) survey.problems.push_back("Offsets are missing: " + offsets_error.message());

@@ -111,6 +111,21 @@ Error read_reassignments(client::Admin& admin, ClusterState& cluster) {
   return {};
 }
 
+void read_damage(client::Admin& admin, ClusterState& cluster) {
+  constexpr size_t kPartitionsPerRequest = 10'000;
+  for (auto& [id, broker] : cluster.brokers) {
+    for (auto next = cluster.partitions.begin(); broker.up() && next != cluster.partitions.end();) {
+      std::vector<client::TopicPartition> hosted;
+      for (; next != cluster.partitions.end() && hosted.size() < kPartitionsPerRequest; ++next) {
+        if (has_id(next->replicas, id)) hosted.push_back(next->id);
+      }
+      const auto damaged = admin.list_damaged_copies(id, hosted);
+      if (!damaged) break;
+      broker.damaged.insert(broker.damaged.end(), damaged->begin(), damaged->end());
+    }
+  }
+}
+
 Error read_controllers(client::Admin& admin, ClusterState& cluster) {
   auto quorum = admin.describe_quorum();
   // A cluster with ZooKeeper has no quorum. Its controller proves to be active by listing the reassignments.

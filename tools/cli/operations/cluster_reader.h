@@ -37,6 +37,8 @@ Expected<ClusterState> read_cluster(client::Admin& admin, const ListedReplicas& 
 void add_topics(ClusterState& cluster, std::vector<client::TopicDescription> topics);
 // This part needs the controllers.
 Error read_reassignments(client::Admin& admin, ClusterState& cluster);
+// Sets BrokerState::damaged for the brokers that can report it.
+void read_damage(client::Admin& admin, ClusterState& cluster);
 // Reads the quorum and the reassignments. A retriable error is stored in the state instead of being returned. Call this
 // last, because a request that waits for the controllers blocks the connection.
 Error read_controllers(client::Admin& admin, ClusterState& cluster);

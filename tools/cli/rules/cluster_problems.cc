@@ -22,6 +22,12 @@ std::vector<std::string> cluster_problems(const ClusterState& cluster) {
   }
   for (const auto& [id, broker] : cluster.brokers) {
     if (!broker.up()) problems.push_back(fmt::format("Broker {} is down: {}.", id, broker.down_reason));
+    if (!broker.damaged.empty()) {
+      problems.push_back(
+          fmt::format("Partitions with damaged batches on broker {}: {}, including {}-{}. If no other replica has "
+                      "those records, stop the broker and run 'pelton-cli log repair'.",
+                      id, broker.damaged.size(), broker.damaged.front().topic, broker.damaged.front().partition));
+    }
     for (const client::LogDirDescription& directory : broker.log_dirs) {
       if (!directory.online)
         problems.push_back(fmt::format("Directory {} of broker {} is offline.", directory.path, id));

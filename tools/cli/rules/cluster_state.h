@@ -24,6 +24,7 @@ struct BrokerState {
   std::string rack;
   std::string down_reason = "it is not registered";  // It is empty if the broker is unfenced and responds.
   std::vector<client::LogDirDescription> log_dirs;
+  std::vector<client::TopicPartition> damaged;
 
   [[nodiscard]] bool up() const { return down_reason.empty(); }
 };

@@ -51,6 +51,8 @@ def findings_are_repairable(context):
     await_equal(lambda: status.items(broker, "disks")[0]["damaged_partitions"], len(places), "the status page's count")
     warnings = {each["code"]: each["message"] for each in status.get(broker, "overview")["warnings"]}
     expect("log repair" in warnings["partitions_damaged"], f"{warnings}")
+    report = log_tool.cluster_status(broker.bootstrap)
+    expect("not healthy" in report and f"{len(places)}, including rot-0" in report, report)
     broker.stop()
     expect([path.read_bytes() for path in broker.segments("rot")] == before, "the broker has changed a segment")
 
