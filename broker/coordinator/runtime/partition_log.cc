@@ -1,6 +1,7 @@
 #include "broker/coordinator/runtime/partition_log.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "proto/records/batch.h"
 
@@ -29,9 +30,19 @@ size_t PartitionLog::max_batch_bytes() const {
 // no answer may be made of it.
 Status PartitionLog::read(int64_t offset, BatchVisitor& visitor) {
   int64_t committed = partition_.high_watermark().offset;
-  return partition_.log().for_each_batch(offset, [&](Bytes batch) {
-    return proto::BatchView(batch).next_offset() <= committed && visitor.visit(batch);
+  int64_t next = 0;
+  const Status outcome = partition_.log().for_each_batch(offset, [&](Bytes bytes) {
+    const proto::BatchView batch(bytes);
+    // A replicated log checks these batches itself. `offset` stays before the previous batch, which may be the bad one.
+    if (!partition_.is_replicated() &&
+        (batch.base_offset() < next || batch.next_offset() > next_offset() || batch.crc() != batch.computed_crc())) {
+      partition_.suspect_damage({offset, bytes.size()});
+    }
+    offset = std::max(offset, std::exchange(next, batch.next_offset()));
+    return next <= committed && visitor.visit(bytes);
   });
+  if (!outcome) partition_.suspect_damage({offset});
+  return outcome;
 }
 
 proto::ErrorCode PartitionLog::append(MutableBytes batch, int64_t now_ms, int16_t transaction_version) {

@@ -45,11 +45,12 @@ void VerifierShard::step(ReplicaKey key, const storage::LogDir& directory,
 }
 
 void VerifierShard::report(Partition& partition, storage::LogVerification& verification) {
+  const int64_t offset = verification.offset();
   const auto ranges = verification.finish(partition.log());
   if (!ranges) {
     skipped_.tell("Cannot verify {}: {}", verification.path(), to_string(ranges.error()));
-    // As after a read of a removed segment, the next load finds the gap.
-    if (ranges.error().code == ENOENT && partition.is_replicated()) partition.log().fail(ranges.error());
+    // The repair surveys the whole segment. On a single node, a removed file can still be put back.
+    if (ranges.error().code == ENOENT && partition.is_replicated()) partition.report_damage({offset, offset + 1});
     return;
   }
   if (ranges->empty()) return;
