@@ -12,7 +12,7 @@ constexpr size_t kWriteBytes = size_t{1} << 20;
 
 Status remove_cleaned_files(const CompactionPlan& plan, int64_t base_offset) {
   for (const char* suffix : kCleanedFiles) {
-    Status removed = plan.files->unlink(plan.path(base_offset, suffix) + kCleanedSuffix);
+    Status removed = plan.files->unlink(plan.path(base_offset, suffix) + plan.output_suffix);
     if (!removed && removed.error().code != ENOENT) return removed;
   }
   return {};
@@ -21,7 +21,7 @@ Status remove_cleaned_files(const CompactionPlan& plan, int64_t base_offset) {
 Result<std::unique_ptr<CleanedSegment>> CleanedSegment::create(const CompactionPlan& plan, int64_t base_offset,
                                                                RoundReport& report) {
   if (Status removed = remove_cleaned_files(plan, base_offset); !removed) return std::unexpected(removed.error());
-  std::string path = plan.path(base_offset, kLogSuffix) + kCleanedSuffix;
+  std::string path = plan.path(base_offset, kLogSuffix) + plan.output_suffix;
   Result<OpenFile> file = OpenFile::open(*plan.files, path, OpenMode::kCreateNew);
   if (!file) return std::unexpected(file.error());
   return std::make_unique<CleanedSegment>(plan, base_offset, report, std::move(*file));
@@ -60,6 +60,14 @@ Status CleanedSegment::append(const proto::BatchView& batch) {
   index(batch);
   buffer_.insert(buffer_.end(), batch.bytes().begin(), batch.bytes().end());
   return buffer_.size() < kWriteBytes ? Status() : write_buffer();
+}
+
+Status CleanedSegment::append_damaged(Bytes bytes) {
+  if (size_ + bytes.size() > plan_.max_segment_bytes) return sys_error(EFBIG);
+  size_ += bytes.size();
+  bytes_since_entry_ = UINT32_MAX;
+  buffer_.insert(buffer_.end(), bytes.begin(), bytes.end());
+  return write_buffer();
 }
 
 void CleanedSegment::defer(const proto::BatchView& batch) {

@@ -17,7 +17,6 @@
 
 namespace pelton::storage {
 
-inline constexpr const char* kCleanedSuffix = ".cleaned";
 inline constexpr std::array kCleanedFiles = {kLogSuffix, kOffsetIndexSuffix, kTimeIndexSuffix, kTransactionIndexSuffix};
 
 // Removes the .cleaned files with this base offset that exist.
@@ -31,6 +30,8 @@ class CleanedSegment {
   CleanedSegment(const CompactionPlan& plan, int64_t base_offset, RoundReport& report, OpenFile file);
 
   Status append(const proto::BatchView& batch);
+  // Appends bytes that are not batches. The next batch gets an index entry.
+  Status append_damaged(Bytes bytes);
   void append(const AbortedTransaction& aborted) { aborted_.append(aborted); }
   // Indexes a batch that has the same position in the source, without writing it. A segment that turns out to be
   // unchanged then costs no writes. Only valid before the first append() of a batch.
@@ -47,7 +48,7 @@ class CleanedSegment {
   bool has_aborted() const { return has_aborted_; }
 
  private:
-  std::string path(const char* suffix) const { return plan_.path(base_offset_, suffix) + kCleanedSuffix; }
+  std::string path(const char* suffix) const { return plan_.path(base_offset_, suffix) + plan_.output_suffix; }
   void index(const proto::BatchView& batch);
   Status write(MutableBytes bytes, uint64_t position);
   Status write_buffer();

@@ -20,6 +20,8 @@ namespace pelton::storage {
 
 struct SegmentSwap;  // segment_swap.h
 
+inline constexpr const char* kCleanedSuffix = ".cleaned";
+
 struct CompactionPlan {
   static constexpr int64_t kNeverMerged = -1;
   struct Source {
@@ -68,6 +70,7 @@ struct CompactionPlan {
   int64_t retention_ms = -1;  // It is -1 unless retention deletes the log's segments by time.
   uint32_t segment_bytes = 0;
   uint32_t segment_index_bytes = 0;
+  const char* output_suffix = kCleanedSuffix;  // CleanedSegment appends it to the names of its files.
 };
 
 }  // namespace pelton::storage

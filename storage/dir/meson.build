@@ -1,7 +1,6 @@
 sources = files(
   'disk_reserve.cc',
   'future_logs.cc',
-  'gap_fill.cc',
   'log_copy.cc',
   'log_dir.cc',
   'log_dir_names.cc',

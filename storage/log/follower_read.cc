@@ -101,6 +101,14 @@ FileSlice mark_gap(Log::Parts& log, const OffsetRange& rest, uint32_t max_bytes)
   return slice_in_memory(markers, {rest.end, rest.end, 0});
 }
 
+// Returns whether a survey has shown that this replica will never be able to read the range.
+bool is_lost(const Log::Parts& log, const OffsetRange& range) {
+  return !log.truncation && std::ranges::any_of(log.segments.holding(range.begin).damage, [&](const DamagedSpan& span) {
+    return span.first_offset <= range.begin && span.end_offset == range.end && !span.may_be_intact &&
+           span.corrected_front.empty();
+  });
+}
+
 Result<FileSlice> correct_slice(Log::Parts& log, FileSlice slice, int64_t offset) {
   const Result<bool> needed = needs_correction(log, slice);
   if (!needed) return std::unexpected(needed.error());
@@ -146,11 +154,14 @@ Result<FileSlice, proto::ErrorCode> Log::read_for_follower(int64_t offset, uint3
   // Apache Kafka's followers refuse more than segment.bytes at once, and a segment may be older than that limit.
   max_bytes = static_cast<uint32_t>(std::min<int64_t>(max_bytes, log.config.segment_bytes));
   if (unchecked) max_bytes = std::min(max_bytes, kMaxCheckedBytes);
+  const bool has_room = first_batch_whole || max_bytes >= proto::kBatchHeaderSize;
+  if (const std::optional<OffsetRange> bad = damage_from(offset); bad && bad->begin <= offset && is_lost(log, *bad)) {
+    return has_room ? mark_gap(log, {offset, bad->end}, max_bytes) : FileSlice();
+  }
   Result<FileSlice, proto::ErrorCode> read =
       LogReader(log).read(offset, max_bytes, log.offsets.written_end(), first_batch_whole, needed);
   if (!read) return read;
-  const bool has_room = first_batch_whole || max_bytes >= proto::kBatchHeaderSize;
-  if (const std::optional<OffsetRange> gap = gap_from(offset); gap && gap->begin <= offset) {
+  if (const std::optional<OffsetRange> gap = missing_from(offset); gap && gap->begin <= offset) {
     return has_room ? mark_gap(log, {offset, gap->end}, max_bytes) : FileSlice();
   }
   const bool may_be_gap = read->length == 0 && has_room && offset < log.offsets.written_end().offset;
@@ -161,7 +172,7 @@ Result<FileSlice, proto::ErrorCode> Log::read_for_follower(int64_t offset, uint3
   }
   if (!may_be_gap && (read->length == 0 || !unchecked)) return read;
   Result<FileSlice> slice = may_be_gap ? fill_gap_at_end(log, offset) : correct_slice(log, std::move(*read), offset);
-  if (!slice) return LogReader(log).unreadable(slice.error());
+  if (!slice) return LogReader(log).unreadable(log.segments.holding(offset), slice.error());
   return std::move(*slice);
 }
 

@@ -8,7 +8,7 @@ namespace pelton::storage {
 
 void LoadedLog::take_from(Log::Parts& log) {
   for (const auto& segment : log.segments) {
-    segments.push_back({segment->base_offset(), segment->size(), segment->transactions_checked});
+    segments.push_back({segment->base_offset(), segment->size(), segment->transactions_checked, segment->damage});
   }
   epochs = log.epochs.history();
   producers = std::move(log.producers);
@@ -27,6 +27,7 @@ void LoadedLog::move_into(Log::Parts& log) {
     segment->set_size(info.size);
     segment->set_name_durable();
     segment->transactions_checked = info.transactions_checked;
+    segment->damage = info.damage;
     log.segments.push_back(std::move(segment));
   }
   log.epochs.replace(std::move(epochs));

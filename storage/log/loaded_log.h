@@ -23,6 +23,7 @@ struct LoadedLog {
     int64_t base_offset = 0;
     uint64_t size = 0;
     bool transactions_checked = false;
+    std::vector<DamagedSpan> damage;
   };
 
   // Takes the state from the worker's log, whose index entries must be in their files.

@@ -104,21 +104,9 @@ std::optional<SysError> Log::refusal() const {
   if (parts_->state.failed()) return parts_->state.failure();
   return parts_->state.suspension();
 }
-bool Log::has_any_file(std::span<const FileFd> files) const {
-  return std::ranges::any_of(parts_->segments, [&](const auto& segment) {
-    return segment->is_open() && std::ranges::binary_search(files, segment->file().value_or(-1));
-  });
-}
 bool Log::offline() const { return parts_->state.offline(); }
 bool Log::unopened() const { return parts_->state.unopened(); }
 int64_t Log::recovery_point() const { return parts_->sync.recovery_point(); }
-
-std::optional<OffsetRange> Log::gap_from(int64_t offset) const {
-  const int64_t start = parts_->local_start();
-  const auto gap = std::ranges::upper_bound(findings_.gaps, std::max(offset, start), {}, &OffsetRange::end);
-  if (gap == findings_.gaps.end()) return std::nullopt;
-  return OffsetRange{std::max(gap->begin, start), gap->end};
-}
 
 Result<std::optional<TimestampSearch>, proto::ErrorCode> Log::search_timestamp(int64_t timestamp,
                                                                                const LogPosition& upper,
@@ -215,7 +203,9 @@ void Log::set_config(const LogConfig& config) {
 int Log::apply_retention(int64_t now_ms, int64_t high_watermark) {
   if (parts_->state.frozen()) return 1;
   if (directory_was_removed(*parts_)) parts_->fail({ENOENT});
-  return parts_->retention.apply(*parts_, now_ms, high_watermark);
+  const int steps = parts_->retention.apply(*parts_, now_ms, high_watermark);
+  forget_deleted_damage();
+  return steps;
 }
 
 void Log::look_at_retention(int64_t now_ms, int64_t high_watermark) {
@@ -224,7 +214,10 @@ void Log::look_at_retention(int64_t now_ms, int64_t high_watermark) {
   parts_->retention.prefetch(*parts_, now_ms, high_watermark);
 }
 
-void Log::set_log_start_offset(int64_t offset) { parts_->set_log_start_offset(offset); }
+void Log::set_log_start_offset(int64_t offset) {
+  parts_->set_log_start_offset(offset);
+  forget_deleted_damage();
+}
 
 void Log::set_remote_end(int64_t offset) {
   if (!parts_->truncation) parts_->remote_end = offset;

@@ -36,6 +36,12 @@ struct SegmentUpload;       // segment_upload.h
 struct ShardStorage;        // the shard's append queue, descriptor cache and io (shard_storage.h)
 struct TimestampSearch;     // timestamp_search.h
 
+struct OffsetRange {
+  int64_t begin = 0;
+  int64_t end = 0;
+  friend bool operator==(const OffsetRange&, const OffsetRange&) = default;
+};
+
 // Told by the append queue at the end of a turn and by sync completions; the partition implements it.
 class LogObserver {
  public:
@@ -48,8 +54,10 @@ class LogObserver {
   // A write or sync failed: nothing pending was made durable, the log takes no more appends. Never retried.
   virtual void on_log_failed(SysError error) = 0;
   // The disk did not give what a lookup asked for. Told from inside the lookup: the log is not to be changed here.
-  // A replicated log also reports damage and a lack of descriptors, for which says_disk_failed() is false.
+  // A replicated log also reports a lack of descriptors, for which says_disk_failed() is false.
   virtual void on_read_failed(SysError) {}
+  // A replicated log has met damage at these offsets. It may be inside a lookup, where only note_damage() is allowed.
+  virtual void report_damage(OffsetRange) {}
   // Log::truncate() or Log::restart_at() has finished. The ends of the log have moved and its start may have moved, in
   // either direction. Positions must be looked up again. The log must not be destroyed here.
   virtual void on_truncated() {}
@@ -93,22 +101,18 @@ enum class TransactionStanding {
   kUnknown,     // the coordinator has to know of the partition
 };
 
-struct OffsetRange {
-  int64_t begin = 0;
-  int64_t end = 0;
-  friend bool operator==(const OffsetRange&, const OffsetRange&) = default;
-};
-
 struct ClosedSegment {
   int64_t base_offset = 0;
   int64_t end_offset = 0;  // It is the base offset of the next segment.
   uint64_t size = 0;
 };
 
-// What the load of a replicated log has found out.
+// What the load of a replicated log has found out. Reports and repairs keep the ranges up to date.
 struct LoadFindings {
   std::vector<OffsetRange> gaps;  // The segments with these offsets are missing. The ranges ascend.
   std::vector<OffsetRange> gap_markers;  // These segments lie inside the gaps and hold only a gap marker.
+  std::vector<OffsetRange> damage;       // The batches with these offsets are invalid or unreadable. The ranges ascend.
+  bool skipped_damage = false;           // The producer state was built without damaged batches.
   bool adopted = false;           // An operator has accepted this copy as it is.
   int64_t modified_ms = 0;        // This is the time of the last write to a compacted log.
 };
@@ -149,7 +153,7 @@ class Log {
   // While it is true, appends and reads fail with retriable errors, retention and compaction do nothing, and
   // truncate(), restart_at() and set_log_start_offset() are ignored. begin_leader_epoch() takes effect at the new end.
   bool truncating() const;
-  // Counts the times that truncating() has become true. Work that was planned before such a change is out of date.
+  // Counts the truncations and the repairs of segments. Work that was planned before such a change is out of date.
   uint32_t truncations() const;
   // Returns the leader epoch of the last batch, which a follower sends as LastFetchedEpoch, or -1.
   int32_t latest_epoch() const;
@@ -186,16 +190,24 @@ class Log {
   bool failed() const;
   // What the disk said to an append that was refused in this turn; nullopt: none was, or not for that.
   std::optional<SysError> refusal() const;
-  // Returns whether one of the sorted descriptors is that of one of its segments. It visits every segment.
-  bool has_any_file(std::span<const FileFd> files) const;
+  // Returns the base offset of the first segment that has one of the sorted descriptors. It visits every segment.
+  std::optional<int64_t> find_file(std::span<const FileFd> files) const;
   // Its files are damaged or not there: it was failed from the start and gives nothing.
   bool offline() const;
   // Returns whether this object only holds the place of a log that has not been loaded yet (log_load.h). It is then
   // failed() and offline() too, and its offsets come from the checkpoints.
   bool unopened() const;
   const LoadFindings& findings() const { return findings_; }
-  // Returns the first range of missing segments that reaches beyond `offset`, without the offsets before the log start.
+  // These three return the first range that reaches beyond `offset`, without the offsets before the local log start.
+  std::optional<OffsetRange> missing_from(int64_t offset) const;
+  std::optional<OffsetRange> damage_from(int64_t offset) const;
+  // This one covers both kinds, but only in a replicated log.
   std::optional<OffsetRange> gap_from(int64_t offset) const;
+  const std::vector<OffsetRange>& damage() const { return findings_.damage; }
+  // Records a finding and returns true, unless the range overlaps a known one or is not in the log.
+  bool note_damage(OffsetRange range);
+  // Treats the error of a read that the caller has made near `offset` like that of a lookup.
+  void report_read_error(int64_t offset, SysError error);
   // From where on a start after a crash has to look at the batches.
   int64_t recovery_point() const;
 
@@ -341,10 +353,12 @@ class Log {
   friend class LogLoad;
   friend class LogMove;
   friend class LogRemoval;
+  friend class LogRepair;
   friend class LogVerification;
   using VisitBatch = bool (*)(void* visitor, Bytes batch);
   Status visit_batches(int64_t from_offset, void* visitor, VisitBatch visit);
 
+  void forget_deleted_damage();
   void start_truncation(int64_t offset, bool restart, KeepCut keep, std::shared_ptr<const RemotePrefix> prefix = {});
 
   std::unique_ptr<Parts> parts_;

@@ -14,6 +14,7 @@
 #include "storage/log/partition_files.h"
 #include "storage/log/recovery.h"
 #include "storage/log/remote_prefix.h"
+#include "storage/segment/damage_survey.h"
 #include "storage/segment/kept_files.h"
 
 namespace pelton::storage {
@@ -32,26 +33,44 @@ struct CutWorkspace {
   ShardStorage storage;
 };
 
+// No CRC covers the length or the base offset of a batch, so the next header has to confirm them.
+bool is_credible_end(FileSystem& files, FileFd file, uint64_t size, const BatchPlace& place) {
+  HeaderReader next(files, file, place.position + place.size, size);
+  const ReadStep step = next.just_next();
+  return step == ReadStep::kEnd || (step == ReadStep::kBatch && next.header().base_offset() > place.last_offset);
+}
+
 // Returns the end of the segment's last batch that lies wholly below `offset`.
-Result<std::optional<LogPosition>> end_of_batches_below(FileSystem& files, Segment& segment, int64_t offset) {
+Result<std::optional<LogPosition>> end_of_batches_below(FileSystem& files, Segment& segment, int64_t offset,
+                                                        int64_t segment_end) {
   const Result<FileFd> file = segment.file();
   const Result<uint64_t> size = file ? files.size(*file) : std::unexpected(file.error());
   if (!size) return std::unexpected(size.error());
   segment.set_size(*size);
   const Result<std::optional<BatchPlace>> located = segment.locate(offset - 1, *size);
-  if (!located) return std::unexpected(located.error());
-  if (const std::optional<BatchPlace>& place = *located; place && place->last_offset == offset - 1) {
+  if (const std::optional<BatchPlace> place = located.value_or(std::nullopt);
+      place && place->last_offset == offset - 1 && is_credible_end(files, *file, *size, *place)) {
     return LogPosition{offset, segment.base_offset(), place->position + place->size};
   }
-  // The offset is inside a batch or after a gap.
+  // The offset is inside a batch, after a gap or near damage.
+  DamageSurvey survey{
+      .path = segment.path(kLogSuffix), .size = *size, .limits = {segment.base_offset(), segment_end, segment_end}};
+  if (const Status surveyed = survey.step(files); !surveyed) return std::unexpected(surveyed.error());
   std::optional<LogPosition> end;
-  HeaderReader headers(files, *file, 0, *size);
+  IntactHeaders headers(files, *file, *size, survey.spans);
   ReadStep step = headers.next();
-  for (; step == ReadStep::kBatch && headers.header().last_offset() < offset; step = headers.next()) {
-    end = {headers.header().next_offset(), segment.base_offset(), headers.position() + headers.size()};
+  for (; step == ReadStep::kBatch && headers->header().last_offset() < offset; step = headers.next()) {
+    end = {headers->header().next_offset(), segment.base_offset(), headers->position() + headers->size()};
   }
-  if (step == ReadStep::kFailed) return std::unexpected(headers.error());
+  if (step == ReadStep::kFailed) return std::unexpected(headers->error());
   if (step == ReadStep::kBad) return sys_error(EBADMSG);
+  // Damaged batches below the offset stay for their repair. Without them, the log would end below committed records.
+  for (const DamagedSpan& span : survey.spans) {
+    if (span.first_offset >= offset || (end && span.end <= end->position)) continue;
+    const bool is_below = span.end_offset > span.first_offset && span.end_offset <= offset;
+    if (is_below) end = {span.end_offset, segment.base_offset(), span.end};
+    if (!is_below && span.may_be_intact) return sys_error(EIO);
+  }
   return end;
 }
 
@@ -72,6 +91,7 @@ LogCutter::LogCutter(Log::Parts& log, const CutRequest& request)
       producer_budget_(log.producers.hand_over_budget(log.storage)),
       epochs_(log.epochs.history()),
       log_start_offset_(log.offsets.start()),
+      log_end_offset_(log.offsets.next()),
       offset_(request.offset),
       restart_(request.restart),
       keep_(request.keep),
@@ -105,7 +125,8 @@ Status LogCutter::plan() {
   for (size_t i = found->segments.size(); i-- > 0 && !restart_ && !kept_end_;) {
     if (found->segments[i].base_offset >= offset_) continue;
     Segment segment(*scratch.descriptors, *scratch.index_blocks, directory, found->segments[i].base_offset);
-    const Result<std::optional<LogPosition>> end = end_of_batches_below(files_, segment, offset_);
+    const int64_t segment_end = i + 1 < found->segments.size() ? found->segments[i + 1].base_offset : log_end_offset_;
+    const Result<std::optional<LogPosition>> end = end_of_batches_below(files_, segment, offset_, segment_end);
     if (!end) return std::unexpected(end.error());
     kept_end_ = *end;
   }

@@ -61,6 +61,7 @@ class LogCutter {
   std::shared_ptr<ProducerBudget> producer_budget_;
   LeaderEpochs epochs_;
   int64_t log_start_offset_;
+  int64_t log_end_offset_;
   int64_t offset_;
   bool restart_;
   KeepCut keep_;

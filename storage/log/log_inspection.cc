@@ -13,6 +13,7 @@
 #include "storage/log/log_events.h"
 #include "storage/log/segment_scan.h"
 #include "storage/segment/batch_scanner.h"
+#include "storage/segment/damage_survey.h"
 #include "storage/segment/kept_files.h"
 
 namespace pelton::storage {
@@ -106,8 +107,11 @@ class Inspector {
 
   Result<Inspection> run() {
     if (load_.after_truncation) {
-      return Inspection{.recover_from = log_.segments.index_of(load_.recovery_point),
-                        .next_offset = log_.active().base_offset()};
+      const size_t first = log_.segments.index_of(load_.recovery_point);
+      const Result<bool> intact = tolerates_damage() ? looks_intact(first) : true;
+      if (!intact) return std::unexpected(intact.error());
+      if (const auto prefix = *intact ? ValidPrefix() : survey(first); !prefix) return std::unexpected(prefix.error());
+      return Inspection{.recover_from = first, .next_offset = log_.active().base_offset()};
     }
     Status done = request_.accept_loss ? check_from(0) : check_as_needed();
     if (done && log_.config.replicated && !found_.refusal) done = find_gaps();
@@ -120,9 +124,11 @@ class Inspector {
     if (Status checked = check_formats(); !checked || found_.refusal) return checked;
     bool clean = load_.clean && !request_.epochs_missing;
     if (clean) {
-      Result<std::optional<int64_t>> next = log_.active().next_offset();
+      Result<std::optional<int64_t>> next = indexed_end(log_.active());
       if (!next) return std::unexpected(next.error());
       clean = *next && **next >= load_.durable_offset;
+      // No CRC covers the base offset of the last batch.
+      if (clean && tolerates_damage() && load_.durable_offset > 0) clean = **next == load_.durable_offset;
       if (!*next) damaged_end_ = true;
       found_.next_offset = next->value_or(0);
     }
@@ -135,10 +141,70 @@ class Inspector {
     return {};
   }
 
+  // Another replica can replace what is damaged.
+  bool tolerates_damage() const { return log_.config.replicated && !request_.accept_loss; }
+
+  Result<bool> looks_intact(size_t index, uint64_t size = UINT64_MAX) {
+    Segment& segment = log_.segments[index];
+    return headers_look_intact(log_.files, segment, std::min(size, segment.size()),
+                               log_.segments.end_of(index, INT64_MAX), log_.epochs.history());
+  }
+
+  Result<std::optional<int64_t>> indexed_end(Segment& segment) const {
+    Result<std::optional<int64_t>> next = segment.next_offset();
+    if (!next && tolerates_damage() && (next.error().code == EIO || next.error().code == EBADMSG)) return std::nullopt;
+    return next;
+  }
+
+  // Records the damaged spans that the log can keep until their repair. The result ends before the first other one.
+  Result<ValidPrefix> survey(size_t index) {
+    Segment& segment = log_.segments[index];
+    const int64_t durable = load_.after_truncation ? log_.active().base_offset() : load_.durable_offset;
+    const int64_t end = log_.segments.end_of(index, INT64_MAX);
+    DamageSurvey found{.path = segment.path(kLogSuffix),
+                       .size = segment.size(),
+                       .limits = {segment.base_offset(), end, log_.segments.end_of(index, durable)},
+                       .epochs = log_.epochs.history(),
+                       .epochs_may_lag = !load_.clean && !load_.after_truncation};
+    if (Status surveyed = found.step(log_.files); !surveyed) return std::unexpected(surveyed.error());
+    segment.damage.clear();
+    ValidPrefix prefix{segment.size(), found.cursor->next_offset, {}};
+    for (const DamagedSpan& span : found.spans) {
+      const bool is_last = span.end == segment.size();
+      if (is_last && !found.foreign.empty()) return ValidPrefix{span.begin, span.first_offset, found.foreign};
+      // Elections and followers rely on the end of the log and its epoch, so a lost tail must not pass for damage.
+      const bool has_end = !is_last || end <= durable || span.has_headers || (load_.clean && !span.cut_short);
+      const bool was_durable = span.first_offset < std::min(span.end_offset, durable) && span.end_offset <= durable;
+      if (span.corrected_front.empty() && !(was_durable && has_end)) {
+        if (span.may_be_intact) return sys_error(EIO);
+        return ValidPrefix{span.begin, span.first_offset, {}};
+      }
+      segment.damage.push_back(span);
+      prefix.next_offset = std::max(prefix.next_offset, span.end_offset);
+    }
+    return prefix;
+  }
+
+  Result<ValidPrefix> look_past_damage(size_t index, Result<ValidPrefix> prefix) {
+    if (!prefix) return prefix.error().code == EIO ? survey(index) : prefix;
+    if (prefix->next_offset < load_.durable_offset && prefix->position < log_.segments[index].size()) {
+      return survey(index);
+    }
+    // A wrong epoch in a valid batch would corrupt the history that recovery builds.
+    const Result<bool> intact = looks_intact(index, prefix->position);
+    if (!intact) return std::unexpected(intact.error());
+    return *intact ? prefix : survey(index);
+  }
+
   Status check_formats() {
     for (const auto& segment : log_.segments) {
       ValidPrefix front{0, segment->base_offset(), {}};
       Result<std::string> format = other_magic(log_.files, *segment, front);
+      if (tolerates_damage() && (format ? !format->empty() : format.error().code == EIO)) {
+        format = survey(log_.segments.index_of(segment->base_offset())).transform([](const ValidPrefix& valid) {
+          return valid.position == 0 ? valid.unknown_format : std::string();
+        });
+      }
       if (!format) return std::unexpected(format.error());
       if (format->empty()) continue;
       front.unknown_format = std::move(*format);
@@ -193,6 +259,7 @@ class Inspector {
     Segment& segment = log_.segments[index];
     log_segment_recovery(log_, index);
     Result<ValidPrefix> prefix = valid_prefix(segment, first_offset);
+    if (tolerates_damage()) prefix = look_past_damage(index, std::move(prefix));
     if (!prefix) return std::unexpected(prefix.error());
     prefix_ = std::move(*prefix);
     ends_[index] = prefix_.next_offset;
@@ -268,7 +335,7 @@ class Inspector {
 
   // Returns whether the segment holds only a gap marker.
   Result<bool> note_gap_marker(Segment& segment) {
-    if (segment.size() != proto::kBatchHeaderSize) return false;
+    if (segment.size() != proto::kBatchHeaderSize || !segment.damage.empty()) return false;
     Result<FileFd> fd = segment.file();
     if (!fd) return std::unexpected(fd.error());
     HeaderReader headers(log_.files, *fd, 0, segment.size());
@@ -283,9 +350,12 @@ class Inspector {
   Status find_end(size_t index) {
     if (ends_.contains(index)) return {};
     Segment& segment = log_.segments[index];
-    Result<std::optional<int64_t>> next = segment.next_offset();
+    Result<std::optional<int64_t>> next = indexed_end(segment);
     if (!next && next.error().code != EBADMSG) return std::unexpected(next.error());
-    if (next && *next) {
+    // A wrong base offset in the last batch looks like a gap. Apache Kafka's compaction leaves too many to check.
+    const bool expects_gaps = log_.config.compact_policy && log_.home != nullptr && log_.home->inherited;
+    if (next && *next &&
+        (**next == log_.segments[index + 1].base_offset() || expects_gaps || looks_intact(index).value_or(false))) {
       ends_[index] = **next;
       return {};
     }

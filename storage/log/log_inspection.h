@@ -3,7 +3,8 @@
 // The first batch of every segment is checked for its format. After a clean shutdown, only the end of the last segment
 // is read besides. Otherwise every batch from the recovery point on is checked for size, magic, CRC and ascending
 // offsets, and so is every earlier segment whose indexes need rebuilding. In a replicated log, the end of every segment
-// is read too, in order to find segments that are missing.
+// is read too, in order to find segments that are missing, and damage in durable data is recorded in Segment::damage
+// instead of being refused.
 //
 // Owner shard: the log's. Blocking.
 #pragma once

@@ -10,9 +10,22 @@ using proto::ErrorCode;
 
 std::unexpected<ErrorCode> LogReader::unreadable(SysError error) {
   // Another replica may be able to serve what this one cannot.
-  const bool is_local = log_.config.replicated && (error.code == EBADMSG || is_transient(error));
+  const bool is_local = log_.config.replicated && is_transient(error);
   if (is_local || says_disk_failed(error)) log_.observer.on_read_failed(error);
   return std::unexpected(ErrorCode::kKafkaStorageError);
+}
+
+std::unexpected<ErrorCode> LogReader::unreadable(const Segment& segment, SysError error) {
+  return unreadable(suspect(segment, segment.base_offset(), error).error());
+}
+
+// One offset is enough, because the repair surveys the whole segment.
+std::unexpected<SysError> LogReader::suspect(const Segment& segment, int64_t offset, SysError error) {
+  if (log_.config.replicated && segment.damage.empty() && (error.code == EBADMSG || error.code == EIO)) {
+    offset = std::max({offset, segment.base_offset(), log_.local_start()});
+    log_.observer.report_damage({offset, offset + 1});
+  }
+  return std::unexpected(error);
 }
 
 uint64_t LogReader::readable_end(const Segment& segment, const LogPosition& upper) const {
@@ -33,12 +46,11 @@ Result<LogReader::Found> LogReader::find_batch(int64_t offset) {
   }
   for (size_t i = log_.segments.index_of(offset); i < log_.segments.size(); ++i) {
     if (i + 1 < log_.segments.size() && log_.segments[i].removed()) {
-      if (!log_.config.replicated) continue;
-      log_.fail({ENOENT});  // The next load finds the gap, and the replica then fills it.
-      return sys_error(ENOENT);
+      if (!log_.config.replicated || !log_.segments[i].damage.empty() || log_.segments[i].size() == 0) continue;
+      return suspect(log_.segments[i], offset, {EBADMSG});
     }
     Result<std::optional<BatchPlace>> place = log_.segments[i].locate(offset, log_.segments[i].written());
-    if (!place) return std::unexpected(place.error());
+    if (!place) return suspect(log_.segments[i], offset, place.error());
     if (*place) return Found{&log_.segments[i], **place};
   }
   return Found{};
@@ -63,6 +75,8 @@ Result<FileSlice, ErrorCode> LogReader::read(int64_t offset, uint32_t max_bytes,
   const BatchPlace& first = found->place;
   uint64_t end = readable_end(segment, upper);
   if (first.position + first.size > end) return slice;
+  const auto damaged = std::ranges::lower_bound(segment.damage, first.position + first.size, {}, &DamagedSpan::begin);
+  if (damaged != segment.damage.end()) end = std::min(end, damaged->begin);
   uint64_t limit = max_bytes;
   if (limit < first.size) {
     if (!first_batch_whole) return slice;
@@ -104,23 +118,45 @@ Status LogReader::visit_batches(int64_t from_offset, void* visitor, VisitBatch v
   if (log_.unmade) return {};
   int64_t from = std::max(from_offset, log_.offsets.start());
   for (size_t i = log_.segments.index_of(from); i < log_.segments.size(); ++i) {
-    Segment& segment = log_.segments[i];
-    Result<std::optional<BatchPlace>> start = segment.locate(from, segment.written());
-    if (!start) return std::unexpected(start.error());
-    if (!*start) continue;
-    Result<FileFd> file = segment.file();
-    if (!file) return std::unexpected(file.error());
-    // The visitor may read this or other logs: the file stays open.
-    SegmentPin pin(&segment);
-    BatchReader batches(log_.files, *file, (*start)->position, segment.written());
-    ReadStep step = batches.next();
-    for (; step == ReadStep::kBatch; step = batches.next()) {
-      if (!visit(visitor, batches.batch())) return {};
-    }
-    if (step == ReadStep::kFailed) return std::unexpected(batches.error());
-    if (step == ReadStep::kBad) return sys_error(EBADMSG);
+    const Result<bool> wants_more = visit_segment(i, from, visitor, visit);
+    if (!wants_more) return suspect(log_.segments[i], from, wants_more.error());
+    if (!*wants_more) break;
   }
   return {};
+}
+
+// A replicated log reports invalid batches, although the visitor still gets them. It checks one batch more than the
+// visitor takes, because only the neighbors reveal a wrong base offset.
+Result<bool> LogReader::visit_segment(size_t index, int64_t from, void* visitor, VisitBatch visit) {
+  Segment& segment = log_.segments[index];
+  const bool checks = log_.config.replicated;
+  if (checks && &segment != &log_.active() && segment.removed()) return sys_error(EBADMSG);
+  Result<std::optional<BatchPlace>> start = BatchPlace();
+  if (!checks || from > segment.base_offset()) start = segment.locate(from, segment.written());
+  if (!start) return std::unexpected(start.error());
+  if (!*start) return true;
+  Result<FileFd> file = segment.file();
+  if (!file) return std::unexpected(file.error());
+  // The visitor may read this or other logs: the file stays open.
+  SegmentPin pin(&segment);
+  BatchReader batches(log_.files, *file, (*start)->position, segment.written());
+  const int64_t end = log_.segments.end_of(index, log_.offsets.written_end().offset);
+  int64_t next = segment.base_offset();
+  bool wants_more = true;
+  ReadStep step = batches.next();
+  for (; step == ReadStep::kBatch; step = batches.next()) {
+    const proto::BatchView batch(batches.batch());
+    if (checks && (batch.base_offset() < next || batch.last_offset() >= end || batch.crc() != batch.computed_crc())) {
+      suspect(segment, from, {EBADMSG});
+    }
+    next = batch.next_offset();
+    if (!wants_more) return false;
+    wants_more = visit(visitor, batches.batch());
+    if (!wants_more && !checks) return false;
+  }
+  if (step == ReadStep::kFailed) return std::unexpected(batches.error());
+  if (step == ReadStep::kBad) return sys_error(EBADMSG);
+  return wants_more;
 }
 
 std::optional<LogPosition> LogReader::first_unstable(int64_t high_watermark) {

@@ -37,8 +37,12 @@ class LogReader {
       int64_t offset, const FileSlice& slice, std::optional<int64_t> upper = std::nullopt);
   // Returns the result of a lookup whose read has failed, and calls LogObserver::on_read_failed where it applies.
   std::unexpected<proto::ErrorCode> unreadable(SysError error);
+  std::unexpected<proto::ErrorCode> unreadable(const Segment& segment, SysError error);
+  // Returns the error of a read near `offset`, after reporting it if it shows new damage in a replicated log.
+  std::unexpected<SysError> suspect(const Segment& segment, int64_t offset, SysError error);
 
  private:
+  Result<bool> visit_segment(size_t index, int64_t from, void* visitor, VisitBatch visit);
   uint64_t readable_end(const Segment& segment, const LogPosition& upper) const;
   Result<int64_t> upper_bound_of(size_t index, uint64_t position);
   Result<TimestampSearch, proto::ErrorCode> make_search(Segment& segment, uint64_t position, uint64_t end,

@@ -151,11 +151,11 @@ Result<std::optional<TimestampSearch>, ErrorCode> LogReader::search_timestamp(in
     Result<TimeIndexEntry> largest = segment.largest_timestamp();
     if (largest && largest->timestamp < timestamp) continue;
     if (i + 1 < log_.segments.size() && segment.removed()) continue;
-    if (!largest) return unreadable(largest.error());
+    if (!largest) return unreadable(segment, largest.error());
     Result<uint64_t> by_time = segment.position_for_timestamp(timestamp);
     Result<uint64_t> start = position_of_start(segment, log_.offsets.start(), end);
-    if (!by_time) return unreadable(by_time.error());
-    if (!start) return unreadable(start.error());
+    if (!by_time) return unreadable(segment, by_time.error());
+    if (!start) return unreadable(segment, start.error());
     auto search = make_search(segment, std::max(*by_time, *start), end, timestamp);
     if (!search) return std::unexpected(search.error());
     return std::move(*search);
@@ -178,7 +178,7 @@ Result<std::optional<TimestampSearch>, ErrorCode> LogReader::search_max_timestam
     bool deleted = entry && entry->timestamp >= 0 && entry->offset < log_.offsets.start();
     if (deleted) entry = largest_from(log_.files, log_.segments[i], log_.offsets.start(), end);
     if (!entry && i + 1 < log_.segments.size() && log_.segments[i].removed()) continue;
-    if (!entry) return unreadable(entry.error());
+    if (!entry) return unreadable(log_.segments[i], entry.error());
     candidates.push_back({&log_.segments[i], end, *entry, false});
   }
   while (true) {
@@ -190,13 +190,13 @@ Result<std::optional<TimestampSearch>, ErrorCode> LogReader::search_max_timestam
       continue;
     }
     Result<std::optional<BatchPlace>> place = segment.locate(holder->largest.offset, holder->end);
-    if (!place) return unreadable(place.error());
+    if (!place) return unreadable(segment, place.error());
     if (!*place) return std::nullopt;
     Result<bool> any = has_records(log_.files, segment, **place);
-    if (!any) return unreadable(any.error());
+    if (!any) return unreadable(segment, any.error());
     if (!*any && !holder->of_records) {
       Result<TimeIndexEntry> entry = largest_of_records(log_.files, segment, log_.offsets.start(), holder->end);
-      if (!entry) return unreadable(entry.error());
+      if (!entry) return unreadable(segment, entry.error());
       holder->largest = *entry;
       holder->of_records = true;
       continue;

@@ -35,6 +35,8 @@ void Log::start_truncation(int64_t offset, bool restart, KeepCut keep, std::shar
     if (restart || gap.end >= offset) gap.end = markers.empty() ? gap.begin : markers.back().end;
   }
   std::erase_if(findings_.gaps, [](const OffsetRange& gap) { return gap.end <= gap.begin; });
+  std::erase_if(findings_.damage, [&](const OffsetRange& range) { return restart || range.begin >= offset; });
+  if (!findings_.damage.empty()) findings_.damage.back().end = std::min(findings_.damage.back().end, offset);
   ++log.truncations;
   log.remote_end = -1;
   log.derived_snapshot.reset();
@@ -189,6 +191,9 @@ void LogTruncation::finish() {
   log_.state.reopen();
   log_.set_mark();
   if (!cutter_->leftovers().empty()) storage.deletions->delete_files(std::move(cutter_->leftovers()), 0);
+  for (const DamagedSpan& span : log_.segments.holding(log_.offsets.next() - 1).damage) {
+    log_.observer.report_damage({span.first_offset, span.end_offset});
+  }
   log_.observer.on_truncated();
 }
 

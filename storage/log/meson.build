@@ -8,6 +8,7 @@ sources = files(
   'log.cc',
   'log_append.cc',
   'log_creation.cc',
+  'log_findings.cc',
   'log_read.cc',
   'log_replication.cc',
   'log_timestamps.cc',
@@ -36,10 +37,14 @@ units += {
   'log_cleanup' : files(
     'log_compaction.cc',
     'log_deletion.cc',
+    'log_repair.cc',
     'log_swap.cc',
     'log_verification.cc',
+    'range_copy.cc',
     'retention.cc',
+    'segment_install.cc',
     'segment_renames.cc',
+    'segment_splice.cc',
     'unlink_queue.cc',
   ),
 }

@@ -13,6 +13,7 @@
 #include "storage/file/open_file.h"
 #include "storage/format/checkpoint.h"
 #include "storage/format/tier_marker.h"
+#include "storage/segment/kept_files.h"
 #include "storage/segment/segment.h"
 
 namespace pelton::storage {
@@ -189,6 +190,7 @@ class Clearing {
       if (is_deleted_log(name)) found.deleted.push_back(*offset);
       std::string_view suffix = std::string_view(name).substr(kOffsetDigits);
       if (suffix == kSnapshotSuffix) found.snapshots.push_back(*offset);
+      if (suffix == kReplaySuffix) found.replays.push_back(*offset);
       if (suffix != kLogSuffix) continue;
       found.segments.push_back({*offset, names_.contains(segment_file_name(*offset, kOffsetIndexSuffix)),
                                 names_.contains(segment_file_name(*offset, kTimeIndexSuffix))});

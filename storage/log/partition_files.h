@@ -24,6 +24,7 @@ struct PartitionFiles {
   std::vector<SegmentFiles> segments;  // ascending
   std::vector<int64_t> snapshots;      // ascending
   std::vector<int64_t> deleted;        // base offsets of .log.deleted files, ascending
+  std::vector<int64_t> replays;        // These segments have a kReplaySuffix file. The offsets ascend.
   bool finished_swap = false;
   bool has_tier_marker = false;
   bool has_tier_guard = false;

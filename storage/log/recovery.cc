@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "reactor/base/log.h"
+#include "storage/file/lookup_files.h"
 #include "storage/format/checkpoint.h"
 #include "storage/format/tier_marker.h"
 #include "storage/journal/journal_replay.h"
@@ -14,6 +15,7 @@
 #include "storage/log/partition_files.h"
 #include "storage/log/segment_scan.h"
 #include "storage/producer/producer_snapshot.h"
+#include "storage/segment/damage_survey.h"
 #include "storage/segment/kept_files.h"
 #include "storage/segment/segment_rewrite.h"
 
@@ -32,6 +34,7 @@ class Loader {
     if (Loaded opened = open_segments(); !opened) return opened;
     if (Loaded read = load_epochs(); !read) return read;
     if (Status read = load_tier_marker(); !read) return failed(read.error());
+    include_replays();
     InspectionRequest request{
         .load = options_, .epochs_missing = epochs_missing_, .accept_loss = accept_loss_, .remote_end = remote_end_};
     Result<Inspection> found = inspect_log(parts_, files_, request);
@@ -45,6 +48,7 @@ class Loader {
     if (Loaded marked = mark_gaps(found->gaps); !marked) return marked;
     if (Status saved = renew_tier_marker(); !saved) return failed(saved.error());
     if (Loaded settled = settle(); !settled) return settled;
+    if (Status ended = end_replays(); !ended) return failed(ended.error());
     if (Status consumed = accept_loss_ ? consume_marker() : Status(); !consumed) return failed(consumed.error());
     if (Status noted = note_findings(*found); !noted) return failed(noted.error());
     delete_leftovers();
@@ -290,9 +294,45 @@ class Loader {
     if (found.refusal) {
       if (Loaded skipped = skip_lost_offsets(*found.refusal); !skipped) return skipped;
     }
+    if (Loaded marked = mark_skipped_damage(first); !marked) return marked;
     if (Status scanned = scan_from(first); !scanned) return failed(scanned.error());
     note_aborts(first);
     return finish_from(first);
+  }
+
+  void include_replays() {
+    if (options_.after_truncation) files_.replays.clear();
+    const auto first = std::ranges::lower_bound(files_.replays, oldest_base());
+    if (first == files_.replays.end()) return;
+    options_.clean = false;
+    options_.recovery_point = std::min(options_.recovery_point, *first);
+  }
+
+  // The scan that follows builds the producer state without the damaged batches.
+  Loaded mark_skipped_damage(size_t first) {
+    for (size_t i = first; i < parts_.segments.size(); ++i) {
+      const Segment& segment = parts_.segments[i];
+      if (segment.damage.empty()) continue;
+      skipped_damage_ = true;
+      if (std::erase(files_.replays, segment.base_offset()) > 0) continue;
+      Status marked = write_file_atomically(parts_.files, segment.path(kReplaySuffix), "");
+      if (!marked) return failed(marked.error());
+    }
+    // Appends must not depend on a damaged file.
+    return parts_.active().damage.empty() ? Loaded() : start_empty(parts_.offsets.next());
+  }
+
+  // The markers stay until the rebuilt files are durable.
+  Status end_replays() {
+    if (files_.replays.empty()) return {};
+    for (const SyncPath& path : parts_.storage.files->unsynced().take(*parts_.directory)) {
+      if (Status synced = sync_once(parts_.files, path); !synced) return synced;
+    }
+    for (const int64_t base : files_.replays) {
+      Status removed = parts_.files.unlink(parts_.path(segment_file_name(base, kReplaySuffix)));
+      if (!removed) return removed;
+    }
+    return {};
   }
 
   // Recovery is about to replace the snapshots and transaction indexes from this segment on.
@@ -410,6 +450,17 @@ class Loader {
     LoadFindings& findings = *options_.findings;
     findings.gaps = found.gaps;
     findings.gap_markers = found.gap_markers;
+    findings.skipped_damage = skipped_damage_;
+    findings.damage.clear();
+    for (const auto& segment : parts_.segments) {
+      for (const DamagedSpan& span : segment->damage) {
+        if (span.end_offset > parts_.local_start()) findings.damage.push_back({span.first_offset, span.end_offset});
+      }
+    }
+    if (!findings.damage.empty()) {
+      log_error("{} is damaged at offset {}. It is repaired from another replica if one has these records",
+                *parts_.directory, findings.damage.front().begin);
+    }
     findings.adopted = findings.adopted || has_marker || accept_loss_;
     // A recovery or a journal replay may have written to the segment.
     if (parts_.config.compact_policy && options_.clean) {
@@ -436,14 +487,15 @@ class Loader {
   Result<bool> epochs_reach(size_t first) {
     Result<FileFd> fd = parts_.segments[first].file();
     if (!fd) return std::unexpected(fd.error());
-    HeaderReader front(parts_.files, *fd, 0, parts_.segments[first].size());
-    if (front.next() == ReadStep::kBatch) return knows_epoch_of(front.header());
+    IntactHeaders front(parts_.files, *fd, parts_.segments[first].size(), parts_.segments[first].damage);
+    if (front.next() == ReadStep::kBatch) return knows_epoch_of(front->header());
     // The segment is empty or torn, so the last batch before it decides.
     while (first > 0 && parts_.segments[first - 1].size() == 0) --first;
     return first == 0 ? false : knows_last_epoch_of(parts_.segments[first - 1]);
   }
 
   Result<bool> knows_last_epoch_of(Segment& segment) {
+    if (!segment.damage.empty()) return false;
     Result<OffsetIndexEntry> indexed = segment.offset_index().last(segment.path(kOffsetIndexSuffix));
     // Damaged indexes have not been rebuilt yet.
     bool usable = indexed && indexed->position < segment.size() && segment.verify(*indexed).value_or(false);
@@ -551,6 +603,7 @@ class Loader {
   bool newer_epochs_ = false;  // The leader epoch file has a version that Pelton does not know.
   bool accept_loss_ = false;
   bool left_gap_ = false;
+  bool skipped_damage_ = false;
 };
 
 }  // namespace

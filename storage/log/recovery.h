@@ -4,6 +4,8 @@
 // storage, or a batch in an unknown format, the log does not open and keeps its files. Otherwise a torn tail is
 // truncated and logged, and indexes, producer state and leader epochs are rebuilt where they are in doubt.
 //
+// A replicated log opens despite damage between valid batches, and reports it in its findings.
+//
 // A file named kAcceptLossMarker in the partition's directory lets one load go ahead despite such damage.
 //
 // Nothing is synced here: what was read may be in the page cache only. It counts as synced all the same, since

@@ -38,6 +38,16 @@ std::unique_ptr<Segment> SegmentList::exchange(std::unique_ptr<Segment> segment)
   return std::exchange(segments_[index_of(base)], std::move(segment));
 }
 
+std::unique_ptr<Segment> SegmentList::insert(std::unique_ptr<Segment> segment, int64_t replaced) {
+  forget_batches_of_segments(replaced, replaced + 1);
+  if (holding(replaced).base_offset() == replaced) {
+    return std::exchange(segments_[index_of(replaced)], std::move(segment));
+  }
+  const auto place = std::ranges::upper_bound(segments_, segment->base_offset(), {}, &Segment::base_offset);
+  segments_.insert(place, std::move(segment));
+  return nullptr;
+}
+
 void SegmentList::merge(size_t count, int64_t end_offset, std::unique_ptr<Segment> merged) {
   const int64_t base = merged->base_offset();
   const auto first = segments_.begin() + static_cast<ptrdiff_t>(index_of(base));

@@ -44,6 +44,8 @@ class SegmentList {
   void push_back(std::unique_ptr<Segment> segment) { segments_.push_back(std::move(segment)); }
   // Replaces the segment that has the same base offset, and returns it.
   std::unique_ptr<Segment> exchange(std::unique_ptr<Segment> segment);
+  // Adds a closed segment. If one has the base offset `replaced`, that one is removed and returned.
+  std::unique_ptr<Segment> insert(std::unique_ptr<Segment> segment, int64_t replaced);
   // These three pass segments to the descriptor cache, which keeps them while they are pinned.
   void merge(size_t count, int64_t end_offset, std::unique_ptr<Segment> merged);
   void retire_oldest(size_t count);

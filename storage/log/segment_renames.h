@@ -38,7 +38,7 @@ struct NameChanges {
 
 class SegmentRenames {
  public:
-  enum class Purpose : uint8_t { kRetention, kRewrite, kSwap, kIndexes };
+  enum class Purpose : uint8_t { kRetention, kRewrite, kSwap, kIndexes, kRepair };
   // It runs on the worker, so it must own everything that it uses.
   using Work = std::move_only_function<Status(NameChanges& changes)>;
 

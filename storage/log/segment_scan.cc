@@ -6,6 +6,7 @@
 #include "reactor/base/log.h"
 #include "storage/format/checkpoint.h"
 #include "storage/log/transaction_check.h"
+#include "storage/segment/damage_survey.h"
 
 namespace pelton::storage {
 namespace {
@@ -36,7 +37,7 @@ bool tells_newest(FileSystem& files, FileFd file, Segment& segment, const TimeIn
 std::optional<int64_t> batch_with_unlisted_epoch(Log::Parts& parts, int64_t offset) {
   if (offset < parts.offsets.start()) return std::nullopt;
   Result<LogReader::Found> found = LogReader(parts).find_batch(offset);
-  if (!found || found->segment == nullptr) return std::nullopt;
+  if (!found || found->segment == nullptr || !found->segment->damage.empty()) return std::nullopt;
   Result<FileFd> file = found->segment->file();
   if (!file) return std::nullopt;
   HeaderReader headers(parts.files, *file, found->place.position, found->segment->written());
@@ -55,18 +56,21 @@ Status scan_segment(Log::Parts& parts, Segment& segment, ScanFor what) {
   if (Status reset = segment.reset_for_scan(what == ScanFor::kEverything); !reset) return reset;
   if (what == ScanFor::kEverything) parts.producers.begin_scan(parts, segment);
   SegmentPin pin(&segment);
-  HeaderReader headers(parts.files, *fd, 0, size);
+  LeaderEpochs* epochs = what == ScanFor::kEverything ? &parts.epochs.rewrite() : nullptr;
+  IntactHeaders headers(parts.files, *fd, size, segment.damage, epochs);
   std::vector<uint8_t> control;
   ReadStep step = headers.next();
   for (; step == ReadStep::kBatch; step = headers.next()) {
-    Result<proto::BatchView> batch = with_control_record(parts.files, *fd, headers, control);
+    Result<proto::BatchView> batch = with_control_record(parts.files, *fd, *headers, control);
     if (!batch) return std::unexpected(batch.error());
+    segment.skip_to(headers->position());
     Status taken = segment.note_append(*batch, parts.config.index_interval_bytes);
-    if (taken && what == ScanFor::kEverything) taken = take(parts, *batch, segment, headers.position());
+    if (taken && what == ScanFor::kEverything) taken = take(parts, *batch, segment, headers->position());
     if (taken) taken = segment.flush_indexes(false);
     if (!taken) return taken;
   }
-  if (step == ReadStep::kFailed) return std::unexpected(headers.error());
+  if (step == ReadStep::kFailed) return std::unexpected(headers->error());
+  segment.skip_to(size);
   return step == ReadStep::kEnd ? Status() : sys_error(EBADMSG);
 }
 
@@ -88,12 +92,12 @@ bool indexes_sound(FileSystem& files, Segment& segment) {
 Status take_epochs_from_headers(FileSystem& files, Segment& segment, LeaderEpochs& epochs) {
   Result<FileFd> file = segment.file();
   if (!file) return std::unexpected(file.error());
-  HeaderReader headers(files, *file, 0, segment.size());
+  IntactHeaders headers(files, *file, segment.size(), segment.damage, &epochs);
   ReadStep step = headers.next();
   for (; step == ReadStep::kBatch; step = headers.next()) {
-    epochs.assign(headers.header().partition_leader_epoch(), headers.header().base_offset());
+    epochs.assign(headers->header().partition_leader_epoch(), headers->header().base_offset());
   }
-  return step == ReadStep::kFailed ? Status(std::unexpected(headers.error())) : Status();
+  return step == ReadStep::kFailed ? Status(std::unexpected(headers->error())) : Status();
 }
 
 Status correct_leader_epochs(Log::Parts& parts) {

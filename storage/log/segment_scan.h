@@ -12,7 +12,7 @@ enum class ScanFor {
   kEverything,  // producer state, transaction index and leader epochs too
 };
 
-// Fills the segment's indexes again from its batches, all of which inspect_log() has found valid.
+// Fills the segment's indexes again from its batches, without those that inspect_log() has found damaged.
 Status scan_segment(Log::Parts& parts, Segment& segment, ScanFor what);
 
 // Whether the last entries of both indexes point at what is there, and no batch is newer than the time index knows.

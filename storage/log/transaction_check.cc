@@ -61,6 +61,7 @@ Result<SegmentAborts> replay_through(Log::Parts& log, size_t index, ProducerStat
 
 Status compare_with_batches(Log::Parts& log, size_t index) {
   Segment& segment = log.segments[index];
+  if (!segment.damage.empty()) return {};  // The repaired segment is checked again.
   auto indexed = segment.transaction_index().all(segment.path(kTransactionIndexSuffix));
   if (!indexed && indexed.error().code != EBADMSG) return std::unexpected(indexed.error());
   Result<SnapshotChoice> before = newest_snapshot(log, segment.base_offset());

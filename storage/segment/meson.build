@@ -1,5 +1,6 @@
 sources = files(
   'batch_scanner.cc',
+  'damage_survey.cc',
   'descriptor_cache.cc',
   'kept_files.cc',
   'read_windows.cc',

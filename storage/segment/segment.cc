@@ -177,6 +177,13 @@ Status Segment::note_append(const proto::BatchView& batch, int32_t index_interva
   return {};
 }
 
+void Segment::skip_to(uint64_t position) {
+  if (position == size_) return;
+  size_ = position;
+  bytes_since_index_entry_ = UINT32_MAX;
+  touched_ = true;
+}
+
 Segment::Standing Segment::standing() const {
   return {bytes_since_index_entry_,
           largest_,
@@ -297,6 +304,13 @@ Result<std::optional<BatchPlace>> Segment::locate(int64_t offset, uint64_t end) 
   Result<FileFd> fd = file();
   if (!fd) return std::unexpected(fd.error());
   const auto& [floor, next] = *entries;
+  // The search stays between two damaged spans.
+  const auto later = std::ranges::upper_bound(damage, offset, {}, &DamagedSpan::end_offset);
+  if (later != damage.end() && offset < later->first_offset) end = std::min(end, later->begin);
+  if (const uint64_t from = later == damage.begin() ? 0 : std::prev(later)->end; floor.position < from) {
+    if (from >= end) return std::nullopt;
+    return locate_from(*fd, {INT64_MAX, static_cast<uint32_t>(from)}, offset, end);
+  }
   // Batches larger than index.interval.bytes have an entry each, and who reads on asks for what follows one.
   if (next && offset == floor.offset + 1) {
     if (auto found = locate_at(*fd, *next, offset, end); !found || *found) return found;

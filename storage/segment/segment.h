@@ -20,6 +20,7 @@
 #include "storage/file/batch_reader.h"
 #include "storage/file/file_slice.h"
 #include "storage/file/log_config.h"
+#include "storage/format/leader_epochs.h"
 #include "storage/format/offset_index.h"
 #include "storage/format/time_index.h"
 #include "storage/format/transaction_index.h"
@@ -45,6 +46,22 @@ struct BatchPlace {
   uint64_t position = 0;
   uint32_t size = 0;
 };
+
+// Bytes of a segment that are not valid batches, and the offsets between their valid neighbors (damage_survey.h).
+struct DamagedSpan {
+  uint64_t begin = 0;
+  uint64_t end = 0;
+  int64_t first_offset = 0;
+  int64_t end_offset = 0;
+  // If it is set, the span is one batch with a valid CRC, which is intact with these first bytes.
+  std::vector<uint8_t> corrected_front;
+  std::vector<LeaderEpochEntry> epochs;
+  bool may_be_intact = false;  // The bytes could not be read, or have an unknown format.
+  bool has_headers = false;    // The batch headers agree with the neighbors.
+  bool cut_short = false;      // The file ends inside the first batch.
+};
+
+enum class SurveyState : uint8_t { kNone, kRunning, kDone };
 
 class ReadWindow;  // read_windows.h
 
@@ -170,6 +187,11 @@ class Segment : public ListHook<DescriptorTag> {
   bool transactions_checked = false;
   bool future_timestamp_logged = false;
   bool compaction_stop_logged = false;
+  // Only replicated logs set these two. The spans ascend, and lookups of other offsets do not touch them.
+  SurveyState survey = SurveyState::kNone;
+  std::vector<DamagedSpan> damage;
+  // Counts the damaged bytes up to `position` during a scan. The next batch gets an index entry.
+  void skip_to(uint64_t position);
 
   OffsetIndex& offset_index() { return offset_index_; }
   TimeIndex& time_index() { return time_index_; }

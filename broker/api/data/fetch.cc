@@ -21,6 +21,7 @@
 #include "broker/network/net/connection_set.h"
 #include "broker/replica/isr/isr_shard.h"
 #include "broker/replica/partition/partition_set.h"
+#include "broker/replica/partition/replica.h"
 #include "broker/security/auth/authorize.h"
 #include "broker/security/quota/connection_quota.h"
 
@@ -79,7 +80,7 @@ FoundTopic find_topic(BrokerShard& here, Request& request, const FetchState& fet
   const TopicInfo* info = fetch.by_id ? here.catalog->find(slot.topic_id) : here.catalog->find(slot.topic);
   if (fetch.by_id && info == nullptr) return std::unexpected(ErrorCode::kUnknownTopicId);
   std::string_view name = fetch.by_id ? info->name : slot.topic;
-  if (fetch.replica < 0 && !authorize(request, Operation::kRead, ResourceType::kTopic, name))
+  if (!fetch.may_replicate && !authorize(request, Operation::kRead, ResourceType::kTopic, name))
     return std::unexpected(ErrorCode::kTopicAuthorizationFailed);
   if (info == nullptr) return std::unexpected(ErrorCode::kUnknownTopicOrPartition);
   return info;
@@ -488,8 +489,10 @@ FetchState& begin(BrokerShard& here, Request& request, const FetchRequest& asked
   // A replica reads past the high watermark: for brokers only (CVE-2018-1288).
   fetch.replica = std::max(asked.replica_id.value, asked.replica_state.replica_id.value);
   if (asked.isolation_level == kReadCommitted) fetch.reads_to = ReadsTo::kLastStable;
-  if (fetch.replica >= 0) fetch.reads_to = ReadsTo::kLogEnd;
-  fetch.may_replicate = fetch.replica >= 0 && authorize_broker(request);
+  const bool repairs = asked.replica_state.replica_id.value == kDebuggingReplicaId &&
+                       asked.replica_state.replica_epoch >= 0 && here.config.cluster.has_other_brokers();
+  fetch.may_replicate = (fetch.replica >= 0 || repairs) && authorize_broker(request);
+  if (fetch.replica >= 0 || fetch.may_replicate) fetch.reads_to = ReadsTo::kLogEnd;
   if (fetch.may_replicate && request.quota != nullptr) std::exchange(request.quota, nullptr)->exempt();
   fetch.authorized_at = here.catalog->end_offset();
   fetch.home = here.shard.id();

@@ -33,7 +33,6 @@ constexpr int64_t kEarliestLocal = -4;
 constexpr int64_t kLatestTiered = -5;
 constexpr int64_t kEarliestPendingUpload = -6;
 constexpr int32_t kConsumer = -1;
-constexpr int32_t kDebuggingReplica = -2;  // It may query followers too.
 constexpr int16_t kFirstVersionWithNotAvailable = 5;
 
 struct OffsetSlot : FanOut<OffsetSlot>::SlotBase {
@@ -114,7 +113,7 @@ bool look_up_time(BrokerShard& here, OffsetSlot& slot, Partition& partition) {
 bool look_up(BrokerShard& here, OffsetSlot& slot) {
   Partition* partition = here.partitions->find(slot.topic_id, slot.index);
   const bool any_replica =
-      slot.replica_id == kDebuggingReplica || (partition != nullptr && supplies_leader(*partition, slot.replica_id));
+      slot.replica_id == kDebuggingReplicaId || (partition != nullptr && supplies_leader(*partition, slot.replica_id));
   slot.error = any_replica ? check_replica(partition, slot.current_leader_epoch)
                            : check_leader(partition, slot.current_leader_epoch);
   if (slot.error != ErrorCode::kNone) return true;

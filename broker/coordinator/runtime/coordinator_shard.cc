@@ -8,6 +8,7 @@
 #include "broker/coordinator/runtime/partition_log.h"
 #include "broker/core/shard/broker_shard.h"
 #include "broker/replica/partition/partition_set.h"
+#include "broker/replica/partition/replica.h"
 #include "reactor/base/backoff.h"
 #include "reactor/base/duration.h"
 #include "reactor/base/log.h"
@@ -27,6 +28,13 @@ CoordinatorShard::Found found_unless(CoordinatorPartition* runtime,
   ErrorCode error = runtime == nullptr ? ErrorCode::kNotCoordinator : (runtime->*error_of)();
   if (error != ErrorCode::kNone) return {.error = error};
   return {.machine = &runtime->machine(), .writer = runtime};
+}
+
+// A load past missing or damaged batches would bring back old state, so it waits while another replica may have them.
+bool waits_for_repair(Partition& source) {
+  if (!source.is_replicated() || !source.replica()->awaits_repair()) return false;
+  source.replica()->condition().gaps.reader_waits = true;
+  return true;
 }
 
 }  // namespace
@@ -219,13 +227,14 @@ void CoordinatorShard::load_some(Shard& /*shard*/) {
 }
 
 // Returns whether the next slice, and what the first append needs, are in memory. Otherwise load_some() runs again when
-// more of that is. The load itself reports errors.
+// more of that is. The load itself reports errors, but this read finds damage before any of it is replayed.
 bool CoordinatorShard::prefetch_slice(const CoordinatorPartition& partition, size_t budget) {
   const int32_t index = partition.partition_index();
   Partition* source = here_.partitions->find(coordinators_.at(index).topic_id, index);
   if (source == nullptr) return true;
   storage::Log& log = source->log();
-  return !prefetches_.reading(log.home()) && prefetches_.run(log.home(), [&] {
+  if (waits_for_repair(*source) || prefetches_.reading(log.home())) return false;
+  const bool cached = prefetches_.run(log.home(), [&] {
     if (!log.ready_for_append()) log.look_at_end();
     size_t bytes = 0;
     if (partition.load_offset() >= log.next_offset()) return;
@@ -234,6 +243,7 @@ bool CoordinatorShard::prefetch_slice(const CoordinatorPartition& partition, siz
       return bytes < budget;
     });
   });
+  return cached && !waits_for_repair(*source);
 }
 
 bool CoordinatorShard::load_slice(CoordinatorPartition& partition, size_t& budget) {

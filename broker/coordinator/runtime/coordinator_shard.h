@@ -101,6 +101,7 @@ class CoordinatorShard final : public CoordinatorHost, public ReplicaListener {
   };
 
   void on_replica_removed(Partition& partition) override;
+  void on_condition_changed(Partition& /*partition*/) override { load_more(); }
   void wants_flush(CoordinatorPartition& partition) override;
   void wants_reload(CoordinatorPartition& partition) override;
 

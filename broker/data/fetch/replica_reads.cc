@@ -1,6 +1,7 @@
 #include "broker/data/fetch/replica_reads.h"
 
 #include <algorithm>
+#include <optional>
 #include <string_view>
 
 #include "broker/replica/isr/isr_shard.h"
@@ -11,8 +12,22 @@ namespace pelton::broker {
 
 using proto::ErrorCode;
 
-ErrorCode check_reader(const BrokerShard& here, const Partition& partition, const FetchSlot& slot,
+// Any replica serves the repair of another one, which checks the batches against its own leader epochs. That reader
+// would take missing segments of a compacted log for the work of compaction.
+static ErrorCode check_repair_read(Partition& partition, int64_t offset) {
+  const storage::Log& log = partition.log();
+  const std::optional<storage::OffsetRange> bad =
+      partition.config().compact_policy ? log.gap_from(offset) : log.damage_from(offset);
+  if (!bad || offset < bad->begin) return ErrorCode::kNone;
+  const bool may_change = partition.replica()->condition().gaps.state == GapSearch::State::kSearching;
+  return may_change ? ErrorCode::kKafkaStorageError : ErrorCode::kCorruptMessage;
+}
+
+ErrorCode check_reader(const BrokerShard& here, Partition& partition, const FetchSlot& slot,
                        const DelayedFetch::Limits& limits) {
+  if (limits.follower < 0 && limits.reads_to == ReadsTo::kLogEnd) {
+    return check_repair_read(partition, slot.fetch_offset);
+  }
   if (partition.replica()->recovering()) return ErrorCode::kNotLeaderOrFollower;
   const bool for_leader = supplies_leader(partition, limits.follower);
   if (!serves_reads(partition, limits.leader_only && !for_leader)) return ErrorCode::kNotLeaderOrFollower;

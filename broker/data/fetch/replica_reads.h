@@ -10,7 +10,7 @@
 namespace pelton::broker {
 
 // Returns the error if this replica must not serve the reader.
-proto::ErrorCode check_reader(const BrokerShard& here, const Partition& partition, const FetchSlot& slot,
+proto::ErrorCode check_reader(const BrokerShard& here, Partition& partition, const FetchSlot& slot,
                               const DelayedFetch::Limits& limits);
 
 // Takes the slot's offset as the follower's progress. The slot must have passed all checks.

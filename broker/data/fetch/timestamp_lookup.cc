@@ -227,8 +227,12 @@ bool TimestampLookup::take_step() {
 
 // The partition is told of a disk that failed, as by lookups of its log.
 ErrorCode TimestampLookup::refused(SysError error) {
-  if (error.code == EBADMSG) return ErrorCode::kCorruptMessage;
   Partition* partition = here_.partitions->find(topic_id_, index_);
+  if (partition != nullptr && !cache_pin_ && search_) {
+    storage::Log& log = partition->log();
+    log.report_read_error(std::min(search_->segment_end, log.written_end().offset) - 1, error);
+  }
+  if (error.code == EBADMSG) return ErrorCode::kCorruptMessage;
   if (partition != nullptr && !cache_pin_ && storage::says_disk_failed(error)) partition->on_read_failed(error);
   return ErrorCode::kKafkaStorageError;
 }

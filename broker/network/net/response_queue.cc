@@ -157,7 +157,9 @@ void ResponseQueue::report_disk_failure(Reply& reply) {
   auto unread = std::ranges::find(reply.ranges(), fault.file, &ReplyRange::file);
   if (unread == reply.ranges().end() || unread->home == nullptr) return;
   const SysError error{fault.error};
-  if (!storage::says_disk_failed(error) || here_.disk_failures.report(here_, *unread->home, error)) return;
+  if (!storage::says_disk_failed(error)) return;
+  const bool repairable = error.code == EIO && here_.config.cluster.can_refill_logs();
+  if (!repairable && here_.disk_failures.report(here_, *unread->home, error)) return;
   here_.disk_failures.report_unreadable(here_, fault.file);
 }
 

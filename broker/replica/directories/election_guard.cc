@@ -14,10 +14,6 @@
 namespace pelton::broker {
 namespace {
 
-// A replica with missing segments leaves a partition without a leader this long, for brokers that are starting too.
-constexpr uint64_t kAwaitOtherReplicasNs = 15'000'000'000;
-// After a handover it stays away this long, so that a successor with the same gap hands over to a third replica.
-constexpr uint64_t kMinHandoverNs = 3'000'000'000;
 // Brokers that start together need this long to elect a leader for an unverified copy.
 constexpr uint64_t kLeaderlessGraceNs = 5'000'000'000;
 constexpr uint64_t kUncreatedGraceNs = 3'000'000'000;
@@ -111,17 +107,13 @@ ElectionGuard::Verdict ElectionGuard::judge_copy(Partition& partition, const Par
   if (partition.log().failed()) return judge_offline(partition, info);
   ReplicaCondition& condition = partition.replica()->condition();
   if (!condition.verified && !verify(partition, info)) return judge_unverified(partition, info);
-  // The repair of a gap must not write to a log that is switching directories.
-  const bool for_gaps = !move_target && partition.log().gap_from(0) && withdraws_for_gaps(condition.gaps, info);
   const IsrState* led = partition.replica()->isr_state();
   const bool steps_back = condition.impairment || (led != nullptr && led->handing_over());
-  if (!for_gaps && !(steps_back && has_successor(info))) {
+  if (!steps_back || !has_successor(info)) {
     // A successor can become active without a change of this partition.
     return {.electable = true, .check_again = condition.impairment.has_value()};
   }
-  Verdict verdict = withdraw(withdrawn_id(move_target.value_or(partition.log().home()->directory_id())), info);
-  verdict.check_again = for_gaps;
-  return verdict;
+  return withdraw(withdrawn_id(move_target.value_or(partition.log().home()->directory_id())), info);
 }
 
 ElectionGuard::Verdict ElectionGuard::judge_offline(Partition& partition, const PartitionInfo& info) {
@@ -129,6 +121,7 @@ ElectionGuard::Verdict ElectionGuard::judge_offline(Partition& partition, const 
   if (home != nullptr && !partition.replica()->condition().verified && vouches_for(info, home)) {
     return {.assign = kIncompleteDirectoryId};
   }
+  if (here_.shard.loop().now_ns() < partition.replica()->condition().gaps.reload_grace_ns) return {.check_again = true};
   if (is_electable(info)) {
     const bool is_current = home != nullptr && partition.replica()->condition().verified;
     return {.assign = offline_id(is_current ? home->directory_id() : info.directory)};
@@ -189,24 +182,6 @@ ElectionGuard::Verdict ElectionGuard::judge_unverified(Partition& partition, con
   if (follows(info) || vouches_for(info, partition.log().home())) return {.assign = kIncompleteDirectoryId};
   return {.assign = is_electable(info) ? std::optional(withdrawn_id(info.directory)) : std::nullopt,
           .check_again = awaits_leader};
-}
-
-// Only a leader serves a follower's fetches, so each other replica has to lead before it can supply the missing
-// offsets.
-bool ElectionGuard::withdraws_for_gaps(GapSearch& gaps, const PartitionInfo& info) const {
-  const uint64_t now_ns = here_.shard.loop().now_ns();
-  if (follows(info)) return !gaps.has_tried(info.leader) || now_ns < gaps.handover_ns + kMinHandoverNs;
-  if (info.leader < 0) {
-    const auto is_away = [&](int32_t id) { return id != here_.config.node_id && !is_active_broker(here_, id); };
-    return now_ns < gaps.found_ns + kAwaitOtherReplicasNs && std::ranges::any_of(info.replicas, is_away);
-  }
-  const auto is_untried = [&](int32_t broker) { return can_take_over(info, broker) && !gaps.has_tried(broker); };
-  if (std::ranges::none_of(info.isr, is_untried)) return false;
-  if (std::exchange(gaps.handover_epoch, info.leader_epoch) != info.leader_epoch) {
-    ++gaps.handovers;
-    gaps.handover_ns = now_ns;
-  }
-  return gaps.handovers <= info.replicas.size();
 }
 
 ElectionGuard::Verdict ElectionGuard::judge_uncreated(const ReplicaKey& key, const PartitionInfo& info) {

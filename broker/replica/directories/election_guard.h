@@ -44,7 +44,6 @@ class ElectionGuard {
   bool report_leaderless(Partition& partition, const PartitionInfo& info);
   Verdict withdraw(Uuid id, const PartitionInfo& info) const;
   bool verify(Partition& partition, const PartitionInfo& info);
-  bool withdraws_for_gaps(GapSearch& gaps, const PartitionInfo& info) const;
 
   [[nodiscard]] bool is_electable(const PartitionInfo& info) const;
   [[nodiscard]] bool vouches_for(const PartitionInfo& info, const storage::LogDir* home) const;

@@ -44,10 +44,6 @@ FollowedPartition::FollowedPartition(FollowerShard& shard, Partition& partition)
   waiter_.done = [](void* self, proto::ErrorCode error) { static_cast<FollowedPartition*>(self)->on_stored(error); };
 }
 
-FollowedPartition::~FollowedPartition() {
-  if (!repair_directory_.empty()) shard_.here_.storage.files->work().detach(repair_directory_, this);
-}
-
 void FollowedPartition::follow(Fetcher& fetcher, const Role& role) {
   const Role before = std::exchange(role_, role);
   const bool same = before.leader_epoch == role.leader_epoch && before.mode == role.mode;
@@ -67,7 +63,6 @@ void FollowedPartition::unfollow() {
   std::exchange(fetcher_, nullptr)->leave(*this);
   shard_.here_.shard.loop().timers().cancel(retry_);
   records_ = {};
-  repair_.reset();
   rebuild_wanted_.reset();
   rebuild_attempts_ = 0;
   leader_high_watermark_ = required_end_ = last_cut_offset_ = -1;
@@ -143,55 +138,11 @@ void FollowedPartition::on_epoch_end(int64_t offset) {
 void FollowedPartition::stand_by() {
   offered_end_ = partition_.log().next_offset();
   offered_epoch_ = -1;
-  const GapSearch& gaps = partition_.replica()->condition().gaps;
-  if (!repair_ && partition_.log().gap_from(0) && !gaps.has_tried(partition_.leader_id())) {
-    repair_ = std::make_unique<GapRepair>(partition_);
-  }
   // The leader's log start lets DeleteRecords free space on a full disk.
-  if (!repair_) return fetcher_->list_start(*this);
-  const std::optional<int64_t> offset = repair_->next_offset();
-  if (!offset) return write_repair();
-  repair_offset_ = *offset;
-  fetcher_->offer(*this);
-}
-
-void FollowedPartition::write_repair() {
-  fetcher_->withdraw(*this);
-  fetcher_->expect_partition();
-  repair_directory_ = partition_.log().directory();
-  shard_.here_.storage.files->work().run(repair_directory_, this, repair_->next_job(),
-                                         [this, last = !repair_->next_offset(), has_batches = repair_->has_batches()](
-                                             Status outcome) { on_repair_written(outcome, last, has_batches); });
-}
-
-// The replica may have been removed, or have got another role, while the job ran.
-void FollowedPartition::on_repair_written(Status outcome, bool last, bool has_batches) {
-  repair_directory_.clear();
-  if (shard_.find(topic_id(), index()) != this || partition_.retired()) return;
-  if (outcome && last && repair_ && repair_->leader_lacked_offsets()) {
-    partition_.replica()->condition().gaps.tried.push_back(partition_.leader_id());
-    shard_.here_.partitions->announce_condition(partition_);
-    log_error(
-        "Broker {} lacks some of the offsets that are missing in {} too. This replica serves the records that it has",
-        partition_.leader_id(), partition_.log().directory());
-  }
-  if (last || !outcome) repair_.reset();
-  if (last && has_batches) {
-    if (outcome) log_info("Copied missing segments of {} from its leader", partition_.id().directory_name());
-    return reload(/*expected=*/outcome.has_value());
-  }
-  if (!outcome && fetcher_ != nullptr) return back_off(proto::ErrorCode::kKafkaStorageError);
-  advance();
-}
-
-// Only a load finds new gaps and the segments that fill them.
-void FollowedPartition::reload(bool expected) {
-  partition_.replica()->condition().gaps.reloading = expected;
-  partition_.log().fail({ENOENT});
+  fetcher_->list_start(*this);
 }
 
 void FollowedPartition::request_refill(Refill reason) {
-  repair_.reset();
   fetcher_->withdraw(*this);
   partition_.replica()->condition().refill = reason;
   shard_.here_.partitions->announce_condition(partition_);
@@ -200,7 +151,7 @@ void FollowedPartition::request_refill(Refill reason) {
 void FollowedPartition::describe(proto::FetchRequest::FetchPartition& row) const {
   const ClusterConfig& config = shard_.here_.config.cluster;
   row.current_leader_epoch = role_.leader_epoch;
-  row.fetch_offset = repair_ ? repair_offset_ : std::max(offered_end_, min_fetch_offset_);
+  row.fetch_offset = std::max(offered_end_, min_fetch_offset_);
   row.last_fetched_epoch = offered_epoch_;
   row.log_start_offset = partition_.log().log_start_offset();
   row.partition_max_bytes = config.replica_fetch_max_bytes;
@@ -223,12 +174,6 @@ void FollowedPartition::on_fetched(const proto::FetchResponse::PartitionData& ro
   if (error == proto::ErrorCode::kOffsetMovedToTieredStorage && shard_.remote_ != nullptr) return on_moved_to_remote();
   if (error != proto::ErrorCode::kNone) return back_off(error);
   Bytes records = row.records.bytes;
-  if (repair_) {
-    shard_.counters_.bytes_in += records.size();
-    if (role_.throttled) shard_.throttle_.record(records.size());
-    if (!repair_->take(records, row.high_watermark)) return request_refill(Refill::kMissingSegments);
-    return repair_->next_offset() == repair_offset_ ? advance() : write_repair();
-  }
   if (row.diverging_epoch.epoch >= 0) return on_diverged(row.diverging_epoch);
   records = clip_gap_marker(records);
   const std::optional<Bytes> ordered =
@@ -290,7 +235,9 @@ void FollowedPartition::on_warmed() {
 
 void FollowedPartition::on_stored(proto::ErrorCode error) {
   release_response();
-  if (std::exchange(ends_in_gap_, false) && error == proto::ErrorCode::kNone) return reload(/*expected=*/true);
+  if (std::exchange(ends_in_gap_, false) && error == proto::ErrorCode::kNone) {
+    return partition_.replica()->reload_log(/*grace_ns=*/0);  // Only a load finds the new gap.
+  }
   if (fetcher_ == nullptr) return;
   if (error != proto::ErrorCode::kNone) return back_off(error);
   missed_deletions_.on_stored(partition_);
@@ -339,7 +286,7 @@ bool FollowedPartition::on_leader_end(int64_t offset) {
     on_epoch_end(offset);
     return false;
   }
-  if (repair_ || offset >= offered_end_) return true;
+  if (offset >= offered_end_) return true;
   cut(offset, /*restart=*/false, "ahead_of_leader");
   return false;
 }
@@ -347,10 +294,7 @@ bool FollowedPartition::on_leader_end(int64_t offset) {
 void FollowedPartition::on_leader_start(int64_t offset) {
   if (role_.mode == Mode::kWithdrawn) {
     if (is_current()) partition_.raise_log_start(std::min(offset, partition_.high_watermark().offset));
-    if (!repair_) return pause(ns_of_ms(kLogStartPollMs));
-    // If the leader's start does not explain the error, its log ends before the gap.
-    repair_->skip_to(offset > repair_offset_ ? offset : offered_end_);
-    return advance();
+    return pause(ns_of_ms(kLogStartPollMs));
   }
   if (offset > offered_end_) return cut(offset, /*restart=*/true, "behind_log_start");
   min_fetch_offset_ = 0;
@@ -358,7 +302,6 @@ void FollowedPartition::on_leader_start(int64_t offset) {
 }
 
 void FollowedPartition::on_moved_to_remote() {
-  if (repair_) return request_refill(Refill::kMissingSegments);
   if (shard_.remote_->metadata.segments({topic_id(), index()}) == nullptr) {
     return back_off(proto::ErrorCode::kOffsetMovedToTieredStorage);
   }

@@ -10,13 +10,11 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
-#include <string>
 #include <string_view>
 #include <vector>
 
 #include "broker/replica/follower/follower_session.h"
 #include "broker/replica/follower/follower_shard.h"
-#include "broker/replica/follower/gap_repair.h"
 #include "broker/replica/follower/missed_deletions.h"
 #include "broker/replica/partition/partition.h"
 #include "storage/log/cold_read.h"
@@ -34,7 +32,7 @@ class FollowedPartition final : public SessionMember, public ListHook<Fetcher> {
   enum class Mode : uint8_t {
     kFetching,
     kWaiting,    // The metadata has to change before the replica may do anything.
-    kWithdrawn,  // The replica stays out of the ISR. It only repairs its gaps and follows the leader's log start.
+    kWithdrawn,  // The replica stays out of the ISR. It only follows the leader's log start.
   };
   struct Role {
     int32_t leader_epoch = -1;
@@ -45,7 +43,6 @@ class FollowedPartition final : public SessionMember, public ListHook<Fetcher> {
   };
 
   FollowedPartition(FollowerShard& shard, Partition& partition);
-  ~FollowedPartition() override;
 
   void follow(Fetcher& fetcher, const Role& role);
   void unfollow();
@@ -74,15 +71,12 @@ class FollowedPartition final : public SessionMember, public ListHook<Fetcher> {
   [[nodiscard]] int64_t lag() const;
   [[nodiscard]] bool failing() const;
   [[nodiscard]] bool warming() const { return warming_; }
-  [[nodiscard]] bool waits_for_disk() const { return warming_ || waiter_.is_linked() || !repair_directory_.empty(); }
+  [[nodiscard]] bool waits_for_disk() const { return warming_ || waiter_.is_linked(); }
 
  private:
   void advance();
   void note_idle_fetches();
   void stand_by();
-  void write_repair();
-  void on_repair_written(Status outcome, bool last, bool has_batches);
-  void reload(bool expected);
   void request_refill(Refill reason);
   [[nodiscard]] bool is_current() const;
   [[nodiscard]] bool needs_required_end() const;
@@ -125,12 +119,9 @@ class FollowedPartition final : public SessionMember, public ListHook<Fetcher> {
   Timer retry_ = Timer::bind<&FollowedPartition::advance>(this);
   std::unique_ptr<storage::ColdRead> cold_;
   MissedDeletions missed_deletions_;
-  std::unique_ptr<GapRepair> repair_;
-  int64_t repair_offset_ = 0;
   uint32_t rebuild_attempts_ = 0;         // It is reset by a fetch that succeeds.
   bool rebuild_missed_object_ = false;    // One of those attempts has not found its object.
   std::shared_ptr<bool> rebuild_wanted_;  // A download holds it weakly.
-  std::string repair_directory_;          // It is set while a job of the repair is in flight.
 };
 
 }  // namespace pelton::broker

@@ -4,6 +4,7 @@
 
 #include "broker/core/shard/broker_shard.h"
 #include "broker/replica/follower/fetcher.h"
+#include "broker/replica/follower/log_healer.h"
 #include "broker/replica/partition/partition_set.h"
 #include "broker/replica/partition/replica.h"
 #include "reactor/base/duration.h"
@@ -30,9 +31,13 @@ FollowerShard::FollowerShard(BrokerShard& here, PeerShard& peers, ReplicationThr
     : here_(here),
       peers_(peers),
       throttle_(throttle),
-      failures_(here.shard.loop(), LogLevel::kWarn, "partitions cannot be replicated on this shard") {}
+      failures_(here.shard.loop(), LogLevel::kWarn, "partitions cannot be replicated on this shard"),
+      healer_(std::make_unique<LogHealer>(here, peers, counters_)) {}
 
-void FollowerShard::start() { here_.partitions->add_listener(*this); }
+void FollowerShard::start() {
+  here_.partitions->add_listener(*this);
+  here_.partitions->add_listener(*healer_);
+}
 
 FollowerShard::~FollowerShard() = default;
 
@@ -72,6 +77,7 @@ void FollowerShard::assign(Partition& partition) {
   const TopicInfo* topic = applied_ ? applied_->find(partition.topic_id()) : nullptr;
   const PartitionInfo* info = topic != nullptr ? topic->partition(partition.id().partition) : nullptr;
   if (stopped_ || info == nullptr || partition.retired()) return;
+  healer_->watch(partition);
   const int32_t self = here_.config.node_id;
   const int32_t source = info->leader == self ? partition.replica()->recovery_source() : info->leader;
   if (source < 0) {
@@ -126,6 +132,7 @@ void FollowerShard::collect() {
 
 void FollowerShard::stop() {
   stopped_ = true;
+  healer_->stop();
   for (auto& [key, followed] : partitions_) followed->unfollow();
   collect();
 }

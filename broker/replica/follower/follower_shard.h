@@ -25,6 +25,7 @@ class PeerShard;
 class CatalogSnapshot;
 class Fetcher;
 class FollowedPartition;
+class LogHealer;
 struct RemoteTier;
 
 struct FollowerCounters {
@@ -32,6 +33,7 @@ struct FollowerCounters {
   uint64_t bytes_in = 0;
   uint64_t truncations = 0;  // It includes restarts at the leader's log start.
   uint64_t truncations_below_high_watermark = 0;
+  uint64_t repaired_segments = 0;
 };
 
 struct FollowerStatus {
@@ -89,6 +91,7 @@ class FollowerShard final : public ClusterService, private ReplicaListener {
   std::shared_ptr<const CatalogSnapshot> applied_;
   FollowerCounters counters_;
   RepeatedNotice failures_;
+  std::unique_ptr<LogHealer> healer_;
   bool stopped_ = false;
   // The key is the leader and whether the topics are synced.
   std::map<std::pair<int32_t, bool>, std::unique_ptr<Fetcher>> fetchers_;

@@ -3,7 +3,8 @@ sources = files(
   'followed_partition.cc',
   'follower_session.cc',
   'follower_shard.cc',
-  'gap_repair.cc',
+  'log_healer.cc',
   'missed_deletions.cc',
   'remote_rebuild.cc',
+  'repair_round.cc',
 )

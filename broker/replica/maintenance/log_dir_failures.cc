@@ -44,7 +44,7 @@ bool LogDirFailures::report(BrokerShard& here, storage::LogDir& directory, SysEr
 }
 
 void LogDirFailures::report_unreadable(BrokerShard& here, FileFd file) {
-  if (here.config.cluster.can_refill_logs()) here.partitions->read_watch().report({&file, 1});
+  if (here.config.cluster.can_refill_logs()) here.partitions->read_watch().report({&file, 1}, /*hanging=*/false);
 }
 
 void LogDirFailures::report_full(BrokerShard& here, const storage::LogDir& directory, bool blocks_retention) {

@@ -299,9 +299,22 @@ void Partition::on_log_failed(SysError error) {
 
 void Partition::on_read_failed(SysError error) {
   if (owner_ == nullptr || retired_) return;
-  if (storage::says_disk_failed(error)) owner_->on_log_failed(*this, error);
-  if (replica_ && error.code == EBADMSG) replica_->condition().damaged = true;
+  // A bad sector is repaired, and must take neither its directory offline nor the ISR below its minimum.
+  if (replica_ && error.code == EIO) {
+    const IsrState* isr = replica_->isr_state();
+    if (isr == nullptr || isr->isr().size() <= isr->min_isr()) return;
+  } else if (storage::says_disk_failed(error)) {
+    owner_->on_log_failed(*this, error);
+  }
   owner_->report_impairment(*this, storage::is_transient(error) ? Impairment::kNoResources : Impairment::kUnreadable);
+}
+
+void Partition::report_damage(storage::OffsetRange range) {
+  if (owner_ == nullptr || retired_ || log_ == nullptr) return;
+  const bool is_first = !log_->gap_from(0);
+  if (!log_->note_damage(range)) return;
+  if (replica_) replica_->note_damage(is_first);
+  owner_->on_damaged(*this, range);
 }
 
 void Partition::on_truncated() { replica_->end_truncation(); }

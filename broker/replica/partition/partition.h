@@ -53,6 +53,7 @@ class PartitionOwner {
   virtual void on_disk_full(Partition& partition, bool blocks_retention) = 0;
   // It does nothing on a single node.
   virtual void report_impairment(Partition& partition, Impairment cause) = 0;
+  virtual void on_damaged(Partition& partition, storage::OffsetRange range) = 0;
   virtual void on_suspected(Partition& partition, const Suspicion& cause) = 0;
 
  protected:
@@ -164,6 +165,8 @@ class Partition final : public storage::LogObserver {
   void on_suspended(SysError error) override;
   void on_log_failed(SysError error) override;
   void on_read_failed(SysError error) override;
+  // Any layer may report a range, also on a single node. In a cluster it only has to touch the damaged segment.
+  void report_damage(storage::OffsetRange range) override;
   void on_truncated() override;
 
  private:

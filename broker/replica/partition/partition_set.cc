@@ -121,7 +121,9 @@ void PartitionSet::announce(Partition& partition) {
 void PartitionSet::set_unusable(const Partition& partition, bool unusable) {
   if (!is_internal_topic(partition.id().topic)) return;
   if (Partition* own = unusable ? find(partition.topic_id(), partition.id().partition) : nullptr) {
-    if (own->is_leader() && !own->log().failed()) report_impairment(*own, Impairment::kUnreadable);
+    // The repair of a known range decides about a handover.
+    const bool unexplained = !own->log().failed() && !own->log().gap_from(0);
+    if (own->is_leader() && unexplained) report_impairment(*own, Impairment::kUnreadable);
   }
   std::lock_guard guard(unusable_mutex_);
   if (unusable) {
@@ -226,6 +228,15 @@ void PartitionSet::report_impairment(Partition& partition, Impairment cause) {
 
 void PartitionSet::on_suspected(Partition& partition, const Suspicion& cause) {
   for (ReplicaListener* listener : listeners_) listener->on_suspected(partition, cause);
+}
+
+void PartitionSet::on_damaged(Partition& partition, storage::OffsetRange range) {
+  unread_.tell("{} is damaged or unreadable near offset {}. {}", partition.log().directory(), range.begin,
+               partition.is_replicated()
+                   ? "It is repaired from another replica if one has these records"
+                   : "Restore the segment from a copy, or stop the broker and run 'pelton-cli log repair' on that "
+                     "directory");
+  announce_condition(partition);
 }
 
 void PartitionSet::announce_condition(Partition& partition) {

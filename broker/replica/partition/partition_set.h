@@ -66,6 +66,7 @@ class PartitionSet final : private PartitionOwner {
   // Returns false if the call has to be repeated later.
   bool discard(Partition& partition, storage::LogRemoval::Files files);
   void report_impairment(Partition& partition, Impairment cause) override;
+  void on_damaged(Partition& partition, storage::OffsetRange range) override;
   ReadWatch& read_watch() { return read_watch_; }
   // Passes a change of the replica's condition on to the listeners.
   void announce_condition(Partition& partition);

@@ -1,7 +1,9 @@
 #include "broker/replica/partition/read_watch.h"
 
 #include <algorithm>
+#include <cerrno>
 #include <cstdint>
+#include <optional>
 #include <set>
 #include <string>
 
@@ -23,7 +25,7 @@ void ReadWatch::check() {
   if (here_.stopping) return;
   start();
   const StalledReads stalled = here_.shard.io().stalled_reads(kChecksUntilReadsHang);
-  if (!stalled.files.empty()) report(stalled.files);
+  if (!stalled.files.empty()) report(stalled.files, /*hanging=*/true);
   if (stalled.paths.empty()) return;
   // Only the owner of a log looks up its files by name.
   std::set<std::string> directories;
@@ -34,29 +36,37 @@ void ReadWatch::check() {
   });
 }
 
-void ReadWatch::report(std::span<const FileFd> files) {
+void ReadWatch::report(std::span<const FileFd> files, bool hanging) {
   if (here_.stopping) return;
   for (ShardId id = 0; id < here_.shard.count(); ++id)
-    here_.peer(id).partitions->read_watch().receive(here_.shard, files);
+    here_.peer(id).partitions->read_watch().receive(here_.shard, files, hanging);
 }
 
-void ReadWatch::receive(Shard& from, std::span<const FileFd> files) {
+void ReadWatch::receive(Shard& from, std::span<const FileFd> files, bool hanging) {
   const std::lock_guard lock(mutex_);
-  if (reported_.empty()) from.send(here_.shard.id(), find_);
-  const auto taken = files.first(std::min(files.size(), kMaxReportedFiles - reported_.size()));
-  reported_.insert(reported_.end(), taken.begin(), taken.end());
+  if (hanging_.empty() && failed_.empty()) from.send(here_.shard.id(), find_);
+  std::vector<FileFd>& reported = hanging ? hanging_ : failed_;
+  const auto taken = files.first(std::min(files.size(), kMaxReportedFiles - reported.size()));
+  reported.insert(reported.end(), taken.begin(), taken.end());
 }
 
 void ReadWatch::find_replicas(Shard& /*shard*/) {
-  std::vector<FileFd> files;
+  std::vector<FileFd> hanging;
+  std::vector<FileFd> failed;
   {
     const std::lock_guard lock(mutex_);
-    files.swap(reported_);
+    hanging.swap(hanging_);
+    failed.swap(failed_);
   }
   if (here_.stopping) return;
-  std::ranges::sort(files);
+  std::ranges::sort(hanging);
+  std::ranges::sort(failed);
   here_.partitions->for_each([&](Partition& partition) {
-    if (partition.log().has_any_file(files)) here_.partitions->report_impairment(partition, Impairment::kUnreadable);
+    if (partition.log().find_file(hanging)) here_.partitions->report_impairment(partition, Impairment::kUnreadable);
+    if (const std::optional<int64_t> base_offset = partition.log().find_file(failed)) {
+      partition.log().report_read_error(*base_offset, {EIO});
+      partition.on_read_failed({EIO});
+    }
   });
 }
 

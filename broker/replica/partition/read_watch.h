@@ -21,18 +21,20 @@ class ReadWatch {
 
   // Begins to look for reads of this shard that hang.
   void start();
-  // Reports the replicas of all shards that have one of these segment descriptors as unreadable.
-  void report(std::span<const FileFd> files);
+  // Reports the replicas of all shards that have one of these segment descriptors as hanging, or else as damaged.
+  void report(std::span<const FileFd> files, bool hanging);
 
  private:
   void check();
-  void receive(Shard& from, std::span<const FileFd> files);
+  void receive(Shard& from, std::span<const FileFd> files, bool hanging);
   void find_replicas(Shard& shard);
 
   BrokerShard& here_;
   Timer timer_ = Timer::bind<&ReadWatch::check>(this);
   std::mutex mutex_;
-  std::vector<FileFd> reported_;  // The mutex guards it. It is not empty while find_ is in flight.
+  // The mutex guards these two. One of them is not empty while find_ is in flight.
+  std::vector<FileFd> hanging_;
+  std::vector<FileFd> failed_;
   Message find_ = Message::bind<&ReadWatch::find_replicas>(this);
 };
 

@@ -13,8 +13,8 @@ namespace {
 constexpr size_t kMaxWriteEnds = 32;
 // Nothing is readable below a position in this segment.
 constexpr int64_t kNoSegmentBase = -1;
-// A new leader with missing segments gives the other replicas this much time to join the ISR and to take over.
-constexpr uint64_t kHideGapsNs = 5'000'000'000;
+// Readers that would skip a range wait this long for replicas that do not respond, because they may be starting too.
+constexpr uint64_t kHideGapsNs = 15'000'000'000;
 
 }  // namespace
 
@@ -34,14 +34,40 @@ bool is_active_broker(const BrokerShard& here, int32_t id) {
 bool Replica::hides(int64_t offset, int32_t reader) const {
   // An old copy may hold records that the partition has lost and replaced since.
   if (!isr_ && !condition_.verified && (reader < 0 || reader != partition_.leader_id())) return true;
-  const std::optional<storage::OffsetRange> gap = partition_.log().gap_from(offset);
-  if (!gap || offset < gap->begin) return false;
-  // A leader that lacks the offsets too would send the consumer back here.
-  if (!isr_) return !condition_.gaps.has_tried(partition_.leader_id());
-  if (shard_.here_.shard.loop().now_ns() >= leads_since_ns_ + kHideGapsNs) return false;
-  return std::ranges::any_of(isr_->followers(), [&](const FollowerState& other) {
-    return other.id != reader && is_active_broker(shard_.here_, other.id) && !condition_.gaps.has_tried(other.id);
-  });
+  using enum GapSearch::State;
+  const storage::Log& log = partition_.log();
+  const GapSearch& search = condition_.gaps;
+  // A transaction marker that the load has skipped affects the records around it.
+  const bool hides_all = reader < 0 && log.findings().skipped_damage && search.state == kSearching;
+  const std::optional<storage::OffsetRange> gap = log.gap_from(hides_all ? 0 : offset);
+  if (!gap || (!hides_all && offset < gap->begin)) return false;
+  const bool damaged = log.damage_from(offset) == gap;
+  const bool may_skip = !damaged || (reader >= 0 && search.state == kUnanswered);
+  const bool gives_up = isr_ && may_skip && search.state != kSearching &&
+                        shard_.here_.shard.loop().now_ns() >= search.found_ns + kHideGapsNs;
+  // Gap markers for an in-sync follower would commit records that no replica can read.
+  const bool would_commit = damaged && isr_ && reader >= 0 && isr_->maybe_in_isr(reader);
+  const bool hidden = would_commit || (search.state != kNoCopy && !gives_up);
+  search.reader_waits = search.reader_waits || hidden;
+  return hidden;
+}
+
+bool Replica::awaits_repair() const {
+  return condition_.gaps.state != GapSearch::State::kNoCopy && partition_.log().gap_from(0);
+}
+
+void Replica::reload_log(uint64_t grace_ns) {
+  condition_.gaps.reloading = true;
+  condition_.gaps.reload_grace_ns = shard_.here_.shard.loop().now_ns() + grace_ns;
+  partition_.log().fail({ENOENT});
+}
+
+void Replica::note_damage(bool is_first) {
+  GapSearch& search = condition_.gaps;
+  if (is_first || search.state != GapSearch::State::kSearching) search.found_ns = shard_.here_.shard.loop().now_ns();
+  if (is_first) search.reader_waits = false;
+  search.state = GapSearch::State::kSearching;
+  ++search.reports;
 }
 
 // The lower limit keeps a very short retention from restarting a refill for ever.
@@ -51,6 +77,8 @@ int64_t Replica::max_copy_pause_ms() const {
 }
 
 bool Replica::keeps_deletions() const {
+  // The records that they delete may still be restored.
+  if (awaits_repair()) return true;
   const uint64_t now_ns = shard_.here_.shard.loop().now_ns();
   return isr_ && isr_->is_being_copied(now_ns - std::min(now_ns, ns_of_ms(max_copy_pause_ms())));
 }
@@ -106,7 +134,6 @@ void Replica::stop() {
 void Replica::start_leading() {
   if (!isr_ || truncating_) return;
   partition_.leads_ = true;
-  leads_since_ns_ = shard_.here_.shard.loop().now_ns();
   proving_offset_ = -1;
   const int64_t epoch_start = begin_epoch();
   isr_->start(epoch_start, partition_.log().written_end().offset, shard_.here_.shard.loop().now_ns());
@@ -150,11 +177,7 @@ void Replica::note_findings() {
   if (found.adopted) adopt();
   condition_.caught_up = condition_.confirmed = false;
   if (condition_.caught_up_ms == 0) condition_.caught_up_ms = found.modified_ms;
-  int64_t missing = 0;
-  for (const storage::OffsetRange& gap : found.gaps) missing += gap.end - gap.begin;
-  // A replica that lacked some of the offsets may have those that went missing since.
-  if (missing > condition_.gaps.missing_offsets) condition_.gaps = {.found_ns = shard_.here_.shard.loop().now_ns()};
-  condition_.gaps.missing_offsets = missing;
+  condition_.gaps = {.found_ns = shard_.here_.shard.loop().now_ns()};
 }
 
 void Replica::follow(int64_t high_watermark, int64_t log_start_offset) {

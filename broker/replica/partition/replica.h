@@ -20,6 +20,9 @@ namespace pelton::broker {
 
 struct BrokerShard;
 
+// A request with this replica id may read from followers too. With a broker epoch, it is the fetch of a repair.
+inline constexpr int32_t kDebuggingReplicaId = -2;
+
 class Replica : public ListHook<ReplicaShard> {
  public:
   Replica(ReplicaShard& shard, Partition& partition) : shard_(shard), partition_(partition) {}
@@ -31,8 +34,12 @@ class Replica : public ListHook<ReplicaShard> {
   [[nodiscard]] bool position_known() const { return position_known_; }
   ReplicaCondition& condition() { return condition_; }
   // Returns whether the reader, which is a follower's id or negative, must not read at this offset, because it would
-  // skip records that another replica may have.
+  // skip or misread records that another replica may have.
   [[nodiscard]] bool hides(int64_t offset, int32_t reader) const;
+  // Returns whether the log has a missing or damaged range that another replica may still supply.
+  [[nodiscard]] bool awaits_repair() const;
+  // Fails the log, so that it is loaded again. The replica does not withdraw for that during `grace_ns`.
+  void reload_log(uint64_t grace_ns);
   // Returns how long a copy from the start of a compacted log may pause. Its leader keeps all deletions meanwhile.
   [[nodiscard]] int64_t max_copy_pause_ms() const;
   // Returns whether compaction has to keep tombstones and markers, because a follower may have copied what they delete.
@@ -78,6 +85,7 @@ class Replica : public ListHook<ReplicaShard> {
   int64_t begin_epoch();
   void note_written();
   void note_findings();
+  void note_damage(bool is_first);
   void note_committed();
   void move_high_watermark(int64_t offset);
   void find_positions();
@@ -100,7 +108,6 @@ class Replica : public ListHook<ReplicaShard> {
   std::vector<storage::LogPosition> write_ends_;
   ReplicaCondition condition_;
   StallWatch::Entry stall_entry_;
-  uint64_t leads_since_ns_ = 0;
   // The commit of this offset proves that the broker still led when it wrote the offset. It is -1 if there is none.
   int64_t proving_offset_ = -1;
   int64_t proving_ms_ = 0;

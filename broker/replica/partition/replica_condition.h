@@ -3,10 +3,8 @@
 // The layers that find something out write it here, and ElectionGuard decides from it whether the replica may lead.
 #pragma once
 
-#include <algorithm>
 #include <cstdint>
 #include <optional>
-#include <vector>
 
 namespace pelton::broker {
 
@@ -48,17 +46,22 @@ struct RefillProgress {
   uint64_t leaderless_ns = 0;        // The copy has had no leader since this time, unless it is 0.
 };
 
-// The attempts to get the missing segments of a log from other replicas.
+// The search for other copies of a log's missing and damaged ranges. It has no meaning while there is no such range.
 struct GapSearch {
-  [[nodiscard]] bool has_tried(int32_t broker) const { return std::ranges::count(tried, broker) > 0; }
+  // A log with several ranges has the highest of their states.
+  enum class State : uint8_t {
+    kNoCopy,      // Every other replica has responded that it lacks the range.
+    kUnanswered,  // A replica that may have the range has not responded.
+    kBlocked,     // A replica probably has the range, but it cannot be copied into this log.
+    kSearching,
+  };
 
-  int64_t missing_offsets = 0;
+  State state = State::kSearching;
+  uint32_t reports = 0;  // It counts the findings.
   uint64_t found_ns = 0;
-  bool reloading = false;      // The log is failed only in order to load copied segments or gap markers.
-  std::vector<int32_t> tried;  // These brokers did not have all missing offsets when they led.
-  size_t handovers = 0;
-  int32_t handover_epoch = -1;
-  uint64_t handover_ns = 0;
+  mutable bool reader_waits = false;  // A reader has been refused.
+  bool reloading = false;             // The log is failed only in order to load it again.
+  uint64_t reload_grace_ns = 0;       // Until this time, that is no reason to withdraw.
 };
 
 struct ReplicaCondition {
@@ -72,8 +75,6 @@ struct ReplicaCondition {
   bool confirmed = false;
   // The copy had every committed record at this time, which is 0 if unknown.
   int64_t caught_up_ms = 0;
-  // A read has found bytes that are no batch. The replica is refilled as soon as another one leads.
-  bool damaged = false;
   Refill refill = Refill::kNone;
   Fetching fetching = Fetching::kNever;
   RefillProgress progress;

@@ -149,7 +149,7 @@ std::string Cluster::degradation() {
       if (!has(state.isr, id)) return describe(id, "is not in the ISR");
       const broker::ReplicaCondition& condition = found->replica()->condition();
       if (!condition.verified || condition.impairment) return describe(id, "is unverified or impaired");
-      if (found->log().gap_from(0) && condition.gaps.tried.empty()) return describe(id, "has missing segments");
+      if (found->replica()->awaits_repair()) return describe(id, "has missing segments");
       if (!controller.image().brokers.at(id).has_directory(state.directories.at(id)))
         return describe(id, "has no directory");
       if (id == state.leader && (!found->is_leader() || found->under_min_isr() || state.recovering != 0)) {

@@ -1,0 +1,59 @@
+// LogHealer schedules the repairs of one shard's replicas with missing or damaged ranges, and decides what follows if a
+// repair is slow or impossible: a handover, a refill or another attempt (docs/design/healing.md).
+//
+// FollowerShard owns it. It has no timer while no replica has such a range.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <utility>
+
+#include "broker/core/metadata/replica_key.h"
+#include "broker/replica/follower/repair_round.h"
+
+namespace pelton::broker {
+
+class LogHealer final : public ReplicaListener {
+ public:
+  LogHealer(BrokerShard& here, PeerShard& peers, FollowerCounters& counters);
+
+  // Starts to look after the replica if it has a missing or damaged range.
+  void watch(Partition& partition);
+  void stop();
+
+ private:
+  struct Entry {
+    std::unique_ptr<RepairRound> round;
+    // A change of these two since the last round began ends the backoff.
+    uint32_t reports = 0;
+    std::pair<int32_t, ptrdiff_t> sources;  // These are the partition epoch and the number of active replicas.
+    uint64_t ended_ns = 0;
+    uint64_t backoff_ns = 0;
+    uint64_t handover_ns = 0;
+    uint64_t handover_backoff_ns = 0;
+  };
+
+  void on_log_opened(Partition& partition) override;
+  void on_log_offline(Partition& partition) override { forget(partition); }
+  void on_replica_removed(Partition& partition) override { forget(partition); }
+  void on_condition_changed(Partition& partition) override { watch(partition); }
+
+  void forget(const Partition& partition);
+  void check_soon();
+  void check();
+  bool is_due(Entry& entry, Partition& partition, const PartitionInfo& info) const;
+  void end_round(Entry& entry, Partition& partition);
+  void consider_handover(Entry& entry, Partition& partition);
+
+  BrokerShard& here_;
+  RepairContext context_;
+  RepeatedNotice unrepaired_;
+  RepeatedNotice handovers_;
+  std::map<ReplicaKey, Entry> entries_;
+  bool stopped_ = false;
+  Timer timer_ = Timer::bind<&LogHealer::check>(this);
+};
+
+}  // namespace pelton::broker

@@ -1,0 +1,208 @@
+#include "broker/replica/follower/repair_round.h"
+
+#include <algorithm>
+#include <cerrno>
+#include <string>
+#include <utility>
+
+#include "broker/core/shard/broker_shard.h"
+#include "broker/replica/partition/replica.h"
+#include "reactor/base/backoff.h"
+#include "reactor/base/duration.h"
+#include "storage/file/lookup_files.h"
+
+namespace pelton::broker {
+namespace {
+
+constexpr int32_t kRepairTimeoutMs = 4'000;
+// A replica may have to download the batches from tiered storage, and sends nothing until then.
+constexpr int32_t kRepairFetchWaitMs = 500;
+constexpr int kMaxEmptyResponses = 6;
+constexpr int32_t kRepairFetchBytes = 1 << 20;
+constexpr int16_t kFirstFetchWithBrokerEpoch = 15;
+constexpr int64_t kMaxRepairPollMs = 100;
+// A replica that loads its log again after a repair keeps its place in the ISR for this long.
+constexpr int64_t kReloadGraceMs = 10'000;
+
+bool is_in_sync(const PartitionInfo& info, int32_t broker) { return std::ranges::count(info.isr, broker) > 0; }
+
+}  // namespace
+
+RepairRound::RepairRound(RepairContext& context, Partition& partition)
+    : context_(context), partition_(partition), repair_(partition.log()) {
+  continue_after(0);
+}
+
+void RepairRound::continue_after(int64_t delay_ms) { context_.here.start_timer(timer_, ns_of_ms(delay_ms)); }
+
+// Returns null if the log must not be used any more.
+const PartitionInfo* RepairRound::find_info() const {
+  const TopicInfo* topic = context_.here.catalog->find(partition_.topic_id());
+  if (topic == nullptr || context_.here.stopping || partition_.retired() || partition_.log().failed()) return nullptr;
+  return topic->partition(partition_.id().partition);
+}
+
+void RepairRound::advance() {
+  using enum storage::LogRepair::Step;
+  const PartitionInfo* info = find_info();
+  if (info == nullptr) return end(GapSearch::State::kSearching);
+  storage::Log& log = partition_.log();
+  const storage::LogRepair::Step step = repair_.next();
+  for (const std::string& path : repair_.take_repaired()) {
+    ++context_.counters.repaired_segments;
+    context_.repaired.tell("Repaired {}", path);
+  }
+  wait_ms_ = step == kWait ? next_backoff(wait_ms_, 1, kMaxRepairPollMs) : 0;
+  switch (step) {
+    case kWork:
+      // A released disk reserve is not for records.
+      if (repair_.job_writes() && log.home()->short_of_space()) return on_worked(sys_error(ENOSPC));
+      return context_.here.storage.files->work().run(log.directory(), nullptr, repair_.take_job(),
+                                                     lifetime_.guard([this](Status worked) { on_worked(worked); }));
+    case kFetch:
+      return fetch(*info);
+    case kWait:
+      return continue_after(wait_ms_);
+    case kDone:
+      return end(outcome_.state);
+    case kReload:
+      partition_.replica()->reload_log(ns_of_ms(kReloadGraceMs));
+      break;
+    case kRestart:
+      break;
+  }
+  end(GapSearch::State::kSearching);
+}
+
+void RepairRound::on_worked(Status worked) {
+  if (worked || find_info() == nullptr) return advance();
+  const SysError error = worked.error();
+  repair_.abandon_segment(error);
+  sources_.clear();
+  // ENODATA concerns a range that no replica has supplied. After the other two, the segment has changed.
+  const bool changed = error.code == EBADMSG || error.code == ENOENT;
+  if (changed) outcome_.state = std::max(outcome_.state, GapSearch::State::kUnanswered);
+  if (!changed && error.code != ENODATA) {
+    outcome_.state = GapSearch::State::kBlocked;
+    context_.failed.tell("Cannot repair {}: {}. Retrying; check that the disk works and has room for one more segment",
+                         partition_.log().directory(), to_string(error));
+  }
+  continue_after(0);
+}
+
+void RepairRound::end(GapSearch::State state) {
+  outcome_.state = state;
+  lifetime_.end();
+  context_.on_round_ended();
+}
+
+void RepairRound::fetch(const PartitionInfo& info) {
+  const BrokerShard& here = context_.here;
+  if (sources_.empty()) {
+    range_ = {};
+    follower_epoch_.reset();
+    sources_ = info.replicas;
+    std::erase(sources_, here.config.node_id);
+    std::ranges::sort(sources_, {}, [&](int32_t id) { return std::pair(is_in_sync(info, id), id == info.leader); });
+  }
+  if (sources_.empty()) {
+    repair_.skip_range();
+    return continue_after(0);
+  }
+  if (!is_active_broker(here, sources_.back())) {
+    end_source(GapSearch::State::kUnanswered);
+    return continue_after(0);
+  }
+  if (std::exchange(peer_id_, sources_.back()) != sources_.back()) {
+    peer_ = std::make_unique<Peer>(context_.peers, peer_id_, kRepairTimeoutMs);
+  }
+  peer_->call<proto::FetchRequest, proto::FetchResponse>(std::bind_front(&RepairRound::build_fetch, this),
+                                                         std::bind_front(&RepairRound::on_fetched, this));
+}
+
+void RepairRound::build_fetch(proto::FetchRequest& request, proto::Arena& /*arena*/, int16_t version) {
+  const proto::BrokerId reader{follower_epoch_ ? context_.here.config.node_id : kDebuggingReplicaId};
+  if (version >= kFirstFetchWithBrokerEpoch) {
+    request.replica_state = {reader, context_.here.broker_epoch};
+  } else {
+    request.replica_id = reader;
+  }
+  row_.partition = partition_.id().partition;
+  row_.current_leader_epoch = follower_epoch_.value_or(-1);
+  row_.fetch_offset = repair_.fetch_offset();
+  row_.partition_max_bytes = request.max_bytes = kRepairFetchBytes;
+  topic_.topic_id = partition_.topic_id();
+  topic_.partitions = {&row_, 1};
+  request.topics = {&topic_, 1};
+  request.max_wait_ms = kRepairFetchWaitMs;
+  request.min_bytes = 1;
+}
+
+void RepairRound::on_fetched(PeerResult<proto::FetchResponse>& result) {
+  continue_after(0);
+  const PartitionInfo* info = find_info();
+  if (info == nullptr) return;
+  const auto& topics = result.message.responses;
+  if (result.error || topics.size() != 1 || topics[0].partitions.size() != 1) {
+    return end_source(GapSearch::State::kUnanswered);
+  }
+  take_row(topics[0].partitions[0], *info);
+}
+
+void RepairRound::take_row(const proto::FetchResponse::PartitionData& row, const PartitionInfo& info) {
+  using enum GapSearch::State;
+  if (row.error_code != 0) return take_error(static_cast<proto::ErrorCode>(row.error_code), info);
+  const Bytes records = row.records.bytes;
+  if (records.empty()) {
+    const int64_t offset = repair_.fetch_offset();
+    const bool committed = is_in_sync(info, peer_id_) && offset < partition_.high_watermark().offset;
+    if (!committed && offset >= row.high_watermark) return end_source(kNoCopy);
+    if (++empty_responses_ >= kMaxEmptyResponses) end_source(kUnanswered);
+    return;
+  }
+  empty_responses_ = 0;
+  context_.counters.bytes_in += records.size();
+  switch (repair_.take(records)) {
+    case storage::CopyProgress::kMore:
+      return;
+    case storage::CopyProgress::kComplete:
+      return sources_.clear();
+    case storage::CopyProgress::kLacks:
+      return end_source(kNoCopy);
+    case storage::CopyProgress::kDiffers:
+      if (peer_id_ == info.leader) range_.refill_epoch = info.leader_epoch;
+      // A replica outside the ISR cannot lead yet, and may be about to truncate these batches.
+      return end_source(is_in_sync(info, peer_id_) ? kBlocked : kUnanswered);
+  }
+}
+
+void RepairRound::take_error(proto::ErrorCode error, const PartitionInfo& info) {
+  using enum GapSearch::State;
+  if (error == proto::ErrorCode::kOffsetOutOfRange || error == proto::ErrorCode::kCorruptMessage) {
+    return end_source(kNoCopy);
+  }
+  if (error != proto::ErrorCode::kTopicAuthorizationFailed) return end_source(kUnanswered);
+  // Apache Kafka and release 0.2.0 require the Read permission, unless a follower asks its leader. Such a fetch below
+  // the high watermark commits nothing, and the next regular one restores the follower's offset.
+  if (!follower_epoch_ && peer_id_ == info.leader && is_in_sync(info, context_.here.config.node_id) &&
+      repair_.fetch_offset() < partition_.high_watermark().offset) {
+    follower_epoch_ = info.leader_epoch;
+    row_.log_start_offset = partition_.log().log_start_offset();
+    return;
+  }
+  end_source(is_in_sync(info, peer_id_) ? kBlocked : kUnanswered);
+}
+
+void RepairRound::end_source(GapSearch::State state) {
+  range_.state = std::max(range_.state, state);
+  repair_.end_source();
+  empty_responses_ = 0;
+  follower_epoch_.reset();
+  sources_.pop_back();
+  if (!sources_.empty()) return;
+  repair_.skip_range();
+  outcome_.state = std::max(outcome_.state, range_.state);
+  if (range_.refill_epoch) outcome_.refill_epoch = range_.refill_epoch;
+}
+
+}  // namespace pelton::broker

@@ -1,0 +1,108 @@
+// LogRepair makes one pass over the missing and damaged ranges of a running log (docs/design/healing.md).
+//
+// It is a state machine without timers or connections. Its caller runs the jobs and fetches the batches that next()
+// asks for. The log's shard owns the object, and only its destructor may run after the log has been destroyed.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <memory>
+#include <optional>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "storage/file/directory_work.h"
+#include "storage/log/range_copy.h"
+#include "storage/log/segment_splice.h"
+
+namespace pelton::storage {
+
+class LogRepair {
+ public:
+  enum class Step : uint8_t {
+    kWork,   // Run take_job() in the queue of the log's directory. After an error, call abandon_segment().
+    kFetch,  // Pass batches to take() until it has enough. If no replica has them, call skip_range().
+    kWait,   // Call next() again after a short pause.
+    kDone,
+    kRestart,  // The segments have changed, so the findings need another pass.
+    kReload,   // Restored batches change the producer state, which only a load rebuilds.
+  };
+
+  explicit LogRepair(Log& log);
+  ~LogRepair();
+  LogRepair(const LogRepair&) = delete;
+  LogRepair& operator=(const LogRepair&) = delete;
+
+  Step next();
+  DirectoryWork::Work take_job() { return std::move(job_); }
+  [[nodiscard]] bool job_writes() const { return phase_ >= Phase::kCopy; }
+  void abandon_segment(SysError error);
+
+  // These apply after kFetch.
+  [[nodiscard]] int64_t fetch_offset() const { return copy_->next_offset(); }
+  CopyProgress take(Bytes records);
+  void end_source() { copy_->end_source(); }
+  void skip_range() { skips_range_ = true; }
+
+  // Returns the paths of the segments that have been repaired since the last call.
+  std::vector<std::string> take_repaired() { return std::exchange(repaired_, {}); }
+
+ private:
+  enum class Phase : uint8_t { kChoose, kSurvey, kCount, kCopy, kClose, kSplice, kInstall };
+
+  // Each of these returns nothing if the next phase can follow at once.
+  std::optional<Step> run_phase();
+  std::optional<Step> choose();
+  std::optional<Step> survey();
+  std::optional<Step> count_later_records();
+  std::optional<Step> copy();
+  std::optional<Step> close_segment();
+  std::optional<Step> splice();
+
+  [[nodiscard]] Segment& segment() const;
+  [[nodiscard]] int64_t segment_end() const;
+  [[nodiscard]] bool segment_changed() const;
+  [[nodiscard]] bool is_stand_in() const;
+  [[nodiscard]] bool needs_replay() const;
+  bool begin_survey();
+  void begin_segment(int64_t offset);
+  void begin_gap(OffsetRange gap);
+  void begin_span();
+  void end_range();
+  void install();
+  void end_segment();
+
+  Log& log_;
+  Log::Parts& parts_;
+  DirectoryWork& jobs_;
+  std::shared_ptr<const std::string> directory_;
+  uint32_t truncations_;
+  Phase phase_ = Phase::kChoose;
+  DirectoryWork::Work job_;
+  int64_t surveyed_to_ = 0;
+  int64_t filled_to_ = 0;
+  std::set<int64_t> to_rewrite_;
+  std::vector<std::string> repaired_;
+  bool needs_restart_ = false;
+
+  // These describe the current segment, which is the one before the gap if `gap_` is set.
+  int64_t base_offset_ = 0;
+  std::optional<OffsetRange> gap_;
+  int64_t counted_to_ = 0;
+  std::shared_ptr<int64_t> removed_records_;  // It counts those between the gap and `counted_to_`.
+  std::shared_ptr<DamageSurvey> survey_;
+  std::shared_ptr<SegmentSplice> splice_;
+  std::deque<SegmentSplice::Piece> pieces_;
+  std::optional<RangeCopy> copy_;
+  size_t next_span_ = 0;
+  uint64_t fetched_bytes_ = 0;
+  bool skips_range_ = false;
+  bool improves_ = false;
+  bool keeps_damage_ = false;
+  bool replays_ = false;
+};
+
+}  // namespace pelton::storage

@@ -1,0 +1,69 @@
+#include "storage/log/range_copy.h"
+
+#include "storage/format/placeholders.h"
+
+namespace pelton::storage {
+
+CopyProgress RangeCopy::take(Bytes records, const LeaderEpochs& epochs) {
+  CopyProgress progress = CopyProgress::kLacks;
+  proto::BatchIterator batches(records);
+  while (const std::optional<proto::BatchView> batch = batches.next()) {
+    // The other copy may be damaged too, and only the next batch reveals a wrong base offset.
+    const Bytes rest = records.subspan(batches.position());
+    const bool overlaps = rest.size() >= proto::kBatchMagicEnd && proto::peek_batch_size(rest) &&
+                          load_be<int64_t>(rest.data()) <= batch->last_offset();
+    const bool valid = !overlaps && proto::validate(batch->bytes(), {.origin = proto::BatchOrigin::kLog});
+    progress = valid ? take_batch(*batch, epochs) : CopyProgress::kLacks;
+    if (progress == CopyProgress::kMore && next_offset_ >= target_.offsets.end) progress = at_end();
+    if (progress != CopyProgress::kMore) break;
+  }
+  complete_ = progress == CopyProgress::kComplete;
+  return progress;
+}
+
+CopyProgress RangeCopy::take_batch(const proto::BatchView& batch, const LeaderEpochs& epochs) {
+  using enum CopyProgress;
+  if (batch.base_offset() >= target_.offsets.end) return at_end();
+  if (batch.last_offset() < next_offset_) return kLacks;
+  const bool may_skip = target_.may_skip && size_ == 0;
+  if (is_gap_marker(batch) || (batch.count() == 0 && !target_.lost_bytes && !target_.compacted)) {
+    if (!may_skip || batch.next_offset() >= target_.offsets.end) return kLacks;
+    next_offset_ = batch.next_offset();
+    return kMore;
+  }
+  const int64_t min_base = size_ == 0 ? target_.min_base_offset : next_offset_;
+  if (batch.base_offset() < min_base || batch.next_offset() > target_.offsets.end) return mismatch();
+  const int32_t epoch = batch.partition_leader_epoch();
+  if (epoch >= 0 && epoch != epoch_to_stamp(epochs, batch.last_offset())) return kDiffers;
+
+  const bool skips = batch.base_offset() > next_offset_;
+  const bool dense = !skips && batch.count() == int64_t{batch.last_offset_delta()} + 1;
+  if (target_.lost_bytes) {
+    dense_ = dense_ && dense;
+    if (needs_same_size() && size_ + batch.size() > *target_.lost_bytes) return mismatch();
+  } else if (target_.compacted ? !dense || !target_.dense_after : skips && !may_skip) {
+    return mismatch();
+  } else if (size_ > 0 &&
+             (size_ + batch.size() > target_.segment_bytes || batch.last_offset() - first_offset_ > INT32_MAX)) {
+    return kComplete;
+  }
+  if (size_ + batch.size() > INT32_MAX) return kDiffers;
+  if (size_ == 0) first_offset_ = batch.base_offset();
+  batches_.insert(batches_.end(), batch.bytes().begin(), batch.bytes().end());
+  size_ += batch.size();
+  next_offset_ = batch.next_offset();
+  return kMore;
+}
+
+CopyProgress RangeCopy::at_end() const {
+  const bool has_all = !needs_same_size() && next_offset_ == target_.offsets.end;
+  return has_all || size_ == target_.lost_bytes ? CopyProgress::kComplete : mismatch();
+}
+
+CopyProgress RangeCopy::mismatch() const { return target_.compacted ? CopyProgress::kDiffers : CopyProgress::kLacks; }
+
+void RangeCopy::end_source() {
+  if (!complete_ && (size_ == 0 || needs_same_size())) *this = RangeCopy(target_);
+}
+
+}  // namespace pelton::storage

@@ -1,0 +1,79 @@
+// Finds the damaged spans of a segment, and reads around them. Everything here blocks, and runs on any thread.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <set>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "storage/segment/batch_scanner.h"
+#include "storage/segment/segment.h"
+
+namespace pelton::storage {
+
+// A window that shows zeros in place of the pages that the disk cannot read.
+class SalvageWindow final : public SegmentWindow {
+ public:
+  SalvageWindow(FileSystem& files, FileFd file, uint64_t size)
+      : SegmentWindow(size, kWindowBytes), files_(files), file_(file) {}
+
+  // Returns whether a page of this range has failed so far.
+  [[nodiscard]] bool is_unreadable(uint64_t begin, uint64_t end) const;
+  // It is valid if failed() is true.
+  [[nodiscard]] SysError error() const { return error_; }
+
+ private:
+  bool fill(MutableBytes into, uint64_t position) override;
+  bool try_read(MutableBytes into, uint64_t position);
+
+  FileSystem& files_;
+  FileFd file_;
+  std::set<uint64_t> bad_pages_;
+  SysError error_;
+};
+
+struct DamageSurvey {
+  // Scans about `max_bytes` more, and sets `done` at the end. Bytes that the file no longer has count as damage.
+  Status step(FileSystem& files, uint64_t max_bytes = UINT32_MAX);
+
+  std::string path;
+  uint64_t size = 0;
+  SegmentLimits limits;  // A span at the end of the file reaches `expected_end`.
+  LeaderEpochs epochs;
+  bool epochs_may_lag = false;  // After a crash, the newest epochs may be missing.
+
+  bool done = false;
+  std::vector<DamagedSpan> spans;
+  std::optional<ScanCursor> cursor;
+  std::string foreign;  // The last span begins with an intact batch of this format.
+};
+
+// Returns whether the headers in the first `size` bytes ascend, stay below `end_offset` and match the epochs.
+Result<bool> headers_look_intact(FileSystem& files, Segment& segment, uint64_t size, int64_t end_offset,
+                                 const LeaderEpochs& epochs);
+
+// A HeaderReader that skips damaged spans. If `epochs` is set, it receives the leader epochs of the skipped spans.
+class IntactHeaders {
+ public:
+  IntactHeaders(FileSystem& files, FileFd file, uint64_t end, std::span<const DamagedSpan> damage,
+                LeaderEpochs* epochs = nullptr);
+
+  ReadStep next();
+  const HeaderReader& operator*() const { return *reader_; }
+  const HeaderReader* operator->() const { return &*reader_; }
+
+ private:
+  void start_at(uint64_t position);
+
+  FileSystem& files_;
+  FileFd file_;
+  uint64_t end_;
+  std::span<const DamagedSpan> damage_;
+  LeaderEpochs* epochs_;
+  std::optional<HeaderReader> reader_;
+};
+
+}  // namespace pelton::storage
