@@ -1,9 +1,261 @@
+// The directed cases in which replicas repair damaged batches (docs/design/healing.md).
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <array>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
 #include <vector>
 
+#include "broker/replica/partition/replica.h"
+#include "storage/format/transaction_index.h"
 #include "tests/sim/cluster/directed_cases.h"
+#include "tests/sim/cluster/replica_checks.h"
+#include "tests/sim/cluster/scripted_transactions.h"
 
 namespace pelton::sim {
+namespace {
 
-std::vector<DirectedCase> healing_cases() { return {}; }
+constexpr std::string_view kOldRecords = "abcdefghijkl";
+constexpr uint64_t kHealWithinNs = 10 * kSecond;
+
+// Writes three segments of four batches. The second leader epoch begins in the middle of the second one.
+void write_old_records(Script& s, const char* policy = "delete") {
+  s.create({{"internal.segment.bytes", "300"}, {"cleanup.policy", policy}, {"min.cleanable.dirty.ratio", "1"}});
+  for (size_t i = 0; i < kOldRecords.size(); ++i) {
+    if (i == 6) {
+      s.move_leader(2);
+      s.move_leader(1);
+    }
+    s.commit(kOldRecords.substr(i, 1));
+  }
+  // A restart empties the journals and the read windows, which hold intact copies.
+  for (const int32_t id : {3, 2, 1}) s.shut_down(id);
+  for (const int32_t id : kBrokerIds) s.start(id);
+  s.await_healthy();
+  if (s.state().leader != 1) s.move_leader(1);
+}
+
+void damage_batch(Script& s, int32_t broker, int64_t offset, bool may_be_unreadable = true) {
+  using enum BatchField;
+  constexpr std::array kFields = {kBaseOffset, kLength, kLeaderEpoch, kMagic, kRecords};
+  const uint64_t kind = s.world.below(kFields.size() + (may_be_unreadable ? 1 : 0));
+  if (kind == kFields.size()) return s.make_unreadable(broker, offset);
+  s.flip_bit(broker, offset, kFields[kind], kFields[kind] == kLeaderEpoch ? s.world.between(5, 7) : s.world.below(8));
+}
+
+// This takes the place of a pass of the verifier.
+void report_offset(Script& s, int32_t broker, int64_t offset) {
+  s.await("an open log", [&] { return s.replica(broker, s.route) != nullptr; });
+  s.replica(broker, s.route)->report_damage({offset, offset + 1});
+}
+
+void require_no_log_emptied(Script& s) {
+  for (const int32_t id : kBrokerIds) {
+    for (const char* parent : {"/data", "/more"}) {
+      for (const std::string& name : s.machine(id).disk.names_in(parent)) {
+        s.require(!name.ends_with("-stray"), fmt::format("broker {} keeps its log", id));
+      }
+    }
+  }
+}
+
+void require_served_in_time(Script& s, int64_t offset, char letter) {
+  const uint64_t deadline_ns = s.world.now_ns() + kHealWithinNs;
+  while (!s.try_read(s.state().leader, offset).value_or("").starts_with(letter)) {
+    s.require(s.world.now_ns() < deadline_ns, "the consumer continues in time");
+    s.run_for(100 * kMilli);
+  }
+}
+
+// The only two running replicas are damaged in different places, and writes need both.
+void replicas_heal_each_other(Script& s) {
+  write_old_records(s, s.world.chance(0.3) ? "compact" : "delete");
+  s.shut_down(3);
+  s.await_isr({1, 2});
+  const int32_t epoch = s.state().partition_epoch;
+  const auto first = static_cast<int64_t>(s.world.below(12));
+  const auto second = (first + static_cast<int64_t>(s.world.between(1, 11))) % 12;
+  // A bad sector takes the whole of such a small segment.
+  damage_batch(s, 1, first, first / 4 != second / 4);
+  damage_batch(s, 2, second, first / 4 != second / 4);
+  report_offset(s, 1, first);
+  report_offset(s, 2, second);
+  s.commit("m");
+  for (const int32_t id : {1, 2}) s.await_intact(id);
+  require_served_in_time(s, first, kOldRecords[first]);
+  s.require(s.state().partition_epoch == epoch, "neither the leader nor the ISR has changed");
+  s.start(3);
+  s.require_log("abcdefghijklm");
+  require_no_log_emptied(s);
+}
+
+void refill_meets_damaged_leader(Script& s) {
+  write_old_records(s);
+  s.shut_down(3);
+  s.machine(3).disk.wipe();
+  const int32_t epoch = s.state().leader_epoch;
+  s.flip_bit(1, 5, BatchField::kLength, s.world.below(32));
+  s.start(3);
+  s.await("the refill", [&] {
+    s.require(has(s.state().isr, 1) && has(s.state().isr, 2), "the ISR keeps its minimum");
+    return s.state().isr.size() == 3 && s.is_intact(1);
+  });
+  s.require_log(kOldRecords);
+  s.require(s.state().leader_epoch == epoch, "the leader has stayed");
+  require_no_log_emptied(s);
+}
+
+void stuck_consumer_continues(Script& s) {
+  write_old_records(s);
+  if (s.world.chance(0.5)) s.shut_down(3);
+  const auto offset = static_cast<int64_t>(s.world.below(12));
+  s.world.chance(0.5) ? s.make_unreadable(1, offset) : s.flip_bit(1, offset, BatchField::kRecords);
+  require_served_in_time(s, offset, kOldRecords[offset]);
+  require_no_log_emptied(s);
+}
+
+void damaged_log_loads(Script& s) {
+  write_old_records(s);
+  const bool crashes = s.world.chance(0.5);
+  if (crashes) {
+    s.controller.configure(ConfigOwner::kTopic, s.route.topic, {{"internal.segment.bytes", "30000"}});
+    s.run_for(kSecond);
+  }
+  s.commit("m");
+  crashes ? s.crash(2, CrashKind::kProcessKill) : s.shut_down(2);
+  const auto offset = static_cast<int64_t>(s.world.between(6, 11));
+  // After a crash, an unreadable last page hides where the log ends.
+  damage_batch(s, 2, offset, !crashes || offset < 8);
+  s.start(2);
+  s.await_healthy();
+  if (!s.is_intact(2)) report_offset(s, 2, offset);
+  s.await_intact(2);
+  s.require_log("abcdefghijklm");
+  require_no_log_emptied(s);
+}
+
+void crash_during_repair(Script& s) {
+  write_old_records(s);
+  const auto offset = static_cast<int64_t>(s.world.below(12));
+  s.flip_bit(2, offset, BatchField::kRecords);
+  report_offset(s, 2, offset);
+  s.run_for(s.world.below(kMilli << s.world.between(3, 10)));
+  s.crash(2, CrashKind::kPowerLoss);
+  s.start(2);
+  s.await_healthy();
+  if (!s.is_intact(2)) report_offset(s, 2, offset);
+  s.await_intact(2);
+  s.require_log(kOldRecords);
+  require_no_log_emptied(s);
+}
+
+void truncation_keeps_damaged_batches(Script& s) {
+  write_old_records(s);
+  s.controller.configure(ConfigOwner::kTopic, s.route.topic, {{"internal.segment.bytes", "30000"}});
+  s.run_for(kSecond);
+  s.cut(1, {2, 3});
+  s.append(1, "x");
+  s.move_leader(2);
+  const auto offset = static_cast<int64_t>(s.world.between(8, 11));
+  damage_batch(s, 1, offset, /*may_be_unreadable=*/false);
+  s.mend(1, {2, 3});
+  s.commit("m");
+  s.await_healthy();
+  if (!s.is_intact(1)) report_offset(s, 1, offset);
+  s.await_intact(1);
+  s.require_log("abcdefghijklm");
+  require_no_log_emptied(s);
+}
+
+void damage_without_a_copy(Script& s) {
+  write_old_records(s);
+  for (const int32_t id : kBrokerIds) s.flip_bit(id, 5, BatchField::kRecords);
+  s.flip_bit(1, 7, BatchField::kRecords);
+  for (const int32_t id : kBrokerIds) report_offset(s, id, 5);
+  s.run_for(kHealWithinNs);
+  s.await_healthy();
+  const int32_t epoch = s.state().partition_epoch;
+  s.require(s.replica(1, s.route)->log().damage() == std::vector<storage::OffsetRange>{{5, 6}}, "one range remains");
+  s.require(s.try_read(1, 4) == "e" && s.try_read(1, 6) == "gh", "its neighbors are served");
+  s.commit("m");
+  s.run_for(3 * kHealWithinNs);
+  s.require(s.state().partition_epoch == epoch, "the replicas keep their roles");
+  require_no_log_emptied(s);
+}
+
+void compacted_copies_differ(Script& s) {
+  write_old_records(s, "compact");
+  for (const char* letter : {"b", "m", "n", "o", "p"}) s.commit(letter);
+  s.shut_down(1);
+  s.flip_bit(1, 1, BatchField::kRecords);
+  s.controller.configure(ConfigOwner::kTopic, s.route.topic, {{"min.cleanable.dirty.ratio", "0"}});
+  s.await("compaction", [&] { return s.stored(2).starts_with("ac") && s.stored(3).starts_with("ac"); });
+  s.start(1);
+  report_offset(s, 1, 1);
+  s.await("the refill", [&] {
+    s.require(s.state().isr.size() >= 2, "the ISR keeps its minimum");
+    return s.is_intact(1);
+  });
+  s.require_log("acdefghijklbmnop");
+}
+
+// The load builds the producer state without the abort marker, so the next commit marker would cover both transactions.
+void restored_marker_is_replayed(Script& s) {
+  ScriptedTransactions producer(s);
+  for (const bool commit : {false, true}) {
+    s.caller.call_leader(s.route, producer.write(commit ? "b" : "a"));
+    producer.finish(producer.end(commit));
+  }
+  s.await("both markers", [&] { return s.stored(3) == "a-b+"; });
+  s.shut_down(3);
+  s.start(3);
+  s.await_healthy();
+  s.commit("c");
+  s.crash(3, CrashKind::kProcessKill);
+  s.flip_bit(3, 1, BatchField::kRecords);
+  s.start(3);
+  s.await_intact(3);
+  s.require_log("a-b+c");
+  const auto aborted = s.replica(3, s.route)->log().aborted_transactions(0, 5);
+  s.require(aborted && aborted->size() == 1 && aborted->front().last_offset == 1, "the transaction stays aborted");
+  require_no_log_emptied(s);
+}
+
+void coordinator_waits_for_repair(Script& s) {
+  ScriptedTransactions producer(s);
+  for (const int64_t offset : {10, 50}) {
+    producer.commit_offset(offset);
+    producer.finish(producer.end(true));
+    s.require(producer.stable_offset() == offset, "the offset is committed");
+  }
+  s.run_for(kSecond);
+  const Route topic = std::exchange(s.route, group_route("scripted"));
+  const int64_t end = s.replica(3, s.route)->log().next_offset();
+  damage_batch(s, 3, end - static_cast<int64_t>(s.world.between(1, 2)));
+  s.controller.elect(s.route, {.preferred = 3});
+  s.route = topic;
+  s.require(producer.stable_offset() == 50, "the group keeps its position");
+  require_no_log_emptied(s);
+}
+
+}  // namespace
+
+std::vector<DirectedCase> healing_cases() {
+  return {
+      {"replicas_heal_each_other", replicas_heal_each_other},
+      {"refill_meets_damaged_leader", refill_meets_damaged_leader},
+      {"stuck_consumer_continues", stuck_consumer_continues},
+      {"damaged_log_loads", damaged_log_loads},
+      {"crash_during_repair", crash_during_repair},
+      {"truncation_keeps_damaged_batches", truncation_keeps_damaged_batches},
+      {"damage_without_a_copy", damage_without_a_copy},
+      {"compacted_copies_differ", compacted_copies_differ},
+      {"restored_marker_is_replayed", restored_marker_is_replayed},
+      {"coordinator_waits_for_repair", coordinator_waits_for_repair},
+  };
+}
 
 }  // namespace pelton::sim

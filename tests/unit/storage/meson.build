@@ -28,6 +28,7 @@ unit_programs += {
     'log/log_model_test.cc',
     'log/log_test.cc',
     'log/recovery_test.cc',
+    'log/range_copy_test.cc',
     'log/replication_test.cc',
     'log/retention_test.cc',
     'log/shared_journal_test.cc',

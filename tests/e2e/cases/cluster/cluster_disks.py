@@ -3,6 +3,7 @@
 The cluster simulation has more histories of each kind (tests/sim/cluster/disk_cases.cc)."""
 
 import contextlib
+import os
 import shutil
 import subprocess
 import time
@@ -259,20 +260,32 @@ def missing_segments(context):
 
 @case(long=True, brokers=_PELTON)
 def damage_found_by_a_read(context):
+    """Writes need both replicas. The good copy is on an Apache Kafka follower."""
     values = [value * 1000 for value in _VALUES]  # Small batches would be served from memory.
-    cluster = own_cluster(context, 2)
+    cluster = own_cluster(context, ["pelton", "kafka"])
     node = cluster.brokers[1]
-    topic_id = cluster.create_topic("t", [[1, 2]], {"segment.bytes": 1 << 20, "min.insync.replicas": 1})
+    topic_id = cluster.create_topic("t", [[1, 2]], {"segment.bytes": 1 << 20, "min.insync.replicas": 2})
     _write(cluster, "t", values)
-    segment = sorted(node.data_dir.glob("t-0/*.log"))[1]
-    with segment.open("r+b") as file:
-        file.write(bytes(segment.stat().st_size))
+    before = cluster.partitions("t")
+    shortened, zeroed, *_, active = sorted(node.data_dir.glob("t-0/*.log"))
+    intact = {path: path.read_bytes() for path in (shortened, zeroed, active)}
+    os.truncate(shortened, 1000)
+    with zeroed.open("r+b") as file:
+        file.write(bytes(len(intact[zeroed])))
+    log_tool.flip(active, 1000)
     with node.connect() as connection:
-        expect_equal(connection.fetch(topic_id, 0, int(segment.stem) + 1)["ErrorCode"], _STORAGE_ERROR, "the fetch")
-    await_log(node, "has a damaged segment")
-    _await_online(cluster, "t")
-    cluster.move_leader("t", 1)
-    expect_equal(cluster.read("t"), values, "the records")
+        for path in (shortened, zeroed):
+            expect_equal(connection.fetch(topic_id, 0, int(path.stem) + 1)["ErrorCode"], _STORAGE_ERROR, "the fetch")
+
+        def repaired_after_fetch():
+            connection.fetch(topic_id, 0, int(active.stem))
+            return metrics.value(node, "pelton_repaired_segments_total") >= len(intact)
+
+        await_that(repaired_after_fetch, "the segments were not repaired")
+    expect(all(path.read_bytes() == stored for path, stored in intact.items()), "a repaired segment differs")
+    cluster.produce("t", [b"new"])
+    expect_equal(cluster.read("t"), [*values, b"new"], "the records")
+    expect_equal(cluster.partitions("t"), before, "the leader, its epoch and the ISR")
 
 
 @case(long=True, brokers=_PELTON)
