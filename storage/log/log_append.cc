@@ -168,6 +168,11 @@ ErrorCode Log::Parts::queue_batch(const proto::BatchView& batch, AppendOrigin or
     return ErrorCode::kKafkaStorageError;
   };
   Result<bool> full = tail().must_roll(batch, batch.last_offset(), config, now_ms);
+  // A replica repairs unreadable batches, and continues in a new segment meanwhile.
+  if (!full && full.error().code == EIO && config.replicated && tail().size() > 0) {
+    LogReader(*this).suspect(tail(), tail().base_offset(), full.error());
+    full = true;
+  }
   if (!full) return fail_with(full.error());
   PendingAppends& queued = storage.appends->pending_of(*this);
   storage.appends->mark_dirty(*this);

@@ -454,7 +454,8 @@ class Loader {
     findings.damage.clear();
     for (const auto& segment : parts_.segments) {
       for (const DamagedSpan& span : segment->damage) {
-        if (span.end_offset > parts_.local_start()) findings.damage.push_back({span.first_offset, span.end_offset});
+        if (span.end_offset <= std::max(span.first_offset, parts_.local_start())) continue;
+        findings.damage.push_back({span.first_offset, span.end_offset});
       }
     }
     if (!findings.damage.empty()) {
@@ -509,13 +510,32 @@ class Loader {
     return known;
   }
 
+  // A damaged header in a segment that the inspection has not read would corrupt the rebuilt epochs.
+  Status survey_if_suspect(size_t index) {
+    Segment& segment = parts_.segments[index];
+    const int64_t end = parts_.segments[index + 1].base_offset();
+    const LeaderEpochs& listed = parts_.epochs.history();
+    if (headers_look_intact(parts_.files, segment, segment.size(), end, listed).value_or(false)) return {};
+    DamageSurvey survey{.path = segment.path(kLogSuffix),
+                        .size = segment.size(),
+                        .limits = {segment.base_offset(), end, end},
+                        .epochs = listed,
+                        .epochs_may_lag = true};
+    const Status surveyed = survey.step(parts_.files);
+    segment.damage = std::move(survey.spans);
+    return surveyed;
+  }
+
   // Epochs that began before the scan starts come from the file. It may be older than the log (it is
   // written without waiting for the disk): then they are looked up in the headers.
   Loaded find_old_epochs(size_t first) {
     // A scan of the whole log needs no entry. A wrong one below the first segment would hide all lower epochs.
     Result<bool> known = first == 0 || epochs_missing_ ? false : epochs_reach(first);
-    if (!known) return failed(known.error());
-    if (*known) return {};
+    if (!known && !(parts_.config.replicated && known.error().code == EIO)) return failed(known.error());
+    if (known.value_or(false)) return {};
+    for (size_t i = 0; i < first && parts_.config.replicated; ++i) {
+      if (Status surveyed = survey_if_suspect(i); !surveyed) return failed(surveyed.error());
+    }
     parts_.epochs.load({});
     for (size_t i = 0; i < first; ++i) {
       Status found = take_epochs_from_headers(parts_.files, parts_.segments[i], parts_.epochs.rewrite());

@@ -120,6 +120,8 @@ void write_cluster_metrics(MetricText& out, std::span<const ShardSample* const> 
   write_sum(&ShardSample::follower_counters, &FollowerCounters::truncations);
   out.counter("pelton_committed_truncations_total", "Times that this broker had to cut committed records from a log.");
   write_sum(&ShardSample::follower_counters, &FollowerCounters::truncations_below_high_watermark);
+  out.counter("pelton_repaired_segments_total", "Missing or damaged segments that this broker has written again.");
+  write_sum(&ShardSample::follower_counters, &FollowerCounters::repaired_segments);
   write_impaired_replicas(out, shards);
   out.counter("kafka_replication_in_bytes_total", "Bytes of record batches received from leaders.");
   write_sum(&ShardSample::follower_counters, &FollowerCounters::bytes_in);
