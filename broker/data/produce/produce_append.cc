@@ -115,7 +115,7 @@ void append_in_sequence(ProduceSlot& slot, Partition& partition) {
   slot.error = slot.appended.error;
   if (slot.error == ErrorCode::kNotEnoughReplicas) {
     log_limit(Limit::kProducerState, partition.id().directory_name());
-    slot.message = "the partition has no room for a new producer id; reuse producers or raise pelton.producers.max.bytes";
+    slot.message = "there is no room for a new producer id; reuse producers or raise pelton.producers.max.bytes";
   }
   if (batch && slot.error == ErrorCode::kNone) refused.forget(*batch);
 }
