@@ -51,6 +51,7 @@ struct RefillBudget::Measurement {
     Stage stage = Stage::kWaiting;
     int64_t log_bytes = 0;
     int64_t kept_bytes = 0;
+    bool permanent = false;  // The kept copy is an ordinary stray.
   };
 
   void take(FileSystem& files, const std::string& home) {
@@ -61,8 +62,27 @@ struct RefillBudget::Measurement {
       if (each.stage != Stage::kDeleting) continue;
       each.kept_bytes += size_of(storage::deleted_directory_name(each.id, each.key.topic_id));
     }
+    find_permanent_copies(files, home);
     const Result<FileSystemSpace> found = files.space(home);
     if (found && found->total_bytes > 0 && found->usable_bytes < kUnlimitedSpace) space = *found;
+  }
+
+  // An earlier process has given these copies random names.
+  void find_permanent_copies(FileSystem& files, const std::string& home) {
+    const auto stem = [](const std::string& name) { return name.substr(0, name.rfind('.')); };
+    std::map<std::string, Sizes*> wanted;
+    for (Sizes& each : sizes) {
+      if (each.stage != Stage::kCopying || each.kept_bytes > 0) continue;
+      wanted[stem(storage::stray_directory_name(each.id, each.key.topic_id))] = &each;
+    }
+    if (wanted.empty()) return;
+    for (const DirectoryEntry& entry : files.list(home).value_or(std::vector<DirectoryEntry>())) {
+      const auto found = wanted.find(stem(entry.name));
+      if (found == wanted.end() || !entry.name.ends_with("-stray")) continue;
+      Sizes& each = *found->second;
+      each.kept_bytes = std::max(each.kept_bytes, bytes_in_segments(files, home + "/" + entry.name));
+      each.permanent = true;
+    }
   }
 
   std::vector<Sizes> sizes;
@@ -86,9 +106,7 @@ std::optional<storage::LogRemoval::Files> RefillBudget::request(Partition& parti
     poll_soon();
   }
   if (entry.stage == Stage::kWaiting) return std::nullopt;
-  // Only a partial copy may be dropped in favor of the one that an earlier refill has kept.
-  const bool name_taken = entry.kept_bytes > 0 && partition.replica()->condition().verified;
-  return temporary && !name_taken ? Files::kKeepForRefill : Files::kKeepAsStray;
+  return temporary && !entry.name_taken ? Files::kKeepForRefill : Files::kKeepAsStray;
 }
 
 void RefillBudget::cancel(Partition& partition) {
@@ -102,6 +120,7 @@ void RefillBudget::cancel(Partition& partition) {
 void RefillBudget::on_discarded(const ReplicaKey& key) {
   Entry& entry = entries_.at(key);
   entry.stage = Stage::kCopying;
+  if (entry.name_taken) entry.temporary = false;
   if (!entry.temporary || entry.kept_bytes == 0) entry.kept_bytes = entry.log_bytes;
   entry.measure_ns = UINT64_MAX;
   if (entry.kept_bytes > 0) return here_.partitions->directory_choice().prefer(entry.id, *entry.home);
@@ -111,7 +130,7 @@ void RefillBudget::on_discarded(const ReplicaKey& key) {
 
 void RefillBudget::watch(Partition& partition) {
   const ReplicaKey key{partition.topic_id(), partition.id().partition};
-  if (partition.config().compact_policy && partition.log().home() != nullptr) {
+  if (partition.log().home() != nullptr) {
     entries_.try_emplace(key, Entry{partition.id(), partition.log().home(), Stage::kCopying, /*temporary=*/true});
   }
   const auto found = entries_.find(key);
@@ -164,6 +183,7 @@ void RefillBudget::on_measured(storage::LogDir& home, const Measurement& result)
     Entry& entry = found->second;
     entry.log_bytes = sizes.log_bytes;
     entry.kept_bytes = sizes.kept_bytes;
+    if (sizes.permanent) entry.temporary = false;
     if (entry.stage == Stage::kWaiting) entry.measure_ns = here_.shard.loop().now_ns() + kRemeasureNs;
     if (entry.stage == Stage::kCopying) entry.measure_ns = UINT64_MAX;
   }
@@ -205,7 +225,9 @@ bool RefillBudget::update(const ReplicaKey& key, Entry& entry, const FileSystemS
 
 void RefillBudget::try_admit(Partition& partition, const PartitionInfo& info, Entry& entry,
                              const FileSystemSpace& space) {
-  const bool drops_log = entry.temporary && entry.kept_bytes > 0 && !partition.replica()->condition().verified;
+  // Only a partial copy may be dropped in favor of the one that an earlier refill has kept.
+  entry.name_taken = entry.kept_bytes > 0 && partition.replica()->condition().verified;
+  const bool drops_log = entry.temporary && entry.kept_bytes > 0 && !entry.name_taken;
   const int64_t needed = drops_log ? 0 : entry.log_bytes;
   const int64_t others = reserve(entry, needed);
   entry.min_free = refill_headroom(space, /*alone=*/others == 0);
@@ -247,7 +269,7 @@ void RefillBudget::limit_copy(Partition& partition, const PartitionInfo& info, E
 std::optional<bool> RefillBudget::may_delete_early(Partition& partition, const PartitionInfo& info,
                                                    const Entry& entry) {
   const bool copied_gap = entry.stage == Stage::kCopying && partition.log().gap_from(0);
-  if (!entry.temporary || copied_gap || !can_spare(here_, partition, info)) return false;
+  if (!entry.temporary || entry.name_taken || copied_gap || !can_spare(here_, partition, info)) return false;
   const std::optional<size_t> intact = others_.count_intact(partition, info);
   if (!intact) return std::nullopt;
   return *intact >= min_isr_of(here_, partition, info);
@@ -265,7 +287,9 @@ void RefillBudget::report_shortage(Entry& entry, int64_t missing_bytes) {
       "The refill of {} waits, because {} lacks {} bytes for a second copy{}. Free that space, or stop the broker and "
       "move the partition's directories off that disk",
       entry.id.directory_name(), entry.home->path(), missing_bytes,
-      entry.temporary ? ". It continues by itself when intact other replicas meet min.insync.replicas" : "");
+      entry.temporary && !entry.name_taken
+          ? ". It continues by itself when intact other replicas meet min.insync.replicas"
+          : "");
 }
 
 }  // namespace pelton::broker

@@ -37,6 +37,7 @@ class RefillBudget {
     storage::LogDir* home = nullptr;
     Stage stage = Stage::kWaiting;
     bool temporary = false;
+    bool name_taken = false;  // An earlier temporary copy remains, so this one becomes an ordinary stray.
     bool reported = false;
     int64_t log_bytes = -1;  // This is the size of the copy to be discarded, or -1 before the first measurement.
     int64_t kept_bytes = 0;  // This is the size of the copy that has been set aside.
