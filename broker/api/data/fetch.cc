@@ -119,7 +119,6 @@ void withhold(FetchSlot& slot, ErrorCode error) {
 // withheld too, because a topic id without a name cannot be authorized.
 void authorize_again(BrokerShard& here, Request& request, FetchState& fetch, std::span<FetchSlot*> slots) {
   fetch.may_replicate = fetch.may_replicate && authorize_broker(request);
-  if (fetch.may_replicate) here.services->isr.on_contact(fetch.replica);
   FoundTopic topic;
   const FetchSlot* checked = nullptr;
   for (FetchSlot* each : slots) {
@@ -493,6 +492,7 @@ FetchState& begin(BrokerShard& here, Request& request, const FetchRequest& asked
                        asked.replica_state.replica_epoch >= 0 && here.config.cluster.has_other_brokers();
   fetch.may_replicate = (fetch.replica >= 0 || repairs) && authorize_broker(request);
   if (fetch.replica >= 0 || fetch.may_replicate) fetch.reads_to = ReadsTo::kLogEnd;
+  if (fetch.may_replicate && fetch.replica >= 0) here.services->isr.on_contact(fetch.replica);
   if (fetch.may_replicate && request.quota != nullptr) std::exchange(request.quota, nullptr)->exempt();
   fetch.authorized_at = here.catalog->end_offset();
   fetch.home = here.shard.id();

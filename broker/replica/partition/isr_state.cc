@@ -46,11 +46,11 @@ void IsrState::set_isr(std::span<const int32_t> members, uint64_t now_ns) {
   for (FollowerState& follower : followers_) {
     const bool member = lists_broker(members, follower.id);
     if (member == in_isr(follower.id)) continue;
-    handing_over_ = false;
     if (member) follower.copying_ns.reset();
     follower.caught_up_ns = member ? std::optional(now_ns) : std::nullopt;
   }
   isr_.assign(members.begin(), members.end());
+  if (isr_.size() < 2) handing_over_ = false;
 }
 
 void IsrState::start(int64_t epoch_start, int64_t leader_end, uint64_t now_ns) {

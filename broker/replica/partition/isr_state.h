@@ -72,7 +72,7 @@ class IsrState {
   void on_written(int64_t leader_end, uint64_t now_ns);
   // A producer that does not wait for the commit takes the records below this offset for stored.
   void on_acknowledged(int64_t end);
-  // The leader leaves the partition to its followers. That ends with the next change of the leader epoch or the ISR.
+  // The leader leaves the partition to its followers. That ends with the leader epoch, or when the ISR has none left.
   void hand_over() { handing_over_ = true; }
 
   // Returns the error for a fetch by this incarnation of a broker.

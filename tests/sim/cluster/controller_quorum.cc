@@ -4,7 +4,9 @@
 
 #include <algorithm>
 #include <array>
+#include <string>
 #include <utility>
+#include <vector>
 
 #include "broker/core/metadata/well_known.h"
 #include "proto/messages/api_versions.h"

@@ -93,6 +93,18 @@ void no_handover_to_dead_followers(Script& s) {
   s.require(isr_counter(s, 1, &broker::IsrCounters::isolated_partitions) == 0, "the leader does not count as isolated");
 }
 
+void no_handover_while_a_follower_fetches(Script& s) {
+  const auto keep_writing = [&] {
+    for (const uint64_t end_ns = s.world.now_ns() + 2 * kReplicaLagNs; s.world.now_ns() < end_ns;) s.commit("a");
+  };
+  s.create();
+  keep_writing();
+  s.cut(1, {3});
+  keep_writing();
+  s.require(s.state().leader_epoch == 0 && s.state().isr.size() == 2, "the leader only shrinks its ISR");
+  s.require(isr_counter(s, 1, &broker::IsrCounters::isolated_partitions) == 0, "the leader does not count as isolated");
+}
+
 }  // namespace
 
 std::vector<DirectedCase> handover_cases() {
@@ -103,6 +115,7 @@ std::vector<DirectedCase> handover_cases() {
       {"unreachable_successor_keeps_leading", unreachable_successor_keeps_leading},
       {"handover_acknowledges_no_lost_record", handover_acknowledges_no_lost_record},
       {"no_handover_to_dead_followers", no_handover_to_dead_followers},
+      {"no_handover_while_a_follower_fetches", no_handover_while_a_follower_fetches},
   };
 }
 

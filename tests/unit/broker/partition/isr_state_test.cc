@@ -268,8 +268,10 @@ TEST_F(IsolationTest, AnIncompleteIsrNeedsEnoughFollowersAndAnEarlierFetch) {
   EXPECT_EQ(judge(), Isolation::kHandOver);
   state_.hand_over();
   publish({1, 2});
-  EXPECT_FALSE(state_.handing_over());
+  EXPECT_TRUE(state_.handing_over());
   EXPECT_EQ(judge(), Isolation::kKeepLeading);
+  publish({1});
+  EXPECT_FALSE(state_.handing_over());
   lead({1, 2, 3});
   now_ns_ += kLagNs;
   EXPECT_EQ(judge(), Isolation::kKeepLeading);
