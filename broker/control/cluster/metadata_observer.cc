@@ -177,7 +177,14 @@ bool MetadataObserver::must_check_history() const {
 void MetadataObserver::check_history(const proto::FetchResponse& response) {
   if (leader_epoch_ < std::max(confirmed_epoch_, copy_.last_change().epoch)) return on_outdated_leader();
   const History history = judge_history(copy_.last_change(), *only_partition(response.responses));
-  if (history == History::kLost || (history == History::kUnknown && copy_.refused())) return fail_for_lost_history();
+  if (history == History::kLost) return fail_for_lost_history();
+  if (history == History::kUnknown && copy_.refused()) {
+    return listener_.fail(
+        fmt::format("this broker has refused controllers with an older history, and cannot check the one at {}, whose "
+                    "log starts after the broker's copy. If the controllers have been restored from the newest copy "
+                    "(docs/backup.md), nothing is lost by running 'pelton-cli log accept-metadata {}'",
+                    address_.to_string(), fmt::join(copy_.refuse(), " --path ")));
+  }
   copy_.end_refusal();
   history_checked_ = true;
   outdated_epoch_ = -1;

@@ -38,7 +38,6 @@ class FollowedPartition final : public SessionMember, public ListHook<Fetcher> {
     int32_t leader_epoch = -1;
     bool throttled = false;
     ThrottlePriority priority = ThrottlePriority::kExisting;
-    bool in_isr = false;
     Mode mode = Mode::kFetching;
   };
 

@@ -92,7 +92,6 @@ void FollowerShard::assign(Partition& partition) {
   followed->follow(*fetcher, {.leader_epoch = info->leader_epoch,
                               .throttled = !in_isr && topic->replication.follower_throttled.contains(info->index),
                               .priority = throttle_priority(*info, self),
-                              .in_isr = in_isr,
                               .mode = follower_mode(here_.log_dirs, partition, info->directory, in_isr)});
 }
 

@@ -35,6 +35,7 @@ constexpr size_t kRestoredBatchBytes = 256 << 10;
 struct MetadataSource {
   std::string path;
   broker::SnapshotName end;
+  bool committed = false;  // Every record is known to be committed.
   std::unique_ptr<broker::CatalogReplay> state = std::make_unique<broker::CatalogReplay>(1, broker::BrokerConfig());
 };
 
@@ -48,7 +49,7 @@ Outcome<std::string> cluster_id_in(const std::string& directory) {
 }
 
 Outcome<MetadataSource> read_pelton_copy(const std::string& path, const std::string& cluster_id) {
-  MetadataSource source{.path = path};
+  MetadataSource source{.path = path, .committed = true};
   const auto read = broker::read_metadata_copy(files(), path, cluster_id, source.state.get());
   if (!read) return std::unexpected(read.error());
   source.end = {read->position.end_offset, read->position.epoch};
@@ -82,14 +83,22 @@ std::vector<Outcome<MetadataSource>> read_copies(const std::string& path, const 
 // The epoch decides first, because the log of an Apache Kafka node can end in records that were never committed.
 Outcome<MetadataSource> newest_copy(const std::vector<std::string>& paths, const std::string& cluster_id) {
   MetadataSource newest;
+  std::pair<int64_t, std::string> longest_committed;
   for (const std::string& path : paths) {
     for (Outcome<MetadataSource>& copy : read_copies(path, cluster_id)) {
       if (!copy) return std::unexpected(copy.error() + "; correct or omit this --from");
-      report(fmt::format("{} ends at offset {} in epoch {}", copy->path, copy->end.end_offset, copy->end.epoch));
+      report(fmt::format("{} ends at offset {} in epoch {}. Topics: {}", copy->path, copy->end.end_offset,
+                         copy->end.epoch, copy->state->topics().size()));
+      if (copy->committed) longest_committed = std::max(longest_committed, std::pair(copy->end.end_offset, copy->path));
       if (std::pair(copy->end.epoch, copy->end.end_offset) > std::pair(newest.end.epoch, newest.end.end_offset)) {
         newest = std::move(*copy);
       }
     }
+  }
+  if (newest.end.end_offset < longest_committed.first) {
+    return std::unexpected(
+        fmt::format("{} has another history than {}; omit the nodes that have run since the metadata was lost",
+                    newest.path, longest_committed.second));
   }
   return newest;
 }
