@@ -12,8 +12,9 @@ constexpr uint64_t kContactResolutionNs = 100'000'000;
 constexpr uint64_t kMaxShrinkDelayNs = 15'000'000'000;
 
 bool may_hand_over(const IsrState& state, int64_t high_watermark, const BrokersById& brokers) {
-  // With a minimum of 1, a shrink restores the writes without a change of leader.
-  if (state.min_isr() < 2 || state.under_min_isr() || !state.proposal().empty()) return false;
+  // A single silent follower may have a hung disk. With a minimum of 1, a shrink restores the writes without that risk.
+  if (state.min_isr() < 2 && state.isr().size() < 3) return false;
+  if (state.under_min_isr() || !state.proposal().empty()) return false;
   bool was_reached = false;
   for (const FollowerState& follower : state.followers()) {
     if (!state.in_isr(follower.id)) continue;

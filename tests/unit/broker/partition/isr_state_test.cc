@@ -257,8 +257,10 @@ TEST_F(IsolationTest, KeepsAcknowledgedRecordsThatAnyMemberLacks) {
   EXPECT_EQ(judge(), Isolation::kHandOver);
 }
 
-TEST_F(IsolationTest, ShrinksIfThatRestoresWrites) {
+TEST_F(IsolationTest, AMinimumOfOneNeedsTwoSilentFollowers) {
   cut_off({1, 2, 3}, 1);
+  EXPECT_EQ(judge(), Isolation::kHandOver);
+  publish({1, 2});
   EXPECT_EQ(judge(), Isolation::kKeepLeading);
 }
 
