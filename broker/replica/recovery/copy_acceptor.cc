@@ -17,6 +17,8 @@ namespace pelton::broker {
 namespace {
 
 constexpr size_t kMaxAcceptorDownloads = 32;
+// Logs load one by one. If none has loaded for this long, the others have failed and report their real state again.
+constexpr uint64_t kAwaitAcceptedLoadNs = 30'000'000'000;
 
 Status write_loss_marker(FileSystem& files, const std::string& directory) {
   const std::string path = directory + "/" + storage::kAcceptLossMarker;
@@ -45,6 +47,20 @@ CopyAcceptor::CopyAcceptor(BrokerShard& here, RemoteTier* remote)
       remote_(remote),
       accepted_(here.shard.loop(), LogLevel::kWarn, "replicas on this shard continue without their lost records"),
       delayed_(here.shard.loop(), LogLevel::kWarn, "attempts to restart a lost replica have failed on this shard") {}
+
+bool CopyAcceptor::is_accepting(const ReplicaKey& key) const {
+  return accepting_.contains(key) && here_.shard.loop().now_ns() < progress_ns_ + kAwaitAcceptedLoadNs;
+}
+
+void CopyAcceptor::begin(const ReplicaKey& key) {
+  const uint64_t now_ns = here_.shard.loop().now_ns();
+  if (now_ns >= std::exchange(progress_ns_, now_ns) + kAwaitAcceptedLoadNs) accepting_.clear();
+  accepting_.insert(key);
+}
+
+void CopyAcceptor::forget(const ReplicaKey& key) {
+  if (accepting_.erase(key) > 0) progress_ns_ = here_.shard.loop().now_ns();
+}
 
 // A marker that is written during a load could outlast it, and would then apply to a later state of the log.
 bool CopyAcceptor::may_accept(Partition& partition, CopyState state) const {
@@ -79,7 +95,7 @@ void CopyAcceptor::continue_after_remote(Partition& partition, CopyState state) 
   }
   if (downloads_ >= kMaxAcceptorDownloads) return;
   ++downloads_;
-  accepting_.insert(key);
+  begin(key);
   auto done = [this, key, state, epoch = partition.leader_epoch(), first = (*segments.begin())->start_offset](
                   std::optional<storage::RemotePrefix> prefix, bool /*object_is_missing*/) {
     --downloads_;
@@ -115,7 +131,7 @@ void CopyAcceptor::install(Partition& partition, CopyState state, std::optional<
     forget(key);
     delayed_.tell("Cannot write to {}: {}. Check the disk", directory, to_string(outcome.error()));
   };
-  accepting_.insert(key);
+  begin(key);
   here_.storage.files->work().run(directory, nullptr, std::move(work), lifetime_.guard(std::move(done)));
 }
 

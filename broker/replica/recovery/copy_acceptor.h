@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <optional>
 #include <set>
 
@@ -26,12 +27,13 @@ class CopyAcceptor {
   // until the state changes, so a decision does not outlive its caller.
   void accept(Partition& partition, CopyState state);
   // Returns whether an attempt is in progress, or its log has yet to be loaded.
-  [[nodiscard]] bool is_accepting(const ReplicaKey& key) const { return accepting_.contains(key); }
+  [[nodiscard]] bool is_accepting(const ReplicaKey& key) const;
   // Call it when the replica's log has been opened or removed.
-  void forget(const ReplicaKey& key) { accepting_.erase(key); }
+  void forget(const ReplicaKey& key);
 
  private:
   [[nodiscard]] bool may_accept(Partition& partition, CopyState state) const;
+  void begin(const ReplicaKey& key);
   void continue_after_remote(Partition& partition, CopyState state);
   void install(Partition& partition, CopyState state, std::optional<storage::RemotePrefix> prefix);
   void adopt(Partition& partition, std::optional<storage::RemotePrefix> prefix);
@@ -39,6 +41,7 @@ class CopyAcceptor {
   BrokerShard& here_;
   RemoteTier* remote_;
   std::set<ReplicaKey> accepting_;
+  uint64_t progress_ns_ = 0;  // A key was last added or removed at this time.
   size_t downloads_ = 0;
   RepeatedNotice accepted_;
   RepeatedNotice delayed_;

@@ -8,6 +8,7 @@
 #include "broker/replica/follower/follower_session.h"
 #include "broker/replica/partition/replica.h"
 #include "proto/messages/fetch.h"
+#include "proto/messages/list_offsets.h"
 #include "proto/messages/offset_for_leader_epoch.h"
 #include "reactor/base/backoff.h"
 
@@ -99,12 +100,46 @@ void CopyQueries::request_high_watermarks(Link& link) {
   link.peer->call<Body, proto::FetchResponse>(build, [this, &link](const PeerResult<proto::FetchResponse>& result) {
     for (const auto& topic : result.message.responses) {
       for (const auto& row : topic.partitions) {
-        if (row.error_code != 0 || row.diverging_epoch.epoch >= 0) continue;
+        if (row.error_code != 0) continue;
         const ReplicaKey key{topic.topic_id, row.partition_index};
         for (Query& each : std::ranges::equal_range(link.sent, key, {}, &Query::key)) {
-          each.report.high_watermark = row.high_watermark;
+          if (row.diverging_epoch.epoch < 0) {
+            each.report.high_watermark = row.high_watermark;
+          } else {
+            each.report.supersedes = row.high_watermark > row.diverging_epoch.end_offset;
+          }
         }
       }
+    }
+    request_log_starts(link);
+  });
+}
+
+// A fetch below the log start fails, and then has no high watermark.
+void CopyQueries::request_log_starts(Link& link) {
+  using Body = proto::ListOffsetsRequest;
+  using Reply = proto::ListOffsetsResponse;
+  const auto build = [&link](Body& request, proto::Arena& arena, int16_t /*version*/) {
+    constexpr int32_t kAnyReplica = -2;
+    constexpr int64_t kLogStart = -2;
+    request.replica_id = proto::BrokerId{kAnyReplica};
+    request.topics = group_by_topic<Body::ListOffsetsTopic>(
+        arena, link.sent, [](const Query& each) { return each.key.topic_id; },
+        [](const Query& each, Body::ListOffsetsTopic& topic, Body::ListOffsetsPartition& row) {
+          topic.name = each.topic;
+          row = {each.key.index, -1, kLogStart};
+        });
+  };
+  link.peer->call<Body, Reply>(build, [this, &link](const PeerResult<Reply>& result) {
+    std::map<std::pair<std::string_view, int32_t>, LogEnd> starts;
+    for (const auto& topic : result.message.topics) {
+      for (const auto& row : topic.partitions) {
+        if (row.error_code == 0) starts[{topic.name, row.partition_index}] = {row.leader_epoch, row.offset};
+      }
+    }
+    for (Query& each : link.sent) {
+      const LogEnd start = starts[{each.topic, each.key.index}];
+      if (start.offset > each.own.offset && start.epoch >= each.own.epoch) each.report.supersedes = true;
     }
     finish(link);
   });

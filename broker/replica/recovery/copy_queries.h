@@ -50,6 +50,7 @@ class CopyQueries {
   void send_waiting();
   void request_reports(Link& link);
   void request_high_watermarks(Link& link);
+  void request_log_starts(Link& link);
   void finish(Link& link);
   void close_idle();
 

@@ -40,6 +40,8 @@ struct CopyReport {
   bool intact = false;       // The log is open and has no known gaps or damage.
   bool has_damage = false;   // Some of its stored batches are known to be bad.
   bool has_offline_directory = false;
+  // This copy in state kUnknown has committed later records, and has diverged or starts after the other log's end.
+  bool supersedes = false;
 
   // Returns whether the broker certainly has no record of the partition.
   [[nodiscard]] bool has_nothing() const {

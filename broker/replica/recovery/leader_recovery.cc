@@ -22,7 +22,8 @@ constexpr int kMaxStalledCopies = 3;
 
 enum class CopyRelation : uint8_t { kNotAhead, kContinues, kDiverges };
 
-CopyRelation relate_copy(Partition& leader, const CopyReport& other) {
+// With `outvoted`, every later epoch counts as ahead.
+CopyRelation relate_copy(Partition& leader, const CopyReport& other, bool outvoted) {
   using enum CopyRelation;
   const LogEnd own = log_end_of(leader.log());
   if (other.end.epoch < 0 || !other.end.is_ahead_of(own)) return kNotAhead;
@@ -35,8 +36,17 @@ CopyRelation relate_copy(Partition& leader, const CopyReport& other) {
   }
   // A later epoch alone proves nothing. Its leader may have committed none of its records, and may have been replaced
   // by a leader that wrote nothing. That replacement and its loss take two more epochs.
-  if (other.high_watermark <= fork && other.end.epoch < leader.leader_epoch() - 2) return kNotAhead;
+  if (!outvoted && other.high_watermark <= fork && other.end.epoch < leader.leader_epoch() - 2) return kNotAhead;
   return own.epoch < 0 ? kContinues : kDiverges;
+}
+
+// Returns whether so many replicas have diverged in later epochs that the rest cannot have formed a minimum ISR since.
+bool is_outvoted(const BrokerShard& here, Partition& leader, const CopySurvey& survey) {
+  const auto diverged = std::ranges::count_if(survey.reports(), [&](const auto& entry) {
+    return relate_copy(leader, entry.second, /*outvoted=*/true) == CopyRelation::kDiverges;
+  });
+  const int32_t minimum = here.catalog->find(leader.topic_id())->replication.min_insync_replicas;
+  return diverged >= 2 && std::ssize(metadata_of(here, leader)->replicas) - diverged < minimum;
 }
 
 }  // namespace
@@ -102,10 +112,13 @@ bool LeaderRecovery::waits_for(const Attempt& attempt, int32_t broker) const {
 
 bool LeaderRecovery::compare(Partition& partition, Attempt& attempt) {
   const std::unique_ptr<CopySurvey> survey = std::move(attempt.survey);
+  const bool outvoted = is_outvoted(here_, partition, *survey);
   int32_t source = -1;
+  int32_t superseding = -1;
   attempt.target = attempt.reached = log_end_of(partition.log());
   for (const auto& [id, report] : survey->reports()) {
-    const CopyRelation relation = relate_copy(partition, report);
+    const CopyRelation relation = relate_copy(partition, report, outvoted);
+    if (report.supersedes) superseding = id;
     // On a page-cache topic, an ordinary power loss takes committed records too, and must not need an operator.
     const bool counts =
         relation == CopyRelation::kContinues || (report.state == CopyState::kUnknown && partition.config().synced());
@@ -120,8 +133,9 @@ bool LeaderRecovery::compare(Partition& partition, Attempt& attempt) {
     source = id;
     attempt.target = report.end;
   }
+  if (source < 0 && superseding >= 0) return withdraw(partition, superseding, "they cannot be copied from there");
   if (source < 0) return conclude(partition, attempt);
-  if (relate_copy(partition, survey->reports().at(source)) == CopyRelation::kDiverges) {
+  if (relate_copy(partition, survey->reports().at(source), outvoted) == CopyRelation::kDiverges) {
     return withdraw(partition, source, "the two logs have diverged");
   }
   if (attempt.stalls >= kMaxStalledCopies) return withdraw(partition, source, "copying them makes no progress");
@@ -166,6 +180,7 @@ bool LeaderRecovery::withdraw(Partition& partition, int32_t ahead, std::string_v
   copy_from(partition, -1);
   ReplicaCondition& condition = partition.replica()->condition();
   condition.verified = condition.caught_up = false;
+  condition.progress = {};
   withdrawn_.tell(
       "{} withdraws as leader: broker {} has records that it lacks, and {}. Run 'pelton-cli partition elect "
       "--unclean' to elect the most complete replica",

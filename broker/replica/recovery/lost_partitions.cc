@@ -49,7 +49,7 @@ bool LostPartitions::may_be_lost(Partition& partition) const {
   if (partition.leader_id() >= 0) return false;
   const PartitionInfo* info = metadata_of(here_, partition);
   return info != nullptr && first_candidate(*info) == here_.config.node_id &&
-         report_copy(here_, partition).has_nothing() && unclean_setting(*here_.catalog, partition).value_or(true);
+         report_copy(here_, partition).has_nothing();
 }
 
 void LostPartitions::watch(Partition& partition) {

@@ -129,9 +129,9 @@ void ServerShard::create_replication(ShardLinks& links) {
     start(*peer_shard_);
     start(*isr_);
     start(*followers_);
-    recovery_ =
+    replica_recovery_ =
         std::make_unique<RecoveryShard>(*this, *peer_shard_, *followers_, *isr_, tiered_ ? &tiered_->tier() : nullptr);
-    start(*recovery_);
+    start(*replica_recovery_);
     start(remote->forwarder());
     controller_ = std::move(remote);
   } else {
@@ -161,7 +161,7 @@ void ServerShard::create_request_path(ShardLinks& links, coordinator::Transactio
                                  *directories_, *sessions_, *produce_, *groups_, *transactions_, channel, *shares_,
                                  *share_states_, *share_router_, *share_lag_, links.fetch, links.produce, links.shares);
   if (tiered_) services_->remote = &tiered_->tier();
-  services_->recovery = recovery_.get();
+  services_->recovery = replica_recovery_.get();
   services = services_.get();
 }
 

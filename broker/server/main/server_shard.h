@@ -82,7 +82,7 @@ class ServerShard final : public BrokerShard {
   std::unique_ptr<TieredShard> tiered_;
   std::unique_ptr<IsrShard> isr_;
   std::unique_ptr<FollowerShard> followers_;
-  std::unique_ptr<RecoveryShard> recovery_;
+  std::unique_ptr<RecoveryShard> replica_recovery_;
   std::unique_ptr<ControllerClient> controller_;
   std::unique_ptr<DirectoryShard> directories_;
   std::unique_ptr<FetchSessions> sessions_;
