@@ -45,6 +45,14 @@ TEST(RecoveryPlan, NeedsForceUnlessEveryBrokerHasNothing) {
   EXPECT_EQ(outcome(copies), "1");
 }
 
+TEST(RecoveryPlan, AnEmptyElectableCopyIsNoBetterThanAMissingOne) {
+  CopiesByBroker copies{{1, {kMissing}}, {2, {kElectable, -1, 0}}};
+  EXPECT_TRUE(outcome(copies).contains("--force"));
+  EXPECT_EQ(outcome(copies, true), "2");
+  copies[3] = {kMissing};
+  EXPECT_EQ(outcome(copies), "2");
+}
+
 TEST(RecoveryPlan, ForceNeedsARunningBroker) { EXPECT_EQ(outcome({}, true), "broker 1 cannot report; start it"); }
 
 TEST(RecoveryPlan, OnlyBrokersThatReportCopyFromEachOther) {

@@ -67,14 +67,18 @@ RecoveryPlan plan_recovery(const BrokerIds& replicas, const CopiesByBroker& copi
     }
     std::rotate(place, best, std::next(best));
   }
-  // If the controller could elect some replica, a more complete one loses less in any case.
-  if (std::ranges::any_of(copies, [](const auto& entry) { return can_be_elected(entry.second); })) return plan;
-  const CopyState state = copy_on(copies, plan.order.front()).state;
-  if (state == CopyState::kUnknown || (force && needs_acceptance(state))) return plan;
+  // If the controller could elect a replica with records, a more complete one loses less in any case.
+  const auto has_records = [](const auto& entry) {
+    return can_be_elected(entry.second) && entry.second.end_offset > 0;
+  };
+  if (std::ranges::any_of(copies, has_records)) return plan;
+  const ReplicaCopy chosen = copy_on(copies, plan.order.front());
+  const bool can_force = can_be_elected(chosen) || needs_acceptance(chosen.state);
+  if (chosen.state == CopyState::kUnknown || (force && can_force)) return plan;
   for (const int32_t broker : replicas) {
     if (plan.refusal.empty()) plan.refusal = doubt_about(copies, broker);
   }
-  if (!plan.refusal.empty() && needs_acceptance(state)) plan.refusal += ", or add --force to give up its records";
+  if (!plan.refusal.empty() && can_force) plan.refusal += ", or add --force to give up its records";
   return plan;
 }
 
