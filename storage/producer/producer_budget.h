@@ -19,7 +19,7 @@ class ProducerBudget {
   // A log can always have this many producers, even if replication or loading has exceeded the budget.
   static constexpr size_t kGuaranteedPerLog = 16;
   // This bounds the time for which a snapshot occupies the shard.
-  static constexpr size_t kMaxPerLog = size_t{1} << 20;
+  static constexpr size_t kMaxPerLog = size_t{1} << 18;
   // A producer may repeat a batch for this long after its last write, so it is not idle before.
   static constexpr int64_t kRetryWindowMs = 300'000;
 
@@ -28,7 +28,8 @@ class ProducerBudget {
   // These three count producers.
   [[nodiscard]] size_t used() const { return used_.load(); }
   [[nodiscard]] size_t limit() const { return limit_; }
-  [[nodiscard]] size_t equal_share() const;
+  // Returns the mean count of the logs. It weights each log by its producers, so quiet logs hardly lower it.
+  [[nodiscard]] size_t typical_count() const;
 
   [[nodiscard]] bool nearly_full() const { return used() >= limit_ * 7 / 8; }
   // Returns whether a log that has `count` producers may add one.
@@ -39,18 +40,19 @@ class ProducerBudget {
   [[nodiscard]] bool above_eviction_target() const { return used() > limit_ * 11 / 16; }
   void end_eviction() { evicting_ = false; }
 
-  // An overflow means that old batches have named more producers than a leader would have admitted. It lasts until all
-  // of these producers are idle for certain.
-  void note_overflow(int64_t now_ms) { overflow_until_ms_ = now_ms + kRetryWindowMs; }
+  // An overflow means that old batches have named more producers than a leader would have admitted. It lasts long
+  // enough for an eviction to reach its target.
+  void note_overflow(int64_t now_ms) { overflow_until_ms_ = now_ms + kOverflowMs; }
   [[nodiscard]] bool overflowed(int64_t now_ms) const { return now_ms < overflow_until_ms_.load(); }
 
  private:
   friend class ProducerCharge;
 
+  static constexpr int64_t kOverflowMs = 15'000;
+
   const size_t limit_;
   std::atomic<size_t> used_ = 0;
   std::atomic<size_t> squares_ = 0;  // This is the sum of the squared counts of all logs.
-  std::atomic<size_t> logs_ = 0;
   std::atomic<int64_t> overflow_until_ms_ = INT64_MIN;
   std::atomic<bool> evicting_ = false;
 };

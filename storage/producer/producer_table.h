@@ -67,8 +67,8 @@ class ProducerTable {
 
   void stamp(Node& node) const;
   void touch(Node& node);
-  int64_t oldest_write_ms();
-  bool evict_oldest();
+  int64_t oldest_write_ms(bool may_use_timestamp);
+  bool evict_oldest(bool may_use_timestamp = false);
   void make_room(size_t max_evictions);
   void on_resized();
 

@@ -47,7 +47,7 @@ std::string_view explanation_of(Limit limit) {
              "renewers, or expire unused tokens";
     case Limit::kProducerState:
       return "producers that wrote in the last 5 minutes fill the memory for producer state, or the partition has "
-             "1048576 of them; the client will retry, reuse producers instead of creating new ones, or raise "
+             "262144 of them; the client will retry, reuse producers instead of creating new ones, or raise "
              "pelton.producers.max.bytes";
     case Limit::kSharePartitions:
       return "the partitions that share groups are reading take 1/8 of the memory; the client will retry, use fewer "

@@ -136,6 +136,22 @@ TEST(ProducerBudget, TheFullestLogsAreRefusedFirst) {
   EXPECT_FALSE(ProducerBudget().admits(ProducerBudget::kMaxPerLog));
 }
 
+TEST(ProducerBudget, AnOverflowSparesTheBackdatedProducersOfASmallerLog) {
+  const auto budget = budget_for(8'000);
+  ProducerTable large;
+  ProducerTable small;
+  for (const auto& [table, count] : {std::pair(&large, 9'000), std::pair(&small, 200)}) {
+    table->join(budget);
+    table->set_clock({.wall_ms = 2 * kWindowMs, .historic = true});
+    for (int id = 0; id < count; ++id) table->write(id).last_timestamp = 0;
+  }
+  EXPECT_FALSE(large.admit(10'000));
+  size_t quota = SIZE_MAX;
+  for (ProducerTable* table : {&small, &large}) table->evict(INT64_MAX, quota);
+  EXPECT_EQ(small.size(), 200U);
+  EXPECT_EQ(budget->used(), 5'500U);
+}
+
 TEST(ProducerBudget, TheLimitOfIdleProducersSparesRecentOnes) {
   ProducerTable table;
   table.join(std::make_shared<ProducerBudget>());
