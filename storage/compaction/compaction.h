@@ -63,6 +63,7 @@ class Compaction {
   SysError error() const { return error_; }
   // What failed was to read the log, or a sync; else it was something else.
   bool read_failed() const { return report_.read_failed; }
+  int64_t failed_read_offset() const { return report_.failed_read_offset; }
   bool sync_failed() const { return report_.sync_failed; }
   bool directory_sync_failed() const { return report_.directory_sync_failed; }
   // The end of the last segment whose file was gone. If that is above the log start offset, the file may be put back,

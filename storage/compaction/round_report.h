@@ -54,6 +54,7 @@ struct RoundReport {
 
   uint64_t bytes_moved = 0;  // Counts the bytes read and the bytes written.
   bool read_failed = false;
+  int64_t failed_read_offset = -1;  // It is set if batches could not be read.
   bool sync_failed = false;
   bool directory_sync_failed = false;
   std::vector<UnreadableData> unreadable;

@@ -36,6 +36,7 @@ SourceReader::SourceReader(const CompactionPlan& plan, const CompactionPlan::Sou
 Result<std::optional<proto::BatchView>> SourceReader::next() {
   ReadStep step = batches_.next();
   if (step == ReadStep::kEnd) return std::nullopt;
+  if (step == ReadStep::kFailed) report_.failed_read_offset = next_offset_;
   if (step == ReadStep::kFailed && batches_.error().code != EBADMSG) return report_.note_read_error(batches_.error());
   if (step == ReadStep::kBatch) {
     proto::BatchView batch(batches_.batch());

@@ -22,4 +22,15 @@ std::optional<Bytes> ordered_batches(Bytes records, int64_t log_end, bool log_is
   return records;
 }
 
+bool epochs_descend(Bytes records, int32_t last_epoch) {
+  proto::BatchIterator batches(records);
+  while (const std::optional<proto::BatchView> batch = batches.next()) {
+    const int32_t epoch = batch->partition_leader_epoch();
+    if (epoch == proto::kNoPartitionLeaderEpoch) continue;
+    if (epoch < last_epoch) return true;
+    last_epoch = epoch;
+  }
+  return false;
+}
+
 }  // namespace pelton::storage

@@ -16,4 +16,7 @@ namespace pelton::storage {
 // below `log_end`, unless the log has records and the second batch shows that the first belongs at `log_end`.
 std::optional<Bytes> ordered_batches(Bytes records, int64_t log_end, bool log_is_empty = false);
 
+// Returns whether a batch has a lower leader epoch than one before it, or than `last_epoch`. The epoch -1 is ignored.
+bool epochs_descend(Bytes records, int32_t last_epoch);
+
 }  // namespace pelton::storage

@@ -113,16 +113,23 @@ void LogVerification::run(FileSystem& files) {
   }
 }
 
-Result<std::vector<OffsetRange>> LogVerification::finish(const Log& log) {
+Result<std::vector<OffsetRange>> LogVerification::finish(Log& log) {
   if (!is_current(*log.parts_)) {
     cursor_.reset();
     return std::vector<OffsetRange>();
   }
+  const int64_t first = offset_;
   offset_ = cursor_ ? std::max(offset_, cursor_->next_offset) : target_.offsets.end;
   if (!opened_) return std::unexpected(opened_.error());
   // Padding has no offsets, and deleted records need no repair.
   std::erase_if(findings_,
                 [&](const auto& range) { return range.end <= std::max(range.begin, log.log_start_offset()); });
+  if (findings_.empty() && source_ == Source::kDisk && !log.parts_->config.replicated) {
+    for (OffsetRange& known : log.findings_.damage) {
+      if (std::max(known.begin, log.log_start_offset()) >= first) known.begin = std::max(known.begin, offset_);
+    }
+    std::erase_if(log.findings_.damage, [](const OffsetRange& known) { return known.begin >= known.end; });
+  }
   return std::exchange(findings_, {});
 }
 

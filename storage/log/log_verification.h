@@ -34,8 +34,8 @@ class LogVerification {
   Plan plan(const Log& log);
   void run(FileSystem& files);
   // Returns the offsets of damaged or unreadable batches. An error means that the segment could not be opened, and has
-  // been skipped.
-  Result<std::vector<OffsetRange>> finish(const Log& log);
+  // been skipped. A log without replicas forgets its findings in batches that the disk has now delivered intact.
+  Result<std::vector<OffsetRange>> finish(Log& log);
 
   // Returns the first offset that has not been checked.
   [[nodiscard]] int64_t offset() const { return offset_; }

@@ -24,6 +24,7 @@ namespace {
 
 // Most errors only mean that the leader has not seen the same metadata yet, which takes milliseconds.
 constexpr int64_t kFirstPartitionBackoffMs = 4;
+constexpr int64_t kRefuseEpochsMs = 5'000;
 constexpr int64_t kReportFailureAfterMs = 10'000;
 constexpr int64_t kSpacePollMs = 100;
 constexpr int64_t kLogStartPollMs = 1'000;
@@ -176,9 +177,14 @@ void FollowedPartition::on_fetched(const proto::FetchResponse::PartitionData& ro
   Bytes records = row.records.bytes;
   if (row.diverging_epoch.epoch >= 0) return on_diverged(row.diverging_epoch);
   records = clip_gap_marker(records);
-  const std::optional<Bytes> ordered =
-      storage::ordered_batches(records, offered_end_, partition_.log().log_start_offset() == offered_end_);
-  if (!ordered) return back_off(proto::ErrorCode::kCorruptMessage);
+  const bool is_empty = partition_.log().log_start_offset() == offered_end_;
+  const std::optional<Bytes> ordered = storage::ordered_batches(records, offered_end_, is_empty);
+  // An adopted log can have descending epochs, so they are refused only until the leader has had time to verify them.
+  const bool waited =
+      backoff_ms_ > 0 && shard_.here_.shard.loop().now_ns() - failing_since_ns_ >= ns_of_ms(kRefuseEpochsMs);
+  if (!ordered || (!waited && storage::epochs_descend(records, is_empty ? -1 : offered_epoch_))) {
+    return back_off(proto::ErrorCode::kCorruptMessage);
+  }
   records = *ordered;
   if (resolve_overlap(records)) return;
   rebuild_attempts_ = 0;

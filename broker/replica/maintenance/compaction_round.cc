@@ -98,7 +98,8 @@ void CompactionRound::apply_step() {
   bool is_new_segment = !std::exchange(step_pending_, false) && step_ == storage::Compaction::Step::kRewritten;
   // A follower may have begun to copy the log after the round was planned.
   bool outdated = is_new_segment && !keeps_deletions_ && partition != nullptr && must_keep_deletions(*partition);
-  if (outdated || !round_is_valid(partition) || !take_step(*partition)) return end_round();
+  if (outdated || !round_is_valid(partition) || !report_unreadable(*partition) || !take_step(*partition))
+    return end_round();
   const uint64_t took_ns = here_.shard.loop().now_ns() - began_ns_;
   if (step_pending_) return wait(std::min(took_ns / 8, kMaxRenamePollNs));
   scheduler_.set_io_began(permit_, std::nullopt);
@@ -123,6 +124,23 @@ void CompactionRound::end_round() {
       directory_.path() + "/", nullptr, [round = std::move(round_)](FileSystem&) { return Status(); }, nullptr);
   scheduler_.release(permit_);
   on_end_();
+}
+
+bool CompactionRound::report_unreadable(Partition& partition) {
+  using enum storage::UnreadableData::Kind;
+  using Step = storage::Compaction::Step;
+  while (reported_ < round_->unreadable().size()) {
+    const storage::UnreadableData& place = round_->unreadable()[reported_++];
+    if (place.kind != kCorruptBatch && place.kind != kBadFraming) continue;
+    // A repair succeeds more often while the neighbors of the batch are as they are on the other replicas.
+    const bool can_end = step_ == Step::kMore || step_ == Step::kRewritten;
+    if (can_end && partition.is_replicated() && partition.log().damage().empty()) {
+      partition.report_damage({place.offset, place.offset + 1});
+      if (!partition.log().damage().empty()) return false;
+    }
+    partition.suspect_segment(place.offset);
+  }
+  return true;
 }
 
 bool CompactionRound::take_step(Partition& partition) {
@@ -155,10 +173,6 @@ bool CompactionRound::take_step(Partition& partition) {
     case Step::kFailed:
       partition.log().set_clean_end(round_->clean_end());
       failures_.warnings.log_new(partition.topic_id(), partition.id(), round_->unreadable());
-      for (const storage::UnreadableData& place : round_->unreadable()) {
-        using enum storage::UnreadableData::Kind;
-        if (place.kind == kCorruptBatch || place.kind == kBadFraming) partition.suspect_segment(place.offset);
-      }
       if (step_ == Step::kFailed) take_failure(partition, round_->error());
       if (step_ == Step::kDone && round_->merges_everything()) partition.log().set_merge_done();
       if (step_ == Step::kDone) log_round(partition);
@@ -195,7 +209,7 @@ void CompactionRound::log_round(const Partition& partition) const {
 }
 
 // A transient error is retried at the next check. Other errors are retried after 1 hour, when retention or newer keys
-// may have removed their cause. A disk failure is not retried.
+// may have removed their cause. A failed sync is never retried, and a failed read only after a repair.
 void CompactionRound::take_failure(Partition& partition, SysError error) {
   bool unread = round_->read_failed() && storage::says_disk_failed(error);
   const char* next = "";
@@ -203,10 +217,13 @@ void CompactionRound::take_failure(Partition& partition, SysError error) {
     failures_.sync_failed = true;  // A later sync that succeeds would prove nothing.
     next = "; this shard compacts nothing in that log directory until the broker is restarted";
   } else if (unread || round_->directory_sync_failed()) {
-    failures_.retry_at_ns[key_] = UINT64_MAX;
-    next = "; the partition will not be compacted until the broker is restarted";
+    const bool repairable = partition.is_replicated() && !round_->directory_sync_failed();
+    failures_.retries[key_] = {UINT64_MAX, repairable ? std::optional(truncations_) : std::nullopt};
+    next = repairable ? "; the partition will not be compacted until it is repaired or the broker is restarted"
+                      : "; the partition will not be compacted until the broker is restarted";
+    if (round_->failed_read_offset() >= 0) partition.suspect_segment(round_->failed_read_offset());
   } else if (!storage::is_transient(error) && error.code != ENOENT) {
-    failures_.retry_at_ns[key_] = here_.shard.loop().now_ns() + kRestNs;
+    failures_.retries[key_] = {here_.shard.loop().now_ns() + kRestNs, truncations_};
     next = "; retrying in 1 hour";
   }
   if (error.code == EBADMSG && !round_->unreadable().empty()) return;  // The damage has its own warning.

@@ -8,6 +8,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 
 #include "broker/core/metadata/replica_key.h"
 #include "broker/core/shard/broker_shard.h"
@@ -22,7 +23,13 @@ class Partition;
 
 // The failures of earlier rounds of one shard in one log directory.
 struct CompactionFailures {
-  std::map<ReplicaKey, uint64_t> retry_at_ns;
+  struct Retry {
+    uint64_t at_ns = 0;
+    // If this is set, another value of Log::truncations() ends the wait, because a repair may have removed its cause.
+    std::optional<uint32_t> truncations;
+  };
+
+  std::map<ReplicaKey, Retry> retries;
   CompactionWarnings warnings;
   bool sync_failed = false;  // No further round may start.
 };
@@ -57,7 +64,8 @@ class CompactionRound {
   void worked(Shard& shard);
   void apply_step();
   bool round_is_valid(Partition* partition) const;
-  // Returns false if the round is over.
+  // These two return false if the round is over.
+  bool report_unreadable(Partition& partition);
   bool take_step(Partition& partition);
   void take_failure(Partition& partition, SysError error);
   void log_round(const Partition& partition) const;
@@ -78,6 +86,7 @@ class CompactionRound {
   bool replica_removed_ = false;  // Another log may have taken its place under the same topic id.
   std::unique_ptr<storage::Compaction> round_;
   RoundTotals totals_;
+  size_t reported_ = 0;  // This many of the round's unreadable places have been reported.
 
   // These members describe the latest step.
   storage::Compaction::Step step_ = storage::Compaction::Step::kMore;

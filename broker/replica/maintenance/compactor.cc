@@ -85,7 +85,7 @@ bool Compactor::collect_candidates() {
   if (walk_.finished()) {
     if (!candidates_.empty()) return true;
     const uint64_t now_ns = here_.shard.loop().now_ns();
-    std::erase_if(failures_.retry_at_ns, [&](const auto& retry) { return retry.second <= now_ns; });
+    std::erase_if(failures_.retries, [&](const auto& retry) { return retry.second.at_ns <= now_ns; });
     walk_.start(here_);
     if (walk_.finished()) return true;
   }
@@ -103,7 +103,11 @@ bool Compactor::collect_candidates() {
 bool Compactor::start_round(ReplicaKey key) {
   Partition* partition = here_.partitions->find(key.topic_id, key.index);
   if (partition == nullptr || partition->log().home() != &directory_) return true;
-  if (rounds_.contains(key) || failures_.retry_at_ns.contains(key)) return true;
+  if (rounds_.contains(key)) return true;
+  if (const auto retry = failures_.retries.find(key); retry != failures_.retries.end()) {
+    if (!retry->second.truncations || retry->second.truncations == partition->log().truncations()) return true;
+    failures_.retries.erase(retry);
+  }
   std::optional<storage::CompactionPlan> plan;
   const bool planned = run_lookup(here_.storage, cold_, this, &Compactor::on_cold_read, [&] {
     plan = partition->log().plan_compaction(here_.shard.loop().wall_ms(), partition->last_stable());

@@ -119,7 +119,10 @@ void Partition::suspect_segment(int64_t offset) {
   for (const storage::OffsetRange& known : log_->damage()) {
     if (known.begin < segment->end_offset && known.end > segment->base_offset) return;
   }
-  suspect_damage({std::max(segment->base_offset, log_->log_start_offset()), segment->size});
+  const int64_t first = std::max(segment->base_offset, log_->log_start_offset());
+  // The rest of the segment takes long, so no reader waits behind it.
+  suspect_damage({first, segment->size, /*weight=*/0});
+  if (offset > first) suspect_damage({offset, /*bytes=*/1 << 20});
 }
 
 void Partition::watch_for_repeats(const void* reader, int64_t offset, const storage::FileSlice& slice,

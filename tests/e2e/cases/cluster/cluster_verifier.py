@@ -11,11 +11,11 @@ def _segment(node, topic):
     return node.log_dirs()[0] / f"{topic}-0" / f"{0:020}.log"
 
 
-def _fill_and_damage(cluster, topic, replicas, field, mask):
+def _fill_and_damage(cluster, topic, replicas, field, mask, padding=1):
     """Damages the batch at offset 17 on broker 1, and returns the intact contents of its segment."""
     cluster.create_topic(topic, [replicas])
     for value in _VALUES:
-        cluster.produce(topic, [value], node=cluster.brokers[replicas[0]])
+        cluster.produce(topic, [value * padding], node=cluster.brokers[replicas[0]])
     cluster.await_identical(topic)
     path = _segment(cluster.brokers[1], topic)
     intact = path.read_bytes()
@@ -38,8 +38,11 @@ def a_new_replica_gets_intact_batches(context):
     for topic in damages:
         cluster.move_leader(topic, 1)
         cluster.reassign(topic, [1, 2, 3])
+    # A leader corrects only the epochs of batches from before its start. Here, epoch 0 becomes negative.
+    intact["epoch"] = _fill_and_damage(cluster, "epoch", [1, 2], 12, 0x80, padding=200)
+    cluster.reassign("epoch", [1, 2, 3])
     cluster.reassign("lone", [1, 3])
-    for topic in damages:
+    for topic in intact:
         cluster.await_isr(topic, {1, 2, 3})
         for node in cluster.brokers.values():
             cluster.until(_segment(node, topic).read_bytes, intact[topic].__eq__, f"an intact {topic} on {node.name}")

@@ -106,6 +106,15 @@ TEST(Verification, ReportsUnreadableAndShortenedSegments) {
   EXPECT_EQ(verify(h).ranges, (Ranges{{10, 20}, {25, 30}}));
 }
 
+TEST(Verification, ForgetsAFindingWhoseBatchesAreIntactAgain) {
+  Harness h(test::ten_batches_per_segment());
+  test::fill_four_segments(h);
+  flip_in_batch(h, 33, 800);
+  for (const OffsetRange range : Ranges{{2, 3}, {10, 30}, {33, 34}}) ASSERT_TRUE(h.log->note_damage(range));
+  verify(h, 10);
+  EXPECT_EQ(h.log->damage(), (Ranges{{2, 3}, {33, 34}}));
+}
+
 TEST(Verification, DropsAStepThatATruncationHasOvertaken) {
   LogConfig config = test::ten_batches_per_segment();
   config.replicated = true;
