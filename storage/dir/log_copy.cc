@@ -6,6 +6,7 @@
 #include "storage/compaction/cleaned_segment.h"
 #include "storage/file/open_file.h"
 #include "storage/format/checkpoint.h"
+#include "storage/log/segment_splice.h"
 #include "storage/segment/segment.h"
 
 namespace pelton::storage {
@@ -77,7 +78,8 @@ Status LogCopy::copy_other_files(FileSystem& files, const Pass& pass) {
   const std::string first_changing = segment_file_name(pass.segments.back().base_offset, "");
   for (const auto& [name, is_directory] : *entries) {
     const bool skipped = is_directory || name == kPartitionMetadata || name.ends_with(kLogSuffix) ||
-                         name.ends_with(kDeletedSuffix) || name.ends_with(kCleanedSuffix);
+                         name.ends_with(kDeletedSuffix) || name.ends_with(kCleanedSuffix) ||
+                         name.ends_with(kSplicedSuffix);
     if (skipped || (!pass.last && name >= first_changing)) continue;
     // The shard may still be unlinking the indexes and snapshots of deleted segments.
     const Status copied = copy_if_changed(files, name);

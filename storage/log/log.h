@@ -112,7 +112,8 @@ struct LoadFindings {
   std::vector<OffsetRange> gaps;  // The segments with these offsets are missing. The ranges ascend.
   std::vector<OffsetRange> gap_markers;  // These segments lie inside the gaps and hold only a gap marker.
   std::vector<OffsetRange> damage;       // The batches with these offsets are invalid or unreadable. The ranges ascend.
-  bool skipped_damage = false;           // The producer state was built without damaged batches.
+  bool skipped_damage = false;           // The state of the transactions was built without damaged batches.
+  std::vector<int64_t> rewrites;         // These reported segments need a new file, although their batches are intact.
   bool adopted = false;           // An operator has accepted this copy as it is.
   int64_t modified_ms = 0;        // This is the time of the last write to a compacted log.
 };
@@ -203,6 +204,9 @@ class Log {
   std::optional<OffsetRange> damage_from(int64_t offset) const;
   // This one covers both kinds, but only in a replicated log.
   std::optional<OffsetRange> gap_from(int64_t offset) const;
+  bool needs_repair() const { return gap_from(0) || !findings_.rewrites.empty(); }
+  // Returns whether aborted and committed records may be mistaken for each other until a repair.
+  bool has_uncertain_transactions() const { return findings_.skipped_damage && needs_repair(); }
   const std::vector<OffsetRange>& damage() const { return findings_.damage; }
   // Records a finding and returns true, unless the range overlaps a known one or is not in the log.
   bool note_damage(OffsetRange range);

@@ -99,6 +99,7 @@ void LogCompaction::forget_durable_markers(const Log::Parts& log) {
 
 // A removed segment may be put back, so the tombstones after it have to stay.
 std::optional<CompactionPlan> Log::plan_compaction(int64_t now_ms, const LogPosition& stable) {
+  if (has_uncertain_transactions() && !has_unfinished_swap()) return std::nullopt;
   std::optional<CompactionPlan> plan = parts_->compaction.next_plan(*parts_, now_ms, stable, findings_.gaps);
   for (size_t i = 0; plan && i < plan->segments.size(); ++i) {
     const CompactionPlan::Source& source = plan->segments[i];

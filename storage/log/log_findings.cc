@@ -37,6 +37,7 @@ std::optional<OffsetRange> Log::gap_from(int64_t offset) const {
 bool Log::note_damage(OffsetRange range) {
   range = {std::max(range.begin, parts_->local_start()), std::min(range.end, written_end().offset)};
   if (range.begin >= range.end || failed()) return false;
+  findings_.skipped_damage = has_uncertain_transactions();
   std::vector<OffsetRange>& damage = findings_.damage;
   const auto next = std::ranges::upper_bound(damage, range.begin, {}, &OffsetRange::end);
   if (next != damage.end() && next->begin < range.end) return false;

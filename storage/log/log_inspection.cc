@@ -201,9 +201,9 @@ class Inspector {
       ValidPrefix front{0, segment->base_offset(), {}};
       Result<std::string> format = other_magic(log_.files, *segment, front);
       if (tolerates_damage() && (format ? !format->empty() : format.error().code == EIO)) {
-        format = survey(log_.segments.index_of(segment->base_offset())).transform([](const ValidPrefix& valid) {
-          return valid.position == 0 ? valid.unknown_format : std::string();
-        });
+        const Result<ValidPrefix> valid = survey(log_.segments.index_of(segment->base_offset()));
+        if (!valid) return std::unexpected(valid.error());
+        format = valid->position == 0 ? valid->unknown_format : std::string();
       }
       if (!format) return std::unexpected(format.error());
       if (format->empty()) continue;

@@ -37,7 +37,18 @@ LogRepair::LogRepair(Log& log)
       parts_(*log.parts_),
       jobs_(parts_.storage.files->work()),
       directory_(parts_.directory),
-      truncations_(parts_.truncations) {}
+      truncations_(parts_.truncations) {
+  std::erase_if(log.findings_.rewrites, [&](int64_t base) {
+    const Segment& found = parts_.segments.holding(base);
+    return found.base_offset() != base || found.size() == 0;
+  });
+  for (const int64_t base : log.findings_.rewrites) {
+    to_rewrite_.insert(base);
+    // The copy checks every batch, so only a finding needs another survey.
+    SurveyState& state = parts_.segments.holding(base).survey;
+    if (state == SurveyState::kNone) state = SurveyState::kRunning;
+  }
+}
 
 LogRepair::~LogRepair() { end_segment(); }
 
@@ -58,7 +69,8 @@ bool LogRepair::is_stand_in() const {
   return segment().size() == 0 || std::ranges::count(log_.findings_.gap_markers, base_offset_, &OffsetRange::begin) > 0;
 }
 
-LogRepair::Step LogRepair::next() {
+LogRepair::Step LogRepair::next(bool may_reload) {
+  may_reload_ = may_reload;
   if (phase_ == Phase::kInstall && !parts_.state.failed()) {
     if (parts_.truncation || parts_.truncations == truncations_) return Step::kWait;
     ++truncations_;
@@ -140,6 +152,9 @@ std::optional<LogRepair::Step> LogRepair::survey() {
     job_ = [running = survey_](FileSystem& files) { return running->step(files, kRepairStepBytes); };
     return Step::kWork;
   }
+  if (std::ranges::any_of(segment().damage, &DamagedSpan::may_be_intact)) segment().was_unreadable = true;
+  std::erase(log_.findings_.rewrites, base_offset_);
+  if (survey_->spans.empty()) log_.findings_.rewrites.push_back(base_offset_);
   segment().damage = std::move(survey_->spans);
   segment().survey = SurveyState::kDone;
   std::vector<OffsetRange>& damage = log_.findings_.damage;
@@ -276,6 +291,11 @@ std::optional<LogRepair::Step> LogRepair::splice() {
     parts_.fail({-result});
     return Step::kRestart;
   }
+  replays_ = needs_replay();
+  if (replays_ && !may_reload_) {
+    end_segment();
+    return Step::kPostponed;
+  }
   if (ready) install();
   return Step::kWait;
 }
@@ -284,6 +304,8 @@ std::optional<LogRepair::Step> LogRepair::splice() {
 bool LogRepair::needs_replay() const {
   const SegmentSplice::Restored& restored = splice_->restored();
   if (!gap_ && !restored.skipped_by_load) return false;
+  // Batches that have become readable again were skipped too, but are not among the restored ones.
+  if (!gap_ && segment().was_unreadable) return true;
   return restored.needs_replay || std::ranges::any_of(restored.last_offsets, [&](const auto& producer) {
            const ProducerEntry* known = parts_.producers.state().find(producer.first);
            return known == nullptr || (!known->empty() && known->last().last_offset < producer.second);
@@ -292,7 +314,6 @@ bool LogRepair::needs_replay() const {
 
 void LogRepair::install() {
   using enum SegmentInstall::Replay;
-  replays_ = needs_replay();
   const OffsetRange restored = gap_.value_or(OffsetRange{base_offset_, segment_end()});
   SegmentInstall plan{.base_offset = restored.begin, .size = splice_->size(), .fills_gap = gap_.has_value()};
   if (replays_ || !keeps_damage_) plan.replay = replays_ ? kDue : kNotNeeded;
@@ -305,7 +326,8 @@ void LogRepair::install() {
                    fills_gap = plan.fills_gap] {
                     if (!clears) return;
                     subtract_range(found.damage, restored);
-                    if (found.damage.empty()) found.skipped_damage = false;
+                    std::erase(found.rewrites, restored.begin);
+                    if (found.damage.empty() && found.rewrites.empty()) found.skipped_damage = false;
                     if (!fills_gap) return;
                     subtract_range(found.gaps, restored);
                     std::erase_if(found.gap_markers, [&](const OffsetRange& it) { return it.begin == old_base; });
@@ -317,7 +339,10 @@ void LogRepair::install() {
 }
 
 void LogRepair::abandon_segment(SysError error) {
-  if (error.code == EBADMSG) segment().survey = SurveyState::kNone;
+  if (error.code == EBADMSG) {
+    segment().survey = SurveyState::kNone;
+    LogReader(parts_).suspect(segment(), base_offset_, error);
+  }
   to_rewrite_.erase(base_offset_);
   end_segment();
 }

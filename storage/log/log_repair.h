@@ -23,9 +23,10 @@ namespace pelton::storage {
 class LogRepair {
  public:
   enum class Step : uint8_t {
-    kWork,   // Run take_job() in the queue of the log's directory. After an error, call abandon_segment().
-    kFetch,  // Pass batches to take() until it has enough. If no replica has them, call skip_range().
-    kWait,   // Call next() again after a short pause.
+    kWork,       // Run take_job() in the queue of the log's directory. After an error, call abandon_segment().
+    kFetch,      // Pass batches to take() until it has enough. If no replica has them, call skip_range().
+    kWait,       // Call next() again after a short pause.
+    kPostponed,  // A segment was left for a later pass. Call next() again.
     kDone,
     kRestart,  // The segments have changed, so the findings need another pass.
     kReload,   // Restored batches change the producer state, which only a load rebuilds.
@@ -36,7 +37,8 @@ class LogRepair {
   LogRepair(const LogRepair&) = delete;
   LogRepair& operator=(const LogRepair&) = delete;
 
-  Step next();
+  // Unless `may_reload` is set, a segment that would need kReload is left as it is.
+  Step next(bool may_reload);
   DirectoryWork::Work take_job() { return std::move(job_); }
   [[nodiscard]] bool job_writes() const { return phase_ >= Phase::kCopy; }
   void abandon_segment(SysError error);
@@ -86,6 +88,7 @@ class LogRepair {
   int64_t filled_to_ = 0;
   std::set<int64_t> to_rewrite_;
   std::vector<std::string> repaired_;
+  bool may_reload_ = false;
   bool needs_restart_ = false;
 
   // These describe the current segment, which is the one before the gap if `gap_` is set.

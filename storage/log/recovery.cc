@@ -14,6 +14,7 @@
 #include "storage/log/log_inspection.h"
 #include "storage/log/partition_files.h"
 #include "storage/log/segment_scan.h"
+#include "storage/log/transaction_check.h"
 #include "storage/producer/producer_snapshot.h"
 #include "storage/segment/damage_survey.h"
 #include "storage/segment/kept_files.h"
@@ -450,7 +451,7 @@ class Loader {
     LoadFindings& findings = *options_.findings;
     findings.gaps = found.gaps;
     findings.gap_markers = found.gap_markers;
-    findings.skipped_damage = skipped_damage_;
+    findings.skipped_damage = skipped_damage_ && has_transactional_producer(parts_.producers.state());
     findings.damage.clear();
     for (const auto& segment : parts_.segments) {
       for (const DamagedSpan& span : segment->damage) {

@@ -10,14 +10,6 @@
 namespace pelton::storage {
 namespace {
 
-bool has_transactional_producer(const ProducerState& state) {
-  bool found = false;
-  state.for_each([&](int64_t, const ProducerEntry& entry) {
-    found = found || entry.coordinator_epoch >= 0 || entry.transaction_first_offset >= 0;
-  });
-  return found;
-}
-
 // In place of a removed batch, compaction may leave a header without a producer, which belongs to no transaction.
 Result<bool> has_first_batch(Log::Parts& log, const AbortedTransaction& entry) {
   Result<LogReader::Found> first = LogReader(log).find_batch(entry.first_offset);
@@ -85,6 +77,14 @@ Status compare_with_batches(Log::Parts& log, size_t index) {
 }
 
 }  // namespace
+
+bool has_transactional_producer(const ProducerState& state) {
+  bool found = false;
+  state.for_each([&](int64_t, const ProducerEntry& entry) {
+    found = found || entry.coordinator_epoch >= 0 || entry.transaction_first_offset >= 0;
+  });
+  return found;
+}
 
 Result<SnapshotChoice> newest_snapshot(Log::Parts& log, int64_t offset) {
   SnapshotChoice choice;

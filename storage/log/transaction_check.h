@@ -20,6 +20,8 @@ struct SnapshotChoice {
   std::vector<std::string> unusable;  // The newer snapshot files that could not be decoded.
 };
 
+bool has_transactional_producer(const ProducerState& state);
+
 // Reads the newest valid snapshot at or before `offset`. A read error is returned, not taken for damage.
 Result<SnapshotChoice> newest_snapshot(Log::Parts& log, int64_t offset);
 

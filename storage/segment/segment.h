@@ -187,9 +187,10 @@ class Segment : public ListHook<DescriptorTag> {
   bool transactions_checked = false;
   bool future_timestamp_logged = false;
   bool compaction_stop_logged = false;
-  // Only replicated logs set these two. The spans ascend, and lookups of other offsets do not touch them.
+  // Only replicated logs set these three. The spans ascend, and lookups of other offsets do not touch them.
   SurveyState survey = SurveyState::kNone;
   std::vector<DamagedSpan> damage;
+  bool was_unreadable = false;  // An earlier survey could not read some batches.
   // Counts the damaged bytes up to `position` during a scan. The next batch gets an index entry.
   void skip_to(uint64_t position);
 

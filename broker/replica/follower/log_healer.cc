@@ -34,7 +34,7 @@ LogHealer::LogHealer(BrokerShard& here, PeerShard& peers, FollowerCounters& coun
       handovers_(here.shard.loop(), LogLevel::kWarn, "leaders with damaged logs hand over on this shard") {}
 
 void LogHealer::watch(Partition& partition) {
-  if (stopped_ || partition.retired() || partition.log().failed() || !partition.log().gap_from(0)) return;
+  if (stopped_ || partition.retired() || partition.log().failed() || !partition.log().needs_repair()) return;
   if (entries_.try_emplace({partition.topic_id(), partition.id().partition}).second) check_soon();
 }
 
@@ -62,8 +62,9 @@ void LogHealer::check() {
     const TopicInfo* topic = here_.catalog->find(key.topic_id);
     const bool usable = topic != nullptr && partition != nullptr && !partition->retired() && !partition->log().failed();
     if (usable && entry.round && entry.round->ended()) end_round(entry, *partition);
-    if (usable && partition->log().gap_from(0)) {
-      consider_handover(entry, *partition);
+    if (usable && partition->log().needs_repair()) {
+      const storage::Log& log = partition->log();
+      if (log.gap_from(0) || log.has_uncertain_transactions()) consider_handover(entry, *partition);
       if (entry.round || running >= kMaxRepairRounds || !is_due(entry, *partition, *topic->partition(key.index)))
         continue;
       entry.round = std::make_unique<RepairRound>(context_, *partition);
@@ -107,7 +108,8 @@ void LogHealer::end_round(Entry& entry, Partition& partition) {
                        outcome.state == kNoCopy
                            ? "This replica serves what it has. Restore the files from a backup, or stop the broker and "
                              "run 'pelton-cli log repair' on that directory"
-                           : "Retrying; if the broker of another replica is down, start it or reassign that replica");
+                           : "Its readers and coordinators wait. If the broker of another replica is down, start it or "
+                             "reassign that replica");
     }
   }
   here_.partitions->announce_condition(partition);

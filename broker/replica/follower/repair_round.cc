@@ -42,12 +42,23 @@ const PartitionInfo* RepairRound::find_info() const {
   return topic->partition(partition_.id().partition);
 }
 
+// Writes wait while a member of the ISR loads its log. A leader hands over first if it can. At the minimum ISR, the
+// load waits for the other replicas, unless a reader needs the records or no replica is left to wait for.
+bool RepairRound::may_reload(const PartitionInfo& info) const {
+  const BrokerShard& here = context_.here;
+  if (!is_in_sync(info, here.config.node_id)) return true;
+  const int32_t minimum = here.catalog->find(partition_.topic_id())->replication.min_insync_replicas;
+  if (std::ssize(info.isr) > minimum) return info.leader != here.config.node_id;
+  return std::ssize(info.isr) < minimum || info.isr.size() == info.replicas.size() ||
+         partition_.replica()->condition().gaps.reader_waits;
+}
+
 void RepairRound::advance() {
   using enum storage::LogRepair::Step;
   const PartitionInfo* info = find_info();
   if (info == nullptr) return end(GapSearch::State::kSearching);
   storage::Log& log = partition_.log();
-  const storage::LogRepair::Step step = repair_.next();
+  const storage::LogRepair::Step step = repair_.next(may_reload(*info));
   for (const std::string& path : repair_.take_repaired()) {
     ++context_.counters.repaired_segments;
     context_.repaired.tell("Repaired {}", path);
@@ -63,6 +74,9 @@ void RepairRound::advance() {
       return fetch(*info);
     case kWait:
       return continue_after(wait_ms_);
+    case kPostponed:
+      outcome_.state = GapSearch::State::kBlocked;
+      return continue_after(0);
     case kDone:
       return end(outcome_.state);
     case kReload:

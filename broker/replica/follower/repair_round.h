@@ -46,6 +46,7 @@ class RepairRound {
   void on_worked(Status worked);
   void end(GapSearch::State state);
   [[nodiscard]] const PartitionInfo* find_info() const;
+  [[nodiscard]] bool may_reload(const PartitionInfo& info) const;
 
   void fetch(const PartitionInfo& info);
   void build_fetch(proto::FetchRequest& request, proto::Arena& arena, int16_t version);

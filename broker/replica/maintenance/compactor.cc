@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "broker/replica/partition/partition_set.h"
+#include "broker/replica/partition/replica.h"
 #include "reactor/base/duration.h"
 
 namespace pelton::broker {
@@ -108,9 +109,15 @@ bool Compactor::start_round(ReplicaKey key) {
     if (!retry->second.truncations || retry->second.truncations == partition->log().truncations()) return true;
     failures_.retries.erase(retry);
   }
+  storage::LogPosition limit = partition->last_stable();
+  // A damaged batch that has lost its neighbors no longer matches the other copies.
+  const std::optional<storage::OffsetRange> damaged = partition->log().damage_from(0);
+  if (damaged && partition->is_replicated() && partition->replica()->awaits_repair()) {
+    limit.offset = std::min(limit.offset, damaged->begin);
+  }
   std::optional<storage::CompactionPlan> plan;
   const bool planned = run_lookup(here_.storage, cold_, this, &Compactor::on_cold_read, [&] {
-    plan = partition->log().plan_compaction(here_.shard.loop().wall_ms(), partition->last_stable());
+    plan = partition->log().plan_compaction(here_.shard.loop().wall_ms(), limit);
   });
   if (permit_) scheduler_.set_io_began(*permit_, planned ? std::nullopt : std::optional(here_.shard.loop().now_ns()));
   if (!planned) return false;

@@ -9,6 +9,7 @@
 #include "broker/core/common/shutdown_progress.h"
 #include "broker/core/shard/broker_shard.h"
 #include "broker/replica/partition/partition_set.h"
+#include "broker/replica/partition/replica.h"
 #include "reactor/base/backoff.h"
 #include "reactor/base/log.h"
 #include "storage/file/drain.h"
@@ -19,6 +20,7 @@ namespace pelton::broker {
 namespace {
 
 constexpr uint64_t kFirstInspectionNs = 1'000'000'000;
+constexpr uint64_t kPlannedLoadNs = 100'000'000;
 constexpr uint64_t kMaxInspectionNs = 4'000'000'000;
 constexpr uint64_t kPauseBetweenPartitionsNs = 1'000'000;
 // A load of unchanged files is repeated after this multiple of the time that it took.
@@ -79,7 +81,9 @@ bool LogReloader::is_damaged(const Partition& partition) const {
 void LogReloader::add(Partition& partition) {
   disk_failed_.erase({partition.topic_id(), partition.id().partition});
   watched_[{partition.topic_id(), partition.id().partition}] = false;
-  enqueue({.topic_id = partition.topic_id(), .index = partition.id().partition});
+  const bool planned =
+      partition.is_replicated() && partition.replica()->condition().gaps.reload_grace_ns > here_.shard.io().now_ns();
+  enqueue({.topic_id = partition.topic_id(), .index = partition.id().partition, .planned = planned});
   start_timer(0);
 }
 
@@ -104,7 +108,7 @@ void LogReloader::stop() {
 
 void LogReloader::enqueue(Entry entry) {
   entry.delay_ns = next_backoff(entry.delay_ns, kFirstInspectionNs, kMaxInspectionNs);
-  const uint64_t due_ns = here_.shard.io().now_ns() + entry.delay_ns;
+  const uint64_t due_ns = here_.shard.io().now_ns() + (entry.planned ? kPlannedLoadNs : entry.delay_ns);
   queue_.emplace(due_ns, std::move(entry));
 }
 
@@ -133,7 +137,7 @@ void LogReloader::on_due() {
 
 int32_t LogReloader::inspect(FileSystem& files) {
   const storage::PartitionFingerprint now = storage::fingerprint_partition(files, directory_);
-  stable_ = now.all == current_.seen.all;
+  stable_ = std::exchange(current_.planned, false) || now.all == current_.seen.all;
   current_.seen = now;
   exists_ = files.exists(directory_);
   return 0;
@@ -154,8 +158,8 @@ void LogReloader::on_inspected(int32_t /*result*/) {
   const bool changed = current_.seen.sources != current_.tried_sources;
   if (changed) current_.delay_ns = 0;
   // Recovery writes files, and must not use up a reserve that was released for something else.
-  const bool blocked =
-      old.home()->short_of_space() || here_.storage.files->work().busy(directory_) || (disk_failed && old.syncing());
+  const bool blocked = old.home()->short_of_space() || here_.storage.files->work().busy(directory_) ||
+                       (disk_failed && old.syncing()) || old.write_in_flight();
   if (!stable_ || blocked || (!changed && here_.shard.io().now_ns() < current_.retry_at_ns)) {
     finish(/*again=*/true);
     return;

@@ -68,7 +68,8 @@ class LogReloader {
     size_t tried_sources = 0;  // The fingerprint of the source files at the last load.
     uint64_t retry_at_ns = 0;  // From this time on, a load is tried even if no file has changed.
     uint64_t delay_ns = 0;
-    std::string reason;  // The reason that was logged last.
+    std::string reason;    // The reason that was logged last.
+    bool planned = false;  // The broker itself has changed the files, so the first load need not wait for them.
   };
 
   void enqueue(Entry entry);

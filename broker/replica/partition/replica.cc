@@ -38,9 +38,12 @@ bool Replica::hides(int64_t offset, int32_t reader) const {
   const storage::Log& log = partition_.log();
   const GapSearch& search = condition_.gaps;
   // A transaction marker that the load has skipped affects the records around it.
-  const bool hides_all = reader < 0 && log.findings().skipped_damage && search.state == kSearching;
-  const std::optional<storage::OffsetRange> gap = log.gap_from(hides_all ? 0 : offset);
-  if (!gap || (!hides_all && offset < gap->begin)) return false;
+  if (reader < 0 && log.has_uncertain_transactions() && search.state != kNoCopy) {
+    search.reader_waits = true;
+    return true;
+  }
+  const std::optional<storage::OffsetRange> gap = log.gap_from(offset);
+  if (!gap || offset < gap->begin) return false;
   const bool damaged = log.damage_from(offset) == gap;
   const bool may_skip = !damaged || (reader >= 0 && search.state == kUnanswered);
   const bool gives_up = isr_ && may_skip && search.state != kSearching &&
