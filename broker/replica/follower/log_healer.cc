@@ -15,6 +15,8 @@ namespace {
 constexpr ptrdiff_t kMaxRepairRounds = 4;
 constexpr uint64_t kHealerCheckNs = 250'000'000;
 constexpr uint64_t kMaxRepairBackoffNs = 60'000'000'000;
+// A replica that stays silent for this long counts as lacking the range, so that a dead broker blocks no reader.
+constexpr uint64_t kMaxSilenceNs = 120'000'000'000;
 // Most repairs take less time than this, and then cost no change of leader.
 constexpr uint64_t kRepairGraceNs = 2'000'000'000;
 constexpr uint64_t kFirstHandoverBackoffNs = 5'000'000'000;
@@ -91,10 +93,13 @@ bool LogHealer::is_due(Entry& entry, Partition& partition, const PartitionInfo& 
 
 void LogHealer::end_round(Entry& entry, Partition& partition) {
   using enum GapSearch::State;
-  const RepairRound::Outcome outcome = std::exchange(entry.round, nullptr)->outcome();
+  RepairRound::Outcome outcome = std::exchange(entry.round, nullptr)->outcome();
   entry.ended_ns = here_.shard.loop().now_ns();
   entry.backoff_ns = next_backoff(entry.backoff_ns, kHealerCheckNs, kMaxRepairBackoffNs);
   ReplicaCondition& condition = partition.replica()->condition();
+  if (outcome.state == kUnanswered && entry.ended_ns >= condition.gaps.found_ns + kMaxSilenceNs) {
+    outcome.state = kNoCopy;
+  }
   const std::optional<storage::OffsetRange> gap = partition.log().gap_from(0);
   if (!gap) {
     if (condition.refill == Refill::kMissingSegments) condition.refill = Refill::kNone;
@@ -103,13 +108,13 @@ void LogHealer::end_round(Entry& entry, Partition& partition) {
       condition.refill = Refill::kMissingSegments;
     }
     if (std::exchange(condition.gaps.state, outcome.state) != outcome.state && outcome.state != kBlocked) {
-      unrepaired_.tell("No replica has supplied the offsets {} to {} of {}. {}", gap->begin, gap->end - 1,
-                       partition.log().directory(),
-                       outcome.state == kNoCopy
-                           ? "This replica serves what it has. Restore the files from a backup, or stop the broker and "
-                             "run 'pelton-cli log repair' on that directory"
-                           : "Its readers and coordinators wait. If the broker of another replica is down, start it or "
-                             "reassign that replica");
+      unrepaired_.tell(
+          "No replica has supplied the offsets {} to {} of {}. {}", gap->begin, gap->end - 1,
+          partition.log().directory(),
+          outcome.state == kNoCopy
+              ? "This replica serves what it has. Restore the files from a backup, or stop the broker and "
+                "run 'pelton-cli log repair' on that directory"
+              : "Its readers wait for up to 3 minutes. If the broker of another replica is down, start it");
     }
   }
   here_.partitions->announce_condition(partition);

@@ -50,7 +50,7 @@ struct RefillProgress {
 struct GapSearch {
   // A log with several ranges has the highest of their states.
   enum class State : uint8_t {
-    kNoCopy,      // Every other replica has responded that it lacks the range.
+    kNoCopy,      // Every other replica lacks the range, or has been silent for too long.
     kUnanswered,  // A replica that may have the range has not responded.
     kBlocked,     // A replica probably has the range, but it cannot be copied into this log.
     kSearching,

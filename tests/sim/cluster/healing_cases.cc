@@ -241,6 +241,20 @@ void coordinator_waits_for_repair(Script& s) {
   require_no_log_emptied(s);
 }
 
+void silent_replica_is_given_up(Script& s) {
+  write_old_records(s);
+  s.shut_down(3);
+  for (const int32_t id : {1, 2}) s.flip_bit(id, 5, BatchField::kRecords);
+  for (const int32_t id : {1, 2}) report_offset(s, id, 5);
+  s.run_for(100 * kSecond);
+  s.require(s.replica(1, s.route)->replica()->awaits_repair(), "readers wait for the stopped broker");
+  s.run_for(90 * kSecond);
+  s.require(!s.replica(1, s.route)->replica()->awaits_repair(), "that wait ends");
+  s.start(3);
+  for (const int32_t id : {1, 2}) s.await_intact(id);
+  s.require_log(kOldRecords);
+}
+
 }  // namespace
 
 std::vector<DirectedCase> healing_cases() {
@@ -252,6 +266,7 @@ std::vector<DirectedCase> healing_cases() {
       {"crash_during_repair", crash_during_repair},
       {"truncation_keeps_damaged_batches", truncation_keeps_damaged_batches},
       {"damage_without_a_copy", damage_without_a_copy},
+      {"silent_replica_is_given_up", silent_replica_is_given_up},
       {"compacted_copies_differ", compacted_copies_differ},
       {"restored_marker_is_replayed", restored_marker_is_replayed},
       {"coordinator_waits_for_repair", coordinator_waits_for_repair},
