@@ -113,6 +113,7 @@ foreach name : [
   'no_handover_to_dead_followers',
   'no_handover_while_a_follower_fetches',
   'replicas_heal_each_other',
+  'silent_replica_is_given_up',
   'refill_meets_damaged_leader',
   'stuck_consumer_continues',
   'damaged_log_loads',
