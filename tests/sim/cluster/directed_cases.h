@@ -27,8 +27,6 @@ std::span<const DirectedCase> tiered_cases();
 std::vector<DirectedCase> refill_cases();
 // Returns the part of them in which replicas heal damaged batches.
 std::vector<DirectedCase> healing_cases();
-// Returns the part of them in which the verifier finds damage.
-std::vector<DirectedCase> verifier_cases();
 // Returns the part of them in which a partition recovers from an unclean election.
 std::vector<DirectedCase> recovery_cases();
 // Returns the part of them in which a broker uses its copy of the metadata.

@@ -21,7 +21,6 @@ sources = files(
   'requests.cc',
   'script.cc',
   'tiered_cases.cc',
-  'verifier_cases.cc',
   'workload.cc',
 )
 cluster_sim_test = executable(

@@ -1,9 +1,0 @@
-#include <vector>
-
-#include "tests/sim/cluster/directed_cases.h"
-
-namespace pelton::sim {
-
-std::vector<DirectedCase> verifier_cases() { return {}; }
-
-}  // namespace pelton::sim
