@@ -75,5 +75,6 @@ def cached(context, broker, records=15):
     name = f"cached-{records}"
     if name not in broker.filled:
         broker.filled[name] = pair.fill(broker, name, context.size(1.3 if records >= 15 else 0.2, 0.3), records)
-        context.held.enter_context(page_cache.held(broker.segments(name)))
+    # A new mapping for each sample reads back the pages that another case has evicted.
+    context.held.enter_context(page_cache.held(broker.segments(name)))
     return name, broker.filled[name]

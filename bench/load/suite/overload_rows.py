@@ -11,6 +11,7 @@ class Overload:
 
     own_brokers = False
     has_raw = False
+    saturates_disk = True
     name = "overload"
 
     def sample(self, context: Context, kind: str) -> dict[str, float]:

@@ -20,9 +20,12 @@ _OMITTED = {
 # These samples are slow, and they hardly vary or no target needs them. --all takes them in every round too.
 _FIRST_ROUND_ONLY = {
     *((row, "kafka") for row in ("start-empty", "start-1000", "idle", "idle-connections", "long-poll-1000")),
-    *((row, "kafka") for row in ("slow-consumers", "handshakes", "produce-1000-partitions", "topics", "overload")),
-    *((row, kind) for row in ("waiting-10000", "rebalance-200-java") for kind in ("kafka", "pelton")),
-    *((row, "raw") for row in ("keyed", "latency", "latency-same")),
+    *(
+        (row, "kafka")
+        for row in ("slow-consumers", "handshakes", "produce-1000-partitions", "topics", "latency-polling")
+    ),
+    *((row, kind) for row in ("waiting-10000", "rebalance-200-java", "overload") for kind in ("kafka", "pelton")),
+    *((row, "raw") for row in ("keyed", "latency", "latency-same", "latency-pinned", "latency-polling")),
     ("keyed-synced", "kafka"),
     ("idle-connections-tls", "pelton"),
 }

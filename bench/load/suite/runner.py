@@ -30,19 +30,22 @@ class Runner:
             self.failures += [f"{kind}: this binary has no TLS listeners; its rows over TLS are missing"
                               for kind in self.plain_only]
         self.more_tls = sorted({row.tls for row in selected if isinstance(getattr(row, "tls", None), str)})
-        first, later = goals.split(selected)
+        # A row that saturates the disk evicts the page cache and slows down the samples that follow it.
+        self.last = [row for row in selected if not row.own_brokers and getattr(row, "saturates_disk", False)]
+        first, later = ([row for row in rows if row not in self.last] for rows in goals.split(selected))
         # Rows with brokers of their own run while the pair is not up: nothing else runs beside them.
         self.alone, self.alone_later = ([row for row in rows if row.own_brokers] for rows in (first, later))
         self.shared, self.shared_later = ([row for row in rows if not row.own_brokers] for rows in (first, later))
-        steps = [(row.name, kind) for rows in (self.alone, self.shared, self.shared_later, self.alone_later)
+        self.paired = self.shared + self.shared_later + self.last
+        steps = [(row.name, kind) for rows in (self.alone, self.shared, self.shared_later, self.last, self.alone_later)
                  for row, _, kind in self._turns(rows)]
-        steps += [WARM_UP] if self.shared or self.shared_later else []
+        steps += [WARM_UP] if self.paired else []
         steps += [GUEST] if in_guest else []
         self.progress = Progress(steps, earlier_seconds, settings["minutes"] * 60, lambda line: print(line, flush=True))
 
     def run(self):
         self._take_rows(self.alone)
-        if self.shared or self.shared_later:
+        if self.paired:
             self._run_pair()
         self._take_rows(self.alone_later)
         if self.in_guest:
@@ -50,7 +53,7 @@ class Runner:
 
     def _run_pair(self):
         self.progress.begin()
-        needed = {kind for row in self.shared + self.shared_later for kind in self._kinds_of(row, 0)}
+        needed = {kind for row in self.paired for kind in self._kinds_of(row, 0)}
         kinds = [kind for kind in self.kinds if kind in needed]
         self.context.pair = pair.Pair(kinds, self.context.work_dir, self.plain_only, self.more_tls)
         try:
@@ -62,6 +65,7 @@ class Runner:
             self.progress.done(*WARM_UP, f"{self.settings['warm_up_gb']:g} GB")
             self._take_rows(self.shared)
             self._take_rows(self.shared_later)
+            self._take_rows(self.last)
         finally:
             self._stop()
 

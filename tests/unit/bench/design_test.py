@@ -66,6 +66,19 @@ class Plan(unittest.TestCase):
             self.assertEqual(plan.rounds_of(ROWS[row], "kafka", 3), rounds)
             self.assertEqual(plan.rounds_of(ROWS[row], "kafka", 3, everything=True), 3)
 
+    def test_overload_follows_all_rounds_of_the_other_rows(self) -> None:
+        rows = [ROWS[name] for name in ("produce-128k", "overload", "consume")]
+        settings = {"rounds": 2, "minutes": 60, "warm_up_gb": 0}
+        run = runner.Runner(settings, ["pelton"], context.Context(None, quick=True), rows, {})
+        with (
+            contextlib.redirect_stdout(io.StringIO()),
+            unittest.mock.patch.object(runner, "pair"),
+            unittest.mock.patch.object(run, "_take") as take,
+        ):
+            run.run()
+        names = [call.args[0].name for call in take.call_args_list if call.args[1] == "pelton"]
+        self.assertEqual(names, ["consume", "consume", "produce-128k", "produce-128k", "overload"])
+
     def test_a_row_that_the_machine_cannot_run_is_skipped_with_its_reason(self) -> None:
         row = unittest.mock.Mock(own_brokers=True, has_raw=False, tls=False, once=False, warm_up_kinds=())
         row.name, row.sample.side_effect = "row", context.UnsupportedError("no loop devices")
