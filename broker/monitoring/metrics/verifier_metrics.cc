@@ -8,19 +8,15 @@ void write_verifier_metrics(MetricText& out, std::span<const ShardSample* const>
   VerifierStatus status;
   uint64_t partitions = 0;
   uint64_t offsets = 0;
-  uint64_t repaired = 0;
   for (const ShardSample* shard : shards) {
     if (shard->process) status = shard->process->verifier;
     partitions += shard->damaged_partitions;
     offsets += shard->damaged_offsets;
-    repaired += shard->follower_counters.repaired_segments;
   }
   out.gauge("pelton_damaged_partitions", "Partitions whose log on this broker has damaged or unreadable batches.");
   out.sample({}, partitions);
   out.gauge("pelton_damaged_offsets", "Offsets in the damaged or unreadable batches on this broker.");
   out.sample({}, offsets);
-  out.counter("pelton_repaired_segments_total", "Segments that were rewritten to repair damaged or missing batches.");
-  out.sample({}, repaired);
   out.counter("pelton_log_verifier_suspect_bytes_total", "Bytes verified because a reader or a job has given cause.");
   out.sample({}, status.suspect_bytes);
   out.counter("pelton_log_verifier_pass_bytes_total",
