@@ -83,6 +83,17 @@ class Network:
         """Returns whether `client` waits for the response to a SYN that it has sent to the port of `server`."""
         return f":{server.port:04X} 02 " in pathlib.Path(f"/proc/{client.pid}/net/tcp").read_text()
 
+    @contextlib.contextmanager
+    def inside(self, node):
+        """Lets this thread reach the listeners on the node's loopback address."""
+        router = self._current_namespace()
+        with open(f"/proc/{node.pid}/ns/net") as namespace:
+            _check(_libc.setns(namespace.fileno(), _CLONE_NEWNET))
+        try:
+            yield
+        finally:
+            _check(_libc.setns(router, _CLONE_NEWNET))
+
     def heal(self):
         _ip(*["rule del priority 100"] * len(self._rules))
         self._rules.clear()

@@ -93,7 +93,8 @@ def leader_without_followers(context):
         cluster.await_isr("probe", {1, 2, 3})
         cluster.await_isr("early", {1})
         for name in ("pelton_isolation_handovers_total", "pelton_isolated_partitions"):
-            cluster.until(lambda name=name: metrics.value(old, name), lambda value: value > 0, name)
+            with network.inside(old):
+                cluster.until(lambda name=name: metrics.value(old, name), lambda value: value > 0, name)
         network.heal()
         cluster.await_in_sync()
         expect_equal(cluster.read("early"), [b"acknowledged"], "values that were written with acks=1")
