@@ -234,7 +234,7 @@ void unclean_leader_ends_inside_copy(Script& s) {
   commit_singly(s, "abc");
   s.await("the upload", [&] { return s.replica(1, s.route)->log().remote_end() == 2; });
   s.start(3);
-  s.await("a roll", [&] { return s.segments(3, s.route).back() == 1; });
+  s.await("a roll", [&] { return std::ranges::count(s.segments(3, s.route), 1) > 0; });
   s.run_for(3 * kSecond);
   s.require(s.replica(3, s.route)->log().next_offset() == 1, "the throttle has held broker 3 back");
   for (int32_t id : {1, 2}) s.crash(id, CrashKind::kPowerLoss);
