@@ -20,7 +20,8 @@ namespace {
 // The command gives up when no further replica has become electable for this long.
 constexpr std::chrono::seconds kMaxAcceptanceWait{60};
 constexpr std::chrono::milliseconds kAcceptancePause{250};
-constexpr int kMaxCopyQueries = 20;
+// A copy that an interrupted command has accepted is busy until it has loaded, or for 30 s if that fails.
+constexpr int kMaxCopyQueries = 160;
 
 const char* copy_state_name(const CopiesByBroker& copies, int32_t broker) {
   constexpr std::array kNames = {"online",  "online",  "withdrawn", "unverified",

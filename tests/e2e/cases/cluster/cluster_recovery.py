@@ -4,6 +4,7 @@ The cluster simulation has more histories (tests/sim/cluster/recovery_cases.cc).
 
 import json
 import shutil
+import signal
 
 from tests.e2e.case import await_log, case, expect, expect_equal
 from tests.e2e.cases.library.cli import _Tool
@@ -62,6 +63,27 @@ def last_leader_returns_empty(context):
     cluster.await_in_sync()
     expect_equal(cluster.read("wide"), _VALUES, "the records")
     expect_equal(cluster.produce("lone", [b"new"]), 0, "the first offset of a sole replica")
+
+
+@case(long=True, brokers=_PELTON)
+def interrupted_command_restores_the_order(context):
+    cluster, count = own_cluster(context, 2, session_ms=2000), 100
+    cluster.create_topic("pair", [[1, 2]] * count, {"min.insync.replicas": 1})
+    cluster.create_topic("lone", [[1]] * count)
+    _kill_with_broker_1_last(cluster, 2)
+    shutil.rmtree(cluster.brokers[1].data_dir)
+    cluster.start()
+
+    def states():
+        return {(row["LeaderId"], *row["ReplicaNodes"]) for row in cluster.partitions("pair")}
+
+    with _Tool("-b", cluster.bootstrap).started(_ELECT, "--yes") as child:
+        cluster.until(states, lambda found: found != {(-1, 1, 2)}, "the first change", interval=0.001)
+        child.send_signal(signal.SIGINT)
+        child.communicate(timeout=60)
+    cluster.until(states, lambda found: found == {(2, 1, 2)}, "the new leaders with the original order")
+    _elect(cluster)
+    cluster.await_in_sync()
 
 
 def _return_on_snapshot(context, cluster, stop):

@@ -194,6 +194,8 @@ def the_controller_authorizes_the_client(context):
     markers = {"Markers": [{"ProducerId": 1, "Topics": [{"Name": "alice-0", "PartitionIndexes": [0]}]}]}
     expect_equal(error_codes(as_alice("WriteTxnMarkers", 1, markers)), {_CLUSTER_DENIED}, "errors of a marker")
     expect_equal(error_codes(as_alice("AddPartitionsToTxn", 5, {})), {_CLUSTER_DENIED}, "errors of a verification")
+    accept = {"DescribeCopies": True, "Topics": [{"Topic": "alice-0", "Partitions": [{"AcceptCopy": 4}]}]}
+    expect_equal(error_codes(as_alice("OffsetForLeaderEpoch", 4, accept)), {_CLUSTER_DENIED}, "errors of AcceptCopy")
 
     with broker.connect() as admin:
         secured.set_quotas(admin, {"user": "alice"}, {"controller_mutation_rate": 0.01})
