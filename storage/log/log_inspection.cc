@@ -166,6 +166,9 @@ class Inspector {
                        .limits = {segment.base_offset(), end, log_.segments.end_of(index, durable)},
                        .epochs = log_.epochs.history(),
                        .epochs_may_lag = !load_.clean && !load_.after_truncation};
+    if (index > 0) {
+      found.epoch_before = stored_epoch_of(log_.files, log_.segments[index - 1], segment.base_offset() - 1);
+    }
     if (Status surveyed = found.step(log_.files); !surveyed) return std::unexpected(surveyed.error());
     segment.damage.clear();
     ValidPrefix prefix{segment.size(), found.cursor->next_offset, {}};

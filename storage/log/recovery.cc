@@ -522,6 +522,9 @@ class Loader {
                         .limits = {segment.base_offset(), end, end},
                         .epochs = listed,
                         .epochs_may_lag = true};
+    if (index > 0) {
+      survey.epoch_before = stored_epoch_of(parts_.files, parts_.segments[index - 1], segment.base_offset() - 1);
+    }
     const Status surveyed = survey.step(parts_.files);
     segment.damage = std::move(survey.spans);
     return surveyed;

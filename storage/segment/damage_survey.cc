@@ -49,7 +49,9 @@ void add_fix(DamageSurvey& survey, SalvageWindow& bytes, const HeaderFix& fix) {
   const std::vector<uint8_t> stored(read.begin(), read.end());
   const auto stored_epoch = load_be<int32_t>(&stored[proto::kBatchLengthEnd]);
   auto epoch = load_be<int32_t>(&front[proto::kBatchLengthEnd]);
-  if (survey.epochs_may_lag && epoch < stored_epoch && stored_epoch < stored_epoch_at(bytes, end)) {
+  // A checkpoint that may be out of date is no evidence against an epoch that fits between its neighbors.
+  const bool ascends = epoch < stored_epoch || (span.begin == 0 && survey.epoch_before <= stored_epoch);
+  if (survey.epochs_may_lag && ascends && stored_epoch < stored_epoch_at(bytes, end)) {
     epoch = stored_epoch;
     store_be<int32_t>(&front[proto::kBatchLengthEnd], epoch);
   }
@@ -110,6 +112,14 @@ Status DamageSurvey::step(FileSystem& files, uint64_t max_bytes) {
     spans.back().may_be_intact = scan.position < bytes.size();
   }
   return bytes.failed() ? Status(std::unexpected(bytes.error())) : Status();
+}
+
+int32_t stored_epoch_of(FileSystem& files, Segment& segment, int64_t offset) {
+  const std::optional<BatchPlace> place = segment.locate(offset, segment.size()).value_or(std::nullopt);
+  const Result<FileFd> file = segment.file();
+  if (!place || !file) return 0;
+  HeaderReader headers(files, *file, place->position, segment.size());
+  return headers.just_next() == ReadStep::kBatch ? headers.header().partition_leader_epoch() : 0;
 }
 
 Result<bool> headers_look_intact(FileSystem& files, Segment& segment, uint64_t size, int64_t end_offset,

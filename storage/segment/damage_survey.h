@@ -43,13 +43,17 @@ struct DamageSurvey {
   uint64_t size = 0;
   SegmentLimits limits;  // A span at the end of the file reaches `expected_end`.
   LeaderEpochs epochs;
-  bool epochs_may_lag = false;  // After a crash, the newest epochs may be missing.
+  bool epochs_may_lag = false;  // After a crash, the newest epochs may be missing or wrong.
+  int32_t epoch_before = 0;     // The batch before the segment has this epoch. It matters only after a crash.
 
   bool done = false;
   std::vector<DamagedSpan> spans;
   std::optional<ScanCursor> cursor;
   std::string foreign;  // The last span begins with an intact batch of this format.
 };
+
+// Returns the leader epoch of the batch that holds `offset`, or 0 if there is none or it cannot be read.
+int32_t stored_epoch_of(FileSystem& files, Segment& segment, int64_t offset);
 
 // Returns whether the headers in the first `size` bytes ascend, stay below `end_offset` and match the epochs.
 Result<bool> headers_look_intact(FileSystem& files, Segment& segment, uint64_t size, int64_t end_offset,
