@@ -485,7 +485,9 @@ void slow_copy_misses_no_tombstone(Script& s) {
                                 [](const auto& entry) { return entry.second.key == "a"; });
   };
   s.require(!has(s.state().isr, 3) && forgot_key(2), "the copy outlasts the tombstone");
-  s.require(!forgot_key(1) && strays(s, 3) == 0, "the leader keeps the tombstone, and the copy goes on");
+  // Compaction hides a segment file while it replaces it. A tombstone that was removed would never return.
+  s.await("the leader to show the tombstone", [&] { return !forgot_key(1); });
+  s.require(strays(s, 3) == 0, "the copy goes on");
   const uint64_t interruption = s.world.below(3);
   if (interruption == 1) s.move_leader(2);
   if (interruption == 2) {

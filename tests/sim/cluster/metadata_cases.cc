@@ -47,12 +47,12 @@ void metadata_copy_stays_current(Script& s) {
   await_copy("last");
   s.await_healthy();
   s.run_for(5 * kSecond);
-  const std::string settled = disk.contents_of(metadata_copy_path(s));
+  const std::string path = metadata_copy_path(s);
+  const std::string settled = disk.contents_of(path);
   s.require(settled.size() < 1'500'000, "the copy has dropped the overwritten values");
   s.run_for(10 * kSecond);
   s.crash(1, CrashKind::kPowerLoss);
-  s.require(disk.contents_of(metadata_copy_path(s)) == settled,
-            "the copy is durable, and an idle broker leaves it alone");
+  s.require(disk.contents_of(path) == settled, "the copy is durable, and an idle broker leaves it alone");
 }
 
 }  // namespace

@@ -163,8 +163,11 @@ def controllers_are_down(context):
 
 @case(long=True, brokers=PELTON)
 def formatted_controllers_destroy_nothing(context):
+    """The first controller has restarted, so the formatted one leads in a lower epoch."""
     cluster = own_cluster(context, 1)
     node, controller = cluster.brokers[1], cluster.controllers[0]
+    controller.kill9()
+    controller.start()
     cluster.create_topic("orders", [[1]])
     cluster.produce("orders", [b"one"])
     stored = node.stored_batches("orders")

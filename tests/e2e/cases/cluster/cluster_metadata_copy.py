@@ -77,9 +77,16 @@ def _lose_and_restore(context, **options):
 
 @case(long=True, brokers=_PELTON)
 def static_quorum(context):
-    """Apache Kafka then opens a directory that has a copy."""
+    """Apache Kafka then opens a directory that has a copy, and its own copy restores the mixed cluster."""
     cluster = _lose_and_restore(context)
-    cluster.brokers[2].switch("kafka")
+    pelton, kafka = cluster.brokers[1], cluster.brokers[2].switch("kafka")
+    pelton.stop()
+    cluster.create_topic("mixed", [[2]])
+    kafka.stop()
+    log = kafka.data_dir / "__cluster_metadata-0"
+    expect_equal(_restore(cluster, pelton.data_dir, kafka.data_dir), str(log), "the source")
+    shutil.rmtree(log)
+    cluster.start().await_leader("mixed", 2)
     cluster.await_leader("later", 2)
     expect_equal(cluster.read("later"), [b"two"], "the values that Apache Kafka serves")
 
