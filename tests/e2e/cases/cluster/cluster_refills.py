@@ -29,7 +29,7 @@ def _await_in_sync(cluster, topic):
 
 
 def _expect_no_error(node):
-    expect_equal([line for line in node.log_file.read_text().splitlines() if " ERROR " in line], [], "logged errors")
+    expect_equal([line for line in node.log_file.read_text().splitlines() if "] E " in line], [], "logged errors")
 
 
 @case(long=True, brokers=("pelton",))
