@@ -74,7 +74,7 @@ void FaultSchedule::run(uint64_t duration_ns) {
   cluster_.run_for(kSessionNs);
   if (cluster_.tiered) raise_throttles(cluster_);
   cluster_.await_none([this] {
-    replace_lost_leaders();
+    act_as_operator();
     return defect();
   });
 }
@@ -84,14 +84,34 @@ std::string FaultSchedule::defect() {
   return found.empty() ? workload_.damage().unhealed() : found;
 }
 
-// Only an operator can continue if the last known leader has lost its log, or cannot tell whether its copy is the
-// current one. A failed log that had nothing durable may vanish in a power loss, and a crash may hide that a move was
-// abandoned. The checks still allow no loss of synced data.
-void FaultSchedule::replace_lost_leaders() {
+void FaultSchedule::act_as_operator() {
   const auto is_ready = [this](int32_t id) {
     return cluster_.machine(id).process.ready() && cluster_.controller.is_active(id);
   };
   if (!std::ranges::all_of(kBrokerIds, is_ready) || !cluster_.quorum.available()) return;
+  replace_lost_leaders();
+  add_replicas_for_refills();
+}
+
+// A compacted replica that cannot be repaired in place is refilled only if two others meet the minimum ISR.
+void FaultSchedule::add_replicas_for_refills() {
+  for (const Route& route : cluster_.partitions()) {
+    const PartitionState& state = cluster_.controller.partition(route);
+    if (state.replicas.size() > 2 || state.reassigning() || !is_compacted(cluster_, route)) continue;
+    const auto is_blocked = [&](int32_t id) {
+      broker::Partition* copy = cluster_.replica(id, route);
+      return copy != nullptr && copy->log().gap_from(0) &&
+             copy->replica()->condition().gaps.state == broker::GapSearch::State::kBlocked;
+    };
+    if (std::ranges::none_of(state.replicas, is_blocked)) continue;
+    cluster_.controller.reassign(route, united(state.replicas, {1, 2, 3}));
+  }
+}
+
+// Only an operator can continue if the last known leader has lost its log, or cannot tell whether its copy is the
+// current one. A failed log that had nothing durable may vanish in a power loss, and a crash may hide that a move was
+// abandoned. The checks still allow no loss of synced data.
+void FaultSchedule::replace_lost_leaders() {
   for (const Route& route : cluster_.partitions()) {
     const PartitionState& state = cluster_.controller.partition(route);
     if (state.leader >= 0 || !state.elr.empty()) continue;
@@ -130,7 +150,7 @@ void FaultSchedule::step() {
     waiting_.pop_back();
   }
   if (!refilling_) return;
-  replace_lost_leaders();
+  act_as_operator();
   refilling_ = !defect().empty();
 }
 

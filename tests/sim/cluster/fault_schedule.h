@@ -34,6 +34,8 @@ class FaultSchedule {
   };
 
   void step();
+  void act_as_operator();
+  void add_replicas_for_refills();
   void replace_lost_leaders();
   void elect_most_complete(const Route& route);
   // Describes a replica that is not in sync or not intact, or returns an empty text.
