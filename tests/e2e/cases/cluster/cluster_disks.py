@@ -74,8 +74,10 @@ def old_copy_does_not_lead(context):
     cluster.move_leader("elected", 1)
     expect_equal(cluster.read("elected"), _VALUES, "the records")
 
+    other.stop()  # An unclean leader would otherwise copy what it lacks.
     expect("adopted-0 was adopted\n" in log_tool.run("adopt", node.data_dir / "adopted-0"), "the output")
     cluster.await_leader("adopted", 1)
+    other.start()
     await_log(other, "Truncating adopted-0 to offset 10, below its high watermark")
     cluster.await_isr("adopted", [1, 2])
     (kept,) = (other.data_dir / "adopted-0").glob("*.committed-*.cut")
