@@ -74,7 +74,7 @@ void old_copy_is_adopted(Script& s) {
   s.adopt(1, s.route);
   if (stopped) s.start(1);
   s.await_leader(1);
-  s.require_log("a");
+  s.require_log("ab");  // The unclean leader has copied what it lacked.
 }
 
 // No other replica leads while the disk is away, so its copy stays the current one.
