@@ -1,6 +1,7 @@
 #include "storage/producer/producer_entry.h"
 
 #include <algorithm>
+#include <utility>
 
 namespace pelton::storage {
 
