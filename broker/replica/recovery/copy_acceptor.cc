@@ -40,6 +40,16 @@ Status create_accepted_log(FileSystem& files, const std::string& directory, cons
   return done ? files.rename(scratch, directory) : done;
 }
 
+// Returns null if no remote record is left. The metadata must be current.
+const storage::RemoteSegment* last_remote_segment(RemoteTier& remote, Partition& partition) {
+  const auto& segments = remote.metadata.segments({partition.topic_id(), partition.id().partition})->finished();
+  // A segment with a higher offset and an earlier epoch was cut off by an unclean election.
+  const auto last = std::ranges::max_element(segments, {}, [](const storage::RemoteSegment* segment) {
+    return std::pair(segment->epochs.back().epoch, segment->end_offset);
+  });
+  return last == segments.end() || (*last)->end_offset < partition.log().log_start_offset() ? nullptr : *last;
+}
+
 }  // namespace
 
 CopyAcceptor::CopyAcceptor(BrokerShard& here, RemoteTier* remote)
@@ -64,19 +74,30 @@ void CopyAcceptor::forget(const ReplicaKey& key) {
 
 // A marker that is written during a load could outlast it, and would then apply to a later state of the log.
 bool CopyAcceptor::may_accept(Partition& partition, CopyState state) const {
-  const bool acceptable =
-      state == CopyState::kUnverified || state == CopyState::kMissing || state == CopyState::kDamaged;
-  return acceptable && !here_.stopping && partition.leader_id() < 0 && report_copy(here_, partition).state == state &&
+  const Replica& replica = *partition.replica();
+  const bool is_lost = state == CopyState::kUnverified || state == CopyState::kMissing || state == CopyState::kDamaged;
+  const bool is_empty_leader = state == CopyState::kElectable && replica.recovering() &&
+                               replica.recovery_source() < 0 && partition.log().next_offset() == 0;
+  const bool acceptable = is_empty_leader || (is_lost && partition.leader_id() < 0);
+  return acceptable && !here_.stopping && report_copy(here_, partition).state == state &&
          !is_accepting({partition.topic_id(), partition.id().partition}) &&
          !here_.partitions->loaders().uses(partition);
 }
 
 void CopyAcceptor::accept(Partition& partition, CopyState state) {
-  if (!may_accept(partition, state)) return;
+  if (state == CopyState::kElectable || !may_accept(partition, state)) return;
   const bool empty =
       state == CopyState::kMissing || (state == CopyState::kUnverified && partition.log().next_offset() == 0);
   if (empty && remote_ != nullptr && partition.config().remote_storage) return continue_after_remote(partition, state);
   install(partition, state, std::nullopt);
+}
+
+bool CopyAcceptor::awaits_remote_prefix(Partition& leader) {
+  if (remote_ == nullptr || !leader.config().remote_storage || leader.log().next_offset() > 0) return false;
+  if (!remote_->metadata.is_current({leader.topic_id(), leader.id().partition})) return true;
+  if (last_remote_segment(*remote_, leader) == nullptr) return false;
+  if (may_accept(leader, CopyState::kElectable)) continue_after_remote(leader, CopyState::kElectable);
+  return true;
 }
 
 void CopyAcceptor::continue_after_remote(Partition& partition, CopyState state) {
@@ -86,13 +107,8 @@ void CopyAcceptor::continue_after_remote(Partition& partition, CopyState state) 
                          partition.id().directory_name());
   }
   const storage::RemoteSegments::Ordered& segments = remote_->metadata.segments(key)->finished();
-  // A segment with a higher offset and an earlier epoch was cut off by an unclean election.
-  const auto last = std::ranges::max_element(segments, {}, [](const storage::RemoteSegment* segment) {
-    return std::pair(segment->epochs.back().epoch, segment->end_offset);
-  });
-  if (last == segments.end() || (*last)->end_offset < partition.log().log_start_offset()) {
-    return install(partition, state, std::nullopt);
-  }
+  const storage::RemoteSegment* last = last_remote_segment(*remote_, partition);
+  if (last == nullptr) return install(partition, state, std::nullopt);
   if (downloads_ >= kMaxAcceptorDownloads) return;
   ++downloads_;
   begin(key);
@@ -103,6 +119,7 @@ void CopyAcceptor::continue_after_remote(Partition& partition, CopyState state) 
     Partition* found = here_.partitions->find(key.topic_id, key.index);
     if (found == nullptr || found->leader_epoch() != epoch || !may_accept(*found, state)) return;
     if (!prefix) {
+      if (state == CopyState::kElectable) return;  // LeaderRecovery repeats the attempt, and reports a failure.
       return delayed_.tell(
           "{} cannot read its last remote segment. Check the object store, or create the empty file {}/{} to continue "
           "without the remote records",
@@ -113,11 +130,11 @@ void CopyAcceptor::continue_after_remote(Partition& partition, CopyState state) 
     prefix->log_start_offset = std::min(start, prefix->end_offset);
     install(*found, state, std::move(prefix));
   };
-  download_prefix(*remote_, partition, **last, /*missed_before=*/true, lifetime_.guard(done));
+  download_prefix(*remote_, partition, *last, /*missed_before=*/true, lifetime_.guard(done));
 }
 
 void CopyAcceptor::install(Partition& partition, CopyState state, std::optional<storage::RemotePrefix> prefix) {
-  if (state == CopyState::kUnverified) return adopt(partition, std::move(prefix));
+  if (state == CopyState::kUnverified || state == CopyState::kElectable) return adopt(partition, std::move(prefix));
   const ReplicaKey key{partition.topic_id(), partition.id().partition};
   std::string directory = partition.log().directory();
   std::string scratch =

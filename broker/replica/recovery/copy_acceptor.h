@@ -26,6 +26,9 @@ class CopyAcceptor {
   // Makes one attempt, if the partition has no leader and the copy is still in this state. The caller repeats the call
   // until the state changes, so a decision does not outlive its caller.
   void accept(Partition& partition, CopyState state);
+  // Returns whether a recovering leader is empty although the partition may have remote segments. If so, it makes one
+  // attempt to continue the log after them.
+  bool awaits_remote_prefix(Partition& leader);
   // Returns whether an attempt is in progress, or its log has yet to be loaded.
   [[nodiscard]] bool is_accepting(const ReplicaKey& key) const;
   // Call it when the replica's log has been opened or removed.

@@ -9,6 +9,7 @@
 #include "broker/replica/isr/isr_shard.h"
 #include "broker/replica/partition/partition_set.h"
 #include "broker/replica/partition/replica.h"
+#include "broker/replica/recovery/copy_acceptor.h"
 
 namespace pelton::broker {
 namespace {
@@ -19,6 +20,8 @@ constexpr uint64_t kAwaitReportsNs = 5'000'000'000;
 constexpr uint64_t kAwaitStartingBrokersNs = 10'000'000'000;
 constexpr uint64_t kStalledCopyNs = 5'000'000'000;
 constexpr int kMaxStalledCopies = 3;
+constexpr uint64_t kAwaitRemoteNs = 60'000'000'000;
+constexpr uint64_t kRetryRemoteNs = 500'000'000;
 
 enum class CopyRelation : uint8_t { kNotAhead, kContinues, kDiverges };
 
@@ -51,14 +54,18 @@ bool is_outvoted(const BrokerShard& here, Partition& leader, const CopySurvey& s
 
 }  // namespace
 
-LeaderRecovery::LeaderRecovery(BrokerShard& here, CopyQueries& queries, FollowerShard& followers, IsrShard& isr)
+LeaderRecovery::LeaderRecovery(BrokerShard& here, CopyQueries& queries, CopyAcceptor& acceptor,
+                               FollowerShard& followers, IsrShard& isr)
     : here_(here),
       queries_(queries),
+      acceptor_(acceptor),
       followers_(followers),
       isr_(isr),
       copying_(here.shard.loop(), LogLevel::kInfo, "leaders on this shard first copy records from another replica"),
       withdrawn_(here.shard.loop(), LogLevel::kError,
-                 "leaders on this shard have withdrawn; run 'pelton-cli partition elect --unclean'") {}
+                 "leaders on this shard have withdrawn; run 'pelton-cli partition elect --unclean'"),
+      without_remote_(here.shard.loop(), LogLevel::kError, "empty leaders on this shard ignore their remote segments") {
+}
 
 void LeaderRecovery::on_unfenced() {
   if (!first_unfenced_ns_) first_unfenced_ns_ = here_.shard.loop().now_ns();
@@ -94,6 +101,7 @@ bool LeaderRecovery::advance(Partition& partition, Attempt& attempt) {
   if (info == nullptr || info->leader_epoch != partition.leader_epoch() || replica.truncating()) return false;
   if (attempt.leader_epoch != info->leader_epoch) attempt = {.leader_epoch = info->leader_epoch};
   if (replica.recovery_source() >= 0) return check_copy(partition, attempt);
+  if (here_.shard.loop().now_ns() < attempt.next_survey_ns) return false;
   if (!attempt.survey) {
     attempt.survey = std::make_unique<CopySurvey>();
     attempt.deadline_ns = here_.shard.loop().now_ns() + kAwaitReportsNs;
@@ -164,11 +172,25 @@ bool LeaderRecovery::check_copy(Partition& partition, Attempt& attempt) {
   return false;
 }
 
-bool LeaderRecovery::conclude(Partition& partition, const Attempt& attempt) {
+bool LeaderRecovery::waits_for_remote(Partition& partition, Attempt& attempt) {
+  if (!acceptor_.awaits_remote_prefix(partition)) return false;
+  const uint64_t now_ns = here_.shard.loop().now_ns();
+  if (attempt.remote_deadline_ns == 0) attempt.remote_deadline_ns = now_ns + kAwaitRemoteNs;
+  attempt.next_survey_ns = now_ns + kRetryRemoteNs;
+  if (now_ns < attempt.remote_deadline_ns) return true;
+  without_remote_.tell(
+      "{} leads from offset 0 and loses any remote records, because it cannot read its remote segments. Check the "
+      "object store and __remote_log_metadata",
+      partition.id().directory_name());
+  return false;
+}
+
+bool LeaderRecovery::conclude(Partition& partition, Attempt& attempt) {
   if (attempt.committed > partition.log().next_offset()) {
     return withdraw(partition, attempt.committed_on, "they are committed and cannot be copied from there");
   }
   copy_from(partition, -1);
+  if (waits_for_remote(partition, attempt)) return false;
   partition.replica()->end_recovery(*here_.catalog->find(partition.topic_id()), *metadata_of(here_, partition));
   isr_.check(partition);
   has_new_leaders_ = true;

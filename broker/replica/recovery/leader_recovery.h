@@ -15,12 +15,14 @@
 
 namespace pelton::broker {
 
+class CopyAcceptor;
 class FollowerShard;
 class IsrShard;
 
 class LeaderRecovery {
  public:
-  LeaderRecovery(BrokerShard& here, CopyQueries& queries, FollowerShard& followers, IsrShard& isr);
+  LeaderRecovery(BrokerShard& here, CopyQueries& queries, CopyAcceptor& acceptor, FollowerShard& followers,
+                 IsrShard& isr);
 
   // Call it with each catalog in which this broker is unfenced.
   void on_unfenced();
@@ -37,6 +39,8 @@ class LeaderRecovery {
     LogEnd reached;
     int64_t committed = -1;  // This is the highest high watermark of the replicas that were ahead.
     int32_t committed_on = -1;
+    uint64_t remote_deadline_ns = 0;  // An empty leader waits for its remote segments until this time.
+    uint64_t next_survey_ns = 0;
   };
 
   void check();
@@ -44,14 +48,16 @@ class LeaderRecovery {
   bool advance(Partition& partition, Attempt& attempt);
   bool check_copy(Partition& partition, Attempt& attempt);
   bool compare(Partition& partition, Attempt& attempt);
-  bool conclude(Partition& partition, const Attempt& attempt);
+  bool conclude(Partition& partition, Attempt& attempt);
   bool withdraw(Partition& partition, int32_t ahead, std::string_view obstacle);
 
   [[nodiscard]] bool waits_for(const Attempt& attempt, int32_t broker) const;
+  bool waits_for_remote(Partition& partition, Attempt& attempt);
   void copy_from(Partition& partition, int32_t source);
 
   BrokerShard& here_;
   CopyQueries& queries_;
+  CopyAcceptor& acceptor_;
   FollowerShard& followers_;
   IsrShard& isr_;
   std::map<ReplicaKey, Attempt> attempts_;
@@ -59,6 +65,7 @@ class LeaderRecovery {
   bool has_new_leaders_ = false;
   RepeatedNotice copying_;
   RepeatedNotice withdrawn_;
+  RepeatedNotice without_remote_;
   Timer timer_ = Timer::bind<&LeaderRecovery::check>(this);
 };
 

@@ -14,7 +14,7 @@ RecoveryShard::RecoveryShard(BrokerShard& here, PeerShard& peers, FollowerShard&
     : here_(here),
       queries_(here, peers),
       acceptor_(here, remote),
-      leaders_(here, queries_, followers, isr),
+      leaders_(here, queries_, acceptor_, followers, isr),
       lost_(here, peers, queries_, acceptor_) {}
 
 CopyReport RecoveryShard::describe(Partition& partition, int32_t epoch, CopyState accept) {

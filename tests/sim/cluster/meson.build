@@ -97,6 +97,8 @@ foreach name : [
   'power_loss_in_rebuild',
   'oldest_local_segment_missing',
   'tiered_unclean_election',
+  'empty_leader_continues_after_remote',
+  'empty_leader_outlasts_the_store',
   'idle_log_uploads_after_crash',
   'deposed_leader_raises_no_alert',
   'disabled_with_shorter_follower',

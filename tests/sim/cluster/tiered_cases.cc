@@ -143,6 +143,47 @@ void tiered_unclean_election(Script& s) {
   require_remote_log(s, "abc" + later);
 }
 
+// Broker 3 is an electable replica of the topic that has never got a record. The store is down.
+void elect_empty_replica(Script& s) {
+  s.controller.create_topic(s.route.topic, {{1, 3}},
+                            {{"remote.storage.enable", "true"},
+                             {"retention.ms", "-1"},
+                             {"local.retention.ms", "500"},
+                             {"internal.segment.bytes", "150"},
+                             {"min.insync.replicas", "1"}});
+  s.await_leader(1);
+  s.run_for(5 * kSecond);
+  s.shut_down(3);
+  commit_singly(s, "abc");
+  await_local_start(s, {1}, 3);
+  s.crash(1, CrashKind::kPowerLoss);
+  s.start(3);
+  s.run_for(2 * kSessionNs);
+  s.bucket.down = true;
+  s.controller.elect(s.route, {.any_replica = true});
+}
+
+void empty_leader_continues_after_remote(Script& s) {
+  elect_empty_replica(s);
+  s.run_for(15 * kSecond);
+  s.bucket.down = false;
+  s.await_leader(3);
+  s.commit("d");
+  require_served(s, 3, "abcd");
+  s.start(1);
+  s.await_isr({1, 3});
+  s.move_leader(1);
+  require_served(s, 1, "abcd");
+}
+
+void empty_leader_outlasts_the_store(Script& s) {
+  elect_empty_replica(s);
+  s.run_for(70 * kSecond);
+  s.await_leader(3);
+  s.commit("d");
+  require_served(s, 3, "d");
+}
+
 // Recovery rewrites the segment's transaction index, and no later write causes the sync that the upload waits for.
 void idle_log_uploads_after_crash(Script& s) {
   create_tiered(s);
@@ -274,6 +315,8 @@ constexpr DirectedCase kTieredCases[] = {
     {.name = "power_loss_in_rebuild", .run = power_loss_in_rebuild, .tiered = true},
     {.name = "oldest_local_segment_missing", .run = oldest_local_segment_missing, .tiered = true},
     {.name = "tiered_unclean_election", .run = tiered_unclean_election, .tiered = true},
+    {.name = "empty_leader_continues_after_remote", .run = empty_leader_continues_after_remote, .tiered = true},
+    {.name = "empty_leader_outlasts_the_store", .run = empty_leader_outlasts_the_store, .tiered = true},
     {.name = "idle_log_uploads_after_crash", .run = idle_log_uploads_after_crash, .tiered = true},
     {.name = "deposed_leader_raises_no_alert", .run = deposed_leader_raises_no_alert, .tiered = true},
     {.name = "disabled_with_shorter_follower", .run = disabled_with_shorter_follower, .tiered = true},
