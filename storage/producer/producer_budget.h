@@ -40,20 +40,12 @@ class ProducerBudget {
   [[nodiscard]] bool above_eviction_target() const { return used() > limit_ * 11 / 16; }
   void end_eviction() { evicting_ = false; }
 
-  // An overflow means that old batches have named more producers than a leader would have admitted. It lasts long
-  // enough for an eviction to reach its target.
-  void note_overflow(int64_t now_ms) { overflow_until_ms_ = now_ms + kOverflowMs; }
-  [[nodiscard]] bool overflowed(int64_t now_ms) const { return now_ms < overflow_until_ms_.load(); }
-
  private:
   friend class ProducerCharge;
-
-  static constexpr int64_t kOverflowMs = 15'000;
 
   const size_t limit_;
   std::atomic<size_t> used_ = 0;
   std::atomic<size_t> squares_ = 0;  // This is the sum of the squared counts of all logs.
-  std::atomic<int64_t> overflow_until_ms_ = INT64_MIN;
   std::atomic<bool> evicting_ = false;
 };
 

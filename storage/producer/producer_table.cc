@@ -68,16 +68,13 @@ void ProducerTable::expire(int64_t wall_ms, int64_t expiration_ms) {
 
 int64_t ProducerTable::evict(int64_t cutoff_ms, size_t& quota) {
   for (;; --quota) {
-    const int64_t oldest_ms = oldest_write_ms(/*may_use_timestamp=*/true);
+    const int64_t oldest_ms = oldest_write_ms();
     const bool wanted = quota > 0 && oldest_ms <= cutoff_ms && charge_->budget().above_eviction_target();
-    if (!wanted || !evict_oldest(/*may_use_timestamp=*/true)) return oldest_ms;
+    if (!wanted || !evict_oldest()) return oldest_ms;
   }
 }
 
-void ProducerTable::stamp(Node& node) const {
-  node.written_ms = clock_.now_ms - clock_.min_age_ms;
-  node.historic = clock_.historic;
-}
+void ProducerTable::stamp(Node& node) const { node.written_ms = clock_.now_ms - clock_.min_age_ms; }
 
 void ProducerTable::touch(Node& node) {
   stamp(node);
@@ -85,24 +82,23 @@ void ProducerTable::touch(Node& node) {
   by_age_.push_back(node);
 }
 
-// A segment that was just modified, or a refill, makes days of producers look recent. When they overflow the budget,
-// their timestamps are the only information that can tell them apart.
-int64_t ProducerTable::oldest_write_ms(bool may_use_timestamp) {
+int64_t ProducerTable::oldest_write_ms() {
   while (!by_age_.empty() && by_age_.front().entry.transaction_first_offset >= 0) by_age_.pop_front();
   if (by_age_.empty()) return INT64_MAX;
-  if (!charge_) return INT64_MIN;
-  const Node& node = by_age_.front();
-  const ProducerBudget& budget = charge_->budget();
-  const int64_t written_ms = node.written_ms;
-  if (!may_use_timestamp || node.historic == 0 || !budget.overflowed(clock_.now_ms)) return written_ms;
-  if (size() <= std::max(budget.typical_count() / 8, ProducerBudget::kGuaranteedPerLog)) return written_ms;
-  const int64_t claimed_age_ms =
-      clock_.wall_ms - std::min(std::max<int64_t>(node.entry.last_timestamp, 0), clock_.wall_ms);
-  return std::min(written_ms, clock_.now_ms - claimed_age_ms);
+  return charge_ ? by_age_.front().written_ms : INT64_MIN;
 }
 
-bool ProducerTable::evict_oldest(bool may_use_timestamp) {
-  if (oldest_write_ms(may_use_timestamp) > clock_.now_ms - ProducerBudget::kRetryWindowMs) return false;
+bool ProducerTable::evict_oldest() {
+  if (oldest_write_ms() > clock_.now_ms - ProducerBudget::kRetryWindowMs) return false;
+  erase(by_age_.front().id);
+  return true;
+}
+
+// A replay makes days of producers look recent. A leader admits a producer beyond kMaxPerLog only by evicting an idle
+// one, so the excess was idle already then. Apache Kafka has no such limit, so a recent timestamp overrules this.
+bool ProducerTable::repeat_eviction() {
+  if (!clock_.historic || size() <= ProducerBudget::kMaxPerLog || by_age_.empty()) return false;
+  if (by_age_.front().entry.last_timestamp > clock_.wall_ms - ProducerBudget::kRetryWindowMs) return false;
   erase(by_age_.front().id);
   return true;
 }
@@ -111,13 +107,7 @@ bool ProducerTable::evict_oldest(bool may_use_timestamp) {
 void ProducerTable::make_room(size_t max_evictions) {
   for (; max_evictions > 0 && size() > ProducerBudget::kGuaranteedPerLog; --max_evictions) {
     if (size() <= kMaxIdle && !(charge_ && charge_->budget().nearly_full())) return;
-    if (evict_oldest()) continue;
-    if (!charge_ || !clock_.historic) return;
-    ProducerBudget& budget = charge_->budget();
-    const bool fits = budget.used() <= budget.limit() && size() <= ProducerBudget::kMaxPerLog;
-    if (fits && !budget.overflowed(clock_.now_ms)) return;
-    budget.note_overflow(clock_.now_ms);
-    if (!evict_oldest(/*may_use_timestamp=*/true)) return;
+    if (!evict_oldest() && !repeat_eviction()) return;
   }
 }
 

@@ -61,14 +61,14 @@ class ProducerTable {
   struct Node : ListHook<> {
     int64_t id = -1;
     ProducerEntry entry;
-    int64_t written_ms : 63 = 0;
-    uint64_t historic : 1 = 0;
+    int64_t written_ms = 0;
   };
 
   void stamp(Node& node) const;
   void touch(Node& node);
-  int64_t oldest_write_ms(bool may_use_timestamp);
-  bool evict_oldest(bool may_use_timestamp = false);
+  int64_t oldest_write_ms();
+  bool evict_oldest();
+  bool repeat_eviction();
   void make_room(size_t max_evictions);
   void on_resized();
 

@@ -100,14 +100,18 @@ TEST_F(ProducerBudgetTest, AFollowerKeepsRecentProducersBeyondItsBudget) {
   EXPECT_TRUE(h.log->find_producer(145));
 }
 
-TEST_F(ProducerBudgetTest, ALongHistoryDoesNotExceedTheBudget) {
-  replicate(0, 500, h.io.wall_ms() - kWindowMs, INT64_MAX);
-  replicate(500, 561, h.io.wall_ms(), INT64_MAX);
-  EXPECT_LE(budget->used(), 80U);
-  h.log->truncate(560);  // It scans the segment again.
+TEST_F(ProducerBudgetTest, AReplayKeepsBackdatedProducersBeyondTheBudget) {
+  replicate(0, 501, h.io.wall_ms() - kWindowMs, INT64_MAX);
+  EXPECT_EQ(budget->used(), 501U);
+  h.log->truncate(500);  // It scans the segment again.
   h.run_truncation();
-  EXPECT_LE(budget->used(), 80U);
-  for (int64_t id = 500; id < 560; ++id) EXPECT_TRUE(h.append(spec(id)).duplicate) << id;
+  size_t quota = SIZE_MAX;
+  h.log->evict_producers(INT64_MAX, quota);
+  for (int64_t id = 0; id < 500; ++id) ASSERT_TRUE(h.append(spec(id)).duplicate) << id;
+  EXPECT_EQ(h.append(spec(1'000)).error, ErrorCode::kNotEnoughReplicas);
+  pass_ms(kWindowMs);
+  h.log->evict_producers(INT64_MAX, quota);
+  EXPECT_EQ(budget->used(), 55U);
 }
 
 TEST_F(ProducerBudgetTest, ATruncationDoesNotCountItsProducersTwice) {
@@ -136,20 +140,15 @@ TEST(ProducerBudget, TheFullestLogsAreRefusedFirst) {
   EXPECT_FALSE(ProducerBudget().admits(ProducerBudget::kMaxPerLog));
 }
 
-TEST(ProducerBudget, AnOverflowSparesTheBackdatedProducersOfASmallerLog) {
-  const auto budget = budget_for(8'000);
-  ProducerTable large;
-  ProducerTable small;
-  for (const auto& [table, count] : {std::pair(&large, 9'000), std::pair(&small, 200)}) {
-    table->join(budget);
-    table->set_clock({.wall_ms = 2 * kWindowMs, .historic = true});
-    for (int id = 0; id < count; ++id) table->write(id).last_timestamp = 0;
-  }
-  EXPECT_FALSE(large.admit(10'000));
-  size_t quota = SIZE_MAX;
-  for (ProducerTable* table : {&small, &large}) table->evict(INT64_MAX, quota);
-  EXPECT_EQ(small.size(), 200U);
-  EXPECT_EQ(budget->used(), 5'500U);
+TEST(ProducerBudget, AReplayDropsOnlyProducersThatTheLeaderMustHaveEvicted) {
+  ProducerTable table;
+  table.join(budget_for(80));
+  table.set_clock({.wall_ms = kWindowMs, .historic = true});
+  int64_t id = 0;
+  for (; std::cmp_less(id, ProducerBudget::kMaxPerLog + 10); ++id) table.write(id).last_timestamp = id == 10 ? 1 : 0;
+  EXPECT_EQ(table.size(), ProducerBudget::kMaxPerLog);
+  table.write(id);
+  EXPECT_NE(table.find(10), nullptr);
 }
 
 TEST(ProducerBudget, TheLimitOfIdleProducersSparesRecentOnes) {
