@@ -2,10 +2,12 @@
 
 #include <algorithm>
 #include <array>
+#include <cerrno>
 #include <utility>
 
 #include "storage/file/open_file.h"
 #include "storage/log/log_parts.h"
+#include "storage/segment/damage_survey.h"
 
 namespace pelton::storage {
 namespace {
@@ -95,20 +97,24 @@ void LogVerification::run(FileSystem& files) {
     opened_ = std::unexpected(file.error());
     return;
   }
-  TolerantFileWindow bytes(files, file->fd(), target_.size, source_ == Source::kDisk);
+  // A client's write may queue behind a read, so the reads are small. Each failed one can take seconds.
+  const SalvageOptions options{.read_ahead = 128 << 10, .uncached = source_ == Source::kDisk, .max_bad_pages = 256};
+  SalvageWindow bytes(files, file->fd(), std::min(target_.size, files.size(file->fd()).value_or(UINT64_MAX)), options);
   if (!from) from = seek(files, bytes);
   const int64_t end = target_.offsets.end;
   const BatchScan scan = scan_batches(bytes, {target_.offsets.begin, end, end, &target_.epochs},
                                       {.from = from, .pause_at = (from ? from->position : 0) + kStepBytes});
   bytes_read_ = bytes.bytes_read();
-  opened_ = bytes.status();
+  const bool lacks_resources = bytes.failed() && (bytes.error().code == ENOMEM || bytes.error().code == EAGAIN);
+  opened_ = lacks_resources ? Status(std::unexpected(bytes.error())) : Status();
   for (const Hole& hole : scan.holes) {
-    findings_.push_back({hole.first_offset, hole.end == target_.size ? end : hole.end_offset});
+    findings_.push_back({hole.first_offset, hole.end == bytes.size() ? end : hole.end_offset});
   }
   for (const HeaderFix& fix : scan.fixes) findings_.push_back({fix.offset, fix.end_offset});
-  if (bytes.failed()) {
+  const bool ends_in_hole = !scan.holes.empty() && scan.holes.back().end == bytes.size();
+  if (bytes.failed() || (scan.position >= bytes.size() && bytes.size() < target_.size && !ends_in_hole)) {
     findings_.push_back({scan.next_offset, end});
-  } else if (scan.position < target_.size && scan.foreign.empty()) {
+  } else if (scan.position < bytes.size() && scan.foreign.empty()) {
     cursor_ = ScanCursor{scan.position, scan.next_offset, scan.epoch};
   }
 }

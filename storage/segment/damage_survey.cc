@@ -70,13 +70,15 @@ bool SalvageWindow::is_unreadable(uint64_t begin, uint64_t end) const {
 }
 
 bool SalvageWindow::try_read(MutableBytes into, uint64_t position) {
-  const Result<size_t> got = files_.pread(file_, into, position);
+  const Result<size_t> got =
+      options_.uncached ? files_.pread_uncached(file_, into, position) : files_.pread(file_, into, position);
   if (got && *got == into.size()) return true;
   error_ = {got ? EBADMSG : got.error().code};
   return false;
 }
 
 bool SalvageWindow::fill(MutableBytes into, uint64_t position) {
+  bytes_read_ += into.size();
   if (try_read(into, position)) return true;
   while (!into.empty() && error_.code == EIO) {
     const MutableBytes page = into.first(std::min(into.size(), kSalvagePageBytes - (position % kSalvagePageBytes)));
@@ -88,7 +90,7 @@ bool SalvageWindow::fill(MutableBytes into, uint64_t position) {
     into = into.subspan(page.size());
     position += page.size();
   }
-  return error_.code == EIO;
+  return error_.code == EIO && bad_pages_.size() <= options_.max_bad_pages;
 }
 
 Status DamageSurvey::step(FileSystem& files, uint64_t max_bytes) {

@@ -14,12 +14,19 @@
 
 namespace pelton::storage {
 
+struct SalvageOptions {
+  size_t read_ahead = SegmentWindow::kWindowBytes;
+  bool uncached = false;
+  size_t max_bad_pages = SIZE_MAX;  // The window fails beyond this number.
+};
+
 // A window that shows zeros in place of the pages that the disk cannot read.
 class SalvageWindow final : public SegmentWindow {
  public:
-  SalvageWindow(FileSystem& files, FileFd file, uint64_t size)
-      : SegmentWindow(size, kWindowBytes), files_(files), file_(file) {}
+  SalvageWindow(FileSystem& files, FileFd file, uint64_t size, const SalvageOptions& options = {})
+      : SegmentWindow(size, options.read_ahead), files_(files), file_(file), options_(options) {}
 
+  [[nodiscard]] uint64_t bytes_read() const { return bytes_read_; }
   // Returns whether a page of this range has failed so far.
   [[nodiscard]] bool is_unreadable(uint64_t begin, uint64_t end) const;
   // It is valid if failed() is true.
@@ -31,6 +38,8 @@ class SalvageWindow final : public SegmentWindow {
 
   FileSystem& files_;
   FileFd file_;
+  SalvageOptions options_;
+  uint64_t bytes_read_ = 0;
   std::set<uint64_t> bad_pages_;
   SysError error_;
 };

@@ -34,15 +34,4 @@ bool FileWindow::fill(MutableBytes into, uint64_t position) {
   return status_.has_value();
 }
 
-bool TolerantFileWindow::fill(MutableBytes into, uint64_t position) {
-  Result<size_t> got = uncached_ ? files_.pread_uncached(file_, into, position) : files_.pread(file_, into, position);
-  // A single error may be a fault of the path to the disk.
-  if (!got) got = files_.pread_uncached(file_, into, position);
-  bytes_read_ += into.size();
-  if (!got && (got.error().code == ENOMEM || got.error().code == EAGAIN)) status_ = std::unexpected(got.error());
-  const MutableBytes missing = into.subspan(got.value_or(0));
-  std::ranges::fill(missing, 0);
-  return status_ && (missing.empty() || ++failed_reads_ <= kMaxFailedReads);
-}
-
 }  // namespace pelton::storage

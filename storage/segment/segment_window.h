@@ -74,31 +74,4 @@ class FileWindow final : public SegmentWindow {
   Status status_;
 };
 
-// Unreadable and missing bytes appear as zeros, so that a bad sector costs only the batches around it. The window fails
-// after several such reads, because each may take seconds.
-class TolerantFileWindow final : public SegmentWindow {
- public:
-  TolerantFileWindow(FileSystem& files, FileFd file, uint64_t size, bool uncached)
-      : SegmentWindow(size, kReadBytes), files_(files), file_(file), uncached_(uncached) {}
-
-  [[nodiscard]] uint64_t bytes_read() const { return bytes_read_; }
-  [[nodiscard]] int failed_reads() const { return failed_reads_; }
-  // Returns an error that says nothing about the file, such as a lack of memory.
-  [[nodiscard]] const Status& status() const { return status_; }
-
- private:
-  // A write that a client waits for may queue behind one read, so the reads are small.
-  static constexpr size_t kReadBytes = size_t{128} << 10;
-  static constexpr int kMaxFailedReads = 8;
-
-  bool fill(MutableBytes into, uint64_t position) override;
-
-  FileSystem& files_;
-  FileFd file_;
-  bool uncached_;
-  uint64_t bytes_read_ = 0;
-  int failed_reads_ = 0;
-  Status status_;
-};
-
 }  // namespace pelton::storage
