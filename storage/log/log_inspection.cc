@@ -128,7 +128,7 @@ class Inspector {
       if (!next) return std::unexpected(next.error());
       clean = *next && **next >= load_.durable_offset;
       // No CRC covers the base offset of the last batch.
-      if (clean && tolerates_damage() && load_.durable_offset > 0) clean = **next == load_.durable_offset;
+      if (clean && load_.durable_offset > 0) clean = **next == load_.durable_offset;
       if (!*next) damaged_end_ = true;
       found_.next_offset = next->value_or(0);
     }

@@ -104,6 +104,10 @@ TEST(Verification, ReportsUnreadableAndShortenedSegments) {
   h.io.fs.unreadable = "10.log";
   std::filesystem::resize_file(file_of(h, 20, ".log"), static_cast<size_t>(h.config.segment_bytes / 2));
   EXPECT_EQ(verify(h).ranges, (Ranges{{10, 20}, {25, 30}}));
+  std::filesystem::resize_file(file_of(h, 20, ".log"), static_cast<size_t>(h.config.segment_bytes / 2 - 7));
+  EXPECT_EQ(verify(h).ranges, (Ranges{{10, 20}, {24, 30}}));
+  std::filesystem::resize_file(file_of(h, 20, ".log"), 0);
+  EXPECT_EQ(verify(h).ranges, (Ranges{{10, 20}, {20, 30}}));
 }
 
 TEST(Verification, ForgetsAFindingWhoseBatchesAreIntactAgain) {
@@ -155,6 +159,17 @@ TEST(BatchOrder, RecoveryDoesNotCutSyncedBatchesAfterARaisedBaseOffset) {
     EXPECT_TRUE(h.load_error.contains("(from offset " + std::to_string(offset) + ")")) << h.load_error;
     EXPECT_TRUE(test::partition_contents(h) == before);
   }
+}
+
+TEST(BatchOrder, TheRecoveryPointRevealsARaisedLastBaseOffsetAfterACleanStop) {
+  Harness h(test::ten_batches_per_segment());
+  test::fill_four_segments(h);
+  h.stop();
+  flip_in_batch(h, 39, kBaseOffsetBits - 9);
+  const auto before = test::partition_contents(h);
+  h.start();
+  EXPECT_TRUE(h.load_error.contains("(from offset 39)")) << h.load_error;
+  EXPECT_TRUE(test::partition_contents(h) == before);
 }
 
 TEST(BatchOrder, ALeaderDoesNotStartAResponseAtADamagedBaseOffset) {
