@@ -69,7 +69,7 @@ assignor::Assignment ShareGroups::assignable_partitions(const Group& group) cons
 bool ShareGroups::has_unassigned_partition(const Group& group) const {
   std::map<Uuid, std::vector<int32_t>> assigned;
   for (const auto& [id, member] : group.members()) {
-    const assignor::SharedAssignment target = group.target_of(id);
+    const assignor::SharedAssignment& target = group.target_of(id);
     if (!target) continue;
     for (const auto& [topic_id, partitions] : *target) {
       std::vector<int32_t>& all = assigned[topic_id];
