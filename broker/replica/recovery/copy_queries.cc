@@ -61,7 +61,7 @@ void CopyQueries::send_waiting() {
 
 void CopyQueries::request_reports(Link& link) {
   using Body = proto::OffsetForLeaderEpochRequest;
-  using Reply = proto::OffsetForLeaderEpochResponse;
+  using Response = proto::OffsetForLeaderEpochResponse;
   const auto build = [&link](Body& request, proto::Arena& arena, int16_t /*version*/) {
     request.describe_copies = true;
     request.topics = group_by_topic<Body::OffsetForLeaderTopic>(
@@ -71,7 +71,7 @@ void CopyQueries::request_reports(Link& link) {
           row = {each.key.index, each.leader_epoch, each.own.epoch};
         });
   };
-  link.peer->call<Body, Reply>(build, [this, &link](const PeerResult<Reply>& result) {
+  link.peer->call<Body, Response>(build, [this, &link](const PeerResult<Response>& result) {
     std::map<std::pair<std::string_view, int32_t>, CopyReport> reports;
     for (const auto& topic : result.message.topics) {
       for (const auto& row : topic.partitions) reports[{topic.topic, row.partition}] = decode_copy_report(row);
@@ -118,7 +118,7 @@ void CopyQueries::request_high_watermarks(Link& link) {
 // A fetch below the log start fails, and then has no high watermark.
 void CopyQueries::request_log_starts(Link& link) {
   using Body = proto::ListOffsetsRequest;
-  using Reply = proto::ListOffsetsResponse;
+  using Response = proto::ListOffsetsResponse;
   const auto build = [&link](Body& request, proto::Arena& arena, int16_t /*version*/) {
     constexpr int32_t kAnyReplica = -2;
     constexpr int64_t kLogStart = -2;
@@ -130,7 +130,7 @@ void CopyQueries::request_log_starts(Link& link) {
           row = {each.key.index, -1, kLogStart};
         });
   };
-  link.peer->call<Body, Reply>(build, [this, &link](const PeerResult<Reply>& result) {
+  link.peer->call<Body, Response>(build, [this, &link](const PeerResult<Response>& result) {
     std::map<std::pair<std::string_view, int32_t>, LogEnd> starts;
     for (const auto& topic : result.message.topics) {
       for (const auto& row : topic.partitions) {

@@ -94,7 +94,7 @@ void LostPartitions::advance(Partition& partition, Watched& watched) {
 // The controller describes a topic with the defaults of its own file, which the metadata does not show.
 void LostPartitions::request_default(const std::string& topic) {
   using Body = proto::DescribeConfigsRequest;
-  using Reply = proto::DescribeConfigsResponse;
+  using Response = proto::DescribeConfigsResponse;
   if (!controller_) controller_ = std::make_unique<Peer>(peers_, Peer::kActiveController, kDefaultRequestTimeoutMs);
   const uint64_t now_ns = here_.shard.loop().now_ns();
   if (controller_->pending() > 0 || now_ns < next_request_ns_) return;
@@ -105,7 +105,7 @@ void LostPartitions::request_default(const std::string& topic) {
     request.resources = arena.array<Body::DescribeConfigsResource>(1);
     request.resources[0] = {static_cast<int8_t>(ConfigResourceType::kTopic), name, keys};
   };
-  controller_->call<Body, Reply>(std::move(build), [this](const PeerResult<Reply>& result) {
+  controller_->call<Body, Response>(std::move(build), [this](const PeerResult<Response>& result) {
     allowed_by_default_ = false;
     for (const auto& resource : result.message.results) {
       for (const auto& config : resource.configs) {
