@@ -25,6 +25,27 @@ constexpr uint64_t kRetryRemoteNs = 500'000'000;
 
 enum class CopyRelation : uint8_t { kNotAhead, kContinues, kDiverges };
 
+// Returns an offset from which on the two logs have no batch in common.
+int64_t fork_of(Partition& leader, const CopyReport& other) {
+  int64_t fork = leader.log().next_offset();
+  for (const int64_t end : {other.common.end_offset, leader.log().end_of_epoch(other.common.leader_epoch).end_offset}) {
+    if (end >= 0) fork = std::min(fork, end);
+  }
+  return fork;
+}
+
+// A power loss just after a change of leader leaves a tail that this replica was about to truncate as a follower. It is
+// removed only if neither log is known to have committed records after the fork. Returns whether that has begun.
+bool truncate_superseded_tail(Partition& leader, const CopyReport& other) {
+  storage::Log& log = leader.log();
+  const int64_t fork = fork_of(leader, other);
+  if (fork >= log.next_offset() || fork < std::max(leader.high_watermark().offset, other.high_watermark)) return false;
+  log.truncate(fork, storage::KeepCut::kUnconfirmed);
+  if (!log.truncating()) return false;
+  leader.replica()->begin_truncation(fork);
+  return true;
+}
+
 // With `outvoted`, every later epoch counts as ahead.
 CopyRelation relate_copy(Partition& leader, const CopyReport& other, bool outvoted) {
   using enum CopyRelation;
@@ -33,10 +54,7 @@ CopyRelation relate_copy(Partition& leader, const CopyReport& other, bool outvot
   if (own.offset == 0 || (other.common.leader_epoch == own.epoch && other.common.end_offset >= own.offset)) {
     return kContinues;
   }
-  int64_t fork = own.offset;
-  for (const int64_t end : {other.common.end_offset, leader.log().end_of_epoch(other.common.leader_epoch).end_offset}) {
-    if (end >= 0) fork = std::min(fork, end);
-  }
+  const int64_t fork = fork_of(leader, other);
   // A later epoch alone proves nothing. Its leader may have committed none of its records, and may have been replaced
   // by a leader that wrote nothing. That replacement and its loss take two more epochs.
   if (!outvoted && other.high_watermark <= fork && other.end.epoch < leader.leader_epoch() - 2) return kNotAhead;
@@ -144,7 +162,12 @@ bool LeaderRecovery::compare(Partition& partition, Attempt& attempt) {
   if (source < 0 && superseding >= 0) return withdraw(partition, superseding, "they cannot be copied from there");
   if (source < 0) return conclude(partition, attempt);
   if (relate_copy(partition, survey->reports().at(source), outvoted) == CopyRelation::kDiverges) {
-    return withdraw(partition, source, "the two logs have diverged");
+    if (!truncate_superseded_tail(partition, survey->reports().at(source))) {
+      return withdraw(partition, source, "the two logs have diverged");
+    }
+    copying_.tell("{} drops uncommitted records before it leads, because broker {} has replaced them in a later epoch",
+                  partition.id().directory_name(), source);
+    return false;
   }
   if (attempt.stalls >= kMaxStalledCopies) return withdraw(partition, source, "copying them makes no progress");
   copying_.tell("{} copies offsets {} to {} from broker {} before it leads", partition.id().directory_name(),

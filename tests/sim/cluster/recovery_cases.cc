@@ -75,7 +75,10 @@ void diverged_snapshot_withdraws(Script& s) {
   s.await_healthy();
   s.move_leader(1);
   s.commit("b");
-  crash_with_leader_last(s);
+  s.require_log("ab");
+  // A shutdown stores the high watermark, which shows that "b" was committed.
+  s.shut_down(2);
+  crash_with_leader_last(s, {3});
   s.machine(1).disk.restore(snapshot);
   start_one_by_one(s);
   await_withdrawal_of_first(s);
@@ -83,6 +86,24 @@ void diverged_snapshot_withdraws(Script& s) {
   start_one_by_one(s, {1});
   s.controller.elect(s.route, {.any_replica = true});
   s.await_leader(2);
+  s.require_log("ab");
+}
+
+// Broker 1 is still in the ISR and has not truncated "xy" when the power fails.
+void power_loss_just_after_an_election(Script& s) {
+  s.create();
+  s.commit("a");
+  s.cut(1, {2, 3});
+  s.append(1, "xy");
+  s.move_leader(2);
+  s.append(2, "b");
+  s.await("the copy", [&] { return s.replica(3, s.route)->log().written_end().offset == 2; });
+  for (const int32_t id : {2, 3}) s.crash(id, CrashKind::kProcessKill);
+  s.await_isr({1});
+  crash_with_leader_last(s, {});
+  s.mend(1, {2, 3});
+  start_one_by_one(s);
+  s.await_leader(1);
   s.require_log("ab");
 }
 
@@ -168,6 +189,7 @@ std::vector<DirectedCase> recovery_cases() {
       {"snapshot_leader_copies", snapshot_leader_copies},
       {"follower_is_ahead_after_power_loss", follower_is_ahead_after_power_loss},
       {"diverged_snapshot_withdraws", diverged_snapshot_withdraws},
+      {"power_loss_just_after_an_election", power_loss_just_after_an_election},
       {"leader_that_cannot_copy_withdraws", leader_that_cannot_copy_withdraws},
       {"uncommitted_epoch_is_not_ahead", uncommitted_epoch_is_not_ahead},
       {"empty_replica_leads_when_all_are_lost", empty_replica_leads_when_all_are_lost},
