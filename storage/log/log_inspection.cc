@@ -157,6 +157,7 @@ class Inspector {
   }
 
   // Records the damaged spans that the log can keep until their repair. The result ends before the first other one.
+  // ENODATA means that unreadable bytes hide the end of the log.
   Result<ValidPrefix> survey(size_t index) {
     Segment& segment = log_.segments[index];
     const int64_t durable = load_.after_truncation ? log_.active().base_offset() : load_.durable_offset;
@@ -179,7 +180,7 @@ class Inspector {
       const bool has_end = !is_last || end <= durable || span.has_headers || (load_.clean && !span.cut_short);
       const bool was_durable = span.first_offset < std::min(span.end_offset, durable) && span.end_offset <= durable;
       if (span.corrected_front.empty() && !(was_durable && has_end)) {
-        if (span.may_be_intact) return sys_error(EIO);
+        if (span.may_be_intact) return sys_error(ENODATA);
         return ValidPrefix{span.begin, span.first_offset, {}};
       }
       segment.damage.push_back(span);

@@ -61,6 +61,7 @@ class Loader {
   std::unexpected<std::string> failed(SysError error) const {
     if (error.code == EBADMSG) return refused(*parts_.directory + ": a segment holds bytes that are not valid batches");
     parts_.state.note_load_error(error);
+    if (error.code == ENODATA) return std::unexpected(*parts_.directory + ": its newest batches cannot be read (EIO)");
     return std::unexpected(sentence(*parts_.directory, error));
   }
 

@@ -220,14 +220,17 @@ void LogReloader::on_loaded(int32_t result) {
 
 void LogReloader::note_failure(Entry& entry, const Partition& partition, storage::LoadError error, uint64_t took_ns) {
   const bool shortage = storage::is_transient(error.cause);
-  watched_[{entry.topic_id, entry.index}] = error.cause.code == EBADMSG;
+  // If two loads in a row cannot read the end of a replica's log, only a refill replaces those sectors.
+  const bool unreadable_end = error.cause.code == ENODATA && partition.is_replicated();
+  watched_[{entry.topic_id, entry.index}] =
+      error.cause.code == EBADMSG || (unreadable_end && error.text == entry.reason);
   entry.tried_sources = entry.seen.sources;
   entry.retry_at_ns = here_.shard.io().now_ns() + took_ns * (shortage ? kRepeatAfterShortage : kRepeatAfterDamage);
   // The load has changed files, so the next one takes two inspections. Their backoff would outlast the shortage.
   if (shortage) entry.delay_ns = 0;
   // A failing disk can block a worker for seconds, so only changed files are worth another load.
   // A replica keeps trying at a low rate, because its partition needs the redundancy.
-  if (error.cause.code == EIO) {
+  if (error.cause.code == EIO || unreadable_end) {
     const uint64_t pause_ns = std::max(kMinPauseAfterDiskErrorNs, took_ns * kRepeatAfterShortage);
     entry.retry_at_ns = partition.is_replicated() ? here_.shard.io().now_ns() + pause_ns : UINT64_MAX;
   }

@@ -137,6 +137,17 @@ void damaged_log_loads(Script& s) {
   require_no_log_emptied(s);
 }
 
+void unreadable_end_is_refilled(Script& s) {
+  s.create();
+  s.commit("a");
+  s.commit("b");
+  s.crash(2, CrashKind::kProcessKill);
+  s.make_unreadable(2, 0);
+  s.start(2);
+  s.await_intact(2);
+  s.require_log("ab");
+}
+
 void crash_during_repair(Script& s) {
   write_old_records(s);
   const auto offset = static_cast<int64_t>(s.world.below(12));
@@ -263,6 +274,7 @@ std::vector<DirectedCase> healing_cases() {
       {"refill_meets_damaged_leader", refill_meets_damaged_leader},
       {"stuck_consumer_continues", stuck_consumer_continues},
       {"damaged_log_loads", damaged_log_loads},
+      {"unreadable_end_is_refilled", unreadable_end_is_refilled},
       {"crash_during_repair", crash_during_repair},
       {"truncation_keeps_damaged_batches", truncation_keeps_damaged_batches},
       {"damage_without_a_copy", damage_without_a_copy},

@@ -136,6 +136,8 @@ foreach name : [
   'refill_waits_for_the_minimum_isr',
   'old_copy_goes_only_when_others_suffice',
   'idle_replica_is_not_overdue',
+  'unreadable_end_is_refilled',
+  'power_loss_just_after_an_election',
 ]
   seeds = sanitized ? ['--seeds', '1'] : []
   test('cluster ' + name, cluster_sim_test, args : ['--case', name] + seeds, suite : slow_suite, timeout : 300)
