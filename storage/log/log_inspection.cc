@@ -126,9 +126,7 @@ class Inspector {
     if (clean) {
       Result<std::optional<int64_t>> next = indexed_end(log_.active());
       if (!next) return std::unexpected(next.error());
-      clean = *next && **next >= load_.durable_offset;
-      // No CRC covers the base offset of the last batch.
-      if (clean && load_.durable_offset > 0) clean = **next == load_.durable_offset;
+      clean = *next && **next >= load_.durable_offset && !has_raised_end(**next);
       if (!*next) damaged_end_ = true;
       found_.next_offset = next->value_or(0);
     }
@@ -139,6 +137,16 @@ class Inspector {
       log_warn("Rebuilding the indexes of {}, which do not lead to its end", log_.active().path(kLogSuffix));
     }
     return {};
+  }
+
+  // No CRC covers the base offset of the last batch. An end beyond the durable offset alone proves no damage, because
+  // the checkpoint may be stale, and a recovery could then cut records that a clean shutdown has stored.
+  bool has_raised_end(int64_t end) {
+    Segment& segment = log_.active();
+    const int64_t durable = load_.durable_offset;
+    if (end == durable || durable <= segment.base_offset()) return false;
+    const Result<ValidPrefix> valid = follow_batches(log_.files, segment, {0, segment.base_offset(), {}}, durable);
+    return valid && valid->next_offset < durable;
   }
 
   // Another replica can replace what is damaged.
