@@ -231,8 +231,9 @@ Result<int64_t, JournalReplay::Fault> JournalReplay::finish(FileSystem& files, c
   if (found == waiting_.end()) return 0;
   Partition& partition = found->second;
   const auto failed = [&](SysError error) {
+    const SysError shown = error.code == ENODATA ? SysError{EIO} : error;
     return std::unexpected(
-        Fault{fmt::format("{}: cannot replay the commit journal: {}", directory, to_string(error)), error});
+        Fault{fmt::format("{}: cannot replay the commit journal: {}", directory, to_string(shown)), error});
   };
   if (partition.sync_error != 0) return failed({partition.sync_error});
   const RestoreOutcome outcome = restore_entries(files, directory, partition.entries);

@@ -24,6 +24,11 @@ Status write_batches(FileSystem& files, FileFd file, Bytes batches, uint64_t pos
   return files.pwritev(file, &piece, 1, position);
 }
 
+// ENODATA distinguishes an unreadable segment, which a refill can replace, from a disk that fails its writes.
+std::unexpected<SysError> segment_read_error(SysError error) {
+  return sys_error(error.code == EIO ? ENODATA : error.code);
+}
+
 class Restorer {
  public:
   Restorer(FileSystem& files, const std::string& directory) : files_(files), directory_(directory) {}
@@ -72,7 +77,7 @@ class Restorer {
     if (Status opened = open_segment(entry.segment_base); !opened) return std::unexpected(opened.error());
     present_.resize(entry.bytes.size());
     const Result<size_t> got = files_.pread(file_->fd(), present_, entry.position);
-    if (!got) return std::unexpected(got.error());
+    if (!got) return segment_read_error(got.error());
     present_.resize(*got);
     if (present_ != entry.bytes) {
       const Result<RestoreKind> checked = check_place(entry, unconnected);
@@ -92,7 +97,7 @@ class Restorer {
     HeaderReader headers(files_, file_->fd(), walked_.position, *size);
     while (walked_.position < entry.position) {
       const ReadStep step = headers.next();
-      if (step == ReadStep::kFailed) return std::unexpected(headers.error());
+      if (step == ReadStep::kFailed) return segment_read_error(headers.error());
       if (step != ReadStep::kBatch) return step == ReadStep::kEnd ? unconnected : RestoreKind::kDamaged;
       walked_ = {headers.header().next_offset(), open_base_, headers.position() + headers.size()};
     }
@@ -116,7 +121,7 @@ class Restorer {
   Result<bool> holds_other_batch(const proto::BatchView& batch, uint64_t position, uint64_t size) {
     BatchReader reader(files_, file_->fd(), position, size, proto::kBatchHeaderSize);
     const ReadStep step = reader.next();
-    if (step == ReadStep::kFailed) return std::unexpected(reader.error());
+    if (step == ReadStep::kFailed) return segment_read_error(reader.error());
     if (step != ReadStep::kBatch) return false;
     const proto::BatchView found(reader.batch());
     return found.crc() != batch.crc() && found.crc() == found.computed_crc();

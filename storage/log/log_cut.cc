@@ -40,7 +40,7 @@ bool is_credible_end(FileSystem& files, FileFd file, uint64_t size, const BatchP
   return step == ReadStep::kEnd || (step == ReadStep::kBatch && next.header().base_offset() > place.last_offset);
 }
 
-// Returns the end of the segment's last batch that lies wholly below `offset`.
+// Returns the end of the segment's last batch that lies wholly below `offset`, or ENODATA if a bad sector hides it.
 Result<std::optional<LogPosition>> end_of_batches_below(FileSystem& files, Segment& segment, int64_t offset,
                                                         int64_t segment_end) {
   const Result<FileFd> file = segment.file();
@@ -69,7 +69,7 @@ Result<std::optional<LogPosition>> end_of_batches_below(FileSystem& files, Segme
     if (span.first_offset >= offset || (end && span.end <= end->position)) continue;
     const bool is_below = span.end_offset > span.first_offset && span.end_offset <= offset;
     if (is_below) end = {span.end_offset, segment.base_offset(), span.end};
-    if (!is_below && span.may_be_intact) return sys_error(EIO);
+    if (!is_below && span.may_be_intact) return sys_error(ENODATA);
   }
   return end;
 }

@@ -200,7 +200,10 @@ void LogTruncation::finish() {
 // A load that replaces the failed log must not require records that may be gone.
 void LogTruncation::fail(SysError error) {
   if (phase_ == Phase::kCut) log_.offsets.claim_only(log_.sync.end().offset);
-  if (has_begun() && says_disk_failed(error) && log_.sync.mark()) log_.sync.directory()->marks->note_failed_sync();
+  const bool only_read = phase_ == Phase::kPlan && error.code == ENODATA;
+  if (has_begun() && !only_read && says_disk_failed(error) && log_.sync.mark()) {
+    log_.sync.directory()->marks->note_failed_sync();
+  }
   log_.state.reopen();
   log_.fail(error);
   log_.storage.appends->mark_dirty(log_);

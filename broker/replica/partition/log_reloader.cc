@@ -91,7 +91,9 @@ void LogReloader::add(Partition& partition) {
 }
 
 void LogReloader::add_failed(Partition& partition) {
-  watched_[{partition.topic_id(), partition.id().partition}] = false;
+  // A log that cannot be truncated because of a bad sector may load, but it can never follow its leader.
+  const auto failure = partition.log().refusal();
+  watched_[{partition.topic_id(), partition.id().partition}] = failure && failure->code == ENODATA;
   disk_failed_.insert({partition.topic_id(), partition.id().partition});
   enqueue({.topic_id = partition.topic_id(), .index = partition.id().partition});
   start_timer(0);
@@ -230,7 +232,7 @@ void LogReloader::note_failure(Entry& entry, const Partition& partition, storage
   if (shortage) entry.delay_ns = 0;
   // A failing disk can block a worker for seconds, so only changed files are worth another load.
   // A replica keeps trying at a low rate, because its partition needs the redundancy.
-  if (error.cause.code == EIO || unreadable_end) {
+  if (error.cause.code == EIO || error.cause.code == ENODATA) {
     const uint64_t pause_ns = std::max(kMinPauseAfterDiskErrorNs, took_ns * kRepeatAfterShortage);
     entry.retry_at_ns = partition.is_replicated() ? here_.shard.io().now_ns() + pause_ns : UINT64_MAX;
   }

@@ -287,6 +287,9 @@ void Partition::on_log_failed(SysError error) {
       notices_.failed.tell("{} is offline: its directory or one of its files was removed; loading it again",
                            id_.directory_name());
     }
+  } else if (!retired_ && replica_ && error.code == ENODATA) {
+    notices_.failed.tell("{} is offline: the batches at its new end cannot be read (EIO). It is refilled from its "
+                         "leader; check the disk", id_.directory_name());
   } else if (!retired_) {
     notices_.failed.tell("{} failed: {}; the partition is offline. Check the disk, then restart the broker",
                          id_.directory_name(), to_string(error));

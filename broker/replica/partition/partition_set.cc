@@ -93,7 +93,9 @@ void PartitionSet::insert(std::unique_ptr<Partition> partition) {
 void PartitionSet::on_log_failed(Partition& partition, SysError error) {
   storage::Log& log = partition.log();
   if (log.failed()) announce(partition);
-  if (log.home() == nullptr || here_.disk_failures.report(here_, *log.home(), error)) return;
+  // A bad sector in one replica says nothing about the other logs of its directory.
+  const bool bad_sector = partition.is_replicated() && error.code == ENODATA;
+  if (log.home() == nullptr || (!bad_sector && here_.disk_failures.report(here_, *log.home(), error))) return;
   // The directory stays online. Of a log that has failed there is a line already; of a read there would be none.
   if (!log.failed()) return unread_.tell("{} could not be read: {}", partition.id().directory_name(), to_string(error));
   // A removed file is not a failed write or sync, so the remaining files can be trusted.

@@ -140,9 +140,11 @@ void damaged_log_loads(Script& s) {
 void unreadable_end_is_refilled(Script& s) {
   s.create();
   s.commit("a");
+  s.run_for(kSecond);
   s.commit("b");
   s.crash(2, CrashKind::kProcessKill);
-  s.make_unreadable(2, 0);
+  // The journal may still hold the second batch.
+  for (const int64_t offset : {0, 1}) s.make_unreadable(2, offset);
   s.start(2);
   s.await_intact(2);
   s.require_log("ab");
@@ -179,6 +181,19 @@ void truncation_keeps_damaged_batches(Script& s) {
   s.await_intact(1);
   s.require_log("abcdefghijklm");
   require_no_log_emptied(s);
+}
+
+void truncation_meets_a_bad_sector(Script& s) {
+  s.create();
+  s.commit("a");
+  s.cut(1, {2, 3});
+  s.append(1, "x");
+  s.move_leader(2);
+  s.make_unreadable(1, 0);
+  s.mend(1, {2, 3});
+  s.commit("b");
+  s.await_intact(1);
+  s.require_log("ab");
 }
 
 void damage_without_a_copy(Script& s) {
@@ -277,6 +292,7 @@ std::vector<DirectedCase> healing_cases() {
       {"unreadable_end_is_refilled", unreadable_end_is_refilled},
       {"crash_during_repair", crash_during_repair},
       {"truncation_keeps_damaged_batches", truncation_keeps_damaged_batches},
+      {"truncation_meets_a_bad_sector", truncation_meets_a_bad_sector},
       {"damage_without_a_copy", damage_without_a_copy},
       {"silent_replica_is_given_up", silent_replica_is_given_up},
       {"compacted_copies_differ", compacted_copies_differ},

@@ -138,6 +138,7 @@ foreach name : [
   'idle_replica_is_not_overdue',
   'unreadable_end_is_refilled',
   'power_loss_just_after_an_election',
+  'truncation_meets_a_bad_sector',
 ]
   seeds = sanitized ? ['--seeds', '1'] : []
   test('cluster ' + name, cluster_sim_test, args : ['--case', name] + seeds, suite : slow_suite, timeout : 300)
