@@ -48,14 +48,14 @@ void FaultSchedule::run(uint64_t duration_ns) {
     cluster_.bucket.on_step = std::bind_front(&Self::on_store_step, this);
   }
   // These faults last long, so fewer seeds have them.
-  for (auto kind : {&Self::hang_disk, &Self::unmount, &Self::restore_backup, &Self::remove_segments, &Self::stay_away,
-                    &Self::cut_off_from_peers}) {
+  for (auto kind :
+       {&Self::hang_disk, &Self::unmount, &Self::remove_segments, &Self::stay_away, &Self::cut_off_from_peers}) {
     if (!world_.chance(0.2)) continue;
     kinds.push_back(kind);
     after(world_.between(kSecond, duration_ns), [this, kind] { (this->*kind)(cluster_.any_broker()); });
   }
   // These faults need a healthy cluster, which is rare among the others, so they wait for one.
-  for (auto kind : {&Self::corrupt, &Self::corrupt, &Self::lose_disk_in_blackout}) {
+  for (auto kind : {&Self::corrupt, &Self::corrupt, &Self::lose_disk_in_blackout, &Self::restore_backup}) {
     if (!world_.chance(0.2)) continue;
     after(world_.between(kSecond, duration_ns), [this, kind] { waiting_.push_back(kind); });
   }
@@ -74,6 +74,8 @@ void FaultSchedule::run(uint64_t duration_ns) {
   cluster_.run_for(kSessionNs);
   if (cluster_.tiered) raise_throttles(cluster_);
   cluster_.await_none([this] {
+    // A broker that is still joining can meet a writeback error of its previous process, and exit.
+    for (int32_t id : kBrokerIds) supervise(id);
     act_as_operator();
     return defect();
   });
