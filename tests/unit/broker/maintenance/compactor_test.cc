@@ -55,11 +55,13 @@ TEST_F(CompactorTest, ALogThatCannotBeReadKeepsNoOtherBack) {
   broker_.create_topic("t", 3);  // the first and the last are of one shard
   broker_.disk.unreadable = "t-0/00000000000000000000.log";
   append(0, 2);
-  eventually([&] { return broker_.disk.unread > 0; });
+  // The failed round makes the verifier read the segment.
+  eventually([&] { return !broker_.partition("t", 0).log().damage().empty(); });
+  const int failed_reads = broker_.disk.unread;
   append(2, 2);
   eventually([&] { return clean_end(2) > 0; });
   EXPECT_EQ(clean_end(0), 0);
-  EXPECT_EQ(broker_.disk.unread, 1) << "before a restart it is passed over";
+  EXPECT_EQ(broker_.disk.unread, failed_reads) << "before a restart it is passed over";
 }
 
 TEST_F(CompactorTest, EachRoundHasTheWholeBuffer) {

@@ -341,7 +341,7 @@ TEST_P(TlsStreamTest, KeysThatAreUsedUpAreChanged) {
   connect();
   int changes = 0;
   client_.count_key_updates(changes);
-  Answer answer(pattern(20 * TlsSession::kRecordBytes, 4));
+  Answer answer(pattern((kRecordsPerKey + 1) * TlsSession::kRecordBytes, 4));
   server_.sender().push(as_bytes(answer.bytes));
   server_.sender().end_reply(answer.reply);
   std::string got;
