@@ -32,16 +32,7 @@ def ten_thousand(context):
         _rounds(context, path, 3_400)
 
 
-def _rounds(context, path, count):
-    broker = context.own({"pelton.shards": 2, "pelton.fetch.send.path": path,
-                          "socket.send.buffer.bytes": 65536})
-    with Connection(broker.port) as connection:
-        name = context.topic(path)
-        topic_id = connection.create_topic(name, 2)
-        logs = [KnownLog(connection, topic_id, _BATCHES, partition, seed=partition + 1) for partition in (0, 1)]
-    _play(broker, logs, 20, 0)  # buffers and pools are there
-    _wait_for_descriptors(broker, 1 << 30)
-    opened, resident = _descriptors(broker), broker.rss_bytes()
+def _play_beside_readers(broker, logs, count, seed):
     done, problems = threading.Event(), []
     verified = [0, 0]
     readers = [threading.Thread(target=_verify, args=(broker, logs, number, done, verified, problems))
@@ -49,12 +40,27 @@ def _rounds(context, path, count):
     for reader in readers:
         reader.start()
     try:
-        received = _play(broker, logs, count, 1)
+        received = _play(broker, logs, count, seed)
     finally:
         done.set()
         for reader in readers:
             reader.join()
     expect_equal(problems, [], "clients that verify every byte")
+    return received, verified
+
+
+def _rounds(context, path, count):
+    broker = context.own({"pelton.shards": 2, "pelton.fetch.send.path": path,
+                          "socket.send.buffer.bytes": 65536})
+    with Connection(broker.port) as connection:
+        name = context.topic(path)
+        topic_id = connection.create_topic(name, 2)
+        logs = [KnownLog(connection, topic_id, _BATCHES, partition, seed=partition + 1) for partition in (0, 1)]
+    # This fills the buffers and pools, including those of the verifier, which repeated offsets start.
+    _play_beside_readers(broker, logs, 50, 0)
+    _wait_for_descriptors(broker, 1 << 30)
+    opened, resident = _descriptors(broker), broker.rss_bytes()
+    received, verified = _play_beside_readers(broker, logs, count, 1)
     expect(min(verified) > 0, f"times the clients beside have read their log: {verified}")
     _wait_for_descriptors(broker, opened + 4)
     grown = (broker.rss_bytes() - resident) / _MIB
