@@ -84,7 +84,8 @@ bool SalvageWindow::fill(MutableBytes into, uint64_t position) {
     const MutableBytes page = into.first(std::min(into.size(), kSalvagePageBytes - (position % kSalvagePageBytes)));
     const uint64_t number = position / kSalvagePageBytes;
     if (bad_pages_.size() >= kMaxRetriedPages || bad_pages_.contains(number) || !try_read(page, position)) {
-      std::ranges::fill(page, 0);
+      // With zeros, a batch that begins in the last bytes of the page would look intact and have a lower base offset.
+      std::ranges::fill(page, uint8_t{0xff});
       bad_pages_.insert(number);
     }
     into = into.subspan(page.size());
