@@ -123,7 +123,7 @@ class Scanner {
       if (begins_hole) scan_.holes.back().undecodable = true;
       return;
     }
-    if (head.epoch != epoch_ && !options_.only_valid_prefix) settle_epoch(head);
+    if (!options_.only_valid_prefix) settle_epoch(head);
     accept(head);
   }
 
@@ -146,10 +146,21 @@ class Scanner {
     return !has_next || room < head.span || following >= head.base_offset + head.span;
   }
 
+  // Returns the epoch that the batch had when this process appended or recovered it, or -1.
+  [[nodiscard]] int32_t known_epoch_of(int64_t offset) const {
+    const bool is_known = limits_.epochs != nullptr && offset >= limits_.epochs->assigned_from();
+    return is_known ? limits_.epochs->epoch_of(offset) : proto::kNoPartitionLeaderEpoch;
+  }
+
   // The CRC does not cover the leader epoch either. Earlier releases wrote none into the batches that
   // replace lost offsets.
   void settle_epoch(Head& head) {
     if (head.epoch == proto::kNoPartitionLeaderEpoch) return;
+    if (const int32_t known = known_epoch_of(head.base_offset); known >= 0) {
+      epoch_ = known;
+      if (std::exchange(head.epoch, known) != known) fix(head, "leader epoch");
+    }
+    if (head.epoch == epoch_) return;
     const std::optional<Head> next = head_at(bytes_, head.end);
     const int32_t next_epoch = next && next->plausible ? next->epoch : proto::kNoPartitionLeaderEpoch;
     // Two witnesses must agree: both neighbors, or one of them and the checkpoint. The checkpoint counts only if it
@@ -159,7 +170,10 @@ class Scanner {
     if (right < 0 && limits_.epochs != nullptr && next_epoch != head.epoch &&
         (out_of_order || std::ranges::count(limits_.epochs->entries(), head.epoch, &LeaderEpochEntry::epoch) == 0)) {
       const int32_t listed = limits_.epochs->epoch_of(head.base_offset);
-      if (listed == epoch_ || listed == next_epoch) right = listed;
+      // No neighbor shares the epoch of a batch that is the only one of its epoch in the segment.
+      const bool fits_between = epoch_ < listed && (next_epoch < 0 || listed < next_epoch);
+      const bool is_raised = epoch_ >= 0 && listed < head.epoch;
+      if (listed == epoch_ || listed == next_epoch || (fits_between && (out_of_order || is_raised))) right = listed;
     }
     if (right >= 0) {
       head.epoch = right;
