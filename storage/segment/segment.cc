@@ -345,12 +345,18 @@ Result<std::optional<BatchPlace>> Segment::locate_from(FileFd fd, const OffsetIn
                (headers.header().base_offset() > offset || headers.header().last_offset() > from.offset ||
                 headers.header().base_offset() < base_offset_);
   if (other || (from.position > 0 && step == ReadStep::kEnd)) return sys_error(EBADMSG);
-  for (; step == ReadStep::kBatch; step = headers.next()) {
-    proto::BatchView header = headers.header();
-    if (header.last_offset() >= offset) {
-      return BatchPlace{header.base_offset(), header.last_offset(), headers.position(),
-                        headers.size()};
-    }
+  int64_t expected = from.position > 0 && step == ReadStep::kBatch ? headers.header().base_offset() : base_offset_;
+  while (step == ReadStep::kBatch) {
+    const proto::BatchView header = headers.header();
+    const BatchPlace place{header.base_offset(), header.last_offset(), headers.position(), headers.size()};
+    const int64_t end_without_gap = proto::wrapping_add(expected, int64_t{header.last_offset_delta()} + 1);
+    const bool reaches = place.last_offset >= offset;
+    if (reaches && end_without_gap > offset) return place;
+    step = headers.next();
+    // No CRC covers a base offset. A raised one must not capture the readers of the batches after it.
+    const bool displaced = step == ReadStep::kBatch && headers.header().base_offset() == end_without_gap;
+    if (reaches && !displaced && step != ReadStep::kFailed) return place;
+    expected = displaced ? end_without_gap : proto::wrapping_add(place.last_offset, 1);
   }
   if (step == ReadStep::kFailed) return std::unexpected(headers.error());
   if (step == ReadStep::kBad) return sys_error(EBADMSG);
