@@ -280,6 +280,7 @@ class Loader {
   Loaded recover(const Inspection& found) {
     size_t first = *found.recover_from;
     int64_t first_base = parts_.segments[first].base_offset();
+    save_gap_epochs(found.gaps);
     if (Loaded epochs = find_old_epochs(first); !epochs) return epochs;
     parts_.epochs.rewrite().truncate_from_end(first_base);
     // The state before the first segment that is scanned.
@@ -531,6 +532,26 @@ class Loader {
     return surveyed;
   }
 
+  // Only the file has the epochs of missing segments, and a repair accepts no batch with another epoch.
+  void save_gap_epochs(const std::vector<OffsetRange>& gaps) {
+    const LeaderEpochs& listed = parts_.epochs.history();
+    for (const OffsetRange& gap : gaps) {
+      gap_epochs_.push_back({listed.epoch_of(gap.begin), gap.begin});
+      for (const LeaderEpochEntry& entry : listed.entries()) {
+        if (entry.start_offset > gap.begin && entry.start_offset < gap.end) gap_epochs_.push_back(entry);
+      }
+    }
+  }
+
+  void restore_gap_epochs_before(const Segment& segment) {
+    auto next = gap_epochs_.begin();
+    for (; next != gap_epochs_.end() && next->start_offset < segment.base_offset(); ++next) {
+      LeaderEpochs& epochs = parts_.epochs.rewrite();
+      if (next->epoch > epochs.latest()) epochs.assign(next->epoch, next->start_offset);
+    }
+    gap_epochs_.erase(gap_epochs_.begin(), next);
+  }
+
   // Epochs that began before the scan starts come from the file. It may be older than the log (it is
   // written without waiting for the disk): then they are looked up in the headers.
   Loaded find_old_epochs(size_t first) {
@@ -543,6 +564,7 @@ class Loader {
     }
     parts_.epochs.load({});
     for (size_t i = 0; i < first; ++i) {
+      restore_gap_epochs_before(parts_.segments[i]);
       Status found = take_epochs_from_headers(parts_.files, parts_.segments[i], parts_.epochs.rewrite());
       if (!found) return failed(found.error());
     }
@@ -556,6 +578,7 @@ class Loader {
         parts_.producers.state().set_end_offset(segment.base_offset());
         if (Status wrote = parts_.producers.write_snapshot(parts_, segment.base_offset()); !wrote) return wrote;
       }
+      restore_gap_epochs_before(segment);
       if (Status scanned = scan_segment(parts_, segment, ScanFor::kEverything); !scanned) return scanned;
     }
     return {};
@@ -622,6 +645,7 @@ class Loader {
   PartitionFiles files_;
   std::optional<TierMarker> tier_;  // It is set for a tiered log.
   std::optional<int64_t> distrusted_start_;
+  std::vector<LeaderEpochEntry> gap_epochs_;
   int64_t remote_end_ = 0;
   bool tier_outdated_ = false;
   bool epochs_missing_ = false;
