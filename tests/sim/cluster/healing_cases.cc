@@ -196,6 +196,52 @@ void truncation_meets_a_bad_sector(Script& s) {
   s.require_log("ab");
 }
 
+void only_batch_of_an_epoch_is_corrected(Script& s) {
+  s.create();
+  s.commit("a");
+  s.move_leader(2);
+  s.commit("b");
+  s.move_leader(1);
+  s.commit("c");
+  s.require_log("abc");
+  // These two batches get the epoch of their neighbor.
+  for (const int64_t offset : {0, 1}) {
+    s.flip_bit(2, offset, BatchField::kLeaderEpoch);
+    s.await_intact(2);
+  }
+  // After a clean restart, only the checkpoint and the order of the epochs reveal the damage.
+  s.shut_down(3);
+  s.start(3);
+  s.await_healthy();
+  for (const int64_t offset : {0, 1, 2}) {
+    s.flip_bit(3, offset, BatchField::kLeaderEpoch, s.world.between(4, 31));
+    s.await_intact(3);
+  }
+  s.require_log("abc");
+  require_no_log_emptied(s);
+}
+
+void raised_base_offset_spares_later_readers(Script& s) {
+  write_old_records(s);
+  s.flip_bit(1, static_cast<int64_t>(s.world.between(4, 5)), BatchField::kBaseOffset, s.world.between(3, 40));
+  const auto slice = s.replica(1, s.route)->log().read(6, 1000, s.replica(1, s.route)->log().written_end(), true, true);
+  s.require(slice && slice->first_batch_offset == 6, "a read after the damage starts at its own batch");
+  s.await_intact(1);
+  s.require_log(kOldRecords);
+}
+
+// The marker makes the load rebuild the leader epochs, and one of them begins in the missing segment.
+void replay_keeps_the_epochs_of_a_gap(Script& s) {
+  write_old_records(s);
+  const std::string marker = fmt::format("{}/{:020}.replay", s.log_directory(2, s.route), 0);
+  s.shut_down(2);
+  s.remove_segment(2, s.route, 4, true);
+  s.require(s.machine(2).disk.open(marker, OpenMode::kCreate).has_value(), "the marker is created");
+  s.start(2);
+  s.require_log(kOldRecords);
+  require_no_log_emptied(s);
+}
+
 void damage_without_a_copy(Script& s) {
   write_old_records(s);
   for (const int32_t id : kBrokerIds) s.flip_bit(id, 5, BatchField::kRecords);
@@ -293,6 +339,9 @@ std::vector<DirectedCase> healing_cases() {
       {"crash_during_repair", crash_during_repair},
       {"truncation_keeps_damaged_batches", truncation_keeps_damaged_batches},
       {"truncation_meets_a_bad_sector", truncation_meets_a_bad_sector},
+      {"only_batch_of_an_epoch_is_corrected", only_batch_of_an_epoch_is_corrected},
+      {"raised_base_offset_spares_later_readers", raised_base_offset_spares_later_readers},
+      {"replay_keeps_the_epochs_of_a_gap", replay_keeps_the_epochs_of_a_gap},
       {"damage_without_a_copy", damage_without_a_copy},
       {"silent_replica_is_given_up", silent_replica_is_given_up},
       {"compacted_copies_differ", compacted_copies_differ},
