@@ -167,11 +167,11 @@ class OurForm:
             "valid versions": str(message.versions),
             "flexible versions": str(message.flexible),
             "latest version unstable": message.unstable,
-            "fields": [f.name for f in message.fields],
+            "fields": [f.name for f in message.fields if not f.extension],
         }
         if message.kind == "request":
             place["listeners"] = sorted(file.api.listeners)
-        self.fields(message.name, message.fields)
+        self.fields(message.name, [f for f in message.fields if not f.extension])
         for struct in message.structs.values():
             owner = f"{message.name}.{struct.name}"
             self.places[f"struct {owner}"] = {"versions": str(struct.versions),
