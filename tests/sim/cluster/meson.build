@@ -138,6 +138,9 @@ foreach name : [
   'idle_replica_is_not_overdue',
   'unreadable_end_is_refilled',
   'power_loss_just_after_an_election',
+  'only_batch_of_an_epoch_is_corrected',
+  'raised_base_offset_spares_later_readers',
+  'replay_keeps_the_epochs_of_a_gap',
   'truncation_meets_a_bad_sector',
 ]
   seeds = sanitized ? ['--seeds', '1'] : []
