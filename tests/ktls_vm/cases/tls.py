@@ -147,7 +147,10 @@ def _moved(served, fetch):
     payload = fetch()
     shell("killall -INT strace; while killall -0 strace; do sleep 0.1; done", check=False)
     moved = {"payload": payload, "sendfile": 0, "splice": 0, "memory": 0}
-    for call in kernel_trace.parse_calls(shell("cat /tmp/calls.*")):
+    # The verifier reads logs on file threads, also when a client repeats an offset. That is no part of a response.
+    calls = shell(f"for f in /tmp/calls.*; do if grep -qs shard /proc/{pid}/task/${{f##*.}}/comm; "
+                  "then cat $f; else grep -v ^pread64 $f || true; fi; done")
+    for call in kernel_trace.parse_calls(calls):
         # A short range, or the rest of a long one after a pause, passes through a pipe without a copy. It counts once,
         # on its way to the socket.
         if call.name != "splice" or "SPLICE_F_NONBLOCK" in call.arguments:

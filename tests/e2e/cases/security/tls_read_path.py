@@ -46,6 +46,9 @@ def zero_copy(context):
         expect(plain.sendfile + plain.written >= total, f"{kind}, PLAINTEXT: sendfile moved too little: {plain}")
         expect(max(plain.read + plain.ring_read, plain.written) < little,
                f"{kind}, PLAINTEXT: through memory: {plain}")
+        # A second read of the same offsets would start the verifier.
+        topic = _topic(context, broker)
+        _produce(records, broker.bootstrap, topic, [])
         over_tls = traced(context, broker, topic, lambda: _consume(records, tls, topic, properties))  # noqa: B023
         if kind == "pelton" and pathlib.Path("/proc/net/tls_stat").exists():
             expect(over_tls.sendfile >= total and over_tls.read + over_tls.ring_read < little,
