@@ -20,7 +20,7 @@ struct SalvageOptions {
   size_t max_bad_pages = SIZE_MAX;  // The window fails beyond this number.
 };
 
-// A window that shows zeros in place of the pages that the disk cannot read.
+// A window that shows 0xff bytes in place of the pages that the disk cannot read.
 class SalvageWindow final : public SegmentWindow {
  public:
   SalvageWindow(FileSystem& files, FileFd file, uint64_t size, const SalvageOptions& options = {})
