@@ -1,6 +1,7 @@
 #include "broker/data/partition_client/source_reader.h"
 
 #include <algorithm>
+#include <bit>
 #include <utility>
 
 #include "broker/replica/partition/leader_check.h"
@@ -56,7 +57,8 @@ void SourceReader::look_up() {
 Result<storage::FileSlice, proto::ErrorCode> SourceReader::find_slice(Partition& partition, int64_t offset) {
   if (remote_ == nullptr || !is_only_remote(partition.log(), offset)) {
     auto slice = partition.log().read(offset, max_bytes_, partition.high_watermark(), true);
-    if (slice && slice->length > 0) partition.watch_for_repeats(this, offset, *slice, here_.shard.loop().now_ns());
+    if (slice && slice->length > 0)
+      partition.watch_for_repeats(std::bit_cast<uint64_t>(this), offset, *slice, here_.shard.loop().now_ns());
     return slice;
   }
   RemoteResult<RemoteSlice> found = remote_->read(partition, {offset, partition.high_watermark(), max_bytes_});

@@ -1,6 +1,7 @@
 #include "broker/data/share/share_fetch_part.h"
 
 #include <algorithm>
+#include <bit>
 #include <utility>
 
 #include "broker/replica/partition/log_opener.h"
@@ -155,7 +156,8 @@ bool ShareFetchPart::acquire(ShareSlot& slot, Partition& partition, SharePartiti
   if (slot.records == 0) return true;
   slot.slice = scan.take_slice(slot.acquired.front().first_offset, slot.acquired.back().last_offset);
   shared.note_sent(slot.slice, slot.acquired.back().last_offset);
-  partition.watch_for_repeats(&shared, slot.acquired.front().first_offset, slot.slice, here.shard.loop().now_ns());
+  partition.watch_for_repeats(std::bit_cast<uint64_t>(&shared), slot.acquired.front().first_offset, slot.slice,
+                              here.shard.loop().now_ns());
   fetch_.records_ += slot.records;
   fetch_.bytes_ += slot.slice.length;
   const bool is_small_and_local = fetch_.bytes_ <= kSmallRange && slot.slice.pin;

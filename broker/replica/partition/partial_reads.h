@@ -20,7 +20,7 @@ namespace pelton::broker {
 class PartialReads {
  public:
   struct Read {
-    const void* reader = nullptr;  // It identifies the connection and is never dereferenced.
+    uint64_t reader = 0;  // The id of the connection, which stays the same when it migrates.
     storage::LogPosition start;
     uint32_t bytes = 0;
     bool partial = false;

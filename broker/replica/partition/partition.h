@@ -155,7 +155,7 @@ class Partition final : public storage::LogObserver {
   // It covers the closed segment that holds `offset`, unless that is known to be damaged.
   void suspect_segment(int64_t offset);
   // Notes that a reader gets `slice` for `offset`, and suspects it if readers keep coming back to that offset.
-  void watch_for_repeats(const void* reader, int64_t offset, const storage::FileSlice& slice, uint64_t now_ns);
+  void watch_for_repeats(uint64_t reader, int64_t offset, const storage::FileSlice& slice, uint64_t now_ns);
   // Hands the log over for deletion or closing, after retire.
   std::unique_ptr<storage::Log> release_log();
 
@@ -202,7 +202,7 @@ class Partition final : public storage::LogObserver {
   std::unique_ptr<Replica> replica_;
   storage::LogPosition high_watermark_;
   storage::LogPosition last_stable_;
-  PartitionOwner* owner_ = nullptr;  // The metadata log has none.
+  PartitionOwner* owner_ = nullptr;        // The metadata log has none.
   TopicTraffic* topic_traffic_ = nullptr;  // The metadata log has neither of these.
   TopicTraffic* shard_traffic_ = nullptr;
   PartialReads partial_reads_;
@@ -212,7 +212,7 @@ class Partition final : public storage::LogObserver {
   Waiters written_waiters_;
   Waiters synced_waiters_;
   Waiters resigned_waiters_;  // They fail with kNotLeaderOrFollower as soon as their bytes are written.
-  Waiters warming_waiters_;  // to append
+  Waiters warming_waiters_;   // to append
   PartitionWatches watches_;
   PartitionWatches log_end_watches_;
 };

@@ -6,7 +6,7 @@
 
 namespace pelton::broker {
 
-uint32_t RepeatedReads::note(const void* reader, int64_t offset, uint64_t now_ns) {
+uint32_t RepeatedReads::note(uint64_t reader, int64_t offset, uint64_t now_ns) {
   constexpr size_t kMaxReads = 8;
   constexpr uint64_t kStaleNs = 5'000'000'000;
   if (const auto same = std::ranges::find(reads_, offset, &Read::offset); same != reads_.end()) {

@@ -15,11 +15,11 @@ class RepeatedReads {
   static constexpr uint64_t kMinPauseNs = 500'000'000;
 
   // Notes a fetch that got records. Returns the number of repeats so far if this is one, and otherwise 0.
-  uint32_t note(const void* reader, int64_t offset, uint64_t now_ns);
+  uint32_t note(uint64_t reader, int64_t offset, uint64_t now_ns);
 
  private:
   struct Read {
-    const void* reader = nullptr;  // It identifies the connection and is never dereferenced.
+    uint64_t reader = 0;  // The id of a connection, or the address of an internal reader.
     int64_t offset = 0;
     uint64_t time_ns = 0;
     uint32_t repeats = 0;

@@ -91,6 +91,23 @@ def lagging_consumers(context):
 
 
 @case(brokers=_PELTON)
+def migrating_consumer(context):
+    """A response counts exactly although its connection moves to another shard before the next fetch."""
+    broker = context.measured({"pelton.shards": 3})
+    with Connection(broker.port) as connection:
+        topic = connection.create_topic("t", 3)
+        for _ in range(50):
+            for partition in range(3):
+                connection.produce(topic, partition, _BATCH)
+        moved = metrics.value(broker, "pelton_connections_moved_total")
+        for partition in range(3):
+            for offset in range(0, 500, 10):
+                _fetch(connection, topic, {partition: offset}, len(_BATCH))
+        expect(metrics.value(broker, "pelton_connections_moved_total") > moved, "the connection has not migrated")
+        expect_equal(_traffic(broker, "t")[3], 1500, "records out")
+
+
+@case(brokers=_PELTON)
 def seeks_and_many_readers(context):
     """Skipped records do not count. The estimate for more than 16 lagging readers is right for equal batches."""
     broker = context.measured()

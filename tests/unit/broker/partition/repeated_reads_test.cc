@@ -3,7 +3,6 @@
 
 #include <gtest/gtest.h>
 
-#include <array>
 #include <cstdint>
 
 namespace pelton::broker::repeated_reads_test {
@@ -11,25 +10,22 @@ namespace {
 
 TEST(RepeatedReads, FindsAReaderThatReconnectsAmongManyThatAdvance) {
   RepeatedReads reads;
-  const std::array<int64_t, 50> healthy{};
-  const std::array<int64_t, 20> connections{};
   int64_t tail = 1000;
-  for (uint32_t round = 0; round < connections.size(); ++round) {
+  for (uint32_t round = 0; round < 20; ++round) {
     const uint64_t now_ns = round * RepeatedReads::kMinPauseNs;
-    for (const int64_t& reader : healthy) EXPECT_EQ(reads.note(&reader, ++tail, now_ns), 0U);
-    EXPECT_EQ(reads.note(&connections[round], 7, now_ns), round);
-    EXPECT_EQ(reads.note(&connections[round], 7, now_ns + 1), 0U);
+    for (uint64_t reader = 100; reader < 150; ++reader) EXPECT_EQ(reads.note(reader, ++tail, now_ns), 0U);
+    EXPECT_EQ(reads.note(round, 7, now_ns), round);
+    EXPECT_EQ(reads.note(round, 7, now_ns + 1), 0U);
   }
 }
 
 TEST(RepeatedReads, IgnoresAnOffsetThatAnotherReaderHasPassed) {
   RepeatedReads reads;
-  const std::array<int, 2> readers{};
   uint64_t now_ns = 0;
   for (int64_t offset = 1; offset < 20; ++offset) {
     now_ns += RepeatedReads::kMinPauseNs;
-    EXPECT_EQ(reads.note(&readers.front(), offset, now_ns), 0U);
-    EXPECT_EQ(reads.note(&readers.back(), offset - 1, now_ns), 0U);
+    EXPECT_EQ(reads.note(1, offset, now_ns), 0U);
+    EXPECT_EQ(reads.note(2, offset - 1, now_ns), 0U);
   }
 }
 
