@@ -75,10 +75,22 @@ void FaultSchedule::run(uint64_t duration_ns) {
   if (cluster_.tiered) raise_throttles(cluster_);
   cluster_.await_none([this] {
     // A broker that is still joining can meet a writeback error of its previous process, and exit.
-    for (int32_t id : kBrokerIds) supervise(id);
+    for (int32_t id : kBrokerIds) {
+      supervise(id);
+      restart_after_late_error(id);
+    }
     act_as_operator();
     return defect();
   });
+}
+
+// With a second directory, the broker keeps running after such an error, and its log asks for a restart.
+void FaultSchedule::restart_after_late_error(int32_t id) {
+  Machine& machine = cluster_.machine(id);
+  if (!brokers_[id].has_late_errors || !machine.has_two_directories || machine.disk.io_errors() == 0) return;
+  if (!machine.process.ready() || cluster_.controller.image().brokers.at(id).record.log_dirs.size() > 1) return;
+  brokers_[id].has_late_errors = false;
+  take_down(id, CrashKind::kProcessKill);
 }
 
 std::string FaultSchedule::defect() {
@@ -331,6 +343,7 @@ void FaultSchedule::fail_disk(int32_t id) {
     world_.count(Fault::kFullDisk);
     machine.disk.set_space(world_.below(20'000));
   } else {
+    state.has_late_errors = true;
     *chances[kind] = world_.chance(0.5) ? 0.02 : 0.2;
   }
   uint64_t survivor = full && machine.process.ready() ? machine.process.starts() : 0;

@@ -29,11 +29,13 @@ class FaultSchedule {
     uint64_t restart_ns = 0;
     uint64_t stop_deadline_ns = UINT64_MAX;
     bool disk_is_bad = false;
-    bool may_give_up = false;  // The disk has failed during the life of this process.
-    SimDisk::FilePtr backup;   // It was taken before an earlier startup.
+    bool may_give_up = false;      // The disk has failed during the life of this process.
+    bool has_late_errors = false;  // A writeback that failed earlier can still take a directory offline.
+    SimDisk::FilePtr backup;       // It was taken before an earlier startup.
   };
 
   void step();
+  void restart_after_late_error(int32_t id);
   void act_as_operator();
   void add_replicas_for_refills();
   void replace_lost_leaders();
