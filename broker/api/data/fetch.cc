@@ -4,10 +4,11 @@
 #include "proto/messages/fetch.h"
 
 #include <algorithm>
-#include <boost/unordered/unordered_flat_map.hpp>
 #include <limits>
 #include <optional>
 #include <utility>
+
+#include <boost/unordered/unordered_flat_map.hpp>
 
 #include "broker/api/services/handlers.h"
 #include "broker/api/services/services.h"
@@ -157,7 +158,8 @@ void update_session(FetchSession& session, const FetchRequest& asked) {
     }
   }
   for (const auto& topic : asked.forgotten_topics_data)
-    for (int32_t index : topic.partitions) session.forget({topic.topic, topic.topic_id, index});
+    for (int32_t index : topic.partitions)
+      session.forget({topic.topic, topic.topic_id, index});
 }
 
 void refuse_session(Request& request, ErrorCode error) {
@@ -190,8 +192,9 @@ void begin_session(BrokerShard& here, FetchState& fetch) {
   auto needs = session_needs(*fetch.asked);
   if (!needs || needs->partitions == 0) return;
   uint64_t now = here.shard.loop().now_ns();
-  fetch.session = here.services->sessions.create(here.shard.io().random(), now, needs->partitions, needs->bytes,
-                                                 fetch.may_replicate);
+  fetch.session =
+      here.services->sessions.create(here.shard.io().random(), now, needs->partitions, needs->bytes,
+                                     fetch.may_replicate);
   if (fetch.session == nullptr) return;
   fetch.session->uses_topic_ids = fetch.by_id;
   update_session(*fetch.session, *fetch.asked);
@@ -262,7 +265,8 @@ class SlotsByPartition {
       return slots_[used_++];
     }
     if (places_.empty())
-      for (size_t i = 0; i < used_; ++i) places_.emplace(Key{slots_[i].topic, slots_[i].topic_id, slots_[i].index}, i);
+      for (size_t i = 0; i < used_; ++i)
+        places_.emplace(Key{slots_[i].topic, slots_[i].topic_id, slots_[i].index}, i);
     auto [place, added] = places_.try_emplace(Key{topic, topic_id, index}, used_);
     if (added) ++used_;
     return slots_[place->second];
@@ -305,8 +309,8 @@ std::span<FetchSlot*> make_slots(BrokerShard& here, Request& request, FetchState
     fetch.watches->assign_watches();
     return fetch.watches->slots();
   }
-  auto all =
-      fetch.session != nullptr ? slots_of_session(request, *fetch.session) : slots_of_request(request, *fetch.asked);
+  auto all = fetch.session != nullptr ? slots_of_session(request, *fetch.session)
+                                      : slots_of_request(request, *fetch.asked);
   auto slots = request.arena().array<FetchSlot*>(all.size());
   for (size_t i = 0; i < all.size(); ++i) slots[i] = &all[i];
   locate_all(here, request, fetch, slots);
@@ -331,7 +335,8 @@ void note_told(FetchState& fetch, const FetchSlot& slot) {
   if (slot.send_bytes > 0 && fetch.incremental) fetch.session->move_to_end(key);
 }
 
-std::span<FetchResponse::AbortedTransaction> aborted_transactions(Request& request, const FetchSlot& slot) {
+std::span<FetchResponse::AbortedTransaction> aborted_transactions(Request& request,
+                                                                  const FetchSlot& slot) {
   if (slot.send_bytes == 0) return {};
   auto told = request.arena().array<FetchResponse::AbortedTransaction>(slot.aborted.size());
   for (size_t i = 0; i < told.size(); ++i) {
@@ -360,7 +365,8 @@ void fill(Request& request, const FetchState& fetch, const FetchSlot& slot, Fetc
     return;
   }
   auto& ranges = request.reply().ranges();
-  data.records = proto::Records::external(slot.send_bytes, static_cast<uint32_t>(ranges.size()));
+  data.records =
+      proto::Records::external(slot.send_bytes, static_cast<uint32_t>(ranges.size()));
   ranges.push_back({slot.slice.file, slot.slice.position, slot.send_bytes, slot.slice.home, slot.slice.copy.get()});
 }
 
@@ -390,7 +396,9 @@ class AnswerTopics {
     ++told_;
     last_ = &slot;
   }
-  std::span<FetchResponse::FetchableTopicResponse> topics() const { return topics_.first(topic_count_); }
+  std::span<FetchResponse::FetchableTopicResponse> topics() const {
+    return topics_.first(topic_count_);
+  }
   std::span<FetchResponse::NodeEndpoint> endpoints() const {
     return hints_.endpoints<FetchResponse::NodeEndpoint>(request_.arena());
   }
@@ -540,7 +548,9 @@ void read(BrokerShard& here, Request& request) {
   read_and_wait(here, request, std::numeric_limits<int32_t>::max());
 }
 
-ShardId next_of(BrokerShard& here) { return static_cast<ShardId>((here.shard.id() + 1) % here.shard.count()); }
+ShardId next_of(BrokerShard& here) {
+  return static_cast<ShardId>((here.shard.id() + 1) % here.shard.count());
+}
 
 // From shard to shard until one has the session, and home with it. A client that comes back by another connection
 // ends its old session so, before it waits for its eviction.

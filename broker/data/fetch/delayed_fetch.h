@@ -68,7 +68,7 @@ struct FetchSlot {
 
   // asked
   std::string_view topic;
-  Uuid topic_id;  // of the catalog; zero = unknown topic
+  Uuid topic_id;              // of the catalog; zero = unknown topic
   int32_t index = 0;
   int32_t max_bytes = 0;
   int64_t fetch_offset = 0;
@@ -76,8 +76,8 @@ struct FetchSlot {
   int32_t last_fetched_epoch = -1;
   int64_t follower_log_start = -1;
   int64_t follower_high_watermark = INT64_MAX;
-  ShardId shard = kNoShard;  // kNoShard: `error` is the answer
-  uint32_t member = 0;       // The partition's index in its session's watches, if the session has any.
+  ShardId shard = kNoShard;   // kNoShard: `error` is the answer
+  uint32_t member = 0;        // The partition's index in its session's watches, if the session has any.
   // what its session was told last
   int64_t told_high_watermark = -1;
   int64_t told_log_start_offset = -1;
@@ -92,11 +92,11 @@ struct FetchSlot {
   storage::EpochEnd diverging;  // leader_epoch >= 0: the client's log has diverged
   bool has_news = false;        // It has remote records, or see has_news_for_follower().
   Throttle throttle = Throttle::kNone;
-  bool caught_up = false;  // The last read found no unread data and linked the standing watch.
+  bool caught_up = false;       // The last read found no unread data and linked the standing watch.
   int32_t preferred_replica = -1;
-  uint32_t send_bytes = 0;     // of the slice, after the request's limit
-  uint64_t records = 0;        // The offsets that the slice covers, or 0 if PartialReads counts them later.
-  storage::LogPosition start;  // of the first unread batch, as the last read found it
+  uint32_t send_bytes = 0;      // of the slice, after the request's limit
+  uint64_t records = 0;         // The offsets that the slice covers, or 0 if PartialReads counts them later.
+  storage::LogPosition start;   // of the first unread batch, as the last read found it
 
  private:
   friend class FetchPart;
@@ -104,7 +104,7 @@ struct FetchSlot {
   FetchPart* part = nullptr;
   FetchSlot* next = nullptr;
   PartitionWatch watch;
-  uint64_t available = 0;  // bytes between start and the limit
+  uint64_t available = 0;       // bytes between start and the limit
 };
 
 class DelayedFetch {
@@ -153,13 +153,13 @@ class DelayedFetch {
 
   FetchPart& part_on(ShardId shard);
   void add_watches();
-  void reported();  // a part has told home; when all have: decide
+  void reported();             // a part has told home; when all have: decide
   void decide();
   bool satisfied();
   void watch();
   void collect();
   void expire();
-  uint64_t share_bytes();  // the request's limit, in request order; what is sent of all
+  uint64_t share_bytes();      // the request's limit, in request order; what is sent of all
   void finish();
 
   BrokerShard& home_;
@@ -172,11 +172,11 @@ class DelayedFetch {
   FetchPart* parts_ = nullptr;
   ShardIndex<FetchPart> parts_by_shard_;
   int part_count_ = 0;
-  int expected_ = 0;     // reports and acknowledgements that are still to come
-  bool waited_ = false;  // time is over: answer with what there is
+  int expected_ = 0;           // reports and acknowledgements that are still to come
+  bool waited_ = false;        // time is over: answer with what there is
   bool watching_ = false;
-  bool delayed_ = false;     // home counts it among those that wait; what there is has been measured
-  bool commanding_ = false;  // parts on this shard report before the command's loop has ended
+  bool delayed_ = false;       // home counts it among those that wait; what there is has been measured
+  bool commanding_ = false;    // parts on this shard report before the command's loop has ended
   Timer timer_;
 };
 

@@ -84,10 +84,11 @@ storage::LogConfig Partition::effective(const storage::LogConfig& config, bool a
 }
 
 void Partition::set_config(const storage::LogConfig& config) {
-  retention_overdue_ =
-      retention_overdue_ || config.retention_ms != config_.retention_ms ||
-      config.retention_bytes != config_.retention_bytes || config.local_retention_ms != config_.local_retention_ms ||
-      config.local_retention_bytes != config_.local_retention_bytes || config.delete_policy != config_.delete_policy;
+  retention_overdue_ = retention_overdue_ || config.retention_ms != config_.retention_ms ||
+                       config.retention_bytes != config_.retention_bytes ||
+                       config.local_retention_ms != config_.local_retention_ms ||
+                       config.local_retention_bytes != config_.local_retention_bytes ||
+                       config.delete_policy != config_.delete_policy;
   config_ = effective(config, always_synced_);
   log_->set_config(config_);
   // Who waits for a sync waits no more when it has become enough that the batch is written.
@@ -96,8 +97,8 @@ void Partition::set_config(const storage::LogConfig& config) {
   advance_high_watermark();
 }
 
-storage::AppendResult Partition::append(MutableBytes batch, storage::AppendOrigin origin, int64_t now_ms,
-                                        int16_t transaction_version) {
+storage::AppendResult Partition::append(MutableBytes batch, storage::AppendOrigin origin,
+                                        int64_t now_ms, int16_t transaction_version) {
   if (retired_ || !leads_) return {.error = proto::ErrorCode::kNotLeaderOrFollower};
   // A released disk reserve is not for records. The catalog's writer decides what the metadata log may use it for.
   if (owner_ != nullptr && log_->home() != nullptr && log_->home()->short_of_space()) log_->suspend({ENOSPC});
@@ -124,7 +125,8 @@ void Partition::suspect_segment(int64_t offset) {
   if (offset > first) suspect_damage({offset, /*bytes=*/1 << 20});
 }
 
-void Partition::watch_for_repeats(uint64_t reader, int64_t offset, const storage::FileSlice& slice, uint64_t now_ns) {
+void Partition::watch_for_repeats(uint64_t reader, int64_t offset, const storage::FileSlice& slice,
+                                  uint64_t now_ns) {
   if (const uint32_t repeats = repeated_reads_.note(reader, offset, now_ns)) {
     suspect_damage({offset, slice.length, repeats});
   } else if (slice.first_batch_offset > offset && slice.segment_base <= offset && !config_.compact_policy) {
@@ -160,13 +162,15 @@ void Partition::wait_committed(CommitWaiter& waiter) {
     if (unwritten && !log_->failed()) return wait_in(resigned_waiters_, waiter);
     return waiter.done(waiter.owner, proto::ErrorCode::kNotLeaderOrFollower);
   }
-  if (waiter.offset <= high_watermark_.offset) return waiter.done(waiter.owner, proto::ErrorCode::kNone);
+  if (waiter.offset <= high_watermark_.offset)
+    return waiter.done(waiter.owner, proto::ErrorCode::kNone);
   wait_in(committed_waiters_, waiter);
 }
 
 void Partition::wait_written(CommitWaiter& waiter) {
   if (retired_) return waiter.done(waiter.owner, proto::ErrorCode::kNotLeaderOrFollower);
-  if (waiter.offset <= log_->written_end().offset) return waiter.done(waiter.owner, proto::ErrorCode::kNone);
+  if (waiter.offset <= log_->written_end().offset)
+    return waiter.done(waiter.owner, proto::ErrorCode::kNone);
   wait_in(written_waiters_, waiter);
 }
 
@@ -262,8 +266,8 @@ void Partition::on_synced() {
 
 void Partition::on_suspended(SysError error) {
   if (!suspended_at_) {
-    notices_.suspended.tell("{} cannot accept writes: {}; retrying every second", id_.directory_name(),
-                            to_string(error));
+    notices_.suspended.tell("{} cannot accept writes: {}; retrying every second",
+                            id_.directory_name(), to_string(error));
   }
   int64_t end = log_->written_end().offset;
   suspended_at_ = end;
@@ -284,10 +288,8 @@ void Partition::on_log_failed(SysError error) {
                            id_.directory_name());
     }
   } else if (!retired_ && replica_ && error.code == ENODATA) {
-    notices_.failed.tell(
-        "{} is offline: the batches at its new end cannot be read (EIO). It is refilled from its "
-        "leader; check the disk",
-        id_.directory_name());
+    notices_.failed.tell("{} is offline: the batches at its new end cannot be read (EIO). It is refilled from its "
+                         "leader; check the disk", id_.directory_name());
   } else if (!retired_) {
     notices_.failed.tell("{} failed: {}; the partition is offline. Check the disk, then restart the broker",
                          id_.directory_name(), to_string(error));

@@ -202,7 +202,7 @@ class Partition final : public storage::LogObserver {
   std::unique_ptr<Replica> replica_;
   storage::LogPosition high_watermark_;
   storage::LogPosition last_stable_;
-  PartitionOwner* owner_ = nullptr;        // The metadata log has none.
+  PartitionOwner* owner_ = nullptr;  // The metadata log has none.
   TopicTraffic* topic_traffic_ = nullptr;  // The metadata log has neither of these.
   TopicTraffic* shard_traffic_ = nullptr;
   PartialReads partial_reads_;
@@ -212,7 +212,7 @@ class Partition final : public storage::LogObserver {
   Waiters written_waiters_;
   Waiters synced_waiters_;
   Waiters resigned_waiters_;  // They fail with kNotLeaderOrFollower as soon as their bytes are written.
-  Waiters warming_waiters_;   // to append
+  Waiters warming_waiters_;  // to append
   PartitionWatches watches_;
   PartitionWatches log_end_watches_;
 };
