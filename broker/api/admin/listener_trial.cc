@@ -62,7 +62,8 @@ struct Trial {
     if (!free && !(becomes_free && free.error().code == EADDRINUSE))
       return fmt::format("cannot listen on {} (listener {}): {}", port->to_string(), listener, to_string(free.error()));
     if (!texts) return {};
-    auto tls = load_listener_tls(*texts, StoreFiles::read(*texts));
+    SslTexts current = *texts;
+    auto tls = load_listener_tls(current, StoreFiles::read(current));
     if (!tls) return tls.error().why;
     auto allowed = now ? check_replacement(*now, *tls) : Result<void, TlsFault>();
     return allowed ? std::string() : allowed.error().why;

@@ -13,11 +13,17 @@ namespace pelton::broker {
 // By key, as given. Of topics, groups and client metrics subscriptions too.
 using ConfigTexts = std::map<std::string, std::string, std::less<>>;
 
+// Returns the present value of a static setting that a config provider reads from files, or the previous value if a
+// file is unreadable. It is thread-safe and blocks, so shards must not call it.
+using ValueReader = std::function<std::string()>;
+
 struct ConfigLayers {
   ConfigTexts from_files;       // everything that was there when the process started
   ConfigTexts dynamic_default;  // persisted, for all brokers
   ConfigTexts dynamic_broker;   // persisted, for this broker
   ConfigTexts java;             // The JVM's properties (java_properties.h). They are never described or shown.
+  ConfigTexts clamped;          // These are the original texts of the static keys that a single node treats as 1.
+  std::map<std::string, ValueReader, std::less<>> readers;
 };
 
 // The spellings of the setting that `name` belongs to, the strongest first; `name` alone for most keys.

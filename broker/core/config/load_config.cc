@@ -151,6 +151,7 @@ class Loader {
     }
     if (!value) return fail(setting, value.error());
     config_.layers.from_files[setting.key] = value->text;
+    if (setting.reader) config_.layers.readers[setting.key] = setting.reader;
     config_.places[setting.key] = setting.place;
     if (!key->acts_in(config_.cluster)) idle_[key->use].push_back(setting.key);
     warn_of_lost_effect(*key, setting);
@@ -303,6 +304,7 @@ class Loader {
       if (value == values_.end() || value->second.number <= 1) continue;
       notices_.push_back(fmt::format("{}: {}={} is treated as 1: this is a single node",
                                      given(key)->place, key, value->second.text));
+      config_.layers.clamped.emplace(key, value->second.text);
       config_.layers.from_files.insert_or_assign(std::string(key), std::string("1"));
     }
   }

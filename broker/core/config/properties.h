@@ -7,6 +7,7 @@
 #include <string_view>
 #include <vector>
 
+#include "broker/core/config/config_layers.h"
 #include "reactor/base/result.h"
 
 namespace pelton::broker {
@@ -20,6 +21,7 @@ struct Setting {
   std::string value;
   std::string place;
   SettingSource source = SettingSource::kFile;
+  ValueReader reader{};  // It is empty unless a config provider has read a part of the value from a file.
 };
 
 // Java properties: # and ! comments, continuation lines, escapes, '=' ':' or blanks between key and

@@ -13,6 +13,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <mutex>
 #include <optional>
 #include <ranges>
 #include <set>
@@ -25,6 +26,8 @@
 #include "broker/core/config/java_pattern.h"
 #include "broker/core/config/keys.h"
 #include "reactor/base/java_properties.h"
+#include "reactor/base/log.h"
+#include "reactor/base/printable.h"
 
 namespace pelton::broker {
 namespace {
@@ -51,7 +54,7 @@ constexpr std::array<ProviderClass, 3> kProviderClasses = {{
 struct ConfigProvider {
   ProviderKind kind = ProviderKind::kEnvironment;
   std::string restriction_key;                       // This key sets one of the next two members.
-  std::unique_ptr<re2::RE2> allowed_variables;       // Null allows every variable.
+  std::shared_ptr<re2::RE2> allowed_variables;       // Null allows every variable.
   std::vector<std::filesystem::path> allowed_paths;  // The paths are canonical. An empty list allows every path.
 };
 
@@ -91,8 +94,12 @@ ProvidedText read_provider_file(const std::filesystem::path& path) {
   if (!std::filesystem::is_regular_file(path, error)) return unreadable(error ? error.message() : "not a regular file");
   std::unique_ptr<FILE, int (*)(FILE*)> file(std::fopen(path.c_str(), "rbe"), &std::fclose);
   if (file == nullptr) return unreadable(to_string(SysError{errno}));
-  std::string bytes(kMaxProviderFileBytes + 1, '\0');
-  bytes.resize(std::fread(bytes.data(), 1, bytes.size(), file.get()));
+  std::string bytes;
+  std::array<char, 4096> chunk{};
+  for (size_t size = chunk.size(); size == chunk.size() && bytes.size() <= kMaxProviderFileBytes;) {
+    size = std::fread(chunk.data(), 1, chunk.size(), file.get());
+    bytes.append(chunk.data(), size);
+  }
   if (std::ferror(file.get()) != 0) return unreadable(to_string(SysError{errno}));
   if (bytes.size() > kMaxProviderFileBytes) return unreadable("the file is larger than 1 MiB");
   return decode_text_file(bytes, path.string());
@@ -163,6 +170,49 @@ Result<void, std::string> restrict_provider(ConfigProvider& provider, const std:
   }
   return {};
 }
+
+// Implements a ValueReader. The parts of the value that do not come from files stay as they were at startup.
+class RereadableValue {
+ public:
+  struct FilePart {
+    ConfigProvider provider;
+    std::string reference;
+    size_t start = 0;  // The part has this position and size in the value at startup.
+    size_t size = 0;
+  };
+
+  RereadableValue(std::string key, std::string initial, std::vector<FilePart> parts)
+      : key_(std::move(key)), initial_(std::move(initial)), parts_(std::move(parts)), last_(trimmed(initial_)) {}
+
+  std::string read() {
+    const std::lock_guard lock(mutex_);
+    const ProvidedText value = assemble();
+    if (value) last_ = trimmed(*value);
+    if (!value && !failing_) log_warn("Keeping the previous value of {}: {}", key_, printable(value.error()));
+    failing_ = !value;
+    return last_;
+  }
+
+ private:
+  [[nodiscard]] ProvidedText assemble() const {
+    std::string value = initial_;
+    for (const FilePart& part : std::views::reverse(parts_)) {
+      ProvidedText text = value_from_path(part.provider, *next_reference(part.reference));
+      if (!text) return text;
+      // An emptied truststore would count as absent, which selects the system's certificate authorities.
+      if (text->empty() && part.size > 0) return fail(part.reference + " is empty");
+      value.replace(part.start, part.size, *text);
+    }
+    return value;
+  }
+
+  const std::string key_;
+  const std::string initial_;
+  const std::vector<FilePart> parts_;
+  std::mutex mutex_;
+  std::string last_;
+  bool failing_ = false;
+};
 
 class ProviderResolver {
  public:
@@ -251,6 +301,7 @@ class ProviderResolver {
   void resolve(Setting& setting, bool is_used) {
     std::string resolved;
     std::set<std::string_view> used;
+    std::vector<RereadableValue::FilePart> file_parts;
     bool has_unlisted = false;
     std::string_view rest = setting.value;
     while (std::optional<ProviderReference> reference = next_reference(rest)) {
@@ -272,6 +323,8 @@ class ProviderResolver {
       }
       if (value->empty())
         findings_.notices.push_back(fmt::format("{}: {}: {} is empty", setting.place, setting.key, reference->text));
+      if (provider->second.kind != ProviderKind::kEnvironment)
+        file_parts.push_back({provider->second, std::string(reference->text), resolved.size(), value->size()});
       resolved += *value;
       used.insert(provider->first);
     }
@@ -284,6 +337,9 @@ class ProviderResolver {
     resolved += rest;
     setting.value = trimmed(resolved);
     setting.place += fmt::format("{}{})", kProviderMark, fmt::join(used, ", "));
+    if (file_parts.empty()) return;
+    auto source = std::make_shared<RereadableValue>(setting.key, std::move(resolved), std::move(file_parts));
+    setting.reader = [source] { return source->read(); };
   }
 
   Settings& settings_;

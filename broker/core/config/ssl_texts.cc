@@ -28,6 +28,15 @@ SslText text_for(const ConfigLayers& layers, std::string_view listener, const Br
   return {std::string(key.name), text != nullptr ? *text : std::string(key.default_value.value_or(""))};
 }
 
+// The readers belong to the static layer, so a dynamic value never causes a provider to read a file.
+ValueReader store_reader(const ConfigLayers& layers, const std::string& name) {
+  const std::string_view key = without_listener(name);
+  if (!key.starts_with("ssl.keystore.") && !key.starts_with("ssl.truststore.") && key != "ssl.key.password") return {};
+  if (layers.dynamic_broker.contains(name) || layers.dynamic_default.contains(name)) return {};
+  const auto found = layers.readers.find(name);
+  return found != layers.readers.end() ? found->second : ValueReader();
+}
+
 }  // namespace
 
 bool is_listener_ssl_key(std::string_view key) {
@@ -40,11 +49,18 @@ SslTexts::SslTexts(const ConfigLayers& layers, std::string_view listener)
   for (const BrokerKey* key : broker_keys()) {
     if (is_listener_ssl_key(key->name)) texts_[key->name] = text_for(layers, listener, *key);
   }
+  for (auto& [key, text] : texts_) text.reader = store_reader(layers, text.name);
   if (given("ssl.truststore.location") || given("ssl.truststore.certificates")) return;
   if (!layers.java.contains(java::kTrustStore)) return;
   auto of_jvm = [&](std::string_view name) { return SslText{std::string(name), java::property(layers.java, name)}; };
   set("ssl.truststore.location", of_jvm(java::kTrustStore));
   set("ssl.truststore.password", of_jvm(java::kTrustStorePassword));
+}
+
+void SslTexts::reread_provided() {
+  for (auto& [key, text] : texts_) {
+    if (text.reader) text.value = text.reader();
+  }
 }
 
 const SslText& SslTexts::at(std::string_view key) const {

@@ -15,6 +15,7 @@ namespace pelton::broker {
 struct SslText {
   std::string name;   // the spelling that counted
   std::string value;  // with the key's default; empty: nothing is said
+  ValueReader reader{};
 };
 
 class SslTexts {
@@ -26,6 +27,8 @@ class SslTexts {
   bool flag(std::string_view key) const;
   bool given(std::string_view key) const { return !value(key).empty(); }
   void set(std::string_view key, SslText text) { texts_.at(key) = std::move(text); }
+  // Updates the static stores and passwords that config providers read from files. It blocks.
+  void reread_provided();
   const RevocationSettings& revocation() const { return revocation_; }
   // "key=value: why", a secret hidden.
   std::string complaint(std::string_view key, std::string_view why) const;

@@ -73,12 +73,17 @@ class PeerSecurity::Watch {
     if (opened_) source.keep_accepted_login(in_use_->source, *opened_, *setup_);
     if (std::exchange(previous_, source) != source || std::exchange(tried_, source) == source) return;
     loaded_ = PeerSettings::load(source);
-    if (!loaded_ || in_use_->subject().empty() || (*loaded_)->subject() == in_use_->subject()) return;
-    if (SslTexts(config_->layers, source.listener).flag("ssl.allow.dn.changes")) return;
-    loaded_ = std::unexpected(
-        fmt::format("connections to listener {} of other nodes: the client certificate's subject changes, which needs "
-                    "ssl.allow.dn.changes=true or a restart",
-                    source.listener));
+    if (const char* why = loaded_ ? objection_to(**loaded_) : nullptr)
+      loaded_ = std::unexpected(fmt::format("connections to listener {} of other nodes: {}", source.listener, why));
+  }
+
+  // Returns null if the settings may replace those in use.
+  [[nodiscard]] const char* objection_to(const PeerSettings& next) const {
+    if (next.has_expired_certificate() && !in_use_->has_expired_certificate())
+      return "the new client certificate has expired; supply a valid one";
+    if (in_use_->subject().empty() || next.subject() == in_use_->subject()) return nullptr;
+    if (SslTexts(config_->layers, next.source.listener).flag("ssl.allow.dn.changes")) return nullptr;
+    return "the client certificate's subject changes, which needs ssl.allow.dn.changes=true or a restart";
   }
 
   void publish(Shard& shard) {

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <ctime>
 #include <string_view>
 #include <utility>
 
@@ -12,6 +13,7 @@
 #include "client/config/tls_config.h"
 #include "proto/kerberos/library.h"
 #include "reactor/base/log.h"
+#include "reactor/tls/certificate_info.h"
 #include "reactor/tls/subject_name.h"
 #include "reactor/tls/tls_context.h"
 
@@ -169,6 +171,11 @@ Result<std::shared_ptr<const PeerSettings>, std::string> PeerSettings::load(cons
 std::string PeerSettings::subject() const {
   const X509* certificate = config.tls ? SSL_CTX_get0_certificate(config.tls->get()) : nullptr;
   return certificate != nullptr ? subject_name(certificate) : "";
+}
+
+bool PeerSettings::has_expired_certificate() const {
+  const X509* certificate = config.tls ? SSL_CTX_get0_certificate(config.tls->get()) : nullptr;
+  return certificate != nullptr && not_after_s(certificate) <= std::time(nullptr);
 }
 
 Result<AllPeerSettings, std::string> load_peer_settings(const BrokerConfig& config, const sasl::SaslSetup& setup) {

@@ -45,6 +45,7 @@ struct PeerSettings {
   static Result<std::shared_ptr<const PeerSettings>, std::string> load(const PeerSource& source);
   // Returns the subject of the client certificate, or an empty text.
   [[nodiscard]] std::string subject() const;
+  [[nodiscard]] bool has_expired_certificate() const;
 
   PeerSource source;
   client::detail::ClientConfig config;  // Only its TLS and SASL fields are set.

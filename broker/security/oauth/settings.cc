@@ -135,7 +135,18 @@ Result<void, std::string> use_server(const sasl::MechanismSettings& from, const 
     request->revocation = std::move(*checker);
   }
   options.request_interval = kUrlRequestInterval;
-  options.read = [request = std::move(*request)](const std::stop_token& stop) { return http_get(request, stop); };
+  options.read = [download = std::move(*request), stores = read_ssl_options(from), properties = from.layers.java,
+                  name = options.name, usable = true](const std::stop_token& stop) mutable {
+    auto renewed = make_http_request(download.url, stores, properties);
+    if (renewed) {
+      download.trusted_pem = std::move(renewed->trusted_pem);
+      download.identity_pem = std::move(renewed->identity_pem);
+    } else if (usable) {
+      log_warn("Keeping the previous TLS stores for the key set {}: {}", name, renewed.error());
+    }
+    usable = renewed.has_value();
+    return http_get(download, stop);
+  };
   return load_libcurl();
 }
 

@@ -301,6 +301,11 @@ std::string description_of(const ListenerTls& tls) {
 }
 
 Result<void, TlsFault> check_replacement(const ListenerTls& now, const ListenerTls& next) {
+  if (const int64_t now_s = std::time(nullptr); next.expires_s() <= now_s && now_s < now.expires_s()) {
+    std::string_view store = next.texts.given(kKeystore) ? kKeystore : kInlineChain;
+    std::string why = fmt::format("the new certificate expired on {}; supply a valid one", utc_date(next.expires_s()));
+    return std::unexpected(TlsFault{next.texts.at(store).name, next.texts.complaint(store, why)});
+  }
   for (const Certificate& each : now.context->certificates())
     if (auto kept = check_names(each.get(), counterpart(next, each.get()), next.texts); !kept) return kept;
   for (const Certificate& each : next.context->certificates())

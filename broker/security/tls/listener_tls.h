@@ -37,7 +37,8 @@ std::optional<std::string> validity_warning(const ListenerTls& tls, std::string_
 std::string description_of(const ListenerTls& tls);
 
 // Whether connections can be given `next` after `now`: Apache Kafka's rule of the names in a certificate, which guards
-// against the file of another host (ssl.allow.dn.changes, ssl.allow.san.changes).
+// against the file of another host (ssl.allow.dn.changes, ssl.allow.san.changes). An expired certificate never replaces
+// one that has not expired.
 Result<void, TlsFault> check_replacement(const ListenerTls& now, const ListenerTls& next);
 
 }  // namespace pelton::broker

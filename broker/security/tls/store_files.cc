@@ -20,7 +20,8 @@ TlsDigest digest_of(const StoreFiles& files, const SslTexts& texts) {
 
 }  // namespace
 
-StoreFiles StoreFiles::read(const SslTexts& texts) {
+StoreFiles StoreFiles::read(SslTexts& texts) {
+  texts.reread_provided();
   StoreFiles files;
   files.keystore = read_store_file(texts.value("ssl.keystore.location"));
   files.truststore = read_store_file(texts.value("ssl.truststore.location"));

@@ -20,7 +20,8 @@ struct StoreFiles {
   StoreFile truststore;
   TlsDigest digest{};    // errors count too
 
-  static StoreFiles read(const SslTexts& texts);
+  // It first updates the values in `texts` that config providers read from files.
+  static StoreFiles read(SslTexts& texts);
 };
 
 }  // namespace pelton::broker

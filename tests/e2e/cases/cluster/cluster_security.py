@@ -13,6 +13,7 @@ from tests.support import certificates, metrics, processes, sasl, secured, token
 from tests.support.cluster import BROKER, own_cluster
 from tests.support.connection import Connection
 from tests.support.kdc import Kdc
+from tests.support.secret_volume import SecretVolume
 from tests.support.transactional import error_codes
 
 _PELTON = ("pelton",)
@@ -261,6 +262,26 @@ def corrections_need_no_restart(context):
     own.pem.write_text(authority.issue("renamed").pem.read_text())
     await_log(follower, "Keeping the previous security settings", "the client certificate's subject changes")
     expect("-secret" not in follower.log_file.read_text(), "the log shows a password")
+
+
+@case(long=True, brokers=_PELTON)
+def starting_brokers_take_a_renewed_secret(context):
+    """Brokers with an expired certificate log why they wait, and join when the CA, subject and key are replaced."""
+    folder = context.folder("tls")
+    former, authority = certificates.Authority(folder, "former"), certificates.Authority(folder)
+    renewed = authority.issue("node")
+    secret = SecretVolume(context.folder("volume"), former, former.issue("old", days=-1))
+    cluster = _cluster(context, 2, "SSL", "SSL", {"ssl.client.auth": "required"}, session_ms=60_000)
+    cluster.controllers[0].start(_stores(authority, renewed))
+    nodes = [node.launch(secret.settings() | {"ssl.allow.dn.changes": "true"}) for node in cluster.brokers.values()]
+    reason = re.compile("No active controller for .*certificate")
+    cluster.until(nodes[0].log_file.read_text, reason.search, "the reason in the log")
+    secret.update(authority, renewed)
+    for node in nodes:
+        node.await_ready()
+    _expect_replication(cluster.start(), "orders")
+    secret.update(authority, authority.issue("node", days=-1, issued_as="expired"))
+    await_log(nodes[0], "the new client certificate has expired")
 
 
 @case(long=True, brokers=_PELTON)

@@ -212,6 +212,19 @@ def rotates_keys_over_https(context):
 
 
 @case(brokers=("pelton",))
+def downloads_use_a_renewed_truststore(context):
+    folder = context.folder("keys")
+    former, authority = certificates.Authority(folder, "former"), certificates.Authority(folder)
+    key = tokens.SigningKey(folder)
+    with _Provider(tokens.key_set(key), authority.issue("provider")) as provider:
+        site = _site(context, provider.url).start(_trusting(location=former.certificate))
+        await_log(site.broker, "Cannot load the key set")
+        former.certificate.write_text(authority.certificate.read_text())
+        await_log(site.broker, "is available again")
+        expect_equal(_failure(site, key.token("alice")), None, "a login")
+
+
+@case(brokers=("pelton",))
 def keeps_keys_when_downloads_fail(context):
     folder = context.folder("keys")
     authority = certificates.Authority(folder)

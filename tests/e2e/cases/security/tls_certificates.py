@@ -11,6 +11,7 @@ import time
 from tests.e2e.case import await_log, await_that, case, expect, expect_equal
 from tests.support import brokers, certificates, clients, kafka_tools, metrics, processes, wire
 from tests.support.connection import Connection
+from tests.support.secret_volume import SecretVolume
 
 _LIMIT = 30  # seconds, which only a fault takes
 
@@ -102,6 +103,21 @@ def symlink_swap(context):
     (volume / "..data_tmp").symlink_to("two")
     with served.changing_to(certificates.Identity(authority.folder, "two")):
         os.rename(volume / "..data_tmp", volume / "..data")
+
+
+@case(brokers=("pelton",))
+def renewed_through_a_provider(context):
+    """A renewed Secret replaces an expired certificate, and an expired one does not replace a valid one."""
+    authority = certificates.Authority(context.folder("certificates"))
+    old, renewed = authority.issue("broker", days=-1), authority.issue("broker", issued_as="renewed")
+    secret = SecretVolume(context.folder("volume"), authority, old)
+    served = Served(context, "", secret.settings())
+    with served.changing_to(renewed):
+        secret.update(authority, renewed)
+    secret.update(authority, old)
+    await_log(served.broker, "the new certificate expired on")
+    expect(served.serves(renewed), "the valid certificate is gone")
+    expect("PRIVATE KEY" not in served.log(), "the log shows the key")
 
 
 @case(brokers=("pelton",))

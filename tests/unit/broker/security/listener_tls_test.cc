@@ -1,5 +1,6 @@
 #include "broker/security/tls/listener_tls.h"
 
+#include <filesystem>
 #include <fstream>
 
 #include <fmt/format.h>
@@ -78,6 +79,39 @@ TEST_F(ListenerTlsTest, TakesInlinePem) {
   ListenerTls tls = tls_of(fmt::format("ssl.keystore.key={}\nssl.keystore.certificate.chain={}\n",
                                        one_line(pem_of(broker_.key)), one_line(pem_of(broker_.certificate))));
   EXPECT_EQ(X509_cmp(tls.context->certificate(), broker_.certificate.get()), 0);
+}
+
+TEST_F(ListenerTlsTest, ReadsProvidedStoresAgain) {
+  file("a", "one");
+  file("b", "two");
+  std::vector<std::string> notices;
+  auto config = load_config(
+      {.file_name = "server.properties",
+       .file_text = fmt::format("config.providers=dir,env\nconfig.providers.dir.class={1}DirectoryConfigProvider\n"
+                                "config.providers.env.class={1}EnvVarConfigProvider\n"
+                                "listener.name.ssl.ssl.key.password=${{dir:{0}:a}}-${{env:X}}-${{dir:{0}:b}}\n",
+                                dir_.path(), "org.apache.kafka.common.config.provider."),
+       .environment = {"X=x"},
+       .overrides = {}},
+      notices);
+  ASSERT_TRUE(config);
+  auto password = [&] {
+    SslTexts texts(config->layers, "SSL");
+    texts.reread_provided();
+    return texts.value("ssl.key.password");
+  };
+  EXPECT_EQ(password(), "one-x-two");
+  file("a", "longer\n");
+  file("b", "${env:X}");
+  EXPECT_EQ(password(), "longer-x-${env:X}");
+  // An empty or missing file must not bring back the value of the startup.
+  const std::string emptied = file("a", "");
+  EXPECT_EQ(password(), "longer-x-${env:X}");
+  std::filesystem::remove(emptied);
+  EXPECT_EQ(password(), "longer-x-${env:X}");
+  const std::string reference = fmt::format("${{dir:{}:b}}", dir_.path());
+  config->layers.dynamic_broker["listener.name.ssl.ssl.key.password"] = reference;
+  EXPECT_EQ(password(), reference);
 }
 
 // Each mistake has its place, its key, its value and what to do.
