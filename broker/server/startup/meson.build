@@ -2,6 +2,7 @@ sources = files(
   'journal_startup.cc',
   'lockout_warnings.cc',
   'log_startup.cc',
+  'override_warnings.cc',
   'shard_pause.cc',
   'takeover.cc',
 )

@@ -103,6 +103,7 @@ unit_programs += {
     'config/java_syntax_test.cc',
     'config/resources_test.cc',
     'config/shared_budgets_test.cc',
+    'server/override_warnings_test.cc',
   ],
 }
 

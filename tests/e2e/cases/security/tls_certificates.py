@@ -197,6 +197,7 @@ def changed_by_configuration(context):
     served.broker.stop()
     served.broker.start()
     expect(served.serves(second), "a restart forgets the dynamic keystore")
+    await_log(served.broker, f"{first.pem} is overridden by listener.name.ssl.ssl.keystore.location={second.pem}")
 
 
 @case(brokers=("pelton",))
