@@ -215,6 +215,29 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} gets no metadata. Check the controllers and the network."
 
+      - alert: PeltonControllerDown
+        expr: max by (job, voter) (kafka_quorum_voter_up) == 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "Controller {{ $labels.voter }} is down. Start or replace it."
+
+      - alert: PeltonQuorumAtRisk
+        expr: >-
+          max by (job) (kafka_quorum_voters{state="up"})
+          - (min by (job) (kafka_quorum_voters{state="down"}) > 0) <= 2
+        for: 15m
+        labels: {severity: critical}
+        annotations:
+          summary: "The controllers lose their majority if one more fails. Start or replace those that are down."
+
+      - alert: PeltonControllerLagging
+        expr: min by (job, voter) (kafka_quorum_voter_lag_records * kafka_quorum_voter_up) > 1000
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Controller {{ $labels.voter }} does not keep up with the metadata log. Check its disk and its log."
+
       - alert: PeltonBrokerNotRunning
         expr: kafka_broker_state{state="running"} == 0
         for: 5m

@@ -173,6 +173,29 @@ tests:
           - {labels: '{alertname="PeltonUnderReplicated"}', value: 1}
           - {labels: '{alertname="PeltonPartitionsWithoutLeader"}', value: 1}
 
+  - name: A controller may restart, and its loss is critical only if the quorum has no reserve left.
+    interval: 1m
+    input_series:
+      - {series: 'kafka_quorum_voter_up{job="three",voter="1"}', values: 1 0 1 0x30}
+      - {series: 'kafka_quorum_voter_lag_records{job="three",voter="1"}', values: 0+500x30}
+      - {series: 'kafka_quorum_voters{job="three",state="up"}', values: 3 2 3 2x30}
+      - {series: 'kafka_quorum_voters{job="three",state="down"}', values: 0 1 0 1x30}
+      - {series: 'kafka_quorum_voters{job="one",state="up"}', values: 1x30}
+      - {series: 'kafka_quorum_voters{job="one",state="down"}', values: 0x30}
+      - {series: 'kafka_quorum_voters{job="five",state="up"}', values: 4x30}
+      - {series: 'kafka_quorum_voters{job="five",state="down"}', values: 1x30}
+      - {series: 'kafka_quorum_voter_up{job="five",voter="1"}', values: 1x30}
+      - {series: 'kafka_quorum_voter_lag_records{job="five",voter="1"}', values: 0+500x30}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 3m, exp_samples: []}
+      - {expr: *firing, eval_time: 6m, exp_samples: [{labels: '{alertname="PeltonControllerDown"}', value: 1}]}
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 25m
+        exp_samples:
+          - {labels: '{alertname="PeltonControllerDown",job="three"}', value: 1}
+          - {labels: '{alertname="PeltonQuorumAtRisk",job="three"}', value: 1}
+          - {labels: '{alertname="PeltonControllerLagging",job="five"}', value: 1}
+
   - name: A stalled group is found when its coordinator has no replica of the partition.
     interval: 1m
     input_series:

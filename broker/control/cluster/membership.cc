@@ -11,6 +11,7 @@
 #include "broker/control/cluster/join_checks.h"
 #include "broker/control/cluster/metadata_observer.h"
 #include "broker/control/cluster/producer_id_blocks.h"
+#include "broker/control/cluster/quorum_watch.h"
 #include "broker/control/cluster/shard_probes.h"
 #include "broker/control/failover/fast_failover.h"
 #include "broker/control/publication/publication.h"
@@ -99,6 +100,7 @@ class Member final : public Membership, MetadataObserver::Listener, BrokerLifecy
   void on_controller(const PeerAddress& address) override {
     controller_ = address;
     probes_.set_controller(address);
+    quorum_.start();
   }
 
   void on_metadata() override {
@@ -243,6 +245,7 @@ class Member final : public Membership, MetadataObserver::Listener, BrokerLifecy
     here_.shard.loop().timers().cancel(leave_timer_);
     observer_.stop();
     lifecycle_.stop();
+    quorum_.stop();
     failover_.stop();
     producer_ids_.stop();
   }
@@ -259,6 +262,7 @@ class Member final : public Membership, MetadataObserver::Listener, BrokerLifecy
   MetadataCopy copy_{here_};
   MetadataObserver observer_{here_, peers_[kCatalogShard], status_, copy_, *this};
   BrokerLifecycle lifecycle_{here_, peers_[kCatalogShard], status_, probes_, *this};
+  QuorumWatch quorum_{here_, peers_[kCatalogShard], status_};
   Publication publication_{here_, this, [](void* self, bool) { static_cast<Member*>(self)->on_published(); }};
   FastFailover failover_{here_, peers_[kCatalogShard], status_.controller_id, status_.failover};
   bool loaded_ = false;

@@ -2,6 +2,8 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
+#include <optional>
 
 #include "broker/control/failover/failover_status.h"
 
@@ -13,6 +15,12 @@ enum class MemberState : uint8_t {
   kRunning,       // It serves clients, even if the controller has fenced it again.
   kShuttingDown,  // It has asked the controller to move its leaderships away.
   kStopped,
+};
+
+// A controller as the active controller sees it.
+struct VoterStatus {
+  bool up = true;
+  std::optional<int64_t> lag_records;  // It is unknown until the voter has fetched from the present leader.
 };
 
 struct MembershipStatus {
@@ -29,6 +37,7 @@ struct MembershipStatus {
   uint64_t copy_lag_ns = 0;         // See MetadataCopy::lag_ns().
   uint64_t unsafe_controllers = 0;  // It counts the controllers that forget eligible leader replicas.
   FailoverStatus failover;
+  std::map<int32_t, VoterStatus> voters;  // It is empty while no active controller describes the quorum.
 };
 
 }  // namespace pelton::broker

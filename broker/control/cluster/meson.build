@@ -1,5 +1,6 @@
 sources = files(
   'broker_lifecycle.cc',
+  'controller_outage.cc',
   'generations.cc',
   'history_check.cc',
   'join_checks.cc',
@@ -9,5 +10,6 @@ sources = files(
   'metadata_observer.cc',
   'observed_log.cc',
   'producer_id_blocks.cc',
+  'quorum_watch.cc',
   'shard_probes.cc',
 )

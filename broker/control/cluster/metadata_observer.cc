@@ -212,7 +212,12 @@ void MetadataObserver::on_rejected(const proto::FetchResponse& response) {
   std::string rejection = fmt::format("{} responded to Fetch with {}", address_.to_string(), proto::name(error));
   const char* advice = status_.last_fetch_ns == 0 ? fetch_advice(error) : nullptr;
   if (advice != nullptr) rejection += fmt::format("; {}", advice);
-  if (partition == nullptr || advice != nullptr) report_invalid(rejection);
+  if (partition == nullptr || advice != nullptr) {
+    report_invalid(rejection);
+  } else {
+    const int32_t named = partition->current_leader.leader_id.value;
+    rejection += named < 0 ? std::string(" and knows no leader") : fmt::format(" and names {} as the leader", named);
+  }
   // Restored controllers can have a lower epoch. Only a fetch in that epoch shows whether its leader is still active.
   if (partition == nullptr || partition->current_leader.leader_epoch < (must_check_history() ? 0 : leader_epoch_))
     return try_next_controller(rejection);
@@ -223,6 +228,7 @@ void MetadataObserver::on_rejected(const proto::FetchResponse& response) {
   auto leader = controller_address(leader_id_, static_config_.cluster, response);
   // A leader that has resigned still names itself.
   if (!leader || (*leader == address_ && !changed)) return try_next_controller(rejection);
+  outage_.note(address_.to_string(), rejection, here_.shard.loop().now_ns());
   connect_to(std::move(*leader));
   here_.start_timer(retry_, ns_of_ms(newer ? 1 : kObserverBackoffMs));
 }
@@ -232,6 +238,7 @@ void MetadataObserver::confirm_leader() {
   problem_.clear();
   failures_ = 0;
   status_.last_fetch_ns = here_.shard.loop().now_ns();
+  outage_.end(status_.last_fetch_ns);
   status_.controller_id = leader_id_;
   listener_.on_controller(address_);
   if (std::exchange(confirmed_epoch_, leader_epoch_) == leader_epoch_ || !controller_changed_event.admit()) return;
@@ -288,7 +295,8 @@ void MetadataObserver::on_snapshot_piece(const proto::FetchSnapshotResponse& res
 
 // The snapshots of two controllers may order their records differently, so a download starts again.
 void MetadataObserver::try_next_controller(const std::string& problem) {
-  problem_ = printable(problem);
+  outage_.note(address_.to_string(), problem, here_.shard.loop().now_ns());
+  problem_ = outage_.reasons();
   status_.controller_id = -1;
   history_checked_ = false;
   log_.roll_back();

@@ -10,6 +10,7 @@
 #include <optional>
 #include <string>
 
+#include "broker/control/cluster/controller_outage.h"
 #include "broker/control/cluster/membership_status.h"
 #include "broker/control/cluster/metadata_copy.h"
 #include "broker/control/cluster/observed_log.h"
@@ -47,7 +48,7 @@ class MetadataObserver {
   // Returns null while a batch is partly applied. A snapshot replaces the object, so the caller must not keep it.
   CatalogReplay* state() { return log_.state(); }
   [[nodiscard]] bool caught_up() const;
-  // Returns why the last request failed, or an empty text if it succeeded.
+  // Returns why the requests fail, or an empty text if the last one succeeded.
   [[nodiscard]] const std::string& problem() const { return problem_; }
 
  private:
@@ -87,6 +88,7 @@ class MetadataObserver {
   int64_t failures_ = 0;          // It counts the requests since the last successful one.
   bool stopped_ = false;
   std::string problem_;
+  ControllerOutage outage_;
   LogLimiter errors_;
   Timer retry_ = Timer::bind<&MetadataObserver::send_next>(this);
   Message apply_ = Message::bind<&MetadataObserver::apply>(this);

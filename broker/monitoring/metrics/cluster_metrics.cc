@@ -28,6 +28,21 @@ void write_membership(MetricText& out, const std::optional<MembershipSample>& me
   if (member) out.sample({}, member->status.unsafe_controllers);
 }
 
+void write_quorum(MetricText& out, const std::map<int32_t, VoterStatus>& voters) {
+  out.gauge("kafka_quorum_voters", "Controllers of the cluster, by state. Every broker reports all of them.");
+  if (!voters.empty()) {
+    const int64_t up = std::ranges::count_if(voters, [](const auto& each) { return each.second.up; });
+    out.sample({{"state", "up"}}, up);
+    out.sample({{"state", "down"}}, static_cast<int64_t>(voters.size()) - up);
+  }
+  out.gauge("kafka_quorum_voter_up", "1 if a controller is active or has fetched the metadata log within 10 s.");
+  for (const auto& [id, voter] : voters) out.sample({{"voter", fmt::format_int(id).c_str()}}, uint64_t{voter.up});
+  out.gauge("kafka_quorum_voter_lag_records", "Committed metadata records that a controller lacks.");
+  for (const auto& [id, voter] : voters) {
+    if (voter.lag_records) out.sample({{"voter", fmt::format_int(id).c_str()}}, *voter.lag_records);
+  }
+}
+
 void write_failover(MetricText& out, const std::optional<MembershipSample>& member) {
   out.gauge("pelton_failover_watched_peers", "Other brokers to which fast failover has an established connection.");
   if (member) out.sample({}, member->status.failover.watched_peers);
@@ -90,6 +105,7 @@ void write_cluster_metrics(MetricText& out, std::span<const ShardSample* const> 
     if (first.membership) out.sample({}, sum(part, field));
   };
   write_membership(out, first.membership);
+  write_quorum(out, first.membership ? first.membership->status.voters : std::map<int32_t, VoterStatus>());
   write_failover(out, first.membership);
   write_cluster_view(out, first);
   out.gauge("kafka_leader_partitions", "Partitions that this broker leads.");

@@ -144,6 +144,9 @@ class OverviewQuery final : public Query {
            fmt::format("No active controller has responded for {} s, so this view of the cluster may be out of date.",
                        age_ms / 1000));
     }
+    for (const auto& [id, voter] : member.status.voters) {
+      if (!voter.up) warn("controller_down", fmt::format("Controller {} is down. Start or replace it.", id));
+    }
     if (const std::vector<int32_t> ids = fenced_brokers(); ids.size() == 1) {
       warn("brokers_fenced", fmt::format("Broker {} is down or fenced.", ids[0]));
     } else if (!ids.empty()) {

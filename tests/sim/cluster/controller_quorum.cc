@@ -11,6 +11,7 @@
 #include "broker/core/metadata/well_known.h"
 #include "proto/messages/api_versions.h"
 #include "proto/messages/describe_configs.h"
+#include "proto/messages/describe_quorum.h"
 
 namespace pelton::sim {
 
@@ -207,6 +208,8 @@ void ControllerQuorum::dispatch(Session& session) {
       return serve_api_versions(session);
     case ApiKey::kDescribeConfigs:
       return serve_describe_configs(session);
+    case ApiKey::kDescribeQuorum:
+      return serve_describe_quorum(session);
     case ApiKey::kFetch:
       return serve_fetch(session);
     case ApiKey::kFetchSnapshot:
@@ -233,7 +236,7 @@ void ControllerQuorum::serve_api_versions(Session& session) {
       version_ranges<proto::ApiVersionsRequest, proto::FetchRequest, proto::FetchSnapshotRequest,
                      proto::BrokerRegistrationRequest, proto::BrokerHeartbeatRequest, proto::AlterPartitionRequest,
                      proto::AllocateProducerIdsRequest, proto::AssignReplicasToDirsRequest, proto::CreateTopicsRequest,
-                     proto::DescribeConfigsRequest>();
+                     proto::DescribeConfigsRequest, proto::DescribeQuorumRequest>();
   respond(session, proto::ApiVersionsResponse{.api_keys = ranges});
 }
 
@@ -260,6 +263,26 @@ void ControllerQuorum::serve_describe_configs(Session& session) {
     }
   }
   respond(session, Response{.results = results});
+}
+
+void ControllerQuorum::serve_describe_quorum(Session& session) {
+  using Response = proto::DescribeQuorumResponse;
+  // The leader's clock differs from those of the brokers.
+  constexpr int64_t kLeaderClockMs = 1'000'000;
+  decode<proto::DescribeQuorumRequest>(session);
+  if (denies_describe_quorum)
+    return respond(session, Response{.error_code = wire(ErrorCode::kClusterAuthorizationFailed)});
+  std::array<Response::ReplicaState, kControllerNodes.size()> states;
+  for (size_t i = 0; int32_t node : kControllerNodes) {
+    states[i++] = {.replica_id = proto::BrokerId(node),
+                   .log_end_offset = log_.end(),
+                   .last_fetch_timestamp = kLeaderClockMs - (node == leader_ ? 0 : standby_silence_ms)};
+  }
+  Response::PartitionData partition{
+      .leader_id = proto::BrokerId(leader_), .high_watermark = log_.high_watermark(), .current_voters = states};
+  if (session.node != leader_) partition = {.error_code = wire(ErrorCode::kNotLeaderOrFollower)};
+  Response::TopicData topic{.topic_name = broker::kMetadataTopic, .partitions = {&partition, 1}};
+  respond(session, Response{.topics = {&topic, 1}});
 }
 
 void ControllerQuorum::serve_fetch(Session& session) {

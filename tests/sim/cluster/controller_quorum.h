@@ -41,6 +41,9 @@ class ControllerQuorum {
   // This further delay applies to one broker's report of another.
   uint64_t report_delay_ns = 0;
   bool denies_describe_configs = false;
+  bool denies_describe_quorum = false;
+  // DescribeQuorum reports that the other nodes fetched this long ago.
+  int64_t standby_silence_ms = 0;
 
   // Returns the value for controller.quorum.voters.
   static std::string voters();
@@ -73,6 +76,7 @@ class ControllerQuorum {
   void serve(Session& session);
   void serve_api_versions(Session& session);
   void serve_describe_configs(Session& session);
+  void serve_describe_quorum(Session& session);
   void serve_fetch(Session& session);
   void serve_snapshot(Session& session);
   template <class Response>

@@ -1,11 +1,12 @@
 """The metrics, the readiness probe and the status page of brokers in a cluster."""
 
 import contextlib
+import re
 
-from tests.e2e.case import Skip, case, expect, expect_equal
+from tests.e2e.case import Skip, await_log, case, expect, expect_equal
 from tests.e2e.cases.monitoring.monitoring_files import check_cluster_queries
 from tests.e2e.cases.monitoring.status_page import Page
-from tests.support import browser, metrics, processes, status
+from tests.support import browser, console, metrics, processes, status
 from tests.support.cluster import own_cluster, shared_cluster
 
 
@@ -61,7 +62,8 @@ def healthy(context):
     elsewhere = status.call(cluster.brokers[second], "members", group="watchers")
     expect_equal(elsewhere, (404, {"error": f"broker {node.id} coordinates this group"}), "a group of another broker")
     expect_equal(status.request(node, "/ready")[0], 200, "readiness")
-    check_cluster_queries(metrics.text(node))
+    page = cluster.until(lambda: metrics.text(node), lambda text: "kafka_quorum_voters{" in text, "the quorum's state")
+    check_cluster_queries(page)
 
 
 def _lose_a_broker(context):
@@ -120,6 +122,42 @@ def degraded(context):
         _await_metric(cluster, node, name, 0, **labels)
     _await_metric(cluster, node, "kafka_isr_expands_total", 2)
     _await(cluster, lambda: _warnings(node), set(), "the warnings")
+
+
+def _await_voters(cluster, node, wanted):
+    def look():
+        samples = metrics.select(metrics.page(node), "kafka_quorum_voter_up")
+        return {int(dict(labels)["voter"]): value for labels, value in samples.items()}
+
+    _await(cluster, look, wanted, "the controllers that are up")
+
+
+@case(long=True, brokers=("pelton",))
+def controllers(context):
+    """One lost controller of three shows in the metrics, the log and both pages. The log explains a lost majority."""
+    cluster = own_cluster(context, 1, {"min.insync.replicas": 2}, controllers=3, session_ms=60_000)
+    node, (first, second, third) = cluster.brokers[1], cluster.controllers
+    await_log(node, "min.insync.replicas=2 is overridden by min.insync.replicas=1, which is stored for all brokers")
+    all_up = {each.id: 1 for each in cluster.controllers}
+    _await_voters(cluster, node, all_up)
+    first.pause()
+    _await_voters(cluster, node, all_up | {first.id: 0})
+    await_log(node, f"Controller {first.id} is down", "2 of 3 controllers are up, and the cluster needs 2")
+    _await(cluster, lambda: _warnings(node), {"controller_down"}, "the warnings")
+    with console.started(cluster.bootstrap) as site:
+        cluster.until(
+            lambda: [item["state"] for item in site.call("controllers").get("items", [])],
+            lambda states: states in (["down", "active", "standby"], ["down", "standby", "active"]),
+            "the controllers in the console",
+        )
+    second.kill9()
+    _await_voters(cluster, node, {})
+    reasons = (first.bootstrap, f"{second.bootstrap}[^;\n]*refused", f"{third.bootstrap}[^;\n]*knows no leader")
+    line = re.compile("No active controller for " + "".join(f"(?=.*{reason})" for reason in reasons))
+    cluster.until(node.log_file.read_text, line.search, "the reason of each controller")
+    first.resume()
+    _await_voters(cluster, node, all_up | {second.id: 0})
+    await_log(node, "Reached an active controller after", f"Controller {first.id} is up again")
 
 
 @case(long=True, brokers=("pelton",))
