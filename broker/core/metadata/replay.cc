@@ -61,7 +61,8 @@ storage::LogConfig log_config_of(const TopicInfo& topic, const BrokerConfig& bro
   storage::LogConfig config = topic_log_config(broker.log_defaults, topic.config);
   if (topic.name != kRemoteMetadataTopic || !broker.remote.enabled) return config;
   config.flush_messages = 1;
-  config.retention_ms = broker.remote.metadata_retention_ms;
+  const int64_t min_ms = broker.remote.metadata_retention_ms;
+  config.retention_ms = min_ms < 0 || config.retention_ms < 0 ? -1 : std::max(min_ms, config.retention_ms);
   config.retention_bytes = -1;
   config.compact_policy = false;
   config.remote_storage = false;
