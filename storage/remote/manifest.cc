@@ -15,6 +15,8 @@ using Json = nlohmann::json;
 constexpr std::array<const char*, kRemoteIndexCount> kIndexMembers{"offset", "timestamp", "producerSnapshot",
                                                                    "leaderEpoch", "transaction"};
 constexpr size_t kOptionalIndex = std::to_underlying(RemoteIndex::kTransaction);
+constexpr std::string_view kTransformedAdvice =
+    "which Pelton cannot read; read it through Apache Kafka, as docs/migration.md describes";
 
 // Reads the members of a JSON object, and remembers the name of the first one that is missing or invalid.
 class ManifestNode {
@@ -125,8 +127,12 @@ StoreResult<Manifest> decode_manifest(std::span<const uint8_t> bytes) {
   if (!json.is_object()) return damaged_manifest("the manifest is not a JSON object");
   const char* invalid = nullptr;
   const ManifestNode root(json, "", invalid);
-  if (root["compression"].is_true() || !root["encryption"].is_null())
-    return damaged_manifest("the plug-in has compressed or encrypted the segment, which Pelton cannot read");
+  const bool compressed = root["compression"].is_true();
+  const bool encrypted = !root["encryption"].is_null();
+  if (compressed || encrypted) {
+    const char* change = !encrypted ? "compressed" : compressed ? "compressed and encrypted" : "encrypted";
+    return damaged_manifest(fmt::format("the plug-in has {} the segment, {}", change, kTransformedAdvice));
+  }
   root["version"].require(root["version"].text() == "1");
   Manifest manifest;
   const ManifestNode chunks = root["chunkIndex"];
@@ -143,5 +149,7 @@ StoreResult<Manifest> decode_manifest(std::span<const uint8_t> bytes) {
   if (invalid != nullptr) return damaged_manifest(fmt::format("the manifest has no valid member \"{}\"", invalid));
   return manifest;
 }
+
+bool is_transformed(const StoreError& error) { return error.message.ends_with(kTransformedAdvice); }
 
 }  // namespace pelton::storage

@@ -33,5 +33,7 @@ struct Manifest {
 std::vector<uint8_t> encode_manifest(const Manifest& manifest);
 // Refuses compressed and encrypted segments. Every error is kDamaged.
 StoreResult<Manifest> decode_manifest(std::span<const uint8_t> bytes);
+// Returns whether the error says that the plug-in has compressed or encrypted the segment, whose objects are intact.
+bool is_transformed(const StoreError& error);
 
 }  // namespace pelton::storage
