@@ -2,9 +2,11 @@ sources = files(
   'backup_format.cc',
   'index_download.cc',
   'manifest.cc',
+  'metadata_snapshot.cc',
   'object_names.cc',
   'remote_record.cc',
   'remote_segment.cc',
   'remote_segments.cc',
+  'transformed_segments.cc',
 )
 remote_uses += dependency('nlohmann_json')

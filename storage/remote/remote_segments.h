@@ -5,6 +5,7 @@
 // the next change, so keep a copy of the segment across a wait.
 #pragma once
 
+#include <algorithm>
 #include <compare>
 #include <cstdint>
 #include <map>
@@ -32,6 +33,8 @@ class RemoteSegments {
   // State kCopyStarted adds the segment. Of any other change only the id, state, broker id, event time and custom
   // metadata are used, and kDeleteFinished removes the segment. Returns false for a duplicate or an invalid transition.
   bool apply(const RemoteSegment& change);
+  // Restores deleted_end() from a snapshot, which lacks the deleted segments.
+  void raise_deleted_end(int64_t end) { deleted_end_ = std::max(deleted_end_, end); }
 
   // Returns the segment in any state, or null.
   [[nodiscard]] const RemoteSegment* find(Uuid id) const;

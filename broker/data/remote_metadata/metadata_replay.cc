@@ -7,10 +7,9 @@
 
 #include "broker/core/metadata/well_known.h"
 #include "broker/core/shard/broker_shard.h"
-#include "broker/data/produce/prepare.h"
+#include "broker/data/remote_metadata/metadata_batches.h"
 #include "broker/network/peer/leader_location.h"
 #include "broker/replica/partition/partition_set.h"
-#include "proto/records/batch.h"
 #include "reactor/base/duration.h"
 #include "storage/remote/remote_record.h"
 
@@ -19,6 +18,8 @@ namespace {
 
 // Rounds fail during every election, which is not worth a report.
 constexpr int64_t kReplayPatienceMs = 15'000;
+// It limits the wait for a snapshot, and is the pause after a failed update.
+constexpr int64_t kSnapshotPatienceMs = 15'000;
 // The shard replays the result of a read at once. This is about 200 records.
 constexpr int32_t kMetadataReadBytes = 32 << 10;
 
@@ -31,12 +32,17 @@ bool is_led_by_this_broker(const BrokerShard& here, const PartitionInfo& partiti
   return locate_leader(here, partition) == LeaderLocation::kThisBroker;
 }
 
+// It holds no reference to the shard, so a worker thread can use it.
+auto replica_test(const BrokerShard& here) {
+  return [shard = here.shard.id(), alone = !here.config.cluster.has_other_brokers(),
+          node = here.config.node_id](const PartitionInfo& partition) {
+    return partition.shard == shard && (alone || std::ranges::count(partition.replicas, node) > 0);
+  };
+}
+
 }  // namespace
 
-bool is_on_shard(const BrokerShard& here, const PartitionInfo& partition) {
-  return partition.shard == here.shard.id() &&
-         (!here.config.cluster.has_other_brokers() || std::ranges::count(partition.replicas, here.config.node_id) > 0);
-}
+bool is_on_shard(const BrokerShard& here, const PartitionInfo& partition) { return replica_test(here)(partition); }
 
 const storage::RemoteSegments* MetadataReplay::segments(ReplicaKey key) const {
   static const storage::RemoteSegments kNoSegments;
@@ -106,15 +112,18 @@ bool MetadataReplay::settle(ReplicaKey key, Entry& entry) {
   deleted_.erase(key);
   if (context_.catalog->find(key.topic_id) != nullptr) return is_current(key);
   if (entry.kept->segments.empty()) return true;
-  if (entry.unproven_since) {
-    // On a single node, every shard starts to change its partitions before any shard uses a new topic.
-    const BrokerShard& here = context_.here;
-    if (here.config.cluster.has_other_brokers() && !context_.freshness.covers(*entry.unproven_since)) return false;
-    if (here.partitions->is_changing() || here.catalog != context_.catalog) return false;
-    entry.unproven_since.reset();
-  }
+  if (!has_seen_creation(entry)) return false;
+  entry.unproven_since.reset();
   deleted_.insert(key);
   return true;
+}
+
+bool MetadataReplay::has_seen_creation(const Entry& entry) const {
+  if (!entry.unproven_since) return true;
+  // On a single node, every shard starts to change its partitions before any shard uses a new topic.
+  const BrokerShard& here = context_.here;
+  if (here.config.cluster.has_other_brokers() && !context_.freshness.covers(*entry.unproven_since)) return false;
+  return !here.partitions->is_changing() && here.catalog == context_.catalog;
 }
 
 uint64_t MetadataReplay::catch_up() {
@@ -129,7 +138,68 @@ void MetadataReplay::activate() {
 }
 
 void MetadataReplay::poll() {
+  // The disk of the snapshot may hang while the topic is readable.
+  if (round_ && context_.here.shard.loop().now_ns() >= round_->snapshot_deadline_ns) {
+    snapshot_attempts_ = 0;
+    round_.reset();
+  }
   if (started_ > 0 && !round_) begin_round();
+}
+
+void MetadataReplay::load_snapshot() {
+  --snapshot_attempts_;
+  round_->snapshot_deadline_ns = context_.here.shard.loop().now_ns() + ns_of_ms(kSnapshotPatienceMs);
+  auto wanted = [catalog = context_.catalog, is_own = replica_test(context_.here)](const auto& key) {
+    const PartitionInfo* replica = partition_in(*catalog, {key.first, key.second});
+    return replica == nullptr || is_own(*replica);
+  };
+  auto on_loaded = [this, round = std::weak_ptr(round_)](const ReplaySnapshots::SnapshotPtr& snapshot) {
+    if (round.expired() || context_.here.stopping) return;
+    if (!snapshot) return fail_round("its leader has not confirmed the local snapshot");
+    round_->snapshot_deadline_ns = UINT64_MAX;
+    snapshot_attempts_ = 0;
+    snapshot_due_offset_ = snapshot->due_offset();
+    if (snapshot->last_batch.next_offset > position_) adopt(*snapshot);
+    continue_round();
+  };
+  context_.snapshots.load({context_.catalog, context_.topic, &partition()}, wanted, on_loaded);
+}
+
+void MetadataReplay::adopt(storage::MetadataSnapshot& snapshot) {
+  position_ = snapshot.last_batch.next_offset;
+  for (const auto& [key, section] : snapshot.sections) find_or_add({key.first, key.second}, section.first_offset);
+  for (auto& [key, entry] : entries_) {
+    if (!entry.kept) continue;
+    // A partition without a section had no segments at the end of the snapshot.
+    const auto [at, omitted] = snapshot.sections.try_emplace({key.topic_id, key.index});
+    storage::MetadataSnapshot::Section& section = at->second;
+    if (entry.kept->next_offset >= (omitted ? position_ : section.next_offset)) continue;
+    unsettled_.insert(key);
+    deleted_.erase(key);
+    if (section.skipped_segments == 0) {
+      *entry.kept = {std::move(section.topic), std::move(section.segments), position_};
+    } else {  // The replica has arrived during the load.
+      entry.stage = Stage::kWanted;
+      entry.kept.reset();
+      repeat_ = true;
+    }
+  }
+}
+
+void MetadataReplay::update_snapshot() {
+  if (round_ || position_ < snapshot_due_offset_ || context_.here.shard.loop().now_ns() < snapshot_retry_ns_) return;
+  if (!context_.snapshots.reserve_update()) return;
+  ReplaySnapshots::Update update{{context_.catalog, context_.topic, &partition()}, position_};
+  for (const auto& [key, entry] : entries_) {
+    if (context_.catalog->find(key.topic_id) == nullptr && has_seen_creation(entry))
+      update.deleted.emplace_back(key.topic_id, key.index);
+  }
+  update.done = lifetime_.guard([this](std::optional<int64_t> due_offset) {
+    snapshot_due_offset_ = due_offset.value_or(snapshot_due_offset_);
+    if (!due_offset) snapshot_retry_ns_ = context_.here.shard.loop().now_ns() + ns_of_ms(kSnapshotPatienceMs);
+    context_.on_snapshot_updated();
+  });
+  context_.snapshots.update(std::move(update));
 }
 
 void MetadataReplay::begin_round() {
@@ -139,6 +209,7 @@ void MetadataReplay::begin_round() {
     entry.stage = Stage::kLoading;
     entry.kept = std::make_unique<Kept>();
     position_ = std::min(position_, entry.first_offset);
+    snapshot_attempts_ = kSnapshotAttempts;
   }
   ++started_;
   repeat_ = false;
@@ -148,7 +219,9 @@ void MetadataReplay::begin_round() {
 
 void MetadataReplay::list_offset(PartitionClient::Position position, Step next) {
   if (context_.here.stopping) return;
-  context_.source.list_offset(*context_.topic, partition(), {position, partition().leader_epoch}, continue_with(next));
+  context_.source.list_offset(*context_.topic, partition(),
+                              {.position = position, .leader_epoch = partition().leader_epoch, .wait_until_open = true},
+                              continue_with(next));
 }
 
 PartitionClient::Callback MetadataReplay::continue_with(Step next) {
@@ -169,42 +242,29 @@ void MetadataReplay::on_high_watermark(const PartitionClient::Outcome& outcome) 
     unsettled_.clear();
     deleted_.clear();
     completed_catalog_.reset();
+    snapshot_attempts_ = kSnapshotAttempts;
+    snapshot_due_offset_ = storage::kMinSnapshotRecords;
   }
   round_->end_offset = outcome.offset;
+  if (outcome.offset - position_ < storage::kMinSnapshotRecords) snapshot_attempts_ = 0;
+  if (snapshot_attempts_ > 0) return load_snapshot();
   continue_round();
 }
 
 void MetadataReplay::on_log_start(const PartitionClient::Outcome& outcome) {
   if (outcome.offset <= position_) return fail_round("its log has been truncated");
-  if (context_.here.config.remote.metadata_retention_ms < 0)
+  if (context_.topic->log_config.retention_ms < 0)
     report(fmt::format("has lost its records below offset {}, so remote segments may be unknown", outcome.offset));
   position_ = outcome.offset;
   continue_round();
 }
 
 void MetadataReplay::on_batches(const PartitionClient::Outcome& outcome) {
-  const int64_t before = position_;
-  for (Bytes rest = outcome.batches; rest.size() >= proto::kBatchHeaderSize;) {
-    const auto size = proto::peek_batch_size(rest);
-    if (!size || *size > rest.size()) break;
-    const auto batch = proto::validate(rest.first(*size), {.origin = proto::BatchOrigin::kLog});
-    if (!batch || !apply(*batch)) break;
-    position_ = std::max(position_, batch->next_offset());
-    rest = rest.subspan(*size);
-  }
-  if (position_ == before) return fail_round("the leader has sent no valid batch");
+  const auto last =
+      visit_metadata_records(outcome.batches, [this](int64_t offset, Bytes value) { apply(offset, value); });
+  if (!last || last->next_offset <= position_) return fail_round("the leader has sent no valid batch");
+  position_ = last->next_offset;
   continue_round();
-}
-
-bool MetadataReplay::apply(const proto::BatchView& batch) {
-  if (batch.control()) return true;
-  std::vector<uint8_t> plain;
-  const bool compressed = batch.codec() != proto::Codec::kNone;
-  if (compressed && !proto::decompress(batch.codec(), batch.records_bytes(), output_limit(batch.size()), plain))
-    return false;
-  proto::RecordIterator records(compressed ? Bytes(plain) : batch.records_bytes(), batch.count());
-  for (proto::RecordView record; records.next(record);) apply(batch.offset_of(record), record.value.value_or(Bytes()));
-  return records.status().has_value();
 }
 
 // Stopping at an invalid record would let one stray producer end tiering for good.
@@ -214,24 +274,30 @@ void MetadataReplay::apply(int64_t offset, Bytes value) {
   if (!*record) return;
   auto& [owner, segment] = **record;
   const ReplicaKey key{owner.topic_id, owner.index};
+  Entry* entry = find_or_add(key, offset);
+  if (entry == nullptr || !entry->kept || offset < entry->kept->next_offset) return;
+  entry->kept->next_offset = offset + 1;
+  entry->kept->topic = std::move(owner.topic);
+  if (entry->kept->segments.apply(segment)) unsettled_.insert(key);
+}
+
+MetadataReplay::Entry* MetadataReplay::find_or_add(ReplicaKey key, int64_t first_offset) {
   if (storage::remote_metadata_partition(key.topic_id, key.index, context_.used_partitions) != index_) {
-    return report(
+    report(
         "has a record that belongs in another partition; rlmm.config.remote.log.metadata.topic.num.partitions must be "
         "the number of partitions with which the topic was created");
+    return nullptr;
   }
   const auto [found, is_new] = entries_.try_emplace(key);
   Entry& entry = found->second;
-  if (is_new) {
-    entry.first_offset = offset;
-    if (context_.catalog->find(key.topic_id) == nullptr) entry.unproven_since = context_.freshness.now();
-    if (!needs(key, entry)) return;
+  if (!is_new) return &entry;
+  entry.first_offset = first_offset;
+  if (context_.catalog->find(key.topic_id) == nullptr) entry.unproven_since = context_.freshness.now();
+  if (needs(key, entry)) {
     entry.stage = Stage::kReady;
     entry.kept = std::make_unique<Kept>();
   }
-  if (!entry.kept || offset < entry.kept->next_offset) return;
-  entry.kept->next_offset = offset + 1;
-  entry.kept->topic = std::move(owner.topic);
-  if (entry.kept->segments.apply(segment)) unsettled_.insert(key);
+  return &entry;
 }
 
 void MetadataReplay::continue_round() {
@@ -244,6 +310,7 @@ void MetadataReplay::continue_round() {
   std::set<ReplicaKey> changed;
   for (ReplicaKey key : std::exchange(unsettled_, {}))
     (settle(key, entries_.at(key)) ? changed : unsettled_).insert(key);
+  update_snapshot();
   if (repeat_) begin_round();
   context_.on_round_ended(index_, changed);
 }

@@ -2,7 +2,8 @@
 //
 // It works in rounds. A round obtains the high watermark and replays up to it, so it sees everything that was committed
 // before it began. Of a partition that the shard does not need, only the offset of its first record is kept, and the
-// replay goes back there if that changes.
+// replay goes back there if that changes. At startup and when it goes back, it skips the records that a snapshot
+// covers.
 #pragma once
 
 #include <cstdint>
@@ -18,11 +19,8 @@
 #include "broker/core/metadata/replica_key.h"
 #include "broker/data/partition_client/partition_client.h"
 #include "broker/data/remote_metadata/catalog_freshness.h"
+#include "broker/data/remote_metadata/replay_snapshots.h"
 #include "storage/remote/remote_segments.h"
-
-namespace pelton::proto {
-class BatchView;
-}
 
 namespace pelton::broker {
 
@@ -33,6 +31,8 @@ class MetadataReplay {
     BrokerShard& here;
     PartitionClient& source;
     const CatalogFreshness& freshness;
+    ReplaySnapshots& snapshots;
+    std::function<void()> on_snapshot_updated;
     std::function<void(int32_t index, const std::set<ReplicaKey>& changed)> on_round_ended;
     std::function<void(const std::string& problem)> report;
     std::shared_ptr<const CatalogSnapshot> catalog;
@@ -53,6 +53,8 @@ class MetadataReplay {
   // The replay does nothing until this or catch_up() has been called.
   void activate();
   void poll();
+  // Starts an update of the snapshot if it is due and no other update is in progress.
+  void update_snapshot();
 
   // The catalog has changed or removed this partition.
   void on_partition_changed(ReplicaKey key);
@@ -60,6 +62,8 @@ class MetadataReplay {
   void on_topic_changed();
 
  private:
+  static constexpr int kSnapshotAttempts = 3;
+
   enum class Stage : uint8_t { kSkipped, kWanted, kLoading, kReady };
   struct Kept {
     std::string topic;
@@ -77,6 +81,7 @@ class MetadataReplay {
   struct Round {
     std::shared_ptr<const CatalogSnapshot> catalog;
     int64_t end_offset = 0;
+    uint64_t snapshot_deadline_ns = UINT64_MAX;  // It applies while the round waits for the snapshot.
   };
   using Step = void (MetadataReplay::*)(const PartitionClient::Outcome&);
 
@@ -86,6 +91,13 @@ class MetadataReplay {
   [[nodiscard]] bool needs(ReplicaKey key, Entry& entry) const;
   void review(ReplicaKey key, Entry& entry);
   [[nodiscard]] bool settle(ReplicaKey key, Entry& entry);
+  // Returns whether the catalog has seen the creation of the entry's topic, so that its absence means a deletion.
+  [[nodiscard]] bool has_seen_creation(const Entry& entry) const;
+  // Returns null if the records of the partition belong in another partition of the metadata topic.
+  Entry* find_or_add(ReplicaKey key, int64_t first_offset);
+
+  void load_snapshot();
+  void adopt(storage::MetadataSnapshot& snapshot);
 
   void begin_round();
   void list_offset(PartitionClient::Position position, Step next);
@@ -96,7 +108,6 @@ class MetadataReplay {
   void on_batches(const PartitionClient::Outcome& outcome);
   void continue_round();
   void fail_round(std::string_view reason);
-  [[nodiscard]] bool apply(const proto::BatchView& batch);
   void apply(int64_t offset, Bytes value);
   void report(std::string_view problem) const;
 
@@ -114,6 +125,10 @@ class MetadataReplay {
   bool repeat_ = false;
   std::shared_ptr<const CatalogSnapshot> completed_catalog_;  // It is null until the replay has reached the end.
   std::optional<uint64_t> failing_since_ns_;
+  int snapshot_attempts_ = kSnapshotAttempts;  // It is 0 unless a snapshot may be ahead of the position.
+  int64_t snapshot_due_offset_ = storage::kMinSnapshotRecords;
+  uint64_t snapshot_retry_ns_ = 0;
+  Lifetime lifetime_;
 };
 
 // Returns whether this shard has a replica of the partition.

@@ -30,15 +30,19 @@ int32_t count_used_partitions(const BrokerConfig& config, const TopicInfo& topic
 TopicRemoteMetadata::TopicRemoteMetadata(BrokerShard& here, PeerShard& peers,
                                          const Sharded<ControllerClient>& controllers,
                                          const Sharded<LocalLeader>& leaders, RemoteHealth& health,
-                                         const CatalogFreshness& freshness)
+                                         const CatalogFreshness& freshness, std::atomic<bool>& updating_snapshot)
     : here_(here),
       controllers_(controllers),
       source_(here, peers, leaders),
       producer_(here, peers, leaders),
-      context_{here, source_, freshness},
+      snapshots_(here, source_, updating_snapshot),
+      context_{here, source_, freshness, snapshots_},
       publisher_(context_, producer_,
                  [this](int32_t index) { return replays_[static_cast<size_t>(index)]->catch_up(); }) {
   context_.on_round_ended = [this](int32_t index, const auto& changed) { on_round_ended(index, changed); };
+  context_.on_snapshot_updated = [this] {
+    for (auto& replay : replays_) replay->update_snapshot();
+  };
   context_.report = [&health](const std::string& problem) { health.report_error(RemoteActivity::kMetadata, problem); };
 }
 

@@ -4,6 +4,7 @@
 // records at once, and polls for those of other brokers.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -23,7 +24,8 @@ class TopicRemoteMetadata final : public RemoteMetadata, public MetadataListener
  public:
   // `controllers` may be completed later, before the first catalog.
   TopicRemoteMetadata(BrokerShard& here, PeerShard& peers, const Sharded<ControllerClient>& controllers,
-                      const Sharded<LocalLeader>& leaders, RemoteHealth& health, const CatalogFreshness& freshness);
+                      const Sharded<LocalLeader>& leaders, RemoteHealth& health, const CatalogFreshness& freshness,
+                      std::atomic<bool>& updating_snapshot);
 
   [[nodiscard]] const storage::RemoteSegments* segments(ReplicaKey key) const override;
   [[nodiscard]] bool is_current(ReplicaKey key) const override;
@@ -46,6 +48,7 @@ class TopicRemoteMetadata final : public RemoteMetadata, public MetadataListener
   const Sharded<ControllerClient>& controllers_;
   PartitionClient source_;
   PartitionClient producer_;  // It has its own connections, so that a write which waits delays no read.
+  ReplaySnapshots snapshots_;
   MetadataReplay::Context context_;
   MetadataPublisher publisher_;
   std::vector<std::unique_ptr<MetadataReplay>> replays_;  // There is one for each partition of the metadata topic.

@@ -24,6 +24,7 @@ struct TieredStorage {
   RemoteBudgets budgets;
   std::atomic<uint64_t> in_contact_until_ns{UINT64_MAX};
   CatalogFreshness freshness;
+  std::atomic<bool> updating_snapshot{false};
 };
 
 Result<std::shared_ptr<TieredStorage>, std::string> open_tiered_storage(const RemoteConfig& config, size_t shards,
@@ -42,7 +43,8 @@ TieredShard::TieredShard(BrokerShard& here, PeerShard& peers, const Sharded<Cont
     : here_(here),
       shared_(shared),
       health_(here.shard.loop(), shared.in_contact_until_ns),
-      metadata_(std::make_unique<TopicRemoteMetadata>(here, peers, controllers, leaders, health_, shared.freshness)),
+      metadata_(std::make_unique<TopicRemoteMetadata>(here, peers, controllers, leaders, health_, shared.freshness,
+                                                      shared.updating_snapshot)),
       store_(shared.backend ? shared.backend->for_shard(here.shard) : shared.make_store(here.shard)) {
   here.metadata_listeners.push_back(metadata_.get());
   tier_.emplace(*store_, *metadata_, health_, shared.quotas, shared.budgets, here.config.remote.key_prefix);
