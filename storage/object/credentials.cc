@@ -6,7 +6,9 @@
 #include <chrono>
 #include <ctime>
 #include <string>
+#include <tuple>
 #include <utility>
+#include <vector>
 
 #include "reactor/base/trim.h"
 #include "reactor/tls/store_file.h"
@@ -19,17 +21,21 @@ StoreResult<std::string> request_credentials(const StoreSettings& settings, Stor
   const CredentialSettings& from = settings.credentials;
   HttpConnection connection(settings);
   HttpCall call;
+  // The other endpoints are local to this machine. A proxy would see their keys, or obtain those of its own host.
+  call.uses_proxy = from.source == CredentialSettings::Source::kWebIdentity;
+  std::vector<std::string> secrets = settings.proxy_secrets;
   auto send = [&](const char* method, const std::string& path) -> StoreResult<std::string> {
     call.method = method;
     call.url = from.endpoint + path;
     auto reply = connection.send(call, operation);
-    if (!reply || reply->status != 200) return std::unexpected(reply ? s3_error(*reply) : reply.error());
+    if (!reply || reply->status != 200) return std::unexpected(reply ? s3_error(*reply, secrets) : reply.error());
     return std::string(trim(reply->body));
   };
   if (from.source == CredentialSettings::Source::kInstanceMetadata) {
     call.headers = {{"x-aws-ec2-metadata-token-ttl-seconds", "300"}};
     auto session = send("PUT", "/latest/api/token");
     if (!session) return session;
+    secrets.push_back(*session);
     call.headers = {{"x-aws-ec2-metadata-token", *session}};
     const std::string roles = "/latest/meta-data/iam/security-credentials/";
     auto role = send("GET", roles);
@@ -39,6 +45,8 @@ StoreResult<std::string> request_credentials(const StoreSettings& settings, Stor
   StoreFile token = read_store_file(from.token_file);
   if (!token.error.empty())
     return store_failure(StoreError::Kind::kRefused, fmt::format("cannot read {}: {}", from.token_file, token.error));
+  secrets.push_back(from.token);
+  secrets.emplace_back(trim(token.bytes));
   if (from.source == CredentialSettings::Source::kContainer) {
     if (!from.token.empty()) call.headers["authorization"] = from.token;
     if (!token.bytes.empty()) call.headers["authorization"] = trim(token.bytes);
@@ -64,7 +72,7 @@ StoreResult<TemporaryCredentials> obtain_credentials(const StoreSettings& settin
 StoreResult<S3Credentials> CredentialCache::get(StoreOperation& operation) {
   using namespace std::chrono_literals;
   using std::chrono::milliseconds;
-  if (settings_.credentials.source == CredentialSettings::Source::kStatic) return settings_.credentials.keys;
+  if (settings_.credentials.source == CredentialSettings::Source::kStatic) return static_keys();
   std::unique_lock lock(mutex_);
   while (renewing_ && StoreClock::now() >= expires_at_) {
     if (auto wanted = operation.heartbeat(); !wanted) return std::unexpected(wanted.error());
@@ -94,10 +102,39 @@ StoreResult<S3Credentials> CredentialCache::get(StoreOperation& operation) {
   return keys_;
 }
 
-bool CredentialCache::discard(const S3Credentials& keys) {
+S3Credentials CredentialCache::static_keys() {
+  std::unique_lock lock(mutex_);
+  if (settings_.credentials.reload && !renewing_ && StoreClock::now() >= renew_at_) {
+    renewing_ = true;
+    lock.unlock();
+    std::ignore = reload();
+    lock.lock();
+    renewing_ = false;
+    renew_at_ = StoreClock::now() + std::chrono::seconds(10);
+  }
+  return keys_;
+}
+
+Result<S3Credentials, std::string> CredentialCache::reload() {
+  auto keys = settings_.credentials.reload();
   std::scoped_lock lock(mutex_);
-  if (keys.session_token == keys_.session_token) renew_at_ = expires_at_ = {};
-  return settings_.credentials.source != CredentialSettings::Source::kStatic;
+  if (keys) keys_ = *keys;
+  return keys;
+}
+
+void CredentialCache::review(const S3Credentials& keys, std::string_view code, StoreError& error) {
+  if (settings_.credentials.source != CredentialSettings::Source::kStatic) {
+    if (code != "ExpiredToken" && code != "InvalidToken" && code != "TokenRefreshRequired" &&
+        code != "InvalidAccessKeyId")
+      return;
+    std::scoped_lock lock(mutex_);
+    if (keys == keys_) renew_at_ = expires_at_ = {};
+    error.kind = StoreError::Kind::kUnavailable;
+  } else if (settings_.credentials.reload) {
+    const auto current = reload();
+    if (!current) error.message += "; the keys cannot be reloaded: " + current.error();
+    if (current && *current != keys) error.kind = StoreError::Kind::kUnavailable;
+  }
 }
 
 }  // namespace pelton::storage

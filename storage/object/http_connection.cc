@@ -4,6 +4,8 @@
 #include <cstddef>
 #include <utility>
 
+#include "storage/object/s3_responses.h"
+
 namespace pelton::storage {
 namespace {
 
@@ -12,6 +14,7 @@ constexpr size_t kMaxDocumentBytes = 8 << 20;  // A page of 1,000 keys of 1,024 
 HttpRequest http_request_for(const StoreSettings& settings, const HttpCall& call) {
   HttpRequest request;
   request.url = call.url;
+  if (call.uses_proxy) request.proxy = settings.proxy;
   request.max_bytes = kMaxDocumentBytes;
   request.stall_timeout = std::chrono::milliseconds(settings.stall_timeout_ms);
   request.trusted_file = settings.ca_file;
@@ -29,7 +32,7 @@ void copy_head(const pelton::HttpReply& from, HttpReply& to) {
   to.status = from.status;
   to.content_range = from.headers.at("content-range");
   to.bucket_region = from.headers.at("x-amz-bucket-region");
-  to.has_etag = !from.headers.at("etag").empty();
+  to.etag = from.headers.at("etag");
   to.delimited = !from.headers.at("content-length").empty() || !from.headers.at("transfer-encoding").empty();
 }
 
@@ -41,10 +44,10 @@ StoreResult<HttpReply> HttpConnection::send(const HttpCall& call, StoreOperation
   StoreResult<void> streamed;
   HttpRequest request = http_request_for(settings_, call);
   request.proceed = [&] { return operation.heartbeat().has_value(); };
-  if (call.sends_source) {
-    request.upload_bytes = operation.range.length;
+  if (call.source) {
+    request.upload_bytes = call.source->length;
     request.upload = [&](uint64_t position, MutableBytes into) {
-      streamed = operation.read_source(position, into);
+      streamed = operation.read_source(call.source->position + position, into);
       return streamed.has_value();
     };
   }
@@ -59,7 +62,11 @@ StoreResult<HttpReply> HttpConnection::send(const HttpCall& call, StoreOperation
 
   auto response = client_.send(request, operation.finished.get_token());
   if (!streamed) return std::unexpected(streamed.error());
-  if (!response) return store_failure(response.error().permanent ? kRefused : kUnavailable, response.error().message);
+  if (!response) {
+    return store_failure(response.error().permanent ? kRefused : kUnavailable,
+                         hide_secrets(response.error().message, settings_.proxy_secrets) +
+                             (request.proxy.empty() ? "" : " (through pelton.remote.proxy.url)"));
+  }
   copy_head(*response, reply);
   reply.body = std::move(response->body);
   reply.received += reply.body.size();

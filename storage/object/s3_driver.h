@@ -1,5 +1,5 @@
-// Stores objects in an S3 bucket. It uses only PutObject, GetObject, DeleteObject and ListObjectsV2, which compatible
-// services have in common. An operation makes up to 4 attempts.
+// Stores objects in an S3 bucket. It uses only PutObject, GetObject, DeleteObject, ListObjectsV2 and multipart uploads,
+// which compatible services have in common.
 #pragma once
 
 #include <memory>

@@ -8,7 +8,10 @@
 #include <ctime>
 #include <nlohmann/json.hpp>
 #include <pugixml.hpp>
+#include <sstream>
 #include <utility>
+
+#include "reactor/base/trim.h"
 
 namespace pelton::storage {
 namespace {
@@ -26,20 +29,61 @@ std::optional<uint64_t> parse_byte_count(std::string_view text) {
   return error == std::errc() && end == text.end() ? std::optional(count) : std::nullopt;
 }
 
-// Returns an element of an error document if it is a short word, which is safe to show.
-std::string error_word(std::string_view body, const char* name) {
+std::string xml_text(std::string_view body, const std::string& path) {
   pugi::xml_document document;
   if (!document.load_buffer(body.data(), body.size())) return {};
   pugi::xml_node wrapper = document.child("ErrorResponse");  // Only STS has this element.
-  std::string word = (wrapper.empty() ? document.root() : wrapper).child("Error").child_value(name);
+  return (wrapper.empty() ? document.root() : wrapper).first_element_by_path(path.c_str()).child_value();
+}
+
+// Returns an element of an error document if it is a short word, which is safe to show.
+std::string error_word(std::string_view body, const std::string& name) {
+  std::string word = xml_text(body, "Error/" + name);
   return word.size() <= 64 && uri_encode(word) == word ? word : "";
+}
+
+// Credential endpoints respond with JSON, and proxies with HTML or plain text. The other parts of an error document
+// quote the signed request, so they are never shown.
+std::string server_reason(std::string_view body) {
+  constexpr size_t kMaxErrorBytes = 64 << 10;
+  constexpr std::string_view kTitle = "<title>";
+  body = trim(body.substr(0, kMaxErrorBytes));
+  if (body.starts_with('{')) {
+    const auto json = nlohmann::json::parse(body, nullptr, false);
+    const auto member = json.find(json.contains("message") ? "message" : "Message");
+    return member != json.end() && member->is_string() ? member->get<std::string>() : "";
+  }
+  if (body.contains(kTitle)) {
+    body.remove_prefix(body.find(kTitle) + kTitle.size());
+    return std::string(body.substr(0, body.find('<')));
+  }
+  return body.contains('<') ? xml_text(body, "Error/Message") : std::string(body.substr(0, body.find('\n')));
 }
 
 }  // namespace
 
+std::string hide_secrets(std::string_view text, const std::vector<std::string>& secrets) {
+  constexpr size_t kMaxShownBytes = 600;
+  constexpr size_t kRevealingBytes = 12;
+  std::vector<std::string> forms = secrets;
+  for (const std::string& secret : secrets) forms.push_back(uri_encode(secret));
+  std::string shown;
+  size_t hidden_end = 0;
+  for (size_t at = 0; at < std::min(text.size(), kMaxShownBytes); ++at) {
+    const bool continues = at < hidden_end;
+    for (const std::string& form : forms) {
+      const size_t size = std::min(form.size(), kRevealingBytes);
+      if (at + size <= text.size() && form.contains(text.substr(at, size)))
+        hidden_end = std::max(hidden_end, at + size);
+    }
+    if (!continues) shown += at < hidden_end ? std::string_view("[hidden]") : text.substr(at, 1);
+  }
+  return shown;
+}
+
 std::string s3_error_code(std::string_view body) { return error_word(body, "Code"); }
 
-StoreError s3_error(const HttpReply& reply) {
+StoreError s3_error(const HttpReply& reply, const std::vector<std::string>& secrets) {
   using enum StoreError::Kind;
   // InvalidIdentityToken can be temporary, and the next attempt reads the token file again.
   constexpr std::array kTransientCodes = {
@@ -48,10 +92,12 @@ StoreError s3_error(const HttpReply& reply) {
   std::string code = s3_error_code(reply.body);
   long status = reply.status;
   std::string message = fmt::format("HTTP status {}{}{}", status, code.empty() ? "" : " ", code);
+  if (std::string reason = hide_secrets(trim(server_reason(reply.body)), secrets); !reason.empty())
+    message += fmt::format(" ({})", reason);
   // Any other 404 is about the bucket or comes from a proxy, and says nothing about the object.
   if (status == 404 && code == "NoSuchKey") return {kNotFound, "no such object"};
   if (status == 416) return {kDamaged, "the object is shorter than expected"};
-  if ((status >= 500 && status != 501) || status == 408 || status == 429 ||
+  if (reply.succeeded() || (status >= 500 && status != 501) || status == 408 || status == 429 ||
       std::ranges::count(kTransientCodes, code) > 0)
     return {kUnavailable, message};
   std::string region = reply.bucket_region.empty() ? error_word(reply.body, "Region") : reply.bucket_region;
@@ -59,6 +105,7 @@ StoreError s3_error(const HttpReply& reply) {
   if (code == "AuthorizationHeaderMalformed") message += "; check rsm.config.storage.s3.region";
   if (code == "SignatureDoesNotMatch") message += "; check the secret access key";
   if (status / 100 == 3) message += "; redirects are not followed, so check the endpoint and the region";
+  if (status == 407) message += "; check the user and password in pelton.remote.proxy.url";
   if (code == "RequestTimeTooSkewed") message += "; correct the clock of this machine";
   return {kRefused, message};
 }
@@ -97,6 +144,31 @@ std::optional<ObjectPage> parse_object_page(std::string_view body, std::string_v
   return page;
 }
 
+std::string parse_upload_id(std::string_view body) {
+  constexpr size_t kMaxIdBytes = 2'048;
+  std::string id = xml_text(body, "InitiateMultipartUploadResult/UploadId");
+  return id.size() <= kMaxIdBytes ? id : "";
+}
+
+std::string completion_document(const std::vector<std::string>& etags) {
+  pugi::xml_document document;
+  pugi::xml_node root = document.append_child("CompleteMultipartUpload");
+  root.append_attribute("xmlns") = "http://s3.amazonaws.com/doc/2006-03-01/";
+  for (size_t i = 0; i < etags.size(); ++i) {
+    pugi::xml_node part = root.append_child("Part");
+    part.append_child("PartNumber").text() = i + 1;
+    part.append_child("ETag").text() = etags[i].c_str();
+  }
+  std::ostringstream text;
+  root.print(text, "", pugi::format_raw);
+  return text.str();
+}
+
+bool confirms_completion(std::string_view body) {
+  pugi::xml_document document;
+  return document.load_buffer(body.data(), body.size()) && !document.child("CompleteMultipartUploadResult").empty();
+}
+
 std::optional<TemporaryCredentials> parse_temporary_credentials(std::string_view body) {
   pugi::xml_document document;
   pugi::xml_node xml;
@@ -109,7 +181,7 @@ std::optional<TemporaryCredentials> parse_temporary_credentials(std::string_view
   };
   S3Credentials keys{field("AccessKeyId"), field("SecretAccessKey"), field(xml.empty() ? "Token" : "SessionToken")};
   auto expires_ms = parse_utc_ms(field("Expiration"));
-  if (keys.access_key.empty() || keys.secret_key.empty() || !expires_ms) return std::nullopt;
+  if (!keys.complete() || !expires_ms) return std::nullopt;
   return TemporaryCredentials{std::move(keys), *expires_ms};
 }
 

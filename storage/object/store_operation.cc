@@ -31,7 +31,8 @@ StoreResult<void> StoreOperation::write_target(uint64_t position, Bytes data) {
 
 StoreResult<void> StoreOperation::heartbeat() {
   last_heartbeat = StoreClock::now();
-  if (finished.stop_requested()) return store_failure(StoreError::Kind::kUnavailable, "the operation was abandoned");
+  if (finished.stop_requested() || last_heartbeat.load() > deadline)
+    return store_failure(StoreError::Kind::kUnavailable, "the operation was abandoned");
   return {};
 }
 
@@ -41,7 +42,7 @@ void StoreOperation::finish(StoreResult<StoreOutput> result) {
     constexpr std::array kVerbs = {"write", "read", "read", "delete", "list"};
     std::string& message = result.error().message;
     message = printable(fmt::format("cannot {} '{}': {}", kVerbs[std::to_underlying(type)], key.substr(0, 512),
-                                    message.substr(0, 512)));
+                                    message.substr(0, 1024)));
   }
   done(std::move(result));
 }

@@ -65,6 +65,7 @@ struct StoreOperation {
   std::vector<uint8_t> source;
   bool uses_file = false;  // The source or the target is `file`, which is a duplicate of the caller's descriptor.
   StoreFd file;
+  StoreClock::time_point deadline = StoreClock::time_point::max();  // The operation counts as abandoned afterwards.
   std::move_only_function<void(StoreResult<StoreOutput>)> done;
 
   StoreOutput output;  // Only the thread that runs the operation uses it.

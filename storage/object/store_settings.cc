@@ -3,12 +3,15 @@
 #include <fmt/format.h>
 #include <strings.h>
 
+#include <algorithm>
 #include <charconv>
 #include <initializer_list>
 #include <utility>
 
+#include "reactor/base/base64.h"
 #include "reactor/base/java_values.h"
 #include "reactor/base/trim.h"
+#include "storage/object/credential_files.h"
 #include "storage/object/s3_signer.h"
 #include "storage/object/store_operation.h"
 
@@ -39,6 +42,18 @@ bool has_valid_port(std::string_view host) {
   return std::from_chars(host.begin(), host.end(), port).ptr == host.end() && port != 0;
 }
 
+std::string uri_decode(std::string_view text) {
+  std::string decoded;
+  while (!text.empty()) {
+    uint8_t byte = 0;
+    const bool escaped = text.front() == '%' && text.size() >= 3 &&
+                         std::from_chars(text.begin() + 1, text.begin() + 3, byte, 16).ptr == text.begin() + 3;
+    decoded += escaped ? static_cast<char>(byte) : text.front();
+    text.remove_prefix(escaped ? 3 : 1);
+  }
+  return decoded;
+}
+
 // Keys are named without kStoreKeyPrefix here. The first error is kept.
 class StoreSettingsParser {
  public:
@@ -50,19 +65,25 @@ class StoreSettingsParser {
     read_location();
     if (settings_.root.empty()) {
       read_endpoint();
+      read_proxy();
       read_credentials();
     }
-    std::string timeout = text_in(properties_, "pelton.remote.stall.timeout.ms");
-    if (auto ms = parse_java_long(timeout))
+    read_upload_options();
+    if (auto ms = parse_java_long(text("pelton.remote.stall.timeout.ms")))
       settings_.stall_timeout_ms = static_cast<decltype(settings_.stall_timeout_ms)>(*ms);
     if (!error_.empty()) return std::unexpected(error_);
     return std::move(settings_);
   }
 
  private:
-  [[nodiscard]] std::string text(std::string_view key) const {
-    return text_in(properties_, fmt::format("{}{}", kStoreKeyPrefix, key));
+  static constexpr std::string_view kProviderKey = "storage.aws.credentials.provider.class";
+  static constexpr std::string_view kAccessKey = "storage.aws.access.key.id";
+  static constexpr std::string_view kFileKey = "storage.aws.credentials.file";
+
+  static std::string full_name(std::string_view key) {
+    return fmt::format("{}{}", key.starts_with("pelton.") ? "" : kStoreKeyPrefix, key);
   }
+  [[nodiscard]] std::string text(std::string_view key) const { return text_in(properties_, full_name(key)); }
   [[nodiscard]] bool is(std::string_view key, const char* value) const {
     return ::strcasecmp(text(key).c_str(), value) == 0;
   }
@@ -73,19 +94,17 @@ class StoreSettingsParser {
   }
 
   void require(bool holds, std::string_view key, std::string_view why) {
-    if (!holds && error_.empty()) error_ = fmt::format("{}{} {}", kStoreKeyPrefix, key, why);
+    if (!holds && error_.empty()) error_ = fmt::format("{} {}", full_name(key), why);
   }
 
   void refuse_unsupported() {
     constexpr std::string_view kWhy = "is not supported: Pelton reads and writes only unchanged segments";
     for (const char* key : {"compression.enabled", "encryption.enabled"}) require(!is(key, "true"), key, kWhy);
     require(text("segment.format").empty() || is("segment.format", "kafka"), "segment.format", kWhy);
-    require(text("storage.aws.credentials.file").empty(), "storage.aws.credentials.file",
-            "is not supported; use a configuration provider to read the keys from a file");
     for (const auto& [name, value] : properties_) {
       if (!name.starts_with("rsm.config.storage.") || !(name.contains(".sse") || name.contains("encryption"))) continue;
       require(value.empty(), name.substr(kStoreKeyPrefix.size()),
-              "is not supported; set the default encryption of the bucket instead");
+              "is not supported; set pelton.remote.sse.algorithm instead");
     }
   }
 
@@ -94,7 +113,8 @@ class StoreSettingsParser {
     bool is_directory = backend == "io.aiven.kafka.tieredstorage.storage.filesystem.FileSystemStorage";
     bool is_s3 = backend == "io.aiven.kafka.tieredstorage.storage.s3.S3Storage";
     require(backend.empty() || is_directory || is_s3, "storage.backend.class",
-            "must be unset, or the full name of the plug-in's S3Storage or FileSystemStorage");
+            "must be unset, or the full name of the plug-in's S3Storage or FileSystemStorage; Azure is not supported, "
+            "and Google Cloud Storage only through its S3 API");
     if (!is_s3) settings_.root = text("storage.root");
     if (!is_directory) settings_.bucket = text("storage.s3.bucket.name");
     require(settings_.root.empty() != settings_.bucket.empty(), "storage.s3.bucket.name",
@@ -143,24 +163,110 @@ class StoreSettingsParser {
     settings_.storage_class = text("storage.s3.storage.class");
     require(settings_.storage_class != "GLACIER" && settings_.storage_class != "DEEP_ARCHIVE",
             "storage.s3.storage.class", "must be a class whose objects can be read without a restore");
-    settings_.ca_file = first_text({text_in(properties_, "pelton.remote.ca.location"), variable("AWS_CA_BUNDLE")});
+    settings_.ca_file = first_text({text("pelton.remote.ca.location"), variable("AWS_CA_BUNDLE")});
     settings_.verify_certificate = !is("storage.aws.certificate.check.enabled", "false");
+  }
+
+  void read_upload_options() {
+    constexpr std::string_view kAlgorithmKey = "pelton.remote.sse.algorithm";
+    constexpr std::string_view kKmsKey = "pelton.remote.sse.kms.key.id";
+    settings_.encryption = text(kAlgorithmKey);
+    settings_.kms_key = text(kKmsKey);
+    const bool uses_kms = settings_.encryption == "aws:kms" || settings_.encryption == "aws:kms:dsse";
+    require(settings_.encryption.empty() || settings_.encryption == "AES256" || uses_kms, kAlgorithmKey,
+            "must be AES256, aws:kms or aws:kms:dsse");
+    require(settings_.encryption.empty() || settings_.root.empty(), kAlgorithmKey,
+            "needs a bucket; for a directory, encrypt its file system instead");
+    require(settings_.kms_key.empty() || uses_kms, kKmsKey, "needs pelton.remote.sse.algorithm=aws:kms");
+    if (auto bytes = parse_java_long(text("storage.s3.multipart.upload.part.size")))
+      settings_.part_bytes = std::max(static_cast<uint64_t>(*bytes), kMinPartBytes);
+  }
+
+  void read_proxy() {
+    constexpr std::string_view kKey = "pelton.remote.proxy.url";
+    settings_.proxy = without_last_slash(text(kKey));
+    const std::string& url = settings_.proxy;
+    if (url.empty()) return;
+    const std::string scheme = url.substr(0, url.find("://"));
+    const std::string authority = url.substr(std::min(scheme.size() + 3, url.size()));
+    const std::string host = authority.substr(authority.rfind('@') + 1);
+    const std::string login = authority.contains('@') ? authority.substr(0, authority.rfind('@')) : "";
+    require((scheme == "http" || scheme == "https" || scheme == "socks5" || scheme == "socks5h") &&
+                host.contains(':') && uri_encode(host, ":[]") == host && has_valid_port(host) &&
+                uri_encode(login, "%:!$&'()*+,;=") == login,
+            kKey,
+            "must have the form scheme://[user:password@]host:port, with http, https, socks5 or socks5h and a "
+            "percent-encoded password");
+    const std::string password = login.substr(login.find(':') + 1);
+    settings_.proxy_secrets = {password, uri_decode(password), encode_base64(uri_decode(login))};
+  }
+
+  [[nodiscard]] std::string provider() const {
+    std::string name = text(kProviderKey);
+    return name.substr(name.rfind('.') + 1);
+  }
+  [[nodiscard]] bool allows(std::string_view name) const {
+    return provider().empty() || provider() == "DefaultCredentialsProvider" || provider() == name;
+  }
+  [[nodiscard]] bool offers(std::string_view name, std::string_view needed) const {
+    return allows(name) && !variable(needed).empty();
+  }
+
+  // Returns why the file has no keys, or an empty text.
+  std::string use_file(decltype(CredentialSettings::reload) read) {
+    auto keys = read();
+    if (!keys) return keys.error();
+    settings_.credentials.keys = std::move(*keys);
+    settings_.credentials.reload = std::move(read);
+    return {};
+  }
+
+  void use_container(std::string url) {
+    CredentialSettings& result = settings_.credentials;
+    result.source = CredentialSettings::Source::kContainer;
+    result.endpoint = std::move(url);
+    result.token_file = variable("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE");
+    if (result.token_file.empty()) result.token = variable("AWS_CONTAINER_AUTHORIZATION_TOKEN");
+  }
+
+  // Returns whether the shared credentials file applies. A file or profile that was chosen by name must have keys.
+  bool try_shared_file() {
+    constexpr std::string_view kProvider = "ProfileCredentialsProvider";
+    const std::string home = variable("HOME");
+    std::string path = variable("AWS_SHARED_CREDENTIALS_FILE");
+    const bool chosen = !path.empty() || !variable("AWS_PROFILE").empty() || provider() == kProvider;
+    if (path.empty()) path = "~/.aws/credentials";
+    if (!allows(kProvider) || (path.starts_with("~/") && home.empty())) return false;
+    if (path.starts_with("~/")) path.replace(0, 1, home);
+    const std::string problem = use_file([path, profile = first_text({variable("AWS_PROFILE"), "default"})] {
+      return read_shared_credentials(path, profile);
+    });
+    require(problem.empty() || !chosen, kAccessKey,
+            "is not set, and the shared credentials file is unusable: " + problem);
+    return problem.empty() || chosen;
+  }
+
+  void try_task_role() {
+    constexpr std::string_view kVariable = "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI";
+    if (!offers("ContainerCredentialsProvider", kVariable))
+      return require(provider().empty(), kProviderKey,
+                     "names a provider that is not supported, or whose variables are not set");
+    // Without the slash, the variable could change the host.
+    require(variable(kVariable).starts_with('/'), kAccessKey,
+            fmt::format("is not set, and {} must start with '/'", kVariable));
+    use_container("http://169.254.170.2" + variable(kVariable));
   }
 
   void read_credentials() {
     using enum CredentialSettings::Source;
-    constexpr std::string_view kProviderKey = "storage.aws.credentials.provider.class";
-    constexpr std::string_view kAccessKey = "storage.aws.access.key.id";
-    std::string provider = text(kProviderKey);
-    provider.erase(0, provider.rfind('.') + 1);
-    auto offers = [&](std::string_view name, std::string_view needed) {
-      bool allowed = provider.empty() || provider == "DefaultCredentialsProvider" || provider == name;
-      return allowed && !variable(needed).empty();
-    };
     CredentialSettings& result = settings_.credentials;
     result.keys = {text(kAccessKey), text("storage.aws.secret.access.key"), text("storage.aws.session.token")};
     if (!result.keys.access_key.empty() || !result.keys.secret_key.empty()) {
-      require(provider.empty(), kProviderKey, "cannot be combined with static keys");
+      for (auto key : {kProviderKey, kFileKey}) require(text(key).empty(), key, "cannot be combined with static keys");
+    } else if (!text(kFileKey).empty()) {
+      require(provider().empty(), kProviderKey, "cannot be combined with a credentials file");
+      const std::string problem = use_file([path = text(kFileKey)] { return read_credential_properties(path); });
+      require(problem.empty(), kFileKey, "is unusable: " + problem);
     } else if (offers("EnvironmentVariableCredentialsProvider", "AWS_ACCESS_KEY_ID")) {
       result.keys = {variable("AWS_ACCESS_KEY_ID"), variable("AWS_SECRET_ACCESS_KEY"), variable("AWS_SESSION_TOKEN")};
     } else if (offers("WebIdentityTokenFileCredentialsProvider", "AWS_WEB_IDENTITY_TOKEN_FILE")) {
@@ -172,19 +278,17 @@ class StoreSettingsParser {
       result.session_name = first_text({variable("AWS_ROLE_SESSION_NAME"), "pelton"});
       require(!result.role_arn.empty(), kAccessKey, "is not set, and AWS_WEB_IDENTITY_TOKEN_FILE needs AWS_ROLE_ARN");
     } else if (offers("ContainerCredentialsProvider", "AWS_CONTAINER_CREDENTIALS_FULL_URI")) {
-      result.source = kContainer;
-      result.endpoint = variable("AWS_CONTAINER_CREDENTIALS_FULL_URI");
-      result.token_file = variable("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE");
-      if (result.token_file.empty()) result.token = variable("AWS_CONTAINER_AUTHORIZATION_TOKEN");
-    } else if (provider == "InstanceProfileCredentialsProvider") {
+      use_container(variable("AWS_CONTAINER_CREDENTIALS_FULL_URI"));
+    } else if (provider() == "InstanceProfileCredentialsProvider") {
       result.source = kInstanceMetadata;
       result.endpoint =
           without_last_slash(first_text({variable("AWS_EC2_METADATA_SERVICE_ENDPOINT"), "http://169.254.169.254"}));
-    } else {
-      require(provider.empty(), kProviderKey, "names a provider that is not supported, or whose variables are not set");
+    } else if (!try_shared_file()) {
+      try_task_role();
     }
-    require(result.source != kStatic || !(result.keys.access_key.empty() || result.keys.secret_key.empty()), kAccessKey,
-            "and rsm.config.storage.aws.secret.access.key must be set, unless the AWS_* variables provide credentials; "
+    require(result.source != kStatic || result.keys.complete(), kAccessKey,
+            "and rsm.config.storage.aws.secret.access.key must be set, unless the AWS_* variables or "
+            "~/.aws/credentials provide credentials; "
             "to use instance metadata, set rsm.config.storage.aws.credentials.provider.class to "
             "InstanceProfileCredentialsProvider");
   }

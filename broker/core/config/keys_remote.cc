@@ -108,6 +108,14 @@ constexpr BrokerKey kRemoteTable[] = {
     acts("pelton.remote.cache.dir", any(kString), kNull, kLow, kReadOnly,
          "Directory for downloaded records. The default is a log directory.",
          [](B& config, const ConfigValue& value) { config.remote.cache_dir = value.text; }),
+    acts("pelton.remote.proxy.url", any(kPassword), kNull, kLow, kReadOnly,
+         "Proxy for S3 and STS, as scheme://[user:password@]host:port. The schemes are http, https, socks5 and "
+         "socks5h."),
+    acts("pelton.remote.sse.algorithm", any(kString), kNull, kLow, kReadOnly,
+         "Server-side encryption of uploaded objects: AES256, aws:kms or aws:kms:dsse. The default is that of the "
+         "bucket."),
+    acts("pelton.remote.sse.kms.key.id", any(kString), kNull, kLow, kReadOnly,
+         "KMS key for server-side encryption."),
     acts("pelton.remote.stall.timeout.ms", between(kInt, 500, 3'600'000), "30000", kLow, kReadOnly,
          "Time without progress after which a request to the object store fails."),
 
@@ -122,7 +130,8 @@ constexpr BrokerKey kRemoteTable[] = {
                   "Replication factor of the remote metadata topic. A single node uses 1.",
                   remote_setting<&RemoteConfig::metadata_replication_factor>)),
     internal(acts("rlmm.config.remote.log.metadata.topic.retention.ms", at_least(kLong, -1), "-1", kLow, kReadOnly,
-                  "retention.ms of the remote metadata topic. Remote segments that are older than this are lost.",
+                  "Retention of the remote metadata topic, unless its own retention.ms is longer. Remote segments "
+                  "that are older than both are lost.",
                   remote_setting<&RemoteConfig::metadata_retention_ms>)),
     internal(acts("rsm.config.chunk.size", between(kInt, 1, 1'073'741'823), "4194304", kLow, kReadOnly,
                   "Size of the ranges in which Apache Kafka's plug-in reads the uploaded segments.",
@@ -130,14 +139,16 @@ constexpr BrokerKey kRemoteTable[] = {
     internal(acts("rsm.config.compression.enabled", any(kBoolean), "false", kLow, kReadOnly,
                   "Must be false.")),
     internal(acts("rsm.config.encryption.enabled", any(kBoolean), "false", kLow, kReadOnly,
-                  "Must be false. Use the bucket's default encryption instead.")),
+                  "Must be false. Use pelton.remote.sse.algorithm instead.")),
     internal(acts("rsm.config.key.prefix", any(kString), "", kLow, kReadOnly,
                   "Text with which every object key starts. Each cluster needs its own prefix or bucket.")),
     internal(acts("rsm.config.storage.aws.access.key.id", any(kPassword), kNull, kLow, kReadOnly,
-                  "Static access key. Without it, credentials come from AWS_ACCESS_KEY_ID, "
-                  "AWS_WEB_IDENTITY_TOKEN_FILE or AWS_CONTAINER_CREDENTIALS_FULL_URI, in this order.")),
+                  "Static access key. It overrides the other sources of credentials, and a change in its file needs "
+                  "no restart.")),
     internal(acts("rsm.config.storage.aws.certificate.check.enabled", any(kBoolean), "true", kLow, kReadOnly,
                   "Whether the certificate of the S3 endpoint is verified.")),
+    internal(acts("rsm.config.storage.aws.credentials.file", any(kString), kNull, kLow, kReadOnly,
+                  "Properties file with aws.access.key.id, aws.secret.access.key and optionally aws.session.token.")),
     internal(acts("rsm.config.storage.aws.credentials.provider.class", any(kString), kNull, kLow, kReadOnly,
                   "Selects one source of credentials by the name of the AWS SDK's class. Only "
                   "InstanceProfileCredentialsProvider uses instance metadata.")),
@@ -155,6 +166,9 @@ constexpr BrokerKey kRemoteTable[] = {
     internal(acts("rsm.config.storage.s3.endpoint.url", any(kString), kNull, kLow, kReadOnly,
                   "URL of an S3-compatible service. The default is AWS_ENDPOINT_URL_S3, AWS_ENDPOINT_URL, and then "
                   "Amazon S3.")),
+    internal(acts("rsm.config.storage.s3.multipart.upload.part.size", at_least(kInt, 5'242'880), kNull, kLow, kReadOnly,
+                  "Larger objects are uploaded in parts of this size. By default, parts are used only after the store "
+                  "has refused the size of a request.")),
     internal(acts("rsm.config.storage.s3.path.style.access.enabled", any(kBoolean), kNull, kLow, kReadOnly,
                   "Whether the bucket is in the URL's path instead of its host name. The default is true with a "
                   "custom endpoint.")),

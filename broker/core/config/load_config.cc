@@ -101,7 +101,7 @@ class Loader {
       clamp_replication();
       check_single_node(merged_.settings, config_, findings_);
     }
-    configure_remote(merged_.settings, sources_.environment, config_, findings_);
+    configure_remote(merged_.settings, sources_, config_, findings_);
     check_unsupported();
     apply_java_options(read_java_options(sources_.environment, findings_), config_, findings_);
     check_listener_prefixes();

@@ -8,7 +8,9 @@
 #include <utility>
 
 #include "broker/core/config/keys.h"
+#include "broker/core/config/providers.h"
 #include "broker/core/config/topic_keys.h"
+#include "reactor/tls/store_file.h"
 #include "storage/object/store_settings.h"
 
 namespace pelton::broker {
@@ -27,6 +29,39 @@ void check_remote_plugins(const Settings& settings, ConfigFindings& findings) {
   }
 }
 
+constexpr std::string_view kStoreAccessKey = "rsm.config.storage.aws.access.key.id";
+
+std::string setting_text(const Settings& settings, std::string_view key) {
+  const Setting* setting = find_setting(settings, key);
+  return setting == nullptr ? "" : std::string(trimmed(setting->value));
+}
+
+std::string store_address(const Settings& settings) {
+  return setting_text(settings, "rsm.config.storage.s3.endpoint.url") + "/" +
+         setting_text(settings, "rsm.config.storage.s3.bucket.name");
+}
+
+// Reads the properties file and the files of its providers again. It runs on a thread of the store.
+Result<storage::S3Credentials, std::string> reload_static_keys(ConfigSources sources, const std::string& address) {
+  if (!sources.file_name.empty()) {
+    StoreFile file = read_store_file(sources.file_name);
+    if (!file.error.empty()) return std::unexpected(fmt::format("{}: {}", sources.file_name, file.error));
+    sources.file_text = std::move(file.bytes);
+  }
+  ConfigFindings findings;
+  Settings settings = merge_settings(sources, findings).settings;
+  std::erase_if(settings, [](const auto& entry) {
+    return !entry.first.starts_with("rsm.config.storage.") && !entry.first.starts_with("config.providers");
+  });
+  const bool resolved = resolve_providers(settings, sources.environment, findings);
+  storage::S3Credentials keys{setting_text(settings, kStoreAccessKey),
+                              setting_text(settings, "rsm.config.storage.aws.secret.access.key"),
+                              setting_text(settings, "rsm.config.storage.aws.session.token")};
+  if (!resolved || !keys.complete()) return std::unexpected("the configuration no longer has them; run --check-config");
+  if (store_address(settings) != address) return std::unexpected("they belong to another store, which needs a restart");
+  return keys;
+}
+
 // `unit` is "ms" or "bytes". A negative limit is no limit.
 Result<void, std::string> check_tier_limits(std::string_view unit, int64_t total, int64_t local, int64_t lag,
                                             bool copy_disabled) {
@@ -43,7 +78,7 @@ Result<void, std::string> check_tier_limits(std::string_view unit, int64_t total
 
 }  // namespace
 
-void configure_remote(const Settings& settings, const std::vector<std::string>& environment, BrokerConfig& config,
+void configure_remote(const Settings& settings, const ConfigSources& sources, BrokerConfig& config,
                       ConfigFindings& findings) {
   RemoteConfig& remote = config.remote;
   if (!remote.enabled) return;
@@ -52,10 +87,15 @@ void configure_remote(const Settings& settings, const std::vector<std::string>& 
   remote.metadata_min_isr = std::min(remote.metadata_min_isr, remote.metadata_replication_factor);
   check_remote_plugins(settings, findings);
   storage::SettingTexts variables;
-  for (const std::string& variable : environment)
+  for (const std::string& variable : sources.environment)
     variables.emplace(variable.substr(0, variable.find('=')), variable.substr(variable.find('=') + 1));
   auto store = storage::parse_store_settings(config.layers.from_files, variables);
   if (store) {
+    if (!setting_text(settings, kStoreAccessKey).empty()) {
+      store->credentials.reload = [sources, address = store_address(settings)] {
+        return reload_static_keys(sources, address);
+      };
+    }
     remote.key_prefix = store->key_prefix;
     remote.store = std::make_shared<storage::StoreSettings>(std::move(*store));
     return;

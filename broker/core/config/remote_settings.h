@@ -17,7 +17,7 @@ inline bool is_remote_plugin_key(std::string_view key) {
 }
 
 // Completes config.remote if tiered storage is enabled. The single keys must have been applied.
-void configure_remote(const Settings& settings, const std::vector<std::string>& environment, BrokerConfig& config,
+void configure_remote(const Settings& settings, const ConfigSources& sources, BrokerConfig& config,
                       ConfigFindings& findings);
 
 // Applies Apache Kafka's rules to a change of a topic's overrides, which check_topic_overrides() has accepted.
