@@ -21,6 +21,47 @@ TopicDescription description_of(const detail::TopicReply& topic) {
           detail::partitions_of(topic)};
 }
 
+// Every broker of a KRaft cluster forwards CreateTopics and DeleteTopics to the controller.
+Error send_create_topic(detail::AdminCore& core, const NewTopic& topic, bool validate_only) {
+  using Request = proto::CreateTopicsRequest;
+  if (Error error = detail::check_name("topic name", topic.name)) return error;
+  std::vector<Request::CreatableTopicConfig> configs;
+  for (const auto& [name, value] : topic.configs) {
+    if (Error error = detail::check_name("configuration name", name)) return error;
+    if (value.size() > INT16_MAX) return {ErrorCode::kInvalidArgument, "the value of " + name + " is too long"};
+    configs.push_back({name, value});
+  }
+  return core.change_or_validate(validate_only, [&](detail::Call& call) {
+    auto write = [&](int16_t, auto send) {
+      Request::CreatableTopic entry{topic.name, topic.partitions, topic.replication_factor, {}, configs};
+      send(Request{.topics = {&entry, 1}, .timeout_ms = call.remaining_ms(), .validate_only = validate_only});
+    };
+    auto read = [&](const proto::CreateTopicsResponse& reply, int16_t) {
+      if (Error error = detail::only_result_error(reply.topics, "CreateTopics", "creating topic " + topic.name)) {
+        call.fail(error);
+      }
+    };
+    call.request<Request, proto::CreateTopicsResponse>(detail::kAnyBroker, Request::kMaxVersion, write, read);
+  });
+}
+
+Error send_create_partitions(detail::AdminCore& core, const std::string& topic, int32_t total, bool validate_only) {
+  using Request = proto::CreatePartitionsRequest;
+  if (Error error = detail::check_name("topic name", topic)) return error;
+  return core.change_or_validate(validate_only, [&](detail::Call& call) {
+    auto write = [&](int16_t, auto send) {
+      Request::CreatePartitionsTopic entry{topic, total, std::nullopt};
+      send(Request{.topics = {&entry, 1}, .timeout_ms = call.remaining_ms(), .validate_only = validate_only});
+    };
+    auto read = [&](const proto::CreatePartitionsResponse& reply, int16_t) {
+      if (Error error = detail::only_result_error(reply.results, "CreatePartitions", "adding partitions to " + topic)) {
+        call.fail(error);
+      }
+    };
+    call.request<Request, proto::CreatePartitionsResponse>(detail::kAnyBroker, Request::kMaxVersion, write, read);
+  });
+}
+
 }  // namespace
 
 Expected<Admin> Admin::create(const Properties& properties, AdminOptions options) {
@@ -95,29 +136,9 @@ Expected<TopicDescription> Admin::describe_topic(const std::string& name) {
   });
 }
 
-// Every broker of a KRaft cluster forwards CreateTopics and DeleteTopics to the controller.
-Error Admin::create_topic(const NewTopic& topic) {
-  using Request = proto::CreateTopicsRequest;
-  if (Error error = detail::check_name("topic name", topic.name)) return error;
-  std::vector<Request::CreatableTopicConfig> configs;
-  for (const auto& [name, value] : topic.configs) {
-    if (Error error = detail::check_name("configuration name", name)) return error;
-    if (value.size() > INT16_MAX) return {ErrorCode::kInvalidArgument, "the value of " + name + " is too long"};
-    configs.push_back({name, value});
-  }
-  return core_->change([&](detail::Call& call) {
-    auto write = [&](int16_t, auto send) {
-      Request::CreatableTopic entry{topic.name, topic.partitions, topic.replication_factor, {}, configs};
-      send(Request{.topics = {&entry, 1}, .timeout_ms = call.remaining_ms()});
-    };
-    auto read = [&](const proto::CreateTopicsResponse& reply, int16_t) {
-      if (Error error = detail::only_result_error(reply.topics, "CreateTopics", "creating topic " + topic.name)) {
-        call.fail(error);
-      }
-    };
-    call.request<Request, proto::CreateTopicsResponse>(detail::kAnyBroker, Request::kMaxVersion, write, read);
-  });
-}
+Error Admin::create_topic(const NewTopic& topic) { return send_create_topic(*core_, topic, false); }
+
+Error Admin::validate_create_topic(const NewTopic& topic) { return send_create_topic(*core_, topic, true); }
 
 Error Admin::delete_topic(const std::string& name) {
   using Request = proto::DeleteTopicsRequest;
@@ -144,20 +165,11 @@ Error Admin::delete_topic(const std::string& name) {
 }
 
 Error Admin::create_partitions(const std::string& topic, int32_t total) {
-  using Request = proto::CreatePartitionsRequest;
-  if (Error error = detail::check_name("topic name", topic)) return error;
-  return core_->change([&](detail::Call& call) {
-    auto write = [&](int16_t, auto send) {
-      Request::CreatePartitionsTopic entry{topic, total, std::nullopt};
-      send(Request{.topics = {&entry, 1}, .timeout_ms = call.remaining_ms()});
-    };
-    auto read = [&](const proto::CreatePartitionsResponse& reply, int16_t) {
-      if (Error error = detail::only_result_error(reply.results, "CreatePartitions", "adding partitions to " + topic)) {
-        call.fail(error);
-      }
-    };
-    call.request<Request, proto::CreatePartitionsResponse>(detail::kAnyBroker, Request::kMaxVersion, write, read);
-  });
+  return send_create_partitions(*core_, topic, total, false);
+}
+
+Error Admin::validate_create_partitions(const std::string& topic, int32_t total) {
+  return send_create_partitions(*core_, topic, total, true);
 }
 
 Expected<std::map<TopicPartition, int64_t>> Admin::end_offsets(const std::vector<TopicPartition>& partitions) {

@@ -40,6 +40,36 @@ void with_config_broker(detail::Call& call, const ConfigResource& resource, std:
   detail::query_metadata(call, std::vector<std::string>(), false, std::move(choose));
 }
 
+Error send_alter_configs(detail::AdminCore& core, const ConfigResource& resource, const ConfigChanges& changes,
+                         bool validate_only) {
+  using Request = proto::IncrementalAlterConfigsRequest;
+  constexpr int8_t kSet = 0, kDelete = 1;
+  if (Error error = check_config_resource(resource)) return error;
+  std::vector<Request::AlterableConfig> configs;
+  for (const auto& [name, value] : changes) {
+    if (Error error = detail::check_name("configuration name", name)) return error;
+    if (value && value->size() > INT16_MAX) {
+      return {ErrorCode::kInvalidArgument, "the value of " + name + " is too long"};
+    }
+    configs.push_back({name, value ? kSet : kDelete, value});
+  }
+  return core.change_or_validate(validate_only, [&](detail::Call& call) {
+    auto write = [&](int16_t, auto send) {
+      Request::AlterConfigsResource entry{static_cast<int8_t>(resource.type), resource.name, configs};
+      send(Request{.resources = {&entry, 1}, .validate_only = validate_only});
+    };
+    auto read = [&](const proto::IncrementalAlterConfigsResponse& reply, int16_t) {
+      std::string context = "changing the configuration of " + config_resource_text(resource);
+      if (Error error = detail::only_result_error(reply.responses, "IncrementalAlterConfigs", context)) {
+        call.fail(error);
+      }
+    };
+    with_config_broker(call, resource, [&call, write, read](int32_t broker) {
+      call.request<Request, proto::IncrementalAlterConfigsResponse>(broker, Request::kMaxVersion, write, read);
+    });
+  });
+}
+
 }  // namespace
 
 Expected<std::vector<ConfigEntry>> Admin::describe_configs(const ConfigResource& resource) {
@@ -79,32 +109,11 @@ Expected<std::map<std::string, std::string>> Admin::topic_configs(const std::str
 }
 
 Error Admin::alter_configs(const ConfigResource& resource, const ConfigChanges& changes) {
-  using Request = proto::IncrementalAlterConfigsRequest;
-  constexpr int8_t kSet = 0, kDelete = 1;
-  if (Error error = check_config_resource(resource)) return error;
-  std::vector<Request::AlterableConfig> configs;
-  for (const auto& [name, value] : changes) {
-    if (Error error = detail::check_name("configuration name", name)) return error;
-    if (value && value->size() > INT16_MAX) {
-      return {ErrorCode::kInvalidArgument, "the value of " + name + " is too long"};
-    }
-    configs.push_back({name, value ? kSet : kDelete, value});
-  }
-  return core_->change([&](detail::Call& call) {
-    auto write = [&](int16_t, auto send) {
-      Request::AlterConfigsResource entry{static_cast<int8_t>(resource.type), resource.name, configs};
-      send(Request{.resources = {&entry, 1}});
-    };
-    auto read = [&](const proto::IncrementalAlterConfigsResponse& reply, int16_t) {
-      std::string context = "changing the configuration of " + config_resource_text(resource);
-      if (Error error = detail::only_result_error(reply.responses, "IncrementalAlterConfigs", context)) {
-        call.fail(error);
-      }
-    };
-    with_config_broker(call, resource, [&call, write, read](int32_t broker) {
-      call.request<Request, proto::IncrementalAlterConfigsResponse>(broker, Request::kMaxVersion, write, read);
-    });
-  });
+  return send_alter_configs(*core_, resource, changes, false);
+}
+
+Error Admin::validate_alter_configs(const ConfigResource& resource, const ConfigChanges& changes) {
+  return send_alter_configs(*core_, resource, changes, true);
 }
 
 }  // namespace pelton::client

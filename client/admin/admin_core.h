@@ -21,8 +21,9 @@ class AdminCore final : public ClusterListener {
   ~AdminCore() override { caller_.close(); }
 
   // Runs attempts that change the cluster's state.
-  Error change(Attempt attempt) {
-    return caller_.run({.timeout_ms = timeout_ms_, .changes_state = true}, std::move(attempt));
+  Error change(Attempt attempt) { return change_or_validate(false, std::move(attempt)); }
+  Error change_or_validate(bool validate_only, Attempt attempt) {
+    return caller_.run({.timeout_ms = timeout_ms_, .changes_state = !validate_only}, std::move(attempt));
   }
   // Runs attempts that fill in a result.
   template <class T, class Fill>

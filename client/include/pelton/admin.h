@@ -220,6 +220,12 @@ class Admin {
   // Applies all changes or none. Other settings keep their values.
   [[nodiscard]] Error alter_configs(const ConfigResource& resource, const ConfigChanges& changes);
 
+  // These have the cluster check a change without making it.
+  [[nodiscard]] Error validate_create_topic(const NewTopic& topic);
+  [[nodiscard]] Error validate_create_partitions(const std::string& topic, int32_t total);
+  [[nodiscard]] Error validate_alter_configs(const ConfigResource& resource, const ConfigChanges& changes);
+  [[nodiscard]] Error validate_alter_quotas(const QuotaEntity& entity, const QuotaChanges& changes);
+
   // Returns the credentials of one user, or of all users if the name is empty, sorted by user and mechanism.
   Expected<std::vector<ScramCredentialInfo>> list_scram_credentials(const std::string& user = {});
   // Creates or replaces a credential. Only a random salt and the salted hash of the password are sent.
