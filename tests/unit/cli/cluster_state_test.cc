@@ -2,6 +2,9 @@
 
 #include <gtest/gtest.h>
 
+#include <map>
+#include <string>
+
 #include "tools/cli/rules/cluster_problems.h"
 
 namespace pelton::cli::cluster_state_test {
@@ -24,6 +27,16 @@ TEST(ClusterState, RanksPartitionsByTheirLiveReplicas) {
   EXPECT_EQ(with_up({1}).health(full), Health::kBelowMinIsr);
   EXPECT_EQ(with_up({2, 3}).health(full), Health::kOffline);
   EXPECT_EQ(with_up({1}).health(partition({1}, {1})), Health::kHealthy);
+}
+
+TEST(ClusterState, ListsTheUsersPartitionsBeforeInternalOnes) {
+  ClusterState cluster = with_up({1, 2, 3});
+  const std::map<std::string, BrokerIds> isrs = {
+      {"__consumer_offsets", {1}}, {"__remote_log_metadata", {}}, {"a", {1, 2}}, {"b", {}}, {"c", {1, 2, 3}}};
+  for (const auto& [topic, isr] : isrs) cluster.partitions.emplace_back(partition({1, 2, 3}, isr)).id.topic = topic;
+  std::string order;
+  for (const PartitionState* each : cluster.unhealthy_partitions()) order += each->id.topic + ' ';
+  EXPECT_EQ(order, "b a __remote_log_metadata __consumer_offsets ");
 }
 
 TEST(ClusterState, NamesTheNodesThatAreDown) {

@@ -29,6 +29,7 @@ PartitionList partitions_where(const ClusterState& cluster, const std::function<
   for (const PartitionState& partition : cluster.partitions) {
     if (test(partition)) list.push_back(&partition);
   }
+  std::ranges::stable_partition(list, [](const PartitionState* each) { return !each->internal(); });
   return list;
 }
 

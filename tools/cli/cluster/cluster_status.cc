@@ -29,7 +29,9 @@ class StatusReport {
     }
     TableRows rows = {{"BROKER", "STATE", "ADDRESS", "RACK", "REPLICAS", "LEADERS"}};
     std::vector<std::string> objects;
+    std::string cordons;
     for (const auto& [id, broker] : cluster_.brokers) {
+      if (broker.cordoned()) cordons += fmt::format("Broker {} is cordoned and receives no new partitions.\n", id);
       const char* state = broker.up() ? "up" : "down";
       rows.push_back({std::to_string(id), state, broker.address, broker.rack, std::to_string(replicas[id]),
                       std::to_string(leaders[id])});
@@ -40,9 +42,11 @@ class StatusReport {
                             .bytes("rack", broker.rack)
                             .integer("replicas", replicas[id])
                             .integer("leaders", leaders[id])
+                            .boolean("cordoned", broker.cordoned())
                             .text());
     }
     add_table(table(std::move(rows)));
+    add_table(cordons);
     json_.raw("brokers", json_array(objects));
   }
 
@@ -69,17 +73,9 @@ class StatusReport {
   }
 
   void add_partitions() {
-    // Within a state, partitions with fewer in-sync replicas are worse.
-    std::multimap<std::pair<Health, size_t>, const PartitionState*> ranked;
+    const PartitionList unhealthy = cluster_.unhealthy_partitions();
     std::map<Health, size_t> counts;
-    for (const PartitionState& partition : cluster_.partitions) {
-      const Health health = cluster_.health(partition);
-      ++counts[health];
-      if (health != Health::kHealthy)
-        ranked.emplace(std::pair(health, cluster_.live_isr(partition).size()), &partition);
-    }
-    PartitionList unhealthy;
-    for (const auto& entry : ranked) unhealthy.push_back(entry.second);
+    for (const PartitionState* partition : unhealthy) ++counts[cluster_.health(*partition)];
     if (!unhealthy.empty()) {
       add_problem(fmt::format("Unhealthy partitions: {} offline, {} below the minimum ISR, {} only under-replicated.",
                               counts[Health::kOffline], counts[Health::kBelowMinIsr],

@@ -1,6 +1,7 @@
 #include "tools/cli/rules/cluster_state.h"
 
 #include <algorithm>
+#include <tuple>
 
 namespace pelton::cli {
 
@@ -9,6 +10,11 @@ bool has_id(const BrokerIds& ids, int32_t id) { return std::ranges::find(ids, id
 BrokerIds without_ids(BrokerIds ids, const BrokerIds& removed) {
   std::erase_if(ids, [&](int32_t id) { return has_id(removed, id); });
   return ids;
+}
+
+bool BrokerState::cordoned() const {
+  return std::ranges::any_of(log_dirs, &client::LogDirDescription::cordoned) &&
+         std::ranges::all_of(log_dirs, [](const auto& directory) { return directory.cordoned || !directory.online; });
 }
 
 bool ClusterState::is_up(int32_t broker) const {
@@ -32,6 +38,20 @@ Health ClusterState::health(const PartitionState& partition) const {
   const size_t in_sync = live_isr(partition).size();
   if (in_sync >= partition.original().size()) return Health::kHealthy;
   return in_sync < partition.min_isr ? Health::kBelowMinIsr : Health::kUnderReplicated;
+}
+
+std::vector<const PartitionState*> ClusterState::unhealthy_partitions() const {
+  // Within a state, partitions with fewer in-sync replicas are worse.
+  std::multimap<std::tuple<bool, Health, size_t>, const PartitionState*> ranked;
+  for (const PartitionState& partition : partitions) {
+    const Health state = health(partition);
+    if (state == Health::kHealthy) continue;
+    ranked.emplace(std::tuple(partition.internal(), state, live_isr(partition).size()), &partition);
+  }
+  std::vector<const PartitionState*> result;
+  result.reserve(ranked.size());
+  for (const auto& entry : ranked) result.push_back(entry.second);
+  return result;
 }
 
 StopEffect ClusterState::stop_effect(const PartitionState& partition, int32_t broker) const {

@@ -27,6 +27,8 @@ struct BrokerState {
   std::vector<client::TopicPartition> damaged;
 
   [[nodiscard]] bool up() const { return down_reason.empty(); }
+  // Returns whether cordons leave no directory for a new replica.
+  [[nodiscard]] bool cordoned() const;
 };
 
 struct PartitionState {
@@ -41,6 +43,8 @@ struct PartitionState {
   BrokerIds offline;   // The controller cannot elect these replicas, even if they are in the ISR.
 
   [[nodiscard]] bool reassigning() const { return !adding.empty() || !removing.empty(); }
+  // Metadata responses do not mark all internal topics, so the name decides.
+  [[nodiscard]] bool internal() const { return id.topic.starts_with("__"); }
   // These return the replicas before and after the reassignment that is in progress, if there is one.
   [[nodiscard]] BrokerIds original() const { return without_ids(replicas, adding); }
   [[nodiscard]] BrokerIds target() const { return without_ids(replicas, removing); }
@@ -68,6 +72,8 @@ struct ClusterState {
   PartitionState* find(const client::TopicPartition& partition);
   [[nodiscard]] BrokerIds live_isr(const PartitionState& partition) const;
   [[nodiscard]] Health health(const PartitionState& partition) const;
+  // Lists the partitions of the user's topics before the internal ones, and the worst of each first.
+  [[nodiscard]] std::vector<const PartitionState*> unhealthy_partitions() const;
   [[nodiscard]] StopEffect stop_effect(const PartitionState& partition, int32_t broker) const;
   // A cancellation drops the replicas that are being added, even if the minimum ISR depends on them.
   [[nodiscard]] bool needs_adding_replicas(const PartitionState& partition) const;
