@@ -9,6 +9,7 @@
 
 #include "tools/cli/base/terminal.h"
 #include "tools/cli/cluster/cluster_commands.h"
+#include "tools/cli/cluster/drain_cordon.h"
 #include "tools/cli/cluster/move_runner.h"
 #include "tools/cli/cluster/partition_selection.h"
 #include "tools/cli/operations/cluster_format.h"
@@ -104,6 +105,45 @@ Expected<std::vector<Move>> plan_moves(const ClusterState& cluster, const MoveRe
   return moves;
 }
 
+struct MovesAndCordons {
+  std::vector<Move> moves;
+  BrokerIds lifted;  // These brokers lose the cordon that a drain has set.
+};
+
+// A drained broker receives replicas again from a rebalance, or from a plan that cannot do without it.
+Expected<MovesAndCordons> plan_with_cordons(client::Admin& admin, ClusterState& cluster, const MoveRequest& request) {
+  const PlanGoal& goal = request.goal;
+  const auto found = find_drain_cordons(admin, cluster);
+  if (!found) return found.error();
+  const BrokerIds liftable = without_ids(without_ids(*found, goal.excluded), goal.drained);
+  auto moves = plan_moves(cluster, request);
+  for (int32_t id : liftable) {
+    for (client::LogDirDescription& directory : cluster.brokers.at(id).log_dirs) directory.cordoned = false;
+  }
+  if (!liftable.empty() && (goal.rebalance || !moves)) moves = plan_moves(cluster, request);
+  if (!moves) return moves.error();
+  MovesAndCordons plan{.moves = std::move(*moves)};
+  for (int32_t id : liftable) {
+    auto is_target = [id](const Move& move) { return has_id(move.to, id); };
+    if (!goal.rebalance && std::ranges::none_of(plan.moves, is_target)) {
+      for (client::LogDirDescription& directory : cluster.brokers.at(id).log_dirs) directory.cordoned = true;
+      continue;
+    }
+    plan.lifted.push_back(id);
+    report(fmt::format("warning: broker {} was drained, and the plan lifts its cordon{}", id,
+                       goal.rebalance ? fmt::format("; add --exclude {} to keep it empty", id) : ""));
+  }
+  return plan;
+}
+
+Error cancel_cordons(client::Admin& admin, const ClusterState& cluster, const BrokerIds& drained) {
+  if (drained.empty()) return {};
+  auto found = find_drain_cordons(admin, cluster);
+  if (!found) return found.error();
+  std::erase_if(*found, [&](int32_t id) { return !has_id(drained, id); });
+  return lift_drain_cordons(admin, *found);
+}
+
 Error list_or_cancel(const Arguments& arguments, client::Admin& admin, ClusterState& cluster, const PlanGoal& goal) {
   std::vector<Move> moves = running_moves(cluster);
   std::erase_if(moves, [&](const Move& move) { return !goal.only.contains(move.partition->id); });
@@ -147,7 +187,7 @@ Error warn_of_fewer_replicas(client::Admin& admin, ClusterState& cluster, std::v
   return {};
 }
 
-// Partitions can be created on a broker while it is being drained.
+// Partitions can be created on a broker while it is being drained, unless it is cordoned.
 Error check_drained(client::Admin& admin, const PlanGoal& goal, const PartitionSelection& selection) {
   if (goal.drained.empty()) return {};
   auto cluster = read_cluster(admin, kNoReplicas);
@@ -190,19 +230,26 @@ Error run_moves(Arguments& arguments, MoveRequest request) {
     const bool affected = goal.drained.empty() || without_ids(partition.replicas, goal.drained) != partition.replicas;
     if (affected && selection.contains(partition.id)) goal.only.insert(goal.only.end(), partition.id);
   }
-  if (arguments.has("--list") || arguments.has("--cancel")) return list_or_cancel(arguments, *admin, *cluster, goal);
+  const BrokerIds emptied = arguments.has("--topic") ? BrokerIds() : goal.drained;
+  if (arguments.has("--list") || arguments.has("--cancel")) {
+    if (Error error = list_or_cancel(arguments, *admin, *cluster, goal)) return error;
+    return cancel_cordons(*admin, *cluster, emptied);
+  }
 
   if (Error error = check_move_request(*admin, *cluster, request)) return error;
-  auto moves = plan_moves(*cluster, request);
-  if (!moves) return moves.error();
+  const auto plan = plan_with_cordons(*admin, *cluster, request);
+  if (!plan) return plan.error();
+  const std::vector<Move>& moves = plan->moves;
   const bool json = arguments.has("--json"), execute = arguments.has("--execute");
-  if (Error error = print(json ? moves_json(*cluster, *moves) : plan_text(*cluster, *moves, limits, execute)))
+  if (Error error = print(json ? moves_json(*cluster, moves) : plan_text(*cluster, moves, limits, execute)))
     return error;
-  if (Error error = warn_of_fewer_replicas(*admin, *cluster, *moves)) return error;
+  if (Error error = warn_of_fewer_replicas(*admin, *cluster, moves)) return error;
   if (!execute) return {};
-  if (Error error = execute_moves(*admin, *moves, limits)) return explain_denial(error, kMovePermissions);
+  if (Error error = lift_drain_cordons(*admin, plan->lifted)) return error;
+  cordon_drained(*admin, *cluster, emptied);
+  if (Error error = execute_moves(*admin, moves, limits)) return explain_denial(error, kMovePermissions);
   if (Error error = check_drained(*admin, goal, selection)) return error;
-  return json || moves->empty() ? Error() : print(fmt::format("Moved {}.\n", count_text(moves->size(), "partition")));
+  return json || moves.empty() ? Error() : print(fmt::format("Moved {}.\n", count_text(moves.size(), "partition")));
 }
 
 Error run_broker_drain(Arguments& arguments) {
@@ -267,7 +314,7 @@ Command cluster_rebalance_command() {
 Command broker_drain_command() {
   return {
       .name = "broker drain",
-      .summary = "Move all replicas away from a broker.",
+      .summary = "Move all replicas away from a broker, and keep new ones off it.",
       .positional = "--broker",
       .options = with_move_options({{"--broker", "ID", "A broker to drain. It may be down.", true},
                                     {"--topic", "TOPIC", "Move only this topic.", true}}),

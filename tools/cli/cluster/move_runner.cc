@@ -162,7 +162,11 @@ class MoveRunner {
     if (Error error = set_throttles(admin_, pending_, limits_.bytes_per_second)) return error;
     // The directories come first, so that new replicas are created in them.
     if (Error error = request_directories(admin_, directories)) return error;
-    if (Error error = first_failure(admin_.alter_reassignments(changes), proto::ErrorCode::kNone)) return error;
+    if (Error error = first_failure(admin_.alter_reassignments(changes), proto::ErrorCode::kNone)) {
+      // The controller learns of a lifted cordon only from the broker's next heartbeat.
+      if (error.message().contains("cordoned") && MoveClock::now() < started_ + kMetadataDelay) return false;
+      return error;
+    }
     // Another command that has just ended may have removed the throttles, which no running move needed yet.
     if (Error error = set_throttles(admin_, pending_, limits_.bytes_per_second)) return error;
     idle_since_.clear();
@@ -227,6 +231,7 @@ class MoveRunner {
   const std::span<const Move> moves_;
   const MoveLimits limits_;
   const uint64_t total_bytes_;
+  const MoveClock::time_point started_ = MoveClock::now();
   std::vector<Move> pending_;  // These moves of the present batch have not finished.
   std::map<client::TopicPartition, MoveClock::time_point> idle_since_;  // These are neither running nor finished.
   MovePace pace_;

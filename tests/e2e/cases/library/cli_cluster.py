@@ -168,6 +168,37 @@ def drain_with_new_partitions(context):
 
 
 @case(long=True)
+def drain_cordons(context):
+    """New topics avoid a drained broker. A plan may lift that cordon, but not an operator's."""
+    cluster = own_cluster(context, 2)
+    tool = _Tool("--bootstrap-server", cluster.bootstrap)
+    cluster.create_topic("old", [[1], [2]], {"min.insync.replicas": 1})
+
+    def cordoned():
+        return [row["id"] for row in _result(tool, "cluster status --wait 50")["brokers"] if row["cordoned"]]
+
+    def fits_two_replicas():
+        request = {"Topics": [{"Name": "wide", "NumPartitions": 1, "ReplicationFactor": 2}], "validateOnly": True}
+        return cluster.active_controller().call("CreateTopics", 7, request)["Topics"][0]["ErrorCode"] == 0
+
+    tool.run("broker drain 2")
+    expect(fits_two_replicas() and not cordoned(), "the plan alone has cordoned the broker")
+    expect_equal(_apply(cluster, tool, "old", "broker drain 2"), [[1], [1]], "replicas")
+    await_that(lambda: not fits_two_replicas(), "the controller still uses the drained broker")
+    expect_equal((_moves(tool, "cluster rebalance --exclude 2 --execute"), cordoned()), ([], [2]), "with --exclude")
+    expect_equal((_apply(cluster, tool, "old", "broker drain 1"), cordoned()), ([[2], [2]], [1]), "the next drain")
+    expect_equal((sorted(_apply(cluster, tool, "old", "cluster rebalance")), cordoned()), ([[1], [2]], []), "balanced")
+    _apply(cluster, tool, "old", "broker drain 2")
+    tool.run("broker drain 2 --cancel")
+    await_that(fits_two_replicas, "the cancelled drain has left its cordon")
+
+    tool.run("config set --broker 2 cordoned.log.dirs=*")
+    await_equal(cordoned, [2], "cordoned brokers")
+    tool.run("broker drain 2 --execute")
+    expect_equal((_moves(tool, "cluster rebalance --execute"), cordoned()), ([], [2]), "with an operator's cordon")
+
+
+@case(long=True)
 def between_directories(context):
     """A move to another log directory can be listed, cancelled and resumed."""
     broker = context.own_unstarted()

@@ -1,0 +1,16 @@
+// Keeps new partitions off drained brokers, with cordoned.log.dirs=*. A second setting marks such a cordon as a
+// drain's, so that a later plan may lift it, whereas an operator's own cordon stays.
+#pragma once
+
+#include "pelton/admin.h"
+#include "tools/cli/rules/cluster_state.h"
+
+namespace pelton::cli {
+
+// A drain also works without a cordon, so an obstacle is only a warning.
+void cordon_drained(client::Admin& admin, const ClusterState& cluster, const BrokerIds& drained);
+// Returns the running brokers that a drain has cordoned.
+client::Expected<BrokerIds> find_drain_cordons(client::Admin& admin, const ClusterState& cluster);
+client::Error lift_drain_cordons(client::Admin& admin, const BrokerIds& ids);
+
+}  // namespace pelton::cli
