@@ -5,6 +5,7 @@ subdir('operations')
 subdir('records')
 subdir('admin')
 subdir('security')
+subdir('apply')
 subdir('cluster')
 subdir('log')
 subdir('restore')
@@ -42,6 +43,13 @@ cli_cluster_lib = static_library(
   dependencies : client_dep,
   override_options : cold,
 )
+sources = cli_apply_sources
+cli_apply_lib = static_library(
+  'cli_apply',
+  folder_units ? custom_target(input : sources, output : 'cli_apply.cc', kwargs : unit_of) : sources,
+  dependencies : [client_dep, broker_dep, dependency('yaml-0.1')],
+  override_options : cold,
+)
 sources = cli_restore_sources
 cli_restore_lib = static_library(
   'cli_restore',
@@ -58,5 +66,7 @@ cli_console_lib = static_library(
   override_options : cold,
 )
 
-cli_libs = [cli_cluster_lib, cli_console_lib, cli_log_lib, cli_records_lib, cli_restore_lib, cli_rules_lib]
+cli_libs = [
+  cli_apply_lib, cli_cluster_lib, cli_console_lib, cli_log_lib, cli_records_lib, cli_restore_lib, cli_rules_lib,
+]
 cli_sources = cli_connection_sources + cli_admin_sources + cli_security_sources + cli_main_sources

@@ -9,6 +9,7 @@
 
 #include "broker/server/service/version.h"
 #include "tools/cli/admin/admin_commands.h"
+#include "tools/cli/apply/apply_command.h"
 #include "tools/cli/base/command.h"
 #include "tools/cli/base/help.h"
 #include "tools/cli/base/terminal.h"
@@ -73,6 +74,7 @@ int run_tool(std::span<const std::string_view> words) {
       produce_command(),
       consume_command(),
       console_command(),
+      apply_command(),
       topic_list_command(),
       topic_create_command(),
       topic_describe_command(),

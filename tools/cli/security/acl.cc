@@ -25,11 +25,6 @@ using AclSet = std::set<client::Acl>;
 constexpr std::string_view kAclChangePermission = "Alter on the cluster";
 constexpr Option kAclJsonOption = {"--json", "", "Print each ACL as a JSON object on one line."};
 
-Error explain_acl_error(const Error& error, std::string_view permission) {
-  if (error.code() != ErrorCode::kSecurityDisabled) return explain_denial(error, permission);
-  return {error.code(), "the broker has no authorizer, so it does not use ACLs; set its authorizer.class.name"};
-}
-
 std::string acl_table(const AclSet& acls) {
   TableRows rows = {{"RESOURCE", "NAME", "PATTERN", "PRINCIPAL", "HOST", "OPERATION", "PERMISSION"}};
   for (const client::Acl& acl : acls) {
@@ -97,14 +92,10 @@ Error run_acl_list(Arguments& arguments) {
 }
 
 Error run_acl_add(Arguments& arguments) {
-  std::vector<client::AclFilter> filters = read_acl_options(arguments, AclUse::kAdd);
+  const std::vector<client::Acl> named = read_new_acls(arguments);
   auto admin = Clients(arguments).admin();
   if (!admin) return admin.error();
-  AclSet acls;
-  for (const client::AclFilter& filter : filters) {
-    acls.insert({filter.resource_type, *filter.resource_name, filter.pattern_type, *filter.principal, *filter.host,
-                 filter.operation, filter.permission});
-  }
+  const AclSet acls(named.begin(), named.end());
   if (Error error = admin->create_acls({acls.begin(), acls.end()})) {
     return explain_acl_error(error, kAclChangePermission);
   }

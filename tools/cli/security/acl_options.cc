@@ -9,6 +9,8 @@
 #include <span>
 #include <string_view>
 
+#include "tools/cli/connection/clients.h"
+
 namespace pelton::cli {
 namespace {
 
@@ -229,6 +231,21 @@ std::vector<AclFilter> read_acl_options(Arguments& arguments, AclUse use) {
     }
   }
   return filters;
+}
+
+std::vector<client::Acl> read_new_acls(Arguments& arguments) {
+  std::vector<client::Acl> acls;
+  for (const AclFilter& filter : read_acl_options(arguments, AclUse::kAdd)) {
+    if (arguments.error()) break;
+    acls.push_back({filter.resource_type, *filter.resource_name, filter.pattern_type, *filter.principal, *filter.host,
+                    filter.operation, filter.permission});
+  }
+  return acls;
+}
+
+Error explain_acl_error(const Error& error, std::string_view permission) {
+  if (error.code() != ErrorCode::kSecurityDisabled) return explain_denial(error, permission);
+  return {error.code(), "the broker has no authorizer, so it does not use ACLs; set its authorizer.class.name"};
 }
 
 std::string acl_name(AclResourceType type) { return name_in(kResourceTypeNames, type); }

@@ -1,6 +1,5 @@
 // The quota commands: list, set and delete.
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <cmath>
@@ -11,6 +10,7 @@
 #include "tools/cli/base/confirm.h"
 #include "tools/cli/base/results.h"
 #include "tools/cli/connection/clients.h"
+#include "tools/cli/security/quota_entity.h"
 #include "tools/cli/security/security_commands.h"
 
 namespace pelton::cli {
@@ -31,17 +31,6 @@ QuotaEntity read_quota_entity(Arguments& arguments, bool required) {
     arguments.fail("an IP address cannot be combined with a user or a client id");
   if (required && entity.empty()) arguments.fail("--user, --client-id, --ip or one of their defaults is required");
   return entity;
-}
-
-// Names are quoted, so that a user cannot be mistaken for the default.
-ResultTable::Cell quota_entity_cell(const QuotaEntity& entity) {
-  JsonObject json;
-  std::vector<std::string> parts;
-  for (const auto& [type, name] : entity) {
-    json.bytes(type, name);
-    parts.insert(parts.begin(), name ? fmt::format("{} '{}'", type, *name) : "default " + type);
-  }
-  return {fmt::format("{}", fmt::join(parts, ", ")), json.text()};
 }
 
 ResultTable quota_table(const client::Quotas& quotas) {

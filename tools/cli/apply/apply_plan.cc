@@ -1,0 +1,238 @@
+#include "tools/cli/apply/apply_plan.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cstdint>
+#include <optional>
+#include <set>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "broker/core/metadata/well_known.h"
+#include "reactor/base/java_values.h"
+#include "tools/cli/operations/cluster_reader.h"
+#include "tools/cli/security/acl_options.h"
+#include "tools/cli/security/quota_entity.h"
+
+namespace pelton::cli {
+namespace {
+
+using client::Admin;
+using client::ConfigResourceType;
+using client::ConfigSource;
+using PlanValue = std::optional<std::string>;
+
+// Brokers describe a value in their own notation, such as 1.0E-4 for 0.0001.
+bool is_same_value(std::string_view stored, std::string_view declared) {
+  return std::ranges::equal(split_java_list(stored), split_java_list(declared), [](auto a, auto b) {
+    if (const auto integer = parse_java_long(a)) return integer == parse_java_long(b);
+    if (const auto real = parse_java_double(a)) return real == parse_java_double(b);
+    if (const auto flag = parse_java_boolean(a)) return flag == parse_java_boolean(b);
+    return a == b;
+  });
+}
+
+// A broker rejects a resource as a whole, but its message names the setting. One name can contain another.
+size_t rejected_line(const DeclaredResource& resource, const Error& error) {
+  std::pair<size_t, size_t> longest{0, resource.line};
+  for (const auto& [name, setting] : resource.settings) {
+    if (error.message().contains(name)) longest = std::max(longest, std::pair(name.size(), setting.line));
+  }
+  return longest.second;
+}
+
+Error check_not_internal(const std::string& topic) {
+  if (!broker::is_internal_topic(topic) && topic != broker::kRemoteMetadataTopic) return {};
+  return {ErrorCode::kInvalidTopic,
+          fmt::format("topic '{}' is internal, so the brokers create it and choose its partitions", topic)};
+}
+
+// An older broker either rejects an address range, or stores it as a host that matches no client.
+Error check_ranges_supported(Admin& admin) {
+  constexpr int16_t kFirstVersionWithRanges = 32;
+  auto features = admin.list_features();
+  if (!features || (*features)["metadata.version"].level >= kFirstVersionWithRanges) return features.error();
+  return {ErrorCode::kUnsupportedVersion,
+          "an address range needs metadata.version 4.4-IV1; list the addresses instead"};
+}
+
+class ApplyPlanner {
+ public:
+  ApplyPlanner(Admin& admin, bool create_only, ApplyPlan& plan)
+      : admin_(admin), create_only_(create_only), plan_(plan) {}
+
+  void add_all(const Declarations& declared) {
+    add_settings("broker-defaults", {ConfigResourceType::kBroker, ""}, ConfigSource::kBrokerDefaults,
+                 declared.broker_defaults);
+    add_topics(declared);
+    for (const auto& [name, group] : declared.groups) {
+      add_settings("group", {ConfigResourceType::kGroup, name}, ConfigSource::kGroup, group);
+    }
+    add_quotas(declared);
+    // The ACLs come last, because they can deny this client the other changes.
+    add_acls(declared.acls);
+  }
+
+ private:
+  void add_change(const std::string& action, const std::string& type, const std::string& name, const PlanValue& setting,
+                  const PlanValue& old_value, const PlanValue& new_value) {
+    auto cell = [](const PlanValue& value) { return ResultTable::Cell(value.value_or(""), json_bytes(value)); };
+    plan_.changes.add({action, type, name, cell(setting), cell(old_value), cell(new_value)});
+    ++plan_.change_count;
+  }
+
+  void check(size_t line, const Error& error) {
+    if (error) plan_.rejections.push_back({line, error});
+    unavailable_ |= error.retriable();
+  }
+
+  void add_settings(const std::string& type, const client::ConfigResource& resource, ConfigSource own_source,
+                    const DeclaredResource& declared) {
+    if (declared.settings.empty() || unavailable_) return;
+    const std::string permission = "AlterConfigs on the " + (resource.name.empty() ? "cluster" : type);
+    const auto entries = admin_.describe_configs(resource);
+    if (!entries) return check(declared.line, explain_denial(entries.error(), permission));
+    client::ConfigChanges changes;
+    for (const auto& [name, setting] : declared.settings) {
+      const auto entry = std::ranges::find(*entries, name, &client::ConfigEntry::name);
+      const PlanValue old_value = entry == entries->end() ? std::nullopt : entry->value;
+      const bool is_set = entry != entries->end() && entry->source == own_source;
+      if (is_set && (create_only_ || (old_value && is_same_value(*old_value, setting.value)))) continue;
+      add_change(is_set ? "update" : "set", type, resource.name, name, old_value, setting.value);
+      changes[name] = setting.value;
+    }
+    if (changes.empty()) return;
+    const Error error = admin_.validate_alter_configs(resource, changes);
+    check(rejected_line(declared, error), explain_denial(error, permission));
+    plan_.steps.push_back({declared.line, [=](Admin& admin) { return admin.alter_configs(resource, changes); }});
+  }
+
+  void add_topics(const Declarations& declared) {
+    if (declared.topics.empty() || unavailable_) return;
+    const auto existing = admin_.list_topics();
+    if (!existing) return check(declared.topics.begin()->second.line, existing.error());
+    for (const auto& [name, topic] : declared.topics) {
+      if (unavailable_) return;
+      const auto found = std::ranges::lower_bound(*existing, name, {}, &client::TopicDescription::name);
+      if (found == existing->end() || found->name != name) {
+        add_new_topic(topic);
+      } else if (!create_only_) {
+        add_partitions(topic, *found);
+        compare_replication(topic, *found);
+        add_settings("topic", {ConfigResourceType::kTopic, name}, ConfigSource::kTopic, topic);
+      }
+    }
+  }
+
+  void add_new_topic(const DeclaredTopic& topic) {
+    const client::NewTopic& request = topic.request;
+    auto show = [&](const std::string& key, const std::string& value) {
+      add_change("set", "topic", request.name, key, {}, value);
+    };
+    add_change("create", "topic", request.name, {}, {}, {});
+    if (request.partitions > 0) show("partitions", std::to_string(request.partitions));
+    if (request.replication_factor > 0) show("replicationFactor", std::to_string(request.replication_factor));
+    for (const auto& [key, value] : request.configs) show(key, value);
+
+    Error error = check_not_internal(request.name);
+    if (!error) error = admin_.validate_create_topic(request);
+    size_t line = rejected_line(topic, error);
+    if (error.code() == ErrorCode::kInvalidPartitions) line = topic.partitions_line;
+    if (has_code(error, proto::ErrorCode::kInvalidReplicationFactor)) line = topic.replication_factor_line;
+    check(line, explain_denial(error, "Create and Describe on the topic"));
+    plan_.steps.push_back({topic.line, [request](Admin& admin) { return admin.create_topic(request); }});
+  }
+
+  void add_partitions(const DeclaredTopic& topic, const client::TopicDescription& existing) {
+    const std::string& name = existing.name;
+    const int32_t total = topic.request.partitions;
+    const auto present = std::ssize(existing.partitions);
+    const size_t line = topic.partitions_line;
+    if (total < 0 || total == present) return;
+    if (total < present) {
+      plan_.warnings.emplace(
+          line, fmt::format("topic '{}' keeps its {} partitions, because none can be removed", name, present));
+      return;
+    }
+    Error error = check_not_internal(name);
+    if (!error) error = admin_.validate_create_partitions(name, total);
+    check(line, explain_denial(error, "Alter on the topic"));
+    plan_.warnings.emplace(line, fmt::format("the keys of topic '{}' will map to other partitions", name));
+    add_change("update", "topic", name, "partitions", std::to_string(present), std::to_string(total));
+    plan_.steps.push_back({line, [name, total](Admin& admin) { return admin.create_partitions(name, total); }});
+  }
+
+  // Another replication factor copies or deletes data, which needs a throttle and a plan of its own.
+  void compare_replication(const DeclaredTopic& topic, const client::TopicDescription& existing) {
+    const int16_t factor = topic.request.replication_factor;
+    const auto other = std::ranges::find_if(
+        existing.partitions, [&](const client::PartitionInfo& info) { return std::ssize(info.replicas) != factor; });
+    if (factor < 0 || other == existing.partitions.end()) return;
+    plan_.warnings.emplace(topic.replication_factor_line,
+                           fmt::format("topic '{0}' keeps its replication factor of {1}; to change it, run "
+                                       "'pelton-cli partition reassign {0} --replication-factor {2}'",
+                                       existing.name, other->replicas.size(), factor));
+  }
+
+  void add_quotas(const Declarations& declared) {
+    constexpr std::string_view kPermission = "AlterConfigs on the cluster";
+    if (declared.quotas.empty() || unavailable_) return;
+    auto existing = admin_.list_quotas();
+    if (!existing) return check(declared.quotas.begin()->second.line, explain_denial(existing.error(), kPermission));
+    for (const auto& [entity, quota] : declared.quotas) {
+      const auto& stored = (*existing)[entity];
+      client::QuotaChanges changes;
+      for (const auto& [name, setting] : quota.settings) {
+        const std::optional<double> value = parse_java_double(setting.value);
+        const bool is_set = stored.contains(name);
+        if (is_set && (create_only_ || stored.at(name) == value)) continue;
+        add_change(is_set ? "update" : "set", "quota", quota_entity_cell(entity).text, name,
+                   is_set ? fmt::to_string(stored.at(name)) : PlanValue(), setting.value);
+        changes[name] = value;
+      }
+      if (changes.empty() || unavailable_) continue;
+      const Error error = admin_.validate_alter_quotas(entity, changes);
+      check(rejected_line(quota, error), explain_denial(error, kPermission));
+      plan_.steps.push_back(
+          {quota.line, [owner = entity, changes](Admin& admin) { return admin.alter_quotas(owner, changes); }});
+    }
+  }
+
+  void add_acls(DeclaredAcls missing) {
+    if (missing.empty() || unavailable_) return;
+    const auto existing = admin_.list_acls();
+    if (!existing)
+      return check(missing.begin()->second, explain_acl_error(existing.error(), "Describe on the cluster"));
+    for (const client::Acl& acl : *existing) missing.erase(acl);
+    if (missing.empty()) return;
+    std::vector<client::Acl> acls;
+    std::set<size_t> lines_with_ranges;
+    for (const auto& [acl, line] : missing) {
+      add_change("create", "acl", acl.principal,
+                 fmt::format("{}:{}:{}", acl_name(acl.resource_type), acl_name(acl.pattern_type), acl.resource_name),
+                 {}, fmt::format("{} {} from {}", acl_name(acl.permission), acl_name(acl.operation), acl.host));
+      if (acl.host.contains('/')) lines_with_ranges.insert(line);
+      acls.push_back(acl);
+    }
+    if (!lines_with_ranges.empty()) check(*lines_with_ranges.begin(), check_ranges_supported(admin_));
+    auto create = [acls](Admin& admin) { return explain_acl_error(admin.create_acls(acls), "Alter on the cluster"); };
+    plan_.steps.push_back({missing.begin()->second, std::move(create)});
+  }
+
+  Admin& admin_;
+  bool create_only_;
+  ApplyPlan& plan_;
+  bool unavailable_ = false;  // After one timeout, every further request would probably wait for its own.
+};
+
+}  // namespace
+
+ApplyPlan plan_declarations(client::Admin& admin, const Declarations& declared, bool create_only) {
+  ApplyPlan plan;
+  ApplyPlanner(admin, create_only, plan).add_all(declared);
+  return plan;
+}
+
+}  // namespace pelton::cli

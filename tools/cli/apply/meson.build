@@ -1,0 +1,8 @@
+cli_apply_sources = files(
+  'apply_command.cc',
+  'apply_plan.cc',
+  'declarations.cc',
+  'declared_acls.cc',
+  'yaml_fields.cc',
+  'yaml_tree.cc',
+)
