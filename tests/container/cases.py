@@ -142,6 +142,38 @@ def testcontainers_start_sequence(context):
     expect(not container.is_healthy(), "the health check passes although the broker does not respond")
 
 
+def declared_topics_exist_when_the_container_is_ready(context):
+    path = context.new_folder("config") / "topics.yaml"
+    # Nothing listens on the advertised port, as with a published port that has another number.
+    environment = {
+        "PELTON_APPLY_FILE": f"{CONFIG}/topics.yaml",
+        "KAFKA_LISTENERS": "PLAINTEXT://:9192",
+        "KAFKA_ADVERTISED_LISTENERS": "PLAINTEXT://127.0.0.1:29092",
+    }
+    options = {"env": environment, "mounts": {CONFIG: path.parent, DATA: "declared"}}
+    for topics, wanted in (
+        ("{name: a, partitions: 2}", {"a": 2}),
+        ("{name: a, partitions: 5}, {name: b}", {"a": 2, "b": 1}),
+    ):
+        path.write_text(f"topics: [{topics}]")
+        container = context.serve(**options)
+        with Connection(9192) as connection:
+            rows = connection.call("Metadata", 12, {"Topics": None})["Topics"]
+        expect_equal({row["Name"]: len(row["Partitions"]) for row in rows}, wanted, "the topics")
+        expect(container.is_healthy(), "the health check fails")
+        expect_equal(container.stop(), 0, "the exit code after SIGTERM")
+
+    path.write_text("topics: [{name: c, config: {retention.ms: soon}}]")
+    container = context.runtime.start(Options(**options))
+    await_log(container, "was not applied")
+    expect(not container.is_healthy() and READY not in container.log(), "the container is ready without its topics")
+    expect_equal(container.stop(), 0, "the exit code after SIGTERM")
+    path.write_text("topics:\n- nmae: c")
+    container = context.runtime.start(Options(**options))
+    expect_equal(container.wait(), 2, "the exit code for a malformed file")
+    expect_logged(container, "topics.yaml:2: unknown key")
+
+
 def failed_start_never_logs_the_ready_line(context):
     container = context.runtime.start(Options(env={"KAFKA_LISTENERS": "PLAINTEXT://192.0.2.1:9092"}))
     expect_equal(container.wait(), 1, "the exit code for an address that the container does not have")
@@ -370,6 +402,7 @@ CASES = [
     image_is_small_and_declares_its_interface,
     any_user_with_a_read_only_root_keeps_data_on_the_volume,
     testcontainers_start_sequence,
+    declared_topics_exist_when_the_container_is_ready,
     failed_start_never_logs_the_ready_line,
     compose_file_uses_io_uring_and_shows_the_status_page,
     seccomp_profile_adds_only_io_uring_and_cachestat,
