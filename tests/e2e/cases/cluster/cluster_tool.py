@@ -46,6 +46,7 @@ def _cli(bootstrap, *arguments, **options):
 def mistakes(context):
     with contextlib.closing(_Tool(context)) as tool:
         tool.run("down", message="No cluster is running")
+        tool.run("status", code=4, message="There is no cluster")
         tool.run("up", "--brokers", 0, code=2, message="not a number from 1 to 16")
         tool.run("up", "--override", "novalue", code=2, message="KEY=VALUE")
         tool.run("up", "--override", "node.id=7", code=2, message="sets node.id")
@@ -59,6 +60,10 @@ def mistakes(context):
         tool.run("up", code=1, message="holds no cluster")
         (tool.directory / "cluster.json").write_text("[")
         tool.run("up", code=1, message="is damaged")
+        tool.run("status", code=1, message="is damaged")
+        (tool.directory / "cluster.json").write_text('{"brokers": 2}')
+        rows = [line.split()[:3] for line in tool.run("status", code=4).splitlines()[2:4]]
+        expect_equal(rows, [["broker-1", "stopped", "-"], ["broker-2", "stopped", "-"]], "the brokers")
 
 
 @case(long=True, brokers=("pelton",))
