@@ -1,4 +1,4 @@
-// The routes that list brokers, topics and groups. They filter, sort and page, so a response stays small.
+// The routes that list nodes, topics and groups. They filter, sort and page, so a response stays small.
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -13,6 +13,7 @@
 #include "tools/cli/console/routes.h"
 #include "tools/cli/operations/cluster_format.h"
 #include "tools/cli/operations/group_reader.h"
+#include "tools/cli/rules/cluster_problems.h"
 
 namespace pelton::cli::console {
 namespace {
@@ -80,7 +81,7 @@ JsonObject broker_json(int32_t id, const ClusterState& state) {
   const BrokerState& node = state.brokers.at(id);
   double bytes = node.log_dirs.empty() ? -1 : 0;
   for (const client::LogDirDescription& directory : node.log_dirs) {
-    for (const client::StoredReplica& replica : directory.replicas) add_known(bytes, replica.bytes);
+    for (const client::StoredReplica& replica : directory.replicas) add_part(bytes, replica.bytes);
   }
   auto is_replica = [&](const PartitionState& partition) { return has_id(partition.replicas, id); };
   return JsonObject()
@@ -91,6 +92,26 @@ JsonObject broker_json(int32_t id, const ClusterState& state) {
       .integer("leaders", std::ranges::count(state.partitions, id, &PartitionState::leader))
       .integer("replicas", std::ranges::count_if(state.partitions, is_replica))
       .raw("bytes", known(bytes));
+}
+
+JsonObject controller_json(const client::QuorumVoter& voter, const client::QuorumDescription& quorum) {
+  const int64_t end = voter.log_end_offset;
+  return JsonObject()
+      .integer("id", voter.id)
+      .bytes("state", controller_state(quorum, voter))
+      .bytes("address", address_text(voter.host, voter.port))
+      .raw("lag", known(end < 0 ? -1 : std::max(quorum.high_watermark, end) - end));
+}
+
+JsonObject surveyed_partition_json(const PartitionState& partition, const ClusterSurvey& survey) {
+  return partition_object(partition.id)
+      .bytes("health", kHealthNames[std::to_underlying(survey.state.health(partition))])
+      .raw("leader", known(partition.leader))
+      .raw("replicas", ids_json(partition.replicas))
+      .raw("isr", ids_json(partition.isr))
+      .raw("start", known(number_of(survey.starts, partition.id)))
+      .raw("end", known(number_of(survey.ends, partition.id)))
+      .raw("bytes", known(number_of(survey.sizes, partition.id)));
 }
 
 JsonObject group_json(const GroupProgress& group, std::optional<int64_t> lag) {
@@ -125,10 +146,10 @@ Body overview_route(Backend& backend, Query& query) {
   const auto cached = checked_survey(backend, query);
   if (!cached) return cached.error();
   const ClusterSurvey& survey = **cached;
-  double bytes = -1, rate = -1;
+  double bytes = 0, rate = 0;
   for (const TopicSurvey& topic : survey.topics) {
-    add_known(bytes, topic.bytes);
-    add_known(rate, topic.rate);
+    add_part(bytes, topic.bytes);
+    add_part(rate, topic.rate);
   }
   int64_t counts[std::size(kHealthNames)] = {};
   for (const PartitionState& each : survey.state.partitions) ++counts[std::to_underlying(survey.state.health(each))];
@@ -136,10 +157,15 @@ Body overview_route(Backend& backend, Query& query) {
   for (size_t index = 0; index < std::size(counts); ++index) health.integer(kHealthNames[index], counts[index]);
   std::vector<std::string> problems = survey.problems;
   for (std::string& problem : problems) problem = json_bytes(problem);
+  const client::QuorumDescription& quorum = survey.state.quorum;
+  const auto is_up = [&](const client::QuorumVoter& voter) { return !controller_is_down(quorum, voter); };
   return JsonObject()
       .bytes("cluster_id", survey.state.id)
       .raw("brokers", known(survey.state.brokers.size()))
       .integer("brokers_up", std::ranges::count_if(survey.state.brokers, [](auto& each) { return each.second.up(); }))
+      .raw("controllers", known(quorum.voters.size()))
+      .integer("controllers_up", std::ranges::count_if(quorum.voters, is_up))
+      .boolean("no_active_controller", static_cast<bool>(survey.state.controller_error))
       .raw("topics", known(survey.topics.size()))
       .raw("partitions", known(survey.state.partitions.size()))
       .raw("health", health.text())
@@ -156,6 +182,29 @@ Body brokers_route(Backend& backend, Query& query) {
   const ClusterState& state = (*cached)->state;
   for (const auto& each : state.brokers) {
     listing.add(each.second.address, {}, [&] { return broker_json(each.first, state); });
+  }
+  return listing.page();
+}
+
+Body controllers_route(Backend& backend, Query& query) {
+  Listing listing(query);
+  const auto cached = checked_survey(backend, query);
+  if (!cached) return cached.error();
+  const ClusterState& state = (*cached)->state;
+  if (state.controller_error) return Error(state.controller_error.code(), "no active controller responds");
+  for (const client::QuorumVoter& voter : state.quorum.voters) {
+    listing.add(voter.host, {}, [&] { return controller_json(voter, state.quorum); });
+  }
+  return listing.page();
+}
+
+Body unhealthy_route(Backend& backend, Query& query) {
+  Listing listing(query);
+  const auto cached = checked_survey(backend, query);
+  if (!cached) return cached.error();
+  const ClusterSurvey& survey = **cached;
+  for (const PartitionState* each : survey.state.unhealthy_partitions()) {
+    listing.add(each->id.topic, {}, [each, &survey] { return surveyed_partition_json(*each, survey); });
   }
   return listing.page();
 }
@@ -182,16 +231,8 @@ Body partitions_route(Backend& backend, Query& query) {
   const auto topic = std::ranges::find(survey.topics, name, &TopicSurvey::name);
   if (topic == survey.topics.end()) return no_such_topic(name);
   for (const PartitionState& each : std::span(survey.state.partitions).subspan(topic->first, topic->partitions)) {
-    listing.add(name, {static_cast<double>(number_of(survey.sizes, each.id))}, [&] {
-      return partition_object(each.id)
-          .bytes("health", kHealthNames[std::to_underlying(survey.state.health(each))])
-          .raw("leader", known(each.leader))
-          .raw("replicas", ids_json(each.replicas))
-          .raw("isr", ids_json(each.isr))
-          .raw("start", known(number_of(survey.starts, each.id)))
-          .raw("end", known(number_of(survey.ends, each.id)))
-          .raw("bytes", known(number_of(survey.sizes, each.id)));
-    });
+    listing.add(name, {static_cast<double>(number_of(survey.sizes, each.id))},
+                [&] { return surveyed_partition_json(each, survey); });
   }
   return listing.page(topic_json(*topic, survey.state));
 }

@@ -62,6 +62,8 @@ inline Error topic_error(const Error& error, const std::string& topic) {
 Body session_route(Backend& backend, Query& query);
 Body overview_route(Backend& backend, Query& query);
 Body brokers_route(Backend& backend, Query& query);
+Body controllers_route(Backend& backend, Query& query);
+Body unhealthy_route(Backend& backend, Query& query);
 Body topics_route(Backend& backend, Query& query);
 Body partitions_route(Backend& backend, Query& query);
 Body config_route(Backend& backend, Query& query);

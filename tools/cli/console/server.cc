@@ -35,6 +35,8 @@ constexpr Route kRoutes[] = {
     {"/api/session", session_route},
     {"/api/overview", overview_route},
     {"/api/brokers", brokers_route},
+    {"/api/controllers", controllers_route},
+    {"/api/unhealthy", unhealthy_route},
     {"/api/topics", topics_route},
     {"/api/partitions", partitions_route},
     {"/api/config", config_route},

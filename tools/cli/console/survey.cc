@@ -1,5 +1,7 @@
 #include "tools/cli/console/survey.h"
 
+#include <algorithm>
+#include <functional>
 #include <span>
 #include <utility>
 
@@ -28,6 +30,25 @@ void collect_sizes(ClusterSurvey& survey) {
   }
 }
 
+// A single node stays the leader of a partition whose log has failed, but omits the log from its directories.
+bool lacks_log(const ClusterSurvey& survey, const PartitionState& partition) {
+  return survey.state.is_up(partition.leader) && !survey.state.brokers.at(partition.leader).log_dirs.empty() &&
+         !survey.sizes.contains(partition.id);
+}
+
+void note_offline_partitions(ClusterSurvey& survey, const ClusterSurvey* previous) {
+  for (PartitionState& partition : survey.state.partitions) {
+    // The log of a new partition may have been created after the directories were listed.
+    if (lacks_log(survey, partition) &&
+        (previous == nullptr ||
+         std::ranges::binary_search(previous->state.partitions, partition.id, std::less<>(), &PartitionState::id))) {
+      partition.leader = -1;
+    }
+    // The replicas that remain of an offline partition may be incomplete or empty.
+    if (!survey.state.is_up(partition.leader)) survey.sizes.erase(partition.id);
+  }
+}
+
 Error read_offsets(client::Admin& admin, ClusterSurvey& survey) {
   std::vector<TopicPartition> online;
   for (const PartitionState& partition : survey.state.partitions) {
@@ -46,14 +67,15 @@ Error read_offsets(client::Admin& admin, ClusterSurvey& survey) {
 void add_up(TopicSurvey& topic, const ClusterSurvey& survey, const ClusterSurvey* previous) {
   for (const PartitionState& partition : std::span(survey.state.partitions).subspan(topic.first, topic.partitions)) {
     topic.health = std::min(topic.health, survey.state.health(partition));
-    add_known(topic.bytes, number_of(survey.sizes, partition.id));
+    add_part(topic.bytes, number_of(survey.sizes, partition.id));
     const int64_t end = number_of(survey.ends, partition.id);
-    if (end < 0) continue;
-    add_known(topic.records, end - number_of(survey.starts, partition.id));
-    const int64_t before = previous != nullptr ? number_of(previous->ends, partition.id) : -1;
-    if (before < 0) continue;
-    const std::chrono::duration<double> elapsed = survey.ends_time - previous->ends_time;
-    add_known(topic.rate, static_cast<double>(end - before) / elapsed.count());
+    add_part(topic.records, end < 0 ? -1 : end - number_of(survey.starts, partition.id));
+    if (end < 0 || previous == nullptr || previous->ends.empty()) {
+      topic.rate = -1;
+    } else if (const int64_t before = number_of(previous->ends, partition.id); before >= 0 && before <= end) {
+      const std::chrono::duration<double> elapsed = survey.ends_time - previous->ends_time;
+      add_part(topic.rate, static_cast<double>(end - before) / elapsed.count());
+    }
   }
 }
 
@@ -82,6 +104,7 @@ Expected<ClusterSurvey> survey_cluster(client::Admin& admin, const ClusterSurvey
   }
   add_topics(state, std::move(*topics));
   collect_sizes(survey);
+  note_offline_partitions(survey, previous);
   // If this fails, a partition below its minimum ISR is shown as under-replicated.
   read_min_isr(admin, state, [&](const auto& each) { return state.health(each) == Health::kUnderReplicated; });
   const Error offsets_error = read_offsets(admin, survey);

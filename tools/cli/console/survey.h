@@ -2,7 +2,6 @@
 // a permission.
 #pragma once
 
-#include <algorithm>
 #include <chrono>
 #include <cstdint>
 #include <map>
@@ -20,10 +19,10 @@ using client::TopicPartition;
 
 int64_t number_of(const PartitionNumbers& numbers, const TopicPartition& partition);
 
-// A total stays unknown until one of its parts is known.
+// A total is unknown if any part is, because the sum of the other parts would pass for the whole.
 template <class Number>
-void add_known(double& total, Number part) {
-  if (part >= 0) total = std::max(total, 0.0) + static_cast<double>(part);
+void add_part(double& total, Number part) {
+  total = total < 0 || part < 0 ? -1 : total + static_cast<double>(part);
 }
 
 struct TopicSurvey {
@@ -32,9 +31,9 @@ struct TopicSurvey {
   size_t first = 0;  // It is the index of the topic's first partition in the ClusterState.
   size_t partitions = 0;
   Health health = Health::kHealthy;
-  double bytes = -1;  // Each partition counts with its largest replica.
-  double records = -1;
-  double rate = -1;  // It is the growth of the end offsets per second since the previous survey.
+  double bytes = 0;  // Each partition counts with its largest replica.
+  double records = 0;
+  double rate = 0;  // It is the growth of the end offsets per second since the previous survey.
 };
 
 struct ClusterSurvey {

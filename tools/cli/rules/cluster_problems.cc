@@ -5,14 +5,19 @@
 #include <algorithm>
 #include <cstdint>
 
+#include "broker/core/common/voter_health.h"
+
 namespace pelton::cli {
 
 bool controller_is_down(const client::QuorumDescription& quorum, const client::QuorumVoter& voter) {
-  // A controller fetches twice per second, so it is down if it has not fetched for this long.
-  constexpr int64_t kSilentControllerMs = 10'000;
   int64_t now_ms = -1;
   for (const client::QuorumVoter& each : quorum.voters) now_ms = std::max(now_ms, each.last_fetch_ms);
-  return voter.id != quorum.leader && voter.last_fetch_ms < now_ms - kSilentControllerMs;
+  return voter.id != quorum.leader && broker::voter_is_silent(voter.last_fetch_ms, now_ms);
+}
+
+const char* controller_state(const client::QuorumDescription& quorum, const client::QuorumVoter& voter) {
+  if (voter.id == quorum.leader) return "active";
+  return controller_is_down(quorum, voter) ? "down" : "standby";
 }
 
 std::vector<std::string> cluster_problems(const ClusterState& cluster) {

@@ -9,6 +9,8 @@
 namespace pelton::cli {
 
 bool controller_is_down(const client::QuorumDescription& quorum, const client::QuorumVoter& voter);
+// Returns "active", "standby" or "down".
+const char* controller_state(const client::QuorumDescription& quorum, const client::QuorumVoter& voter);
 
 // Returns a sentence for each problem of a broker, a log directory or a controller.
 std::vector<std::string> cluster_problems(const ClusterState& cluster);

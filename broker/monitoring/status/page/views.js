@@ -40,6 +40,7 @@ function retention(topic) {
 }
 
 function sizes(item) {
+  if (item.offline_partitions > 0) return format.UNKNOWN;
   if (item.remote_bytes === null) return format.bytes(item.size_bytes);
   const parts = [`${format.bytes(item.size_bytes)} local`, `${format.bytes(item.remote_bytes)} remote`];
   if (item.upload_lag_bytes > 0) parts.push(`${format.bytes(item.upload_lag_bytes)} to upload`);

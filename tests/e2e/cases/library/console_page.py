@@ -116,7 +116,7 @@ def in_a_browser(context):
     topic.fill(3, 40)
     topic.commit(group, {0: 10})
     with _opened(context, topic.broker, "--allow-writes") as (page, site):
-        page.check("console-cluster", "Brokers up", topic.broker.bootstrap)
+        page.check("console-cluster", "Brokers up", topic.broker.bootstrap, "of 1, 1 needed", "Controller 1")
         expect(site.token not in page.tab.evaluate("location.href"), "the address still has the token")
         page.click("Topics")
         page.follow("Create topic")

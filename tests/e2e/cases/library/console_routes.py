@@ -2,6 +2,7 @@
 
 import base64
 import json
+import shutil
 import socket
 
 from tests.e2e.case import await_equal, await_that, case, expect, expect_equal
@@ -231,3 +232,25 @@ def broker_down(context):
         expect_equal(site.get("partitions", topic="copied")["health"], "under-replicated", "health")
         page = site.get("records", topic="split")
         expect_equal((len(page["items"]), page["offline"]), (1, [1]), "records and offline partitions")
+        totals = [("copied", 0, 0), ("split", None, None)]
+        await_equal(lambda: site.rows("topics", "name records bytes"), totals, "totals")
+        unhealthy = [("split", 1, "offline"), ("copied", 0, "under-replicated")]
+        expect_equal(site.rows("unhealthy", "topic partition health", limit=1), unhealthy, "unhealthy partitions")
+
+
+@case(brokers=("pelton",))
+def offline_on_a_single_node(context):
+    """The totals of a topic with a failed log are unknown instead of 0, and other topics keep theirs."""
+    broker = context.own()
+    for name in ("broken", "intact"):
+        Topic(broker, name, 2).fill(1, 3)
+    broker.stop()
+    shutil.rmtree(broker.data_dir / "broken-0")
+    broker.start()
+    with console.started(broker.bootstrap) as site:
+        topics = [("broken", "offline", None), ("intact", "healthy", 3)]
+        await_equal(lambda: site.rows("topics", "name health records"), topics, "topics")
+        sizes = [site.get("partitions", topic="broken")["bytes"], site.get("overview")["bytes"]]
+        expect_equal(sizes, [None, None], "sizes of the topic and the cluster")
+        expect_equal(site.rows("unhealthy", "topic partition"), [("broken", 0)], "unhealthy partitions")
+        expect_equal(site.rows("controllers", "state lag"), [("active", 0)], "controllers")

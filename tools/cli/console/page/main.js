@@ -26,7 +26,8 @@ function showOverview(overview) {
   const sentence = ([state, number]) =>
     `${count(number)} ${number === 1 ? "partition is" : "partitions are"} ${state}.`;
   const problems = [...overview.problems, ...unhealthy.map(sentence)];
-  if (unhealthy.some(([state]) => state !== "under-replicated")) showHealth("Degraded", "error", problems);
+  const degraded = overview.no_active_controller || unhealthy.some(([state]) => state !== "under-replicated");
+  if (degraded) showHealth("Degraded", "error", problems);
   else if (problems.length > 0) showHealth("Warning", "warning", problems);
   else showHealth("Healthy", "ok", []);
   const facts = [`cluster ${visible(overview.cluster_id)}`, session.writable ? "writes allowed" : "read-only"];

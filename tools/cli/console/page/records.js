@@ -151,10 +151,11 @@ export class RecordBrowser {
     this.#back.disabled = cursors.length === 1;
     this.node.ariaBusy = this.#forward.disabled = true;
     this.#status.textContent = "Reading…";
-    this.#load({ cursor: cursors.at(-1) }, ({ items, next, ends, scanned, limited }) => {
+    this.#load({ cursor: cursors.at(-1) }, ({ items, next, ends, scanned, limited, offline }) => {
       this.#rows.replaceChildren(...items.map((record) => this.#row(record)));
       this.#next = next;
       this.#forward.disabled = next === null;
+      if (items.length === 0 && offline.length > 0 && !limited) return "No records were found in online partitions.";
       const end = ends?.split(",").reduce((most, pair) => Math.max(most, pair.split(":")[1]), 0);
       if (end > 0 && this.#parameters.offset >= end) return `No records: the highest offset is ${end - 1}.`;
       const found = `Page ${cursors.length}: ${items.length || "no"} ${items.length === 1 ? "record" : "records"}`;

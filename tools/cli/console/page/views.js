@@ -10,6 +10,8 @@ import { Table } from "./status/table.js";
 
 const HEALTH_TONES = { healthy: "ok", "under-replicated": "warning" };
 const STATE_TONES = { Stable: "ok", Empty: "" };
+const CONTROLLER_TONES = { active: "ok", down: "error" };
+const OFFLINE_NOTE = "partitions are offline";
 
 const table = (title, route, options, columns) => new Table({ title, route, request, columns, ...options });
 const name = (title, cell, sort) => ({ title, class: "name", cell, sort });
@@ -23,17 +25,51 @@ const heading = (title, action) => element("div", { class: "heading" }, element(
 // A view reveals this button once it knows that its topic or group exists.
 const hiddenAction = (label, action) => Object.assign(button(label, action, "primary"), { hidden: true });
 
+const REPLICATION_COLUMNS = [
+  { title: "Health", cell: health },
+  { title: "Leader", cell: (item) => item.leader ?? UNKNOWN },
+  { title: "Replicas", cell: (item) => item.replicas.join(", ") },
+  { title: "In sync", cell: (item) => item.isr.join(", ") || UNKNOWN },
+];
+
 const totals = element("div", { class: "tiles" });
 
+function controllersTile(overview) {
+  if (overview.no_active_controller) return tile("Controllers up", UNKNOWN, "none is active");
+  if (overview.controllers === 0) return tile("Controllers up", UNKNOWN, null);
+  const majority = Math.floor(overview.controllers / 2) + 1;
+  return tile("Controllers up", count(overview.controllers_up), `of ${overview.controllers}, ${majority} needed`);
+}
+
 export function showTotals(overview) {
+  const offline = overview.health.offline > 0 ? OFFLINE_NOTE : null;
   update(
     totals,
     tile("Brokers up", count(overview.brokers_up), `of ${overview.brokers}`),
+    controllersTile(overview),
     tile("Topics", count(overview.topics), "with internal", "topics"),
     tile("Partitions", count(overview.partitions), `${count(overview.health.healthy)} healthy`),
-    tile("Size", bytes(overview.bytes), "of one replica"),
-    tile("Rate", rate(overview.rate), "records written"),
+    tile("Size", bytes(overview.bytes), offline ?? "of one replica"),
+    tile("Rate", rate(overview.rate), offline ?? "records written"),
   );
+}
+
+function controllerTable() {
+  const empty = "The cluster has no KRaft quorum, or you lack Describe on the cluster.";
+  return table("Controllers", "controllers", { empty }, [
+    name("Controller", (controller) => `Controller ${controller.id}`),
+    { title: "State", cell: (controller) => badge(controller.state, CONTROLLER_TONES[controller.state]) },
+    text("Address", "address"),
+    number("Lag", "lag"),
+  ]);
+}
+
+function unhealthyTable() {
+  return table("Unhealthy partitions", "unhealthy", { filter: "Filter by topic", empty: "There are none." }, [
+    name("Topic", ({ topic }) => link(visible(topic), "topics", { name: topic, tab: "Partitions" })),
+    number("Partition", "partition"),
+    ...REPLICATION_COLUMNS,
+  ]);
 }
 
 function clusterView() {
@@ -46,7 +82,8 @@ function clusterView() {
     number("Replicas", "replicas"),
     number("Size", "bytes", bytes),
   ];
-  return [totals, table("Brokers", "brokers", { empty: "No broker is registered." }, columns)];
+  const brokers = table("Brokers", "brokers", { empty: "No broker is registered." }, columns);
+  return [totals, brokers, controllerTable(), unhealthyTable()];
 }
 
 function topicsView(writable) {
@@ -80,10 +117,7 @@ function groupTable(topic = null) {
 function partitionTable(topic) {
   return table("Partitions", "partitions", { parameters: { topic }, empty: "The topic has no partitions." }, [
     name("Partition", ({ partition }) => link(`Partition ${partition}`, "topics", { name: topic, partition }), "name"),
-    { title: "Health", cell: health },
-    { title: "Leader", cell: (item) => item.leader ?? UNKNOWN },
-    { title: "Replicas", cell: (item) => item.replicas.join(", ") },
-    { title: "In sync", cell: (item) => item.isr.join(", ") },
+    ...REPLICATION_COLUMNS,
     number("Start offset", "start"),
     number("End offset", "end"),
     sorted("Size", "bytes", bytes),
@@ -103,14 +137,15 @@ function topicSummary(topic, action) {
   const node = element("div", { class: "tiles" });
   function show(summary) {
     action.hidden &&= !summary.name;
+    const offline = summary.health === "offline" ? OFFLINE_NOTE : null;
     update(
       node,
       tile("Health", summary.health ?? UNKNOWN, null),
       tile("Partitions", count(summary.partitions), null),
       tile("Replicas", count(summary.replicas), null),
-      tile("Records", count(summary.records), null),
-      tile("Rate", rate(summary.rate), null),
-      tile("Size", bytes(summary.bytes), null),
+      tile("Records", count(summary.records), offline),
+      tile("Rate", rate(summary.rate), offline),
+      tile("Size", bytes(summary.bytes), offline),
     );
   }
   show({});
