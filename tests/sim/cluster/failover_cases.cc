@@ -210,6 +210,29 @@ void brief_fencing_is_noticed(Script& s) {
   s.require(!status.fenced, "no catalog shows the fencing");
 }
 
+void controllers_are_watched(Script& s) {
+  create_watched(s);
+  const auto& voters = s.machine(3).process.shard(0).services->catalog_shard->membership.voters;
+  const auto await_up = [&](int64_t wanted) {
+    s.await(fmt::format("{} controllers to be up", wanted),
+            [&] { return std::ranges::count_if(voters, [](const auto& each) { return each.second.up; }) == wanted; });
+  };
+  await_up(3);
+  s.quorum.standby_silence_ms = 10'001;
+  await_up(1);
+  s.quorum.begin_outage(ControllerQuorum::Outage::kNoLeader);
+  s.await("the outdated state to go", [&] { return voters.empty(); });
+  s.quorum.standby_silence_ms = 10'000;
+  s.quorum.end_outage();
+  await_up(3);
+  s.quorum.denies_describe_quorum = true;
+  s.await("the denial", [&] { return voters.empty(); });
+  s.quorum.denies_describe_quorum = false;
+  s.run_for(50 * kSecond);
+  s.require(voters.empty(), "a denied request is not repeated soon");
+  await_up(3);
+}
+
 void no_report_of_last_replica(Script& s) {
   s.controller.create_topic("pair", {{1, 3}});
   create_watched(s);
@@ -273,6 +296,7 @@ constexpr DirectedCase kFailoverCases[] = {
     {"no_report_with_hidden_setting", no_report_with_hidden_setting, true},
     {"report_waits_for_new_controller", report_waits_for_new_controller, true},
     {"brief_fencing_is_noticed", brief_fencing_is_noticed, true},
+    {"controllers_are_watched", controllers_are_watched, true},
     {"no_report_of_last_replica", no_report_of_last_replica, true},
     {"no_report_of_several_peers", no_report_of_several_peers, true},
     {"no_report_with_old_evidence", no_report_with_old_evidence, true},

@@ -88,6 +88,7 @@ foreach name : [
   'no_report_with_hidden_setting',
   'report_waits_for_new_controller',
   'brief_fencing_is_noticed',
+  'controllers_are_watched',
   'no_report_of_last_replica',
   'no_report_of_several_peers',
   'no_report_with_old_evidence',
