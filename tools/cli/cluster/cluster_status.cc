@@ -55,9 +55,7 @@ class StatusReport {
     TableRows rows = {{"CONTROLLER", "STATE", "ADDRESS", "LAG"}};
     std::vector<std::string> objects;
     for (const client::QuorumVoter& voter : quorum.voters) {
-      const bool active = voter.id == quorum.leader;
-      const bool down = controller_is_down(quorum, voter);
-      const char* state = active ? "active" : down ? "down" : "standby";
+      const std::string state(controller_state(quorum, voter));
       const std::string address = address_text(voter.host, voter.port);
       const int64_t lag = std::max<int64_t>(quorum.high_watermark - std::max<int64_t>(voter.log_end_offset, 0), 0);
       rows.push_back({std::to_string(voter.id), state, address, std::to_string(lag)});
