@@ -16,7 +16,10 @@ broker:
   resources:
     requests: {cpu: 500m, memory: 1Gi}
     limits: {memory: 2Gi}
-  storage: {size: 20Gi, className: ""}
+  # Each volume has this size and is one log directory. None of these values can change later.
+  storage: {volumes: 1, size: 20Gi, className: ""}
+  # Replaces the profile of podSecurityContext for the broker's container, for example to allow io_uring.
+  seccompProfile: {}
   # How long a broker of a cluster delays its shutdown while partitions need it for their minimum ISR.
   stopWaitSeconds: 120
   # How long the shutdown itself may take.
@@ -28,11 +31,20 @@ broker:
   priorityClassName: ""
   podLabels: {}
   podAnnotations: {}
+  # These lists have the syntax of a pod. "config" can refer to a variable as ${env:NAME}, and to a file below
+  # /etc/pelton as ${dir:FOLDER:FILE}.
+  extraEnv: []
+  extraEnvFrom: []
+  extraVolumes: []
+  extraVolumeMounts: []
+  # Further containers. Their securityContext defaults to the broker's, which has a read-only root.
+  initContainers: []
+  sidecars: []
 
 controller:
   # 1, 3 or 5, which cannot change later. Their IDs start at 1000.
   replicas: 3
-  # The image needs bash, java and the jars in /opt/kafka/libs.
+  # The image needs bash, BusyBox or its equivalents, java, keytool and the jars in /opt/kafka/libs.
   image: {repository: apache/kafka, tag: 4.4.0, pullPolicy: IfNotPresent}
   # Further keys for the controllers, such as broker.session.timeout.ms.
   config: {}
@@ -41,13 +53,22 @@ controller:
     requests: {cpu: 250m, memory: 512Mi}
     limits: {memory: 1Gi}
   storage: {size: 5Gi, className: ""}
-  # A controller is ready when its port is open, and uses this pause of a rolling update to catch up.
+  # A controller is ready when its port is open, and uses this pause of a rolling update or a renewal to catch up.
   minReadySeconds: 15
   nodeSelector: {}
   tolerations: []
   priorityClassName: ""
   podLabels: {}
   podAnnotations: {}
+  extraEnv: []
+  extraEnvFrom: []
+  extraVolumes: []
+  extraVolumeMounts: []
+  initContainers: []
+  sidecars: []
+
+# Topics, settings, ACLs and quotas in the format of docs/apply.md, or such a file: --set-file declared=FILE
+declared: null
 
 # With "required", two brokers or two controllers never share a node.
 spreading: preferred
@@ -70,6 +91,8 @@ auth:
   secretName: ""
   # A Secret with a password under the name of each further user. Each installation and upgrade applies it.
   usersSecretName: ""
+  # Further SASL mechanisms for clients, such as OAUTHBEARER and GSSAPI. Their settings go in broker.config.
+  extraMechanisms: []
 
 external:
   # None, NodePort or LoadBalancer. Each broker gets a Service of this type.
@@ -82,8 +105,26 @@ external:
   annotations: {}
   # The client networks that load balancers admit.
   sourceRanges: []
+  # A Secret with tls.crt and tls.key for the external listener. The default is tls.secretName.
+  tlsSecretName: ""
   # Permits access from outside without TLS or without logins.
   allowInsecure: false
+
+serviceAccount:
+  create: false
+  # A created account is named after the release by default. Otherwise, the default is the account "default".
+  name: ""
+  annotations: {}
+  # Mounts the token for the Kubernetes API, which only a sidecar might need.
+  mountToken: false
+
+networkPolicy:
+  # Closes all ports to pods of other releases, except for the external listener and the two below.
+  enabled: false
+  # The peers that may reach port 9092, in the syntax of a NetworkPolicy. The default is the pods of the namespace.
+  clients: []
+  # The peers that may reach port 9404, such as Prometheus. The default is the pods of the namespace.
+  metrics: []
 
 # These resources need the Prometheus Operator.
 prometheus:

@@ -4,17 +4,29 @@
 set -eu
 # shellcheck source=tools/deploy/helm/scripts/passwords.sh
 source /etc/pelton/config/passwords.sh
+# shellcheck source=tools/deploy/helm/scripts/peers.sh
+source /etc/pelton/config/peers.sh
+# shellcheck source=tools/deploy/helm/scripts/renewal.sh
+source /etc/pelton/config/renewal.sh
 
-if [ -d /etc/pelton/tls ] && ! grep -q 'BEGIN PRIVATE KEY' /etc/pelton/tls/tls.key; then
-  echo "tls.key must be an unencrypted PKCS#8 key. With cert-manager, set privateKey.encoding to PKCS8." >&2
-  exit 2
-fi
+# Process 1 ignores a signal that has no handler.
+trap 'exit 143' TERM
+[ ! -d $tls ] || check_key_format >&2 || exit 2
 export NODE_ID=$((1000 + ${POD_NAME##*-}))
 config=/etc/pelton/config/server.properties
 java=(java -XX:+ExitOnOutOfMemoryError -Dlog4j2.configurationFile=/etc/pelton/config/log4j2.properties
   -cp '/opt/kafka/libs/*')
 
 if [ ! -e /var/lib/kafka/data/logs/meta.properties ]; then
+  # A ready broker shows that the cluster is not new. With an empty log, this controller could then help to elect a
+  # leader that lacks committed records.
+  if ready_broker >/dev/null; then
+    until majority_has_the_log; do
+      echo "This volume is empty. Waiting until a majority of the controllers is up and has the whole metadata log." \
+        "See \"Replace a controller\" in docs/kubernetes.md." >&2
+      sleep 10
+    done
+  fi
   # A file of arguments keeps the password out of the process list.
   {
     printf '%s\n' format "--config=$config" "--cluster-id=$CLUSTER_ID"
@@ -29,4 +41,13 @@ if [ ! -e /var/lib/kafka/data/logs/meta.properties ]; then
   "${java[@]}" kafka.tools.StorageTool @/tmp/format >/dev/null
   rm /tmp/format
 fi
-exec "${java[@]}" kafka.Kafka $config
+[ -d $tls ] || exec "${java[@]}" kafka.Kafka $config
+
+# This shell remains process 1, because the JVM would not reap orphans. Kubernetes restarts the container when it ends.
+remember_tls_files
+set +e
+"${java[@]}" kafka.Kafka $config &
+controller=$!
+trap 'kill $controller; wait $controller; exit $?' TERM
+{ await_renewal && echo "Restarting to load the changed TLS Secret." && kill $controller; } >&2 &
+wait $controller

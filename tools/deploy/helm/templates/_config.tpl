@@ -16,14 +16,26 @@
 org.apache.kafka.common.security.plain.PlainLoginModule required username="node" password="${env:NODE_PASSWORD}" user_node="${env:NODE_PASSWORD}";
 {{- end }}
 
+{{/* Apache Kafka rejects the lost+found folder at the root of a volume. */}}
+{{- define "pelton.logDirs" -}}
+/var/lib/kafka/{{ include "pelton.dataVolumes" . | replace " " "/logs,/var/lib/kafka/" }}/logs
+{{- end }}
+
+{{- define "pelton.clientKeys" -}}
+default.api.timeout.ms=30000
+security.protocol={{ include "pelton.protocol" . }}
+{{- if .Values.tls.secretName }}
+ssl.truststore.type=PEM
+ssl.truststore.location=/etc/pelton/tls/ca.crt
+{{- end }}
+{{- end }}
+
 {{- define "pelton.commonKeys" -}}
 config.providers: env,dir
 config.providers.env.class: org.apache.kafka.common.config.provider.EnvVarConfigProvider
 config.providers.dir.class: org.apache.kafka.common.config.provider.DirectoryConfigProvider
 config.providers.dir.param.allowed.paths: /etc/pelton
 node.id: ${env:NODE_ID}
-# Apache Kafka rejects the lost+found folder at the root of a volume.
-log.dirs: /var/lib/kafka/data/logs
 {{- if .Values.tls.secretName }}
 ssl.keystore.type: PEM
 ssl.keystore.key: ${dir:/etc/pelton/tls:tls.key}
@@ -36,12 +48,7 @@ authorizer.class.name: org.apache.kafka.metadata.authorizer.StandardAuthorizer
 super.users: User:admin;User:node
 {{- end }}
 {{- if eq .Values.mode "cluster" }}
-{{- $voters := list }}
-{{- range until (int .Values.controller.replicas) }}
-  {{- $host := printf "%s-controller-%d.%s" (include "pelton.name" $) . (include "pelton.domain" $) }}
-  {{- $voters = append $voters (printf "%d@%s:9093" (add 1000 .) $host) }}
-{{- end }}
-controller.quorum.voters: {{ join "," $voters }}
+controller.quorum.voters: {{ include "pelton.voters" . }}
 controller.listener.names: CONTROLLER
 {{- if .Values.auth.enabled }}
 # SCRAM credentials are part of the metadata, so the nodes cannot use them to form the cluster.
@@ -64,6 +71,11 @@ advertised.listeners: CLIENTS://{{ $host }}:9092
 listener.security.protocol.map: {{ "CLIENTS:*,INTERNAL:*,EXTERNAL:*,CONTROLLER:*" | replace "*" $protocol }}
 inter.broker.listener.name: {{ $cluster | ternary "INTERNAL" "CLIENTS" }}
 pelton.metrics.listener: ":9404"
+log.dirs: {{ include "pelton.logDirs" .Values.broker }}
+{{- if .Values.external.tlsSecretName }}
+listener.name.external.ssl.keystore.key: ${dir:/etc/pelton/external-tls:tls.key}
+listener.name.external.ssl.keystore.certificate.chain: ${dir:/etc/pelton/external-tls:tls.crt}
+{{- end }}
 {{- if $cluster }}
 process.roles: broker
 {{- end }}
@@ -71,7 +83,7 @@ process.roles: broker
 broker.rack: ${env:RACK}
 {{- end }}
 {{- if .Values.auth.enabled }}
-sasl.enabled.mechanisms: SCRAM-SHA-512
+sasl.enabled.mechanisms: SCRAM-SHA-512{{ range .Values.auth.extraMechanisms }},{{ . }}{{ end }}
 {{- if $cluster }}
 sasl.mechanism.inter.broker.protocol: PLAIN
 listener.name.internal.sasl.enabled.mechanisms: PLAIN
@@ -83,6 +95,11 @@ pelton.scram.initial.users: SCRAM-SHA-512=[name=admin,password="${env:ADMIN_PASS
 {{- end }}
 
 {{- define "pelton.brokerDefaults" -}}
+{{- if .Values.tls.secretName }}
+# No node takes its principal from the certificate, so a renewal may change the names.
+ssl.allow.dn.changes: true
+ssl.allow.san.changes: true
+{{- end }}
 {{- if not (dig "resources" "limits" "cpu" "" .Values.broker) }}
 # Without a CPU limit, the broker would pin a shard to every core of the node.
 pelton.pin.shards: false
@@ -106,12 +123,7 @@ server.properties: |
     "defaults" (include "pelton.brokerDefaults" . | fromYaml)) | trim | nindent 2 }}
 client.properties: |
   bootstrap.servers={{ include "pelton.bootstrap" . }}
-  default.api.timeout.ms=30000
-  security.protocol={{ include "pelton.protocol" . }}
-  {{- if .Values.tls.secretName }}
-  ssl.truststore.type=PEM
-  ssl.truststore.location=/etc/pelton/tls/ca.crt
-  {{- end }}
+  {{- include "pelton.clientKeys" . | nindent 2 }}
   {{- if .Values.auth.enabled }}
   config.providers=dir
   config.providers.dir.class=org.apache.kafka.common.config.provider.DirectoryConfigProvider
@@ -125,6 +137,7 @@ client.properties: |
 {{- define "pelton.controllerKeys" -}}
 {{ include "pelton.commonKeys" . }}
 process.roles: controller
+log.dirs: {{ include "pelton.logDirs" .Values.controller }}
 listeners: CONTROLLER://:9093
 advertised.listeners: CONTROLLER://${env:POD_NAME}.{{ include "pelton.domain" . }}:9093
 listener.security.protocol.map: CONTROLLER:{{ include "pelton.protocol" . }}
@@ -143,6 +156,14 @@ server.properties: |
   {{- include "pelton.properties" (dict "user" .Values.controller.config
     "fixed" (include "pelton.controllerKeys" . | fromYaml)
     "defaults" (merge $shared (dict "default.replication.factor" 3 "min.insync.replicas" 2))) | trim | nindent 2 }}
+client.properties: |
+  {{- include "pelton.clientKeys" . | nindent 2 }}
+  {{- if .Values.auth.enabled }}
+  config.providers=env
+  config.providers.env.class=org.apache.kafka.common.config.provider.EnvVarConfigProvider
+  sasl.mechanism=PLAIN
+  sasl.jaas.config={{ include "pelton.nodeLogin" . }}
+  {{- end }}
 log4j2.properties: |
   appender.console.type=Console
   appender.console.name=console
@@ -151,5 +172,5 @@ log4j2.properties: |
   appender.console.layout.pattern=[%d] %p %m (%c)%n
   rootLogger.level=info
   rootLogger.appenderRef.console.ref=console
-{{ (.Files.Glob "scripts/{passwords,start-controller}.sh").AsConfig }}
+{{ (.Files.Glob "scripts/{passwords,peers,renewal,start-controller}.sh").AsConfig }}
 {{- end }}

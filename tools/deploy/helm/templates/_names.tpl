@@ -24,6 +24,22 @@
 {{ .Values.auth.secretName | default (print (include "pelton.name" .) "-auth") }}
 {{- end }}
 
+{{/* "helm upgrade --reuse-values" omits the defaults of values that the former chart lacked, so they can be nil. */}}
+{{- define "pelton.serviceAccount" -}}
+{{- with .Values.serviceAccount }}{{ .name | default (empty .create | ternary "" (include "pelton.name" $)) }}{{ end }}
+{{- end }}
+
+{{/* Takes the values of a component. Each volume is mounted under its name in /var/lib/kafka. */}}
+{{- define "pelton.dataVolumes" -}}
+data{{ range untilStep 1 (.storage.volumes | default 1 | int) 1 }} data-{{ . }}{{ end }}
+{{- end }}
+
+{{- define "pelton.voters" -}}
+{{- range until (int .Values.controller.replicas) }}
+  {{- if . }},{{ end }}{{ add 1000 . }}@{{ include "pelton.name" $ }}-controller-{{ . }}.{{ include "pelton.domain" $ }}:9093
+{{- end }}
+{{- end }}
+
 {{/* The settings with which the volumes were formatted. The result is empty before the first installation. */}}
 {{- define "pelton.installed" -}}
 {{ (lookup "v1" "ConfigMap" .Release.Namespace (print (include "pelton.name" .) "-identity")).data | default dict | toYaml }}

@@ -4,14 +4,18 @@
 {{- define "pelton.pod" -}}
 {{- $root := first . }}
 {{- $values := get $root.Values (last .) -}}
-automountServiceAccountToken: false
+{{- /* An early hook runs before the release's resources exist. With Argo CD, that includes upgrade hooks. */}}
+{{- $optional := has "early" (rest .) -}}
+automountServiceAccountToken: {{ ($root.Values.serviceAccount).mountToken | default false }}
+{{- if not (and $optional ($root.Values.serviceAccount).create) }}
+{{- /* Kubernetes would fill an empty name with the former one, which it keeps in a deprecated field. */}}
+serviceAccountName: {{ include "pelton.serviceAccount" $root | default "default" | quote }}
+{{- end }}
 securityContext: {{ toJson $root.Values.podSecurityContext }}
 imagePullSecrets: {{ toJson $root.Values.imagePullSecrets }}
 nodeSelector: {{ toJson $values.nodeSelector }}
 tolerations: {{ toJson $values.tolerations }}
 priorityClassName: {{ quote $values.priorityClassName }}
-{{- /* Argo CD also runs upgrade hooks before the first installation, when the sources of these volumes are missing. */}}
-{{- $optional := has "optional" (rest .) }}
 volumes:
   - name: config
     configMap: {name: {{ include "pelton.name" $root }}-{{ last . }}, optional: {{ $optional }}}
@@ -25,6 +29,20 @@ volumes:
   {{- end }}
 {{- end }}
 
+{{- define "pelton.restricted" -}}
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities: {drop: [ALL]}
+{{- end }}
+
+{{/* Takes the user's containers, and writes them as the items of a list. */}}
+{{- define "pelton.extraContainers" -}}
+{{- range . }}
+- {{ mergeOverwrite (include "pelton.restricted" . | fromYaml) . | toJson }}
+{{- end }}
+{{- end }}
+
 {{/* The result ends in the list of mounts, to which the caller may add. */}}
 {{- define "pelton.container" -}}
 {{- $root := first . }}
@@ -32,10 +50,10 @@ volumes:
 image: {{ printf "%s:%s" $image.repository $image.tag | quote }}
 imagePullPolicy: {{ $image.pullPolicy }}
 terminationMessagePolicy: FallbackToLogsOnError
-securityContext:
-  allowPrivilegeEscalation: false
-  readOnlyRootFilesystem: true
-  capabilities: {drop: [ALL]}
+{{ include "pelton.restricted" . }}
+  {{- with (get $root.Values (last .)).seccompProfile }}
+  seccompProfile: {{ toJson . }}
+  {{- end }}
 volumeMounts:
   - {name: config, mountPath: /etc/pelton/config}
   {{- if $root.Values.tls.secretName }}
@@ -43,6 +61,27 @@ volumeMounts:
   {{- end }}
   {{- if $root.Values.auth.enabled }}
   - {name: auth, mountPath: /etc/pelton/auth}
+  {{- end }}
+{{- end }}
+
+{{/* Continues the mounts of a broker or controller. The result ends in the list of variables. */}}
+{{- define "pelton.node" -}}
+{{- $values := get (first .).Values (last .) }}
+  {{- range include "pelton.dataVolumes" $values | splitList " " }}
+  - {name: {{ . }}, mountPath: /var/lib/kafka/{{ . }}}
+  {{- end }}
+  {{- range $values.extraVolumeMounts }}
+  - {{ toJson . }}
+  {{- end }}
+resources: {{ toJson $values.resources }}
+{{- with $values.extraEnvFrom }}
+envFrom: {{ toJson . }}
+{{- end }}
+env:
+  - {name: CLUSTER_ID, value: {{ include "pelton.clusterId" (first .) | quote }}}
+  - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+  {{- range $values.extraEnv }}
+  - {{ toJson . }}
   {{- end }}
 {{- end }}
 
@@ -58,17 +97,20 @@ podManagementPolicy: Parallel
 minReadySeconds: {{ $values.minReadySeconds }}
 selector: {matchLabels: {{ $labels }}}
 volumeClaimTemplates:
-  - metadata: {name: data}
+  {{- range include "pelton.dataVolumes" $values | splitList " " }}
+  - metadata: {name: {{ . }}}
     spec:
       accessModes: [ReadWriteOnce]
       resources: {requests: {storage: {{ $values.storage.size }}}}
       {{- with $values.storage.className }}
       storageClassName: {{ quote . }}
       {{- end }}
+  {{- end }}
 template:
   metadata:
     labels: {{ merge (fromJson $labels) $values.podLabels | toJson }}
-    annotations: {{ merge (dict "checksum/config" $checksum) $values.podAnnotations | toJson }}
+    annotations: {{ merge (dict "checksum/config" $checksum) $values.podAnnotations
+      (dict "kubectl.kubernetes.io/default-container" (last .)) | toJson }}
   spec:
     enableServiceLinks: false
     {{- if eq $root.Values.spreading "required" }}
@@ -91,5 +133,11 @@ template:
         maxSkew: 1
         whenUnsatisfiable: {{ $root.Values.racks.enabled | ternary "DoNotSchedule" "ScheduleAnyway" }}
         labelSelector: {matchLabels: {{ $labels }}}
+    {{- with $values.initContainers }}
+    initContainers: {{- include "pelton.extraContainers" . | indent 6 }}
+    {{- end }}
     {{- include "pelton.pod" . | nindent 4 }}
+      {{- range $values.extraVolumes }}
+      - {{ toJson . }}
+      {{- end }}
 {{- end }}

@@ -10,16 +10,18 @@ metadata: {{- include "pelton.metadata" (list . "broker" "-broker") | nindent 2 
 spec:
   replicas: {{ include "pelton.brokers" . }}
   {{- include "pelton.statefulSet" (list . "broker") | nindent 2 }}
+        {{- with .Values.external.tlsSecretName }}
+        - {name: external-tls, secret: {secretName: {{ quote . }}, defaultMode: 0440}}
+        {{- end }}
       terminationGracePeriodSeconds: {{ add .Values.broker.stopWaitSeconds .Values.broker.shutdownSeconds }}
       containers:
         - name: broker
           command: [bash, /etc/pelton/config/start-broker.sh]
           {{- include "pelton.container" (list . "broker") | nindent 10 }}
-            - {name: data, mountPath: /var/lib/kafka/data}
-          resources: {{ toJson .Values.broker.resources }}
-          env:
-            - {name: CLUSTER_ID, value: {{ include "pelton.clusterId" . | quote }}}
-            - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            {{- if .Values.external.tlsSecretName }}
+            - {name: external-tls, mountPath: /etc/pelton/external-tls}
+            {{- end }}
+          {{- include "pelton.node" (list . "broker") | indent 10 }}
             - {name: CPU_REQUEST, valueFrom: {resourceFieldRef: {resource: requests.cpu, divisor: "1"}}}
             {{- if .Values.racks.enabled }}
             - {name: RACK, valueFrom: {fieldRef: {fieldPath: "metadata.labels['{{ .Values.racks.label }}']"}}}
@@ -54,3 +56,4 @@ spec:
             preStop:
               exec: {command: [bash, /etc/pelton/config/await-can-stop.sh, {{ quote .Values.broker.stopWaitSeconds }}]}
           {{- end }}
+        {{- include "pelton.extraContainers" .Values.broker.sidecars | indent 8 }}

@@ -16,16 +16,17 @@ spec:
         - name: controller
           command: [bash, /etc/pelton/config/start-controller.sh]
           {{- include "pelton.container" (list . "controller") | nindent 10 }}
-            - {name: data, mountPath: /var/lib/kafka/data}
             - {name: tmp, mountPath: /tmp}
-          resources: {{ toJson .Values.controller.resources }}
-          env:
-            - {name: CLUSTER_ID, value: {{ include "pelton.clusterId" . | quote }}}
-            - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+          {{- include "pelton.node" (list . "controller") | indent 10 }}
+            - {name: DOMAIN, value: {{ include "pelton.domain" . | quote }}}
+            - {name: CONTROLLERS, value: {{ quote .Values.controller.replicas }}}
+            - {name: CONTROLLER_ADDRESSES, value: {{ regexReplaceAll "[0-9]+@" (include "pelton.voters" .) "" | quote }}}
+            - {name: SETTLE_SECONDS, value: {{ quote .Values.controller.minReadySeconds }}}
             - {name: JDK_JAVA_OPTIONS, value: {{ quote .Values.controller.javaOptions }}}
           ports:
             - {name: controller, containerPort: 9093}
           readinessProbe:
             tcpSocket: {port: controller}
             periodSeconds: 5
+        {{- include "pelton.extraContainers" .Values.controller.sidecars | indent 8 }}
 {{- end }}

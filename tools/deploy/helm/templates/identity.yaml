@@ -5,7 +5,11 @@
   {{- $_ := set $identity "auth.enabled" (toString .Values.auth.enabled) }}
   {{- $_ := set $identity "tls" (empty .Values.tls.secretName | ternary "off" "on") }}
 {{- end }}
-{{- range $key, $installed := include "pelton.installed" . | fromYaml }}
+{{- $_ := set $identity "broker.storage.volumes" (.Values.broker.storage.volumes | default 1 | toString) }}
+{{- $former := include "pelton.installed" . | fromYaml }}
+{{- /* Version 0.2.0 of the chart had one volume, and did not record that. */}}
+{{- if $former }}{{ $_ := merge $former (dict "broker.storage.volumes" "1") }}{{ end }}
+{{- range $key, $installed := $former }}
   {{- if and (hasKey $identity $key) (ne $installed (get $identity $key)) }}
     {{- fail (printf "%s cannot change from %s to %s. Keep the former value, or uninstall the release and delete its volume claims and the ConfigMap %s-identity to start without data." $key $installed (get $identity $key) (include "pelton.name" $)) }}
   {{- end }}
@@ -17,7 +21,7 @@ metadata: {{- include "pelton.metadata" (list . "identity" "-identity") | ninden
 data: {{ toJson $identity }}
 {{- if and .Values.auth.enabled (not .Values.auth.secretName) }}
 {{- $passwords := (lookup "v1" "Secret" .Release.Namespace (include "pelton.authSecret" .)).data | default dict }}
-{{- if and (not $passwords) (eq (get (include "pelton.installed" . | fromYaml) "auth.enabled") "true") }}
+{{- if and (not $passwords) (eq (get $former "auth.enabled") "true") }}
   {{- fail (printf "The cluster already has passwords. Restore the Secret %s, or set auth.secretName." (include "pelton.authSecret" .)) }}
 {{- end }}
 ---

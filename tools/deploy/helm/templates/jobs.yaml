@@ -1,53 +1,39 @@
-{{- if eq .Values.mode "cluster" }}
----
-apiVersion: batch/v1
-kind: Job
-metadata: {{- include "pelton.metadata" (list . "job" "-check-scale-down") | nindent 2 }}
-  annotations:
-    helm.sh/hook: pre-upgrade,pre-rollback
-    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
-    helm.sh/hook-output-log-policy: hook-failed
-spec:
-  backoffLimit: 0
-  template:
-    metadata:
-      labels: {{ include "pelton.labels" (list . "job") }}
-    spec:
-      restartPolicy: Never
-      enableServiceLinks: true
-      {{- include "pelton.pod" (list . "optional" "broker") | nindent 6 }}
-      containers:
-        - name: check
-          command: [bash, -c, {{ .Files.Get "scripts/check-scale-down.sh" | quote }}]
-          {{- include "pelton.container" (list . "broker") | nindent 10 }}
-          resources: {requests: {cpu: 50m, memory: 32Mi}, limits: {memory: 512Mi}}
-          env:
-            - {name: REPLICAS, value: {{ quote .Values.broker.replicas }}}
-            - {name: SERVICE_PREFIX, value: {{ include "pelton.name" . | upper | replace "-" "_" }}_BROKER}
+{{- $name := include "pelton.name" . }}
+{{- $cluster := eq .Values.mode "cluster" }}
+{{- if $cluster }}
+  {{- include "pelton.job" (dict "root" . "name" "check-scale-down" "hooks" "pre-upgrade,pre-rollback"
+    "env" (dict "SERVICE_PREFIX" (print $name "-broker" | upper | replace "-" "_"))) }}
 {{- end }}
-{{- if .Values.auth.usersSecretName }}
+
+{{- /* A rollback is not checked, because Helm would leave it pending. */}}
+{{- if or $cluster .Values.broker.config }}
+  {{- $defaults := pick (include "pelton.brokerDefaults" . | fromYaml) "min.insync.replicas" }}
+  {{- $settings := mergeOverwrite $defaults (.Values.broker.config | default dict) }}
+  {{- include "pelton.job" (dict "root" . "name" "check-settings" "hooks" "pre-upgrade"
+    "volume" (dict "name" "controller" "configMap" (dict "name" (print $name "-controller") "optional" true))
+    "env" (dict "BROKER_SETTINGS" (include "pelton.settingsToCheck" (list . $settings))
+      "CONTROLLER_SETTINGS" (include "pelton.settingsToCheck" (list . (.Values.controller.config | default dict))))) }}
+{{- end }}
+
+{{- with .Values.auth.usersSecretName }}
+  {{- include "pelton.job" (dict "root" $ "name" "set-users" "hooks" "post-install,post-upgrade"
+    "volume" (dict "name" "users" "secret" (dict "secretName" . "defaultMode" 0440))) }}
+{{- end }}
+
+{{- if .Values.declared }}
+  {{- $volume := dict "name" "declared" "secret" (dict "secretName" (print $name "-declared") "defaultMode" 0440) }}
+  {{- include "pelton.job" (dict "root" . "name" "check-declared" "hooks" "pre-install,pre-upgrade" "volume" $volume
+    "script" "apply-declared" "arguments" (list "--check")) }}
+  {{- include "pelton.job" (dict "root" . "name" "apply-declared" "hooks" "post-install,post-upgrade" "volume" $volume
+    "weight" 1 "arguments" (list "--yes" "--wait" "600" "--command-config" "/etc/pelton/config/client.properties")) }}
 ---
-apiVersion: batch/v1
-kind: Job
-metadata: {{- include "pelton.metadata" (list . "job" "-set-users") | nindent 2 }}
+apiVersion: v1
+kind: Secret
+metadata: {{- include "pelton.metadata" (list . "job" "-declared") | nindent 2 }}
   annotations:
-    helm.sh/hook: post-install,post-upgrade
+    helm.sh/hook: pre-install,pre-upgrade,post-install,post-upgrade
+    helm.sh/hook-weight: "-1"
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
-    helm.sh/hook-output-log-policy: hook-failed
-spec:
-  backoffLimit: 0
-  template:
-    metadata:
-      labels: {{ include "pelton.labels" (list . "job") }}
-    spec:
-      restartPolicy: Never
-      {{- include "pelton.pod" (list . "broker") | nindent 6 }}
-        - name: users
-          secret: {secretName: {{ quote .Values.auth.usersSecretName }}, defaultMode: 0440}
-      containers:
-        - name: set-users
-          command: [bash, -c, {{ .Files.Get "scripts/set-users.sh" | quote }}]
-          {{- include "pelton.container" (list . "broker") | nindent 10 }}
-            - {name: users, mountPath: /etc/pelton/users}
-          resources: {requests: {cpu: 50m, memory: 32Mi}, limits: {memory: 512Mi}}
+data:
+  declared.yaml: {{ print (include "pelton.declared" .) "\n" | b64enc | quote }}
 {{- end }}

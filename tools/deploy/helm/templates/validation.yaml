@@ -18,11 +18,17 @@
   {{- if and (eq .mode "cluster") .auth.enabled (not .tls.secretName) }}
     {{- fail "In a cluster, auth.enabled needs tls.secretName, because the nodes send each other their password." }}
   {{- end }}
-  {{- if and (or .auth.secretName .auth.usersSecretName) (not .auth.enabled) }}
-    {{- fail "auth.secretName and auth.usersSecretName need auth.enabled=true." }}
+  {{- if and (or .auth.secretName .auth.usersSecretName .auth.extraMechanisms) (not .auth.enabled) }}
+    {{- fail "auth.secretName, auth.usersSecretName and auth.extraMechanisms need auth.enabled=true." }}
   {{- end }}
   {{- if not (or (eq .external.type "None") .external.allowInsecure (and .auth.enabled .tls.secretName)) }}
     {{- fail "Access from outside needs auth.enabled and tls.secretName, or external.allowInsecure=true." }}
+  {{- end }}
+  {{- if and .external.tlsSecretName (or (eq .external.type "None") (not .tls.secretName)) }}
+    {{- fail "external.tlsSecretName needs external.type and tls.secretName." }}
+  {{- end }}
+  {{- if and (.serviceAccount).annotations (not (.serviceAccount).create) }}
+    {{- fail "serviceAccount.annotations needs serviceAccount.create=true." }}
   {{- end }}
   {{- if eq .external.type "LoadBalancer" }}
     {{- if not (and .external.host (or (eq .mode "single") (contains "{id}" .external.host))) }}
