@@ -1,11 +1,16 @@
-"""The cases that render the chart or run its scripts. They need Helm, but no cluster and no build."""
+"""The cases that render the chart. They need Helm, but no cluster and no build."""
 
+import base64
+import json
 import os
+import pathlib
 import re
+import shutil
+import tempfile
 
 from tests.e2e.case import expect, expect_equal
 from tests.kubernetes import programs
-from tests.support import processes
+from tests.support import processes, released
 
 CHART = processes.ROOT / "tools/deploy/helm"
 _ALERTS = processes.ROOT / "tools/monitoring/alerts.yml"
@@ -52,11 +57,11 @@ def settings_keep_their_values():
     config = r'{"log.retention.ms":604800000,"pelton.failover.fast":false,"broker.rack":"a\\b\nc","num.partitions":4}'
     text = _render("--set=mode=cluster", f"--set-json=broker.config={config}")
     _expect_lines(text, "log.retention.ms=604800000", "pelton.failover.fast=false", r"broker.rack=a\\b\nc")
-    expect_equal(text.count("num.partitions=4"), 2, "files with the default number of partitions")
+    expect_equal(text.count(" num.partitions=4"), 2, "files with the default number of partitions")
     text = _render(r"--set=mode=cluster,broker.config.broker\.session\.timeout\.ms=6000")
-    expect_equal(text.count("broker.session.timeout.ms=6000"), 2, "files with the session timeout")
+    expect_equal(text.count(" broker.session.timeout.ms=6000"), 2, "files with the session timeout")
     text = _render("--set=mode=cluster", '--set-json=broker.config={"remote.log.storage.system.enable":true}')
-    expect_equal(text.count("remote.log.storage.system.enable=true"), 2, "files that enable tiered storage")
+    expect_equal(text.count(" remote.log.storage.system.enable=true"), 2, "files that enable tiered storage")
 
 
 def rendering_is_repeatable():
@@ -81,22 +86,68 @@ def invalid_values_are_refused():
         "auth.secretName=passwords": "need auth.enabled",
         "external.type=NodePort": "external.allowInsecure",
         f"{_SECURED},external.type=LoadBalancer,external.host=one.example.com": "for each broker",
+        "external.tlsSecretName=outside": "needs external.type",
+        "auth.extraMechanisms={GSSAPI}": "need auth.enabled",
+        "serviceAccount.annotations.role=a": "needs serviceAccount.create",
+        "controller.storage.volumes=2": "'volumes' not allowed",
+        "broker.config.key=1,declared.brokerDefaults.key=2": "would override key",
         "prometheus.rules=alerts.yml": "--set-file",
     }.items():
         done = _helm("template", "pelton", CHART, "--set", values, check=False)
         expect(done.returncode != 0 and message in done.stderr, f"{values} gave: {done.stderr}")
 
 
-def stop_hook_outlasts_a_failed_probe():
-    """A shell function replaces the probes. /can-stop succeeds at its 20th call."""
-    for ready, calls in (("calls % 2 == 0", "20"), ("0", "5")):
-        script = f"""
-            timeout() {{ if [[ $* == */can-stop ]]; then ((++calls == 20)); else (({ready})); fi; }}
-            sleep() {{ :; }}
-            source "$0" 600
-            echo $calls"""
-        done = processes.run(["bash", "-c", script, CHART / "scripts/await-can-stop.sh"], timeout=120)
-        expect_equal(done.stdout.strip(), calls, f"calls of /can-stop if readiness is {ready}")
+def pods_take_additions():
+    def additions(component):
+        lists = ("extraEnv", "extraEnvFrom", "extraVolumes", "extraVolumeMounts", "initContainers", "sidecars")
+        return {name: [{"name": f"{component}-{name}"}] for name in lists}
+
+    values = {component: additions(component) for component in ("broker", "controller")}
+    text = _render("--set=mode=cluster,broker.storage.volumes=2", f"--set-json={json.dumps(values)}")
+    for component, lists in values.items():
+        for name in lists:
+            expect_equal(text.count(f'"{component}-{name}"'), 1, f"uses of {component}.{name}")
+    _expect_lines(text, "log.dirs=/var/lib/kafka/data/logs,/var/lib/kafka/data-1/logs", "- metadata: {name: data-1}")
+
+
+def early_hooks_need_no_new_account():
+    text = _render(f"--set={_SECURED},auth.usersSecretName=users,serviceAccount.create=true,declared.topics[0].name=a")
+    pods = [document for document in text.split("\n---") if "containers:" in document]
+    expect_equal(len(pods), 7, "kinds of pods")
+    for pod in pods:
+        expect(('serviceAccountName: "pelton"' in pod) != ("hook: pre-" in pod), f"wrong account in {pod}")
+
+
+def network_policy_opens_only_client_ports():
+    values = f"--set={_SECURED},networkPolicy.enabled=true,networkPolicy.metrics[0].ipBlock.cidr=10.0.0.0/8"
+    rules = ['[{port: 9092}], from: [{"podSelector":{}}]', '[{port: 9404}], from: [{"ipBlock":{"cidr":"10.0.0.0/8"}}]']
+    for external, more in (("None", []), ("NodePort", ["[{port: 9095}]"])):
+        text = _render(values, f"--set=external.type={external}", "--show-only=templates/network-policy.yaml")
+        expect_equal(re.findall(r"- \{ports: (.*)\}", text), rules + more, "rules with ports")
+        expect_equal(text.count("policyTypes: [Ingress]"), 2, "policies")
+
+
+def declared_values_restart_no_pod():
+    values = r"--set=mode=cluster,broker.config.min\.insync\.replicas=3"
+    plain = _render(values)
+    _expect_lines(plain, '- {name: BROKER_SETTINGS, value: "min.insync.replicas=3"}')
+    for declared in ({"brokerDefaults": {"min.insync.replicas": 3}}, "brokerDefaults:\n  min.insync.replicas: 3"):
+        text = _render(values, f"--set-json=declared={json.dumps(declared)}")
+        content = base64.b64decode(re.search(r'declared.yaml: "(.*)"', text)[1])
+        expect_equal(content, b"brokerDefaults:\n  min.insync.replicas: 3\n", "the declared file")
+        expect_equal(re.findall("checksum.*", text), re.findall("checksum.*", plain), "checksums")
+        _expect_lines(text, '- {name: BROKER_SETTINGS, value: ""}')
+
+
+def released_defaults_suffice():
+    """With --reuse-values, Helm renders the new templates with the former chart's defaults."""
+    with tempfile.TemporaryDirectory() as folder:
+        chart = shutil.copytree(CHART, f"{folder}/chart")
+        shutil.copy(released.source(pathlib.Path(folder), "tools/deploy/helm/values.yaml"), chart)
+        secured = f"{_SECURED},auth.secretName=passwords,external.type=NodePort"
+        for values in ("mode=single", secured, "serviceAccount.create=true,networkPolicy.enabled=true"):
+            text = _helm("template", "pelton", chart, "--set", values).stdout
+            expect(text == _render("--set", values), f"the released defaults change the result of {values}")
 
 
 CASES = [
@@ -105,5 +156,9 @@ CASES = [
     settings_keep_their_values,
     rendering_is_repeatable,
     invalid_values_are_refused,
-    stop_hook_outlasts_a_failed_probe,
+    pods_take_additions,
+    early_hooks_need_no_new_account,
+    network_policy_opens_only_client_ports,
+    declared_values_restart_no_pod,
+    released_defaults_suffice,
 ]

@@ -1,7 +1,6 @@
 """The cases that install the chart on Kubernetes."""
 
 import json
-import time
 
 from tests.e2e.case import expect, expect_equal
 from tests.kubernetes import node
@@ -164,13 +163,7 @@ def cluster_under_load():
         until(lambda: [b["status"]["disruptionsAllowed"] for b in release.get("pdb")["items"]] == [1, 1], "budgets")
         load = Load(release)
         for step in (_upgrade, _kill_a_process, _delete_a_pod_by_force, _lose_a_volume, _scale_up, _scale_down):
-            first, started = len(load.acknowledged()), time.monotonic()
-            remark = step(release) or ""
-            release.cli("cluster", "status", "--wait", 600)
-            load.verify()
-            waits = [outcome["seconds"] for outcome in load.acknowledged()[first:]]
-            name = f"{step.__name__.replace('_', ' ').strip()} ({time.monotonic() - started:.0f} s)"
-            print(f"    {name}: verified {len(waits)} new records; the slowest took {max(waits):.1f} s. {remark}")
+            load.run(step, release)
         load.stop()
 
 

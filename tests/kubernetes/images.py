@@ -11,6 +11,7 @@ from tests.kubernetes.sandbox import call
 from tests.support import cache, kafka_tools, processes
 
 PELTON = "pelton:latest"
+RELEASED = "pelton:released"
 PAUSE = "localhost/pause:latest"
 CONTROLLER = "apache/kafka:4.4.0"
 ARCHIVE = "images.tar"
@@ -38,8 +39,14 @@ def _add(archive, content, name=None):
     return member.name
 
 
-def build(work):
-    """Writes one Docker archive with the three images."""
+def _broker_layer(work, broker):
+    call("install", "-D", "--strip", broker, work / "layer/usr/bin/pelton")
+    call("tar", "-C", work / "layer", "-cf", work / "layer.tar", "usr")
+    return (work / "layer.tar").read_bytes()
+
+
+def build(work, released_broker=None):
+    """Writes one Docker archive with the images. RELEASED is today's image with this broker."""
     sources = [_START_SCRIPT, _MODULES, str(kafka_tools.libs())]
     java_layer = cache.entry("controller-layer", sources, _build_controller_layer) / "layer.tar"
     built = call(processes.ROOT / "tools/image", work / "image", timeout=3600).stdout.splitlines()[-1]
@@ -60,4 +67,7 @@ def build(work):
             image(PAUSE, layers, {"Cmd": ["/usr/bin/sleep", "86400"]}),
             image(CONTROLLER, [*layers, _add(archive, java_layer.read_bytes())], controller),
         ]
+        if released_broker:
+            layer = _add(archive, _broker_layer(work, released_broker))
+            images.append(image(RELEASED, [*layers, layer], base["config"]))
         _add(archive, json.dumps(images).encode(), "manifest.json")

@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.kubernetes import cluster_cases, compose_case, sandbox
+from tests.kubernetes import cluster_cases, compose_case, sandbox, second_day_case, values_case
 from tests.runner import cases
 
 
@@ -12,6 +12,8 @@ def furnished_sandbox():
     sandbox.furnish()
 
 
-@cases.each_function("deploy", [compose_case.compose, *cluster_cases.CASES])
+@cases.each_function(
+    "deploy", [compose_case.compose, *cluster_cases.CASES, values_case.usual_values, second_day_case.second_day]
+)
 def test_case(case):
     case()

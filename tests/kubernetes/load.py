@@ -3,6 +3,7 @@
 import json
 import pathlib
 import subprocess
+import time
 
 from tests.e2e.case import expect, expect_equal
 from tests.kubernetes.sandbox import LOGS, until
@@ -19,10 +20,10 @@ def python():
 class Load:
     def __init__(self, release):
         self._release = release
-        self._file = LOGS / "acknowledged.log"
+        self._file = LOGS / f"{release.namespace}-acknowledged.log"
         release.cli("topic", "create", TOPIC, "--partitions", PARTITIONS)
         command = [python(), pathlib.Path(__file__).with_name("producer.py"), json.dumps(release.client)]
-        with open(self._file, "w") as out, open(LOGS / "producer.log", "w") as log:
+        with open(self._file, "w") as out, open(LOGS / f"{release.namespace}-producer.log", "w") as log:
             self._child = processes.spawn([*command, TOPIC, PARTITIONS], stdin=subprocess.PIPE, stdout=out, stderr=log)
         self.await_progress()
 
@@ -50,6 +51,16 @@ class Load:
         stored = {tuple(map(int, line.split())) for line in lines}
         expect_equal(sorted(acknowledged - stored)[:10], [], "lost records")
         expect(len({value for _, _, value in stored}) == len(lines), "the topic has duplicates")
+
+    def run(self, step, *arguments):
+        """Runs a step, which may return a remark. It then awaits a healthy cluster and verifies the records."""
+        first, started = len(self.acknowledged()), time.monotonic()
+        remark = step(*arguments) or ""
+        self._release.cli("cluster", "status", "--wait", 600)
+        self.verify()
+        waits = [outcome["seconds"] for outcome in self.acknowledged()[first:]]
+        name = f"{step.__name__.replace('_', ' ').strip()} ({time.monotonic() - started:.0f} s)"
+        print(f"    {name}: verified {len(waits)} new records; the slowest took {max(waits):.1f} s. {remark}")
 
     def stop(self):
         self._child.stdin.close()

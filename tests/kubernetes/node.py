@@ -12,7 +12,7 @@ from tests.support import certificates
 ADDRESS = "10.244.0.1"
 ZONE = "zone-a"
 _PODS, _SERVICES = "10.244.0.0/24", "10.96.0.0/24"
-_VOLUMES = 24
+_VOLUMES = 32
 # The kubelet demands these values, which are global to the host. It sees files instead, so the kernel is unchanged.
 _KERNEL_SETTINGS = {
     "kernel/keys/root_maxbytes": 25_000_000,

@@ -4,6 +4,7 @@ import base64
 import json
 import pathlib
 import socket
+import ssl
 import urllib.request
 
 from tests.e2e.case import expect
@@ -33,7 +34,7 @@ class Release:
         self.namespace = namespace
         self.authority = node.start()
         self.client = {"bootstrap.servers": f"pelton.{namespace}.svc.cluster.local:9092"}
-        self.values = list(_SMALL_MACHINE)
+        self.chart, self.values, self._files = CHART, list(_SMALL_MACHINE), []
         self.kubectl("create", "namespace", namespace)
         self.kubectl("label", "namespace", namespace, "pod-security.kubernetes.io/enforce=restricted")
 
@@ -45,6 +46,7 @@ class Release:
         (LOGS / f"{self.namespace}.log").write_text(self.kubectl("get", "pods,events").stdout + logs.stdout)
         # A cascading deletion would give the pods their whole grace period.
         self.kubectl("delete", "statefulsets,jobs", "--all", "--cascade=orphan")
+        self.kubectl("delete", "services", "--all")  # The next release needs the node ports.
         self.kubectl("delete", "pods", "--all", "--now")
 
     def kubectl(self, *arguments, **options):
@@ -56,10 +58,19 @@ class Release:
     def get(self, name):
         return json.loads(self.kubectl("get", name, "--output=json").stdout)
 
+    def add_values(self, **values):
+        """Adds a file with these values to the following upgrades."""
+        self._files += ["--values", node.write(f"{self.namespace}/values-{len(self._files)}.json", values)]
+
+    def _upgrade(self, *arguments, **options):
+        return self.helm(
+            "upgrade", "pelton", self.chart, *self._files, "--set", ",".join(self.values), *arguments, **options
+        )
+
     def apply(self, *values):
         """Installs or upgrades the release, with these values in addition to the earlier ones."""
         self.values += values
-        self.helm("upgrade", "--install", "pelton", CHART, "--wait", "--set", ",".join(self.values))
+        self._upgrade("--install", "--wait")
         # Helm waits for the pods, but kube-proxy rejects connections until it too has seen that one is ready.
         address = self.get("service/pelton")["spec"]["clusterIP"]
         until(lambda: _accepts_connections(address), "the bootstrap Service to accept connections", seconds=60)
@@ -69,19 +80,42 @@ class Release:
         self.helm("uninstall", "pelton", "--wait=legacy", "--cascade=foreground")
 
     def expect_refusal(self, value, message):
-        done = self.helm("upgrade", "pelton", CHART, "--set", ",".join([*self.values, value]), check=False)
+        done = self._upgrade("--set", value, check=False)
         expect(done.returncode != 0 and message in done.stdout + done.stderr, f"{value} was not refused: {done}")
+        return done.stdout + done.stderr
+
+    def expect_only_in_secrets(self, text):
+        expect(text not in json.dumps(self.get("configmaps,statefulsets,pods")), "a secret is outside its Secret")
 
     def create_secret(self, name, entries):
         secret = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": name}, "stringData": entries}
         self.kubectl("apply", "--filename=-", input=json.dumps(secret))
 
-    def apply_secured(self, *values):
-        """Installs the release with TLS and logins. `client` then describes the administrator."""
+    def issue(self, name, **options):
         names = f"DNS:*.{self.namespace}.svc.cluster.local,IP:{node.ADDRESS}"
-        identity = self.authority.issue(self.namespace, addresses=names)
+        return self.authority.issue(name, addresses=names, **options)
+
+    def store_certificate(self, secret, identity):
         files = {"tls.key": identity.key, "tls.crt": identity.certificate, "ca.crt": self.authority.certificate}
-        self.create_secret("tls", {name: path.read_text() for name, path in files.items()})
+        self.create_secret(secret, {name: path.read_text() for name, path in files.items()})
+
+    def presented(self, pod, port):
+        """Returns the certificate of a listener in DER, or None if the listener is closed."""
+        service = pod.replace("broker", "external") if port == 9095 else pod
+        try:
+            text = ssl.get_server_certificate((f"{service}.{self.namespace}.svc.cluster.local", port), timeout=60)
+        except OSError:
+            return None
+        return ssl.PEM_cert_to_DER_cert(text)
+
+    def await_certificate(self, pod, port, identity):
+        wanted = ssl.PEM_cert_to_DER_cert(identity.certificate.read_text())
+        until(lambda: self.presented(pod, port) == wanted, f"{pod}:{port} to present the certificate {identity.name}")
+
+    def apply_secured(self, *values):
+        """Installs the release with TLS and logins, and returns its identity. `client` is then the administrator."""
+        identity = self.issue(self.namespace)
+        self.store_certificate("tls", identity)
         self.apply("tls.secretName=tls", "auth.enabled=true", *values)
         self.client |= {
             "security.protocol": "SASL_SSL",
@@ -90,6 +124,7 @@ class Release:
             "sasl.username": "admin",
             "sasl.password": base64.b64decode(self.get("secret/pelton-auth")["data"]["admin"]).decode().strip(),
         }
+        return identity
 
     def cli(self, *arguments, **options):
         command = ["pelton-cli", *arguments, "--command-config", "/etc/pelton/config/client.properties"]
@@ -109,10 +144,17 @@ class Release:
         }
 
     def await_replacement(self, pod, former):
-        until(lambda: self.containers().get(pod, former) != former, f"a new container of {pod} to become ready")
+        until(
+            lambda: self.containers().get(pod, former) != former,
+            f"a new container of {pod} to become ready",
+            interval=3,
+        )
 
-    def log_directory(self, pod):
-        volume = self.get(f"pvc/data-{pod}")["spec"]["volumeName"]
+    def await_log(self, pod, text):
+        until(lambda: text in self.kubectl("logs", pod, check=False).stdout, f"{pod} to log '{text}'", interval=5)
+
+    def log_directory(self, pod, claim="data"):
+        volume = self.get(f"pvc/{claim}-{pod}")["spec"]["volumeName"]
         return pathlib.Path(self.get(f"pv/{volume}")["spec"]["local"]["path"], "logs")
 
     def metric(self, pod, name):

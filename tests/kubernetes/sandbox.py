@@ -27,12 +27,12 @@ def succeeds(*command):
     return call(*command, check=False).returncode == 0
 
 
-def until(look, what, seconds=600):
+def until(look, what, seconds=600, interval=1):
     """Returns the first true result of look(). It polls slowly, because most looks start a program."""
     deadline = time.monotonic() + seconds
     while not (result := look()):
         expect(time.monotonic() < deadline, f"waited {seconds} s for {what}; see {LOGS}")
-        time.sleep(1)
+        time.sleep(interval)
     return result
 
 

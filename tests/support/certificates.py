@@ -48,19 +48,19 @@ class Authority(Identity):
     def issue(self, name, subject=None, addresses="IP:127.0.0.1,DNS:localhost", days=30, issued_as=None,
               key=_NEW_KEY):
         """A leaf as strict clients want it: CA:FALSE, and the addresses as alternative names. days=-1:
-        it expired yesterday."""
+        it expired yesterday. A lifetime below one day may be a fraction."""
         identity = Identity(self.folder, issued_as or name)
         request = self.folder / "request"
         openssl("req", *key, "-subj", subject or f"/CN={name}", "-addext", "basicConstraints=critical,CA:FALSE",
                 "-addext", f"subjectAltName={addresses}", "-keyout", identity.key, "-out", request)
-        if days < 0:
-            self._sign_expired(request, identity.certificate, days)
+        if days < 1:
+            self._sign_with_dates(request, identity.certificate, days)
         else:
             openssl("x509", "-req", "-in", request, "-CA", self.certificate, "-CAkey", self.key, "-days", days,
                     "-copy_extensions", "copyall", "-out", identity.certificate)
         return identity.join()
 
-    def _sign_expired(self, request, certificate, days):
+    def _sign_with_dates(self, request, certificate, days):
         """Uses `openssl ca`, because `openssl x509` takes no dates in 3.0 and no negative lifetime in 3.5."""
         database, config = self.folder / "expired.index", self.folder / "expired.cnf"
         database.write_text("")

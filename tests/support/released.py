@@ -1,4 +1,4 @@
-"""The broker of the last release, built from this repository's history."""
+"""The files and the broker of the last release, from this repository's history."""
 
 import os
 import pathlib
@@ -10,18 +10,24 @@ from tests.support import cache, processes
 _COMMIT = "ccad1a40"
 
 
-def _build(folder):
-    source, archive = folder / "source", folder / "source.tar"
+def source(folder, path="."):
+    """Unpacks this path of the release below the folder, and returns its location."""
+    archive = folder / "source.tar"
     try:
-        processes.run(["git", "archive", "--output", archive, _COMMIT], timeout=60, cwd=processes.ROOT)
+        processes.run(["git", "archive", "--output", archive, _COMMIT, path], timeout=60, cwd=processes.ROOT)
     except AssertionError as error:
         raise Impossible(f"this checkout lacks commit {_COMMIT}; set PELTON_RELEASE_BIN to its broker") from error
-    shutil.unpack_archive(archive, source)
-    command = ["env", "-u", "PELTON_BUILD_DIR", "tools/build", "release", "broker/pelton"]
-    processes.run(command, timeout=7200, cwd=source)
-    shutil.move(source / "build/release/broker/pelton", folder)
-    shutil.rmtree(source)
+    shutil.unpack_archive(archive, folder / "source")
     archive.unlink()
+    return folder / "source" / path
+
+
+def _build(folder):
+    tree = source(folder)
+    command = ["env", "-u", "PELTON_BUILD_DIR", "tools/build", "release", "broker/pelton"]
+    processes.run(command, timeout=7200, cwd=tree)
+    shutil.move(tree / "build/release/broker/pelton", folder)
+    shutil.rmtree(tree)
 
 
 def broker_binary():

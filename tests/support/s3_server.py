@@ -28,14 +28,14 @@ def key_settings(secret=SECRET_KEY):
 
 
 class S3Server:
-    """Serves the directory `bucket` on loopback, with TLS if it has an identity. Pass it to context.adopt()."""
+    """Serves the directory `bucket`, with TLS if it has an identity. Pass it to context.adopt()."""
 
-    def __init__(self, work_dir, identity=None):
-        self.work_dir = work_dir
+    def __init__(self, work_dir, identity=None, host=processes.LOOPBACK):
+        self.work_dir, self.host = work_dir, host
         self.bucket = work_dir / "buckets" / BUCKET
         self.bucket.mkdir(parents=True)
         self.port = processes.free_port()
-        self.url = f"{'https' if identity else 'http'}://127.0.0.1:{self.port}"
+        self.url = f"{'https' if identity else 'http'}://{host}:{self.port}"
         self._tls = ["--cert", identity.certificate, "--key", identity.key] if identity else []
         self._log = work_dir / "versitygw.log"
         self._process = None
@@ -44,7 +44,7 @@ class S3Server:
         return bucket_settings(self.url) | key_settings() | {"rsm.config.storage.s3.region": "us-east-1"}
 
     def start(self):
-        options = ["--port", f"127.0.0.1:{self.port}", "--access", ACCESS_KEY, "--secret", SECRET_KEY, "--keep-alive"]
+        options = ["--port", f"{self.host}:{self.port}", "--access", ACCESS_KEY, "--secret", SECRET_KEY, "--keep-alive"]
         with open(self._log, "ab") as log:
             command = [program(), *options, *self._tls, "posix", self.bucket.parent]
             self._process = processes.spawn(command, stdout=log, stderr=log, env={})
@@ -62,4 +62,4 @@ class S3Server:
     def _listens(self):
         expect(self._process.poll() is None, "versitygw has exited")
         with socket.socket() as probe:
-            return probe.connect_ex(("127.0.0.1", self.port)) == 0
+            return probe.connect_ex((self.host, self.port)) == 0

@@ -1,0 +1,129 @@
+"""The cases that run the chart's scripts, with shell functions in place of the cluster and the clock."""
+
+import os
+import pathlib
+import tempfile
+
+from tests.e2e.case import expect, expect_equal
+from tests.kubernetes.chart_cases import CHART
+from tests.support import processes
+
+
+def _bash(name, script, files=None, **variables):
+    """Runs a script in a folder with these files. $0 is the chart's script of this name."""
+    with tempfile.TemporaryDirectory() as folder:
+        for file, text in (files or {}).items():
+            pathlib.Path(folder, file).parent.mkdir(exist_ok=True)
+            pathlib.Path(folder, file).write_text(text)
+        command = ["bash", "-c", script, CHART / f"scripts/{name}.sh"]
+        done = processes.run(command, timeout=120, check=False, cwd=folder, env=os.environ | variables)
+    expect_equal(done.stderr, "", f"errors of {name}")
+    return done
+
+
+def stop_hook_outlasts_a_failed_probe():
+    """/can-stop succeeds at its 20th call."""
+    for ready, calls in (("calls % 2 == 0", "20"), ("0", "5")):
+        script = f"""
+            timeout() {{ if [[ $* == */can-stop ]]; then ((++calls == 20)); else (({ready})); fi; }}
+            sleep() {{ :; }}
+            source "$0" 600
+            echo $calls"""
+        done = _bash("await-can-stop", script)
+        expect_equal(done.stdout.strip(), calls, f"calls of /can-stop if readiness is {ready}")
+
+
+def only_overridden_changes_are_refused():
+    script = """
+        pelton-cli() { if [ "$3" = --broker ]; then cat "broker-$4"; else cat defaults; fi 2>/dev/null; }
+        source "$0" ."""
+    mounted = {"config/server.properties": "min.insync.replicas=1\n", "controller/server.properties": ""}
+    stored = {
+        "defaults": """NAME ORIGIN VALUE
+            log.cleanup.policy   broker-defaults  compact,delete
+            log.retention.ms     broker-defaults  3600000
+            min.insync.replicas  broker-defaults  2""",
+        "broker-1": "message.max.bytes broker 5\nnum.partitions static 1\nssl.key.password broker (hidden)",
+    }
+
+    def commands(files, **settings):
+        done = _bash("check-settings", script, files, **{"REPLICAS": "2", "BROKER_SETTINGS": ""} | settings)
+        found = [line.partition("config set ")[2] for line in done.stdout.splitlines() if "First run" in line]
+        expect_equal(done.returncode, int(bool(found)), f"exit code for {settings}")
+        return ";".join(found)
+
+    for line, command in {
+        "min.insync.replicas=1": "",
+        "min.insync.replicas=2": "",
+        "min.insync.replicas=3": "--broker-defaults min.insync.replicas=3",
+        "log.cleanup.policy=compact, delete": "",
+        "log.retention.minutes=60": "",
+        "log.retention.hours=2": "--broker-defaults log.retention.ms=7200000",
+        "log.retention.hours=-1": "--broker-defaults log.retention.ms=-1",
+        "log.retention.hours=${env:HOURS}": "--broker-defaults --delete-config log.retention.ms",
+        "num.partitions=2": "",
+        "message.max.bytes=6": "--broker 1 message.max.bytes=6",
+        "ssl.key.password=secret": "--broker 1 --delete-config ssl.key.password",
+    }.items():
+        expect_equal(commands(mounted | stored, BROKER_SETTINGS=line), command, f"the remedy for {line}")
+    expect(commands(mounted | stored, CONTROLLER_SETTINGS="min.insync.replicas=3"), "a controller's setting passed")
+    expect_equal(commands(mounted, BROKER_SETTINGS="min.insync.replicas=3"), "", "refusals without a broker")
+    expect_equal(commands(stored, BROKER_SETTINGS="min.insync.replicas=3"), "", "refusals before the installation")
+
+
+def controllers_restart_in_separate_slots():
+    for index, others_up_at, restart in ((0, 0, 60), (1, 0, 20), (2, 0, 40), (2, 35, 100), (1, 9999, 620)):
+        script = f"""
+            source "$0"
+            clock=0
+            date() {{ echo $clock; }}
+            sleep() {{ ((clock += 5)); }}
+            other_controllers_listen() {{ ((clock >= {others_up_at})); }}
+            await_restart_slot
+            echo $clock"""
+        done = _bash("renewal", script, POD_NAME=f"pelton-controller-{index}", CONTROLLERS="3", SETTLE_SECONDS="15")
+        expect_equal(int(done.stdout), restart, f"restart of controller {index} with peers from {others_up_at} s")
+
+
+def controllers_take_only_usable_renewals():
+    def pem(text, kind="CERTIFICATE"):
+        return f"-----BEGIN {kind}-----\n{text}\n-----END {kind}-----\n"
+
+    script = """
+        source "$0"
+        ready_broker() { [ -e new/presented ] && echo broker; }
+        print_certificates() { if [ "$1" = -file ]; then grep CERTIFICATE "$2"; else cat new/presented; fi; }
+        tls=old remember_tls_files
+        tls=new check_renewal"""
+    old = {"tls.key": pem("a", "PRIVATE KEY"), "tls.crt": pem("a"), "ca.crt": pem("ca")}
+    pair = {"tls.key": pem("b", "PRIVATE KEY"), "tls.crt": pem("b")}
+    for change, reason in (
+        (pair, ""),
+        (pair | {"presented": pem("b\r") + pem("ca")}, ""),
+        ({"ca.crt": pem("other"), "presented": pem("a")}, ""),
+        (pair | {"presented": pem("a")}, "has not loaded it"),
+        ({"tls.key": pair["tls.key"], "presented": pem("a")}, "without tls.crt"),
+        (pair | {"tls.key": pem("b", "RSA PRIVATE KEY")}, "PKCS#8"),
+        (pair | {"ca.crt": ""}, "cannot read ca.crt"),
+    ):
+        versions = {"old": old, "new": old | change}
+        files = {f"{folder}/{name}": text for folder, texts in versions.items() for name, text in texts.items()}
+        done = _bash("renewal", script, files)
+        expect(done.returncode == bool(reason) and reason in done.stdout, f"{change} gave: {done.stdout}")
+
+
+def an_empty_controller_needs_a_majority_of_others():
+    script = 'source "$0"; java() { cat table; }; majority_has_the_log'
+    others = "1000 - 9 0 1 1 Leader\n1002 - 9 0 1 1 Follower\n0 - 9 0 1 1 Observer\n"
+    for table, code in ((others + "1001 - 9 0 1 1 Follower", 0), (others + "1001 - 8 1 1 1 Follower", 1), ("", 1)):
+        done = _bash("peers", script, {"table": table}, NODE_ID="1002", CONTROLLERS="3")
+        expect_equal(done.returncode, code, f"exit code for {table}")
+
+
+CASES = [
+    stop_hook_outlasts_a_failed_probe,
+    only_overridden_changes_are_refused,
+    controllers_restart_in_separate_slots,
+    controllers_take_only_usable_renewals,
+    an_empty_controller_needs_a_majority_of_others,
+]
