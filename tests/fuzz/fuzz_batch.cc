@@ -1,9 +1,10 @@
 // Batches, records and decompressors. The first byte chooses what the rest is:
 //   0 a range of batches; 1-4 a compressed stream of that codec (the second byte scales the limit);
 //   5 uncompressed records (the second byte is their count); 6 records to build a batch of;
-//   7 a manifest, a backup, a record of __remote_log_metadata or an object key.
+//   7 a manifest, a backup, a record or snapshot of __remote_log_metadata, an object key or a response of S3.
 #include <algorithm>
 #include <optional>
+#include <string>
 #include <vector>
 
 #include "proto/records/batch.h"
@@ -12,8 +13,10 @@
 #include "proto/records/record_walk.h"
 #include "reactor/base/check.h"
 #include "proto/records/crc32c.h"
+#include "storage/object/s3_responses.h"
 #include "storage/remote/backup_format.h"
 #include "storage/remote/manifest.h"
+#include "storage/remote/metadata_snapshot.h"
 #include "storage/remote/object_names.h"
 #include "storage/remote/remote_record.h"
 #include "storage/remote/remote_segments.h"
@@ -124,6 +127,26 @@ void build(Bytes input) {
   CHECK(check_records(*batch, BatchOrigin::kClient, 1 << 20));
 }
 
+// An error is bounded and hides the secret, and a listing stays within its prefix.
+void check_store_responses(const std::string& body) {
+  using namespace storage;
+  const std::string secret = "secret/key";
+  for (long status : {200, 301, 403, 404}) {
+    const StoreError error = s3_error({.status = status, .body = body}, {secret});
+    CHECK(error.message.size() < 1024 && !error.message.contains(secret));
+    CHECK(error.kind != StoreError::Kind::kNotFound || s3_error_code(body) == "NoSuchKey");
+  }
+  if (auto page = parse_object_page(body, "a")) {
+    CHECK(std::ranges::is_sorted(page->objects, {}, &ObjectInfo::key));
+    for (const ObjectInfo& object : page->objects) CHECK(object.key.starts_with('a'));
+  }
+  if (auto credentials = parse_temporary_credentials(body)) CHECK(credentials->keys.complete());
+  CHECK(!check_content_range({.status = 206, .content_range = body}, {1, 2}) || body.starts_with("bytes 1-2/"));
+  CHECK(parse_upload_id(body).size() <= 2048);
+  (void)confirms_completion(body);
+  CHECK(std::ranges::count(completion_document({"a" + body}), '<') == 8);
+}
+
 // What the decoders accept must be readable again, and usable in an index.
 void check_remote_formats(Bytes input) {
   using namespace storage;
@@ -132,6 +155,10 @@ void check_remote_formats(Bytes input) {
   sealed.resize(input.size() + sizeof(uint32_t));
   store_be(&sealed[input.size()], proto::crc32c(input));
   (void)decode_backup(sealed);
+  check_store_responses(std::string(as_text(input)));
+  const auto all = [](const MetadataSnapshot::Key&) { return true; };
+  if (auto snapshot = decode_metadata_snapshot(sealed, all))
+    CHECK(decode_metadata_snapshot(encode_metadata_snapshot(*snapshot), all).has_value());
   if (auto manifest = decode_manifest(input))
     CHECK(decode_manifest(encode_manifest(*manifest)).value().segment == manifest->segment);
   auto record = decode_remote_record(input).value_or(std::nullopt);

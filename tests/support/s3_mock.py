@@ -12,6 +12,7 @@ import re
 import threading
 import time
 import urllib.parse
+from xml.etree import ElementTree
 from xml.sax.saxutils import escape
 
 from tests.support import s3_server
@@ -31,12 +32,13 @@ class Reply:
 
 def error(status, code, headers=None):
     """Real servers also quote the access key in their messages."""
-    text = f"<Error><Code>{code}</Code><Message>{s3_server.ACCESS_KEY}</Message></Error>"
+    text = f"<Error><Code>{code}</Code><Message>a reason about {s3_server.ACCESS_KEY}</Message></Error>"
     return Reply(status, text.encode(), headers or {})
 
 
 class S3Mock:
-    """Pass it to context.adopt(). The kinds of requests are put, get, range, delete, list and credentials.
+    """Pass it to context.adopt(). The kinds of requests are put, get, range, delete, list, credentials,
+    owner (the record of a single node), and create, part, complete and abort. It also responds as an HTTP proxy.
 
     `faults[kind]` lists what happens to the next requests. A Reply is sent without any effect of the request, and a
     dict replaces fields of the correct Reply."""
@@ -44,6 +46,10 @@ class S3Mock:
     def __init__(self, work_dir):
         self.work_dir = work_dir
         self.objects = {}
+        self.uploads = {}  # These are the parts of each multipart upload.
+        self.max_body = 1 << 30
+        self.encryption = {}  # A new object needs exactly these headers, and other requests must have none of them.
+        self.proxy_login = None
         self.faults = collections.defaultdict(list)
         self.requests = collections.Counter()
         self.identity_token = "identity+token/1"
@@ -58,9 +64,10 @@ class S3Mock:
         threading.Thread(target=self._server.serve_forever, args=(0.02,), daemon=True).start()
 
     def environment(self):
-        """Clears the inherited AWS variables, and points every endpoint that has a default at this mock."""
+        """Hides the inherited AWS variables and home directory, and points every default endpoint at this mock."""
         endpoints = ("AWS_ENDPOINT_URL", "AWS_ENDPOINT_URL_STS", "AWS_EC2_METADATA_SERVICE_ENDPOINT")
-        return {name: "" for name in os.environ if name.startswith("AWS_")} | dict.fromkeys(endpoints, self.url)
+        cleared = {name: "" for name in os.environ if name.startswith("AWS_")}
+        return cleared | dict.fromkeys(endpoints, self.url) | {"HOME": str(self.work_dir)}
 
     def close(self):
         self._server.shutdown()
@@ -70,9 +77,10 @@ class S3Mock:
         return f"--- requests to the S3 mock: {dict(self.requests)}"
 
     def respond(self, request, body):
-        kind = "range" if "Range" in request.headers else "list" if "?" in request.path else request.command.lower()
-        if not request.path.startswith(f"/{s3_server.BUCKET}"):
-            kind = "credentials"
+        request.path = re.sub(r"^http://[^/]+", "", request.path)
+        if (login := request.headers["Proxy-Authorization"]) != self.proxy_login:
+            return Reply(407, f"<html><title>{login} is wrong</title>".encode())
+        kind = _kind(request)
         with self._lock:
             self.requests[kind] += 1
             fault = self.faults[kind].pop(0) if self.faults[kind] else {}
@@ -87,14 +95,19 @@ class S3Mock:
         if refusal := self._authenticate(request, path, query):
             return refusal
         key = path.removeprefix(f"/{s3_server.BUCKET}/")
+        if kind == "owner":
+            kind = request.command.lower()
+        encryption = {name: value for name, value in request.headers.items() if "encryption" in name}
+        if encryption != (self.encryption if kind in ("put", "create") else {}):
+            return error(403, "AccessDenied")
+        if len(body) > self.max_body:
+            return error(400, "EntityTooLarge")
+        if kind in ("create", "part", "complete", "abort"):
+            return self._multipart(kind, request, key, query, body)
         if kind == "list":
             return self._list(query["prefix"], query.get("continuation-token"))
         if kind == "put":
-            digest = hashlib.md5(body)
-            if base64.b64decode(request.headers["Content-MD5"]) != digest.digest():
-                return error(400, "BadDigest")
-            self.objects[key] = body
-            return Reply(headers={"ETag": f'"{digest.hexdigest()}"'})
+            return _store(self.objects, key, request, body)
         if kind == "delete":
             self.objects.pop(key, None)
             return Reply(204)
@@ -106,6 +119,25 @@ class S3Mock:
         if not (part := data[first : last + 1]):
             return error(416, "InvalidRange")
         return Reply(206, part, {"Content-Range": f"bytes {first}-{first + len(part) - 1}/{len(data)}"})
+
+    def _multipart(self, kind, request, key, query, body):
+        if kind == "create":
+            upload = f"{_TOKEN_START}{self.requests[kind]}"
+            self.uploads[upload] = {}
+            text = _elements({"UploadId": upload})
+            return Reply(body=f"<InitiateMultipartUploadResult>{text}</InitiateMultipartUploadResult>".encode())
+        if (parts := self.uploads.get(query["uploadId"])) is None:
+            return error(404, "NoSuchUpload")
+        if kind == "part":
+            return _store(parts, query["partNumber"], request, body)
+        del self.uploads[query["uploadId"]]
+        if kind == "abort":
+            return Reply(204)
+        listed = [(part.findtext("{*}PartNumber"), part.findtext("{*}ETag")) for part in ElementTree.fromstring(body)]
+        if listed != [(number, _etag(data)) for number, data in parts.items()]:
+            return error(400, "InvalidPart")
+        self.objects[key] = b"".join(parts.values())
+        return Reply(body=b' \n<?xml version="1.0"?><CompleteMultipartUploadResult/>')
 
     def _authenticate(self, request, path, query):
         headers = request.headers
@@ -158,6 +190,30 @@ class S3Mock:
         for name in ("Credentials", "AssumeRoleWithWebIdentityResult", "AssumeRoleWithWebIdentityResponse"):
             text = f"<{name}>{text}</{name}>"
         return Reply(body=text.encode())
+
+
+def _kind(request):
+    path, _, query = request.path.partition("?")
+    if not path.startswith(f"/{s3_server.BUCKET}"):
+        return "credentials"
+    if "pelton-owner/" in path:
+        return "owner"
+    if "uploadId=" in query:
+        return {"PUT": "part", "POST": "complete", "DELETE": "abort"}[request.command]
+    if query:
+        return "create" if request.command == "POST" else "list"
+    return "range" if "Range" in request.headers else request.command.lower()
+
+
+def _etag(data):
+    return f'"{hashlib.md5(data).hexdigest()}"'
+
+
+def _store(target, key, request, body):
+    if base64.b64decode(request.headers["Content-MD5"]) != hashlib.md5(body).digest():
+        return error(400, "BadDigest")
+    target[key] = body
+    return Reply(headers={"ETag": _etag(body)})
 
 
 def _timestamp(seconds_ahead):

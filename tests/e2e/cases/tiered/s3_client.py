@@ -1,10 +1,11 @@
 """The S3 client against a mock that injects faults and issues credentials, and against a real server."""
 
+import base64
 import pathlib
 
 from tests.e2e.case import await_equal, await_log, await_that, case, expect, expect_equal
 from tests.support import brokers, certificates, s3_server, tiered
-from tests.support.configured import configured
+from tests.support.configured import configured, providers
 from tests.support.s3_mock import Reply, S3Mock, error
 
 PELTON = ("pelton",)
@@ -12,6 +13,7 @@ _PASSED = "an object was written, read, listed and deleted"
 _PREFIX = {"rsm.config.key.prefix": "a b+c=d&e%f/"}
 _IMPATIENT = {"pelton.remote.stall.timeout.ms": 2000}
 _STATIC = s3_server.key_settings()
+_PARTS = {"rsm.config.storage.s3.multipart.upload.part.size": 5 << 20}
 _STALL = {"sent": 0, "stalls": True}
 
 
@@ -74,6 +76,8 @@ def permanent_faults_are_reported(context):
         ("put", Reply(400, b"<Error><Region>eu-west-2</Region></Error>"), "the bucket is in the region eu-west-2"),
         ("put", error(307, "TemporaryRedirect", moved), "redirects are not followed"),
         ("put", error(403, "RequestTimeTooSkewed"), "correct the clock"),
+        ("put", error(403, "AccessDenied"), "403 AccessDenied (a reason about [hidden])"),
+        ("put", Reply(413, b"<html><title>Too large</title><hr>"), "413 (Too large); the store and its proxies must"),
         ("get", Reply(body=bytes(1001)), "larger than expected"),
         ("range", Reply(body=bytes(1000)), "ignores the Range header"),
         ("range", Reply(206, bytes(100), {"Content-Range": "bytes 100-199/200"}), "unexpected size 200"),
@@ -113,6 +117,117 @@ def sources_of_credentials(context):
     setup.check({}, setup.web_identity, 1, "the file does not exist")
 
 
+def _profile(name, key):
+    return f"[{name}]\naws_access_key_id ={key} # a comment\r\nAWS_SECRET_ACCESS_KEY = {s3_server.SECRET_KEY}\n"
+
+
+@case(brokers=PELTON)
+def shared_credentials_file(context):
+    setup = _Setup(context)
+    mock = setup.mock
+    mock.keys.update(FIRST=None, SECOND=None)
+    path = mock.work_dir / ".aws" / "credentials"
+    path.parent.mkdir()
+    path.write_text(_profile("default", "FIRST") + _profile("b", "SECOND") + _profile("c", "SECOND") + "role_arn=r")
+    for variables, key in (({}, "FIRST"), ({"AWS_PROFILE": "b"}, "SECOND"), (setup.web_identity, "TESTACCESSKEY1")):
+        setup.check({}, variables)
+        expect_equal(mock.last_key, key, f"the key with {variables}")
+    for profile in ("c", "missing"):
+        setup.check({}, {"AWS_PROFILE": profile}, 2, f"the profile [{profile}] must have")
+    setup.check({}, {"AWS_SHARED_CREDENTIALS_FILE": "~/missing"}, 2, "the file does not exist")
+
+
+@case(long=True, brokers=PELTON)
+def keys_are_rotated_in_every_kind_of_file(context):
+    setup = _Setup(context)
+    broker = configured(context)
+    access = "rsm.config.storage.aws.access.key.id"
+    base = broker.base() + providers(file="File")
+    static = f"{access}=KEY\nrsm.config.storage.aws.secret.access.key={s3_server.SECRET_KEY}\n"
+    path = setup.mock.work_dir / "keys"
+    environment = setup.mock.environment() | {"AWS_SHARED_CREDENTIALS_FILE": str(path)}
+    for name, properties, contents in (
+        ("static", static, ""),
+        ("provider", static.replace("KEY", f"${{file:{path}:key}}"), "key=KEY"),
+        ("plugin", f"rsm.config.storage.aws.credentials.file={path}", static.replace(access, "aws.access.key.id")),
+        ("shared", "", _profile("default", "KEY")),
+    ):
+        for key in (f"{name}1", f"{name}2"):
+            broker.write(base + properties.replace("=KEY", f"={key}"))
+            path.write_text(contents.replace("=KEY", f"={key}"))
+            setup.mock.keys = {key: None}
+            if not broker.alive():
+                broker.start(setup.settings | {"log.dirs": broker.data_dir}, environment=environment)
+            topic = tiered.Topic(broker, key)
+            topic.fill(1)
+        # A refusal makes the broker read the files, which are now incomplete.
+        broker.write(base)
+        path.write_text("")
+        setup.mock.faults["put"] = [error(403, "AccessDenied")]
+        topic.expect_values(0, topic.fill(1))
+        broker.stop()
+    await_log(broker, "the keys cannot be reloaded")
+    _expect_no_secret(broker.log_file.read_text())
+
+
+@case(brokers=PELTON)
+def only_the_configured_proxy_is_used(context):
+    setup = _Setup(context)
+    mock, proxy = setup.mock, context.adopt(S3Mock(context.folder("proxy")))
+    setup.check(_STATIC, dict.fromkeys(("http_proxy", "ALL_PROXY"), proxy.url) | {"no_proxy": ""})
+    expect_equal(proxy.requests, {}, "requests to the proxy of the environment")
+    settings = {"pelton.remote.proxy.url": proxy.url.replace("//", "//user:identity+token%40@")}
+    setup.check(_STATIC | settings, code=1, text="407 (Basic [hidden] is wrong); check the user and password")
+    proxy.proxy_login = "Basic " + base64.b64encode(b"user:identity+token@").decode()
+    setup.check(settings, setup.web_identity)
+    expect_equal(mock.requests, {}, "direct requests with a web identity")
+    proxy.keys = mock.keys
+    container = {"AWS_CONTAINER_CREDENTIALS_FULL_URI": f"{mock.url}/container"}
+    setup.check(settings, container | {"AWS_CONTAINER_AUTHORIZATION_TOKEN": mock.identity_token})
+    expect_equal(mock.requests, {"credentials": 1}, "direct requests with a container endpoint")
+
+
+@case(brokers=PELTON)
+def transformed_segments_are_named(context):
+    setup = _Setup(context)
+    key = f"{_PREFIX['rsm.config.key.prefix']}a-{'A' * 21}Q/0/{0:020}-{'A' * 21}Q.rsm-manifest"
+    for manifest, change in ((b'{"compression":true}', "compressed"), (b'{"encryption":{}}', "encrypted")):
+        setup.mock.objects[key] = manifest
+        setup.check(_STATIC, code=1, text=f"{key}: the plug-in has {change} the segment")
+
+
+def _fill_large_segment(broker, name):
+    topic = tiered.Topic(broker, name, {"segment.bytes": 6 << 20})
+    topic.await_offset(tiered.EARLIEST_LOCAL, topic.write(26) - 1)
+    topic.expect_values(0, 26)
+
+
+@case(long=True, brokers=PELTON)
+def multipart_uploads_with_encryption(context):
+    """A refused size leads to parts. Failed uploads are aborted, also later, and those of others stay."""
+    setup = _Setup(context)
+    mock = setup.mock
+    mock.max_body = 5 << 20
+    mock.uploads["foreign"] = {}
+    mock.encryption = {"x-amz-server-side-encryption": "aws:kms", "x-amz-server-side-encryption-aws-kms-key-id": "a/b"}
+    mock.faults.update(
+        part=[{}, error(403, "AccessDenied"), error(503, "SlowDown")],
+        abort=[error(503, "SlowDown")],
+        complete=[error(200, "InternalError"), Reply(body=b"  "), {"sent": 0.5}],
+    )
+    broker = setup.broker(_STATIC | {"pelton.remote.sse.algorithm": "aws:kms", "pelton.remote.sse.kms.key.id": "a/b"})
+    _fill_large_segment(broker, "refused")
+    setup.expect_faults_used()
+    expect_equal(list(mock.uploads), ["foreign"], "the remaining uploads")
+    expect_equal(mock.requests["put"], 3, "single PUTs: the refused one, the indexes and the manifest")
+
+    broker.stop()
+    mock.max_body = 1 << 30
+    mock.requests.clear()
+    _fill_large_segment(broker.start(_PARTS, environment=mock.environment()), "configured")
+    expect_equal(mock.requests["part"], 2, "parts of the configured size")
+
+
 @case(long=True, brokers=PELTON)
 def stalls_and_attempts_are_bounded(context):
     setup = _Setup(context)
@@ -132,7 +247,7 @@ def broker_survives_faults_and_renews_credentials(context):
     topic = tiered.Topic(broker, "faults")
     topic.expect_values(0, topic.fill(4))
     setup.expect_faults_used()
-    await_equal(lambda: len(mock.objects), 12, "objects of 4 segments")
+    await_equal(lambda: sum("faults-" in key for key in list(mock.objects)), 12, "objects of 4 segments")
 
     mock.identity_token = "identity+token/2"
     setup.token_file.write_text(mock.identity_token)
@@ -189,8 +304,9 @@ def real_server(context):
     server.start()
     topic.await_offset(tiered.EARLIEST_LOCAL, end - 1)
     broker.stop()
-    broker.start()
+    broker.start(_PARTS)
     topic.expect_values(0, end)
+    _fill_large_segment(broker, "parts")
     await_equal(lambda: len(topic.objects()), 9, "objects of 3 segments")
     topic.call("DeleteTopics", 5, {"TopicNames": [topic.name], "TimeoutMs": 30_000})
     await_equal(topic.objects, [], "objects of the deleted topic")

@@ -6,7 +6,7 @@ import shutil
 import time
 
 from tests.e2e.case import await_equal, await_log, case, expect, expect_equal
-from tests.support import kafka_codec, tiered
+from tests.support import kafka_codec, remote_history, tiered
 from tests.support.cluster import own_cluster
 from tests.support.connection import Connection
 from tests.support.transactional import error_codes
@@ -62,6 +62,60 @@ def survives_mistakes(context):
     topic.expect_values(0, end)
 
 
+@case(brokers=("pelton",))
+def longer_retention_of_the_topic_applies(context):
+    broker = tiered.own_broker(context, remote_history.ONE_PARTITION)
+    topic = tiered.Topic(broker, "events")
+    topic.fill(1)
+    broker.stop()
+    broker.start({"rlmm.config.remote.log.metadata.topic.retention.ms": 1})
+    for _ in range(3):  # Each of these waits for a retention check.
+        end = topic.fill(1)
+    broker.stop()
+    broker.start()
+    topic.expect_values(0, end)
+
+
+def _history_of_deleted_topic():
+    return remote_history.values("forgotten", b"f" * 16, range(50), remote_history.DELETED)
+
+
+@case(brokers=("pelton",))
+def startup_uses_only_a_valid_snapshot(context):
+    """The warning about an early stray record shows whether a startup has replayed the whole topic."""
+    broker = tiered.own_broker(context, remote_history.ONE_PARTITION | {"pelton.shards": 2})
+    topic = tiered.Topic(broker, "events")
+    topic.fill(1)
+    for _ in range(2):
+        covered = remote_history.append(broker, [b"stray", *_history_of_deleted_topic()])
+        path = remote_history.await_snapshot(broker.data_dir, covered)
+        end = topic.fill(1)
+    broker.stop()
+    valid = path.read_bytes()
+    expect(b"forgotten" not in valid, "the snapshot keeps a deleted topic")
+
+    def without_segments(**changes):
+        names = ("version", "topic", "base", "next", "epoch", "crc")
+        fields = dict(zip(names, remote_history.SNAPSHOT_HEADER.unpack_from(valid), strict=True)) | changes
+        header = remote_history.SNAPSHOT_HEADER.pack(*fields.values())
+        return header + kafka_codec.crc32c(header).to_bytes(4, "big")
+
+    for name, contents in {
+        "valid": valid,
+        "torn": valid[:-9],
+        "of another topic": without_segments(topic=bytes(16)),
+        "of another history": without_segments(crc=0),
+        "ahead of the topic": without_segments(base=9_000, next=9_001),
+    }.items():
+        path.write_bytes(contents)
+        broker.log_file.write_text("")
+        broker.start({"pelton.shards": 3})
+        topic.expect_values(0, end)
+        await_equal(lambda old=contents: path.read_bytes() == old, name == "valid", f"keeping a snapshot that is {name}")
+        broker.stop()
+        expect_equal("that is skipped" in broker.log_file.read_text(), name != "valid", f"a full replay ({name})")
+
+
 @case(long=True, brokers=("pelton",))
 def follows_the_cluster(context):
     """A new replica replays records that its broker had skipped, also after partitions were added to the topic. The
@@ -84,6 +138,9 @@ def follows_the_cluster(context):
     cluster.change(*_more_partitions(16))
     cluster.move_leader(_TOPIC, 2)
     for owner in (2, 3):
+        if owner == 3:  # This replica finds its segments in a snapshot.
+            covered = remote_history.append(cluster.leader(_TOPIC), _history_of_deleted_topic())
+            remote_history.await_snapshot(cluster.brokers[owner].log_dirs()[0], covered)
         cluster.reassign("moved", [owner])
         tiered.expect_values(cluster.await_leader("moved", owner).port, cluster.topic_id("moved"), 0, end)
 

@@ -78,6 +78,45 @@ TEST(S3, SettingsSelectTheUrlOrNameTheWrongKey) {
   }
 }
 
+// Parsing contacts nothing, and this environment has no home directory.
+Result<StoreSettings, std::string> settings_with(SettingTexts properties, const SettingTexts& environment) {
+  properties.insert({{"rsm.config.storage.s3.bucket.name", "b"}, {"rsm.config.storage.s3.region", "eu-west-1"}});
+  return parse_store_settings(properties, environment);
+}
+
+TEST(S3, ATaskRoleComesLastAndCannotChangeTheHost) {
+  SettingTexts environment{{"AWS_CONTAINER_CREDENTIALS_RELATIVE_URI", "/v2/credentials/a"}};
+  const CredentialSettings role = settings_with({}, environment).value().credentials;
+  EXPECT_EQ(role.source, CredentialSettings::Source::kContainer);
+  EXPECT_EQ(role.endpoint, "http://169.254.170.2/v2/credentials/a");
+  environment["AWS_CONTAINER_CREDENTIALS_FULL_URI"] = "http://127.0.0.1/b";
+  EXPECT_EQ(settings_with({}, environment).value().credentials.endpoint, "http://127.0.0.1/b");
+  EXPECT_FALSE(settings_with({}, {{"AWS_CONTAINER_CREDENTIALS_RELATIVE_URI", "@localhost/"}}));
+}
+
+TEST(S3, WrongProxyAndEncryptionSettingsAreNamedButNotQuoted) {
+  for (const auto& [key, value] : {std::pair<std::string, std::string>{"pelton.remote.proxy.url", "localhost:3128"},
+                                   {"pelton.remote.proxy.url", "http://a:b/c@localhost:3128"},
+                                   {"pelton.remote.proxy.url", "ftp://localhost:3128"},
+                                   {"pelton.remote.sse.algorithm", "SSE-C"},
+                                   {"pelton.remote.sse.kms.key.id", "alias/a"}}) {
+    auto parsed = settings_with({{key, value}}, {{"AWS_ACCESS_KEY_ID", "k"}, {"AWS_SECRET_ACCESS_KEY", "s"}});
+    ASSERT_FALSE(parsed) << value;
+    EXPECT_TRUE(parsed.error().starts_with(key) && !parsed.error().contains(value)) << parsed.error();
+  }
+}
+
+TEST(S3, ErrorsGiveTheReasonWithoutSecrets) {
+  auto message = [](const std::string& body) {
+    return s3_error({.status = 403, .body = body}, {"", "a/b", "0123456789abcdefghij"}).message;
+  };
+  EXPECT_EQ(message("<Error><Code>C</Code><Message>a/b, a%2Fb</Message><StringToSign>s</StringToSign></Error>"),
+            "HTTP status 403 C ([hidden], [hidden])");
+  EXPECT_EQ(message(R"({"message":"bad 0123456789abcd...","Token":"t"})"), "HTTP status 403 (bad [hidden]...)");
+  EXPECT_EQ(message("over quota\nsecond line"), "HTTP status 403 (over quota)");
+  EXPECT_TRUE(message(std::string(595, 'x') + "0123456789abcdefghij and more").ends_with("x[hidden])"));
+}
+
 TEST(S3, AmazonIsNotUsedWithoutARegion) {
   auto parsed = parse_store_settings({{"rsm.config.storage.s3.bucket.name", "b"}},
                                      {{"AWS_ACCESS_KEY_ID", "k"}, {"AWS_SECRET_ACCESS_KEY", "s"}});

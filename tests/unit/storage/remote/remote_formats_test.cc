@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "storage/remote/manifest.h"
+#include "storage/remote/metadata_snapshot.h"
 #include "storage/remote/object_names.h"
 #include "storage/remote/remote_record.h"
 
@@ -43,6 +44,35 @@ TEST(RemoteFormats, UnsupportedAndDamagedManifestsAreRefused) {
     std::string text(kManifest);
     text.replace(text.find(from), from.size(), to);
     EXPECT_FALSE(decode_manifest(as_bytes(text))) << to;
+  }
+}
+
+TEST(RemoteFormats, ASnapshotKeepsEveryStateAndTheEndOfDeletions) {
+  RemoteRecord record{example().partition, example().segment};
+  record.segment.custom_metadata = {7};
+  MetadataSnapshot snapshot;
+  for (uint8_t last = 0; last < 4; ++last) {
+    record.segment.id.bytes[0] = last;
+    for (uint8_t state = 0; state <= last; ++state) {
+      record.segment.state = static_cast<RemoteState>(state);
+      record.segment.event_timestamp_ms = state;
+      snapshot.apply(snapshot.last_batch.next_offset++, record);
+    }
+  }
+  std::vector<uint8_t> bytes = encode_metadata_snapshot(snapshot);
+  auto decode = [&](bool wanted) { return decode_metadata_snapshot(bytes, [wanted](const auto&) { return wanted; }); };
+  const MetadataSnapshot decoded = decode(true).value();
+  const RemoteSegments& segments = decoded.sections.begin()->second.segments;
+  EXPECT_EQ(segments.deleted_end(), 60);
+  for (Uuid id = example().segment.id; id.bytes[0] < 3; ++id.bytes[0]) {
+    ASSERT_NE(segments.find(id), nullptr);
+    EXPECT_EQ(*segments.find(id), *snapshot.sections.begin()->second.segments.find(id));
+  }
+  EXPECT_EQ(decode(false).value().sections.begin()->second.skipped_segments, 3);
+  for (uint8_t& byte : bytes) {
+    ++byte;
+    EXPECT_FALSE(decode(true).has_value());
+    --byte;
   }
 }
 
