@@ -260,6 +260,13 @@ void MetadataReplay::on_log_start(const PartitionClient::Outcome& outcome) {
 }
 
 void MetadataReplay::on_batches(const PartitionClient::Outcome& outcome) {
+  // An accepted loss leaves a gap at the end of the log. From another broker, an empty response may mean throttling.
+  if (outcome.batches.empty() && !context_.here.config.cluster.has_other_brokers()) {
+    report(fmt::format("has lost its offsets {} to {}, so remote segments may be unknown", position_,
+                       round_->end_offset - 1));
+    position_ = round_->end_offset;
+    return continue_round();
+  }
   const auto last =
       visit_metadata_records(outcome.batches, [this](int64_t offset, Bytes value) { apply(offset, value); });
   if (!last || last->next_offset <= position_) return fail_round("the leader has sent no valid batch");

@@ -115,6 +115,8 @@ void ReplaySnapshots::read_from(int64_t offset) {
     if (here_.stopping) return;
     if (outcome.error == proto::ErrorCode::kOffsetOutOfRange && offset == 0) return skip_to_log_start();
     if (outcome.error != proto::ErrorCode::kNone) return finish(std::nullopt);
+    // The log may end in a gap, which the next record closes.
+    if (outcome.batches.empty()) return finish(update_.end_offset + 1);
     extend(outcome.batches);
   };
   client_.read(*source.topic, *source.partition, offset, kSnapshotReadBytes, lifetime_.guard(on_read));
