@@ -8,8 +8,20 @@
 namespace pelton::storage {
 namespace {
 
-constexpr int16_t kBackupVersion = 1;
-enum BackupEntry : int8_t { kMetadataEntry, kPartitionEntry, kOffsetEntry };
+constexpr int16_t kBackupVersion = 2;
+enum BackupEntry : int8_t { kMetadataEntry, kPartitionEntry, kOffsetEntry, kSegmentEntry, kSegmentsEndEntry };
+
+std::optional<BackupHeader> read_backup_header(proto::WireReader& in) {
+  const int16_t version = in.read_i16();
+  if (version < 1 || version > kBackupVersion) return std::nullopt;
+  return BackupHeader{in.read_string(false), in.read_i32(), in.read_i64(), version > 1 ? in.read_i64() : -1};
+}
+
+bool read_backup_segment(proto::WireReader& in, BackupPartition& partition) {
+  const int64_t start = partition.segments.empty() ? partition.start_offset : partition.segments.back().end_offset;
+  partition.segments.push_back({static_cast<uint32_t>(in.read_i32()), in.read_i64()});
+  return partition.segments.back().end_offset > start;
+}
 
 bool read_backup_entry(proto::WireReader& in, Backup& backup) {
   switch (in.read_i8()) {
@@ -23,6 +35,12 @@ bool read_backup_entry(proto::WireReader& in, Backup& backup) {
     case kOffsetEntry:
       backup.offsets.push_back({in.read_i32(), in.read_string(false), in.read_uuid(), in.read_i32(), in.read_i64(),
                                 in.read_i32(), in.read_string(false)});
+      return true;
+    case kSegmentEntry:
+      return !backup.partitions.empty() && read_backup_segment(in, backup.partitions.back());
+    case kSegmentsEndEntry:
+      if (backup.partitions.empty()) return false;
+      backup.partitions.back().latest_epoch = LeaderEpochEntry{in.read_i32(), in.read_i64()};
       return true;
     default:
       return false;
@@ -48,6 +66,7 @@ BackupEncoder::BackupEncoder(const BackupHeader& header) {
     out.write_string(false, header.cluster_id);
     out.write_i32(header.node_id);
     out.write_i64(header.time_ms);
+    out.write_i64(header.started_ms);
   });
 }
 
@@ -65,6 +84,22 @@ void BackupEncoder::add(const BackupPartition& partition) {
     out.write_i32(partition.index);
     out.write_i64(partition.start_offset);
     out.write_i64(partition.end_offset);
+  });
+}
+
+void BackupEncoder::add(const BackupSegment& segment) {
+  append(0, [&](proto::WireWriter& out) {
+    out.write_i8(kSegmentEntry);
+    out.write_u32(segment.tag);
+    out.write_i64(segment.end_offset);
+  });
+}
+
+void BackupEncoder::end_segments(LeaderEpochEntry latest_epoch) {
+  append(0, [&](proto::WireWriter& out) {
+    out.write_i8(kSegmentsEndEntry);
+    out.write_i32(latest_epoch.epoch);
+    out.write_i64(latest_epoch.start_offset);
   });
 }
 
@@ -94,13 +129,24 @@ Result<Backup, std::string> decode_backup(Bytes bytes) {
   }
   proto::Arena arena(0);
   proto::WireReader in(content, arena);
-  if (in.read_i16() != kBackupVersion) return std::unexpected("a later version of Pelton wrote it");
+  const std::optional<BackupHeader> header = read_backup_header(in);
+  if (!header) return std::unexpected("a later version of Pelton wrote it");
   Backup backup;
-  backup.header = {in.read_string(false), in.read_i32(), in.read_i64()};
+  backup.header = *header;
   bool valid = true;
   while (valid && in.ok() && in.left() > 0) valid = read_backup_entry(in, backup);
   if (!valid || !in.ok()) return std::unexpected("it has an invalid entry");
+  for (BackupPartition& partition : backup.partitions) {
+    if (!partition.latest_epoch) partition.segments.clear();
+  }
   return backup;
+}
+
+std::optional<BackupHeader> peek_backup_header(Bytes bytes) {
+  proto::Arena arena(0);
+  proto::WireReader in(bytes, arena);
+  const std::optional<BackupHeader> header = read_backup_header(in);
+  return in.ok() ? header : std::nullopt;
 }
 
 }  // namespace pelton::storage

@@ -13,9 +13,9 @@
 
 namespace pelton::broker {
 
-enum class RemoteActivity : uint8_t { kCopy, kDelete, kFetch, kRebuild, kMetadata, kBackup };
-inline constexpr std::array<std::string_view, 6> kRemoteActivityNames{"copy",    "delete",   "fetch",
-                                                                      "rebuild", "metadata", "backup"};
+enum class RemoteActivity : uint8_t { kCopy, kDelete, kFetch, kRebuild, kMetadata, kBackup, kOwnership };
+inline constexpr std::array<std::string_view, 7> kRemoteActivityNames{"copy",     "delete", "fetch",    "rebuild",
+                                                                      "metadata", "backup", "ownership"};
 
 struct RemoteCounters {
   uint64_t copied_segments = 0;

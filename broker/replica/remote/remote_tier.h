@@ -15,13 +15,15 @@ class RemoteHealth;
 class RemoteMetadata;
 struct RemoteBudgets;
 struct RemoteQuotas;
+struct StoreAccess;
 
 struct RemoteTier {
   storage::ObjectStore& store;
   RemoteMetadata& metadata;
   RemoteHealth& health;
-  RemoteQuotas& quotas;  // All shards share the quotas and the budgets.
+  RemoteQuotas& quotas;  // All shards share the quotas, the budgets and the access.
   RemoteBudgets& budgets;
+  StoreAccess& access;
   std::string key_prefix;  // It is rsm.config.key.prefix, which the store does not add by itself.
 };
 

@@ -1,7 +1,5 @@
 #include "broker/server/backup/catalog_backup.h"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <optional>
 #include <utility>
@@ -14,7 +12,11 @@
 #include "broker/core/metadata/well_known.h"
 #include "broker/replica/partition/partition_set.h"
 #include "broker/replica/remote/remote_health.h"
+#include "broker/replica/remote/remote_metadata.h"
 #include "broker/replica/remote/remote_tier.h"
+#include "broker/replica/remote/store_access.h"
+#include "broker/server/backup/guarded_store.h"
+#include "reactor/base/duration.h"
 #include "reactor/base/printable.h"
 #include "storage/object/object_store.h"
 #include "storage/remote/backup_format.h"
@@ -23,10 +25,15 @@ namespace pelton::broker {
 namespace {
 
 constexpr size_t kBackupStepBytes = 32 << 10;
-constexpr int kBackupStepPartitions = 1'000;
+constexpr int kBackupStepEntries = 1'000;
 constexpr int64_t kBackupPostponementMs = 1'000;
 constexpr int kMaxBackupPostponements = 60;
+constexpr int64_t kLastBackupPostponementMs = 100;
+// After that, a partition that is not loaded gets no list of segments.
+constexpr int kMaxPostponementsForSegments = 10;
 constexpr int64_t kBackupRetryMs = 10'000;
+// Until a backup has the new log start, a restore cannot tell a deleted segment from a lost one.
+constexpr int64_t kBackupAfterRemovalMs = 2'000;
 
 }  // namespace
 
@@ -35,6 +42,7 @@ struct CatalogBackup::Round {
   struct Cursor {
     TopicsByName::Iterator topic;
     size_t partition = 0;
+    int64_t offset = -1;  // The list of segments continues here. It is -1 between two partitions.
     int32_t coordinator = 0;
     std::optional<std::string> last_group;
   };
@@ -67,27 +75,52 @@ struct CatalogBackup::Round {
   storage::BackupEncoder encoder;
   Cursor at;
   bool interrupted = false;
+  bool is_last = false;
+  bool lacks_segments = false;
   size_t coordinators = 0;  // It counts those whose offsets are complete.
 };
 
-CatalogBackup::CatalogBackup(BrokerShard& home, const CatalogWriter& writer, RemoteTier& remote)
-    : home_(home), writer_(writer), remote_(remote) {
+CatalogBackup::CatalogBackup(BrokerShard& home, const CatalogWriter& writer, RemoteTier& remote, bool after_loss)
+    : home_(home),
+      writer_(writer),
+      remote_(remote),
+      started_ms_(home.shard.io().wall_ms()),
+      keeps_previous_(after_loss) {
+  remote.access.on_removal = [this] {
+    if (timer_.active()) schedule(kBackupAfterRemovalMs);
+  };
   schedule(0);
 }
 
 CatalogBackup::~CatalogBackup() { home_.shard.loop().timers().cancel(timer_); }
 
 void CatalogBackup::schedule(int64_t max_delay_ms) {
-  home_.start_timer(timer_,
-                    static_cast<uint64_t>(std::min(max_delay_ms, home_.config.remote.backup_interval_ms)) * 1'000'000);
+  const uint64_t delay_ns = ns_of_ms(std::min(max_delay_ms, home_.config.remote.backup_interval_ms));
+  if (!timer_.active() || timer_.deadline_ns() > home_.shard.loop().now_ns() + delay_ns) {
+    home_.start_timer(timer_, delay_ns);
+  }
+}
+
+void CatalogBackup::postpone() { schedule(finishing_ ? kLastBackupPostponementMs : kBackupPostponementMs); }
+
+void CatalogBackup::finish() {
+  finishing_ = true;
+  if (!round_) schedule(0);
 }
 
 void CatalogBackup::begin() {
   if (home_.stopping) return;
-  if (writer_.snapshot()->find(kRemoteMetadataTopic) == nullptr) return schedule(kBackupPostponementMs);
-  round_ = std::make_unique<Round>(
-      writer_, storage::BackupHeader{home_.log_dirs.cluster_id(), home_.config.node_id, home_.shard.loop().wall_ms()});
-  home_.calls.visit_each([this](BrokerShard& here) { return step(here); }, [this] { upload(); });
+  const bool unused = node_object_key(home_, storage::kBackupFolder).empty();
+  if (remote_.access.state == StoreAccess::State::kReadOnly || (unused && finishing_)) {
+    finished_ = true;
+    return;
+  }
+  if (unused || remote_.access.hold_reason() != nullptr) return postpone();
+  remote_.access.removed_since_backup = false;
+  round_ = std::make_unique<Round>(writer_, storage::BackupHeader{home_.log_dirs.cluster_id(), home_.config.node_id,
+                                                                  home_.shard.loop().wall_ms(), started_ms_});
+  round_->is_last = finishing_;
+  home_.calls.visit_each([this](BrokerShard& here) { return step(here); }, [this] { on_collected(); });
 }
 
 bool CatalogBackup::step(BrokerShard& here) {
@@ -108,20 +141,49 @@ bool CatalogBackup::add_metadata() {
 bool CatalogBackup::add_partitions(BrokerShard& here) {
   Round::Cursor& at = round_->at;
   for (int visited = 0; at.topic != round_->catalog->topics().end(); ++visited) {
-    if (visited == kBackupStepPartitions) return true;
+    if (visited == kBackupStepEntries) return true;
     const TopicInfo& topic = *at.topic->second;
     if (at.partition == topic.partitions.size()) {
       ++at.topic;
       at.partition = 0;
       continue;
     }
-    const auto index = static_cast<int32_t>(at.partition++);
-    if (Partition* partition = here.partitions->find(topic.id, index)) {
+    const auto index = static_cast<int32_t>(at.partition);
+    Partition* partition = here.partitions->find(topic.id, index);
+    if (partition != nullptr && at.offset < 0) {
       // The offsets of an unopened or offline log come from separate checkpoints.
-      const int64_t start = std::max<int64_t>(partition->log().log_start_offset(), 0);
+      at.offset = std::max<int64_t>(partition->log().log_start_offset(), 0);
       round_->encoder.add(
-          storage::BackupPartition{topic.id, index, start, std::max(start, partition->log().next_offset())});
+          storage::BackupPartition{topic.id, index, at.offset, std::max(at.offset, partition->log().next_offset())});
     }
+    if (partition != nullptr && add_segment(here, *partition)) continue;
+    ++at.partition;
+    at.offset = -1;
+  }
+  return false;
+}
+
+// A restore ignores the older segments that a list omits, so only a list that reaches the local log is ended.
+bool CatalogBackup::add_segment(BrokerShard& here, Partition& partition) {
+  const storage::Log& log = partition.log();
+  const storage::EpochHistory history = log.leader_epochs();
+  int64_t& offset = round_->at.offset;
+  if (partition.config().remote_storage) {
+    const auto* segments = here.services->remote->metadata.segments({partition.topic_id(), partition.id().partition});
+    if (segments == nullptr || log.unopened()) {
+      round_->lacks_segments = true;
+      return false;
+    }
+    if (const storage::RemoteSegment* segment = segments->find(history, offset)) {
+      using storage::BackupSegment;
+      offset = std::max(segment->shared_end(history), offset + 1);
+      const uint32_t tag = segment->size_bytes == 0 ? BackupSegment::kGap : BackupSegment::tag_of(segment->id);
+      round_->encoder.add(BackupSegment{tag, offset});
+      return true;
+    }
+  }
+  if (!log.offline() && !history.empty() && offset >= log.local_log_start_offset()) {
+    round_->encoder.end_segments(history.back());
   }
   return false;
 }
@@ -145,31 +207,67 @@ bool CatalogBackup::add_offsets(BrokerShard& here) {
   return true;
 }
 
-void CatalogBackup::upload() {
+void CatalogBackup::on_collected() {
   const std::unique_ptr<Round> round = std::move(round_);
   if (home_.stopping || round->interrupted) return;
+  if (finishing_ && !round->is_last) return begin();
   if (round->encoder.size() > storage::kMaxBackupBytes) return fail("it is larger than 1 GiB");
   // A backup that lacks groups must not replace a complete one. After startup, their coordinators are still loading.
   const TopicInfo* offsets = round->catalog->find(kOffsetsTopic);
-  if (offsets != nullptr && round->coordinators < offsets->partitions.size()) {
+  const bool lacks_groups = offsets != nullptr && round->coordinators < offsets->partitions.size();
+  if (lacks_groups || (round->lacks_segments && postponements_ < kMaxPostponementsForSegments)) {
     if (postponements_ == kMaxBackupPostponements) return fail("a partition of __consumer_offsets is not loaded");
     ++postponements_;
-    return schedule(kBackupPostponementMs);
+    return postpone();
   }
   postponements_ = 0;
-  const std::string key = fmt::format("{}{}{}", remote_.key_prefix, storage::kBackupFolder,
-                                      round->catalog->find(kRemoteMetadataTopic)->id.to_string());
-  remote_.store.put(key, round->encoder.finish(), [this, key](const storage::StoreResult<void>& stored) {
-    if (!stored) return fail(stored.error().message);
-    if (!std::exchange(uploaded_, true)) log_info("Backed up the catalog to the object {}", printable(key));
+  collected_ = round->encoder.finish();
+  collected_last_ = round->is_last;
+  if (!uploading_) upload();
+}
+
+void CatalogBackup::keep_previous() {
+  const std::string key = node_object_key(home_, storage::kBackupFolder);
+  auto on_kept = [this](const storage::StoreResult<void>& kept) {
+    keeps_previous_ = !kept;
+    if (kept) return upload();
+    collected_.clear();
+    on_upload_ended(kept.error().message);
+  };
+  auto on_read = [this, key, on_kept](storage::StoreResult<std::vector<uint8_t>> previous) {
+    if (!previous && previous.error().kind == storage::StoreError::Kind::kNotFound) return on_kept({});
+    if (!previous) return on_kept(std::unexpected(previous.error()));
+    const std::string copy = key + std::string(storage::kBackupBeforeLossSuffix);
+    log_warn("Keeping the backup from before the loss of metadata as the object {}", printable(copy));
+    remote_.store.put(copy, std::move(*previous), on_kept);
+  };
+  remote_.store.get(key, storage::kMaxBackupBytes, on_read);
+}
+
+void CatalogBackup::upload() {
+  uploading_ = true;
+  if (keeps_previous_) return keep_previous();
+  const std::string key = node_object_key(home_, storage::kBackupFolder);
+  auto on_stored = [this, key, is_last = collected_last_](const storage::StoreResult<void>& stored) {
+    if (!stored) return on_upload_ended(stored.error().message);
+    if (!std::exchange(uploaded_, true) || is_last) log_info("Backed up the catalog to the object {}", printable(key));
     remote_.health.report_success(RemoteActivity::kBackup);
-    schedule(INT32_MAX);
-  });
+    finished_ = is_last;
+    on_upload_ended("");
+  };
+  remote_.store.put(key, std::exchange(collected_, {}), on_stored);
+}
+
+void CatalogBackup::on_upload_ended(const std::string& error) {
+  uploading_ = false;
+  if (!error.empty()) fail(error);
+  if (!collected_.empty()) return upload();
+  if (!finishing_) schedule(remote_.access.removed_since_backup ? kBackupAfterRemovalMs : INT32_MAX);
 }
 
 void CatalogBackup::fail(const std::string& reason) {
   remote_.health.report_error(RemoteActivity::kBackup, "Cannot back up the catalog: " + reason);
-  schedule(kBackupRetryMs);
+  if (!finishing_) schedule(kBackupRetryMs);
 }
 
 }  // namespace pelton::broker

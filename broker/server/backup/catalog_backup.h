@@ -1,4 +1,4 @@
-// CatalogBackup periodically uploads a single node's catalog, log offsets and committed offsets.
+// CatalogBackup periodically uploads a single node's catalog, log offsets, list of segments and committed offsets.
 //
 // The object is named after the id of __remote_log_metadata. A broker that starts on an empty disk gives that topic
 // another id, so it cannot replace the backup of the lost disk.
@@ -10,18 +10,28 @@
 #include <cstdint>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "broker/core/shard/broker_shard.h"
 
 namespace pelton::broker {
 
 class CatalogWriter;
+class Partition;
 struct RemoteTier;
 
 class CatalogBackup {
  public:
-  CatalogBackup(BrokerShard& home, const CatalogWriter& writer, RemoteTier& remote);
+  // If the catalog has lost records, the previous backup is kept under another name.
+  CatalogBackup(BrokerShard& home, const CatalogWriter& writer, RemoteTier& remote, bool after_loss);
   ~CatalogBackup();
+
+  // Starts the last backup. The shards must not begin to stop while collecting() is true.
+  void finish();
+  [[nodiscard]] bool collecting() const { return round_ != nullptr || timer_.active(); }
+  [[nodiscard]] bool uploading() const { return uploading_; }
+  // Returns whether the last backup is in the store, or none was needed.
+  [[nodiscard]] bool finished() const { return finished_; }
 
  private:
   struct Round;
@@ -32,7 +42,12 @@ class CatalogBackup {
   bool add_metadata();
   bool add_partitions(BrokerShard& here);
   bool add_offsets(BrokerShard& here);
+  bool add_segment(BrokerShard& here, Partition& partition);
+  void on_collected();
+  void postpone();
+  void keep_previous();
   void upload();
+  void on_upload_ended(const std::string& error);
   void fail(const std::string& reason);
   void schedule(int64_t max_delay_ms);
 
@@ -40,7 +55,14 @@ class CatalogBackup {
   const CatalogWriter& writer_;
   RemoteTier& remote_;
   std::unique_ptr<Round> round_;
+  std::vector<uint8_t> collected_;  // This backup waits for the upload of the previous one.
+  int64_t started_ms_;
+  bool keeps_previous_;
+  bool uploading_ = false;
   bool uploaded_ = false;
+  bool finishing_ = false;
+  bool collected_last_ = false;
+  bool finished_ = false;
   int postponements_ = 0;
   Timer timer_ = Timer::bind<&CatalogBackup::begin>(this);
 };

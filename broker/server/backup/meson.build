@@ -1,1 +1,1 @@
-sources = files('catalog_backup.cc')
+sources = files('catalog_backup.cc', 'guarded_store.cc', 'store_ownership.cc')

@@ -33,6 +33,7 @@ struct ListenerTlsAtStart;
 class LogDirFailures;  // log_dir_failures.h
 class CatalogReplay;   // metadata/replay.h
 class CatalogBackup;
+class StoreOwnership;
 class LogVerifier;
 class CatalogWriter;
 class ChangePlanner;
@@ -94,7 +95,7 @@ class Server {
   Result<void, std::string> load_single_node(std::unique_ptr<CatalogReplay> replayed, const Options& options);
   void create_network_services();
   void start_maintenance();
-  void start_backup();
+  void start_backup(bool after_loss);
   std::shared_ptr<const CatalogSnapshot> checkpoint_metadata();
   Result<void, std::string> bind_listeners();
 
@@ -122,6 +123,7 @@ class Server {
   std::unique_ptr<ProducerIdAllocator> producer_ids_;
   std::unique_ptr<TokenSweeper> token_sweeper_;  // It is null unless delegation tokens are enabled.
   std::unique_ptr<CatalogWriter> catalog_writer_;
+  std::unique_ptr<StoreOwnership> ownership_;  // It is null unless the broker enables tiering.
   std::unique_ptr<CatalogBackup> backup_;  // It is null unless a single node enables it.
   std::unique_ptr<MemberStartup> member_;  // Only a member of a cluster creates it.
   std::unique_ptr<ConnectionLimits> connection_limits_;  // on the catalog's shard

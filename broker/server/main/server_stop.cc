@@ -18,6 +18,8 @@
 #include "broker/replica/partition/checkpoints.h"
 #include "broker/replica/partition/partition_set.h"
 #include "broker/security/auth/audit_log.h"
+#include "broker/server/backup/catalog_backup.h"
+#include "broker/server/backup/store_ownership.h"
 #include "broker/server/main/member_startup.h"
 #include "broker/server/main/server.h"
 #include "reactor/base/log.h"
@@ -60,7 +62,16 @@ void ServerStop::begin(Shard&) {
   log_info("Stopping");
   for (auto& here : server_.broker_shards_)
     shards_.push_back(std::make_unique<OneShard>(*this, server_.shard(here->shard.id())));
-  enter_all(in_cluster() ? Phase::kResign : Phase::kDrain);
+  if (!server_.backup_) return enter_all(in_cluster() ? Phase::kResign : Phase::kDrain);
+  // The drain unloads the group coordinators, whose offsets the backup needs.
+  server_.backup_->finish();
+  enter_all(Phase::kCollect);
+}
+
+bool ServerStop::waits_for_store() {
+  const CatalogBackup* backup = server_.backup_.get();
+  if (phase_ == Phase::kCollect) return backup->collecting();
+  return (backup != nullptr && backup->uploading()) || !server_.ownership_->release();
 }
 
 void ServerStop::enter_all(Phase phase) {
@@ -77,6 +88,8 @@ void ServerStop::OneShard::enter(Shard& shard) {
     case Phase::kResign:
       if (runs_membership()) all.membership().leave();
       return wait(kNoLimit);
+    case Phase::kCollect:
+      return wait(kCollectNs);
     case Phase::kDrain:
       here.stopping = true;
       // An early flush in the last iteration would reap completions that the destructors then wait for.
@@ -105,6 +118,8 @@ void ServerStop::OneShard::enter(Shard& shard) {
       return wait(kNoLimit);
     case Phase::kClose:
       return close();
+    case Phase::kRelease:
+      return wait(kReleaseNs);
     case Phase::kEnd:
       if (here.shard.id() == kCatalogShard && all.server_.metrics_) all.server_.metrics_->stop();
       return wait(kEndNs);
@@ -122,6 +137,8 @@ void ServerStop::OneShard::wait(uint64_t at_most_ns) {
 
 bool ServerStop::OneShard::busy() const {
   if (phase == Phase::kResign) return runs_membership() && !all.membership().has_left();
+  if (phase == Phase::kCollect || phase == Phase::kRelease)
+    return here.shard.id() == kCatalogShard && all.waits_for_store();
   if (phase >= Phase::kDetach && !std::ranges::all_of(here.cluster_services(), &ClusterService::idle)) return true;
   if (phase == Phase::kDetach) return false;
   if (phase == Phase::kSync) return !here.storage.syncs->idle() || here.partitions->loading();
@@ -165,11 +182,16 @@ void ServerStop::OneShard::back(Shard&) { all.one_done(); }
 void ServerStop::one_done() {
   ShutdownProgress::of_process().note_step();
   if (--pending_ > 0) return;
-  if (phase_ == Phase::kResign) return enter_all(Phase::kDrain);
+  if (phase_ == Phase::kResign || phase_ == Phase::kCollect) return enter_all(Phase::kDrain);
   if (phase_ == Phase::kDrain) return enter_all(Phase::kDetach);
   if (phase_ == Phase::kDetach) return enter_all(Phase::kSync);
   if (phase_ == Phase::kSync) return enter_all(Phase::kClose);
   if (phase_ == Phase::kClose) return finish();
+  if (phase_ == Phase::kRelease) {
+    if (server_.backup_ && !server_.backup_->finished())
+      log_warn("The last backup of the catalog was not written, so a restore would use an earlier one");
+    return enter_all(Phase::kEnd);
+  }
   if (phase_ == Phase::kEnd) return enter_all(Phase::kLeave);
 }
 
@@ -203,7 +225,7 @@ void ServerStop::finish() {
   Status written = failed ? Status() : mark_clean(all);
   if (!written) log_error("Writing the checkpoints failed: {}", to_string(written.error()));
   clean_.store(written.has_value() && !failed, std::memory_order_release);
-  enter_all(Phase::kEnd);
+  enter_all(server_.ownership_ ? Phase::kRelease : Phase::kEnd);
 }
 
 }  // namespace pelton::broker

@@ -1,6 +1,7 @@
 // ServerStop: the orderly stop, led by the catalog's shard.
 //
 //   resign   catalog shard, in a cluster: keep serving until the controller has moved the leaderships away
+//   collect  catalog shard, with a backup: keep serving until the last one is collected (bounded by kCollectNs)
 //   drain    every shard: accept no more, stop reading, end waits, until what is in flight is answered
 //            and sent (bounded by kDrainNs)
 //   detach   every shard: stop the cluster services and wait until they are idle
@@ -8,6 +9,7 @@
 //            thousands would take too long
 //   close    every shard: close connections that are left, close every log, tell checkpoints
 //   finish   catalog shard: close the metadata log, write the checkpoints and the clean-shutdown marker
+//   release  catalog shard, with tiering: await that backup and release the object store (bounded by kReleaseNs)
 //   end      every shard: let the connections that were closed come to their end (bounded by kEndNs); only now the
 //            metrics listener closes: until then it tells probes that the broker stops
 //   leave    every shard: stop the loop; none before all have ended, for a request may be on another's shard
@@ -32,6 +34,8 @@ class ServerShard;
 class ServerStop {
  public:
   static constexpr uint64_t kDrainNs = 2'000'000'000;
+  static constexpr uint64_t kCollectNs = 2'000'000'000;
+  static constexpr uint64_t kReleaseNs = 5'000'000'000;
   static constexpr uint64_t kEndNs = 500'000'000;
 
   explicit ServerStop(Server& server);
@@ -41,7 +45,7 @@ class ServerStop {
   bool clean() const { return clean_.load(std::memory_order_acquire); }
 
  private:
-  enum class Phase : uint8_t { kNone, kResign, kDrain, kDetach, kSync, kClose, kEnd, kLeave };
+  enum class Phase : uint8_t { kNone, kResign, kCollect, kDrain, kDetach, kSync, kClose, kRelease, kEnd, kLeave };
 
   struct OneShard {
     OneShard(ServerStop& stop, ServerShard& here);
@@ -71,6 +75,7 @@ class ServerStop {
   void begin(Shard&);
   void enter_all(Phase phase);
   void one_done();
+  bool waits_for_store();
   void finish();
   bool close_metadata_log(std::vector<storage::PartitionCheckpoint>& checkpoints);
   Status mark_clean(const std::vector<storage::PartitionCheckpoint>& checkpoints);

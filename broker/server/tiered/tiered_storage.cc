@@ -8,8 +8,10 @@
 #include "broker/data/remote_metadata/topic_remote_metadata.h"
 #include "broker/replica/remote/remote_budgets.h"
 #include "broker/replica/remote/remote_quota.h"
+#include "broker/replica/remote/store_access.h"
 #include "broker/replica/remote_cache/remote_reader.h"
 #include "broker/replica/tiering/tiering_shard.h"
+#include "broker/server/backup/guarded_store.h"
 #include "reactor/base/duration.h"
 #include "storage/object/open_store.h"
 
@@ -22,6 +24,7 @@ struct TieredStorage {
   ObjectStoreFactory make_store;
   RemoteQuotas quotas;
   RemoteBudgets budgets;
+  StoreAccess access;
   std::atomic<uint64_t> in_contact_until_ns{UINT64_MAX};
   CatalogFreshness freshness;
   std::atomic<bool> updating_snapshot{false};
@@ -47,7 +50,9 @@ TieredShard::TieredShard(BrokerShard& here, PeerShard& peers, const Sharded<Cont
                                                       shared.updating_snapshot)),
       store_(shared.backend ? shared.backend->for_shard(here.shard) : shared.make_store(here.shard)) {
   here.metadata_listeners.push_back(metadata_.get());
-  tier_.emplace(*store_, *metadata_, health_, shared.quotas, shared.budgets, here.config.remote.key_prefix);
+  if (!here.config.cluster.enabled) store_ = guard_store(here, shared.access, std::move(store_));
+  tier_.emplace(*store_, *metadata_, health_, shared.quotas, shared.budgets, shared.access,
+                here.config.remote.key_prefix);
   reader_ = std::make_unique<RemoteReader>(here, *tier_);
 }
 

@@ -1,0 +1,39 @@
+// StoreAccess specifies whether this broker may change the object store (docs/design/restore.md).
+//
+// All shards share it, and only kCatalogShard changes its state.
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <functional>
+
+#include "storage/remote/owner_record.h"
+
+namespace pelton::broker {
+
+struct StoreAccess {
+  enum class State : uint8_t {
+    kShared,       // The broker belongs to a cluster, whose store has no owner.
+    kChecking,     // Another node may own the store.
+    kUnreachable,  // The check has failed. Jobs may start, so that they report the store's error, but change nothing.
+    kOwner,
+    kReadOnly,
+  };
+
+  // Returns why no upload or deletion may start, or null.
+  [[nodiscard]] const char* hold_reason() const {
+    const State now = state;
+    if (now == State::kChecking) return "this node is checking whether another node owns the object store";
+    if (now != State::kReadOnly) return nullptr;
+    return "this node is a rehearsal, or another node owns the object store. If this node should own it, stop it and "
+           "run 'pelton-cli log take-over'";
+  }
+
+  std::atomic<State> state{State::kShared};
+  storage::OwnerRecord claim;  // It is set once, before the state becomes kOwner.
+  // The shard that sets the flag has the function run on kCatalogShard. The function is empty without a backup.
+  std::atomic<bool> removed_since_backup{false};
+  std::function<void()> on_removal;
+};
+
+}  // namespace pelton::broker

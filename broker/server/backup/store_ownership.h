@@ -1,0 +1,64 @@
+// StoreOwnership claims the object store for a single node, renews the claim, and yields to another owner.
+//
+// A member of a cluster owns nothing. It only renews the record of the single node from which its cluster has grown,
+// so that a restore or a copy of that node finds the store in use. See docs/design/restore.md.
+//
+// It belongs to kCatalogShard and has one request in flight at most. Create it before the event loops start, because
+// it reads files, and destroy it after they have ended.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string_view>
+
+#include "broker/core/shard/broker_shard.h"
+#include "broker/core/shard/metadata_listener.h"
+#include "broker/replica/remote/store_access.h"
+#include "storage/object/object_store.h"
+
+namespace pelton::broker {
+
+struct RemoteTier;
+
+class StoreOwnership final : private MetadataListener {
+ public:
+  StoreOwnership(BrokerShard& home, RemoteTier& remote);
+  ~StoreOwnership();
+
+  // Records that the node has stopped, so that its successor need not wait. Call it until it returns true.
+  bool release();
+
+ private:
+  using State = StoreAccess::State;
+
+  void on_catalog_applied(BrokerShard& here) override;
+  void poll();
+  void mention_backups();
+  void read_record();
+  void read_backup_header(std::optional<storage::OwnerRecord> record);
+  void on_record(const std::optional<storage::OwnerRecord>& record);
+  void contend(const storage::OwnerRecord& record);
+  void claim(const storage::OwnerRecord& previous);
+  void yield(std::string_view reason);
+  void renew(storage::OwnerRecord record);
+  void write(const storage::OwnerRecord& record);
+  void on_read_failed(const storage::StoreError& error);
+  void set_state(State state);
+  void poll_after(int64_t delay_ms);
+  [[nodiscard]] int64_t interval_ms() const;
+
+  BrokerShard& home_;
+  RemoteTier& remote_;
+  int64_t started_ms_;
+  storage::OwnerRecord permit_;  // It is the content of kStoreClaimFile.
+  std::optional<storage::OwnerRecord> watched_;
+  uint64_t watch_until_ns_ = 0;
+  int listings_left_ = 0;
+  int failed_backup_reads_ = 0;
+  bool awaits_topic_ = false;
+  bool in_flight_ = false;
+  bool releasing_ = false;
+  Timer timer_ = Timer::bind<&StoreOwnership::poll>(this);
+};
+
+}  // namespace pelton::broker
