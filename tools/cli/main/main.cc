@@ -128,6 +128,7 @@ int run_tool(std::span<const std::string_view> words) {
       log_restore_metadata_command(),
       log_accept_metadata_command(),
       log_restore_command(),
+      log_take_over_command(),
   };
   for (const Command& command : cluster_commands()) commands.push_back(command);
   if (words.empty()) {

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <atomic>
 #include <thread>
+#include <tuple>
 
 #include "storage/remote/backup_format.h"
 #include "storage/remote/object_names.h"
@@ -15,7 +16,6 @@ namespace {
 using storage::Manifest;
 using storage::ObjectKind;
 using storage::StoreError;
-using ManifestRun = std::vector<const Manifest*>;
 
 constexpr size_t kParallelDownloads = 16;
 
@@ -23,49 +23,60 @@ std::unexpected<std::string> unreadable_object(const std::string& key, const Sto
   return std::unexpected(fmt::format("cannot read {}: {}", key, error.message));
 }
 
-// The manifests ascend by start offset. Duplicates and the segments of other histories are omitted.
-std::vector<ManifestRun> gapless_runs(const ManifestRun& manifests, storage::EpochHistory history) {
-  std::vector<ManifestRun> runs;
-  int64_t end = -1;
-  for (const Manifest* manifest : manifests) {
-    const storage::RemoteSegment& segment = manifest->segment;
-    const int64_t shared_end = segment.shared_end(history);
-    if (shared_end <= std::max(end, segment.start_offset)) continue;
-    if (segment.start_offset > end) runs.emplace_back();
-    runs.back().push_back(manifest);
-    end = shared_end;
-  }
-  return runs;
-}
-
-int64_t offsets_spanned(const ManifestRun& run) {
-  return run.back()->segment.end_offset - run.front()->segment.start_offset;
-}
-
 }  // namespace
 
-Outcome<> RestoreBucket::list() {
-  const std::string backups = prefix_ + std::string(storage::kBackupFolder);
+Outcome<> RestoreBucket::visit_objects(const std::string& prefix,
+                                       const std::function<void(const storage::ObjectInfo&)>& visit) {
   std::string token;
   do {
-    auto page = store_.list(prefix_, token);
+    auto page = store_.list(prefix, token);
     if (!page) return std::unexpected("cannot list the objects: " + page.error().message);
-    for (const storage::ObjectInfo& object : page->objects) {
-      if (object.key.starts_with(backups) && Uuid::parse(object.key.substr(backups.size()))) {
-        backup_ids_.push_back(object.key.substr(backups.size()));
-      }
-      const auto name = storage::parse_object_key(prefix_, object.key);
-      if (name && name->kind == ObjectKind::kManifest) {
-        ListedPartition& partition = partitions_[{name->partition.topic_id, name->partition.index}];
-        partition.id = name->partition;
-        partition.manifests[object.key] = name->start_offset;
-      } else if (name) {
-        sizes_[object.key] = object.size;
-      }
-    }
+    for (const storage::ObjectInfo& object : page->objects) visit(object);
     token = page->next_token;
   } while (!token.empty());
   return {};
+}
+
+Outcome<std::vector<std::string>> RestoreBucket::list_ids(std::string_view folder) {
+  const std::string prefix = prefix_ + std::string(folder);
+  std::vector<std::string> ids;
+  const Outcome<> listed = visit_objects(prefix, [&](const storage::ObjectInfo& object) {
+    if (object.key.starts_with(prefix) && Uuid::parse(object.key.substr(prefix.size()))) {
+      ids.push_back(object.key.substr(prefix.size()));
+    }
+  });
+  if (!listed) return std::unexpected(listed.error());
+  return ids;
+}
+
+Outcome<> RestoreBucket::list() {
+  partitions_.clear();
+  return visit_objects(prefix_, [this](const storage::ObjectInfo& object) {
+    const auto name = storage::parse_object_key(prefix_, object.key);
+    if (name && name->kind == ObjectKind::kManifest) {
+      ListedPartition& partition = partitions_[{name->partition.topic_id, name->partition.index}];
+      partition.id = name->partition;
+      partition.manifests[object.key] = name->start_offset;
+    } else if (name) {
+      sizes_[object.key] = object.size;
+    }
+  });
+}
+
+Outcome<storage::OwnerRecord> RestoreBucket::read_owner(const std::string& id) {
+  const std::string key = fmt::format("{}{}{}", prefix_, storage::kOwnerFolder, id);
+  const auto bytes = store_.get(key, storage::kMaxOwnerBytes);
+  if (bytes) return storage::OwnerRecord::parse(as_text(*bytes)).value_or(storage::kUnknownOwner);
+  if (bytes.error().kind == StoreError::Kind::kDamaged) return storage::kUnknownOwner;
+  if (bytes.error().kind == StoreError::Kind::kNotFound) return storage::OwnerRecord{};
+  return unreadable_object(key, bytes.error());
+}
+
+Outcome<int64_t> RestoreBucket::read_backup_time(const std::string& id) {
+  const std::string key = fmt::format("{}{}{}", prefix_, storage::kBackupFolder, id);
+  const auto bytes = store_.get_range(key, {0, storage::kBackupHeaderBytes});
+  if (!bytes) return unreadable_object(key, bytes.error());
+  return storage::peek_backup_header(*bytes).value_or(storage::BackupHeader{}).time_ms;
 }
 
 Outcome<std::vector<uint8_t>> RestoreBucket::read_backup(const std::string& id) {
@@ -114,32 +125,33 @@ std::vector<storage::StoreResult<Manifest>> RestoreBucket::read_manifests(const 
   return results;
 }
 
-Outcome<storage::RemotePrefix> RestoreBucket::read_prefix(const Manifest& last, int64_t log_start_offset) {
+Outcome<bool> RestoreBucket::read_prefix(const Manifest& last, SegmentChain& chain) {
   const std::string key = object_key(prefix_, last.partition, last.segment, ObjectKind::kIndexes);
   const auto epochs = store_.get_range(key, last.range_of(storage::RemoteIndex::kLeaderEpoch));
   if (!epochs) return unreadable_object(key, epochs.error());
   const auto producers = store_.get_range(key, last.range_of(storage::RemoteIndex::kProducerSnapshot));
   if (!producers) return unreadable_object(key, producers.error());
-  auto prefix = storage::parse_remote_prefix(log_start_offset, last.segment.end_offset + 1, *epochs, *producers);
+  auto prefix = storage::parse_remote_prefix(0, last.segment.end_offset + 1, *epochs, *producers);
   if (!prefix || last.segment.shared_end(prefix->epochs) != prefix->end_offset) {
-    return std::unexpected(key + " is damaged; move it away to restore the partition without this segment");
+    chain.damage.push_back(key + " is damaged");
+    return false;
   }
-  // The history begins at the log start of the upload, which may be later than that of the backup.
-  prefix->log_start_offset = std::max(log_start_offset, prefix->epochs.front().start_offset);
-  return std::move(*prefix);
+  chain.prefix = std::move(*prefix);
+  return true;
 }
 
-Outcome<SegmentChain> RestoreBucket::find_chain(const ListedPartition& partition, int64_t log_start_offset) {
+Outcome<std::vector<Manifest>> RestoreBucket::read_intact(const ListedPartition& partition,
+                                                          const storage::HistoryChoice& choice,
+                                                          int64_t log_start_offset, SegmentChain& chain) {
   std::vector<std::string> keys;
   keys.reserve(partition.manifests.size());
   for (const auto& [key, start] : partition.manifests) keys.push_back(key);
-  const auto results = read_manifests(keys);
-  SegmentChain chain;
-  ManifestRun usable;
+  auto results = read_manifests(keys);
+  std::vector<Manifest> intact;
   for (size_t i = 0; i < keys.size(); ++i) {
     if (results[i]) {
       chain.highest_epoch = std::max(chain.highest_epoch, results[i]->segment.epochs.back().epoch);
-      if (results[i]->segment.end_offset >= log_start_offset) usable.push_back(&*results[i]);
+      if (results[i]->segment.end_offset >= log_start_offset) intact.push_back(std::move(*results[i]));
       continue;
     }
     const StoreError& error = results[i].error();
@@ -147,27 +159,57 @@ Outcome<SegmentChain> RestoreBucket::find_chain(const ListedPartition& partition
       return unreadable_object(keys[i], error);
     }
     const bool expired = i + 1 < keys.size() && partition.manifests.at(keys[i + 1]) <= log_start_offset;
-    if (!expired) chain.damage.push_back(fmt::format("{}: {}", keys[i], error.message));
+    const auto name = storage::parse_object_key(prefix_, keys[i]);
+    if (expired || choice.omits(name->segment_id, name->start_offset)) continue;
+    chain.damage.push_back(fmt::format("{}: {}", keys[i], error.message));
   }
-  if (usable.empty()) return chain;
+  return intact;
+}
 
-  const Manifest* newest = std::ranges::max(usable, {}, [](const Manifest* manifest) {
-    return std::pair(manifest->segment.epochs.back().epoch, manifest->segment.end_offset);
+Outcome<const Manifest*> RestoreBucket::choose(const std::vector<Manifest>& candidates,
+                                               const storage::HistoryChoice& choice, SegmentChain& chain) {
+  chain.prefix = {};
+  const auto newest = std::ranges::max_element(candidates, {}, [](const Manifest& each) {
+    return std::tuple(each.segment.epochs.back().epoch, each.segment.event_timestamp_ms, each.segment.end_offset);
   });
-  auto prefix = read_prefix(*newest, log_start_offset);
-  if (!prefix) return std::unexpected(prefix.error());
-  const std::vector<ManifestRun> runs = gapless_runs(usable, prefix->epochs);
-  const ManifestRun& longest = *std::ranges::max_element(runs, {}, offsets_spanned);
-  for (const ManifestRun& run : runs) {
-    if (&run == &longest) continue;
-    chain.damage.push_back(fmt::format("offsets {} to {} are dropped, because a gap separates them from the rest",
-                                       run.front()->segment.start_offset, run.back()->segment.end_offset));
+  Outcome<bool> intact = candidates.empty() ? Outcome<bool>(true) : read_prefix(*newest, chain);
+  if (!intact) return std::unexpected(intact.error());
+  if (!*intact) return &*newest;
+  std::vector<const storage::RemoteSegment*> segments;
+  segments.reserve(candidates.size());
+  for (const Manifest& manifest : candidates) segments.push_back(&manifest.segment);
+  storage::ChosenHistory chosen = choice.choose(std::move(segments), chain.prefix.epochs);
+  if (!chosen.segments.empty()) {
+    const int64_t start = std::max(chain.prefix.epochs.front().start_offset, chosen.segments.front().start_offset);
+    const Uuid id = std::ranges::max_element(chosen.segments, {}, &storage::RemoteSegment::end_offset)->id;
+    const auto last = std::ranges::find(candidates, id, [](const Manifest& each) { return each.segment.id; });
+    if (last != newest) intact = read_prefix(*last, chain);
+    if (!intact) return std::unexpected(intact.error());
+    if (!*intact) return &*last;
+    chain.prefix.log_start_offset = std::max(start, chain.prefix.epochs.front().start_offset);
   }
-  if (longest.back() != newest) prefix = read_prefix(*longest.back(), prefix->log_start_offset);
-  if (!prefix) return std::unexpected(prefix.error());
-  chain.prefix = std::move(*prefix);
-  chain.prefix.log_start_offset = std::max(chain.prefix.log_start_offset, longest.front()->segment.start_offset);
-  for (const Manifest* manifest : longest) chain.segments.push_back(manifest->segment);
+  chain.segments = std::move(chosen.segments);
+  chain.damage.insert(chain.damage.end(), chosen.damage.begin(), chosen.damage.end());
+  return nullptr;
+}
+
+Outcome<SegmentChain> RestoreBucket::find_chain(const PartitionKey& key, const storage::HistoryChoice& choice,
+                                                int64_t log_start_offset) {
+  SegmentChain chain;
+  const auto listed = partitions_.find(key);
+  Outcome<std::vector<Manifest>> manifests;
+  if (listed != partitions_.end()) manifests = read_intact(listed->second, choice, log_start_offset, chain);
+  if (!manifests) return std::unexpected(manifests.error());
+  chain.unused = std::ssize(*manifests);
+  std::erase_if(*manifests, [&](const Manifest& each) { return !choice.is_candidate(each.segment); });
+  for (;; --chain.unused) {
+    const Outcome<const Manifest*> damaged = choose(*manifests, choice, chain);
+    if (!damaged) return std::unexpected(damaged.error());
+    if (*damaged == nullptr) break;
+    manifests->erase(manifests->begin() + (*damaged - manifests->data()));
+  }
+  chain.unused -= std::ranges::count_if(chain.segments, [](const auto& segment) { return !segment.id.is_zero(); });
+  chain.prefix.log_start_offset = std::max(chain.prefix.log_start_offset, log_start_offset);
   return chain;
 }
 

@@ -2,15 +2,19 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <string>
+#include <string_view>
 #include <unordered_map>
 #include <utility>
 #include <vector>
 
 #include "storage/log/remote_prefix.h"
 #include "storage/object/open_store.h"
+#include "storage/remote/history_choice.h"
 #include "storage/remote/manifest.h"
+#include "storage/remote/owner_record.h"
 #include "tools/cli/log/log_segment_bytes.h"
 
 namespace pelton::cli::logs {
@@ -22,36 +26,45 @@ struct ListedPartition {
   std::map<std::string, int64_t> manifests;  // It maps their keys to the start offsets.
 };
 
-// The segments of a partition that have one history of leader epochs and no gap.
-struct SegmentChain {
-  std::vector<storage::RemoteSegment> segments;
+struct SegmentChain : storage::ChosenHistory {
   storage::RemotePrefix prefix;  // It is set if there are segments.
   int32_t highest_epoch = 0;     // It also covers the segments that are not in the chain.
-  std::vector<std::string> damage;
+  int64_t unused = 0;            // These intact segments are duplicates, or belong to another history.
 };
 
 class RestoreBucket {
  public:
   RestoreBucket(storage::StoreBackend& backend, std::string prefix) : store_(backend), prefix_(std::move(prefix)) {}
 
-  // Call it first.
+  // Returns the ids that name the objects in kBackupFolder or kOwnerFolder.
+  Outcome<std::vector<std::string>> list_ids(std::string_view folder);
+  // Lists the segments. Read the backup first, or it may name segments that were uploaded after the listing.
   Outcome<> list();
-  [[nodiscard]] const std::vector<std::string>& backup_ids() const { return backup_ids_; }
   [[nodiscard]] const std::map<PartitionKey, ListedPartition>& partitions() const { return partitions_; }
 
   Outcome<std::vector<uint8_t>> read_backup(const std::string& id);
-  // Returns the longest chain of the newest history from the log start on. A failure of the store is an error, and is
-  // never taken for damage.
-  Outcome<SegmentChain> find_chain(const ListedPartition& partition, int64_t log_start_offset);
+  Outcome<int64_t> read_backup_time(const std::string& id);
+  // A missing record counts as that of a stopped node.
+  Outcome<storage::OwnerRecord> read_owner(const std::string& id);
+  // A failure of the store is an error, and is never taken for damage.
+  Outcome<SegmentChain> find_chain(const PartitionKey& key, const storage::HistoryChoice& choice,
+                                   int64_t log_start_offset);
 
  private:
+  Outcome<> visit_objects(const std::string& prefix, const std::function<void(const storage::ObjectInfo&)>& visit);
   storage::StoreResult<storage::Manifest> read_manifest(const std::string& key);
   std::vector<storage::StoreResult<storage::Manifest>> read_manifests(const std::vector<std::string>& keys);
-  Outcome<storage::RemotePrefix> read_prefix(const storage::Manifest& last, int64_t log_start_offset);
+  Outcome<std::vector<storage::Manifest>> read_intact(const ListedPartition& partition,
+                                                      const storage::HistoryChoice& choice, int64_t log_start_offset,
+                                                      SegmentChain& chain);
+  // Returns false if the segment's indexes are damaged.
+  Outcome<bool> read_prefix(const storage::Manifest& last, SegmentChain& chain);
+  // Completes the chain, or returns a candidate whose indexes are damaged.
+  Outcome<const storage::Manifest*> choose(const std::vector<storage::Manifest>& candidates,
+                                           const storage::HistoryChoice& choice, SegmentChain& chain);
 
   storage::BlockingStore store_;
   std::string prefix_;
-  std::vector<std::string> backup_ids_;
   std::map<PartitionKey, ListedPartition> partitions_;
   std::unordered_map<std::string, uint64_t> sizes_;  // It has the .log and .indexes objects.
 };

@@ -1,4 +1,4 @@
-// The commands that rebuild a node from an object store.
+// The commands that rebuild a node from an object store, and that make a node its owner.
 #pragma once
 
 #include "tools/cli/base/command.h"
@@ -6,5 +6,6 @@
 namespace pelton::cli {
 
 Command log_restore_command();
+Command log_take_over_command();
 
 }  // namespace pelton::cli

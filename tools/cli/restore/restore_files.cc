@@ -24,6 +24,7 @@
 #include "storage/format/meta_properties.h"
 #include "storage/remote/remote_record.h"
 #include "storage/segment/segment.h"
+#include "tools/cli/log/log_backup.h"
 
 namespace pelton::cli::logs {
 namespace {
@@ -38,6 +39,12 @@ std::vector<std::string> all_log_dirs(const broker::BrokerConfig& config) {
     paths.push_back(config.metadata_log_dir);
   }
   return paths;
+}
+
+Uuid random_restored_id() {
+  std::random_device source;
+  std::uniform_int_distribution<uint64_t> bits;
+  return Uuid::from_random(bits(source), bits(source));
 }
 
 // A coordinator's key follows its type, and a value follows its version.
@@ -83,7 +90,7 @@ class NodeWriter {
  public:
   NodeWriter(const RestorePlan& plan, const broker::BrokerConfig& config) : plan_(plan), config_(config) {}
 
-  Outcome<> write() {
+  Outcome<> write(const std::optional<storage::OwnerRecord>& store_claim) {
     for (const std::string& path : all_log_dirs(config_)) claim(path);
     if (outcome_) outcome_ = check_directories_are_empty(config_);
     for (const Directory& directory : directories_) write_file(directory.path, storage::kRestoreMarker, "");
@@ -100,6 +107,8 @@ class NodeWriter {
       write_file(directory.path, storage::kRecoveryPointCheckpoint, format_offset_checkpoint(directory.ends));
       const storage::MetaProperties owner{config_.node_id, std::string(plan_.backup.header.cluster_id), directory.id};
       write_file(directory.path, storage::kMetaPropertiesFile, format_meta_properties(owner));
+      write_file(directory.path, store_claim ? storage::kStoreClaimFile : storage::kStoreReadOnlyFile,
+                 store_claim ? store_claim->text() : "");
     }
     sync();
     for (const Directory& directory : directories_) {
@@ -135,11 +144,9 @@ class NodeWriter {
     const Result<FileFd> lock = outcome_ ? files().lock(path) : sys_error(ENOENT);
     if (lock) locks_.emplace_back(files(), *lock);
     if (!lock && lock.error().code == EWOULDBLOCK) outcome_ = std::unexpected(storage::directory_in_use(path));
-    std::random_device source;
-    std::uniform_int_distribution<uint64_t> bits;
     Directory& directory = directories_.emplace_back();
     directory.path = path;
-    directory.id = Uuid::from_random(bits(source), bits(source));
+    directory.id = random_restored_id();
   }
 
   void write_file(const std::string& directory, const std::string& name, std::string_view content) {
@@ -190,6 +197,7 @@ class NodeWriter {
       const storage::RemotePartition id{plan_.catalog->find(key.first)->name, key.first, key.second};
       SegmentBuilder& log = content({metadata.id, storage::remote_metadata_partition(id.topic_id, id.index, count)});
       for (storage::RemoteSegment segment : partition.chain.segments) {
+        if (segment.id.is_zero()) segment.id = random_restored_id();
         for (auto state : {storage::RemoteState::kCopyStarted, storage::RemoteState::kCopyFinished}) {
           segment.state = state;
           log.add(std::nullopt, encode_remote_record(id, segment));
@@ -276,8 +284,28 @@ Outcome<> check_directories_are_empty(const broker::BrokerConfig& config) {
   return {};
 }
 
-Outcome<> write_restored_node(const RestorePlan& plan, const broker::BrokerConfig& config) {
-  return NodeWriter(plan, config).write();
+Outcome<> write_restored_node(const RestorePlan& plan, const broker::BrokerConfig& config,
+                              const std::optional<storage::OwnerRecord>& claim) {
+  return NodeWriter(plan, config).write(claim);
+}
+
+Outcome<> write_store_claim(const broker::BrokerConfig& config, const storage::OwnerRecord& claim) {
+  std::vector<std::string> paths = all_log_dirs(config);
+  std::erase_if(paths,
+                [](const std::string& path) { return !files().exists(path + "/" + storage::kMetaPropertiesFile); });
+  if (paths.empty()) return std::unexpected("the log directories hold no node; check log.dirs, or use 'log restore'");
+  std::vector<storage::OpenFile> locks;
+  for (const std::string& path : paths) {
+    const Result<FileFd> lock = files().lock(path);
+    if (lock) locks.emplace_back(files(), *lock);
+    if (!lock && lock.error().code == EWOULDBLOCK) return std::unexpected(storage::directory_in_use(path));
+  }
+  Outcome<> done;
+  for (const std::string& path : paths) {
+    if (done) done = replace_file(path + "/" + storage::kStoreClaimFile, claim.text());
+    if (done) done = remove_file(path + "/" + storage::kStoreReadOnlyFile);
+  }
+  return done;
 }
 
 }  // namespace pelton::cli::logs

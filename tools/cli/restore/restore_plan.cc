@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <set>
 #include <utility>
 
 #include "broker/core/metadata/replay.h"
@@ -43,18 +44,31 @@ Outcome<> replay_backup(RestorePlan& plan, const broker::BrokerConfig& config) {
   return {};
 }
 
+bool can_be_tiered(const broker::TopicInfo& topic) {
+  return !topic.log_config.compact_policy && !holds_broker_state(topic);
+}
+
 Outcome<> find_chains(RestorePlan& plan, RestoreBucket& bucket) {
+  std::set<PartitionKey> skipped;
   for (const auto& [key, listed] : bucket.partitions()) {
     const broker::TopicInfo* topic = plan.catalog->find(key.first);
     if (topic == nullptr || topic->name != listed.id.topic || topic->partition(key.second) == nullptr ||
-        topic->log_config.compact_policy || holds_broker_state(*topic)) {
+        !can_be_tiered(*topic)) {
       plan.skipped.push_back(&listed);
-      continue;
+      skipped.insert(key);
     }
-    RestoredPartition& partition = plan.partitions[key];
-    auto chain = bucket.find_chain(listed, partition.before.start_offset);
-    if (!chain) return std::unexpected(chain.error());
-    partition.chain = std::move(*chain);
+  }
+  // A partition without objects may have lost them all.
+  for (const auto& [name, topic] : plan.catalog->topics()) {
+    for (const broker::PartitionInfo& info : topic->partitions) {
+      const PartitionKey key{topic->id, info.index};
+      if (!can_be_tiered(*topic) || skipped.contains(key)) continue;
+      RestoredPartition& partition = plan.partitions[key];
+      const storage::HistoryChoice choice(plan.backup.header, partition.before, info.leader_epoch);
+      auto chain = bucket.find_chain(key, choice, partition.before.start_offset);
+      if (!chain) return std::unexpected(chain.error());
+      partition.chain = std::move(*chain);
+    }
   }
   return {};
 }
@@ -106,10 +120,12 @@ Outcome<RestorePlan> plan_restore(RestoreBucket& bucket, storage::Backup backup,
   RestorePlan plan;
   plan.backup = std::move(backup);
   plan.now_ms = std::chrono::system_clock::now().time_since_epoch() / std::chrono::milliseconds(1);
-  for (const storage::BackupPartition& before : plan.backup.partitions) {
-    plan.partitions[{before.topic_id, before.index}].before = before;
+  for (storage::BackupPartition& before : plan.backup.partitions) {
+    RestoredPartition& partition = plan.partitions[{before.topic_id, before.index}];
+    partition.before = std::move(before);
   }
   Outcome<> done = replay_backup(plan, config);
+  if (done) done = bucket.list();
   if (done) done = find_chains(plan, bucket);
   if (done) done = place_logs(plan);
   if (!done) return std::unexpected(done.error());

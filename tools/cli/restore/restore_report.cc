@@ -32,22 +32,34 @@ class RestoreReport {
   void add_partition(const broker::TopicInfo& topic, int32_t index, const RestoredPartition& partition) {
     const SegmentChain& chain = partition.chain;
     // This counts the offsets that the partition had at the time of the backup and has no longer.
-    const int64_t kept = std::min(partition.before.end_offset, partition.end_offset) - partition.start_offset;
+    int64_t kept = std::min(partition.before.end_offset, partition.end_offset) - partition.start_offset;
+    int64_t segments = std::ssize(chain.segments);
+    for (const storage::RemoteSegment& gap : chain.segments) {
+      if (!gap.id.is_zero()) continue;
+      --segments;
+      kept -= std::max<int64_t>(std::min(gap.end_offset + 1, partition.before.end_offset) - gap.start_offset, 0);
+    }
     const int64_t lost = partition.before.end_offset - partition.before.start_offset - std::max<int64_t>(kept, 0);
     const int64_t aborted = count_open_transactions(chain);
     json_ += typed_json("partition")
                  .bytes("topic", topic.name)
                  .integer("partition", index)
                  .bytes("storage", storage_kind(topic, chain))
-                 .integer("segments", std::ssize(chain.segments))
+                 .integer("segments", segments)
+                 .integer("unused_segments", chain.unused)
                  .integer("start_offset", partition.start_offset)
                  .integer("end_offset", partition.end_offset)
                  .integer("lost_offsets", lost)
                  .integer("aborted_transactions", aborted)
                  .line();
-    rows_.push_back({topic.name, std::to_string(index), storage_kind(topic, chain),
-                     std::to_string(chain.segments.size()), std::to_string(partition.start_offset),
-                     std::to_string(partition.end_offset), std::to_string(lost), std::to_string(aborted)});
+    rows_.push_back({topic.name, std::to_string(index), storage_kind(topic, chain), std::to_string(segments),
+                     std::to_string(partition.start_offset), std::to_string(partition.end_offset), std::to_string(lost),
+                     std::to_string(aborted)});
+    if (chain.unused > 0) {
+      notes_ += fmt::format("Unused segments of {}-{}: {}. They are duplicates, or belong to an abandoned history.\n",
+                            topic.name, index, chain.unused);
+    }
+    if (topic.log_config.remote_topic && !partition.before.latest_epoch) ++unlisted_;
     for (const std::string& damage : chain.damage) {
       json_ += typed_json("damage").bytes("topic", topic.name).integer("partition", index).bytes("text", damage).line();
       notes_ += fmt::format("Damage in {}-{}: {}.\n", topic.name, index, printable(damage));
@@ -74,21 +86,27 @@ class RestoreReport {
                        .integer("backup_time_ms", plan.backup.header.time_ms)
                        .integer("committed_offsets", std::ssize(plan.backup.offsets))
                        .integer("moved_offsets", plan.moved_offsets)
+                       .integer("unlisted_partitions", unlisted_)
                        .boolean("executed", executed)
                        .line();
   }
 
-  [[nodiscard]] std::string text(const RestorePlan& plan, bool executed) const {
+  [[nodiscard]] std::string text(const RestorePlan& plan, const char* outcome) const {
+    std::string notes = notes_;
+    if (unlisted_ > 0) {
+      notes += fmt::format(
+          "Tiered partitions whose segments the backup does not list: {}. A loss of their last "
+          "segments shows only in LOST-OFFSETS.\n",
+          unlisted_);
+    }
     return fmt::format(
         "The backup of cluster {} is from {}.\n\n{}\n{}"
         "Local and compacted topics were never uploaded, and are empty.\n"
         "LOST-OFFSETS counts up to the backup. Later records that were not uploaded are lost too, as are later topics\n"
         "and settings, and the state of share groups.\n"
         "Committed offsets: {}, of which {} moved to the start or end of their logs.\n{}\n",
-        printable(plan.backup.header.cluster_id), format_time(plan.backup.header.time_ms), table(rows_), notes_,
-        plan.backup.offsets.size(), plan.moved_offsets,
-        executed ? "The restore is complete. Make sure that the old node stays stopped, and start the broker."
-                 : "Nothing was written.");
+        printable(plan.backup.header.cluster_id), format_time(plan.backup.header.time_ms), table(rows_), notes,
+        plan.backup.offsets.size(), plan.moved_offsets, outcome);
   }
 
  private:
@@ -96,6 +114,7 @@ class RestoreReport {
                       "ABORTED-TRANSACTIONS"}};
   std::string notes_;
   std::string json_;
+  int64_t unlisted_ = 0;
 };
 
 }  // namespace
@@ -109,7 +128,12 @@ Error print_restore_report(const Arguments& arguments, const RestorePlan& plan, 
     }
   }
   for (const ListedPartition* partition : plan.skipped) report.add_skipped(*partition);
-  return print(arguments.has("--json") ? report.json(plan, executed) : report.text(plan, executed));
+  const char* outcome =
+      arguments.has("--rehearsal")
+          ? "The restore is complete. This node is a rehearsal, which reads the store and never changes it."
+          : "The restore is complete. Start the broker, which then takes the store over.";
+  if (!executed) outcome = "Nothing was written.";
+  return print(arguments.has("--json") ? report.json(plan, executed) : report.text(plan, outcome));
 }
 
 }  // namespace pelton::cli::logs
