@@ -102,8 +102,9 @@ Error add_tiered_replicas(const proto::DescribeLogDirsResponse& reply, std::map<
       for (const auto& row : topic.partitions) {
         if (row.is_future_key) continue;
         all[{std::string(topic.name), row.partition_index}] = {
-            std::max<int64_t>(row.partition_size, 0), std::max<int64_t>(row.remote_bytes, -1),
-            std::max<int64_t>(row.copy_lag_bytes, 0), std::string(row.remote_error)};
+            std::max<int64_t>(row.partition_size, 0),    std::max<int64_t>(row.remote_bytes, -1),
+            std::max<int64_t>(row.copy_lag_bytes, 0),    std::string(row.remote_error),
+            std::max<int64_t>(row.local_only_bytes, -1), std::max<int64_t>(row.restore_loss_offsets, -1)};
       }
     }
   }

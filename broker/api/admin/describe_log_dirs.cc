@@ -19,6 +19,9 @@
 #include "broker/replica/directories/log_mover.h"
 #include "broker/replica/partition/fan_out.h"
 #include "broker/replica/partition/partition_set.h"
+#include "broker/replica/remote/remote_metadata.h"
+#include "broker/replica/remote/remote_tier.h"
+#include "broker/replica/remote/store_access.h"
 #include "broker/replica/tiering/tiering_shard.h"
 #include "broker/security/auth/authorize.h"
 #include "storage/file/lookup_files.h"
@@ -40,6 +43,8 @@ struct SizeSlot : FanOut<SizeSlot>::SlotBase {
   uint64_t future_bytes = 0;
   int64_t future_lag = 0;
   std::unique_ptr<TieringStatus> tiering;  // It is null unless the partition is tiered.
+  int64_t local_only_bytes = -1;
+  int64_t restore_loss_offsets = -1;
 };
 
 // Holds the result of statvfs for each of LogDirs::places().
@@ -50,6 +55,19 @@ struct SizesState {
   std::span<SizeSlot> slots;                       // by topic and partition
 };
 
+void measure_restore_loss(const BrokerShard& here, const storage::Log& log, SizeSlot& slot) {
+  const RemoteTier& remote = *here.services->remote;
+  const storage::RemoteSegments* segments = remote.metadata.segments({slot.topic->id, slot.index});
+  if (segments == nullptr) return;
+  const int64_t uploaded_end = std::max(segments->highest_offset(log.leader_epochs()) + 1, log.log_start_offset());
+  slot.local_only_bytes = static_cast<int64_t>(log.size_from(std::max(uploaded_end, log.local_log_start_offset())));
+  // A cluster cannot be restored, and the backup of another owner describes that node.
+  const StoreAccess::State state = remote.access.state;
+  if (state == StoreAccess::State::kShared || state == StoreAccess::State::kReadOnly) return;
+  const int64_t restored_end = here.config.remote.backup_enabled ? uploaded_end : log.log_start_offset();
+  slot.restore_loss_offsets = std::max<int64_t>(log.next_offset() - restored_end, 0);
+}
+
 bool look_up(BrokerShard& here, SizeSlot& slot) {
   Partition* partition = here.partitions->find(slot.topic->id, slot.index);
   if (partition == nullptr || partition->retired() || partition->log().offline()) return true;
@@ -57,6 +75,7 @@ bool look_up(BrokerShard& here, SizeSlot& slot) {
   slot.bytes = partition->log().size_bytes();
   if (auto status = here.services->tiering ? here.services->tiering->status(*partition) : std::nullopt)
     slot.tiering = std::make_unique<TieringStatus>(std::move(*status));
+  if (slot.tiering) measure_restore_loss(here, partition->log(), slot);
   if (const storage::LogMove* move = here.services->directories.mover().find({slot.topic_id, slot.index})) {
     slot.future_home = &move->target();
     slot.future_bytes = move->progress().segment_bytes;
@@ -83,6 +102,8 @@ std::span<DescribeLogDirsResponse::DescribeLogDirsTopic> topics_of(proto::Arena&
       partitions[told].remote_bytes = static_cast<int64_t>(slot.tiering->remote_bytes);
       partitions[told].copy_lag_bytes = static_cast<int64_t>(slot.tiering->copy_lag_bytes);
       partitions[told].remote_error = slot.tiering->last_error;
+      partitions[told].local_only_bytes = slot.local_only_bytes;
+      partitions[told].restore_loss_offsets = slot.restore_loss_offsets;
     }
     if (slot.topic != topic) {
       topic = slot.topic;

@@ -66,6 +66,10 @@ struct TieredReplica {
   int64_t remote_bytes = -1;   // It is -1 if the broker does not report it, and the fields below are then unknown too.
   int64_t copy_lag_bytes = 0;  // The size of the closed segments that a leader has not uploaded yet.
   std::string last_error{};    // It is empty unless uploads or deletions are failing.
+  // The size of the segments without a copy in the store, including the active one, or -1 if it is unknown.
+  int64_t local_only_bytes = -1;
+  // A restore of this single node from its store would now lose this many offsets. It is -1 if that does not apply.
+  int64_t restore_loss_offsets = -1;
 };
 
 enum class CopyState : int8_t {

@@ -108,18 +108,23 @@ std::string tiering_json(const client::TieredReplica& replica) {
       .integer("local_bytes", replica.local_bytes)
       .raw("remote_bytes", known ? std::to_string(replica.remote_bytes) : "null")
       .raw("copy_lag_bytes", known ? std::to_string(replica.copy_lag_bytes) : "null")
+      .raw("local_only_bytes", ResultTable::Cell(replica.local_only_bytes).json)
+      .raw("restore_loss_offsets", ResultTable::Cell(replica.restore_loss_offsets).json)
       .raw("last_error", replica.last_error.empty() ? "null" : json_bytes(replica.last_error))
       .text();
 }
 
 std::string tiering_text(const TieredLeaders& tiered) {
   if (tiered.empty()) return "";
-  TableRows rows = {{"PARTITION", "LOCAL-SIZE", "REMOTE-SIZE", "UPLOAD-LAG", "LAST-ERROR"}};
+  TableRows rows = {
+      {"PARTITION", "LOCAL-SIZE", "REMOTE-SIZE", "UPLOAD-LAG", "LOCAL-ONLY", "RESTORE-LOSS-OFFSETS", "LAST-ERROR"}};
   for (const auto& [id, replica] : tiered) {
     const bool known = replica.remote_bytes >= 0;
     rows.push_back({std::to_string(id.partition), size_text(static_cast<uint64_t>(replica.local_bytes)),
                     known ? size_text(static_cast<uint64_t>(replica.remote_bytes)) : "",
-                    known ? size_text(static_cast<uint64_t>(replica.copy_lag_bytes)) : "", replica.last_error});
+                    known ? size_text(static_cast<uint64_t>(replica.copy_lag_bytes)) : "",
+                    replica.local_only_bytes < 0 ? "" : size_text(static_cast<uint64_t>(replica.local_only_bytes)),
+                    ResultTable::Cell(replica.restore_loss_offsets).text, replica.last_error});
   }
   return '\n' + table(rows);
 }
