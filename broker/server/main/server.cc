@@ -29,6 +29,7 @@
 #include "broker/server/main/server_shard.h"
 #include "broker/server/startup/lockout_warnings.h"
 #include "broker/server/startup/log_startup.h"
+#include "broker/server/startup/override_warnings.h"
 #include "reactor/base/log.h"
 #include "storage/dir/log_dir_names.h"
 #include "storage/dir/log_starts.h"
@@ -87,6 +88,8 @@ Result<void, std::string> Server::start_up(const Options& options) {
   } else if (auto loaded = load_single_node(std::move(opened->metadata), options); !loaded) {
     return loaded;
   }
+  override_warnings_ = std::make_unique<OverrideWarnings>(shard(kCatalogShard));
+  shard(kCatalogShard).metadata_listeners.push_back(override_warnings_.get());
   create_network_services();
   if (!config_.cluster.enabled) start_maintenance();
   if (config_.remote.enabled) start_backup(after_loss);

@@ -39,6 +39,7 @@ class CatalogWriter;
 class ChangePlanner;
 class ProducerIdAllocator;
 class TokenSweeper;
+class OverrideWarnings;
 class MemberStartup;   // member_startup.h
 
 class Server {
@@ -127,6 +128,7 @@ class Server {
   std::unique_ptr<CatalogBackup> backup_;  // It is null unless a single node enables it.
   std::unique_ptr<MemberStartup> member_;  // Only a member of a cluster creates it.
   std::unique_ptr<ConnectionLimits> connection_limits_;  // on the catalog's shard
+  std::unique_ptr<OverrideWarnings> override_warnings_;
   std::optional<CatalogShardServices> catalog_shard_;
   std::unique_ptr<HttpListener> metrics_;  // on the catalog's shard
   std::vector<ListenerTlsAtStart> tls_at_start_;
