@@ -29,6 +29,12 @@ struct StoreAccess {
            "run 'pelton-cli log take-over'";
   }
 
+  // Returns whether the node has claimed an empty store, such as a missing mount, and now finds an earlier owner.
+  [[nodiscard]] bool has_overlooked(const storage::OwnerRecord& record) const {
+    return claimed_without_record && record.term > 0 && claim.supersedes(record);
+  }
+
+  std::atomic<bool> claimed_without_record{false};
   std::atomic<State> state{State::kShared};
   storage::OwnerRecord claim;  // It is set once, before the state becomes kOwner.
   // The shard that sets the flag has the function run on kCatalogShard. The function is empty without a backup.

@@ -78,7 +78,7 @@ class GuardedStore final : public storage::ObjectStore {
   [[nodiscard]] storage::StoreResult<void> judge(const Content& content) const {
     if (!content && content.error().kind != Kind::kNotFound) return std::unexpected(content.error());
     const auto record = content ? storage::OwnerRecord::parse(as_text(*content)) : std::nullopt;
-    if (owns() && !(record && record->supersedes(access_.claim))) return {};
+    if (owns() && !(record && (record->supersedes(access_.claim) || access_.has_overlooked(*record)))) return {};
     return std::unexpected(storage::StoreError{Kind::kRefused, "this node does not own the object store at present"});
   }
 

@@ -134,6 +134,9 @@ void StoreOwnership::on_record(const std::optional<storage::OwnerRecord>& record
     if (!home_.stopping) contend(record.value_or(storage::OwnerRecord{}));
   } else if (record && record->supersedes(remote_.access.claim)) {
     yield("Another node has taken the object store over");
+  } else if (record && remote_.access.has_overlooked(*record)) {
+    watched_.reset();
+    contend(*record);
   } else {
     renew(remote_.access.claim);
   }
@@ -165,7 +168,9 @@ void StoreOwnership::contend(const storage::OwnerRecord& record) {
 void StoreOwnership::claim(const storage::OwnerRecord& previous) {
   const int64_t lowest = std::max(previous.term + 1, home_.shard.loop().wall_ms() * kTermsPerMs);
   const auto jitter = static_cast<int64_t>(home_.shard.io().random() % uint64_t{kTermsPerMs});
-  remote_.access.claim = {.generation = permit_.generation, .term = lowest + jitter};
+  remote_.access.claimed_without_record = previous.term == 0;
+  if (remote_.access.claim.term == 0)
+    remote_.access.claim = {.generation = permit_.generation, .term = lowest + jitter};
   renew(remote_.access.claim);
   set_state(State::kOwner);
 }
