@@ -1,6 +1,8 @@
-"""The catalog backup, `pelton-cli log restore`, and the tiered sizes in `topic describe`."""
+"""The catalog backup, `pelton-cli log restore`, the owner of a store, and the tiered sizes in `topic describe`."""
 
+import concurrent.futures
 import contextlib
+import copy
 import json
 import shutil
 import struct
@@ -8,7 +10,8 @@ import subprocess
 import time
 
 from tests.e2e.case import await_equal, await_log, await_that, case, expect, expect_equal
-from tests.support import brokers, log_tool, s3_server, tiered, transactional
+from tests.support.cluster import own_cluster
+from tests.support import brokers, kafka_codec, log_tool, metrics, s3_server, tiered, transactional
 from tests.support.built import built
 from tests.support.connection import Connection
 from tests.support.tiered import EARLIEST, EARLIEST_LOCAL, LATEST, Topic
@@ -24,6 +27,9 @@ _BACKUP = {
     "remote.fetch.max.wait.ms": 60_000,
 }
 _LOCAL = {"remote.storage.enable": "false"}
+# A node with these settings watches the store for 30 s, so it notices a running original even on a slow machine.
+_PATIENT = {"remote.log.manager.task.interval.ms": 20_000}
+_READ_ONLY = "pelton-store-read-only"
 
 
 def _cli(broker, command, given=""):
@@ -33,9 +39,10 @@ def _cli(broker, command, given=""):
     return done.stdout
 
 
-def _await_backup(broker):
+def _await_backup(broker, cause=lambda: None):
     """Returns the file of a backup that began after this call."""
     now, found = time.time() * 1000, []
+    cause()
 
     def fresh():
         files = broker.bucket.glob(f"**/pelton-backup/{'?' * 22}")
@@ -53,10 +60,14 @@ def _lose_disk(broker):
     shutil.rmtree(broker.data_dir)
 
 
-def _restore(broker, *options, **how):
+def _properties(broker):
     properties = broker.work_dir / "restore.properties"
     brokers.write_properties(properties, brokers.COMMON | {"log.dirs": broker.data_dir} | broker.overrides)
-    return log_tool.run("restore", properties, *options, **how)
+    return properties
+
+
+def _restore(broker, *options, **how):
+    return log_tool.run("restore", _properties(broker), *options, **how)
 
 
 def _rows(output, kind, *fields):
@@ -85,6 +96,51 @@ def _expect_successor(before, after):
     expect(before[0] == after[0] and before[1] < after[1] and before[2] < after[2], f"{after} follows {before}")
 
 
+def _twin(context, original, overrides=None):
+    """Returns a stopped node without data that has the original's settings and store."""
+    twin = context.own_unstarted()
+    twin.overrides = original.overrides | metrics.listener() | (overrides or {})
+    twin.bucket = original.bucket
+    return twin
+
+
+def _on(broker, topic):
+    moved = copy.copy(topic)
+    moved.broker = broker
+    return moved
+
+
+def _await_read_only(broker):
+    await_that((broker.data_dir / _READ_ONLY).exists, "the node does not yield")
+    await_log(broker, "pelton-cli log take-over")
+
+
+def _write_closed_segment(topic):
+    """Also waits until the node has considered the upload."""
+    topic.write(5)
+    await_that(lambda: _tiering(topic.broker)["copy_lag_bytes"], "no segment waits for its upload")
+
+
+def _tiering(broker):
+    return json.loads(_cli(broker, "topic describe events --json"))["partitions"][0]["tiering"]
+
+
+def _extent(output):
+    return _rows(output, "partition", "start_offset", "end_offset", "lost_offsets")[0]
+
+
+def _write_as_old_release(path, backup):
+    """Stores a backup without committed offsets in the format of release 0.2.0, with the present time."""
+    old, position = b"\0\1" + backup[2:30] + struct.pack(">q", time.time_ns() // 10**6), 46
+    while position < len(backup) - 4:
+        kind, length = struct.unpack_from(">bi", backup, position)
+        size = {0: 5 + length, 1: 37, 3: 13, 4: 13}[kind]
+        old += backup[position : position + size] if kind < 2 else b""
+        position += size
+    path.with_name("new").write_bytes(old + struct.pack(">I", kafka_codec.crc32c(old)))
+    path.with_name("new").rename(path)
+
+
 def _restore_twice(broker):
     events, plain = Topic(broker, "events", partitions=2), Topic(broker, "plain", _LOCAL)
     Topic(broker, "state", _LOCAL | {"cleanup.policy": "compact"})
@@ -101,6 +157,7 @@ def _restore_twice(broker):
             _commit(connection, group, "events", offset)
         _commit(connection, "group-0", "plain", 1)
     first = _identity(events)
+    expect_equal(_tiering(broker)["restore_loss_offsets"], 1, "the predicted loss")
     _await_backup(broker)
     _lose_disk(broker)
 
@@ -180,6 +237,7 @@ def stale_backup_and_start_on_empty_disk(context):
     backup.write_bytes(stale)
 
     broker.start()
+    await_log(broker, f"its object store has the backup {backup.name}")
     Topic(broker, "events")
     other = _await_backup(broker)
     broker.stop()
@@ -231,6 +289,7 @@ def refusals_and_damage(context):
     events = Topic(broker, "events")
     events.fill(6)
     backup = _await_backup(broker)
+    broker.stop()
     _lose_disk(broker)
     _expect_refusal(broker, "set node.id=", "--override", "node.id=77")
     _expect_refusal(broker, "another cluster", "--override", f"pelton.cluster.id={brokers.CLUSTER_ID}")
@@ -250,22 +309,200 @@ def refusals_and_damage(context):
     _expect_refusal(broker, "unfinished restore")
     _lose_disk(broker)
 
-    events.objects(".log")[4].write_bytes(b"short")
+    for lost, offsets, extent in (
+        (slice(0, 9), "0 to 11", (12, 24, 13)),
+        (slice(9, 18), "12 to 23", (0, 12, 13)),
+        (slice(0, 18), "0 to 23", (25, 25, 25)),
+    ):
+        removed = {path: path.read_bytes() for path in events.objects()[lost]}
+        for path in removed:
+            path.unlink()
+        _expect_refusal(broker, f"offsets {offsets} are missing", code=log_tool.DAMAGE)
+        expect_equal(_extent(_restore(broker, "--accept-loss", "--json")), extent, f"the log without {offsets}")
+        for path, content in removed.items():
+            path.write_bytes(content)
+
+    events.objects(".log")[3].write_bytes(b"short")
     _expect_refusal(broker, "wrong size", code=log_tool.DAMAGE)
-    events.objects(".rsm-manifest")[4].unlink()
-    stored = log_tool.contents(broker.bucket)
-    _expect_refusal(broker, "offsets 20 to 23 are dropped", code=log_tool.DAMAGE)
+    indexes = events.objects(".indexes")[5]
+    indexes.write_bytes(bytes(indexes.stat().st_size))
+    _expect_refusal(broker, ".indexes is damaged", code=log_tool.DAMAGE)
     expect(not broker.data_dir.exists(), "a refused restore has written files")
-    _restore(broker, "--execute", "--accept-loss")
+    stored = log_tool.contents(broker.bucket)
+    expect_equal(_extent(_restore(broker, "--execute", "--accept-loss", "--json")), (0, 20, 9), "the log with a gap")
     expect(log_tool.contents(broker.bucket) == stored, "the restore has changed the store")
     broker.start()
-    expect_equal(events.write(5), 21, "the end")
-    events.await_offset(EARLIEST_LOCAL, 20)
-    # The new segment fills the gap, but the dropped one after it has another history.
+    expect_equal(events.write(5), 25, "the end")
+    events.await_offset(EARLIEST_LOCAL, 24)
+    # The gap has been accepted, and the damaged segments are no longer needed.
+    _await_backup(broker)
+    broker.stop()
     _lose_disk(broker)
-    expect_equal(_rows(_restore(broker, "--execute", "--json"), "partition", "end_offset"), [(20,)], "the end")
+    _restore(broker, "--execute")
     broker.start()
-    events.expect_values(0, 20)
+    consumed = _cli(broker, "consume events --from-beginning --max-messages 20").split()
+    expect_equal([int(value[:9]) for value in consumed], [*range(12), *range(16, 24)], "the records around the gap")
+    expect_equal(metrics.value(broker, "pelton_remote_data_errors_total"), 0, "reported losses")
+
+
+@case(brokers=_PELTON)
+def rehearsal_and_takeover(context):
+    original = tiered.own_broker(context, _BACKUP)
+    events = Topic(original, "events")
+    events.fill(2)
+    _await_backup(original)
+    _expect_refusal(_twin(context, original, _PATIENT), "--rehearsal")
+    rehearsal, outdated, successor = (_twin(context, original) for _ in range(3))
+    _restore(rehearsal, "--execute", "--rehearsal")
+    original.stop()
+    stored = log_tool.contents(original.bucket)
+    _await_read_only(rehearsal.start())
+    _write_closed_segment(_on(rehearsal, events))
+    _on(rehearsal, events).expect_values(0, 13)
+    _cli(rehearsal, "topic delete events")
+    rehearsal.stop()
+    expect(log_tool.contents(original.bucket) == stored, "the rehearsal has changed the store")
+
+    # The original returns between a restore and the first startup of its node.
+    _restore(outdated, "--execute")
+    record = next((original.bucket / "pelton-owner").iterdir())
+    released = record.read_text()
+    original.start()
+    await_that(lambda: record.read_text() != released, "the original does not claim its store")
+    events.fill(1)
+    _await_read_only(outdated.start())
+
+    _restore(successor, "--execute", "--take-over")
+    _on(successor.start(), events).write(9)
+    _on(successor, events).await_offset(EARLIEST_LOCAL, 20)
+    _await_read_only(original)
+    successor.stop()
+    stored = log_tool.contents(original.bucket)
+    _write_closed_segment(events)
+    events.expect_values(0, 18)
+    log_tool.run("take-over", _properties(original), code=1)
+    original.stop()
+    (original.data_dir / _READ_ONLY).unlink()  # It is now like a node that was down during the takeover.
+    _await_read_only(original.start())
+    original.stop()
+    expect(log_tool.contents(original.bucket) == stored, "the former owner has changed the store")
+
+    log_tool.run("take-over", _properties(original))
+    original.start()
+    events.await_offset(EARLIEST_LOCAL, 16)
+    _await_backup(original)
+    expect_equal(_extent(_restore(original, "--json")), (0, 16, 2), "the history of the last owner")
+
+
+@case(brokers=_PELTON)
+def copied_directory_without_backup(context):
+    original = tiered.own_broker(context, {"pelton.shards": 2})
+    events = Topic(original, "events")
+    events.fill(1)
+    original.kill9()
+    twin = _twin(context, original, _PATIENT)
+    shutil.copytree(original.data_dir, twin.data_dir)
+    original.start()
+    events.fill(1)
+    _cli(twin.start(), "topic delete events")
+    _await_read_only(twin)
+    events.expect_values(0, events.fill(1))
+
+
+@case(brokers=_PELTON)
+def file_backup_and_last_backup(context):
+    broker = tiered.own_broker(context, _BACKUP | {"pelton.remote.backup.interval.ms": 3_600_000})
+    events = Topic(broker, "events")
+    events.fill(1)
+    broker.stop()
+    files = shutil.copytree(broker.data_dir, context.folder("files") / "data")
+    with Connection(broker.start().port) as connection:
+        for _ in range(12):
+            connection.produce(events.id, 0, kafka_codec.batch([(None, b"x" * tiered.VALUE_BYTES)]))
+    events.await_offset(EARLIEST_LOCAL, 16)
+    broker.stop()
+    broker.start(data_dir=files)
+    events.fill(1)
+    with Connection(broker.port) as connection:
+        transactional.checked_calls(connection)("FindCoordinator", 3, {"Key": "group"})
+        _commit(connection, "group", "events", 3)
+    broker.stop()
+    _lose_disk(broker)
+    output = _restore(broker, "--execute", "--json")
+    expect_equal(_rows(output, "partition", "end_offset", "unused_segments"), [(8, 3)], "the later history")
+    expect_equal(_rows(output, "summary", "committed_offsets"), [(1,)], "the commit before the stop")
+    _await_backup(broker, broker.start)
+    events.expect_values(0, 8)
+
+    deletion = {"Topics": [{"Name": "events", "Partitions": [{"Offset": 4}]}], "TimeoutMs": 60000}
+    _await_backup(broker, lambda: events.call("DeleteRecords", 2, deletion))
+    expect_equal(_extent(_restore(broker, "--json")), (4, 8, 0), "the log after a deletion")
+    broker.bucket.rename(f"{broker.bucket}-away")
+    broker.stop()
+    await_log(broker, "The last backup of the catalog was not written")
+
+
+@case(long=True, brokers=_PELTON)
+def original_of_release_0_2(context):
+    """That release writes no owner record, so only its backups show that it runs."""
+    broker = tiered.own_broker(context, _BACKUP)
+    events = Topic(broker, "events")
+    events.fill(1)
+    path = _await_backup(broker)
+    broker.stop()
+    backup = path.read_bytes()
+    shutil.rmtree(broker.bucket / "pelton-owner")
+    _write_as_old_release(path, backup)
+    twin = _twin(context, broker, _PATIENT)
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        refusal = pool.submit(_expect_refusal, twin, "still writing")
+        await_that(lambda: _write_as_old_release(path, backup) or refusal.done(), "the restore does not end")
+        refusal.result()
+    shutil.copytree(broker.data_dir, twin.data_dir)
+    marker = twin.start().data_dir / _READ_ONLY
+    await_that(lambda: _write_as_old_release(path, backup) or marker.exists(), "the copy does not yield")
+    broker.start()
+    events.expect_values(0, events.fill(1))
+
+
+@case(long=True, brokers=_PELTON)
+def backup_before_metadata_loss(context):
+    broker = tiered.own_broker(context, _BACKUP)
+    Topic(broker, "events").fill(1)
+    path = _await_backup(broker)
+    broker.stop()
+    before = path.read_bytes()
+    (broker.data_dir / "__cluster_metadata-0" / "accept-data-loss").touch()
+    _await_backup(broker.start())
+    kept = path.with_suffix(".before-loss")
+    expect(kept.read_bytes() == before, "the earlier backup is not kept")
+    _lose_disk(broker)
+    expect_equal(_extent(_restore(broker, "--execute", "--json", "--backup", kept.name)), (0, 4, 1), "the log")
+
+
+@case(long=True, brokers=_PELTON)
+def cluster_renews_only_an_inherited_record(context):
+    bucket = context.folder("bucket")
+    settings = tiered.settings(bucket) | {
+        "rlmm.config.remote.log.metadata.topic.replication.factor": 1,
+        "rlmm.config.remote.log.metadata.topic.min.isr": 1,
+    }
+    cluster = own_cluster(context, 1, settings, controller_overrides={"remote.log.storage.system.enable": "true"})
+    node = cluster.brokers[1]
+    node.bucket = bucket
+    events = Topic(node, "events", {"min.insync.replicas": 1})
+    cluster.await_leader("events", 1)
+    events.fill(1)
+    expect_equal(_tiering(node)["restore_loss_offsets"], None, "the loss of a restore in a cluster")
+    record = bucket / "pelton-owner" / json.loads(_cli(node, "topic describe __remote_log_metadata --json"))["id"]
+    node.stop()
+    expect(not record.parent.exists(), "a cluster owns its store")
+    record.parent.mkdir()
+    record.write_text("1 7 100 1 0\n")
+    node.start()
+    await_that(lambda: int(record.read_text().split()[2]) > 101, "the record of the single node is not renewed")
+    cluster.await_leader("events", 1)
+    events.expect_values(0, events.fill(1))
 
 
 @case(brokers=_PELTON)
@@ -286,17 +523,14 @@ def describe_without_backup(context):
     events = Topic(broker, "events")
     events.fill(2)
     expect(not (broker.bucket / "pelton-backup").exists(), "the backup is not opt-in")
-
-    def described():
-        return json.loads(_cli(broker, "topic describe events --json"))["partitions"][0]["tiering"]
-
     segment = events.objects(".log")[0].stat().st_size
     wanted = {"local_bytes": segment // 4, "remote_bytes": 2 * segment, "copy_lag_bytes": 0, "last_error": None}
-    await_equal(described, wanted, "the sizes")
+    wanted |= {"local_only_bytes": segment // 4, "restore_loss_offsets": 9}
+    await_equal(lambda: _tiering(broker), wanted, "the sizes")
     broker.bucket.rename(f"{broker.bucket}-away")
     events.write(4)
-    await_that(lambda: described()["last_error"], "the failed upload is not shown")
-    await_equal(lambda: described()["copy_lag_bytes"], segment, "the upload lag")
+    await_that(lambda: _tiering(broker)["last_error"], "the failed upload is not shown")
+    await_equal(lambda: _tiering(broker)["copy_lag_bytes"], segment, "the upload lag")
     expect("REMOTE-SIZE" in _cli(broker, "topic describe events"), "the text has the sizes")
     Topic(broker, "plain", _LOCAL)
     expect("REMOTE-SIZE" not in _cli(broker, "topic describe plain"), "a local topic has remote sizes")
