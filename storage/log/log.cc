@@ -192,6 +192,7 @@ void Log::set_config(const LogConfig& config) {
   if (parts_->config == config) return;
   const bool starts_tiering = config.remote_topic && !parts_->config.remote_topic;
   parts_->config = config;
+  parts_->expired_end = 0;
   if (!config.remote_storage) parts_->remote_end = -1;
   if (!parts_->state.running()) return;
   if (starts_tiering) record_start_of_tiering(*parts_);
@@ -223,6 +224,7 @@ void Log::set_remote_end(int64_t offset) {
   if (!parts_->truncation) parts_->remote_end = offset;
 }
 int64_t Log::remote_end() const { return parts_->remote_end; }
+int64_t Log::expired_end() const { return parts_->expired_end; }
 
 int64_t Log::clean_end() const { return parts_->compaction.clean_end(); }
 void Log::set_clean_end(int64_t offset) { parts_->compaction.set_clean_end(offset); }

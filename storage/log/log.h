@@ -270,6 +270,9 @@ class Log {
   // Tells local retention that the store has all local records below `offset`. A load or truncation resets it to -1.
   void set_remote_end(int64_t offset);
   int64_t remote_end() const;
+  // Returns the end of the closed segments that look_at_retention() has found beyond the total retention, or 0. It
+  // looks only while no older record is in the store, and leaves it to the leader to raise the log start.
+  int64_t expired_end() const;
   // Returns the first segment that ends after `offset`, if it is closed and synced. It does no I/O. An empty segment
   // stands for missing ones.
   std::optional<ClosedSegment> closed_segment(int64_t offset) const;

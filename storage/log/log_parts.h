@@ -118,6 +118,7 @@ struct Log::Parts : ListHook<DirtyTag>, ListHook<SyncTag>, ListHook<UnmadeTag> {
   uint32_t truncations = 0;
 
   int64_t remote_end = -1;
+  int64_t expired_end = 0;
   // It saves the next upload a replay from the start if the segments have no producer snapshots.
   std::shared_ptr<DerivedSnapshot> derived_snapshot;
 

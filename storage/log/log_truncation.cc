@@ -39,6 +39,7 @@ void Log::start_truncation(int64_t offset, bool restart, KeepCut keep, std::shar
   if (!findings_.damage.empty()) findings_.damage.back().end = std::min(findings_.damage.back().end, offset);
   ++log.truncations;
   log.remote_end = -1;
+  log.expired_end = 0;
   log.derived_snapshot.reset();
   log.truncation = std::make_shared<LogTruncation>(log, CutRequest{offset, restart, keep, std::move(prefix)});
 }

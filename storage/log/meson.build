@@ -28,6 +28,7 @@ units += {
     'log_truncation.cc',
     'partition_files.cc',
     'recovery.cc',
+    'remote_join.cc',
     'remote_prefix.cc',
     'segment_scan.cc',
     'segment_upload.cc',

@@ -184,6 +184,7 @@ class Clearing {
     found.finished_swap = !swap_ends_.empty();
     found.has_tier_marker = names_.contains(kTierMarker);
     found.has_tier_guard = names_.contains(kTierGuard);
+    found.has_prefix_request = names_.contains(kPrefixRequest);
     for (const std::string& name : names_) {
       std::optional<int64_t> offset = offset_of(name);
       if (!offset) continue;

@@ -13,6 +13,7 @@
 #include "storage/log/log_deletion.h"
 #include "storage/log/log_inspection.h"
 #include "storage/log/partition_files.h"
+#include "storage/log/remote_join.h"
 #include "storage/log/segment_scan.h"
 #include "storage/log/transaction_check.h"
 #include "storage/producer/producer_snapshot.h"
@@ -31,7 +32,13 @@ class Loader {
 
   Loaded run() {
     accept_loss_ = !options_.after_truncation && parts_.files.exists(parts_.path(kAcceptLossMarker));
+    if (Loaded known = has_accepted_loss() ? await_remote_prefix() : Loaded(); !known) return known;
+    // A later load with tiering on then finds the remote records.
+    if (accept_loss_ && parts_.config.remote_topic && !parts_.config.remote_system) {
+      if (Status asked = request_remote_prefix(parts_.files, *parts_.directory); !asked) return failed(asked.error());
+    }
     if (Loaded replayed = finish_replay(); !replayed) return replayed;
+    if (Status joined = has_reply_ ? join_remote() : Status(); !joined) return failed(joined.error());
     if (Loaded opened = open_segments(); !opened) return opened;
     if (Loaded read = load_epochs(); !read) return read;
     if (Status read = load_tier_marker(); !read) return failed(read.error());
@@ -51,6 +58,7 @@ class Loader {
     if (Loaded settled = settle(); !settled) return settled;
     if (Status ended = end_replays(); !ended) return failed(ended.error());
     if (Status consumed = accept_loss_ ? consume_marker() : Status(); !consumed) return failed(consumed.error());
+    if (Status removed = remove_request(); !removed) return failed(removed.error());
     if (Status noted = note_findings(*found); !noted) return failed(noted.error());
     delete_leftovers();
     for (auto& segment : parts_.segments) parts_.storage.descriptors->close(*segment);
@@ -70,9 +78,10 @@ class Loader {
     return std::unexpected(fmt::format(
         "{}. {}. Put readable files in place, for example from a copy, or stop the broker and run 'pelton-cli log "
         "repair {}' to see what a repair would drop. To continue without these records and all later ones of this "
-        "partition, create the empty file {}; the removed bytes are then kept in files named *{}",
+        "partition, create the empty file {}; the removed bytes are then kept in files named *{}{}",
         reason, files_.finished_swap ? "Only an interrupted compaction was finished" : "No file was modified",
-        *parts_.directory, parts_.path(kAcceptLossMarker), kCutSuffix));
+        *parts_.directory, parts_.path(kAcceptLossMarker), kCutSuffix,
+        parts_.config.remote_storage ? ". Both ways keep the records in the object store" : ""));
   }
 
   std::unexpected<std::string> refused_swap(const std::string& damage) const {
@@ -89,6 +98,48 @@ class Loader {
                                              parts_.directory, base_offset);
     segment->set_index_interval(parts_.config.index_interval_bytes);
     return segment;
+  }
+
+  bool may_join_remote() const { return parts_.config.remote_storage && !options_.after_truncation; }
+
+  bool has_accepted_loss() const {
+    return may_join_remote() && (accept_loss_ || parts_.files.exists(parts_.path(kPrefixRequest)) ||
+                                 (parts_.config.replicated && parts_.files.exists(parts_.path(kAdoptMarker))));
+  }
+
+  // Returns whether a single node has lost all that it knew about the remote records, and nothing refuses the load.
+  bool has_lost_remote_history() const {
+    if (!may_join_remote() || parts_.config.replicated || has_reply_) return false;
+    const int64_t start = std::max<int64_t>(options_.log_start_offset, 0);
+    if (files_.segments.empty()) return options_.durable_offset <= start;
+    if (files_.has_tier_marker || files_.segments.front().base_offset <= start) return false;
+    const auto text = read_file(parts_.files, parts_.path(kLeaderEpochCheckpoint), kMaxCheckpointBytes);
+    const auto entries = parse_leader_epochs(text.value_or(""));
+    return !entries || entries->empty();
+  }
+
+  Loaded await_remote_prefix() {
+    if (Status asked = request_remote_prefix(parts_.files, *parts_.directory); !asked) return failed(asked.error());
+    const Result<bool> replied = read_prefix_reply(parts_.files, *parts_.directory, prefix_);
+    if (!replied) return failed(replied.error());
+    has_reply_ = *replied;
+    if (has_reply_) return {};
+    parts_.state.note_load_error({ECANCELED});
+    return std::unexpected(
+        "it waits for the list of its remote segments, so that it keeps their records. It comes online by itself once "
+        "__remote_log_metadata is online");
+  }
+
+  Status join_remote() {
+    const int64_t start = std::max<int64_t>(options_.log_start_offset, 0);
+    return join_remote_prefix(parts_.files, *parts_.directory, prefix_,
+                              {start, offset_after_loss(start), parts_.config.replicated});
+  }
+
+  // A repair that does not know the topic leaves a request in any log. It stays while the broker has tiering off.
+  Status remove_request() {
+    const bool done = has_reply_ || (files_.has_prefix_request && !parts_.config.remote_topic);
+    return done ? remove_prefix_request(parts_.files, *parts_.directory) : Status();
   }
 
   Loaded finish_replay() {
@@ -112,6 +163,7 @@ class Loader {
     if (files_.segments.empty() && !files_.deleted.empty() && !files_.has_tier_marker) {
       if (Loaded back = bring_back_last(); !back) return back;
     }
+    if (Loaded known = has_lost_remote_history() ? await_remote_prefix() : Loaded(); !known) return known;
     parts_.producers.note_found_snapshots(files_.snapshots);
     for (const SegmentFiles& names : files_.segments) {
       auto segment = make_segment(names.base_offset);
@@ -230,9 +282,9 @@ class Loader {
     if (accept_loss_ || decode_producer_snapshot(as_bytes(*text))) return {};
     parts_.state.note_load_error({EBADMSG});
     return std::unexpected(fmt::format(
-        "{} is damaged, and the earlier segments are only in the object store. Put a copy in place, or delete the "
-        "file. Without it, transactions that were open at offset {} may appear committed",
-        path, oldest_base()));
+        "{} is damaged, and the earlier segments are only in the object store. Put a copy in place, or create the "
+        "empty file {} to take the store's. Without it, transactions that were open at offset {} may appear committed",
+        path, parts_.path(kAcceptLossMarker), oldest_base()));
   }
 
   Status renew_tier_marker() {
@@ -644,6 +696,8 @@ class Loader {
   LoadOptions options_;
   PartitionFiles files_;
   std::optional<TierMarker> tier_;  // It is set for a tiered log.
+  std::optional<RemotePrefix> prefix_;
+  bool has_reply_ = false;  // The broker has reported `prefix_`, which may be empty.
   std::optional<int64_t> distrusted_start_;
   std::vector<LeaderEpochEntry> gap_epochs_;
   int64_t remote_end_ = 0;

@@ -43,8 +43,9 @@ void warn_of_unknown_age(Log::Parts& log, const Segment& segment, SysError error
   uint64_t suppressed = 0;
   if (!says_disk_failed(error) || !limiter.allow(log.storage.loop.now_ns(), suppressed)) return;
   log_warn("Cannot read {} or its indexes: {}. retention.ms keeps the segment because its age is unknown. Check the "
-           "disk, or use retention.bytes or DeleteRecords to free the space",
-           segment.path(kLogSuffix), to_string(error));
+           "disk, or use {} to free the space",
+           segment.path(kLogSuffix), to_string(error),
+           log.config.remote_storage ? "local.retention.bytes" : "retention.bytes or DeleteRecords");
 }
 
 void warn_of_unreachable_prefix(Log::Parts& log) {
@@ -76,9 +77,12 @@ enum class SegmentAge : uint8_t { kKept, kExpired, kFileRemoved };
 
 // A segment's age counts from its newest record; without timestamps, from its file's last change. The time index is
 // enough to keep a segment, but only the batches can show that it has expired.
-SegmentAge age_of(Log::Parts& log, Segment& segment, int64_t now_ms, uint64_t& budget) {
+SegmentAge age_of(Log::Parts& log, Segment& segment, const RetentionLimits& limits, int64_t now_ms, uint64_t& budget) {
   auto expired = [&](const Result<std::optional<int64_t>>& newest) {
-    return newest && *newest && now_ms - **newest > limits_of(log).ms;
+    if (!newest || !*newest) return false;
+    // A future timestamp does not keep an uploaded segment on the local disk (KAFKA-20609).
+    const int64_t time_ms = limits.local && **newest > now_ms ? segment.modified_ms().value_or(now_ms) : **newest;
+    return now_ms - time_ms > limits.ms;
   };
   Result<std::optional<int64_t>> newest = segment.indexed_newest_ms(budget);
   if (expired(newest)) newest = segment.confirmed_newest_ms(budget);
@@ -86,7 +90,7 @@ SegmentAge age_of(Log::Parts& log, Segment& segment, int64_t now_ms, uint64_t& b
   if ((!newest || !*newest) && segment.removed()) return SegmentAge::kFileRemoved;
   if (!newest) {
     warn_of_unknown_age(log, segment, newest.error());
-  } else if (*newest && **newest > now_ms + kClockSkewMs) {
+  } else if (!limits.local && *newest && **newest > now_ms + kClockSkewMs) {
     warn_of_future_timestamp(log, segment, **newest, now_ms);
   }
   return SegmentAge::kKept;
@@ -243,7 +247,8 @@ std::vector<DeletionReason> find_expired(Log::Parts& log, int64_t now_ms, int64_
     if (!over && !before_start) {
       if (limits.ms < 0) break;
       // An empty segment stands for missing ones, and has no age of its own.
-      SegmentAge age = segment.size() == 0 ? SegmentAge::kFileRemoved : age_of(log, segment, now_ms, read_budget);
+      SegmentAge age =
+          segment.size() == 0 ? SegmentAge::kFileRemoved : age_of(log, segment, limits, now_ms, read_budget);
       if (age == SegmentAge::kKept) break;
       // The file may be put back, so the log start passes it only when a later segment is deleted.
       if (age == SegmentAge::kFileRemoved) continue;
@@ -253,6 +258,28 @@ std::vector<DeletionReason> find_expired(Log::Parts& log, int64_t now_ms, int64_
   }
   reasons.resize(std::min(reasons.size(), kMostAtOnce));
   return reasons;
+}
+
+// See Log::expired_end(). The segments need not have been uploaded.
+int64_t find_totally_expired(Log::Parts& log, int64_t now_ms, int64_t high_watermark, uint64_t& read_budget) {
+  if (!limits_of(log).local || log.has_remote_prefix() || !log.config.delete_policy) return 0;
+  const RetentionLimits limits{log.config.retention_ms, log.config.retention_bytes};
+  uint64_t rest = log.segments.size_bytes();
+  int64_t expired = 0;
+  for (size_t i = 0; i + 1 < log.segments.size() && log.segments[i + 1].base_offset() <= high_watermark; ++i) {
+    Segment& segment = log.segments[i];
+    const int64_t end = log.segments[i + 1].base_offset();
+    rest -= segment.size();
+    if (end <= log.offsets.start() || segment.size() == 0) continue;
+    const bool over = limits.bytes >= 0 && std::cmp_greater_equal(rest, limits.bytes);
+    if (!over) {
+      const SegmentAge age = limits.ms < 0 ? SegmentAge::kKept : age_of(log, segment, limits, now_ms, read_budget);
+      if (age == SegmentAge::kKept) break;
+      if (age == SegmentAge::kFileRemoved) continue;
+    }
+    expired = end;
+  }
+  return expired;
 }
 
 }  // namespace
@@ -304,6 +331,7 @@ void Retention::prefetch(Log::Parts& log, int64_t now_ms, int64_t high_watermark
   if (!log.state.running() || log.unmade || log.renames || log.truncation) return;
   uint64_t budget = kRetentionReadBudget;
   size_t count = find_expired(log, now_ms, high_watermark, budget).size();
+  log.expired_end = find_totally_expired(log, now_ms, high_watermark, budget);
   for (size_t i = count; i < log.segments.size() && count == 0; ++i) {
     Status checked = log.segments[i].check_indexes(budget);
     if (!checked && checked.error().code != ENOENT) break;  // The next retention check tries again.

@@ -23,20 +23,6 @@ std::string unused_name(FileSystem& files, const std::string& stem, const char* 
   return name;
 }
 
-Status copy_range(FileSystem& files, FileFd from, uint64_t begin, uint64_t end, FileFd to, uint64_t at) {
-  std::vector<uint8_t> buffer(std::min<uint64_t>(end - begin, kCopyBytes));
-  for (uint64_t position = begin; position < end;) {
-    Result<size_t> got =
-        files.pread(from, MutableBytes(buffer).first(std::min<uint64_t>(end - position, buffer.size())), position);
-    if (!got) return std::unexpected(got.error());
-    if (*got == 0) break;
-    iovec piece{buffer.data(), *got};
-    if (Status wrote = files.pwritev(to, &piece, 1, at + position - begin); !wrote) return wrote;
-    position += *got;
-  }
-  return {};
-}
-
 // Returns the number of bytes that the tails have, of which it copies the first kMaxTruncatedBytes.
 Result<uint64_t> copy_tails(FileSystem& files, std::span<const SegmentTail> tails, const std::string& name) {
   Result<OpenFile> to = OpenFile::open(files, name, OpenMode::kCreateNew);
@@ -67,6 +53,20 @@ void remove_oldest_truncated(FileSystem& files, const std::string& directory, st
 }
 
 }  // namespace
+
+Status copy_range(FileSystem& files, FileFd from, uint64_t begin, uint64_t end, FileFd to, uint64_t at) {
+  std::vector<uint8_t> buffer(std::min<uint64_t>(end - begin, kCopyBytes));
+  for (uint64_t position = begin; position < end;) {
+    Result<size_t> got =
+        files.pread(from, MutableBytes(buffer).first(std::min<uint64_t>(end - position, buffer.size())), position);
+    if (!got) return std::unexpected(got.error());
+    if (*got == 0) break;
+    iovec piece{buffer.data(), *got};
+    if (Status wrote = files.pwritev(to, &piece, 1, at + position - begin); !wrote) return wrote;
+    position += *got;
+  }
+  return {};
+}
 
 Status keep_segment(FileSystem& files, const std::string& path) {
   return files.rename(path, unused_name(files, path, kCutSuffix));

@@ -24,6 +24,8 @@ inline constexpr const char* kReplaySuffix = ".replay";
 // A version number that is further than this above a known one is taken for damage, not for a future format.
 inline constexpr int kMaxVersionsAhead = 13;
 
+// Copies the bytes from `begin` up to `end` to the position `at` of another file.
+Status copy_range(FileSystem& files, FileFd from, uint64_t begin, uint64_t end, FileFd to, uint64_t at);
 // Renames a segment's .log file.
 Status keep_segment(FileSystem& files, const std::string& path);
 // Copies the segment's bytes from `position` on to a new file, and makes that file durable.

@@ -198,8 +198,7 @@ Status Segment::stop_at_damage(const Walk& walk) {
   has_damage_ = true;
   log_warn(
       "{}: the bytes at position {} are damaged or in an unknown format, and consumers may fail there. Restore the "
-      "file from a copy, remove its records with DeleteRecords, or stop the broker and run 'pelton-cli log repair' on "
-      "the partition's directory",
+      "file from a copy, or stop the broker and run 'pelton-cli log repair' on the partition's directory",
       path(kLogSuffix), walk.position);
   return {};
 }

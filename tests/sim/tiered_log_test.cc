@@ -15,6 +15,7 @@
 #include "storage/dir/log_dir.h"
 #include "storage/format/tier_marker.h"
 #include "storage/log/loaded_log.h"
+#include "storage/log/remote_join.h"
 #include "storage/log/remote_prefix.h"
 #include "storage/log/segment_upload.h"
 #include "tests/sim/world/sim_io.h"
@@ -208,6 +209,36 @@ TEST(TieredLog, ARebuildInstallsAllOfThePrefixOrNothing) {
   };
   crash_at_every_change({.end = 2, .act = rebuild, .result = {9, 9}});
   crash_at_every_change({.end = 8, .local_start = 6, .act = rebuild, .result = {9, 9}});
+}
+
+// Another replica has uploaded the records below offset 8, which is in the middle of a local segment.
+TEST(TieredLog, AJoinKeepsTheRemoteRecordsAndAllLaterOnes) {
+  Replica leader(1, 8);
+  leader.config.local_retention_ms = 1;
+  leader.set_tiered(true);
+  leader.retain(6);
+  leader.run_until([&] { return leader.log->closed_segment(6).has_value(); });
+  const storage::SegmentUpload copy = leader.upload(6).value();
+  const auto prefix = storage::parse_remote_prefix(0, 8, copy.indexes[3], copy.indexes[2]);
+  uint64_t changes = 0;
+  for (bool interrupted = true; interrupted && !HasFailure(); ++changes) {
+    SCOPED_TRACE(changes);
+    Replica replica(changes);
+    replica.crash();
+    EXPECT_TRUE(write_file_atomically(replica.disk, path_of(3, ".log"), "damage"));
+    EXPECT_TRUE(storage::request_remote_prefix(replica.disk, "/data/t-0"));
+    replica.disk.lose_power_after(changes);
+    std::ignore = storage::join_remote_prefix(replica.disk, "/data/t-0", prefix, {.replicated = true});
+    interrupted = replica.disk.lost_power();
+    replica.crash();
+    EXPECT_TRUE(storage::write_prefix_reply(replica.disk, "/data/t-0", prefix));
+    replica.start();
+    EXPECT_EQ(replica.log->local_log_start_offset(), 8);
+    EXPECT_EQ(replica.log->next_offset(), kEnd);
+    replica.expect_whole();
+    EXPECT_FALSE(replica.disk.exists(std::string("/data/t-0/") + storage::kPrefixRequest));
+  }
+  EXPECT_GT(changes, 10U);
 }
 
 TEST(TieredLog, AnyOneFileMayBeLostOrDamaged) {

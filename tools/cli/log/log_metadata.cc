@@ -17,6 +17,7 @@
 #include "storage/dir/log_dir_names.h"
 #include "storage/format/checkpoint.h"
 #include "storage/format/meta_properties.h"
+#include "storage/format/tier_marker.h"
 #include "tools/cli/base/confirm.h"
 #include "tools/cli/base/results.h"
 #include "tools/cli/base/terminal.h"
@@ -185,7 +186,8 @@ Outcome<> forget_history(const std::string& directory) {
   if (!locked && locked.error().code == EWOULDBLOCK) return std::unexpected("stop the broker that uses " + directory);
   const storage::OpenFile lock(files(), locked.value_or(-1));
   const std::string copy = directory + "/" + broker::kMetadataCopyFile;
-  Status done = files().rename(copy, copy + ".before-loss");
+  Status done = write_file_atomically(files(), directory + "/" + storage::kKeepRemoteObjects, "");
+  if (done) done = files().rename(copy, copy + ".before-loss");
   if (done || done.error().code == ENOENT) done = files().unlink(directory + "/" + broker::kMetadataRefusalFile);
   if (done || done.error().code == ENOENT) done = files().sync_directory(directory);
   if (!done) return file_error(directory, done.error());

@@ -51,6 +51,8 @@ class PartitionChecker {
     return segment.source.empty() ? plan_.file(segment.base_offset, storage::kLogSuffix) : segment.source;
   }
 
+  [[nodiscard]] bool may_be_tiered() const { return tier_ || (topic_ == nullptr && !is_metadata_); }
+
   // Returns whether the broker's recovery checks and reindexes the segment at `index`.
   [[nodiscard]] bool is_recovered(size_t index) const {
     return !clean_ && (index + 1 >= plan_.segments.size() || plan_.segments[index + 1].base_offset > recovery_point_);
@@ -84,6 +86,7 @@ class PartitionChecker {
         if (!checked) return checked;
       }
     }
+    if (plan_.loss.offsets > 0 && may_be_tiered()) plan_.replacements[path_of(storage::kPrefixRequest)] = "";
     report_indexes();
     Outcome<> done = check_snapshots();
     check_epochs(indexes->epochs());
@@ -254,7 +257,7 @@ class PartitionChecker {
       remedy = fmt::format("drop bytes {} to {}{}", hole.begin, hole.end - 1, offsets > 0 ? " with " + range : "");
     }
     plan_.note(kind, log_file(segment), fmt::format("position {}: {}", hole.begin, hole.reason),
-               fmt::format("{} ({})", remedy, loss.text()));
+               fmt::format("{} ({}){}", remedy, loss.text(), tier_ ? ", except those in the object store" : ""));
     plan_.loss.add(loss);
     segment.holes.push_back(std::move(hole));
   }
@@ -281,8 +284,13 @@ class PartitionChecker {
       if ((deleted && !tier_) || durable_end_ <= log_start_) return;
       const Loss loss{durable_end_ - log_start_, durable_end_ - log_start_, 0, false};
       plan_.segments.push_back({.base_offset = durable_end_});
-      // A log that begins after its checkpointed start would look like a new loss.
-      if (!tier_) plan_.checkpoints.emplace_back(storage::kLogStartOffsetCheckpoint, durable_end_);
+      // A log that begins after its checkpointed start would look like a new loss, but a higher start would make the
+      // leader of a tiered log delete the remote segments.
+      if (may_be_tiered()) {
+        plan_.replacements[plan_.file(durable_end_, storage::kAcceptedGapSuffix)] = "";
+      } else {
+        plan_.checkpoints.emplace_back(storage::kLogStartOffsetCheckpoint, durable_end_);
+      }
       plan_.loss.add(loss);
       plan_.note(Kind::kDamage, plan_.path, "there are no segment files",
                  fmt::format("give up offsets {} to {} ({}){}", log_start_, durable_end_ - 1, loss.text(),
@@ -302,8 +310,12 @@ class PartitionChecker {
     if (log_start_ <= end_) return;
     const std::string problem = fmt::format("the log start offset {} is beyond the log's end {}", log_start_, end_);
     if (clean_ && log_start_ > durable_end_) {
-      plan_.checkpoints.emplace_back(storage::kLogStartOffsetCheckpoint,
-                                     tier_ ? tier_->log_start_offset : plan_.segments.front().base_offset);
+      int64_t start = plan_.segments.front().base_offset;
+      // Apache Kafka writes no tier marker, and keeps the leader epochs of the remote records.
+      if (may_be_tiered() && epochs_ && !epochs_->entries().empty()) {
+        start = std::min(start, epochs_->entries().front().start_offset);
+      }
+      plan_.checkpoints.emplace_back(storage::kLogStartOffsetCheckpoint, tier_ ? tier_->log_start_offset : start);
       plan_.note(Kind::kDamage, plan_.path, problem, "start at the oldest segment, so deleted records may reappear");
     } else {
       plan_.note(Kind::kLeftover, plan_.path, problem, "the broker renames the segments to *.cut and continues empty");
@@ -381,6 +393,11 @@ class PartitionChecker {
         plan_.replacements[path_of(storage::kTierMarker)] = tier_->text();
         plan_.replacements[path_of(storage::kTierGuard)] = "";
       }
+    }
+    // The store has the leader epochs that no local file has any more.
+    if (may_be_tiered() && !plan_.segments.empty() && plan_.segments.front().base_offset > log_start_ &&
+        (!tier_ || tier_->epochs.entries().empty())) {
+      plan_.replacements[path_of(storage::kPrefixRequest)] = "";
     }
     plan_.replacements[path] = storage::format_leader_epochs(rebuilt.entries());
     plan_.note(clean_ ? Kind::kDamage : Kind::kLeftover, path, "the file is missing or does not match the batches",
