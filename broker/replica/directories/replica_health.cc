@@ -103,17 +103,20 @@ void ReplicaHealth::check() {
   for (storage::LogDir* home : here_.log_dirs.online()) {
     std::vector<std::pair<uint64_t, ReplicaKey>> due;
     bool is_full = false;
+    bool needs_reserve = false;
     for (const auto& [key, trouble] : troubles_) {
       Partition* partition = trouble.active ? here_.partitions->find(key.topic_id, key.index) : nullptr;
       if (partition == nullptr || partition->log().home() != home) continue;
       if (now_ns >= trouble.confirm_ns) confirm(*partition, trouble.cause);
       is_full = is_full || trouble.cause == Impairment::kNoResources;
+      needs_reserve = needs_reserve || (trouble.cause == Impairment::kNoResources && partition->may_use_reserve());
+      if (home->short_of_space() && !partition->may_use_reserve()) continue;
       const bool stalled = trouble.cause == Impairment::kStalled && StallWatch::has_unfinished_work(*partition);
       if (now_ns >= trouble.next_ns && !stalled && !partition->log().failed()) due.emplace_back(trouble.next_ns, key);
     }
     // No append reports the full disk any more, but deletions must still take effect at once.
-    if (is_full && reports_full) here_.disk_failures.report_full(here_, *home, /*blocks_retention=*/false);
-    if (due.empty() || home->short_of_space() || probing_.contains(home)) continue;
+    if (is_full && reports_full) here_.disk_failures.report_full(here_, *home, /*blocks_retention=*/needs_reserve);
+    if (due.empty() || probing_.contains(home)) continue;
     std::vector<ReplicaKey> keys(std::min(due.size(), kMaxProbesPerJob));
     std::ranges::partial_sort(due, due.begin() + std::ssize(keys));
     for (size_t i = 0; i < keys.size(); ++i) keys[i] = due[i].second;

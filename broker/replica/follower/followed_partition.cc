@@ -214,7 +214,7 @@ void FollowedPartition::append() {
   }
   cold_.reset();
   // A released disk reserve is not for records.
-  if (log.home()->short_of_space()) log.suspend({ENOSPC});
+  if (log.home()->short_of_space() && !partition_.may_use_reserve()) log.suspend({ENOSPC});
   const storage::ReplicatedAppend appended = log.append_replicated(std::exchange(records_, {}), role_.leader_epoch,
                                                                    here.shard.loop().wall_ms(), leader_high_watermark_);
   if (appended.bytes == 0) {

@@ -22,6 +22,8 @@ constexpr uint64_t kReserveCheckNs = 60'000'000'000;
 constexpr uint64_t kFirstUrgentCheckNs = 2'000'000;
 constexpr uint64_t kUrgentCheckNs = 250'000'000;
 constexpr uint64_t kRetentionWindowNs = 500'000'000;
+// A partition of __remote_log_metadata that has found the disk full tries again after more than a second.
+constexpr uint64_t kTieredRetentionWindowNs = 3'000'000'000;
 constexpr uint64_t kUrgentForNs = 5'000'000'000;
 
 void release_half(FileSystem& files, const std::string& directory, int min_kept) {
@@ -174,6 +176,8 @@ void DiskSpace::end_jobs() {
   if (step_ == Step::kRefill) {
     const uint64_t now_ns = here_.shard.loop().now_ns();
     urgent_ = std::ranges::any_of(disks_, [&](const Disk& disk) { return now_ns < disk.urgent_until_ns; });
+    // No request makes retention run after an upload.
+    if (urgent_ && here_.config.remote.enabled) retention_due_ = true;
     urgent_delay_ns_ = next_backoff(urgent_delay_ns_, kFirstUrgentCheckNs, kUrgentCheckNs);
     schedule_refill(urgent_ ? urgent_delay_ns_ : kReserveCheckNs);
     start_tour(Step::kReclaim);
@@ -184,7 +188,7 @@ void DiskSpace::end_jobs() {
     retention_has_room_ = retention_due_ = urgent_ = true;
     refill_due_ = false;
     urgent_delay_ns_ = 0;
-    schedule_refill(kRetentionWindowNs);
+    schedule_refill(here_.config.remote.enabled ? kTieredRetentionWindowNs : kRetentionWindowNs);
     start_tour(Step::kReclaim);
   } else {
     step_ = Step::kIdle;
@@ -210,9 +214,11 @@ void DiskSpace::note_shortages() {
     if (std::exchange(disk.warned, is_short) == is_short) continue;
     if (is_short) {
       log_warn(
-          "Log directory {} is full and accepts no records until its reserve is restored; delete topics or "
+          "Log directory {} is full and accepts no records until its reserve is restored; {}delete topics or "
           "records, lower a retention limit, or free space by other means",
-          disk.directory->path());
+          disk.directory->path(),
+          here_.config.remote.enabled ? "for tiered topics, check the uploads and lower local.retention.*; otherwise "
+                                      : "");
     } else {
       log_info("The reserve of log directory {} is restored", disk.directory->path());
     }

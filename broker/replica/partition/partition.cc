@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "broker/core/common/notices.h"
+#include "broker/core/metadata/well_known.h"
 #include "broker/replica/partition/replica.h"
 #include "reactor/base/check.h"
 #include "storage/dir/disk_reserve.h"
@@ -101,7 +102,9 @@ storage::AppendResult Partition::append(MutableBytes batch, storage::AppendOrigi
                                         int64_t now_ms, int16_t transaction_version) {
   if (retired_ || !leads_) return {.error = proto::ErrorCode::kNotLeaderOrFollower};
   // A released disk reserve is not for records. The catalog's writer decides what the metadata log may use it for.
-  if (owner_ != nullptr && log_->home() != nullptr && log_->home()->short_of_space()) log_->suspend({ENOSPC});
+  if (owner_ != nullptr && log_->home() != nullptr && log_->home()->short_of_space() && !may_use_reserve()) {
+    log_->suspend({ENOSPC});
+  }
   storage::AppendResult result = log_->append(batch, leader_epoch_, origin, now_ms, transaction_version);
   if (replica_) replica_->watch_disk();
   if (result.error == proto::ErrorCode::kNone && !result.duplicate)
@@ -277,7 +280,7 @@ void Partition::on_suspended(SysError error) {
   fail_behind(written_waiters_, end, proto::ErrorCode::kKafkaStorageError);
   fail_behind(committed_waiters_, end, proto::ErrorCode::kKafkaStorageError);
   if (owner_ == nullptr || retired_) return;
-  if (storage::is_out_of_space(error)) owner_->on_disk_full(*this, false);
+  if (storage::is_out_of_space(error)) owner_->on_disk_full(*this, may_use_reserve());
   owner_->report_impairment(*this, Impairment::kNoResources);
 }
 
@@ -354,6 +357,8 @@ void Partition::raise_log_start(int64_t offset) {
   find_last_stable();
   tell_watches();
 }
+
+bool Partition::may_use_reserve() const { return config_.remote_system && id_.topic == kRemoteMetadataTopic; }
 
 void Partition::set_remote_end(int64_t offset) {
   retention_overdue_ = retention_overdue_ || offset > log_->remote_end();

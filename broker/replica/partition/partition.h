@@ -129,6 +129,8 @@ class Partition final : public storage::LogObserver {
   void raise_log_start(int64_t offset);
   // Calls Log::set_remote_end(), and makes retention overdue if the offset has risen.
   void set_remote_end(int64_t offset);
+  // Returns whether local retention depends on appends to this partition, which may therefore use the disk reserve.
+  bool may_use_reserve() const;
   // Deletes what is past the limits, a bounded number of segments; returns how many. look_at_retention() comes first,
   // as a lookup (storage/log/cold_read.h).
   int apply_retention(int64_t now_ms);
