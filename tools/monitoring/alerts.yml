@@ -162,6 +162,12 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} found remote data missing or damaged. Its log names the partition."
 
+      - alert: PeltonRemoteStoreMismatch
+        expr: increase(pelton_remote_store_mismatches_total[5m]) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "The object store of {{ $labels.instance }} lacks recorded segments. Check its mount and key prefix."
+
       - alert: PeltonRemoteErrors
         expr: increase(pelton_remote_errors_total[5m]) > 0
         for: 15m

@@ -229,6 +229,7 @@ tests:
       - {series: 'pelton_remote_errors_total{instance="a",activity="copy"}', values: 0+3x3 9x20 9+3x80}
       - {series: 'kafka_remote_copy_lag_segments{instance="a",topic="t",partition="0"}', values: &down 5x3 0x20 5x80}
       - {series: 'pelton_remote_loading_partitions{instance="a"}', values: *down}
+      - {series: 'pelton_remote_store_mismatches_total{instance="a"}', values: 0x99 1x5}
       - {series: 'pelton_remote_data_errors_total{instance="a"}', values: 0x99 1x5}
     promql_expr_test:
       - {expr: *firing, eval_time: 3m, exp_samples: []}
@@ -239,4 +240,5 @@ tests:
           - {labels: '{alertname="PeltonRemoteDataMissing"}', value: 1}
           - {labels: '{alertname="PeltonRemoteErrors"}', value: 1}
           - {labels: '{alertname="PeltonRemoteMetadataNotLoaded"}', value: 1}
+          - {labels: '{alertname="PeltonRemoteStoreMismatch"}', value: 1}
           - {labels: '{alertname="PeltonUploadLag"}', value: 1}

@@ -14,6 +14,7 @@
 #include "reactor/base/log.h"
 #include "storage/file/lookup_files.h"
 #include "storage/format/checkpoint.h"
+#include "storage/format/tier_marker.h"
 #include "storage/segment/kept_files.h"
 
 namespace pelton::broker {
@@ -149,6 +150,12 @@ class Opener {
     int32_t elected = quorum_epoch();
     opened_.leader_epoch = elected > 0 ? elected : std::max(kFirstLeaderEpoch, replay_.last_leader_epoch());
     bool accept_loss = accepts_loss(files(), directory());  // Loading the log removes the marker.
+    if (accept_loss) {
+      const std::string note = home().path() + "/" + storage::kKeepRemoteObjects;
+      if (Status wrote = write_file_atomically(files(), note, ""); !wrote) {
+        return fail(fmt::format("cannot write {}: {}", note, to_string(wrote.error())));
+      }
+    }
     if (auto done = open_log(); !done) return fail(done.error());
     log().keep_open();
     Reader reader(files(), log(), replay_);

@@ -28,6 +28,8 @@ void write_remote_counters(MetricText& out, std::span<const ShardSample* const> 
   write("pelton_remote_cache_misses_total", "Remote reads that waited for a download.", &C::cache_misses);
   write("pelton_remote_cache_bytes", "Size of the cache of remote segments.", &C::cache_bytes);
   write("pelton_remote_rebuilds_total", "Followers that restarted after a remote segment.", &C::rebuilt_replicas);
+  write("pelton_remote_store_mismatches_total",
+        "Uploads and deletions held back because the store lacks recorded objects.", &C::mismatches);
   write("pelton_remote_data_errors_total", "Times that remote data was found missing or damaged.", &C::lost_objects);
 }
 

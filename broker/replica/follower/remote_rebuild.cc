@@ -2,12 +2,16 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <memory>
+#include <ranges>
 #include <utility>
 #include <vector>
 
 #include "broker/replica/remote/remote_health.h"
 #include "broker/replica/remote/remote_metadata.h"
+#include "reactor/base/log.h"
+#include "storage/producer/producer_snapshot.h"
 #include "storage/remote/index_download.h"
 
 namespace pelton::broker {
@@ -64,6 +68,48 @@ const storage::RemoteSegment* find_rebuild_segment(RemoteTier& tier, const Parti
     if (const storage::RemoteSegment* found = segments->find(epoch, offset)) return found;
   }
   return nullptr;
+}
+
+const storage::RemoteSegment* last_remote_segment(RemoteTier& tier, Partition& partition) {
+  // A segment with a higher offset and an earlier epoch was cut off by an unclean election.
+  const auto rank = [](const storage::RemoteSegment* each) {
+    return std::pair(each->epochs.back().epoch, each->end_offset);
+  };
+  const storage::RemoteSegment* last = nullptr;
+  for (const auto* segment : tier.metadata.segments({partition.topic_id(), partition.id().partition})->finished()) {
+    if (segment->size_bytes > 0 && (last == nullptr || rank(segment) > rank(last))) last = segment;
+  }
+  return last != nullptr && last->end_offset >= partition.log().log_start_offset() ? last : nullptr;
+}
+
+storage::RemotePrefix prefix_from_metadata(RemoteTier& tier, Partition& partition, const storage::RemoteSegment& last) {
+  std::vector<storage::LeaderEpochEntry> epochs;
+  for (const storage::RemoteSegment* segment = &last; segment != nullptr;) {
+    for (const storage::LeaderEpochEntry& entry : segment->epochs | std::views::reverse) {
+      if (!epochs.empty() && (entry.epoch > epochs.back().epoch || entry.start_offset >= epochs.back().start_offset))
+        continue;
+      if (!epochs.empty() && entry.epoch == epochs.back().epoch) epochs.pop_back();
+      epochs.push_back(entry);
+    }
+    segment = find_rebuild_segment(tier, partition, epochs.back().epoch, segment->start_offset - 1);
+  }
+  std::ranges::reverse(epochs);
+  const auto& all = tier.metadata.segments({partition.topic_id(), partition.id().partition})->finished();
+  // The log must not start after a hole, because the leader would delete the segments before it.
+  epochs.front().start_offset = (*all.begin())->start_offset;
+  log_error(
+      "{} keeps its remote records, but cannot read their producer state. Transactions that were open at offset {} "
+      "may appear committed. Check the object store",
+      partition.id().directory_name(), last.end_offset + 1);
+  const int64_t start = std::max(partition.log().log_start_offset(), epochs.front().start_offset);
+  return {start, last.end_offset + 1, std::move(epochs), storage::encode_producer_snapshot(storage::ProducerState())};
+}
+
+int64_t remote_log_start(RemoteTier& tier, const Partition& partition, const storage::RemotePrefix& prefix) {
+  const storage::RemoteSegments& segments = *tier.metadata.segments({partition.topic_id(), partition.id().partition});
+  const int64_t first = segments.finished().empty() ? 0 : (*segments.finished().begin())->start_offset;
+  const int64_t deleted = std::min(first, segments.deleted_end());
+  return std::min(prefix.end_offset, std::max({prefix.log_start_offset, prefix.epochs.front().start_offset, deleted}));
 }
 
 // The replica keeps its own log start, which the next fetch raises to the leader's.

@@ -18,6 +18,17 @@ namespace pelton::broker {
 const storage::RemoteSegment* find_rebuild_segment(RemoteTier& tier, const Partition& partition, int32_t max_epoch,
                                                    int64_t offset);
 
+// Returns the last segment of the newest history, or null if no remote record is left. The metadata must be current.
+const storage::RemoteSegment* last_remote_segment(RemoteTier& tier, Partition& partition);
+
+// A replica that has lost its records waits this long for the store, and then uses prefix_from_metadata().
+inline constexpr uint64_t kAwaitStoreNs = 60'000'000'000;
+// The result has no producer state, which is reported as an error.
+storage::RemotePrefix prefix_from_metadata(RemoteTier& tier, Partition& partition, const storage::RemoteSegment& last);
+
+// Returns the log start for a replica that has lost its own. It never passes a record that the store may still have.
+int64_t remote_log_start(RemoteTier& tier, const Partition& partition, const storage::RemotePrefix& prefix);
+
 using PrefixCallback = std::function<void(std::optional<storage::RemotePrefix>, bool object_is_missing)>;
 
 // `done` gets nothing after an error, which has then been reported. The partition need not outlive the call.

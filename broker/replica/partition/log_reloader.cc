@@ -42,16 +42,18 @@ LogReloader::~LogReloader() {
 
 std::string LogReloader::missing_directory(Partition& partition) {
   const storage::Log& log = partition.log();
+  const bool tiered = partition.config().remote_storage;
   return fmt::format(
       "its directory is missing from {0}, although it {1}. While the broker runs, move a copy (or "
-      "the partition's -stray directory) to {2}, or delete the topic. If that path is a symbolic link, restore its "
-      "target. To continue without these records, create that directory with the empty file {3} in it{4}",
+      "the partition's -stray directory) to {2}{5}. If that path is a symbolic link, restore its "
+      "target. To continue without {6}, create that directory with the empty file {3} in it{4}",
       log.home()->path(),
       log.next_offset() > 0 ? fmt::format("held offsets up to {}", log.next_offset()) : "may have held records",
       log.directory(), storage::kAcceptLossMarker,
       partition.is_replicated() ? ". If the partition has no leader, run 'pelton-cli partition elect --unclean' "
                                   "instead, which looks for the records on the other replicas"
-                                : "");
+                                : "",
+      tiered ? "" : ", or delete the topic", tiered ? "the records that were not uploaded" : "these records");
 }
 
 void LogReloader::add_unloaded(Partition& partition, storage::LoadError error, storage::PartitionFingerprint files,

@@ -126,6 +126,12 @@ Result<void, std::string> PartitionFactory::attach_log(Partition& partition, con
                                                   0);
     return {};
   }
+  // The disk may have been replaced. The load continues the log after its remote segments.
+  if (origin == Origin::kNotFound && config.remote_storage) {
+    partition.attach(offline(partition, config, home), config);
+    loaders_.reloader_for(partition).add(partition);
+    return {};
+  }
   auto log = home->create_log(here_.storage, partition, id, partition.topic_id(), config, when);
   if (!log) return on_creation_failed(partition, config, *home, log.error());
   partition.attach(std::move(*log), config);

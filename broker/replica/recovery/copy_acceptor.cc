@@ -1,9 +1,10 @@
 #include "broker/replica/recovery/copy_acceptor.h"
 
-#include <algorithm>
+#include <optional>
 #include <string>
 #include <utility>
 
+#include "broker/core/metadata/well_known.h"
 #include "broker/core/shard/broker_shard.h"
 #include "broker/replica/follower/remote_rebuild.h"
 #include "broker/replica/partition/partition_set.h"
@@ -27,27 +28,20 @@ Status write_loss_marker(FileSystem& files, const std::string& directory) {
 }
 
 // The directory appears whole, because a sole replica would lead with any part of it. Startup removes `scratch`.
-Status create_accepted_log(FileSystem& files, const std::string& directory, const std::string& scratch, Uuid topic_id,
-                           const std::optional<storage::RemotePrefix>& prefix) {
+Status create_accepted_log(FileSystem& files, const std::string& directory, const std::string& scratch) {
   if (files.exists(directory)) return sys_error(EEXIST);
   if (const auto leftovers = files.list(scratch)) {
     for (const DirectoryEntry& entry : *leftovers) {
       if (Status removed = files.unlink(scratch + "/" + entry.name); !removed) return removed;
     }
   }
-  Status done = prefix ? storage::create_log_after(files, scratch, topic_id, *prefix) : files.make_directory(scratch);
+  Status done = files.make_directory(scratch);
   if (done) done = write_loss_marker(files, scratch);
   return done ? files.rename(scratch, directory) : done;
 }
 
-// Returns null if no remote record is left. The metadata must be current.
-const storage::RemoteSegment* last_remote_segment(RemoteTier& remote, Partition& partition) {
-  const auto& segments = remote.metadata.segments({partition.topic_id(), partition.id().partition})->finished();
-  // A segment with a higher offset and an earlier epoch was cut off by an unclean election.
-  const auto last = std::ranges::max_element(segments, {}, [](const storage::RemoteSegment* segment) {
-    return std::pair(segment->epochs.back().epoch, segment->end_offset);
-  });
-  return last == segments.end() || (*last)->end_offset < partition.log().log_start_offset() ? nullptr : *last;
+bool is_empty_or_adopted(Partition& leader) {
+  return leader.log().next_offset() == 0 || leader.replica()->newly_adopted();
 }
 
 }  // namespace
@@ -76,9 +70,9 @@ void CopyAcceptor::forget(const ReplicaKey& key) {
 bool CopyAcceptor::may_accept(Partition& partition, CopyState state) const {
   const Replica& replica = *partition.replica();
   const bool is_lost = state == CopyState::kUnverified || state == CopyState::kMissing || state == CopyState::kDamaged;
-  const bool is_empty_leader = state == CopyState::kElectable && replica.recovering() &&
-                               replica.recovery_source() < 0 && partition.log().next_offset() == 0;
-  const bool acceptable = is_empty_leader || (is_lost && partition.leader_id() < 0);
+  const bool is_lost_leader = state == CopyState::kElectable && replica.recovering() && replica.recovery_source() < 0 &&
+                              is_empty_or_adopted(partition);
+  const bool acceptable = is_lost_leader || (is_lost && partition.leader_id() < 0);
   return acceptable && !here_.stopping && report_copy(here_, partition).state == state &&
          !is_accepting({partition.topic_id(), partition.id().partition}) &&
          !here_.partitions->loaders().uses(partition);
@@ -86,62 +80,63 @@ bool CopyAcceptor::may_accept(Partition& partition, CopyState state) const {
 
 void CopyAcceptor::accept(Partition& partition, CopyState state) {
   if (state == CopyState::kElectable || !may_accept(partition, state)) return;
-  const bool empty =
-      state == CopyState::kMissing || (state == CopyState::kUnverified && partition.log().next_offset() == 0);
-  if (empty && remote_ != nullptr && partition.config().remote_storage) return continue_after_remote(partition, state);
-  install(partition, state, std::nullopt);
+  if (state != CopyState::kUnverified) return write_marker(partition, state);
+  partition.replica()->adopt();
+  here_.partitions->announce_condition(partition);
 }
 
-bool CopyAcceptor::awaits_remote_prefix(Partition& leader) {
-  if (remote_ == nullptr || !leader.config().remote_storage || leader.log().next_offset() > 0) return false;
-  if (!remote_->metadata.is_current({leader.topic_id(), leader.id().partition})) return true;
-  if (last_remote_segment(*remote_, leader) == nullptr) return false;
-  if (may_accept(leader, CopyState::kElectable)) continue_after_remote(leader, CopyState::kElectable);
+bool CopyAcceptor::awaits_remote_prefix(Partition& leader, bool without_store) {
+  if (remote_ == nullptr || !leader.config().remote_storage || !is_empty_or_adopted(leader)) return false;
+  if (here_.catalog->find(kRemoteMetadataTopic) == nullptr) return false;
+  if (!remote_->metadata.is_current({leader.topic_id(), leader.id().partition})) {
+    if (without_store) {
+      delayed_.tell(
+          "{} waits for the list of its remote segments. Give all partitions of __remote_log_metadata a leader",
+          leader.id().directory_name());
+    }
+    return true;
+  }
+  const storage::RemoteSegment* last = last_remote_segment(*remote_, leader);
+  const LogEnd own = log_end_of(leader.log());
+  if (last == nullptr || last->end_offset < own.offset || last->epochs.back().epoch < own.epoch) return false;
+  // The restart removes the local records, so the store has to prove that it has them.
+  if (without_store && own.offset > 0) {
+    without_store = false;
+    delayed_.tell(
+        "{} cannot lead before it has read its last remote segment. Check the object store, or stop the broker "
+        "and run 'pelton-cli log adopt {}' to continue without it",
+        leader.id().directory_name(), leader.log().directory());
+  }
+  if (may_accept(leader, CopyState::kElectable)) download(leader, *last, without_store);
   return true;
 }
 
-void CopyAcceptor::continue_after_remote(Partition& partition, CopyState state) {
-  const ReplicaKey key{partition.topic_id(), partition.id().partition};
-  if (!remote_->metadata.is_current(key)) {
-    return delayed_.tell("{} waits for the list of its remote segments. Check that __remote_log_metadata has leaders",
-                         partition.id().directory_name());
-  }
-  const storage::RemoteSegments::Ordered& segments = remote_->metadata.segments(key)->finished();
-  const storage::RemoteSegment* last = last_remote_segment(*remote_, partition);
-  if (last == nullptr) return install(partition, state, std::nullopt);
+void CopyAcceptor::download(Partition& leader, const storage::RemoteSegment& last, bool without_store) {
   if (downloads_ >= kMaxAcceptorDownloads) return;
   ++downloads_;
+  const ReplicaKey key{leader.topic_id(), leader.id().partition};
   begin(key);
-  auto done = [this, key, state, epoch = partition.leader_epoch(), first = (*segments.begin())->start_offset](
-                  std::optional<storage::RemotePrefix> prefix, bool /*object_is_missing*/) {
+  auto done = [this, key, without_store, epoch = leader.leader_epoch()](std::optional<storage::RemotePrefix> prefix,
+                                                                        bool /*object_is_missing*/) {
     --downloads_;
     forget(key);
     Partition* found = here_.partitions->find(key.topic_id, key.index);
-    if (found == nullptr || found->leader_epoch() != epoch || !may_accept(*found, state)) return;
-    if (!prefix) {
-      if (state == CopyState::kElectable) return;  // LeaderRecovery repeats the attempt, and reports a failure.
-      return delayed_.tell(
-          "{} cannot read its last remote segment. Check the object store, or create the empty file {}/{} to continue "
-          "without the remote records",
-          found->id().directory_name(), found->log().directory(),
-          state == CopyState::kMissing ? storage::kAcceptLossMarker : storage::kAdoptMarker);
-    }
-    const int64_t start = std::max({prefix->log_start_offset, prefix->epochs.front().start_offset, first});
-    prefix->log_start_offset = std::min(start, prefix->end_offset);
-    install(*found, state, std::move(prefix));
+    if (found == nullptr || found->leader_epoch() != epoch || !may_accept(*found, CopyState::kElectable)) return;
+    const auto* newest = remote_->metadata.is_current(key) ? last_remote_segment(*remote_, *found) : nullptr;
+    if (newest == nullptr || (!prefix && !without_store)) return;
+    continue_after(*found, prefix ? std::move(*prefix) : prefix_from_metadata(*remote_, *found, *newest));
   };
-  download_prefix(*remote_, partition, *last, /*missed_before=*/true, lifetime_.guard(done));
+  download_prefix(*remote_, leader, last, /*missed_before=*/true, lifetime_.guard(done));
 }
 
-void CopyAcceptor::install(Partition& partition, CopyState state, std::optional<storage::RemotePrefix> prefix) {
-  if (state == CopyState::kUnverified || state == CopyState::kElectable) return adopt(partition, std::move(prefix));
+void CopyAcceptor::write_marker(Partition& partition, CopyState state) {
   const ReplicaKey key{partition.topic_id(), partition.id().partition};
   std::string directory = partition.log().directory();
   std::string scratch =
       partition.log().home()->path() + "/" + storage::deleted_directory_name(partition.id(), key.topic_id);
-  auto work = [directory, scratch, key, state, start = std::move(prefix)](FileSystem& files) {
+  auto work = [directory, scratch, state](FileSystem& files) {
     if (state == CopyState::kDamaged) return write_loss_marker(files, directory);
-    return create_accepted_log(files, directory, scratch, key.topic_id, start);
+    return create_accepted_log(files, directory, scratch);
   };
   auto done = [this, key, directory](Status outcome) {
     if (outcome) return accepted_.tell("{} continues without its lost records, and can lead", directory);
@@ -152,16 +147,12 @@ void CopyAcceptor::install(Partition& partition, CopyState state, std::optional<
   here_.storage.files->work().run(directory, nullptr, std::move(work), lifetime_.guard(std::move(done)));
 }
 
-void CopyAcceptor::adopt(Partition& partition, std::optional<storage::RemotePrefix> prefix) {
-  const auto finish = [&here = here_, &partition] {
-    if (partition.leader_id() >= 0) return here.partitions->announce(partition);
-    partition.replica()->adopt();
-    here.partitions->announce_condition(partition);
-  };
-  if (!prefix) return finish();
-  const int64_t end = prefix->end_offset;
-  partition.log().restart_after(std::move(*prefix));
-  if (partition.log().truncating()) partition.replica()->begin_truncation(end, finish);
+void CopyAcceptor::continue_after(Partition& leader, storage::RemotePrefix prefix) {
+  const int64_t end = prefix.end_offset;
+  prefix.log_start_offset = remote_log_start(*remote_, leader, prefix);
+  leader.log().restart_after(std::move(prefix));
+  if (!leader.log().truncating()) return;
+  leader.replica()->begin_truncation(end, [&here = here_, &leader] { here.partitions->announce(leader); });
 }
 
 }  // namespace pelton::broker

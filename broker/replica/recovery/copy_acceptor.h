@@ -5,7 +5,6 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <optional>
 #include <set>
 
 #include "broker/core/common/notices.h"
@@ -13,6 +12,7 @@
 #include "broker/core/shard/lifetime.h"
 #include "broker/replica/recovery/copy_report.h"
 #include "storage/log/remote_prefix.h"
+#include "storage/remote/remote_segment.h"
 
 namespace pelton::broker {
 
@@ -26,9 +26,9 @@ class CopyAcceptor {
   // Makes one attempt, if the partition has no leader and the copy is still in this state. The caller repeats the call
   // until the state changes, so a decision does not outlive its caller.
   void accept(Partition& partition, CopyState state);
-  // Returns whether a recovering leader is empty although the partition may have remote segments. If so, it makes one
-  // attempt to continue the log after them.
-  bool awaits_remote_prefix(Partition& leader);
+  // Returns whether a recovering leader is empty or adopted, and may end before the remote segments do. If so, it makes
+  // one attempt to continue the log after them. With `without_store`, an empty log continues even if the store fails.
+  bool awaits_remote_prefix(Partition& leader, bool without_store);
   // Returns whether an attempt is in progress, or its log has yet to be loaded.
   [[nodiscard]] bool is_accepting(const ReplicaKey& key) const;
   // Call it when the replica's log has been opened or removed.
@@ -37,9 +37,9 @@ class CopyAcceptor {
  private:
   [[nodiscard]] bool may_accept(Partition& partition, CopyState state) const;
   void begin(const ReplicaKey& key);
-  void continue_after_remote(Partition& partition, CopyState state);
-  void install(Partition& partition, CopyState state, std::optional<storage::RemotePrefix> prefix);
-  void adopt(Partition& partition, std::optional<storage::RemotePrefix> prefix);
+  void download(Partition& leader, const storage::RemoteSegment& last, bool without_store);
+  void continue_after(Partition& leader, storage::RemotePrefix prefix);
+  void write_marker(Partition& partition, CopyState state);
 
   BrokerShard& here_;
   RemoteTier* remote_;

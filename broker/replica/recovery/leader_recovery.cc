@@ -6,6 +6,7 @@
 
 #include "broker/core/shard/broker_shard.h"
 #include "broker/replica/follower/follower_shard.h"
+#include "broker/replica/follower/remote_rebuild.h"
 #include "broker/replica/isr/isr_shard.h"
 #include "broker/replica/partition/partition_set.h"
 #include "broker/replica/partition/replica.h"
@@ -20,7 +21,6 @@ constexpr uint64_t kAwaitReportsNs = 5'000'000'000;
 constexpr uint64_t kAwaitStartingBrokersNs = 10'000'000'000;
 constexpr uint64_t kStalledCopyNs = 5'000'000'000;
 constexpr int kMaxStalledCopies = 3;
-constexpr uint64_t kAwaitRemoteNs = 60'000'000'000;
 constexpr uint64_t kRetryRemoteNs = 500'000'000;
 
 enum class CopyRelation : uint8_t { kNotAhead, kContinues, kDiverges };
@@ -81,9 +81,7 @@ LeaderRecovery::LeaderRecovery(BrokerShard& here, CopyQueries& queries, CopyAcce
       isr_(isr),
       copying_(here.shard.loop(), LogLevel::kInfo, "leaders on this shard first copy records from another replica"),
       withdrawn_(here.shard.loop(), LogLevel::kError,
-                 "leaders on this shard have withdrawn; run 'pelton-cli partition elect --unclean'"),
-      without_remote_(here.shard.loop(), LogLevel::kError, "empty leaders on this shard ignore their remote segments") {
-}
+                 "leaders on this shard have withdrawn; run 'pelton-cli partition elect --unclean'") {}
 
 void LeaderRecovery::on_unfenced() {
   if (!first_unfenced_ns_) first_unfenced_ns_ = here_.shard.loop().now_ns();
@@ -196,16 +194,11 @@ bool LeaderRecovery::check_copy(Partition& partition, Attempt& attempt) {
 }
 
 bool LeaderRecovery::waits_for_remote(Partition& partition, Attempt& attempt) {
-  if (!acceptor_.awaits_remote_prefix(partition)) return false;
   const uint64_t now_ns = here_.shard.loop().now_ns();
-  if (attempt.remote_deadline_ns == 0) attempt.remote_deadline_ns = now_ns + kAwaitRemoteNs;
+  if (attempt.remote_deadline_ns == 0) attempt.remote_deadline_ns = now_ns + kAwaitStoreNs;
+  if (!acceptor_.awaits_remote_prefix(partition, now_ns >= attempt.remote_deadline_ns)) return false;
   attempt.next_survey_ns = now_ns + kRetryRemoteNs;
-  if (now_ns < attempt.remote_deadline_ns) return true;
-  without_remote_.tell(
-      "{} leads from offset 0 and loses any remote records, because it cannot read its remote segments. Check the "
-      "object store and __remote_log_metadata",
-      partition.id().directory_name());
-  return false;
+  return true;
 }
 
 bool LeaderRecovery::conclude(Partition& partition, Attempt& attempt) {

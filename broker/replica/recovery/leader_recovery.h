@@ -65,7 +65,6 @@ class LeaderRecovery {
   bool has_new_leaders_ = false;
   RepeatedNotice copying_;
   RepeatedNotice withdrawn_;
-  RepeatedNotice without_remote_;
   Timer timer_ = Timer::bind<&LeaderRecovery::check>(this);
 };
 

@@ -2,4 +2,5 @@ sources = files(
   'ordered_budget.cc',
   'remote_health.cc',
   'remote_quota.cc',
+  'store_identity.cc',
 )

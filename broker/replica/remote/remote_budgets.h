@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "broker/replica/remote/ordered_budget.h"
+#include "broker/replica/remote/store_identity.h"
 
 namespace pelton {
 class Message;
@@ -17,7 +18,12 @@ namespace pelton::broker {
 
 struct RemoteBudgets {
   RemoteBudgets(size_t shards, size_t spare_files)
-      : copies(shards), deletions(shards), chunk_bytes(shards), max_borrowed_files(spare_files), reclaimers(shards) {}
+      : copies(shards),
+        deletions(shards),
+        chunk_bytes(shards),
+        max_borrowed_files(spare_files),
+        reclaimers(shards),
+        known_objects(shards) {}
 
   OrderedBudget copies;
   OrderedBudget deletions;
@@ -33,6 +39,8 @@ struct RemoteBudgets {
 
   // A shard that holds chunks stores a message here. A shard that lacks space takes the message and sends it back.
   std::vector<std::atomic<Message*>> reclaimers;
+
+  KnownObjects known_objects;  // Unlike the other members, it has a mutex.
 };
 
 // One shard's part of a broker-wide sum.

@@ -13,9 +13,9 @@
 
 namespace pelton::broker {
 
-enum class RemoteActivity : uint8_t { kCopy, kDelete, kFetch, kRebuild, kMetadata, kBackup, kOwnership };
-inline constexpr std::array<std::string_view, 7> kRemoteActivityNames{"copy",     "delete", "fetch",    "rebuild",
-                                                                      "metadata", "backup", "ownership"};
+enum class RemoteActivity : uint8_t { kCopy, kDelete, kFetch, kRebuild, kMetadata, kBackup, kOwnership, kConfirm };
+inline constexpr std::array<std::string_view, 8> kRemoteActivityNames{"copy",     "delete", "fetch",     "rebuild",
+                                                                      "metadata", "backup", "ownership", "confirm"};
 
 struct RemoteCounters {
   uint64_t copied_segments = 0;
@@ -29,6 +29,7 @@ struct RemoteCounters {
   uint64_t cache_misses = 0;
   uint64_t cache_bytes = 0;  // It is the present size.
   uint64_t rebuilt_replicas = 0;
+  uint64_t mismatches = 0;    // The store lacked recorded objects, which has held back an upload or a deletion.
   uint64_t lost_objects = 0;  // Only report_lost() raises it.
 };
 

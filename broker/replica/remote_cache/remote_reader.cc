@@ -95,6 +95,7 @@ RemoteResult<RemoteSlice> RemoteReader::Attempt::run() {
 
 // Returns the ready chunk with the first batch that reaches the offset, or null if the segment has none.
 RemoteResult<Chunk*> RemoteReader::Attempt::find_chunk(const storage::RemoteSegment& segment, int64_t offset) {
+  if (segment.size_bytes == 0) return nullptr;  // It stands for an accepted gap, and may have no objects.
   const RemoteResult<CachedIndex*> index = caches_.indexes.get(partition_, segment, storage::RemoteIndex::kOffset);
   if (!index) return std::unexpected(index.error());
   for (auto cut = cut_holding(**index, offset); cut != (*index)->cuts.end(); ++cut) {
@@ -122,7 +123,7 @@ void RemoteReader::Attempt::read_ahead(const Chunk& current, int64_t offset) {
       request_.read_committed && current.state == Download::State::kReady && current.file->has_transactions();
   for (int64_t left = current.window; left > 0 && offset < end_;) {
     const storage::RemoteSegment* segment = segments_.find(history_, offset);
-    if (segment == nullptr) return;
+    if (segment == nullptr || segment->size_bytes == 0) return;
     if (needs_aborted && !segment->txn_index_empty) {
       caches_.indexes.prefetch(partition_, *segment, storage::RemoteIndex::kTransaction);
     }
@@ -242,7 +243,7 @@ RemoteResult<void> RemoteReader::skip_older(Partition& partition, int64_t timest
     const storage::RemoteSegment* segment = segments->find(log.leader_epochs(), offset);
     if (segment == nullptr) return caches_->waits.missing_segment(partition, offset);
     const int64_t shared_end = segment->shared_end(log.leader_epochs());
-    if (segment->max_timestamp_ms < timestamp) {
+    if (segment->max_timestamp_ms < timestamp || segment->size_bytes == 0) {
       offset = shared_end;
       continue;
     }

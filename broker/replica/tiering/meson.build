@@ -1,11 +1,16 @@
 sources = files(
+  'copy_confirmer.cc',
   'deletion_rules.cc',
+  'hole_repair.cc',
   'log_start_sync.cc',
+  'manifest_import.cc',
   'partition_cleaner.cc',
   'partition_copier.cc',
+  'prefix_supplier.cc',
   'remote_chain.cc',
   'segment_copy.cc',
   'segment_deletion.cc',
   'tiered_partition.cc',
+  'tiering_context.cc',
   'tiering_shard.cc',
 )

@@ -72,7 +72,7 @@ void PartitionCleaner::advance() {
   using enum SegmentDeletion::Outcome;
   if (!deletion_ || deletion_->outcome() == kRunning) return;
   const std::unique_ptr<SegmentDeletion> ended = std::move(deletion_);
-  if (std::exchange(deletes_live_, false) && !ended->recorded()) {
+  if (std::exchange(deletes_live_, false) && ended->in_doubt()) {
     doubt_until_ns_ = target_.context.now_ns() + ns_of_ms(target_.context.settle_ms());
   }
   paused_ = ended->outcome() == kFailed;

@@ -30,6 +30,7 @@ class PartitionCleaner {
     return deletes_live_ || target_.context.now_ns() < doubt_until_ns_ ||
            target_.context.late_deletions_until_ns.contains(target_.id.topic_id);
   }
+  [[nodiscard]] bool has_abandoned() const { return !abandoned_.empty() || (deletion_ && deletion_->abandoned()); }
   [[nodiscard]] bool idle() const { return !deletion_ && abandoned_.empty() && !copies_in_doubt(); }
 
  private:

@@ -25,12 +25,27 @@ bool PartitionCopier::start(Partition& partition, int64_t remote_end) {
   // No lookup would find such a copy, so it would be repeated without end.
   if (log.leader_epochs().empty() || log.leader_epochs().front().start_offset > next) {
     target_.report_error(RemoteActivity::kCopy, fmt::format("upload the records from offset {}", next),
-                         "leader-epoch-checkpoint does not cover them. Let another replica lead, or delete them");
+                         "leader-epoch-checkpoint does not cover them. Let another replica lead, or stop the broker "
+                         "and run 'pelton-cli log repair'");
     return false;
   }
   const TieringContext& context = target_.context;
   context.tier.quotas.copy.record(segment->size, context.config().copy_bytes_per_second, context.now_ns());
   copies_.emplace_back(target_, log, *segment);
+  return true;
+}
+
+bool PartitionCopier::has_source_of(const storage::Log& log, const storage::RemoteSegment& copy) {
+  const std::optional<storage::ClosedSegment> local = log.closed_segment(copy.start_offset);
+  return local && local->base_offset == copy.start_offset && local->end_offset == copy.end_offset + 1 &&
+         local->size == copy.size_bytes && copy.shared_end(log.leader_epochs()) == local->end_offset;
+}
+
+bool PartitionCopier::rewrite(storage::Log& log, const storage::RemoteSegment& copy) {
+  if (backoff_.active() || !idle()) return false;
+  const TieringContext& context = target_.context;
+  context.tier.quotas.copy.record(copy.size_bytes, context.config().copy_bytes_per_second, context.now_ns());
+  copies_.emplace_back(target_, log, *log.closed_segment(copy.start_offset), &copy);
   return true;
 }
 
@@ -75,6 +90,10 @@ std::vector<storage::RemoteSegment> PartitionCopier::advance() {
     }
   }
   return abandoned;
+}
+
+void PartitionCopier::cancel_below(int64_t log_start) {
+  if (!copies_.empty() && copies_.front().segment().end_offset < log_start) cancel();
 }
 
 void PartitionCopier::cancel() {

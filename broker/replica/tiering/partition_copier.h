@@ -17,9 +17,15 @@ class PartitionCopier {
 
   // Returns whether it has started a further upload. The store has the local records below `remote_end`.
   bool start(Partition& partition, int64_t remote_end);
+  // Returns whether the log has the very segment that the copy was made of.
+  static bool has_source_of(const storage::Log& log, const storage::RemoteSegment& copy);
+  // Returns whether it has started to write the objects of such a copy again. It waits for the uploads in flight.
+  bool rewrite(storage::Log& log, const storage::RemoteSegment& copy);
   // Lets the oldest upload finish, and drops those that have ended. Returns the abandoned ones.
   std::vector<storage::RemoteSegment> advance();
   void cancel();
+  // Cancels the uploads if the oldest one has only deleted records.
+  void cancel_below(int64_t log_start);
 
   [[nodiscard]] bool idle() const { return copies_.empty() && !reading_; }
 

@@ -1,6 +1,7 @@
 #include "broker/replica/tiering/remote_chain.h"
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 namespace pelton::broker {
@@ -54,6 +55,10 @@ int64_t RemoteChain::expired_end(int64_t before_ms, int64_t max_bytes, uint64_t 
     expired = link.end;
   }
   return expired;
+}
+
+int64_t RemoteChain::first_hole_start() const {
+  return holes_ == 0 || links_.front().is_hole ? 0 : std::prev(std::ranges::find_if(links_, &Link::is_hole))->end;
 }
 
 int64_t RemoteChain::first_hole_end() const {

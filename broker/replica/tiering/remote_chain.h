@@ -27,6 +27,8 @@ class RemoteChain {
   [[nodiscard]] uint64_t bytes() const { return bytes_; }
   // Returns the end of the first range of offsets that neither tier has, or 0.
   [[nodiscard]] int64_t first_hole_end() const;
+  // Returns the start of that range, or 0 if it begins at the log start.
+  [[nodiscard]] int64_t first_hole_start() const;
 
  private:
   struct Link {

@@ -1,5 +1,6 @@
 #include "broker/replica/tiering/segment_copy.h"
 
+#include <algorithm>
 #include <cerrno>
 #include <utility>
 
@@ -16,8 +17,9 @@ constinit EventKind segment_copied("remote_segment_copied", "Copied a segment to
 
 }  // namespace
 
-SegmentCopy::SegmentCopy(TieringTarget& target, storage::Log& log, const storage::ClosedSegment& source)
-    : target_(target) {
+SegmentCopy::SegmentCopy(TieringTarget& target, storage::Log& log, const storage::ClosedSegment& source,
+                         const storage::RemoteSegment* lost)
+    : target_(target), rewrites_(lost != nullptr) {
   TieringContext& context = target.context;
   context.copies.start_job();
   manifest_.partition = target.id;
@@ -30,6 +32,7 @@ SegmentCopy::SegmentCopy(TieringTarget& target, storage::Log& log, const storage
   copy.size_bytes = static_cast<uint32_t>(source.size);
   copy.broker_id = context.here.config.node_id;
   copy.event_timestamp_ms = context.now_ms();
+  if (rewrites_) copy = *lost;
   log.prepare_upload(source, context.lifetime.guard([this](auto upload) { on_prepared(std::move(upload)); }));
 }
 
@@ -40,7 +43,8 @@ void SegmentCopy::on_prepared(Result<storage::SegmentUpload> upload) {
       partition->suspect_segment(manifest_.segment.start_offset);
     }
     report(upload.error().code == EBADMSG
-               ? "it is damaged or lacks records. Let another replica lead, or delete the records up to its end"
+               ? "it is damaged or lacks records. Let another replica lead, or stop the broker and run 'pelton-cli log "
+                 "repair', which drops only the damaged batches"
                : to_string(upload.error()));
     return give_up();
   }
@@ -54,7 +58,7 @@ void SegmentCopy::on_prepared(Result<storage::SegmentUpload> upload) {
   }
   file_ = std::move(upload->file);
   if (copy.is_valid()) return next_step();
-  report("it has no valid leader epochs. Delete the records up to its end");
+  report("it has no valid leader epochs. Stop the broker and run 'pelton-cli log repair'");
   give_up();
 }
 
@@ -69,7 +73,7 @@ void SegmentCopy::cancel() {
 
 void SegmentCopy::next_step() {
   // A newer leader may have deleted the copy before its objects arrived.
-  if (cancelled_ || (step_ != Step::kPrepare && !is_recorded())) return give_up();
+  if (cancelled_ || ((rewrites_ || step_ >= Step::kStart) && !is_recorded())) return give_up();
   step_ = static_cast<Step>(std::to_underlying(step_) + 1);
   run_step();
 }
@@ -82,6 +86,9 @@ void SegmentCopy::run_step() {
     result ? next_step() : retry(result.error().message);
   });
   switch (step_) {
+    case Step::kCheckStore:
+    case Step::kCheckStoreAgain:
+      return target_.check_store([this] { next_step(); }, [this](std::string_view cause) { retry(cause); });
     case Step::kStart:
       return publish(storage::RemoteState::kCopyStarted);
     case Step::kLog:
@@ -99,6 +106,7 @@ void SegmentCopy::run_step() {
 }
 
 void SegmentCopy::publish(storage::RemoteState state) {
+  if (rewrites_) return on_published(proto::ErrorCode::kNone);
   manifest_.segment.state = state;
   const TieringContext& context = target_.context;
   context.tier.metadata.publish(target_.id, segment(),
@@ -131,7 +139,11 @@ void SegmentCopy::on_published(proto::ErrorCode error) {
 
 void SegmentCopy::retry(std::string_view cause) {
   report(cause);
-  if (cancelled_ || ++failures_ == kMaxCopyFailures) return give_up();
+  // Every new attempt adds to __remote_log_metadata, which would use up the reserve of a full disk.
+  const bool persists = step_ >= Step::kStart &&
+                        std::ranges::any_of(target_.context.here.log_dirs.online(), &storage::LogDir::short_of_space);
+  failures_ = std::min(failures_ + 1, kMaxCopyFailures);
+  if (cancelled_ || (failures_ == kMaxCopyFailures && !persists)) return give_up();
   target_.context.here.start_timer(retry_, target_.context.backoff_ns(failures_));
 }
 
@@ -143,7 +155,7 @@ void SegmentCopy::report(std::string_view cause) {
 }
 
 void SegmentCopy::give_up() {
-  end(step_ == Step::kPrepare || step_ == Step::kFinish ? Outcome::kFailed : Outcome::kAbandoned);
+  end(rewrites_ || step_ < Step::kStart || step_ == Step::kFinish ? Outcome::kFailed : Outcome::kAbandoned);
 }
 
 void SegmentCopy::end(Outcome outcome) {

@@ -25,7 +25,9 @@ class SegmentCopy {
     kAbandoned,  // The copy can never become finished, so its objects can be deleted.
   };
 
-  SegmentCopy(TieringTarget& target, storage::Log& log, const storage::ClosedSegment& source);
+  // With `lost`, it writes the objects of that finished copy again, and records nothing.
+  SegmentCopy(TieringTarget& target, storage::Log& log, const storage::ClosedSegment& source,
+              const storage::RemoteSegment* lost = nullptr);
   SegmentCopy(const SegmentCopy&) = delete;
   SegmentCopy& operator=(const SegmentCopy&) = delete;
 
@@ -40,7 +42,18 @@ class SegmentCopy {
   [[nodiscard]] const storage::RemoteSegment& segment() const { return manifest_.segment; }
 
  private:
-  enum class Step : uint8_t { kPrepare, kStart, kLog, kIndexes, kUploaded, kManifest, kFinish };
+  // The second check keeps a copy in a wrong store from becoming one of the known segments.
+  enum class Step : uint8_t {
+    kPrepare,
+    kCheckStore,
+    kStart,
+    kLog,
+    kIndexes,
+    kCheckStoreAgain,
+    kUploaded,
+    kManifest,
+    kFinish
+  };
 
   void on_prepared(Result<storage::SegmentUpload> upload);
   void run_step();
@@ -60,6 +73,7 @@ class SegmentCopy {
   Step step_ = Step::kPrepare;
   Outcome outcome_ = Outcome::kRunning;
   bool cancelled_ = false;
+  bool rewrites_;
   int failures_ = 0;
   Timer retry_ = Timer::bind<&SegmentCopy::run_step>(this);
 };

@@ -22,16 +22,18 @@ SegmentDeletion::SegmentDeletion(TieringTarget& target, storage::RemoteSegment s
   for (const storage::ObjectKind kind : storage::kObjectKinds) {
     keys_.push_back(object_key(tier.key_prefix, target.id, segment_, kind));
   }
-  if (options.orphans_below > 0) {
-    // Keys ascend by offset, so the first page has the orphans. Deletions do not depend on the right to list.
-    tier.store.list(partition_key_prefix(tier.key_prefix, target.id), "",
-                    target.context.lifetime.guard([this](auto page) {
-                      if (page) listed_ = std::move(*page);
-                      record_start();
-                    }));
-  } else {
-    record_start();
-  }
+  target.check_store([this] { list_orphans(); }, [this](std::string_view cause) { fail(cause); });
+}
+
+// Keys ascend by offset, so the first page has the orphans. Deletions do not depend on the right to list.
+void SegmentDeletion::list_orphans() {
+  if (options_.orphans_below == 0) return record_start();
+  const RemoteTier& tier = target_.context.tier;
+  tier.store.list(partition_key_prefix(tier.key_prefix, target_.id), "",
+                  target_.context.lifetime.guard([this](auto page) {
+                    if (page) listed_ = std::move(*page);
+                    record_start();
+                  }));
 }
 
 bool SegmentDeletion::has_settled(const storage::RemoteSegment& segment, const TieringContext& context) {
@@ -44,6 +46,7 @@ void SegmentDeletion::record_start() {
   recorded_ = known != nullptr && known->state == storage::RemoteState::kDeleteStarted;
   if (options_.abandoned && known == nullptr) return remove_next();
   if (recorded_ && listed_.objects.empty()) return remove_next();
+  published_ = true;
   storage::RemoteSegment change = segment_;
   change.state = storage::RemoteState::kDeleteStarted;
   target_.context.tier.metadata.publish(

@@ -35,10 +35,13 @@ class SegmentDeletion {
 
   [[nodiscard]] Outcome outcome() const { return outcome_; }
   [[nodiscard]] bool recorded() const { return recorded_; }
+  // Returns whether the record of the start was sent and may still take effect.
+  [[nodiscard]] bool in_doubt() const { return published_ && !recorded_; }
   [[nodiscard]] bool abandoned() const { return options_.abandoned; }
   [[nodiscard]] const storage::RemoteSegment& segment() const { return segment_; }
 
  private:
+  void list_orphans();
   void record_start();
   void on_start_recorded(proto::ErrorCode error);
   void add_orphans();
@@ -51,6 +54,7 @@ class SegmentDeletion {
   storage::RemoteSegment segment_;
   Options options_;
   bool settled_;
+  bool published_ = false;
   bool recorded_ = false;
   storage::ObjectPage listed_;
   std::vector<std::string> keys_;  // They are removed from the back, so the manifest goes before its data.

@@ -6,6 +6,7 @@
 #include "broker/replica/partition/checkpoints.h"
 #include "broker/replica/partition/partition_set.h"
 #include "broker/replica/partition/replica.h"
+#include "broker/replica/remote/store_access.h"
 #include "reactor/base/event_log.h"
 
 namespace pelton::broker {
@@ -58,8 +59,8 @@ TieredPartition::TermId TieredPartition::term_of(Partition& partition) {
 }
 
 Partition* TieredPartition::usable_replica() const {
-  Partition* partition = target_.context.here.partitions->find(target_.id.topic_id, target_.id.index);
-  if (partition == nullptr || partition->retired() || target_.segments() == nullptr) return nullptr;
+  Partition* partition = target_.replica();
+  if (partition == nullptr || target_.segments() == nullptr) return nullptr;
   return partition->log().failed() || partition->log().truncating() ? nullptr : partition;
 }
 
@@ -84,13 +85,15 @@ void TieredPartition::update() {
     if (leads(partition)) term_ = Term{term_of(*partition), {}};
   } else if (!uploads_segments(*partition)) {
     copier_.cancel();
+  } else {
+    copier_.cancel_below(partition->log().log_start_offset());
   }
+  supplier_.update();
   for (storage::RemoteSegment& segment : copier_.advance()) cleaner_.add_abandoned(std::move(segment));
   cleaner_.advance();
   if (partition == nullptr) {
     // The metadata topic may have been deleted, and then the copies are of no use.
-    Partition* replica = target_.context.here.partitions->find(target_.id.topic_id, target_.id.index);
-    if (replica != nullptr && !replica->retired()) replica->set_remote_end(-1);
+    if (Partition* replica = target_.replica()) replica->set_remote_end(confirmer_.update(*replica, -1));
     return;
   }
 
@@ -101,7 +104,8 @@ void TieredPartition::update() {
                                        : target_.segments()->covered_end(log.leader_epochs(), local_start);
   const int64_t deletable_end =
       remote_end_ <= log.durable_end().offset ? remote_end_ : end_of_reached_copies(*target_.segments(), log);
-  partition->set_remote_end(partition->config().remote_storage && !cleaner_.copies_in_doubt() ? deletable_end : -1);
+  const bool relies_on_copies = partition->config().remote_storage && !cleaner_.copies_in_doubt();
+  partition->set_remote_end(confirmer_.update(*partition, relies_on_copies ? deletable_end : -1));
   // The copy may end in the active segment, which an idle page-cache topic would never sync.
   if (deletable_end < remote_end_ && remote_end_ <= log.written_end().offset && log.closed_segment(deletable_end)) {
     partition->log().request_sync();
@@ -136,19 +140,18 @@ void TieredPartition::apply_retention(Partition& partition) {
     return target_.wake();
   }
   retention_due_ = false;
+  term_->hole.reset();
   if (config.delete_policy) {
     const int64_t before_ms = config.retention_ms < 0 ? -1 : target_.context.now_ms() - config.retention_ms;
     const uint64_t local_bytes = config.retention_bytes < 0 ? 0 : local_bytes_after(log, chain.end());
     const int64_t upper = partition.high_watermark().offset;
     raise_log_start(partition, chain.expired_end(before_ms, config.retention_bytes, local_bytes, upper), "retention");
+    raise_log_start(partition, log.expired_end(), "retention");
   }
   if (chain.first_hole_end() <= log.log_start_offset()) return target_.clear_error(RemoteActivity::kMetadata);
-  target_.set_error(
-      RemoteActivity::kMetadata,
-      fmt::format("{}-{} lacks records before offset {}: they are not local, and __remote_log_metadata has "
-                  "no segment for them. If that topic cannot be repaired, delete the records up to there",
-                  target_.id.topic, target_.id.index, chain.first_hole_end()));
-  target_.context.tier.health.report_lost(RemoteActivity::kMetadata, target_.last_error);
+  if (hole_repair_.idle()) {
+    term_->hole = {std::max(chain.first_hole_start(), log.log_start_offset()), chain.first_hole_end()};
+  }
   chain = {};  // A late record may fill the hole.
 }
 
@@ -194,12 +197,39 @@ void TieredPartition::measure_lag(Partition& partition) {
   if (term_->lag_segments == 0) target_.clear_error(RemoteActivity::kCopy);
 }
 
-bool TieredPartition::start_copy() {
-  Partition* partition = led_replica();
-  return partition != nullptr && uploads_segments(*partition) && copier_.start(*partition, remote_end_);
+bool TieredPartition::can_check_store() const {
+  const storage::RemoteSegments* segments = target_.segments();
+  return (segments != nullptr && !segments->finished().empty()) ||
+         target_.context.tier.budgets.known_objects.is_usable();
 }
 
-void TieredPartition::start_deletion() { cleaner_.start(deletion_rules()); }
+bool TieredPartition::may_change_store() const {
+  return target_.context.tier.access.hold_reason() == nullptr && can_check_store();
+}
+
+bool TieredPartition::start_copy() {
+  Partition* partition = led_replica();
+  if (partition == nullptr || !uploads_segments(*partition) || !may_change_store()) return false;
+  // A deposed leader must not bring back objects that its successor has deleted.
+  const storage::RemoteSegment* lost = target_.context.catalog_is_fresh() ? confirmer_.lost_copy() : nullptr;
+  if (lost == nullptr || !PartitionCopier::has_source_of(partition->log(), *lost))
+    return copier_.start(*partition, remote_end_);
+  if (!copier_.rewrite(partition->log(), *lost)) return false;
+  confirmer_.forget_lost_copy();
+  return true;
+}
+
+bool TieredPartition::start_upkeep() {
+  if (Partition* partition = usable_replica(); partition != nullptr && confirmer_.start(*partition)) return true;
+  // An import must not take over a copy that this broker is about to delete.
+  const bool may_import = !cleaner_.has_abandoned() && can_check_store();
+  if (supplier_.start(may_import && copier_.idle())) return true;
+  if (Partition* leader = led_replica(); leader != nullptr && term_->hole && may_import) {
+    if (hole_repair_.start(*leader, *std::exchange(term_->hole, std::nullopt))) return true;
+  }
+  if (may_change_store()) cleaner_.start(deletion_rules());
+  return false;
+}
 
 std::optional<DeletionRules> TieredPartition::deletion_rules() const {
   const TieringContext& context = target_.context;
@@ -222,15 +252,19 @@ std::optional<DeletionRules> TieredPartition::deletion_rules() const {
 }
 
 void TieredPartition::describe(TieringStatus& status) const {
-  if (led_replica() == nullptr) return;
-  status.copy_lag_bytes = term_->lag_bytes;
-  status.copy_lag_segments = term_->lag_segments;
+  if (led_replica() != nullptr) {
+    status.copy_lag_bytes = term_->lag_bytes;
+    status.copy_lag_segments = term_->lag_segments;
+  } else if (target_.failed_activity != RemoteActivity::kConfirm) {
+    return;
+  }
   status.last_error = target_.last_error;
   status.last_error_ms = target_.last_error_ms;
 }
 
 bool TieredPartition::idle() const {
   if (syncing_ || !copier_.idle() || !cleaner_.idle()) return false;
+  if (!confirmer_.idle() || !hole_repair_.idle() || !supplier_.idle()) return false;
   const storage::RemoteSegments* segments = target_.segments();
   if (topic_deleted()) return segments == nullptr || segments->empty();
   Partition* partition = usable_replica();

@@ -8,8 +8,11 @@
 #include <optional>
 #include <tuple>
 
+#include "broker/replica/tiering/copy_confirmer.h"
+#include "broker/replica/tiering/hole_repair.h"
 #include "broker/replica/tiering/partition_cleaner.h"
 #include "broker/replica/tiering/partition_copier.h"
+#include "broker/replica/tiering/prefix_supplier.h"
 #include "broker/replica/tiering/remote_chain.h"
 #include "broker/replica/tiering/tiering_status.h"
 
@@ -25,7 +28,8 @@ class TieredPartition {
   void update();
   // Returns whether it has started an upload.
   bool start_copy();
-  void start_deletion();
+  // Starts a deletion, a confirmation or a repair, which share their job slots. Returns whether more may be due.
+  bool start_upkeep();
 
   // Adds the upload lag and the last error.
   void describe(TieringStatus& status) const;
@@ -41,6 +45,7 @@ class TieredPartition {
     int64_t durable_start = 0;
     uint64_t lag_bytes = 0;
     uint64_t lag_segments = 0;
+    std::optional<storage::OffsetRange> hole{};  // This round has found it, and has not tried to repair it.
   };
 
   static TermId term_of(Partition& partition);
@@ -50,6 +55,8 @@ class TieredPartition {
   [[nodiscard]] Partition* led_replica() const;
   [[nodiscard]] bool leads(const Partition* partition) const;
   [[nodiscard]] std::optional<DeletionRules> deletion_rules() const;
+  [[nodiscard]] bool can_check_store() const;
+  [[nodiscard]] bool may_change_store() const;
   void follow_deletions(Partition& partition);
   void apply_retention(Partition& partition);
   void raise_log_start(Partition& partition, int64_t offset, const char* reason);
@@ -59,6 +66,9 @@ class TieredPartition {
   TieringTarget target_;
   PartitionCopier copier_{target_};
   PartitionCleaner cleaner_{target_};
+  CopyConfirmer confirmer_{target_};
+  HoleRepair hole_repair_{target_};
+  PrefixSupplier supplier_{target_};
   std::optional<Term> term_;
   int64_t remote_end_ = -1;
   uint64_t round_ = 0;

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <unordered_map>
@@ -22,6 +23,8 @@
 #include "reactor/base/duration.h"
 
 namespace pelton::broker {
+
+class Partition;
 
 struct TieringContext {
   [[nodiscard]] const RemoteConfig& config() const { return here.config.remote; }
@@ -45,9 +48,22 @@ struct TieringContext {
   uint64_t round = 0;
   uint64_t catalog_lease_ns = 0;
   JobSlots copies{tier.budgets.copies, here.shard.id(), here.shard.count()};
+  // Confirmations and repairs use these slots too.
   JobSlots deletions{tier.budgets.deletions, here.shard.id(), here.shard.count()};
   // Until these times, a former leader's deletion of a topic's outdated copies may still be recorded.
   std::unordered_map<Uuid, uint64_t> late_deletions_until_ns;
+};
+
+// An object can be absent for a moment because this shard has not replayed its deletion yet.
+class Absence {
+ public:
+  // Notes that the object is absent, and returns whether that has lasted too long for such an explanation.
+  bool persists(const TieringContext& context);
+  void end() { since_ns_.reset(); }
+
+ private:
+  std::optional<uint64_t> since_ns_;
+  uint64_t round_ = 0;
 };
 
 // TieringTarget is what the uploads and deletions of one partition share.
@@ -58,6 +74,11 @@ struct TieringTarget {
     return segments() != nullptr ? segments()->find(segment) : nullptr;
   }
   void wake() const { context.wake(key()); }
+  // Returns null if the replica has left this broker.
+  [[nodiscard]] Partition* replica() const;
+  // Checks that the store is the one with the known segments. Otherwise `failed` gets the cause, which is empty if it
+  // is not worth a report yet. Either callback may run inside the call.
+  void check_store(std::function<void()> passed, std::function<void(std::string_view cause)> failed);
 
   void set_error(RemoteActivity activity, std::string message) {
     last_error = std::move(message);
@@ -68,6 +89,7 @@ struct TieringTarget {
     if (activity == failed_activity) last_error.clear();
   }
   void report_error(RemoteActivity activity, std::string_view action, std::string_view cause) {
+    if (cause.empty()) return;
     set_error(activity, fmt::format("Cannot {} of {}-{}: {}", action, id.topic, id.index, cause));
     context.tier.health.report_error(activity, last_error);
   }
@@ -81,6 +103,7 @@ struct TieringTarget {
   std::string last_error;
   int64_t last_error_ms = 0;
   RemoteActivity failed_activity = RemoteActivity::kCopy;
+  Absence known_segments{};
 };
 
 inline std::string unrecorded_cause(proto::ErrorCode error) {

@@ -2,9 +2,12 @@
 
 #include <algorithm>
 #include <utility>
+#include <vector>
 
 #include "broker/replica/remote/remote_quota.h"
 #include "broker/replica/tiering/tiered_partition.h"
+#include "reactor/base/log.h"
+#include "storage/format/tier_marker.h"
 
 namespace pelton::broker {
 namespace {
@@ -15,6 +18,9 @@ constexpr size_t kTieringStepsPerRun = 8;
 constexpr int64_t kStaleRoundMs = 3000;
 // The end of a job notifies no other shard, so a shard that waits for a slot polls.
 constexpr int64_t kSlotPollMs = 5;
+constexpr size_t kSampledPerShard = 4;
+// A metadata partition that stays offline delays the first upload of other partitions only this long.
+constexpr int64_t kAwaitKnownObjectsMs = 60'000;
 
 }  // namespace
 
@@ -33,7 +39,12 @@ TieringShard::TieringShard(BrokerShard& here, RemoteTier& tier, storage::LogStar
                            std::function<uint64_t()> catalog_lease)
     : here_(here),
       context_(std::make_unique<TieringContext>(here, tier, log_starts)),
-      catalog_lease_(std::move(catalog_lease)) {
+      catalog_lease_(std::move(catalog_lease)),
+      created_ns_(context_->now_ns()) {
+  for (const storage::LogDir* directory : here.log_dirs.online()) {
+    const std::string path = directory->path() + "/" + storage::kKeepRemoteObjects;
+    if (here.shard.io().files().exists(path)) keep_objects_path_ = path;
+  }
   context_->wake = [this](ReplicaKey key) { wake(key); };
   here.metadata_listeners.push_back(this);
   tier.metadata.add_listener(*this);
@@ -50,6 +61,9 @@ void TieringShard::on_catalog_applied(BrokerShard&) {
   const auto before = std::exchange(catalog_, here_.catalog);
   if (before == nullptr || before == catalog_) return;
   const TopicChanges changes = catalog_->changes_since(before.get());
+  for (const TopicInfo* topic : changes.removed) {
+    if (!keep_objects_path_.empty() && topic->log_config.remote_topic) seen_deleted_.insert(topic->id);
+  }
   for (const TopicInfo* topic : changes.changed) {
     const TopicInfo* old = before->find(topic->id);
     if (old == nullptr) continue;
@@ -79,18 +93,62 @@ void TieringShard::begin_round(uint64_t lease_ns) {
   if (here_.catalog == nullptr) return;
   if (catalog_ == nullptr) catalog_ = here_.catalog;
   ++context_->round;
-  for (const storage::RemotePartition& id : context_->tier.metadata.deleted_partitions()) {
-    if (context_->catalog_is_fresh()) track(id).mark_topic_deleted();
-  }
+  if (context_->catalog_is_fresh()) mark_deleted_topics();
   if (walk_.finished()) walk_.start(here_);
   for (const auto& [key, partition] : partitions_) to_update_.push(key);
   run_within(0);
 }
 
+void TieringShard::mark_deleted_topics() {
+  for (const storage::RemotePartition& id : context_->tier.metadata.deleted_partitions()) {
+    if (keep_objects_path_.empty() || seen_deleted_.contains(id.topic_id)) {
+      track(id).mark_topic_deleted();
+    } else if (kept_topics_.insert(id.topic_id).second) {
+      log_warn(
+          "Topic {} with id {} no longer exists. Its remote objects are kept, because a loss of metadata was "
+          "accepted. To have them deleted, remove {} and restart the broker",
+          id.topic, id.topic_id.to_string(), keep_objects_path_);
+    }
+  }
+}
+
+void TieringShard::walk() {
+  if (walk_.finished()) return;
+  walk_.step(here_, kTieringWalkStep, [this](Partition& partition) {
+    track(partition);
+    sample(partition);
+  });
+  if (!walk_.finished()) return;
+  std::vector<std::string> keys;
+  for (auto& [time_ms, key] : std::exchange(sampled_, {})) keys.push_back(std::move(key));
+  KnownObjects& known = context_->tier.budgets.known_objects;
+  const bool incomplete = std::exchange(walk_found_loading_, false) && keys.empty() && !known.is_usable();
+  if (incomplete && context_->now_ns() < created_ns_ + ns_of_ms(kAwaitKnownObjectsMs)) {
+    const uint64_t soon_ns = ns_of_ms(kStaleRoundMs);
+    if (round_.active() && round_.deadline_ns() > context_->now_ns() + soon_ns) here_.start_timer(round_, soon_ns);
+    return;
+  }
+  known.set(here_.shard.id(), std::move(keys));
+}
+
+void TieringShard::sample(Partition& partition) {
+  if (!partition.config().remote_storage || partition.retired()) return;
+  const storage::RemotePartition id{partition.id().topic, partition.topic_id(), partition.id().partition};
+  const storage::RemoteSegments* segments = context_->tier.metadata.segments({id.topic_id, id.index});
+  walk_found_loading_ = walk_found_loading_ || segments == nullptr;
+  if (segments == nullptr || segments->finished().empty()) return;
+  const storage::RemoteSegment& newest = **segments->finished().rbegin();
+  if (newest.size_bytes == 0) return;
+  sampled_.emplace(newest.event_timestamp_ms,
+                   object_key(context_->tier.key_prefix, id, newest, storage::ObjectKind::kLog));
+  if (sampled_.size() > kSampledPerShard) sampled_.erase(sampled_.begin());
+}
+
 void TieringShard::track(Partition& partition) {
   const ReplicaKey key{partition.topic_id(), partition.id().partition};
   const storage::RemoteSegments* segments = context_->tier.metadata.segments(key);
-  if (segments == nullptr || partition.retired() || !is_tiered(partition, *segments)) return;
+  if (partition.retired()) return;
+  if (!may_request_prefix(partition) && (segments == nullptr || !is_tiered(partition, *segments))) return;
   track({partition.id().topic, key.topic_id, key.index});
 }
 
@@ -120,14 +178,18 @@ void TieringShard::run_within(uint64_t delay_ns) {
 
 void TieringShard::run() {
   if (context_->lifetime.ended() || here_.stopping) return;
-  walk_.step(here_, kTieringWalkStep, [this](Partition& partition) { track(partition); });
+  walk();
   for (size_t step = 0; step < kTieringStepsPerRun; ++step) {
     if (!to_update_.empty()) update(to_update_.pop());
     if (may_copy()) {
       const ReplicaKey key = to_copy_.pop();
       if (TieredPartition* partition = find(key); partition != nullptr && partition->start_copy()) to_copy_.push(key);
     }
-    if (TieredPartition* partition = may_delete() ? find(to_delete_.pop()) : nullptr) partition->start_deletion();
+    if (may_delete()) {
+      const ReplicaKey key = to_delete_.pop();
+      if (TieredPartition* partition = find(key); partition != nullptr && partition->start_upkeep())
+        to_delete_.push(key);
+    }
   }
   if (!walk_.finished() || !to_update_.empty() || may_copy() || may_delete()) run_within(0);
 }

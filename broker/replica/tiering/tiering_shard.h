@@ -12,6 +12,7 @@
 #include <memory>
 #include <optional>
 #include <set>
+#include <string>
 
 #include "broker/core/shard/metadata_listener.h"
 #include "broker/replica/partition/partition_walk.h"
@@ -62,6 +63,9 @@ class TieringShard final : private MetadataListener, private RemoteMetadataListe
   void on_remote_segments_changed(ReplicaKey key) override;
   void request_lease();
   void begin_round(uint64_t lease_ns);
+  void mark_deleted_topics();
+  void walk();
+  void sample(Partition& partition);
   void track(Partition& partition);
   TieredPartition& track(const storage::RemotePartition& id);
   [[nodiscard]] TieredPartition* find(ReplicaKey key) const;
@@ -80,6 +84,13 @@ class TieringShard final : private MetadataListener, private RemoteMetadataListe
   std::shared_ptr<const CatalogSnapshot> catalog_;
   std::map<ReplicaKey, std::unique_ptr<TieredPartition>> partitions_;
   PartitionWalk walk_;
+  std::multimap<int64_t, std::string> sampled_;  // These are the walk's most recent uploads, by their time.
+  bool walk_found_loading_ = false;
+  uint64_t created_ns_;
+  // After a loss of metadata, only the topics in `seen_deleted_` are known to have been deleted.
+  std::string keep_objects_path_;
+  std::set<Uuid> seen_deleted_;
+  std::set<Uuid> kept_topics_;
   Queue to_update_;
   Queue to_copy_;
   Queue to_delete_;

@@ -6,13 +6,26 @@
 #include <algorithm>
 #include <cerrno>
 #include <cstdint>
+#include <map>
 #include <random>
 #include <span>
 #include <string>
+#include <utility>
 #include <vector>
 
+#include "broker/core/metadata/replica_key.h"
+#include "broker/core/metadata/well_known.h"
+#include "broker/data/remote_metadata/metadata_batches.h"
+#include "broker/replica/remote/store_identity.h"
 #include "broker/server/service/command_line.h"
+#include "reactor/base/printable.h"
+#include "reactor/linux/posix_files.h"
+#include "storage/dir/log_dir_names.h"
+#include "storage/file/batch_reader.h"
+#include "storage/file/open_file.h"
 #include "storage/object/open_store.h"
+#include "storage/remote/remote_record.h"
+#include "storage/remote/transformed_segments.h"
 
 namespace pelton::broker {
 namespace {
@@ -52,6 +65,76 @@ std::string test_store_operations(storage::BlockingStore& store, const std::stri
   return gone.error().kind == storage::StoreError::Kind::kNotFound ? "" : gone.error().message;
 }
 
+using RecordedSegments = std::map<ReplicaKey, std::pair<storage::RemotePartition, storage::RemoteSegments>>;
+
+// A broker may be running, so this changes no file, and skips what it cannot read.
+void replay_metadata_partition(FileSystem& files, const std::string& directory, RecordedSegments& recorded) {
+  const MetadataVisitor apply = [&](int64_t /*offset*/, Bytes value) {
+    const auto record = storage::decode_remote_record(value);
+    if (!record || !*record) return;
+    auto& entry = recorded[{(*record)->partition.topic_id, (*record)->partition.index}];
+    entry.first = (*record)->partition;
+    entry.second.apply((*record)->segment);
+  };
+  std::vector<DirectoryEntry> entries = files.list(directory).value_or(std::vector<DirectoryEntry>());
+  std::ranges::sort(entries, {}, &DirectoryEntry::name);
+  for (const DirectoryEntry& entry : entries) {
+    if (!entry.name.ends_with(".log")) continue;
+    const auto file = storage::OpenFile::open(files, directory + "/" + entry.name, OpenMode::kRead);
+    if (!file) continue;
+    storage::BatchReader batches(files, file->fd(), 0, files.size(file->fd()).value_or(0));
+    while (batches.next() == storage::ReadStep::kBatch) visit_metadata_records(batches.batch(), apply);
+  }
+}
+
+RecordedSegments read_recorded_segments(const BrokerConfig& broker) {
+  PosixFiles files;
+  RecordedSegments recorded;
+  for (const std::string& path : broker.log_dirs) {
+    for (const DirectoryEntry& entry : files.list(path).value_or(std::vector<DirectoryEntry>())) {
+      const auto id = storage::parse_partition_directory(entry.name);
+      if (id && id->topic == kRemoteMetadataTopic) replay_metadata_partition(files, path + "/" + entry.name, recorded);
+    }
+  }
+  return recorded;
+}
+
+storage::StoreResult<bool> has_any_object(storage::BlockingStore& store, const std::vector<std::string>& keys) {
+  for (const std::string& key : keys) {
+    const auto read = store.get_range(key, {0, 1});
+    if (read || read.error().kind == storage::StoreError::Kind::kDamaged) return true;
+    if (read.error().kind != storage::StoreError::Kind::kNotFound) return std::unexpected(read.error());
+  }
+  return false;
+}
+
+// Each partition counts alone, because a directory that the brokers do not share has the segments of some.
+void check_recorded_segments(storage::BlockingStore& store, const BrokerConfig& broker, const std::string& subject,
+                             CheckReport& report) {
+  constexpr size_t kMaxPartitions = 200;
+  const std::string& prefix = broker.remote.key_prefix;
+  size_t checked = 0;
+  for (const auto& [key, entry] : read_recorded_segments(broker)) {
+    const std::vector<std::string> keys = sample_segment_keys(prefix, entry.first, entry.second);
+    if (keys.empty()) continue;
+    const auto found = has_any_object(store, keys);
+    if (!found) return report.error(kExitStart, subject, found.error().message);
+    if (!*found) {
+      const std::string problem = fmt::format("it has none of the known segments of {}-{}, such as {}",
+                                              entry.first.topic, key.index, printable(keys.front()));
+      if (has_any_object(store, {prefix + kAcceptStoreObject}).value_or(false)) return report.warn(subject, problem);
+      const char* stale = broker.cluster.has_other_brokers()
+                              ? ". A stopped broker also knows segments that have been deleted since"
+                              : "";
+      return report.error(kExitStart, subject, problem + stale + ". " + wrong_store_advice(prefix));
+    }
+    if (++checked == kMaxPartitions) break;
+  }
+  report.ok(subject, checked == 0
+                         ? "the log directories record no remote segment, so any store passes as the right one"
+                         : fmt::format("it has known segments of all {} partitions that were checked", checked));
+}
+
 // The broker first uses the directory for a remote read, which may be long after startup. It creates no parents.
 void check_cache_directory(const std::string& path, CheckReport& report) {
   constexpr int kMode = W_OK | X_OK;
@@ -66,7 +149,8 @@ void check_cache_directory(const std::string& path, CheckReport& report) {
 
 }  // namespace
 
-void check_store(const RemoteConfig& config, bool write, CheckReport& report) {
+void check_store(const BrokerConfig& broker, bool write, CheckReport& report) {
+  const RemoteConfig& config = broker.remote;
   if (!config.enabled) {
     if (write) report.error(kExitConfig, "object store", "--test-store needs remote.log.storage.system.enable=true");
     return;
@@ -85,6 +169,10 @@ void check_store(const RemoteConfig& config, bool write, CheckReport& report) {
   if (std::string problem = test_store_operations(store, key); !problem.empty())
     return report.error(kExitStart, subject, problem);
   report.ok(subject, "an object was written, read, listed and deleted");
+  check_recorded_segments(store, broker, subject, report);
+  if (const std::string found = storage::find_transformed_segment(store, config.key_prefix); !found.empty()) {
+    report.error(kExitStart, subject, found);
+  }
 }
 
 }  // namespace pelton::broker

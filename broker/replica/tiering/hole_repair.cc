@@ -1,0 +1,94 @@
+#include "broker/replica/tiering/hole_repair.h"
+
+#include <cerrno>
+
+#include "broker/replica/partition/partition.h"
+#include "reactor/base/log.h"
+#include "storage/file/lookup_files.h"
+#include "storage/format/checkpoint.h"
+#include "storage/segment/kept_files.h"
+
+namespace pelton::broker {
+namespace {
+
+constexpr int64_t kHoleAttemptMs = 1000;
+
+std::string acceptance_path(const std::string& directory, const storage::RemoteSegment& gap) {
+  return directory + "/" + storage::segment_file_name(gap.end_offset + 1, storage::kAcceptedGapSuffix);
+}
+
+}  // namespace
+
+bool HoleRepair::start(Partition& leader, storage::OffsetRange hole) {
+  TieringContext& context = target_.context;
+  if (running_ || context.now_ns() < next_attempt_ns_) return false;
+  storage::LeaderEpochs epochs;
+  epochs.load(leader.log().leader_epochs());
+  epochs.truncate_from_end(hole.end);
+  epochs.truncate_from_start(hole.begin);
+  const uint64_t bits = context.here.shard.io().random();
+  gap_.id = Uuid::from_random(bits, context.here.shard.io().random());
+  gap_.start_offset = hole.begin;
+  gap_.end_offset = hole.end - 1;
+  gap_.txn_index_empty = true;
+  gap_.epochs = epochs.entries();
+  directory_ = leader.log().directory();
+  leader_epoch_ = leader.leader_epoch();
+  running_ = true;
+  context.deletions.start_job();
+  import_.start(hole, [this](bool complete) { on_imported(complete); });
+  return true;
+}
+
+void HoleRepair::on_imported(bool complete) {
+  TieringContext& context = target_.context;
+  context.deletions.end_job();
+  target_.wake();
+  if (import_.imported() > 0) return end();
+  next_attempt_ns_ = context.now_ns() + ns_of_ms(kHoleAttemptMs);
+  if (!complete) return end();
+  context.here.storage.files->work().run(
+      directory_, nullptr,
+      [path = acceptance_path(directory_, gap_)](FileSystem& files) {
+        return files.exists(path) ? Status() : sys_error(ENOENT);
+      },
+      context.lifetime.guard([this](Status found) { conclude(found.has_value()); }));
+}
+
+void HoleRepair::conclude(bool accepted) {
+  Partition* leader = target_.replica();
+  const storage::RemoteSegments* segments = target_.segments();
+  if (leader == nullptr || segments == nullptr || leader->leader_epoch() != leader_epoch_ ||
+      leader->log().log_start_offset() > gap_.start_offset ||
+      segments->find(gap_.epochs, gap_.start_offset) != nullptr) {
+    return end();
+  }
+  const std::string offsets = fmt::format("{}-{} lacks offsets {} to {}", target_.id.topic, target_.id.index,
+                                          gap_.start_offset, gap_.end_offset);
+  const bool has_epochs = !gap_.epochs.empty() && gap_.epochs.front().start_offset == gap_.start_offset;
+  if (accepted && has_epochs) {
+    log_warn("{}. The loss is accepted, and consumers skip them", offsets);
+    return record_finished_segment(target_, gap_, [this](proto::ErrorCode error) {
+      if (error != proto::ErrorCode::kNone)
+        target_.report_error(RemoteActivity::kMetadata, "record a gap", unrecorded_cause(error));
+      end();
+    });
+  }
+  target_.set_error(
+      RemoteActivity::kMetadata,
+      has_epochs ? fmt::format("{}: they are neither local nor in the object store. Put the files or objects back, or "
+                               "create the empty file {} to let consumers skip only these offsets",
+                               offsets, acceptance_path(directory_, gap_))
+                 : fmt::format("{}: their leader epochs are lost. Let another replica lead, or create the empty file "
+                               "{}/{} and restart the broker, which takes them from the object store",
+                               offsets, directory_, storage::kAcceptLossMarker));
+  target_.context.tier.health.report_lost(RemoteActivity::kMetadata, target_.last_error);
+  end();
+}
+
+void HoleRepair::end() {
+  running_ = false;
+  target_.wake();
+}
+
+}  // namespace pelton::broker

@@ -1,0 +1,36 @@
+// HoleRepair closes a range of a leader's offsets that is neither local nor in __remote_log_metadata.
+//
+// It first imports what the store has. If the operator accepts the loss of the rest, it records that as a segment of
+// size 0, which has no objects and which readers skip. It must live until it is idle().
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+#include "broker/replica/tiering/manifest_import.h"
+
+namespace pelton::broker {
+
+class HoleRepair {
+ public:
+  explicit HoleRepair(TieringTarget& target) : target_(target), import_(target) {}
+
+  // Returns whether it has started an attempt. Attempts that import nothing are a second apart.
+  bool start(Partition& leader, storage::OffsetRange hole);
+  [[nodiscard]] bool idle() const { return !running_; }
+
+ private:
+  void on_imported(bool complete);
+  void conclude(bool accepted);
+  void end();
+
+  TieringTarget& target_;
+  ManifestImport import_;
+  storage::RemoteSegment gap_;
+  std::string directory_;
+  int32_t leader_epoch_ = -1;
+  uint64_t next_attempt_ns_ = 0;
+  bool running_ = false;
+};
+
+}  // namespace pelton::broker
