@@ -19,6 +19,7 @@ TOPIC = {
     "local.retention.bytes": 1,
     "file.delete.delay.ms": 0,
 }
+_OFFSET_OUT_OF_RANGE = 1
 _REPLICA_NOT_AVAILABLE = 9
 
 
@@ -105,6 +106,24 @@ class Topic:
 
     def expect_values(self, start, end, partition=0):
         expect_values(self.broker.port, self.id, start, end, partition)
+
+
+def read_offsets(port, topic_id, end):
+    """Returns the offsets of the records that a consumer of partition 0 reads from offset 0, and checks the values."""
+    position, found, deadline = 0, [], time.monotonic() + 60
+    with Connection(port) as connection:
+        while position < end:
+            fetched = connection.fetch(topic_id, 0, position)
+            error = fetched["ErrorCode"]
+            expect(error != _OFFSET_OUT_OF_RANGE, f"offset {position} is out of range")
+            expect(time.monotonic() < deadline, f"offset {position} is not delivered; the last error code is {error}")
+            time.sleep(0.05 if error else 0)
+            for batch in whole_batches(fetched["Records"] or b""):
+                if batch["records"]:
+                    expect(batch["records"][0][4] == value(batch["base"]), f"offset {batch['base']} differs")
+                    found.append(batch["base"])
+                position = max(position, batch["base"]) + 1
+    return found
 
 
 def expect_values(port, topic_id, start, end, partition=0):

@@ -181,7 +181,26 @@ void empty_leader_outlasts_the_store(Script& s) {
   s.run_for(70 * kSecond);
   s.await_leader(3);
   s.commit("d");
-  require_served(s, 3, "d");
+  s.bucket.down = false;
+  require_served(s, 3, "abcd");
+}
+
+// The sole replica's local log ends at "b", and the store has "abcd".
+void accepted_loss_keeps_remote_records(Script& s) {
+  s.controller.create_topic(s.route.topic, {{1}},
+                            {{"remote.storage.enable", "true"},
+                             {"retention.ms", "-1"},
+                             {"internal.segment.bytes", "150"},
+                             {"unclean.leader.election.enable", "true"}});
+  s.await_leader(1);
+  commit_singly(s, "abcde");
+  s.await("the uploads", [&] { return s.bucket.objects().size() == 2 * storage::kObjectKinds.size(); });
+  s.shut_down(1);
+  for (const int64_t base : {2, 4}) s.remove_segment(1, s.route, base);
+  s.start(1);
+  s.await_leader(1);
+  s.commit("f");
+  require_served(s, 1, "abcdf");
 }
 
 // Recovery rewrites the segment's transaction index, and no later write causes the sync that the upload waits for.
@@ -273,7 +292,7 @@ void unclean_leader_ends_inside_copy(Script& s) {
   s.controller.configure(ConfigOwner::kBroker, "1", {{"leader.replication.throttled.rate", "1"}});
   s.shut_down(3);
   commit_singly(s, "abc");
-  s.await("the upload", [&] { return s.replica(1, s.route)->log().remote_end() == 2; });
+  s.await("the upload", [&] { return s.bucket.objects().size() == storage::kObjectKinds.size(); });
   s.start(3);
   s.await("a roll", [&] { return std::ranges::count(s.segments(3, s.route), 1) > 0; });
   s.run_for(3 * kSecond);
@@ -317,6 +336,7 @@ constexpr DirectedCase kTieredCases[] = {
     {.name = "tiered_unclean_election", .run = tiered_unclean_election, .tiered = true},
     {.name = "empty_leader_continues_after_remote", .run = empty_leader_continues_after_remote, .tiered = true},
     {.name = "empty_leader_outlasts_the_store", .run = empty_leader_outlasts_the_store, .tiered = true},
+    {.name = "accepted_loss_keeps_remote_records", .run = accepted_loss_keeps_remote_records, .tiered = true},
     {.name = "idle_log_uploads_after_crash", .run = idle_log_uploads_after_crash, .tiered = true},
     {.name = "deposed_leader_raises_no_alert", .run = deposed_leader_raises_no_alert, .tiered = true},
     {.name = "disabled_with_shorter_follower", .run = disabled_with_shorter_follower, .tiered = true},

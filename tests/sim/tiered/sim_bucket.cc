@@ -60,7 +60,9 @@ SimBucket::Copy& SimBucket::copy_of(const storage::ObjectName& name) {
 
 void SimBucket::put(const std::string& key, std::vector<uint8_t> bytes) {
   world_.trace(("put " + key).c_str(), bytes.size());
-  if (planted_ == TierFault::kLostUploads && world_.chance(0.05)) return;
+  // A broker repairs a loss that comes before its confirmation of the copy.
+  if (planted_ == TierFault::kLostUploads && world_.chance(0.05))
+    world_.after(5 * kSecond, [this, key] { remove(key); });
   if (const auto name = storage::parse_object_key(kPrefix, key)) {
     Copy& copy = copy_of(*name);
     copy.objects.set(std::to_underlying(name->kind));

@@ -116,10 +116,10 @@ class SimStore final : public storage::ObjectStore {
     if (name) bucket_.on_step(*step, machine_, name->partition);
   }
 
-  // Only a follower's rebuild reads the leader epochs and the producer snapshot.
+  // Only a follower's rebuild reads the leader epochs and the producer snapshot. Confirmations read 1 byte.
   std::optional<Fault> index_step(const std::string& key, storage::ObjectRange range) {
     const auto name = storage::parse_object_key(SimBucket::kPrefix, key);
-    if (!name || range.length == 0 || bucket_.find(key) == nullptr) return std::nullopt;
+    if (!name || range.length <= 1 || bucket_.find(key) == nullptr) return std::nullopt;
     const SimBucket::Copies& copies = bucket_.copies(name->partition.topic_id, name->partition.index);
     const auto is = [&](storage::RemoteIndex index) {
       return copies.at({name->start_offset, name->segment_id}).manifest.range_of(index).position == range.position;

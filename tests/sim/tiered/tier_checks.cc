@@ -10,6 +10,7 @@
 #include "broker/replica/remote/remote_health.h"
 #include "broker/replica/remote/remote_metadata.h"
 #include "broker/replica/remote/remote_tier.h"
+#include "storage/remote/owner_record.h"
 
 namespace pelton::sim {
 namespace {
@@ -134,7 +135,7 @@ std::string TierChecks::unfinished_work() {
     }
   }
   for (const auto& [key, bytes] : bucket_.objects()) {
-    if (!keys.contains(key)) return key + " is an orphan";
+    if (!keys.contains(key) && !key.contains(storage::kOwnerFolder)) return key + " is an orphan";
   }
   return {};
 }

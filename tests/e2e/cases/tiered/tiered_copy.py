@@ -6,7 +6,7 @@ import shutil
 import socket
 import time
 
-from tests.e2e.case import await_equal, await_that, case, expect, expect_equal
+from tests.e2e.case import await_equal, await_log, await_that, case, expect, expect_equal
 from tests.support import metrics, status, tiered, transactional
 from tests.support.cluster import TOPIC, own_cluster
 from tests.support.connection import Connection
@@ -246,7 +246,7 @@ def late_writes_and_orphans(context):
 
 @case(long=True, brokers=_PELTON)
 def old_state(context):
-    """A log start that has fallen back follows recorded deletions, and lost metadata deletes nothing."""
+    """A log start that has fallen back follows recorded deletions, and lost metadata returns from the store."""
     broker = tiered.own_broker(context, _QUICK)
     topic = tiered.Topic(broker, "orders")
     topic.fill(3)
@@ -273,15 +273,11 @@ def old_state(context):
     forgotten = tiered.Topic(broker, "forgotten")
     forgotten.fill(2)
     roll_back("__remote_log_metadata-*")
-    _await_error(broker, "forgotten", "lacks records before offset 8")
-    expect("remote_data_missing" in _warnings(broker), "the status page has no error")
+    await_log(broker, "forgotten-0: __remote_log_metadata had lost 2 segments")
     end = forgotten.fill(1)
     _pass_rounds(context, broker)
     _await_stored(forgotten, [0, 4, 8])
-    expect_equal(forgotten.offset(EARLIEST), 0, "the log start before a hole")
-    _delete_records(forgotten, 8)
-    await_equal(lambda: _row(broker, "forgotten")["remote_error"], None, "the error without the hole")
-    forgotten.expect_values(8, end)
+    forgotten.expect_values(0, end)
 
 
 @case(long=True, brokers=_PELTON)

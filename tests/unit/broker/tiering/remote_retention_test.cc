@@ -59,6 +59,7 @@ TEST_F(RemoteRetention, AHoleExpiresOnlyWithALaterSegment) {
   add(0, 10);
   add(20, 30);
   ASSERT_TRUE(chain_.extend(segments_, history_, 0, 40));
+  EXPECT_EQ(chain_.first_hole_start(), 10);
   EXPECT_EQ(chain_.first_hole_end(), 20);
   EXPECT_EQ(chain_.expired_end(30, -1, 0, 99), 10);
   EXPECT_EQ(chain_.expired_end(99, 0, 0, 99), 30);
