@@ -78,7 +78,8 @@ void PrefixSupplier::download(bool imported) {
   Partition* partition = waiting_replica();
   if (partition == nullptr || (!imported && !overdue())) return end_job();
   const storage::RemoteSegment* last = last_remote_segment(target_.context.tier, *partition);
-  if (last == nullptr) return reply(std::nullopt);
+  // Only the store can prove that there are no remote records.
+  if (last == nullptr) return imported ? reply(std::nullopt) : end_job();
   auto done = [this](std::optional<storage::RemotePrefix> prefix, bool /*object_is_missing*/) {
     reply(std::move(prefix));
   };
