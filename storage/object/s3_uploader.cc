@@ -43,7 +43,7 @@ StoreResult<void> S3Uploader::run(StoreOperation& operation) {
   while (true) {
     const uint64_t part_bytes = std::min(part_bytes_.load(), operation.range.length);
     auto result = part_bytes == operation.range.length ? put_whole(operation) : put_in_parts(part_bytes, operation);
-    if (result) abort_leftovers(operation);
+    if (result) abort_leftovers();
     if (result || result.error().kind != StoreError::Kind::kRefused || part_bytes_ >= part_bytes) return result;
   }
 }
@@ -125,16 +125,20 @@ StoreResult<void> S3Uploader::send_parts(const Multipart& upload, uint64_t part_
 bool S3Uploader::abort(Multipart upload, StoreOperation& operation) {
   S3Call call = client_.call_for("DELETE", upload.key, upload.query);
   call.max_attempts = 1;
-  if (client_.run(call, operation) || call.status == 404) return true;
+  const auto result = client_.run(call, operation);
+  if (result || result.error().kind != StoreError::Kind::kUnavailable) return true;
   std::scoped_lock lock(mutex_);
   if (leftovers_.size() == kMaxLeftoverUploads) leftovers_.pop_front();
   leftovers_.push_back(std::move(upload));
   return false;
 }
 
-void S3Uploader::abort_leftovers(StoreOperation& operation) {
-  constexpr int kMaxPerUpload = 8;
-  for (int count = 0; count < kMaxPerUpload; ++count) {
+// The result of a successful upload waits for this, so its time is limited.
+void S3Uploader::abort_leftovers() {
+  StoreOperation operation;
+  operation.deadline =
+      StoreClock::now() + std::chrono::milliseconds(std::min<int64_t>(settings_.stall_timeout_ms / 2, 2'000));
+  while (operation.heartbeat()) {
     std::unique_lock lock(mutex_);
     if (leftovers_.empty()) return;
     Multipart upload = std::move(leftovers_.front());

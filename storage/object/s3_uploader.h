@@ -32,9 +32,9 @@ class S3Uploader {
   StoreResult<void> put_whole(StoreOperation& operation);
   StoreResult<void> put_in_parts(uint64_t part_bytes, StoreOperation& operation);
   StoreResult<void> send_parts(const Multipart& upload, uint64_t part_bytes, StoreOperation& operation);
-  // Returns false, and keeps the upload for a later attempt, if the request fails.
+  // Returns false, and keeps the upload for a later attempt, if the store is unavailable.
   bool abort(Multipart upload, StoreOperation& operation);
-  void abort_leftovers(StoreOperation& operation);
+  void abort_leftovers();
 
   const StoreSettings& settings_;
   S3Client& client_;

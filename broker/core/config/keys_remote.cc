@@ -166,9 +166,9 @@ constexpr BrokerKey kRemoteTable[] = {
     internal(acts("rsm.config.storage.s3.endpoint.url", any(kString), kNull, kLow, kReadOnly,
                   "URL of an S3-compatible service. The default is AWS_ENDPOINT_URL_S3, AWS_ENDPOINT_URL, and then "
                   "Amazon S3.")),
-    internal(acts("rsm.config.storage.s3.multipart.upload.part.size", at_least(kInt, 5'242'880), kNull, kLow, kReadOnly,
-                  "Larger objects are uploaded in parts of this size. By default, parts are used only after the store "
-                  "has refused the size of a request.")),
+    internal(acts("rsm.config.storage.s3.multipart.upload.part.size", at_least(kLong, 0), kNull, kLow, kReadOnly,
+                  "Larger objects are uploaded in parts of this size, or of 5 MiB if that is more. By default, parts "
+                  "are used only after the store has refused the size of a request.")),
     internal(acts("rsm.config.storage.s3.path.style.access.enabled", any(kBoolean), kNull, kLow, kReadOnly,
                   "Whether the bucket is in the URL's path instead of its host name. The default is true with a "
                   "custom endpoint.")),

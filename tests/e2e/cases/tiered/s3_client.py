@@ -218,7 +218,7 @@ def multipart_uploads_with_encryption(context):
     broker = setup.broker(_STATIC | {"pelton.remote.sse.algorithm": "aws:kms", "pelton.remote.sse.kms.key.id": "a/b"})
     _fill_large_segment(broker, "refused")
     setup.expect_faults_used()
-    expect_equal(list(mock.uploads), ["foreign"], "the remaining uploads")
+    await_equal(lambda: list(mock.uploads), ["foreign"], "the remaining uploads")
     expect_equal(mock.requests["put"], 3, "single PUTs: the refused one, the indexes and the manifest")
 
     broker.stop()
