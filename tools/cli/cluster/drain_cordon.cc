@@ -1,12 +1,14 @@
 #include "tools/cli/cluster/drain_cordon.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <chrono>
 #include <optional>
 #include <string>
 #include <thread>
+#include <vector>
 
 #include "tools/cli/base/terminal.h"
 #include "tools/cli/operations/cluster_reader.h"
@@ -43,26 +45,56 @@ Error cordon_broker(client::Admin& admin, int32_t id, const BrokerState& broker)
     return {ErrorCode::kUnsupportedVersion, "a cordon needs metadata.version 4.3-IV0; stop and unregister the broker"};
   }
   // Lifting the cordon would also reopen a directory that an operator has cordoned, so it then gets no marker.
-  const bool liftable = std::ranges::none_of(broker.log_dirs, &client::LogDirDescription::cordoned);
+  std::vector<std::string> former;
+  for (const client::LogDirDescription& directory : broker.log_dirs) {
+    if (directory.cordoned) former.push_back(directory.path);
+  }
+  const bool liftable = former.empty();
   client::ConfigChanges changes{{kCordonKey, "*"}, {kDrainMarkerKey, std::nullopt}};
   if (liftable) changes[kDrainMarkerKey] = "true";
   if (Error error = change_cordon(admin, id, changes)) return error;
   report(fmt::format("cordoned broker {}, so it receives no new partitions; 'pelton-cli {}' undoes that", id,
                      liftable ? fmt::format("broker drain {} --cancel", id)
-                              : fmt::format("config set --broker {} {}=PATHS", id, kCordonKey)));
+                              : fmt::format("config set --broker {} {}={}", id, kCordonKey, fmt::join(former, ","))));
   return {};
+}
+
+// Groups and transactions create their internal topics on first use, and wait while that fails.
+void warn_of_few_brokers(client::Admin& admin, int32_t id, int64_t remaining) {
+  const auto entries = admin.describe_configs(broker_settings(id));
+  if (!entries) return;
+  std::vector<std::string> names;
+  for (const client::ConfigEntry& entry : *entries) {
+    const bool is_factor = entry.name.ends_with(".replication.factor");
+    if (is_factor && parse_integer(entry.value.value_or("")) > remaining) names.push_back(entry.name);
+  }
+  if (names.empty()) return;
+  report(fmt::format("warning: too few brokers remain to create topics with {}; add a broker, or lift the cordon",
+                     fmt::join(names, ", ")));
+}
+
+Expected<bool> has_drain_marker(client::Admin& admin, int32_t id) {
+  const auto entries = admin.describe_configs(broker_settings(id));
+  // A user who may not read the settings could not lift the cordon either.
+  if (entries.error().code() == ErrorCode::kClusterAuthorizationFailed) return false;
+  if (!entries) return entries.error();
+  return std::ranges::count(*entries, kDrainMarkerKey, &client::ConfigEntry::name) > 0;
 }
 
 }  // namespace
 
 void cordon_drained(client::Admin& admin, const ClusterState& cluster, const BrokerIds& drained) {
-  const bool others_remain = std::ranges::any_of(
+  const int64_t remaining = std::ranges::count_if(
       cluster.brokers, [&](const auto& entry) { return !has_id(drained, entry.first) && !entry.second.cordoned(); });
   for (int32_t id : drained) {
     if (cluster.brokers.at(id).cordoned()) continue;
-    const Error error = others_remain ? cordon_broker(admin, id, cluster.brokers.at(id))
+    const Error error = remaining > 0 ? cordon_broker(admin, id, cluster.brokers.at(id))
                                       : Error(ErrorCode::kInvalidArgument, "no other broker can take them");
-    if (error) report(fmt::format("warning: broker {} can still receive new partitions: {}", id, error.message()));
+    if (error) {
+      report(fmt::format("warning: broker {} can still receive new partitions: {}", id, error.message()));
+    } else {
+      warn_of_few_brokers(admin, id, remaining);
+    }
   }
 }
 
@@ -70,11 +102,9 @@ Expected<BrokerIds> find_drain_cordons(client::Admin& admin, const ClusterState&
   BrokerIds ids;
   for (const auto& [id, broker] : cluster.brokers) {
     if (!broker.cordoned()) continue;
-    const auto entries = admin.describe_configs(broker_settings(id));
-    // A user who may not read the settings could not lift the cordon either.
-    if (entries.error().code() == ErrorCode::kClusterAuthorizationFailed) break;
-    if (!entries) return entries.error();
-    if (std::ranges::count(*entries, kDrainMarkerKey, &client::ConfigEntry::name) > 0) ids.push_back(id);
+    const auto marked = has_drain_marker(admin, id);
+    if (!marked) return marked.error();
+    if (*marked) ids.push_back(id);
   }
   return ids;
 }
@@ -84,6 +114,18 @@ Error lift_drain_cordons(client::Admin& admin, const BrokerIds& ids) {
     if (Error error = change_cordon(admin, id, {{kCordonKey, std::nullopt}, {kDrainMarkerKey, std::nullopt}}))
       return error;
     report(fmt::format("lifted the cordon of broker {}", id));
+  }
+  return {};
+}
+
+Error cancel_drain_cordons(client::Admin& admin, const ClusterState& cluster, const BrokerIds& drained) {
+  for (int32_t id : drained) {
+    if (!cluster.is_up(id)) {
+      report(fmt::format("warning: broker {} keeps any cordon while it is down; repeat the command when it is up", id));
+      continue;
+    }
+    const auto marked = has_drain_marker(admin, id);
+    if (Error error = marked && *marked ? lift_drain_cordons(admin, {id}) : marked.error()) return error;
   }
   return {};
 }

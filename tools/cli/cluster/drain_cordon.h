@@ -12,5 +12,7 @@ void cordon_drained(client::Admin& admin, const ClusterState& cluster, const Bro
 // Returns the running brokers that a drain has cordoned.
 client::Expected<BrokerIds> find_drain_cordons(client::Admin& admin, const ClusterState& cluster);
 client::Error lift_drain_cordons(client::Admin& admin, const BrokerIds& ids);
+// Lifts the cordons of those brokers that have the mark.
+client::Error cancel_drain_cordons(client::Admin& admin, const ClusterState& cluster, const BrokerIds& drained);
 
 }  // namespace pelton::cli

@@ -122,10 +122,11 @@ Expected<MovesAndCordons> plan_with_cordons(client::Admin& admin, ClusterState& 
   }
   if (!liftable.empty() && (goal.rebalance || !moves)) moves = plan_moves(cluster, request);
   if (!moves) return moves.error();
+  const bool balances_all = goal.rebalance && goal.only.size() == cluster.partitions.size();
   MovesAndCordons plan{.moves = std::move(*moves)};
   for (int32_t id : liftable) {
     auto is_target = [id](const Move& move) { return has_id(move.to, id); };
-    if (!goal.rebalance && std::ranges::none_of(plan.moves, is_target)) {
+    if (!balances_all && std::ranges::none_of(plan.moves, is_target)) {
       for (client::LogDirDescription& directory : cluster.brokers.at(id).log_dirs) directory.cordoned = true;
       continue;
     }
@@ -134,14 +135,6 @@ Expected<MovesAndCordons> plan_with_cordons(client::Admin& admin, ClusterState& 
                        goal.rebalance ? fmt::format("; add --exclude {} to keep it empty", id) : ""));
   }
   return plan;
-}
-
-Error cancel_cordons(client::Admin& admin, const ClusterState& cluster, const BrokerIds& drained) {
-  if (drained.empty()) return {};
-  auto found = find_drain_cordons(admin, cluster);
-  if (!found) return found.error();
-  std::erase_if(*found, [&](int32_t id) { return !has_id(drained, id); });
-  return lift_drain_cordons(admin, *found);
 }
 
 Error list_or_cancel(const Arguments& arguments, client::Admin& admin, ClusterState& cluster, const PlanGoal& goal) {
@@ -233,7 +226,7 @@ Error run_moves(Arguments& arguments, MoveRequest request) {
   const BrokerIds emptied = arguments.has("--topic") ? BrokerIds() : goal.drained;
   if (arguments.has("--list") || arguments.has("--cancel")) {
     if (Error error = list_or_cancel(arguments, *admin, *cluster, goal)) return error;
-    return cancel_cordons(*admin, *cluster, emptied);
+    return cancel_drain_cordons(*admin, *cluster, emptied);
   }
 
   if (Error error = check_move_request(*admin, *cluster, request)) return error;

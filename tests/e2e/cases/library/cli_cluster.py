@@ -188,7 +188,10 @@ def drain_cordons(context):
     expect_equal((_moves(tool, "cluster rebalance --exclude 2 --execute"), cordoned()), ([], [2]), "with --exclude")
     expect_equal((_apply(cluster, tool, "old", "broker drain 1"), cordoned()), ([[2], [2]], [1]), "the next drain")
     expect_equal((sorted(_apply(cluster, tool, "old", "cluster rebalance")), cordoned()), ([[1], [2]], []), "balanced")
-    _apply(cluster, tool, "old", "broker drain 2")
+    errors = tool.run("broker drain 2 --execute")[1]
+    expect("too few brokers remain" in errors and "offsets.topic.replication.factor" in errors, errors)
+    cluster.await_replicas("old", [1], 0)
+    cluster.await_replicas("old", [1], 1)
     tool.run("broker drain 2 --cancel")
     await_that(fits_two_replicas, "the cancelled drain has left its cordon")
 
