@@ -118,12 +118,30 @@ class ApplyPlanner {
       const auto found = std::ranges::lower_bound(*existing, name, {}, &client::TopicDescription::name);
       if (found == existing->end() || found->name != name) {
         add_new_topic(topic);
-      } else if (!create_only_) {
+      } else if (create_only_) {
+        warn_of_differences(topic, *found);
+      } else {
         add_partitions(topic, *found);
         compare_replication(topic, *found);
         add_settings("topic", {ConfigResourceType::kTopic, name}, ConfigSource::kTopic, topic);
       }
     }
+  }
+
+  // A client may have created the topic automatically, with the cluster's defaults.
+  void warn_of_differences(const DeclaredTopic& topic, const client::TopicDescription& existing) {
+    bool differs = topic.request.partitions > std::ssize(existing.partitions);
+    if (!differs && !topic.settings.empty()) {
+      auto stored = admin_.topic_configs(existing.name);
+      if (stored.error().retriable()) return check(topic.line, stored.error());
+      differs = stored && std::ranges::any_of(topic.request.configs, [&](const auto& entry) {
+                  return !is_same_value((*stored)[entry.first], entry.second);
+                });
+    }
+    if (!differs) return;
+    plan_.warnings.emplace(
+        topic.line, fmt::format("topic '{}' differs from the file; 'pelton-cli apply' without --create-only updates it",
+                                existing.name));
   }
 
   void add_new_topic(const DeclaredTopic& topic) {

@@ -154,7 +154,8 @@ def create_update_and_repeat(context):
     expect_equal(re.findall(r"stdin:(\d+):", errors), ["3", "5", "6", "11", "18"], f"the lines in {errors!r}")
     errors = tool.run(_APPLY, given=b"topics: [{name: orders, partitions: 2, replicationFactor: 3}]")[1]
     expect("keeps its 6 partitions" in errors and "reassign orders --replication-factor 3" in errors, errors)
-    tool.run(f"{_APPLY} --yes --create-only", given=_UPDATE.encode())
+    errors = tool.run(f"{_APPLY} --yes --create-only", given=_UPDATE.encode())[1]
+    expect("stdin:3: warning: topic 'orders' differs" in errors, errors)
     wanted |= {
         "007": 1,
         "007/retention.ms": "86400000",
