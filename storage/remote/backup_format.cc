@@ -136,9 +136,6 @@ Result<Backup, std::string> decode_backup(Bytes bytes) {
   bool valid = true;
   while (valid && in.ok() && in.left() > 0) valid = read_backup_entry(in, backup);
   if (!valid || !in.ok()) return std::unexpected("it has an invalid entry");
-  for (BackupPartition& partition : backup.partitions) {
-    if (!partition.latest_epoch) partition.segments.clear();
-  }
   return backup;
 }
 

@@ -49,7 +49,7 @@ struct BackupPartition {
   int64_t start_offset = 0;
   int64_t end_offset = 0;
   std::vector<BackupSegment> segments{};
-  std::optional<LeaderEpochEntry> latest_epoch{};  // Without it, the segments are unknown.
+  std::optional<LeaderEpochEntry> latest_epoch{};  // Without it, the list only shows how far segments reach.
 };
 
 // A committed offset of a group.
@@ -69,7 +69,7 @@ class BackupEncoder {
 
   void add_metadata_record(Bytes value);
   void add(const BackupPartition& partition);
-  // These two belong to the last partition that was added. A list that is not ended counts as unknown.
+  // These two belong to the last partition that was added. A list that is not ended is incomplete.
   void add(const BackupSegment& segment);
   void end_segments(LeaderEpochEntry latest_epoch);
   void add(const BackupOffset& offset);

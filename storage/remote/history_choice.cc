@@ -29,6 +29,7 @@ HistoryChoice::HistoryChoice(const BackupHeader& header, const BackupPartition& 
       before_(before),
       leader_epoch_(leader_epoch),
       listed_end_(before.segments.empty() ? before.start_offset : before.segments.back().end_offset) {
+  if (!before.latest_epoch) return;
   for (const BackupSegment& segment : before.segments) listed_.emplace(segment.tag, segment.end_offset);
 }
 
@@ -112,7 +113,7 @@ void HistoryChoice::link(const Chain& chain, EpochHistory history, ChosenHistory
     last = segment;
   }
   note_missing(end, listed_end_, chosen);
-  if (last != nullptr && !before_.latest_epoch && end > before_.end_offset &&
+  if (last != nullptr && !before_.latest_epoch && end > std::max(before_.end_offset, listed_end_) &&
       last->event_timestamp_ms < header_.time_ms) {
     chosen.damage.push_back(
         fmt::format("the log ended at offset {} in the backup, but older segments reach offset {}. "

@@ -43,6 +43,9 @@ class _Handler(http.server.BaseHTTPRequestHandler):
         if query := urllib.parse.parse_qs(self.path.partition("?")[2]):
             self._respond(200, self._listing(query.get("prefix", [""])[0]))
             return
+        if not self._file().exists():
+            self._respond(404, "<Error><Code>NoSuchKey</Code></Error>")
+            return
         with self._file().open("rb") as file:
             size, wanted = os.fstat(file.fileno()).st_size, self.headers["Range"]
             first, last = map(int, wanted.removeprefix("bytes=").split("-")) if wanted else (0, size)
@@ -51,7 +54,8 @@ class _Handler(http.server.BaseHTTPRequestHandler):
             self._respond(206 if wanted else 200, headers=headers)
             with self.server.sent.get_lock():
                 self.server.sent.value += length
-            self.connection.sendfile(file, first, length)
+            if length:
+                self.connection.sendfile(file, first, length)
 
     def do_PUT(self) -> None:
         path, left = self._file(), int(self.headers["Content-Length"])

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <memory>
+#include <mutex>
 #include <optional>
 #include <set>
 #include <utility>
@@ -64,7 +65,12 @@ void measure_restore_loss(const BrokerShard& here, const storage::Log& log, Size
   // A cluster cannot be restored, and the backup of another owner describes that node.
   const StoreAccess::State state = remote.access.state;
   if (state == StoreAccess::State::kShared || state == StoreAccess::State::kReadOnly) return;
-  const int64_t restored_end = here.config.remote.backup_enabled ? uploaded_end : log.log_start_offset();
+  const std::scoped_lock lock(remote.access.backup_mutex);
+  const CatalogSnapshot* backup = remote.access.backed_up.get();
+  if (backup == nullptr && here.config.remote.backup_enabled) return;
+  const TopicInfo* saved = backup != nullptr ? backup->find(slot.topic->id) : nullptr;
+  const bool is_saved = saved != nullptr && saved->partition(slot.index) != nullptr;
+  const int64_t restored_end = is_saved ? uploaded_end : log.log_start_offset();
   slot.restore_loss_offsets = std::max<int64_t>(log.next_offset() - restored_end, 0);
 }
 

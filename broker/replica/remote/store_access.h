@@ -6,10 +6,14 @@
 #include <atomic>
 #include <cstdint>
 #include <functional>
+#include <memory>
+#include <mutex>
 
 #include "storage/remote/owner_record.h"
 
 namespace pelton::broker {
+
+class CatalogSnapshot;
 
 struct StoreAccess {
   enum class State : uint8_t {
@@ -38,8 +42,10 @@ struct StoreAccess {
   std::atomic<State> state{State::kShared};
   storage::OwnerRecord claim;  // It is set once, before the state becomes kOwner.
   // The shard that sets the flag has the function run on kCatalogShard. The function is empty without a backup.
-  std::atomic<bool> removed_since_backup{false};
+  std::atomic<bool> backup_outdated{false};
   std::function<void()> on_removal;
+  std::mutex backup_mutex;
+  std::shared_ptr<const CatalogSnapshot> backed_up;  // It is null until this process has stored a backup.
 };
 
 }  // namespace pelton::broker

@@ -1,6 +1,7 @@
 #include "broker/server/backup/catalog_backup.h"
 
 #include <algorithm>
+#include <mutex>
 #include <optional>
 #include <utility>
 
@@ -18,6 +19,8 @@
 #include "broker/server/backup/guarded_store.h"
 #include "reactor/base/duration.h"
 #include "reactor/base/printable.h"
+#include "storage/dir/log_dirs.h"
+#include "storage/format/tier_marker.h"
 #include "storage/object/object_store.h"
 #include "storage/remote/backup_format.h"
 
@@ -32,8 +35,8 @@ constexpr int64_t kLastBackupPostponementMs = 100;
 // After that, a partition that is not loaded gets no list of segments.
 constexpr int kMaxPostponementsForSegments = 10;
 constexpr int64_t kBackupRetryMs = 10'000;
-// Until a backup has the new log start, a restore cannot tell a deleted segment from a lost one.
-constexpr int64_t kBackupAfterRemovalMs = 2'000;
+// Until the next backup, a restore omits a new tiered partition and takes a deleted segment for a lost one.
+constexpr int64_t kOutdatedBackupMs = 2'000;
 
 }  // namespace
 
@@ -80,14 +83,16 @@ struct CatalogBackup::Round {
   size_t coordinators = 0;  // It counts those whose offsets are complete.
 };
 
-CatalogBackup::CatalogBackup(BrokerShard& home, const CatalogWriter& writer, RemoteTier& remote, bool after_loss)
+CatalogBackup::CatalogBackup(BrokerShard& home, const CatalogWriter& writer, RemoteTier& remote)
     : home_(home),
       writer_(writer),
       remote_(remote),
       started_ms_(home.shard.io().wall_ms()),
-      keeps_previous_(after_loss) {
+      keeps_previous_(
+          home.shard.io().files().exists(home.log_dirs.metadata().path() + "/" + storage::kKeepRemoteObjects)) {
+  home.metadata_listeners.push_back(this);
   remote.access.on_removal = [this] {
-    if (timer_.active()) schedule(kBackupAfterRemovalMs);
+    if (timer_.active()) schedule(kOutdatedBackupMs);
   };
   schedule(0);
 }
@@ -103,6 +108,16 @@ void CatalogBackup::schedule(int64_t max_delay_ms) {
 
 void CatalogBackup::postpone() { schedule(finishing_ ? kLastBackupPostponementMs : kBackupPostponementMs); }
 
+void CatalogBackup::on_catalog_applied(BrokerShard& here) {
+  const auto before = std::exchange(applied_, here.catalog);
+  if (before == applied_) return;
+  const TopicChanges changes = applied_->changes_since(before.get());
+  if (std::ranges::none_of(changes.changed, [](const TopicInfo* topic) { return topic->log_config.remote_topic; }))
+    return;
+  remote_.access.backup_outdated = true;
+  if (timer_.active()) schedule(kOutdatedBackupMs);
+}
+
 void CatalogBackup::finish() {
   finishing_ = true;
   if (!round_) schedule(0);
@@ -116,7 +131,7 @@ void CatalogBackup::begin() {
     return;
   }
   if (unused || remote_.access.hold_reason() != nullptr) return postpone();
-  remote_.access.removed_since_backup = false;
+  remote_.access.backup_outdated = false;
   round_ = std::make_unique<Round>(writer_, storage::BackupHeader{home_.log_dirs.cluster_id(), home_.config.node_id,
                                                                   home_.shard.loop().wall_ms(), started_ms_});
   round_->is_last = finishing_;
@@ -168,14 +183,13 @@ bool CatalogBackup::add_segment(BrokerShard& here, Partition& partition) {
   const storage::Log& log = partition.log();
   const storage::EpochHistory history = log.leader_epochs();
   int64_t& offset = round_->at.offset;
+  using storage::BackupSegment;
+  const storage::RemoteSegments* segments = nullptr;
   if (partition.config().remote_storage) {
-    const auto* segments = here.services->remote->metadata.segments({partition.topic_id(), partition.id().partition});
-    if (segments == nullptr || log.unopened()) {
-      round_->lacks_segments = true;
-      return false;
-    }
+    segments = here.services->remote->metadata.segments({partition.topic_id(), partition.id().partition});
+    if (segments == nullptr || log.unopened()) round_->lacks_segments = true;
+    if (segments == nullptr) return false;
     if (const storage::RemoteSegment* segment = segments->find(history, offset)) {
-      using storage::BackupSegment;
       offset = std::max(segment->shared_end(history), offset + 1);
       const uint32_t tag = segment->size_bytes == 0 ? BackupSegment::kGap : BackupSegment::tag_of(segment->id);
       round_->encoder.add(BackupSegment{tag, offset});
@@ -184,6 +198,10 @@ bool CatalogBackup::add_segment(BrokerShard& here, Partition& partition) {
   }
   if (!log.offline() && !history.empty() && offset >= log.local_log_start_offset()) {
     round_->encoder.end_segments(history.back());
+  } else if (segments != nullptr && !segments->finished().empty()) {
+    const storage::RemoteSegment& last = **segments->finished().rbegin();
+    if (last.end_offset >= offset)
+      round_->encoder.add(BackupSegment{BackupSegment::tag_of(last.id), last.end_offset + 1});
   }
   return false;
 }
@@ -222,6 +240,7 @@ void CatalogBackup::on_collected() {
   }
   postponements_ = 0;
   collected_ = round->encoder.finish();
+  collected_catalog_ = round->catalog;
   collected_last_ = round->is_last;
   if (!uploading_) upload();
 }
@@ -234,25 +253,36 @@ void CatalogBackup::keep_previous() {
     collected_.clear();
     on_upload_ended(kept.error().message);
   };
-  auto on_read = [this, key, on_kept](storage::StoreResult<std::vector<uint8_t>> previous) {
+  const std::string copy = key + std::string(storage::kBackupBeforeLossSuffix);
+  auto on_read = [this, copy, on_kept](storage::StoreResult<std::vector<uint8_t>> previous) {
     if (!previous && previous.error().kind == storage::StoreError::Kind::kNotFound) return on_kept({});
     if (!previous) return on_kept(std::unexpected(previous.error()));
-    const std::string copy = key + std::string(storage::kBackupBeforeLossSuffix);
     log_warn("Keeping the backup from before the loss of metadata as the object {}", printable(copy));
     remote_.store.put(copy, std::move(*previous), on_kept);
   };
-  remote_.store.get(key, storage::kMaxBackupBytes, on_read);
+  remote_.store.get_range(copy, {0, 1},
+                          [this, key, on_kept, on_read](const storage::StoreResult<std::vector<uint8_t>>& found) {
+                            if (found) return on_kept({});
+                            if (found.error().kind != storage::StoreError::Kind::kNotFound)
+                              return on_kept(std::unexpected(found.error()));
+                            remote_.store.get(key, storage::kMaxBackupBytes, on_read);
+                          });
 }
 
 void CatalogBackup::upload() {
   uploading_ = true;
   if (keeps_previous_) return keep_previous();
   const std::string key = node_object_key(home_, storage::kBackupFolder);
-  auto on_stored = [this, key, is_last = collected_last_](const storage::StoreResult<void>& stored) {
+  auto on_stored = [this, key, is_last = collected_last_,
+                    catalog = collected_catalog_](const storage::StoreResult<void>& stored) {
     if (!stored) return on_upload_ended(stored.error().message);
     if (!std::exchange(uploaded_, true) || is_last) log_info("Backed up the catalog to the object {}", printable(key));
     remote_.health.report_success(RemoteActivity::kBackup);
     finished_ = is_last;
+    {
+      const std::scoped_lock lock(remote_.access.backup_mutex);
+      remote_.access.backed_up = catalog;
+    }
     on_upload_ended("");
   };
   remote_.store.put(key, std::exchange(collected_, {}), on_stored);
@@ -262,7 +292,7 @@ void CatalogBackup::on_upload_ended(const std::string& error) {
   uploading_ = false;
   if (!error.empty()) fail(error);
   if (!collected_.empty()) return upload();
-  if (!finishing_) schedule(remote_.access.removed_since_backup ? kBackupAfterRemovalMs : INT32_MAX);
+  if (!finishing_) schedule(remote_.access.backup_outdated ? kOutdatedBackupMs : INT32_MAX);
 }
 
 void CatalogBackup::fail(const std::string& reason) {

@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "broker/core/shard/broker_shard.h"
+#include "broker/core/shard/metadata_listener.h"
 
 namespace pelton::broker {
 
@@ -20,10 +21,10 @@ class CatalogWriter;
 class Partition;
 struct RemoteTier;
 
-class CatalogBackup {
+class CatalogBackup final : private MetadataListener {
  public:
   // If the catalog has lost records, the previous backup is kept under another name.
-  CatalogBackup(BrokerShard& home, const CatalogWriter& writer, RemoteTier& remote, bool after_loss);
+  CatalogBackup(BrokerShard& home, const CatalogWriter& writer, RemoteTier& remote);
   ~CatalogBackup();
 
   // Starts the last backup. The shards must not begin to stop while collecting() is true.
@@ -36,6 +37,7 @@ class CatalogBackup {
  private:
   struct Round;
 
+  void on_catalog_applied(BrokerShard& here) override;
   void begin();
   bool step(BrokerShard& here);
   // Each of these adds a piece to the round, and returns whether more is left.
@@ -56,6 +58,8 @@ class CatalogBackup {
   RemoteTier& remote_;
   std::unique_ptr<Round> round_;
   std::vector<uint8_t> collected_;  // This backup waits for the upload of the previous one.
+  std::shared_ptr<const CatalogSnapshot> collected_catalog_;
+  std::shared_ptr<const CatalogSnapshot> applied_;
   int64_t started_ms_;
   bool keeps_previous_;
   bool uploading_ = false;

@@ -7,15 +7,17 @@
 #include <utility>
 #include <vector>
 
+#include "broker/api/services/services.h"
 #include "broker/core/metadata/well_known.h"
 #include "broker/core/shard/broker_shard.h"
 #include "broker/replica/remote/store_access.h"
+#include "broker/replica/remote/store_identity.h"
 #include "reactor/base/duration.h"
 
 namespace pelton::broker {
 namespace {
 
-// Writes share a check for this long, which saves round trips. Each removal has its own check.
+// Uploads share a check for this long, which saves round trips. Each removal or backup has its own check.
 constexpr int64_t kOwnerCheckReuseMs = 500;
 
 class GuardedStore final : public storage::ObjectStore {
@@ -24,12 +26,14 @@ class GuardedStore final : public storage::ObjectStore {
       : here_(here), access_(access), store_(std::move(store)) {}
 
   void put(std::string key, std::vector<uint8_t> bytes, Callback<void> done) override {
-    if (recently_checked() || key == node_object_key(here_, storage::kOwnerFolder)) {
+    const bool is_backup = key.starts_with(node_object_key(here_, storage::kBackupFolder));
+    if ((recently_checked() && !is_backup) || key == node_object_key(here_, storage::kOwnerFolder)) {
       return store_->put(std::move(key), std::move(bytes), std::move(done));
     }
-    check(std::move(done), [this, key, content = std::move(bytes)](Callback<void> then) mutable {
+    auto change = [this, key, content = std::move(bytes)](Callback<void> then) mutable {
       store_->put(key, std::move(content), std::move(then));
-    });
+    };
+    check(std::move(done), std::move(change), is_backup);
   }
   void put_file(std::string key, FileRange source, Callback<void> done) override {
     if (recently_checked()) return store_->put_file(std::move(key), source, std::move(done));
@@ -39,7 +43,7 @@ class GuardedStore final : public storage::ObjectStore {
   void remove(std::string key, Callback<void> done) override {
     check(std::move(done), [this, key](Callback<void> then) {
       store_->remove(key, std::move(then));
-      if (!access_.on_removal || access_.removed_since_backup.exchange(true)) return;
+      if (!access_.on_removal || access_.backup_outdated.exchange(true)) return;
       here_.calls.post(kCatalogShard, [this](BrokerShard&) { access_.on_removal(); });
     });
   }
@@ -64,12 +68,17 @@ class GuardedStore final : public storage::ObjectStore {
   [[nodiscard]] bool owns() const { return access_.state == StoreAccess::State::kOwner; }
   [[nodiscard]] bool recently_checked() const { return owns() && here_.shard.loop().now_ns() < checked_until_ns_; }
 
-  void check(Callback<void> done, std::move_only_function<void(Callback<void>)> change) {
-    auto on_read = [this, began_ns = here_.shard.loop().now_ns(), then = std::move(done),
-                    start = std::move(change)](const Content& content) mutable {
+  // Uploads and deletions have verified the store's identity. For a backup, the owner record is enough evidence.
+  void check(Callback<void> done, std::move_only_function<void(Callback<void>)> change, bool is_backup = false) {
+    auto decide = [then = std::move(done), start = std::move(change)](storage::StoreResult<void> allowed) mutable {
+      allowed ? start(std::move(then)) : then(std::move(allowed));
+    };
+    auto on_read = [this, is_backup, began_ns = here_.shard.loop().now_ns(),
+                    next = std::move(decide)](const Content& content) mutable {
       storage::StoreResult<void> allowed = judge(content);
       checked_until_ns_ = allowed ? began_ns + ns_of_ms(kOwnerCheckReuseMs) : 0;
-      allowed ? start(std::move(then)) : then(std::move(allowed));
+      if (allowed && !content && is_backup) return check_store_identity(*here_.services->remote, {}, std::move(next));
+      next(std::move(allowed));
     };
     store_->get(node_object_key(here_, storage::kOwnerFolder), storage::kMaxOwnerBytes, std::move(on_read));
   }

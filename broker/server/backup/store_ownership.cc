@@ -8,8 +8,10 @@
 #include <vector>
 
 #include "broker/api/services/services.h"
+#include "broker/replica/remote/remote_budgets.h"
 #include "broker/replica/remote/remote_health.h"
 #include "broker/replica/remote/remote_tier.h"
+#include "broker/replica/remote/store_identity.h"
 #include "broker/replica/tiering/tiering_shard.h"
 #include "broker/server/backup/guarded_store.h"
 #include "reactor/base/duration.h"
@@ -24,7 +26,8 @@ constexpr int64_t kOwnerWatchPollMs = 2'000;
 constexpr int64_t kReadOnlyReminderMs = 120'000;
 // A backup that stays unreadable in a working store must not hold the uploads.
 constexpr int kMaxFailedBackupReads = 5;
-constexpr int kMaxBackupListings = 30;
+// A former owner's last write may replace a new claim, so the first renewals follow sooner.
+constexpr int kQuickRenewals = 2;
 // A random part keeps the terms of two nodes apart that claim the store at the same moment.
 constexpr int64_t kTermsPerMs = 100'000;
 
@@ -34,7 +37,7 @@ StoreOwnership::StoreOwnership(BrokerShard& home, RemoteTier& remote)
     : home_(home), remote_(remote), started_ms_(home.shard.io().wall_ms()) {
   if (!home.config.cluster.enabled) {
     remote.access.state = State::kChecking;
-    listings_left_ = kMaxBackupListings;
+    if (node_object_key(home, storage::kOwnerFolder).empty()) home.start_timer(listing_, 0);
   }
   FileSystem& files = home.shard.io().files();
   for (const storage::LogDir* directory : home.log_dirs.online()) {
@@ -47,7 +50,10 @@ StoreOwnership::StoreOwnership(BrokerShard& home, RemoteTier& remote)
   poll_after(0);
 }
 
-StoreOwnership::~StoreOwnership() { home_.shard.loop().timers().cancel(timer_); }
+StoreOwnership::~StoreOwnership() {
+  home_.shard.loop().timers().cancel(timer_);
+  home_.shard.loop().timers().cancel(listing_);
+}
 
 int64_t StoreOwnership::interval_ms() const { return storage::owner_interval_ms(home_.config.remote.task_interval_ms); }
 
@@ -57,7 +63,7 @@ void StoreOwnership::poll_after(int64_t delay_ms) {
 }
 
 void StoreOwnership::on_catalog_applied(BrokerShard& here) {
-  if (awaits_topic_ && !in_flight_ && !node_object_key(here, storage::kOwnerFolder).empty()) poll_after(0);
+  if (awaits_topic_ && !node_object_key(here, storage::kOwnerFolder).empty()) poll_after(0);
 }
 
 void StoreOwnership::poll() {
@@ -68,27 +74,25 @@ void StoreOwnership::poll() {
     return poll_after(kReadOnlyReminderMs);
   }
   awaits_topic_ = node_object_key(home_, storage::kOwnerFolder).empty();
-  if (!awaits_topic_) return read_record();
-  if (listings_left_ > 0) mention_backups();
+  if (!awaits_topic_) read_record();
 }
 
 // A node that has never had a tiered topic may have been started on an empty disk by mistake.
 void StoreOwnership::mention_backups() {
-  in_flight_ = true;
-  --listings_left_;
+  if (listings_left_-- == 0) return;
   const std::string folder = remote_.key_prefix + std::string(storage::kBackupFolder);
   remote_.store.list(folder, "", [this, folder](const storage::StoreResult<storage::ObjectPage>& page) {
-    poll_after(page ? 0 : std::max(interval_ms(), kOwnerWatchPollMs));
-    if (!page) return on_catalog_applied(home_);
-    listings_left_ = 0;
+    if (!page) return home_.start_timer(listing_, ns_of_ms(std::max(interval_ms(), kOwnerWatchPollMs)));
     std::vector<std::pair<int64_t, Uuid>> found;
     for (const storage::ObjectInfo& object : page->objects) {
       const auto id = object.key.starts_with(folder) ? Uuid::parse(object.key.substr(folder.size())) : std::nullopt;
-      if (id) found.emplace_back(object.modified_ms, *id);
+      if (id && object.key != node_object_key(home_, storage::kBackupFolder))
+        found.emplace_back(object.modified_ms, *id);
     }
     if (found.empty()) return;
     log_warn(
-        "This node has no tiered topics, but its object store has the backup {}{}. If the node has lost its disk, "
+        "This node began without tiered topics, but its object store has the backup {}{}. If the node has lost its "
+        "disk, "
         "stop it, move the contents of its log directories away and run 'pelton-cli log restore'",
         std::ranges::max(found).second.to_string(),
         found.size() > 1 ? fmt::format(" and {} more", found.size() - 1) : "");
@@ -106,6 +110,7 @@ void StoreOwnership::read_record() {
     } else if (content.error().kind != storage::StoreError::Kind::kNotFound) {
       return on_read_failed(content.error());
     }
+    record_missing_ = !record;
     const State state = remote_.access.state;
     state == State::kOwner || (state == State::kShared && record) ? on_record(record) : read_backup_header(record);
   };
@@ -191,30 +196,34 @@ void StoreOwnership::yield(std::string_view reason) {
 void StoreOwnership::renew(storage::OwnerRecord record) {
   record.time_ms = home_.shard.loop().wall_ms();
   record.interval_ms = releasing_ ? 0 : interval_ms();
-  write(record);
+  auto write = [this, text = record.text()](const storage::StoreResult<void>& identified) {
+    if (!identified) return on_written(identified);
+    remote_.store.put(node_object_key(home_, storage::kOwnerFolder), {text.begin(), text.end()},
+                      [this](const storage::StoreResult<void>& written) { on_written(written); });
+  };
+  if (!record_missing_) return write({});
+  // The store may be an empty mount point, or have another prefix.
+  if (!remote_.budgets.known_objects.is_usable()) return poll_after(std::min(interval_ms(), kOwnerWatchPollMs));
+  check_store_identity(remote_, {}, std::move(write));
 }
 
-void StoreOwnership::write(const storage::OwnerRecord& record) {
-  auto on_written = [this](const storage::StoreResult<void>& written) {
-    poll_after(written ? interval_ms() : std::min(interval_ms(), kOwnerWatchPollMs));
-    if (written) return remote_.health.report_success(RemoteActivity::kOwnership);
-    remote_.health.report_error(RemoteActivity::kOwnership,
-                                "Cannot write the owner record of the object store: " + written.error().message);
-  };
-  const std::string text = record.text();
-  remote_.store.put(node_object_key(home_, storage::kOwnerFolder), {text.begin(), text.end()}, on_written);
+void StoreOwnership::on_written(const storage::StoreResult<void>& written) {
+  const bool soon = !written || writes_ < kQuickRenewals;
+  poll_after(soon ? std::min(interval_ms(), kOwnerWatchPollMs) : interval_ms());
+  if (written && soon) ++writes_;
+  if (written) return remote_.health.report_success(RemoteActivity::kOwnership);
+  remote_.health.report_error(RemoteActivity::kOwnership, "Cannot write the owner record: " + written.error().message);
 }
 
 void StoreOwnership::on_read_failed(const storage::StoreError& error) {
   if (remote_.access.state == State::kShared) return poll_after(std::max(interval_ms(), kOwnerWatchPollMs));
-  remote_.health.report_error(RemoteActivity::kOwnership,
-                              "Cannot read the owner record of the object store: " + error.message);
+  remote_.health.report_error(
+      RemoteActivity::kOwnership,
+      "Cannot read the owner record, which in S3 needs s3:GetObject and s3:ListBucket: " + error.message);
   if (remote_.access.state != State::kOwner) {
     set_state(State::kUnreachable);
     // An outage keeps a running owner from writing, so it does not count as silence.
     if (watched_) watch_until_ns_ = home_.shard.loop().now_ns() + ns_of_ms(watched_->watch_ms(interval_ms()));
-    // Without the right to list, S3 refuses to read a missing object.
-    if (!watched_ && error.kind == storage::StoreError::Kind::kRefused) return write(storage::kUnknownOwner);
   }
   poll_after(std::min(interval_ms(), kOwnerWatchPollMs));
 }

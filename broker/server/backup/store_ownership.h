@@ -3,7 +3,7 @@
 // A member of a cluster owns nothing. It only renews the record of the single node from which its cluster has grown,
 // so that a restore or a copy of that node finds the store in use. See docs/design/restore.md.
 //
-// It belongs to kCatalogShard and has one request in flight at most. Create it before the event loops start, because
+// It belongs to kCatalogShard. Create it before the event loops start, because
 // it reads files, and destroy it after they have ended.
 #pragma once
 
@@ -41,7 +41,7 @@ class StoreOwnership final : private MetadataListener {
   void claim(const storage::OwnerRecord& previous);
   void yield(std::string_view reason);
   void renew(storage::OwnerRecord record);
-  void write(const storage::OwnerRecord& record);
+  void on_written(const storage::StoreResult<void>& written);
   void on_read_failed(const storage::StoreError& error);
   void set_state(State state);
   void poll_after(int64_t delay_ms);
@@ -53,12 +53,15 @@ class StoreOwnership final : private MetadataListener {
   storage::OwnerRecord permit_;  // It is the content of kStoreClaimFile.
   std::optional<storage::OwnerRecord> watched_;
   uint64_t watch_until_ns_ = 0;
-  int listings_left_ = 0;
+  int listings_left_ = 30;
   int failed_backup_reads_ = 0;
+  int writes_ = 0;  // It counts up to the end of the quick renewals.
+  bool record_missing_ = false;
   bool awaits_topic_ = false;
   bool in_flight_ = false;
   bool releasing_ = false;
   Timer timer_ = Timer::bind<&StoreOwnership::poll>(this);
+  Timer listing_ = Timer::bind<&StoreOwnership::mention_backups>(this);
 };
 
 }  // namespace pelton::broker

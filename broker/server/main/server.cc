@@ -10,7 +10,6 @@
 #include "broker/core/common/descriptors.h"
 #include "broker/core/common/helper_context.h"
 #include "broker/core/config/resources.h"
-#include "broker/core/metadata/metadata_files.h"
 #include "broker/core/shard/disk_threads.h"
 #include "broker/monitoring/status/http_listener.h"
 #include "broker/network/listener/listening.h"
@@ -31,7 +30,6 @@
 #include "broker/server/startup/log_startup.h"
 #include "broker/server/startup/override_warnings.h"
 #include "reactor/base/log.h"
-#include "storage/dir/log_dir_names.h"
 #include "storage/dir/log_starts.h"
 #include "storage/log/log_deletion.h"
 #include "storage/log/sync_queue.h"
@@ -80,9 +78,6 @@ Result<void, std::string> Server::start_up(const Options& options) {
                                                            broker_shards_, links_, options.transaction_channel));
   use_journals(opened->journals.options, options.max_journal_groups);
   create_shared_services(options);
-  // Loading the metadata log removes the marker.
-  const std::string metadata_log = log_dirs_->metadata().path() + "/" + storage::kMetadataLog;
-  const bool after_loss = config_.remote.enabled && accepts_loss(shards_[kCatalogShard]->io().files(), metadata_log);
   if (config_.cluster.enabled) {
     member_ = std::make_unique<MemberStartup>(*this, std::move(opened->member), options.has_threads, options.give_up);
   } else if (auto loaded = load_single_node(std::move(opened->metadata), options); !loaded) {
@@ -92,7 +87,7 @@ Result<void, std::string> Server::start_up(const Options& options) {
   shard(kCatalogShard).metadata_listeners.push_back(override_warnings_.get());
   create_network_services();
   if (!config_.cluster.enabled) start_maintenance();
-  if (config_.remote.enabled) start_backup(after_loss);
+  if (config_.remote.enabled) start_backup();
   return {};
 }
 
@@ -107,13 +102,13 @@ void Server::use_journals(storage::JournalOptions journals, size_t max_groups) {
   }
 }
 
-void Server::start_backup(bool after_loss) {
+void Server::start_backup() {
   BrokerShard& first = shard(kCatalogShard);
   ownership_ = std::make_unique<StoreOwnership>(first, *first.services->remote);
   if (config_.cluster.enabled) {
     if (config_.remote.backup_enabled) log_warn("pelton.remote.backup.enable has no effect in a cluster");
   } else if (config_.remote.backup_enabled) {
-    backup_ = std::make_unique<CatalogBackup>(first, *catalog_writer_, *first.services->remote, after_loss);
+    backup_ = std::make_unique<CatalogBackup>(first, *catalog_writer_, *first.services->remote);
   } else {
     log_warn("The catalog is not backed up, so tiered topics cannot be restored after the loss of this node's disk; "
              "set pelton.remote.backup.enable=true");

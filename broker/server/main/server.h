@@ -96,7 +96,7 @@ class Server {
   Result<void, std::string> load_single_node(std::unique_ptr<CatalogReplay> replayed, const Options& options);
   void create_network_services();
   void start_maintenance();
-  void start_backup(bool after_loss);
+  void start_backup();
   std::shared_ptr<const CatalogSnapshot> checkpoint_metadata();
   Result<void, std::string> bind_listeners();
 

@@ -68,7 +68,7 @@ struct TieredReplica {
   std::string last_error{};    // It is empty unless uploads or deletions are failing.
   // The size of the segments without a copy in the store, including the active one, or -1 if it is unknown.
   int64_t local_only_bytes = -1;
-  // A restore of this single node from its store would now lose this many offsets. It is -1 if that does not apply.
+  // A restore of this single node from its store would now lose this many offsets. It is -1 if it is unknown.
   int64_t restore_loss_offsets = -1;
 };
 

@@ -70,7 +70,11 @@ Outcome<std::string> choose_backup(RestoreBucket& bucket, const Arguments& argum
   }
   std::string chosen = arguments.text("--backup", ids.size() == 1 ? ids.front() : "");
   for (const std::string& id : ids) {
-    if (chosen == id || chosen == id + std::string(storage::kBackupBeforeLossSuffix)) return chosen;
+    const std::string earlier = id + std::string(storage::kBackupBeforeLossSuffix);
+    if (chosen == id && bucket.read_backup_time(earlier)) {
+      report(fmt::format("the node has lost metadata; --backup {} has its topics from before that", earlier));
+    }
+    if (chosen == id || chosen == earlier) return chosen;
   }
   if (Outcome<> listed = bucket.list(); !listed) return std::unexpected(listed.error());
   for (const std::string& id : ids) report(fmt::format("backup {}: {}", id, describe_backup(bucket, id)));

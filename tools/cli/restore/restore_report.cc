@@ -59,7 +59,8 @@ class RestoreReport {
       notes_ += fmt::format("Unused segments of {}-{}: {}. They are duplicates, or belong to an abandoned history.\n",
                             topic.name, index, chain.unused);
     }
-    if (topic.log_config.remote_topic && !partition.before.latest_epoch) ++unlisted_;
+    if (topic.log_config.remote_topic && !partition.before.latest_epoch && partition.before.segments.empty())
+      ++unlisted_;
     for (const std::string& damage : chain.damage) {
       json_ += typed_json("damage").bytes("topic", topic.name).integer("partition", index).bytes("text", damage).line();
       notes_ += fmt::format("Damage in {}-{}: {}.\n", topic.name, index, printable(damage));

@@ -157,7 +157,7 @@ def _restore_twice(broker):
             _commit(connection, group, "events", offset)
         _commit(connection, "group-0", "plain", 1)
     first = _identity(events)
-    expect_equal(_tiering(broker)["restore_loss_offsets"], 1, "the predicted loss")
+    await_equal(lambda: _tiering(broker)["restore_loss_offsets"], 1, "the predicted loss")
     _await_backup(broker)
     _lose_disk(broker)
 
@@ -437,9 +437,12 @@ def file_backup_and_last_backup(context):
     deletion = {"Topics": [{"Name": "events", "Partitions": [{"Offset": 4}]}], "TimeoutMs": 60000}
     _await_backup(broker, lambda: events.call("DeleteRecords", 2, deletion))
     expect_equal(_extent(_restore(broker, "--json")), (4, 8, 0), "the log after a deletion")
-    broker.bucket.rename(f"{broker.bucket}-away")
+    broker.stop()
+    broker.start({"rsm.config.key.prefix": "wrong/"})
+    await_log(broker, "Cannot write the owner record: the object store has none of the known segments")
     broker.stop()
     await_log(broker, "The last backup of the catalog was not written")
+    expect(not (broker.bucket / "wrong").exists(), "the node has written to the wrong store")
 
 
 @case(long=True, brokers=_PELTON)
@@ -473,6 +476,8 @@ def backup_before_metadata_loss(context):
     broker.stop()
     before = path.read_bytes()
     (broker.data_dir / "__cluster_metadata-0" / "accept-data-loss").touch()
+    _await_backup(broker.start())
+    broker.stop()
     _await_backup(broker.start())
     kept = path.with_suffix(".before-loss")
     expect(kept.read_bytes() == before, "the earlier backup is not kept")

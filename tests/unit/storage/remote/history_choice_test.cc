@@ -122,6 +122,18 @@ TEST_F(HistoryChoiceTest, OnlyUnexplainedGapsAreDamage) {
   EXPECT_EQ(doubts, 0);
 }
 
+TEST_F(HistoryChoiceTest, TheIncompleteListOfAnOfflineLogRevealsAMissingEnd) {
+  upload(1, 0, 4);
+  list(upload(2, 4, 8));
+  before.latest_epoch.reset();
+  before.end_offset = 0;
+  EXPECT_EQ(choose(), (Times{1, 2}));
+  EXPECT_EQ(doubts, 0);
+  stored.pop_back();
+  EXPECT_EQ(choose(), Times{1});
+  EXPECT_EQ(doubts, 1);
+}
+
 TEST(OwnerRecordTest, OnlyAWholeLineIsParsed) {
   const OwnerRecord record{1, 2, kMaxOwnerNumber, 4};
   EXPECT_EQ(OwnerRecord::parse(record.text()), record);
