@@ -136,7 +136,7 @@ def declared_values_restart_no_pod():
         content = base64.b64decode(re.search(r'declared.yaml: "(.*)"', text)[1])
         expect_equal(content, b"brokerDefaults:\n  min.insync.replicas: 3\n", "the declared file")
         expect_equal(re.findall("checksum.*", text), re.findall("checksum.*", plain), "checksums")
-        _expect_lines(text, '- {name: BROKER_SETTINGS, value: ""}')
+        expect("check-settings" not in text, "a declared setting would be refused")
 
 
 def released_defaults_suffice():

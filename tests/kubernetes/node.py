@@ -108,6 +108,8 @@ def _start_kubelet(authority):
         "oomScoreAdj": 0,
         "protectKernelDefaults": True,
         "resolvConf": "",
+        # A changed Secret reaches the pods after this time instead of a minute.
+        "syncFrequency": "20s",
         "volumePluginDir": "/run/plugins",
     }
     zone = f"topology.kubernetes.io/zone={ZONE}"

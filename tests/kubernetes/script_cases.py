@@ -35,7 +35,7 @@ def stop_hook_outlasts_a_failed_probe():
 
 def only_overridden_changes_are_refused():
     script = """
-        pelton-cli() { if [ "$3" = --broker ]; then cat "broker-$4"; else cat defaults; fi 2>/dev/null; }
+        pelton-cli() { if [ "$3" != --broker-defaults ]; then cat "${3#--}-$4"; else cat defaults; fi 2>/dev/null; }
         source "$0" ."""
     mounted = {"config/server.properties": "min.insync.replicas=1\n", "controller/server.properties": ""}
     stored = {
@@ -43,6 +43,7 @@ def only_overridden_changes_are_refused():
             log.cleanup.policy   broker-defaults  compact,delete
             log.retention.ms     broker-defaults  3600000
             min.insync.replicas  broker-defaults  2""",
+        "topic-__transaction_state": "min.insync.replicas topic 2",
         "broker-1": "message.max.bytes broker 5\nnum.partitions static 1\nssl.key.password broker (hidden)",
     }
 
@@ -61,6 +62,8 @@ def only_overridden_changes_are_refused():
         "log.retention.hours=2": "--broker-defaults log.retention.ms=7200000",
         "log.retention.hours=-1": "--broker-defaults log.retention.ms=-1",
         "log.retention.hours=${env:HOURS}": "--broker-defaults --delete-config log.retention.ms",
+        "transaction.state.log.min.isr=3": "--topic __transaction_state min.insync.replicas=3",
+        "share.coordinator.state.topic.min.isr=3": "",
         "num.partitions=2": "",
         "message.max.bytes=6": "--broker 1 message.max.bytes=6",
         "ssl.key.password=secret": "--broker 1 --delete-config ssl.key.password",
@@ -72,17 +75,29 @@ def only_overridden_changes_are_refused():
 
 
 def controllers_restart_in_separate_slots():
-    for index, others_up_at, restart in ((0, 0, 60), (1, 0, 20), (2, 0, 40), (2, 35, 100), (1, 9999, 620)):
+    """The Secret changes at 0 s. `quorum` is the status of majority_has_the_log. A peer is down while `down`."""
+    for index, down, quorum, restart in (
+        (0, "0", "0", 60),
+        (1, "0", "0", 80),
+        (2, "0", "2", 40),
+        (2, "clock == 30", "0", 100),
+        (2, "0", "clock < 60", 100),
+        (1, "clock < 900", "clock < 900", 980),
+        (1, "1", "2", 680),
+    ):
         script = f"""
             source "$0"
             clock=0
             date() {{ echo $clock; }}
-            sleep() {{ ((clock += 5)); }}
-            other_controllers_listen() {{ ((clock >= {others_up_at})); }}
-            await_restart_slot
+            sleep() {{ ((clock += $1 < 5 ? 5 : $1)); }}
+            tls_files() {{ echo new; }}
+            check_renewal() {{ :; }}
+            listening_controllers() {{ if (({down})); then echo a; else echo ab; fi; }}
+            majority_has_the_log() {{ return $(({quorum})); }}
+            await_renewal >/dev/null
             echo $clock"""
         done = _bash("renewal", script, POD_NAME=f"pelton-controller-{index}", CONTROLLERS="3", SETTLE_SECONDS="15")
-        expect_equal(int(done.stdout), restart, f"restart of controller {index} with peers from {others_up_at} s")
+        expect_equal(int(done.stdout), restart, f"restart of controller {index} with down={down}, quorum={quorum}")
 
 
 def controllers_take_only_usable_renewals():
@@ -92,7 +107,8 @@ def controllers_take_only_usable_renewals():
     script = """
         source "$0"
         ready_broker() { [ -e new/presented ] && echo broker; }
-        print_certificates() { if [ "$1" = -file ]; then grep CERTIFICATE "$2"; else cat new/presented; fi; }
+        timeout() { cat new/presented; }
+        kafka_tool() { [ -s new/ca.crt ]; }
         tls=old remember_tls_files
         tls=new check_renewal"""
     old = {"tls.key": pem("a", "PRIVATE KEY"), "tls.crt": pem("a"), "ca.crt": pem("ca")}
@@ -104,7 +120,7 @@ def controllers_take_only_usable_renewals():
         (pair | {"presented": pem("a")}, "has not loaded it"),
         ({"tls.key": pair["tls.key"], "presented": pem("a")}, "without tls.crt"),
         (pair | {"tls.key": pem("b", "RSA PRIVATE KEY")}, "PKCS#8"),
-        (pair | {"ca.crt": ""}, "cannot read ca.crt"),
+        ({"ca.crt": "", "presented": pem("a")}, "Check ca.crt"),
     ):
         versions = {"old": old, "new": old | change}
         files = {f"{folder}/{name}": text for folder, texts in versions.items() for name, text in texts.items()}
@@ -113,9 +129,9 @@ def controllers_take_only_usable_renewals():
 
 
 def an_empty_controller_needs_a_majority_of_others():
-    script = 'source "$0"; java() { cat table; }; majority_has_the_log'
+    script = 'source "$0"; kafka_tool() { cat table; }; majority_has_the_log'
     others = "1000 - 9 0 1 1 Leader\n1002 - 9 0 1 1 Follower\n0 - 9 0 1 1 Observer\n"
-    for table, code in ((others + "1001 - 9 0 1 1 Follower", 0), (others + "1001 - 8 1 1 1 Follower", 1), ("", 1)):
+    for table, code in ((others + "1001 - 9 0 1 1 Follower", 0), (others + "1001 - 8 1 1 1 Follower", 1), ("", 2)):
         done = _bash("peers", script, {"table": table}, NODE_ID="1002", CONTROLLERS="3")
         expect_equal(done.returncode, code, f"exit code for {table}")
 

@@ -37,7 +37,8 @@ broker:
   extraEnvFrom: []
   extraVolumes: []
   extraVolumeMounts: []
-  # Further containers. Their securityContext defaults to the broker's, which has a read-only root.
+  # Further containers. Their securityContext defaults to the broker's, which has a read-only root. A sidecar gets
+  # SIGTERM before the broker has stopped. To outlast it, use an init container with "restartPolicy: Always".
   initContainers: []
   sidecars: []
 
@@ -66,6 +67,11 @@ controller:
   extraVolumeMounts: []
   initContainers: []
   sidecars: []
+
+# The pods of Helm's hooks. They would never end with a sidecar that a service mesh has injected.
+jobs:
+  podLabels: {}
+  podAnnotations: {}
 
 # Topics, settings, ACLs and quotas in the format of docs/apply.md, or such a file: --set-file declared=FILE
 declared: null

@@ -3,7 +3,18 @@
 # CONTROLLER_SETTINGS hold the new lines. The mounted files are still those of the running release.
 
 mounts=${1:-/etc/pelton}
+# The keys of these tables are NAME for a setting of the brokers, and TOPIC/NAME for one of a topic.
 declare -A wanted source_key
+# An internal topic stores these settings when it is created.
+declare -A topic_settings=(
+  [offsets.topic.segment.bytes]=__consumer_offsets/segment.bytes
+  [rlmm.config.remote.log.metadata.topic.min.isr]=__remote_log_metadata/min.insync.replicas
+  [rlmm.config.remote.log.metadata.topic.retention.ms]=__remote_log_metadata/retention.ms
+  [share.coordinator.state.topic.min.isr]=__share_group_state/min.insync.replicas
+  [share.coordinator.state.topic.segment.bytes]=__share_group_state/segment.bytes
+  [transaction.state.log.min.isr]=__transaction_state/min.insync.replicas
+  [transaction.state.log.segment.bytes]=__transaction_state/segment.bytes
+)
 
 # add_changes LINES FILE: records the changed settings under the names that the metadata log uses.
 add_changes() {
@@ -12,7 +23,7 @@ add_changes() {
   while IFS= read -r line; do
     if [ -z "$line" ] || grep -qxF -e "$line" "$2"; then continue; fi
     key=${line%%=*} value=${line#*=}
-    name=$key
+    name=${topic_settings[$key]:-$key}
     if [[ $key =~ ^log\.(retention|roll|roll\.jitter)\.(hours|minutes)$ ]]; then
       name=${key%.*}.ms factor=3600000
       [[ $key == *.hours ]] || factor=60000
@@ -26,15 +37,16 @@ normalized() { tr -d ' ' <<<"${1,,}"; }
 
 cli() { pelton-cli "$@" --command-config "$mounts/config/client.properties"; }
 
-# check ORIGIN [ID]: compares the changes with the stored values of one origin. It fails if it cannot read them.
+# check ORIGIN [NAME]: compares the changes with the stored values of one origin. It fails if it cannot read them.
 check() {
-  local table name origin stored value command="pelton-cli config set --$*"
+  local table name origin stored value prefix='' command="pelton-cli config set --$*"
+  [ "$1" != topic ] || prefix=$2/
   table=$(cli config get "--$1" "${@:2}") || return
   while read -r name origin stored; do
-    [[ $origin == "$1" && ${wanted[$name]+set} ]] || continue
-    value=${wanted[$name]}
+    [[ $origin == "$1" && ${wanted[$prefix$name]+set} ]] || continue
+    value=${wanted[$prefix$name]}
     [ "$(normalized "$stored")" != "$(normalized "${value:--}")" ] || continue
-    echo "Refusing to change ${source_key[$name]}, because the stored value $name=$stored would override it."
+    echo "Refusing to change ${source_key[$prefix$name]}, because the stored value $name=$stored would override it."
     # The value of a password or of a config provider cannot be compared.
     if [[ $stored == '(hidden)' || $value == *\$\{* ]]; then
       echo "First run: $command --delete-config $name"
@@ -57,5 +69,8 @@ if ! check broker-defaults; then
 fi
 for ((id = 0; id < REPLICAS; id++)); do
   check broker $id || echo "The stored values of broker $id were not checked."
+done
+for topic in $(printf '%s\n' "${!wanted[@]}" | sed -n 's#/.*##p' | sort -u); do
+  check topic "$topic"
 done
 exit $status

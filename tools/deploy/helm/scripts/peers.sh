@@ -14,20 +14,29 @@ ready_broker() {
   return 1
 }
 
-other_controllers_listen() {
+# Prints one digit for each other controller whose port is open.
+listening_controllers() {
   local index pod
   for ((index = 0; index < CONTROLLERS; index++)); do
     pod=${POD_NAME%-*}-$index
-    [ "$pod" = "$POD_NAME" ] || timeout 2 bash -c ': <>"/dev/tcp/$0/9093"' "$pod.$DOMAIN" 2>/dev/null || return 1
+    [ "$pod" != "$POD_NAME" ] || continue
+    if timeout 2 bash -c ': <>"/dev/tcp/$0/9093"' "$pod.$DOMAIN" 2>/dev/null; then echo -n $index; fi
   done
 }
 
-# Succeeds if the other controllers that have the leader's whole log are a majority of the quorum.
+# A tool shares the controller's memory limit, and must not start the controller's agents.
+kafka_tool() {
+  env -u JDK_JAVA_OPTIONS java -Xmx48m -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -cp '/opt/kafka/libs/*' \
+    "org.apache.kafka.tools.$1" "${@:2}"
+}
+
+# Succeeds if the other controllers that have the leader's whole log are a majority of the quorum. The status is 1 if
+# they are too few, and 2 if no leader responds.
 majority_has_the_log() {
-  java -Xmx128m -cp '/opt/kafka/libs/*' org.apache.kafka.tools.MetadataQuorumCommand \
-    --command-config /etc/pelton/config/client.properties --bootstrap-controller "$CONTROLLER_ADDRESSES" \
-    describe --replication |
+  kafka_tool MetadataQuorumCommand --command-config /etc/pelton/config/client.properties \
+    --bootstrap-controller "$CONTROLLER_ADDRESSES" describe --replication |
     awk -v self="$NODE_ID" -v voters="$CONTROLLERS" '
+      $NF == "Leader" { led = 1 }
       $NF ~ /^(Leader|Follower)$/ && $1 != self && $(NF - 3) == 0 { complete++ }
-      END { exit complete * 2 <= voters }'
+      END { exit led ? (complete * 2 <= voters) : 2 }'
 }

@@ -3,6 +3,7 @@ A hook that runs a script in the broker's image. It takes a dictionary with root
 script (by default the name), arguments, env, weight, and a volume that is mounted below /etc/pelton.
 */}}
 {{- define "pelton.job" }}
+{{- $pods := .root.Values.jobs | default dict }}
 ---
 apiVersion: batch/v1
 kind: Job
@@ -16,7 +17,8 @@ spec:
   backoffLimit: 0
   template:
     metadata:
-      labels: {{ include "pelton.labels" (list .root "job") }}
+      labels: {{ merge (include "pelton.labels" (list .root "job") | fromJson) ($pods.podLabels | default dict) | toJson }}
+      annotations: {{ $pods.podAnnotations | default dict | toJson }}
     spec:
       restartPolicy: Never
       enableServiceLinks: true
@@ -46,9 +48,12 @@ spec:
 {{ kindIs "string" .Values.declared | ternary .Values.declared (toYaml .Values.declared) }}
 {{- end }}
 
-{{/* Takes the root context and settings. Writes those that the upgrade does not store in the metadata log itself. */}}
+{{/*
+Takes the root context, a component and defaults. Writes the changed settings that the upgrade does not store in the
+metadata log itself. Where lookup returns nothing, the job finds out which ones have changed.
+*/}}
 {{- define "pelton.settingsToCheck" -}}
-{{- $settings := deepCopy (last .) }}
+{{- $settings := mergeOverwrite (last .) ((get (first .).Values (index . 1)).config | default dict) }}
 {{- $declared := (include "pelton.declared" (first .) | fromYaml).brokerDefaults }}
 {{- range $key, $value := kindIs "map" $declared | ternary $declared dict }}
   {{- $own := get ((first $).Values.broker.config | default dict) $key | toJson | trimAll "\"" }}
@@ -57,5 +62,8 @@ spec:
   {{- end }}
   {{- $_ := unset $settings $key }}
 {{- end }}
-{{- include "pelton.properties" (dict "user" $settings "fixed" dict "defaults" dict) | trim }}
+{{- $running := lookup "v1" "ConfigMap" (first .).Release.Namespace (print (include "pelton.name" (first .)) "-" (index . 1)) }}
+{{- $lines := include "pelton.properties" (dict "user" $settings "fixed" dict "defaults" dict) | splitList "\n" }}
+{{- range dig "data" "server.properties" "" $running | splitList "\n" }}{{ $lines = without $lines . }}{{ end }}
+{{- compact $lines | join "\n" }}
 {{- end }}

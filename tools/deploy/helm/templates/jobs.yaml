@@ -5,14 +5,14 @@
     "env" (dict "SERVICE_PREFIX" (print $name "-broker" | upper | replace "-" "_"))) }}
 {{- end }}
 
-{{- /* A rollback is not checked, because Helm would leave it pending. */}}
-{{- if or $cluster .Values.broker.config }}
-  {{- $defaults := pick (include "pelton.brokerDefaults" . | fromYaml) "min.insync.replicas" }}
-  {{- $settings := mergeOverwrite $defaults (.Values.broker.config | default dict) }}
+{{- $defaults := pick (include "pelton.brokerDefaults" . | fromYaml) "min.insync.replicas" }}
+{{- $broker := include "pelton.settingsToCheck" (list . "broker" $defaults) }}
+{{- $controller := $cluster | ternary (include "pelton.settingsToCheck" (list . "controller" dict)) "" }}
+{{- if or $broker $controller }}
+  {{- /* A rollback is not checked, because Helm would leave it pending. */}}
   {{- include "pelton.job" (dict "root" . "name" "check-settings" "hooks" "pre-upgrade"
     "volume" (dict "name" "controller" "configMap" (dict "name" (print $name "-controller") "optional" true))
-    "env" (dict "BROKER_SETTINGS" (include "pelton.settingsToCheck" (list . $settings))
-      "CONTROLLER_SETTINGS" (include "pelton.settingsToCheck" (list . (.Values.controller.config | default dict))))) }}
+    "env" (dict "BROKER_SETTINGS" $broker "CONTROLLER_SETTINGS" $controller)) }}
 {{- end }}
 
 {{- with .Values.auth.usersSecretName }}
