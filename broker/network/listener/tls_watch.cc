@@ -7,6 +7,7 @@
 #include "broker/core/shard/broker_shard.h"
 #include "broker/network/net/connection_set.h"
 #include "broker/security/sasl/sasl_shard.h"
+#include "broker/security/tls/renewal_check.h"
 #include "broker/security/tls/tls_contexts.h"
 #include "reactor/base/log.h"
 
@@ -105,8 +106,8 @@ void TlsWatch::look() {
   if (here_.stopping) return;
   for (Watched& each : watched_) {
     warn_of_end(each);
-    looks_.push_back(
-        {each.listener, sasl_.tls_settings(each.listener), each.tls, each.last_seen, each.refused});
+    looks_.push_back({each.listener, sasl_.tls_settings(each.listener), each.tls, each.last_seen, each.refused,
+                      here_.catalog->broker_config()});
   }
   if (looks_.empty() || !here_.helpers->submit(here_.shard, job_, {})) start_timer();
 }
@@ -117,7 +118,11 @@ void TlsWatch::Look::run() {
   if (seen == now.digest || seen == refused || seen != last_seen) return;
   outcome = load_listener_tls(texts, files);
   if (!*outcome) return;
-  if (auto allowed = check_replacement(now, **outcome); !allowed) outcome = std::unexpected(allowed.error());
+  if (auto allowed = check_replacement(now, **outcome); !allowed) {
+    outcome = std::unexpected(allowed.error());
+  } else if (auto usable = check_renewal(now.as_client.get(), (*outcome)->as_client.get(), texts, *config); !usable) {
+    outcome = std::unexpected(TlsFault{{}, usable.error()});
+  }
 }
 
 void TlsWatch::read_files(HelperContext&) {

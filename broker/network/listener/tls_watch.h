@@ -9,6 +9,7 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -67,6 +68,7 @@ class TlsWatch {
     ListenerTls now;
     TlsDigest last_seen;
     TlsDigest refused;
+    std::shared_ptr<const BrokerConfig> config;
     TlsDigest seen{};
     std::optional<Result<ListenerTls, TlsFault>> outcome;  // none: nothing new
     void run();

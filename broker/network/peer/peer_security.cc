@@ -7,6 +7,7 @@
 #include "broker/core/shard/broker_shard.h"
 #include "broker/network/peer/peer_shard.h"
 #include "broker/security/sasl/sasl_shard.h"
+#include "broker/security/tls/renewal_check.h"
 #include "client/net/sasl_authenticator.h"
 #include "reactor/base/duration.h"
 #include "reactor/base/log.h"
@@ -73,16 +74,19 @@ class PeerSecurity::Watch {
     if (opened_) source.keep_accepted_login(in_use_->source, *opened_, *setup_);
     if (std::exchange(previous_, source) != source || std::exchange(tried_, source) == source) return;
     loaded_ = PeerSettings::load(source);
-    if (const char* why = loaded_ ? objection_to(**loaded_) : nullptr)
-      loaded_ = std::unexpected(fmt::format("connections to listener {} of other nodes: {}", source.listener, why));
+    if (const auto why = loaded_ ? objection_to(**loaded_) : std::nullopt)
+      loaded_ = std::unexpected(fmt::format("connections to listener {} of other nodes: {}", source.listener, *why));
   }
 
-  // Returns null if the settings may replace those in use.
-  [[nodiscard]] const char* objection_to(const PeerSettings& next) const {
+  // Returns nothing if the settings may replace those in use.
+  [[nodiscard]] std::optional<std::string> objection_to(const PeerSettings& next) const {
     if (next.has_expired_certificate() && !in_use_->has_expired_certificate())
       return "the new client certificate has expired; supply a valid one";
-    if (in_use_->subject().empty() || next.subject() == in_use_->subject()) return nullptr;
-    if (SslTexts(config_->layers, next.source.listener).flag("ssl.allow.dn.changes")) return nullptr;
+    const SslTexts texts(config_->layers, next.source.listener);
+    if (auto usable = check_renewal(in_use_->config.tls.get(), next.config.tls.get(), texts, *config_); !usable)
+      return usable.error();
+    if (in_use_->subject().empty() || next.subject() == in_use_->subject()) return std::nullopt;
+    if (texts.flag("ssl.allow.dn.changes")) return std::nullopt;
     return "the client certificate's subject changes, which needs ssl.allow.dn.changes=true or a restart";
   }
 

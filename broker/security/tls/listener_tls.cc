@@ -12,6 +12,7 @@
 #include "broker/core/config/config_value.h"
 #include "broker/security/tls/cipher_suites.h"
 #include "broker/security/tls/crl_cache.h"
+#include "broker/security/tls/renewal_check.h"
 #include "broker/security/tls/server_keys.h"
 #include "reactor/base/printable.h"
 #include "reactor/tls/certificate_info.h"
@@ -279,7 +280,7 @@ Result<ListenerTls, TlsFault> load_listener_tls(const SslTexts& texts, const Sto
   auto context = loader.load();
   if (!context) return std::unexpected(context.error());
   return ListenerTls{std::move(*context), std::make_shared<const PrincipalMapping>(std::move(*principals)), texts,
-                     files.digest, loader.take_warnings()};
+                     files.digest, loader.take_warnings(), context_for_renewal_check(texts)};
 }
 
 std::optional<std::string> validity_warning(const ListenerTls& tls, std::string_view listener, int64_t now_s) {

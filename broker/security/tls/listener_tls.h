@@ -23,6 +23,7 @@ struct ListenerTls {
   SslTexts texts;  // what it was made from
   TlsDigest digest;
   std::vector<std::string> warnings;  // Sentences about entries and settings that do not take effect.
+  std::shared_ptr<const TlsContext> as_client{};  // See context_for_renewal_check().
 
   int64_t expires_s() const;  // Unix time at which the first of the listener's certificates expires
 };

@@ -8,6 +8,7 @@ sources = files(
   'java_regex.cc',
   'listener_tls.cc',
   'principal_mapping.cc',
+  'renewal_check.cc',
   'server_keys.cc',
   'store_files.cc',
 )

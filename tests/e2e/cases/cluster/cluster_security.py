@@ -282,6 +282,8 @@ def starting_brokers_take_a_renewed_secret(context):
     _expect_replication(cluster.start(), "orders")
     secret.update(authority, authority.issue("node", days=-1, issued_as="expired"))
     await_log(nodes[0], "the new client certificate has expired")
+    secret.update(former, authority.issue("node", issued_as="untrusted"))
+    await_log(nodes[0], "QUORUM of other nodes: the new certificate of ssl.keystore.certificate.chain has no chain")
 
 
 @case(long=True, brokers=_PELTON)

@@ -107,16 +107,25 @@ def symlink_swap(context):
 
 @case(brokers=("pelton",))
 def renewed_through_a_provider(context):
-    """A renewed Secret replaces an expired certificate, and an expired one does not replace a valid one."""
+    """A renewed Secret replaces an expired certificate, and an unusable one does not replace a valid one."""
     authority = certificates.Authority(context.folder("certificates"))
     old, renewed = authority.issue("broker", days=-1), authority.issue("broker", issued_as="renewed")
     secret = SecretVolume(context.folder("volume"), authority, old)
-    served = Served(context, "", secret.settings())
+    served = Served(context, "", secret.settings() | {"ssl.allow.san.changes": "true"})
     with served.changing_to(renewed):
         secret.update(authority, renewed)
-    secret.update(authority, old)
-    await_log(served.broker, "the new certificate expired on")
-    expect(served.serves(renewed), "the valid certificate is gone")
+    successor = certificates.Authority(authority.folder, "successor")
+    reissued = successor.issue("broker", issued_as="reissued")
+    for identity, reason in (
+        (old, "the new certificate expired on"),
+        (reissued, "has no chain to a CA in the truststore"),
+        (authority.issue("broker", addresses="DNS:other.invalid", issued_as="other"), "advertised host 127.0.0.1"),
+    ):
+        secret.update(authority, identity)
+        await_log(served.broker, reason)
+        expect(served.serves(renewed), f"the valid certificate is gone: {reason}")
+    with served.changing_to(reissued):
+        secret.update(successor, reissued)
     expect("PRIVATE KEY" not in served.log(), "the log shows the key")
 
 
