@@ -94,7 +94,8 @@ std::optional<std::string> dynamic_override_warning(const BrokerConfig& config, 
   // The controllers refuse to delete this default while eligible leader replicas are enabled.
   const bool must_stay = name == "min.insync.replicas" && !per_broker;
   return fmt::format(
-      "{} is overridden by {}={}, which is stored for {}. To use the static value, run 'pelton-cli config set {} {}'",
+      "{} is overridden by {}={}, which is stored for {}. Correct the static value, or apply it with 'pelton-cli "
+      "config set {} {}'",
       written->label(), printable(name), loggable_value(name, text), per_broker ? "this broker" : "all brokers",
       per_broker ? fmt::format("--broker {}", config.node_id) : std::string("--broker-defaults"),
       must_stay ? fmt::format("{}={}", name, written->shown()) : fmt::format("--delete-config {}", printable(name)));
@@ -125,8 +126,9 @@ std::vector<std::string> internal_topic_warnings(const BrokerConfig& config, con
     warnings.push_back(fmt::format(
         "{} is overridden by the value {} of the existing topic {}. {}", written->label(), printable(stored),
         topic.name,
-        command.empty() ? std::string("That value must not change, so correct the key")
-                        : fmt::format("To use the static value, run 'pelton-cli {}{}'", command, written->shown())));
+        command.empty()
+            ? std::string("That value must not change, so correct the key")
+            : fmt::format("Correct the static value, or apply it with 'pelton-cli {}{}'", command, written->shown())));
   };
   if (std::cmp_not_equal(topic.partitions.size(), wanted->partitions))
     warn("num.partitions", std::to_string(topic.partitions.size()), "");

@@ -32,11 +32,11 @@ std::vector<std::string> warnings_of(const std::string& text, const ConfigTexts&
 TEST(OverrideWarning, NamesBothValuesAndTheCommand) {
   EXPECT_THAT(warnings_of("min.insync.replicas=3", {{"min.insync.replicas", "2"}}),
               ElementsAre("f line 1: min.insync.replicas=3 is overridden by min.insync.replicas=2, which is stored for "
-                          "all brokers. To use the static value, run 'pelton-cli config set --broker-defaults "
-                          "min.insync.replicas=3'"));
+                          "all brokers. Correct the static value, or apply it with 'pelton-cli config set "
+                          "--broker-defaults min.insync.replicas=3'"));
   EXPECT_THAT(warnings_of("log.retention.hours=1", {{"log.retention.ms", "7"}}, {{"log.retention.ms", "8"}}),
               ElementsAre("f line 1: log.retention.hours=1 is overridden by log.retention.ms=8, which is stored for "
-                          "this broker. To use the static value, run 'pelton-cli config set --broker 1 "
+                          "this broker. Correct the static value, or apply it with 'pelton-cli config set --broker 1 "
                           "--delete-config log.retention.ms'"));
 }
 
