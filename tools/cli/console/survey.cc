@@ -32,8 +32,8 @@ void collect_sizes(ClusterSurvey& survey) {
 
 // A single node stays the leader of a partition whose log has failed, but omits the log from its directories.
 bool lacks_log(const ClusterSurvey& survey, const PartitionState& partition) {
-  return survey.state.is_up(partition.leader) && !survey.state.brokers.at(partition.leader).log_dirs.empty() &&
-         !survey.sizes.contains(partition.id);
+  return survey.state.brokers.size() == 1 && survey.state.is_up(partition.leader) &&
+         !survey.state.brokers.at(partition.leader).log_dirs.empty() && !survey.sizes.contains(partition.id);
 }
 
 void note_offline_partitions(ClusterSurvey& survey, const ClusterSurvey* previous) {
