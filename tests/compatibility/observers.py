@@ -175,7 +175,12 @@ def cluster_member(work_dir):
             follower.start()
             cluster.create_topic("replicated", [[leader.id, follower.id]])
             cluster.produce("replicated", [b"value"])
-            entries = [*_api_versions("broker", connection), *monitoring_observers.metric_families(leader)]
+            families = cluster.until(
+                lambda: list(monitoring_observers.metric_families(leader)),
+                lambda seen: "metric gauge kafka_quorum_voters" in dict(seen),
+                "the quorum's state",
+            )
+            entries = [*_api_versions("broker", connection), *families]
             entries += monitoring_observers.routes(leader, topic="replicated")
             follower.stop()
             cluster.await_isr("replicated", {leader.id})
