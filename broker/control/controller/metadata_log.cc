@@ -150,7 +150,7 @@ class Opener {
     int32_t elected = quorum_epoch();
     opened_.leader_epoch = elected > 0 ? elected : std::max(kFirstLeaderEpoch, replay_.last_leader_epoch());
     bool accept_loss = accepts_loss(files(), directory());  // Loading the log removes the marker.
-    if (accept_loss) {
+    if (accept_loss && here_.config.remote.enabled) {
       const std::string note = home().path() + "/" + storage::kKeepRemoteObjects;
       if (Status wrote = write_file_atomically(files(), note, ""); !wrote) {
         return fail(fmt::format("cannot write {}: {}", note, to_string(wrote.error())));

@@ -10,6 +10,7 @@
 
 #include "broker/replica/remote/remote_health.h"
 #include "broker/replica/remote/remote_metadata.h"
+#include "broker/replica/remote/store_identity.h"
 #include "reactor/base/log.h"
 #include "storage/producer/producer_snapshot.h"
 #include "storage/remote/index_download.h"
@@ -18,6 +19,32 @@ namespace pelton::broker {
 namespace {
 
 constexpr int32_t kMaxEpochsWithoutRecords = 1024;
+
+const storage::RemoteSegment* find_in_latest_epoch(const storage::RemoteSegments& segments, int32_t max_epoch,
+                                                   int64_t offset) {
+  for (int32_t epoch = max_epoch; epoch >= 0 && max_epoch - epoch <= kMaxEpochsWithoutRecords; --epoch) {
+    if (const storage::RemoteSegment* found = segments.find(epoch, offset)) return found;
+  }
+  return nullptr;
+}
+
+// Returns the leader epochs up to the end of `last`, which has to be a finished segment.
+std::vector<storage::LeaderEpochEntry> epochs_from_metadata(const storage::RemoteSegments& segments,
+                                                            const storage::RemoteSegment& last) {
+  std::vector<storage::LeaderEpochEntry> epochs{last.epochs.back()};
+  for (const storage::RemoteSegment* segment = &last; segment != nullptr;) {
+    for (const storage::LeaderEpochEntry& entry : segment->epochs | std::views::reverse) {
+      if (entry.epoch > epochs.back().epoch || entry.start_offset >= epochs.back().start_offset) continue;
+      if (entry.epoch == epochs.back().epoch) epochs.pop_back();
+      epochs.push_back(entry);
+    }
+    segment = find_in_latest_epoch(segments, epochs.back().epoch, segment->start_offset - 1);
+  }
+  std::ranges::reverse(epochs);
+  // The log must not start after a hole, because the leader would delete the segments before it.
+  epochs.front().start_offset = (*segments.finished().begin())->start_offset;
+  return epochs;
+}
 
 struct PrefixDownload {
   using Index = storage::StoreResult<std::vector<uint8_t>>;
@@ -38,6 +65,17 @@ struct PrefixDownload {
     const storage::RemoteSegments* all = tier.metadata.segments({partition.topic_id, partition.index});
     const storage::RemoteSegment* now = all != nullptr ? all->find(segment.id) : nullptr;
     const bool needed = now != nullptr && now->state == storage::RemoteState::kCopyFinished;
+    const bool lost = needed && (error.kind == Kind::kNotFound || error.kind == Kind::kDamaged);
+    // A segment of size 0 stands for an accepted gap, and may have no objects.
+    if (lost && (tolerates_loss || segment.size_bytes == 0) && log_start <= segment.end_offset) {
+      log_warn(
+          "{}. The log continues without producer state, so transactions that were open at offset {} may appear "
+          "committed",
+          message, segment.end_offset + 1);
+      return done(storage::RemotePrefix{log_start, segment.end_offset + 1, epochs_from_metadata(*all, segment),
+                                        storage::encode_producer_snapshot(storage::ProducerState())},
+                  false);
+    }
     if (needed && ((error.kind == Kind::kNotFound && missed_before) || error.kind == Kind::kDamaged)) {
       tier.health.report_lost(RemoteActivity::kRebuild, std::move(message));
     } else if (needed) {
@@ -56,18 +94,23 @@ struct PrefixDownload {
   int64_t log_start;
   bool missed_before;
   PrefixCallback done;
+  bool tolerates_loss = false;
 };
+
+void start_download(const std::shared_ptr<PrefixDownload>& download) {
+  download->get(storage::RemoteIndex::kLeaderEpoch, [download](const PrefixDownload::Index& epochs) {
+    if (!epochs) return download->fail(epochs.error());
+    download->get(storage::RemoteIndex::kProducerSnapshot,
+                  [download, epochs](const PrefixDownload::Index& snapshot) { download->finish(epochs, snapshot); });
+  });
+}
 
 }  // namespace
 
 const storage::RemoteSegment* find_rebuild_segment(RemoteTier& tier, const Partition& partition, int32_t max_epoch,
                                                    int64_t offset) {
   const storage::RemoteSegments* segments = tier.metadata.segments({partition.topic_id(), partition.id().partition});
-  if (segments == nullptr) return nullptr;
-  for (int32_t epoch = max_epoch; epoch >= 0 && max_epoch - epoch <= kMaxEpochsWithoutRecords; --epoch) {
-    if (const storage::RemoteSegment* found = segments->find(epoch, offset)) return found;
-  }
-  return nullptr;
+  return segments != nullptr ? find_in_latest_epoch(*segments, max_epoch, offset) : nullptr;
 }
 
 const storage::RemoteSegment* last_remote_segment(RemoteTier& tier, Partition& partition) {
@@ -82,47 +125,35 @@ const storage::RemoteSegment* last_remote_segment(RemoteTier& tier, Partition& p
   return last != nullptr && last->end_offset >= partition.log().log_start_offset() ? last : nullptr;
 }
 
-storage::RemotePrefix prefix_from_metadata(RemoteTier& tier, Partition& partition, const storage::RemoteSegment& last) {
-  std::vector<storage::LeaderEpochEntry> epochs;
-  for (const storage::RemoteSegment* segment = &last; segment != nullptr;) {
-    for (const storage::LeaderEpochEntry& entry : segment->epochs | std::views::reverse) {
-      if (!epochs.empty() && (entry.epoch > epochs.back().epoch || entry.start_offset >= epochs.back().start_offset))
-        continue;
-      if (!epochs.empty() && entry.epoch == epochs.back().epoch) epochs.pop_back();
-      epochs.push_back(entry);
-    }
-    segment = find_rebuild_segment(tier, partition, epochs.back().epoch, segment->start_offset - 1);
-  }
-  std::ranges::reverse(epochs);
-  const auto& all = tier.metadata.segments({partition.topic_id(), partition.id().partition})->finished();
-  // The log must not start after a hole, because the leader would delete the segments before it.
-  epochs.front().start_offset = (*all.begin())->start_offset;
-  log_error(
-      "{} keeps its remote records, but cannot read their producer state. Transactions that were open at offset {} "
-      "may appear committed. Check the object store",
-      partition.id().directory_name(), last.end_offset + 1);
-  const int64_t start = std::max(partition.log().log_start_offset(), epochs.front().start_offset);
-  return {start, last.end_offset + 1, std::move(epochs), storage::encode_producer_snapshot(storage::ProducerState())};
-}
-
-int64_t remote_log_start(RemoteTier& tier, const Partition& partition, const storage::RemotePrefix& prefix) {
-  const storage::RemoteSegments& segments = *tier.metadata.segments({partition.topic_id(), partition.id().partition});
-  const int64_t first = segments.finished().empty() ? 0 : (*segments.finished().begin())->start_offset;
-  const int64_t deleted = std::min(first, segments.deleted_end());
-  return std::min(prefix.end_offset, std::max({prefix.log_start_offset, prefix.epochs.front().start_offset, deleted}));
-}
-
 // The replica keeps its own log start, which the next fetch raises to the leader's.
 void download_prefix(RemoteTier& tier, Partition& partition, const storage::RemoteSegment& segment, bool missed_before,
                      PrefixCallback done) {
   const storage::RemotePartition id{partition.id().topic, partition.topic_id(), partition.id().partition};
-  const auto download = std::make_shared<PrefixDownload>(
-      PrefixDownload{tier, id, segment, partition.log().log_start_offset(), missed_before, std::move(done)});
-  download->get(storage::RemoteIndex::kLeaderEpoch, [download](const PrefixDownload::Index& epochs) {
-    if (!epochs) return download->fail(epochs.error());
-    download->get(storage::RemoteIndex::kProducerSnapshot,
-                  [download, epochs](const PrefixDownload::Index& snapshot) { download->finish(epochs, snapshot); });
-  });
+  start_download(std::make_shared<PrefixDownload>(
+      PrefixDownload{tier, id, segment, partition.log().log_start_offset(), missed_before, std::move(done)}));
+}
+
+void recover_prefix(RemoteTier& tier, Partition& partition, const storage::RemoteSegment& last,
+                    std::function<void(std::optional<storage::RemotePrefix>)> done) {
+  const storage::RemotePartition id{partition.id().topic, partition.topic_id(), partition.id().partition};
+  const storage::RemoteSegments& segments = *tier.metadata.segments({id.topic_id, id.index});
+  const storage::Log& log = partition.log();
+  // Only a recorded deletion or the uploaded epochs prove a log start, because the metadata may have lost segments.
+  const int64_t deleted = std::min((*segments.finished().begin())->start_offset, segments.deleted_end());
+  auto finish = [then = std::move(done)](std::optional<storage::RemotePrefix> prefix, bool /*object_is_missing*/) {
+    if (prefix) {
+      prefix->log_start_offset =
+          std::clamp(prefix->epochs.front().start_offset, prefix->log_start_offset, prefix->end_offset);
+    }
+    then(std::move(prefix));
+  };
+  const auto download =
+      std::make_shared<PrefixDownload>(PrefixDownload{tier, id, last, std::max(log.log_start_offset(), deleted), true,
+                                                      std::move(finish), log.failed() || log.next_offset() == 0});
+  check_store_identity(tier, sample_segment_keys(tier.key_prefix, id, segments),
+                       [download](const storage::StoreResult<void>& checked) {
+                         checked ? start_download(download) : download->fail({.message = checked.error().message});
+                       });
 }
 
 }  // namespace pelton::broker

@@ -135,7 +135,6 @@ void Replica::stop() {
 }
 
 void Replica::start_leading() {
-  newly_adopted_ = false;
   if (!isr_ || truncating_) return;
   partition_.leads_ = true;
   proving_offset_ = -1;
@@ -172,7 +171,6 @@ void Replica::on_log_replaced() {
 
 void Replica::adopt() {
   if (std::exchange(condition_.verified, true)) return;
-  newly_adopted_ = true;
   log_warn("Adopted {}: it can lead, and records that only other replicas have are lost if it does",
            partition_.log().directory());
 }
@@ -186,7 +184,6 @@ void Replica::note_findings() {
 }
 
 void Replica::follow(int64_t high_watermark, int64_t log_start_offset) {
-  if (!recovering_) newly_adopted_ = false;
   leader_high_watermark_ = high_watermark;
   leader_log_start_ = log_start_offset;
   condition_.confirmed = true;

@@ -48,8 +48,6 @@ class Replica : public ListHook<ReplicaShard> {
   void watch_disk();
   // Marks the copy as verified on an operator's request.
   void adopt();
-  // Returns whether the copy was adopted, and has neither led nor followed since.
-  [[nodiscard]] bool newly_adopted() const { return newly_adopted_; }
   // Advances the high watermark as far as the log and the other replicas allow.
   void update();
   // Gives up a leadership that depends on followers, and ignores all further metadata.
@@ -99,7 +97,6 @@ class Replica : public ListHook<ReplicaShard> {
   int32_t partition_epoch_ = -1;
   int32_t led_epoch_ = -1;  // This is the last leader epoch in which this object has led.
   int32_t recovery_source_ = -1;
-  bool newly_adopted_ = false;
   bool recovering_ = false;
   bool leader_throttled_ = false;
   bool stopped_ = false;

@@ -40,8 +40,9 @@ Status create_accepted_log(FileSystem& files, const std::string& directory, cons
   return done ? files.rename(scratch, directory) : done;
 }
 
-bool is_empty_or_adopted(Partition& leader) {
-  return leader.log().next_offset() == 0 || leader.replica()->newly_adopted();
+bool may_lack_records(const BrokerShard& here, Partition& leader) {
+  const PartitionInfo* info = metadata_of(here, leader);
+  return leader.log().next_offset() == 0 || (info != nullptr && info->extra && info->extra->leader_recovery_state != 0);
 }
 
 }  // namespace
@@ -50,7 +51,8 @@ CopyAcceptor::CopyAcceptor(BrokerShard& here, RemoteTier* remote)
     : here_(here),
       remote_(remote),
       accepted_(here.shard.loop(), LogLevel::kWarn, "replicas on this shard continue without their lost records"),
-      delayed_(here.shard.loop(), LogLevel::kWarn, "attempts to restart a lost replica have failed on this shard") {}
+      delayed_(here.shard.loop(), LogLevel::kWarn, "attempts to restart a lost replica have failed on this shard"),
+      without_remote_(here.shard.loop(), LogLevel::kError, "leaders on this shard cannot read their remote segments") {}
 
 bool CopyAcceptor::is_accepting(const ReplicaKey& key) const {
   return accepting_.contains(key) && here_.shard.loop().now_ns() < progress_ns_ + kAwaitAcceptedLoadNs;
@@ -71,7 +73,7 @@ bool CopyAcceptor::may_accept(Partition& partition, CopyState state) const {
   const Replica& replica = *partition.replica();
   const bool is_lost = state == CopyState::kUnverified || state == CopyState::kMissing || state == CopyState::kDamaged;
   const bool is_lost_leader = state == CopyState::kElectable && replica.recovering() && replica.recovery_source() < 0 &&
-                              is_empty_or_adopted(partition);
+                              may_lack_records(here_, partition);
   const bool acceptable = is_lost_leader || (is_lost && partition.leader_id() < 0);
   return acceptable && !here_.stopping && report_copy(here_, partition).state == state &&
          !is_accepting({partition.topic_id(), partition.id().partition}) &&
@@ -85,48 +87,44 @@ void CopyAcceptor::accept(Partition& partition, CopyState state) {
   here_.partitions->announce_condition(partition);
 }
 
-bool CopyAcceptor::awaits_remote_prefix(Partition& leader, bool without_store) {
-  if (remote_ == nullptr || !leader.config().remote_storage || !is_empty_or_adopted(leader)) return false;
+bool CopyAcceptor::awaits_remote_prefix(Partition& leader, bool overdue) {
+  if (remote_ == nullptr || !leader.config().remote_storage || !may_lack_records(here_, leader)) return false;
   if (here_.catalog->find(kRemoteMetadataTopic) == nullptr) return false;
-  if (!remote_->metadata.is_current({leader.topic_id(), leader.id().partition})) {
-    if (without_store) {
-      delayed_.tell(
-          "{} waits for the list of its remote segments. Give all partitions of __remote_log_metadata a leader",
-          leader.id().directory_name());
-    }
-    return true;
-  }
-  const storage::RemoteSegment* last = last_remote_segment(*remote_, leader);
   const LogEnd own = log_end_of(leader.log());
-  if (last == nullptr || last->end_offset < own.offset || last->epochs.back().epoch < own.epoch) return false;
-  // The restart removes the local records, so the store has to prove that it has them.
-  if (without_store && own.offset > 0) {
-    without_store = false;
-    delayed_.tell(
-        "{} cannot lead before it has read its last remote segment. Check the object store, or stop the broker "
-        "and run 'pelton-cli log adopt {}' to continue without it",
-        leader.id().directory_name(), leader.log().directory());
+  const storage::RemoteSegment* last = nullptr;
+  if (remote_->metadata.is_current({leader.topic_id(), leader.id().partition})) {
+    last = last_remote_segment(*remote_, leader);
+    if (last == nullptr || last->end_offset < own.offset || last->epochs.back().epoch < own.epoch) return false;
   }
-  if (may_accept(leader, CopyState::kElectable)) download(leader, *last, without_store);
+  if (overdue) {
+    without_remote_.tell("{} cannot read its remote segments, and {}. Check the object store and __remote_log_metadata",
+                         leader.id().directory_name(),
+                         own.offset > 0 ? fmt::format("leads without any remote records from offset {} on", own.offset)
+                                        : std::string("waits until it can, or until the topic disables tiering"));
+    if (own.offset > 0) return false;
+  }
+  if (last != nullptr && may_accept(leader, CopyState::kElectable)) download(leader, *last);
   return true;
 }
 
-void CopyAcceptor::download(Partition& leader, const storage::RemoteSegment& last, bool without_store) {
+void CopyAcceptor::download(Partition& leader, const storage::RemoteSegment& last) {
   if (downloads_ >= kMaxAcceptorDownloads) return;
   ++downloads_;
   const ReplicaKey key{leader.topic_id(), leader.id().partition};
   begin(key);
-  auto done = [this, key, without_store, epoch = leader.leader_epoch()](std::optional<storage::RemotePrefix> prefix,
-                                                                        bool /*object_is_missing*/) {
+  auto done = [this, key, epoch = leader.leader_epoch(),
+               own_end = leader.log().next_offset()](std::optional<storage::RemotePrefix> prefix) {
     --downloads_;
     forget(key);
-    Partition* found = here_.partitions->find(key.topic_id, key.index);
+    Partition* found = prefix ? here_.partitions->find(key.topic_id, key.index) : nullptr;
     if (found == nullptr || found->leader_epoch() != epoch || !may_accept(*found, CopyState::kElectable)) return;
-    const auto* newest = remote_->metadata.is_current(key) ? last_remote_segment(*remote_, *found) : nullptr;
-    if (newest == nullptr || (!prefix && !without_store)) return;
-    continue_after(*found, prefix ? std::move(*prefix) : prefix_from_metadata(*remote_, *found, *newest));
+    if (found->log().next_offset() != own_end) return;
+    const int64_t end = prefix->end_offset;
+    found->log().restart_after(std::move(*prefix));
+    if (!found->log().truncating()) return;
+    found->replica()->begin_truncation(end, [&here = here_, found] { here.partitions->announce(*found); });
   };
-  download_prefix(*remote_, leader, last, /*missed_before=*/true, lifetime_.guard(done));
+  recover_prefix(*remote_, leader, last, lifetime_.guard(done));
 }
 
 void CopyAcceptor::write_marker(Partition& partition, CopyState state) {
@@ -145,14 +143,6 @@ void CopyAcceptor::write_marker(Partition& partition, CopyState state) {
   };
   begin(key);
   here_.storage.files->work().run(directory, nullptr, std::move(work), lifetime_.guard(std::move(done)));
-}
-
-void CopyAcceptor::continue_after(Partition& leader, storage::RemotePrefix prefix) {
-  const int64_t end = prefix.end_offset;
-  prefix.log_start_offset = remote_log_start(*remote_, leader, prefix);
-  leader.log().restart_after(std::move(prefix));
-  if (!leader.log().truncating()) return;
-  leader.replica()->begin_truncation(end, [&here = here_, &leader] { here.partitions->announce(leader); });
 }
 
 }  // namespace pelton::broker

@@ -11,7 +11,6 @@
 #include "broker/core/metadata/replica_key.h"
 #include "broker/core/shard/lifetime.h"
 #include "broker/replica/recovery/copy_report.h"
-#include "storage/log/remote_prefix.h"
 #include "storage/remote/remote_segment.h"
 
 namespace pelton::broker {
@@ -26,9 +25,9 @@ class CopyAcceptor {
   // Makes one attempt, if the partition has no leader and the copy is still in this state. The caller repeats the call
   // until the state changes, so a decision does not outlive its caller.
   void accept(Partition& partition, CopyState state);
-  // Returns whether a recovering leader is empty or adopted, and may end before the remote segments do. If so, it makes
-  // one attempt to continue the log after them. With `without_store`, an empty log continues even if the store fails.
-  bool awaits_remote_prefix(Partition& leader, bool without_store);
+  // Returns whether a recovering leader is empty or uncleanly elected, and may end before the remote segments do. If
+  // so, it makes one attempt to continue the log after them. With `overdue`, only an empty leader still waits.
+  bool awaits_remote_prefix(Partition& leader, bool overdue);
   // Returns whether an attempt is in progress, or its log has yet to be loaded.
   [[nodiscard]] bool is_accepting(const ReplicaKey& key) const;
   // Call it when the replica's log has been opened or removed.
@@ -37,8 +36,7 @@ class CopyAcceptor {
  private:
   [[nodiscard]] bool may_accept(Partition& partition, CopyState state) const;
   void begin(const ReplicaKey& key);
-  void download(Partition& leader, const storage::RemoteSegment& last, bool without_store);
-  void continue_after(Partition& leader, storage::RemotePrefix prefix);
+  void download(Partition& leader, const storage::RemoteSegment& last);
   void write_marker(Partition& partition, CopyState state);
 
   BrokerShard& here_;
@@ -48,6 +46,7 @@ class CopyAcceptor {
   size_t downloads_ = 0;
   RepeatedNotice accepted_;
   RepeatedNotice delayed_;
+  RepeatedNotice without_remote_;
   Lifetime lifetime_;
 };
 

@@ -6,11 +6,11 @@
 
 #include "broker/core/shard/broker_shard.h"
 #include "broker/replica/follower/follower_shard.h"
-#include "broker/replica/follower/remote_rebuild.h"
 #include "broker/replica/isr/isr_shard.h"
 #include "broker/replica/partition/partition_set.h"
 #include "broker/replica/partition/replica.h"
 #include "broker/replica/recovery/copy_acceptor.h"
+#include "reactor/base/duration.h"
 
 namespace pelton::broker {
 namespace {
@@ -195,7 +195,9 @@ bool LeaderRecovery::check_copy(Partition& partition, Attempt& attempt) {
 
 bool LeaderRecovery::waits_for_remote(Partition& partition, Attempt& attempt) {
   const uint64_t now_ns = here_.shard.loop().now_ns();
-  if (attempt.remote_deadline_ns == 0) attempt.remote_deadline_ns = now_ns + kAwaitStoreNs;
+  // The wait is 60 s, unless tiering runs more often than every second.
+  const int64_t wait_ms = 60 * std::clamp<int64_t>(here_.config.remote.task_interval_ms, 100, 1000);
+  if (attempt.remote_deadline_ns == 0) attempt.remote_deadline_ns = now_ns + ns_of_ms(wait_ms);
   if (!acceptor_.awaits_remote_prefix(partition, now_ns >= attempt.remote_deadline_ns)) return false;
   attempt.next_survey_ns = now_ns + kRetryRemoteNs;
   return true;

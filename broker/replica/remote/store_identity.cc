@@ -76,7 +76,7 @@ std::vector<std::string> sample_segment_keys(std::string_view prefix, const stor
 std::string wrong_store_advice(std::string_view prefix) {
   return fmt::format(
       "Check the mount, the bucket and rsm.config.key.prefix, and that all brokers share the store. If "
-      "the objects are lost for good, create the object {}{} in it",
+      "the objects are lost for good, create the object {}{} in it until uploads have resumed",
       printable(prefix), kAcceptStoreObject);
 }
 

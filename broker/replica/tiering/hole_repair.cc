@@ -11,7 +11,8 @@
 namespace pelton::broker {
 namespace {
 
-constexpr int64_t kHoleAttemptMs = 1000;
+constexpr int64_t kFirstSearchPauseMs = 1000;
+constexpr int64_t kMaxSearchPauseMs = 300'000;
 
 std::string acceptance_path(const std::string& directory, const storage::RemoteSegment& gap) {
   return directory + "/" + storage::segment_file_name(gap.end_offset + 1, storage::kAcceptedGapSuffix);
@@ -21,7 +22,8 @@ std::string acceptance_path(const std::string& directory, const storage::RemoteS
 
 bool HoleRepair::start(Partition& leader, storage::OffsetRange hole) {
   TieringContext& context = target_.context;
-  if (running_ || context.now_ns() < next_attempt_ns_) return false;
+  if (running_) return false;
+  if (hole.begin != gap_.start_offset || hole.end != gap_.end_offset + 1) searches_ = 0;
   storage::LeaderEpochs epochs;
   epochs.load(leader.log().leader_epochs());
   epochs.truncate_from_end(hole.end);
@@ -35,6 +37,10 @@ bool HoleRepair::start(Partition& leader, storage::OffsetRange hole) {
   directory_ = leader.log().directory();
   leader_epoch_ = leader.leader_epoch();
   running_ = true;
+  if (searches_ > 0 && context.now_ns() < next_search_ns_) {
+    look_for_acceptance(/*searched=*/false);
+    return true;
+  }
   context.deletions.start_job();
   import_.start(hole, [this](bool complete) { on_imported(complete); });
   return true;
@@ -44,15 +50,23 @@ void HoleRepair::on_imported(bool complete) {
   TieringContext& context = target_.context;
   context.deletions.end_job();
   target_.wake();
-  if (import_.imported() > 0) return end();
-  next_attempt_ns_ = context.now_ns() + ns_of_ms(kHoleAttemptMs);
-  if (!complete) return end();
+  if (!complete || import_.imported() > 0) return end();
+  next_search_ns_ = context.now_ns() + ns_of_ms(backoff_after(searches_++, kFirstSearchPauseMs, kMaxSearchPauseMs));
+  look_for_acceptance(/*searched=*/true);
+}
+
+void HoleRepair::look_for_acceptance(bool searched) {
+  const TieringContext& context = target_.context;
   context.here.storage.files->work().run(
       directory_, nullptr,
       [path = acceptance_path(directory_, gap_)](FileSystem& files) {
         return files.exists(path) ? Status() : sys_error(ENOENT);
       },
-      context.lifetime.guard([this](Status found) { conclude(found.has_value()); }));
+      context.lifetime.guard([this, searched](Status found) {
+        if (!found || searched) return conclude(found.has_value());
+        searches_ = 0;  // A last search comes first.
+        end();
+      }));
 }
 
 void HoleRepair::conclude(bool accepted) {
@@ -74,14 +88,14 @@ void HoleRepair::conclude(bool accepted) {
       end();
     });
   }
-  target_.set_error(
-      RemoteActivity::kMetadata,
-      has_epochs ? fmt::format("{}: they are neither local nor in the object store. Put the files or objects back, or "
-                               "create the empty file {} to let consumers skip only these offsets",
-                               offsets, acceptance_path(directory_, gap_))
-                 : fmt::format("{}: their leader epochs are lost. Let another replica lead, or create the empty file "
-                               "{}/{} and restart the broker, which takes them from the object store",
-                               offsets, directory_, storage::kAcceptLossMarker));
+  const char* first = leader->is_replicated() ? "Let a replica lead that has them" : "Put their files back";
+  target_.set_error(RemoteActivity::kMetadata,
+                    has_epochs ? fmt::format("{}: they are neither local nor in the object store. {}, or "
+                                             "create the empty file {} to let consumers skip only these offsets",
+                                             offsets, first, acceptance_path(directory_, gap_))
+                               : fmt::format("{}: their leader epochs are lost. {}, or create the empty file "
+                                             "{}/{} and restart the broker, which takes them from the object store",
+                                             offsets, first, directory_, storage::kAcceptLossMarker));
   target_.context.tier.health.report_lost(RemoteActivity::kMetadata, target_.last_error);
   end();
 }

@@ -15,12 +15,13 @@ class HoleRepair {
  public:
   explicit HoleRepair(TieringTarget& target) : target_(target), import_(target) {}
 
-  // Returns whether it has started an attempt. Attempts that import nothing are a second apart.
+  // Returns whether it has started an attempt. Searches of the store that find nothing back off.
   bool start(Partition& leader, storage::OffsetRange hole);
   [[nodiscard]] bool idle() const { return !running_; }
 
  private:
   void on_imported(bool complete);
+  void look_for_acceptance(bool searched);
   void conclude(bool accepted);
   void end();
 
@@ -29,7 +30,8 @@ class HoleRepair {
   storage::RemoteSegment gap_;
   std::string directory_;
   int32_t leader_epoch_ = -1;
-  uint64_t next_attempt_ns_ = 0;
+  uint64_t next_search_ns_ = 0;
+  int searches_ = 0;
   bool running_ = false;
 };
 

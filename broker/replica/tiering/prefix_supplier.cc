@@ -21,7 +21,6 @@ void PrefixSupplier::update() {
   Partition* partition = target_.replica();
   if (partition == nullptr || !may_request_prefix(*partition)) {
     local_start_.reset();
-    first_attempt_ns_.reset();
   } else if (idle()) {
     target_.context.here.start_timer(poll_, ns_of_ms(kPollMs));
   }
@@ -31,10 +30,6 @@ Partition* PrefixSupplier::waiting_replica() const {
   Partition* partition = target_.replica();
   if (partition == nullptr || !may_request_prefix(*partition) || partition->log().unopened()) return nullptr;
   return target_.context.tier.metadata.is_current(target_.key()) ? partition : nullptr;
-}
-
-bool PrefixSupplier::overdue() const {
-  return first_attempt_ns_ && target_.context.now_ns() >= *first_attempt_ns_ + kAwaitStoreNs;
 }
 
 void PrefixSupplier::poll() {
@@ -55,7 +50,6 @@ bool PrefixSupplier::start(bool may_import) {
   TieringContext& context = target_.context;
   busy_ = true;
   context.deletions.start_job();
-  if (!first_attempt_ns_) first_attempt_ns_ = context.now_ns();
   // The same accident may have taken the newest records of __remote_log_metadata.
   const storage::RemoteSegment* last = last_remote_segment(context.tier, *partition);
   storage::OffsetRange unknown{last != nullptr ? last->end_offset + 1 : partition->log().log_start_offset(),
@@ -65,37 +59,28 @@ bool PrefixSupplier::start(bool may_import) {
   if (!partition->is_replicated() && former_end > 0) unknown.end = std::min(unknown.end, former_end);
   const bool follows = partition->leader_id() >= 0 && partition->leader_id() != context.here.config.node_id;
   if ((follows && partition->is_replicated()) || unknown.begin >= unknown.end) {
-    download(true);
+    download();
   } else if (!may_import) {
-    download(false);
+    end_job();
   } else {
-    import_.start(unknown, [this](bool complete) { download(complete); });
+    import_.start(unknown, [this](bool complete) { complete ? download() : end_job(); });
   }
   return true;
 }
 
-void PrefixSupplier::download(bool imported) {
+void PrefixSupplier::download() {
   Partition* partition = waiting_replica();
-  if (partition == nullptr || (!imported && !overdue())) return end_job();
+  if (partition == nullptr) return end_job();
   const storage::RemoteSegment* last = last_remote_segment(target_.context.tier, *partition);
-  // Only the store can prove that there are no remote records.
-  if (last == nullptr) return imported ? reply(std::nullopt) : end_job();
-  auto done = [this](std::optional<storage::RemotePrefix> prefix, bool /*object_is_missing*/) {
-    reply(std::move(prefix));
-  };
-  download_prefix(target_.context.tier, *partition, *last, overdue(), target_.context.lifetime.guard(done));
+  if (last == nullptr) return reply(std::nullopt);
+  auto done = [this](std::optional<storage::RemotePrefix> prefix) { prefix ? reply(std::move(prefix)) : end_job(); };
+  recover_prefix(target_.context.tier, *partition, *last, target_.context.lifetime.guard(done));
 }
 
 void PrefixSupplier::reply(std::optional<storage::RemotePrefix> prefix) {
   end_job();
-  RemoteTier& tier = target_.context.tier;
   Partition* partition = waiting_replica();
   if (partition == nullptr) return;
-  if (const storage::RemoteSegment* last = prefix ? nullptr : last_remote_segment(tier, *partition)) {
-    if (!overdue()) return;
-    prefix = prefix_from_metadata(tier, *partition, *last);
-  }
-  if (prefix) prefix->log_start_offset = remote_log_start(tier, *partition, *prefix);
   auto write = [result = std::move(prefix), directory = partition->log().directory()](FileSystem& files) {
     return storage::write_prefix_reply(files, directory, result);
   };

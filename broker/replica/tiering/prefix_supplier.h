@@ -26,9 +26,8 @@ class PrefixSupplier {
  private:
   // Returns null unless the log is offline and its remote segments are known.
   [[nodiscard]] Partition* waiting_replica() const;
-  [[nodiscard]] bool overdue() const;
   void poll();
-  void download(bool imported);
+  void download();
   void reply(std::optional<storage::RemotePrefix> prefix);
   void run_on_disk(Partition& partition, std::function<Status(FileSystem&)> work, std::function<void(Status)> done);
   void end_job();
@@ -36,7 +35,6 @@ class PrefixSupplier {
   TieringTarget& target_;
   ManifestImport import_;
   std::optional<int64_t> local_start_;  // It is set while a request waits for a job slot.
-  std::optional<uint64_t> first_attempt_ns_;
   bool busy_ = false;
   Timer poll_ = Timer::bind<&PrefixSupplier::poll>(this);
 };

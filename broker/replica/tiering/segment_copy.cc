@@ -83,7 +83,8 @@ void SegmentCopy::run_step() {
   const RemoteTier& tier = target_.context.tier;
   const auto key = [&](storage::ObjectKind kind) { return object_key(tier.key_prefix, target_.id, segment(), kind); };
   const auto written = target_.context.lifetime.guard([this, file = file_](const storage::StoreResult<void>& result) {
-    result ? next_step() : retry(result.error().message);
+    result ? next_step()
+           : retry(result.error().message, result.error().kind == storage::StoreError::Kind::kUnavailable);
   });
   switch (step_) {
     case Step::kCheckStore:
@@ -137,10 +138,10 @@ void SegmentCopy::on_published(proto::ErrorCode error) {
   end(Outcome::kCopied);
 }
 
-void SegmentCopy::retry(std::string_view cause) {
+void SegmentCopy::retry(std::string_view cause, bool outage) {
   report(cause);
   // Every new attempt adds to __remote_log_metadata, which would use up the reserve of a full disk.
-  const bool persists = step_ >= Step::kStart &&
+  const bool persists = outage && step_ >= Step::kStart &&
                         std::ranges::any_of(target_.context.here.log_dirs.online(), &storage::LogDir::short_of_space);
   failures_ = std::min(failures_ + 1, kMaxCopyFailures);
   if (cancelled_ || (failures_ == kMaxCopyFailures && !persists)) return give_up();

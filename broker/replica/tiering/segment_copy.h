@@ -61,7 +61,8 @@ class SegmentCopy {
   void publish(storage::RemoteState state);
   [[nodiscard]] bool is_recorded() const;
   void on_published(proto::ErrorCode error);
-  void retry(std::string_view cause);
+  // An outage would fail any other upload too.
+  void retry(std::string_view cause, bool outage = true);
   void report(std::string_view cause);
   void give_up();
   void end(Outcome outcome);

@@ -260,6 +260,11 @@ void TieredPartition::describe(TieringStatus& status) const {
   }
   status.last_error = target_.last_error;
   status.last_error_ms = target_.last_error_ms;
+  if (const char* reason = target_.context.tier.access.hold_reason();
+      reason != nullptr && status.copy_lag_segments > 0) {
+    status.last_error = fmt::format("Uploads pause, because {}", reason);
+    status.last_error_ms = target_.context.now_ms();
+  }
 }
 
 bool TieredPartition::idle() const {

@@ -24,6 +24,7 @@
 #include "storage/file/batch_reader.h"
 #include "storage/file/open_file.h"
 #include "storage/object/open_store.h"
+#include "storage/remote/object_names.h"
 #include "storage/remote/remote_record.h"
 #include "storage/remote/transformed_segments.h"
 
@@ -108,6 +109,15 @@ storage::StoreResult<bool> has_any_object(storage::BlockingStore& store, const s
   return false;
 }
 
+// The other brokers of a cluster may have replaced all segments that a stopped one knows.
+bool has_only_later_segments(storage::BlockingStore& store, const std::string& prefix,
+                             const RecordedSegments::mapped_type& entry) {
+  const auto page = store.list(partition_key_prefix(prefix, entry.first), {});
+  const auto first =
+      page && !page->objects.empty() ? storage::parse_object_key(prefix, page->objects.front().key) : std::nullopt;
+  return first && first->start_offset > (*entry.second.finished().rbegin())->start_offset;
+}
+
 // Each partition counts alone, because a directory that the brokers do not share has the segments of some.
 void check_recorded_segments(storage::BlockingStore& store, const BrokerConfig& broker, const std::string& subject,
                              CheckReport& report) {
@@ -119,7 +129,7 @@ void check_recorded_segments(storage::BlockingStore& store, const BrokerConfig& 
     if (keys.empty()) continue;
     const auto found = has_any_object(store, keys);
     if (!found) return report.error(kExitStart, subject, found.error().message);
-    if (!*found) {
+    if (!*found && !(broker.cluster.has_other_brokers() && has_only_later_segments(store, prefix, entry))) {
       const std::string problem = fmt::format("it has none of the known segments of {}-{}, such as {}",
                                               entry.first.topic, key.index, printable(keys.front()));
       if (has_any_object(store, {prefix + kAcceptStoreObject}).value_or(false)) return report.warn(subject, problem);

@@ -100,6 +100,7 @@ foreach name : [
   'tiered_unclean_election',
   'empty_leader_continues_after_remote',
   'empty_leader_outlasts_the_store',
+  'stale_leader_continues_after_remote',
   'accepted_loss_keeps_remote_records',
   'idle_log_uploads_after_crash',
   'deposed_leader_raises_no_alert',

@@ -2,6 +2,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <iterator>
 #include <optional>
 #include <string>
 
@@ -125,8 +126,16 @@ void oldest_local_segment_missing(Script& s) {
   require_remote_log(s, uploaded + "cdefg");
 }
 
-// The store keeps both histories, and the followers truncate to an offset below their local logs.
-void tiered_unclean_election(Script& s) {
+// A leader that cannot read the store continues at its own end after a while, as Apache Kafka does at once.
+void elect_without_the_store(Script& s) {
+  s.bucket.down = true;
+  s.controller.elect(s.route, {.any_replica = true});
+  s.await_leader(3);
+  s.bucket.down = false;
+}
+
+// Only broker 3 runs, and it has the first three of the remote letters "abcdefg".
+void leave_stale_replica(Script& s) {
   create_tiered(s);
   commit_singly(s, "abc");
   s.shut_down(3);
@@ -135,8 +144,36 @@ void tiered_unclean_election(Script& s) {
   for (int32_t id : {1, 2}) s.crash(id, CrashKind::kPowerLoss);
   s.start(3);
   s.run_for(2 * kSessionNs);
+}
+
+void stale_leader_continues_after_remote(Script& s) {
+  s.controller.create_topic("__remote_log_metadata", {{3}, {3}}, {{"min.insync.replicas", "1"}});
+  s.controller.create_topic(s.route.topic, {{1, 2}},
+                            {{"remote.storage.enable", "true"},
+                             {"retention.ms", "-1"},
+                             {"local.retention.ms", "500"},
+                             {"internal.segment.bytes", "150"},
+                             {"min.insync.replicas", "1"}});
+  s.await_leader(1);
+  commit_singly(s, "abc");
+  s.shut_down(2);
+  commit_singly(s, "defg");
+  await_local_start(s, {1}, 7);
+  s.crash(1, CrashKind::kPowerLoss);
+  s.start(2);
+  s.run_for(2 * kSessionNs);
   s.controller.elect(s.route, {.any_replica = true});
-  s.await_leader(3);
+  s.await_leader(2);
+  s.commit("h");
+  require_served(s, 2, "abcdefgh");
+  s.start(1);
+  s.await_isr({1, 2});
+}
+
+// The store keeps both histories, and the followers truncate to an offset below their local logs.
+void tiered_unclean_election(Script& s) {
+  leave_stale_replica(s);
+  elect_without_the_store(s);
   const std::string later = std::string("uvwxyz").substr(s.world.below(6));
   commit_singly(s, later);
   for (int32_t id : {1, 2}) s.start(id);
@@ -179,9 +216,14 @@ void empty_leader_continues_after_remote(Script& s) {
 void empty_leader_outlasts_the_store(Script& s) {
   elect_empty_replica(s);
   s.run_for(70 * kSecond);
+  // The store returns without the indexes of the last segment, so only the metadata has its leader epochs.
+  const auto objects = s.bucket.objects();
+  const auto& [key, bytes] = *std::prev(objects.end(), 3);
+  s.bucket.remove(key);
+  s.bucket.down = false;
   s.await_leader(3);
   s.commit("d");
-  s.bucket.down = false;
+  s.bucket.put(key, bytes);
   require_served(s, 3, "abcd");
 }
 
@@ -299,8 +341,7 @@ void unclean_leader_ends_inside_copy(Script& s) {
   s.require(s.replica(3, s.route)->log().next_offset() == 1, "the throttle has held broker 3 back");
   for (int32_t id : {1, 2}) s.crash(id, CrashKind::kPowerLoss);
   s.run_for(2 * kSessionNs);
-  s.controller.elect(s.route, {.any_replica = true});
-  s.await_leader(3);
+  elect_without_the_store(s);
   s.machine(2).disk.wipe();
   for (int32_t id : {1, 2}) s.start(id);
   s.controller.configure(ConfigOwner::kTopic, s.route.topic, {{"local.retention.ms", "500"}});
@@ -337,6 +378,7 @@ constexpr DirectedCase kTieredCases[] = {
     {.name = "empty_leader_continues_after_remote", .run = empty_leader_continues_after_remote, .tiered = true},
     {.name = "empty_leader_outlasts_the_store", .run = empty_leader_outlasts_the_store, .tiered = true},
     {.name = "accepted_loss_keeps_remote_records", .run = accepted_loss_keeps_remote_records, .tiered = true},
+    {.name = "stale_leader_continues_after_remote", .run = stale_leader_continues_after_remote, .tiered = true},
     {.name = "idle_log_uploads_after_crash", .run = idle_log_uploads_after_crash, .tiered = true},
     {.name = "deposed_leader_raises_no_alert", .run = deposed_leader_raises_no_alert, .tiered = true},
     {.name = "disabled_with_shorter_follower", .run = disabled_with_shorter_follower, .tiered = true},

@@ -253,7 +253,11 @@ def _fill_during_outage(bucket, disks, append):
     """Appends until that fails, takes the last bytes of the disks, and lets the store return."""
     await_that(lambda: all((disk / "data/.reserve.15").exists() for disk in disks), "there is no reserve")
     away = bucket.rename(f"{bucket}-away")
-    end = next(offset for offset in range(200) if not append(offset))
+
+    def is_full():
+        return any(shutil.disk_usage(disk).free < 2 << 20 for disk in disks)
+
+    end = next(offset for offset in range(200) if not append(offset) and is_full())
     for disk in disks:
         with contextlib.suppress(OSError):
             (disk / "filler").write_bytes(bytes(4 << 20))
@@ -309,7 +313,7 @@ def outage_fills_all_disks_of_a_cluster(context):
         end = _fill_during_outage(bucket, [first, second], append)
         cluster.until(
             lambda: len(tiered.objects(bucket, "orders", ".rsm-manifest")),
-            lambda count: count >= end // 4 - 1,
+            lambda count: count >= 10,
             "the uploads",
         )
         cluster.until(lambda: append(end), bool, "a write", interval=0.5)

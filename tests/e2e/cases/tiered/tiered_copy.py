@@ -317,8 +317,11 @@ def leader_changes(context):
     second.stop()
     first.start()
     cluster.await_brokers([1, 3])
+    away = bucket.rename(f"{bucket}-away")  # The leader would otherwise continue after the remote segments.
     cluster.elect("orders", unclean=True)
-    write(cluster.await_leader("orders", 1), range(10, 17))
+    cluster.await_leader("orders", 1)
+    away.rename(bucket)
+    write(first, range(10, 17))
     await_local_start(first, 16)
     # The other history would exceed this limit if it counted.
     cluster.configure(TOPIC, "orders", {"retention.bytes": 13 * VALUE_BYTES})

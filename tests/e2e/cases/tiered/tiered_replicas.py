@@ -145,7 +145,8 @@ def rebuilt_follower_leads(context):
 @case(long=True, brokers=("pelton",))
 def follower_returns_after_unclean_election(context):
     """The new leader's log ends inside a remote segment of the old one, and no further record is written."""
-    settings = tiered.settings(context.folder("bucket")) | {"rlmm.config.remote.log.metadata.topic.min.isr": 1}
+    bucket = context.folder("bucket")
+    settings = tiered.settings(bucket) | {"rlmm.config.remote.log.metadata.topic.min.isr": 1}
     cluster = own_cluster(context, 3, settings, controller_overrides={"remote.log.storage.system.enable": "true"})
     topic_id = cluster.create_topic(_NAME, [[1, 2]], tiered.TOPIC | {"min.insync.replicas": 1})
     cluster.await_isr("__remote_log_metadata", {1, 2, 3})
@@ -158,7 +159,10 @@ def follower_returns_after_unclean_election(context):
     old.stop()
     new.start()
     cluster.await_brokers({2, 3})
+    away = bucket.rename(f"{bucket}-away")  # The leader would otherwise continue after the remote segment.
     cluster.elect(_NAME, unclean=True)
+    cluster.await_leader(_NAME, 2)
+    away.rename(bucket)
     cluster.configure(TOPIC, _NAME, {"local.retention.ms": 1})
     cluster.until(lambda: _bases(new), lambda bases: bases == [2], "the new leader's local retention")
     old.start()
