@@ -150,7 +150,7 @@ class Log {
   // Removes all batches, producers and epochs in the same way. The log then starts and ends at `offset`.
   void restart_at(int64_t offset);
   // The log then continues records that are in the object store. A crash leaves all of the prefix or none of it.
-  void restart_after(RemotePrefix prefix);
+  void restart_after(RemotePrefix prefix, KeepCut keep = KeepCut::kNothing);
   // While it is true, appends and reads fail with retriable errors, retention and compaction do nothing, and
   // truncate(), restart_at() and set_log_start_offset() are ignored. begin_leader_epoch() takes effect at the new end.
   bool truncating() const;

@@ -46,9 +46,9 @@ void Log::start_truncation(int64_t offset, bool restart, KeepCut keep, std::shar
 
 void Log::truncate(int64_t offset, KeepCut keep) { start_truncation(offset, /*restart=*/false, keep); }
 void Log::restart_at(int64_t offset) { start_truncation(offset, /*restart=*/true, KeepCut::kNothing); }
-void Log::restart_after(RemotePrefix prefix) {
+void Log::restart_after(RemotePrefix prefix, KeepCut keep) {
   const int64_t end = prefix.end_offset;
-  start_truncation(end, /*restart=*/true, KeepCut::kNothing, std::make_shared<RemotePrefix>(std::move(prefix)));
+  start_truncation(end, /*restart=*/true, keep, std::make_shared<RemotePrefix>(std::move(prefix)));
 }
 bool Log::truncating() const { return parts_->truncation && !parts_->state.failed(); }
 uint32_t Log::truncations() const { return parts_->truncations; }

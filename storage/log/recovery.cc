@@ -127,7 +127,7 @@ class Loader {
     parts_.state.note_load_error({ECANCELED});
     return std::unexpected(
         "it waits for the list of its remote segments, so that it keeps their records. It comes online by itself once "
-        "__remote_log_metadata and the object store can be read, or once the topic has disabled tiering");
+        "__remote_log_metadata and the object store can be read");
   }
 
   Status join_remote() {

@@ -100,7 +100,7 @@ bool CopyAcceptor::awaits_remote_prefix(Partition& leader, bool overdue) {
     without_remote_.tell("{} cannot read its remote segments, and {}. Check the object store and __remote_log_metadata",
                          leader.id().directory_name(),
                          own.offset > 0 ? fmt::format("leads without any remote records from offset {} on", own.offset)
-                                        : std::string("waits until it can, or until the topic disables tiering"));
+                                        : std::string("waits until it can"));
     if (own.offset > 0) return false;
   }
   if (last != nullptr && may_accept(leader, CopyState::kElectable)) download(leader, *last);
@@ -120,7 +120,9 @@ void CopyAcceptor::download(Partition& leader, const storage::RemoteSegment& las
     if (found == nullptr || found->leader_epoch() != epoch || !may_accept(*found, CopyState::kElectable)) return;
     if (found->log().next_offset() != own_end) return;
     const int64_t end = prefix->end_offset;
-    found->log().restart_after(std::move(*prefix));
+    // Only the last copy has been read, and an earlier one may be missing.
+    found->log().restart_after(
+        std::move(*prefix), found->log().size_bytes() > 0 ? storage::KeepCut::kCommitted : storage::KeepCut::kNothing);
     if (!found->log().truncating()) return;
     found->replica()->begin_truncation(end, [&here = here_, found] { here.partitions->announce(*found); });
   };
