@@ -33,12 +33,14 @@ int key_type(const X509* certificate) { return EVP_PKEY_get_base_id(X509_get0_pu
 
 int64_t not_after_s(const X509* certificate) { return epoch_seconds(X509_get0_notAfter(certificate)); }
 
+int64_t not_before_s(const X509* certificate) { return epoch_seconds(X509_get0_notBefore(certificate)); }
+
 std::string utc_date(int64_t seconds) {
   return fmt::format("{:%Y-%m-%d %H:%M} UTC", fmt::gmtime(static_cast<std::time_t>(seconds)));
 }
 
 std::optional<std::string> validity_problem(const X509* certificate, int64_t now_s) {
-  int64_t begins = epoch_seconds(X509_get0_notBefore(certificate));
+  int64_t begins = not_before_s(certificate);
   int64_t ends = not_after_s(certificate);
   if (now_s >= ends) return "expired on " + utc_date(ends);
   if (now_s < begins) return "is not valid before " + utc_date(begins);

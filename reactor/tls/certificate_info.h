@@ -18,6 +18,7 @@ int key_type(const X509* certificate);
 
 // Times are in seconds since the epoch.
 int64_t not_after_s(const X509* certificate);
+int64_t not_before_s(const X509* certificate);
 std::string utc_date(int64_t seconds);
 
 // Returns "expired on ..." or "is not valid before ...", or nothing if the certificate is valid at `now_s`.

@@ -48,12 +48,12 @@ class Authority(Identity):
     def issue(self, name, subject=None, addresses="IP:127.0.0.1,DNS:localhost", days=30, issued_as=None,
               key=_NEW_KEY):
         """A leaf as strict clients want it: CA:FALSE, and the addresses as alternative names. days=-1:
-        it expired yesterday. A lifetime below one day may be a fraction."""
+        it expired yesterday. With a fraction, it is valid during the last of those days."""
         identity = Identity(self.folder, issued_as or name)
         request = self.folder / "request"
         openssl("req", *key, "-subj", subject or f"/CN={name}", "-addext", "basicConstraints=critical,CA:FALSE",
                 "-addext", f"subjectAltName={addresses}", "-keyout", identity.key, "-out", request)
-        if days < 1:
+        if days < 1 or days % 1:
             self._sign_with_dates(request, identity.certificate, days)
         else:
             openssl("x509", "-req", "-in", request, "-CA", self.certificate, "-CAkey", self.key, "-days", days,

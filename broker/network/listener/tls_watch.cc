@@ -10,6 +10,7 @@
 #include "broker/security/tls/renewal_check.h"
 #include "broker/security/tls/tls_contexts.h"
 #include "reactor/base/log.h"
+#include "reactor/tls/certificate_info.h"
 
 namespace pelton::broker {
 namespace {
@@ -106,6 +107,10 @@ void TlsWatch::look() {
   if (here_.stopping) return;
   for (Watched& each : watched_) {
     warn_of_end(each);
+    if (each.retry_s && here_.shard.loop().wall_ms() / 1'000 >= *each.retry_s) {
+      each.retry_s.reset();
+      each.refused = {};
+    }
     looks_.push_back({each.listener, sasl_.tls_settings(each.listener), each.tls, each.last_seen, each.refused,
                       here_.catalog->broker_config()});
   }
@@ -149,6 +154,12 @@ void TlsWatch::judge(Watched& watched, Look& look) {
     watched.refused = look.seen;
     return log_error("Cannot use the new TLS files or settings of listener {}; keeping the previous ones: {}",
                      watched.listener, look.outcome->error().why);
+  }
+  watched.retry_s = renewal_deferred_until(watched.tls.context.get(), (*look.outcome)->context.get());
+  if (watched.retry_s) {
+    watched.refused = look.seen;
+    return log_warn("The new certificate of listener {} is not valid before {}; keeping the previous one until then",
+                    watched.listener, utc_date(*watched.retry_s));
   }
   int64_t now_s = here_.shard.loop().wall_ms() / 1'000;
   watched.tls = std::move(**look.outcome);

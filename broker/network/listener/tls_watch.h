@@ -81,6 +81,7 @@ class TlsWatch {
     TlsDigest last_seen{};
     TlsDigest refused{};  // what was told of already
     bool end_told = false;  // that the certificate has ended, or has not begun
+    std::optional<int64_t> retry_s{};  // The refused files become valid at this Unix time.
   };
 
   void use_dynamic(Watched& watched);

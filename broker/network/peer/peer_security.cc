@@ -1,5 +1,7 @@
 #include "broker/network/peer/peer_security.h"
 
+#include <cstdint>
+#include <ctime>
 #include <optional>
 #include <string>
 #include <utility>
@@ -12,6 +14,7 @@
 #include "reactor/base/duration.h"
 #include "reactor/base/log.h"
 #include "reactor/base/printable.h"
+#include "reactor/tls/certificate_info.h"
 #include "reactor/workers/helper_threads.h"
 
 namespace pelton::broker {
@@ -72,10 +75,16 @@ class PeerSecurity::Watch {
     loaded_ = nullptr;
     PeerSource source = PeerSource::read(*config_, *setup_, listener_);
     if (opened_) source.keep_accepted_login(in_use_->source, *opened_, *setup_);
+    if (retry_s_ && std::time(nullptr) >= *retry_s_) tried_ = PeerSource();
     if (std::exchange(previous_, source) != source || std::exchange(tried_, source) == source) return;
     loaded_ = PeerSettings::load(source);
     if (const auto why = loaded_ ? objection_to(**loaded_) : std::nullopt)
       loaded_ = std::unexpected(fmt::format("connections to listener {} of other nodes: {}", source.listener, *why));
+    retry_s_ = renewal_deferred_until(in_use_->config.tls.get(), loaded_ ? (*loaded_)->config.tls.get() : nullptr);
+    if (!retry_s_) return;
+    loaded_ = nullptr;
+    log_warn("The new client certificate for listener {} is not valid before {}; keeping the previous one until then",
+             source.listener, utc_date(*retry_s_));
   }
 
   // Returns nothing if the settings may replace those in use.
@@ -112,6 +121,7 @@ class PeerSecurity::Watch {
   std::shared_ptr<const PeerSettings> in_use_;
   PeerSource tried_;
   PeerSource previous_;
+  std::optional<int64_t> retry_s_;  // The certificate of tried_ becomes valid at this Unix time.
   Result<std::shared_ptr<const PeerSettings>, std::string> loaded_;  // It is null if nothing has changed.
   Timer timer_ = Timer::bind<&Watch::submit>(this);
   HelperJob job_ = HelperJob::bind<&Watch::load, &Watch::publish>(this);

@@ -25,7 +25,7 @@ bool certifies_host(X509* certificate, const std::string& host) {
          X509_check_host(certificate, host.data(), host.size(), 0, nullptr) == 1;
 }
 
-// Dates are ignored, because the issuer's clock may be ahead and refused files are not checked again.
+// Dates are ignored, because they have their own rules.
 bool trusts_own_certificate(const TlsContext& context) {
   STACK_OF(X509)* chain = nullptr;
   SSL_CTX_get0_chain_certs(context.get(), static_cast<void*>(&chain));
@@ -47,6 +47,15 @@ bool has_matching_truststore(const SslTexts& texts) {
 }
 
 }  // namespace
+
+std::optional<int64_t> renewal_deferred_until(const TlsContext* now, const TlsContext* next) {
+  const X509* before = own_certificate(now);
+  const X509* after = own_certificate(next);
+  const int64_t now_s = std::time(nullptr);
+  if (before == nullptr || after == nullptr || validity_problem(before, now_s) || not_before_s(after) <= now_s)
+    return std::nullopt;
+  return not_before_s(after);
+}
 
 std::shared_ptr<const TlsContext> context_for_renewal_check(const SslTexts& texts) {
   if (!texts.at(kProvidedChain).reader) return nullptr;

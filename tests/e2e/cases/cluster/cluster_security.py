@@ -284,6 +284,11 @@ def starting_brokers_take_a_renewed_secret(context):
     await_log(nodes[0], "the new client certificate has expired")
     secret.update(former, authority.issue("node", issued_as="untrusted"))
     await_log(nodes[0], "QUORUM of other nodes: the new certificate of ssl.keystore.certificate.chain has no chain")
+    secret.update(authority, authority.issue("node", days=1.5, issued_as="early"))
+    await_log(nodes[0], "The new client certificate for listener QUORUM is not valid before")
+    secret.update(authority, authority.issue("node", days=1 + 4 / 86_400, issued_as="valid-in-4-s"))
+    loaded = "Loaded new security settings for connections to listener QUORUM"
+    cluster.until(lambda: nodes[0].log_file.read_text().count(loaded), lambda count: count == 2, "the second renewal")
 
 
 @case(long=True, brokers=_PELTON)

@@ -115,15 +115,16 @@ def renewed_through_a_provider(context):
     with served.changing_to(renewed):
         secret.update(authority, renewed)
     successor = certificates.Authority(authority.folder, "successor")
-    reissued = successor.issue("broker", issued_as="reissued")
     for identity, reason in (
         (old, "the new certificate expired on"),
-        (reissued, "has no chain to a CA in the truststore"),
+        (authority.issue("broker", days=1.5, issued_as="early"), "keeping the previous one until then"),
+        (successor.issue("broker", issued_as="untrusted"), "has no chain to a CA in the truststore"),
         (authority.issue("broker", addresses="DNS:other.invalid", issued_as="other"), "advertised host 127.0.0.1"),
     ):
         secret.update(authority, identity)
         await_log(served.broker, reason)
         expect(served.serves(renewed), f"the valid certificate is gone: {reason}")
+    reissued = successor.issue("broker", days=1 + 4 / 86_400, issued_as="reissued")  # It becomes valid in 4 s.
     with served.changing_to(reissued):
         secret.update(successor, reissued)
     expect("PRIVATE KEY" not in served.log(), "the log shows the key")
