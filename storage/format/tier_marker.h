@@ -22,6 +22,8 @@ inline constexpr const char* kTierGuard = "pelton-tiered.guard.tmp";
 // The log has lost records, and loads only once the reply describes its remote segments (log/remote_join.h).
 inline constexpr const char* kPrefixRequest = "pelton-tiered.request";
 inline constexpr const char* kPrefixReply = "pelton-tiered.reply";
+// With this file, the operator lets an elected replica lead although it cannot read its remote segments.
+inline constexpr const char* kIgnoreRemoteMarker = "ignore-remote-segments";
 // This file in a log directory means that a topic may be absent from the catalog although nobody has deleted it.
 inline constexpr const char* kKeepRemoteObjects = "keep-remote-objects";
 

@@ -119,7 +119,8 @@ struct LoadFindings {
 };
 
 // Specifies whether a truncation keeps the removed batches in a file, and what is known about them.
-enum class KeepCut : uint8_t { kNothing, kUnconfirmed, kCommitted };
+// kSegments is for a restart, and renames all segments to *.cut.
+enum class KeepCut : uint8_t { kNothing, kUnconfirmed, kCommitted, kSegments };
 
 class Log {
  public:

@@ -151,7 +151,8 @@ Status LogCutter::plan() {
 
 Status LogCutter::begin(const std::optional<DurableMarks::SlotWrite>& mark) {
   // The directory is synced before the first segment changes, which makes the name of the kept file durable too.
-  if (const KeepCut keep = std::exchange(keep_, KeepCut::kNothing); keep != KeepCut::kNothing) {
+  if (keep_ == KeepCut::kUnconfirmed || keep_ == KeepCut::kCommitted) {
+    const KeepCut keep = std::exchange(keep_, KeepCut::kNothing);
     copy_ = keep_truncated(files_, path(limits_.end_offset, kLogSuffix), removed_, keep == KeepCut::kCommitted,
                            io_.wall_ms());
     if (!copy_.empty()) unsynced_.push_back({.path = copy_});
@@ -226,7 +227,7 @@ Status LogCutter::remove_newest_segment() {
   const std::string segment = path(later_segments_.back(), kLogSuffix);
   later_segments_.pop_back();
   unsynced_.push_back({.path = directory_, .is_directory = true});
-  return files_.unlink(segment);
+  return keep_ == KeepCut::kSegments ? keep_segment(files_, segment) : files_.unlink(segment);
 }
 
 Status LogCutter::shorten_last_segment() {

@@ -252,6 +252,11 @@ Status join_remote_prefix(FileSystem& files, const std::string& directory, const
   if (prefix && prefix->end_offset > limits.log_start_offset) {
     return RemoteJoin(files, directory, *prefix, limits).run(*bases, may_skip_oldest);
   }
+  // The log has had remote records, so the store may be the wrong one. The leader reports the hole.
+  const auto old = read_tier_marker(files, directory);
+  if (!old) return std::unexpected(old.error());
+  if (!prefix && *old && !(*old)->epochs.entries().empty() && (*old)->local_start_offset > limits.log_start_offset)
+    return {};
   const int64_t start = bases->empty() ? limits.min_end_offset : bases->front();
   return may_skip_oldest ? save_tier_marker(files, directory, TierMarker::of(start, start, {})) : Status();
 }

@@ -72,6 +72,21 @@ Status keep_segment(FileSystem& files, const std::string& path) {
   return files.rename(path, unused_name(files, path, kCutSuffix));
 }
 
+Status keep_copy(FileSystem& files, const std::string& path) {
+  const std::string name = path + ".copy" + kCutSuffix;
+  const std::string temporary = name + ".tmp";
+  if (files.exists(name)) return {};
+  const Result<OpenFile> from = OpenFile::open(files, path, OpenMode::kRead);
+  const Result<uint64_t> size = from ? files.size(from->fd()) : std::unexpected(from.error());
+  if (!size) return std::unexpected(size.error());
+  const Result<OpenFile> to = OpenFile::open(files, temporary, OpenMode::kCreateNew);
+  Status done = to ? copy_range(files, from->fd(), 0, *size, to->fd(), 0) : std::unexpected(to.error());
+  if (done) done = files.sync(to->fd());
+  if (done) done = files.rename(temporary, name);
+  if (!done) std::ignore = files.unlink(temporary);
+  return done ? files.sync_directory(name.substr(0, name.rfind('/'))) : done;
+}
+
 Status keep_tail(FileSystem& files, Segment& segment, uint64_t position) {
   Result<FileFd> from = segment.file();
   if (!from) return std::unexpected(from.error());

@@ -28,6 +28,8 @@ inline constexpr int kMaxVersionsAhead = 13;
 Status copy_range(FileSystem& files, FileFd from, uint64_t begin, uint64_t end, FileFd to, uint64_t at);
 // Renames a segment's .log file.
 Status keep_segment(FileSystem& files, const std::string& path);
+// Makes a durable copy of a segment's .log file, unless an earlier call has.
+Status keep_copy(FileSystem& files, const std::string& path);
 // Copies the segment's bytes from `position` on to a new file, and makes that file durable.
 Status keep_tail(FileSystem& files, Segment& segment, uint64_t position);
 

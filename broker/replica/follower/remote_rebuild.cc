@@ -147,9 +147,8 @@ void recover_prefix(RemoteTier& tier, Partition& partition, const storage::Remot
     }
     then(std::move(prefix));
   };
-  const auto download =
-      std::make_shared<PrefixDownload>(PrefixDownload{tier, id, last, std::max(log.log_start_offset(), deleted), true,
-                                                      std::move(finish), log.failed() || log.next_offset() == 0});
+  const auto download = std::make_shared<PrefixDownload>(PrefixDownload{
+      tier, id, last, std::max(log.log_start_offset(), deleted), true, std::move(finish), /*tolerates_loss=*/true});
   check_store_identity(tier, sample_segment_keys(tier.key_prefix, id, segments),
                        [download](const storage::StoreResult<void>& checked) {
                          checked ? start_download(download) : download->fail({.message = checked.error().message});

@@ -29,7 +29,7 @@ void download_prefix(RemoteTier& tier, Partition& partition, const storage::Remo
                      PrefixCallback done);
 
 // Works like download_prefix() for a replica that has no leader to follow, and also finds its log start. If the right
-// store has lost the segment's indexes and the log has no records to lose, the prefix comes without producer state.
+// store has lost the segment's indexes, the prefix comes without producer state.
 void recover_prefix(RemoteTier& tier, Partition& partition, const storage::RemoteSegment& last,
                     std::function<void(std::optional<storage::RemotePrefix>)> done);
 

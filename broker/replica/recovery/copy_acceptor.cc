@@ -13,6 +13,7 @@
 #include "storage/dir/log_dir_names.h"
 #include "storage/file/lookup_files.h"
 #include "storage/format/checkpoint.h"
+#include "storage/format/tier_marker.h"
 
 namespace pelton::broker {
 namespace {
@@ -96,15 +97,30 @@ bool CopyAcceptor::awaits_remote_prefix(Partition& leader, bool overdue) {
     last = last_remote_segment(*remote_, leader);
     if (last == nullptr || last->end_offset < own.offset || last->epochs.back().epoch < own.epoch) return false;
   }
-  if (overdue) {
-    without_remote_.tell("{} cannot read its remote segments, and {}. Check the object store and __remote_log_metadata",
-                         leader.id().directory_name(),
-                         own.offset > 0 ? fmt::format("leads without any remote records from offset {} on", own.offset)
-                                        : std::string("waits until it can"));
-    if (own.offset > 0) return false;
-  }
+  if (overdue && may_ignore_remote(leader)) return false;
   if (last != nullptr && may_accept(leader, CopyState::kElectable)) download(leader, *last);
   return true;
+}
+
+bool CopyAcceptor::may_ignore_remote(Partition& leader) {
+  const ReplicaKey key{leader.topic_id(), leader.id().partition};
+  if (const auto [entry, added] = ignoring_.try_emplace(key, -1); !added) {
+    return entry->second >= 0 && ignoring_.extract(entry).mapped() == leader.leader_epoch();
+  }
+  const std::string marker = leader.log().directory() + "/" + storage::kIgnoreRemoteMarker;
+  without_remote_.tell(
+      "{} cannot lead before it has read its remote segments. Check the object store, and that all "
+      "partitions of __remote_log_metadata have leaders. To give up any remote records from offset {} "
+      "on instead, create the empty file {}",
+      leader.id().directory_name(), leader.log().next_offset(), marker);
+  auto done = [this, key, epoch = leader.leader_epoch()](Status removed) {
+    ignoring_.erase(key);
+    if (removed) ignoring_[key] = epoch;
+  };
+  here_.storage.files->work().run(
+      leader.log().directory(), nullptr, [marker](FileSystem& files) { return files.unlink(marker); },
+      lifetime_.guard(done));
+  return false;
 }
 
 void CopyAcceptor::download(Partition& leader, const storage::RemoteSegment& last) {
@@ -121,8 +137,15 @@ void CopyAcceptor::download(Partition& leader, const storage::RemoteSegment& las
     if (found->log().next_offset() != own_end) return;
     const int64_t end = prefix->end_offset;
     // Only the last copy has been read, and an earlier one may be missing.
-    found->log().restart_after(
-        std::move(*prefix), found->log().size_bytes() > 0 ? storage::KeepCut::kCommitted : storage::KeepCut::kNothing);
+    const bool has_records = found->log().size_bytes() > 0;
+    if (has_records) {
+      accepted_.tell(
+          "{} continues after its remote segments, at offset {}. Its local segments are kept in files named "
+          "*.cut, which you can delete",
+          found->log().directory(), end);
+    }
+    found->log().restart_after(std::move(*prefix),
+                               has_records ? storage::KeepCut::kSegments : storage::KeepCut::kNothing);
     if (!found->log().truncating()) return;
     found->replica()->begin_truncation(end, [&here = here_, found] { here.partitions->announce(*found); });
   };

@@ -5,6 +5,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <set>
 
 #include "broker/core/common/notices.h"
@@ -26,7 +27,7 @@ class CopyAcceptor {
   // until the state changes, so a decision does not outlive its caller.
   void accept(Partition& partition, CopyState state);
   // Returns whether a recovering leader is empty or uncleanly elected, and may end before the remote segments do. If
-  // so, it makes one attempt to continue the log after them. With `overdue`, only an empty leader still waits.
+  // so, it makes one attempt to continue the log after them. With `overdue`, it also reports the wait.
   bool awaits_remote_prefix(Partition& leader, bool overdue);
   // Returns whether an attempt is in progress, or its log has yet to be loaded.
   [[nodiscard]] bool is_accepting(const ReplicaKey& key) const;
@@ -37,12 +38,15 @@ class CopyAcceptor {
   [[nodiscard]] bool may_accept(Partition& partition, CopyState state) const;
   void begin(const ReplicaKey& key);
   void download(Partition& leader, const storage::RemoteSegment& last);
+  // Returns whether the operator has ended the wait. Otherwise it looks for that marker.
+  bool may_ignore_remote(Partition& leader);
   void write_marker(Partition& partition, CopyState state);
 
   BrokerShard& here_;
   RemoteTier* remote_;
   std::set<ReplicaKey> accepting_;
-  uint64_t progress_ns_ = 0;  // A key was last added or removed at this time.
+  uint64_t progress_ns_ = 0;                // A key was last added or removed at this time.
+  std::map<ReplicaKey, int32_t> ignoring_;  // The marker was found in this leader epoch, or -1 during the search.
   size_t downloads_ = 0;
   RepeatedNotice accepted_;
   RepeatedNotice delayed_;

@@ -10,7 +10,6 @@
 #include "broker/replica/partition/partition_set.h"
 #include "broker/replica/partition/replica.h"
 #include "broker/replica/recovery/copy_acceptor.h"
-#include "reactor/base/duration.h"
 
 namespace pelton::broker {
 namespace {
@@ -21,6 +20,7 @@ constexpr uint64_t kAwaitReportsNs = 5'000'000'000;
 constexpr uint64_t kAwaitStartingBrokersNs = 10'000'000'000;
 constexpr uint64_t kStalledCopyNs = 5'000'000'000;
 constexpr int kMaxStalledCopies = 3;
+constexpr uint64_t kReportRemoteWaitNs = 5'000'000'000;
 constexpr uint64_t kRetryRemoteNs = 500'000'000;
 
 enum class CopyRelation : uint8_t { kNotAhead, kContinues, kDiverges };
@@ -195,9 +195,7 @@ bool LeaderRecovery::check_copy(Partition& partition, Attempt& attempt) {
 
 bool LeaderRecovery::waits_for_remote(Partition& partition, Attempt& attempt) {
   const uint64_t now_ns = here_.shard.loop().now_ns();
-  // The wait is 60 s, unless tiering runs more often than every second.
-  const int64_t wait_ms = 60 * std::clamp<int64_t>(here_.config.remote.task_interval_ms, 100, 1000);
-  if (attempt.remote_deadline_ns == 0) attempt.remote_deadline_ns = now_ns + ns_of_ms(wait_ms);
+  if (attempt.remote_deadline_ns == 0) attempt.remote_deadline_ns = now_ns + kReportRemoteWaitNs;
   if (!acceptor_.awaits_remote_prefix(partition, now_ns >= attempt.remote_deadline_ns)) return false;
   attempt.next_survey_ns = now_ns + kRetryRemoteNs;
   return true;

@@ -38,7 +38,13 @@ void find_any_object(RemoteTier& tier, std::vector<std::string> keys, size_t nex
     if (read.error().kind != Kind::kNotFound) return then(std::unexpected(std::move(read.error())));
     find_any_object(tier, std::move(all), next + 1, std::move(then));
   };
-  tier.store.get_range(std::move(key), {0, 1}, std::move(on_read));
+  if (!key.ends_with('/')) return tier.store.get_range(std::move(key), {0, 1}, std::move(on_read));
+  tier.store.list(std::move(key), {},
+                  [then = std::move(on_read)](storage::StoreResult<storage::ObjectPage> page) mutable {
+                    if (!page) return then(std::unexpected(std::move(page.error())));
+                    if (!page->objects.empty() || !page->next_token.empty()) return then(std::vector<uint8_t>());
+                    then(std::unexpected(storage::StoreError{Kind::kNotFound, {}}));
+                  });
 }
 
 }  // namespace

@@ -45,7 +45,8 @@ std::vector<std::string> sample_segment_keys(std::string_view prefix, const stor
 std::string wrong_store_advice(std::string_view prefix);
 
 // Succeeds if the store has one of `keys` or of the broker's known objects, or if there are none. kNotFound means that
-// the store is the wrong one. `done` may run inside the call.
+// the store is the wrong one. A key that ends in a slash stands for any object below it. `done` may run inside the
+// call.
 void check_store_identity(RemoteTier& tier, std::vector<std::string> keys, storage::ObjectStore::Callback<void> done);
 
 }  // namespace pelton::broker

@@ -1,9 +1,13 @@
 #include "broker/replica/tiering/copy_confirmer.h"
 
 #include <algorithm>
+#include <string>
 
 #include "broker/replica/partition/partition.h"
+#include "reactor/base/log.h"
+#include "storage/file/lookup_files.h"
 #include "storage/remote/index_download.h"
+#include "storage/segment/kept_files.h"
 
 namespace pelton::broker {
 namespace {
@@ -47,7 +51,7 @@ bool CopyConfirmer::start(Partition& partition) {
   copy_ = *copy;
   pending_end_ = std::min(copy->shared_end(log.leader_epochs()), recorded_end_);
   if (copy->size_bytes == 0) {
-    succeed();
+    keep_aside(log);
     return true;
   }
   auto on_manifest = [this](const storage::StoreResult<storage::Manifest>& manifest) {
@@ -72,6 +76,23 @@ bool CopyConfirmer::is_due(Partition& partition, const storage::RemoteSegment& c
   return local->size == 0 ||
          (config.local_retention_bytes >= 0 &&
           std::cmp_greater_equal(partition.log().size_from(local->end_offset), config.local_retention_bytes));
+}
+
+// The operator has accepted a gap on another replica, so this segment may be the only copy of those records.
+void CopyConfirmer::keep_aside(const storage::Log& log) {
+  const storage::ClosedSegment local = *log.closed_segment(confirmed_end_);
+  pending_end_ = std::min(pending_end_, local.end_offset);
+  if (local.size == 0) return succeed();
+  const std::string path = log.directory() + "/" + storage::segment_file_name(local.base_offset, storage::kLogSuffix);
+  auto done = [this, path](Status kept) {
+    if (!kept)
+      return fail({storage::StoreError::Kind::kLocalFile, "cannot copy " + path + ": " + to_string(kept.error())});
+    log_warn("{} has records of an accepted gap. They are kept in a file named *{}", path, storage::kCutSuffix);
+    succeed();
+  };
+  target_.context.here.storage.files->work().run(
+      log.home()->path() + "/.uploads", nullptr, [path](FileSystem& files) { return storage::keep_copy(files, path); },
+      target_.context.lifetime.guard(done));
 }
 
 void CopyConfirmer::read_last_byte(storage::ObjectKind kind, uint64_t size) {

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "broker/replica/tiering/tiering_context.h"
+#include "storage/log/log.h"
 #include "storage/remote/object_names.h"
 
 namespace pelton::broker {
@@ -29,6 +30,7 @@ class CopyConfirmer {
 
  private:
   [[nodiscard]] bool is_due(Partition& partition, const storage::RemoteSegment& copy) const;
+  void keep_aside(const storage::Log& log);
   void read_last_byte(storage::ObjectKind kind, uint64_t size);
   void fail(const storage::StoreError& error);
   void succeed();

@@ -4,6 +4,7 @@
 
 #include "broker/replica/partition/partition_set.h"
 #include "broker/replica/remote/store_identity.h"
+#include "storage/remote/object_names.h"
 
 namespace pelton::broker {
 
@@ -17,6 +18,12 @@ bool Absence::persists(const TieringContext& context) {
   return context.round > round_ + 1 && context.now_ns() >= *since_ns_ + ns_of_ms(kPatienceMs);
 }
 
+bool has_forgotten_segments(Partition& partition, const storage::RemoteSegments& segments) {
+  const storage::Log& log = partition.log();
+  return segments.finished().empty() &&
+         std::max(log.log_start_offset(), segments.deleted_end()) < log.local_log_start_offset();
+}
+
 Partition* TieringTarget::replica() const {
   Partition* partition = context.here.partitions->find(id.topic_id, id.index);
   return partition != nullptr && !partition->retired() ? partition : nullptr;
@@ -25,6 +32,9 @@ Partition* TieringTarget::replica() const {
 void TieringTarget::check_store(std::function<void()> passed, std::function<void(std::string_view)> failed) {
   std::vector<std::string> keys;
   if (segments() != nullptr) keys = sample_segment_keys(context.tier.key_prefix, id, *segments());
+  if (segments() != nullptr && replica() != nullptr && has_forgotten_segments(*replica(), *segments())) {
+    keys.push_back(partition_key_prefix(context.tier.key_prefix, id));
+  }
   auto done = [this, pass = std::move(passed), fail = std::move(failed)](const storage::StoreResult<void>& result) {
     if (result) {
       known_segments.end();

@@ -106,6 +106,9 @@ struct TieringTarget {
   Absence known_segments{};
 };
 
+// Returns whether the log starts in the store, although the metadata has neither a segment nor a deletion for that.
+bool has_forgotten_segments(Partition& partition, const storage::RemoteSegments& segments);
+
 inline std::string unrecorded_cause(proto::ErrorCode error) {
   return fmt::format("writing to __remote_log_metadata failed with {}", proto::name(error));
 }

@@ -136,6 +136,9 @@ void TieringShard::sample(Partition& partition) {
   const storage::RemotePartition id{partition.id().topic, partition.topic_id(), partition.id().partition};
   const storage::RemoteSegments* segments = context_->tier.metadata.segments({id.topic_id, id.index});
   walk_found_loading_ = walk_found_loading_ || segments == nullptr;
+  if (segments != nullptr && sampled_.size() < kSampledPerShard && has_forgotten_segments(partition, *segments)) {
+    sampled_.emplace(0, partition_key_prefix(context_->tier.key_prefix, id));
+  }
   if (segments == nullptr || segments->finished().empty()) return;
   const storage::RemoteSegment& newest = **segments->finished().rbegin();
   if (newest.size_bytes == 0) return;

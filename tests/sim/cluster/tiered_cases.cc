@@ -7,6 +7,7 @@
 #include <string>
 
 #include "broker/replica/partition/partition.h"
+#include "storage/format/tier_marker.h"
 #include "tests/sim/cluster/directed_cases.h"
 #include "tests/sim/cluster/replica_checks.h"
 #include "tests/sim/tiered/tier_checks.h"
@@ -126,8 +127,14 @@ void oldest_local_segment_missing(Script& s) {
   require_remote_log(s, uploaded + "cdefg");
 }
 
-// A leader that cannot read the store continues at its own end after a while, as Apache Kafka does at once.
+void ignore_remote_segments(Script& s, int32_t broker) {
+  const std::string marker = s.replica(broker, s.route)->log().directory() + "/" + storage::kIgnoreRemoteMarker;
+  s.require(write_file_atomically(s.machine(broker).disk, marker, "").has_value(), "the marker is written");
+}
+
+// The leader continues at its own end, as one of Apache Kafka does.
 void elect_without_the_store(Script& s) {
+  ignore_remote_segments(s, 3);
   s.bucket.down = true;
   s.controller.elect(s.route, {.any_replica = true});
   s.await_leader(3);
@@ -162,7 +169,10 @@ void stale_leader_continues_after_remote(Script& s) {
   s.crash(1, CrashKind::kPowerLoss);
   s.start(2);
   s.run_for(2 * kSessionNs);
+  s.bucket.down = true;
   s.controller.elect(s.route, {.any_replica = true});
+  s.run_for(70 * kSecond);
+  s.bucket.down = false;
   s.await_leader(2);
   s.commit("h");
   require_served(s, 2, "abcdefgh");
@@ -363,6 +373,7 @@ void stale_replica_raises_no_alert(Script& s) {
   for (int32_t id : {2, 3}) s.crash(id, CrashKind::kProcessKill);
   s.mend(1, {kControllerMachine});
   s.run_for(3 * kSessionNs);
+  ignore_remote_segments(s, 1);
   s.controller.elect(s.route, {.any_replica = true});
   s.await_leader(1);
   s.await("a download to fail", [&] { return !s.try_read(1, 0) && s.bucket.recently_failed(); });

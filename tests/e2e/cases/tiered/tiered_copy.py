@@ -318,6 +318,7 @@ def leader_changes(context):
     first.start()
     cluster.await_brokers([1, 3])
     away = bucket.rename(f"{bucket}-away")  # The leader would otherwise continue after the remote segments.
+    first.segments("orders")[0].with_name("ignore-remote-segments").touch()
     cluster.elect("orders", unclean=True)
     cluster.await_leader("orders", 1)
     away.rename(bucket)

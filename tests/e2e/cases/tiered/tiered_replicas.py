@@ -160,6 +160,7 @@ def follower_returns_after_unclean_election(context):
     new.start()
     cluster.await_brokers({2, 3})
     away = bucket.rename(f"{bucket}-away")  # The leader would otherwise continue after the remote segment.
+    new.segments(_NAME)[0].with_name("ignore-remote-segments").touch()
     cluster.elect(_NAME, unclean=True)
     cluster.await_leader(_NAME, 2)
     away.rename(bucket)
