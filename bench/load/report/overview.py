@@ -25,6 +25,8 @@ _NOT_MEASURED = "not measured"
 _DEFAULTS = [
     ("defaults-produce", "cpu_s_per_gb", "Broker CPU to produce 1 GB (each broker's own defaults)"),
     ("defaults-produce", "mb_per_s", "Produce throughput (each broker's own defaults)"),
+    ("defaults-latency", "end_to_end_us", "Mean latency of single records (each broker's own defaults)"),
+    ("sustained", "consumed_p99_us", "p99 latency at 20 MB/s with retention (each broker's own defaults)"),
 ]
 _GAINS = [
     ("flat-synced-16x16", "mb_per_s", "Synced produce throughput (16 producers, 16 partitions)"),
@@ -134,7 +136,7 @@ def _behind(figures: list[_Figure]) -> str:
 def _method(document: Document) -> str:
     settings = document["settings"]
     text = (
-        f"The main run has up to {settings['rounds']} rounds, with loads of {settings['scale']:g} times the full size. "
+        f"The main run has up to {settings['rounds']} rounds, with `--scale {settings['scale']:g}`. "
         f"{manual.missed_targets(document)}"
     )
     if absent := manual.absent_rows(document):
