@@ -26,8 +26,8 @@ listening_controllers() {
 
 # A tool shares the controller's memory limit, and must not start the controller's agents.
 kafka_tool() {
-  env -u JDK_JAVA_OPTIONS java -Xmx48m -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -cp '/opt/kafka/libs/*' \
-    "org.apache.kafka.tools.$1" "${@:2}"
+  env -u JDK_JAVA_OPTIONS -u JAVA_TOOL_OPTIONS java -Xmx48m -XX:+UseSerialGC -XX:TieredStopAtLevel=1 \
+    -cp '/opt/kafka/libs/*' "org.apache.kafka.tools.$1" "${@:2}"
 }
 
 # Succeeds if the other controllers that have the leader's whole log are a majority of the quorum. The status is 1 if

@@ -8,7 +8,9 @@ tls_files() { cat "$tls"/{tls.key,tls.crt,ca.crt}; }
 
 first_certificate() { awk '/END CERTIFICATE/ { exit } found; /BEGIN CERTIFICATE/ { found = 1 }' | tr -d ' \r\n'; }
 
-presented_by() { timeout 60 keytool -J-Xmx32m -printcert -rfc -sslserver "$1" 2>/dev/null | first_certificate; }
+presented_by() {
+  JAVA_TOOL_OPTIONS='' timeout 60 keytool -J-Xmx32m -printcert -rfc -sslserver "$1" 2>/dev/null | first_certificate
+}
 
 check_key_format() {
   grep -q 'BEGIN PRIVATE KEY' "$tls/tls.key" && return
