@@ -62,7 +62,7 @@ def transient_faults_are_retried(context):
         delete=[Reply(429), {"sent": 0}],
     )
     setup.check(_STATIC)
-    expect_equal(setup.mock.requests["list"], 3, "listings: a malformed one, an empty page and the last page")
+    expect_equal(setup.mock.requests["list"], 4, "listings: a malformed one, two pages, and one for manifests")
     expect_equal(setup.mock.objects, {}, "objects after the check")
 
 

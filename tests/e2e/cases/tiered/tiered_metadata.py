@@ -111,7 +111,9 @@ def startup_uses_only_a_valid_snapshot(context):
         broker.log_file.write_text("")
         broker.start({"pelton.shards": 3})
         topic.expect_values(0, end)
-        await_equal(lambda old=contents: path.read_bytes() == old, name == "valid", f"keeping a snapshot that is {name}")
+        await_equal(
+            lambda old=contents: path.read_bytes() == old, name == "valid", f"keeping a snapshot that is {name}"
+        )
         broker.stop()
         expect_equal("that is skipped" in broker.log_file.read_text(), name != "valid", f"a full replay ({name})")
 

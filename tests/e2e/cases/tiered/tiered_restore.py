@@ -10,9 +10,9 @@ import subprocess
 import time
 
 from tests.e2e.case import await_equal, await_log, await_that, case, expect, expect_equal
-from tests.support.cluster import own_cluster
 from tests.support import brokers, kafka_codec, log_tool, metrics, s3_server, tiered, transactional
 from tests.support.built import built
+from tests.support.cluster import own_cluster
 from tests.support.connection import Connection
 from tests.support.tiered import EARLIEST, EARLIEST_LOCAL, LATEST, Topic
 
