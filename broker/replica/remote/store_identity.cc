@@ -68,7 +68,7 @@ std::vector<std::string> KnownObjects::sample() const {
 std::vector<std::string> sample_segment_keys(std::string_view prefix, const storage::RemotePartition& partition,
                                              const storage::RemoteSegments& segments) {
   std::vector<std::string> keys;
-  const auto add = [&](auto next, auto end) {
+  const auto add = [&](auto next, const auto& end) {
     for (int count = 0; count < kSampledPerEnd && next != end; ++count, ++next) {
       if ((*next)->size_bytes > 0)
         add_distinct_key(keys, object_key(prefix, partition, **next, storage::ObjectKind::kLog));
