@@ -69,10 +69,19 @@ def rendering_is_repeatable():
     expect(_render(values) == _render(values), "tools that only render the chart would see a change")
 
 
+def a_map_without_entries_is_empty():
+    """YAML reads a key as null once its last entry has been removed, and Helm then drops the default."""
+    maps = [f"{pod}.{name}" for pod in ("broker", "controller") for name in ("config", "podLabels", "podAnnotations")]
+    nulls = [f"--set={name}=null" for name in (*maps, "prometheus.labels")]
+    expect(_render("--set=mode=cluster", *nulls) == _render("--set=mode=cluster"), "null differs from an empty map")
+
+
 def invalid_values_are_refused():
     for values, message in {
         "mode=clustered": "/mode",
         "mode=null": "mode",
+        "tls=null": "missing property 'tls'",
+        "broker.storage=null": "missing property 'storage'",
         r"mode=cluster,broker.config.min\.insync\.replicas=4": "must not exceed broker.replicas",
         f"{_SECURED},external.type=NodePort,external.firstNodePort=65534": "one port for each broker",
         "brokers.replicas=3": "'brokers' not allowed",
@@ -155,6 +164,7 @@ CASES = [
     all_features_render,
     settings_keep_their_values,
     rendering_is_repeatable,
+    a_map_without_entries_is_empty,
     invalid_values_are_refused,
     pods_take_additions,
     early_hooks_need_no_new_account,

@@ -148,7 +148,7 @@ sasl.enabled.mechanisms: PLAIN
 
 {{- define "pelton.controllerFiles" -}}
 {{- /* The controllers create topics, authorize changes and end sessions, so they need these keys too. */}}
-{{- $shared := pick .Values.broker.config "default.replication.factor" "min.insync.replicas" "num.partitions"
+{{- $shared := pick (.Values.broker.config | default dict) "default.replication.factor" "min.insync.replicas" "num.partitions"
   "unclean.leader.election.enable" "delete.topic.enable" "allow.everyone.if.no.acl.found"
   "remote.log.storage.system.enable"
   "broker.session.timeout.ms" "broker.heartbeat.interval.ms" -}}

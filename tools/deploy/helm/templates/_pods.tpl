@@ -108,8 +108,8 @@ volumeClaimTemplates:
   {{- end }}
 template:
   metadata:
-    labels: {{ merge (fromJson $labels) $values.podLabels | toJson }}
-    annotations: {{ merge (dict "checksum/config" $checksum) $values.podAnnotations
+    labels: {{ merge (fromJson $labels) ($values.podLabels | default dict) | toJson }}
+    annotations: {{ merge (dict "checksum/config" $checksum) ($values.podAnnotations | default dict)
       (dict "kubectl.kubernetes.io/default-container" (last .)) | toJson }}
   spec:
     enableServiceLinks: false

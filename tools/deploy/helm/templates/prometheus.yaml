@@ -1,5 +1,5 @@
 {{- $metadata := include "pelton.metadata" (list . "monitoring" "") | fromYaml }}
-{{- $_ := merge $metadata.labels .Values.prometheus.labels }}
+{{- $_ := merge $metadata.labels (.Values.prometheus.labels | default dict) }}
 {{- if .Values.prometheus.podMonitor }}
 ---
 apiVersion: monitoring.coreos.com/v1

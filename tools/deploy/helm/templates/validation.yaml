@@ -7,7 +7,7 @@
     {{- fail "broker.replicas needs mode=cluster." }}
   {{- end }}
   {{- $brokers := eq .mode "cluster" | ternary (int .broker.replicas) 1 }}
-  {{- range $key, $value := pick .broker.config "default.replication.factor" "min.insync.replicas" }}
+  {{- range $key, $value := pick (.broker.config | default dict) "default.replication.factor" "min.insync.replicas" }}
     {{- if and (gt $brokers 1) (gt (int $value) $brokers) }}
       {{- fail (printf "%s must not exceed broker.replicas." $key) }}
     {{- end }}
