@@ -13,6 +13,7 @@ Outcome<Catalog> read_catalog(const std::string& path, int32_t node_id) {
   const auto read = broker::replay_metadata_files(files(), path, {}, replay);
   if (!read) return std::unexpected(read.error());
   Catalog catalog{.removed = replay.removed_topics(), .end_offset = replay.end_offset(), .damage = read->damage};
+  replay.snapshot();  // It resolves the settings of the topics, and resets the list of removed ones.
   for (const auto& [name, topic] : replay.topics()) {
     catalog.topics[name] = {topic->id, topic->log_config.compact_policy, topic->log_config.remote_topic};
   }
