@@ -30,9 +30,9 @@ class Reply:
     stalls: bool = False  # The connection stays open instead, until the client closes it.
 
 
-def error(status, code, headers=None):
-    """Real servers also quote the access key in their messages."""
-    text = f"<Error><Code>{code}</Code><Message>a reason about {s3_server.ACCESS_KEY}</Message></Error>"
+def error(status, code, headers=None, quoted=s3_server.ACCESS_KEY):
+    """Real servers also quote the credentials of a request in their messages."""
+    text = f"<Error><Code>{code}</Code><Message>a reason about {quoted}</Message></Error>"
     return Reply(status, text.encode(), headers or {})
 
 
@@ -144,7 +144,7 @@ class S3Mock:
         form = r"AWS4-HMAC-SHA256 Credential=(\w+)/(\S+), SignedHeaders=(\S+), Signature=(\w+)"
         access_key, scope, names, signature = re.fullmatch(form, headers["Authorization"]).groups()
         if self.keys.get(access_key, "") != headers["x-amz-security-token"]:
-            return error(400, "ExpiredToken")
+            return error(400, "ExpiredToken", quoted=access_key)
         encoded = urllib.parse.urlencode(sorted(query.items()), quote_via=urllib.parse.quote)
         signed = "".join(f"{name}:{headers[name]}\n" for name in sorted(names.split(";")))
         lines = [request.command, urllib.parse.quote(path), encoded, signed, names, headers["x-amz-content-sha256"]]
@@ -177,7 +177,8 @@ class S3Mock:
             "/container": headers["Authorization"],
         } | dict.fromkeys((_ROLES, _ROLES + "broker"), headers["x-aws-ec2-metadata-token"])
         if proofs.get(request.path) != self.identity_token:
-            return Reply(400, b"<ErrorResponse>%s</ErrorResponse>" % error(400, "InvalidIdentityToken").body)
+            refusal = error(400, "InvalidIdentityToken", quoted=proofs.get(request.path))
+            return Reply(400, b"<ErrorResponse>%s</ErrorResponse>" % refusal.body)
         if request.path == _ROLES:
             return Reply(body=b"broker")
         key = f"{s3_server.ACCESS_KEY}{self.requests['credentials']}"

@@ -163,10 +163,10 @@ def keys_are_rotated_in_every_kind_of_file(context):
         # A refusal makes the broker read the files, which are now incomplete.
         broker.write(base)
         path.write_text("")
-        setup.mock.faults["put"] = [error(403, "AccessDenied")]
+        setup.mock.faults["put"] = [error(403, "AccessDenied", quoted=key)]
         topic.expect_values(0, topic.fill(1))
         broker.stop()
-    await_log(broker, "the keys cannot be reloaded")
+    await_log(broker, "a reason about [hidden]", "the keys cannot be reloaded")
     _expect_no_secret(broker.log_file.read_text())
 
 
