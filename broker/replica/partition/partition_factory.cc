@@ -8,6 +8,19 @@
 #include "storage/dir/log_load.h"
 
 namespace pelton::broker {
+namespace {
+
+// The advice is withheld while a directory is offline, because that one may still have the records.
+std::string advice_on_lost_disk(const BrokerShard& here, Uuid directory) {
+  if (here.config.cluster.can_refill_logs() || has_offline_directory(here.log_dirs)) return "";
+  if (is_unassigned_directory(directory) || find_named_directory(here.log_dirs, directory) != nullptr) return "";
+  return fmt::format(
+      ". If that disk is lost for good, set directory.id={} in the meta.properties of its replacement and restart. "
+      "Its partitions then start empty, and tiered ones keep their remote records",
+      directory.to_string());
+}
+
+}  // namespace
 
 void PartitionFactory::scan() {
   scanned_ = here_.log_dirs.online();
@@ -80,6 +93,10 @@ Result<std::unique_ptr<Partition>, std::string> PartitionFactory::build(const To
       partition->replica()->condition().caught_up_ms = left->caught_up_ms;
     }
   }
+  if (home == nullptr) {
+    here_.notices.lost.tell("{} is offline: its log directory is unavailable{}", id.directory_name(),
+                            advice_on_lost_disk(here_, info.directory));
+  }
   auto attached = attach_log(*partition, Partition::effective(topic.log_config, topic.internal), origin, home, when);
   if (!attached) return std::unexpected(std::move(attached.error()));
   partition->apply_metadata(topic, info);
@@ -92,7 +109,6 @@ Result<void, std::string> PartitionFactory::attach_log(Partition& partition, con
   const storage::TopicPartition& id = partition.id();
   std::string name = id.directory_name();
   if (home == nullptr) {
-    here_.notices.lost.tell("{} is offline: its log directory is unavailable", name);
     partition.attach(offline(partition, config, home), config);
     return {};
   }

@@ -1,6 +1,7 @@
 """Tiered topics after a wrong store, a local loss, and an outage of the store."""
 
 import contextlib
+import re
 import shutil
 import subprocess
 import time
@@ -173,6 +174,11 @@ def replaced_disk(context):
     shutil.rmtree(disk)
     disk.mkdir()
     (disk / "meta.properties").touch()
+    broker.start()
+    await_log(broker, "lost for good")
+    broker.stop()
+    setting, identity = re.compile(r"directory\.id=\S+"), disk / "meta.properties"
+    identity.write_text(setting.sub(setting.findall(broker.log_file.read_text())[-1], identity.read_text()))
     broker.start()
     await_that(lambda: topic.offset(LATEST) >= 0, "the partition stays offline")
     expect_equal(topic.offset(LATEST), 8, "the next offset")
