@@ -84,7 +84,8 @@ Result<void, std::string> check_renewal(const TlsContext* now, const TlsContext*
   if (has_matching_truststore(texts) && trusts_own_certificate(*now) && !trusts_own_certificate(*next))
     return refusal("has no chain to a CA in the truststore");
   for (const ListenerConfig& listener : config.listeners) {
-    const std::string& host = listener.advertised_host;
+    // Without an advertised host, a single node advertises the address that the client connected to.
+    const std::string& host = listener.advertised_host.empty() ? listener.bind.host : listener.advertised_host;
     if (!listener.tls || host.empty() || !certifies_host(before, host) || certifies_host(after, host)) continue;
     if (SslTexts(config.layers, listener.name).at(kProvidedChain).name == setting.name)
       return refusal("does not name the advertised host " + printable(host));
