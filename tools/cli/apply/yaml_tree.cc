@@ -5,7 +5,9 @@
 
 #include <algorithm>
 #include <map>
+#include <ranges>
 #include <span>
+#include <string_view>
 
 namespace pelton::cli {
 namespace {
@@ -15,6 +17,25 @@ constexpr size_t kMaxYamlDepth = 16;
 constexpr size_t kMaxYamlTreeBytes = size_t{128} << 20;
 
 std::string yaml_text(const yaml_char_t* text) { return text == nullptr ? "" : reinterpret_cast<const char*>(text); }
+
+// Names the nearest leftover of copied text up to a syntax error. libyaml often fails only some lines after it.
+std::string copied_text_hint(std::string_view text, size_t error_line) {
+  std::string hint;
+  size_t number = 0;
+  for (const auto part : text | std::views::split('\n')) {
+    if (++number > error_line) break;
+    std::string_view line(part.begin(), part.end());
+    line.remove_prefix(std::min(line.size(), line.find_first_not_of(" \t")));
+    if (line.starts_with("```")) {
+      hint = fmt::format("; remove the Markdown fence in line {}", number);
+    } else if (line.starts_with("//") || line.starts_with("/*")) {
+      hint = fmt::format("; start the comment in line {} with #", number);
+    } else if (line.substr(0, line.find('#')).contains("\xC2\xA0")) {
+      hint = fmt::format("; line {} has a no-break space (U+00A0)", number);
+    }
+  }
+  return hint;
+}
 
 class YamlParser {
  public:
@@ -55,7 +76,9 @@ class YamlParser {
     if (parser_.context != nullptr) {
       message += fmt::format(" {} that starts in line {}", parser_.context, parser_.context_mark.line + 1);
     }
-    if (message.contains("cannot start any token") || message.contains("scanning an alias")) {
+    if (const std::string hint = copied_text_hint(text_, parser_.problem_mark.line + 1); !hint.empty()) {
+      message += hint;
+    } else if (message.contains("cannot start any token") || message.contains("scanning an alias")) {
       message += "; indent with spaces, and quote a value that starts with a symbol such as *";
     }
     // An invalid character has only an offset.
