@@ -152,7 +152,9 @@ def controllers(context):
         )
     second.kill9()
     _await_voters(cluster, node, {})
-    reasons = (first.bootstrap, f"{second.bootstrap}[^;\n]*refused", f"{third.bootstrap}[^;\n]*knows no leader")
+    # A follower that cannot win a pre-vote keeps naming its last leader.
+    no_leader = f"(knows no leader|names {second.id} as the leader)"
+    reasons = (first.bootstrap, f"{second.bootstrap}[^;\n]*refused", f"{third.bootstrap}[^;\n]*{no_leader}")
     line = re.compile("No active controller for " + "".join(f"(?=.*{reason})" for reason in reasons))
     cluster.until(node.log_file.read_text, line.search, "the reason of each controller")
     first.resume()
