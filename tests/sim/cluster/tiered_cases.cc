@@ -249,6 +249,8 @@ void accepted_loss_keeps_remote_records(Script& s) {
   s.await("the uploads", [&] { return s.bucket.objects().size() == 2 * storage::kObjectKinds.size(); });
   s.shut_down(1);
   for (const int64_t base : {2, 4}) s.remove_segment(1, s.route, base);
+  const std::string marker = "/data/" + s.route.topic + "-0/" + storage::kAcceptLossMarker;
+  s.require(s.machine(1).disk.open(marker, OpenMode::kCreate).has_value(), "the operator accepts the loss");
   s.start(1);
   s.await_leader(1);
   s.commit("f");
