@@ -114,6 +114,8 @@ void LogDir::State::scan(const std::vector<DirectoryEntry>& entries) {
     std::string metadata = path(entry.name) + "/" + kPartitionMetadata;
     Result<std::string> text = read_file(files, metadata, kMaxSmallFileBytes);
     if (!text && entry.name != kMetadataLog && holds_only_foreign_files(files, path(entry.name))) {
+      // The operator has created it to accept the loss of the partition's directory.
+      if (files.exists(path(entry.name) + "/" + kAcceptLossMarker)) continue;
       log_warn("{} is named like a partition but has no partition files, so it is ignored; move it out of the log "
                "directory",
                printable(path(entry.name)));

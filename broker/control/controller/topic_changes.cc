@@ -278,6 +278,10 @@ TopicOutcome plan_create_partitions(
 
 TopicOutcome plan_delete_topic(const TopicInfo& topic, MetadataRecords& records, bool unusable) {
   if (is_protected_topic(topic) && !unusable) {
+    if (!topic.internal) {
+      return refuse_topic(ErrorCode::kInvalidRequest,
+                          "this topic cannot be deleted while tiered storage is enabled: it lists the remote segments");
+    }
     return refuse_topic(ErrorCode::kInvalidRequest,
                         "an internal topic cannot be deleted while all its partitions are online: the broker stores "
                         "its own state in it");

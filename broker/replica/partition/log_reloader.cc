@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "broker/core/common/shutdown_progress.h"
+#include "broker/core/metadata/well_known.h"
 #include "broker/core/shard/broker_shard.h"
 #include "broker/replica/partition/partition_set.h"
 #include "broker/replica/partition/replica.h"
@@ -43,6 +44,7 @@ LogReloader::~LogReloader() {
 std::string LogReloader::missing_directory(Partition& partition) {
   const storage::Log& log = partition.log();
   const bool tiered = partition.config().remote_storage;
+  const bool has_remote_data = partition.config().remote_topic || partition.id().topic == kRemoteMetadataTopic;
   return fmt::format(
       "its directory is missing from {0}, although it {1}. While the broker runs, move a copy (or "
       "the partition's -stray directory) to {2}{5}. If that path is a symbolic link, restore its "
@@ -53,7 +55,7 @@ std::string LogReloader::missing_directory(Partition& partition) {
       partition.is_replicated() ? ". If the partition has no leader, run 'pelton-cli partition elect --unclean' "
                                   "instead, which looks for the records on the other replicas"
                                 : "",
-      tiered ? "" : ", or delete the topic", tiered ? "the records that were not uploaded" : "these records");
+      has_remote_data ? "" : ", or delete the topic", tiered ? "the records that were not uploaded" : "these records");
 }
 
 void LogReloader::add_unloaded(Partition& partition, storage::LoadError error, storage::PartitionFingerprint files,

@@ -48,6 +48,20 @@ int64_t end_of_reached_copies(const storage::RemoteSegments& segments, const sto
   return end;
 }
 
+// The first leader epoch in an upload counts as the log start in a later repair or restore, so an upload without the
+// epochs of the remote records would give those up. A replica of a cluster may only have an outdated log start.
+bool has_lost_remote_epochs(Partition& partition, const storage::RemoteSegments& segments) {
+  const storage::Log& log = partition.log();
+  const storage::EpochHistory history = log.leader_epochs();
+  const int64_t start = log.log_start_offset();
+  if (partition.is_replicated() || history.empty()) return false;
+  const int64_t known_from = history.front().start_offset;
+  if (start >= std::min(known_from, log.local_log_start_offset())) return false;
+  const auto first = std::ranges::find_if(
+      segments.finished(), [&](const storage::RemoteSegment* segment) { return segment->end_offset >= start; });
+  return first == segments.finished().end() || (*first)->end_offset < known_from;
+}
+
 }  // namespace
 
 TieredPartition::TieredPartition(TieringContext& context, storage::RemotePartition id)
@@ -210,6 +224,7 @@ bool TieredPartition::may_change_store() const {
 bool TieredPartition::start_copy() {
   Partition* partition = led_replica();
   if (partition == nullptr || !uploads_segments(*partition) || !may_change_store()) return false;
+  if (has_lost_remote_epochs(*partition, *target_.segments())) return false;
   // A deposed leader must not bring back objects that its successor has deleted.
   const storage::RemoteSegment* lost = target_.context.catalog_is_fresh() ? confirmer_.lost_copy() : nullptr;
   if (lost == nullptr || !PartitionCopier::has_source_of(partition->log(), *lost))

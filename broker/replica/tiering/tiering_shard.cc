@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "broker/replica/remote/remote_quota.h"
+#include "broker/replica/remote/store_identity.h"
 #include "broker/replica/tiering/tiered_partition.h"
 #include "reactor/base/log.h"
 #include "storage/format/tier_marker.h"
@@ -21,6 +22,15 @@ constexpr int64_t kSlotPollMs = 5;
 constexpr size_t kSampledPerShard = 4;
 // A metadata partition that stays offline delays the first upload of other partitions only this long.
 constexpr int64_t kAwaitKnownObjectsMs = 60'000;
+
+std::vector<std::string> sample_deleted_partition(const RemoteTier& tier) {
+  for (const storage::RemotePartition& id : tier.metadata.deleted_partitions()) {
+    const storage::RemoteSegments* segments = tier.metadata.segments({id.topic_id, id.index});
+    if (segments != nullptr && !segments->finished().empty())
+      return sample_segment_keys(tier.key_prefix, id, *segments);
+  }
+  return {};
+}
 
 }  // namespace
 
@@ -121,6 +131,8 @@ void TieringShard::walk() {
   if (!walk_.finished()) return;
   std::vector<std::string> keys;
   for (auto& [time_ms, key] : std::exchange(sampled_, {})) keys.push_back(std::move(key));
+  // A single node must not accept a wrong store because the operator has deleted the topics that failed in it.
+  if (keys.empty() && !here_.config.cluster.has_other_brokers()) keys = sample_deleted_partition(context_->tier);
   KnownObjects& known = context_->tier.budgets.known_objects;
   const bool incomplete = std::exchange(walk_found_loading_, false) && keys.empty() && !known.is_usable();
   if (incomplete && context_->now_ns() < created_ns_ + ns_of_ms(kAwaitKnownObjectsMs)) {

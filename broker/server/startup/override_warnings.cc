@@ -140,6 +140,8 @@ std::vector<std::string> internal_topic_warnings(const BrokerConfig& config, con
   for (const auto& [name, value] : wanted->configs) {
     const auto stored = topic.config.find(name);
     if (stored == topic.config.end() || stored->second == value) continue;
+    // The longer retention applies, and advice to shorten it would make remote records unreadable.
+    if (topic.name == kRemoteMetadataTopic && name == "retention.ms") continue;
     warn(name == "min.insync.replicas" ? "min.isr" : std::string_view(name), stored->second,
          fmt::format("config set --topic {} {}=", topic.name, name));
   }

@@ -99,6 +99,24 @@ def wrong_store(context):
 
 
 @case(long=True, brokers=_PELTON)
+def deleted_topic_still_identifies_the_store(context):
+    broker = tiered.own_broker(context)
+    old = _uploaded(broker, "old")
+    broker.stop()
+    broker.start({"rsm.config.key.prefix": "wrong/"})
+    old.call("DeleteTopics", 5, {"TopicNames": ["old"], "TimeoutMs": 30_000})
+    await_log(broker, "Cannot delete the remote segment")
+    new = Topic(broker, "new")
+    new.write(5)
+    _await_error(broker, "new", _WRONG_STORE)
+    broker.stop()
+    broker.start({"rsm.config.key.prefix": ""})
+    await_equal(old.objects, [], "the objects of the deleted topic")
+    new.await_offset(EARLIEST_LOCAL, 4)
+    new.expect_values(0, 5)
+
+
+@case(long=True, brokers=_PELTON)
 def brokers_without_a_shared_directory(context):
     """The follower keeps its segments, so the loss of the leader loses nothing."""
     settings = tiered.settings() | {"rlmm.config.remote.log.metadata.topic.replication.factor": 2}
@@ -218,6 +236,40 @@ def lost_metadata(context):
     (broker.data_dir / "keep-remote-objects").unlink()
     broker.start()
     await_equal(lost.objects, [], "the objects that the operator has given up")
+
+
+@case(long=True, brokers=_PELTON)
+def lost_leader_epochs(context):
+    """The advised remedy keeps the remote records, even if segments have been closed in the meantime."""
+    broker = tiered.own_broker(context)
+    topic = _uploaded(broker, "orders")
+    broker.stop()
+    folder = broker.data_dir / "orders-0"
+    for name in ("pelton-tiered", "leader-epoch-checkpoint"):
+        (folder / name).write_text("damage")
+    broker.start()
+    _await_error(broker, "orders", "their leader epochs are lost")
+    end = topic.write(4)
+    _uploaded(broker, "later")  # The broker has now considered the closed segment too.
+    broker.stop()
+    (folder / "accept-data-loss").touch()
+    broker.start()
+    topic.await_offset(EARLIEST_LOCAL, 12)
+    topic.expect_values(0, end)
+
+
+@case(brokers=_PELTON)
+def missing_directory_of_remote_metadata(context):
+    broker = tiered.own_broker(context, {"rlmm.config.remote.log.metadata.topic.num.partitions": 1})
+    topic = _uploaded(broker, "orders")
+    broker.stop()
+    folder = broker.data_dir / "__remote_log_metadata-0"
+    _empty(folder)
+    (folder / "accept-data-loss").touch()
+    broker.start()
+    _expect_offsets(topic, [*range(10)])
+    for advice in ("delete the topic", "move it out"):
+        expect(advice not in broker.log_file.read_text(), f"the broker advises to {advice}")
 
 
 @case(brokers=_PELTON)

@@ -72,6 +72,7 @@ def longer_retention_of_the_topic_applies(context):
     for _ in range(3):  # Each of these waits for a retention check.
         end = topic.fill(1)
     broker.stop()
+    expect("config set" not in broker.log_file.read_text(), "the broker advises the shorter retention")
     broker.start()
     topic.expect_values(0, end)
 
