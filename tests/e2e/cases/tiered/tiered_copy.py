@@ -1,15 +1,13 @@
 """Uploads, remote retention and cleanup, on a single node and in a cluster."""
 
-import contextlib
-import select
 import shutil
-import socket
 import time
 
 from tests.e2e.case import await_equal, await_log, await_that, case, expect, expect_equal
-from tests.support import metrics, status, tiered, transactional
+from tests.support import metrics, s3_server, status, tiered, transactional
 from tests.support.cluster import TOPIC, own_cluster
 from tests.support.connection import Connection
+from tests.support.s3_mock import S3Mock
 from tests.support.tiered import EARLIEST, EARLIEST_LOCAL, VALUE_BYTES
 
 _PELTON = ("pelton",)
@@ -394,20 +392,14 @@ def disabling_in_a_cluster(context):
 
 @case(brokers=_PELTON)
 def upload_limit_holds_for_all_shards(context):
-    """The store never responds, so each upload keeps its connection."""
-    key = "remote.log.manager.copier.thread.pool.size"
-    with socket.create_server(("127.0.0.1", 0)) as store, contextlib.ExitStack() as connections:
-        settings = {
-            "rsm.config.storage.s3.endpoint.url": f"http://127.0.0.1:{store.getsockname()[1]}",
-            "rsm.config.storage.s3.bucket.name": "silent",
-            "rsm.config.storage.aws.access.key.id": "unchecked",
-            "rsm.config.storage.aws.secret.access.key": "unchecked",
-        }
-        broker = context.own(tiered.settings() | settings | {"pelton.shards": 6, key: 3})
-        topic = tiered.Topic(broker, "wide", partitions=6)
-        for partition in range(6):
-            topic.write(tiered.PER_SEGMENT + 1, partition)
-        store.settimeout(30)
-        for _ in range(3):
-            connections.enter_context(store.accept()[0])
-        expect(not select.select([store], [], [], 0.5)[0], "a fourth upload has started")
+    """The store never responds to an upload, so each one keeps its place."""
+    mock = context.adopt(S3Mock(context.folder("mock")))
+    mock.faults["put"] = [{"sent": 0, "stalls": True}] * 6
+    settings = tiered.settings() | s3_server.bucket_settings(mock.url) | s3_server.key_settings()
+    broker = context.own(settings | {"pelton.shards": 6, "remote.log.manager.copier.thread.pool.size": 3})
+    topic = tiered.Topic(broker, "wide", partitions=6)
+    for partition in range(6):
+        topic.write(tiered.PER_SEGMENT + 1, partition)
+    await_that(lambda: mock.requests["put"] >= 3, "fewer than three uploads have started")
+    time.sleep(0.5)
+    expect_equal(mock.requests["put"], 3, "uploads that have started")
