@@ -25,6 +25,9 @@ inline constexpr size_t kMaxBackupBytes = 1 << 30;
 inline constexpr size_t kBackupHeaderBytes = 192;
 // The last backup before an accepted loss in the metadata log stays under its key with this suffix.
 inline constexpr std::string_view kBackupBeforeLossSuffix = ".before-loss";
+// A backup with records that its successor lacks stays under its key with this suffix and a time in milliseconds.
+// Later uploads belong to another history.
+inline constexpr std::string_view kBackupUntilSuffix = ".until-";
 
 struct BackupHeader {
   std::string_view cluster_id;

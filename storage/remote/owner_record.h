@@ -21,6 +21,8 @@ inline constexpr const char* kStoreReadOnlyFile = "pelton-store-read-only";
 // This file in a log directory holds an OwnerRecord with the node's generation. The node may replace an owner of a
 // lower generation that has not written after the record's time. Without the file, the generation is 0.
 inline constexpr const char* kStoreClaimFile = "pelton-store-claim";
+// This file beside the catalog has the name of the owner record that the node has written to a store with its segments.
+inline constexpr const char* kStoreUsedFile = "pelton-store-used";
 
 struct OwnerRecord {
   int64_t generation = 0;   // A restore or an explicit takeover raises it.

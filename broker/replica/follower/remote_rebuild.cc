@@ -46,6 +46,21 @@ std::vector<storage::LeaderEpochEntry> epochs_from_metadata(const storage::Remot
   return epochs;
 }
 
+// A leader that has lost the epochs of its remote records uploads a history that begins after its log start.
+void add_earlier_epochs(const storage::RemoteSegments& segments, storage::RemotePrefix& prefix) {
+  const storage::LeaderEpochEntry first = prefix.epochs.front();
+  if (first.start_offset <= prefix.log_start_offset) return;
+  const storage::RemoteSegment* before = find_in_latest_epoch(segments, first.epoch, first.start_offset - 1);
+  if (before == nullptr) return;
+  storage::LeaderEpochs history;
+  history.load(epochs_from_metadata(segments, *before));
+  history.truncate_from_end(first.start_offset);
+  for (const storage::LeaderEpochEntry& entry : prefix.epochs) {
+    if (entry.epoch > history.latest()) history.assign(entry.epoch, entry.start_offset);
+  }
+  prefix.epochs = history.entries();
+}
+
 struct PrefixDownload {
   using Index = storage::StoreResult<std::vector<uint8_t>>;
   using Kind = storage::StoreError::Kind;
@@ -140,8 +155,12 @@ void recover_prefix(RemoteTier& tier, Partition& partition, const storage::Remot
   const storage::Log& log = partition.log();
   // Only a recorded deletion or the uploaded epochs prove a log start, because the metadata may have lost segments.
   const int64_t deleted = std::min((*segments.finished().begin())->start_offset, segments.deleted_end());
-  auto finish = [then = std::move(done)](std::optional<storage::RemotePrefix> prefix, bool /*object_is_missing*/) {
+  auto finish = [&tier, id, replicated = partition.is_replicated(), then = std::move(done)](
+                    std::optional<storage::RemotePrefix> prefix, bool /*object_is_missing*/) {
+    const storage::RemoteSegments* now = tier.metadata.segments({id.topic_id, id.index});
+    if (now == nullptr) return then(std::nullopt);
     if (prefix) {
+      if (replicated) add_earlier_epochs(*now, *prefix);
       prefix->log_start_offset =
           std::clamp(prefix->epochs.front().start_offset, prefix->log_start_offset, prefix->end_offset);
     }

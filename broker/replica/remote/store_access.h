@@ -8,6 +8,7 @@
 #include <functional>
 #include <memory>
 #include <mutex>
+#include <string>
 
 #include "storage/remote/owner_record.h"
 
@@ -41,6 +42,8 @@ struct StoreAccess {
   std::atomic<bool> claimed_without_record{false};
   std::atomic<State> state{State::kShared};
   storage::OwnerRecord claim;  // It is set once, before the state becomes kOwner.
+  // The key of the owner record that kStoreUsedFile names, or an empty text. It is set before the event loops start.
+  std::string expected_record;
   // The shard that sets the flag has the function run on kCatalogShard. The function is empty without a backup.
   std::atomic<bool> backup_outdated{false};
   std::function<void()> on_removal;

@@ -8,6 +8,7 @@
 
 #include "broker/replica/remote/remote_budgets.h"
 #include "broker/replica/remote/remote_tier.h"
+#include "broker/replica/remote/store_access.h"
 #include "reactor/base/printable.h"
 #include "storage/remote/object_names.h"
 
@@ -25,9 +26,10 @@ void find_any_object(RemoteTier& tier, std::vector<std::string> keys, size_t nex
                      storage::ObjectStore::Callback<void> done) {
   using Kind = storage::StoreError::Kind;
   if (next == keys.size()) {
+    const char* problem = keys.front() == tier.access.expected_record ? "lacks this node's owner record"
+                                                                      : "has none of the known segments, such as";
     return done(std::unexpected(storage::StoreError{
-        Kind::kNotFound, fmt::format("the object store has none of the known segments, such as {}, so uploads and "
-                                     "deletions pause. {}",
+        Kind::kNotFound, fmt::format("the object store {} {}, so uploads and deletions pause. {}", problem,
                                      printable(keys.front()), wrong_store_advice(tier.key_prefix))}));
   }
   std::string key = keys[next];
@@ -92,6 +94,8 @@ void check_store_identity(RemoteTier& tier, std::vector<std::string> keys, stora
   } else if (keys.empty()) {
     return done(std::unexpected(storage::StoreError{.message = "__remote_log_metadata has not been read yet"}));
   }
+  // A node that knows no segment may have lost __remote_log_metadata.
+  if (keys.empty() && !tier.access.expected_record.empty()) keys.push_back(tier.access.expected_record);
   if (keys.empty()) return done({});
   keys.push_back(tier.key_prefix + kAcceptStoreObject);
   find_any_object(tier, std::move(keys), 0, std::move(done));

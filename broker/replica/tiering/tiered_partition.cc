@@ -49,7 +49,8 @@ int64_t end_of_reached_copies(const storage::RemoteSegments& segments, const sto
 }
 
 // The first leader epoch in an upload counts as the log start in a later repair or restore, so an upload without the
-// epochs of the remote records would give those up. A replica of a cluster may only have an outdated log start.
+// epochs of the remote records would give those up. A replica of a cluster may only have an outdated log start,
+// so it continues, and recover_prefix() completes its epochs.
 bool has_lost_remote_epochs(Partition& partition, const storage::RemoteSegments& segments) {
   const storage::Log& log = partition.log();
   const storage::EpochHistory history = log.leader_epochs();

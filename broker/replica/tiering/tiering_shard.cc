@@ -131,8 +131,8 @@ void TieringShard::walk() {
   if (!walk_.finished()) return;
   std::vector<std::string> keys;
   for (auto& [time_ms, key] : std::exchange(sampled_, {})) keys.push_back(std::move(key));
-  // A single node must not accept a wrong store because the operator has deleted the topics that failed in it.
-  if (keys.empty() && !here_.config.cluster.has_other_brokers()) keys = sample_deleted_partition(context_->tier);
+  // A broker must not accept a wrong store because the operator has deleted the topics that failed in it.
+  if (keys.empty()) keys = sample_deleted_partition(context_->tier);
   KnownObjects& known = context_->tier.budgets.known_objects;
   const bool incomplete = std::exchange(walk_found_loading_, false) && keys.empty() && !known.is_usable();
   if (incomplete && context_->now_ns() < created_ns_ + ns_of_ms(kAwaitKnownObjectsMs)) {

@@ -1,6 +1,7 @@
 #include "broker/server/backup/catalog_backup.h"
 
 #include <algorithm>
+#include <map>
 #include <mutex>
 #include <optional>
 #include <utility>
@@ -20,6 +21,7 @@
 #include "reactor/base/duration.h"
 #include "reactor/base/printable.h"
 #include "storage/dir/log_dirs.h"
+#include "storage/file/lookup_files.h"
 #include "storage/format/tier_marker.h"
 #include "storage/object/object_store.h"
 #include "storage/remote/backup_format.h"
@@ -37,6 +39,27 @@ constexpr int kMaxPostponementsForSegments = 10;
 constexpr int64_t kBackupRetryMs = 10'000;
 // Until the next backup, a restore omits a new tiered partition and takes a deleted segment for a lost one.
 constexpr int64_t kOutdatedBackupMs = 2'000;
+
+bool lacks_last_segment(const storage::BackupPartition& now, const storage::BackupPartition& before) {
+  if (before.segments.empty() || before.segments.back().end_offset <= now.start_offset) return false;
+  return std::ranges::count(now.segments, before.segments.back().tag, &storage::BackupSegment::tag) == 0;
+}
+
+// Returns whether `previous` may restore tiered records that `next`, whose catalog is given, does not.
+bool has_other_history(const storage::Backup& previous, const storage::Backup& next, const CatalogSnapshot& catalog) {
+  std::map<std::pair<Uuid, int32_t>, const storage::BackupPartition*> partitions;
+  for (const storage::BackupPartition& each : next.partitions) partitions[{each.topic_id, each.index}] = &each;
+  return std::ranges::any_of(previous.partitions, [&](const storage::BackupPartition& before) {
+    const auto found = partitions.find({before.topic_id, before.index});
+    if (found == partitions.end()) return !before.segments.empty();
+    if (lacks_last_segment(*found->second, before)) return true;
+    // Unlisted records may have been uploaded after the backup. A restore, which raises the epoch, has found those.
+    const TopicInfo& topic = *catalog.find(before.topic_id);
+    const bool restored =
+        before.latest_epoch && topic.partition(before.index)->leader_epoch > before.latest_epoch->epoch;
+    return topic.log_config.remote_topic && !restored && before.end_offset > found->second->end_offset;
+  });
+}
 
 }  // namespace
 
@@ -249,9 +272,7 @@ void CatalogBackup::keep_previous() {
   const std::string key = node_object_key(home_, storage::kBackupFolder);
   auto on_kept = [this](const storage::StoreResult<void>& kept) {
     keeps_previous_ = !kept;
-    if (kept) return upload();
-    collected_.clear();
-    on_upload_ended(kept.error().message);
+    kept ? upload() : abandon_upload(kept.error().message);
   };
   const std::string copy = key + std::string(storage::kBackupBeforeLossSuffix);
   auto on_read = [this, copy, on_kept](storage::StoreResult<std::vector<uint8_t>> previous) {
@@ -272,6 +293,57 @@ void CatalogBackup::keep_previous() {
 void CatalogBackup::upload() {
   uploading_ = true;
   if (keeps_previous_) return keep_previous();
+  if (uploaded_) return replace();
+  // This process may have started on an old copy of the node's files.
+  auto on_read = [this](storage::StoreResult<std::vector<uint8_t>> previous) {
+    using Kind = storage::StoreError::Kind;
+    if (previous) return compare_with_previous(std::move(*previous));
+    const bool unusable = previous.error().kind == Kind::kNotFound || previous.error().kind == Kind::kDamaged;
+    unusable ? replace() : abandon_upload(previous.error().message);
+  };
+  remote_.store.get(node_object_key(home_, storage::kBackupFolder), storage::kMaxBackupBytes, on_read);
+}
+
+// Backups can be large, so a worker decodes them.
+void CatalogBackup::compare_with_previous(std::vector<uint8_t> bytes) {
+  const auto stored = std::make_shared<std::vector<uint8_t>>(std::move(bytes));
+  const auto until_ms = std::make_shared<std::optional<int64_t>>();
+  auto compare = [stored, until_ms, own = collected_, catalog = collected_catalog_](FileSystem&) {
+    const auto previous = storage::decode_backup(*stored);
+    const auto next = storage::decode_backup(own);
+    if (previous && next && has_other_history(*previous, *next, *catalog)) {
+      *until_ms = std::max(next->header.started_ms, previous->header.time_ms);
+    }
+    return Status();
+  };
+  auto on_compared = [this, stored, until_ms](Status compared) {
+    if (!compared) return abandon_upload(to_string(compared.error()));
+    *until_ms ? keep_other_history(std::move(*stored), **until_ms) : replace();
+  };
+  home_.storage.files->work().run(home_.log_dirs.metadata().path() + "/.backup", nullptr, std::move(compare),
+                                  on_compared);
+}
+
+void CatalogBackup::keep_other_history(std::vector<uint8_t> bytes, int64_t until_ms) {
+  const std::string key =
+      fmt::format("{}{}{}", node_object_key(home_, storage::kBackupFolder), storage::kBackupUntilSuffix, until_ms);
+  remote_.store.put(key, std::move(bytes), [this, key](const storage::StoreResult<void>& kept) {
+    if (!kept) return abandon_upload(kept.error().message);
+    log_warn(
+        "The previous backup describes tiered records that this node lacks, so it is kept as the object {}. If the "
+        "node has started on an old copy of its files by mistake, stop it, move the contents of its log directories "
+        "away and run 'pelton-cli log restore' with --backup {}",
+        printable(key), key.substr(key.rfind('/') + 1));
+    replace();
+  });
+}
+
+void CatalogBackup::abandon_upload(const std::string& error) {
+  collected_.clear();
+  on_upload_ended(error);
+}
+
+void CatalogBackup::replace() {
   const std::string key = node_object_key(home_, storage::kBackupFolder);
   auto on_stored = [this, key, is_last = collected_last_,
                     catalog = collected_catalog_](const storage::StoreResult<void>& stored) {

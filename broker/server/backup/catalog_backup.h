@@ -23,7 +23,7 @@ struct RemoteTier;
 
 class CatalogBackup final : private MetadataListener {
  public:
-  // If the catalog has lost records, the previous backup is kept under another name.
+  // If the catalog or a tiered partition has lost records, the previous backup is kept under another name.
   CatalogBackup(BrokerShard& home, const CatalogWriter& writer, RemoteTier& remote);
   ~CatalogBackup();
 
@@ -49,6 +49,10 @@ class CatalogBackup final : private MetadataListener {
   void postpone();
   void keep_previous();
   void upload();
+  void compare_with_previous(std::vector<uint8_t> bytes);
+  void keep_other_history(std::vector<uint8_t> bytes, int64_t until_ms);
+  void replace();
+  void abandon_upload(const std::string& error);
   void on_upload_ended(const std::string& error);
   void fail(const std::string& reason);
   void schedule(int64_t max_delay_ms);

@@ -46,6 +46,12 @@ StoreOwnership::StoreOwnership(BrokerShard& home, RemoteTier& remote)
     const auto permit = storage::OwnerRecord::parse(text.value_or(""));
     if (permit && permit->supersedes(permit_)) permit_ = *permit;
   }
+  const auto used =
+      read_file(files, home.log_dirs.metadata().path() + "/" + storage::kStoreUsedFile, storage::kMaxOwnerBytes);
+  if (used && Uuid::parse(*used) && !home.config.cluster.enabled) {
+    noted_record_ = fmt::format("{}{}{}", remote.key_prefix, storage::kOwnerFolder, *used);
+    remote.access.expected_record = noted_record_;
+  }
   home.metadata_listeners.push_back(this);
   poll_after(0);
 }
@@ -211,8 +217,24 @@ void StoreOwnership::on_written(const storage::StoreResult<void>& written) {
   const bool soon = !written || writes_ < kQuickRenewals;
   poll_after(soon ? std::min(interval_ms(), kOwnerWatchPollMs) : interval_ms());
   if (written && soon) ++writes_;
+  if (written) note_store_used();
   if (written) return remote_.health.report_success(RemoteActivity::kOwnership);
   remote_.health.report_error(RemoteActivity::kOwnership, "Cannot write the owner record: " + written.error().message);
+}
+
+// Until its first upload, a node may change its store freely. The next renewal repeats a failed write.
+void StoreOwnership::note_store_used() {
+  const std::string key = node_object_key(home_, storage::kOwnerFolder);
+  if (remote_.access.state != State::kOwner || home_.stopping || key.empty() || key == noted_record_) return;
+  if (remote_.budgets.known_objects.sample().empty()) return;
+  noted_record_ = key;
+  const std::string path = home_.log_dirs.metadata().path() + "/" + storage::kStoreUsedFile;
+  const std::string name = key.substr(key.rfind('/') + 1);
+  home_.storage.files->work().run(
+      path, nullptr, [path, name](FileSystem& files) { return write_file_atomically(files, path, name); },
+      [this](Status written) {
+        if (!written) noted_record_.clear();
+      });
 }
 
 void StoreOwnership::on_read_failed(const storage::StoreError& error) {

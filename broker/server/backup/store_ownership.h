@@ -9,6 +9,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <string>
 #include <string_view>
 
 #include "broker/core/shard/broker_shard.h"
@@ -42,6 +43,7 @@ class StoreOwnership final : private MetadataListener {
   void yield(std::string_view reason);
   void renew(storage::OwnerRecord record);
   void on_written(const storage::StoreResult<void>& written);
+  void note_store_used();
   void on_read_failed(const storage::StoreError& error);
   void set_state(State state);
   void poll_after(int64_t delay_ms);
@@ -52,6 +54,7 @@ class StoreOwnership final : private MetadataListener {
   int64_t started_ms_;
   storage::OwnerRecord permit_;  // It is the content of kStoreClaimFile.
   std::optional<storage::OwnerRecord> watched_;
+  std::string noted_record_;  // kStoreUsedFile names this key, or is being written.
   uint64_t watch_until_ns_ = 0;
   int listings_left_ = 30;
   int failed_backup_reads_ = 0;

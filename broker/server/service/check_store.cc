@@ -25,6 +25,7 @@
 #include "storage/file/open_file.h"
 #include "storage/object/open_store.h"
 #include "storage/remote/object_names.h"
+#include "storage/remote/owner_record.h"
 #include "storage/remote/remote_record.h"
 #include "storage/remote/transformed_segments.h"
 
@@ -145,6 +146,13 @@ void check_recorded_segments(storage::BlockingStore& store, const BrokerConfig& 
                          : fmt::format("it has known segments of all {} partitions that were checked", checked));
 }
 
+bool only_reads_store(const BrokerConfig& broker) {
+  const auto is_marked = [](const std::string& path) {
+    return !path.empty() && PosixFiles().exists(path + "/" + storage::kStoreReadOnlyFile);
+  };
+  return is_marked(broker.metadata_log_dir) || std::ranges::any_of(broker.log_dirs, is_marked);
+}
+
 // The broker first uses the directory for a remote read, which may be long after startup. It creates no parents.
 void check_cache_directory(const std::string& path, CheckReport& report) {
   constexpr int kMode = W_OK | X_OK;
@@ -176,9 +184,14 @@ void check_store(const BrokerConfig& broker, bool write, CheckReport& report) {
     if (auto page = store.list(key, {}); !page) return report.warn(subject, page.error().message);
     return report.ok(subject, "it can be listed; add --test-store to test writing, reading and deleting");
   }
-  if (std::string problem = test_store_operations(store, key); !problem.empty())
-    return report.error(kExitStart, subject, problem);
-  report.ok(subject, "an object was written, read, listed and deleted");
+  if (only_reads_store(broker)) {
+    if (auto page = store.list(key, {}); !page) return report.error(kExitStart, subject, page.error().message);
+    report.ok(subject, "it can be listed; nothing was written, because this node is a rehearsal or a former owner");
+  } else {
+    if (std::string problem = test_store_operations(store, key); !problem.empty())
+      return report.error(kExitStart, subject, problem);
+    report.ok(subject, "an object was written, read, listed and deleted");
+  }
   check_recorded_segments(store, broker, subject, report);
   if (const std::string found = storage::find_transformed_segment(store, config.key_prefix); !found.empty()) {
     report.error(kExitStart, subject, found);

@@ -102,6 +102,8 @@ foreach name : [
   'empty_leader_outlasts_the_store',
   'stale_leader_continues_after_remote',
   'accepted_loss_keeps_remote_records',
+  'sole_replica_loses_remote_epochs',
+  'leader_loses_remote_epochs',
   'idle_log_uploads_after_crash',
   'deposed_leader_raises_no_alert',
   'disabled_with_shorter_follower',

@@ -2,11 +2,13 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <initializer_list>
 #include <iterator>
 #include <optional>
 #include <string>
 
 #include "broker/replica/partition/partition.h"
+#include "storage/format/checkpoint.h"
 #include "storage/format/tier_marker.h"
 #include "tests/sim/cluster/directed_cases.h"
 #include "tests/sim/cluster/replica_checks.h"
@@ -257,6 +259,44 @@ void accepted_loss_keeps_remote_records(Script& s) {
   require_served(s, 1, "abcdf");
 }
 
+// The leader keeps uploading, so the last segment lacks the epochs of "abcd" too.
+void lose_remote_epochs(Script& s, const BrokerIds& replicas) {
+  s.controller.create_topic(s.route.topic, {replicas},
+                            {{"remote.storage.enable", "true"},
+                             {"retention.ms", "-1"},
+                             {"local.retention.ms", "500"},
+                             {"internal.segment.bytes", "150"},
+                             {"min.insync.replicas", "1"},
+                             {"unclean.leader.election.enable", "true"}});
+  s.await_leader(1);
+  const auto restart_with = [&](std::initializer_list<const char*> empty_files) {
+    s.shut_down(1);
+    for (const char* name : empty_files) {
+      const std::string path = "/data/" + s.route.topic + "-0/" + name;
+      s.require(write_file_atomically(s.machine(1).disk, path, "").has_value(), "the file is written");
+    }
+    s.start(1);
+    s.await_isr(replicas);
+    if (replicas.size() > 1) s.move_leader(1);
+    s.await_leader(1);
+  };
+  commit_singly(s, "ab");
+  restart_with({});
+  commit_singly(s, "cd");
+  await_local_start(s, replicas, 4);
+  restart_with({storage::kTierMarker, storage::kLeaderEpochCheckpoint});
+  commit_singly(s, "ef");
+  await_local_start(s, replicas, 6);
+  restart_with({storage::kAcceptLossMarker});
+  s.commit("g");
+  await_local_start(s, replicas, 7);
+  require_served(s, 1, "abcdefg");
+}
+
+void sole_replica_loses_remote_epochs(Script& s) { lose_remote_epochs(s, {1}); }
+
+void leader_loses_remote_epochs(Script& s) { lose_remote_epochs(s, {1, 2, 3}); }
+
 // Recovery rewrites the segment's transaction index, and no later write causes the sync that the upload waits for.
 void idle_log_uploads_after_crash(Script& s) {
   create_tiered(s);
@@ -392,6 +432,8 @@ constexpr DirectedCase kTieredCases[] = {
     {.name = "empty_leader_outlasts_the_store", .run = empty_leader_outlasts_the_store, .tiered = true},
     {.name = "accepted_loss_keeps_remote_records", .run = accepted_loss_keeps_remote_records, .tiered = true},
     {.name = "stale_leader_continues_after_remote", .run = stale_leader_continues_after_remote, .tiered = true},
+    {.name = "sole_replica_loses_remote_epochs", .run = sole_replica_loses_remote_epochs, .tiered = true},
+    {.name = "leader_loses_remote_epochs", .run = leader_loses_remote_epochs, .tiered = true},
     {.name = "idle_log_uploads_after_crash", .run = idle_log_uploads_after_crash, .tiered = true},
     {.name = "deposed_leader_raises_no_alert", .run = deposed_leader_raises_no_alert, .tiered = true},
     {.name = "disabled_with_shorter_follower", .run = disabled_with_shorter_follower, .tiered = true},

@@ -7,6 +7,7 @@
 #include <thread>
 #include <tuple>
 
+#include "storage/format/checkpoint.h"
 #include "storage/remote/backup_format.h"
 #include "storage/remote/object_names.h"
 
@@ -47,6 +48,19 @@ Outcome<std::vector<std::string>> RestoreBucket::list_ids(std::string_view folde
   });
   if (!listed) return std::unexpected(listed.error());
   return ids;
+}
+
+Outcome<std::map<std::string, int64_t>> RestoreBucket::list_other_histories(const std::string& id) {
+  const std::string folder = prefix_ + std::string(storage::kBackupFolder);
+  const std::string prefix = folder + id + std::string(storage::kBackupUntilSuffix);
+  std::map<std::string, int64_t> found;
+  const Outcome<> listed = visit_objects(folder, [&](const storage::ObjectInfo& object) {
+    if (!object.key.starts_with(prefix)) return;
+    const auto until_ms = storage::parse_number<int64_t>(std::string_view(object.key).substr(prefix.size()));
+    if (until_ms) found[object.key.substr(folder.size())] = *until_ms;
+  });
+  if (!listed) return std::unexpected(listed.error());
+  return found;
 }
 
 Outcome<> RestoreBucket::list() {
@@ -201,7 +215,9 @@ Outcome<SegmentChain> RestoreBucket::find_chain(const PartitionKey& key, const s
   if (listed != partitions_.end()) manifests = read_intact(listed->second, choice, log_start_offset, chain);
   if (!manifests) return std::unexpected(manifests.error());
   chain.unused = std::ssize(*manifests);
-  std::erase_if(*manifests, [&](const Manifest& each) { return !choice.is_candidate(each.segment); });
+  std::erase_if(*manifests, [&](const Manifest& each) {
+    return each.segment.event_timestamp_ms > until_ms_ || !choice.is_candidate(each.segment);
+  });
   for (;; --chain.unused) {
     const Outcome<const Manifest*> damaged = choose(*manifests, choice, chain);
     if (!damaged) return std::unexpected(damaged.error());

@@ -38,6 +38,9 @@ class RestoreBucket {
 
   // Returns the ids that name the objects in kBackupFolder or kOwnerFolder.
   Outcome<std::vector<std::string>> list_ids(std::string_view folder);
+  // Returns the names of the backups that a node has kept of other histories, with the times at which those ended.
+  Outcome<std::map<std::string, int64_t>> list_other_histories(const std::string& id);
+  void ignore_uploads_after(int64_t time_ms) { until_ms_ = time_ms; }
   // Lists the segments. Read the backup first, or it may name segments that were uploaded after the listing.
   Outcome<> list();
   [[nodiscard]] const std::map<PartitionKey, ListedPartition>& partitions() const { return partitions_; }
@@ -65,6 +68,7 @@ class RestoreBucket {
 
   storage::BlockingStore store_;
   std::string prefix_;
+  int64_t until_ms_ = INT64_MAX;
   std::map<PartitionKey, ListedPartition> partitions_;
   std::unordered_map<std::string, uint64_t> sizes_;  // It has the .log and .indexes objects.
 };

@@ -70,6 +70,17 @@ Outcome<std::string> choose_backup(RestoreBucket& bucket, const Arguments& argum
   }
   std::string chosen = arguments.text("--backup", ids.size() == 1 ? ids.front() : "");
   for (const std::string& id : ids) {
+    if (!chosen.starts_with(id)) continue;
+    const auto others = bucket.list_other_histories(id);
+    if (!others) return std::unexpected(others.error());
+    if (others->contains(chosen)) {
+      bucket.ignore_uploads_after(others->at(chosen));
+      return chosen;
+    }
+    for (const auto& [name, until_ms] : *others) {
+      report(fmt::format("the node lacked records when it started at {}; --backup {} has its history from before that",
+                         format_time(until_ms), name));
+    }
     const std::string earlier = id + std::string(storage::kBackupBeforeLossSuffix);
     if (chosen == id && bucket.read_backup_time(earlier)) {
       report(fmt::format("the node has lost metadata; --backup {} has its topics from before that", earlier));
@@ -176,7 +187,7 @@ Command log_take_over_command() {
                       kJsonLinesOption},
           .notes =
               "At its next startup, the node replaces the present owner and its backup. The records that only the\n"
-              "present owner has written can then no longer be restored.",
+              "present owner has written are then no longer part of a default restore.",
           .run = logs::run_take_over,
           .offline = true};
 }

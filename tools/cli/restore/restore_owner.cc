@@ -37,7 +37,7 @@ Outcome<> check_no_upload(const RestoreBucket& before, const RestorePlan& plan) 
 
 Outcome<storage::OwnerRecord> await_silence(RestoreBucket& bucket, const std::string& backup_id,
                                             const RestorePlan& plan, const broker::BrokerConfig& config) {
-  const std::string node = backup_id.substr(0, backup_id.find(storage::kBackupBeforeLossSuffix));
+  const std::string node = backup_id.substr(0, backup_id.find('.'));
   Outcome<storage::OwnerRecord> first = bucket.read_owner(node);
   if (!first) return first;
   storage::OwnerRecord owner = *first;

@@ -1,6 +1,7 @@
 """Tiered topics after a wrong store, a local loss, and an outage of the store."""
 
 import contextlib
+import os
 import re
 import shutil
 import subprocess
@@ -98,6 +99,46 @@ def wrong_store(context):
     new.expect_values(4, new.fill(1))
 
 
+@case(brokers=_PELTON)
+def store_test_of_a_rehearsal(context):
+    broker = tiered.own_broker(context)
+    topic = _uploaded(broker, "orders")
+    broker.stop()
+    (broker.data_dir / "pelton-store-read-only").touch()
+    os.utime(broker.bucket, (0, 0))
+    _test_store(broker, 0)
+    expect_equal(broker.bucket.stat().st_mtime, 0, "the time of the store's last change")
+    for path in topic.objects():
+        path.unlink()
+    expect(_WRONG_STORE in _test_store(broker, 1), "--test-store names no reason")
+
+
+@case(long=True, brokers=_PELTON)
+def deleted_topic_identifies_the_store_of_a_cluster(context):
+    bucket = context.folder("bucket")
+    settings = tiered.settings(bucket) | {
+        "rlmm.config.remote.log.metadata.topic.replication.factor": 1,
+        "rlmm.config.remote.log.metadata.topic.min.isr": 1,
+    }
+    cluster = own_cluster(context, 1, settings, controller_overrides={"remote.log.storage.system.enable": "true"})
+    node = cluster.brokers[1]
+    node.bucket = bucket
+    old, new = (Topic(node, name, {"min.insync.replicas": 1}) for name in ("old", "new"))
+    cluster.await_leader("old", 1)
+    old.fill(1)
+    real = bucket.rename(f"{bucket}-unmounted")
+    bucket.mkdir()
+    old.call("DeleteTopics", 5, {"TopicNames": ["old"], "TimeoutMs": 30_000})
+    await_log(node, "Cannot delete the remote segment")
+    cluster.await_leader("new", 1)
+    new.write(5)
+    _await_error(node, "new", _WRONG_STORE)
+    real.rename(bucket)
+    await_equal(old.objects, [], "the objects of the deleted topic")
+    new.await_offset(EARLIEST_LOCAL, 4)
+    new.expect_values(0, 5)
+
+
 @case(long=True, brokers=_PELTON)
 def deleted_topic_still_identifies_the_store(context):
     broker = tiered.own_broker(context)
@@ -182,12 +223,12 @@ def accepted_losses(context):
     expect_all(11)
 
 
-@case(long=True, brokers=_PELTON)
-def replaced_disk(context):
-    """Only the catalog is left, so the store has to supply the segments, their leader epochs and the next offset."""
-    disk = context.folder("disk")
-    broker = tiered.own_broker(context, {"log.dirs": disk, "metadata.log.dir": context.folder("metadata")})
+def _replace_disk(context):
+    """Returns a stopped node that has only its catalog left, and its topic."""
+    disk, metadata = context.folder("disk"), context.folder("metadata")
+    broker = tiered.own_broker(context, {"log.dirs": disk, "metadata.log.dir": metadata})
     topic = _uploaded(broker, "orders")
+    await_that((metadata / "pelton-store-used").exists, "the node does not note that it uses the store")
     broker.stop()
     shutil.rmtree(disk)
     disk.mkdir()
@@ -197,6 +238,40 @@ def replaced_disk(context):
     broker.stop()
     setting, identity = re.compile(r"directory\.id=\S+"), disk / "meta.properties"
     identity.write_text(setting.sub(setting.findall(broker.log_file.read_text())[-1], identity.read_text()))
+    return broker, topic
+
+
+def _start_on_wrong_store(broker, topic):
+    broker.start({"rsm.config.key.prefix": "wrong/"})
+    await_log(broker, "the segments of orders-0: the object store lacks this node's owner record")
+    await_log(broker, "wrong/pelton-accept-store")
+    expect_equal(topic.offset(LATEST), -1, "the next offset of a waiting partition")
+
+
+@case(long=True, brokers=_PELTON)
+def replaced_disk_and_wrong_store(context):
+    broker, topic = _replace_disk(context)
+    _start_on_wrong_store(broker, topic)
+    broker.stop()
+    expect(not (broker.bucket / "wrong").exists(), "the node has written to the wrong store")
+    broker.start({"rsm.config.key.prefix": ""})
+    _expect_offsets(topic, [*range(8)])
+
+
+@case(long=True, brokers=_PELTON)
+def replaced_disk_and_lost_store(context):
+    broker, topic = _replace_disk(context)
+    _start_on_wrong_store(broker, topic)
+    (broker.bucket / "wrong").mkdir()
+    (broker.bucket / "wrong/pelton-accept-store").touch()
+    topic.await_offset(LATEST, 0)
+    topic.expect_values(0, topic.fill(1))
+
+
+@case(long=True, brokers=_PELTON)
+def replaced_disk(context):
+    """Only the catalog is left, so the store has to supply the segments, their leader epochs and the next offset."""
+    broker, topic = _replace_disk(context)
     broker.start()
     await_that(lambda: topic.offset(LATEST) >= 0, "the partition stays offline")
     expect_equal(topic.offset(LATEST), 8, "the next offset")
