@@ -3,12 +3,11 @@
 import dataclasses
 import json
 import pathlib
-import re
 import shutil
 import ssl
 import urllib.request
 
-from tests.container import identity_provider, sandbox
+from tests.container import glibc, identity_provider, sandbox
 from tests.container.runtimes import DATA, DEFAULT_PROFILE, Image, Namespaces, Options, Podman
 from tests.e2e.case import await_that, expect, expect_equal
 from tests.support import certificates, processes, sasl, tokens
@@ -361,20 +360,37 @@ def kerberos_login_creates_a_delegation_token(context):
     expect_kerberos_login(context, lambda env, mounts: context.serve(env=env, mounts=mounts), "pelton-cli")
 
 
+def expect_tarball_documents(tree, glibc_version):
+    wanted = [
+        ("README", "needs glibc 2."),
+        ("config/pelton.service", "\nExecStart=/opt/pelton/bin/pelton /etc/pelton/server.properties\n"),
+        ("share/man/man1/pelton.1", r"\fB\-\-check\-config\fR"),
+        ("share/man/man1/pelton-cli.1", r"\fBtopic create\fR"),
+        ("share/man/man1/pelton-cli-topic-create.1", r"\fB\-\-if\-not\-exists\fR"),
+        ("share/man/man1/pelton-cli-consume.1", r"%s\en\(aq"),
+    ]
+    if glibc_version == glibc.OLDEST:
+        wanted += [
+            ("README", f"needs glibc {glibc.OLDEST} or newer"),
+            ("licenses/gcc-runtime/RUNTIME.LIBRARY.EXCEPTION", "GCC RUNTIME LIBRARY EXCEPTION"),
+            ("licenses/versions.txt", "libstdcxx\t"),
+        ]
+    for name, text in wanted:
+        expect(text in (tree / name).read_text(), f"{name} lacks {text!r}")
+
+
 def tarball_runs_in_a_root_with_only_glibc(context):
     archive = processes.run([processes.ROOT / "tools/tarball", context.folder], timeout=3600).stdout.strip()
     root = context.new_folder("root")
-    for name in processes.run(["dpkg-query", "--listfiles", "libc6"], timeout=60).stdout.splitlines():
-        if re.search(r"\.so\.\d+$", name):
-            copy = root / name.lstrip("/")
-            copy.parent.mkdir(parents=True, exist_ok=True)
-            shutil.copy(name, copy)
+    glibc_version = glibc.install(root)
     home = "/opt/any place"
     for folder in ("/dev", "/proc", "/etc/ssl/certs", SECRETS, home):
         (root / folder.lstrip("/")).mkdir(parents=True)
     (root / "etc/hosts").write_text("127.0.0.1 localhost\n")
     processes.run(["tar", "-xf", archive, "-C", f"{root}{home}", "--strip-components=1"], timeout=120)
-    expect_header_only_notices(root / home.lstrip("/") / "licenses")
+    tree = root / home.lstrip("/")
+    expect_header_only_notices(tree / "licenses")
+    expect_tarball_documents(tree, glibc_version)
     command = [f"{home}/bin/pelton", f"{home}/config/server.properties"]
     runtime = Namespaces(context.folder, root, {"Env": [], "Volumes": [], "Cmd": command})
     data = context.new_folder("data", 0o777)

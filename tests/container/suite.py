@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.container import runtimes
+from tests.container import glibc, runtimes
 from tests.container.cases import CASES, Context
 from tests.docs import private_network
 from tests.runner import cases
@@ -21,6 +21,7 @@ def engine():
     # Podman accepts only a short path for its state.
     with tempfile.TemporaryDirectory(prefix="pelton-", dir="/var/tmp") as work:
         image = runtimes.Image(Path(work))
+        glibc.fetch()
         private_network.enter()
         runtime = runtimes.choose(Path(work), image)
         print(f"The image has {image.unpacked_bytes / 1e6:.1f} MB unpacked. Containers run under {runtime.name}.")
