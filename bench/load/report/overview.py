@@ -86,7 +86,13 @@ def readme(document: Document) -> str:
         "With their own defaults, Pelton syncs before it acknowledges and Apache Kafka does not. In the other rows, "
         "both have the same durability setting."
     )
-    return paragraph(f"{_source(document)} {durability}") + "\n\n" + _headlines(document, [])
+    return (
+        paragraph(f"{_source(document)} {durability}")
+        + "\n\n"
+        + _headlines(document, [])
+        + "\n"
+        + _transports(document)
+    )
 
 
 def page_sections(document: Document, comparisons: dict[str, Document]) -> dict[str, str]:
@@ -117,11 +123,27 @@ def _headlines(document: Document, further: list[tuple[str, str, str]]) -> str:
     return _table(_HEAD, [figure.cells(manual.unit(figure.metric)) for figure in figures])
 
 
+def _tls_label(document: Document, row: str, label: str) -> str:
+    in_kernel = document["summary"].get(f"{row}-tls", {}).get("pelton", {}).get("kernel_tls")
+    return f"{label} ({tables.encryption(in_kernel)})" if in_kernel else label
+
+
+def _transports(document: Document) -> str:
+    rows = []
+    for row, cpu, label in charts.TLS_CASES:
+        for metric, title in ((cpu, "broker CPU"), ("mb_per_s", "throughput")):
+            found = (
+                value(document["summary"], case, kind, metric) for kind in _BROKERS for case in (row, f"{row}-tls")
+            )
+            cells = (_NOT_MEASURED if each is None else f"{short(each)} {manual.unit(metric)}" for each in found)
+            rows.append([f"{_tls_label(document, row, label)}: {title}", *cells])
+    return _table(["Plaintext against TLS", "Pelton, plaintext", "Pelton, TLS", "Kafka, plaintext", "Kafka, TLS"], rows)
+
+
 def _tls(document: Document) -> str:
     summary, rows = document["summary"], []
     for row, cpu, label in charts.TLS_CASES:
-        in_kernel = summary.get(f"{row}-tls", {}).get("pelton", {}).get("kernel_tls")
-        cells = [f"{label} ({tables.encryption(in_kernel)})" if in_kernel else label]
+        cells = [_tls_label(document, row, label)]
         for metric in (cpu, "mb_per_s"):
             cells.append(times_text(summary, metric, (f"{row}-tls", "pelton"), (row, "pelton")) or _NOT_MEASURED)
         rows.append(cells)

@@ -124,6 +124,8 @@ class Publish(unittest.TestCase):
         self.run_script("--publish", *ROWS)
         self.assertRegex(self.page.read_text(), r"`produce-tls`.*\| 3.0× less \| 2.0× more \|\n")
         self.assertIn("| Produce, 16 KiB batches | 2.0× more | not measured |", self.section("tls"))
+        self.assertIn("batches: broker CPU | 111 s/GB | 222 s/GB | 444 s/GB | 666 s/GB |", self.readme.read_text())
+        self.assertIn("responses: throughput | 111 MB/s | not measured | 444 MB/s |", self.readme.read_text())
         chart = xml.etree.ElementTree.parse(self.plot.with_stem("performance-tls")).getroot()
         self.assertEqual([text for text in chart.itertext() if text.isdigit()], ["111", "222", "444", "666"])
 
