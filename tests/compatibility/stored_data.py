@@ -34,6 +34,9 @@ def unpack(archive, work_dir, power_loss=False):
         files.extractall(work_dir)
     state = read_state(archive)
     state.settings |= stored_tiering.store_setting(work_dir)
+    if "pelton.remote.backup.enable" in state.settings:
+        # The archive's backup is dated in the future, so its writer counts as running until an interval has passed.
+        state.settings["pelton.remote.backup.interval.ms"] = 1000
     if power_loss:
         for name, size in state.synced_sizes.items():
             expect((work_dir / name).stat().st_size > size, f"{name} has no unsynced bytes")
