@@ -107,7 +107,6 @@ Result<std::unique_ptr<Partition>, std::string> PartitionFactory::build(const To
 Result<void, std::string> PartitionFactory::attach_log(Partition& partition, const storage::LogConfig& config,
                                                        Origin origin, storage::LogDir* home, storage::MakeFiles when) {
   const storage::TopicPartition& id = partition.id();
-  std::string name = id.directory_name();
   if (home == nullptr) {
     partition.attach(offline(partition, config, home), config);
     return {};
