@@ -6,6 +6,7 @@
 #include <string>
 #include <utility>
 
+#include "proto/records/crc32c.h"
 #include "storage/file/lookup_files.h"
 #include "storage/log/log_parts.h"
 #include "storage/log/transaction_check.h"
@@ -104,7 +105,9 @@ class UploadBuilder {
       next = batch.next_offset();
       if (batch.has_producer_id())
         replay_batch(batch, {batch.base_offset(), base, batches.position()}, producers_, aborts_);
-      if (uploaded) add_to_indexes(batch, batches.position());
+      if (!uploaded) continue;
+      add_to_indexes(batch, batches.position());
+      upload_.file_crc = proto::crc32c_extend(upload_.file_crc, batches.batch());
     }
     if (step != ReadStep::kEnd) return sys_error(step == ReadStep::kFailed ? batches.error().code : EBADMSG);
     if (uploaded) upload_.file = std::make_shared<OpenFile>(std::move(*file));
@@ -162,6 +165,16 @@ class UploadBuilder {
 };
 
 }  // namespace
+
+Status check_uploaded_file(FileSystem& files, FileFd file, uint64_t size, uint32_t file_crc) {
+  BatchReader batches(files, file, 0, size);
+  uint32_t crc = 0;
+  ReadStep step = batches.next();
+  for (; step == ReadStep::kBatch; step = batches.next()) crc = proto::crc32c_extend(crc, batches.batch());
+  if (step == ReadStep::kFailed) return std::unexpected(batches.error());
+  if (step != ReadStep::kEnd || crc != file_crc) return sys_error(EBADMSG);
+  return {};
+}
 
 std::optional<ClosedSegment> Log::closed_segment(int64_t offset) const {
   const SegmentList& segments = parts_->segments;

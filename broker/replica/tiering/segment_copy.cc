@@ -6,6 +6,7 @@
 
 #include "broker/replica/partition/partition_set.h"
 #include "reactor/base/event_log.h"
+#include "storage/file/lookup_files.h"
 #include "storage/remote/object_names.h"
 
 namespace pelton::broker {
@@ -19,7 +20,7 @@ constinit EventKind segment_copied("remote_segment_copied", "Copied a segment to
 
 SegmentCopy::SegmentCopy(TieringTarget& target, storage::Log& log, const storage::ClosedSegment& source,
                          const storage::RemoteSegment* lost)
-    : target_(target), rewrites_(lost != nullptr) {
+    : target_(target), work_queue_(log.home()->path() + "/.uploads"), rewrites_(lost != nullptr) {
   TieringContext& context = target.context;
   context.copies.start_job();
   manifest_.partition = target.id;
@@ -37,17 +38,7 @@ SegmentCopy::SegmentCopy(TieringTarget& target, storage::Log& log, const storage
 }
 
 void SegmentCopy::on_prepared(Result<storage::SegmentUpload> upload) {
-  if (!upload) {
-    Partition* partition = target_.context.here.partitions->find(target_.id.topic_id, target_.id.index);
-    if (partition != nullptr && (upload.error().code == EBADMSG || storage::says_disk_failed(upload.error()))) {
-      partition->suspect_segment(manifest_.segment.start_offset);
-    }
-    report(upload.error().code == EBADMSG
-               ? "it is damaged or lacks records. Let another replica lead, or stop the broker and run 'pelton-cli log "
-                 "repair', which drops only the damaged batches"
-               : to_string(upload.error()));
-    return give_up();
-  }
+  if (!upload) return on_unreadable(upload.error());
   storage::RemoteSegment& copy = manifest_.segment;
   copy.max_timestamp_ms = upload->max_timestamp_ms;
   copy.epochs = std::move(upload->epochs);
@@ -57,8 +48,32 @@ void SegmentCopy::on_prepared(Result<storage::SegmentUpload> upload) {
     indexes_.insert(indexes_.end(), upload->indexes[i].begin(), upload->indexes[i].end());
   }
   file_ = std::move(upload->file);
+  file_crc_ = upload->file_crc;
   if (copy.is_valid()) return next_step();
   report("it has no valid leader epochs. Stop the broker and run 'pelton-cli log repair'");
+  give_up();
+}
+
+// The upload has read the file again, possibly long after its verification. A damaged copy that became finished would
+// make the other replicas delete their good ones.
+void SegmentCopy::check_file() {
+  const TieringContext& context = target_.context;
+  auto check = [file = file_, size = segment().size_bytes, crc = file_crc_](FileSystem& files) {
+    return storage::check_uploaded_file(files, file->fd(), size, crc);
+  };
+  auto done = [this](Status checked) { checked ? next_step() : on_unreadable(checked.error()); };
+  context.here.storage.files->work().run(work_queue_, nullptr, std::move(check), context.lifetime.guard(done));
+}
+
+void SegmentCopy::on_unreadable(SysError error) {
+  Partition* partition = target_.context.here.partitions->find(target_.id.topic_id, target_.id.index);
+  if (partition != nullptr && (error.code == EBADMSG || storage::says_disk_failed(error))) {
+    partition->suspect_segment(manifest_.segment.start_offset);
+  }
+  report(error.code == EBADMSG
+             ? "it is damaged or lacks records. Let another replica lead, or stop the broker and run 'pelton-cli log "
+               "repair', which drops only the damaged batches"
+             : to_string(error));
   give_up();
 }
 
@@ -94,6 +109,8 @@ void SegmentCopy::run_step() {
       return publish(storage::RemoteState::kCopyStarted);
     case Step::kLog:
       return tier.store.put_file(key(storage::ObjectKind::kLog), {file_->fd(), 0, segment().size_bytes}, written);
+    case Step::kCheckFile:
+      return check_file();
     case Step::kIndexes:
       return tier.store.put(key(storage::ObjectKind::kIndexes), indexes_, written);
     case Step::kManifest:

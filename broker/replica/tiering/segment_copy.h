@@ -7,6 +7,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -48,6 +49,7 @@ class SegmentCopy {
     kCheckStore,
     kStart,
     kLog,
+    kCheckFile,
     kIndexes,
     kCheckStoreAgain,
     kUploaded,
@@ -56,6 +58,8 @@ class SegmentCopy {
   };
 
   void on_prepared(Result<storage::SegmentUpload> upload);
+  void check_file();
+  void on_unreadable(SysError error);
   void run_step();
   void next_step();
   void publish(storage::RemoteState state);
@@ -70,6 +74,8 @@ class SegmentCopy {
   TieringTarget& target_;
   storage::Manifest manifest_;
   std::shared_ptr<storage::OpenFile> file_;
+  uint32_t file_crc_ = 0;
+  std::string work_queue_;
   std::vector<uint8_t> indexes_;
   Step step_ = Step::kPrepare;
   Outcome outcome_ = Outcome::kRunning;

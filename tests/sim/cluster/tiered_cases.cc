@@ -6,6 +6,7 @@
 #include <iterator>
 #include <optional>
 #include <string>
+#include <utility>
 
 #include "broker/replica/partition/partition.h"
 #include "storage/format/checkpoint.h"
@@ -239,6 +240,20 @@ void empty_leader_outlasts_the_store(Script& s) {
   require_served(s, 3, "abcd");
 }
 
+// The bit flips after the leader has verified the segment, and before the store reads it.
+void segment_is_damaged_during_upload(Script& s) {
+  create_tiered(s);
+  bool damaged = false;
+  s.bucket.on_step = [&](Fault step, MachineId, const storage::RemotePartition&) {
+    if (step == Fault::kAtLogUpload && !std::exchange(damaged, true)) s.flip_bit(1, 0, BatchField::kRecords);
+  };
+  commit_singly(s, "abc");
+  await_local_start(s, {1, 2, 3}, 3);
+  s.bucket.on_step = nullptr;
+  s.require(damaged, "the segment was damaged");
+  require_served(s, s.state().leader, "abc");
+}
+
 // The sole replica's local log ends at "b", and the store has "abcd".
 void accepted_loss_keeps_remote_records(Script& s) {
   s.controller.create_topic(s.route.topic, {{1}},
@@ -430,6 +445,7 @@ constexpr DirectedCase kTieredCases[] = {
     {.name = "tiered_unclean_election", .run = tiered_unclean_election, .tiered = true},
     {.name = "empty_leader_continues_after_remote", .run = empty_leader_continues_after_remote, .tiered = true},
     {.name = "empty_leader_outlasts_the_store", .run = empty_leader_outlasts_the_store, .tiered = true},
+    {.name = "segment_is_damaged_during_upload", .run = segment_is_damaged_during_upload, .tiered = true},
     {.name = "accepted_loss_keeps_remote_records", .run = accepted_loss_keeps_remote_records, .tiered = true},
     {.name = "stale_leader_continues_after_remote", .run = stale_leader_continues_after_remote, .tiered = true},
     {.name = "sole_replica_loses_remote_epochs", .run = sole_replica_loses_remote_epochs, .tiered = true},
