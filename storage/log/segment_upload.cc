@@ -11,6 +11,7 @@
 #include "storage/log/log_parts.h"
 #include "storage/log/transaction_check.h"
 #include "storage/producer/producer_snapshot.h"
+#include "storage/segment/batch_scanner.h"
 
 namespace pelton::storage {
 
@@ -30,12 +31,15 @@ void append_index_entry(std::vector<uint8_t>& index, Field... fields) {
 class UploadBuilder {
  public:
   UploadBuilder(const Log::Parts& log, const ClosedSegment& segment)
-      : directory_(*log.directory), config_(log.config), derived_(*log.derived_snapshot) {
+      : directory_(*log.directory),
+        config_(log.config),
+        history_(log.epochs.history()),
+        derived_(*log.derived_snapshot) {
     upload_.segment = segment;
     for (size_t i = 0; i < log.segments.index_of(segment.base_offset); ++i)
       bases_.push_back(log.segments[i].base_offset());
     bases_.push_back(segment.base_offset);
-    LeaderEpochs epochs = log.epochs.history();
+    LeaderEpochs epochs = history_;
     epochs.truncate_from_end(segment.end_offset);
     const std::string checkpoint = format_leader_epochs(epochs.entries());
     upload_.indexes[kEpochs].assign(checkpoint.begin(), checkpoint.end());
@@ -95,6 +99,7 @@ class UploadBuilder {
     aborts_ = {};
     BatchReader batches(files, file->fd(), 0, *size);
     int64_t next = base;
+    bool epochs_agree = true;
     ReadStep step = batches.next();
     for (; step == ReadStep::kBatch; step = batches.next()) {
       const proto::BatchView batch(batches.batch());
@@ -106,12 +111,24 @@ class UploadBuilder {
       if (batch.has_producer_id())
         replay_batch(batch, {batch.base_offset(), base, batches.position()}, producers_, aborts_);
       if (!uploaded) continue;
+      epochs_agree = epochs_agree && batch.partition_leader_epoch() == history_.epoch_of(batch.base_offset());
       add_to_indexes(batch, batches.position());
       upload_.file_crc = proto::crc32c_extend(upload_.file_crc, batches.batch());
     }
     if (step != ReadStep::kEnd) return sys_error(step == ReadStep::kFailed ? batches.error().code : EBADMSG);
     if (uploaded) upload_.file = std::make_shared<OpenFile>(std::move(*file));
-    return {};
+    return epochs_agree ? Status() : check_epochs(files);
+  }
+
+  // No CRC covers the leader epoch, and an intact log can differ from its history. The verifier's rule decides, so
+  // that an upload waits only for damage that can be repaired.
+  Status check_epochs(FileSystem& files) const {
+    const ClosedSegment& segment = upload_.segment;
+    FileWindow bytes(files, upload_.file->fd(), segment.size);
+    const BatchScan found =
+        scan_batches(bytes, {segment.base_offset, segment.end_offset, segment.end_offset, &history_});
+    if (!found.fixes.empty()) return sys_error(EBADMSG);
+    return bytes.status();
   }
 
   [[nodiscard]] int32_t relative(int64_t offset) const {
@@ -154,6 +171,7 @@ class UploadBuilder {
 
   std::string directory_;
   LogConfig config_;
+  LeaderEpochs history_;
   DerivedSnapshot derived_;
   std::vector<int64_t> bases_;  // The uploaded segment is the last.
   SegmentUpload upload_;

@@ -102,6 +102,7 @@ foreach name : [
   'empty_leader_outlasts_the_store',
   'stale_leader_continues_after_remote',
   'accepted_loss_keeps_remote_records',
+  'damaged_epoch_is_not_uploaded',
   'segment_is_damaged_during_upload',
   'sole_replica_loses_remote_epochs',
   'leader_loses_remote_epochs',

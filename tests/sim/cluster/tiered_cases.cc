@@ -254,6 +254,18 @@ void segment_is_damaged_during_upload(Script& s) {
   require_served(s, s.state().leader, "abc");
 }
 
+void damaged_epoch_is_not_uploaded(Script& s) {
+  create_tiered(s);
+  s.commit("a");
+  s.flip_bit(1, 0, BatchField::kLeaderEpoch, 20);
+  commit_singly(s, "bc");
+  await_local_start(s, {1, 2, 3}, 3);
+  for (const auto& [key, bytes] : s.bucket.objects()) {
+    s.require(!key.ends_with(".log") || s.damage.intact_prefix(bytes).size() == bytes.size(), key + " is intact");
+  }
+  require_served(s, s.state().leader, "abc");
+}
+
 // The sole replica's local log ends at "b", and the store has "abcd".
 void accepted_loss_keeps_remote_records(Script& s) {
   s.controller.create_topic(s.route.topic, {{1}},
@@ -446,6 +458,7 @@ constexpr DirectedCase kTieredCases[] = {
     {.name = "empty_leader_continues_after_remote", .run = empty_leader_continues_after_remote, .tiered = true},
     {.name = "empty_leader_outlasts_the_store", .run = empty_leader_outlasts_the_store, .tiered = true},
     {.name = "segment_is_damaged_during_upload", .run = segment_is_damaged_during_upload, .tiered = true},
+    {.name = "damaged_epoch_is_not_uploaded", .run = damaged_epoch_is_not_uploaded, .tiered = true},
     {.name = "accepted_loss_keeps_remote_records", .run = accepted_loss_keeps_remote_records, .tiered = true},
     {.name = "stale_leader_continues_after_remote", .run = stale_leader_continues_after_remote, .tiered = true},
     {.name = "sole_replica_loses_remote_epochs", .run = sole_replica_loses_remote_epochs, .tiered = true},
