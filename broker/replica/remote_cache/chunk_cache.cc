@@ -24,8 +24,8 @@ constexpr size_t kMaxQueuedChunks = 4096;
 // The store duplicates the target. Its other descriptors are set aside (broker/core/common/descriptors.h).
 constexpr size_t kStoreFilesPerDownload = 1;
 
-constexpr uint64_t kProtectedUnreadNs = ns_of_ms(5'000);
-constexpr uint64_t kProtectedAfterReadNs = ns_of_ms(1'000);
+constexpr uint64_t kProtectedForReturnNs = ns_of_ms(5'000);
+constexpr uint64_t kProtectedNs = ns_of_ms(1'000);
 constexpr uint64_t kChunkAbandonedNs = ns_of_ms(10'000);
 constexpr uint64_t kChunkExpiresNs = ns_of_ms(120'000);
 constexpr uint64_t kChunkSweepNs = ns_of_ms(1'000);
@@ -80,7 +80,7 @@ bool ChunkCache::may_pin(Chunk& chunk) {
 }
 
 void ChunkCache::note_read(Chunk& chunk, bool to_end) {
-  chunk.protected_until_ns = to_end ? 0 : std::min(chunk.protected_until_ns, now_ns() + kProtectedAfterReadNs);
+  chunk.protected_until_ns = to_end ? 0 : std::min(chunk.protected_until_ns, now_ns() + kProtectedNs);
   move_to(to_end ? finished_ : active_, chunk);
 }
 
@@ -400,7 +400,10 @@ void ChunkCache::verify(Chunk& chunk) {
 void ChunkCache::finish(Chunk& chunk, const storage::StoreResult<void>& outcome) {
   if (!outcome) release_file(chunk);
   chunk.used_ns = now_ns();
-  chunk.protected_until_ns = now_ns() + kProtectedUnreadNs;
+  // Only a reader whose fetch has ended without this chunk needs time to return. If other unread chunks were protected
+  // for that long, clients that do not read could keep a small cache full.
+  const bool reader_has_left = chunk.wait.use_count() == 1;
+  chunk.protected_until_ns = now_ns() + (reader_has_left ? kProtectedForReturnNs : kProtectedNs);
   waits_.finish(chunk, outcome);
   schedule();
 }
