@@ -107,11 +107,17 @@ class Loader {
                                  (parts_.config.replicated && parts_.files.exists(parts_.path(kAdoptMarker))));
   }
 
+  bool is_known_to_be_empty(int64_t start) const {
+    const auto marker = read_tier_marker(parts_.files, *parts_.directory);
+    if (!marker || (*marker && (*marker)->local_start_offset > start)) return false;
+    return remembers_its_records(parts_.files, directory_part(*parts_.directory));
+  }
+
   // Returns whether a single node has lost all that it knew about the remote records, and nothing refuses the load.
   bool has_lost_remote_history() const {
     if (!may_join_remote() || parts_.config.replicated || has_reply_) return false;
     const int64_t start = std::max<int64_t>(options_.log_start_offset, 0);
-    if (files_.segments.empty()) return options_.durable_offset <= start;
+    if (files_.segments.empty()) return options_.durable_offset <= start && !is_known_to_be_empty(start);
     if (files_.has_tier_marker || files_.segments.front().base_offset <= start) return false;
     const auto text = read_file(parts_.files, parts_.path(kLeaderEpochCheckpoint), kMaxCheckpointBytes);
     const auto entries = parse_leader_epochs(text.value_or(""));

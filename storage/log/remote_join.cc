@@ -191,6 +191,13 @@ class RemoteJoin {
 
 }  // namespace
 
+// Any disk but that of the catalog may have been replaced. A young node has neither a checkpoint nor an upload.
+// The two names are kMetadataLog and kStoreUsedFile, which belong to higher layers.
+bool remembers_its_records(FileSystem& files, const std::string& log_directory) {
+  const auto has = [&](std::string_view name) { return files.exists(fmt::format("{}/{}", log_directory, name)); };
+  return has("__cluster_metadata-0") && (has(kRecoveryPointCheckpoint) || !has("pelton-store-used"));
+}
+
 Status request_remote_prefix(FileSystem& files, const std::string& directory) {
   const std::string request = directory + "/" + kPrefixRequest;
   if (files.exists(request)) return {};

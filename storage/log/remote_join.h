@@ -12,6 +12,10 @@
 
 namespace pelton::storage {
 
+// Returns whether a single node's log directory would know it if one of its partitions had held records. A partition
+// without files is then new, as after a crash during its creation, and need not wait for the store.
+bool remembers_its_records(FileSystem& files, const std::string& log_directory);
+
 Status request_remote_prefix(FileSystem& files, const std::string& directory);
 // If a request has no reply yet, this returns the base offset of the oldest segment, or INT64_MAX without segments.
 std::optional<int64_t> find_prefix_request(FileSystem& files, const std::string& directory);

@@ -6,6 +6,7 @@
 #include "broker/core/shard/broker_shard.h"
 #include "broker/replica/partition/replica.h"
 #include "storage/dir/log_load.h"
+#include "storage/log/remote_join.h"
 
 namespace pelton::broker {
 namespace {
@@ -142,7 +143,8 @@ Result<void, std::string> PartitionFactory::attach_log(Partition& partition, con
     return {};
   }
   // The disk may have been replaced. The load continues the log after its remote segments.
-  if (origin == Origin::kNotFound && config.remote_storage) {
+  if (origin == Origin::kNotFound && config.remote_storage &&
+      !storage::remembers_its_records(here_.shard.io().files(), home->path())) {
     partition.attach(offline(partition, config, home), config);
     loaders_.reloader_for(partition).add(partition);
     return {};
