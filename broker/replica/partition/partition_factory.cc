@@ -55,7 +55,10 @@ PartitionFactory::Place PartitionFactory::place_missing(const TopicInfo& topic, 
   for (storage::LogDir* directory : here_.log_dirs.online()) {
     if (held_before(*directory, id, topic.id, Origin::kNotFound) > 0) return {Origin::kLost, directory};
   }
-  const bool lost = moving || (!named && !is_unassigned_directory(info.directory));
+  // A power loss can take a whole log that was never synced, whether or not the replica had withdrawn at that moment.
+  const storage::LogDir* last_home = find_named_directory(here_.log_dirs, info.directory);
+  const bool crashed = last_home != nullptr && !last_home->clean_start();
+  const bool lost = moving || (!named && !crashed && !is_unassigned_directory(info.directory));
   return {lost ? Origin::kLost : Origin::kNew, choice_.choose(id, info.directory)};
 }
 

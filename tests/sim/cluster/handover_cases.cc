@@ -1,3 +1,5 @@
+#include <string>
+#include <tuple>
 #include <vector>
 
 #include "broker/api/services/services.h"
@@ -105,6 +107,32 @@ void no_handover_while_a_follower_fetches(Script& s) {
   s.require(isr_counter(s, 1, &broker::IsrCounters::isolated_partitions) == 0, "the leader does not count as isolated");
 }
 
+// The last known leader has withdrawn, and then loses a log that it has never synced.
+void power_loss_during_a_handover(Script& s) {
+  s.create({{"flush.messages", "1000000"}});
+  s.commit("a");
+  s.quorum.interfere = [](proto::ApiKey api) -> ControllerQuorum::Interference {
+    return {.request_delay_ns = api == proto::ApiKey::kAssignReplicasToDirs ? kSessionNs + 500 * kMilli : 0};
+  };
+  s.cut(1, {2, 3});
+  send_uncommitted(s, 1);
+  s.await("the decision", [&] { return isr_counter(s, 1, &broker::IsrCounters::handovers) == 1; });
+  for (const int32_t follower : {2, 3}) s.crash(follower, CrashKind::kProcessKill);
+  s.await("the withdrawal", [&] { return s.state().leader < 0; });
+  s.require(s.state().last_known_leader == BrokerIds{1}, "no successor has led");
+  s.quorum.interfere = [](proto::ApiKey) { return ControllerQuorum::Interference{}; };
+  const std::string metadata = s.log_directory(1, s.route) + "/partition.metadata";
+  s.crash(1, CrashKind::kPowerLoss);
+  std::ignore = s.machine(1).disk.unlink(metadata);  // The power loss may have removed it already.
+  // The current setting does not show whether the log has ever been synced.
+  s.controller.configure(ConfigOwner::kTopic, s.route.topic, {{"flush.messages", "1"}});
+  s.mend(1, {2, 3});
+  for (const int32_t id : kBrokerIds) s.start(id);
+  s.await_healthy();
+  s.commit("b");
+  s.require_log("ab");
+}
+
 }  // namespace
 
 std::vector<DirectedCase> handover_cases() {
@@ -114,6 +142,7 @@ std::vector<DirectedCase> handover_cases() {
       {"unreachable_leader_keeps_its_records", unreachable_leader_keeps_its_records},
       {"unreachable_successor_keeps_leading", unreachable_successor_keeps_leading},
       {"handover_acknowledges_no_lost_record", handover_acknowledges_no_lost_record},
+      {"power_loss_during_a_handover", power_loss_during_a_handover},
       {"no_handover_to_dead_followers", no_handover_to_dead_followers},
       {"no_handover_while_a_follower_fetches", no_handover_while_a_follower_fetches},
   };
