@@ -12,6 +12,7 @@
 
 #include "storage/format/placeholders.h"
 #include "storage/log/log_parts.h"
+#include "storage/log/offset_order.h"
 
 namespace pelton::storage {
 namespace {
@@ -118,33 +119,6 @@ Result<FileSlice> correct_slice(Log::Parts& log, FileSlice slice, int64_t offset
   return slice_in_memory(*batches, {offset, slice.segment_base, slice.position});
 }
 
-// Returns whether the offsets of the batches around `offset` ascend within their segments. A lookup skips a batch with
-// a damaged base offset or finds it in the wrong place, and a follower cannot tell either result from compaction.
-Result<bool> ascends_around(Log::Parts& log, int64_t offset) {
-  int reached = 0;
-  for (size_t i = log.segments.index_of(offset); i < log.segments.size() && reached == 0; ++i) {
-    Segment& segment = log.segments[i];
-    if (segment.written() == 0) continue;
-    Result<OffsetIndexEntry> from = OffsetIndexEntry();
-    if (offset > segment.base_offset())
-      from = segment.offset_index().lookup(segment.path(kOffsetIndexSuffix), offset - 1);
-    if (!from && from.error().code != EBADMSG) return std::unexpected(from.error());
-    const Result<FileFd> file = segment.file();
-    if (!file) return std::unexpected(file.error());
-    const int64_t end = log.segments.end_of(i, log.offsets.written_end().offset);
-    HeaderReader headers(log.files, *file, from ? from->position : 0, segment.written());
-    for (int64_t next = segment.base_offset(); reached<2; reached += next> offset ? 1 : 0) {
-      const ReadStep step = headers.next();
-      if (step == ReadStep::kFailed) return std::unexpected(headers.error());
-      if (step != ReadStep::kBatch) break;
-      const proto::BatchView batch = headers.header();
-      if (batch.base_offset() < next || batch.base_offset() >= end || batch.last_offset() >= end) return false;
-      next = batch.next_offset();
-    }
-  }
-  return true;
-}
-
 }  // namespace
 
 Result<FileSlice, proto::ErrorCode> Log::read_for_follower(int64_t offset, uint32_t max_bytes, bool first_batch_whole,
@@ -166,9 +140,7 @@ Result<FileSlice, proto::ErrorCode> Log::read_for_follower(int64_t offset, uint3
   }
   const bool may_be_gap = read->length == 0 && has_room && offset < log.offsets.written_end().offset;
   if (may_be_gap || (read->length > 0 && read->first_batch_offset != offset)) {
-    const Result<bool> ascends = ascends_around(log, offset);
-    if (!ascends) return LogReader(log).unreadable(ascends.error());
-    if (!*ascends) return std::unexpected(proto::ErrorCode::kKafkaStorageError);
+    if (const Status order = check_order_around(log, offset); !order) return LogReader(log).unreadable(order.error());
   }
   if (!may_be_gap && (read->length == 0 || !unchecked)) return read;
   Result<FileSlice> slice = may_be_gap ? fill_gap_at_end(log, offset) : correct_slice(log, std::move(*read), offset);

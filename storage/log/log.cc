@@ -6,6 +6,7 @@
 #include "storage/file/lookup_files.h"
 #include "storage/format/tier_marker.h"
 #include "storage/log/log_parts.h"
+#include "storage/log/offset_order.h"
 
 namespace pelton::storage {
 
@@ -73,7 +74,15 @@ void Log::look_at_end() {
 
 Result<FileSlice, proto::ErrorCode> Log::read(int64_t offset, uint32_t max_bytes, const LogPosition& upper,
                                               bool first_batch_whole, bool needed) {
-  return LogReader(*parts_).read(offset, max_bytes, upper, first_batch_whole, needed);
+  LogReader reader(*parts_);
+  Result<FileSlice, proto::ErrorCode> slice = reader.read(offset, max_bytes, upper, first_batch_whole, needed);
+  if (!slice) return slice;
+  const bool may_skip =
+      slice->length > 0 ? slice->first_batch_offset != offset : first_batch_whole && offset < upper.offset;
+  if (may_skip && needs_order_check(*parts_, offset)) {
+    if (const Status order = check_order_around(*parts_, offset); !order) slice = reader.unreadable(order.error());
+  }
+  return slice;
 }
 
 std::optional<LogPosition> Log::position_of(int64_t offset) { return LogReader(*parts_).position_of(offset); }

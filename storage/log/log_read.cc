@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "storage/log/log_parts.h"
+#include "storage/log/offset_order.h"
 #include "storage/log/transaction_check.h"
 
 namespace pelton::storage {
@@ -134,6 +135,11 @@ Result<bool> LogReader::visit_segment(size_t index, int64_t from, void* visitor,
   Result<std::optional<BatchPlace>> start = BatchPlace();
   if (!checks || from > segment.base_offset()) start = segment.locate(from, segment.written());
   if (!start) return std::unexpected(start.error());
+  const bool may_skip = from > segment.base_offset() && (!*start || (*start)->base_offset != from);
+  if (may_skip && needs_order_check(log_, from)) {
+    const Status order = check_order_around(log_, from);
+    if (!order && order.error().code != EBADMSG) return std::unexpected(order.error());
+  }
   if (!*start) return true;
   Result<FileFd> file = segment.file();
   if (!file) return std::unexpected(file.error());

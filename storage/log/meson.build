@@ -26,6 +26,7 @@ units += {
     'log_inspection.cc',
     'log_producers.cc',
     'log_truncation.cc',
+    'offset_order.cc',
     'partition_files.cc',
     'recovery.cc',
     'remote_join.cc',

@@ -20,6 +20,13 @@ ErrorCode BatchScan::run(FileSystem& files, storage::Log& log, const Bounds& bou
   slice_ = std::move(*slice);
   if (slice_.length == 0) return ErrorCode::kNone;
   if (const ErrorCode error = read_headers(files, bounds); error != ErrorCode::kNone) return error;
+  // The offsets of a gap get archived. No later batch confirms a gap before the last one, so a read there checks it.
+  if (const size_t last = batches_.size() - 1; last > 0) {
+    if (const int64_t gap = batches_[last - 1].last_offset + 1; gap < batches_[last].first_offset) {
+      const auto checked = log.read(gap, 0, bounds.upper, /*first_batch_whole=*/true, /*needed=*/false);
+      if (!checked) return checked.error();
+    }
+  }
   slice_.length = static_cast<uint32_t>(places_.back().end - slice_.position);
   return bounds.marks_aborted ? mark_aborted(log, bounds.first_offset) : ErrorCode::kNone;
 }
@@ -60,6 +67,7 @@ ErrorCode BatchScan::read_headers(FileSystem& files, const Bounds& bounds) {
     places_.push_back(
         {headers.position(), headers.position() + headers.size(), in_transaction ? header.producer_id() : -1});
     if (header.last_offset() >= bounds.last_offset || batches_.size() == kMaxBatches) break;
+    if (header.count() > header.next_offset() - header.base_offset()) break;  // The gap after it is damage.
   }
   if (step == storage::ReadStep::kFailed) {
     disk_error_ = headers.error();

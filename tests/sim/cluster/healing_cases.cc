@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "broker/data/share/batch_scan.h"
 #include "broker/replica/partition/replica.h"
 #include "storage/format/transaction_index.h"
 #include "tests/sim/cluster/directed_cases.h"
@@ -230,6 +231,89 @@ void raised_base_offset_spares_later_readers(Script& s) {
   s.require_log(kOldRecords);
 }
 
+// The batches of the first segment begin at the offsets 0, 2, 6, 10 and 14. Broker 1 leads and has no intact copy of
+// them in memory.
+void write_wide_batches(Script& s, const char* policy = "delete") {
+  s.create({{"internal.segment.bytes", "500"}, {"cleanup.policy", policy}, {"min.cleanable.dirty.ratio", "1"}});
+  for (const char* letters : {"ab", "cdef", "ghij", "klmn", "opqr", "stuv"}) s.commit(letters);
+  s.shut_down(1);
+  s.start(1);
+  s.await_healthy();
+  s.move_leader(1);
+  s.await("the high watermark", [&] { return s.replica(1, s.route)->high_watermark().offset == 22; });
+}
+
+void flip_last_offset_delta(Script& s, int64_t offset, uint64_t bit) {
+  constexpr size_t kDeltaEnd = 27;
+  s.flip_bit(1, offset, BatchField::kRecords, (s.batch_at(1, offset).size - kDeltaEnd) * 8 + bit);
+}
+
+void damaged_offsets_skip_no_record(Script& s) {
+  struct Flip {
+    int64_t batch;
+    bool in_delta;
+    uint64_t bit;
+    int64_t reader;
+    char first_letter;
+  };
+  constexpr std::array<Flip, 9> kFlips = {{
+      {6, false, 2, 6, 'g'},    // The batch falls below the reader.
+      {6, false, 1, 6, 'g'},    // It falls by half of its offsets.
+      {6, false, 0, 6, 'g'},    // It rises by one offset.
+      {6, false, 20, 8, 'g'},   // It leaves its segment.
+      {14, false, 3, 14, 'o'},  // The lookup continues in the next segment.
+      {18, false, 4, 18, 's'},  // The lookup finds nothing.
+      {6, true, 1, 8, 'g'},     // The batch ends before the reader.
+      {6, true, 31, 6, 'g'},    // It ends before it begins.
+      {6, true, 2, 10, 'k'},    // It covers its successor.
+  }};
+  int topics = 0;
+  for (const char* policy : {"delete", "compact"}) {
+    for (const Flip& flip : kFlips) {
+      s.route = {fmt::format("topic{}", topics++)};
+      write_wide_batches(s, policy);
+      flip.in_delta ? flip_last_offset_delta(s, flip.batch, flip.bit)
+                    : s.flip_bit(1, flip.batch, BatchField::kBaseOffset, flip.bit);
+      const proto::ErrorCode error = s.caller.call(1, read_request(s.route, flip.reader, [](Bytes) {})).error;
+      s.require(error == proto::ErrorCode::kKafkaStorageError || error == proto::ErrorCode::kNotLeaderOrFollower,
+                "the fetch gets a retriable error");
+      require_served_in_time(s, flip.reader, flip.first_letter);
+      s.await_intact(1);
+    }
+  }
+}
+
+void share_scan_takes_no_damage_for_a_gap(Script& s) {
+  for (const bool in_delta : {false, true}) {
+    s.route = {in_delta ? "delta" : "base"};
+    write_wide_batches(s);
+    in_delta ? flip_last_offset_delta(s, 6, 1) : s.flip_bit(1, 6, BatchField::kBaseOffset, 3);
+    storage::Log& log = s.replica(1, s.route)->log();
+    broker::share::BatchScan scan;
+    int64_t next = 0;
+    while (scan.run(s.machine(1).disk, log, {next, 21, log.written_end(), 1000, true, true}) ==
+           proto::ErrorCode::kNone) {
+      s.require(!scan.batches().empty(), "a scan fails");
+      for (const auto& batch : scan.batches()) {
+        s.require(std::exchange(next, batch.last_offset + 1) == batch.first_offset, "the scans show no gap");
+      }
+    }
+    scan.clear();
+    s.require(!log.damage().empty(), "the scan reports the damage");
+    s.await_intact(1);
+  }
+}
+
+// A coordinator's load begins inside a segment if the log does.
+void replay_reports_a_skipped_batch(Script& s) {
+  write_wide_batches(s);
+  s.flip_bit(1, 6, BatchField::kBaseOffset, 2);
+  storage::Log& log = s.replica(1, s.route)->log();
+  s.require(log.for_each_batch(6, [](Bytes) { return true; }).has_value(), "the batches are readable");
+  s.require(s.replica(1, s.route)->replica()->awaits_repair(), "a coordinator would wait");
+  s.await_intact(1);
+}
+
 // The marker makes the load rebuild the leader epochs, and one of them begins in the missing segment.
 void replay_keeps_the_epochs_of_a_gap(Script& s) {
   write_old_records(s);
@@ -341,6 +425,9 @@ std::vector<DirectedCase> healing_cases() {
       {"truncation_meets_a_bad_sector", truncation_meets_a_bad_sector},
       {"only_batch_of_an_epoch_is_corrected", only_batch_of_an_epoch_is_corrected},
       {"raised_base_offset_spares_later_readers", raised_base_offset_spares_later_readers},
+      {"damaged_offsets_skip_no_record", damaged_offsets_skip_no_record},
+      {"share_scan_takes_no_damage_for_a_gap", share_scan_takes_no_damage_for_a_gap},
+      {"replay_reports_a_skipped_batch", replay_reports_a_skipped_batch},
       {"replay_keeps_the_epochs_of_a_gap", replay_keeps_the_epochs_of_a_gap},
       {"damage_without_a_copy", damage_without_a_copy},
       {"silent_replica_is_given_up", silent_replica_is_given_up},

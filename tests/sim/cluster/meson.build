@@ -147,6 +147,10 @@ foreach name : [
   'power_loss_just_after_an_election',
   'only_batch_of_an_epoch_is_corrected',
   'raised_base_offset_spares_later_readers',
+  'damaged_offsets_skip_no_record',
+  'share_scan_takes_no_damage_for_a_gap',
+  'replay_reports_a_skipped_batch',
+  'power_loss_during_a_handover',
   'replay_keeps_the_epochs_of_a_gap',
   'truncation_meets_a_bad_sector',
 ]
