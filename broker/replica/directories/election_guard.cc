@@ -137,10 +137,10 @@ bool ElectionGuard::verify(Partition& partition, const PartitionInfo& info) {
   ReplicaCondition& condition = partition.replica()->condition();
   RefillProgress& progress = condition.progress;
   const bool incomplete = info.directory == kIncompleteDirectoryId;
-  if (incomplete && !is_candidate(info)) {
-    progress.excluded = !refills_.may_have_late_fetch({partition.topic_id(), info.index});
-  }
-  const bool rejoined = incomplete && is_candidate(info) && (condition.caught_up || progress.excluded);
+  if (incomplete && !is_candidate(info)) progress.excluded = true;
+  // A leader admits a follower at the high watermark, and may crash before the follower has caught up with its end.
+  const bool trusts_admission = progress.excluded && !refills_.is_behind_replaced_copy(partition);
+  const bool rejoined = incomplete && is_candidate(info) && (condition.caught_up || trusts_admission);
   const bool moved = std::exchange(progress.moved_end, -1) == partition.log().next_offset();
   if (!rejoined && !moved && info.replicas.size() > 1) return false;
   if (rejoined) refills_.finish(partition);

@@ -116,11 +116,21 @@ Refills::Step Refills::fence_and_discard(Partition& partition, const PartitionIn
 
   const ReplicaKey key{partition.topic_id(), partition.id().partition};
   const std::string name = partition.id().directory_name();
-  if (fetching != Fetching::kNever) replaced_.insert(key);
+  if (fetching != Fetching::kNever) {
+    // A failed log no longer knows how far it has reached.
+    replaced_[key] = std::max(replaced_[key], partition.log().failed() ? INT64_MAX : partition.log().next_offset());
+  }
   if (!here_.partitions->discard(partition, files)) return {.pending = true, .decides = true};
   budget_.on_discarded(key);
   started_.tell("{} is refilled from broker {}, because it {}", name, info.leader, explain_refill(reason));
   return {.decides = true};
+}
+
+bool Refills::is_behind_replaced_copy(Partition& partition) const {
+  const auto found = replaced_.find({partition.topic_id(), partition.id().partition});
+  if (found == replaced_.end()) return false;
+  const storage::Log& log = partition.log();
+  return (partition.config().synced() ? log.durable_end() : log.written_end()).offset < found->second;
 }
 
 void Refills::resume_fetching(Partition& partition) {

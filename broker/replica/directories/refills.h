@@ -2,8 +2,9 @@
 // (docs/design/replicas.md#refills). ElectionGuard owns it.
 #pragma once
 
+#include <cstdint>
+#include <map>
 #include <optional>
-#include <set>
 
 #include "broker/core/common/notices.h"
 #include "broker/core/metadata/snapshot.h"
@@ -24,8 +25,8 @@ class Refills {
 
   // Takes the next step toward emptying the replica, or cancels the earlier ones if the rule no longer holds.
   Step advance(Partition& partition, const PartitionInfo& info);
-  // Returns whether a leader may still receive a fetch of the copy that this one has replaced.
-  [[nodiscard]] bool may_have_late_fetch(const ReplicaKey& key) const { return replaced_.contains(key); }
+  // Returns whether a late fetch of a replaced copy could claim records that this copy lacks.
+  [[nodiscard]] bool is_behind_replaced_copy(Partition& partition) const;
   // Call it when an unverified copy has rejoined the ISR.
   void finish(Partition& partition);
   void stop() { others_.stop(); }
@@ -40,7 +41,7 @@ class Refills {
   BrokerShard& here_;
   OtherCopies others_;
   RefillBudget budget_;
-  std::set<ReplicaKey> replaced_;
+  std::map<ReplicaKey, int64_t> replaced_;  // The replaced copies have fetched at no higher offset than this.
   RepeatedNotice started_;
   RepeatedNotice postponed_;
 };
