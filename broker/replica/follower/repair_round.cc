@@ -101,6 +101,15 @@ void RepairRound::on_worked(Status worked) {
     context_.failed.tell("Cannot repair {}: {}. Retrying; check that the disk works and has room for one more segment",
                          partition_.log().directory(), to_string(error));
   }
+  // Unreadable bytes keep the old file in place, so only another leader can serve the batches that were fetched for it.
+  const auto is_other = [&](int32_t id) { return id != context_.here.config.node_id; };
+  if (error.code == ENODATA && std::ranges::any_of(find_info()->isr, is_other)) {
+    outcome_.state = GapSearch::State::kBlocked;
+    context_.failed.tell(
+        "Cannot repair {}: no replica has supplied all of its unreadable records. Retrying; start the brokers of the "
+        "other replicas, or restore the files from a backup",
+        partition_.log().directory());
+  }
   continue_after(0);
 }
 
