@@ -546,6 +546,94 @@ void needless_refills(Script& s) {
   require_no_refill();
 }
 
+// Broker 2 empties a copy of "abc" that has fetched in this process, and cannot reach broker 1, the only ISR member.
+void replace_fetching_copy(Script& s) {
+  s.create({{"internal.segment.bytes", "100"}});
+  for (const char* letter : {"a", "b", "c"}) s.commit(letter);
+  s.quorum.interfere = [](proto::ApiKey api) -> ControllerQuorum::Interference {
+    return {.request_delay_ns = api == proto::ApiKey::kAssignReplicasToDirs ? 200 * kMilli : 0};
+  };
+  const auto condition = [&]() -> auto& { return s.replica(2, s.route)->replica()->condition(); };
+  condition().refill = broker::Refill::kMissingSegments;
+  s.controller.reassign(s.route, {1, 3, 2});  // The broker notices the request at a change of the partition.
+  s.await("the last fetch", [&] { return condition().fetching == broker::Fetching::kFencing; });
+  s.cut(2, {1});
+  s.await("the empty copy", [&] { return strays(s, 2) == 1 && s.replica(2, s.route) != nullptr; });
+  s.quorum.interfere = nullptr;
+  s.shut_down(3);
+  s.await_isr({1});
+}
+
+// The leader admits the copy at the high watermark, and crashes before the copy has its uncommitted records.
+void refill_leads_without_the_uncommitted_tail(Script& s) {
+  constexpr size_t kUncommitted = 100;
+  replace_fetching_copy(s);
+  for (size_t i = 0; i < kUncommitted; ++i) s.append(1, "x");
+  s.mend(2, {1});
+  s.await("a fetch at the high watermark", [&] { return s.replica(2, s.route)->log().next_offset() > 3; });
+  s.cut(2, {1});
+  s.await_isr({1, 2});
+  if (s.world.chance(0.5)) s.await_isr({1});
+  s.crash(1, CrashKind::kProcessKill);
+  restart(s, {1});
+  s.await_leader(2);
+  const std::string kept = s.stored(2);
+  s.require(kept.starts_with("abc") && kept.size() < 3 + kUncommitted, "the copy lacks only uncommitted records");
+  s.mend(2, {1});
+  restart(s, {3});
+  s.await_healthy();
+  s.commit("d");
+  s.require_log(kept + "d");
+}
+
+void late_fetch_verifies_no_shorter_copy(Script& s) {
+  replace_fetching_copy(s);
+  admit_broker_2(s);
+  s.run_for(kReplicaLagNs / 2);
+  s.require(!has(s.state().isr, 2) && !s.controller.is_online(s.state(), 2), "the empty replica leaves the ISR");
+  s.mend(2, {1});
+  restart(s, {3});
+  s.require_log("abc");
+}
+
+// The leader's unreadable page holds offsets 0 to 3, and the only other replica lacks one of them.
+void bad_page_covers_the_other_damage(Script& s) {
+  s.create({{"internal.segment.bytes", "300"}});
+  for (size_t i = 0; i < kLetters.size(); ++i) s.commit(kLetters.substr(i, 1));
+  s.controller.reassign(s.route, {1, 2});
+  // A restart empties the journals and the read windows, which hold intact copies.
+  shut_down_all(s);
+  restart(s, {1, 2, 3});
+  s.await_healthy();
+  s.move_leader(1);
+  const auto lost = static_cast<int64_t>(s.world.between(1, 3));
+  for (const int64_t offset : {0, 1, 2, 3}) s.make_unreadable(1, offset);
+  s.flip_bit(2, lost, BatchField::kRecords);
+  for (const int32_t id : {1, 2}) s.replica(id, s.route)->report_damage({lost, lost + 1});
+  int32_t epoch = s.state().partition_epoch;
+  s.run_for(kHandoverNs);
+  s.commit("m");
+  s.require(s.state().partition_epoch == epoch, "the ISR keeps its minimum while no reader waits");
+
+  const uint64_t deadline_ns = s.world.now_ns() + kHandoverNs;
+  for (int64_t offset = 0; offset < std::ssize(kLetters); ++offset) {
+    while (offset != lost && !s.try_read(s.state().leader, offset).value_or("").starts_with(kLetters[offset])) {
+      s.require(s.world.now_ns() < deadline_ns, "every batch that has a copy is served");
+      s.run_for(100 * kMilli);
+    }
+  }
+  s.await("the former leader", [&] { return has(s.state().isr, 1) && s.controller.is_online(s.state(), 1); });
+  epoch = s.state().partition_epoch;
+  for (int i = 0; i < 30; ++i) {
+    s.require(!s.try_read(2, lost), "the lost batch is not skipped");
+    s.commit("n");
+    s.run_for(kSecond);
+  }
+  s.require(s.state().partition_epoch == epoch, "the better copy keeps leading");
+  s.require(!s.replica(2, s.route)->replica()->awaits_repair(), "the leader knows that no copy exists");
+  s.require(strays(s, 1) + strays(s, 2) == 0, "both replicas keep their logs");
+}
+
 constexpr DirectedCase kDiskCases[] = {
     {"unmounted_disk", [](Script& s) { old_copy_does_not_lead(s, /*unmounted=*/true); }},
     {"restored_backup", [](Script& s) { old_copy_does_not_lead(s, /*unmounted=*/false); }},
@@ -563,6 +651,9 @@ constexpr DirectedCase kDiskCases[] = {
     {"copied_gap_is_repaired", copied_gap_is_repaired},
     {"accepted_gap_is_not_copied", accepted_gap_is_not_copied},
     {"refill_misses_its_time_in_the_isr", refill_misses_its_time_in_the_isr},
+    {"refill_leads_without_the_uncommitted_tail", refill_leads_without_the_uncommitted_tail},
+    {"late_fetch_verifies_no_shorter_copy", late_fetch_verifies_no_shorter_copy},
+    {"bad_page_covers_the_other_damage", bad_page_covers_the_other_damage},
     {"late_fetch_admits_no_empty_replica", late_fetch_admits_no_empty_replica},
     {"refill_distrusts_a_stale_high_watermark", refill_distrusts_a_stale_high_watermark},
     {"restart_ends_eligibility_of_a_refill", restart_ends_eligibility_of_a_refill},

@@ -28,6 +28,22 @@ bool is_compacted(const Cluster& cluster, const Route& route) {
   return cluster.controller.image().topics.at(route.topic).compacted();
 }
 
+bool ranges_overlap(storage::OffsetRange a, storage::OffsetRange b) { return a.begin < b.end && b.begin < a.end; }
+
+// A read through the page cache fails for the whole page of a bad sector.
+storage::OffsetRange offsets_in_pages_of(const StoredBatch& batch, const std::vector<StoredBatch>& all) {
+  constexpr size_t kCachePageBytes = 4096;
+  const auto precedes = [](const StoredBatch& a, const StoredBatch& b) {
+    return (a.position + a.size - 1) / kCachePageBytes < b.position / kCachePageBytes;
+  };
+  storage::OffsetRange range{batch.base_offset, batch.next_offset};
+  for (const StoredBatch& each : all) {
+    if (each.path != batch.path || precedes(each, batch) || precedes(batch, each)) continue;
+    range = {std::min(range.begin, each.base_offset), std::max(range.end, each.next_offset)};
+  }
+  return range;
+}
+
 }  // namespace
 
 void FaultSchedule::run(uint64_t duration_ns) {
@@ -408,8 +424,8 @@ void FaultSchedule::corrupt(int32_t id) {
     if (!workload_.tolerates_damage(route.topic) || !has(replicas, id) || world_.chance(0.5)) continue;
     const bool compacted = is_compacted(cluster_, route);
     if (replicas.size() < 3 && (compacted || variant == kWithWipe)) continue;
-    const int64_t offset = damage_batch(id, route);
-    if (variant == kWithSecondDamage && !compacted && has(replicas, other)) damage_batch(other, route, offset);
+    const storage::OffsetRange spared = damage_batch(id, route);
+    if (variant == kWithSecondDamage && !compacted && has(replicas, other)) damage_batch(other, route, spared);
   }
   workload_.disks_failed = refilling_ = true;
   damaged_broker_ = 0;
@@ -425,25 +441,29 @@ void FaultSchedule::corrupt(int32_t id) {
   }
 }
 
-int64_t FaultSchedule::damage_batch(int32_t id, const Route& route, int64_t spared_offset) {
+storage::OffsetRange FaultSchedule::damage_batch(int32_t id, const Route& route, storage::OffsetRange spared) {
   Damage& damage = workload_.damage();
   broker::Partition& replica = *cluster_.replica(id, route);
   std::vector<StoredBatch> batches = damage.batches(id, route);
   std::erase_if(batches, [&](const StoredBatch& each) {
-    return each.next_offset > replica.high_watermark().offset || each.base_offset == spared_offset;
+    return each.next_offset > replica.high_watermark().offset ||
+           ranges_overlap({each.base_offset, each.next_offset}, spared);
   });
-  if (batches.empty()) return -1;
+  if (batches.empty()) return {};
   const StoredBatch& batch = batches[world_.below(batches.size())];
-  if (world_.chance(0.2)) {
+  const storage::OffsetRange own{batch.base_offset, batch.next_offset};
+  const bool has_third_copy = cluster_.controller.partition(route).replicas.size() > 2;
+  const storage::OffsetRange at_risk = has_third_copy ? own : offsets_in_pages_of(batch, damage.batches(id, route));
+  if (world_.chance(0.2) && !ranges_overlap(at_risk, spared)) {
     damage.make_unreadable(batch);
-    return batch.base_offset;
+    return at_risk;
   }
   using enum BatchField;
   const BatchField field = std::array{kBaseOffset, kLength, kLeaderEpoch, kMagic, kRecords, kRecords}[world_.below(6)];
   // Nothing can reveal a base offset that moves within a gap of compaction.
   const uint64_t lowest = field == kBaseOffset && is_compacted(cluster_, route) ? 16 : 0;
   damage.flip_bit(batch, field, lowest + world_.below(world_.chance(0.4) ? 8 : batch.bits_in(field) - lowest));
-  return batch.base_offset;
+  return own;
 }
 
 // The other brokers may stop at the same moment, so that the old copies are those of the last known leader.

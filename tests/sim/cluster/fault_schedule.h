@@ -13,6 +13,7 @@
 #include <utility>
 #include <vector>
 
+#include "storage/log/log.h"
 #include "tests/sim/cluster/workload.h"
 
 namespace pelton::sim {
@@ -66,8 +67,8 @@ class FaultSchedule {
   void wipe(int32_t id);
   void lose_disk_in_blackout(int32_t id);
   void corrupt(int32_t id);
-  // Damages a committed batch that does not begin at `spared_offset`, and returns its base offset, or -1.
-  int64_t damage_batch(int32_t id, const Route& route, int64_t spared_offset = -1);
+  // Damages a committed batch outside `spared`, and returns the offsets that a second damage has to spare.
+  storage::OffsetRange damage_batch(int32_t id, const Route& route, storage::OffsetRange spared = {});
   void unmount(int32_t id);
   void remount(int32_t id, const SimDisk::FilePtr& contents, uint64_t deadline_ns);
   void restore_backup(int32_t id);
