@@ -40,6 +40,20 @@ struct MetadataSource {
   std::unique_ptr<broker::CatalogReplay> state = std::make_unique<broker::CatalogReplay>(1, broker::BrokerConfig());
 };
 
+// The highest numbers in any of the copies, which may come from an earlier restore.
+struct UsedNumbers {
+  int64_t producer_id = 0;
+  int32_t leader_epoch = 0;
+
+  void include(const broker::CatalogReplay& state) {
+    producer_id = std::max(producer_id, state.next_producer_id());
+    for (const auto& [name, topic] : state.topics()) {
+      for (const broker::PartitionInfo& partition : topic->partitions)
+        leader_epoch = std::max(leader_epoch, partition.leader_epoch);
+    }
+  }
+};
+
 Outcome<std::string> cluster_id_in(const std::string& directory) {
   const std::string path = directory + "/" + storage::kMetaPropertiesFile;
   const Result<std::string> text = read_file(files(), path, storage::kMaxSmallFileBytes);
@@ -82,12 +96,14 @@ std::vector<Outcome<MetadataSource>> read_copies(const std::string& path, const 
 }
 
 // The epoch decides first, because the log of an Apache Kafka node can end in records that were never committed.
-Outcome<MetadataSource> newest_copy(const std::vector<std::string>& paths, const std::string& cluster_id) {
+Outcome<MetadataSource> newest_copy(const std::vector<std::string>& paths, const std::string& cluster_id,
+                                    UsedNumbers& used) {
   MetadataSource newest;
   std::pair<int64_t, std::string> longest_committed;
   for (const std::string& path : paths) {
     for (Outcome<MetadataSource>& copy : read_copies(path, cluster_id)) {
-      if (!copy) return std::unexpected(copy.error() + "; correct or omit this --from");
+      if (!copy) return std::unexpected(copy.error() + "; correct or omit this path");
+      used.include(*copy->state);
       report(fmt::format("{} ends at offset {} in epoch {}. Topics: {}", copy->path, copy->end.end_offset,
                          copy->end.epoch, copy->state->topics().size()));
       if (copy->committed) longest_committed = std::max(longest_committed, std::pair(copy->end.end_offset, copy->path));
@@ -104,16 +120,25 @@ Outcome<MetadataSource> newest_copy(const std::vector<std::string>& paths, const
   return newest;
 }
 
-Outcome<> skip_used_numbers(broker::CatalogReplay& state) {
+// With a backup, the other copies only supply their numbers, so their histories need not agree.
+Outcome<MetadataSource> choose_source(const std::vector<std::string>& copies, const std::vector<std::string>& backup,
+                                      const std::string& cluster_id, UsedNumbers& used) {
+  if (backup.empty()) return newest_copy(copies, cluster_id, used);
+  for (const std::string& path : copies) {
+    if (Outcome<MetadataSource> copy = newest_copy({path}, cluster_id, used); !copy) return copy;
+  }
+  return newest_copy(backup, cluster_id, used);
+}
+
+Outcome<> skip_used_numbers(broker::CatalogReplay& state, const UsedNumbers& used) {
   broker::MetadataRecords records;
   if (state.in_transaction()) records.add(proto::AbortTransactionRecord{});
   proto::ProducerIdsRecord ids;
-  ids.next_producer_id = std::min(state.next_producer_id(), INT64_MAX - kSkippedProducerIds) + kSkippedProducerIds;
+  ids.next_producer_id = std::min(used.producer_id, INT64_MAX - kSkippedProducerIds) + kSkippedProducerIds;
   records.add(ids);
   for (const auto& [name, topic] : state.topics()) {
     for (broker::PartitionInfo partition : topic->partitions) {
-      partition.leader_epoch =
-          std::min(partition.leader_epoch, INT32_MAX - kSkippedLeaderEpochs) + kSkippedLeaderEpochs;
+      partition.leader_epoch = std::min(used.leader_epoch, INT32_MAX - kSkippedLeaderEpochs) + kSkippedLeaderEpochs;
       broker::add_partition_record(*topic, partition, broker::partition_record_version(state), records);
     }
   }
@@ -141,7 +166,8 @@ std::vector<uint8_t> restored_snapshot(const MetadataSource& source, const broke
   return bytes;
 }
 
-Outcome<MetadataSource> restore_controller(const std::string& directory, const std::vector<std::string>& copies) {
+Outcome<MetadataSource> restore_controller(const std::string& directory, const std::vector<std::string>& copies,
+                                           const std::vector<std::string>& backup) {
   const Outcome<std::string> cluster_id = cluster_id_in(directory);
   if (!cluster_id) return std::unexpected(cluster_id.error() + "; format the directory with kafka-storage.sh first");
   const std::string log = directory + "/" + storage::kMetadataLog;
@@ -152,9 +178,11 @@ Outcome<MetadataSource> restore_controller(const std::string& directory, const s
     return std::unexpected(
         directory + " is not newly formatted; stop its controller, move the directory aside and format it again");
   }
-  Outcome<MetadataSource> source = newest_copy(copies, *cluster_id);
+  UsedNumbers used;
+  Outcome<MetadataSource> source = choose_source(copies, backup, *cluster_id, used);
   if (!source) return source;
-  if (const Outcome<> skipped = skip_used_numbers(*source->state); !skipped) return std::unexpected(skipped.error());
+  if (const Outcome<> skipped = skip_used_numbers(*source->state, used); !skipped)
+    return std::unexpected(skipped.error());
   const std::string path = log + "/" + source->end.file();
   const std::string unfinished = path + std::string(broker::kUnfinishedSnapshotSuffix);
   Status done = files().make_directory(log);
@@ -170,8 +198,14 @@ Error run_restore_metadata(Arguments& arguments) {
   const std::string path = arguments.required_text("--path");
   if (!arguments.has("--from")) arguments.fail("--from is required");
   if (arguments.error()) return arguments.error();
-  const Outcome<MetadataSource> source = restore_controller(path, arguments.texts("--from"));
+  const Outcome<MetadataSource> source =
+      restore_controller(path, arguments.texts("--from"), arguments.texts("--backup"));
   if (!source) return {ErrorCode::kSystem, source.error()};
+  if (!source->committed && !arguments.has("--backup") && arguments.texts("--from").size() == 1) {
+    report(
+        "warning: if this is a backup, format the controller again, and give it as --backup with each broker's copy "
+        "as --from. Otherwise producer ids may be used twice, which loses records.");
+  }
   const int64_t topics = std::ssize(source->state->topics());
   return print_outcome(
       arguments,
@@ -223,6 +257,7 @@ Command log_restore_metadata_command() {
           .positional = "--path",
           .options = {{"--path", "PATH", "The newly formatted metadata directory of a controller."},
                       {"--from", "PATH", "A pelton-metadata-copy file, or the log directory of any node.", true},
+                      {"--backup", "PATH", "Return to this older copy. --from then shows which ids were used."},
                       kJsonLinesOption},
           .notes =
               "Stop all nodes first, and name the copy of every broker. The newest one is used.\n"

@@ -15,9 +15,9 @@ _COPY = "pelton-metadata-copy"
 _REFUSAL = "no longer has the metadata"
 
 
-def _restore(cluster, *sources):
+def _restore(cluster, *sources, backup=None):
     """Formats and restores every controller, and returns the path of the copy that was chosen."""
-    options = [f"--from={source}" for source in sources]
+    options = [f"--from={source}" for source in sources] + ([f"--backup={backup}"] if backup else [])
     for controller in cluster.controllers:
         if controller.alive():
             controller.kill9()
@@ -40,6 +40,10 @@ def _producer_id(node):
     with node.connect() as connection:
         request = {"TransactionalId": None, "TransactionTimeoutMs": 0}
         return call_when_ready(connection, "InitProducerId", 4, request)["ProducerId"]
+
+
+def _leader_epoch(cluster, topic):
+    return next(row["Partitions"][0]["LeaderEpoch"] for row in cluster.metadata()["Topics"] if row["Name"] == topic)
 
 
 def _lose_and_restore(context, **options):
@@ -123,14 +127,17 @@ def an_older_history(context):
     expect_equal(cluster.read("later"), [b"one"], "values after the restoration")
     await_that(lambda: not (node.data_dir / "pelton-metadata-refused").exists(), "the refusal has not ended")
 
+    used_id, used_epoch = _producer_id(node), _leader_epoch(cluster, "orders")
     node.stop()
-    _restore(cluster, backup)
+    expect_equal(_restore(cluster, node.data_dir, backup=backup), str(backup / "__cluster_metadata-0"), "the source")
     controller.launch()
     _expect_refusal(node)
     accept = re.search(r"'pelton-cli (log accept-metadata .*)'", node.log_file.read_text())[1]
     _Tool().fails(accept, "add --yes")
     _Tool().run(f"{accept} --yes")
     cluster.start().await_leader("orders", 1)
+    expect(_producer_id(node) > used_id + 1_000_000, "the second restore reuses the producer ids of the first")
+    expect(_leader_epoch(cluster, "orders") > used_epoch + 1_000, "the second restore reuses leader epochs")
     cluster.produce("orders", [b"two"])
     await_that(lambda: list(node.data_dir.glob("later-0.*-stray")), "the forgotten topic was not set aside")
 
