@@ -31,7 +31,7 @@ std::string_view advice_for_certificate(long verify_result) {
   switch (verify_result) {
     case X509_V_ERR_HOSTNAME_MISMATCH:
     case X509_V_ERR_IP_ADDRESS_MISMATCH:
-      return "connect by a name that the certificate lists, or add this host to its subject alternative names";
+      return "connect by a name that the certificate lists, or add this host to the certificate of the server";
     case X509_V_ERR_CERT_HAS_EXPIRED:
     case X509_V_ERR_CERT_NOT_YET_VALID:
       return "renew the certificate, or correct this machine's clock";

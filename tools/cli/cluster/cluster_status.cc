@@ -81,7 +81,8 @@ class StatusReport {
     }
     if (std::ranges::any_of(unhealthy, [](const PartitionState* each) { return each->leader < 0; })) {
       add_problem(
-          "Some partitions have no leader. Start their brokers, or run 'pelton-cli partition elect --unclean'.");
+          "Some partitions have no leader. Start their brokers, and check those for offline log directories. To let "
+          "another replica lead, run 'pelton-cli partition elect --unclean'.");
     }
     const int64_t reassigning = std::ranges::count_if(cluster_.partitions, &PartitionState::reassigning);
     add_table(health_table(cluster_, unhealthy));
