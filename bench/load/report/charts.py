@@ -3,7 +3,7 @@
 import dataclasses
 import html
 
-from bench.load.report.manual import Document, commit
+from bench.load.report.manual import Document, version
 from bench.load.suite.results import short, value
 
 
@@ -85,7 +85,7 @@ def svg(chart: Chart, document: Document) -> str:
     title = f"{chart.title} ({chart.better})"
     parts = [
         _text(16, 26, title, 'font-size="15" font-weight="600"'),
-        _text(16, 46, f"{chart.note}, commit {commit(document)}. Each group has its own scale.", 'class="note"'),
+        _text(16, 46, f"{chart.note}, {version(document)}. Each group has its own scale.", 'class="note"'),
     ]
     for index, series in enumerate(chart.series):
         left = 16 + 150 * index

@@ -43,8 +43,9 @@ def missing_headlines(document: Document) -> list[str]:
     ]
 
 
-def commit(document: Document) -> str:
-    return str(document["machine"]["pelton"]).rpartition("commit ")[2]
+def version(document: Document) -> str:
+    """Returns the measured version with its commit, because many builds share a version."""
+    return str(document["machine"]["pelton"])
 
 
 def missed_targets(document: Document) -> str:

@@ -13,7 +13,7 @@ from bench.load.report import (
     tables,
     tiered_tables,
 )
-from bench.load.report.manual import Document, commit, paragraph
+from bench.load.report.manual import Document, paragraph, version
 from bench.load.report.metrics import EQUAL, METRICS, MORE, times_text
 from bench.load.suite import sections
 from bench.load.suite.results import short, value
@@ -84,7 +84,7 @@ class _Figure:
 def readme(document: Document) -> str:
     durability = (
         "With their own defaults, Pelton syncs before it acknowledges and Apache Kafka does not. In the other rows, "
-        "both have the same durability setting."
+        'both have the same durability setting. "equal" means that the ranges of the rounds overlap.'
     )
     return (
         paragraph(f"{_source(document)} {durability}")
@@ -98,11 +98,11 @@ def readme(document: Document) -> str:
 def page_sections(document: Document, comparisons: dict[str, Document]) -> dict[str, str]:
     """Returns the generated sections of docs/performance.md by name."""
     separate = list(_comparison_figures(comparisons))
-    features = [[*figure.cells(), commit(figure.document)] for figure, shown in separate if shown]
+    features = [[*figure.cells(), version(figure.document)] for figure, shown in separate if shown]
     return {
         "source": paragraph(_source(document)) + "\n",
         "gains": _headlines(document, _GAINS),
-        "features": _table([*_HEAD, "Commit"], features),
+        "features": _table([*_HEAD, "Version"], features),
         "tls": _tls(document),
         "behind": _behind([*_main_figures(document), *(figure for figure, _ in separate)]),
         "method": _method(document),
@@ -112,9 +112,9 @@ def page_sections(document: Document, comparisons: dict[str, Document]) -> dict[
 def _source(document: Document) -> str:
     machine = document["machine"]
     return (
-        f"These figures are from one run of commit {commit(document)} against Apache Kafka {machine['apache_kafka']}, "
-        f"with clients and broker sharing {machine['cores']} cores ({machine['processor']}) and the loopback device."
-        f" {manual.client_warm_up(document)}"
+        f"These figures are from one run of Pelton {version(document)}, against Apache Kafka "
+        f"{machine['apache_kafka']}, with clients and broker sharing {machine['cores']} cores ({machine['processor']}) "
+        f"and the loopback device. {manual.client_warm_up(document)}"
     )
 
 
@@ -151,8 +151,8 @@ def _tls(document: Document) -> str:
 
 
 def _behind(figures: list[_Figure]) -> str:
-    rows = [[*figure.cells_with_ranges(), commit(figure.document)] for figure in figures if figure.is_behind()]
-    return _table([*_HEAD, "Commit"], rows)
+    rows = [[*figure.cells_with_ranges(), version(figure.document)] for figure in figures if figure.is_behind()]
+    return _table([*_HEAD, "Version"], rows)
 
 
 def _method(document: Document) -> str:

@@ -27,9 +27,13 @@ def markdown(document):
     return "\n".join(lines) + "\n"
 
 
+def rounds(settings):
+    return "1 round" if settings["rounds"] == 1 else f"{settings['rounds']} rounds"
+
+
 def _setting(settings):
     size = "A short run: its figures are rough. " if settings["quick"] else ""
-    return (f"{size}{settings['rounds']} round(s), warm-up of {settings['warm_up_gb']:g} GB on each broker, lengths of "
+    return (f"{size}{rounds(settings)}, warm-up of {settings['warm_up_gb']:g} GB on each broker, lengths of "
             f"the loads times {settings['scale']:g}. Counts in the name of a case are not scaled.")
 
 
