@@ -8,8 +8,10 @@
 #include "broker/data/fetch/remote_waiter.h"
 #include "broker/data/produce/produce_shard.h"
 #include "broker/replica/partition/partition_set.h"
+#include "broker/replica/partition/replica.h"
 #include "broker/replica/remote_cache/remote_reader.h"
 #include "reactor/base/duration.h"
+#include "storage/segment/segment.h"
 
 namespace pelton::broker {
 namespace {
@@ -22,6 +24,19 @@ constexpr TimestampSearch::Limits kInline{
     .headers = 512, .batch = ProduceShard::kInlineBatch, .output = ProduceShard::kInlineOutput};
 // What a search at once is counted as, of what a shard may decompress in one turn.
 constexpr size_t kInlineCost = ProduceShard::kInlinePerTurn / 16;
+
+// Returns whether the result may lie in a range that consumers wait for. The time indexes have ruled out the segments
+// before `searched`, so their damage delays a lookup only for the first attempt of its repair.
+bool may_miss_open_range(Partition& partition, storage::OffsetRange searched) {
+  if (!partition.is_replicated()) return false;
+  const storage::Log& log = partition.log();
+  const bool first_attempt = partition.replica()->condition().gaps.state == GapSearch::State::kSearching;
+  for (auto gap = log.gap_from(0); gap && gap->begin < searched.end; gap = log.gap_from(gap->end)) {
+    const bool matters = first_attempt || gap->end > searched.begin || log.missing_from(gap->begin) == gap;
+    if (matters && partition.replica()->hides(gap->begin, -1)) return true;
+  }
+  return false;
+}
 
 }  // namespace
 
@@ -124,6 +139,14 @@ TimestampLookup::Next TimestampLookup::find_segment() {
                                   : log.search_timestamp(timestamp_, upper_, searched_to_);
   });
   if (!there) return Next::kLater;
+  storage::OffsetRange searched{upper_.offset, upper_.offset};
+  if (next && *next) searched.begin = (*next)->pin.segment().base_offset();
+  if (next && *next && timestamp_ != kLargest) {
+    // A segment's end includes the missing segments after it.
+    const std::optional<storage::OffsetRange> missing = log.missing_from(searched.begin);
+    searched.end = std::min((*next)->segment_end, missing ? missing->begin : INT64_MAX);
+  }
+  if (may_miss_open_range(*partition, searched)) next = std::unexpected(ErrorCode::kKafkaStorageError);
   if (!next || !*next || (timestamp_ == kLargest && searched_to_ >= 0)) {
     found_ = next ? Found(TimestampOffset{}) : std::unexpected(next.error());
     return Next::kEnd;

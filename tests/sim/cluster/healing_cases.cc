@@ -314,6 +314,49 @@ void replay_reports_a_skipped_batch(Script& s) {
   s.await_intact(1);
 }
 
+// Writes three segments of four batches, stops all brokers, and returns the timestamp of each offset.
+std::vector<int64_t> write_timed_records(Script& s) {
+  s.create({{"internal.segment.bytes", "300"}});
+  std::vector<int64_t> times;
+  for (size_t i = 0; i < kOldRecords.size(); ++i) {
+    times.push_back(s.world.wall_ms());
+    s.commit(kOldRecords.substr(i, 1));
+    s.run_for(10 * kMilli);
+  }
+  for (const int32_t id : {3, 2, 1}) s.shut_down(id);
+  return times;
+}
+
+void time_lookup_skips_no_open_range(Script& s) {
+  constexpr size_t kMaxTimestampEnd = 43;
+  for (const bool missing : {true, false}) {
+    s.route = {missing ? "missing" : "damaged"};
+    const std::vector<int64_t> times = write_timed_records(s);
+    const auto look_up = [&](int64_t offset) {
+      const TransactionResponse response = s.caller.call(s.state().leader, offset_request(s.route, times[offset]));
+      if (response.error != proto::ErrorCode::kNone) return false;
+      s.require(response.offset == offset, fmt::format("the lookup finds offset {}, not {}", offset, response.offset));
+      return true;
+    };
+    if (missing) s.remove_segment(1, s.route, 4, false);
+    s.start(1);
+    s.await_leader(1);
+    if (!missing) {
+      s.flip_bit(1, 5, BatchField::kRecords, (s.batch_at(1, 5).size - kMaxTimestampEnd) * 8 + 63);
+      report_offset(s, 1, 5);
+    }
+    s.run_for(2 * kSecond);
+    s.require(!look_up(5), "a lookup in the range waits for the other replicas");
+    s.require(look_up(1), "a lookup before the range succeeds");
+    if (missing) s.run_for(20 * kSecond);
+    s.require(look_up(9), "a lookup after the range succeeds without a repair");
+    for (const int32_t id : {2, 3}) s.start(id);
+    s.await_intact(1);
+    s.require_log(kOldRecords);
+    s.require(look_up(5), "the repair ends the wait");
+  }
+}
+
 // The marker makes the load rebuild the leader epochs, and one of them begins in the missing segment.
 void replay_keeps_the_epochs_of_a_gap(Script& s) {
   write_old_records(s);
@@ -428,6 +471,7 @@ std::vector<DirectedCase> healing_cases() {
       {"damaged_offsets_skip_no_record", damaged_offsets_skip_no_record},
       {"share_scan_takes_no_damage_for_a_gap", share_scan_takes_no_damage_for_a_gap},
       {"replay_reports_a_skipped_batch", replay_reports_a_skipped_batch},
+      {"time_lookup_skips_no_open_range", time_lookup_skips_no_open_range},
       {"replay_keeps_the_epochs_of_a_gap", replay_keeps_the_epochs_of_a_gap},
       {"damage_without_a_copy", damage_without_a_copy},
       {"silent_replica_is_given_up", silent_replica_is_given_up},

@@ -153,6 +153,7 @@ foreach name : [
   'damaged_offsets_skip_no_record',
   'share_scan_takes_no_damage_for_a_gap',
   'replay_reports_a_skipped_batch',
+  'time_lookup_skips_no_open_range',
   'power_loss_during_a_handover',
   'replay_keeps_the_epochs_of_a_gap',
   'truncation_meets_a_bad_sector',
