@@ -1,8 +1,8 @@
 # docker build -f Containerfile -t pelton .
 # podman build --format docker -t pelton .
-# tools/image builds the same image without an engine. See docs/containers.md.
+# On Debian 13, tools/image builds the same image without an engine. See docs/containers.md.
 
-FROM debian:12 AS build
+FROM debian:13 AS build
 WORKDIR /src
 COPY tools/install_packages tools/
 RUN tools/install_packages build image-root

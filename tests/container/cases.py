@@ -10,7 +10,7 @@ import urllib.request
 from tests.container import glibc, identity_provider, sandbox
 from tests.container.runtimes import DATA, DEFAULT_PROFILE, Image, Namespaces, Options, Podman
 from tests.e2e.case import await_that, expect, expect_equal
-from tests.support import certificates, processes, sasl, tokens
+from tests.support import certificates, processes, release_files, sasl, tokens
 from tests.support.connection import Connection
 from tests.support.kdc import Kdc
 
@@ -380,7 +380,9 @@ def expect_tarball_documents(tree, glibc_version):
 
 
 def tarball_runs_in_a_root_with_only_glibc(context):
-    archive = processes.run([processes.ROOT / "tools/tarball", context.folder], timeout=3600).stdout.strip()
+    archive = release_files.find("*-x86_64.tar.gz")
+    if not archive:
+        archive = processes.run([processes.ROOT / "tools/tarball", context.folder], timeout=3600).stdout.strip()
     root = context.new_folder("root")
     glibc_version = glibc.install(root)
     home = "/opt/any place"

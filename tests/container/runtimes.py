@@ -15,7 +15,7 @@ import sys
 import tarfile
 
 from tests.e2e.case import await_that
-from tests.support import processes
+from tests.support import processes, release_files
 
 DEFAULT_PROFILE = pathlib.Path("/usr/share/containers/seccomp.json")
 DATA = "/var/lib/kafka/data"
@@ -35,19 +35,27 @@ class Options:
     seccomp: pathlib.Path | None = None
 
 
+def image_archives(folder, machine="x86_64"):
+    """Returns the OCI archive and the Docker archive of the release under test, or builds them in the folder."""
+    released = [release_files.find(f"*-{machine}.{kind}.tar") for kind in ("oci", "docker")]
+    if all(released):
+        return released
+    return processes.run([processes.ROOT / "tools/image", folder], timeout=3600).stdout.splitlines()
+
+
 class Image:
     """The archives of tools/image: the root is unpacked from the OCI archive, and Podman loads the other one."""
 
-    def __init__(self, work):
-        built = processes.run([processes.ROOT / "tools/image", work / "archives"], timeout=3600)
-        oci_archive, self.docker_archive = built.stdout.splitlines()
+    def __init__(self, work, machine="x86_64"):
+        oci_archive, self.docker_archive = image_archives(work / "archives", machine)
         with tarfile.open(oci_archive) as archive:
             archive.extractall(work / "oci")
         self.root = work / "root"
         processes.run(["umoci", "raw", "unpack", "--image", f"{work}/oci:pelton:latest", self.root], timeout=_TIMEOUT)
         with tarfile.open(self.docker_archive) as archive:
             (manifest,) = json.load(archive.extractfile("manifest.json"))
-            self.config = json.load(archive.extractfile(manifest["Config"]))["config"]
+            description = json.load(archive.extractfile(manifest["Config"]))
+            self.config, self.architecture = description["config"], description["architecture"]
             self.unpacked_bytes = sum(archive.getmember(layer).size for layer in manifest["Layers"])
 
 

@@ -1,8 +1,8 @@
 """Debian's cloud kernels, fetched and unpacked, never installed: they have kernel TLS as a module, which many
 machines' own kernels lack."""
 
-from tests.package import foreign_packages
 from tests.support import cache
+from tools.package import debian_archive
 
 # Each series comes from the release that ships it, whichever release this machine runs.
 LINUX_6_1, LINUX_6_12 = "bookworm", "trixie"
@@ -19,7 +19,7 @@ class Kernel:
 def fetch(series):
     """The kernel of the cache; downloads it once."""
     def unpack(folder):
-        foreign_packages.unpack(series, "amd64", ["linux-image-cloud-amd64"], folder, only="linux-*-[0-9]*")
+        debian_archive.unpack(series, "amd64", ["linux-image-cloud-amd64"], folder, only="linux-*-[0-9]*")
 
     return Kernel(cache.entry("guest-kernel", [series], unpack))
 
@@ -27,6 +27,6 @@ def fetch(series):
 def openssl_3_5():
     """Returns a folder with Debian 13's OpenSSL and the libraries that it needs, including glibc."""
     def unpack(folder):
-        foreign_packages.unpack("trixie", "amd64", ["libssl3t64"], folder)
+        debian_archive.unpack("trixie", "amd64", ["libssl3t64"], folder)
 
     return cache.entry("openssl", ["trixie"], unpack) / "usr/lib/x86_64-linux-gnu"

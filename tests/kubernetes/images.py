@@ -7,8 +7,9 @@ import pathlib
 import shutil
 import tarfile
 
+from tests.container.runtimes import image_archives
 from tests.kubernetes.sandbox import call
-from tests.support import cache, kafka_tools, processes
+from tests.support import cache, kafka_tools
 
 PELTON = "pelton:latest"
 RELEASED = "pelton:released"
@@ -49,7 +50,7 @@ def build(work, released_broker=None):
     """Writes one Docker archive with the images. RELEASED is today's image with this broker."""
     sources = [_START_SCRIPT, _MODULES, str(kafka_tools.libs())]
     java_layer = cache.entry("controller-layer", sources, _build_controller_layer) / "layer.tar"
-    built = call(processes.ROOT / "tools/image", work / "image", timeout=3600).stdout.splitlines()[-1]
+    _, built = image_archives(work / "image")
     with tarfile.open(built) as original, tarfile.open(work / ARCHIVE, "w") as archive:
         (manifest,) = json.load(original.extractfile("manifest.json"))
         base = json.load(original.extractfile(manifest["Config"]))

@@ -11,6 +11,7 @@ from tests.e2e.case import expect
 from tests.kubernetes import node
 from tests.kubernetes.chart_cases import CHART
 from tests.kubernetes.sandbox import LOGS, call, until
+from tests.support import release_files
 
 # With these values, the pods fit on two cores, and a starting JVM does not make the other nodes seem dead.
 _SMALL_MACHINE = (
@@ -34,7 +35,8 @@ class Release:
         self.namespace = namespace
         self.authority = node.start()
         self.client = {"bootstrap.servers": f"pelton.{namespace}.svc.cluster.local:9092"}
-        self.chart, self.values, self._files = CHART, list(_SMALL_MACHINE), []
+        self.chart = release_files.find("*.tgz") or CHART
+        self.values, self._files = list(_SMALL_MACHINE), []
         self.kubectl("create", "namespace", namespace)
         self.kubectl("label", "namespace", namespace, "pod-security.kubernetes.io/enforce=restricted")
 

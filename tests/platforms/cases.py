@@ -6,21 +6,10 @@ import shutil
 import tempfile
 
 from tests.e2e.case import Skip, expect, expect_equal
-from tests.platforms import arm64, debian13
 from tests.support import processes
+from tools.package import debian_root
 
-_BUILD_SECONDS = 3 * 3600
-_NO_CACHESTAT = "QEMU lacks cachestat(2), so the broker maps the segment for mincore(2), which the case forbids"
-_NO_IO_URING = "QEMU fails io_uring_setup(2) with ENOSYS before the case's seccomp filter sees the call"
-_NOT_EMULATED = {
-    "command_line.falls_back_to_epoll": _NO_IO_URING,
-    "command_line.io_uring_forbidden": _NO_IO_URING,
-    "send_paths.auto": _NO_CACHESTAT,
-    "send_paths.of_three_shards": _NO_CACHESTAT,
-    "send_paths.sendfile": _NO_CACHESTAT,
-    "send_paths.splice": _NO_CACHESTAT,
-    "shards.no_kernel_workers_on_append": "under QEMU the broker starts a file worker, and the case allows none",
-}
+BUILD_SECONDS = 3 * 3600
 
 
 def without_apt():
@@ -44,11 +33,11 @@ def fresh_debian_13():
         raise Skip("creating and entering a Debian 13 system needs root")
     with tempfile.TemporaryDirectory(prefix="pelton-debian13-", dir="/var/tmp") as name:
         root = pathlib.Path(name) / "root"
-        debian13.create(root)
-        debian13.copy_tree(root)
+        debian_root.create(root, "trixie")
+        debian_root.copy_tree(root)
 
         def run(script):
-            return processes.run(debian13.command(root, script), timeout=_BUILD_SECONDS)
+            return processes.run(debian_root.command(root, script), timeout=BUILD_SECONDS)
 
         before = _enabled_services(root)
         first = run(f"tests/platforms/first_run {processes.free_port()}")
@@ -66,22 +55,8 @@ def fresh_debian_13():
         run("tools/deb && apt-get install --simulate ./build/deb/*.deb")
 
 
-def emulated_arm64():
-    """The programs and the library compile without warnings, and the broker passes the smoke cases in qemu-user."""
-    environment = os.environ | {"PELTON_BIN": str(arm64.build()), "PELTON_TEST_RESPONSE_SECONDS": "300"}
-    # QEMU does not implement io_uring.
-    command = [processes.ROOT / "tests/e2e/run", "--smoke", "--quick", "--backend", "epoll"]
-    names = {line.split()[0] for line in processes.run([*command, "--list"], timeout=600).stdout.splitlines()}
-    for name, reason in _NOT_EMULATED.items():
-        names.remove(name)
-        print(f"not run: {name}: {reason}")
-    done = processes.run([*command, *sorted(names)], timeout=3600, check=False, env=environment)
-    print(*(line for line in done.stdout.splitlines() if not line.startswith("passed")), done.stderr, sep="\n")
-    expect_equal(done.returncode, 0, "the exit code of the smoke cases")
-
-
 def _enabled_services(root):
     return {path for path in (*root.glob("etc/systemd/**/*"), *root.glob("etc/rc?.d/S*")) if path.is_symlink()}
 
 
-CASES = [without_apt, fresh_debian_13, emulated_arm64]
+CASES = [without_apt, fresh_debian_13]

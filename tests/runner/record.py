@@ -10,7 +10,7 @@ from tests.support import processes
 
 # A result holds only for the same suite with the same values of these options and variables.
 _OPTIONS = ("all", "backend", "broker", "left", "override", "repeat", "right", "rounds")
-_VARIABLES = ("PELTON_BIN", "PELTON_BUILD_DIR", "PELTON_CLI", "PELTON_TEST_BACKEND")
+_VARIABLES = ("PELTON_BIN", "PELTON_BUILD_DIR", "PELTON_CLI", "PELTON_RELEASE_FILES", "PELTON_TEST_BACKEND")
 
 
 class Record:
