@@ -12,14 +12,16 @@ namespace {
 // Returns whether a batch of the segment reaches `offset`. The batch after that one is checked too.
 Result<bool> check_segment_order(Log::Parts& log, size_t index, int64_t offset) {
   Segment& segment = log.segments[index];
-  Result<OffsetIndexEntry> from = OffsetIndexEntry();
-  if (offset > segment.base_offset())
-    from = segment.offset_index().lookup(segment.path(kOffsetIndexSuffix), offset - 1);
-  if (!from && from.error().code != EBADMSG) return std::unexpected(from.error());
+  uint32_t position = 0;
+  if (offset > segment.base_offset()) {
+    const Result<OffsetIndexEntry> entry = segment.offset_index().lookup(segment.path(kOffsetIndexSuffix), offset - 1);
+    if (!entry && entry.error().code != EBADMSG) return std::unexpected(entry.error());
+    if (entry) position = entry->position;
+  }
   const Result<FileFd> file = segment.file();
   if (!file) return std::unexpected(file.error());
   const int64_t end = log.segments.end_of(index, log.offsets.written_end().offset);
-  HeaderReader headers(log.files, *file, from ? from->position : 0, segment.written());
+  HeaderReader headers(log.files, *file, position, segment.written());
   int reached = 0;
   for (int64_t next = segment.base_offset(); reached < 2;) {
     const ReadStep step = headers.next();
