@@ -29,6 +29,6 @@ def test_case(case):
 
 @pytest.mark.usefixtures("release")
 @cases.each_function("release", release_cases.CASES)
-def test_release(case):
+def test_case_of_release(case):
     with tempfile.TemporaryDirectory(prefix="pelton-", dir="/var/tmp") as work:
         case(Path(work))
