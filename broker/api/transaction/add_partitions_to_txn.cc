@@ -120,13 +120,17 @@ void finish_transaction(Slot& slot, ErrorCode error) {
 
 void verify(transaction::TransactionCoordinator& owner, Slot& slot, Producer producer) {
   Result& result = *slot.result;
+  ErrorCode rejection = ErrorCode::kNone;
   for (TopicResult& topic : result.topic_results) {
     for (PartitionResult& partition : topic.results_by_partition) {
-      partition.partition_error_code = proto::wire(
-          owner.verify(result.transactional_id, producer, {std::string(topic.name), partition.partition_index}));
+      const ErrorCode error =
+          owner.verify(result.transactional_id, producer, {std::string(topic.name), partition.partition_index});
+      partition.partition_error_code = proto::wire(error);
+      if (error != ErrorCode::kNone) rejection = error;
     }
   }
-  owner.when_committed(result.transactional_id, [&slot](ErrorCode error) { finish_transaction(slot, error); });
+  owner.when_confirmed(result.transactional_id, rejection,
+                       [&slot](ErrorCode error) { finish_transaction(slot, error); });
 }
 
 void on_coordinator(BrokerShard& here, Slot& slot) {

@@ -63,10 +63,21 @@ void TransactionCoordinator::run(std::string_view id, PendingCall pending) {
     after_store(*entry, pending.call);
   }
   Producer producer = entry != nullptr ? entry->metadata.client_producer() : Producer{};
-  when_committed(id, [result = transition.error, producer, done = std::move(pending.done)](ErrorCode error) mutable {
-    if (error == ErrorCode::kNone) error = result;
-    done(error, error == ErrorCode::kNone ? producer : Producer{});
-  });
+  when_confirmed(id, transition.error,
+                 [result = transition.error, producer, done = std::move(pending.done)](ErrorCode error) mutable {
+                   if (error == ErrorCode::kNone) error = result;
+                   done(error, error == ErrorCode::kNone ? producer : Producer{});
+                 });
+}
+
+// A rejection ends the producer or its transaction, and a deposed coordinator would base it on outdated state. Only a
+// commit proves that there is no successor. The tombstone changes nothing, because no producer can have the empty id.
+void TransactionCoordinator::when_confirmed(std::string_view id, ErrorCode result, coordinator::ErrorCallback done) {
+  const bool rejects = result != ErrorCode::kNone && result != ErrorCode::kConcurrentTransactions;
+  if (!rejects || !context_.has_other_brokers()) return when_committed(id, std::move(done));
+  records_.clear();
+  add_transaction_tombstone(records_, "");
+  writer_.write(records_, coordinator::Replay::kNo, std::move(done));
 }
 
 // Only a new id or an addition is ever rejected, so that a transaction can always end.

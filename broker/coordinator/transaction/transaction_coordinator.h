@@ -43,6 +43,7 @@ class TransactionContext {
   // Returns the finalized level of transaction.version.
   virtual int16_t feature_level() const = 0;
   virtual bool exists(const TransactionPartition& partition) const = 0;
+  virtual bool has_other_brokers() const { return false; }
   virtual coordinator::TransactionChannel& channel() = 0;
 
  protected:
@@ -71,6 +72,8 @@ class TransactionCoordinator final : public coordinator::StateMachine {
   proto::ErrorCode verify(std::string_view id, Producer producer, const TransactionPartition& partition) const;
   // Calls `done` when the present state of the id is committed. The records of other ids do not delay it.
   void when_committed(std::string_view id, coordinator::ErrorCallback done);
+  // Calls `done` when a client may see `result`, which follows from the present state of the id.
+  void when_confirmed(std::string_view id, proto::ErrorCode result, coordinator::ErrorCallback done);
 
   // These read committed state only.
   const TransactionMetadata* find_committed(std::string_view id) const;

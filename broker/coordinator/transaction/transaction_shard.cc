@@ -61,9 +61,9 @@ void TransactionShard::add_partition(coordinator::AddPartition call, coordinator
   Found found = find(call.transactional_id);
   if (found.error != ErrorCode::kNone) return done(found.error);
   ErrorCode result = found.coordinator->verify(call.transactional_id, producer, call.partition);
-  found.coordinator->when_committed(call.transactional_id, [result, done = std::move(done)](ErrorCode error) mutable {
-    done(error != ErrorCode::kNone ? error : result);
-  });
+  found.coordinator->when_confirmed(
+      call.transactional_id, result,
+      [result, done = std::move(done)](ErrorCode error) mutable { done(error != ErrorCode::kNone ? error : result); });
 }
 
 ErrorCode TransactionShard::find_transactions(std::span<const int64_t> producer_ids,
@@ -106,6 +106,8 @@ int16_t TransactionShard::feature_level() const { return here_.catalog->feature_
 bool TransactionShard::exists(const TransactionPartition& partition) const {
   return here_.catalog->find_partition(partition.topic, partition.index) != nullptr;
 }
+
+bool TransactionShard::has_other_brokers() const { return here_.config.cluster.has_other_brokers(); }
 
 coordinator::TransactionChannel& TransactionShard::channel() { return channel_; }
 

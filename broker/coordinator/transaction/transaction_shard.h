@@ -59,6 +59,7 @@ class TransactionShard final : public MetadataListener,
   const TransactionConfig& config() const override;
   int16_t feature_level() const override;
   bool exists(const TransactionPartition& partition) const override;
+  bool has_other_brokers() const override;
   coordinator::TransactionChannel& channel() override;
 
   BrokerShard& here_;
