@@ -5,6 +5,7 @@
 
 #include "reactor/base/log.h"
 #include "storage/producer/producer_snapshot.h"
+#include "storage/segment/batch_scanner.h"
 #include "storage/segment/kept_files.h"
 
 namespace pelton::storage {
@@ -51,6 +52,20 @@ Result<SegmentAborts> replay_through(Log::Parts& log, size_t index, ProducerStat
   return replay_segment(log.files, log.segments[index], state);
 }
 
+// A replay checks neither CRCs nor offsets. This function checks both, and a replicated log reports the damage.
+Result<bool> has_damaged_batch(Log::Parts& log, size_t index) {
+  Segment& segment = log.segments[index];
+  const Result<FileFd> file = segment.file();
+  if (!file) return std::unexpected(file.error());
+  const int64_t end = log.segments.end_of(index, log.offsets.written_end().offset);
+  FileWindow bytes(log.files, *file, segment.written());
+  const BatchScan scan = scan_batches(bytes, {segment.base_offset(), end, end}, {.only_valid_prefix = true});
+  if (!bytes.status()) return LogReader(log).suspect(segment, scan.next_offset, bytes.status().error());
+  if (scan.position == segment.written()) return false;
+  LogReader(log).suspect(segment, scan.next_offset, {EBADMSG});
+  return true;
+}
+
 Status compare_with_batches(Log::Parts& log, size_t index) {
   Segment& segment = log.segments[index];
   if (!segment.damage.empty()) return {};  // The repaired segment is checked again.
@@ -69,6 +84,10 @@ Status compare_with_batches(Log::Parts& log, size_t index) {
     bool compacted = log.config.compact_policy;
     if (Status excused = compacted ? excuse_compacted(log, segment, expected) : Status(); !excused) return excused;
     if (index_agrees(*indexed, expected, known && !compacted)) return {};
+    // Only intact batches overrule an index. No repair follows on a single node, so it rebuilds a lost index anyway.
+    const Result<bool> damaged = log.config.replicated || !indexed->empty() ? has_damaged_batch(log, index) : false;
+    if (!damaged) return std::unexpected(damaged.error());
+    if (*damaged) return {};
   }
   if (replayed && !known) replayed = replay_through(log, index, before->state);
   if (replayed) return repair_transaction_index(log.files, segment, replayed->entries);
