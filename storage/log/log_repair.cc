@@ -173,7 +173,7 @@ void LogRepair::begin_segment(int64_t offset) {
   splice_ = std::make_shared<SegmentSplice>(directory_, parts_.config.index_interval_bytes,
                                             parts_.storage.loop.wall_ms() - parts_.config.producer_id_expiration_ms);
   next_span_ = fetched_bytes_ = 0;
-  skips_range_ = improves_ = keeps_damage_ = false;
+  skips_range_ = improves_ = keeps_damage_ = adds_epochs_ = false;
   phase_ = Phase::kCopy;
 }
 
@@ -256,6 +256,7 @@ void LogRepair::end_range() {
   copy_->end_source();
   pieces_.push_back({PieceKind::kFetched, fetched_bytes_, fetched_bytes_ + copy_->size()});
   fetched_bytes_ += copy_->size();
+  adds_epochs_ = adds_epochs_ || copy_->adds_epochs();
   improves_ = improves_ || copy_->size() > 0;
   if (gap_) {
     gap_ = {copy_->first_offset(), copy_->next_offset()};
@@ -291,7 +292,7 @@ std::optional<LogRepair::Step> LogRepair::splice() {
     parts_.fail({-result});
     return Step::kRestart;
   }
-  replays_ = needs_replay();
+  replays_ = adds_epochs_ || needs_replay();
   if (replays_ && !may_reload_) {
     end_segment();
     return Step::kPostponed;

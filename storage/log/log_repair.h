@@ -104,6 +104,7 @@ class LogRepair {
   uint64_t fetched_bytes_ = 0;
   bool skips_range_ = false;
   bool improves_ = false;
+  bool adds_epochs_ = false;  // Only a replay lists the leader epochs of the fetched batches.
   bool keeps_damage_ = false;
   bool replays_ = false;
 };

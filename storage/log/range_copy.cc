@@ -14,7 +14,7 @@ CopyProgress RangeCopy::take(Bytes records, const LeaderEpochs& epochs) {
                           load_be<int64_t>(rest.data()) <= batch->last_offset();
     const bool valid = !overlaps && proto::validate(batch->bytes(), {.origin = proto::BatchOrigin::kLog});
     progress = valid ? take_batch(*batch, epochs) : CopyProgress::kLacks;
-    if (progress == CopyProgress::kMore && next_offset_ >= target_.offsets.end) progress = at_end();
+    if (progress == CopyProgress::kMore && next_offset_ >= target_.offsets.end && !may_diverge_) progress = at_end();
     if (progress != CopyProgress::kMore) break;
   }
   complete_ = progress == CopyProgress::kComplete;
@@ -23,7 +23,8 @@ CopyProgress RangeCopy::take(Bytes records, const LeaderEpochs& epochs) {
 
 CopyProgress RangeCopy::take_batch(const proto::BatchView& batch, const LeaderEpochs& epochs) {
   using enum CopyProgress;
-  if (batch.base_offset() >= target_.offsets.end) return at_end();
+  if (batch.partition_leader_epoch() == epochs.epoch_of(target_.offsets.end)) may_diverge_ = false;
+  if (batch.base_offset() >= target_.offsets.end) return may_diverge_ ? kDiffers : at_end();
   if (batch.last_offset() < next_offset_) return kLacks;
   const bool may_skip = target_.may_skip && size_ == 0;
   if (is_gap_marker(batch) || (batch.count() == 0 && !target_.lost_bytes && !target_.compacted)) {
@@ -33,8 +34,7 @@ CopyProgress RangeCopy::take_batch(const proto::BatchView& batch, const LeaderEp
   }
   const int64_t min_base = size_ == 0 ? target_.min_base_offset : next_offset_;
   if (batch.base_offset() < min_base || batch.next_offset() > target_.offsets.end) return mismatch();
-  const int32_t epoch = batch.partition_leader_epoch();
-  if (epoch >= 0 && epoch != epoch_to_stamp(epochs, batch.last_offset())) return kDiffers;
+  if (!take_epoch(batch, epochs)) return kDiffers;
 
   const bool skips = batch.base_offset() > next_offset_;
   const bool dense = !skips && batch.count() == int64_t{batch.last_offset_delta()} + 1;
@@ -45,7 +45,7 @@ CopyProgress RangeCopy::take_batch(const proto::BatchView& batch, const LeaderEp
     return mismatch();
   } else if (size_ > 0 &&
              (size_ + batch.size() > target_.segment_bytes || batch.last_offset() - first_offset_ > INT32_MAX)) {
-    return kComplete;
+    return may_diverge_ ? kDiffers : kComplete;
   }
   if (size_ + batch.size() > INT32_MAX) return kDiffers;
   if (size_ == 0) first_offset_ = batch.base_offset();
@@ -53,6 +53,18 @@ CopyProgress RangeCopy::take_batch(const proto::BatchView& batch, const LeaderEp
   size_ += batch.size();
   next_offset_ = batch.next_offset();
   return kMore;
+}
+
+// A load without a current checkpoint cannot see the epochs that begin in the range, and lists the next one at its end.
+// A replica with a batch of that epoch has the same records as this log up to there, because one leader supplied both.
+bool RangeCopy::take_epoch(const proto::BatchView& batch, const LeaderEpochs& epochs) {
+  const int32_t epoch = batch.partition_leader_epoch();
+  if (epoch < 0 || epoch == epoch_to_stamp(epochs, batch.last_offset())) return true;
+  const int32_t after = epochs.epoch_of(target_.offsets.end);
+  if (epoch <= epochs.epoch_of(target_.offsets.end - 1) || epoch > after) return false;
+  adds_epochs_ = true;
+  may_diverge_ = epoch < after;
+  return true;
 }
 
 CopyProgress RangeCopy::at_end() const {
@@ -63,7 +75,7 @@ CopyProgress RangeCopy::at_end() const {
 CopyProgress RangeCopy::mismatch() const { return target_.compacted ? CopyProgress::kDiffers : CopyProgress::kLacks; }
 
 void RangeCopy::end_source() {
-  if (!complete_ && (size_ == 0 || needs_same_size())) *this = RangeCopy(target_);
+  if (!complete_ && (size_ == 0 || needs_same_size() || may_diverge_)) *this = RangeCopy(target_);
 }
 
 }  // namespace pelton::storage

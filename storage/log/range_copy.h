@@ -50,9 +50,12 @@ class RangeCopy {
   [[nodiscard]] int64_t first_offset() const { return first_offset_; }
   [[nodiscard]] int64_t next_offset() const { return next_offset_; }
   [[nodiscard]] bool complete() const { return complete_; }
+  // Returns whether a leader epoch begins in the copy that the log lists later or not at all.
+  [[nodiscard]] bool adds_epochs() const { return adds_epochs_; }
 
  private:
   CopyProgress take_batch(const proto::BatchView& batch, const LeaderEpochs& epochs);
+  bool take_epoch(const proto::BatchView& batch, const LeaderEpochs& epochs);
   [[nodiscard]] CopyProgress at_end() const;
   [[nodiscard]] CopyProgress mismatch() const;
   [[nodiscard]] bool needs_same_size() const { return target_.lost_bytes && (target_.compacted || !dense_); }
@@ -62,6 +65,8 @@ class RangeCopy {
   int64_t next_offset_;
   uint64_t size_ = 0;
   bool dense_ = true;  // Every offset so far has a record.
+  bool adds_epochs_ = false;
+  bool may_diverge_ = false;  // A later batch of the same replica has yet to confirm an unlisted epoch.
   bool complete_ = false;
   std::vector<uint8_t> batches_;
 };

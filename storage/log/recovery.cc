@@ -623,7 +623,7 @@ class Loader {
     parts_.epochs.load({});
     for (size_t i = 0; i < first; ++i) {
       restore_gap_epochs_before(parts_.segments[i]);
-      Status found = take_epochs_from_headers(parts_.files, parts_.segments[i], parts_.epochs.rewrite());
+      Status found = take_epochs_from_headers(parts_, parts_.segments[i]);
       if (!found) return failed(found.error());
     }
     return {};

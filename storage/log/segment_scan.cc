@@ -1,5 +1,6 @@
 #include "storage/log/segment_scan.h"
 
+#include <algorithm>
 #include <optional>
 #include <vector>
 
@@ -11,8 +12,34 @@
 namespace pelton::storage {
 namespace {
 
+// Returns the leader epoch of the batch at `position`, or of the next one if the segment ends there. It is -1 if that
+// batch is missing or damaged.
+int32_t stored_epoch_from(Log::Parts& parts, const Segment& first, uint64_t position, uint64_t first_size) {
+  for (size_t i = parts.segments.index_of(first.base_offset()); i < parts.segments.size(); ++i, position = 0) {
+    Segment& segment = parts.segments[i];
+    const uint64_t size = &segment == &first ? first_size : segment.size();
+    if (position >= size) continue;
+    const Result<FileFd> file = segment.file();
+    if (!file || std::ranges::count(segment.damage, position, &DamagedSpan::begin) > 0) break;
+    HeaderReader headers(parts.files, *file, position, size);
+    if (headers.just_next() != ReadStep::kBatch) break;
+    return headers.header().partition_leader_epoch();
+  }
+  return proto::kNoPartitionLeaderEpoch;
+}
+
+// No CRC covers an epoch, and one that is out of order would remove the entries of intact batches from the history. A
+// survey misses it without the checkpoint, because it sees one segment. The verifier later corrects the batch.
+// The segment must be pinned. Its file has `size` bytes, which Segment::size() does not show during a scan.
+int32_t credible_epoch(Log::Parts& parts, const Segment& segment, uint64_t size, const HeaderReader& headers) {
+  const int32_t stored = headers.header().partition_leader_epoch();
+  const int32_t before = parts.epochs.history().latest();
+  if (!parts.config.replicated || stored == before || stored < 0 || before < 0) return stored;
+  const int32_t after = stored_epoch_from(parts, segment, headers.position() + headers.size(), size);
+  return before <= after && (stored < before || stored > after) ? before : stored;
+}
+
 Status take(Log::Parts& parts, const proto::BatchView& batch, Segment& segment, uint64_t position) {
-  parts.epochs.note_batch(batch.partition_leader_epoch(), batch.base_offset());
   if (batch.has_producer_id()) {
     auto completed = parts.producers.apply(batch, segment, position);
     if (completed && *completed && parts.config.replicated) parts.producers.state().await_commit(**completed);
@@ -63,6 +90,7 @@ Status scan_segment(Log::Parts& parts, Segment& segment, ScanFor what) {
   for (; step == ReadStep::kBatch; step = headers.next()) {
     Result<proto::BatchView> batch = with_control_record(parts.files, *fd, *headers, control);
     if (!batch) return std::unexpected(batch.error());
+    if (epochs != nullptr) parts.epochs.note_batch(credible_epoch(parts, segment, size, *headers), batch->base_offset());
     segment.skip_to(headers->position());
     Status taken = segment.note_append(*batch, parts.config.index_interval_bytes);
     if (taken && what == ScanFor::kEverything) taken = take(parts, *batch, segment, headers->position());
@@ -89,13 +117,15 @@ bool indexes_sound(FileSystem& files, Segment& segment) {
   return segment.verify(*last).value_or(false);
 }
 
-Status take_epochs_from_headers(FileSystem& files, Segment& segment, LeaderEpochs& epochs) {
+Status take_epochs_from_headers(Log::Parts& parts, Segment& segment) {
   Result<FileFd> file = segment.file();
   if (!file) return std::unexpected(file.error());
-  IntactHeaders headers(files, *file, segment.size(), segment.damage, &epochs);
+  const SegmentPin pin(&segment);
+  LeaderEpochs& epochs = parts.epochs.rewrite();
+  IntactHeaders headers(parts.files, *file, segment.size(), segment.damage, &epochs);
   ReadStep step = headers.next();
   for (; step == ReadStep::kBatch; step = headers.next()) {
-    epochs.assign(headers->header().partition_leader_epoch(), headers->header().base_offset());
+    epochs.assign(credible_epoch(parts, segment, segment.size(), *headers), headers->header().base_offset());
   }
   return step == ReadStep::kFailed ? Status(std::unexpected(headers->error())) : Status();
 }
@@ -105,10 +135,9 @@ Status correct_leader_epochs(Log::Parts& parts) {
   if (parts.epochs.history().assigned_from() < parts.offsets.next()) return {};
   const std::optional<int64_t> last = batch_with_unlisted_epoch(parts, parts.offsets.next() - 1);
   if (!last || (*last > parts.offsets.start() && !batch_with_unlisted_epoch(parts, *last - 1))) return {};
-  LeaderEpochs& epochs = parts.epochs.rewrite();
-  epochs.load({});
+  parts.epochs.rewrite().load({});
   for (const auto& segment : parts.segments) {
-    if (Status taken = take_epochs_from_headers(parts.files, *segment, epochs); !taken) return taken;
+    if (Status taken = take_epochs_from_headers(parts, *segment); !taken) return taken;
   }
   log_warn("Rebuilt {}, which did not match the batches", parts.path(kLeaderEpochCheckpoint));
   return {};
