@@ -321,6 +321,50 @@ void late_markers_and_batches(Script& s) {
   s.require_log("a+b+c-");
 }
 
+// Broker 2 still takes itself for the coordinator, and knows an old epoch of the producer or nothing.
+void deposed_coordinator_rejects_nobody(Script& s) {
+  using enum proto::ErrorCode;
+  s.create();
+  s.caller.create_internal_topics();
+  for (const bool known : {false, true}) {
+    TransactionIdentity identity{.id = known ? "known" : "unknown"};
+    const Route state = transaction_route(identity.id);
+    for (const Route& route : {state, s.route}) s.controller.elect(route, {.preferred = 2});
+    s.await_healthy();
+    if (known) s.caller.call_leader(state, init_producer_request(identity.id, 60'000));
+    s.run_for(kSecond);
+    s.cut(2, {kControllerMachine});
+    s.await("a successor", [&] { return s.controller.partition(state).leader != 2; });
+    const TransactionResponse started = s.caller.call_leader(state, init_producer_request(identity.id, 60'000));
+    identity.producer_id = started.producer_id;
+    identity.epoch = started.epoch;
+    const std::vector<uint8_t> batch = s.batch("a", {.producer_id = identity.producer_id,
+                                                     .producer_epoch = identity.epoch,
+                                                     .base_sequence = 0,
+                                                     .transactional = true});
+    int responses = 0;
+    const auto require_retriable = [&](const TransactionResponse& response) {
+      ++responses;
+      const auto retriable = {kNotCoordinator,      kCoordinatorNotAvailable, kNotEnoughReplicas,
+                              kNotLeaderOrFollower, kRequestTimedOut,         kNetworkException};
+      s.require(std::ranges::count(retriable, response.error) > 0,
+                fmt::format("error {} is retriable", wire(response.error)));
+    };
+    for (const bool version_2 : {false, true}) {
+      identity.version_2 = version_2;
+      s.caller.send(2, produce_request(identity, s.route.topic, 0, batch), require_retriable);
+      s.caller.send(2, end_transaction_request(identity, false), require_retriable);
+    }
+    s.await("the responses", [&] { return responses == 4; });
+    s.mend(2, {kControllerMachine});
+    s.await_healthy();
+    ++identity.producer_id;
+    const TransactionRequest wrong = end_transaction_request(identity, false);
+    s.require(s.caller.call(s.controller.partition(state).leader, wrong).error == kInvalidProducerIdMapping,
+              "the successor rejects a wrong producer id");
+  }
+}
+
 // Broker 2 coordinates and broker 1 leads, so additions and markers each have a connection between them.
 void silent_connections(Script& s) {
   ScriptedTransactions producer(s);
@@ -408,6 +452,7 @@ constexpr DirectedCase kDirectedCases[] = {
     {"follower_behind_log_start", follower_behind_log_start},
     {"follower_of_compacted_log", follower_of_compacted_log},
     {"coordinator_failover", coordinator_failover},
+    {"deposed_coordinator_rejects_nobody", deposed_coordinator_rejects_nobody},
     {"late_markers_and_batches", late_markers_and_batches},
     {"silent_connections", silent_connections},
     {"throttled_reassignment", [](Script& s) { throttled_reassignment(s, 100); }},

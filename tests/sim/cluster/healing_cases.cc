@@ -11,6 +11,7 @@
 
 #include "broker/data/share/batch_scan.h"
 #include "broker/replica/partition/replica.h"
+#include "storage/format/leader_epochs.h"
 #include "storage/format/transaction_index.h"
 #include "tests/sim/cluster/directed_cases.h"
 #include "tests/sim/cluster/replica_checks.h"
@@ -423,6 +424,92 @@ void restored_marker_is_replayed(Script& s) {
   require_no_log_emptied(s);
 }
 
+// After a clean restart, the first reader compares the transaction index with the batches.
+void damage_rewrites_no_transaction_index(Script& s) {
+  constexpr size_t kProducerIdEnd = 51;
+  constexpr size_t kMarkerTypeEnd = 70;
+  ScriptedTransactions producer(s);
+  for (const bool commit : {false, true}) {
+    s.caller.call_leader(s.route, producer.write(commit ? "b" : "a"));
+    producer.finish(producer.end(commit));
+  }
+  s.await("both markers", [&] { return s.stored(3) == "a-b+"; });
+  const auto require_one_abort = [&] {
+    const auto aborted = s.replica(3, s.route)->log().aborted_transactions(0, 4);
+    s.require(
+        aborted && aborted->size() == 1 && aborted->front().first_offset == 0 && aborted->front().last_offset == 1,
+        "exactly the first transaction is aborted");
+  };
+  // Each flip has the offset of a batch and the end of a field, or 0 for the base offset.
+  constexpr std::array<std::pair<int64_t, size_t>, 4> kFlips = {
+      {{1, 0}, {0, kProducerIdEnd}, {1, kMarkerTypeEnd}, {3, kMarkerTypeEnd}}};
+  for (const auto& [offset, field_end] : kFlips) {
+    s.shut_down(3);
+    s.start(3);
+    s.await_healthy();
+    field_end == 0 ? s.flip_bit(3, offset, BatchField::kBaseOffset, 6)
+                   : s.flip_bit(3, offset, BatchField::kRecords, (s.batch_at(3, offset).size - field_end) * 8);
+    require_one_abort();
+    s.await_intact(3);
+    s.require_log("a-b+");
+    require_one_abort();
+  }
+}
+
+// A power loss can take the checkpoint. The damaged batch has one of its neighbors in another segment.
+void damaged_epoch_spares_rebuilt_history(Script& s) {
+  const auto history = [&] {
+    storage::LeaderEpochs epochs;
+    epochs.load(s.replica(2, s.route)->log().leader_epochs());
+    return epochs;
+  };
+  for (const int64_t offset : {3, 4, 7, 8}) {
+    for (const uint64_t bit : {4, 1}) {
+      // In the sequence 0, 2, 0, 2, either of the middle epochs could be the damaged one.
+      if (bit == 1 && (offset == 4 || offset == 7)) continue;
+      s.route = {fmt::format("offset{}bit{}", offset, bit)};
+      write_old_records(s);
+      const storage::LeaderEpochs before = history();
+      const std::string checkpoint = s.log_directory(2, s.route) + "/leader-epoch-checkpoint";
+      s.crash(2, CrashKind::kProcessKill);
+      s.flip_bit(2, offset, BatchField::kLeaderEpoch, bit);
+      s.require(s.machine(2).disk.unlink(checkpoint).has_value(), "the checkpoint is removed");
+      s.start(2);
+      s.await("an open log", [&] { return s.replica(2, s.route) != nullptr; });
+      for (int64_t each = 0; each < std::ssize(kOldRecords); ++each) {
+        s.require(history().epoch_of(each) == before.epoch_of(each), fmt::format("offset {} keeps its epoch", each));
+      }
+      s.await_intact(2);
+      s.require_log(kOldRecords);
+    }
+  }
+  require_no_log_emptied(s);
+}
+
+// Without the checkpoint, the load cannot know that epochs begin in the second segment. Two replicas allow no refill.
+void repair_restores_unlisted_epochs(Script& s) {
+  const std::array<std::string_view, 4> first_letters = {"g", "fh", "gi", "g"};
+  for (size_t i = 0; i < first_letters.size(); ++i) {
+    s.route = {fmt::format("topic{}", i)};
+    s.controller.create_topic(s.route.topic, {{1, 2}}, {{"internal.segment.bytes", "300"}});
+    s.await_healthy();
+    for (const char letter : kOldRecords) {
+      if (first_letters[i].contains(letter)) s.move_leader(3 - s.state().leader);
+      s.commit({&letter, 1});
+    }
+    const auto before = s.replica(2, s.route)->log().leader_epochs();
+    const std::string checkpoint = s.log_directory(2, s.route) + "/leader-epoch-checkpoint";
+    s.shut_down(2);
+    i == 3 ? s.remove_segment(2, s.route, 4, true) : s.make_unreadable(2, 5);
+    s.require(s.machine(2).disk.unlink(checkpoint).has_value(), "the checkpoint is removed");
+    s.start(2);
+    s.await_intact(2);
+    s.require_log(kOldRecords);
+    s.require(s.replica(2, s.route)->log().leader_epochs() == before, "the epochs are restored");
+  }
+  require_no_log_emptied(s);
+}
+
 void coordinator_waits_for_repair(Script& s) {
   ScriptedTransactions producer(s);
   for (const int64_t offset : {10, 50}) {
@@ -477,6 +564,9 @@ std::vector<DirectedCase> healing_cases() {
       {"silent_replica_is_given_up", silent_replica_is_given_up},
       {"compacted_copies_differ", compacted_copies_differ},
       {"restored_marker_is_replayed", restored_marker_is_replayed},
+      {"damage_rewrites_no_transaction_index", damage_rewrites_no_transaction_index},
+      {"damaged_epoch_spares_rebuilt_history", damaged_epoch_spares_rebuilt_history},
+      {"repair_restores_unlisted_epochs", repair_restores_unlisted_epochs},
       {"coordinator_waits_for_repair", coordinator_waits_for_repair},
   };
 }
