@@ -12,7 +12,7 @@ namespace {
 // Returns whether a batch of the segment reaches `offset`. The batch after that one is checked too.
 Result<bool> check_segment_order(Log::Parts& log, size_t index, int64_t offset) {
   Segment& segment = log.segments[index];
-  uint32_t position = 0;
+  uint64_t position = 0;
   if (offset > segment.base_offset()) {
     const Result<OffsetIndexEntry> entry = segment.offset_index().lookup(segment.path(kOffsetIndexSuffix), offset - 1);
     if (!entry && entry.error().code != EBADMSG) return std::unexpected(entry.error());
