@@ -65,7 +65,7 @@ def expect_round_trip(*arguments, port=9092):
 
 def expect_header_only_notices(folder):
     for package in ("libboost*-dev", "libcli11-dev", "libxxhash-dev", "nlohmann-json3-dev", "libpugixml-dev"):
-        expect(any(folder.glob(f"{package}/copyright")), f"{folder} lacks the notice of {package}")
+        expect(any(folder.glob(f"{package}/copyright*")), f"{folder} lacks the notice of {package}")
 
 
 def image_is_small_and_declares_its_interface(context):
