@@ -28,6 +28,19 @@ int32_t stored_epoch_from(Log::Parts& parts, const Segment& first, uint64_t posi
   return proto::kNoPartitionLeaderEpoch;
 }
 
+// Returns the leader epoch of the last readable batch before the segment, or -1.
+int32_t stored_epoch_before(Log::Parts& parts, const Segment& next) {
+  int32_t epoch = proto::kNoPartitionLeaderEpoch;
+  for (size_t i = parts.segments.index_of(next.base_offset()); i > 0 && epoch < 0; --i) {
+    Segment& segment = parts.segments[i - 1];
+    const Result<FileFd> file = segment.file();
+    if (!file) break;
+    IntactHeaders headers(parts.files, *file, segment.size(), segment.damage, nullptr);
+    while (headers.next() == ReadStep::kBatch) epoch = headers->header().partition_leader_epoch();
+  }
+  return epoch;
+}
+
 // No CRC covers an epoch, and one that is out of order would remove the entries of intact batches from the history. A
 // survey misses it without the checkpoint, because it sees one segment. The verifier later corrects the batch.
 // The segment must be pinned. Its file has `size` bytes, which Segment::size() does not show during a scan.
@@ -36,7 +49,10 @@ int32_t credible_epoch(Log::Parts& parts, const Segment& segment, uint64_t size,
   const int32_t before = parts.epochs.history().latest();
   if (!parts.config.replicated || stored == before || stored < 0 || before < 0) return stored;
   const int32_t after = stored_epoch_from(parts, segment, headers.position() + headers.size(), size);
-  return before <= after && (stored < before || stored > after) ? before : stored;
+  if (before > after || (before < stored && stored <= after)) return stored;
+  // At the start of a segment, `before` can come from a torn checkpoint, which must not overrule a batch.
+  const bool unconfirmed = stored < before && headers.position() == 0 && stored_epoch_before(parts, segment) != before;
+  return unconfirmed ? stored : before;
 }
 
 Status take(Log::Parts& parts, const proto::BatchView& batch, Segment& segment, uint64_t position) {
