@@ -106,7 +106,8 @@ Status scan_segment(Log::Parts& parts, Segment& segment, ScanFor what) {
   for (; step == ReadStep::kBatch; step = headers.next()) {
     Result<proto::BatchView> batch = with_control_record(parts.files, *fd, *headers, control);
     if (!batch) return std::unexpected(batch.error());
-    if (epochs != nullptr) parts.epochs.note_batch(credible_epoch(parts, segment, size, *headers), batch->base_offset());
+    if (epochs != nullptr)
+      parts.epochs.note_batch(credible_epoch(parts, segment, size, *headers), batch->base_offset());
     segment.skip_to(headers->position());
     Status taken = segment.note_append(*batch, parts.config.index_interval_bytes);
     if (taken && what == ScanFor::kEverything) taken = take(parts, *batch, segment, headers->position());
