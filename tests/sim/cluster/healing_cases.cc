@@ -244,6 +244,22 @@ void write_wide_batches(Script& s, const char* policy = "delete") {
   s.await("the high watermark", [&] { return s.replica(1, s.route)->high_watermark().offset == 22; });
 }
 
+// No batch begins at the follower's offset, as after compaction. It must reach the damage to cause a handover.
+void follower_reaches_located_damage(Script& s) {
+  write_wide_batches(s);
+  for (const int32_t id : {2, 3}) s.shut_down(id);
+  s.flip_bit(1, 10, BatchField::kRecords, 0);  // The leader could correct a base offset alone.
+  s.flip_bit(1, 10, BatchField::kBaseOffset, 20);
+  report_offset(s, 1, 10);
+  s.run_for(2 * kSecond);
+  storage::Log& log = s.replica(1, s.route)->log();
+  s.require(log.damage_from(0) == storage::OffsetRange{10, 14}, "the survey has located the damage");
+  const auto slice = log.read_for_follower(8, 1000, true, true);
+  s.require(slice && slice->first_batch_offset == 6, "the batch before the damage is served");
+  for (const int32_t id : {2, 3}) s.start(id);
+  s.await_intact(1);
+}
+
 void flip_last_offset_delta(Script& s, int64_t offset, uint64_t bit) {
   constexpr size_t kDeltaEnd = 27;
   s.flip_bit(1, offset, BatchField::kRecords, (s.batch_at(1, offset).size - kDeltaEnd) * 8 + bit);
@@ -554,6 +570,7 @@ std::vector<DirectedCase> healing_cases() {
       {"truncation_keeps_damaged_batches", truncation_keeps_damaged_batches},
       {"truncation_meets_a_bad_sector", truncation_meets_a_bad_sector},
       {"only_batch_of_an_epoch_is_corrected", only_batch_of_an_epoch_is_corrected},
+      {"follower_reaches_located_damage", follower_reaches_located_damage},
       {"raised_base_offset_spares_later_readers", raised_base_offset_spares_later_readers},
       {"damaged_offsets_skip_no_record", damaged_offsets_skip_no_record},
       {"share_scan_takes_no_damage_for_a_gap", share_scan_takes_no_damage_for_a_gap},

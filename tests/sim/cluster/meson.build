@@ -153,6 +153,7 @@ foreach name : [
   'unreadable_end_is_refilled',
   'power_loss_just_after_an_election',
   'only_batch_of_an_epoch_is_corrected',
+  'follower_reaches_located_damage',
   'raised_base_offset_spares_later_readers',
   'damaged_offsets_skip_no_record',
   'share_scan_takes_no_damage_for_a_gap',
