@@ -201,7 +201,7 @@ Status LogDir::make_directory(FileSystem& files, const TopicPartition& id, Uuid 
 
 Result<std::unique_ptr<Log>, LoadError> LogDir::load_log(ShardStorage& storage, LogObserver& observer,
                                                          const TopicPartition& id, const LogConfig& config,
-                                                         const Log* replaced) {
+                                                         const Log* replaced, int32_t max_leader_epoch) {
   std::string name = id.directory_name();
   if (auto unknown = state_->unreadable.find(name); unknown != state_->unreadable.end() && replaced == nullptr)
     return load_failure(state_->path(name) + "/" + kPartitionMetadata, unknown->second);
@@ -230,6 +230,7 @@ Result<std::unique_ptr<Log>, LoadError> LogDir::load_log(ShardStorage& storage, 
   LoadFindings findings;
   load.findings = &findings;
   load.clean_end = checkpoint.clean_end;
+  load.max_leader_epoch = max_leader_epoch;
   if (!clean) state_->unsettled = true;
   // Whose partition it is has to be on disk too: without that its records are a stray's.
   if (state_->sync_failed && !topic_id.is_zero()) {

@@ -127,7 +127,7 @@ class LogDir final : public LogHome {
   // found, and the caller syncs the files.
   Result<std::unique_ptr<Log>, LoadError> load_log(ShardStorage& storage, LogObserver& observer,
                                                    const TopicPartition& id, const LogConfig& config,
-                                                   const Log* replaced = nullptr);
+                                                   const Log* replaced = nullptr, int32_t max_leader_epoch = INT32_MAX);
   // Stands for a log that could not be loaded: it gives nothing and takes nothing, its files stay as they are,
   // and its checkpoint lines too.
   std::unique_ptr<Log> offline_log(ShardStorage& storage, LogObserver& observer, const TopicPartition& id,

@@ -69,12 +69,13 @@ void LogLoad::leave_unopened(Log& unopened, const TopicPartition& id) {
   if (!home.clean_start()) home.state_->recovery_unfinished = true;
 }
 
-LogLoad::LogLoad(const Log& old, TopicPartition id, const LogConfig& config)
+LogLoad::LogLoad(const Log& old, TopicPartition id, const LogConfig& config, int32_t max_leader_epoch)
     : home_(*old.home()),
       id_(std::move(id)),
       directory_(old.directory()),
       topic_id_(old.topic_id()),
       config_(config),
+      max_leader_epoch_(max_leader_epoch),
       producer_budget_(old.parts_->producers.hand_over_budget(old.parts_->storage)),
       first_load_(old.unopened()),
       closed_cleanly_(first_load_ && !needs_recovery(home_, id_)),
@@ -130,7 +131,8 @@ Result<std::unique_ptr<Log::Parts>, LoadError> LogLoad::load_parts(ShardStorage&
                             .sync_failed = home_.state_->sync_failed,
                             .leftovers = &leftovers_,
                             .findings = &findings_,
-                            .clean_end = home_.checkpoint_of(id_).value_or(PartitionCheckpoint{}).clean_end};
+                            .clean_end = home_.checkpoint_of(id_).value_or(PartitionCheckpoint{}).clean_end,
+                            .max_leader_epoch = max_leader_epoch_};
   if (auto loaded = load_log_parts(*parts, options); !loaded) {
     return std::unexpected(LoadError{.text = std::move(loaded.error()), .cause = parts->state.failure()});
   }

@@ -61,7 +61,7 @@ class LogLoad {
   // --- One load ---
 
   // `old` is unopened, offline or failed. It must have a home, and the object keeps no reference to it.
-  LogLoad(const Log& old, TopicPartition id, const LogConfig& config);
+  LogLoad(const Log& old, TopicPartition id, const LogConfig& config, int32_t max_leader_epoch = INT32_MAX);
   LogLoad(const LogLoad&) = delete;
   LogLoad& operator=(const LogLoad&) = delete;
   ~LogLoad();
@@ -92,6 +92,7 @@ class LogLoad {
   std::string directory_;
   Uuid topic_id_;
   LogConfig config_;
+  int32_t max_leader_epoch_;
   std::shared_ptr<ProducerBudget> producer_budget_;
   bool first_load_;  // It is false if the log has been open or offline in this process.
   bool closed_cleanly_;

@@ -31,6 +31,13 @@ bool needs_correction(const proto::BatchView& batch, const LeaderEpochs& epochs)
   return own < 0 || (own > 0 && !epochs.entries().empty() && own >= epochs.entries().front().epoch);
 }
 
+// The batches that this process has appended or recovered matched the epochs then. A follower notices later damage,
+// unless a batch next to a change of epoch has got its neighbor's. Followers that keep up read after the last change.
+bool may_need_correction(const LeaderEpochs& epochs, int64_t offset) {
+  return offset < epochs.assigned_from() ||
+         (epochs.entries().size() > 1 && offset <= epochs.entries().back().start_offset);
+}
+
 Result<bool> needs_correction(Log::Parts& log, const FileSlice& slice) {
   HeaderReader headers(log.files, slice.file, slice.position, slice.position + slice.length);
   ReadStep step = headers.next();
@@ -124,7 +131,7 @@ Result<FileSlice> correct_slice(Log::Parts& log, FileSlice slice, int64_t offset
 Result<FileSlice, proto::ErrorCode> Log::read_for_follower(int64_t offset, uint32_t max_bytes, bool first_batch_whole,
                                                            bool needed) {
   Parts& log = *parts_;
-  const bool unchecked = offset < log.epochs.history().assigned_from();
+  const bool unchecked = may_need_correction(log.epochs.history(), offset);
   // Apache Kafka's followers refuse more than segment.bytes at once, and a segment may be older than that limit.
   max_bytes = static_cast<uint32_t>(std::min<int64_t>(max_bytes, log.config.segment_bytes));
   if (unchecked) max_bytes = std::min(max_bytes, kMaxCheckedBytes);

@@ -673,6 +673,8 @@ class Loader {
         (void)remove_indexes(*segment);
       }
       parts_.segments.clear();
+      // The epochs of the offsets up to the start are unknown, and a wrong one would look like a diverged log.
+      parts_.epochs.rewrite().load({});
       if (Loaded empty = start_empty(start); !empty) return empty;
       parts_.offsets.note_found_end(start);
     }
@@ -683,6 +685,7 @@ class Loader {
     }
     if (start < oldest_base()) restore_remote_epochs();
     parts_.epochs.truncate_from_end(parts_.offsets.next());
+    if (parts_.config.replicated) drop_impossible_last_epoch(parts_, options_.max_leader_epoch);
     parts_.epochs.truncate_from_start(start);
     if (!parts_.producers.loaded()) {
       if (Status loaded = parts_.producers.load(parts_); !loaded) return failed(loaded.error());

@@ -14,6 +14,7 @@
 // It blocks, and may run on a worker thread (log_load.h), so it must not start an operation of Io.
 #pragma once
 
+#include <cstdint>
 #include <memory>
 #include <string>
 #include <vector>
@@ -35,6 +36,7 @@ struct LoadOptions {
   bool after_truncation = false;
   LoadFindings* findings = nullptr;  // If set, the load of a replicated log fills it.
   int64_t clean_end = 0;             // The checkpoint shows that the log was compacted up to this offset.
+  int32_t max_leader_epoch = INT32_MAX;  // This is the partition's leader epoch in the cluster's metadata.
 };
 
 // Fills `parts`, which has its directory and config and nothing else. After an error, which is a message for the

@@ -24,4 +24,8 @@ Status take_epochs_from_headers(Log::Parts& parts, Segment& segment);
 // that are in sync would otherwise be made to truncate. One batch is not enough, because no CRC covers its epoch.
 Status correct_leader_epochs(Log::Parts& parts);
 
+// Lists the last batch under the previous epoch if it alone has one above `max_epoch`. No later batch can reveal that
+// damage. Every leader would reject the replica, and an unclean election would take it for the most complete one.
+void drop_impossible_last_epoch(Log::Parts& parts, int32_t max_epoch);
+
 }  // namespace pelton::storage

@@ -198,7 +198,8 @@ void LogOpener::start_batch(Disk& disk, Queue& queue) {
     }
     found->second.stage = Stage::kLoading;
     batch.jobs.push_back(
-        {&partition, std::make_unique<storage::LogLoad>(partition.log(), partition.id(), partition.config())});
+        {&partition, std::make_unique<storage::LogLoad>(partition.log(), partition.id(), partition.config(),
+                                                        partition.leader_epoch())});
   }
   if (batch.jobs.empty()) return;
   batch.disk = &disk;

@@ -180,7 +180,7 @@ void LogReloader::on_inspected(int32_t /*result*/) {
     return;
   }
   workspace_ = std::make_unique<storage::LogLoad::Workspace>(here_.shard.io());
-  load_ = std::make_unique<storage::LogLoad>(old, partition_->id(), partition_->config());
+  load_ = std::make_unique<storage::LogLoad>(old, partition_->id(), partition_->config(), partition_->leader_epoch());
   here_.shard.io().run_task(load_task_.on_disk(directory_.substr(0, directory_.rfind('/'))));
 }
 

@@ -126,7 +126,7 @@ Result<void, std::string> PartitionFactory::attach_log(Partition& partition, con
       return {};
     }
     uint64_t began_ns = here_.shard.io().now_ns();
-    auto log = home->load_log(here_.storage, partition, id, config);
+    auto log = home->load_log(here_.storage, partition, id, config, /*replaced=*/nullptr, partition.leader_epoch());
     partition.attach(log ? std::move(*log) : offline(partition, config, home), config);
     if (log) return {};
     auto files = storage::fingerprint_partition(here_.shard.io().files(), partition.log().directory());
