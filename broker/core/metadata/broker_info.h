@@ -53,6 +53,7 @@ struct BrokerInfo {
   int64_t epoch = -1;
   bool fenced = true;
   bool shutting_down = false;  // The broker is in a controlled shutdown.
+  bool restarting = false;     // The broker has registered again, and has not been unfenced since.
   std::optional<std::string> rack;
   std::vector<BrokerListener> listeners;
   std::vector<Uuid> directories;  // These are the log directories that are online.

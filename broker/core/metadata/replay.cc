@@ -49,6 +49,7 @@ std::shared_ptr<const BrokersById> describe_brokers(const std::map<int32_t, Brok
     info.epoch = registration.epoch;
     info.fenced = registration.fenced;
     info.shutting_down = registration.in_controlled_shutdown;
+    info.restarting = registration.restarting;
     info.rack = registration.rack;
     info.directories = registration.log_dirs;
     for (const auto& each : registration.endpoints) info.listeners.push_back({each.name, each.host, each.port});

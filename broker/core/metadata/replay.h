@@ -45,6 +45,7 @@ struct BrokerRegistration {
   Uuid incarnation;
   bool fenced = true;
   bool in_controlled_shutdown = false;
+  bool restarting = false;  // A metadata snapshot does not record this.
   std::optional<std::string> rack;
   std::vector<Endpoint> endpoints;
   std::vector<Uuid> log_dirs;

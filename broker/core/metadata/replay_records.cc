@@ -119,8 +119,11 @@ struct RecordAppliers {
 
   static Outcome apply(CatalogReplay& replay, const proto::RegisterBrokerRecord& record) {
     BrokerRegistration& broker = replay.brokers_[record.broker_id.value];
+    // The controller repeats the epoch when it amends a registration.
+    const bool restarting = broker.epoch >= 0 && (broker.epoch != record.broker_epoch || broker.restarting);
     broker = {};
     replay.shared_brokers_.reset();
+    broker.restarting = restarting && record.fenced;
     broker.epoch = record.broker_epoch;
     broker.incarnation = record.incarnation_id;
     broker.fenced = record.fenced;
@@ -157,6 +160,7 @@ struct RecordAppliers {
     BrokerRegistration& broker = found->second;
     replay.shared_brokers_.reset();
     if (record.fenced != 0) broker.fenced = record.fenced > 0;
+    if (!broker.fenced) broker.restarting = false;
     if (record.in_controlled_shutdown != 0) {
       broker.in_controlled_shutdown = record.in_controlled_shutdown > 0;
     }
@@ -180,6 +184,7 @@ struct RecordAppliers {
     auto found = replay.brokers_.find(id);
     if (found == replay.brokers_.end()) return no_broker(id);
     found->second.fenced = fenced;
+    if (!fenced) found->second.restarting = false;
     replay.shared_brokers_.reset();
     return {};
   }

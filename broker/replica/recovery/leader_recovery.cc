@@ -15,9 +15,12 @@ namespace pelton::broker {
 namespace {
 
 constexpr uint64_t kRecoveryCheckNs = 25'000'000;
+constexpr size_t kMaxAttemptsPerIteration = 1024;
 constexpr uint64_t kAwaitReportsNs = 5'000'000'000;
 // For this time after its startup, a broker assumes that fenced brokers are starting too.
 constexpr uint64_t kAwaitStartingBrokersNs = 10'000'000'000;
+// The registration of a broker can itself cause the election, and that broker then still has to recover its logs.
+constexpr uint64_t kAwaitRestartedBrokersNs = 120'000'000'000;
 constexpr uint64_t kStalledCopyNs = 5'000'000'000;
 constexpr int kMaxStalledCopies = 3;
 constexpr uint64_t kReportRemoteWaitNs = 5'000'000'000;
@@ -34,16 +37,21 @@ int64_t fork_of(Partition& leader, const CopyReport& other) {
   return fork;
 }
 
-// A power loss just after a change of leader leaves a tail that this replica was about to truncate as a follower. It is
-// removed only if neither log is known to have committed records after the fork. Returns whether that has begun.
-bool truncate_superseded_tail(Partition& leader, const CopyReport& other) {
+// Moves the records from `fork` on to a file, unless one is known to be committed. Returns whether that has begun.
+bool truncate_uncommitted(Partition& leader, int64_t fork) {
   storage::Log& log = leader.log();
-  const int64_t fork = fork_of(leader, other);
-  if (fork >= log.next_offset() || fork < std::max(leader.high_watermark().offset, other.high_watermark)) return false;
+  if (fork >= log.next_offset() || fork < leader.high_watermark().offset) return false;
   log.truncate(fork, storage::KeepCut::kUnconfirmed);
   if (!log.truncating()) return false;
   leader.replica()->begin_truncation(fork);
   return true;
+}
+
+// A power loss just after a change of leader leaves a tail that this replica was about to truncate as a follower. It is
+// removed only if neither log is known to have committed records after the fork.
+bool truncate_superseded_tail(Partition& leader, const CopyReport& other) {
+  const int64_t fork = fork_of(leader, other);
+  return other.high_watermark <= fork && truncate_uncommitted(leader, fork);
 }
 
 // With `outvoted`, every later epoch counts as ahead.
@@ -79,6 +87,7 @@ LeaderRecovery::LeaderRecovery(BrokerShard& here, CopyQueries& queries, CopyAcce
       acceptor_(acceptor),
       followers_(followers),
       isr_(isr),
+      waiting_(here.shard.loop(), LogLevel::kInfo, "leaders on this shard wait for a broker that is starting"),
       copying_(here.shard.loop(), LogLevel::kInfo, "leaders on this shard first copy records from another replica"),
       withdrawn_(here.shard.loop(), LogLevel::kError,
                  "leaders on this shard have withdrawn; run 'pelton-cli partition elect --unclean'") {}
@@ -95,14 +104,17 @@ void LeaderRecovery::watch(Partition& partition) {
 
 void LeaderRecovery::check() {
   if (here_.stopping) return;
-  for (auto entry = attempts_.begin(); entry != attempts_.end();) {
+  auto entry = attempts_.lower_bound(next_to_check_);
+  for (size_t i = 0; i < kMaxAttemptsPerIteration && entry != attempts_.end(); ++i) {
     Partition* partition = here_.partitions->find(entry->first.topic_id, entry->first.index);
     const bool ended = partition == nullptr || partition->retired() || advance(*partition, entry->second);
     entry = ended ? attempts_.erase(entry) : std::next(entry);
   }
+  const bool finished = entry == attempts_.end();
+  next_to_check_ = finished ? ReplicaKey() : entry->first;
   // The coordinators have not seen these elections yet.
   if (std::exchange(has_new_leaders_, false)) here_.notify_catalog_applied();
-  if (!attempts_.empty()) here_.start_timer(timer_, kRecoveryCheckNs);
+  if (!attempts_.empty()) here_.start_timer(timer_, finished ? kRecoveryCheckNs : 0);
 }
 
 bool LeaderRecovery::advance(Partition& partition, Attempt& attempt) {
@@ -115,14 +127,19 @@ bool LeaderRecovery::advance(Partition& partition, Attempt& attempt) {
   }
   const PartitionInfo* info = metadata_of(here_, partition);
   if (info == nullptr || info->leader_epoch != partition.leader_epoch() || replica.truncating()) return false;
-  if (attempt.leader_epoch != info->leader_epoch) attempt = {.leader_epoch = info->leader_epoch};
+  const uint64_t now_ns = here_.shard.loop().now_ns();
+  if (attempt.leader_epoch != info->leader_epoch) attempt = {.leader_epoch = info->leader_epoch, .began_ns = now_ns};
   if (replica.recovery_source() >= 0) return check_copy(partition, attempt);
-  if (here_.shard.loop().now_ns() < attempt.next_survey_ns) return false;
+  if (now_ns < attempt.next_survey_ns) return false;
   if (!attempt.survey) {
     attempt.survey = std::make_unique<CopySurvey>();
-    attempt.deadline_ns = here_.shard.loop().now_ns() + kAwaitReportsNs;
+    attempt.deadline_ns = now_ns + kAwaitReportsNs;
   }
   attempt.survey->advance(here_, queries_, partition, *info);
+  if (waits_for_restart(partition, *info, attempt)) {
+    attempt.deadline_ns = now_ns + kAwaitReportsNs;
+    return false;
+  }
   if (std::ranges::any_of(info->replicas, [&](int32_t id) { return waits_for(attempt, id); })) return false;
   return compare(partition, attempt);
 }
@@ -134,8 +151,39 @@ bool LeaderRecovery::waits_for(const Attempt& attempt, int32_t broker) const {
   return now_ns < attempt.deadline_ns && is_active_broker(here_, broker);
 }
 
+bool LeaderRecovery::waits_for_restart(const Partition& partition, const PartitionInfo& info, Attempt& attempt) {
+  const auto restarting = std::ranges::find_if(info.replicas, [&](int32_t id) {
+    const BrokerInfo* broker = here_.catalog->find_broker(id);
+    return broker != nullptr && broker->restarting && !attempt.survey->reports().contains(id);
+  });
+  const uint64_t waited_ns = here_.shard.loop().now_ns() - attempt.began_ns;
+  if (restarting == info.replicas.end() || waited_ns >= kAwaitRestartedBrokersNs) return false;
+  if (waited_ns >= kAwaitReportsNs && !std::exchange(attempt.wait_logged, true)) {
+    waiting_.tell("{} waits up to 2 minutes before it leads, because broker {} is starting and may have more records",
+                  partition.id().directory_name(), *restarting);
+  }
+  return true;
+}
+
+// Returns whether a truncation has begun. A leader that wrote nothing may have committed the records of an earlier
+// epoch, and that leader's election and loss take two more epochs.
+bool LeaderRecovery::yields_to_committed(Partition& partition, const CopySurvey& survey) {
+  const int32_t own_epoch = log_end_of(partition.log()).epoch;
+  const auto shares_epoch = [&](const auto& entry) { return entry.second.end.epoch >= own_epoch; };
+  if (own_epoch >= partition.leader_epoch() - 2 || std::ranges::any_of(survey.reports(), shares_epoch)) return false;
+  for (const auto& [id, report] : survey.reports()) {
+    const int64_t fork = partition.log().end_of_epoch(report.end.epoch).end_offset;
+    if (report.high_watermark <= fork || !truncate_uncommitted(partition, fork)) continue;
+    copying_.tell("{} drops uncommitted records before it leads, because broker {} has committed ones in their place",
+                  partition.id().directory_name(), id);
+    return true;
+  }
+  return false;
+}
+
 bool LeaderRecovery::compare(Partition& partition, Attempt& attempt) {
   const std::unique_ptr<CopySurvey> survey = std::move(attempt.survey);
+  if (yields_to_committed(partition, *survey)) return false;
   const bool outvoted = is_outvoted(here_, partition, *survey);
   int32_t source = -1;
   int32_t superseding = -1;

@@ -32,6 +32,8 @@ class LeaderRecovery {
  private:
   struct Attempt {
     int32_t leader_epoch = -1;
+    uint64_t began_ns = 0;
+    bool wait_logged = false;
     std::unique_ptr<CopySurvey> survey;  // It is null during a copy.
     uint64_t deadline_ns = 0;            // The survey ends at this time, and so does a copy without progress.
     int stalls = 0;
@@ -52,6 +54,8 @@ class LeaderRecovery {
   bool withdraw(Partition& partition, int32_t ahead, std::string_view obstacle);
 
   [[nodiscard]] bool waits_for(const Attempt& attempt, int32_t broker) const;
+  bool waits_for_restart(const Partition& partition, const PartitionInfo& info, Attempt& attempt);
+  bool yields_to_committed(Partition& partition, const CopySurvey& survey);
   bool waits_for_remote(Partition& partition, Attempt& attempt);
   void copy_from(Partition& partition, int32_t source);
 
@@ -61,8 +65,10 @@ class LeaderRecovery {
   FollowerShard& followers_;
   IsrShard& isr_;
   std::map<ReplicaKey, Attempt> attempts_;
+  ReplicaKey next_to_check_;
   std::optional<uint64_t> first_unfenced_ns_;
   bool has_new_leaders_ = false;
+  RepeatedNotice waiting_;
   RepeatedNotice copying_;
   RepeatedNotice withdrawn_;
   Timer timer_ = Timer::bind<&LeaderRecovery::check>(this);
