@@ -120,9 +120,12 @@ void append_in_sequence(ProduceSlot& slot, Partition& partition) {
   if (batch && slot.error == ErrorCode::kNone) refused.forget(*batch);
 }
 
-// A leader that hands over acknowledges only committed records, because its successor lacks the others.
-void note_early_acknowledgement(ProduceSlot& slot, IsrState& state) {
-  if (state.handing_over()) {
+// A leader that hands over acknowledges only committed records, because its successor lacks the others. Damage in an
+// uncommitted batch stops the followers, and ends in a handover unless it is repaired.
+void note_early_acknowledgement(ProduceSlot& slot, Partition& partition) {
+  IsrState& state = *partition.replica()->isr_state();
+  const bool stops_followers = !state.under_min_isr() && partition.log().damage_from(partition.high_watermark().offset);
+  if (state.handing_over() || stops_followers) {
     slot.acks = -1;
   } else {
     state.on_acknowledged(slot.waiter.offset);
@@ -177,7 +180,7 @@ bool append_admitted(ProduceSlot& slot, Partition& partition) {
   join_commit_gather(slot, partition);
   slot.waiter.offset = slot.appended.last_offset + 1;
   slot.waiter.done = &on_append_done;
-  if (slot.acks != -1 && partition.is_replicated()) note_early_acknowledgement(slot, *partition.replica()->isr_state());
+  if (slot.acks != -1 && partition.is_replicated()) note_early_acknowledgement(slot, partition);
   if (slot.acks == -1) {
     ++here.produce_watches;
     start_timeout(slot);

@@ -31,6 +31,13 @@ Uuid offline_id(Uuid directory) {
   return is_unassigned_directory(directory) ? kLostDirectoryId : withdrawn_id(directory);
 }
 
+// The successor's log replaces the leader's, so it needs the records that were written with acks=1 or acks=0. Followers
+// cannot get past a damaged batch, though.
+bool awaits_followers(Partition& leader, const IsrState& state) {
+  const int64_t committed = leader.high_watermark().offset;
+  return !state.isr_has_acknowledged(committed) && !leader.log().damage_from(committed);
+}
+
 }  // namespace
 
 ElectionGuard::ElectionGuard(BrokerShard& here, PeerShard& peers)
@@ -108,10 +115,11 @@ ElectionGuard::Verdict ElectionGuard::judge_copy(Partition& partition, const Par
   ReplicaCondition& condition = partition.replica()->condition();
   if (!condition.verified && !verify(partition, info)) return judge_unverified(partition, info);
   const IsrState* led = partition.replica()->isr_state();
-  const bool steps_back = condition.impairment || (led != nullptr && led->handing_over());
+  const bool hands_over = led != nullptr && led->handing_over();
+  const bool steps_back = condition.impairment || (hands_over && !awaits_followers(partition, *led));
   if (!steps_back || !has_successor(info)) {
-    // A successor can become active without a change of this partition.
-    return {.electable = true, .check_again = condition.impairment.has_value()};
+    // A successor can become active or catch up without a change of this partition.
+    return {.electable = true, .check_again = condition.impairment || hands_over};
   }
   return withdraw(withdrawn_id(move_target.value_or(partition.log().home()->directory_id())), info);
 }

@@ -363,9 +363,11 @@ void FollowedPartition::cut(int64_t offset, bool restart, std::string_view reaso
   const int64_t committed = partition_.high_watermark().offset;
   // After a restart, records above the checkpointed high watermark may have been committed too.
   const bool confirmed = partition_.replica()->condition().confirmed;
+  // A former leader may have acknowledged intact records behind a damaged batch, where no follower could reach them.
+  const bool keeps = !confirmed || log.damage_from(offset);
   using enum storage::KeepCut;
   restart ? log.restart_at(offset)
-          : log.truncate(offset, offset < committed ? kCommitted : (confirmed ? kNothing : kUnconfirmed));
+          : log.truncate(offset, offset < committed ? kCommitted : (keeps ? kUnconfirmed : kNothing));
   // Only epochs were dropped. The backoff prevents a busy loop with a leader that keeps rejecting this log.
   if (!log.truncating()) return back_off(proto::ErrorCode::kOffsetOutOfRange);
 

@@ -14,12 +14,11 @@ constexpr uint64_t kMaxShrinkDelayNs = 15'000'000'000;
 bool may_hand_over(const IsrState& state, int64_t high_watermark, const BrokersById& brokers) {
   // A single silent follower may have a hung disk. With a minimum of 1, a shrink restores the writes without that risk.
   if (state.min_isr() < 2 && state.isr().size() < 3) return false;
-  if (state.under_min_isr() || !state.proposal().empty()) return false;
+  if (state.under_min_isr() || !state.proposal().empty() || !state.isr_has_acknowledged(high_watermark)) return false;
   bool was_reached = false;
   for (const FollowerState& follower : state.followers()) {
     if (!state.in_isr(follower.id)) continue;
     if (!state.is_available(follower.id, brokers)) return false;
-    if (std::max(follower.end_offset, high_watermark) < state.acknowledged_end()) return false;
     was_reached = was_reached || follower.fetched_ns.has_value();
   }
   // A successor lacks its predecessor in the ISR, so it does not hand over again unless a follower has reached it.

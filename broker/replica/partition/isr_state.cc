@@ -76,6 +76,12 @@ void IsrState::on_written(int64_t leader_end, uint64_t now_ns) {
 
 void IsrState::on_acknowledged(int64_t end) { acknowledged_end_ = std::max(acknowledged_end_, end); }
 
+bool IsrState::isr_has_acknowledged(int64_t high_watermark) const {
+  return std::ranges::all_of(followers_, [&](const FollowerState& follower) {
+    return !in_isr(follower.id) || std::max(follower.end_offset, high_watermark) >= acknowledged_end_;
+  });
+}
+
 ErrorCode IsrState::check_follower(int32_t id, int64_t broker_epoch, const BrokersById& brokers) const {
   if (find(id) == nullptr) return ErrorCode::kUnknownLeaderEpoch;
   auto found = brokers.find(id);

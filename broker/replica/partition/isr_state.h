@@ -99,7 +99,8 @@ class IsrState {
   [[nodiscard]] IsrVersion version() const { return version_; }
   [[nodiscard]] int64_t epoch_start() const { return epoch_start_; }
   [[nodiscard]] uint64_t started_ns() const { return started_ns_; }
-  [[nodiscard]] int64_t acknowledged_end() const { return acknowledged_end_; }
+  // Returns whether every member of the ISR has the records that were acknowledged before their commit.
+  [[nodiscard]] bool isr_has_acknowledged(int64_t high_watermark) const;
   [[nodiscard]] bool handing_over() const { return handing_over_; }
   // Returns whether the follower's broker is active and its directory is online.
   [[nodiscard]] bool is_available(int32_t id, const BrokersById& brokers) const;

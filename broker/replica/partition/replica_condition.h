@@ -40,7 +40,7 @@ struct RefillProgress {
   bool postponed = false;  // Its wait for the other replicas has been logged.
   bool watched = false;    // RefillBudget knows the copy.
   bool behind = true;      // The copy is not known to have reached its leader's high watermark.
-  bool excluded = false;   // The controller has not listed the broker, and only a fetch of this copy can change that.
+  bool excluded = false;   // The metadata has shown the incomplete id without this broker as a possible leader.
   std::optional<int64_t> max_bytes;  // The follower pauses at this size, because its disk is short of space.
   int64_t moved_end = -1;            // The log was closed cleanly at this offset, in another log directory.
   uint64_t leaderless_ns = 0;        // The copy has had no leader since this time, unless it is 0.
