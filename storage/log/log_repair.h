@@ -23,7 +23,7 @@ namespace pelton::storage {
 class LogRepair {
  public:
   enum class Step : uint8_t {
-    kWork,       // Run take_job() in the queue of the log's directory. After an error, call abandon_segment().
+    kWork,       // Run take_job(), in the log's queue if job_writes(). After an error, call abandon_segment().
     kFetch,      // Pass batches to take() until it has enough. If no replica has them, call skip_range().
     kWait,       // Call next() again after a short pause.
     kPostponed,  // A segment was left for a later pass. Call next() again.

@@ -21,8 +21,10 @@ constexpr int kMaxEmptyResponses = 6;
 constexpr int32_t kRepairFetchBytes = 1 << 20;
 constexpr int16_t kFirstFetchWithBrokerEpoch = 15;
 constexpr int64_t kMaxRepairPollMs = 100;
-// A replica that loads its log again after a repair keeps its place in the ISR for this long.
+// A replica that loads its log again after a repair keeps its place in the ISR for this long, and writes wait for it.
+// The shorter time applies if they can continue without it.
 constexpr int64_t kReloadGraceMs = 10'000;
+constexpr int64_t kSpareReloadGraceMs = 1'000;
 
 bool is_in_sync(const PartitionInfo& info, int32_t broker) { return std::ranges::count(info.isr, broker) > 0; }
 
@@ -47,17 +49,30 @@ const PartitionInfo* RepairRound::find_info() const {
 bool RepairRound::may_reload(const PartitionInfo& info) const {
   const BrokerShard& here = context_.here;
   if (!is_in_sync(info, here.config.node_id)) return true;
-  const int32_t minimum = here.catalog->find(partition_.topic_id())->replication.min_insync_replicas;
-  if (std::ssize(info.isr) > minimum) return info.leader != here.config.node_id;
-  return std::ssize(info.isr) < minimum || info.isr.size() == info.replicas.size() ||
-         partition_.replica()->condition().gaps.reader_waits;
+  const int64_t spare = spare_replicas(info);
+  if (spare > 0) return info.leader != here.config.node_id;
+  return spare < 0 || info.isr.size() == info.replicas.size() || partition_.replica()->condition().gaps.reader_waits;
+}
+
+int64_t RepairRound::spare_replicas(const PartitionInfo& info) const {
+  return std::ssize(info.isr) - context_.here.catalog->find(partition_.topic_id())->replication.min_insync_replicas;
+}
+
+// A read of a bad sector can take seconds. The jobs that only read therefore share one queue for each disk, where they
+// delay no roll. LogRepair drops their result if the segment has changed meanwhile.
+void RepairRound::run_job() {
+  const storage::Log& log = partition_.log();
+  // A released disk reserve is not for records.
+  if (repair_.job_writes() && log.home()->short_of_space()) return on_worked(sys_error(ENOSPC));
+  const std::string queue = repair_.job_writes() ? log.directory() : log.home()->path() + "/.surveys";
+  context_.here.storage.files->work().run(queue, nullptr, repair_.take_job(),
+                                          lifetime_.guard([this](Status worked) { on_worked(worked); }));
 }
 
 void RepairRound::advance() {
   using enum storage::LogRepair::Step;
   const PartitionInfo* info = find_info();
   if (info == nullptr) return end(GapSearch::State::kSearching);
-  storage::Log& log = partition_.log();
   const storage::LogRepair::Step step = repair_.next(may_reload(*info));
   for (const std::string& path : repair_.take_repaired()) {
     ++context_.counters.repaired_segments;
@@ -66,10 +81,7 @@ void RepairRound::advance() {
   wait_ms_ = step == kWait ? next_backoff(wait_ms_, 1, kMaxRepairPollMs) : 0;
   switch (step) {
     case kWork:
-      // A released disk reserve is not for records.
-      if (repair_.job_writes() && log.home()->short_of_space()) return on_worked(sys_error(ENOSPC));
-      return context_.here.storage.files->work().run(log.directory(), nullptr, repair_.take_job(),
-                                                     lifetime_.guard([this](Status worked) { on_worked(worked); }));
+      return run_job();
     case kFetch:
       return fetch(*info);
     case kWait:
@@ -80,7 +92,7 @@ void RepairRound::advance() {
     case kDone:
       return end(outcome_.state);
     case kReload:
-      partition_.replica()->reload_log(ns_of_ms(kReloadGraceMs));
+      partition_.replica()->reload_log(ns_of_ms(spare_replicas(*info) > 0 ? kSpareReloadGraceMs : kReloadGraceMs));
       break;
     case kRestart:
       break;
