@@ -148,7 +148,9 @@ void Background::go_on() {
       to_retain_.emplace_back(partition.topic_id(), partition.id().partition);
     });
   }
+  size_t producers = 0;  // Retention also expires them.
   for (size_t i = 0; i < kRetainedInATurn && !to_retain_.empty(); ++i) {
+    if (producers >= ProducerExpiry::kMaxProducersPerIteration) break;
     auto [topic_id, index] = to_retain_.back();
     to_retain_.pop_back();
     Partition* partition = here_.partitions->find(topic_id, index);
@@ -157,6 +159,7 @@ void Background::go_on() {
       continue_retention_later(topic_id, index);
       continue;
     }
+    producers += partition->log().producer_count();
     if (!prefetch_retention(*partition, now_ms) || partition->apply_retention(now_ms) == 0) continue;
     continue_retention_later(topic_id, index);
     break;

@@ -24,8 +24,14 @@ void ProducerExpiry::begin_check() {
 void ProducerExpiry::continue_check(Shard& shard) {
   constexpr size_t kMaxLogsPerIteration = 64;
   if (here_.stopping) return;
-  walk_.step(here_, kMaxLogsPerIteration,
-             [&](Partition& partition) { partition.log().expire_producers(shard.loop().wall_ms()); });
+  size_t producers = 0;
+  const auto expire = [&](Partition& partition) {
+    producers += partition.log().producer_count();
+    partition.log().expire_producers(shard.loop().wall_ms());
+  };
+  for (size_t i = 0; i < kMaxLogsPerIteration && producers < kMaxProducersPerIteration; ++i) {
+    walk_.step(here_, 1, expire);
+  }
   if (walk_.finished()) {
     start();
   } else {

@@ -1,8 +1,10 @@
 // ProducerExpiry drops the state of idle producers from the logs of one shard, every
-// producer.id.expiration.check.interval.ms. It visits a bounded number of logs in each event loop iteration.
+// producer.id.expiration.check.interval.ms. It bounds the logs and producers of each event loop iteration.
 //
 // Owner shard: one instance on each shard.
 #pragma once
+
+#include <cstddef>
 
 #include "broker/core/shard/broker_shard.h"
 #include "broker/replica/partition/partition_walk.h"
@@ -13,6 +15,9 @@ namespace pelton::broker {
 
 class ProducerExpiry {
  public:
+  // An iteration starts no further log after this many producers.
+  static constexpr size_t kMaxProducersPerIteration = 16'384;
+
   explicit ProducerExpiry(BrokerShard& here);
 
   // Schedules the next check.
