@@ -223,6 +223,59 @@ void only_batch_of_an_epoch_is_corrected(Script& s) {
   require_no_log_emptied(s);
 }
 
+// The epochs stay in order, so a follower would copy either flip.
+void follower_copies_no_shifted_epoch(Script& s) {
+  for (const int64_t offset : {1, 2}) {
+    s.route = {fmt::format("offset{}", offset)};
+    s.create();
+    for (const char* letter : {"a", "b"}) s.commit(letter);
+    s.move_leader(2);
+    s.move_leader(1);
+    for (const char* letter : {"c", "d"}) s.commit(letter);
+    s.flip_bit(1, offset, BatchField::kLeaderEpoch, 1);
+    const auto slice = s.replica(1, s.route)->log().read_for_follower(offset, 1000, true, true);
+    s.require(slice && slice->copy, "the leader sends a corrected copy");
+    const proto::BatchView first(Bytes(slice->copy.get(), slice->first_batch_bytes));
+    s.require(first.partition_leader_epoch() == (offset == 1 ? 0 : 2), "the batch has its own epoch");
+    s.await_intact(1);
+    s.require_log("abcd");
+  }
+}
+
+// After a crash, neither a later batch nor the checkpoint contradicts the epoch.
+void last_batch_gets_an_impossible_epoch(Script& s) {
+  for (const std::string_view letters : {"a", "ab"}) {
+    s.route = {std::string(letters)};
+    s.create({{"flush.messages", std::to_string(INT64_MAX)}});
+    for (const char letter : letters) s.commit({&letter, 1});
+    s.crash(2, CrashKind::kProcessKill);
+    s.flip_bit(2, std::ssize(letters) - 1, BatchField::kLeaderEpoch, s.world.between(4, 30));
+    s.start(2);
+    s.await("an open log", [&] { return s.replica(2, s.route) != nullptr; });
+    s.require(s.replica(2, s.route)->log().latest_epoch() == 0, "the log reports the right epoch");
+    s.await_healthy();
+    s.await_intact(2);
+    s.require_log(letters);
+  }
+  require_no_log_emptied(s);
+}
+
+// The repair is slow because no follower can be reached, and the handover begins while they lack "x".
+void slow_repair_loses_no_acknowledged_record(Script& s) {
+  write_old_records(s);
+  s.cut(1, {2, 3});
+  s.flip_bit(1, 5, BatchField::kRecords);
+  report_offset(s, 1, 5);
+  s.run_for(1500 * kMilli);
+  s.append(1, "x");
+  s.await("the handover", [&] { return s.replica(1, s.route)->replica()->isr_state()->handing_over(); });
+  s.run_for(300 * kMilli);
+  s.require(s.state().leader == 1, "the leader waits for its followers");
+  s.mend(1, {2, 3});
+  s.await_intact(1);
+  s.require_log("abcdefghijklx");
+}
+
 void raised_base_offset_spares_later_readers(Script& s) {
   write_old_records(s);
   s.flip_bit(1, static_cast<int64_t>(s.world.between(4, 5)), BatchField::kBaseOffset, s.world.between(3, 40));
@@ -570,6 +623,9 @@ std::vector<DirectedCase> healing_cases() {
       {"truncation_keeps_damaged_batches", truncation_keeps_damaged_batches},
       {"truncation_meets_a_bad_sector", truncation_meets_a_bad_sector},
       {"only_batch_of_an_epoch_is_corrected", only_batch_of_an_epoch_is_corrected},
+      {"follower_copies_no_shifted_epoch", follower_copies_no_shifted_epoch},
+      {"last_batch_gets_an_impossible_epoch", last_batch_gets_an_impossible_epoch},
+      {"slow_repair_loses_no_acknowledged_record", slow_repair_loses_no_acknowledged_record},
       {"follower_reaches_located_damage", follower_reaches_located_damage},
       {"raised_base_offset_spares_later_readers", raised_base_offset_spares_later_readers},
       {"damaged_offsets_skip_no_record", damaged_offsets_skip_no_record},

@@ -53,6 +53,48 @@ void snapshot_leader_copies(Script& s) {
   s.require_log(first + "bcd");
 }
 
+// The registration of the last eligible replica elects broker 1, long before the others have opened their logs.
+void snapshot_leader_waits_for_slow_startups(Script& s) {
+  s.create();
+  s.commit("a");
+  const SimDisk::FilePtr snapshot = s.machine(1).disk.back_up();
+  s.commit("b");
+  crash_with_leader_last(s);
+  s.machine(1).disk.restore(snapshot);
+  start_one_by_one(s, {1});
+  s.run_for(15 * kSecond);
+  for (const int32_t id : {2, 3}) {
+    const auto epoch = [&] { return s.controller.image().brokers.at(id).record.broker_epoch; };
+    const int64_t before = epoch();
+    s.start(id);
+    for (int i = 0; i < 10'000 && epoch() == before; ++i) s.run_for(kMilli / 2);
+    s.machine(id).process.pause(30 * kSecond);
+  }
+  s.run_for(20 * kSecond);
+  s.require(s.state().leader == 1, "broker 1 is elected");
+  s.await_leader(1);
+  s.require_log("ab");
+}
+
+// The leader's log start was durable, but its records and their epochs were not.
+void emptied_leader_has_not_diverged(Script& s) {
+  s.create({{"flush.messages", std::to_string(INT64_MAX)}});
+  s.commit("a");
+  s.shut_down(1);
+  s.await_leader(2);
+  s.start(1);
+  s.await_healthy();
+  s.move_leader(1);
+  s.commit("b");
+  s.caller.call_leader(s.route, delete_records_request(s.route, 2));
+  s.commit("c");
+  s.machine(1).disk.faults.loses_page_cache = true;
+  crash_with_leader_last(s, {2, 3}, CrashKind::kProcessKill);
+  start_one_by_one(s);
+  s.await_leader(1);
+  s.require_log("c");
+}
+
 void follower_is_ahead_after_power_loss(Script& s) {
   s.create({{"flush.messages", std::to_string(INT64_MAX)}});
   s.commit("ab");
@@ -122,7 +164,7 @@ void leader_that_cannot_copy_withdraws(Script& s) {
 }
 
 // Broker 2 has the latest epoch, but "b" was committed after that epoch.
-void uncommitted_epoch_is_not_ahead(Script& s) {
+void commit_after_an_uncommitted_epoch(Script& s) {
   s.create();
   s.commit("a");
   s.cut(2, {1, 3});
@@ -132,10 +174,28 @@ void uncommitted_epoch_is_not_ahead(Script& s) {
   s.crash(2, CrashKind::kProcessKill);
   s.move_leader(1);
   s.await("the commit", [&] { return s.try_read(1, 0) == "ab"; });
+}
+
+void uncommitted_epoch_is_not_ahead(Script& s) {
+  commit_after_an_uncommitted_epoch(s);
   crash_with_leader_last(s, {3});
   s.mend(2, {1, 3});
   start_one_by_one(s);
   s.await_leader(1);
+  s.require_log("ab");
+}
+
+// The operator's command chooses broker 2 for its epoch.
+void uncommitted_epoch_yields_to_a_commit(Script& s) {
+  commit_after_an_uncommitted_epoch(s);
+  s.run_for(12 * kSecond);  // Broker 3 stores its high watermark.
+  crash_with_leader_last(s, {3}, CrashKind::kProcessKill);
+  s.machine(1).disk.wipe();
+  s.mend(2, {1, 3});
+  start_one_by_one(s);
+  s.controller.reorder(s.route, {2, 3, 1});
+  s.controller.elect(s.route, {.any_replica = true});
+  s.await_leader(2);
   s.require_log("ab");
 }
 
@@ -187,11 +247,14 @@ void lost_replica_continues_after_remote(Script& s) {
 std::vector<DirectedCase> recovery_cases() {
   return {
       {"snapshot_leader_copies", snapshot_leader_copies},
+      {"snapshot_leader_waits_for_slow_startups", snapshot_leader_waits_for_slow_startups},
+      {"emptied_leader_has_not_diverged", emptied_leader_has_not_diverged},
       {"follower_is_ahead_after_power_loss", follower_is_ahead_after_power_loss},
       {"diverged_snapshot_withdraws", diverged_snapshot_withdraws},
       {"power_loss_just_after_an_election", power_loss_just_after_an_election},
       {"leader_that_cannot_copy_withdraws", leader_that_cannot_copy_withdraws},
       {"uncommitted_epoch_is_not_ahead", uncommitted_epoch_is_not_ahead},
+      {"uncommitted_epoch_yields_to_a_commit", uncommitted_epoch_yields_to_a_commit},
       {"empty_replica_leads_when_all_are_lost", empty_replica_leads_when_all_are_lost},
       {.name = "lost_replica_continues_after_remote", .run = lost_replica_continues_after_remote, .tiered = true},
   };
