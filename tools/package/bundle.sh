@@ -1,5 +1,5 @@
 # shellcheck shell=bash disable=SC2034  # The scripts that source this file use its variables.
-# Functions with which tools/image and tools/tarball collect the programs and the Debian files that they need.
+# Functions with which the packaging scripts collect the version, the programs and the Debian files that they need.
 
 # shellcheck source=tools/package/notices.sh
 source tools/package/notices.sh
