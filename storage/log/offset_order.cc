@@ -28,7 +28,7 @@ Result<bool> check_segment_order(Log::Parts& log, size_t index, int64_t offset) 
     if (step == ReadStep::kFailed) return std::unexpected(headers.error());
     if (step != ReadStep::kBatch) break;
     // A survey that has blamed this batch has cleared the one before it.
-    if (reached > 0 && std::ranges::count(segment.damage, headers.position(), &DamagedSpan::begin) > 0) break;
+    if (reached > 0 && segment.damage_begins_at(headers.position())) break;
     const proto::BatchView batch = headers.header();
     if (batch.base_offset() < next || batch.base_offset() >= end || batch.last_offset() >= end)
       return sys_error(EBADMSG);

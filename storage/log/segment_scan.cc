@@ -20,7 +20,7 @@ int32_t stored_epoch_from(Log::Parts& parts, const Segment& first, uint64_t posi
     const uint64_t size = &segment == &first ? first_size : segment.size();
     if (position >= size) continue;
     const Result<FileFd> file = segment.file();
-    if (!file || std::ranges::count(segment.damage, position, &DamagedSpan::begin) > 0) break;
+    if (!file || segment.damage_begins_at(position)) break;
     HeaderReader headers(parts.files, *file, position, size);
     if (headers.just_next() != ReadStep::kBatch) break;
     return headers.header().partition_leader_epoch();

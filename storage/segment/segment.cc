@@ -92,6 +92,10 @@ void Segment::start_empty() {
   timestamps_loaded_ = timestamps_confirmed_ = transactions_checked = true;
 }
 
+bool Segment::damage_begins_at(uint64_t position) const {
+  return std::ranges::binary_search(damage, position, {}, &DamagedSpan::begin);
+}
+
 bool Segment::removed() {
   Result<FileFd> fd = file();
   if (fd || fd.error().code != ENOENT || !files_.exists(*directory_)) return false;

@@ -191,6 +191,7 @@ class Segment : public ListHook<DescriptorTag> {
   SurveyState survey = SurveyState::kNone;
   std::vector<DamagedSpan> damage;
   bool was_unreadable = false;  // An earlier survey could not read some batches.
+  bool damage_begins_at(uint64_t position) const;
   // Counts the damaged bytes up to `position` during a scan. The next batch gets an index entry.
   void skip_to(uint64_t position);
 
