@@ -20,6 +20,10 @@ size_t LookupFiles::name_of(FileFd file) const {
   return last == opened_.rend() ? 0 : last->name;
 }
 
+void LookupFiles::await_work(const std::string& queue) {
+  if (scope_ != nullptr && !scope_->missing_) scope_->missing_ = MissingPiece{.path = queue, .is_work = true};
+}
+
 void LookupFiles::follow_rename(const std::string& path, std::string from, std::string to) {
   renames_[path] = {.from = std::move(from), .to = std::move(to)};
 }

@@ -27,6 +27,7 @@ struct MissingPiece {
   uint64_t position = 0;
   size_t length = 0;
   bool untold = false;  // the file system does not say what is in memory: it may be
+  bool is_work = false;  // The lookup waits for the jobs in the DirectoryWork queue that `path` names.
   int error = 0;     // the disk failed when it was to be brought in: it is not asked for again
   bool same_place(const MissingPiece& other) const {
     return path == other.path && name == other.name && (name != 0 || file == other.file) &&
@@ -54,6 +55,8 @@ class LookupFiles final : public FileSystem {
   void close_off_shard(FileFd fd);
   // Returns the queue for the blocking calls of this shard.
   DirectoryWork& work() { return work_; }
+  // Makes the running lookup, if there is one, start again when the jobs that are now in this queue have ended.
+  void await_work(const std::string& queue);
   // Keeps `path` usable while a worker renames the file from `from` to `to`: open() and modified_ms() try the two names
   // in that order, so they cannot miss it. `path` is usually one of the two.
   void follow_rename(const std::string& path, std::string from, std::string to);

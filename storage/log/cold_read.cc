@@ -15,6 +15,7 @@ ColdRead::ColdRead(ShardStorage& storage, void* owner, Done done)
 ColdRead::~ColdRead() {
   done_ = [](void*) {};  // the lookup is no more
   range_end_ = 0;
+  if (awaits_work_) storage_.files->work().detach(known_.back().path, this);
   drain(storage_.loop.io(), [this] { return read_.done.pending() || look_up_.done.pending(); });
 }
 
@@ -23,11 +24,23 @@ void ColdRead::start(const MissingPiece& piece) {
   range_ = std::max<uint64_t>(piece.length, goes_on ? 2 * range_ : 0);
   known_.push_back(piece);
   ++storage_.counters.cold_lookups;
+  if (piece.is_work) return await_work(piece.path);
   if (!piece.path.empty()) return storage_.loop.io().look_up(known_.back().path.c_str(), look_up_);
   uint64_t piece_end = piece.position + piece.length;
   range_end_ = std::max(piece_end, std::min(piece.position + range_, piece.file_size));
   piece_there_ = false;
   bring_in(piece.position, std::max(piece_end, std::min(range_end_, piece.position + kStep)), piece_end);
+}
+
+// The jobs of a queue run in order, so an empty one ends after those before it.
+void ColdRead::await_work(const std::string& queue) {
+  awaits_work_ = true;
+  storage_.files->work().run(
+      queue, this, [](FileSystem&) { return Status(); },
+      [this](Status) {
+        awaits_work_ = false;
+        done_(owner_);
+      });
 }
 
 // Asks for what lies between `begin` and `end`, and waits for what of it lies before `awaited`. Pages are filled in

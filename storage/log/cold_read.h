@@ -1,6 +1,7 @@
 // ColdRead: brings what a lookup misses into memory, off the shard's path, a piece or an inode at a time. The lookup
 // runs again after each, from its beginning. One that reads on through a file is given twice as much each time, so that
-// it runs again some twenty times for a segment of any size:
+// it runs again some twenty times for a segment of any size. A lookup can wait for a worker job in the same way
+// (LookupFiles::await_work).
 //
 //   if (!run_lookup(storage, cold, owner, done, [&] { found = log.read(...); })) return;  // done(owner) comes later
 //
@@ -45,6 +46,7 @@ class ColdRead {
   // The kernel takes little more at once.
   static constexpr uint64_t kStep = 1024 * 1024;
 
+  void await_work(const std::string& queue);
   void bring_in(uint64_t begin, uint64_t end, uint64_t awaited);
   void on_read(int32_t result);
   void on_looked_up(int32_t result);
@@ -57,6 +59,7 @@ class ColdRead {
   uint64_t range_end_ = 0;   // in its file
   uint64_t asked_end_ = 0;   // of that, so far
   bool piece_there_ = false; // what is read now lies behind it
+  bool awaits_work_ = false;
   std::array<uint8_t, 4096> bytes_;
   ReadOp read_;
   Op look_up_;

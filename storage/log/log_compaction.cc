@@ -122,6 +122,7 @@ std::optional<CompactionPlan> LogCompaction::next_plan(Log::Parts& log, int64_t 
   CompactionPlan plan = empty_plan(log);
   uint64_t clean = 0, dirty = 0;
   bool late = false;
+  uint64_t check_budget = kTransactionCheckBudget;
   // What a crash has recovery look at is not touched: transaction indexes are not on stable storage before.
   int64_t limit = std::min({stable.offset, log.sync.recovery_point(), durable_outcomes_end(log)});
   for (size_t i = 0; i + 1 < log.segments.size(); ++i) {
@@ -131,7 +132,7 @@ std::optional<CompactionPlan> LogCompaction::next_plan(Log::Parts& log, int64_t 
     if (!log.storage.syncs->may_change_below(log, end)) break;
     bool is_dirty = end > clean_end_;
     if (is_dirty && too_young(segment, now_ms, log.config.min_compaction_lag_ms)) break;
-    if (!check_transaction_index(log, i, true)) break;
+    if (!check_transaction_index(log, i, true, check_budget)) break;
     if (is_dirty && dirty == 0 && log.config.max_compaction_lag_ms < now_ms) {
       Result<int64_t> first = segment.first_batch_timestamp();
       late = first && *first >= 0 && *first < now_ms - log.config.max_compaction_lag_ms;

@@ -4,7 +4,7 @@
 #include "reactor/base/duration.h"
 #include "reactor/base/log.h"
 #include "storage/log/log_parts.h"
-#include "storage/log/transaction_check.h"
+#include "storage/log/transaction_replay.h"
 #include "storage/producer/producer_snapshot.h"
 #include "storage/segment/kept_files.h"
 

@@ -180,10 +180,12 @@ Result<std::vector<AbortedTransaction>, proto::ErrorCode> LogReader::aborted_tra
     int64_t offset, const FileSlice& slice, std::optional<int64_t> upper) {
   std::vector<AbortedTransaction> aborted;
   size_t at = log_.segments.index_of(slice.segment_base);
+  uint64_t budget = kTransactionCheckBudget;
   for (size_t i = at; i < log_.segments.size(); ++i) {
     Segment& segment = log_.segments[i];
     // Looking for a lost file in every later segment would read the whole log for one fetch.
-    if (Status checked = check_transaction_index(log_, i, i <= at + 1); !checked) return unreadable(checked.error());
+    const Status checked = check_transaction_index(log_, i, i <= at + 1, budget);
+    if (!checked) return unreadable(checked.error());
     if (segment.transaction_index().file().entries() == 0) continue;
     if (!upper) {  // Most logs have no aborted transaction and never need it.
       Result<int64_t> bound = upper_bound_of(at, slice.position + slice.length);

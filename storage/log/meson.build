@@ -35,6 +35,7 @@ units += {
     'segment_upload.cc',
     'start_snapshots.cc',
     'transaction_check.cc',
+    'transaction_replay.cc',
   ),
   'log_cleanup' : files(
     'log_compaction.cc',

@@ -6,7 +6,7 @@
 
 #include "reactor/base/log.h"
 #include "storage/format/checkpoint.h"
-#include "storage/log/transaction_check.h"
+#include "storage/log/transaction_replay.h"
 #include "storage/segment/damage_survey.h"
 
 namespace pelton::storage {

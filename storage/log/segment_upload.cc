@@ -9,7 +9,7 @@
 #include "proto/records/crc32c.h"
 #include "storage/file/lookup_files.h"
 #include "storage/log/log_parts.h"
-#include "storage/log/transaction_check.h"
+#include "storage/log/transaction_replay.h"
 #include "storage/producer/producer_snapshot.h"
 #include "storage/segment/batch_scanner.h"
 

@@ -1,14 +1,38 @@
 #include "storage/log/transaction_check.h"
 
 #include <algorithm>
+#include <cerrno>
+#include <memory>
 #include <optional>
+#include <string>
+#include <utility>
+#include <vector>
 
-#include "reactor/base/log.h"
-#include "storage/producer/producer_snapshot.h"
-#include "storage/segment/batch_scanner.h"
-#include "storage/segment/kept_files.h"
+#include "storage/file/lookup_files.h"
+#include "storage/file/open_file.h"
 
 namespace pelton::storage {
+
+struct TransactionCheck {
+  // The stages after kCompare have found that the index disagrees with the batch headers.
+  enum class Stage : uint8_t { kCompare, kVerify, kRebuild };
+
+  // A worker thread owns this part while `queue` is set.
+  struct Progress {
+    ProducerState state;
+    SegmentAborts aborts;
+    uint64_t position = 0;  // The segment has been replayed up to here.
+    bool verified = false;
+    std::optional<int64_t> damaged_offset;
+  };
+
+  Stage stage = Stage::kCompare;
+  bool knows_earlier_batches = false;  // Otherwise the replay has begun with an empty state.
+  std::optional<std::string> queue;    // It names the DirectoryWork queue of the job in flight.
+  Status job_outcome;                  // The next pass returns this error instead of reading.
+  Progress progress;
+};
+
 namespace {
 
 // In place of a removed batch, compaction may leave a header without a producer, which belongs to no transaction.
@@ -43,186 +67,190 @@ Status excuse_compacted(Log::Parts& log, const Segment& segment, SegmentAborts& 
   return {};
 }
 
-// Replays from the state's end offset through the segment at `index`, and returns that segment's result.
-Result<SegmentAborts> replay_through(Log::Parts& log, size_t index, ProducerState& state) {
-  for (size_t i = log.segments.index_of(state.end_offset()); i < index; ++i) {
-    if (log.segments[i].removed()) continue;
-    if (auto replayed = replay_segment(log.files, log.segments[i], state); !replayed) return replayed;
+// Continues the check of one segment as far as one lookup can.
+class IndexComparison {
+ public:
+  IndexComparison(Log::Parts& log, size_t index, uint64_t& budget)
+      : log_(log), index_(index), segment_(log.segments[index]), budget_(budget) {}
+
+  Status run() {
+    const auto indexed = segment_.transaction_index().all(segment_.path(kTransactionIndexSuffix));
+    if (!indexed && indexed.error().code != EBADMSG) return std::unexpected(indexed.error());
+    if (const Status started = segment_.transaction_check ? Status() : start(); !started) return started;
+    if (!indexed) check().stage = Stage::kRebuild;
+    const Status done = indexed ? correct(*indexed) : rebuild();
+    // If the batches are damaged, a well-formed index is the best information there is.
+    return indexed && !done && done.error().code == EBADMSG ? Status() : done;
   }
-  return replay_segment(log.files, log.segments[index], state);
-}
 
-// A replay checks neither CRCs nor offsets. This function checks both, and a replicated log reports the damage.
-Result<bool> has_damaged_batch(Log::Parts& log, size_t index) {
-  Segment& segment = log.segments[index];
-  const Result<FileFd> file = segment.file();
-  if (!file) return std::unexpected(file.error());
-  const int64_t end = log.segments.end_of(index, log.offsets.written_end().offset);
-  FileWindow bytes(log.files, *file, segment.written());
-  const BatchScan scan = scan_batches(bytes, {segment.base_offset(), end, end}, {.only_valid_prefix = true});
-  if (!bytes.status()) return LogReader(log).suspect(segment, scan.next_offset, bytes.status().error());
-  if (scan.position == segment.written()) return false;
-  LogReader(log).suspect(segment, scan.next_offset, {EBADMSG});
-  return true;
-}
+ private:
+  using Stage = TransactionCheck::Stage;
+  using Progress = TransactionCheck::Progress;
 
-Status compare_with_batches(Log::Parts& log, size_t index) {
-  Segment& segment = log.segments[index];
-  if (!segment.damage.empty()) return {};  // The repaired segment is checked again.
-  auto indexed = segment.transaction_index().all(segment.path(kTransactionIndexSuffix));
-  if (!indexed && indexed.error().code != EBADMSG) return std::unexpected(indexed.error());
-  Result<SnapshotChoice> before = newest_snapshot(log, segment.base_offset());
-  if (!before) return std::unexpected(before.error());
-  if (before->offset < 0) before->state.set_end_offset(log.segments[0].base_offset());
+  [[nodiscard]] TransactionCheck& check() const { return *segment_.transaction_check; }
 
   // Earlier segments are read only to rebuild the index, not to check it.
-  bool known = before->offset == segment.base_offset() || segment.base_offset() == 0;
-  ProducerState empty;
-  Result<SegmentAborts> replayed = replay_segment(log.files, segment, known ? before->state : empty);
-  if (replayed && indexed) {
-    SegmentAborts expected = *replayed;
-    bool compacted = log.config.compact_policy;
-    if (Status excused = compacted ? excuse_compacted(log, segment, expected) : Status(); !excused) return excused;
-    if (index_agrees(*indexed, expected, known && !compacted)) return {};
-    // Only intact batches overrule an index. No repair follows on a single node, so it rebuilds a lost index anyway.
-    const Result<bool> damaged = log.config.replicated || !indexed->empty() ? has_damaged_batch(log, index) : false;
-    if (!damaged) return std::unexpected(damaged.error());
-    if (*damaged) return {};
+  Status start() {
+    Result<SnapshotChoice> before = newest_snapshot(log_, segment_.base_offset());
+    if (!before) return std::unexpected(before.error());
+    segment_.transaction_check = std::make_shared<TransactionCheck>();
+    check().knows_earlier_batches = before->offset == segment_.base_offset() || segment_.base_offset() == 0;
+    if (before->offset == segment_.base_offset()) check().progress.state = std::move(before->state);
+    return {};
   }
-  if (replayed && !known) replayed = replay_through(log, index, before->state);
-  if (replayed) return repair_transaction_index(log.files, segment, replayed->entries);
-  // If the batches are damaged, a well-formed index is the best information there is.
-  return indexed && replayed.error().code == EBADMSG ? Status() : std::unexpected(replayed.error());
+
+  Status correct(const std::vector<AbortedTransaction>& indexed) {
+    if (check().stage == Stage::kCompare) {
+      const Result<bool> agrees = compare(indexed);
+      if (!agrees) return std::unexpected(agrees.error());
+      if (*agrees) return {};
+      check().stage = needs_intact_batches(log_.config, indexed) ? Stage::kVerify : Stage::kRebuild;
+    }
+    if (check().stage == Stage::kVerify) {
+      if (const Status verified = verify(); !verified) return verified;
+      check().stage = Stage::kRebuild;
+    }
+    return rebuild();
+  }
+
+  Result<bool> compare(const std::vector<AbortedTransaction>& indexed) {
+    if (const Status replayed = replay(); !replayed) return std::unexpected(replayed.error());
+    const SegmentAborts& aborts = check().progress.aborts;
+    if (!log_.config.compact_policy) return index_agrees(indexed, aborts, check().knows_earlier_batches);
+    SegmentAborts expected = aborts;
+    const Status excused = excuse_compacted(log_, segment_, expected);
+    if (!excused) return std::unexpected(excused.error());
+    return index_agrees(indexed, expected, /*exact=*/false);
+  }
+
+  // Fails with EBADMSG if a batch is damaged. A replicated log reports that.
+  Status verify() {
+    const auto scan = [size = segment_.written(), limits = written_limits(log_, index_)](FileSystem& files, FileFd file,
+                                                                                         Progress& progress) -> Status {
+      const Result<std::optional<int64_t>> damaged = find_damaged_batch(files, file, size, limits);
+      if (!damaged) return std::unexpected(damaged.error());
+      progress.verified = true;
+      progress.damaged_offset = *damaged;
+      return {};
+    };
+    const Status scanned = check().progress.verified ? Status() : run_pass(segment_, segment_.written(), scan);
+    if (!scanned) return LogReader(log_).suspect(segment_, segment_.base_offset(), scanned.error());
+    const std::optional<int64_t> damaged = check().progress.damaged_offset;
+    return damaged ? Status(LogReader(log_).suspect(segment_, *damaged, {EBADMSG})) : Status();
+  }
+
+  Status rebuild() {
+    if (!check().knows_earlier_batches) {
+      Result<SnapshotChoice> before = newest_snapshot(log_, segment_.base_offset());
+      if (!before) return std::unexpected(before.error());
+      if (before->offset < 0) before->state.set_end_offset(log_.segments[0].base_offset());
+      check().progress = {.state = std::move(before->state)};
+      check().knows_earlier_batches = true;
+    }
+    Status done = check().progress.position == 0 ? replay_earlier_segments() : Status();
+    if (done) done = replay();
+    return done ? repair_transaction_index(log_.files, segment_, check().progress.aborts.entries) : done;
+  }
+
+  // Compaction may replace these segments between two lookups, so only the state's end offset marks the progress.
+  Status replay_earlier_segments() {
+    for (size_t i = log_.segments.index_of(check().progress.state.end_offset()); i < index_; ++i) {
+      Segment& earlier = log_.segments[i];
+      if (earlier.removed()) continue;
+      const auto pass = [base = earlier.base_offset(), size = earlier.written(),
+                         end = log_.segments[i + 1].base_offset()](FileSystem& files, FileFd file, Progress& progress) {
+        uint64_t position = 0;
+        SegmentAborts ignored;
+        const Status replayed = replay_headers(files, file, base, position, size, progress.state, ignored);
+        if (replayed) progress.state.set_end_offset(end);
+        return replayed;
+      };
+      if (const Status replayed = run_pass(earlier, earlier.written(), pass); !replayed) return replayed;
+    }
+    return {};
+  }
+
+  // An active segment may have grown while a worker was reading it.
+  Status replay() {
+    const uint64_t size = segment_.written();
+    const auto pass = [base = segment_.base_offset(), size](FileSystem& files, FileFd file, Progress& progress) {
+      return replay_headers(files, file, base, progress.position, size, progress.state, progress.aborts);
+    };
+    return run_pass(segment_, size - check().progress.position, pass);
+  }
+
+  // Runs a pass over `bytes` of a segment at once if the budget covers them, and otherwise starts it on a worker.
+  template <class Pass>
+  Status run_pass(Segment& source, uint64_t bytes, const Pass& pass) {
+    if (const Status earlier = std::exchange(check().job_outcome, {}); !earlier) return earlier;
+    if (bytes > budget_) return start_job(source, pass);
+    budget_ -= bytes;
+    const Result<FileFd> file = source.file();
+    if (!file) return std::unexpected(file.error());
+    return pass(log_.files, *file, check().progress);
+  }
+
+  // The job gets its own descriptor, because the log may rename, replace or close the file meanwhile.
+  template <class Pass>
+  Status start_job(const Segment& source, const Pass& pass) {
+    const Result<FileFd> opened = log_.files.open(source.path(kLogSuffix), OpenMode::kRead);
+    if (!opened) return std::unexpected(opened.error());
+    // The checks of a log directory have their own lane, so that no roll waits for them.
+    const std::string queue = directory_part(*log_.directory) + "/.transaction-checks/";
+    check().queue = queue;
+    const std::weak_ptr<TransactionCheck> weak = segment_.transaction_check;
+    log_.storage.files->work().run(
+        queue, nullptr,
+        [weak, pass, file = OpenFile(log_.storage.loop.io().files(), *opened)](FileSystem& files) {
+          const std::shared_ptr<TransactionCheck> alive = weak.lock();
+          return alive ? pass(files, file.fd(), alive->progress) : Status();
+        },
+        [weak](Status outcome) {
+          const std::shared_ptr<TransactionCheck> alive = weak.lock();
+          if (!alive) return;
+          alive->queue.reset();
+          alive->job_outcome = outcome;
+        });
+    log_.storage.files->await_work(queue);
+    return sys_error(EAGAIN);
+  }
+
+  Log::Parts& log_;
+  size_t index_;
+  Segment& segment_;
+  uint64_t& budget_;
+};
+
+bool is_index_refuted(const Segment& segment) {
+  return segment.transaction_check && segment.transaction_check->stage != TransactionCheck::Stage::kCompare;
 }
 
 }  // namespace
 
-bool has_transactional_producer(const ProducerState& state) {
-  bool found = false;
-  state.for_each([&](int64_t, const ProducerEntry& entry) {
-    found = found || entry.coordinator_epoch >= 0 || entry.transaction_first_offset >= 0;
-  });
-  return found;
-}
-
-Result<SnapshotChoice> newest_snapshot(Log::Parts& log, int64_t offset) {
-  SnapshotChoice choice;
-  choice.state.set_end_offset(log.offsets.start());
-  for (size_t i = log.producers.snapshots().size(); i-- > 0;) {
-    if (log.producers.snapshots()[i] > offset) continue;
-    std::string path = log.path(segment_file_name(log.producers.snapshots()[i], kSnapshotSuffix));
-    Result<std::string> text = read_file(log.files, path, kMaxSnapshotBytes);
-    if (!text && text.error().code == ENOENT) continue;
-    if (!text && text.error().code != EFBIG) return std::unexpected(text.error());
-    std::optional<ProducerState> loaded = text ? decode_producer_snapshot(as_bytes(*text)) : std::nullopt;
-    if (!loaded) {
-      choice.unusable.push_back(std::move(path));
-      continue;
-    }
-    choice.state = std::move(*loaded);
-    choice.offset = log.producers.snapshots()[i];
-    choice.state.set_end_offset(choice.offset);
-    break;
-  }
-  return choice;
-}
-
-Result<proto::BatchView> with_control_record(FileSystem& files, FileFd file, const HeaderReader& headers,
-                                             std::vector<uint8_t>& buffer) {
-  if (!headers.header().control() || !headers.header().has_producer_id()) return headers.header();
-  buffer.resize(headers.size());
-  Result<size_t> got = files.pread(file, buffer, headers.position());
-  if (!got) return std::unexpected(got.error());
-  if (*got < buffer.size()) return sys_error(EBADMSG);
-  return proto::BatchView(buffer);
-}
-
-AbortedTransaction abort_entry(const CompletedTransaction& completed, const ProducerState& state) {
-  std::optional<LogPosition> open = state.first_open_transaction();
-  return {completed.producer_id, completed.first.offset, completed.last_offset,
-          open ? open->offset : completed.last_offset + 1};
-}
-
-bool index_agrees(const std::vector<AbortedTransaction>& indexed, const SegmentAborts& replayed, bool exact) {
-  auto expected = replayed.entries.begin();
-  int64_t previous = -1;
-  for (const AbortedTransaction& entry : indexed) {
-    if (entry.last_offset <= previous || entry.first_offset < 0 || entry.first_offset > entry.last_offset) return false;
-    previous = entry.last_offset;
-    if (expected == replayed.entries.end() || expected->last_offset != entry.last_offset) {
-      if (!std::ranges::binary_search(replayed.other_markers, std::pair(entry.last_offset, entry.producer_id))) {
-        return false;
-      }
-      continue;
-    }
-    bool begins_right =
-        exact ? entry.first_offset == expected->first_offset : entry.first_offset <= expected->first_offset;
-    if (!begins_right || entry.producer_id != expected->producer_id) return false;
-    if (entry.last_stable_offset > expected->last_stable_offset) return false;
-    ++expected;
-  }
-  return expected == replayed.entries.end();
-}
-
-void replay_batch(const proto::BatchView& batch, const LogPosition& place, ProducerState& state,
-                  SegmentAborts& aborts) {
-  auto completed = state.apply(batch, place);
-  if (completed && completed->aborted) aborts.entries.push_back(abort_entry(*completed, state));
-  if (!completed && batch.control()) aborts.other_markers.emplace_back(batch.last_offset(), batch.producer_id());
-}
-
-Result<SegmentAborts> replay_segment(FileSystem& files, Segment& segment, ProducerState& state) {
-  SegmentAborts aborts;
-  Result<std::optional<BatchPlace>> start = segment.locate(state.end_offset(), segment.written());
-  if (!start) return std::unexpected(start.error());
-  if (!*start) return aborts;
-  Result<FileFd> fd = segment.file();
-  if (!fd) return std::unexpected(fd.error());
-  aborts.whole = (*start)->position == 0 && state.end_offset() <= (*start)->base_offset;
-  HeaderReader headers(files, *fd, (*start)->position, segment.written());
-  std::vector<uint8_t> control;
-  ReadStep step = headers.next();
-  for (; step == ReadStep::kBatch; step = headers.next()) {
-    if (headers.header().base_offset() < state.end_offset() || !headers.header().has_producer_id()) continue;
-    Result<proto::BatchView> batch = with_control_record(files, *fd, headers, control);
-    if (!batch) return std::unexpected(batch.error());
-    replay_batch(*batch, {batch->base_offset(), segment.base_offset(), headers.position()}, state, aborts);
-  }
-  if (step == ReadStep::kFailed) return std::unexpected(headers.error());
-  if (step != ReadStep::kEnd) return sys_error(EBADMSG);
-  return aborts;
-}
-
-Status repair_transaction_index(FileSystem& files, Segment& segment, const std::vector<AbortedTransaction>& entries) {
-  std::string path = segment.path(kTransactionIndexSuffix);
-  TransactionIndex& index = segment.transaction_index();
-  Result<std::vector<AbortedTransaction>> found = index.all(path);
-  if (!found && found.error().code != EBADMSG) return std::unexpected(found.error());
-  if (!found || *found != entries) {
-    Status wrote = keep_if_newer(files, path, TransactionIndex::kVersion);
-    if (wrote) wrote = write_transaction_index(files, path, entries);
-    if (!wrote) return wrote;
-    index.file().rewritten(static_cast<uint32_t>(entries.size()));
-    log_warn("Rebuilt {}, which was missing or damaged", path);
-  }
-  segment.transactions_checked = true;
-  return {};
-}
-
-Status check_transaction_index(Log::Parts& log, size_t index, bool even_without_file) {
+Status check_transaction_index(Log::Parts& log, size_t index, bool even_without_file, uint64_t& budget) {
   Segment& segment = log.segments[index];
   IndexFile& file = segment.transaction_index().file();
   if (!file.opened()) {
-    if (Status opened = file.open(segment.path(kTransactionIndexSuffix)); !opened) return opened;
+    if (const Status opened = file.open(segment.path(kTransactionIndexSuffix)); !opened) return opened;
   }
+  const bool has_begun = segment.transaction_check != nullptr;
+  if (has_begun && segment.transaction_check->queue) {
+    log.storage.files->await_work(*segment.transaction_check->queue);
+    return sys_error(EAGAIN);
+  }
+  if (segment.transactions_checked && !file.damaged()) return {};
   // Queued batches may have entries but are not in the file, so a later call does the check.
-  if ((segment.transactions_checked && !file.damaged()) || segment.size() > segment.written()) return {};
-  bool has_file = !file.missing() || file.entries() > 0;
-  if (!has_file && !even_without_file) return {};
-  if (has_file || has_transactional_producer(log.producers.state())) {
+  if (segment.size() > segment.written()) return is_index_refuted(segment) ? sys_error(EAGAIN) : Status();
+  const bool has_file = !file.missing() || file.entries() > 0;
+  if (!has_begun && !has_file && !even_without_file) return {};
+  if (has_begun || has_file || has_transactional_producer(log.producers.state())) {
     if (segment.removed()) return {};
-    if (Status compared = compare_with_batches(log, index); !compared) return compared;
+    // A segment with located damage is checked again after its repair.
+    const Status compared = segment.damage.empty() ? IndexComparison(log, index, budget).run() : Status();
+    // A worker cannot open a removed file, although the log may still have it open.
+    if (!compared) return compared.error().code == ENOENT && !is_index_refuted(segment) ? Status() : compared;
   }
+  segment.transaction_check.reset();
   segment.transactions_checked = true;
   return {};
 }

@@ -63,7 +63,8 @@ struct DamagedSpan {
 
 enum class SurveyState : uint8_t { kNone, kRunning, kDone };
 
-class ReadWindow;  // read_windows.h
+class ReadWindow;         // read_windows.h
+struct TransactionCheck;  // storage/log/transaction_check.cc
 
 class Segment : public ListHook<DescriptorTag> {
  public:
@@ -185,6 +186,8 @@ class Segment : public ListHook<DescriptorTag> {
   bool removed();
   // The transaction index was built from the batches or compared with them (transaction_check.h).
   bool transactions_checked = false;
+  // It holds the progress of that comparison until it has ended.
+  std::shared_ptr<TransactionCheck> transaction_check;
   bool future_timestamp_logged = false;
   bool compaction_stop_logged = false;
   // Only replicated logs set these three. The spans ascend, and lookups of other offsets do not touch them.

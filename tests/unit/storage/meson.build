@@ -37,6 +37,7 @@ unit_programs += {
     'log/sync_test.cc',
     'log/journal_test.cc',
     'log/timestamps_test.cc',
+    'log/transaction_check_test.cc',
     'log/transactions_test.cc',
     'log/unknown_data_test.cc',
     'log/verification_test.cc',
