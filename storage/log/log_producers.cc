@@ -22,6 +22,39 @@ ProducerClock clock_of_segment(const Log::Parts& log, const Segment& segment) {
           .min_age_ms = std::max<int64_t>(wall_ms - segment.modified_ms().value_or(wall_ms), 0)};
 }
 
+// A batch that the disk cannot read is not intact.
+Result<bool> has_intact_batches(Log::Parts& log, size_t index) {
+  Segment& segment = log.segments[index];
+  const Result<FileFd> file = segment.file();
+  if (!file) return std::unexpected(file.error());
+  const auto damaged = find_damaged_batch(log.files, *file, segment.written(), written_limits(log, index));
+  if (!damaged && damaged.error().code != EIO) return std::unexpected(damaged.error());
+  return damaged && !*damaged;
+}
+
+// The replay began in the segment at `first`. A transaction can span segments, so damage in one makes the results of
+// all later ones unreliable. An index that is kept for that reason is checked when a reader needs it.
+Status repair_replayed_indexes(Log::Parts& log, size_t first,
+                               const std::vector<std::pair<size_t, SegmentAborts>>& replayed) {
+  size_t unverified = first;
+  bool intact = true;
+  for (const auto& [index, aborts] : replayed) {
+    Segment& segment = log.segments[index];
+    const auto indexed = segment.transaction_index().all(segment.path(kTransactionIndexSuffix));
+    if (!indexed && indexed.error().code != EBADMSG) return std::unexpected(indexed.error());
+    if (indexed && *indexed != aborts.entries && needs_intact_batches(log.config, *indexed)) {
+      for (; intact && unverified <= index; ++unverified) {
+        const Result<bool> verified = has_intact_batches(log, unverified);
+        if (!verified) return std::unexpected(verified.error());
+        intact = *verified;
+      }
+      if (!intact) continue;
+    }
+    if (Status repaired = repair_transaction_index(log.files, segment, aborts.entries); !repaired) return repaired;
+  }
+  return {};
+}
+
 }  // namespace
 
 void ProducerLog::begin_empty(const ShardStorage& storage) {
@@ -57,18 +90,17 @@ Status ProducerLog::load(Log::Parts& log) {
   ProducerTable& table = rebuilt->table();
   if (table.size() > 0) table.set_clock(clock_of_segment(log, log.segments.holding(choice->offset - 1)));
   table.join(log.storage.producer_budget);
-  std::vector<std::pair<Segment*, SegmentAborts>> replayed;
-  for (size_t i = log.segments.index_of(rebuilt->end_offset()); i < log.segments.size(); ++i) {
+  std::vector<std::pair<size_t, SegmentAborts>> replayed;
+  const size_t first = log.segments.index_of(rebuilt->end_offset());
+  for (size_t i = first; i < log.segments.size(); ++i) {
     // Recovery has not looked at what is behind the end yet: it may be torn.
     if (std::max(rebuilt->end_offset(), log.segments[i].base_offset()) >= log.offsets.written_end().offset) break;
     table.set_clock(clock_of_segment(log, log.segments[i]));
     Result<SegmentAborts> aborts = replay_segment(log.files, log.segments[i], *rebuilt);
     if (!aborts) return std::unexpected(aborts.error());
-    if (aborts->whole) replayed.emplace_back(&log.segments[i], std::move(*aborts));
+    if (aborts->whole) replayed.emplace_back(i, std::move(*aborts));
   }
-  for (const auto& [segment, aborts] : replayed) {
-    if (Status repaired = repair_transaction_index(log.files, *segment, aborts.entries); !repaired) return repaired;
-  }
+  if (Status repaired = repair_replayed_indexes(log, first, replayed); !repaired) return repaired;
   for (const std::string& unusable : choice->unusable) {
     log_warn("{} is not a valid producer snapshot; the producer state was rebuilt from the batches", unusable);
     if (Status kept = keep_if_newer(log.files, unusable, kSnapshotVersion); !kept) return kept;

@@ -280,5 +280,66 @@ TEST_F(TransactionCheckTest, TheLogAndTheReaderMayEndBeforeTheWorker) {
   EXPECT_FALSE(resumed_);
 }
 
+TEST_F(TransactionCheckTest, ALoadWithoutASnapshotLetsNoDamagedBatchOverruleTheIndex) {
+  struct Flip {
+    int batch;
+    size_t field;
+    char bits;
+  };
+  write_two_transactions();
+  roll();
+  stop();
+  const std::string good = read_all(index_path());
+  for (const bool replicated : {false, true}) {
+    h_.config.replicated = replicated;
+    for (const auto& [batch, field, bits] :
+         {Flip{0, kProducerId, 1}, Flip{0, kAttributes, kTransactionalBit}, Flip{1, kProducerId, 1},
+          Flip{1, kMarkerType, 1}, Flip{3, kMarkerType, 1}}) {
+      SCOPED_TRACE(testing::Message() << "batch " << batch << ", byte " << field << ", replicated " << replicated);
+      remove_snapshots();
+      write_all(index_path(), good);
+      flip_in_batch(batch, field, bits);
+      start();
+      EXPECT_EQ(aborts(), first_abort_);
+      stop();
+      EXPECT_EQ(read_all(index_path()), good);
+      flip_in_batch(batch, field, bits);
+    }
+  }
+}
+
+TEST_F(TransactionCheckTest, ALoadLetsNoDamageInAnEarlierSegmentOverruleTheIndex) {
+  begin(4);
+  roll();
+  end(4, ControlType::kAbort);
+  stop();
+  remove_snapshots();
+  flip_in_batch(0, kProducerId);
+  start();
+  EXPECT_EQ(aborts(), (Aborts{{4, 0, 2, 3}}));
+}
+
+TEST_F(TransactionCheckTest, ALoadRebuildsAWrongIndexFromIntactBatches) {
+  write_two_transactions();
+  stop();
+  const std::string good = read_all(index_path());
+  remove_snapshots();
+  falsify_index();
+  start();
+  EXPECT_EQ(read_all(index_path()), good);
+}
+
+TEST_F(TransactionCheckTest, ASingleNodeRebuildsALostIndexDespiteDamage) {
+  write_two_transactions();
+  roll();
+  stop();
+  const std::string good = read_all(index_path());
+  remove_snapshots();
+  fs::remove(index_path());
+  flip_in_batch(2, proto::kBatchHeaderSize + 8);
+  start();
+  EXPECT_EQ(read_all(index_path()), good);
+}
+
 }  // namespace
 }  // namespace pelton::storage::transaction_check_test
