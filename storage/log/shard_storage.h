@@ -4,6 +4,7 @@
 // Owner shard: one. Lifetime: outlives the logs of its shard.
 #pragma once
 
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -53,6 +54,8 @@ struct ShardStorage {
   std::shared_ptr<ProducerBudget> producer_budget;
   // If it is set, it runs inside the appends and loads that add producers, so it must not change a log.
   std::function<void()> on_producers_added;
+  // The shard sets it before it finishes its jobs at shutdown. Long jobs that only a reader needs then do not start.
+  std::atomic<bool> closing = false;
   std::unique_ptr<LookupFiles> files;
   std::unique_ptr<IndexBlockCache> index_blocks;
   std::unique_ptr<ReadWindows> windows;

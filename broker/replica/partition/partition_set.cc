@@ -196,6 +196,7 @@ void PartitionSet::request_syncs() {
 }
 
 std::vector<std::string> PartitionSet::close_all() {
+  here_.storage.closing = true;
   creator_.close();
   remover_.close();
   loaders_.stop_reloads();
