@@ -1,6 +1,7 @@
 #include "storage/log/log.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "storage/compaction/compaction.h"
 #include "storage/file/lookup_files.h"
@@ -134,16 +135,25 @@ std::optional<LogPosition> Log::first_unstable(int64_t high_watermark) {
   return LogReader(*parts_).first_unstable(high_watermark);
 }
 
+// After this error, has_uncertain_transactions() keeps the readers away until the repair ends or is given up.
+static Result<std::vector<AbortedTransaction>, proto::ErrorCode> find_aborts(
+    Log::Parts& log, LoadFindings& findings, int64_t offset, const FileSlice& slice, std::optional<int64_t> upper) {
+  auto aborted = LogReader(log).aborted_transactions(offset, slice, upper);
+  if (!std::exchange(log.may_lack_aborts, false)) return aborted;
+  findings.skipped_damage = true;
+  return std::unexpected(proto::ErrorCode::kKafkaStorageError);
+}
+
 Result<std::vector<AbortedTransaction>, proto::ErrorCode> Log::aborted_transactions(
     int64_t offset, const FileSlice& slice) {
-  return LogReader(*parts_).aborted_transactions(offset, slice);
+  return find_aborts(*parts_, findings_, offset, slice, std::nullopt);
 }
 
 Result<std::vector<AbortedTransaction>, proto::ErrorCode> Log::aborted_transactions(int64_t offset, int64_t upper) {
   if (parts_->truncation || parts_->state.offline()) return std::unexpected(proto::ErrorCode::kKafkaStorageError);
   FileSlice first;
   first.segment_base = parts_->segments.holding(offset).base_offset();
-  return LogReader(*parts_).aborted_transactions(offset, first, upper);
+  return find_aborts(*parts_, findings_, offset, first, upper);
 }
 
 size_t Log::producer_count() const { return parts_->producers.state().size(); }

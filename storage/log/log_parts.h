@@ -116,6 +116,8 @@ struct Log::Parts : ListHook<DirtyTag>, ListHook<SyncTag>, ListHook<UnmadeTag> {
   std::shared_ptr<SegmentRenames> renames;
   std::shared_ptr<LogTruncation> truncation;  // While it is set, the segments must not be read.
   uint32_t truncations = 0;
+  // Damage has kept a check from rebuilding an empty transaction index. Log moves this to its findings.
+  bool may_lack_aborts = false;
 
   int64_t remote_end = -1;
   int64_t expired_end = 0;

@@ -33,7 +33,8 @@ Result<bool> has_intact_batches(Log::Parts& log, size_t index) {
 }
 
 // The replay began in the segment at `first`. A transaction can span segments, so damage in one makes the results of
-// all later ones unreliable. An index that is kept for that reason is checked when a reader needs it.
+// all later ones unreliable. They are still better than an empty index. An index that is kept is checked when a reader
+// needs it.
 Status repair_replayed_indexes(Log::Parts& log, size_t first,
                                const std::vector<std::pair<size_t, SegmentAborts>>& replayed) {
   size_t unverified = first;
@@ -43,12 +44,15 @@ Status repair_replayed_indexes(Log::Parts& log, size_t first,
     const auto indexed = segment.transaction_index().all(segment.path(kTransactionIndexSuffix));
     if (!indexed && indexed.error().code != EBADMSG) return std::unexpected(indexed.error());
     if (indexed && *indexed != aborts.entries && needs_intact_batches(log.config, *indexed)) {
-      for (; intact && unverified <= index; ++unverified) {
+      for (; intact && unverified < index && !indexed->empty(); ++unverified) {
         const Result<bool> verified = has_intact_batches(log, unverified);
         if (!verified) return std::unexpected(verified.error());
         intact = *verified;
       }
-      if (!intact) continue;
+      if (!intact && !indexed->empty()) continue;
+      const Result<bool> own = has_intact_batches(log, index);
+      if (!own) return std::unexpected(own.error());
+      if (!*own) continue;
     }
     if (Status repaired = repair_transaction_index(log.files, segment, aborts.entries); !repaired) return repaired;
   }

@@ -107,7 +107,10 @@ class IndexComparison {
       check().stage = needs_intact_batches(log_.config, indexed) ? Stage::kVerify : Stage::kRebuild;
     }
     if (check().stage == Stage::kVerify) {
-      if (const Status verified = verify(); !verified) return verified;
+      const Status verified = verify();
+      // The index may be lost, and only the repaired batches can show that.
+      if (!verified && verified.error().code == EBADMSG && indexed.empty()) log_.may_lack_aborts = true;
+      if (!verified) return verified;
       check().stage = Stage::kRebuild;
     }
     return rebuild();
@@ -201,7 +204,9 @@ class IndexComparison {
     const std::weak_ptr<TransactionCheck> weak = segment_.transaction_check;
     log_.storage.files->work().run(
         queue, nullptr,
-        [weak, pass, file = OpenFile(log_.storage.loop.io().files(), *opened)](FileSystem& files) {
+        [weak, pass, &closing = log_.storage.closing,
+         file = OpenFile(log_.storage.loop.io().files(), *opened)](FileSystem& files) -> Status {
+          if (closing) return sys_error(ECANCELED);
           const std::shared_ptr<TransactionCheck> alive = weak.lock();
           return alive ? pass(files, file.fd(), alive->progress) : Status();
         },

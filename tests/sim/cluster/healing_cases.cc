@@ -525,6 +525,30 @@ void damage_rewrites_no_transaction_index(Script& s) {
   }
 }
 
+// The replica can neither trust nor rebuild its index before the repair, which has to wait for the other brokers.
+void lost_index_meets_damage(Script& s) {
+  ScriptedTransactions producer(s);
+  for (const bool commit : {false, true}) {
+    s.caller.call_leader(s.route, producer.write(commit ? "b" : "a"));
+    producer.finish(producer.end(commit));
+  }
+  s.await("both markers", [&] { return s.stored(1) == "a-b+"; });
+  const std::string index = fmt::format("{}/{:020}.txnindex", s.log_directory(1, s.route), 0);
+  for (const int32_t id : {3, 2, 1}) s.shut_down(id);
+  s.require(s.machine(1).disk.unlink(index).has_value(), "the index is removed");
+  s.start(1);
+  s.await_leader(1);
+  s.flip_bit(1, 2, BatchField::kRecords);
+  s.require(!s.replica(1, s.route)->log().aborted_transactions(0, 4), "the reader gets no empty index");
+  s.run_for(2 * kSecond);
+  s.require(!s.try_read(1, 0), "later readers wait for the repair");
+  for (const int32_t id : {2, 3}) s.start(id);
+  s.await_intact(1);
+  s.require_log("a-b+");
+  const auto aborted = s.replica(1, s.route)->log().aborted_transactions(0, 4);
+  s.require(aborted && aborted->size() == 1 && aborted->front().last_offset == 1, "the transaction stays aborted");
+}
+
 // A power loss can take the checkpoint. The damaged batch has one of its neighbors in another segment.
 void damaged_epoch_spares_rebuilt_history(Script& s) {
   const auto history = [&] {
@@ -638,6 +662,7 @@ std::vector<DirectedCase> healing_cases() {
       {"compacted_copies_differ", compacted_copies_differ},
       {"restored_marker_is_replayed", restored_marker_is_replayed},
       {"damage_rewrites_no_transaction_index", damage_rewrites_no_transaction_index},
+      {"lost_index_meets_damage", lost_index_meets_damage},
       {"damaged_epoch_spares_rebuilt_history", damaged_epoch_spares_rebuilt_history},
       {"repair_restores_unlisted_epochs", repair_restores_unlisted_epochs},
       {"coordinator_waits_for_repair", coordinator_waits_for_repair},

@@ -135,6 +135,7 @@ foreach name : [
   'compacted_copies_differ',
   'restored_marker_is_replayed',
   'damage_rewrites_no_transaction_index',
+  'lost_index_meets_damage',
   'damaged_epoch_spares_rebuilt_history',
   'repair_restores_unlisted_epochs',
   'coordinator_waits_for_repair',

@@ -280,6 +280,32 @@ TEST_F(TransactionCheckTest, TheLogAndTheReaderMayEndBeforeTheWorker) {
   EXPECT_FALSE(resumed_);
 }
 
+TEST_F(TransactionCheckTest, AShutdownRunsNoQueuedPass) {
+  write_large_segment();
+  h_.restart();
+  EXPECT_EQ(aborts(), std::nullopt);
+  ASSERT_FALSE(h_.storage->files->work().idle());
+  const int reads = h_.io.fs.reads;
+  h_.storage->closing = true;
+  h_.storage->files->work().finish_all();
+  EXPECT_EQ(h_.io.fs.reads, reads);
+  EXPECT_EQ(aborts(), std::nullopt);
+}
+
+TEST_F(TransactionCheckTest, ALoadRebuildsALostIndexDespiteDamageInAnEarlierSegment) {
+  h_.config.replicated = true;
+  begin(4);
+  roll();
+  end(4, ControlType::kAbort);
+  stop();
+  const std::string good = read_all(index_path(1));
+  remove_snapshots();
+  fs::remove(index_path(1));
+  flip_in_batch(0, proto::kBatchHeaderSize + 8);
+  start();
+  EXPECT_EQ(read_all(index_path(1)), good);
+}
+
 TEST_F(TransactionCheckTest, ALoadWithoutASnapshotLetsNoDamagedBatchOverruleTheIndex) {
   struct Flip {
     int batch;
