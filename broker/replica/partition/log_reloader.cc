@@ -46,14 +46,14 @@ std::string LogReloader::missing_directory(Partition& partition) {
   const bool tiered = partition.config().remote_storage;
   const bool has_remote_data = partition.config().remote_topic || partition.id().topic == kRemoteMetadataTopic;
   return fmt::format(
-      "its directory is missing from {0}, although it {1}. While the broker runs, move a copy (or "
+      "its directory is missing from {0}, although it {1}. {4}While the broker runs, move a copy (or "
       "the partition's -stray directory) to {2}{5}. If that path is a symbolic link, restore its "
-      "target. To continue without {6}, create that directory with the empty file {3} in it{4}",
+      "target. To continue without {6}, create that directory with the empty file {3} in it",
       log.home()->path(),
       log.next_offset() > 0 ? fmt::format("held offsets up to {}", log.next_offset()) : "may have held records",
       log.directory(), storage::kAcceptLossMarker,
-      partition.is_replicated() ? ". If the partition has no leader, run 'pelton-cli partition elect --unclean' "
-                                  "instead, which looks for the records on the other replicas"
+      partition.is_replicated() ? "It is refilled from its leader. If the partition has none, first run 'pelton-cli "
+                                  "partition elect --unclean', which looks for the records on the other replicas. "
                                 : "",
       has_remote_data ? "" : ", or delete the topic", tiered ? "the records that were not uploaded" : "these records");
 }

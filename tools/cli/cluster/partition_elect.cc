@@ -61,7 +61,7 @@ Expected<client::PartitionErrors> elect_unclean(const Arguments& arguments, Uncl
   if (count == 0) return client::PartitionErrors();
   election.plan();
   const std::string plan = fmt::format("This lets out-of-sync replicas lead {}. The records that they lack are lost.",
-                                       count_text(count, "partition"));
+                                       count_text(election.planned(), "partition"));
   if (Error error = confirm(arguments, plan, election.plan_table())) return error;
   return election.execute();
 }

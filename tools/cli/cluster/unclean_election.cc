@@ -74,6 +74,11 @@ Error UncleanElection::query(int32_t broker) {
   return {};
 }
 
+size_t UncleanElection::planned() const {
+  const auto has_leader = [](const auto& entry) { return entry.second.plan.refusal.empty(); };
+  return static_cast<size_t>(std::ranges::count_if(candidates_, has_leader));
+}
+
 std::string UncleanElection::plan_table() const {
   TableRows rows = {{"PARTITION", "BROKER", "COPY", "LAST EPOCH", "END OFFSET", "PLAN"}};
   for (const auto& [id, candidate] : candidates_) {

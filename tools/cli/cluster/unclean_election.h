@@ -22,6 +22,8 @@ class UncleanElection {
 
   // Queries the replicas and chooses the leaders. It changes nothing.
   void plan();
+  // Returns the number of partitions for which the plan has a leader.
+  [[nodiscard]] size_t planned() const;
   [[nodiscard]] std::string plan_table() const;
   [[nodiscard]] std::string plan_json() const;
   client::Expected<client::PartitionErrors> execute();
