@@ -116,6 +116,8 @@ struct LoadFindings {
   std::vector<int64_t> rewrites;         // These reported segments need a new file, although their batches are intact.
   bool adopted = false;           // An operator has accepted this copy as it is.
   int64_t modified_ms = 0;        // This is the time of the last write to a compacted log.
+  // The log ended here, with a batch whose leader epoch no other batch and no checkpoint had. It may be damaged.
+  int64_t unconfirmed_epoch_end = -1;
 };
 
 // Specifies whether a truncation keeps the removed batches in a file, and what is known about them.

@@ -243,6 +243,7 @@ class Loader {
     std::optional<std::vector<LeaderEpochEntry>> entries;
     if (text) entries = parse_leader_epochs(*text);
     if (entries) parts_.epochs.load(*entries);
+    listed_epoch_ = parts_.epochs.history().latest();
     bool has_records = parts_.segments.size() > 1 || parts_.active().size() > 0;
     epochs_missing_ = !entries && has_records;
     if (text && !entries) {
@@ -519,6 +520,10 @@ class Loader {
         findings.damage.push_back({span.first_offset, span.end_offset});
       }
     }
+    if (wrong_epoch_ && (findings.damage.empty() || findings.damage.back().end <= wrong_epoch_->begin)) {
+      findings.damage.push_back(*wrong_epoch_);
+    }
+    findings.unconfirmed_epoch_end = unconfirmed_epoch_end_;
     if (!findings.damage.empty()) {
       log_error("{} is damaged at offset {}. It is repaired from another replica if one has these records",
                 *parts_.directory, findings.damage.front().begin);
@@ -656,6 +661,23 @@ class Loader {
   }
 
   // The rest of the state follows from the segments and the log's end.
+  // No later batch can reveal a raised epoch in the last one. If it is above the partition's, every leader would reject
+  // this replica, and an unclean election would take it for the most complete one.
+  void check_last_epoch() {
+    const int32_t epoch = parts_.epochs.history().latest();
+    if (epoch <= std::min(listed_epoch_, options_.max_leader_epoch)) return;
+    const std::optional<OffsetRange> last = last_batch_of_own_epoch(parts_);
+    if (!last) return;
+    const int32_t before = parts_.epochs.history().epoch_of(last->begin - 1);
+    if (epoch <= options_.max_leader_epoch) {
+      unconfirmed_epoch_end_ = last->end;
+    } else if (before <= options_.max_leader_epoch) {  // An adopted log can have higher epochs than its partition.
+      parts_.epochs.truncate_from_end(last->begin);
+      parts_.epochs.rewrite().assign(std::max(before, 0), last->begin);
+      wrong_epoch_ = last;
+    }
+  }
+
   Loaded settle() {
     int64_t start = tier_ ? options_.log_start_offset : std::max(options_.log_start_offset, oldest_base());
     if (start > parts_.offsets.next()) {
@@ -685,7 +707,7 @@ class Loader {
     }
     if (start < oldest_base()) restore_remote_epochs();
     parts_.epochs.truncate_from_end(parts_.offsets.next());
-    if (parts_.config.replicated) drop_impossible_last_epoch(parts_, options_.max_leader_epoch);
+    if (parts_.config.replicated) check_last_epoch();
     parts_.epochs.truncate_from_start(start);
     if (!parts_.producers.loaded()) {
       if (Status loaded = parts_.producers.load(parts_); !loaded) return failed(loaded.error());
@@ -716,6 +738,9 @@ class Loader {
   bool accept_loss_ = false;
   bool left_gap_ = false;
   bool skipped_damage_ = false;
+  int32_t listed_epoch_ = -1;  // This is the last epoch in leader-epoch-checkpoint.
+  int64_t unconfirmed_epoch_end_ = -1;
+  std::optional<OffsetRange> wrong_epoch_;
 };
 
 }  // namespace

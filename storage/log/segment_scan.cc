@@ -160,16 +160,12 @@ Status correct_leader_epochs(Log::Parts& parts) {
   return {};
 }
 
-void drop_impossible_last_epoch(Log::Parts& parts, int32_t max_epoch) {
-  if (parts.epochs.history().latest() <= max_epoch) return;
+std::optional<OffsetRange> last_batch_of_own_epoch(Log::Parts& parts) {
   const Result<LogReader::Found> last = LogReader(parts).find_batch(parts.offsets.next() - 1);
-  if (!last || last->segment == nullptr) return;
-  const int64_t offset = last->place.base_offset;
-  // An adopted log can have higher epochs than its partition.
-  const int32_t before = parts.epochs.history().epoch_of(offset - 1);
-  if (before > max_epoch) return;
-  parts.epochs.truncate_from_end(offset);
-  parts.epochs.rewrite().assign(std::max(before, 0), offset);
+  if (!last || last->segment == nullptr) return std::nullopt;
+  const LeaderEpochs& epochs = parts.epochs.history();
+  if (epochs.epoch_of(last->place.base_offset - 1) == epochs.latest()) return std::nullopt;
+  return OffsetRange{last->place.base_offset, parts.offsets.next()};
 }
 
 }  // namespace pelton::storage

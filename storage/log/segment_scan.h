@@ -3,6 +3,8 @@
 // Owner shard: the log's. Blocking; start-up only.
 #pragma once
 
+#include <optional>
+
 #include "storage/log/log_parts.h"
 
 namespace pelton::storage {
@@ -24,8 +26,7 @@ Status take_epochs_from_headers(Log::Parts& parts, Segment& segment);
 // that are in sync would otherwise be made to truncate. One batch is not enough, because no CRC covers its epoch.
 Status correct_leader_epochs(Log::Parts& parts);
 
-// Lists the last batch under the previous epoch if it alone has one above `max_epoch`. No later batch can reveal that
-// damage. Every leader would reject the replica, and an unclean election would take it for the most complete one.
-void drop_impossible_last_epoch(Log::Parts& parts, int32_t max_epoch);
+// Returns the offsets of the log's last batch if the batch before it is listed with another leader epoch.
+std::optional<OffsetRange> last_batch_of_own_epoch(Log::Parts& parts);
 
 }  // namespace pelton::storage

@@ -37,10 +37,10 @@ int64_t fork_of(Partition& leader, const CopyReport& other) {
   return fork;
 }
 
-// Moves the records from `fork` on to a file, unless one is known to be committed. Returns whether that has begun.
-bool truncate_uncommitted(Partition& leader, int64_t fork) {
+// Moves the records from `fork` on to a file, and returns whether that has begun.
+bool set_tail_aside(Partition& leader, int64_t fork) {
   storage::Log& log = leader.log();
-  if (fork >= log.next_offset() || fork < leader.high_watermark().offset) return false;
+  if (fork < 0 || fork >= log.next_offset()) return false;
   log.truncate(fork, storage::KeepCut::kUnconfirmed);
   if (!log.truncating()) return false;
   leader.replica()->begin_truncation(fork);
@@ -51,7 +51,7 @@ bool truncate_uncommitted(Partition& leader, int64_t fork) {
 // removed only if neither log is known to have committed records after the fork.
 bool truncate_superseded_tail(Partition& leader, const CopyReport& other) {
   const int64_t fork = fork_of(leader, other);
-  return other.high_watermark <= fork && truncate_uncommitted(leader, fork);
+  return fork >= std::max(leader.high_watermark().offset, other.high_watermark) && set_tail_aside(leader, fork);
 }
 
 // With `outvoted`, every later epoch counts as ahead.
@@ -165,16 +165,23 @@ bool LeaderRecovery::waits_for_restart(const Partition& partition, const Partiti
   return true;
 }
 
-// Returns whether a truncation has begun. A leader that wrote nothing may have committed the records of an earlier
-// epoch, and that leader's election and loss take two more epochs.
-bool LeaderRecovery::yields_to_committed(Partition& partition, const CopySurvey& survey) {
-  const int32_t own_epoch = log_end_of(partition.log()).epoch;
+// Returns whether a truncation has begun. A last epoch that no other replica has may hide committed records in two
+// ways. A leader that wrote nothing may have committed them later, and its election and loss take two more epochs. Or
+// the epoch is damaged, and the batch is one of those records.
+bool LeaderRecovery::yields_to_committed(Partition& partition, const CopySurvey& survey, Attempt& attempt) {
+  const storage::Log& log = partition.log();
+  const int32_t own_epoch = log_end_of(log).epoch;
   const auto shares_epoch = [&](const auto& entry) { return entry.second.end.epoch >= own_epoch; };
-  if (own_epoch >= partition.leader_epoch() - 2 || std::ranges::any_of(survey.reports(), shares_epoch)) return false;
+  if (std::ranges::any_of(survey.reports(), shares_epoch)) return false;
+  const bool unconfirmed = log.findings().unconfirmed_epoch_end == log.next_offset();
   for (const auto& [id, report] : survey.reports()) {
-    const int64_t fork = partition.log().end_of_epoch(report.end.epoch).end_offset;
-    if (report.high_watermark <= fork || !truncate_uncommitted(partition, fork)) continue;
-    copying_.tell("{} drops uncommitted records before it leads, because broker {} has committed ones in their place",
+    const int64_t fork = log.end_of_epoch(report.end.epoch).end_offset;
+    const bool replaced = own_epoch < partition.leader_epoch() - 2 && fork >= partition.high_watermark().offset;
+    const bool damaged = unconfirmed && log.epoch_of(fork) == own_epoch && report.end.offset >= log.next_offset();
+    if (report.high_watermark <= fork || !(replaced || damaged) || !set_tail_aside(partition, fork)) continue;
+    attempt.committed = std::max(attempt.committed, report.high_watermark);
+    attempt.committed_on = id;
+    copying_.tell("{} drops its last records before it leads, because broker {} has committed ones at their offsets",
                   partition.id().directory_name(), id);
     return true;
   }
@@ -183,7 +190,7 @@ bool LeaderRecovery::yields_to_committed(Partition& partition, const CopySurvey&
 
 bool LeaderRecovery::compare(Partition& partition, Attempt& attempt) {
   const std::unique_ptr<CopySurvey> survey = std::move(attempt.survey);
-  if (yields_to_committed(partition, *survey)) return false;
+  if (yields_to_committed(partition, *survey, attempt)) return false;
   const bool outvoted = is_outvoted(here_, partition, *survey);
   int32_t source = -1;
   int32_t superseding = -1;

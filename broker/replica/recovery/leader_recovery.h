@@ -55,7 +55,7 @@ class LeaderRecovery {
 
   [[nodiscard]] bool waits_for(const Attempt& attempt, int32_t broker) const;
   bool waits_for_restart(const Partition& partition, const PartitionInfo& info, Attempt& attempt);
-  bool yields_to_committed(Partition& partition, const CopySurvey& survey);
+  bool yields_to_committed(Partition& partition, const CopySurvey& survey, Attempt& attempt);
   bool waits_for_remote(Partition& partition, Attempt& attempt);
   void copy_from(Partition& partition, int32_t source);
 

@@ -148,6 +148,7 @@ foreach name : [
   'leader_that_cannot_copy_withdraws',
   'uncommitted_epoch_is_not_ahead',
   'uncommitted_epoch_yields_to_a_commit',
+  'damaged_epoch_yields_to_a_commit',
   'empty_replica_leads_when_all_are_lost',
   'lost_replica_continues_after_remote',
   'emptied_replica_is_never_a_candidate',

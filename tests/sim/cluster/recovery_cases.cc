@@ -199,6 +199,28 @@ void uncommitted_epoch_yields_to_a_commit(Script& s) {
   s.require_log("ab");
 }
 
+// The flip gives the shorter log an epoch that has existed, so the operator's command chooses it.
+void damaged_epoch_yields_to_a_commit(Script& s) {
+  s.create({{"flush.messages", std::to_string(INT64_MAX)}});
+  s.commit("a");
+  s.run_for(12 * kSecond);
+  s.crash(2, CrashKind::kProcessKill);
+  s.commit("b");
+  s.move_leader(3);
+  s.run_for(12 * kSecond);  // Broker 1 stores its high watermark.
+  s.crash(1, CrashKind::kProcessKill);
+  s.await_isr({3});
+  s.crash(3, CrashKind::kPowerLoss);
+  s.await("the loss of the leader", [&] { return s.state().leader == -1; });
+  s.machine(3).disk.wipe();
+  s.flip_bit(2, 0, BatchField::kLeaderEpoch);
+  start_one_by_one(s);
+  s.controller.reorder(s.route, {2, 1, 3});
+  s.controller.elect(s.route, {.any_replica = true});
+  s.await_leader(2);
+  s.require_log("ab");
+}
+
 void empty_replica_leads_when_all_are_lost(Script& s) {
   s.create();
   s.commit("a");
@@ -255,6 +277,7 @@ std::vector<DirectedCase> recovery_cases() {
       {"leader_that_cannot_copy_withdraws", leader_that_cannot_copy_withdraws},
       {"uncommitted_epoch_is_not_ahead", uncommitted_epoch_is_not_ahead},
       {"uncommitted_epoch_yields_to_a_commit", uncommitted_epoch_yields_to_a_commit},
+      {"damaged_epoch_yields_to_a_commit", damaged_epoch_yields_to_a_commit},
       {"empty_replica_leads_when_all_are_lost", empty_replica_leads_when_all_are_lost},
       {.name = "lost_replica_continues_after_remote", .run = lost_replica_continues_after_remote, .tiered = true},
   };
