@@ -52,8 +52,9 @@ std::optional<TopicPartition> parse_future_directory(std::string_view name) {
 
 bool is_partition_file(std::string_view name) {
   constexpr size_t kOffsetDigits = 20;
+  // Probes and repairs write temporary files, and a power loss can leave nothing else of a log that was never synced.
   return name.find_first_not_of("0123456789") == kOffsetDigits || name.starts_with(kPartitionMetadata) ||
-         name.starts_with(kLeaderEpochCheckpoint) || name.starts_with(kTierMarker);
+         name.starts_with(kLeaderEpochCheckpoint) || name.starts_with(kTierMarker) || name.ends_with(".tmp");
 }
 
 bool is_deleted_directory(std::string_view name) { return unmarked_name(name, kDeleteMark).has_value(); }

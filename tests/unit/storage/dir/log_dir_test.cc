@@ -464,6 +464,8 @@ TEST(LogDir, AnUnfinishedCreationIsDoneAgain) {
   EXPECT_EQ(taken.error().code, EEXIST) << "records are never overwritten";
   fs::create_directory(h.dir / "data/u-0");
   write_all(h.dir / "data/u-0/00000000000000000000.log", "");
+  write_all(h.dir / "data/u-0/.probe0.tmp", "x");
+  write_all(h.dir / "data/u-0/fetched.repair.tmp", "x");
   EXPECT_TRUE(h.log_dir->create_log(*h.storage, h.observer, {"u", 0}, h.topic_id, h.config));
 }
 
