@@ -673,7 +673,7 @@ class Loader {
       unconfirmed_epoch_end_ = last->end;
     } else if (before <= options_.max_leader_epoch) {  // An adopted log can have higher epochs than its partition.
       parts_.epochs.truncate_from_end(last->begin);
-      parts_.epochs.rewrite().assign(std::max(before, 0), last->begin);
+      parts_.epochs.rewrite().assign(likely_epoch(epoch, std::max(before, 0), options_.max_leader_epoch), last->begin);
       wrong_epoch_ = last;
     }
   }

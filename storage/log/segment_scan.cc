@@ -52,7 +52,7 @@ int32_t credible_epoch(Log::Parts& parts, const Segment& segment, uint64_t size,
   if (before > after || (before < stored && stored <= after)) return stored;
   // At the start of a segment, `before` can come from a torn checkpoint, which must not overrule a batch.
   const bool unconfirmed = stored < before && headers.position() == 0 && stored_epoch_before(parts, segment) != before;
-  return unconfirmed ? stored : before;
+  return unconfirmed ? stored : likely_epoch(stored, before, after);
 }
 
 Status take(Log::Parts& parts, const proto::BatchView& batch, Segment& segment, uint64_t position) {

@@ -51,8 +51,13 @@ void add_fix(DamageSurvey& survey, SalvageWindow& bytes, const HeaderFix& fix) {
   auto epoch = load_be<int32_t>(&front[proto::kBatchLengthEnd]);
   // A checkpoint that may be out of date is no evidence against an epoch that fits between its neighbors.
   const bool ascends = epoch < stored_epoch || (span.begin == 0 && survey.epoch_before <= stored_epoch);
-  if (survey.epochs_may_lag && ascends && stored_epoch < stored_epoch_at(bytes, end)) {
-    epoch = stored_epoch;
+  if (survey.epochs_may_lag && epoch != stored_epoch) {
+    const int32_t after = stored_epoch_at(bytes, end);
+    if (ascends && stored_epoch < after) {
+      epoch = stored_epoch;
+    } else if (after != INT32_MAX) {
+      epoch = likely_epoch(stored_epoch, epoch, after);  // The batch may begin an epoch that the checkpoint lacks.
+    }
     store_be<int32_t>(&front[proto::kBatchLengthEnd], epoch);
   }
   if (front == stored) return;
@@ -115,6 +120,15 @@ Status DamageSurvey::step(FileSystem& files, uint64_t max_bytes) {
     spans.back().may_be_intact = scan.position < bytes.size();
   }
   return bytes.failed() ? Status(std::unexpected(bytes.error())) : Status();
+}
+
+int32_t likely_epoch(int32_t damaged, int32_t lowest, int32_t highest) {
+  std::optional<int32_t> best;
+  for (uint32_t bit = 1; bit != 0; bit <<= 1U) {
+    const auto epoch = static_cast<int32_t>(static_cast<uint32_t>(damaged) ^ bit);
+    if (lowest <= epoch && epoch <= best.value_or(highest)) best = epoch;
+  }
+  return best.value_or(lowest);
 }
 
 int32_t stored_epoch_of(FileSystem& files, Segment& segment, int64_t offset) {

@@ -61,6 +61,9 @@ struct DamageSurvey {
   std::string foreign;  // The last span begins with an intact batch of this format.
 };
 
+// Returns the lowest leader epoch from `lowest` to `highest` that one flipped bit turns into `damaged`, or `lowest`.
+int32_t likely_epoch(int32_t damaged, int32_t lowest, int32_t highest);
+
 // Returns the leader epoch of the batch that holds `offset`, or 0 if there is none or it cannot be read.
 int32_t stored_epoch_of(FileSystem& files, Segment& segment, int64_t offset);
 
