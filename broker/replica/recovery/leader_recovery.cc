@@ -191,6 +191,11 @@ bool LeaderRecovery::yields_to_committed(Partition& partition, const CopySurvey&
 bool LeaderRecovery::compare(Partition& partition, Attempt& attempt) {
   const std::unique_ptr<CopySurvey> survey = std::move(attempt.survey);
   if (yields_to_committed(partition, *survey, attempt)) return false;
+  // A power loss may have taken the records of a page-cache topic from the replica that had reported them.
+  const auto renewed = survey->reports().find(attempt.committed_on);
+  if (renewed != survey->reports().end() && renewed->second.end.offset >= 0 && !partition.config().synced()) {
+    attempt.committed = std::min(attempt.committed, renewed->second.end.offset);
+  }
   const bool outvoted = is_outvoted(here_, partition, *survey);
   int32_t source = -1;
   int32_t superseding = -1;
