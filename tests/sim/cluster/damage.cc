@@ -24,6 +24,17 @@ char* find_bytes(std::string& bytes, const std::string& wanted) {
   return static_cast<char*>(::memmem(bytes.data(), bytes.size(), wanted.data(), wanted.size()));
 }
 
+// Compaction can give a batch a new length and CRC, and keep its damaged leader epoch.
+bool has_epoch_of(const std::string& segment, const std::string& damaged_header) {
+  const proto::BatchView damaged(as_bytes(damaged_header));
+  proto::BatchIterator walk(as_bytes(segment));
+  while (const auto batch = walk.next()) {
+    if (batch->base_offset() != damaged.base_offset()) continue;
+    return batch->partition_leader_epoch() == damaged.partition_leader_epoch();
+  }
+  return false;
+}
+
 }  // namespace
 
 uint64_t StoredBatch::bits_in(BatchField field) const {
@@ -68,7 +79,7 @@ void Damage::flip_bit(const StoredBatch& batch, BatchField field, uint64_t bit) 
   const SimDisk& disk = cluster_.machine(batch.broker).disk;
   disk.file_at(batch.path)->flip_bits(batch.position + position, mask);
   const size_t length = std::max(position + 1, proto::kBatchHeaderSize);
-  flips_.push_back({batch.route, disk.contents_of(batch.path).substr(batch.position, length), position, mask});
+  flips_.push_back({batch.route, disk.contents_of(batch.path).substr(batch.position, length), field, position, mask});
   unhealed_.push_back(batch);
 }
 
@@ -82,10 +93,16 @@ void Damage::make_unreadable(const StoredBatch& batch) {
 
 bool Damage::is_intact(int32_t broker, const Route& route) const {
   const SimDisk& disk = cluster_.machine(broker).disk;
+  // A merge takes its sources away before its result gets their name.
+  const std::string directory = cluster_.log_directory(broker, route);
+  const auto is_swap = [](const std::string& name) { return name.ends_with(".swap"); };
+  if (!directory.empty() && std::ranges::any_of(disk.names_in(directory), is_swap)) return false;
   return std::ranges::all_of(segment_paths(broker, route), [&](const std::string& path) {
     std::string bytes = disk.contents_of(path);
     const auto remains = [&](const Flip& flip) {
-      return flip.route == route && find_bytes(bytes, flip.prefix) != nullptr;
+      if (flip.route != route) return false;
+      return find_bytes(bytes, flip.prefix) != nullptr ||
+             (flip.field == BatchField::kLeaderEpoch && has_epoch_of(bytes, flip.prefix));
     };
     return disk.file_at(path)->is_readable(0, bytes.size()) && std::ranges::none_of(flips_, remains);
   });

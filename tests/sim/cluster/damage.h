@@ -46,6 +46,7 @@ class Damage {
   struct Flip {
     Route route;
     std::string prefix;  // These first bytes of the damaged batch identify it.
+    BatchField field = BatchField::kRecords;
     size_t position = 0;
     uint8_t mask = 0;
   };

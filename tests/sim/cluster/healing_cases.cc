@@ -11,6 +11,7 @@
 
 #include "broker/data/share/batch_scan.h"
 #include "broker/replica/partition/replica.h"
+#include "storage/format/checkpoint.h"
 #include "storage/format/leader_epochs.h"
 #include "storage/format/transaction_index.h"
 #include "tests/sim/cluster/directed_cases.h"
@@ -556,10 +557,11 @@ void damaged_epoch_spares_rebuilt_history(Script& s) {
     epochs.load(s.replica(2, s.route)->log().leader_epochs());
     return epochs;
   };
-  for (const int64_t offset : {3, 4, 7, 8}) {
+  for (const int64_t offset : {3, 4, 5, 6, 7, 8}) {
     for (const uint64_t bit : {4, 1}) {
-      // In the sequence 0, 2, 0, 2, either of the middle epochs could be the damaged one.
-      if (bit == 1 && (offset == 4 || offset == 7)) continue;
+      // In the sequence 0, 2, 0, 2, either of the middle epochs could be the damaged one. Next to the change of epoch,
+      // this bit leaves the order intact.
+      if (bit == 1 && offset >= 4 && offset <= 7) continue;
       s.route = {fmt::format("offset{}bit{}", offset, bit)};
       write_old_records(s);
       const storage::LeaderEpochs before = history();
@@ -577,6 +579,27 @@ void damaged_epoch_spares_rebuilt_history(Script& s) {
     }
   }
   require_no_log_emptied(s);
+}
+
+// A power loss has left a checkpoint without the epoch that the damaged batch begins.
+void damaged_batch_begins_an_unlisted_epoch(Script& s) {
+  for (const std::string_view letters : {"ab", "abc"}) {
+    s.route = {std::string(letters)};
+    s.create({{"flush.messages", std::to_string(INT64_MAX)}});
+    s.commit("a");
+    s.move_leader(3);
+    for (const char letter : letters.substr(1)) s.commit({&letter, 1});
+    s.crash(2, CrashKind::kProcessKill);
+    const std::string checkpoint = s.log_directory(2, s.route) + "/leader-epoch-checkpoint";
+    s.require(storage::replace_file_unsynced(s.machine(2).disk, checkpoint, "0\n1\n0 0\n").has_value(),
+              "the checkpoint is replaced");
+    s.flip_bit(2, 1, BatchField::kLeaderEpoch, s.world.between(4, 30));
+    s.start(2);
+    s.await("an open log", [&] { return s.replica(2, s.route) != nullptr; });
+    s.require(s.replica(2, s.route)->log().epoch_of(1) == 1, "the batch keeps its epoch");
+    s.await_intact(2);
+    s.require_log(letters);
+  }
 }
 
 // Without the checkpoint, the load cannot know that epochs begin in the second segment. Two replicas allow no refill.
@@ -664,6 +687,7 @@ std::vector<DirectedCase> healing_cases() {
       {"damage_rewrites_no_transaction_index", damage_rewrites_no_transaction_index},
       {"lost_index_meets_damage", lost_index_meets_damage},
       {"damaged_epoch_spares_rebuilt_history", damaged_epoch_spares_rebuilt_history},
+      {"damaged_batch_begins_an_unlisted_epoch", damaged_batch_begins_an_unlisted_epoch},
       {"repair_restores_unlisted_epochs", repair_restores_unlisted_epochs},
       {"coordinator_waits_for_repair", coordinator_waits_for_repair},
   };

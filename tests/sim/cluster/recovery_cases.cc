@@ -105,6 +105,27 @@ void follower_is_ahead_after_power_loss(Script& s) {
   s.require_log("ab");
 }
 
+// Broker 2 reports "a" as committed, cannot supply it, and then loses it too.
+void source_loses_its_page_cache_too(Script& s) {
+  s.create({{"flush.messages", std::to_string(INT64_MAX)}});
+  for (const int32_t id : kBrokerIds) s.machine(id).disk.faults.loses_page_cache = true;
+  s.commit("a");
+  s.await("the commit", [&] { return s.replica(2, s.route)->high_watermark().offset == 1; });
+  s.cut(2, {1});
+  s.commit("b");
+  crash_with_leader_last(s, {3});
+  s.mend(2, {1});
+  s.flip_bit(2, 0, BatchField::kRecords);
+  start_one_by_one(s, {3, 1});
+  s.await("the copy",
+          [&] { return s.replica(1, s.route) && s.replica(1, s.route)->replica()->recovery_source() == 2; });
+  s.crash(2, CrashKind::kPowerLoss);
+  s.start(2);
+  s.await_leader(1);
+  s.commit("c");
+  s.require_log("c");
+}
+
 void diverged_snapshot_withdraws(Script& s) {
   s.create();
   s.commit("a");
@@ -272,6 +293,7 @@ std::vector<DirectedCase> recovery_cases() {
       {"snapshot_leader_waits_for_slow_startups", snapshot_leader_waits_for_slow_startups},
       {"emptied_leader_has_not_diverged", emptied_leader_has_not_diverged},
       {"follower_is_ahead_after_power_loss", follower_is_ahead_after_power_loss},
+      {"source_loses_its_page_cache_too", source_loses_its_page_cache_too},
       {"diverged_snapshot_withdraws", diverged_snapshot_withdraws},
       {"power_loss_just_after_an_election", power_loss_just_after_an_election},
       {"leader_that_cannot_copy_withdraws", leader_that_cannot_copy_withdraws},

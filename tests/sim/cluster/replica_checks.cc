@@ -113,9 +113,12 @@ void compare_partition(Cluster& cluster, const Route& route, bool tombstones_las
       auto own = log.find(at->first);
       const bool may_lack = may_miss_deletions || (compacted && may_be_compacted(all, at->first));
       if (own != log.end() ? own->second == at->second : may_lack) continue;
-      cluster.report.fail(fmt::format("{}-{}: offset {} {} on broker {}", route.topic, route.partition, at->first,
-                                      own == log.end() ? "is missing" : "differs", id),
-                          kPromiseBroken);
+      const std::string fault = own == log.end() ? "is missing"
+                                                 : fmt::format("differs, with epoch {} for {},",
+                                                               own->second.leader_epoch, at->second.leader_epoch);
+      cluster.report.fail(
+          fmt::format("{}-{}: offset {} {} on broker {}", route.topic, route.partition, at->first, fault, id),
+          kPromiseBroken);
     }
   }
 }

@@ -47,7 +47,7 @@ def last_leader_returns_empty(context):
     expect_equal(cluster.produce("automatic", [b"new"]), 0, "the first offset with the controller's setting")
 
     expect(_ELECT.encode() in tool.run("cluster status", code=4)[0], "the status does not name the command")
-    await_log(cluster.brokers[1], f"run 'pelton-cli {_ELECT}' instead")
+    await_log(cluster.brokers[1], f"first run 'pelton-cli {_ELECT}'")
     tool.fails(_ELECT, "cannot report")
     tool.fails("partition elect --force", "--force needs --unclean", code=2)
     (failure,) = _elect(cluster, "pair", code=1)["failed"]
