@@ -71,6 +71,16 @@ bool may_be_compacted(const std::map<int64_t, StoredRecord>& log, int64_t offset
                      [&](const auto& later) { return later.second.key == record.key; });
 }
 
+// A power loss can undo the rename of an expired segment and keep that of its successor (docs/design/recovery.md).
+bool was_deleted_by_retention(Cluster& cluster, int32_t id, const Route& route, int64_t offset) {
+  std::string holder;
+  for (const std::string& name : cluster.machine(id).disk.names_in(cluster.log_directory(id, route))) {
+    const bool is_segment = name.ends_with(".log") || name.ends_with(".log.deleted");
+    if (is_segment && std::stoll(name) <= offset) holder = std::max(holder, name);
+  }
+  return holder.ends_with(".deleted");
+}
+
 std::map<std::string, std::string> live_values(const std::map<int64_t, StoredRecord>& log) {
   std::map<std::string, std::string> values;
   for (const auto& [offset, record] : log) {
@@ -113,6 +123,7 @@ void compare_partition(Cluster& cluster, const Route& route, bool tombstones_las
       auto own = log.find(at->first);
       const bool may_lack = may_miss_deletions || (compacted && may_be_compacted(all, at->first));
       if (own != log.end() ? own->second == at->second : may_lack) continue;
+      if (own == log.end() && !compacted && was_deleted_by_retention(cluster, id, route, at->first)) continue;
       const std::string fault = own == log.end() ? "is missing"
                                                  : fmt::format("differs, with epoch {} for {},",
                                                                own->second.leader_epoch, at->second.leader_epoch);
