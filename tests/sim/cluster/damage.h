@@ -41,6 +41,9 @@ class Damage {
   std::string unhealed();
   // Returns the fetched bytes up to the first batch with a flipped bit.
   [[nodiscard]] Bytes intact_prefix(Bytes records) const;
+  // Call it when all damage is healed. A marker with a flipped base offset can equal an intact one of another
+  // partition.
+  void forget_flips() { flips_.clear(); }
 
  private:
   struct Flip {

@@ -345,6 +345,7 @@ std::string Workload::finish() {
     cluster_.await("current metadata",
                    [&] { return known_leader(route) == cluster_.controller.partition(route).leader; });
   }
+  damage().forget_flips();
   Client& plain = add<Verifier>({});
   Client& committed = add<CommittedReader>({}, true);
   cluster_.await("the final readers", [&] { return plain.settled() && committed.settled(); });
