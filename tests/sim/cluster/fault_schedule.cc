@@ -100,12 +100,12 @@ void FaultSchedule::run(uint64_t duration_ns) {
   });
 }
 
-// With a second directory, the broker keeps running after such an error, and its log asks for a restart.
+// With a second directory, the broker keeps running after such an error, and its log asks for a restart. Each file
+// reports its error once, so the next process can meet another one.
 void FaultSchedule::restart_after_late_error(int32_t id) {
   Machine& machine = cluster_.machine(id);
   if (!brokers_[id].has_late_errors || !machine.has_two_directories || machine.disk.io_errors() == 0) return;
   if (!machine.process.ready() || cluster_.controller.image().brokers.at(id).record.log_dirs.size() > 1) return;
-  brokers_[id].has_late_errors = false;
   take_down(id, CrashKind::kProcessKill);
 }
 
