@@ -90,6 +90,7 @@ LogCutter::LogCutter(Log::Parts& log, const CutRequest& request)
       config_(log.config),
       producer_budget_(log.producers.hand_over_budget(log.storage)),
       epochs_(log.epochs.history()),
+      last_epoch_(epochs_.latest()),
       log_start_offset_(log.offsets.start()),
       log_end_offset_(log.offsets.next()),
       offset_(request.offset),
@@ -273,7 +274,8 @@ Status LogCutter::rebuild() {
   const LoadOptions options{.recovery_point = limits_.recovery_point,
                             .log_start_offset = limits_.log_start_offset,
                             .leftovers = &leftovers_,
-                            .after_truncation = true};
+                            .after_truncation = true,
+                            .max_leader_epoch = last_epoch_ < 0 ? INT32_MAX : last_epoch_};
   if (const auto loaded = load_log_parts(log, options); !loaded) {
     if (!is_transient(log.state.failure())) log_error("Cannot load a log after its truncation: {}", loaded.error());
     return workspace.failure(log.state.failure());

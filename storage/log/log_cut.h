@@ -60,6 +60,7 @@ class LogCutter {
   LogConfig config_;
   std::shared_ptr<ProducerBudget> producer_budget_;
   LeaderEpochs epochs_;
+  int32_t last_epoch_;  // No batch that remains can have a later leader epoch, unless this is -1.
   int64_t log_start_offset_;
   int64_t log_end_offset_;
   int64_t offset_;

@@ -36,7 +36,7 @@ struct LoadOptions {
   bool after_truncation = false;
   LoadFindings* findings = nullptr;  // If set, the load of a replicated log fills it.
   int64_t clean_end = 0;             // The checkpoint shows that the log was compacted up to this offset.
-  int32_t max_leader_epoch = INT32_MAX;  // This is the partition's leader epoch in the cluster's metadata.
+  int32_t max_leader_epoch = INT32_MAX;  // The partition has had no later leader epoch.
 };
 
 // Fills `parts`, which has its directory and config and nothing else. After an error, which is a message for the

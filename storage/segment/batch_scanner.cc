@@ -172,7 +172,9 @@ class Scanner {
       const int32_t listed = limits_.epochs->epoch_of(head.base_offset);
       // No neighbor shares the epoch of a batch that is the only one of its epoch in the segment.
       const bool fits_between = epoch_ < listed && (next_epoch < 0 || listed < next_epoch);
-      const bool is_raised = epoch_ >= 0 && listed < head.epoch;
+      // A list that continues after the batch is not merely out of date.
+      const int32_t latest = limits_.epochs->latest();
+      const bool is_raised = (epoch_ >= 0 && listed < head.epoch) || (listed < latest && latest < head.epoch);
       if (listed == epoch_ || listed == next_epoch || (fits_between && (out_of_order || is_raised))) right = listed;
     }
     if (right >= 0) {

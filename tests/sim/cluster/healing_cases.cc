@@ -261,6 +261,26 @@ void last_batch_gets_an_impossible_epoch(Script& s) {
   require_no_log_emptied(s);
 }
 
+// Without the checkpoint, the load cannot tell which of the two epochs is wrong. The truncation then leaves only one.
+void truncation_exposes_an_impossible_epoch(Script& s) {
+  s.create({{"flush.messages", std::to_string(INT64_MAX)}, {"internal.segment.bytes", "100"}});
+  s.commit("a");
+  s.move_leader(2);
+  s.cut(2, {1, 3});
+  s.append(2, "x");
+  s.move_leader(1);
+  const std::string checkpoint = s.log_directory(2, s.route) + "/leader-epoch-checkpoint";
+  s.crash(2, CrashKind::kProcessKill);
+  s.flip_bit(2, 0, BatchField::kLeaderEpoch, s.world.between(4, 30));
+  s.require(s.machine(2).disk.unlink(checkpoint).has_value(), "the checkpoint is removed");
+  s.mend(2, {1, 3});
+  s.start(2);
+  s.commit("b");
+  s.await_healthy();
+  s.await_intact(2);
+  s.require_log("ab");
+}
+
 // The repair is slow because no follower can be reached, and the handover begins while they lack "x".
 void slow_repair_loses_no_acknowledged_record(Script& s) {
   write_old_records(s);
@@ -672,6 +692,7 @@ std::vector<DirectedCase> healing_cases() {
       {"only_batch_of_an_epoch_is_corrected", only_batch_of_an_epoch_is_corrected},
       {"follower_copies_no_shifted_epoch", follower_copies_no_shifted_epoch},
       {"last_batch_gets_an_impossible_epoch", last_batch_gets_an_impossible_epoch},
+      {"truncation_exposes_an_impossible_epoch", truncation_exposes_an_impossible_epoch},
       {"slow_repair_loses_no_acknowledged_record", slow_repair_loses_no_acknowledged_record},
       {"follower_reaches_located_damage", follower_reaches_located_damage},
       {"raised_base_offset_spares_later_readers", raised_base_offset_spares_later_readers},

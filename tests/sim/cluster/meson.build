@@ -162,6 +162,7 @@ foreach name : [
   'only_batch_of_an_epoch_is_corrected',
   'follower_copies_no_shifted_epoch',
   'last_batch_gets_an_impossible_epoch',
+  'truncation_exposes_an_impossible_epoch',
   'slow_repair_loses_no_acknowledged_record',
   'follower_reaches_located_damage',
   'raised_base_offset_spares_later_readers',
