@@ -178,6 +178,9 @@ class Inspector {
     if (index > 0) {
       found.epoch_before = stored_epoch_of(log_.files, log_.segments[index - 1], segment.base_offset() - 1);
     }
+    if (files_.replays.empty()) {
+      found.epoch_after = end == INT64_MAX ? -1 : stored_epoch_of(log_.files, log_.segments[index + 1], end);
+    }
     if (Status surveyed = found.step(log_.files); !surveyed) return std::unexpected(surveyed.error());
     segment.damage.clear();
     ValidPrefix prefix{segment.size(), found.cursor->next_offset, {}};

@@ -587,6 +587,7 @@ class Loader {
                         .limits = {segment.base_offset(), end, end},
                         .epochs = listed,
                         .epochs_may_lag = true};
+    if (files_.replays.empty()) survey.epoch_after = stored_epoch_of(parts_.files, parts_.segments[index + 1], end);
     if (index > 0) {
       survey.epoch_before = stored_epoch_of(parts_.files, parts_.segments[index - 1], segment.base_offset() - 1);
     }

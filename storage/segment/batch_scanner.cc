@@ -152,6 +152,10 @@ class Scanner {
     return is_known ? limits_.epochs->epoch_of(offset) : proto::kNoPartitionLeaderEpoch;
   }
 
+  [[nodiscard]] bool lists(int32_t epoch) const {
+    return std::ranges::count(limits_.epochs->entries(), epoch, &LeaderEpochEntry::epoch) > 0;
+  }
+
   // The CRC does not cover the leader epoch either. Earlier releases wrote none into the batches that
   // replace lost offsets.
   void settle_epoch(Head& head) {
@@ -167,15 +171,15 @@ class Scanner {
     // does not know the batch's epoch, or if that epoch is out of order.
     int32_t right = epoch_ == next_epoch ? epoch_ : proto::kNoPartitionLeaderEpoch;
     const bool out_of_order = head.epoch < epoch_ || (next_epoch >= 0 && head.epoch > next_epoch);
-    if (right < 0 && limits_.epochs != nullptr && next_epoch != head.epoch &&
-        (out_of_order || std::ranges::count(limits_.epochs->entries(), head.epoch, &LeaderEpochEntry::epoch) == 0)) {
+    if (right < 0 && limits_.epochs != nullptr && next_epoch != head.epoch && (out_of_order || !lists(head.epoch))) {
       const int32_t listed = limits_.epochs->epoch_of(head.base_offset);
       // No neighbor shares the epoch of a batch that is the only one of its epoch in the segment.
       const bool fits_between = epoch_ < listed && (next_epoch < 0 || listed < next_epoch);
       // A list that continues after the batch is not merely out of date.
       const int32_t latest = limits_.epochs->latest();
       const bool is_raised = (epoch_ >= 0 && listed < head.epoch) || (listed < latest && latest < head.epoch);
-      if (listed == epoch_ || listed == next_epoch || (fits_between && (out_of_order || is_raised))) right = listed;
+      const bool is_credible = out_of_order || is_raised || lists(next_epoch);
+      if (listed == epoch_ || listed == next_epoch || (fits_between && is_credible)) right = listed;
     }
     if (right >= 0) {
       head.epoch = right;

@@ -53,9 +53,12 @@ void add_fix(DamageSurvey& survey, SalvageWindow& bytes, const HeaderFix& fix) {
   const bool ascends = epoch < stored_epoch || (span.begin == 0 && survey.epoch_before <= stored_epoch);
   if (survey.epochs_may_lag && epoch != stored_epoch) {
     const int32_t after = stored_epoch_at(bytes, end);
-    if (ascends && stored_epoch < after) {
+    // One that lists the later epoch of the next batch was written after this batch.
+    const int32_t next = end < survey.size ? after : survey.epoch_after.value_or(-1);
+    const bool is_current = survey.epoch_after && next > epoch && survey.epochs.epoch_of(fix.end_offset) == next;
+    if (!is_current && ascends && stored_epoch < after) {
       epoch = stored_epoch;
-    } else if (after != INT32_MAX) {
+    } else if (!is_current && after != INT32_MAX) {
       epoch = likely_epoch(stored_epoch, epoch, after);  // The batch may begin an epoch that the checkpoint lacks.
     }
     store_be<int32_t>(&front[proto::kBatchLengthEnd], epoch);

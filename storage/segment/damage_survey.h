@@ -54,6 +54,9 @@ struct DamageSurvey {
   LeaderEpochs epochs;
   bool epochs_may_lag = false;  // After a crash, the newest epochs may be missing or wrong.
   int32_t epoch_before = 0;     // The batch before the segment has this epoch. It matters only after a crash.
+  // This is the epoch after the segment. It is not set if `epochs` may lack those of batches that a repair has
+  // restored.
+  std::optional<int32_t> epoch_after;
 
   bool done = false;
   std::vector<DamagedSpan> spans;

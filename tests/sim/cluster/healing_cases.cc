@@ -224,6 +224,28 @@ void only_batch_of_an_epoch_is_corrected(Script& s) {
   require_no_log_emptied(s);
 }
 
+// The flipped epoch fits between its neighbors, but the checkpoint lists a later one and is therefore not behind.
+void crash_hides_no_flipped_epoch(Script& s) {
+  // The batch has the epoch 2 or 3, and is inside a segment or at its end.
+  for (const auto& [epoch, segment_bytes] : {std::pair(2, "30000"), {3, "30000"}, {2, "150"}}) {
+    s.route = {fmt::format("epoch{}bytes{}", epoch, segment_bytes)};
+    s.create({{"flush.messages", std::to_string(INT64_MAX)}, {"internal.segment.bytes", segment_bytes}});
+    const auto commit_in_epoch = [&](int32_t wanted, const char* letter) {
+      while (s.state().leader_epoch < wanted) s.move_leader(s.state().leader == 1 ? 3 : 1);
+      s.commit(letter);
+    };
+    commit_in_epoch(0, "a");
+    commit_in_epoch(epoch, "b");
+    commit_in_epoch(5, "c");
+    s.run_for(kSecond);
+    s.crash(2, CrashKind::kProcessKill);
+    s.flip_bit(2, 1, BatchField::kLeaderEpoch);
+    s.start(2);
+    s.await_intact(2);
+    s.require_log("abc");
+  }
+}
+
 // The epochs stay in order, so a follower would copy either flip.
 void follower_copies_no_shifted_epoch(Script& s) {
   for (const int64_t offset : {1, 2}) {
@@ -624,7 +646,7 @@ void damaged_batch_begins_an_unlisted_epoch(Script& s) {
 
 // Without the checkpoint, the load cannot know that epochs begin in the second segment. Two replicas allow no refill.
 void repair_restores_unlisted_epochs(Script& s) {
-  const std::array<std::string_view, 4> first_letters = {"g", "fh", "gi", "g"};
+  const std::array<std::string_view, 6> first_letters = {"g", "fh", "gi", "g", "gh", "hi"};
   for (size_t i = 0; i < first_letters.size(); ++i) {
     s.route = {fmt::format("topic{}", i)};
     s.controller.create_topic(s.route.topic, {{1, 2}}, {{"internal.segment.bytes", "300"}});
@@ -690,6 +712,7 @@ std::vector<DirectedCase> healing_cases() {
       {"truncation_keeps_damaged_batches", truncation_keeps_damaged_batches},
       {"truncation_meets_a_bad_sector", truncation_meets_a_bad_sector},
       {"only_batch_of_an_epoch_is_corrected", only_batch_of_an_epoch_is_corrected},
+      {"crash_hides_no_flipped_epoch", crash_hides_no_flipped_epoch},
       {"follower_copies_no_shifted_epoch", follower_copies_no_shifted_epoch},
       {"last_batch_gets_an_impossible_epoch", last_batch_gets_an_impossible_epoch},
       {"truncation_exposes_an_impossible_epoch", truncation_exposes_an_impossible_epoch},
