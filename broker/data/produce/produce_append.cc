@@ -124,7 +124,7 @@ void append_in_sequence(ProduceSlot& slot, Partition& partition) {
 // uncommitted batch stops the followers, and ends in a handover unless it is repaired.
 void note_early_acknowledgement(ProduceSlot& slot, Partition& partition) {
   IsrState& state = *partition.replica()->isr_state();
-  const bool stops_followers = !state.under_min_isr() && partition.log().damage_from(partition.high_watermark().offset);
+  const bool stops_followers = !state.under_min_isr() && partition.replica()->has_uncommitted_damage();
   if (state.handing_over() || stops_followers) {
     slot.acks = -1;
   } else {

@@ -10,6 +10,7 @@
 #include "broker/core/shard/broker_shard.h"
 #include "broker/replica/partition/partition_set.h"
 #include "broker/replica/partition/replica.h"
+#include "reactor/base/duration.h"
 
 namespace pelton::broker {
 namespace {
@@ -17,6 +18,8 @@ namespace {
 // Brokers that start together need this long to elect a leader for an unverified copy.
 constexpr uint64_t kLeaderlessGraceNs = 5'000'000'000;
 constexpr uint64_t kUncreatedGraceNs = 3'000'000'000;
+// Writes wait this long for a replica that loads its log again, if they can continue without it.
+constexpr int64_t kSpareReloadGraceMs = 1'000;
 
 bool has_broker(const std::vector<int32_t>& brokers, int32_t id) { return std::ranges::count(brokers, id) > 0; }
 
@@ -34,8 +37,7 @@ Uuid offline_id(Uuid directory) {
 // The successor's log replaces the leader's, so it needs the records that were written with acks=1 or acks=0. Followers
 // cannot get past a damaged batch, though.
 bool awaits_followers(Partition& leader, const IsrState& state) {
-  const int64_t committed = leader.high_watermark().offset;
-  return !state.isr_has_acknowledged(committed) && !leader.log().damage_from(committed);
+  return !state.isr_has_acknowledged(leader.high_watermark().offset) && !leader.replica()->has_uncommitted_damage();
 }
 
 }  // namespace
@@ -44,7 +46,9 @@ ElectionGuard::ElectionGuard(BrokerShard& here, PeerShard& peers)
     : here_(here),
       health_(here),
       adoptions_(here),
-      refills_(here, peers),
+      others_(here, peers),
+      refills_(here, others_),
+      demotions_(here, peers),
       unverified_(here.shard.loop(), LogLevel::kError,
                   "replicas on this shard cannot lead before they have rejoined the ISR or were adopted with "
                   "'pelton-cli log adopt'") {}
@@ -69,7 +73,7 @@ bool ElectionGuard::is_candidate(const PartitionInfo& info) const {
 // Only an unclean registration ends an eligibility. Apache Kafka would otherwise let the partial log lead, if it
 // started next on this directory.
 void ElectionGuard::stop() {
-  refills_.stop();
+  others_.stop();
   for (const ReplicaKey& key : adoptions_.watched()) {
     Partition* partition = here_.partitions->find(key.topic_id, key.index);
     if (partition == nullptr || partition->replica()->condition().verified) continue;
@@ -103,9 +107,10 @@ ElectionGuard::Verdict ElectionGuard::judge(Partition& partition, const Partitio
   ReplicaCondition& condition = partition.replica()->condition();
   if (!follows(info)) condition.refill = Refill::kNone;
   if (condition.verified || partition.log().failed()) condition.progress.excluded = false;
+  const bool demoted = demotions_.restore_if_healed(partition, info);
   const Refills::Step step = refills_.advance(partition, info);
   Verdict verdict = step.decides ? Verdict{.assign = step.assign} : judge_copy(partition, info, move_target);
-  verdict.check_again = verdict.check_again || step.pending;
+  verdict.check_again = verdict.check_again || step.pending || demoted;
   return verdict;
 }
 
@@ -116,7 +121,7 @@ ElectionGuard::Verdict ElectionGuard::judge_copy(Partition& partition, const Par
   if (!condition.verified && !verify(partition, info)) return judge_unverified(partition, info);
   const IsrState* led = partition.replica()->isr_state();
   const bool hands_over = led != nullptr && led->handing_over();
-  const bool steps_back = condition.impairment || (hands_over && !awaits_followers(partition, *led));
+  const bool steps_back = condition.impairment || (hands_over && advance_handover(partition, info));
   if (!steps_back || !has_successor(info)) {
     // A successor can become active or catch up without a change of this partition.
     return {.electable = true, .check_again = condition.impairment || hands_over};
@@ -124,12 +129,40 @@ ElectionGuard::Verdict ElectionGuard::judge_copy(Partition& partition, const Par
   return withdraw(withdrawn_id(move_target.value_or(partition.log().home()->directory_id())), info);
 }
 
+// Returns whether the leader withdraws now.
+bool ElectionGuard::advance_handover(Partition& leader, const PartitionInfo& info) {
+  IsrState& state = *leader.replica()->isr_state();
+  if (awaits_followers(leader, state)) return false;
+  if (state.handover() == IsrState::Handover::kWithdraw) return true;
+  // The controller may have accepted a smaller ISR than the metadata shows, or may be about to.
+  const size_t members = std::min(state.isr().size(), state.proposal().empty() ? SIZE_MAX : state.proposal().size());
+  const std::optional<bool> spare = members > state.min_isr() ? is_spare(leader, info) : false;
+  if (spare == false && !demotions_.demote(leader, info)) state.set_handover(IsrState::Handover::kNone);
+  return spare == true;
+}
+
+// At the minimum ISR, a withdrawal would let no write continue, so the load gets as much time as a slow follower.
+bool ElectionGuard::awaits_reload(Partition& partition, const PartitionInfo& info) {
+  const uint64_t since_ns = partition.replica()->condition().gaps.reload_ns;
+  if (since_ns == 0) return false;
+  const int64_t grace_ms =
+      is_spare(partition, info) == true ? kSpareReloadGraceMs : here_.config.cluster.replica_lag_time_max_ms;
+  return here_.shard.loop().now_ns() < since_ns + ns_of_ms(grace_ms);
+}
+
+// Only intact replicas count, because a damaged one may be leaving too. The result is empty until they have reported.
+std::optional<bool> ElectionGuard::is_spare(Partition& partition, const PartitionInfo& info) {
+  if (!can_spare(here_, partition, info)) return false;
+  const std::optional<size_t> intact = others_.count_intact(partition, info);
+  return intact ? std::optional(*intact >= min_isr_of(here_, partition, info)) : std::nullopt;
+}
+
 ElectionGuard::Verdict ElectionGuard::judge_offline(Partition& partition, const PartitionInfo& info) {
   const storage::LogDir* home = partition.log().home();
   if (home != nullptr && !partition.replica()->condition().verified && vouches_for(info, home)) {
     return {.assign = kIncompleteDirectoryId};
   }
-  if (here_.shard.loop().now_ns() < partition.replica()->condition().gaps.reload_grace_ns) return {.check_again = true};
+  if (awaits_reload(partition, info)) return {.check_again = true};
   if (is_electable(info)) {
     const bool is_current = home != nullptr && partition.replica()->condition().verified;
     return {.assign = offline_id(is_current ? home->directory_id() : info.directory)};

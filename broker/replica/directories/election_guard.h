@@ -11,6 +11,7 @@
 #include "broker/core/common/notices.h"
 #include "broker/core/metadata/snapshot.h"
 #include "broker/replica/directories/adoptions.h"
+#include "broker/replica/directories/demotions.h"
 #include "broker/replica/directories/refills.h"
 #include "broker/replica/directories/replica_health.h"
 
@@ -32,6 +33,7 @@ class ElectionGuard {
   // Judges an assigned replica whose log has not been created.
   Verdict judge_uncreated(const ReplicaKey& key, const PartitionInfo& info);
   void forget_uncreated(const ReplicaKey& key) { uncreated_since_ns_.erase(key); }
+  void forget_unassigned(const ReplicaKey& key) { demotions_.forget(key); }
   // Returns whether the controller could elect this broker without an unclean election if its directory were online.
   [[nodiscard]] bool is_candidate(const PartitionInfo& info) const;
   // Call it at shutdown, before the clean-shutdown marker is written.
@@ -41,6 +43,9 @@ class ElectionGuard {
   Verdict judge_copy(Partition& partition, const PartitionInfo& info, std::optional<Uuid> move_target);
   Verdict judge_offline(Partition& partition, const PartitionInfo& info);
   Verdict judge_unverified(Partition& partition, const PartitionInfo& info);
+  bool advance_handover(Partition& leader, const PartitionInfo& info);
+  bool awaits_reload(Partition& partition, const PartitionInfo& info);
+  std::optional<bool> is_spare(Partition& partition, const PartitionInfo& info);
   bool report_leaderless(Partition& partition, const PartitionInfo& info);
   Verdict withdraw(Uuid id, const PartitionInfo& info) const;
   bool verify(Partition& partition, const PartitionInfo& info);
@@ -56,7 +61,9 @@ class ElectionGuard {
   ReplicaHealth health_;
   Adoptions adoptions_;
   std::map<ReplicaKey, uint64_t> uncreated_since_ns_;
+  OtherCopies others_;
   Refills refills_;
+  Demotions demotions_;
   RepeatedNotice unverified_;
 };
 

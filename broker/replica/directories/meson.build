@@ -1,5 +1,6 @@
 sources = files(
   'adoptions.cc',
+  'demotions.cc',
   'directory_assigner.cc',
   'directory_shard.cc',
   'election_guard.cc',

@@ -29,9 +29,9 @@ const char* explain_refill(Refill reason) {
 
 }  // namespace
 
-Refills::Refills(BrokerShard& here, PeerShard& peers)
+Refills::Refills(BrokerShard& here, OtherCopies& others)
     : here_(here),
-      others_(here, peers),
+      others_(others),
       budget_(here, others_),
       started_(here.shard.loop(), LogLevel::kWarn, "replicas are being refilled on this shard"),
       postponed_(here.shard.loop(), LogLevel::kWarn, "refills wait for other replicas on this shard") {}

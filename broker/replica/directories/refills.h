@@ -21,7 +21,7 @@ class Refills {
     std::optional<Uuid> assign;  // This id has to be sent for the replica.
   };
 
-  Refills(BrokerShard& here, PeerShard& peers);
+  Refills(BrokerShard& here, OtherCopies& others);
 
   // Takes the next step toward emptying the replica, or cancels the earlier ones if the rule no longer holds.
   Step advance(Partition& partition, const PartitionInfo& info);
@@ -29,7 +29,6 @@ class Refills {
   [[nodiscard]] bool is_behind_replaced_copy(Partition& partition) const;
   // Call it when an unverified copy has rejoined the ISR.
   void finish(Partition& partition);
-  void stop() { others_.stop(); }
 
  private:
   [[nodiscard]] Refill reason_for(Partition& partition, const PartitionInfo& info) const;
@@ -39,7 +38,7 @@ class Refills {
   void resume_fetching(Partition& partition);
 
   BrokerShard& here_;
-  OtherCopies others_;
+  OtherCopies& others_;
   RefillBudget budget_;
   std::map<ReplicaKey, int64_t> replaced_;  // The replaced copies have fetched at no higher offset than this.
   RepeatedNotice started_;

@@ -242,7 +242,7 @@ void FollowedPartition::on_warmed() {
 void FollowedPartition::on_stored(proto::ErrorCode error) {
   release_response();
   if (std::exchange(ends_in_gap_, false) && error == proto::ErrorCode::kNone) {
-    return partition_.replica()->reload_log(/*grace_ns=*/0);  // Only a load finds the new gap.
+    return partition_.replica()->reload_log();  // Only a load finds the new gap.
   }
   if (fetcher_ == nullptr) return;
   if (error != proto::ErrorCode::kNone) return back_off(error);

@@ -120,13 +120,13 @@ void LogHealer::end_round(Entry& entry, Partition& partition) {
   here_.partitions->announce_condition(partition);
 }
 
-// A handover takes the replica out of the ISR until its first fetch. At the minimum ISR, that moment without writes is
-// accepted only in place of an outage that would not end.
+// At the minimum ISR, a handover changes the order of the replicas, so it only replaces a wait that would not end.
 void LogHealer::consider_handover(Entry& entry, Partition& partition) {
   using enum GapSearch::State;
   IsrState* isr = partition.replica()->isr_state();
-  const GapSearch& search = partition.replica()->condition().gaps;
+  GapSearch& search = partition.replica()->condition().gaps;
   const uint64_t now_ns = here_.shard.loop().now_ns();
+  if (search.state == kBlocked && search.reader_waits && search.blocked_ns == 0) search.blocked_ns = now_ns;
   if (isr == nullptr || isr->isr().size() < 2 || now_ns < search.found_ns + kRepairGraceNs) return;
   if (now_ns < entry.handover_ns + entry.handover_backoff_ns) return;
   const bool has_spare = isr->isr().size() > isr->min_isr();
@@ -134,14 +134,15 @@ void LogHealer::consider_handover(Entry& entry, Partition& partition) {
   const bool is_blocked = search.state == kBlocked && (has_spare || search.reader_waits);
   // The followers cannot get past damage in uncommitted batches, and a new leader drops those.
   const bool stops_commits = search.state != kSearching && search.reader_waits && !isr->under_min_isr() &&
-                             partition.log().damage_from(partition.high_watermark().offset);
+                             partition.replica()->has_uncommitted_damage();
   if (!is_slow && !is_blocked && !stops_commits) return;
+  const auto kind = stops_commits ? IsrState::Handover::kWithdraw : IsrState::Handover::kKeepMinIsr;
+  if (isr->handover() >= kind) return;
   entry.handover_ns = now_ns;
   entry.handover_backoff_ns = next_backoff(entry.handover_backoff_ns, kFirstHandoverBackoffNs, kMaxHandoverBackoffNs);
-  search.reader_waits = false;
   handovers_.tell("{} hands its leadership over, because it cannot serve all of its records",
                   partition.id().directory_name());
-  isr->hand_over();
+  isr->set_handover(kind);
   here_.partitions->announce_condition(partition);
 }
 

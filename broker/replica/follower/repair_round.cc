@@ -21,10 +21,8 @@ constexpr int kMaxEmptyResponses = 6;
 constexpr int32_t kRepairFetchBytes = 1 << 20;
 constexpr int16_t kFirstFetchWithBrokerEpoch = 15;
 constexpr int64_t kMaxRepairPollMs = 100;
-// A replica that loads its log again after a repair keeps its place in the ISR for this long, and writes wait for it.
-// The shorter time applies if they can continue without it.
-constexpr int64_t kReloadGraceMs = 10'000;
-constexpr int64_t kSpareReloadGraceMs = 1'000;
+// If a reader of a postponed repair has waited this long in one leader epoch, no handover is going to help it.
+constexpr uint64_t kHandoverPatienceNs = 5'000'000'000;
 
 bool is_in_sync(const PartitionInfo& info, int32_t broker) { return std::ranges::count(info.isr, broker) > 0; }
 
@@ -44,18 +42,17 @@ const PartitionInfo* RepairRound::find_info() const {
   return topic->partition(partition_.id().partition);
 }
 
-// Writes wait while a member of the ISR loads its log. A leader hands over first if it can. At the minimum ISR, the
-// load waits for the other replicas, unless a reader needs the records or no replica is left to wait for.
+// Writes wait while a member of the ISR loads its log, so a leader hands over first. At the minimum ISR, the load waits
+// for the other replicas, unless none is left to wait for or no handover has helped a reader.
 bool RepairRound::may_reload(const PartitionInfo& info) const {
   const BrokerShard& here = context_.here;
   if (!is_in_sync(info, here.config.node_id)) return true;
-  const int64_t spare = spare_replicas(info);
-  if (spare > 0) return info.leader != here.config.node_id;
-  return spare < 0 || info.isr.size() == info.replicas.size() || partition_.replica()->condition().gaps.reader_waits;
-}
-
-int64_t RepairRound::spare_replicas(const PartitionInfo& info) const {
-  return std::ssize(info.isr) - context_.here.catalog->find(partition_.topic_id())->replication.min_insync_replicas;
+  const int64_t min_isr = here.catalog->find(partition_.topic_id())->replication.min_insync_replicas;
+  if (std::ssize(info.isr) > min_isr) return info.leader != here.config.node_id;
+  if (std::ssize(info.isr) < min_isr || info.isr.size() == info.replicas.size()) return true;
+  const GapSearch& search = partition_.replica()->condition().gaps;
+  if (info.isr.size() == 1) return search.reader_waits;
+  return search.blocked_ns != 0 && here.shard.loop().now_ns() >= search.blocked_ns + kHandoverPatienceNs;
 }
 
 // A read of a bad sector can take seconds. The jobs that only read therefore share one queue for each disk, where they
@@ -92,7 +89,7 @@ void RepairRound::advance() {
     case kDone:
       return end(outcome_.state);
     case kReload:
-      partition_.replica()->reload_log(ns_of_ms(spare_replicas(*info) > 0 ? kSpareReloadGraceMs : kReloadGraceMs));
+      partition_.replica()->reload_log();
       break;
     case kRestart:
       break;

@@ -48,7 +48,6 @@ class RepairRound {
   void end(GapSearch::State state);
   [[nodiscard]] const PartitionInfo* find_info() const;
   [[nodiscard]] bool may_reload(const PartitionInfo& info) const;
-  [[nodiscard]] int64_t spare_replicas(const PartitionInfo& info) const;
 
   void fetch(const PartitionInfo& info);
   void build_fetch(proto::FetchRequest& request, proto::Arena& arena, int16_t version);

@@ -98,7 +98,7 @@ bool IsrShard::check_isolation(Partition& partition) {
   if (isolation == Isolation::kSuspected) return true;
   ++isolated_in_walk_;
   const bool hands_over = isolation == Isolation::kHandOver;
-  if (state.handing_over()) return hands_over;
+  if (state.handover() == IsrState::Handover::kWithdraw) return hands_over;
   isolated_.tell(
       "No follower of {} fetches from this broker, although the controller lists them as running. {}. Check the "
       "network between the brokers and this broker's inter-broker listener",
@@ -106,7 +106,7 @@ bool IsrShard::check_isolation(Partition& partition) {
       hands_over ? "An in-sync follower takes over" : "This broker keeps leading without them");
   if (!hands_over) return false;
   ++counters_.handovers;
-  state.hand_over();
+  state.set_handover(IsrState::Handover::kWithdraw);
   here_.partitions->announce_condition(partition);
   return true;
 }

@@ -28,7 +28,7 @@ void IsrState::apply(const PartitionInfo& info, int32_t min_insync_replicas, uin
   if (info.leader_epoch == version_.leader_epoch && info.partition_epoch < version_.partition_epoch) return;
   const IsrVersion newest{info.leader_epoch, info.partition_epoch};
   if (newest != version_) proposal_.clear();
-  if (newest.leader_epoch != version_.leader_epoch) handing_over_ = false;
+  if (newest.leader_epoch != version_.leader_epoch) handover_ = Handover::kNone;
   version_ = newest;
   recovering_ = info.extra && info.extra->leader_recovery_state != 0;
   adding_ = info.extra ? info.extra->adding_replicas.size() : 0;
@@ -50,7 +50,7 @@ void IsrState::set_isr(std::span<const int32_t> members, uint64_t now_ns) {
     follower.caught_up_ns = member ? std::optional(now_ns) : std::nullopt;
   }
   isr_.assign(members.begin(), members.end());
-  if (isr_.size() < 2) handing_over_ = false;
+  if (isr_.size() < 2) handover_ = Handover::kNone;
 }
 
 void IsrState::start(int64_t epoch_start, int64_t leader_end, uint64_t now_ns) {

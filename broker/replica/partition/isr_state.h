@@ -59,6 +59,11 @@ Uuid directory_of(const PartitionInfo& info, int32_t broker);
 class IsrState {
  public:
   enum class Outcome : uint8_t { kAccepted, kRejected, kAwaitMetadata, kRetry };
+  enum class Handover : uint8_t {
+    kNone,
+    kKeepMinIsr,  // The leader withdraws only if the other members meet the minimum ISR.
+    kWithdraw,
+  };
   // After a rejection, the next proposal waits this long for the metadata that explains it.
   static constexpr uint64_t kRejectionBackoffNs = 200'000'000;
 
@@ -73,7 +78,7 @@ class IsrState {
   // A producer that does not wait for the commit takes the records below this offset for stored.
   void on_acknowledged(int64_t end);
   // The leader leaves the partition to its followers. That ends with the leader epoch, or when the ISR has none left.
-  void hand_over() { handing_over_ = true; }
+  void set_handover(Handover kind) { handover_ = kind; }
 
   // Returns the error for a fetch by this incarnation of a broker.
   [[nodiscard]] proto::ErrorCode check_follower(int32_t id, int64_t broker_epoch, const BrokersById& brokers) const;
@@ -101,7 +106,8 @@ class IsrState {
   [[nodiscard]] uint64_t started_ns() const { return started_ns_; }
   // Returns whether every member of the ISR has the records that were acknowledged before their commit.
   [[nodiscard]] bool isr_has_acknowledged(int64_t high_watermark) const;
-  [[nodiscard]] bool handing_over() const { return handing_over_; }
+  [[nodiscard]] Handover handover() const { return handover_; }
+  [[nodiscard]] bool handing_over() const { return handover_ != Handover::kNone; }
   // Returns whether the follower's broker is active and its directory is online.
   [[nodiscard]] bool is_available(int32_t id, const BrokersById& brokers) const;
   // Returns the committed ISR, which includes the leader.
@@ -131,7 +137,7 @@ class IsrState {
   IsrVersion version_;
   int32_t min_insync_replicas_ = 1;
   bool recovering_ = false;
-  bool handing_over_ = false;
+  Handover handover_ = Handover::kNone;
   size_t adding_ = 0;
   int64_t epoch_start_ = 0;
   int64_t leader_end_ = 0;

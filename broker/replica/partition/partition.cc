@@ -310,11 +310,12 @@ void Partition::on_read_failed(SysError error) {
   if (owner_ == nullptr || retired_) return;
   // A bad sector is repaired, and must take neither its directory offline nor the ISR below its minimum.
   if (replica_ && error.code == EIO) {
-    const IsrState* isr = replica_->isr_state();
-    if (isr == nullptr || isr->isr().size() <= isr->min_isr()) return;
-  } else if (storage::says_disk_failed(error)) {
-    owner_->on_log_failed(*this, error);
+    IsrState* isr = replica_->isr_state();
+    if (isr == nullptr || isr->isr().size() <= isr->min_isr() || isr->handing_over()) return;
+    isr->set_handover(IsrState::Handover::kKeepMinIsr);
+    return owner_->announce_condition(*this);
   }
+  if (storage::says_disk_failed(error)) owner_->on_log_failed(*this, error);
   owner_->report_impairment(*this, storage::is_transient(error) ? Impairment::kNoResources : Impairment::kUnreadable);
 }
 

@@ -53,6 +53,7 @@ class PartitionOwner {
   virtual void on_disk_full(Partition& partition, bool blocks_retention) = 0;
   // It does nothing on a single node.
   virtual void report_impairment(Partition& partition, Impairment cause) = 0;
+  virtual void announce_condition(Partition& partition) = 0;
   virtual void on_damaged(Partition& partition, storage::OffsetRange range) = 0;
   virtual void on_suspected(Partition& partition, const Suspicion& cause) = 0;
 

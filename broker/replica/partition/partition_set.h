@@ -69,7 +69,7 @@ class PartitionSet final : private PartitionOwner {
   void on_damaged(Partition& partition, storage::OffsetRange range) override;
   ReadWatch& read_watch() { return read_watch_; }
   // Passes a change of the replica's condition on to the listeners.
-  void announce_condition(Partition& partition);
+  void announce_condition(Partition& partition) override;
   // Reports a log that has been opened or created, or that has turned out to be offline.
   void announce(Partition& partition);
 

@@ -45,7 +45,8 @@ bool Replica::hides(int64_t offset, int32_t reader) const {
   const std::optional<storage::OffsetRange> gap = log.gap_from(offset);
   if (!gap || offset < gap->begin) return false;
   const bool damaged = log.damage_from(offset) == gap;
-  const bool may_skip = !damaged || (reader >= 0 && search.state == kUnanswered);
+  // A consumer never skips records that another replica is known to have.
+  const bool may_skip = search.state == kUnanswered ? !damaged || reader >= 0 : !damaged && reader >= 0;
   const bool gives_up = isr_ && may_skip && search.state != kSearching &&
                         shard_.here_.shard.loop().now_ns() >= search.found_ns + kHideGapsNs;
   // Gap markers for an in-sync follower would commit records that no replica can read.
@@ -59,16 +60,20 @@ bool Replica::awaits_repair() const {
   return condition_.gaps.state != GapSearch::State::kNoCopy && partition_.log().gap_from(0);
 }
 
-void Replica::reload_log(uint64_t grace_ns) {
+bool Replica::has_uncommitted_damage() const {
+  return partition_.log().damage_from(partition_.high_watermark_.offset).has_value();
+}
+
+void Replica::reload_log() {
   condition_.gaps.reloading = true;
-  condition_.gaps.reload_grace_ns = shard_.here_.shard.loop().now_ns() + grace_ns;
+  condition_.gaps.reload_ns = shard_.here_.shard.loop().now_ns();
   partition_.log().fail({ENOENT});
 }
 
 void Replica::note_damage(bool is_first) {
   GapSearch& search = condition_.gaps;
   if (is_first || search.state != GapSearch::State::kSearching) search.found_ns = shard_.here_.shard.loop().now_ns();
-  if (is_first) search.reader_waits = false;
+  if (is_first) search.forget_readers();
   search.state = GapSearch::State::kSearching;
   ++search.reports;
 }
@@ -94,7 +99,10 @@ void Replica::apply(const TopicInfo& topic, const PartitionInfo& info) {
   const bool new_epoch = std::exchange(partition_.leader_epoch_, info.leader_epoch) != info.leader_epoch;
   const bool changed = std::exchange(partition_epoch_, info.partition_epoch) != info.partition_epoch;
   leader_throttled_ = topic.replication.leader_throttled.contains(info.index);
-  if (new_epoch) leader_high_watermark_ = leader_log_start_ = -1;
+  if (new_epoch) {
+    leader_high_watermark_ = leader_log_start_ = -1;
+    condition_.gaps.forget_readers();
+  }
   const bool elected = info.leader == here.config.node_id;
   recovering_ = elected && led_epoch_ != info.leader_epoch && (recovering_ || may_be_behind(info));
   if (new_epoch) recovery_source_ = -1;

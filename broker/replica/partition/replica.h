@@ -38,8 +38,10 @@ class Replica : public ListHook<ReplicaShard> {
   [[nodiscard]] bool hides(int64_t offset, int32_t reader) const;
   // Returns whether the log has a missing or damaged range that another replica may still supply.
   [[nodiscard]] bool awaits_repair() const;
-  // Fails the log, so that it is loaded again. The replica does not withdraw for that during `grace_ns`.
-  void reload_log(uint64_t grace_ns);
+  // Returns whether an uncommitted batch is damaged. The followers cannot get past it.
+  [[nodiscard]] bool has_uncommitted_damage() const;
+  // Fails the log, so that it is loaded again. The replica does not withdraw for that at once.
+  void reload_log();
   // Returns how long a copy from the start of a compacted log may pause. Its leader keeps all deletions meanwhile.
   [[nodiscard]] int64_t max_copy_pause_ms() const;
   // Returns whether compaction has to keep tombstones and markers, because a follower may have copied what they delete.

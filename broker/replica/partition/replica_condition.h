@@ -56,12 +56,18 @@ struct GapSearch {
     kSearching,
   };
 
+  void forget_readers() {
+    reader_waits = false;
+    blocked_ns = 0;
+  }
+
   State state = State::kSearching;
   uint32_t reports = 0;  // It counts the findings.
   uint64_t found_ns = 0;
-  mutable bool reader_waits = false;  // A reader has been refused.
+  mutable bool reader_waits = false;  // A reader has been refused in this leader epoch.
+  uint64_t blocked_ns = 0;            // It has waited in the state kBlocked since this time, unless it is 0.
   bool reloading = false;             // The log is failed only in order to load it again.
-  uint64_t reload_grace_ns = 0;       // Until this time, that is no reason to withdraw.
+  uint64_t reload_ns = 0;             // That began at this time, unless it is 0.
 };
 
 struct ReplicaCondition {

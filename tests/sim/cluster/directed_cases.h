@@ -33,5 +33,7 @@ std::vector<DirectedCase> recovery_cases();
 std::vector<DirectedCase> metadata_cases();
 // Returns the part of them in which a leader is cut off from its followers.
 std::vector<DirectedCase> handover_cases();
+// Returns the part of them in which a leader is damaged at the minimum ISR.
+std::vector<DirectedCase> demotion_cases();
 
 }  // namespace pelton::sim

@@ -3,6 +3,7 @@ sources = files(
   'cluster_image.cc',
   'controller_quorum.cc',
   'damage.cc',
+  'demotion_cases.cc',
   'directed_cases.cc',
   'disk_cases.cc',
   'failover_cases.cc',
@@ -173,6 +174,15 @@ foreach name : [
   'power_loss_during_a_handover',
   'replay_keeps_the_epochs_of_a_gap',
   'truncation_meets_a_bad_sector',
+  'crash_hides_no_flipped_epoch',
+  'refill_passes_a_blocked_repair',
+  'demotion_keeps_a_reassignment',
+  'two_damaged_members_keep_the_isr',
+  'read_error_loses_no_acknowledged_record',
+  'refused_demotion_keeps_the_isr',
+  'old_metadata_undoes_no_reassignment',
+  'reload_waits_for_a_spare_replica',
+  'refused_demotion_ends_in_a_reload',
 ]
   seeds = sanitized ? ['--seeds', '1'] : []
   test('cluster ' + name, cluster_sim_test, args : ['--case', name] + seeds, suite : slow_suite, timeout : 300)

@@ -1,9 +1,13 @@
 """The verifier starts repairs in a cluster, and a follower never copies a damaged base offset."""
 
-from tests.e2e.case import case
+import time
+
+from tests.e2e.case import case, expect_equal
 from tests.support.cluster import own_cluster
+from tests.support.kafka_codec import batch
 from tests.support.log_tool import cluster_status, flip, positions
 
+_TOPIC_RESOURCE = 2
 _VALUES = [b"%03d" % number * 100 for number in range(40)]
 
 
@@ -49,3 +53,49 @@ def a_new_replica_gets_intact_batches(context):
     cluster.until(
         lambda: cluster_status(cluster.bootstrap), lambda text: "including lone-0" in text, "the report of the damage"
     )
+
+
+@case(long=True, brokers=("pelton",))
+def a_blocked_repair_keeps_the_minimum_isr(context):
+    """Only broker 2 has compacted the batch that broker 1 loses. Broker 3 is down, and is being added to one topic."""
+    cluster = own_cluster(context, 3, {"pelton.log.verifier.bytes.per.second": 0, "log.cleaner.backoff.ms": 100})
+    first, second, third = cluster.brokers.values()
+    topics = {"settled": [1, 2, 3], "growing": [1, 2]}
+    configs = {"cleanup.policy": "compact", "min.cleanable.dirty.ratio": 1, "min.insync.replicas": 2}
+    for topic, replicas in topics.items():
+        cluster.create_topic(topic, [replicas], configs | {"internal.segment.bytes": 300})
+        for letter in b"abcdebfghi":
+            cluster.produce(topic, batch([(bytes([letter]),) * 2], timestamp=int(time.time() * 1000)))
+        cluster.await_identical(topic)
+    third.stop()
+    first.stop()
+    values = [bytes([letter]) for letter in b"acdebfghi"]
+    for topic in topics:
+        path = _segment(first, topic)
+        flip(path, positions(path)[2] - 1)
+        cluster.configure(_TOPIC_RESOURCE, topic, {"min.cleanable.dirty.ratio": 0})
+        cluster.until(lambda topic=topic: cluster.read(topic), values.__eq__, "compaction")
+    cluster.reassign("growing", [1, 2, 3])
+    first.start()
+    for topic in topics:
+        cluster.await_isr(topic, {1, 2})
+    expansions = second.log_file.read_text().count("Added a replica to the ISR")
+    for topic in topics:
+        cluster.move_leader(topic, 1)
+
+        def fetch(topic=topic):
+            with first.connect() as connection:
+                connection.fetch(cluster.topic_id(topic), 0, 1)
+            return cluster.leaders(topic)
+
+        cluster.until(fetch, [2].__eq__, "the handover")
+        cluster.await_replicas(topic, [2, 3, 1])
+        cluster.await_isr(topic, {1, 2})
+        expect_equal(cluster.read(topic), values, f"the values of {topic}")
+    expect_equal(second.log_file.read_text().count("Added a replica to the ISR"), expansions, "returns to the ISR")
+    third.start()
+    for topic in topics:
+        cluster.await_replicas(topic, [1, 2, 3])
+        cluster.await_isr(topic, {1, 2, 3})
+        cluster.move_leader(topic, 1)
+        expect_equal(cluster.read(topic), values, f"the refilled values of {topic}")

@@ -268,7 +268,7 @@ TEST_F(IsolationTest, AnIncompleteIsrNeedsEnoughFollowersAndAnEarlierFetch) {
   info_.replicas = {1, 2, 3, 4};
   cut_off({1, 2, 3});
   EXPECT_EQ(judge(), Isolation::kHandOver);
-  state_.hand_over();
+  state_.set_handover(IsrState::Handover::kWithdraw);
   publish({1, 2});
   EXPECT_TRUE(state_.handing_over());
   EXPECT_EQ(judge(), Isolation::kKeepLeading);
