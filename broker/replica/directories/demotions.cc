@@ -45,7 +45,7 @@ proto::ErrorCode error_of_only_row(const PeerResult<Response>& result, Topics to
 Demotions::Demotions(BrokerShard& here, PeerShard& peers)
     : here_(here),
       peers_(peers),
-      reordered_(here.shard.loop(), LogLevel::kWarn, "damaged replicas have changed their order on this shard"),
+      reordered_(here.shard.loop(), LogLevel::kWarn, "requests for a new order of replicas were sent on this shard"),
       failed_(here.shard.loop(), LogLevel::kError, "requests for damaged replicas were refused on this shard") {}
 
 bool Demotions::demote(Partition& leader, const PartitionInfo& info) {
@@ -73,23 +73,23 @@ bool Demotions::demote(Partition& leader, const PartitionInfo& info) {
   return true;
 }
 
-bool Demotions::restore_if_healed(Partition& partition, const PartitionInfo& info) {
-  const auto found = entries_.find({partition.topic_id(), info.index});
+bool Demotions::restore_if_healed(const ReplicaKey& key, Partition* partition, const PartitionInfo* info) {
+  const auto found = entries_.find(key);
   if (found == entries_.end()) return false;
   Entry& entry = found->second;
-  const IsrState* led = partition.replica()->isr_state();
+  const IsrState* led = partition == nullptr ? nullptr : partition->replica()->isr_state();
   if (entry.calling || (led != nullptr && led->handing_over())) return true;
   entry.may_be_elected = false;
   if (!knows_order(entry)) return true;
-  if (entry.refused || target_replicas(info) != entry.demoted) {
+  if (info == nullptr || entry.refused || entry.demoted == entry.original || target_replicas(*info) != entry.demoted) {
     entries_.erase(found);
     return false;
   }
+  const bool is_damaged = partition != nullptr && (partition->log().failed() || partition->log().needs_repair());
+  const bool would_be_preferred = entry.original.front() == here_.config.node_id;
   // A successor that a reassignment was removing must not stay.
   const bool keeps_extra_replica = entry.demoted.size() > entry.original.size();
-  if (keeps_extra_replica || !(partition.log().failed() || partition.log().needs_repair())) {
-    reorder(found->first, entry, entry.demoted, entry.original);
-  }
+  if (keeps_extra_replica || !is_damaged || !would_be_preferred) reorder(key, entry, entry.demoted, entry.original);
   return true;
 }
 
@@ -122,8 +122,8 @@ void Demotions::reorder(const ReplicaKey& key, Entry& entry, const Order& from, 
                     fmt::join(to, ","), fmt::join(from, ","), topic->name, key.index,
                     to == found->second.original ? "no longer needs the change" : "must not lead while it is damaged");
   };
-  entry.calling = controller().call<Body, Response>(std::move(build), [this, key](PeerResult<Response>& result) {
-    end_call(key, "AlterPartitionReassignments",
+  entry.calling = controller().call<Body, Response>(std::move(build), [this, key, to](PeerResult<Response>& result) {
+    end_call(key, "reassign", fmt::format(" --replicas {} --execute", fmt::join(to, ",")),
              error_of_only_row(result, &Response::responses, &Response::ReassignableTopicResponse::partitions));
   });
 }
@@ -143,11 +143,12 @@ void Demotions::elect(const ReplicaKey& key, Entry& entry) {
   entry.calling = controller().call<Body, Response>(std::move(build), [this, key](PeerResult<Response>& result) {
     const proto::ErrorCode error = error_of_only_row(result, &Response::replica_election_results,
                                                      &Response::ReplicaElectionResult::partition_result);
-    end_call(key, "ElectLeaders", error == proto::ErrorCode::kElectionNotNeeded ? proto::ErrorCode::kNone : error);
+    end_call(key, "elect", "", error == proto::ErrorCode::kElectionNotNeeded ? proto::ErrorCode::kNone : error);
   });
 }
 
-void Demotions::end_call(const ReplicaKey& key, std::string_view request, proto::ErrorCode error) {
+void Demotions::end_call(const ReplicaKey& key, std::string_view command, std::string_view options,
+                         proto::ErrorCode error) {
   const auto found = entries_.find(key);
   if (found == entries_.end()) return;
   Entry& entry = found->second;
@@ -158,9 +159,9 @@ void Demotions::end_call(const ReplicaKey& key, std::string_view request, proto:
   if (!entry.refused || topic == nullptr) return;
   const bool is_denied = error == proto::ErrorCode::kClusterAuthorizationFailed;
   failed_.tell(
-      "The controller has refused {} for {}-{} with {}. A damaged leader needs it to hand over at the minimum ISR. "
-      "Change the leader with 'pelton-cli partition reassign' and 'pelton-cli partition elect'{}",
-      request, topic->name, key.index, proto::name(error),
+      "The controller has refused to change the leader or the replica order of {0}-{1}, which the repair of a damaged "
+      "leader needs: {2}. Run 'pelton-cli partition {3} {0}:{1}{4}'{5}",
+      topic->name, key.index, proto::name(error), command, options,
       is_denied ? ", or allow this broker's principal Alter on the cluster" : "");
 }
 

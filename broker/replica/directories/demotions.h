@@ -1,7 +1,7 @@
 // Demotions hands the leadership of a damaged replica over without shrinking the ISR. It moves the replica to the end
 // of the assignment and requests a preferred election (docs/design/healing.md#handovers).
 //
-// The order is restored only when the replica is healed, because the controller returns to the preferred leader.
+// A former preferred leader gets its place back only when it is healed, because the controller would elect it again.
 #pragma once
 
 #include <cstdint>
@@ -27,9 +27,9 @@ class Demotions {
   // Takes the next step, and has to be called again until another broker leads. Returns false if the handover has
   // failed or is no longer needed.
   bool demote(Partition& leader, const PartitionInfo& info);
-  // Returns whether the order still has to be restored, so that the call must be repeated.
-  bool restore_if_healed(Partition& partition, const PartitionInfo& info);
-  void forget(const ReplicaKey& key) { entries_.erase(key); }
+  // Returns whether the order still has to be restored, so that the call must be repeated. The pointers are null if the
+  // replica or its topic is gone.
+  bool restore_if_healed(const ReplicaKey& key, Partition* partition, const PartitionInfo* info);
 
  private:
   using Order = std::vector<int32_t>;
@@ -48,7 +48,8 @@ class Demotions {
   // The request is left empty unless the metadata still has the order `from` when it is sent.
   void reorder(const ReplicaKey& key, Entry& entry, const Order& from, const Order& to);
   void elect(const ReplicaKey& key, Entry& entry);
-  void end_call(const ReplicaKey& key, std::string_view request, proto::ErrorCode error);
+  // `command` and `options` tell an operator how to make the same request.
+  void end_call(const ReplicaKey& key, std::string_view command, std::string_view options, proto::ErrorCode error);
 
   BrokerShard& here_;
   PeerShard& peers_;

@@ -129,7 +129,7 @@ std::optional<Uuid> DirectoryAssigner::check(const ReplicaKey& key) {
   Partition* partition = here_.partitions->find(key.topic_id, key.index);
   const bool assigned = info != nullptr && has_local_replica(here_.config, *info);
   if (has_elections() && (partition != nullptr || !assigned)) guard_->forget_uncreated(key);
-  if (has_elections() && !assigned) guard_->forget_unassigned(key);
+  if (has_elections() && guard_->demotions().restore_if_healed(key, partition, info)) to_watch_.insert(key);
   if (!assigned) return std::nullopt;
   if (has_elections()) return check_in_cluster(key, partition, *info);
   // An old metadata version has no directories.

@@ -107,10 +107,9 @@ ElectionGuard::Verdict ElectionGuard::judge(Partition& partition, const Partitio
   ReplicaCondition& condition = partition.replica()->condition();
   if (!follows(info)) condition.refill = Refill::kNone;
   if (condition.verified || partition.log().failed()) condition.progress.excluded = false;
-  const bool demoted = demotions_.restore_if_healed(partition, info);
   const Refills::Step step = refills_.advance(partition, info);
   Verdict verdict = step.decides ? Verdict{.assign = step.assign} : judge_copy(partition, info, move_target);
-  verdict.check_again = verdict.check_again || step.pending || demoted;
+  verdict.check_again = verdict.check_again || step.pending;
   return verdict;
 }
 

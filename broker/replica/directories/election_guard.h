@@ -33,7 +33,7 @@ class ElectionGuard {
   // Judges an assigned replica whose log has not been created.
   Verdict judge_uncreated(const ReplicaKey& key, const PartitionInfo& info);
   void forget_uncreated(const ReplicaKey& key) { uncreated_since_ns_.erase(key); }
-  void forget_unassigned(const ReplicaKey& key) { demotions_.forget(key); }
+  Demotions& demotions() { return demotions_; }
   // Returns whether the controller could elect this broker without an unclean election if its directory were online.
   [[nodiscard]] bool is_candidate(const PartitionInfo& info) const;
   // Call it at shutdown, before the clean-shutdown marker is written.

@@ -1,4 +1,7 @@
 // The directed cases in which a leader is damaged at the minimum ISR (docs/design/healing.md#handovers).
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
 #include <cerrno>
 #include <functional>
 #include <string>
@@ -36,7 +39,7 @@ void block_the_repair(Script& s, const BrokerIds& replicas = {1, 2, 3}) {
   s.await_healthy();
   for (const char letter : std::string("abcdebfghi")) s.commit({&letter, 1});
   for (const int32_t id : {3, 1}) s.shut_down(id);
-  s.machine(3).disk.wipe();
+  if (has(replicas, 3)) s.machine(3).disk.wipe();
   s.flip_bit(1, 1, BatchField::kRecords);
   s.controller.configure(ConfigOwner::kTopic, s.route.topic, {{"min.cleanable.dirty.ratio", "0"}});
   s.await("compaction", [&] { return s.stored(2).starts_with("ac"); });
@@ -46,10 +49,9 @@ void block_the_repair(Script& s, const BrokerIds& replicas = {1, 2, 3}) {
   s.replica(1, s.route)->report_damage({1, 2});
 }
 
-void require_healed(Script& s, const BrokerIds& replicas) {
+void require_healed(Script& s) {
   await_at_min_isr(s, "the refill and the old order", [&] {
-    const bool holds_damage = has(replicas, 1) && !s.is_intact(1);
-    return !holds_damage && s.state().replicas == replicas && s.state().isr.size() == replicas.size();
+    return s.is_intact(1) && s.state().replicas == BrokerIds{1, 2, 3} && s.state().isr.size() == 3;
   });
   s.require_log("acdebfghi");
 }
@@ -62,20 +64,31 @@ void refill_passes_a_blocked_repair(Script& s) {
     s.require(s.state().replicas == BrokerIds{2, 3, 1}, "the damaged replica is not the preferred leader");
   }
   s.start(3);
-  require_healed(s, {1, 2, 3});
+  require_healed(s);
 }
 
-// In the second target, the only possible successor is being removed.
+// The reassignment keeps both members, removes the only successor, or removes the damaged leader.
 void demotion_keeps_a_reassignment(Script& s) {
-  const bool removes_successor = s.world.chance(0.5);
-  const BrokerIds target = removes_successor ? BrokerIds{3, 1} : BrokerIds{1, 2, 3};
-  block_the_repair(s, {1, 2});
-  s.controller.reassign(s.route, target);
-  s.start(3);
-  if (!removes_successor) return require_healed(s, target);
-  await_at_min_isr(s, "the end of the reassignment", [&] { return s.state().replicas == target; });
-  read_through_handovers(s, 1);
-  s.require(s.state().leader == 3 && s.stored(3) == "acdebfghi", "the added replica has every record");
+  for (const BrokerIds& target : std::vector<BrokerIds>{{1, 2, 3}, {3, 1}, {1, 3}, {3, 2}}) {
+    s.route = {fmt::format("topic{}", fmt::join(target, ""))};
+    block_the_repair(s, {1, 2});
+    s.controller.reassign(s.route, target);
+    s.start(3);
+    await_at_min_isr(s, "the end of the reassignment", [&] { return !s.state().reassigning(); });
+    read_through_handovers(s, 1);
+    s.require(s.stored(3) == "acdebfghi", "the added replica has every record");
+    // Two replicas allow no refill at a minimum of 2.
+    s.controller.configure(ConfigOwner::kTopic, s.route.topic, {{"min.insync.replicas", "1"}});
+    s.await("the refill and the operator's order",
+            [&] { return (!has(target, 1) || s.is_intact(1)) && s.state().replicas == target; });
+    s.require_log("acdebfghi");
+    s.quorum.interfere = [&](proto::ApiKey key) {
+      s.require(key != proto::ApiKey::kAlterPartitionReassignments, "the requests end");
+      return ControllerQuorum::Interference{};
+    };
+    s.run_for(5 * kSecond);
+    s.quorum.interfere = nullptr;
+  }
 }
 
 // Both members are released by the third replica, and neither may count on the other.
@@ -120,7 +133,7 @@ void refused_demotion_keeps_the_isr(Script& s) {
   s.require(s.state().partition_epoch == epoch, "neither the leader nor the ISR has changed");
   s.move_leader(2);
   s.start(3);
-  require_healed(s, {1, 2, 3});
+  require_healed(s);
 }
 
 // The leader can reach the controller, but does not see that broker 3 has been removed.
