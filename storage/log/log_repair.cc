@@ -221,10 +221,13 @@ void LogRepair::begin_span() {
   if (!span.corrected_front.empty()) {
     pieces_.push_back({PieceKind::kIntact, span.begin, span.end, span.corrected_front});
   } else if (wanted.begin < wanted.end) {
+    // Apache Kafka's compaction leaves gaps between segments.
+    const bool allows_gap = parts_.home != nullptr && parts_.home->inherited;
     copy_.emplace(RangeCopy::Target{.offsets = wanted,
                                     .min_base_offset = span.first_offset,
                                     .lost_bytes = span.end - span.begin,
-                                    .compacted = parts_.config.compact_policy});
+                                    .compacted = parts_.config.compact_policy,
+                                    .ends_segment = wanted.end == segment_end() && !allows_gap});
   }
   improves_ = improves_ || !copy_;
 }

@@ -68,8 +68,9 @@ bool RangeCopy::take_epoch(const proto::BatchView& batch, const LeaderEpochs& ep
 }
 
 CopyProgress RangeCopy::at_end() const {
-  const bool has_all = !needs_same_size() && next_offset_ == target_.offsets.end;
-  return has_all || size_ == target_.lost_bytes ? CopyProgress::kComplete : mismatch();
+  const bool reaches_end = next_offset_ == target_.offsets.end;
+  if (target_.ends_segment && !reaches_end) return mismatch();
+  return (reaches_end && !needs_same_size()) || size_ == target_.lost_bytes ? CopyProgress::kComplete : mismatch();
 }
 
 CopyProgress RangeCopy::mismatch() const { return target_.compacted ? CopyProgress::kDiffers : CopyProgress::kLacks; }

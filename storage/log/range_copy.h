@@ -34,7 +34,8 @@ class RangeCopy {
     uint64_t segment_bytes = 0;          // This limits the copy of missing segments.
     bool may_skip = false;               // The copy may begin later than the range.
     bool compacted = false;
-    bool dense_after = false;  // Compaction has removed no record after the missing segments.
+    bool dense_after = false;   // Compaction has removed no record after the missing segments.
+    bool ends_segment = false;  // A shorter copy would leave a gap, which a load takes for a lost segment.
   };
 
   explicit RangeCopy(const Target& target) : target_(target), next_offset_(target.offsets.begin) {}

@@ -77,6 +77,16 @@ TEST(RangeCopy, ACompactedRangeMustHaveTheLostSize) {
   EXPECT_EQ(copy.size(), 0U);
 }
 
+TEST(RangeCopy, TheLastRangeOfASegmentMustReachItsEnd) {
+  const RangeCopy::Target target{.offsets = {4, 7},
+                                 .min_base_offset = 4,
+                                 .lost_bytes = batches_at({4, 6}).size(),
+                                 .compacted = true,
+                                 .ends_segment = true};
+  EXPECT_EQ(RangeCopy(target).take(batches_at({4, 5, 9}), {}), kDiffers);
+  EXPECT_EQ(RangeCopy(target).take(batches_at({4, 6}), {}), kComplete);
+}
+
 TEST(RangeCopy, CompactedSegmentsReturnOnlyIfNothingWasRemoved) {
   EXPECT_EQ(missing(true, true).take(batches_at({4, 5, 6}), {}), kComplete);
   EXPECT_EQ(missing(true, true).take(batches_at({4, 6}), {}), kDiffers);
