@@ -42,14 +42,16 @@ class Load:
         until(all_partitions_advanced, "an acknowledgement from each partition")
 
     def verify(self):
-        """Checks that every acknowledged record is at its offset, and that no record exists twice."""
+        """Checks that every acknowledged record is at its reported offset, and that no record exists twice."""
         self.await_progress()
         acknowledged = {tuple(outcome["record"]) for outcome in self.acknowledged()}
         # kcat ends a partition only after an empty fetch, so a fetch must not wait for the next record.
         read = self._release.kcat("-C", "-e", "-t", TOPIC, "-f", r"%p %o %s\n", client={"fetch.wait.max.ms": 0})
         lines = read.stdout.splitlines()
         stored = {tuple(map(int, line.split())) for line in lines}
-        expect_equal(sorted(acknowledged - stored)[:10], [], "lost records")
+        # librdkafka reports no offset for a batch that has timed out and that the success of a later one confirms.
+        unplaced = {(partition, None, value) for partition, _, value in stored}
+        expect_equal(sorted(acknowledged - stored - unplaced, key=str)[:10], [], "lost records")
         expect(len({value for _, _, value in stored}) == len(lines), "the topic has duplicates")
 
     def run(self, step, *arguments):
