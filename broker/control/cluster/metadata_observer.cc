@@ -9,6 +9,7 @@
 
 #include "broker/control/cluster/history_check.h"
 #include "broker/core/metadata/well_known.h"
+#include "broker/network/peer/peer_shard.h"
 #include "proto/messages/error_code.h"
 #include "proto/messages/fetch.h"
 #include "proto/messages/fetch_snapshot.h"
