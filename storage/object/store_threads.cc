@@ -53,7 +53,7 @@ struct WorkerPool {
     ::setpriority(PRIO_PROCESS, 0, ::getpriority(PRIO_PROCESS, 0) + kNiceIncrement);
     std::unique_lock lock(mutex);
     while (true) {
-      has_work.wait(lock, [this] { return stopping || workers > wanted_workers || !waiting.empty(); });
+      has_work.wait(lock, [this] { return stopping || workers.size() > wanted_workers || !waiting.empty(); });
       if (stopping || waiting.empty()) break;
       auto entry = waiting.begin();
       running.splice(running.end(), waiting, entry);
@@ -66,7 +66,9 @@ struct WorkerPool {
       lock.lock();
       running.erase(entry);
     }
-    --workers;
+    if (stopping) return;  // The backend's destructor joins this thread.
+    std::erase(workers, ::pthread_self());
+    ::pthread_detach(::pthread_self());
   }
 
   std::unique_ptr<StoreDriver> driver;
@@ -74,7 +76,7 @@ struct WorkerPool {
   std::condition_variable has_work;
   Operations waiting;
   Operations running;
-  size_t workers = 0;
+  std::vector<pthread_t> workers;
   size_t wanted_workers = 0;  // Idle workers above this number end.
   std::atomic<bool> stopping{false};
 };
@@ -99,7 +101,7 @@ class StoreThreads final : public StoreBackend {
     if (started_) ::pthread_join(supervisor_, nullptr);
     pool_->has_work.notify_all();
     timespec deadline = one_second_from_now(CLOCK_REALTIME);
-    for (pthread_t worker : workers_)
+    for (pthread_t worker : pool_->workers)
       if (::pthread_timedjoin_np(worker, nullptr, &deadline) != 0) ::pthread_detach(worker);
     ::sem_destroy(&wakeup_);
   }
@@ -160,10 +162,7 @@ class StoreThreads final : public StoreBackend {
     if (StoreClock::now() >= period_end_) {
       period_end_ = StoreClock::now() + idle_period_;
       pool_->wanted_workers = std::exchange(peak_demand_, demand);
-      if (pool_->workers > pool_->wanted_workers) pool_->has_work.notify_all();
-    }
-    if (workers_.size() > pool_->workers) {
-      std::erase_if(workers_, [](pthread_t worker) { return ::pthread_tryjoin_np(worker, nullptr) == 0; });
+      if (pool_->workers.size() > pool_->wanted_workers) pool_->has_work.notify_all();
     }
     start_workers(demand);
   }
@@ -175,15 +174,14 @@ class StoreThreads final : public StoreBackend {
       (*share)->work();
       return nullptr;
     };
-    while (pool_->workers < demand) {
+    while (pool_->workers.size() < demand) {
       auto* share = new Share(pool_);
       pthread_t worker{};
       if (!start_thread_without_signals(worker, body, share)) {
         delete share;
         return;
       }
-      workers_.push_back(worker);
-      ++pool_->workers;
+      pool_->workers.push_back(worker);
     }
   }
 
@@ -194,7 +192,6 @@ class StoreThreads final : public StoreBackend {
   sem_t wakeup_{};
   pthread_t supervisor_{};
   bool started_ = false;
-  std::vector<pthread_t> workers_;  // It includes ended workers until they are joined.
   size_t peak_demand_ = 0;
   StoreClock::time_point period_end_;
 };
