@@ -44,7 +44,7 @@ def _one_line(machine):
 def _how_to_read():
     return ('<ul class="key"><li><i style="background:var(--pelton)"></i>Pelton</li>'
             '<li><i style="background:var(--kafka)"></i>Apache Kafka</li>'
-            '<li><i style="background:var(--raw)"></i>raw: a small program that does the least such a load needs</li>'
+            '<li><i style="background:var(--raw)"></i>raw: a minimal program that does only the necessary I/O</li>'
             '</ul><p class="quiet">They alternated in one run. Bars show the minimum of the rounds for CPU, since '
             'other work on the machine only adds to it, and the median for everything else; the thin line reaches from '
             'the lowest round to the highest.</p>')
@@ -113,13 +113,13 @@ def _guest(counted):
     """Plots of what was counted in a guest, one for each size of reply."""
     if not counted:
         return []
-    says = (f"Instructions of the server for each byte of a reply, counted in a guest with Linux {counted['kernel']} "
+    says = (f"Server instructions per response byte, counted in a virtual machine with Linux {counted['kernel']} "
             f"(TLS 1.3, {counted['cipher']}).")
     drawn = []
     for at, size in enumerate(counted["sizes"]):
         cases = [(name, {"raw" if name.startswith("raw") else "pelton": (counts[at],) * 3})
                  for name, counts in counted["instructions_per_byte"].items()]
-        drawn.append(_figure(f"Kernel TLS, replies of {size >> 10} KiB", says, "Shorter bars are better.",
+        drawn.append(_figure(f"Kernel TLS, responses of {size >> 10} KiB", says, "Shorter bars are better.",
                              plots.bars(cases, says)))
     return drawn
 
@@ -142,7 +142,7 @@ def _curves(document, section):
             continue
         rates = [f"{plots.SHORT_NAMES[kind]} {short(value(document['summary'], row.name, kind, 'intended_per_s'))}"
                  for kind in plots.ORDER if kind in lines and kind != "raw"]
-        says = f"Time from producer to consumer by share of the records; records a second: {', '.join(rates)}."
+        says = f"Time from producer to consumer by percentile. Records per second: {', '.join(rates)}."
         drawn.append(_figure(tables.case_label(document, row.name, name[0].upper() + name[1:]), says,
                              "Lower lines are better.", plots.curves(lines, says)))
     return drawn

@@ -104,7 +104,7 @@ def curves(lines, says):
             parts += [f'<path d="M{x(percentile):.1f} {_TOP}V{_BOTTOM}" class="grid"/>',
                       text(x(percentile), _BOTTOM + 15, name, "small", "middle")]
     parts.append(text(_LEFT + width / 2, _BOTTOM + 31,
-                      "share of the records that are there by then", "small", "middle"))
+                      "share of the records delivered by then", "small", "middle"))
     ends = []
     for kind in reversed(ORDER):
         points = lines.get(kind)

@@ -116,7 +116,7 @@ def _generated(
     if document["settings"]["quick"]:
         raise ValueError("the figures of a --quick run are too rough to publish")
     if missing := manual.missing_headlines(document):
-        raise ValueError(f"the README needs results of both brokers for these rows: {' '.join(missing)}")
+        raise ValueError(f"the README needs results of both brokers for these cases: {' '.join(missing)}")
     summary = {overview_marker(name): text for name, text in overview.page_sections(document, comparisons).items()}
     separate = {
         marker_of(each): each.markdown(comparisons[each.name]) for each in COMPARISONS if each.name in comparisons

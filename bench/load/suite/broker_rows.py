@@ -81,7 +81,7 @@ def await_directories(broker, topic, partitions):
     until = time.monotonic() + 60
     while len(list(broker.data_dir.glob(f"{topic}-*"))) < partitions:
         if time.monotonic() > until:
-            raise AssertionError(f"{topic} has not all its directories")
+            raise AssertionError(f"some partition directories of {topic} are missing")
         time.sleep(0.1)
 
 
@@ -175,7 +175,7 @@ class RebalanceOfConsumers:
                              rounds, heap="1g"), stdout=subprocess.PIPE, text=True)
         marks = [(time.monotonic(), broker.cpu_seconds()) for line in group.stdout if line in ("leaves\n", "stable\n")]
         if group.wait() != 0 or len(marks) != 2 * rounds:
-            raise AssertionError(f"the consumers ended with {group.returncode} after {len(marks) // 2} rounds")
+            raise AssertionError(f"the consumers exited with {group.returncode} after {len(marks) // 2} rounds")
         pair.delete_topic(broker, topic)
         took = [(end - began, cpu - before) for (began, before), (end, cpu) in zip(marks[::2], marks[1::2])]
         seconds, cpu = zip(*took[self._WARM_UP:])

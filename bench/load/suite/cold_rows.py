@@ -92,7 +92,7 @@ class SlowDisk(ColdCatchUp):
             calls = longest_calls(broker, size, seconds, self._PER_S)
         rate = read["bytes"] / 1e6 / read["seconds"]
         if rate > 1.5 * self.mb_per_s:
-            raise AssertionError(f"the limit does not hold: {rate:.0f} MB/s were read")
+            raise AssertionError(f"the disk is not throttled: {rate:.0f} MB/s were read")
         return {"mb_per_s": rate, "alone_p99.9_us": alone["p99.9"], "beside_p99.9_us": beside["p99.9"],
                 "beside_of_alone": beside["p99.9"] / alone["p99.9"], **calls}
 
@@ -103,7 +103,7 @@ def read_limit(pid, file, bytes_per_s):
     control groups (blkio); OSError otherwise."""
     own = [line.split(":")[2] for line in pathlib.Path(f"/proc/{pid}/cgroup").read_text().split() if ":blkio:" in line]
     if not own:
-        raise OSError("no control group blkio, by which the disk is made slow")
+        raise OSError("throttling the disk needs the blkio controller of cgroup v1")
     parent, device = pathlib.Path(f"/sys/fs/cgroup/blkio{own[0]}"), file.stat().st_dev
     group = parent / f"pelton-bench-{pid}"
     group.mkdir()

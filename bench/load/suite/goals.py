@@ -114,7 +114,7 @@ PEERS = ("librdkafka", "franz-go", "java")
 # These are the targets of bench/load/compare_clients.
 CLIENT_GOALS = [
     AgainstBest("client-produce", "cpu_ns_per_record", "<=", 1 / 5, "CPU at most 1/5 of the cheapest peer's", PEERS),
-    Limit("client-produce", "allocations_per_record", 0, "allocations"),
+    Limit("client-produce", "allocations_per_record", 0, "allocations", text="no allocation per record"),
     AgainstBest("client-latency", "ack_p50_us", "<", 1, "p50 below the fastest peer's", PEERS),
     AgainstBest("client-latency", "ack_p99_us", "<", 1, "p99 below the fastest peer's", PEERS),
     AgainstBest("client-consume", "cpu_ns_per_record", "<=", 1 / 5, "CPU at most 1/5 of librdkafka's", ("librdkafka",)),
@@ -187,8 +187,8 @@ QUOTA_MB_PER_S = 10
 SECURITY_GOALS = [
     *(AgainstBest(f"acl-{load}", "cpu_us_per_request", "<=", 1.05, "CPU at most 1.05 times that without an authorizer",
                   (WITHOUT_ACLS,), ours=WITH_ACLS) for load in ("produce-small", "produce", "fetch-small", "fetch")),
-    Limit("quota", "quota_error_percent", 10, "%"),
-    Limit("quota", "during_of_before", 1.5, "times p99 before"),
+    Limit("quota", "quota_error_percent", 10, "%", text="rate within 10% of the quota"),
+    Limit("quota", "during_of_before", 1.5, "times", text="another user's p99 at most 1.5 times that before"),
     *(AgainstBest(f"login-scram-{bits}", "cpu_us_per_login", "<=", 1 / 3, "CPU at most 1/3 of Apache Kafka's",
                   ("kafka",)) for bits in (256, 512)),
 ]

@@ -27,7 +27,7 @@ class Runner:
         if any(getattr(row, "tls", False) for row in selected):
             self.plain_only = [kind for kind in kinds
                                if kind == "pelton" and not pair.speaks_tls(kind, context.work_dir)]
-            self.failures += [f"{kind}: this binary has no TLS listeners; its rows over TLS are missing"
+            self.failures += [f"{kind}: this binary has no TLS listeners, so its TLS cases are skipped"
                               for kind in self.plain_only]
         self.more_tls = sorted({row.tls for row in selected if isinstance(getattr(row, "tls", None), str)})
         # A row that saturates the disk evicts the page cache and slows down the samples that follow it.
