@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "reactor/http/libcurl.h"
+#include "reactor/tls/system_trust.h"
 
 namespace pelton {
 namespace {
@@ -94,11 +95,18 @@ class HttpTransfer {
     return true;
   }
 
+  bool set_system_trust() {
+    char* built_in = nullptr;
+    if (curl_.getinfo(easy_.get(), CURLINFO_CAINFO, &built_in) != CURLE_OK) return false;
+    const char* bundle = fallback_ca_bundle(built_in);
+    return bundle == nullptr || set(CURLOPT_CAINFO, bundle);
+  }
+
   bool set_trust_anchors() {
     const char* none = nullptr;
     if (!request_.trusted_file.empty())
       return set(CURLOPT_CAINFO, request_.trusted_file.c_str()) && set(CURLOPT_CAPATH, none);
-    if (request_.trusted_pem.empty()) return true;
+    if (request_.trusted_pem.empty()) return set_system_trust();
     return set_blob(CURLOPT_CAINFO_BLOB, request_.trusted_pem) && set(CURLOPT_CAINFO, none) &&
            set(CURLOPT_CAPATH, none);
   }

@@ -13,6 +13,7 @@ sources = files(
   'pkcs12_store.cc',
   'store_file.cc',
   'subject_name.cc',
+  'system_trust.cc',
   'tls_context.cc',
   'tls_sender.cc',
   'tls_session.cc',

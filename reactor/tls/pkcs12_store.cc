@@ -108,7 +108,7 @@ class Pkcs12Reader {
     return std::unexpected(StoreFault{
         .why = legacy_ != nullptr ? "the contents cannot be decrypted with the store's password"
                                   : "the contents cannot be decrypted; if the file uses RC2, install OpenSSL's legacy "
-                                    "provider"});
+                                    "provider, or set OPENSSL_MODULES to the tarball's lib/ossl-modules"});
   }
 
   // NOLINTNEXTLINE(misc-no-recursion): kMaxBagNesting bounds the depth.

@@ -6,6 +6,7 @@
 #include <openssl/err.h>
 
 #include "reactor/tls/client_trust.h"
+#include "reactor/tls/system_trust.h"
 
 namespace pelton {
 namespace {
@@ -144,7 +145,7 @@ Result<std::shared_ptr<const TlsContext>, std::string> TlsContext::make_client(c
     auto done = add_identity(context.get(), settings.certificate.get(), settings.key.get(), settings.chain);
     if (!done) return std::unexpected(done.error());
   }
-  bool trusts = settings.trusted.empty() ? SSL_CTX_set_default_verify_paths(context.get()) == 1
+  bool trusts = settings.trusted.empty() ? trust_system_authorities(context.get())
                                          : add_trust_anchors(context.get(), settings.trusted);
   if (!trusts) return failure("the trusted certificates cannot be used");
   return std::shared_ptr<const TlsContext>(new TlsContext(std::move(context), {}, settings.revocation));

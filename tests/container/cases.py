@@ -18,6 +18,8 @@ SHIPPED = processes.ROOT / "tools/package/image"
 READY = "Transitioning from RECOVERY to RUNNING"
 SECRETS = "/etc/kafka/secrets"
 CONFIG = "/mnt/shared/config"
+DEBIAN_BUNDLE = "/etc/ssl/certs/ca-certificates.crt"
+CA_BUNDLES = ("/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem", "/etc/ssl/ca-bundle.pem", DEBIAN_BUNDLE)
 
 
 @dataclasses.dataclass
@@ -294,7 +296,7 @@ def tls_from_the_secrets_folder(context):
     expect(certificates.PASSWORD not in container.log() + refused.log(), "the password is in the log")
 
 
-def expect_oauth_login(context, start):
+def expect_oauth_login(context, start, bundle=DEBIAN_BUNDLE):
     """Checks libcurl, name resolution and the CA bundle. start(env, mounts) returns a broker that is ready."""
     authority = certificates.Authority(context.folder)
     identity = authority.issue("provider", addresses=f"DNS:{identity_provider.HOST}")
@@ -309,7 +311,7 @@ def expect_oauth_login(context, start):
         }
         container = start(
             {"KAFKA_" + name.upper().replace(".", "_"): value for name, value in settings.items()},
-            {"/etc/resolv.conf": resolver, "/etc/ssl/certs/ca-certificates.crt": authority.certificate},
+            {"/etc/resolv.conf": resolver, bundle: authority.certificate},
         )
 
         def logs_in():
@@ -379,6 +381,34 @@ def expect_tarball_documents(tree, glibc_version):
         expect(text in (tree / name).read_text(), f"{name} lacks {text!r}")
 
 
+def expect_system_trust(context, start, cli):
+    """Checks that Kafka connections trust the CA bundle of each distribution, unless a variable replaces it."""
+    secrets = context.new_folder("trust")
+    authority, other = certificates.Authority(secrets), certificates.Authority(secrets, "other")
+    authority.issue("broker").pem.chmod(0o644)
+    listener = {
+        "KAFKA_LISTENERS": "SSL://127.0.0.1:9092",
+        "KAFKA_SSL_KEYSTORE_TYPE": "PEM",
+        "KAFKA_SSL_KEYSTORE_LOCATION": f"{SECRETS}/broker.pem",
+    }
+
+    def connect(bundle, trusted, **variables):
+        container = start(listener | variables, {SECRETS: secrets, bundle: trusted.certificate})
+        done = container.execute(cli, "topic", "list", "-X", "security.protocol=SSL", check=False)
+        container.stop()
+        return done
+
+    for bundle in CA_BUNDLES:
+        done = connect(bundle, authority)
+        expect(done.returncode == 0, f"{bundle} is not trusted: {done.stderr}")
+    for done in (
+        connect(CA_BUNDLES[0], other),
+        connect(CA_BUNDLES[0], authority, SSL_CERT_FILE=f"{SECRETS}/other.crt"),
+        connect(CA_BUNDLES[0], authority, SSL_CERT_DIR="/etc/ssl/certs"),
+    ):
+        expect(done.returncode != 0 and "certificate" in done.stderr, f"the broker is not rejected: {done.stderr}")
+
+
 def tarball_runs_in_a_root_with_only_glibc(context):
     archive = release_files.find("*-x86_64.tar.gz")
     if not archive:
@@ -386,7 +416,7 @@ def tarball_runs_in_a_root_with_only_glibc(context):
     root = context.new_folder("root")
     glibc_version = glibc.install(root)
     home = "/opt/any place"
-    for folder in ("/dev", "/proc", "/etc/ssl/certs", SECRETS, home):
+    for folder in ("/dev", "/proc", "/etc/ssl/certs", "/etc/pki/ca-trust/extracted/pem", SECRETS, home):
         (root / folder.lstrip("/")).mkdir(parents=True)
     (root / "etc/hosts").write_text("127.0.0.1 localhost\n")
     processes.run(["tar", "-xf", archive, "-C", f"{root}{home}", "--strip-components=1"], timeout=120)
@@ -411,6 +441,8 @@ def tarball_runs_in_a_root_with_only_glibc(context):
         )
         expect_equal(container.stop(), 0, "the exit code after SIGTERM")
         expect(READY not in container.log(), "the line for Testcontainers appears outside the image")
+        expect_oauth_login(context, start, CA_BUNDLES[0]).stop()
+        expect_system_trust(context, start, cli)
         expect_kerberos_login(context, start, cli)
     finally:
         runtime.remove_containers()
