@@ -10,7 +10,7 @@ import tempfile
 
 from tests.e2e.case import expect, expect_equal
 from tests.kubernetes import programs
-from tests.support import processes, released
+from tests.support import processes, release_files, released
 
 CHART = processes.ROOT / "tools/deploy/helm"
 _ALERTS = processes.ROOT / "tools/monitoring/alerts.yml"
@@ -23,7 +23,7 @@ def _helm(*arguments, **options):
 
 
 def _render(*arguments):
-    return _helm("template", "pelton", CHART, *arguments).stdout
+    return _helm("template", "pelton", release_files.find("*.tgz") or CHART, *arguments).stdout
 
 
 def _expect_lines(text, *lines):

@@ -36,7 +36,7 @@ def _run_suite(runner, *arguments, **variables):
 def every_file_has_a_checksum(_work):
     sums = release_files.find("SHA256SUMS")
     version = re.search(r"version : '(.*)'", (processes.ROOT / "meson.build").read_text())[1]
-    wanted = {f"pelton-{version}.tgz"}
+    wanted = {f"pelton-{version}.tgz", "seccomp.json"}
     for kind in ("tar.gz", "docker.tar", "oci.tar"):
         wanted |= {f"pelton-{version}-linux-{machine}.{kind}" for machine in ("x86_64", "aarch64")}
     for package in ("pelton", "libpelton0", "libpelton-dev"):
@@ -68,6 +68,7 @@ def x86_64_image_and_tarball(_work):
 
 
 def packaged_chart(_work):
+    _run_suite("tests/kubernetes/run")
     _run_suite("tests/kubernetes/run", "--live", "single_node")
 
 
