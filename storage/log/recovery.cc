@@ -186,7 +186,7 @@ class Loader {
     int64_t start = std::max<int64_t>(options_.log_start_offset, 0);
     if (options_.durable_offset <= start) return start_empty(start);
     std::string reason = fmt::format("{}: there are no segment files, although offsets {} to {} were on stable storage",
-                                     *parts_.directory, start, options_.durable_offset);
+                                     *parts_.directory, start, options_.durable_offset - 1);
     if (!accept_loss_) return refused(reason);
     log_warn("{}; the log continues at offset {}", reason, offset_after_loss(start));
     return start_empty(offset_after_loss(start));

@@ -76,7 +76,7 @@ void measure_restore_loss(const BrokerShard& here, const storage::Log& log, Size
 
 bool look_up(BrokerShard& here, SizeSlot& slot) {
   Partition* partition = here.partitions->find(slot.topic->id, slot.index);
-  if (partition == nullptr || partition->retired() || partition->log().offline()) return true;
+  if (partition == nullptr || partition->retired() || partition->log().failed()) return true;
   slot.home = partition->log().home();
   slot.bytes = partition->log().size_bytes();
   if (auto status = here.services->tiering ? here.services->tiering->status(*partition) : std::nullopt)

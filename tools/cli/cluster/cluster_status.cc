@@ -79,7 +79,8 @@ class StatusReport {
                               counts[Health::kOffline], counts[Health::kBelowMinIsr],
                               counts[Health::kUnderReplicated]));
     }
-    if (std::ranges::any_of(unhealthy, [](const PartitionState* each) { return each->leader < 0; })) {
+    if (std::ranges::any_of(unhealthy,
+                            [](const PartitionState* each) { return each->leader < 0 && !each->log_failed; })) {
       add_problem(
           "Some partitions have no leader. Start their brokers, and check those for offline log directories. To let "
           "another replica lead, run 'pelton-cli partition elect --unclean'.");
@@ -121,6 +122,7 @@ Error run_cluster_status(Arguments& arguments) {
   return run_check(arguments, [&](client::Admin& admin) -> Expected<Verdict> {
     auto cluster = read_cluster(admin, kNoReplicas);
     if (!cluster) return cluster.error();
+    read_failed_logs(admin, *cluster);
     auto unhealthy = [&](const PartitionState& partition) { return cluster->health(partition) != Health::kHealthy; };
     if (Error error = read_min_isr(admin, *cluster, unhealthy)) return error;
     read_damage(admin, *cluster);

@@ -1,7 +1,6 @@
 #include "tools/cli/console/survey.h"
 
 #include <algorithm>
-#include <functional>
 #include <span>
 #include <utility>
 
@@ -28,22 +27,7 @@ void collect_sizes(ClusterSurvey& survey) {
       }
     }
   }
-}
-
-// A single node stays the leader of a partition whose log has failed, but omits the log from its directories.
-bool lacks_log(const ClusterSurvey& survey, const PartitionState& partition) {
-  return survey.state.brokers.size() == 1 && survey.state.is_up(partition.leader) &&
-         !survey.state.brokers.at(partition.leader).log_dirs.empty() && !survey.sizes.contains(partition.id);
-}
-
-void note_offline_partitions(ClusterSurvey& survey, const ClusterSurvey* previous) {
-  for (PartitionState& partition : survey.state.partitions) {
-    // The log of a new partition may have been created after the directories were listed.
-    if (lacks_log(survey, partition) &&
-        (previous == nullptr ||
-         std::ranges::binary_search(previous->state.partitions, partition.id, std::less<>(), &PartitionState::id))) {
-      partition.leader = -1;
-    }
+  for (const PartitionState& partition : survey.state.partitions) {
     // The replicas that remain of an offline partition may be incomplete or empty.
     if (!survey.state.is_up(partition.leader)) survey.sizes.erase(partition.id);
   }
@@ -103,8 +87,8 @@ Expected<ClusterSurvey> survey_cluster(client::Admin& admin, const ClusterSurvey
     first += topic.partitions.size();
   }
   add_topics(state, std::move(*topics));
+  read_failed_logs(admin, state);
   collect_sizes(survey);
-  note_offline_partitions(survey, previous);
   // If this fails, a partition below its minimum ISR is shown as under-replicated.
   read_min_isr(admin, state, [&](const auto& each) { return state.health(each) == Health::kUnderReplicated; });
   const Error offsets_error = read_offsets(admin, survey);

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <chrono>
 #include <map>
+#include <set>
 #include <thread>
 #include <utility>
 
@@ -13,6 +14,15 @@
 
 namespace pelton::cli {
 namespace {
+
+constexpr size_t kPartitionsPerQuery = 10'000;
+
+void erase_listed(std::set<client::TopicPartition>& partitions,
+                  const std::vector<client::LogDirDescription>& log_dirs) {
+  for (const client::LogDirDescription& directory : log_dirs) {
+    for (const client::StoredReplica& replica : directory.replicas) partitions.erase(replica.partition);
+  }
+}
 
 Expected<std::map<client::TopicPartition, client::Reassignment>> list_reassignments(client::Admin& admin) {
   auto reassignments = admin.list_reassignments();
@@ -111,12 +121,40 @@ Error read_reassignments(client::Admin& admin, ClusterState& cluster) {
   return {};
 }
 
+void read_failed_logs(client::Admin& admin, ClusterState& cluster) {
+  std::map<int32_t, std::set<client::TopicPartition>> unlisted;
+  for (const PartitionState& partition : cluster.partitions) {
+    if (partition.replicas.size() == 1 && cluster.is_up(partition.leader))
+      unlisted[partition.leader].insert(partition.id);
+  }
+  for (auto& [id, remaining] : unlisted) {
+    const auto& known = cluster.brokers.at(id).log_dirs;
+    if (known.empty()) continue;  // The user may not describe the cluster.
+    erase_listed(remaining, known);
+    // That list is older than the topics, so it may lack a new partition.
+    while (!remaining.empty()) {
+      std::set<client::TopicPartition> batch;
+      while (!remaining.empty() && batch.size() < kPartitionsPerQuery)
+        batch.insert(remaining.extract(remaining.begin()));
+      const auto responses = admin.describe_log_dirs({id}, std::vector(batch.begin(), batch.end()));
+      if (!responses || !responses->at(id)) break;
+      erase_listed(batch, *responses->at(id));
+      for (const client::TopicPartition& failed : batch) {
+        PartitionState* partition = cluster.find(failed);
+        if (partition == nullptr) continue;
+        partition->log_failed = true;
+        partition->leader = -1;
+        partition->offline = {id};
+      }
+    }
+  }
+}
+
 void read_damage(client::Admin& admin, ClusterState& cluster) {
-  constexpr size_t kPartitionsPerRequest = 10'000;
   for (auto& [id, broker] : cluster.brokers) {
     for (auto next = cluster.partitions.begin(); broker.up() && next != cluster.partitions.end();) {
       std::vector<client::TopicPartition> hosted;
-      for (; next != cluster.partitions.end() && hosted.size() < kPartitionsPerRequest; ++next) {
+      for (; next != cluster.partitions.end() && hosted.size() < kPartitionsPerQuery; ++next) {
         if (has_id(next->replicas, id)) hosted.push_back(next->id);
       }
       const auto damaged = admin.list_damaged_copies(id, hosted);

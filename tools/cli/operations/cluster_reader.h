@@ -37,6 +37,9 @@ Expected<ClusterState> read_cluster(client::Admin& admin, const ListedReplicas& 
 void add_topics(ClusterState& cluster, std::vector<client::TopicDescription> topics);
 // This part needs the controllers.
 Error read_reassignments(client::Admin& admin, ClusterState& cluster);
+// Sets PartitionState::log_failed. A single node stays the leader of such a partition, but omits the log from its
+// directories. Replicas that the state already lists cost no request.
+void read_failed_logs(client::Admin& admin, ClusterState& cluster);
 // Sets BrokerState::damaged for the brokers that can report it.
 void read_damage(client::Admin& admin, ClusterState& cluster);
 // Reads the quorum and the reassignments. A retriable error is stored in the state instead of being returned. Call this

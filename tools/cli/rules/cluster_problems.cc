@@ -38,6 +38,13 @@ std::vector<std::string> cluster_problems(const ClusterState& cluster) {
         problems.push_back(fmt::format("Directory {} of broker {} is offline.", directory.path, id));
     }
   }
+  const auto failed = std::ranges::find_if(cluster.partitions, &PartitionState::log_failed);
+  if (failed != cluster.partitions.end()) {
+    problems.push_back(fmt::format(
+        "Partitions whose log has failed or cannot be loaded: {}, including {}-{}. The broker has logged the reason.",
+        std::ranges::count_if(cluster.partitions, &PartitionState::log_failed), failed->id.topic,
+        failed->id.partition));
+  }
   for (const client::QuorumVoter& voter : cluster.quorum.voters) {
     if (!controller_is_down(cluster.quorum, voter)) continue;
     problems.push_back(fmt::format("Controller {} is down: it does not fetch the metadata log.", voter.id));

@@ -41,6 +41,8 @@ struct PartitionState {
   size_t min_isr = 1;
   uint64_t bytes = 0;  // It is the size of the largest replica.
   BrokerIds offline;   // The controller cannot elect these replicas, even if they are in the ISR.
+  // The only replica is up, but has no usable log. `leader` is then -1, although the metadata names that broker.
+  bool log_failed = false;
 
   [[nodiscard]] bool reassigning() const { return !adding.empty() || !removing.empty(); }
   // Metadata responses do not mark all internal topics, so the name decides.

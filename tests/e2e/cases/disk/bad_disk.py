@@ -9,7 +9,7 @@ import ssl
 import time
 
 from tests.e2e.case import Impossible, await_log, await_that, case, expect, expect_equal
-from tests.support import processes, wire
+from tests.support import log_tool, processes, wire
 from tests.support.bad_disk import BadDisk
 from tests.support.certificates import Authority, tls_settings
 from tests.support.connection import Connection
@@ -155,6 +155,8 @@ def syncs_that_fail(context):
                 expect(all(size == len(failing.stored) for size, whole in results if whole), f"{results}")
                 read_whole(broker.port, good)
                 expect_equal(_produced(connection, good), 0, "the other log")
+            status = log_tool.cluster_status(broker.bootstrap)
+            expect(f"cannot be loaded: 1, including {path}-1" in status, status)
             broker.kill9()
             broker.start()
             for log in (good, failing):

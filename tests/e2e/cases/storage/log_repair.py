@@ -177,6 +177,10 @@ def advice_of_the_broker(context):
     broker.start()
     for number in (0, 1):
         await_log(broker, f"advice-{number} is offline", f"pelton-cli log repair {broker.data_dir}/advice-{number}")
+    await_log(broker, "advice-1 is offline", "offsets 0 to 9 were on stable storage")
+    status = log_tool.cluster_status(broker.bootstrap)
+    _expect_in(status, "is not healthy", "cannot be loaded: 3, including advice-0", "3 offline")
+    expect("--unclean" not in status, f"the status suggests an election on a single node:\n{status}")
     broker.stop()
     target = shutil.move(broker.data_dir / "advice-0", context.folder("disk"))
     (broker.data_dir / "advice-0").symlink_to(target)
@@ -189,6 +193,7 @@ def advice_of_the_broker(context):
     broker.start()
     expect_equal(offsets(broker, topic_id), [0, 1, 2, 3, 5, 6, 7, 8, 9], "remaining offsets")
     expect_equal([append(broker, topic_id, number) for number in range(3)], [10] * 3, "the next offsets")
+    _expect_in(log_tool.cluster_status(broker.bootstrap), "is healthy")
 
 
 @case(brokers=_PELTON)
