@@ -19,6 +19,14 @@ namespace {
 
 using Failure = std::unexpected<std::string>;
 
+Failure open_failure(const std::string& path, SysError error) {
+  std::string text = sentence(path, error);
+  if (error.code == EROFS) text += "; check the mount, and under systemd add the directory to ReadWritePaths=";
+  if (error.code == EACCES)
+    text += "; make the broker's user the owner of the directory and its files, and under systemd keep it out of /home";
+  return Failure(std::move(text));
+}
+
 // The directory and what is missing of its parents. Notes where names were added; formatting syncs them.
 Status make_directories(FileSystem& files, const std::string& path, std::vector<std::string>& extended) {
   if (path.empty() || files.exists(path)) return {};
@@ -48,11 +56,11 @@ std::string mark_name(Uuid topic_id, int32_t partition) {
 
 Result<void, std::string> LogDir::State::open() {
   if (Status made = make_directories(files, options.path, extended); !made) {
-    return Failure(sentence(options.path, made.error()));
+    return open_failure(options.path, made.error());
   }
   if (auto locked = take_lock(); !locked) return locked;
   Result<std::vector<DirectoryEntry>> entries = files.list(options.path);
-  if (!entries) return Failure(sentence(options.path, entries.error()));
+  if (!entries) return open_failure(options.path, entries.error());
   if (auto read = read_marks(*entries); !read) return read;
   scan(*entries);
   options.expected_topic_id = nullptr;
@@ -60,7 +68,7 @@ Result<void, std::string> LogDir::State::open() {
   if (auto read = read_checkpoints(); !read) return read;
   read_marker();
   if (Status removed = options.keep_marker ? Status() : remove_marker(); !removed) {
-    return Failure(sentence(path(kCleanShutdownMarker), removed.error()));
+    return open_failure(path(kCleanShutdownMarker), removed.error());
   }
   if (sync_failed) clean = false;
   unsettled = !clean;
@@ -79,7 +87,7 @@ Result<void, std::string> LogDir::State::take_lock() {
     return {};
   }
   if (fd.error().code == EWOULDBLOCK) return refuse(directory_in_use(options.path));
-  return Failure(sentence(path(kLockFile), fd.error()));
+  return open_failure(path(kLockFile), fd.error());
 }
 
 // A mark shows that the partition was created in this log directory. A power loss can leave the directory of an earlier
@@ -135,7 +143,7 @@ Result<void, std::string> LogDir::State::load_properties() {
   std::string file = path(kMetaPropertiesFile);
   Result<std::string> text = read_file(files, file, kMaxSmallFileBytes);
   if (!text) {
-    if (text.error().code != ENOENT) return Failure(sentence(file, text.error()));
+    if (text.error().code != ENOENT) return open_failure(file, text.error());
     return format();
   }
   // Formatting ends with a sync before anything else is made here: nobody was told of this cluster.
@@ -147,7 +155,7 @@ Result<void, std::string> LogDir::State::load_properties() {
   if (!properties.directory_id.is_zero()) return {};
   properties.directory_id = random_uuid(io);
   Status wrote = write_file_atomically(files, file, format_meta_properties(properties));
-  if (!wrote) return Failure(sentence(file, wrote.error()));
+  if (!wrote) return open_failure(file, wrote.error());
   return {};
 }
 
@@ -167,7 +175,7 @@ Result<void, std::string> LogDir::State::format() {
   Status wrote = write_first_properties(file);
   if (!wrote) {
     (void)files.unlink(file);  // what a sync that failed left looks whole
-    return Failure(sentence(file, wrote.error()));
+    return open_failure(file, wrote.error());
   }
   // Nothing to recover.
   clean = true;
@@ -229,7 +237,7 @@ void LogDir::State::read_last_clean_shutdown() {
 template <class Set>
 Result<bool, std::string> LogDir::State::read_checkpoint(const char* name, std::string_view effect, Set set) {
   Result<std::string> text = read_file(files, path(name), kMaxCheckpointBytes);
-  if (is_unreadable(text)) return Failure(sentence(path(name), text.error()));
+  if (is_unreadable(text)) return open_failure(path(name), text.error());
   // Apache Kafka creates these files empty, and fills them when it has entries.
   if (text ? text->empty() : text.error().code == ENOENT) return false;
   auto entries = text ? parse_offset_checkpoint(*text) : std::nullopt;
@@ -286,7 +294,7 @@ Result<void, std::string> LogDir::State::read_marks(const std::vector<DirectoryE
     }
     old_marks.push_back(path(entry.name));
     Result<std::vector<DurableMark>> marks = DurableMarks::read(files, old_marks.back());
-    if (!marks) return Failure(sentence(old_marks.back(), marks.error()));
+    if (!marks) return open_failure(old_marks.back(), marks.error());
     for (const DurableMark& mark : *marks) {
       if (mark.tells_failed_sync()) {
         sync_failed = true;
