@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "proto/records/batch.h"
+
 namespace pelton::storage {
 
 int32_t ProducerBatch::first_sequence() const {

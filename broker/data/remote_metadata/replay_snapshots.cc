@@ -11,6 +11,7 @@
 #include "broker/data/remote_metadata/metadata_batches.h"
 #include "reactor/base/log.h"
 #include "storage/file/directory_work.h"
+#include "storage/file/lookup_files.h"
 #include "storage/file/open_file.h"
 
 namespace pelton::broker {
