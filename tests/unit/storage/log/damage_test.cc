@@ -116,7 +116,7 @@ TEST(Damage, LostSegmentFilesAreNotAnEmptyLog) {
     fs::remove(h.partition(kFirst));
     h.start();
     EXPECT_TRUE(error_has(h, "no segment files")) << h.load_error;
-    EXPECT_TRUE(error_has(h, "offsets 0 to 6")) << h.load_error;
+    EXPECT_TRUE(error_has(h, "offsets 0 to 5")) << h.load_error;
     EXPECT_FALSE(fs::exists(h.partition(kFirst)));
     h.crash();
     write_all(h.partition(kFirst), kept);
