@@ -60,6 +60,7 @@ load_names = [
   'load_generator',
   'long_poll',
   'overload',
+  'paced_load',
   'raw_broker',
   'raw_delivery',
   'raw_handshake',

@@ -13,6 +13,7 @@ from bench.load.report import (
     overview,
     security_tables,
     share_tables,
+    tail_tables,
     tiered_tables,
     timeline,
 )
@@ -26,6 +27,8 @@ from bench.load.suite import (
     results,
     security_rows,
     share_rows,
+    tail_goals,
+    tail_rows,
     tiered_rows,
 )
 from bench.load.suite.comparisons import Comparison, Run
@@ -57,7 +60,16 @@ FAILOVER = Comparison(
 )
 TIERED = Comparison("tiered", tiered_rows.CASES, cluster_rows.take_sample, goals.TIERED_GOALS, tiered_tables.markdown)
 CORES = Comparison("cores", core_rows.CASES, cluster_rows.take_sample, goals.CORE_GOALS, core_tables.markdown)
-COMPARISONS = (CLIENTS, COORDINATORS, SHARE_GROUPS, SECURITY, CLUSTER, FAILOVER, TIERED, CORES)
+LATENCY = Comparison(
+    "latency",
+    tail_rows.CASES,
+    cluster_rows.take_sample,
+    tail_goals.GOALS,
+    tail_tables.markdown,
+    optional_kinds=("baseline",),
+    add_options=tail_rows.add_options,
+)
+COMPARISONS = (CLIENTS, COORDINATORS, SHARE_GROUPS, SECURITY, CLUSTER, FAILOVER, TIERED, CORES, LATENCY)
 
 
 def marker_of(comparison: Comparison) -> str:
@@ -76,8 +88,9 @@ def publish(root: pathlib.Path, source: pathlib.Path) -> None:
 def publish_comparison(root: pathlib.Path, comparison: Comparison, source: pathlib.Path) -> None:
     """Publishes a run of a bench/load/compare_* command, and leaves the other figures unchanged."""
     document = results.read(source)
-    measured = {case: set(kinds) for case, kinds in document["summary"].items()}
-    complete = measured == {case.name: set(case.kinds) for case in comparison.cases}
+    optional = set(comparison.optional_kinds)
+    measured = {case: set(kinds) - optional for case, kinds in document["summary"].items()}
+    complete = measured == {case.name: set(case.kinds) - optional for case in comparison.cases}
     if document["settings"]["quick"] or document["failures"] or not complete:
         raise ValueError(f"only a complete run of compare_{comparison.name} without --quick can be published")
     files = _generated(root, results.read(root / RESULT_SET), _stored_comparisons(root) | {comparison.name: document})

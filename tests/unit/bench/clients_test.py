@@ -19,6 +19,7 @@ METRICS = ["cpu_ns_per_record", "allocations_per_record", "ack_p50_us", "ack_p99
 METRICS += ["transactions_per_s", "p50_us", "p99_us", "cpu_ms_to_target", "cpu_ms_to_stable"]
 METRICS += ["cpu_us_per_request", "cpu_us_per_login", "quota_error_percent", "during_of_before"]
 METRICS += ["stall_ms", "cpu_ms_per_s", "in_sync_ms", "leader_ms", "follower_ms", "mb_per_s", "usable_cores"]
+METRICS += ["p99.9_us", "broker_cpu_s_per_gb"]
 CLIENT_BEGIN = published.marker_of(published.CLIENTS)
 
 
@@ -47,6 +48,13 @@ class Targets(unittest.TestCase):
         for comparison in published.COMPARISONS:
             judged = goals.judge(results.summarise(all_samples(1, comparison)), comparison.goals)
             self.assertEqual(len(judged), len(comparison.goals))
+
+    def test_unfinished_background_work_misses_the_latency_target(self) -> None:
+        for finished in (True, False):
+            beside = [{"p99_us": 1, "work_finished": each} for each in (1, 1, int(finished))]
+            samples = {"light": {"pelton": [{"p99_us": 1}]}, "beside-move": {"pelton": beside}}
+            [verdict] = goals.judge(results.summarise(samples), published.LATENCY.goals)
+            self.assertEqual(verdict.reached, finished)
 
     def test_growth_is_judged_against_the_smaller_group(self) -> None:
         for large, reached in ((30, True), (31, False)):
@@ -134,6 +142,15 @@ class Publishing(unittest.TestCase):
         self.comparison = published.TIERED
         self.publish(all_samples(777, self.comparison))
         self.assertIn("| Remote read, MB/s | 777 | 777 | 777 |", self.page.read_text())
+        self.assertNotIn(self.page, published.stale_files(self.root))
+
+    def test_publishes_the_latency_figures_without_a_baseline(self) -> None:
+        self.comparison = published.LATENCY
+        samples = all_samples(777, self.comparison)
+        for kinds in samples.values():
+            del kinds["baseline"]
+        self.publish(samples)
+        self.assertIn("| `steady`: p99, µs | 777 | 777 | 777 |\n", self.page.read_text())
         self.assertNotIn(self.page, published.stale_files(self.root))
 
     def test_the_overview_follows_a_comparison(self) -> None:

@@ -1,0 +1,254 @@
+// An open loop with one producer and one consumer for all partitions of an existing topic, as an application has.
+// After each interval, --records records are due, each for the next partition in turn. One Produce request with
+// acks=all carries all due records. While 5 requests are in flight, records wait and then share a request. The consumer
+// waits in a fetch session, and a record's latency runs from its due time to its delivery.
+//
+// The program prints an empty line when the load has started. The measurement starts with the first byte on standard
+// input and ends with the end of that input, so the caller can fit it to other work. One JSON object follows.
+//
+// usage: paced_load --port n --topic name [--partitions 8] [--records 20] [--value-bytes 1000] [--interval-us 1000]
+//                   [--consume 1] [--limit-s 600]
+// With --consume 0 there is no consumer, and the acknowledgement counts as the delivery.
+#include <fmt/core.h>
+#include <poll.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cstdint>
+#include <cstdio>
+#include <deque>
+#include <limits>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "bench/load/client/broker_errors.h"
+#include "bench/load/client/partition_requests.h"
+#include "bench/load/client/pipelined_connection.h"
+#include "bench/load/client/topics.h"
+#include "bench/load/programs/generator.h"
+#include "proto/messages/list_offsets.h"
+
+namespace pelton::bench {
+namespace {
+
+constexpr int64_t kNever = std::numeric_limits<int64_t>::max();
+constexpr size_t kMaxInFlight = 5;
+constexpr int64_t kMaxRequestBytes = 900'000;
+constexpr int64_t kDrainS = 20;
+
+struct PacedLoad {
+  int64_t partitions;
+  int64_t records;
+  int64_t value_bytes;
+  int64_t interval_ns;
+  bool consumes;
+};
+
+// Records are numbered from 0 in the order of their due times. Record n belongs to partition n % partitions.
+class PacedLoop final : public PipelinedConnection::Reader {
+ public:
+  PacedLoop(Generator& generator, const Endpoint& endpoint, const Topic& topic, const PacedLoad& load)
+      : generator_(generator),
+        topic_(topic),
+        load_(load),
+        producer_(generator.io(), endpoint, *this),
+        consumer_(generator.io(), endpoint, *this) {
+    find_log_ends();
+  }
+
+  void run(int64_t limit_s) {
+    producer_.begin();
+    consumer_.begin();
+    if (load_.consumes) fetch();
+    fmt::print("\n");
+    std::fflush(stdout);
+    begin_ns_ = monotonic_ns();
+    generator_.run([&] { return window_end_ != kNever; }, [&] { return tick(); }, limit_s);
+    generator_.run([&] { return delivered_ == due_ && in_flight_.empty(); }, [] { return kNever; }, kDrainS);
+    producer_.end();
+    consumer_.end();
+    generator_.run([&] { return producer_.ended() && consumer_.ended(); }, [] { return kNever; }, kDrainS);
+    fmt::print(R"({{"seconds": {:.3f}, "due_bytes": {}, "delivered_bytes": {}, "latency_us": {}, "generator": {}}})"
+               "\n",
+               generator_.seconds(), (window_end_ - window_begin_) * load_.value_bytes,
+               delivered_in_window_ * load_.value_bytes, latency_.json_us(), generator_.json(late_, latency_));
+  }
+
+  void on_answer(PipelinedConnection& from, Bytes frame) override {
+    if (&from == &consumer_) return on_fetched(from.client().decode<proto::FetchResponse>(frame));
+    for (const auto& topic : from.client().decode<proto::ProduceResponse>(frame).responses) {
+      for (const auto& partition : topic.partition_responses) require_no_error("Produce", partition.error_code);
+    }
+    const int64_t now = monotonic_ns();
+    while (!load_.consumes && delivered_ < in_flight_.front()) deliver(delivered_, now);
+    in_flight_.pop_front();
+    produce();
+  }
+
+ private:
+  struct Partition {
+    int64_t first_offset = 0;
+    int64_t offset = 0;
+    int64_t session_offset = -1;  // The broker's fetch session has this offset.
+  };
+
+  void find_log_ends() {
+    constexpr int64_t kLatest = -1;
+    std::vector<proto::ListOffsetsRequest::ListOffsetsPartition> wanted(static_cast<size_t>(load_.partitions));
+    for (int32_t index = 0; auto& partition : wanted) partition = {.partition_index = index++, .timestamp = kLatest};
+    proto::ListOffsetsRequest::ListOffsetsTopic topic{.name = topic_.name, .partitions = wanted};
+    proto::ListOffsetsRequest request;
+    request.replica_id = proto::BrokerId{-1};
+    request.topics = {&topic, 1};
+    partitions_.resize(wanted.size());
+    for (const auto& found : consumer_.client().call<proto::ListOffsetsResponse>(request).topics) {
+      for (const auto& end : found.partitions) {
+        require_no_error("ListOffsets", end.error_code);
+        partitions_.at(static_cast<size_t>(end.partition_index)) = {.first_offset = end.offset, .offset = end.offset};
+      }
+    }
+  }
+
+  int64_t due_ns(int64_t record) const { return begin_ns_ + record / load_.records * load_.interval_ns; }
+
+  // Sends the due records, and returns the time at which the next ones are due.
+  uint64_t tick() {
+    const int64_t now = monotonic_ns();
+    if (due_ns(due_) <= now) {
+      // A request that waits for a response is late because of the broker, and not because of this thread.
+      if (due_ >= window_begin_ && in_flight_.size() < kMaxInFlight) late_.add_ns(now - due_ns(due_));
+      while (due_ns(due_) <= now) due_ += load_.records;
+      produce();
+      read_input();
+    }
+    return static_cast<uint64_t>(due_ns(due_));
+  }
+
+  void read_input() {
+    pollfd input{.fd = STDIN_FILENO, .events = POLLIN, .revents = 0};
+    if (::poll(&input, 1, 0) <= 0) return;
+    char byte = 0;
+    const bool ended = ::read(STDIN_FILENO, &byte, 1) <= 0;
+    if (window_begin_ == kNever) {
+      require(!ended, "standard input ended before the measurement started");
+      window_begin_ = due_;
+      generator_.start_clock();
+    } else if (ended) {
+      window_end_ = due_;
+      generator_.stop_clock();
+    }
+  }
+
+  void produce() {
+    while (sent_ < due_ && in_flight_.size() < kMaxInFlight) {
+      const int64_t count = std::min(due_ - sent_, std::max<int64_t>(kMaxRequestBytes / load_.value_bytes, 1));
+      std::vector<proto::ProduceRequest::PartitionProduceData> data(
+          static_cast<size_t>(std::min(count, load_.partitions)));
+      for (int64_t i = 0; auto& partition : data) {
+        partition.index = static_cast<int32_t>((sent_ + i) % load_.partitions);
+        partition.records = proto::Records::of(batch_of((count - i + load_.partitions - 1) / load_.partitions));
+        ++i;
+      }
+      PartitionProduce produce(topic_, 0, -1, {});
+      produce.of_topic.partition_data = data;
+      std::vector<uint8_t> frame = producer_.client().encode(produce.request);
+      producer_.send(frame);
+      sent_ += count;
+      in_flight_.push_back(sent_);
+    }
+  }
+
+  Bytes batch_of(int64_t records) {
+    std::vector<uint8_t>& batch = batches_[records];
+    if (batch.empty()) batch = make_batch(static_cast<int32_t>(records), static_cast<size_t>(load_.value_bytes));
+    return batch;
+  }
+
+  // The request names only the partitions whose offsets have changed.
+  void fetch() {
+    PartitionFetch fetch(topic_, 0, 0, {});
+    std::vector<proto::FetchRequest::FetchPartition> changed;
+    for (Partition& partition : partitions_) {
+      if (partition.session_offset != partition.offset) {
+        fetch.wanted.fetch_offset = partition.session_offset = partition.offset;
+        changed.push_back(fetch.wanted);
+      }
+      ++fetch.wanted.partition;
+    }
+    fetch.of_topic.partitions = changed;
+    if (changed.empty()) fetch.request.topics = {};
+    fetch.request.session_id = session_;
+    fetch.request.session_epoch = epoch_++;
+    std::vector<uint8_t> frame = consumer_.client().encode(fetch.request);
+    consumer_.send(frame);
+  }
+
+  void on_fetched(const proto::FetchResponse& response) {
+    const int64_t now = monotonic_ns();
+    require_no_error("Fetch", response.error_code);
+    session_ = response.session_id;
+    require(session_ != 0, "the broker did not create a fetch session");
+    for (const auto& topic : response.responses) {
+      for (const auto& fetched : topic.partitions) {
+        require_no_error("Fetch of a partition", fetched.error_code);
+        Partition& partition = partitions_.at(static_cast<size_t>(fetched.partition_index));
+        const int64_t end = offset_after(fetched.records.bytes, partition.offset);
+        for (; partition.offset < end; ++partition.offset)
+          deliver((partition.offset - partition.first_offset) * load_.partitions + fetched.partition_index, now);
+      }
+    }
+    fetch();
+  }
+
+  void deliver(int64_t record, int64_t now) {
+    require(record < sent_, "the topic has records of another producer");
+    ++delivered_;
+    if (record < window_begin_) return;
+    latency_.add_ns(now - due_ns(record));
+    if (window_end_ == kNever) ++delivered_in_window_;
+  }
+
+  Generator& generator_;
+  const Topic& topic_;
+  const PacedLoad load_;
+  PipelinedConnection producer_;
+  PipelinedConnection consumer_;
+  std::vector<Partition> partitions_;
+  std::map<int64_t, std::vector<uint8_t>> batches_;  // The key is the number of records.
+  std::deque<int64_t> in_flight_;                    // Each entry is the record that follows a request's last one.
+  int32_t session_ = 0;
+  int32_t epoch_ = 0;
+  int64_t begin_ns_ = 0;
+  // The following members count records.
+  int64_t due_ = 0;
+  int64_t sent_ = 0;
+  int64_t delivered_ = 0;
+  int64_t delivered_in_window_ = 0;
+  int64_t window_begin_ = kNever;
+  int64_t window_end_ = kNever;
+  LatencyHistogram latency_;
+  LatencyHistogram late_;
+};
+
+}  // namespace
+}  // namespace pelton::bench
+
+int main(int argc, char** argv) {
+  using namespace pelton::bench;
+  Options options(argc, argv);
+  const Endpoint endpoint = endpoint_of(options);
+  const std::string name = options.text("--topic", "paced");
+  const PacedLoad load{.partitions = options.number("--partitions", 8),
+                       .records = options.number("--records", 20),
+                       .value_bytes = options.number("--value-bytes", 1000),
+                       .interval_ns = options.number("--interval-us", 1000) * 1000,
+                       .consumes = options.number("--consume", 1) != 0};
+  const int64_t limit_s = options.number("--limit-s", 600);
+  options.done();
+  require(std::min({load.partitions, load.records, load.value_bytes, load.interval_ns, limit_s}) > 0,
+          "every count, size and time must be positive");
+  const Topic topic = find_topic(endpoint, name);
+  Generator generator;
+  PacedLoop(generator, endpoint, topic, load).run(limit_s);
+}

@@ -1,0 +1,31 @@
+"""Renders the results of bench/load/compare_latency as Markdown, for the terminal and the performance report."""
+
+from bench.load.report.client_tables import Document, Table, render
+from bench.load.suite import tail_rows
+
+_BROKERS = {"kafka": "Apache Kafka", "pelton": "Pelton", "baseline": "Baseline"}
+_LATENCY = {
+    "p50_us": "p50, µs",
+    "p99_us": "p99, µs",
+    "p99.9_us": "p99.9, µs",
+    "mb_per_s": "MB/s",
+    "broker_cpu_s_per_gb": "broker CPU, s/GB",
+}
+_WORK = {"deleted_mb": "freed by retention, MB", "work_mb": "work done, MB", "work_s": "duration of the work, s"}
+
+
+def markdown(document: Document) -> str:
+    machine = document["machine"]
+    versions = (
+        f"Pelton {machine['pelton']} and Apache Kafka {machine['apache_kafka']} on Java {machine['java']}. "
+        "A cell has the median of the rounds, and their range."
+    )
+    measured = {kind for kinds in document["summary"].values() for kind in kinds}
+    tables: list[Table] = [
+        (
+            {kind: title for kind, title in columns.items() if kind in measured},
+            [(case.name, name, f"`{case.name}`: {text}") for case in tail_rows.CASES for name, text in metrics.items()],
+        )
+        for columns, metrics in ((_BROKERS | {"raw": "Raw floor"}, _LATENCY), (_BROKERS, _WORK))
+    ]
+    return render(document, versions, tables)

@@ -1,0 +1,68 @@
+"""The targets of bench/load/compare_latency. All compare the medians of the rounds."""
+
+import dataclasses
+from typing import Any
+
+from bench.load.suite import tail_rows
+from bench.load.suite.goals import COMPARE, Verdict
+from bench.load.suite.results import short, value
+
+_LIGHT = "light"
+
+
+@dataclasses.dataclass
+class Ratio:
+    """Pelton's figure divided by that of the kind `other`, in the same case or in `other_row`."""
+
+    row: str
+    metric: str
+    factor: float
+    other: str
+    text: str
+    relation: str = "<="
+    other_row: str = ""
+
+    def judge(self, results: dict[str, Any]) -> Verdict | None:
+        ours = value(results, self.row, "pelton", self.metric)
+        theirs = value(results, self.other_row or self.row, self.other, self.metric)
+        if ours is None or not theirs:
+            return None
+        unit = " µs" if self.metric.endswith("_us") else ""
+        measured = f"{ours / theirs:.3g} times: {short(ours)} against {short(theirs)}{unit}"
+        floor = value(results, self.row, "raw", self.metric) or value(results, _LIGHT, "raw", self.metric)
+        has_floor = self.row.startswith("beside-") or "raw" in results[self.row]
+        if unit and floor and has_floor and self.other != "raw":
+            measured += f"; the raw floor is {short(floor)}{unit}"
+        # A broker must not reach a target by postponing the work.
+        unfinished = results[self.row]["pelton"].get("work_finished", {}).get("min") == 0
+        if unfinished:
+            measured += "; the background work did not finish"
+        reached = COMPARE[self.relation](ours / theirs, self.factor) and not unfinished
+        return Verdict(self.row, self.text, measured, reached)
+
+
+def _of_case(row: str) -> list[Ratio]:
+    found = []
+    if row in ("steady", "ext4-steady", "xfs-steady"):
+        found += [
+            Ratio(row, "p99_us", 4, "raw", "p99 at most 4 times the raw floor's"),
+            Ratio(row, "p99_us", 1 / 3, "kafka", "p99 at most 1/3 of Apache Kafka's"),
+            Ratio(row, "p99.9_us", 1 / 2, "kafka", "p99.9 at most 1/2 of Apache Kafka's"),
+        ]
+    elif row in ("heavy", "wide"):
+        found += [Ratio(row, "p99_us", 1 / 2, "kafka", "p99 at most 1/2 of Apache Kafka's")]
+    elif row.startswith("beside-"):
+        found += [
+            Ratio(row, "p99_us", 2, "pelton", "p99 at most 2 times that without the work", other_row=_LIGHT),
+            Ratio(row, "p99_us", 1, "kafka", "p99 below Apache Kafka's", "<"),
+        ]
+    elif row == "iops-steady":
+        found += [Ratio(row, "p99_us", 1.1, "baseline", "p99 at most 10% above the baseline's")]
+    if row == "saturated":
+        found += [Ratio(row, "mb_per_s", 0.9, "baseline", "throughput at most 10% below the baseline's", ">=")]
+    else:
+        found += [Ratio(row, "p50_us", 1.1, "baseline", "p50 at most 10% above the baseline's")]
+    return [*found, Ratio(row, "broker_cpu_s_per_gb", 1.2, "baseline", "CPU per GB at most 20% above the baseline's")]
+
+
+GOALS = [goal for case in tail_rows.CASES for goal in _of_case(case.name)]
