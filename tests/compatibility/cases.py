@@ -4,7 +4,15 @@ import functools
 import tempfile
 from pathlib import Path
 
-from tests.compatibility import interface, observers, stored_backup, stored_cluster, stored_data, stored_profiles
+from tests.compatibility import (
+    interface,
+    observers,
+    stored_backup,
+    stored_cluster,
+    stored_data,
+    stored_profiles,
+    stored_restored,
+)
 
 
 def check_interface(kind, work_dir):
@@ -21,14 +29,19 @@ def all_cases():
     cases = {f"interface.{kind}": functools.partial(check_interface, kind) for kind in kinds}
     for archive in archives:
         name = f"stored_data.{archive.parent.name}.{archive.name.removesuffix('.tar.xz')}"
+        state = stored_data.read_state(archive)
         if archive.name == "cluster.tar.xz":
             cases[name] = functools.partial(stored_cluster.check_archive, archive)
+            if state.format_version >= 4:
+                cases[f"{name}.restore"] = functools.partial(cases[name], restore_controller=True)
             continue
         if archive.name == "profiles.tar.xz":
             cases[name] = functools.partial(stored_profiles.check_archive, archive)
             continue
+        if archive.name == "restored.tar.xz":
+            cases[name] = functools.partial(stored_restored.check_archive, archive)
+            continue
         cases[name] = functools.partial(stored_data.check_archive, archive)
-        state = stored_data.read_state(archive)
         # The backup of a killed broker lacks an unknown part of the last writes.
         if archive.name == "clean.tar.xz" and "pelton.remote.backup.enable" in state.settings:
             cases[f"{name}.restore"] = functools.partial(stored_backup.check_restore, archive)

@@ -107,7 +107,10 @@ def observe(work_dir):
                 yield f"cli {command} properties", properties
             if "--json" in words:
                 yield f"cli {command} fields", json_fields([json.loads(row) for row in done.stdout.splitlines()])
+        (declared := work_dir / "declared.yaml").write_text("topics:\n- {name: declared, partitions: 1}\n")
+        yield _fields("apply", declared, "--yes", *server)
         yield from _exit_codes(broker, server)
+    yield _fields("log accept-metadata", broker.data_dir, "--yes")
     yield from _token_fields(work_dir / "tokens")
     yield from _tiering_fields(work_dir / "tiered")
     yield from _profile_fields(work_dir / "home")
@@ -132,6 +135,7 @@ def _tiering_fields(work_dir):
         stored_tiering.await_backup(work_dir)
     brokers.write_properties(work_dir / "restore.properties", settings | {"log.dirs": work_dir / "restored"})
     yield _fields("log restore", work_dir / "restore.properties")
+    yield _fields("log take-over", work_dir / "restore.properties", "--override", f"log.dirs={broker.data_dir}")
 
 
 def _token_fields(work_dir):

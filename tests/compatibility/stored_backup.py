@@ -2,19 +2,41 @@
 
 import shutil
 
-from tests.compatibility import stored_data
-from tests.support import brokers, kafka_codec, log_tool
+from tests.compatibility import stored_contents, stored_data, stored_owner, stored_tiering
+from tests.e2e.case import expect
+from tests.support import brokers, kafka_codec, log_tool, tiered
 
 
 def check_restore(archive, work_dir):
     state = stored_data.unpack(archive, work_dir)
     data_dir, properties = work_dir / "data", work_dir / "restore.properties"
+    owner = None
+    if state.format_version >= 4:
+        stored_contents.check_single_node(state, work_dir)
+        owner = stored_owner.read(work_dir)
     shutil.rmtree(data_dir)
     brokers.write_properties(properties, brokers.COMMON | state.settings | {"log.dirs": data_dir})
+    if state.format_version >= 4:
+        _expect_missing_segment_is_noticed(work_dir, properties)
     log_tool.run("restore", properties, "--execute")
     _lose_local_records(state)
     _lose_coordinator_state(state)
     stored_data.check_directory(state, work_dir)
+    if owner:
+        record = stored_owner.read(work_dir)
+        expect(record.generation > owner.generation, f"the restored node has not taken the store over: {record}")
+
+
+def _expect_missing_segment_is_noticed(work_dir, properties):
+    """Only the backup's list of segments reveals that the last one of a partition is missing."""
+    store = work_dir / stored_tiering.STORE
+    last = tiered.objects(store, "tiered", ".log")[-1]
+    objects = {path: path.read_bytes() for path in last.parent.glob(f"{last.stem}.*")}
+    for path in objects:
+        path.unlink()
+    log_tool.run("restore", properties, code=log_tool.DAMAGE)
+    for path, content in objects.items():
+        path.write_bytes(content)
 
 
 def _lose_local_records(state):

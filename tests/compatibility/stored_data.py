@@ -10,7 +10,14 @@ import os
 import tarfile
 from pathlib import Path
 
-from tests.compatibility import stored_share_groups, stored_streams_groups, stored_tiering, stored_tokens
+from tests.compatibility import (
+    stored_contents,
+    stored_owner,
+    stored_share_groups,
+    stored_streams_groups,
+    stored_tiering,
+    stored_tokens,
+)
 from tests.compatibility.stored_comparison import compare
 from tests.compatibility.stored_security import ScramListener
 from tests.compatibility.stored_state import RecordingClient, StoredState
@@ -45,7 +52,13 @@ def unpack(archive, work_dir, power_loss=False):
 
 
 def check_archive(archive, work_dir, power_loss=False):
-    check_directory(unpack(archive, work_dir, power_loss), work_dir)
+    state, owner = unpack(archive, work_dir, power_loss), None
+    if state.format_version >= 4:
+        stored_contents.check_single_node(state, work_dir)
+        owner = stored_owner.read(work_dir)
+    check_directory(state, work_dir)
+    if owner:
+        stored_owner.expect_claimed_again(work_dir, owner)
 
 
 def check_directory(state, work_dir):

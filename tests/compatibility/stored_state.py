@@ -49,6 +49,8 @@ class StoredState:
     share_groups: dict = dataclasses.field(default_factory=dict)
     # Token id -> fields of a DescribeDelegationToken response.
     tokens: dict = dataclasses.field(default_factory=dict)
+    # The format version of the release that wrote the directory. Archives before version 4 do not record it.
+    format_version: int = 0
 
     def topic_id(self, topic):
         return bytes.fromhex(self.topics[topic]["id"])

@@ -18,12 +18,21 @@ def offload(client, topic):
     await_equal(lambda: _local_start(client.connection, topic), offset, f"local start of {topic}")
 
 
+def backups(work_dir):
+    return list((work_dir / STORE).glob(f"pelton-backup/{'?' * 22}"))
+
+
+def snapshots(log_dir):
+    """Returns the snapshots of the partitions of __remote_log_metadata."""
+    return list(log_dir.glob("pelton-remote-metadata.[0-9]"))
+
+
 def await_backup(work_dir):
     """Waits for a backup that began after this call. The first new one may have begun earlier."""
     versions = set()
 
     def is_fresh():
-        versions.update(path.read_bytes() for path in (work_dir / STORE).glob(f"pelton-backup/{'?' * 22}"))
+        versions.update(path.read_bytes() for path in backups(work_dir))
         return len(versions) >= 3
 
     await_that(is_fresh, "the broker writes no backups")

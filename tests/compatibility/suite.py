@@ -3,7 +3,10 @@
 from tests.compatibility.cases import all_cases
 from tests.runner import cases
 
+_CASES = all_cases()
 
-@cases.each(all_cases())
+
+# A restored controller repeats the whole test of a cluster, and first waits for the session of a broker.
+@cases.each(_CASES, long=[case for name, case in _CASES.items() if name.endswith(".cluster.restore")])
 def test_case(case, work_dir):
     case(work_dir)

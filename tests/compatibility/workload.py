@@ -4,6 +4,7 @@ import random
 
 from tests.compatibility import (
     stored_comparison,
+    stored_journals,
     stored_security,
     stored_share_groups,
     stored_streams_groups,
@@ -16,6 +17,7 @@ from tests.e2e.case import await_equal, await_that
 from tests.support import compression, journals, sasl, share_member, streams_member, tiered
 from tests.support.secured import acl
 
+FORMAT_VERSION = 4
 BROKER_RESOURCE, CLIENT_METRICS_RESOURCE, GROUP_RESOURCE = 4, 16, 32
 THOUSAND_YEARS_MS = 1000 * 365 * 86_400_000
 # A producer expires at most 25 days after the timestamp of its last batch, so these batches are dated 2500.
@@ -42,18 +44,24 @@ SETTINGS = {
     "pelton.shards": "2",
     "remote.fetch.max.wait.ms": "15000",
 }
-SINGLE_NODE_SETTINGS = SETTINGS | {"pelton.metrics.listener": "", "pelton.remote.backup.enable": "true"}
+SINGLE_NODE_SETTINGS = SETTINGS | {
+    "pelton.metrics.listener": "",
+    "pelton.remote.backup.enable": "true",
+    "pelton.shards": str(stored_journals.SHARDS),
+}
 CLUSTER_SETTINGS = SETTINGS | {
     "rlmm.config.remote.log.metadata.topic.min.isr": "1",
     "rlmm.config.remote.log.metadata.topic.replication.factor": "2",
 }
-# These settings make the first run compact at once and replace the start of the metadata log with a snapshot.
+# With these settings, the first run compacts and verifies its logs at once, and replaces the start of the metadata log
+# with a snapshot.
 FIRST_RUN_SETTINGS = {
     "log.cleaner.backoff.ms": 50,
     "metadata.log.max.record.bytes.between.snapshots": 1,
     "metadata.max.retention.bytes": 1,
     "internal.metadata.log.segment.bytes": 2048,
     "internal.metadata.delete.delay.millis": 0,
+    "pelton.log.verifier.interval.ms": 500,
 }
 SMALL_SEGMENTS = {"internal.segment.bytes": 1024, "index.interval.bytes": 128}
 FUTURE_TIMESTAMPS = {"message.timestamp.after.max.ms": THOUSAND_YEARS_MS}
@@ -163,6 +171,12 @@ def write_tiered_topics(client):
         client.produce(topic, 0, varied_records("deleted from the store"))
         stored_tiering.offload(client, topic)
     write_tiered_records(client, "first")
+    # A partition of __remote_log_metadata gets a snapshot after 100 records. These uploads and deletions write more.
+    client.create_topic("tiered-snapshot", 1, configs)
+    for number in range(40):
+        client.produce("tiered-snapshot", 0, [(b"%d" % number, b"x" * 930, ())])
+    stored_tiering.offload(client, "tiered-snapshot")
+    client.delete_records("tiered-snapshot", 0, 37)
 
 
 def consume_jobs(client, *group_ids):
@@ -197,6 +211,7 @@ def first_run(client, listener):
     client.set_config(CLIENT_METRICS_RESOURCE, "subscription", "interval.ms", "60000")
     write_security(client)
     client.create_topic("journaled", 2)
+    client.create_topic(stored_journals.TOPIC, int(client.state.settings["pelton.shards"]))
     client.create_topic("codecs", len(compression.CODECS), SMALL_SEGMENTS | {"max.message.bytes": 500_000})
     client.create_topic("trimmed", 1, SMALL_SEGMENTS | {"retention.ms": THOUSAND_YEARS_MS})
     client.create_topic("idempotent", 1, SMALL_SEGMENTS | FUTURE_TIMESTAMPS)
@@ -282,11 +297,13 @@ def last_writes(client, log_dirs):
     transaction = Transaction.create(client, "last", version=2)
 
     def is_journaled():
-        records = [[(None, random.randbytes(16), ())] for _ in range(2)]
-        for partition, batch in enumerate(records):
-            client.produce("journaled", partition, batch)
-        client.commit("standalone", "journaled", 0, 1, records[0][0][1].hex())
-        return all(any(journals.hold(folder, value) for folder in log_dirs) for ((_, value, _),) in records)
+        values = []
+        for topic in (stored_journals.TOPIC, "journaled"):
+            for partition in range(len(client.state.topics[topic]["partitions"])):
+                values.append(random.randbytes(16))
+                client.produce(topic, partition, [(None, values[-1], ())])
+        client.commit("standalone", "journaled", 0, 1, values[0].hex())
+        return all(any(journals.hold(folder, value) for folder in log_dirs) for value in values)
 
     await_that(is_journaled, "no journal has the records")
     # The first append to a log after its opening may be synced directly.

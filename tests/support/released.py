@@ -7,7 +7,7 @@ import shutil
 from tests.e2e.case import Impossible
 from tests.support import cache, processes
 
-_COMMIT = "ccad1a40"
+_COMMIT = "74d753e2"
 
 
 def source(folder, path="."):
