@@ -11,7 +11,12 @@ _LATENCY = {
     "mb_per_s": "MB/s",
     "broker_cpu_s_per_gb": "broker CPU, s/GB",
 }
-_WORK = {"deleted_mb": "freed by retention, MB", "work_mb": "work done, MB", "work_s": "duration of the work, s"}
+_WORK = {
+    "deleted_mb": "freed by retention, MB",
+    "stored_mb": "size of the topic at the end, MB",
+    "work_mb": "work done, MB",
+    "work_s": "duration of the work, s",
+}
 
 
 def markdown(document: Document) -> str:

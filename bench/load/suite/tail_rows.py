@@ -101,7 +101,7 @@ class Bench:
         yield self._topics[kind]
 
     def _warm_up_jvm(self, subject: Subject) -> None:
-        seconds, self._jvm_warm_up_s = self._jvm_warm_up_s, 0
+        seconds = self._jvm_warm_up_s
         print(f"Warming up Apache Kafka for {seconds:g} s", flush=True)
         for load, share in _JVM_WARM_UP:
             topic = _new_topic(subject, dataclasses.replace(load, has_retention=load is STEADY))
@@ -110,6 +110,7 @@ class Bench:
                 time.sleep(seconds * share)
                 client.end()
             subject.delete_topic(topic)
+        self._jvm_warm_up_s = 0
 
 
 def _new_topic(subject: Subject, load: Load) -> str:
@@ -146,7 +147,7 @@ class _Latency:
                 segments = segment_sizes(subject.log_dirs[0], topic) if retains else {}
                 sample = _measure(subject, client, work, bench.seconds)
                 if retains:
-                    sample["deleted_mb"] = _deleted_bytes(subject, topic, segments) / 1e6
+                    sample |= _retention(subject, topic, segments)
             if retains:
                 _await_retention(subject, topic)
             return sample
@@ -184,13 +185,14 @@ def _dirty_bytes() -> int:
     return 1024 * int(re.findall(r"^Dirty:\s*(\d+)", pathlib.Path("/proc/meminfo").read_text(), re.MULTILINE)[0])
 
 
-def _deleted_bytes(subject: Subject, topic: str, before: dict[str, int]) -> int:
-    """Returns how much of the segments in `before` has been freed. A file that was only renamed does not count."""
+def _retention(subject: Subject, topic: str, before: dict[str, int]) -> Sample:
+    """Returns how much of the segments in `before` has been freed, and how much the topic still occupies. A file that
+    was only renamed, or that is still open, has not been freed."""
     after = {_unrenamed(path): size for path, size in segment_sizes(subject.log_dirs[0], topic).items()}
     freed = sum(max(size - after.get(_unrenamed(path), 0), 0) for path, size in before.items())
-    freed -= subject.unlinked_bytes(topic)
-    expect(freed > 0, "retention freed nothing during the measurement")
-    return freed
+    unlinked = subject.unlinked_bytes(topic)
+    expect(freed > unlinked, "retention freed nothing during the measurement")
+    return {"deleted_mb": (freed - unlinked) / 1e6, "stored_mb": (sum(after.values()) + unlinked) / 1e6}
 
 
 def _unrenamed(path: str) -> str:

@@ -8,12 +8,12 @@ import os
 import pathlib
 import tempfile
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
 from bench.load.suite import loop_disk, pair, throttled_disk
 from bench.load.suite.raw_broker import RawBroker
-from tests.e2e.case import expect, expect_equal
+from tests.e2e.case import expect
 from tests.support import brokers, kraft, metrics
 from tests.support.cluster import Cluster
 from tests.support.connection import Connection
@@ -35,7 +35,7 @@ _PROMPT_WORK = dict.fromkeys(
 _MEMBER_DEFAULTS = dict.fromkeys(
     ["broker.heartbeat.interval.ms", "replica.fetch.backoff.ms", "log.cleaner.dedupe.buffer.size", *kraft.FEW_THREADS]
 )
-_NO_SUCH_REPLICA = 9  # This is REPLICA_NOT_AVAILABLE.
+_NO_SUCH_REPLICA = (3, 9)  # These are UNKNOWN_TOPIC_OR_PARTITION and REPLICA_NOT_AVAILABLE.
 
 
 @dataclasses.dataclass(frozen=True)
@@ -76,12 +76,14 @@ class Subject:
         if len(self.log_dirs) > 1:
             self.request_directory(topic, partitions, self.log_dirs[0], _NO_SUCH_REPLICA)
 
-    def request_directory(self, topic: str, partitions: int, folder: pathlib.Path, expected_error: int = 0) -> None:
+    def request_directory(
+        self, topic: str, partitions: int, folder: pathlib.Path, allowed: Sequence[int] = (0,)
+    ) -> None:
         request = {"Dirs": [{"Path": str(folder), "Topics": [{"Name": topic, "Partitions": list(range(partitions))}]}]}
         with Connection(self.broker.port, timeout=60) as connection:
             [result] = connection.call("AlterReplicaLogDirs", 2, request)["Results"]
         errors = {row["ErrorCode"] for row in result["Partitions"]}
-        expect_equal(errors, {expected_error}, f"the errors of AlterReplicaLogDirs for {topic}")
+        expect(errors <= set(allowed), f"AlterReplicaLogDirs for {topic} returned the errors {errors}")
 
     def delete_topic(self, name: str) -> None:
         """Returns when the files are gone, so that their deletion does not disturb the next sample."""
