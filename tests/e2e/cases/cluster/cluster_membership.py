@@ -171,6 +171,7 @@ def formatted_controllers_destroy_nothing(context):
     cluster.create_topic("orders", [[1]])
     cluster.produce("orders", [b"one"])
     stored = node.stored_batches("orders")
+    expect_equal(list(stored), [0], "the base offsets of the stored batches")
     controller.kill9()
     controller.wipe()
     controller.launch()

@@ -134,7 +134,7 @@ def reads_that_fail(context):
 
 @case(brokers=("pelton",))
 def syncs_that_fail(context):
-    """A sync fails while the log's bytes are on the way to slow readers: they get correct bytes; the log is
+    """A sync fails while the log's bytes are on the way to slow readers: they get whole responses; the log is
     offline until a restart, which finds all that was acknowledged; the other log goes on."""
     with mounted_disk(context) as disk:
         for path in _PATHS:
@@ -152,7 +152,7 @@ def syncs_that_fail(context):
                 results = [reader.finish() for reader in readers]
                 for reader in readers:
                     reader.close()
-                expect(all(size == len(failing.stored) for size, whole in results if whole), f"{results}")
+                expect_equal(results, [(len(failing.stored), True)] * 4, f"{path}: the responses that were in flight")
                 read_whole(broker.port, good)
                 expect_equal(_produced(connection, good), 0, "the other log")
             status = log_tool.cluster_status(broker.bootstrap)
@@ -163,7 +163,6 @@ def syncs_that_fail(context):
                 read_whole(broker.port, log, max_bytes=500_000)
             with Connection(broker.port) as connection:
                 expect_equal(_produced(connection, failing), 0, "after a restart")
-            context.note(f"{path}: {sum(1 for _, whole in results if whole)} of 4 answers whole")
             broker.close()
 
 
@@ -332,7 +331,8 @@ def syncs_beside_slow_reads(context):
                     expect_equal(_produced(connection, hot), 0, "produced")
                 disk.order()
                 for reader in readers:
-                    expect(reader.finish()[1], "a cold reader's answer is not whole")
+                    wanted = len(cold.stored) - cold.batch_start[reader.offset]
+                    expect_equal(reader.finish(), (wanted, True), f"the response from offset {reader.offset}")
                     reader.close()
             broker.stop()
 

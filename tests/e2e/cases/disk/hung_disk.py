@@ -122,7 +122,8 @@ def reads_that_hang(context):
             read_whole(broker.port, good_log)
             disk.order()
             for reader in readers:
-                expect(reader.finish()[1], "a response from the bad disk is incomplete")
+                wanted = len(bad_log.stored) - bad_log.batch_start[reader.offset]
+                expect_equal(reader.finish(), (wanted, True), f"the bad disk's response from offset {reader.offset}")
                 reader.close()
 
 
@@ -345,11 +346,13 @@ def first_loads_that_hang(context):
     """More logs of one disk hang than a shard has threads to open logs, and then their topic is deleted."""
     broker, second, bad_id, good_id = _two_folders(context, 8)
     broker.kill9()
+    bad_segments, good_segments = list(second.glob("bad-?/*.log")), list(broker.data_dir.glob("good-?/*.log"))
+    expect_equal((len(bad_segments), len(good_segments)), (8, 8), "the segments to hold")
     with contextlib.ExitStack() as bad_disk, contextlib.ExitStack() as clients:
-        for segment in second.glob("bad-?/*.log"):
+        for segment in bad_segments:
             bad_disk.enter_context(_held_file(segment))
         with contextlib.ExitStack() as good_disk:  # The healthy logs stay unopened until the others are requested.
-            for segment in broker.data_dir.glob("good-?/*.log"):
+            for segment in good_segments:
                 good_disk.enter_context(_held_file(segment))
             broker.start()
             stuck, connection = (clients.enter_context(Connection(broker.port)) for _ in range(2))

@@ -13,7 +13,7 @@ import uuid
 
 from tests.e2e.case import await_log, case, expect, expect_equal
 from tests.e2e.cases.disk.bad_disk import mounted_disk
-from tests.support import kafka_tools, metrics
+from tests.support import kafka_tools, metrics, page_cache
 from tests.support.connection import Connection
 from tests.support.kafka_codec import batch
 from tests.support.known_log import KnownLog, SlowReader, read_whole
@@ -259,8 +259,9 @@ def _check_alarms(broker):
 @case(brokers=("pelton",))
 def one_fails_under_readers(context):
     """A directory fails while the records of one of its partitions are on the way to slow readers, to some from the
-    page cache and to some, once that is dropped, from a disk that fails: each gets whole, correct bytes, or its
-    connection ends behind correct ones. With each send path. All is there after a start with a disk that works."""
+    page cache and to some, once that is dropped, from a disk that fails. The former get whole responses. Each of the
+    latter gets whole, correct bytes, or its connection ends behind correct ones. With each send path. All is there
+    after a start with a disk that works."""
     with mounted_disk(context) as disk:
         for path in ("auto", "sendfile", "splice", "copy"):
             broker, _, bad_path = _start(context, disk, {
@@ -273,18 +274,21 @@ def one_fails_under_readers(context):
                 readers = [SlowReader(broker.port, log, offset=4 * number) for number in range(8)]
                 for number, reader in enumerate(readers):
                     expect(reader.read(20_000 * (number + 1)), "closed before anything is wrong")
-                disk.order("eio-read", "eio-write", "eio-sync")
-                expect_equal(connection.produce(topic_id, other, _RECORD)["ErrorCode"], _STORAGE_ERROR,
-                             "a failing disk")
-                end = time.monotonic() + _LIMIT
-                while _directories(connection, name)[bad_path][0] != _STORAGE_ERROR:
-                    expect(time.monotonic() < end, "the directory is not offline")
-                results = [reader.finish() for reader in readers[:4]]
+                # An eviction from the page cache would cut the responses of the first four readers too.
+                with page_cache.held(disk.path.glob(f"data/{name}-{first}/*.log")):
+                    disk.order("eio-read", "eio-write", "eio-sync")
+                    expect_equal(connection.produce(topic_id, other, _RECORD)["ErrorCode"], _STORAGE_ERROR,
+                                 "a failing disk")
+                    end = time.monotonic() + _LIMIT
+                    while _directories(connection, name)[bad_path][0] != _STORAGE_ERROR:
+                        expect(time.monotonic() < end, "the directory is not offline")
+                    results = [reader.finish() for reader in readers[:4]]
                 disk.order("eio-read")
                 disk.drop_cache(f"data/{name}-{first}/*.log")
                 results += [reader.finish() for reader in readers[4:]]
                 for reader in readers:
                     reader.close()
+            expect_equal([whole for _, whole in results[:4]], [True] * 4, "whole responses from the page cache")
             for number, (size, whole) in enumerate(results):
                 expect(not whole or size == len(log.stored) - log.batch_start[4 * number],
                        f"reader {number}: an answer that came whole has {size} bytes of records")

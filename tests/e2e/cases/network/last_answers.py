@@ -29,7 +29,8 @@ class _Client:
         self.socket.sendall(log.request() + behind)
 
     def read_answer(self):
-        self._log.check(wire.receive(self.socket), True)
+        """Returns the number of bytes of records in the next response."""
+        return self._log.check(wire.receive(self.socket), True)
 
 
 def _log(context, broker):
@@ -47,7 +48,7 @@ def before_a_bad_request(context):
         client = _Client(broker, log, with_request)
         client.socket.recv(1, socket.MSG_PEEK)
         client.socket.sendall(during_response)
-        client.read_answer()
+        expect_equal(client.read_answer(), len(log.stored), "bytes of records in the response")
         expect_equal(client.socket.recv(1), b"", "behind the answer")
         client.socket.close()
 
@@ -58,7 +59,7 @@ def before_a_stop(context):
     broker = context.own()
     log = _log(context, broker)
     client = _Client(broker, log, log.request(max_bytes=1) * _MORE)
-    client.read_answer()
+    expect_equal(client.read_answer(), len(log.stored), "bytes of records in the first response")
     os.kill(broker.pid, signal.SIGTERM)
     while client.socket.recv(4, socket.MSG_PEEK):
         client.read_answer()
@@ -82,7 +83,7 @@ def before_a_stop_while_it_asks(context):
         answer += wire.receive_exact(client.socket, min(size - len(answer), 65536))
         client.socket.sendall(log.request())
         time.sleep(0.005)
-    log.check(bytes(answer), True)
+    expect_equal(log.check(bytes(answer), True), len(log.stored), "bytes of records in the response")
     expect_equal(client.socket.recv(1), b"", "behind the answer")
     client.socket.close()
     expect_equal(broker.wait(), 0, "exit code")

@@ -1,5 +1,5 @@
-"""Segments go while their bytes are on the way to clients that read slowly: each gets whole, correct bytes, or its
-connection ends behind correct ones. With each send path."""
+"""Segments go while their bytes are on the way to clients that read slowly: each gets its whole response with the
+correct bytes, because the response pins its segment. With each send path."""
 
 import contextlib
 import os
@@ -52,11 +52,8 @@ def _each_event(context, path):
                 if event is _recreate:
                     _write_others(broker, connection, name)
                 results = [reader.finish() for reader in readers]
-            whole = sum(1 for _, complete in results if complete)
-            context.note(f"{path}, {name}: {whole} of {_READERS} answers whole, the others cut behind "
-                         f"{[size for size, complete in results if not complete]} bytes")
-            expect(all(size > _OUTSTANDING for size, complete in results if complete),
-                   f"{name}: an answer that came whole lacks records: {results}")
+            expect_equal([whole for _, whole in results], [True] * _READERS, f"{name}: the responses that are whole")
+            expect(all(size > _OUTSTANDING for size, _ in results), f"{name}: a response lacks records: {results}")
     if context.long:  # what was pinned when it went is closed by a sweep, some seconds later
         _wait(lambda: not _deleted_but_open(broker), "deleted segments stay open", 40)
     expect(broker.alive(), "the broker has ended")

@@ -22,7 +22,7 @@ _PATHS = ("auto", "sendfile", "splice", "copy")
 def some(context):
     """100 rounds with each path."""
     for path in _PATHS:
-        _rounds(context, path, 100)
+        expect(_rounds(context, path, 100) > 0, f"{path}: the clients that left have received no records to check")
 
 
 @case(brokers=("pelton",), only_with_all="repeats a default case for 13,600 rounds")
@@ -50,6 +50,7 @@ def _play_beside_readers(broker, logs, count, seed):
 
 
 def _rounds(context, path, count):
+    """Returns the number of bytes of records that the clients that left have read and checked."""
     broker = context.own({"pelton.shards": 2, "pelton.fetch.send.path": path,
                           "socket.send.buffer.bytes": 65536})
     with Connection(broker.port) as connection:
@@ -73,6 +74,7 @@ def _rounds(context, path, count):
     context.note(f"{path}: {count} clients went with {received / _MIB:.0f} MiB read of their answers, beside "
                  f"{sum(verified)} whole reads; memory grew by {grown:.1f} MiB")
     broker.stop()
+    return received
 
 
 def _play(broker, logs, count, seed):

@@ -129,9 +129,9 @@ def _wait_for_records(broker, topic, partitions):
     asked = {"ReplicaId": -1, "Topics": [
         {"Name": topic, "Partitions": [{"PartitionIndex": number, "Timestamp": -1} for number in range(partitions)]}]}
     with Connection(broker.port) as connection:
-        await_that(lambda: all(row["Offset"] > 0
-                               for row in connection.call("ListOffsets", 7, asked)["Topics"][0]["Partitions"]),
-                   "the load does not reach every partition")
+        await_equal(lambda: sum(row["Offset"] > 0
+                                for row in connection.call("ListOffsets", 7, asked)["Topics"][0]["Partitions"]),
+                    partitions, "the partitions that the load has reached")
 
 
 def _wait_for_group(broker, name):

@@ -214,7 +214,7 @@ def ends(context):
     with TlsClient(port) as client:
         client.sendall(log.request())
         client.finish()
-        log.check(_answer(client), whole=True)
+        expect_equal(log.check(_answer(client), whole=True), len(log.stored), "bytes of records in the response")
         expect_equal(client.recv(1), b"", "behind the last answer")
     raw = socket.create_connection(("127.0.0.1", port))
     with TlsClient(port, connection=raw) as client:

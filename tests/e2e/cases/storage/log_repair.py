@@ -498,12 +498,13 @@ def _corrupt(generator, path):
 
 
 def _random_damage(context, rounds):
+    """Returns the number of batches that the broker has served after the repairs."""
     broker = context.own(_NO_JOURNAL)
     small = hand_made.Log(int(time.time() * 1000))
     for number in range(40):
         small.data(count=1 + number % 3, value=b"v", codec=("none", "gzip", "snappy", "lz4", "zstd")[number % 5])
     topic_id = _plant(broker, "random", [_plain_log(), _transaction_log(), small])
-    intact = broker.data_dir
+    intact, served = broker.data_dir, 0
     for seed in range(rounds):
         generator = random.Random(seed)
         folder = _copy(context, intact)
@@ -522,16 +523,20 @@ def _random_damage(context, rounds):
                 for partition in range(3):
                     error = connection.fetch(topic_id, partition, 0, max_wait=0)["ErrorCode"]
                     expect(error != _STORAGE_ERROR, f"seed {seed}: partition {partition} is offline after\n{text}")
-                    valid = error != 0 or all(each["crc"] for each in connection.read_log(topic_id, partition))
+                    found = list(connection.read_log(topic_id, partition)) if error == 0 else []
+                    served += len(found)
+                    valid = all(each["crc"] for each in found)
                     expect(valid, f"seed {seed}: partition {partition} has a corrupt batch after\n{text}")
             broker.kill9()
         shutil.rmtree(folder)
+    return served
 
 
 @case(brokers=_PELTON)
 def random_damage(context):
     """Random damage never crashes the tool, one repair is enough, and the broker then serves every partition."""
-    _random_damage(context, 16)
+    # The seeds are fixed, and their repairs leave hundreds of batches to serve.
+    expect(_random_damage(context, 16) > 0, "the broker has served no batch after any repair")
 
 
 @case(brokers=_PELTON, only_with_all="repeats a default case with 300 seeds")

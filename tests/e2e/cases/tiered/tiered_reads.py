@@ -267,7 +267,9 @@ def _expect_progress(topic, check_cache):
             check_cache(_cache_files(topic.broker))
         for reader in readers:
             reader.result()
-    expect(_cache_files(topic.broker), "no cache file is visible")
+    sizes = _cache_files(topic.broker)
+    expect(sizes, "no cache file is visible")
+    check_cache(sizes)  # The readers may have finished before the loop's first check.
 
 
 @case(long=True, brokers=_PELTON)
