@@ -35,6 +35,9 @@ _WARM_UP_S = 1
 # A new Pelton broker first grows its journals.
 _FIRST_WARM_UP_S = 4
 _POLL_S = 0.2
+# A guest returns free memory to its host 2 s after it was freed.
+_AFTER_FREEING_S = 2.5
+_VIRTIO_BALLOON_F_REPORTING = 5
 # Each load has this share of Apache Kafka's warm-up.
 _JVM_WARM_UP = ((WIDE, 0.15), (LIGHT, 0.1), (STEADY, 0.75))
 _SATURATED_BYTES_PER_S = 150_000_000
@@ -121,6 +124,13 @@ def _new_topic(subject: Subject, load: Load) -> str:
     return name
 
 
+def _returns_free_memory() -> bool:
+    """Returns whether this is a virtual machine with free page reporting. Touching memory in advance is then useless,
+    and the host may stall the disk for tens of milliseconds while it takes that memory back."""
+    devices = pathlib.Path("/sys/bus/virtio/drivers/virtio_balloon").glob("virtio*/features")
+    return any(features.read_text()[_VIRTIO_BALLOON_F_REPORTING] == "1" for features in devices)
+
+
 @dataclasses.dataclass
 class _Latency:
     load: Load
@@ -132,7 +142,8 @@ class _Latency:
         with contextlib.ExitStack() as held:
             subject = held.enter_context(bench.subject(kind, self.needs))
             topic = held.enter_context(bench.topic(kind, self.load))
-            touch_memory(context, int(self.load.bytes_per_s * (bench.seconds + _WARM_UP_S)))
+            if not _returns_free_memory():
+                touch_memory(context, int(self.load.bytes_per_s * (bench.seconds + _WARM_UP_S)))
             if work := self.work(subject) if self.work else None:
                 work.prepare(held, bench.seconds)
             os.sync()
@@ -143,7 +154,8 @@ class _Latency:
                 paced_load.running(self.load, subject.broker.port, topic, limit_s) as client,
             ):
                 is_new = context.round == 0 and kind in ("pelton", "baseline")
-                time.sleep(_FIRST_WARM_UP_S if is_new else _WARM_UP_S)
+                usual_s = _AFTER_FREEING_S if _returns_free_memory() else _WARM_UP_S
+                time.sleep(_FIRST_WARM_UP_S if is_new else usual_s)
                 segments = segment_sizes(subject.log_dirs[0], topic) if retains else {}
                 sample = _measure(subject, client, work, bench.seconds)
                 if retains:

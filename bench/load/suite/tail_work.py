@@ -2,6 +2,7 @@
 
 import contextlib
 import functools
+import os
 import pathlib
 import time
 
@@ -127,6 +128,14 @@ def _keyed_batches() -> list[bytes]:
 
 class Deletion(Work):
     """A topic is deleted. Its bytes count when they are neither in a directory nor in a file that is still open."""
+
+    def prepare(self, held: contextlib.ExitStack, seconds: float) -> None:
+        """Most of a large topic is not in the page cache. The retention of the other cases deletes cached segments."""
+        super().prepare(held, seconds)
+        os.sync()
+        for path in self.subject.log_dirs[0].glob(f"{self.topic}-*/*.log"):
+            with path.open("rb") as segment:
+                os.posix_fadvise(segment.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
 
     def _create(self, held: contextlib.ExitStack, partitions: int, configs: dict[str, int]) -> bytes:
         self._deleted = False
