@@ -43,8 +43,8 @@ class _Scenario:
         release.values.append("broker.image.tag=latest")
         release.expect_refusal("broker.storage.volumes=2", "broker.storage.volumes cannot change from 1 to 2")
         release.helm("upgrade", "pelton", CHART, "--wait", "--reuse-values", "--set", release.values[-1])
-        for pod, container in before.items():
-            release.await_replacement(pod, container)
+        for pod in _BROKERS:
+            release.await_replacement(pod, before[pod])
 
     def refuse_settings(self):
         release, before = self.release, self.release.containers()
