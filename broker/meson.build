@@ -98,14 +98,12 @@ version_lib = static_library(
     input : 'server/service/version.cc.in',
     output : 'version.cc',
   ),
-  cpp_args : '-DPELTON_VERSION="@0@"'.format(meson.project_version()),
-  include_directories : root_include,
+  dependencies : base_dep,
 )
 
 broker_program = executable(
   'pelton',
   'server/main/main.cc',
-  cpp_args : '-DPELTON_VERSION="@0@"'.format(meson.project_version()),
   link_args : broker_link_args,
   # The linker keeps the first copy of a template, so the unoptimized library comes last.
   dependencies : broker_allocator + [broker_dep, declare_dependency(link_with : [command_line_lib, version_lib])],

@@ -1,9 +1,17 @@
 fmt_dep = dependency('fmt')
 subdir('base')
 unit = folder_units ? custom_target(input : sources, output : 'base.cc', kwargs : unit_of) : sources
+# No other compile command holds the version.
+version_number_lib = static_library(
+  'version_number',
+  'base/version.cc',
+  cpp_args : '-DPELTON_VERSION="@0@"'.format(meson.project_version()),
+  include_directories : root_include,
+)
 base_lib = static_library(
   'base',
   unit,
+  link_whole : version_number_lib,
   include_directories : root_include,
   dependencies : [dependency('spdlog'), fmt_dep],
 )

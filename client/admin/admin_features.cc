@@ -9,6 +9,7 @@
 #include "pelton/admin.h"
 #include "proto/messages/api_versions.h"
 #include "proto/messages/update_features.h"
+#include "reactor/base/version.h"
 
 namespace pelton::client {
 
@@ -19,7 +20,7 @@ Expected<std::map<std::string, FeatureLevels>> Admin::list_features() {
   constexpr int16_t kVersionWithAllFeatures = 4;
   return core_->query<Features>([](detail::Call& call, Features& result) {
     auto write = [](int16_t, auto send) {
-      send(Request{.client_software_name = "pelton", .client_software_version = PELTON_VERSION});
+      send(Request{.client_software_name = "pelton", .client_software_version = project_version()});
     };
     auto read = [&](const proto::ApiVersionsResponse& reply, int16_t) {
       if (reply.error_code != 0) return call.fail(detail::broker_error(reply.error_code, "listing features"));

@@ -14,6 +14,7 @@
 #include "proto/messages/error_code.h"
 #include "proto/messages/frame.h"
 #include "reactor/base/duration.h"
+#include "reactor/base/version.h"
 #include "reactor/net/byte_stream.h"
 #include "reactor/net/send_queue.h"
 #include "reactor/tls/dialer.h"
@@ -102,7 +103,7 @@ struct Connection::State {
   void request_versions(int16_t version) {
     proto::ApiVersionsRequest request;
     request.client_software_name = "pelton";
-    request.client_software_version = PELTON_VERSION;
+    request.client_software_version = project_version();
     owner.send(request, version, [this](Response& response) { on_versions(response); });
   }
 

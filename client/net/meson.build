@@ -9,8 +9,3 @@ sources = files(
   'token_source.cc',
   'topic_update.cc',
 )
-# ApiVersions requests report the library's version.
-client_uses = declare_dependency(
-  dependencies : client_uses,
-  compile_args : '-DPELTON_VERSION="@0@"'.format(meson.project_version()),
-)

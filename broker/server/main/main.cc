@@ -44,6 +44,7 @@
 #include "reactor/base/log.h"
 #include "reactor/base/log_format.h"
 #include "reactor/base/printable.h"
+#include "reactor/base/version.h"
 #include "reactor/linux/posix_sockets.h"
 
 namespace pelton::broker {
@@ -93,7 +94,7 @@ std::shared_ptr<std::atomic<bool>> start_shutdown_watchdog(const SystemdNotify& 
 void ask_to_stop() { kill(getpid(), SIGTERM); }
 
 void log_start_up(const Server& server, const ShardIos& ios, int64_t started_ms) {
-  log_info("pelton {} node.id={} cluster.id={} data={} shards={} ready in {} ms using {}", PELTON_VERSION,
+  log_info("pelton {} node.id={} cluster.id={} data={} shards={} ready in {} ms using {}", project_version(),
            server.config().node_id, server.log_dirs().cluster_id(), fmt::join(server.config().log_dirs, ","),
            server.config().shards, started_ms, ios.backend);
   log_info("{}: {}", ios.backend, ios.features);
@@ -186,7 +187,7 @@ int serve(BrokerConfig config, const std::vector<std::string>& notices) {
   // Accepts are pending from here on, which the shards alone could take back: no destructors.
   auto give_up = [&fail](const std::string& why) { _exit(fail(why)); };
   if (auto listening = (*server)->listen(); !listening) give_up(listening.error());
-  if (auto listening = (*server)->listen_metrics(PELTON_VERSION); !listening) give_up(listening.error());
+  if (auto listening = (*server)->listen_metrics(project_version()); !listening) give_up(listening.error());
   if ((*server)->ready()) startup_deadline.reset();
   start_signals.reset();  // who has had an answer may ask for an orderly stop
   std::unique_ptr<ShardThreads> threads;
