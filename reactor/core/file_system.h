@@ -56,6 +56,7 @@ struct FileSystemSpace {
   uint64_t total_bytes = 0;
   uint64_t usable_bytes = 0;  // by this process
   bool write_through = false;  // Even a buffered write may wait for a server, as it does on FUSE.
+  uint64_t device = 0;  // It identifies the file system, and is 0 if it is unknown.
 };
 
 // Syncs a whole file system at once (docs/design/storage.md#shared-syncs). Any thread may call it, but only one at a
@@ -100,9 +101,13 @@ class FileSystem {
   virtual Status truncate(FileFd fd, uint64_t size) = 0;
   // Blocking fdatasync, for start-up, shutdown and small metadata files only.
   virtual Status sync(FileFd fd) = 0;
-  // Starts write-back of a range (sync_file_range). A hint. It waits for room in the disk's queue, seconds when that is
-  // long: shards call Io::write_back.
-  virtual void start_writeback(FileFd fd, uint64_t position, uint64_t length) = 0;
+  // Writes the dirty pages of a range and waits for them (sync_file_range). That makes nothing durable. An error is
+  // reported only once, so it must be treated like that of a sync: the next sync of the file can succeed.
+  virtual Status write_back(FileFd fd, uint64_t position, uint64_t length) = 0;
+  // Frees about `bytes` at the end of a file that is open for writing, and returns how many it has freed. It frees none
+  // unless the file has no name and no other opener, and the bytes that sockets still hold stay as they are. After a
+  // result of 0, closing the file frees the rest. The call blocks.
+  virtual uint64_t shrink_unlinked(FileFd /*fd*/, uint64_t /*bytes*/) { return 0; }
 
   virtual Status rename(const std::string& from, const std::string& to) = 0;
   virtual Status unlink(const std::string& path) = 0;

@@ -161,6 +161,8 @@ class Io {
   virtual uint64_t now_ns() = 0;  // monotonic; cheap: read once a turn by the loop
   virtual int64_t wall_ms() = 0;  // since the epoch
   virtual uint64_t random() = 0;
+  // Blocks a worker thread until now_ns() has reached this time. In a simulation, a task runs in one piece instead.
+  virtual void sleep_until(uint64_t /*deadline_ns*/) {}
 
   virtual FileSystem& files() = 0;
 
@@ -251,12 +253,6 @@ class Io {
   }
   // Returns the unfinished reads and lookups of each disk that has completed none during the last `calls` calls.
   virtual StalledReads stalled_reads(uint32_t /*calls*/) { return {}; }
-  // Asks that the range, of less than 4 GiB, be written to the disk, off the shard's path. Nothing is told; the file
-  // may be closed meanwhile. False: it was not asked for, since the disk has not taken the last one yet.
-  virtual bool write_back(FileRange range) {
-    files().start_writeback(range.file, range.position, range.length);
-    return true;
-  }
   // Returns whether the kernel is writing back so much, or is about to, that a buffered write may block. The call costs
   // tens of microseconds and never waits for a disk.
   virtual bool writeback_pressure() { return false; }

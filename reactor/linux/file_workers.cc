@@ -59,9 +59,6 @@ int64_t perform(const FileJob& job) {
       ssize_t wrote = ::pwritev(range.file, job.write->pieces, job.write->count, static_cast<off_t>(job.position));
       return wrote >= 0 ? wrote : -errno;
     }
-    case JobKind::kWriteBack:
-      PosixFiles().start_writeback(range.file, range.position, range.length);
-      return 0;
     case JobKind::kSync:
       return negated_errno(::fdatasync(range.file));
     // fdatasync is not enough: ext4 may skip the journal commit if the directory has not grown.
@@ -91,8 +88,6 @@ FileWorkers::FileWorkers(std::shared_ptr<TaskThreads> threads, uint32_t max_read
 
 bool FileWorkers::submit(const FileJob& job) {
   if (job.kind == JobKind::kReadAhead && unfinished_reads_ >= max_reads_ + kMostWaitingReads) return false;
-  // A write-back keeps its thread for as long as the disk's queue is full.
-  if (job.kind == JobKind::kWriteBack && std::exchange(writes_back_, true)) return false;
   Entry& entry = prepare(job);
   // A cached range does not queue behind reads that wait for the disk.
   const bool may_queue = job.kind == JobKind::kRead && unfinished_reads_ >= max_reads_;
@@ -135,7 +130,6 @@ void FileWorkers::start_reads(Disk& disk) {
 }
 
 void FileWorkers::finish(Entry& entry, int32_t result) {
-  if (entry.job.kind == JobKind::kWriteBack) writes_back_ = false;
   if (entry.job.done != nullptr) {
     entry.job.done->set_result(result);
     ended_.push_back(*entry.job.done);

@@ -2,7 +2,7 @@
 // reads of each disk are in the pool at a time, so that the readers of one shard do not delay those of the others.
 //
 // Only the Io's thread calls this class. Each job belongs to a pending operation, except for read-ahead hints, which
-// are dropped beyond kMostWaitingReads, and for one write-back at a time.
+// are dropped beyond kMostWaitingReads.
 #pragma once
 
 #include <cstddef>
@@ -24,7 +24,6 @@ struct FileJob {
     kFill,
     kLookUp,
     kWrite,
-    kWriteBack,
     kSync,
     kSyncDirectory,
     kUnlink,
@@ -41,7 +40,7 @@ struct FileJob {
   const WriteOp* write = nullptr;
   const FileTask* task = nullptr;
   FileSystem* files = nullptr;  // The task uses it.
-  Completion* done = nullptr;   // It is null for kReadAhead and kWriteBack.
+  Completion* done = nullptr;   // It is null for kReadAhead.
 };
 
 class FileWorkers {
@@ -97,7 +96,6 @@ class FileWorkers {
   IntrusiveList<TaskThreads::Job> unused_;
   std::map<uint64_t, Disk> disks_;  // The key comes from disk_id.h.
   size_t unfinished_reads_ = 0;
-  bool writes_back_ = false;
 };
 
 }  // namespace pelton

@@ -2,6 +2,10 @@
 
 #include <sys/socket.h>
 
+#include <algorithm>
+#include <chrono>
+#include <thread>
+
 #include "reactor/linux/posix_sockets.h"
 
 namespace pelton {
@@ -10,6 +14,10 @@ LinuxIo::LinuxIo(bool force_cache_probe) : page_cache_(force_cache_probe) {}
 
 uint64_t LinuxIo::now_ns() { return posix::monotonic_ns(); }
 int64_t LinuxIo::wall_ms() { return posix::wall_ms(); }
+
+void LinuxIo::sleep_until(uint64_t deadline_ns) {
+  std::this_thread::sleep_for(std::chrono::nanoseconds(deadline_ns - std::min(deadline_ns, now_ns())));
+}
 
 // Clients see some of these values (topic, member and session IDs), and others are secrets, such as a journal's ID. One
 // must not reveal the other, so each value comes from the kernel.
@@ -70,10 +78,6 @@ void LinuxIo::look_up(const char* path, Op& op) {
 
 void LinuxIo::read_ahead(FileFd file, uint64_t position, uint64_t length) {
   workers().submit({.kind = FileJob::Kind::kReadAhead, .range = {file, position, length}});
-}
-
-bool LinuxIo::write_back(FileRange range) {
-  return workers().submit({.kind = FileJob::Kind::kWriteBack, .range = range});
 }
 
 void LinuxIo::write(FileFd file, uint64_t position, WriteOp& op) {

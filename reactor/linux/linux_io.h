@@ -1,7 +1,7 @@
 // LinuxIo implements the calls of Io that are the same for every backend on a real kernel: those that return at once,
 // and those that run on file threads. UringIo and EpollIo add the operations that wait for sockets.
 //
-// now_ns() and wall_ms() are safe on any thread.
+// now_ns(), wall_ms() and sleep_until() are safe on any thread.
 #pragma once
 
 #include <cstdint>
@@ -22,6 +22,7 @@ class LinuxIo : public Io {
   uint64_t now_ns() override;
   int64_t wall_ms() override;
   uint64_t random() override;
+  void sleep_until(uint64_t deadline_ns) override;
   FileSystem& files() override { return files_; }
 
   Result<SocketFd> start_connect(const SocketAddress& address) override;
@@ -55,7 +56,6 @@ class LinuxIo : public Io {
   void read_ahead(FileFd file, uint64_t position, uint64_t length) override;
   StalledReads stalled_reads(uint32_t calls) override { return workers().stalled_reads(calls); }
   void read_with(FileRange around, uint64_t position, ReadOp& op) override;
-  bool write_back(FileRange range) override;
   void write(FileFd file, uint64_t position, WriteOp& op) override;
   void run_task(FileTask& task) override;
   void sync(FileFd file, Op& op) override;

@@ -4,6 +4,7 @@ sources = files(
   'disk_id.cc',
   'doorbell.cc',
   'file_lock.cc',
+  'file_shrinking.cc',
   'file_workers.cc',
   'held_receives.cc',
   'linux_io.cc',

@@ -74,6 +74,12 @@ bool map_and_ask(int file, uint64_t position, size_t length) {
 
 }  // namespace
 
+std::optional<CachedPages> count_cached_pages(int file, uint64_t position, uint64_t length) {
+  Counts counts;
+  if (cachestat(file, {position, length}, counts) != 0) return std::nullopt;
+  return CachedPages{counts.cached, counts.dirty};
+}
+
 PageCache::PageCache(bool avoid_cachestat) : cachestat_(!avoid_cachestat && has_cachestat()) {}
 
 bool PageCache::cached(int file, uint64_t position, size_t length) {

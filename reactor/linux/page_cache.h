@@ -10,10 +10,18 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 
 #include "reactor/base/bytes.h"
 
 namespace pelton {
+
+struct CachedPages {
+  uint64_t cached = 0;
+  uint64_t dirty = 0;
+};
+// Counts the pages of a range with cachestat(2). Returns nullopt where that call is missing or refused.
+std::optional<CachedPages> count_cached_pages(int file, uint64_t position, uint64_t length);
 
 class PageCache {
  public:

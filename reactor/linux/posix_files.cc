@@ -17,6 +17,7 @@
 #include "reactor/base/check.h"
 #include "reactor/linux/bulk_sync.h"
 #include "reactor/linux/file_lock.h"
+#include "reactor/linux/file_shrinking.h"
 #include "reactor/linux/probe_mappings.h"
 
 namespace pelton {
@@ -205,11 +206,14 @@ Status PosixFiles::truncate(FileFd fd, uint64_t to) {
 // because the kernel may have dropped the dirty pages with the first report.
 Status PosixFiles::sync(FileFd fd) { return status_of(::fdatasync(fd)); }
 
-void PosixFiles::start_writeback(FileFd fd, uint64_t position, uint64_t length) {
-  // A hint: its errors come back from the sync that follows.
-  (void)::sync_file_range(fd, static_cast<off_t>(position), static_cast<off_t>(length),
-                          SYNC_FILE_RANGE_WRITE);
+// A sandbox may lack the call, which says nothing about the file. The kernel then writes the pages when it likes.
+Status PosixFiles::write_back(FileFd fd, uint64_t position, uint64_t length) {
+  const int result = ::sync_file_range(fd, static_cast<off_t>(position), static_cast<off_t>(length),
+                                       SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER);
+  return result != 0 && (errno == ENOSYS || errno == EPERM) ? Status() : status_of(result);
 }
+
+uint64_t PosixFiles::shrink_unlinked(FileFd fd, uint64_t bytes) { return posix::shrink_unlinked(fd, bytes); }
 
 Status PosixFiles::rename(const std::string& from, const std::string& to) {
   return status_of(::rename(from.c_str(), to.c_str()));
@@ -274,7 +278,9 @@ Result<FileSystemSpace> PosixFiles::space(const std::string& path) {
   struct statfs info;
   if (::statfs(path.c_str(), &info) != 0) return last_sys_error();
   const auto block = static_cast<uint64_t>(info.f_frsize != 0 ? info.f_frsize : info.f_bsize);
-  return FileSystemSpace{info.f_blocks * block, info.f_bavail * block, info.f_type == kFuseMagic};
+  struct stat place{};
+  const uint64_t device = ::stat(path.c_str(), &place) == 0 ? place.st_dev : 0;
+  return FileSystemSpace{info.f_blocks * block, info.f_bavail * block, info.f_type == kFuseMagic, device};
 }
 
 Result<FileFd> PosixFiles::lock(const std::string& path) { return posix::lock_file(*this, path); }

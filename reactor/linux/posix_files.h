@@ -21,7 +21,8 @@ class PosixFiles final : public FileSystem {
   Result<uint64_t> size(FileFd fd) override;
   Status truncate(FileFd fd, uint64_t size) override;
   Status sync(FileFd fd) override;
-  void start_writeback(FileFd fd, uint64_t position, uint64_t length) override;
+  Status write_back(FileFd fd, uint64_t position, uint64_t length) override;
+  uint64_t shrink_unlinked(FileFd fd, uint64_t bytes) override;
 
   Status rename(const std::string& from, const std::string& to) override;
   Status unlink(const std::string& path) override;

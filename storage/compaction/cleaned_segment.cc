@@ -88,7 +88,6 @@ Status CleanedSegment::write(MutableBytes bytes, uint64_t position) {
   if (bytes.empty()) return {};
   iovec piece{bytes.data(), bytes.size()};
   if (Status wrote = plan_.files->pwritev(file_.fd(), &piece, 1, position); !wrote) return wrote;
-  plan_.files->start_writeback(file_.fd(), position, bytes.size());
   report_.bytes_moved += bytes.size();
   return {};
 }

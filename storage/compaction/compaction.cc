@@ -105,6 +105,9 @@ Status Compaction::sync_names() {
 Result<Compaction::Step> Compaction::begin_segment() {
   reading_.reset();
   if (Status synced = sync_names(); !synced) return std::unexpected(synced.error());
+  // A power loss can no longer bring the old file back, so it may shrink.
+  if (replaced_ && files_.shrink_unlinked(replaced_->fd(), kCompactionStepBytes) > 0) return Step::kMore;
+  replaced_.reset();
   if (at_ == plan_.segments.size() || plan_.segments[at_].base_offset >= cleaner_->clean_end()) {
     clean_end_ = cleaner_->clean_end();
     cleaner_.reset();  // Merging needs no keys.
@@ -185,6 +188,7 @@ Result<Compaction::Step> Compaction::end_segment() {
   rewritten_ = {source.base_offset, source.size, old_size, removed_records_};
   names_synced_ = false;
   // The old file stays open until the next step: who closes it last frees its blocks.
+  if (auto old = OpenFile::open(files_, reading_->path(), OpenMode::kReadWrite)) replaced_.emplace(std::move(*old));
   return Step::kRewritten;
 }
 

@@ -27,6 +27,7 @@
 #include "storage/compaction/segment_merge.h"
 #include "storage/compaction/source_reader.h"
 #include "storage/compaction/transaction_audit.h"
+#include "storage/file/open_file.h"
 
 namespace pelton::storage {
 
@@ -101,6 +102,7 @@ class Compaction {
   bool names_synced_ = false;
   std::unique_ptr<SourceReader> reading_;
   std::unique_ptr<CleanedSegment> writing_;
+  std::optional<OpenFile> replaced_;  // This is the old file of the segment that was rewritten last.
   bool changed_ = false;  // The segment that is being written differs from its source.
   int64_t removed_records_ = 0;  // It counts within the segment that is being written.
   std::vector<uint8_t> cleaned_batch_;

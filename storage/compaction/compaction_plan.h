@@ -45,6 +45,7 @@ struct CompactionPlan {
   bool begins_epoch(int64_t base_offset) const { return std::ranges::binary_search(epoch_starts, base_offset); }
 
   FileSystem* files = nullptr;
+  std::shared_ptr<FileSystem> owned_files;  // If it is set, it keeps `files` alive for as long as the round.
   std::shared_ptr<const std::string> directory;
   std::vector<Source> segments;  // closed ones from the log's first on
   int64_t dirty_from = 0;        // up to there each key is there once

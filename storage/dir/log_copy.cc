@@ -81,6 +81,10 @@ Status LogCopy::copy_other_files(FileSystem& files, const Pass& pass) {
                          name.ends_with(kDeletedSuffix) || name.ends_with(kCleanedSuffix) ||
                          name.ends_with(kSplicedSuffix);
     if (skipped || (!pass.last && name >= first_changing)) continue;
+    if (progress_.bytes_in_pass > pass.max_bytes) {
+      progress_.caught_up = false;
+      return {};
+    }
     // The shard may still be unlinking the indexes and snapshots of deleted segments.
     const Status copied = copy_if_changed(files, name);
     if (copied) wanted.insert(name);

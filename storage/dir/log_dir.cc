@@ -7,6 +7,7 @@
 
 #include "storage/dir/log_dir_names.h"
 #include "storage/dir/log_dir_state.h"
+#include "storage/file/disk_scheduler.h"
 #include "storage/file/lookup_files.h"
 #include "storage/file/open_file.h"
 #include "storage/format/checkpoint.h"
@@ -19,7 +20,6 @@ namespace pelton::storage {
 namespace {
 
 constexpr int64_t kNoBrokerEpoch = -1;
-constexpr uint64_t kSteadySyncsNs = 10'000'000'000;
 
 std::unexpected<LoadError> load_failure(const std::string& path, SysError error) {
   return std::unexpected(LoadError{.text = sentence(path, error), .cause = error});
@@ -79,7 +79,10 @@ Result<std::unique_ptr<LogDir>, LogDirFault> LogDir::open(Io& io, const LogDirOp
   }
   state->shared_sync = std::make_shared<SharedSync>(state->options.path,
                                                     io.files().open_file_system_sync(state->path(kMetaPropertiesFile)));
-  return std::unique_ptr<LogDir>(new LogDir(std::move(state)));
+  std::unique_ptr<LogDir> directory(new LogDir(std::move(state)));
+  const uint64_t device = io.files().space(directory->path()).value_or(FileSystemSpace{}).device;
+  directory->scheduler = std::make_shared<DiskScheduler>(directory->path(), device);
+  return directory;
 }
 
 const std::string& LogDir::path() const { return state_->options.path; }
@@ -117,17 +120,6 @@ Status LogDir::sync_pending(bool shared) {
   }
   if (shared) state_->shared_sync->sync({&paths, 1});
   return state_->files.sync_paths(paths);
-}
-
-void LogDir::note_steady_syncs(uint64_t now_ns) {
-  // Shards that tell it all the time do not take the line from each other.
-  uint64_t until = now_ns + kSteadySyncsNs;
-  if (until - state_->steady_syncs_until_ns.load(std::memory_order_relaxed) < kSteadySyncsNs / 2) return;
-  state_->steady_syncs_until_ns.store(until, std::memory_order_relaxed);
-}
-
-bool LogDir::has_steady_syncs(uint64_t now_ns) const {
-  return now_ns < state_->steady_syncs_until_ns.load(std::memory_order_relaxed);
 }
 
 const std::vector<FoundPartition>& LogDir::partitions() const { return state_->partitions; }
@@ -297,6 +289,7 @@ void LogDir::delete_log(ShardStorage& storage, std::unique_ptr<Log> log, const T
                                    .to = state_->path(deleted_directory_name(id, random_uuid(storage.loop.io()))),
                                    .topic_id = log->topic_id(),
                                    .delay_ms = log->file_delete_delay_ms(),
+                                   .bytes = log->size_bytes(),
                                    .retries = !offline()};  // What a failed disk keeps is a stray at the next start.
   log.reset();
   storage.files->unsynced().forget(directory.path);

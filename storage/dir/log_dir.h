@@ -104,8 +104,6 @@ class LogDir final : public LogHome {
   void set_short_of_space(bool is_short);
   // The next startup recovers this partition even after a clean shutdown. Any shard may call it.
   void exclude_from_clean_shutdown(const TopicPartition& id);
-  void note_steady_syncs(uint64_t now_ns) override;
-  bool has_steady_syncs(uint64_t now_ns) const override;
   LogDir& log_dir() override { return *this; }
   void lower_checkpoints(const std::string& name, const CheckpointLimits& limits) override;
   Status sync_checkpoints() override;

@@ -94,7 +94,6 @@ struct LogDir::State {
   bool refused = false;
   std::atomic<bool> offline{false};
   std::atomic<bool> short_of_space{false};
-  std::atomic<uint64_t> steady_syncs_until_ns{0};
   // Something was changed, or read that may be in the page cache only: LogDir::settle() has work.
   std::atomic<bool> unsettled{false};
   std::vector<FoundPartition> partitions;

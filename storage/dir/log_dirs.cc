@@ -9,6 +9,7 @@
 #include "storage/dir/future_logs.h"
 #include "storage/dir/log_dir_names.h"
 #include "storage/dir/log_dir_survey.h"
+#include "storage/file/disk_scheduler.h"
 #include "storage/format/meta_properties.h"
 #include "storage/log/log_parts.h"
 
@@ -118,11 +119,21 @@ Result<void, std::string> LogDirs::open_others(Io& io, const LogDirsOptions& opt
                                  "from log.dirs",
                                  other.path, place.path));
     }
+    if (const uint64_t device = (*opened)->scheduler->device(); device != 0 && scheduler_of(device)) {
+      (*opened)->scheduler = scheduler_of(device);
+    }
     place.directory = std::move(*opened);
     if (metadata_ == nullptr) metadata_ = place.directory.get();
   }
   if (ids().empty()) return Failure("none of the directories in log.dirs can be used");
   return {};
+}
+
+std::shared_ptr<DiskScheduler> LogDirs::scheduler_of(uint64_t device) const {
+  for (const Place& place : places_) {
+    if (place.directory && place.directory->scheduler->device() == device) return place.directory->scheduler;
+  }
+  return nullptr;
 }
 
 // A topic that was deleted and made again while a directory was away is in two of them. Its ids tell which is the old

@@ -59,6 +59,8 @@ class LogDirs {
   std::vector<LogDir*> online() const;
   // Ids of those that are online and take partitions, in the order of log.dirs.
   std::vector<Uuid> ids() const;
+  // Returns the scheduler of the log directories on this file system, or null if it has none.
+  std::shared_ptr<DiskScheduler> scheduler_of(uint64_t device) const;
   // Where new partitions may lie is a choice.
   bool several() const { return places_.size() > 1; }
 

@@ -1,15 +1,23 @@
 #include "storage/dir/log_move.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "storage/dir/log_dir_names.h"
 #include "storage/dir/log_dir_state.h"
 #include "storage/file/lookup_files.h"
+#include "storage/file/paced_files.h"
 #include "storage/log/log_deletion.h"
 #include "storage/log/log_parts.h"
 #include "storage/log/pending_appends.h"
 
 namespace pelton::storage {
+namespace {
+
+// The last pass should have no more than this to copy, because appends wait for it.
+constexpr uint64_t kSmallRestBytes = uint64_t{1} << 20;
+
+}  // namespace
 
 LogMove::LogMove(Log& log, TopicPartition id, LogDir& target)
     : log_(*log.parts_),
@@ -20,20 +28,37 @@ LogMove::LogMove(Log& log, TopicPartition id, LogDir& target)
       future_name_(future_directory_name(id_, random_uuid(log_.storage.loop.io()))),
       future_path_(target.path() + "/" + future_name_),
       copy_(std::make_shared<LogCopy>(source_path_, future_path_, log.topic_id())),
+      paced_(
+          std::make_shared<PacedFiles>(log_.storage.loop.io(), DiskWork::kMove, source_.scheduler, target.scheduler)),
       truncations_(log.truncations()) {
   // The first pass reports an error.
   log_.storage.files->work().run(
-      future_path_, this, [copier = copy_](FileSystem& files) { return copier->create(files); }, nullptr);
+      pass_queue(), this, [copier = copy_](FileSystem& files) { return copier->create(files); }, nullptr);
 }
 
 LogMove::~LogMove() {
   DirectoryWork& jobs = log_.storage.files->work();
-  jobs.detach(future_path_, this);
+  jobs.detach(pass_queue(), this);
   jobs.cancel(source_path_, this);
   if (finished_) return;  // The shard is being torn down, and the next startup decides.
   thaw();
-  if (!keep_copy_ && !target_.offline()) delete_copy(log_.storage, target_, id_, future_path_);
+  if (keep_copy_ || target_.offline()) return;
+  if (!jobs.busy(pass_queue())) {
+    delete_copy(log_.storage, target_, id_, future_path_);
+    return;
+  }
+  // The rename must follow the pass in flight. A startup deletes the renamed copy if this process no longer can.
+  paced_->set_pressure(1);
+  const std::string to = target_.path() + "/" + deleted_directory_name(id_, random_uuid(log_.storage.loop.io()));
+  jobs.run(
+      pass_queue(), nullptr, [from = future_path_, to](FileSystem& files) { return files.rename(from, to); },
+      [&storage = log_.storage, &home = target_, id = id_, from = future_path_, to](Status renamed) {
+        if (storage.closing) return;
+        renamed ? storage.deletions->delete_directory(to, 0) : delete_copy(storage, home, id, from);
+      });
 }
+
+std::string LogMove::pass_queue() const { return paced_queue(target_.path(), future_name_); }
 
 bool LogMove::has_future_name(const TopicPartition& id) {
   return future_directory_name(id, {}).starts_with(id.directory_name() + ".");
@@ -66,11 +91,18 @@ void LogMove::copy(uint64_t max_bytes, Done done) {
   next.max_bytes = max_bytes;
   next.start_over = std::exchange(truncations_, log_.truncations) != log_.truncations;
   log_.storage.files->work().run(
-      future_path_, this,
-      [copier = copy_, pass = std::move(next)](FileSystem& files) { return copier->run(files, pass); },
-      [this, then = std::move(done)](Status outcome) {
-        const bool outdated = truncations_ != log_.truncations;
+      pass_queue(), this,
+      [copier = copy_, files = paced_, pass = std::move(next), size = log_.segments.size_bytes()](FileSystem&) {
+        const Status copied = copier->run(*files, pass);
+        files->set_backlog(size - std::min(size, copier->progress().segment_bytes));
+        return copied;
+      },
+      [this, planned = log_.offsets.written_end(), max_bytes, then = std::move(done)](Status outcome) {
+        const bool outdated = truncations_ != log_.truncations || log_.truncation;
         progress_ = outdated ? LogCopy::Progress{} : copy_->progress();
+        // Much may have been appended during a paced pass. Passes continue for as long as they get shorter.
+        const uint64_t rest = outdated ? 0 : log_.segments.bytes_between(planned, log_.offsets.written_end());
+        if (rest > kSmallRestBytes && (rest < progress_.bytes_in_pass || rest > max_bytes)) progress_.caught_up = false;
         then(outdated && !outcome && outcome.error().code == EBADMSG ? Status() : outcome);
       });
 }
@@ -152,7 +184,10 @@ void LogMove::on_renamed(Status outcome) {
   keep_copy_ = reached_ != Reached::kNothing;
   if (reached_ == Reached::kCommitted) switch_log();
   if (keep_copy_ && (!outcome || target_.offline())) log_.fail({EIO});
-  if (outcome) log_.storage.deletions->delete_directory(deleted_path(), log_.config.file_delete_delay_ms);
+  if (outcome) {
+    log_.storage.deletions->delete_directory(deleted_path(), log_.config.file_delete_delay_ms,
+                                             log_.segments.size_bytes());
+  }
   thaw();
   if (outcome && !log_.state.failed()) log_.observer.on_synced();
   std::exchange(finished_, nullptr)(outcome);

@@ -18,6 +18,8 @@
 
 namespace pelton::storage {
 
+class PacedFiles;
+
 class LogMove {
  public:
   // The callback may destroy the move. After an error, the move cannot be continued.
@@ -61,6 +63,7 @@ class LogMove {
   enum class Reached : uint8_t { kNothing, kSourceRenamed, kCommitted };
 
   [[nodiscard]] LogCopy::Pass next_pass() const;
+  [[nodiscard]] std::string pass_queue() const;
   [[nodiscard]] std::string final_path() const;
   [[nodiscard]] std::string deleted_path() const;
   Status copy_rest(FileSystem& files, const LogCopy::Pass& pass, const PartitionCheckpoint& line);
@@ -77,7 +80,8 @@ class LogMove {
   std::string source_path_;
   std::string future_name_;
   std::string future_path_;
-  std::shared_ptr<LogCopy> copy_;  // A pass may outlive the move.
+  std::shared_ptr<LogCopy> copy_;      // A pass may outlive the move.
+  std::shared_ptr<PacedFiles> paced_;  // All passes except the last use it.
   LogCopy::Progress progress_;
   uint32_t truncations_;      // The copy is from the log as it was after this many truncations.
   int64_t direct_until_ = 0;  // JournalState::direct_until gets this value back when the log thaws.

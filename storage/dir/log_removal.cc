@@ -91,7 +91,9 @@ class LogRemoval::Rounds {
   }
 
   void on_renamed(Entry& entry, const std::string& to, Status renamed) {
-    if (renamed && entry.files == Files::kDelete) storage_.deletions->delete_directory(to, entry.delete_delay_ms);
+    if (renamed && entry.files == Files::kDelete) {
+      storage_.deletions->delete_directory(to, entry.delete_delay_ms, entry.bytes);
+    }
     if (renamed || renamed.error().code == ENOENT) {
       entry.files = Files::kGone;
     } else if (renamed.error().code == EEXIST) {
@@ -138,7 +140,8 @@ LogRemoval::~LogRemoval() = default;
 void LogRemoval::remove(std::unique_ptr<Log> log, const TopicPartition& id, Files files) {
   const Log::Parts& parts = *log->parts_;
   if (parts.sync.mark()) parts.sync.directory()->marks->set(*parts.sync.mark(), 0);
-  add(*log->home(), {id, log->topic_id(), log->has_files() ? files : Files::kGone, log->file_delete_delay_ms()});
+  add(*log->home(),
+      {id, log->topic_id(), log->has_files() ? files : Files::kGone, log->file_delete_delay_ms(), log->size_bytes()});
   const std::string path = log->directory();
   log.reset();
   storage_.files->unsynced().forget(path);

@@ -56,6 +56,7 @@ class LogRemoval {
     Uuid topic_id;
     Files files = Files::kGone;
     int64_t delete_delay_ms = 0;
+    uint64_t bytes = 0;
   };
   class Rounds;
 

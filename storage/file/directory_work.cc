@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "storage/file/drain.h"
+#include "storage/file/paced_files.h"
 
 namespace pelton::storage {
 
@@ -113,7 +114,11 @@ void DirectoryWork::start_jobs(Lane& lane) {
       runner.lane = &lane;
       runner.job = std::move(job);
       const std::string_view directory = runner.job->directory;
-      io_.run_task(runner.task.on_disk(directory.substr(0, directory.rfind('/'))));
+      const std::string_view parent = directory.substr(0, directory.rfind('/'));
+      const bool paced = parent.ends_with(kPacedLane);
+      runner.task.on_disk(paced ? parent.substr(0, parent.size() - kPacedLane.size()) : parent);
+      if (paced) ++runner.task.disk;  // This is the disk's id for bulk work.
+      io_.run_task(runner.task);
     }
   }
 }

@@ -75,8 +75,8 @@ class LookupFiles final : public FileSystem {
   }
   Result<uint64_t> size(FileFd fd) override { return files_.size(fd); }
   Status truncate(FileFd fd, uint64_t size) override { return files_.truncate(fd, size); }
-  void start_writeback(FileFd fd, uint64_t position, uint64_t length) override {
-    files_.start_writeback(fd, position, length);
+  Status write_back(FileFd fd, uint64_t position, uint64_t length) override {
+    return files_.write_back(fd, position, length);
   }
   Status make_directory(const std::string& path) override { return files_.make_directory(path); }
   Status remove_directory(const std::string& path) override { return files_.remove_directory(path); }

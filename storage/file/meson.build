@@ -1,7 +1,11 @@
 sources = files(
   'batch_reader.cc',
   'directory_work.cc',
+  'disk_job.cc',
+  'disk_scheduler.cc',
+  'file_removal.cc',
   'lookup_files.cc',
+  'paced_files.cc',
   'shared_sync.cc',
   'unsynced_files.cc',
 )

@@ -140,6 +140,11 @@ void JournalRing::on_created(int32_t result) {
 
 uint64_t JournalRing::capacity() const { return std::min(limit_, size_of_shares(options_, shares_)); }
 
+double JournalRing::checkpoint_urgency() const {
+  if (!writable()) return 1;
+  return std::clamp((4 * static_cast<double>(bytes_since_cut_) / static_cast<double>(capacity())) - 0.5, 0.0, 1.0);
+}
+
 void JournalRing::grow() {
   if (head_ > wanted_size_ / 2) wanted_size_ = std::min(capacity(), wanted_size_ * kGrowthFactor);
   if (size_ >= wanted_size_ || growth_.in_flight() || stopped_ || !writable()) return;

@@ -76,6 +76,9 @@ class JournalRing {
 
   // Returns whether 1/4 of the ring has been written since the last cut.
   bool checkpoint_due() const { return bytes_since_cut_ >= capacity() / 4; }
+  // Rises from 0 to 1 while the rounds since the last cut fill from 1/8 to 3/8 of the ring. A checkpoint that ends by
+  // then leaves room for the rounds during the next one.
+  double checkpoint_urgency() const;
   bool has_rounds_since_cut() const { return bytes_since_cut_ > 0; }
   // Separates the rounds so far from later ones.
   void cut();

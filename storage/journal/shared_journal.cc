@@ -1,11 +1,17 @@
 #include "storage/journal/shared_journal.h"
 
 #include <algorithm>
+#include <cmath>
 #include <utility>
 
 #include "reactor/base/check.h"
 
 namespace pelton::storage {
+namespace {
+
+constexpr double kUrgencyLevels = 16;
+
+}  // namespace
 
 SharedJournal::SharedJournal(std::string directory, JournalOptions options, size_t shards)
     : members_(shards), ring_(std::move(directory), options, shards, *this) {}
@@ -85,6 +91,7 @@ void SharedJournal::take_requests(Member& member) {
   }
   if (requests & JournalLane::kFlush) flush_wanted_ = true;
   if (requests & JournalLane::kSpace) space_wanted_ = true;
+  if ((requests & JournalLane::kSpace) && (ring_.has_rounds_since_cut() || phase_ != Phase::kNone)) hurry();
   if (requests & JournalLane::kCheckpoint) checkpoint_wanted_ = member.wants_checkpoint = true;
   if (requests & JournalLane::kSynced) --unsynced_lanes_;
   if ((requests & JournalLane::kTrim) && !ring_.has_rounds_since_cut()) round_.reset();
@@ -98,6 +105,8 @@ void SharedJournal::take_requests(Member& member) {
 void SharedJournal::update_room() {
   const size_t room = life_ == Life::kOpen ? std::min<size_t>(ring_.room(), kMaxJournalRoundBytes) : 0;
   if (room != room_) room_ = room;  // All shards read this cache line for every entry.
+  const double urgency = std::floor(ring_.checkpoint_urgency() * kUrgencyLevels) / kUrgencyLevels;
+  if (urgency != ring_urgency_) ring_urgency_ = urgency;
 }
 
 void SharedJournal::write_round() {
@@ -183,6 +192,7 @@ void SharedJournal::on_release_done(bool released) {
   if (abandoned_) return;
   phase_ = Phase::kNone;
   release_failed_ = !released;
+  if (!checkpoint_wanted_) hurried_ = false;
   if (last_checkpoint_) life_ = Life::kClosed;
   for (Member& member : members_) {
     if (!member.in_checkpoint) continue;

@@ -41,6 +41,10 @@ class SharedJournal final : JournalRing::Listener {
 
   // Returns the largest possible size of the next round, or 0. Other shards may use that space first.
   size_t room() const { return room_; }
+  // Somebody waits for the checkpoint in progress, or for the one that has been requested. Any shard may call it.
+  void hurry() { hurried_ = true; }
+  // See DiskJob::urgency.
+  double checkpoint_urgency() const { return hurried_ ? 1 : ring_urgency_.load(); }
   // Returns the number of rounds so far.
   uint64_t rounds() const { return rounds_; }
 
@@ -78,6 +82,8 @@ class SharedJournal final : JournalRing::Listener {
   std::atomic<size_t> next_lane_{0};
   std::atomic<size_t> room_{0};
   std::atomic<uint64_t> rounds_{0};
+  std::atomic<double> ring_urgency_{0};
+  std::atomic<bool> hurried_{false};
   std::atomic<bool> abandoned_{false};
 
   // Apart from the lanes, only the writer uses the rest.

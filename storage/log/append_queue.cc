@@ -14,10 +14,7 @@
 namespace pelton::storage {
 namespace {
 
-constexpr size_t kSpareWrites = 64;                   // kept for the next turns
-constexpr uint64_t kWritebackStep = uint64_t{8} << 20;  // of one segment, while the disk keeps up
-constexpr uint64_t kLargestFolio = uint64_t{2} << 20;   // pages that the kernel locks and writes as one
-constexpr uint64_t kSteadyNs = 1'000'000'000;  // batches of a steady producer are no further apart
+constexpr size_t kSpareWrites = 64;  // kept for the next turns
 
 // Opens the active segment if that is possible without the disk, and returns whether its last page is in memory too.
 bool end_is_in_memory(Log::Parts& log) {
@@ -95,25 +92,6 @@ void AppendQueue::abandon(Log::Parts& log, std::function<void()> released) {
   release_if_idle(log);
 }
 
-// Dirty pages that pile up are written at once some day, and syncs of other topics wait for that. While there are none
-// the kernel writes them when it likes, for less.
-void Writeback::note_written(Log::Parts& log, FileFd file) {
-  uint64_t now = log.storage.loop.now_ns();
-  if (log.config.synced()) {
-    uint64_t before = std::exchange(synced_write_ns_, now);
-    // Creating a topic and a producer id writes to the metadata log twice, but no steady stream of syncs follows.
-    bool steady = before != 0 && now - before < kSteadyNs && !log.directory->ends_with("/__cluster_metadata-0");
-    if (steady) log.home->note_steady_syncs(now);
-    return;
-  }
-  // Not the folio that the next append writes to: it would stay locked until the disk's queue has room.
-  uint64_t end = log.active().written() / kLargestFolio * kLargestFolio;
-  if (end - started_to_ < kWritebackStep || !log.home->has_steady_syncs(now)) return;
-  // What is older may be too much to put before the syncs at once.
-  uint64_t begin = std::max(started_to_, end - std::min(end, 2 * kWritebackStep));
-  if (log.storage.loop.io().write_back({file, begin, end - begin})) started_to_ = end;
-}
-
 Status AppendQueue::write(Log::Parts& log) {
   DirectoryWork& jobs = log.storage.files->work();
   if (log.pending) log.pending->rolled_back.reset();
@@ -154,10 +132,10 @@ void AppendQueue::write_oldest(Log::Parts& log, bool may_block) {
   const uint64_t started_ns = loop_.io().now_ns();
   const WriteOutcome outcome = write_batches(log.files, *file, active.written(), batches.pieces);
   workers_.note_direct_write(log.sync.directory()->congestion, batches.bytes, loop_.io().now_ns() - started_ns);
-  end_write(log, batches, *file, outcome);
+  end_write(log, batches, outcome);
 }
 
-void AppendQueue::end_write(Log::Parts& log, PendingWrite& batches, FileFd file, const WriteOutcome& outcome) {
+void AppendQueue::end_write(Log::Parts& log, PendingWrite& batches, const WriteOutcome& outcome) {
   Segment& active = log.active();
   counters_.writes += outcome.calls;
   if (!outcome.wrote) {
@@ -173,10 +151,7 @@ void AppendQueue::end_write(Log::Parts& log, PendingWrite& batches, FileFd file,
   log.offsets.note_written({batches.end_offset, active.base_offset(), active.written()});
   log.sync.note_written(batches.records);
   log.producers.state().keep_below(batches.end_offset);
-  if (!log.state.failed()) {
-    syncs_.note_written(log, batches.pieces, batches.bytes);
-    log.writeback.note_written(log, file);
-  }
+  if (!log.state.failed()) syncs_.note_written(log, batches.pieces, batches.bytes);
   batches.clear();
 }
 
@@ -195,6 +170,7 @@ void AppendQueue::after_write(Log::Parts& log) {
   // The first sync of a new log covers its leader epochs, so it waits for on_saved().
   if (!log.sync.directory_durable() && log.pending && log.pending->saving) return;
   if (log.state.closed() || log.offsets.written_end().offset <= log.sync.end().offset) return;
+  if (SyncQueue::sync_catch_up_later(log)) return;
   if (log.sync.flush_due(config.flush_messages)) {
     syncs_.want_durable(log);
   } else if (config.flush_ms != kFlushNever && !log.sync.flush_timer().active()) {

@@ -23,17 +23,6 @@
 
 namespace pelton::storage {
 
-// Starts the writeback of a log's active segment in steps, each of which begins at or after the end of the last.
-class Writeback {
- public:
-  void note_written(Log::Parts& log, FileFd file);
-  void note_new_segment() { started_to_ = 0; }
-
- private:
-  uint64_t started_to_ = 0;
-  uint64_t synced_write_ns_ = 0;  // This is the time of the last write, if each write is synced.
-};
-
 class SyncQueue;
 struct StorageCounters;
 struct DirtyTag;
@@ -58,7 +47,7 @@ class AppendQueue {
   void abandon(Log::Parts& log, std::function<void()> released = {});
 
   // Records the outcome of writing `batches` to the active segment.
-  void end_write(Log::Parts& log, PendingWrite& batches, FileFd file, const WriteOutcome& outcome);
+  void end_write(Log::Parts& log, PendingWrite& batches, const WriteOutcome& outcome);
   // Call when a job has saved the small files of the log.
   void on_saved(Log::Parts& log);
   AppendWorkers& workers() { return workers_; }

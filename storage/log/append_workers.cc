@@ -166,7 +166,7 @@ void AppendWorkers::deliver(DeferredWrite& write) {
   if (write.log == nullptr) return;
   Log::Parts& log = *std::exchange(write.log, nullptr);
   log.pending->in_flight = nullptr;
-  log.storage.appends->end_write(log, write.batches, write.file, write.outcome);
+  log.storage.appends->end_write(log, write.batches, write.outcome);
   log.storage.appends->mark_dirty(log);
 }
 

@@ -18,6 +18,12 @@ static_assert(Journal::kBulkBytes + kJournalBlock <= kMaxJournalEntryBytes);
 constexpr uint64_t kMaxCommitGatherNs = 50'000'000;
 // More syncs at a time would fill the disk's queue ahead of the rounds, and take the slots of direct syncs.
 constexpr size_t kMaxCheckpointSyncs = 3;
+// Syncs that producers wait for queue behind the offered logs, so those are few enough for one shared sync.
+constexpr size_t kOfferedLogs = 2048;
+// Another shard can make the checkpoint urgent without a message.
+constexpr uint64_t kCheckpointPollNs = 20'000'000;
+// A round that takes this many times as long as usual is overdue.
+constexpr uint64_t kOverdueRoundFactor = 8;
 constexpr uint64_t kJournalTickNs = 1'000'000'000;
 constexpr uint64_t kMaxEntryAgeNs = 30'000'000'000;
 // The metadata log decides which topics exist and whether a journal is replayed, so it cannot depend on one.
@@ -33,12 +39,13 @@ LogPosition covered_end(const Log::Parts& log) { return later_of(log.sync.end(),
 }  // namespace
 
 Journal::Journal(Loop& loop, UnsyncedFiles& unsynced, DirectorySync& directory, StorageCounters& counters,
-                 std::shared_ptr<SharedJournal> shared, Shard* shard)
+                 std::shared_ptr<SharedJournal> shared, Shard* shard, std::shared_ptr<DiskScheduler> disk)
     : loop_(loop),
       directory_(directory),
       counters_(counters),
       shared_(std::move(shared)),
-      lane_(shared_->attach({this, &loop, &unsynced, shard})) {}
+      lane_(shared_->attach({this, &loop, &unsynced, shard})),
+      pace_(std::move(disk)) {}
 
 Journal::~Journal() {
   loop_.timers().cancel(tick_);
@@ -60,9 +67,11 @@ bool Journal::accepts(Log::Parts& log, uint64_t bytes) {
   if (log.topic_id.is_zero() || name == kUnjournaledLog || name.size() > std::numeric_limits<uint8_t>::max()) {
     return false;
   }
-  const LogPosition durable = later_of(log.sync.end(), log.sync.journal().durable);
-  if (log.sync.journal().writes_bulk || log.segments.bytes_between(durable, log.offsets.written_end()) > kBulkBytes)
-    return false;
+  // What piles up during a stall is no bulk data. Its direct syncs would cause the next stall.
+  const JournalState& state = log.sync.journal();
+  const LogPosition excused = later_of(later_of(log.sync.end(), state.durable), state.stalled);
+  if (state.writes_bulk || bytes > kBulkBytes) return false;
+  if (log.segments.bytes_between(excused, log.offsets.written_end()) > kBulkBytes) return false;
   const size_t room = shared_->room();
   if (room == 0) {
     request(JournalLane::kSpace);
@@ -102,6 +111,9 @@ void Journal::end_entry(Log::Parts& log, uint64_t bytes) {
   member.lane_end = lane_.publish(journal_entry_header_size(directory_name_of(log)) + bytes);
   log.sync.journal().staged = log.offsets.written_end();
   if (entries_.empty()) directory_.congestion.track(oldest_entry_, loop_.io().now_ns());
+  if (loop_.now_ns() > oldest_entry_.started_ns + (kOverdueRoundFactor * pace_.disk().typical_sync_ns())) {
+    log.sync.journal().stalled = log.offsets.written_end();
+  }
   entries_.push_back({&log, start_offset, log.offsets.written_end(), member.lane_end});
 }
 
@@ -191,6 +203,7 @@ void Journal::on_lane_changed() {
 // An observer may add entries, or destroy any log, which clears its entries.
 void Journal::confirm_entries(uint64_t durable) {
   if (entries_.empty() || entries_.front().lane_end > durable) return;
+  pace_.disk().note_client_sync(loop_.now_ns() - std::min(loop_.now_ns(), oldest_entry_.started_ns));
   for (size_t i = 0; i < entries_.size() && entries_[i].lane_end <= durable; ++i) {
     Log::Parts* log = std::exchange(entries_[i].log, nullptr);
     if (log == nullptr || !log->state.running()) continue;
@@ -226,12 +239,21 @@ bool Journal::may_change_below(const Log::Parts& log, int64_t end_offset) {
   const Member& member = members_[log.sync.journal().member];
   const auto is_below = [end_offset](const Start& start) { return start.offset >= 0 && start.offset < end_offset; };
   if (!is_below(member.before_cut) && !is_below(member.after_cut)) return true;
-  if (!log.state.failed() && (phase_ == Phase::kNone || is_below(member.after_cut))) want_checkpoint();
+  if (log.state.failed()) return false;
+  if (phase_ == Phase::kNone || is_below(member.after_cut)) want_checkpoint();
+  // Unlike retention and compaction, a truncation and the switch of a move hold up the log's appends.
+  if (log.truncation || log.state.frozen()) hurry();
   return false;
+}
+
+void Journal::hurry() {
+  shared_->hurry();
+  note_progress();
 }
 
 bool Journal::release_forgotten() {
   if (has_forgotten_ && phase_ == Phase::kNone) want_checkpoint();
+  if (has_forgotten_) hurry();
   return !has_forgotten_;
 }
 
@@ -257,14 +279,17 @@ void Journal::want_checkpoint() {
 
 // The shard may have published entries between the cut and this call. They stay live.
 void Journal::begin_checkpoint() {
-  checkpoint_wanted_ = false;
-  cut_ns_ = loop_.now_ns();
+  CheckpointPace::Checkpoint checkpoint{.logs = members_.size(),
+                                        .interval_ns = loop_.now_ns() - std::exchange(cut_ns_, loop_.now_ns()),
+                                        .spreads = !std::exchange(checkpoint_wanted_, false)};
   cut_sequence_ = lane_.cut.sequence;
   for (Member& member : members_) {
     if (member.log == nullptr && member.lane_end > lane_.cut.position) continue;
     const Start newer = std::exchange(member.after_cut, {});
     if (member.before_cut.offset < 0) member.before_cut = newer;
-    if (member.log != nullptr) member.cut_offset = member.log->sync.journal().staged.offset;
+    if (member.log == nullptr) continue;
+    member.cut_offset = member.log->sync.journal().staged.offset;
+    checkpoint.bytes += member.log->segments.bytes_between(member.log->sync.end(), member.log->sync.journal().staged);
   }
   for (const Entry& entry : entries_) {
     if (entry.log == nullptr || entry.lane_end <= lane_.cut.position) continue;
@@ -276,38 +301,53 @@ void Journal::begin_checkpoint() {
   schedule_run();
   phase_ = Phase::kSyncing;
   cut_members_ = members_.size();
-  next_member_ = 0;
+  next_member_ = offered_until_ = 0;
+  pace_.begin(checkpoint);
 }
 
-// Returns whether every member is synced up to the cut, or never will be.
+// Returns whether the member is synced up to the cut, or never will be.
+bool Journal::is_settled(size_t index) const {
+  const Log::Parts* log = members_[index].log;
+  return log == nullptr || !log->state.running() || log->sync.end().offset >= members_[index].cut_offset;
+}
+
+// Returns whether every member is settled.
 bool Journal::sync_members() {
-  const auto is_settled = [this](size_t index) {
-    const Log::Parts* log = members_[index].log;
-    return log == nullptr || !log->state.running() || log->sync.end().offset >= members_[index].cut_offset;
-  };
-  // Syncs that producers wait for queue behind the offered logs, so those are few enough for one shared sync.
-  static constexpr size_t kOfferedLogs = 2048;
-  const auto offer_next = [&] {
-    for (size_t index = next_member_; index < std::min(cut_members_, next_member_ + kOfferedLogs); ++index) {
+  const auto settled = [this](size_t index) { return is_settled(index); };
+  do {
+    if (std::erase_if(syncing_, settled) > 0) pace_.on_sync_ended(loop_.now_ns());
+    // start() makes the journals of other directories run, so two waiting journals would keep each other busy.
+    if (start_member_syncs()) directory_.queue.start();
+  } while (std::ranges::any_of(syncing_, settled));
+  return syncing_.empty() && next_member_ == cut_members_;
+}
+
+// Returns whether it has asked for a sync.
+bool Journal::start_member_syncs() {
+  const uint64_t now_ns = loop_.now_ns();
+  const double urgency = life_ == Life::kOpen ? shared_->checkpoint_urgency() : 1;
+  const bool paced = pace_.update(cut_members_ - next_member_ + syncing_.size(), urgency, now_ns);
+  const size_t already_syncing = syncing_.size();
+  for (; next_member_ < cut_members_ && syncing_.size() < (paced ? 1 : kMaxCheckpointSyncs); ++next_member_) {
+    if (is_settled(next_member_)) continue;
+    if (const uint64_t due_ns = paced ? pace_.next_sync_ns(now_ns) : now_ns; due_ns > now_ns) {
+      loop_.timers().start(sync_due_, std::min(due_ns, now_ns + kCheckpointPollNs));
+      break;
+    }
+    const bool offers = next_member_ >= offered_until_ && (!paced || pace_.needs_shared_sync());
+    if (offers) offered_until_ = std::min(cut_members_, next_member_ + kOfferedLogs);
+    for (size_t index = next_member_; offers && index < offered_until_; ++index) {
       if (!is_settled(index)) directory_.batch->offer(*members_[index].log);
     }
-  };
-  do {
-    std::erase_if(syncing_, is_settled);
-    const size_t already_syncing = syncing_.size();
-    for (; next_member_ < cut_members_ && syncing_.size() < kMaxCheckpointSyncs; ++next_member_) {
-      if (next_member_ % kOfferedLogs == 0) offer_next();
-      if (is_settled(next_member_)) continue;
-      directory_.queue.want(*members_[next_member_].log, members_[next_member_].cut_offset);
-      syncing_.push_back(next_member_);
-    }
-    // start() makes the journals of other directories run, so two waiting journals would keep each other busy.
-    if (syncing_.size() > already_syncing) directory_.queue.start();
-  } while (std::ranges::any_of(syncing_, is_settled));
-  return syncing_.empty();
+    pace_.on_sync_started(now_ns, /*measured=*/paced && !offers);
+    directory_.queue.want(*members_[next_member_].log, members_[next_member_].cut_offset);
+    syncing_.push_back(next_member_);
+  }
+  return syncing_.size() > already_syncing;
 }
 
 void Journal::report_synced() {
+  pace_.update(0, 0, loop_.now_ns());
   lane_.kept.clear();
   for (Member& member : members_) {
     const Log::Parts* log = member.log;

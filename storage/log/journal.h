@@ -20,6 +20,7 @@
 
 #include "reactor/core/loop.h"
 #include "storage/journal/journal_lane.h"
+#include "storage/log/checkpoint_pace.h"
 #include "storage/log/disk_congestion.h"
 #include "storage/log/log.h"
 
@@ -35,7 +36,7 @@ class Journal final : JournalClient {
   static constexpr uint64_t kBulkBytes = uint64_t{64} << 10;
 
   Journal(Loop& loop, UnsyncedFiles& unsynced, DirectorySync& directory, StorageCounters& counters,
-          std::shared_ptr<SharedJournal> shared, Shard* shard);
+          std::shared_ptr<SharedJournal> shared, Shard* shard, std::shared_ptr<DiskScheduler> disk);
   ~Journal();
   Journal(const Journal&) = delete;
   Journal& operator=(const Journal&) = delete;
@@ -99,7 +100,10 @@ class Journal final : JournalClient {
   void sync_directly();
   void want_checkpoint();
   void begin_checkpoint();
+  void hurry();
   bool sync_members();
+  bool start_member_syncs();
+  bool is_settled(size_t index) const;
   void report_synced();
   void on_release_done(bool released);
   void on_tick();
@@ -119,7 +123,9 @@ class Journal final : JournalClient {
   bool release_failed_ = false;  // No checkpoint starts before the next tick.
   size_t cut_members_ = 0;       // The checkpoint covers this many members, from the first on.
   size_t next_member_ = 0;
+  size_t offered_until_ = 0;     // The members before this one have been offered to a shared sync, or are synced.
   std::vector<size_t> syncing_;  // These members have a checkpoint sync in flight.
+  CheckpointPace pace_;
 
   bool running_ = false;   // run() is on the stack.
   uint32_t requests_ = 0;  // run() passes them to the lane.
@@ -130,6 +136,7 @@ class Journal final : JournalClient {
   uint64_t cut_ns_ = 0;
   TurnEnd run_ = TurnEnd::bind<&Journal::run>(this, kPhaseAnswer);
   Timer gather_limit_ = Timer::bind<&Journal::flush>(this);
+  Timer sync_due_ = Timer::bind<&Journal::note_progress>(this);
   Timer tick_ = Timer::bind<&Journal::on_tick>(this);
 };
 

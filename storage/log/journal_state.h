@@ -10,6 +10,7 @@ namespace pelton::storage {
 struct JournalState {
   LogPosition durable;         // The end of the newest entry whose write has completed.
   LogPosition staged;          // The end of the newest entry, which may still be in memory.
+  LogPosition stalled;         // The end of the newest entry that was added while a round was overdue.
   int64_t goal = 0;            // The log is to become durable up to this offset, by either means.
   int64_t direct_until = 0;    // The log is not journaled until its synced end has reached this offset.
   int64_t gathered_until = 0;  // The unwritten batches below this offset wait for other shards.

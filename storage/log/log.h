@@ -318,6 +318,11 @@ class Log {
   void request_sync();
   // The same for what many logs of one shard have written: few syncs cover it all.
   static void request_syncs(std::span<Log* const> logs);
+  // Reports that no client waits for the batches that have just been appended, because this replica is outside the ISR
+  // and its leader has committed up to `leader_offset`. They may then be synced at the pace of background work.
+  void note_catching_up(int64_t leader_offset);
+  // Returns whether such a sync is pending. on_synced follows it.
+  bool awaits_paced_sync() const;
   // Lets the journal entry of the batch that has just been appended wait for the rest of its request on other shards.
   // The caller must arrange a call of JournalGroups::end_gathering() after the batch has been written.
   void gather_commit(const AppendResult& batch);

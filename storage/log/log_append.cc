@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "storage/file/directory_work.h"
+#include "storage/file/disk_scheduler.h"
 #include "storage/file/lookup_files.h"
 #include "storage/format/checkpoint.h"
 #include "storage/log/log_parts.h"
@@ -245,16 +246,15 @@ void Log::Parts::start_roll() {
 // The name of the new file becomes durable with the next sync.
 void Log::Parts::activate(std::unique_ptr<Segment> segment) {
   const int64_t base_offset = segment->base_offset();
-  // The sync of a large segment of a page-cache topic fills the disk's queue at once.
-  if (!config.synced() && active().size() >= kLongSyncBytes)
+  // Unless it has been written back in steps, the sync of a large segment of a page-cache topic fills the disk's queue.
+  if (!config.synced() && active().size() >= kLongSyncBytes && !home->scheduler->pacing(storage.loop.now_ns()))
     storage.appends->workers().expect_congestion(sync.directory()->congestion);
   offsets.note_written({base_offset, base_offset, 0});
   sync.note_roll(active().base_offset(), offsets.written_end());
   segments.push_back(std::move(segment));
   segments.follow_active();
-  writeback.note_new_segment();
   // Apache Kafka brings a rolled segment to disk whatever flush.messages says.
-  storage.syncs->want(*this, base_offset);
+  storage.syncs->want_after_roll(*this);
   storage.appends->mark_dirty(*this);
 }
 

@@ -44,15 +44,20 @@ LogDeletion::~LogDeletion() {
   for (auto& [path, queue] : unlinks_) queue.stop();
 }
 
-void LogDeletion::delete_files(std::vector<std::string> paths, int64_t delay_ms, DirectorySync* renamed_in) {
-  if (paths.empty()) return;
-  UnlinkQueue& queue = queue_of(directory_part(directory_part(paths.front())));
-  queue.add_files(std::move(paths), delay_ms, renamed_in);
+void LogDeletion::use_scheduler(const std::string& log_directory, std::shared_ptr<DiskScheduler> disk) {
+  queue_of(log_directory).use_scheduler(std::move(disk));
 }
 
-void LogDeletion::delete_directory(std::string path, int64_t delay_ms) {
+void LogDeletion::delete_files(std::vector<std::string> paths, int64_t delay_ms, DirectorySync* renamed_in,
+                               uint64_t bytes) {
+  if (paths.empty()) return;
+  UnlinkQueue& queue = queue_of(directory_part(directory_part(paths.front())));
+  queue.add_files(std::move(paths), delay_ms, renamed_in, bytes);
+}
+
+void LogDeletion::delete_directory(std::string path, int64_t delay_ms, uint64_t bytes) {
   UnlinkQueue& queue = queue_of(directory_part(path));
-  queue.add_directory(std::move(path), delay_ms);
+  queue.add_directory(std::move(path), delay_ms, bytes);
 }
 
 void LogDeletion::delete_leftovers(std::vector<std::string> directories) {
@@ -72,7 +77,7 @@ void LogDeletion::delete_partition(Unrenamed directory) {
 // A log that was offline may have had no directory, and somebody else may have removed it.
 void LogDeletion::on_renamed(Unrenamed directory, Status outcome) {
   if (outcome) {
-    delete_directory(std::move(directory.to), directory.delay_ms);
+    delete_directory(std::move(directory.to), directory.delay_ms, directory.bytes);
   } else if (outcome.error().code != ENOENT && directory.retries) {
     // Only the first failure is logged, because a full disk may affect every partition of a topic.
     if (!directory.failed_before && unrenamed_.empty())

@@ -5,8 +5,7 @@
 // renames back leaves the names of the others, and recovery knows the gap for what it is.
 //
 // What is still waiting when the process ends is left to the next one: directories that earlier processes left are
-// removed one after the other, with a pause after each that is as long as its removal took, so that thousands of
-// them leave the disk, and its journal, to those who write. One that was not renamed yet is a stray then.
+// removed one after the other. One that was not renamed yet is a stray then.
 //
 // Owner shard: one. Lifetime: outlives the logs.
 #pragma once
@@ -15,6 +14,7 @@
 #include <functional>
 #include <list>
 #include <map>
+#include <memory>
 #include <set>
 #include <string>
 #include <vector>
@@ -34,10 +34,14 @@ class LogDeletion {
   LogDeletion(const LogDeletion&) = delete;
   LogDeletion& operator=(const LogDeletion&) = delete;
 
-  // The files belong to one partition directory.
+  // Paces the deletions in this log directory. Call it before the first of them.
+  void use_scheduler(const std::string& log_directory, std::shared_ptr<DiskScheduler> disk);
+
+  // The files belong to one partition directory. `bytes` is their size, as far as the caller knows it.
   // `renamed_in`: the data directory whose names have to be on stable storage first; null when they need not.
-  void delete_files(std::vector<std::string> paths, int64_t delay_ms, DirectorySync* renamed_in = nullptr);
-  void delete_directory(std::string path, int64_t delay_ms);
+  void delete_files(std::vector<std::string> paths, int64_t delay_ms, DirectorySync* renamed_in = nullptr,
+                    uint64_t bytes = 0);
+  void delete_directory(std::string path, int64_t delay_ms, uint64_t bytes = 0);
   // Those of earlier processes, once.
   void delete_leftovers(std::vector<std::string> directories);
 
@@ -47,6 +51,7 @@ class LogDeletion {
     std::string to;
     Uuid topic_id;
     int64_t delay_ms = 0;
+    uint64_t bytes = 0;
     bool retries = true;  // A rename that fails, for lack of space for example, is tried again for a day.
     bool failed_before = false;
     SysError error;  // This is the result of the last attempt.

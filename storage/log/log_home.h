@@ -15,6 +15,7 @@
 
 namespace pelton::storage {
 
+class DiskScheduler;
 class JournalReplay;
 class LogDir;
 struct ShardStorage;
@@ -37,11 +38,6 @@ class LogHome {
   // Takes over paths that have to be synced before startup ends, or before the clean-shutdown marker is written.
   virtual void sync_later(std::vector<SyncPath> paths) = 0;
 
-  // Records that a log in this directory is synced after every batch and receives batches steadily.
-  virtual void note_steady_syncs(uint64_t now_ns) = 0;
-  // Returns whether such a log was recorded within the last few seconds.
-  virtual bool has_steady_syncs(uint64_t now_ns) const = 0;
-
   // Lowers the checkpoint entries of the partition directory `name` in memory, before its log is truncated.
   virtual void lower_checkpoints(const std::string& name, const CheckpointLimits& limits) = 0;
   // Makes all lowered entries durable. The call blocks and runs on a worker thread. Only an error for which
@@ -50,6 +46,8 @@ class LogHome {
   // Returns the directory as the layers above know it. A log only passes it on.
   virtual LogDir& log_dir() = 0;
 
+  // It paces the background work. Log directories on the same file system share it, and it is never null.
+  std::shared_ptr<DiskScheduler> scheduler;
   // Startup sets this before it loads a log, if some journal entries could not be replayed.
   std::shared_ptr<JournalReplay> unfinished_replay;
   // Startup sets this if Apache Kafka may have compacted logs here. Its compaction leaves gaps between segments.

@@ -21,6 +21,7 @@
 #include "storage/log/shard_storage.h"
 #include "storage/log/sync_queue.h"
 #include "storage/log/sync_state.h"
+#include "storage/log/writeback_state.h"
 
 namespace pelton::storage {
 
@@ -30,12 +31,13 @@ struct DerivedSnapshot;  // segment_upload.cc
 struct DirtyTag;
 struct SyncTag;
 struct UnmadeTag;
+struct WritebackTag;
 
 // A follower keeps a gap in the leader's offsets inside a segment, so that recovery can tell it from a lost tail. Only
 // a larger gap than this lies between two segments, because the offsets of a segment have to fit 31 bits.
 inline constexpr int64_t kMaxGapInSegment = int64_t{1} << 30;
 
-struct Log::Parts : ListHook<DirtyTag>, ListHook<SyncTag>, ListHook<UnmadeTag> {
+struct Log::Parts : ListHook<DirtyTag>, ListHook<SyncTag>, ListHook<UnmadeTag>, ListHook<WritebackTag> {
   Parts(ShardStorage& storage_, LogObserver& observer_, const std::string& data_directory,
         const std::string& directory_name, Uuid topic_id_, const LogConfig& config_);
   ~Parts();
@@ -108,6 +110,7 @@ struct Log::Parts : ListHook<DirtyTag>, ListHook<SyncTag>, ListHook<UnmadeTag> {
   LeaderEpochFile epochs;
   ProducerLog producers;
   SyncState sync;
+  WritebackState writeback;
   Retention retention;
   LogCompaction compaction;
 
@@ -126,7 +129,6 @@ struct Log::Parts : ListHook<DirtyTag>, ListHook<SyncTag>, ListHook<UnmadeTag> {
 
   // For AppendQueue.
   std::unique_ptr<PendingAppends> pending;
-  Writeback writeback;
 
  private:
   // The batch, at `position` of the active segment, is the log's newest from now on.

@@ -186,7 +186,6 @@ void LogTruncation::finish() {
   log_.segments.follow_active();
   log_.sync.journal() = {};
   log_.compaction.note_truncated();
-  log_.writeback.note_new_segment();
   log_.retention.end_pass();
   log_.epochs.note_truncated(log_.offsets.next());
   log_.state.reopen();

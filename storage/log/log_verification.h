@@ -42,6 +42,8 @@ class LogVerification {
   // These two describe the last step.
   [[nodiscard]] uint64_t bytes_read() const { return bytes_read_; }
   [[nodiscard]] const std::string& path() const { return target_.path; }
+  // Returns the unchecked rest of that step's segment.
+  [[nodiscard]] uint64_t bytes_left() const { return cursor_ ? target_.size - cursor_->position : 0; }
 
  private:
   struct Target {

@@ -2,6 +2,7 @@ sources = files(
   'append_jobs.cc',
   'append_queue.cc',
   'append_workers.cc',
+  'checkpoint_pace.cc',
   'cold_read.cc',
   'follower_read.cc',
   'journal.cc',
@@ -16,6 +17,7 @@ sources = files(
   'shard_storage.cc',
   'sync_batch.cc',
   'sync_queue.cc',
+  'writeback.cc',
 )
 units += {
   'log_recovery' : files(

@@ -172,10 +172,13 @@ int end_deletion(Log::Parts& log) {
   }
   NameChanges& changes = renames->changes();
   log_deleted_segments(log, std::span(renames->deletion_reasons).first(changes.progress));
+  uint64_t bytes = 0;
+  for (size_t i = 0; i < changes.progress; ++i) bytes += log.segments[i].size();
   log.segments.retire_oldest(changes.progress);
   int64_t first = log.segments[0].base_offset();
   log.producers.forget_snapshots(INT64_MIN, first);
-  log.storage.deletions->delete_files(std::move(changes.doomed), log.config.file_delete_delay_ms, log.sync.directory());
+  log.storage.deletions->delete_files(std::move(changes.doomed), log.config.file_delete_delay_ms, log.sync.directory(),
+                                      bytes);
   log.sync.advance({first, first, 0});
   if (!renames->keeps_log_start) log.set_log_start_offset(first);
   log.storage.appends->mark_dirty(log);  // The append queue saves the leader epochs.

@@ -28,7 +28,10 @@ ShardStorage::ShardStorage(Loop& loop_, size_t max_open_files)
       appends(std::make_unique<AppendQueue>(loop, *syncs, counters)) {}
 
 // The destructors of the members run completions, which must not release the entries of logs that are gone by now.
-ShardStorage::~ShardStorage() { syncs->abandon_journals(); }
+ShardStorage::~ShardStorage() {
+  closing = true;
+  syncs->abandon_journals();
+}
 
 const StorageCounters& counters(const ShardStorage& storage) { return storage.counters; }
 

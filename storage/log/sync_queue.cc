@@ -10,6 +10,7 @@
 #include "storage/log/cut_barrier.h"
 #include "storage/log/log_parts.h"
 #include "storage/log/sync_batch.h"
+#include "storage/log/writeback.h"
 
 namespace pelton::storage {
 namespace {
@@ -18,6 +19,8 @@ namespace {
 constexpr size_t kMinRunning = 4;
 constexpr size_t kMaxRunning = 12;
 constexpr uint64_t kPostponeNs = 100'000'000;
+// Clients wait for syncs steadily if their writes are no further apart than this.
+constexpr uint64_t kSteadyWritesNs = 1'000'000'000;
 
 // The first segment with bytes that are not synced. A synced end at the end of a closed segment is the
 // beginning of the next.
@@ -30,6 +33,17 @@ OpenMode open_mode_of(const SyncPath& path) { return path.is_directory ? OpenMod
 
 Journal* journal_of(const Log::Parts& log) {
   return log.sync.directory() != nullptr ? log.sync.directory()->journal.get() : nullptr;
+}
+
+bool is_catching_up(const Log::Parts& log) { return log.offsets.written_end().offset <= log.writeback.catch_up_end; }
+
+// Returns null unless the log's disk is paced.
+Writeback* writeback_of(const Log::Parts& log, DiskWork kind) {
+  DirectorySync* within = log.sync.directory();
+  if (within == nullptr || !log.home->scheduler->pacing(log.storage.loop.now_ns())) return nullptr;
+  std::unique_ptr<Writeback>& queue = kind == DiskWork::kCatchUp ? within->catch_up : within->writeback;
+  if (!queue) queue = std::make_unique<Writeback>(*within, log.home->scheduler, kind);
+  return queue.get();
 }
 
 // Returns whether the log has to become durable beyond what is synced or in the journal.
@@ -75,6 +89,8 @@ bool SyncQueue::busy() const {
   for (const auto& directory : directories_) {
     running |= directory->running || (directory->journal && directory->journal->busy());
     running |= directory->batch->running();
+    running |= directory->writeback && directory->writeback->running();
+    running |= directory->catch_up && directory->catch_up->running();
     running |= directory->marks && directory->marks->writing();
   }
   return running;
@@ -104,6 +120,7 @@ Result<DirectorySync*> SyncQueue::directory(const std::string& path) {
 void SyncQueue::want(Log::Parts& log, int64_t offset) {
   if (!log.state.running() || log.unmade) return;
   log.sync.raise_goal(offset);
+  log.writeback.sync_requested = true;
   if (!log.sync.in_flight() && !log.ListHook<SyncTag>::is_linked()) log.sync.directory()->wanted.push_back(log);
 }
 
@@ -124,6 +141,30 @@ void SyncQueue::want_durable(Log::Parts& log) {
   if (!log.sync.in_flight()) pursue_goal(log);
 }
 
+void SyncQueue::want_after_roll(Log::Parts& log) {
+  const int64_t base_offset = log.active().base_offset();
+  // If the previous roll is still waiting, further ones could postpone its sync for ever.
+  const bool may_wait = !log.config.synced() && log.writeback.goal == 0;
+  Writeback* writeback = may_wait ? writeback_of(log, DiskWork::kWriteback) : nullptr;
+  if (writeback == nullptr || !writeback->sync_later(log, base_offset)) want(log, base_offset);
+}
+
+bool SyncQueue::sync_catch_up_later(Log::Parts& log) {
+  Writeback* writeback = is_catching_up(log) ? writeback_of(log, DiskWork::kCatchUp) : nullptr;
+  return writeback != nullptr && writeback->sync_later(log, log.offsets.written_end().offset);
+}
+
+// Creating a topic or a producer id writes to the metadata log twice, but no steady stream of syncs follows.
+void SyncQueue::pace_writes(Log::Parts& log) {
+  const uint64_t now_ns = loop_.now_ns();
+  if (log.config.synced() && !is_catching_up(log) && !log.directory->ends_with("/__cluster_metadata-0")) {
+    const uint64_t before_ns = std::exchange(log.sync.directory()->awaited_write_ns, now_ns);
+    const bool steady = before_ns != 0 && before_ns != now_ns && now_ns - before_ns < kSteadyWritesNs;
+    if (steady) log.home->scheduler->note_waiting_clients(now_ns);
+  }
+  if (Writeback* writeback = writeback_of(log, DiskWork::kWriteback)) writeback->note_written(log);
+}
+
 // No sync of the log is in flight. If one is, its end calls this.
 void SyncQueue::pursue_goal(Log::Parts& log) {
   if (!lacks_durability(log)) return;
@@ -136,12 +177,15 @@ void SyncQueue::share_journals(std::shared_ptr<const JournalGroups> groups, Shar
 }
 
 void SyncQueue::note_written(Log::Parts& log, std::span<const iovec> batches, uint64_t bytes) {
-  if (!log.config.synced() || journal_options_.max_bytes == 0 || log.sync.directory() == nullptr) return;
+  if (log.sync.directory() == nullptr) return;
+  pace_writes(log);
+  if (!log.config.synced() || journal_options_.max_bytes == 0) return;
   DirectorySync& within = *log.sync.directory();
   if (!within.journal) {
     auto shared = journal_groups_ ? journal_groups_->journal(shard_->id(), within.path)
                                   : std::make_shared<SharedJournal>(within.path, journal_options_, 1);
-    within.journal = std::make_unique<Journal>(loop_, unsynced_, within, counters_, std::move(shared), shard_);
+    within.journal = std::make_unique<Journal>(loop_, unsynced_, within, counters_, std::move(shared), shard_,
+                                               log.home->scheduler);
   }
   within.journal->add(log, batches, bytes);
 }
@@ -170,6 +214,7 @@ void SyncQueue::abandon_journals() {
 
 void SyncQueue::forget(Log::Parts& log) {
   if (Journal* journal = journal_of(log)) journal->forget(log);
+  Writeback::forget(log);
   if (log.sync.plan() != nullptr) log.sync.plan()->log = nullptr;
   log.sync.detach_plan();
   if (log.ListHook<SyncTag>::is_linked()) log.ListHook<SyncTag>::unlink();
@@ -369,7 +414,10 @@ void FileSync::on_done(int32_t result) {
     if (result < 0 && synced.is_directory) queue.unsynced_.note_failed_sync(synced.path, result);
   } else {
     pin.reset();
-    queue.counters_.sync_times.add(queue.io_.now_ns() - operation.started_ns);
+    const uint64_t took_ns = queue.io_.now_ns() - operation.started_ns;
+    queue.counters_.sync_times.add(took_ns);
+    const bool awaited = log != nullptr && log->config.synced() && log->sync.journal().member < 0;
+    if (awaited && !is_catching_up(*log)) log->home->scheduler->note_client_sync(took_ns);
   }
   if (result < 0) {
     if (within->marks) within->marks->note_failed_sync();
@@ -468,6 +516,13 @@ void DirectorySync::on_done(int32_t result) {
 
 void SyncQueue::advance(Log::Parts& log, const LogPosition& covers) {
   if (log.state.running() && log.sync.advance(covers)) log.set_mark();
+}
+
+// Unlike a sync, a step of the writeback is no reason to make the log's new files durable.
+void SyncQueue::finish_writeback(Log::Parts& log, int32_t result) {
+  if (result < 0 || log.writeback.sync_requested) return finish(log, result);
+  log.sync.finish();
+  if (log.state.running()) pursue_goal(log);
 }
 
 // The observer may do anything to the log, even destroy it: it is told last.

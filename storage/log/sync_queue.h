@@ -6,6 +6,7 @@
 // files that have changed and to the partition directory. A new log finally waits for an fsync of the log directory.
 //
 // Small appends usually become durable through the commit journal (journal.h), whose checkpoints use these syncs.
+// While clients wait for syncs on a disk, segments are written back in small steps beforehand (writeback.h).
 //
 // Each log directory has its own bounded number of parallel syncs and its own queue, so a disk that hangs delays no
 // other. A failed sync is never retried.
@@ -39,6 +40,7 @@ namespace pelton::storage {
 class CutBarrier;
 class SyncBatch;
 class SyncQueue;
+class Writeback;
 struct DirectorySync;
 struct StorageCounters;
 struct SyncTag;
@@ -111,6 +113,11 @@ struct DirectorySync {
   std::shared_ptr<SharedSync> shared;  // The log directory sets it before the first log uses this object.
   std::unique_ptr<SyncBatch> batch;
   std::unique_ptr<CutBarrier> cuts;  // It is null until a log is truncated.
+
+  // These two are null until they are needed.
+  std::unique_ptr<Writeback> writeback;
+  std::unique_ptr<Writeback> catch_up;
+  uint64_t awaited_write_ns = 0;  // A client last had to wait for the sync of a write at this time.
 };
 
 class SyncQueue {
@@ -137,6 +144,10 @@ class SyncQueue {
   void want(DirectorySync& within, std::vector<SyncPath> paths, SyncWaiter& waiter);
   // Asks that everything written to `log` becomes durable, through the journal or a sync; start() begins that.
   void want_durable(Log::Parts& log);
+  // Asks for the sync of the segment that has just been closed. That of a page-cache topic may wait for its writeback.
+  void want_after_roll(Log::Parts& log);
+  // Returns whether the log is catching up and will be synced at the pace of background work.
+  static bool sync_catch_up_later(Log::Parts& log);
   // Offers the journal the batches that have just been written, which end at the log's written end.
   void note_written(Log::Parts& log, std::span<const iovec> batches, uint64_t bytes);
   // Call when a failed write has been cut from the active segment. Only a sync makes that cut durable.
@@ -157,11 +168,13 @@ class SyncQueue {
 
  private:
   friend class SyncBatch;
+  friend class Writeback;
   friend struct FileSync;
   friend struct DirectorySync;
 
   FileSync& take_slot(DirectorySync& within);
   void release_slot(FileSync& sync);
+  void pace_writes(Log::Parts& log);
   void pursue_goal(Log::Parts& log);
   void start_next(DirectorySync& within);
   static bool is_due(Log::Parts& log);
@@ -182,6 +195,7 @@ class SyncQueue {
   void start_directory_sync(DirectorySync& directory);
   static void advance(Log::Parts& log, const LogPosition& covers);
   void finish(Log::Parts& log, int32_t result);
+  void finish_writeback(Log::Parts& log, int32_t result);
   bool busy() const;
 
   Loop& loop_;

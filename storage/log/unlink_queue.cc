@@ -10,11 +10,6 @@
 #include "storage/file/drain.h"
 
 namespace pelton::storage {
-namespace {
-
-constexpr uint64_t kLeastPauseNs = 1'000'000;
-
-}  // namespace
 
 UnlinkQueue::UnlinkQueue(Loop& loop, SyncQueue& syncs, DirectoryWork& work, std::string log_directory)
     : loop_(loop),
@@ -23,34 +18,39 @@ UnlinkQueue::UnlinkQueue(Loop& loop, SyncQueue& syncs, DirectoryWork& work, std:
       log_directory_(std::move(log_directory)),
       unlink_(Completion::bind<&UnlinkQueue::on_unlinked>(this)),
       remove_(Completion::bind<&UnlinkQueue::on_removed>(this)) {
+  use_scheduler(std::make_shared<DiskScheduler>(log_directory_, 0));
   synced_.owner = this;
   synced_.done = [](void* self, int32_t result) { static_cast<UnlinkQueue*>(self)->on_synced(result); };
 }
 
 UnlinkQueue::~UnlinkQueue() {
   stop();
-  drain(loop_.io(), [this] { return unlink_.done.pending() || remove_.done.pending(); });
+  drain(loop_.io(), [this] { return in_flight(); });
 }
 
 void UnlinkQueue::stop() {
+  stopped_ = true;
   loop_.timers().cancel(timer_);
+  loop_.timers().cancel(step_due_);
   if (std::exchange(listing_, false)) work_.detach(current_.directories.back().path, this);
   current_ = {};
   waiting_.clear();
+  due_.clear();
 }
 
-void UnlinkQueue::add_files(std::vector<std::string> paths, int64_t delay_ms, DirectorySync* renamed_in) {
-  add({.files = std::move(paths), .renamed_in = renamed_in}, delay_ms);
+void UnlinkQueue::add_files(std::vector<std::string> paths, int64_t delay_ms, DirectorySync* renamed_in,
+                            uint64_t bytes) {
+  add({.files = std::move(paths), .renamed_in = renamed_in, .bytes = bytes}, delay_ms);
 }
 
-void UnlinkQueue::add_directory(std::string path, int64_t delay_ms) {
-  add({.directories = {{std::move(path)}}}, delay_ms);
+void UnlinkQueue::add_directory(std::string path, int64_t delay_ms, uint64_t bytes) {
+  add({.directories = {{std::move(path)}}, .bytes = bytes}, delay_ms);
 }
 
 void UnlinkQueue::add_leftovers(std::vector<std::string> directories) {
   log_info("Removing {} leftover directories of deleted partitions from {}", directories.size(), log_directory_);
   leftovers_ = std::move(directories);
-  next_leftover(0);
+  next_leftover();
   start_timer();
 }
 
@@ -61,6 +61,8 @@ void UnlinkQueue::expedite() {
     node.key() = now_ns;
     waiting_.insert(std::move(node));
   }
+  expedited_ = !idle();
+  if (step_due_.active()) loop_.timers().start(step_due_, now_ns);
   start_timer();
 }
 
@@ -70,57 +72,81 @@ void UnlinkQueue::add(Doomed doomed, int64_t delay_ms) {
 }
 
 void UnlinkQueue::start_timer() {
-  if (waiting_.empty() || busy()) return;
-  loop_.timers().start(timer_, waiting_.begin()->first);
+  if ((waiting_.empty() && due_.empty()) || busy()) return;
+  loop_.timers().start(timer_, due_.empty() ? waiting_.begin()->first : loop_.now_ns());
 }
 
 void UnlinkQueue::on_due() {
-  if (busy() || waiting_.empty()) return;
+  if (busy()) return;
+  collect_due();
+  if (due_.empty()) return start_timer();
   take_due();
-  if (current_.renamed_in == nullptr) return begin();
+  if (current_.renamed_in == nullptr) return step();
   syncs_.want(*current_.renamed_in, directories_of(current_.files), synced_);
   syncs_.start();
 }
 
-// Files that are due together need one sync.
-void UnlinkQueue::take_due() {
-  const uint64_t now_ns = loop_.now_ns();
-  current_ = std::move(waiting_.begin()->second);
-  waiting_.erase(waiting_.begin());
-  while (!waiting_.empty() && waiting_.begin()->first <= now_ns) {
-    Doomed& next = waiting_.begin()->second;
-    const bool files_alone = current_.directories.empty() && next.directories.empty();
-    if (!files_alone || next.renamed_in != current_.renamed_in) return;
-    std::ranges::move(next.files, std::back_inserter(current_.files));
+void UnlinkQueue::collect_due() {
+  while (!waiting_.empty() && waiting_.begin()->first <= loop_.now_ns()) {
+    due_bytes_ += due_.emplace_back(std::move(waiting_.begin()->second)).bytes;
     waiting_.erase(waiting_.begin());
   }
 }
 
-void UnlinkQueue::on_synced(int32_t result) {
-  if (result < 0) current_ = {};  // The next startup removes the files.
-  begin();
+// Files that are due together need one sync.
+void UnlinkQueue::take_due() {
+  current_ = std::move(due_.front());
+  for (due_.pop_front(); !due_.empty(); due_.pop_front()) {
+    Doomed& next = due_.front();
+    const bool files_alone = current_.directories.empty() && next.directories.empty();
+    if (!files_alone || next.renamed_in != current_.renamed_in) return;
+    std::ranges::move(next.files, std::back_inserter(current_.files));
+    current_.bytes += next.bytes;
+  }
 }
 
-void UnlinkQueue::begin() {
-  begun_ns_ = loop_.now_ns();
+void UnlinkQueue::on_synced(int32_t result) {
+  if (result < 0) current_.files.clear();  // The next startup removes the files.
   step();
 }
 
 // What cannot be removed now is left to the next startup.
 void UnlinkQueue::step() {
-  if (current_.files.empty() && !current_.directories.empty() && !current_.directories.back().listed) {
-    return list_innermost();
-  }
-  if (!current_.files.empty()) {
-    unlinking_ = std::move(current_.files.back());
-    current_.files.pop_back();
-    return loop_.io().unlink(unlinking_.c_str(), unlink_);
-  }
+  if (stopped_) return;
+  if (removal_.done()) removal_.assign(std::exchange(current_.files, {}));
+  if (!removal_.done()) return schedule_removal();
   if (current_.directories.empty()) return end();
+  if (!current_.directories.back().listed) return list_innermost();
   unlinking_ = std::move(current_.directories.back().path);
   may_be_link_ = !current_.directories.back().is_file;
   current_.directories.pop_back();
   loop_.io().remove_directory(unlinking_.c_str(), remove_);
+}
+
+void UnlinkQueue::schedule_removal() {
+  const uint64_t now_ns = loop_.now_ns();
+  collect_due();
+  job_->set_backlog(due_bytes_, now_ns);
+  const uint64_t start_ns = expedited_ ? now_ns : job_->next_start_ns(now_ns);
+  start_ns > now_ns ? loop_.timers().start(step_due_, start_ns) : start_removal();
+}
+
+void UnlinkQueue::start_removal() {
+  paced_ = !expedited_ && job_->disk().pacing(loop_.now_ns());
+  freed_bytes_ = 0;
+  loop_.io().run_task(task_.on_disk(log_directory_));
+}
+
+int32_t UnlinkQueue::remove_files(FileSystem& files) {
+  freed_bytes_ = removal_.run_step(loop_.io(), files, *job_, /*whole=*/!paced_);
+  return 0;
+}
+
+void UnlinkQueue::on_files_removed(int32_t /*result*/) {
+  const uint64_t freed = std::min(freed_bytes_, current_.bytes);
+  current_.bytes -= freed;
+  due_bytes_ -= freed;
+  step();
 }
 
 void UnlinkQueue::list_innermost() {
@@ -170,17 +196,19 @@ void UnlinkQueue::on_removed(int32_t result) {
 }
 
 void UnlinkQueue::end() {
-  const bool leftover = current_.leftover;
-  current_ = {};
-  if (leftover) next_leftover(std::max(loop_.now_ns() - begun_ns_, kLeastPauseNs));
+  const Doomed ended = std::exchange(current_, {});
+  due_bytes_ -= ended.bytes;
+  job_->set_backlog(due_bytes_, loop_.now_ns());
+  if (ended.leftover) next_leftover();
+  collect_due();
+  if (due_.empty()) expedited_ = false;
   start_timer();
 }
 
-void UnlinkQueue::next_leftover(uint64_t pause_ns) {
+void UnlinkQueue::next_leftover() {
   if (!leftovers_.empty()) {
-    Doomed doomed{.directories = {{std::move(leftovers_.back())}}, .leftover = true};
+    due_.push_back({.directories = {{std::move(leftovers_.back())}}, .leftover = true});
     leftovers_.pop_back();
-    waiting_.emplace(loop_.now_ns() + pause_ns, std::move(doomed));
     return;
   }
   if (leftovers_that_stay_ == 0) {

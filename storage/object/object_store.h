@@ -7,6 +7,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <string>
 #include <vector>
 
@@ -36,6 +37,16 @@ struct ObjectRange {
   uint64_t length = 0;
 };
 
+class DiskScheduler;
+
+struct UploadSource {
+  FileFd file = -1;
+  uint64_t position = 0;
+  uint64_t length = 0;
+  std::shared_ptr<DiskScheduler> disk = nullptr;  // If it is set, it paces the reads.
+  double urgency = 0;                             // See DiskJob.
+};
+
 struct ObjectInfo {
   std::string key;
   uint64_t size = 0;
@@ -56,7 +67,7 @@ class ObjectStore {
 
   // An object appears whole or not at all, and is durable when these succeed.
   virtual void put(std::string key, std::vector<uint8_t> bytes, Callback<void> done) = 0;
-  virtual void put_file(std::string key, FileRange source, Callback<void> done) = 0;
+  virtual void put_file(std::string key, UploadSource source, Callback<void> done) = 0;
   // An object of more than `max_bytes` is kDamaged.
   virtual void get(std::string key, uint64_t max_bytes, Callback<std::vector<uint8_t>> done) = 0;
   // These two deliver exactly the range, which may be empty. An object that is too short is kDamaged.

@@ -66,9 +66,11 @@ class ShardStore final : public ObjectStore {
   void put(std::string key, std::vector<uint8_t> bytes, Callback<void> done) override {
     start(new_put(std::move(key), std::move(bytes)), std::move(done));
   }
-  void put_file(std::string key, FileRange source, Callback<void> done) override {
+  void put_file(std::string key, UploadSource source, Callback<void> done) override {
     ObjectRange range{source.position, source.length};
-    start(with_file(source.file, new_operation(OperationType::kPut, std::move(key), range)), std::move(done));
+    OperationPtr operation = with_file(source.file, new_operation(OperationType::kPut, std::move(key), range));
+    if (source.disk) operation->reads.emplace(std::move(source.disk), DiskWork::kTiering).set_pressure(source.urgency);
+    start(std::move(operation), std::move(done));
   }
   void get(std::string key, uint64_t max_bytes, Callback<std::vector<uint8_t>> done) override {
     start(new_operation(OperationType::kGet, std::move(key), {0, max_bytes}), std::move(done));

@@ -8,12 +8,14 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <stop_token>
 #include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
 
+#include "storage/file/disk_job.h"
 #include "storage/object/object_store.h"
 
 namespace pelton::storage {
@@ -65,6 +67,7 @@ struct StoreOperation {
   std::vector<uint8_t> source;
   bool uses_file = false;  // The source or the target is `file`, which is a duplicate of the caller's descriptor.
   StoreFd file;
+  std::optional<DiskJob> reads;                                     // If it is set, it paces the reads of `file`.
   StoreClock::time_point deadline = StoreClock::time_point::max();  // The operation counts as abandoned afterwards.
   std::move_only_function<void(StoreResult<StoreOutput>)> done;
 

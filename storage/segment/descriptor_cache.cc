@@ -87,6 +87,8 @@ void DescriptorCache::bury(std::unique_ptr<Segment> segment) {
     return;
   }
   graveyard_.push_back(std::move(segment));
+  // Most pins end within milliseconds, and an open descriptor would keep the deletion from freeing the file in steps.
+  if (!recheck_dead_.active()) loop_.timers().start(recheck_dead_, loop_.now_ns() + kRecheckDeadNs);
   start_sweep();
 }
 

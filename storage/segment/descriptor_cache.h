@@ -75,6 +75,7 @@ class DescriptorCache {
 
  private:
   static constexpr uint64_t kSweepNs = 20'000'000'000;
+  static constexpr uint64_t kRecheckDeadNs = 100'000'000;
 
   void make_room();
   void touch(Segment& segment);
@@ -94,6 +95,7 @@ class DescriptorCache {
   std::vector<std::unique_ptr<Segment>> graveyard_;
   std::vector<std::pair<const Segment*, FileFd>> superseded_;
   Timer sweep_timer_;
+  Timer recheck_dead_ = Timer::bind<&DescriptorCache::drop_unpinned_dead>(this);
   // On a cache line of its own: other shards write it.
   alignas(64) std::atomic<size_t> pinned_files_{0};
 };

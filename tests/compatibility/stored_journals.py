@@ -8,7 +8,7 @@ import struct
 from tests.e2e.case import expect, expect_equal
 from tests.support import journals, kafka_codec
 
-# Only more than 4 shards share journals. The topic has one partition on each shard.
+# Up to 0.3.0, only more than 4 shards share journals. The topic has one partition on each shard.
 SHARDS, TOPIC = 8, "on-every-shard"
 _BLOCK = 4096
 # The fields are the CRC, the magic, the journal's id, the generation and the first live sequence.

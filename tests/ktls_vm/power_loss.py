@@ -14,7 +14,7 @@ _LOAD_SECONDS = 300  # a bound for faults
 # Between flushes the disk has next to nothing to forget, so most losses wait for one; with Kafka's settings none comes.
 _IN_A_FLUSH, _FLUSH_SECONDS = 0.7, 0.5
 _WHOLE_EVERY = 25  # The logs are read from their beginning after so many rounds, and at the end.
-# Each write takes at least one block, so more writes than both shards' journals have blocks prove that one has wrapped.
+# Each write takes at least one block, so more writes than the shared journal has blocks prove that it has wrapped.
 _JOURNAL_BYTES = 96 << 10
 _WRITES_TO_WRAP = 2 * _JOURNAL_BYTES // 4096
 _WRAPS_TO_OBSERVE = 3  # Reading the metrics of a busy guest takes seconds, so later rounds skip it.

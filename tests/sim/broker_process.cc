@@ -142,6 +142,7 @@ Result<void, std::string> BrokerProcess::start() {
   if (config_.cluster.enabled) options.give_up = [] { give_up_requested = true; };
   options.make_store = [this](Shard& shard) { return open_sim_store(*bucket_, shard, shape_.machine); };
   options.max_journal_groups = starts_ % 4 == 3 ? 2 : 1;  // The few shards usually share one journal.
+  options.min_disk_step_bytes = uint64_t{256} << (starts_ % 3);
   gave_up_ = false;
   auto server = broker::Server::open(config_, ios, options);
   // Only a replay appends to a segment during startup.

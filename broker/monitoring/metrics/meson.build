@@ -1,6 +1,7 @@
 sources = files(
   'cluster_metrics.cc',
   'disk_sampler.cc',
+  'disk_work_metrics.cc',
   'liveness.cc',
   'metric_text.cc',
   'metrics_page.cc',

@@ -9,6 +9,7 @@
 
 #include "broker/coordinator/group/group_statuses.h"
 #include "broker/monitoring/metrics/cluster_metrics.h"
+#include "broker/monitoring/metrics/disk_work_metrics.h"
 #include "broker/monitoring/metrics/metric_text.h"
 #include "broker/monitoring/metrics/process_stats.h"
 #include "broker/monitoring/metrics/remote_metrics.h"
@@ -417,6 +418,7 @@ std::string metrics_page(Shards shards, const ProcessFacts& facts, std::span<con
   write_delayed(out, shards);
   write_storage(out, shards);
   write_disk_metrics(out, disks);
+  write_disk_work_metrics(out, shards);
   write_verifier_metrics(out, shards);
   write_topic_metrics(out, shards);
   write_partitions(out, shards);

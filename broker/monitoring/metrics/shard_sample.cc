@@ -106,6 +106,14 @@ void ShardSampler::take_process(BrokerShard& here) {
   process.producer_memory_limit = producers.limit() * storage::ProducerBudget::kBytesPerProducer;
   for (const auto& place : here.log_dirs.places()) process.offline_log_directories += place.online() ? 0 : 1;
   process.verifier = here.services->catalog_shard->verifier.status();
+  for (const auto& place : here.log_dirs.places()) {
+    if (!place.directory || place.directory->scheduler->directory() != place.directory->path()) continue;
+    const storage::DiskScheduler& disk = *place.directory->scheduler;
+    DiskWorkSample& sample = process.disks.emplace_back(disk.directory(), disk.pacing(here.shard.loop().now_ns()));
+    for (size_t kind = 0; kind < sample.work.size(); ++kind) {
+      sample.work[kind] = disk.totals(static_cast<storage::DiskWork>(kind));
+    }
+  }
   const HostLimits& host = host_limits();
   process.memory_limit = memory_budgets(here.config, here.shard.count(), host).memory;
   process.cpu_limit = std::min<double>(host.cores, host.cpu_quota.value_or(host.cores));

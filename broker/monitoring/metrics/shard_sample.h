@@ -5,6 +5,7 @@
 // Invariant: bounded: past the limits the rest is counted and left out.
 #pragma once
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <map>
@@ -34,6 +35,7 @@
 #include "broker/replica/verifier/verifier_status.h"
 #include "broker/security/quota/throttle_counts.h"
 #include "reactor/workers/helper_threads.h"
+#include "storage/file/disk_scheduler.h"
 
 namespace pelton::broker {
 
@@ -73,6 +75,12 @@ struct GroupCount {
 // The key is the type and the state of the groups. Both texts are static.
 using GroupCounts = std::map<std::pair<std::string_view, std::string_view>, GroupCount>;
 
+struct DiskWorkSample {
+  std::string directory;  // It is the first log directory on the disk.
+  bool paced = false;
+  std::array<storage::DiskScheduler::Totals, storage::kDiskWorkNames.size()> work;
+};
+
 // Of the whole process. Not nested below: an optional of a nested class with default member values cannot be
 // filled before the outer class is complete (clang refuses it).
 struct ProcessSample {
@@ -85,6 +93,7 @@ struct ProcessSample {
   uint64_t producer_memory_limit = 0;
   double cpu_limit = 0;
   VerifierStatus verifier;
+  std::vector<DiskWorkSample> disks;
 };
 
 struct ShardSample {

@@ -88,6 +88,12 @@ void FollowedPartition::advance() {
   const storage::Log& log = partition_.log();
   const int64_t end = waiter_.offset = log.next_offset();
   if (log.written_end().offset < end) return partition_.wait_written(waiter_);
+  // A replica that catches up fetches only as fast as its disk is paced. The fetcher's other partitions do not wait.
+  if (log.awaits_paced_sync() && log.durable_end().offset < end) {
+    fetcher_->withdraw(*this);
+    fetcher_->expect_partition();
+    return partition_.wait_durable(waiter_);
+  }
   // An offset below the leader's high watermark neither commits a record nor admits this replica to the ISR.
   if (partition_.config().synced() && log.durable_end().offset < end && end >= leader_high_watermark_) {
     return partition_.wait_durable(waiter_);
@@ -224,6 +230,7 @@ void FollowedPartition::append() {
   // If an error followed these batches, the next response begins with its cause.
   shard_.counters_.bytes_in += appended.bytes;
   if (role_.throttled) shard_.throttle_.record(appended.bytes);
+  if (!role_.awaited) log.note_catching_up(leader_high_watermark_);
   min_fetch_offset_ = 0;
   ends_in_gap_ = appended.ends_in_gap;
   partition_.replica()->watch_disk();

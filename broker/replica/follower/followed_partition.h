@@ -37,6 +37,7 @@ class FollowedPartition final : public SessionMember, public ListHook<Fetcher> {
   struct Role {
     int32_t leader_epoch = -1;
     bool throttled = false;
+    bool awaited = true;  // The replica is in the ISR, or writes wait for it to join.
     ThrottlePriority priority = ThrottlePriority::kExisting;
     Mode mode = Mode::kFetching;
   };

@@ -1,6 +1,7 @@
 #include "broker/replica/follower/follower_shard.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "broker/core/shard/broker_shard.h"
 #include "broker/replica/follower/fetcher.h"
@@ -91,6 +92,8 @@ void FollowerShard::assign(Partition& partition) {
   const bool in_isr = std::ranges::count(info->isr, self) > 0;
   followed->follow(*fetcher, {.leader_epoch = info->leader_epoch,
                               .throttled = !in_isr && topic->replication.follower_throttled.contains(info->index),
+                              .awaited = in_isr || info->leader == self ||
+                                         std::cmp_less(info->isr.size(), topic->replication.min_insync_replicas),
                               .priority = throttle_priority(*info, self),
                               .mode = follower_mode(here_.log_dirs, partition, info->directory, in_isr)});
 }

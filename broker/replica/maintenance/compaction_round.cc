@@ -35,7 +35,12 @@ CompactionRound::CompactionRound(BrokerShard& here, Partition& partition, storag
       key_{partition.topic_id(), partition.id().partition},
       log_generation_(partition.log_generation()),
       truncations_(partition.log().truncations()),
-      keeps_deletions_(must_keep_deletions(partition)) {
+      keeps_deletions_(must_keep_deletions(partition)),
+      log_bytes_(partition.log().size_bytes()) {
+  auto files =
+      std::make_shared<storage::PacedFiles>(here.shard.io(), storage::DiskWork::kCompaction, directory_.scheduler);
+  plan.files = files_ = files.get();
+  plan.owned_files = std::move(files);
   here.partitions->file_users().begin_compaction(key_);
   plan.keep_deletions = keeps_deletions_;
   plan.reserve_key_bytes = [this](size_t bytes) { return scheduler_.reserve_keys(permit_, bytes); };
@@ -43,6 +48,16 @@ CompactionRound::CompactionRound(BrokerShard& here, Partition& partition, storag
   for (const auto& segment : plan.segments) totals_.planned_bytes += segment.size;
   round_ = std::make_unique<storage::Compaction>(std::move(plan));
   submit();
+}
+
+void CompactionRound::set_pressure(double urgency) {
+  if (!ended()) files_->set_pressure(urgency);
+}
+
+// The removal waits for the step in flight.
+void CompactionRound::note_replica_removed() {
+  replica_removed_ = true;
+  set_pressure(1);
 }
 
 Partition* CompactionRound::find_partition() const { return here_.partitions->find(key_.topic_id, key_.index); }
@@ -103,10 +118,17 @@ void CompactionRound::apply_step() {
   const uint64_t took_ns = here_.shard.loop().now_ns() - began_ns_;
   if (step_pending_) return wait(std::min(took_ns / 8, kMaxRenamePollNs));
   scheduler_.set_io_began(permit_, std::nullopt);
-  // The pause leaves the disk to clients for as long as the step has used it. A single thread also yields its core.
+  files_->set_backlog(backlog_bytes(*partition));
+  // A single thread leaves its core to the shards for as long as the step has used it.
   const bool parallel = compaction_limits(here_.config, here_.shard.count()).threads > 1;
-  const uint64_t used_ns = parallel ? took_ns - std::min(took_ns, cpu_ns_) : took_ns;
-  wait(std::max(std::min(used_ns, kLongestPauseNs), throttle_delay_ns()));
+  wait(std::max(parallel ? 0 : std::min(cpu_ns_, kLongestPauseNs), throttle_delay_ns()));
+}
+
+// A byte is read at most twice and written once. What has been appended meanwhile is work for the next round.
+uint64_t CompactionRound::backlog_bytes(Partition& partition) const {
+  const int64_t appended = static_cast<int64_t>(partition.log().size_bytes() - log_bytes_) + totals_.freed_bytes;
+  const uint64_t work = 3 * (totals_.planned_bytes + static_cast<uint64_t>(std::max<int64_t>(appended, 0)));
+  return work - std::min(work, round_->bytes_moved());
 }
 
 // The directory of a deleted partition may belong to a new topic of the same name by now, and a reload deletes the

@@ -16,6 +16,7 @@
 #include "broker/replica/maintenance/compaction_warnings.h"
 #include "reactor/core/timer_wheel.h"
 #include "storage/compaction/compaction.h"
+#include "storage/file/paced_files.h"
 
 namespace pelton::broker {
 
@@ -41,7 +42,9 @@ class CompactionRound {
                   CompactionScheduler::Permit permit, CompactionFailures& failures, std::function<void()> on_end);
 
   [[nodiscard]] bool ended() const { return round_ == nullptr; }
-  void note_replica_removed() { replica_removed_ = true; }
+  // See storage::DiskJob::set_pressure.
+  void set_pressure(double urgency);
+  void note_replica_removed();
 
  private:
   // What the round has put in place so far.
@@ -63,6 +66,7 @@ class CompactionRound {
   void work(HelperContext& context);  // It runs on the permit's thread.
   void worked(Shard& shard);
   void apply_step();
+  [[nodiscard]] uint64_t backlog_bytes(Partition& partition) const;
   bool round_is_valid(Partition* partition) const;
   // These two return false if the round is over.
   bool report_unreadable(Partition& partition);
@@ -84,6 +88,8 @@ class CompactionRound {
   const uint32_t truncations_;
   const bool keeps_deletions_;
   bool replica_removed_ = false;  // Another log may have taken its place under the same topic id.
+  const uint64_t log_bytes_;      // The log had this size when the round began.
+  storage::PacedFiles* files_;    // The round owns it.
   std::unique_ptr<storage::Compaction> round_;
   RoundTotals totals_;
   size_t reported_ = 0;  // This many of the round's unreadable places have been reported.

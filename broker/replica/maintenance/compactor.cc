@@ -13,6 +13,8 @@ namespace {
 // One event loop iteration plans this many logs, and checks the cleanup policy of this many.
 constexpr size_t kPlansPerIteration = 64;
 constexpr size_t kPoliciesPerIteration = 1000;
+// A log that has waited this long behind others is compacted at full speed, because compaction is falling behind.
+constexpr double kUrgentWaitNs = 600e9;
 constexpr uint64_t kPermitPollNs = 20'000'000;
 constexpr uint64_t kIdleCleanerCheckNs = 5'000'000'000;
 
@@ -87,6 +89,7 @@ bool Compactor::collect_candidates() {
     if (!candidates_.empty()) return true;
     const uint64_t now_ns = here_.shard.loop().now_ns();
     std::erase_if(failures_.retries, [&](const auto& retry) { return retry.second.at_ns <= now_ns; });
+    walk_began_ns_ = now_ns;
     walk_.start(here_);
     if (walk_.finished()) return true;
   }
@@ -126,8 +129,10 @@ bool Compactor::start_round(ReplicaKey key) {
   if (here_.partitions->file_users().is_moving(key)) return true;
   if (!permit_) permit_ = scheduler_.request(disk_, largest_copy_bytes(*plan));
   if (!poll_permit()) return false;
-  rounds_.try_emplace(key, here_, *partition, std::move(*plan), scheduler_, *std::exchange(permit_, std::nullopt),
-                      failures_, [this] { on_permit_released(); });
+  const auto started =
+      rounds_.try_emplace(key, here_, *partition, std::move(*plan), scheduler_, *std::exchange(permit_, std::nullopt),
+                          failures_, [this] { on_permit_released(); });
+  started.first->second.set_pressure(static_cast<double>(here_.shard.loop().now_ns() - walk_began_ns_) / kUrgentWaitNs);
   return true;
 }
 

@@ -44,6 +44,7 @@ class Compactor final : private ReplicaListener {
   CompactionScheduler& scheduler_;
   std::vector<ReplicaKey> candidates_;  // The last one is next.
   PartitionWalk walk_;                  // It fills candidates_.
+  uint64_t walk_began_ns_ = 0;
   std::unique_ptr<storage::ColdRead> cold_;
   std::optional<CompactionScheduler::Permit> permit_;  // It is for the next candidate.
   bool polling_ = false;                               // due_ is running in order to poll permit_.

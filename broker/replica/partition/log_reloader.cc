@@ -166,8 +166,8 @@ void LogReloader::on_inspected(int32_t /*result*/) {
   const bool changed = current_.seen.sources != current_.tried_sources;
   if (changed) current_.delay_ns = 0;
   // Recovery writes files, and must not use up a reserve that was released for something else.
-  const bool blocked = old.home()->short_of_space() || here_.storage.files->work().busy(directory_) ||
-                       (disk_failed && old.syncing()) || old.write_in_flight();
+  const bool blocked = old.home()->short_of_space() || here_.storage.files->work().busy(directory_) || old.syncing() ||
+                       old.write_in_flight();
   if (!stable_ || blocked || (!changed && here_.shard.io().now_ns() < current_.retry_at_ns)) {
     finish(/*again=*/true);
     return;

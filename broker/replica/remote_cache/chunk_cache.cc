@@ -297,7 +297,7 @@ void ChunkCache::sweep() {
     const uint64_t idle_ns = now_ns() - chunk.used_ns;
     if (chunk.state == Download::State::kReady && chunk.active && idle_ns > kChunkAbandonedNs) note_read(chunk, true);
     const bool is_due = (chunk.state == Download::State::kQueued && idle_ns > kChunkAbandonedNs) ||
-                        (chunk.state == Download::State::kReady && idle_ns > kChunkExpiresNs) ||
+                        (chunk.state == Download::State::kReady && idle_ns > kChunkExpiresNs && !disk_work_.paced()) ||
                         (chunk.state == Download::State::kFailed && now_ns() >= chunk.retry_ns);
     if (is_due && !is_pinned(chunk) && chunk.wait.use_count() <= 1) erase(chunk);
   }
@@ -310,11 +310,45 @@ void ChunkCache::sweep() {
   }
   count_pins();
   return_files();
-  close_released();
+  tend_files();
   if (!released_.empty()) here_.start_timer(sweep_timer_, kChunkSweepNs);
   if (chunks_.empty()) return disk_.directory.clear();
   measure_disk();
   schedule();
+}
+
+// A chunk that stays long enough is written back before the kernel does that, and is freed in steps when it expires.
+// The chunks that readers evict are usually younger, and have no blocks yet.
+void ChunkCache::tend_files() {
+  close_released();
+  if (disk_work_.busy()) return;
+  const auto expired = [this](const Chunk& chunk) { return now_ns() - chunk.used_ns > kChunkExpiresNs; };
+  const auto is_due = [&](const Chunk& chunk) {
+    if (chunk.state != Download::State::kReady || is_pinned(chunk)) return false;
+    return expired(chunk) || (!chunk.written_back && now_ns() - chunk.used_ns > kChunkAbandonedNs);
+  };
+  Chunk* next = nullptr;
+  uint64_t backlog = 0;
+  for (auto at = finished_.begin(); at != finished_.end() && disk_work_.paced(); ++at) {
+    if (!is_due(*at)) continue;
+    if (next == nullptr) next = &*at;
+    backlog += at->bounds.range.length;
+  }
+  disk_work_.set_backlog(backlog);
+  if (next == nullptr) return;
+  if (expired(*next)) {
+    disk_work_.shrink(next->file, [this](Status /*outcome*/) { tend_files(); });
+    return erase(*next);
+  }
+  next->written_back = true;
+  disk_work_.write_back(next->file,
+                        [this, key = std::pair(next->segment.id, next->bounds.range.position)](Status wrote) {
+                          const auto found = chunks_.find(key);
+                          if (!wrote && found != chunks_.end() && found->second.state == Download::State::kReady) {
+                            discard(found->second, wrote.error());
+                          }
+                          tend_files();
+                        });
 }
 
 // Without pelton.remote.cache.dir, an empty cache moves to the log directory with the most free space.
@@ -336,13 +370,14 @@ void ChunkCache::measure_disk() {
     if (dedicated && !files.exists(best->directory) && !files.make_directory(best->directory)) return Status();
     for (const std::string& directory : directories) {
       const Result<FileSystemSpace> space = files.space(directory);
-      if (space && space->usable_bytes > best->free_bytes) *best = {directory, space->usable_bytes};
+      if (space && space->usable_bytes > best->free_bytes) *best = {directory, space->usable_bytes, space->device};
     }
     return Status();
   };
   here_.storage.files->work().run(kVerifyQueues.front(), this, std::move(choose), [this, best](Status /*outcome*/) {
     measuring_ = false;
     if (!chunks_.empty()) disk_ = *best;
+    disk_work_.use_device(best->device);
     if (!disk_.directory.empty()) schedule();
   });
 }

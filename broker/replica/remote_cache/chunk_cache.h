@@ -20,6 +20,7 @@
 #include <vector>
 
 #include "broker/replica/remote/remote_budgets.h"
+#include "broker/replica/remote_cache/chunk_disk_work.h"
 #include "broker/replica/remote_cache/chunk_file.h"
 #include "broker/replica/remote_cache/download_waits.h"
 
@@ -33,6 +34,7 @@ struct Chunk : Download {
   uint32_t window = 1;              // A reader of this chunk reads this many chunks ahead.
   uint64_t protected_until_ns = 0;
   bool active = false;  // It takes space, and a reader has yet to finish it.
+  bool written_back = false;
 };
 
 class ChunkCache {
@@ -65,6 +67,7 @@ class ChunkCache {
   struct Disk {
     std::string directory;
     uint64_t free_bytes = UINT64_MAX / 2;
+    uint64_t device = 0;
   };
 
   [[nodiscard]] uint64_t now_ns() const { return here_.shard.loop().now_ns(); }
@@ -96,6 +99,7 @@ class ChunkCache {
   void close_released();
   void erase(Chunk& chunk);
   void sweep();
+  void tend_files();
   void measure_disk();
 
   void start(Chunk& chunk);
@@ -110,6 +114,7 @@ class ChunkCache {
   DownloadWaits& waits_;
   RemoteBudgets& budgets_ = tier_.budgets;
   Disk disk_;
+  ChunkDiskWork disk_work_{here_};
   bool measuring_ = false;
   Usage used_;
   Usage active_usage_;

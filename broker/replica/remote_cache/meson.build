@@ -1,6 +1,7 @@
 sources = files(
   'aborted_search.cc',
   'chunk_cache.cc',
+  'chunk_disk_work.cc',
   'chunk_file.cc',
   'download_waits.cc',
   'index_cache.cc',

@@ -75,6 +75,8 @@ class SegmentCopy {
   storage::Manifest manifest_;
   std::shared_ptr<storage::OpenFile> file_;
   uint32_t file_crc_ = 0;
+  std::shared_ptr<storage::DiskScheduler> disk_;
+  double urgency_;  // See storage::DiskJob.
   std::string work_queue_;
   std::vector<uint8_t> indexes_;
   Step step_ = Step::kPrepare;

@@ -144,7 +144,7 @@ void VerifierPass::run_step(const Place& place) {
   here_.calls.call<Plan>(
       info != nullptr ? info->shard : kCatalogShard,
       [this, key, verification = verification_](BrokerShard& there, CallReply<Plan> reply) {
-        shards_[there.shard.id()].step(key, directory_, verification, reply);
+        shards_[there.shard.id()].step(key, directory_, verification, files_, reply);
       },
       [this](Plan plan) { on_step(plan); });
 }

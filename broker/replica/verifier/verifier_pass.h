@@ -16,6 +16,7 @@
 #include "broker/core/shard/sharded.h"
 #include "broker/replica/verifier/verifier_shard.h"
 #include "broker/replica/verifier/verifier_status.h"
+#include "storage/file/paced_files.h"
 
 namespace pelton::broker {
 
@@ -24,7 +25,11 @@ class VerifierPass {
   using Place = storage::OffsetCheckpointEntry;
 
   VerifierPass(BrokerShard& here, const storage::LogDir& directory, const Sharded<VerifierShard>& shards)
-      : here_(here), directory_(directory), shards_(shards) {}
+      : here_(here),
+        directory_(directory),
+        shards_(shards),
+        files_(std::make_shared<storage::PacedFiles>(here.shard.io(), storage::DiskWork::kVerification,
+                                                     directory.scheduler)) {}
 
   void start() { here_.start_timer(timer_, 0); }
   void remember_finding(const Place& place);
@@ -44,6 +49,7 @@ class VerifierPass {
   BrokerShard& here_;
   const storage::LogDir& directory_;
   const Sharded<VerifierShard>& shards_;
+  std::shared_ptr<storage::PacedFiles> files_;
   bool loaded_ = false;
   uint64_t due_ns_ = 0;  // The pass starts or resumes at this time.
   int64_t finished_ms_ = 0;

@@ -25,13 +25,17 @@ VerifierShard::VerifierShard(BrokerShard& here, Shared& shared)
 
 void VerifierShard::step(ReplicaKey key, const storage::LogDir& directory,
                          const std::shared_ptr<storage::LogVerification>& verification,
-                         std::move_only_function<void(Plan)> done) {
+                         std::shared_ptr<storage::PacedFiles> paced, std::move_only_function<void(Plan)> done) {
   if (here_.stopping) return done(Plan::kWait);
   Partition* partition = here_.partitions->find(key.topic_id, key.index);
   if (partition == nullptr || partition->retired() || partition->log().home() != &directory) return done(Plan::kDone);
   if (const Plan plan = verification->plan(partition->log()); plan != Plan::kRun) return done(plan);
-  auto run = [verification](FileSystem& files) {
-    verification->run(files);
+  // The queue of the partition directory would make rolls wait for the reads.
+  const std::string queue =
+      paced ? storage::paced_queue(directory.path(), "verifier") : directory.path() + "/.verifier";
+  auto run = [verification, slow = std::move(paced)](FileSystem& files) {
+    verification->run(slow ? *slow : files);
+    if (slow) slow->set_backlog(verification->bytes_left());
     return Status();
   };
   auto finish = [this, key, verification, then = std::move(done)](Status /*outcome*/) mutable {
@@ -39,9 +43,7 @@ void VerifierShard::step(ReplicaKey key, const storage::LogDir& directory,
     if (found != nullptr && !found->retired()) report(*found, *verification);
     then(Plan::kRun);
   };
-  // The queue of the partition directory would make rolls wait for the reads.
-  here_.storage.files->work().run(directory.path() + "/.verifier", nullptr, std::move(run),
-                                  lifetime_.guard(std::move(finish)));
+  here_.storage.files->work().run(queue, nullptr, std::move(run), lifetime_.guard(std::move(finish)));
 }
 
 void VerifierShard::report(Partition& partition, storage::LogVerification& verification) {
@@ -99,7 +101,8 @@ void VerifierShard::check_suspects() {
   if (!suspects_.empty()) here_.start_timer(timer_, kWaitNs);
   if (next == suspects_.end()) return;
   next->running = true;
-  step(next->key, *next->directory, next->verification, [this, next](Plan plan) { on_suspect_step(next, plan); });
+  step(next->key, *next->directory, next->verification, nullptr,
+       [this, next](Plan plan) { on_suspect_step(next, plan); });
 }
 
 void VerifierShard::on_suspect_step(std::list<Suspect>::iterator suspect, Plan plan) {

@@ -16,6 +16,7 @@
 #include "broker/core/shard/lifetime.h"
 #include "broker/replica/isr/replication_throttle.h"
 #include "broker/replica/partition/replica_listener.h"
+#include "storage/file/paced_files.h"
 #include "storage/format/checkpoint.h"
 #include "storage/log/log_verification.h"
 
@@ -41,8 +42,10 @@ class VerifierShard final : private ReplicaListener {
   VerifierShard(BrokerShard& here, Shared& shared);
 
   // `done` gets kRun after a step. It gets another result inside the call, and kDone if the log is not in `directory`.
+  // The step reads through `paced` unless that is null.
   void step(ReplicaKey key, const storage::LogDir& directory,
-            const std::shared_ptr<storage::LogVerification>& verification, std::move_only_function<void(Plan)> done);
+            const std::shared_ptr<storage::LogVerification>& verification, std::shared_ptr<storage::PacedFiles> paced,
+            std::move_only_function<void(Plan)> done);
 
  private:
   struct Suspect {

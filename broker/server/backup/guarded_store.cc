@@ -35,7 +35,7 @@ class GuardedStore final : public storage::ObjectStore {
     };
     check(std::move(done), std::move(change), is_backup);
   }
-  void put_file(std::string key, FileRange source, Callback<void> done) override {
+  void put_file(std::string key, storage::UploadSource source, Callback<void> done) override {
     if (recently_checked()) return store_->put_file(std::move(key), source, std::move(done));
     check(std::move(done),
           [this, key, source](Callback<void> then) { store_->put_file(key, source, std::move(then)); });

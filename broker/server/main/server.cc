@@ -31,6 +31,7 @@
 #include "broker/server/startup/override_warnings.h"
 #include "reactor/base/log.h"
 #include "storage/dir/log_starts.h"
+#include "storage/file/disk_scheduler.h"
 #include "storage/log/log_deletion.h"
 #include "storage/log/sync_queue.h"
 
@@ -41,6 +42,9 @@ HelperThreads::Options worker_options(const BrokerConfig& config, size_t shards,
   return {.threads = has_threads ? worker_thread_count(config) : 0,
           .byte_limit = memory_budgets(config, shards).worker_output};
 }
+
+// Each journal's rounds need their own cache flushes, so up to 4 shards share one.
+size_t journal_groups_for(size_t shards) { return (shards + 3) / 4; }
 
 }  // namespace
 
@@ -76,7 +80,8 @@ Result<void, std::string> Server::start_up(const Options& options) {
   for (auto& shard : shards_)
     broker_shards_.push_back(std::make_unique<ServerShard>(*shard, config_, *log_dirs_, *log_dir_failures_,
                                                            broker_shards_, links_, options.transaction_channel));
-  use_journals(opened->journals.options, options.max_journal_groups);
+  use_journals(opened->journals.options, options.max_journal_groups.value_or(journal_groups_for(shards_.size())));
+  use_disk_schedulers(options.min_disk_step_bytes);
   create_shared_services(options);
   if (config_.cluster.enabled) {
     member_ = std::make_unique<MemberStartup>(*this, std::move(opened->member), options.has_threads, options.give_up);
@@ -99,6 +104,13 @@ void Server::use_journals(storage::JournalOptions journals, size_t max_groups) {
   for (auto& here : broker_shards_) {
     here->storage.syncs->use_journals(journals);
     here->storage.syncs->share_journals(groups, here->shard);
+  }
+}
+
+void Server::use_disk_schedulers(std::optional<uint64_t> min_step_bytes) {
+  for (const storage::LogDir* directory : log_dirs_->online()) {
+    if (min_step_bytes) directory->scheduler->set_min_step_bytes(*min_step_bytes);
+    for (auto& here : broker_shards_) here->storage.deletions->use_scheduler(directory->path(), directory->scheduler);
   }
 }
 

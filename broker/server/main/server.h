@@ -54,8 +54,10 @@ class Server {
     coordinator::TransactionChannel* transaction_channel = nullptr;
     // A test can replace the configured object store with it. It is called once for each shard.
     ObjectStoreFactory make_store;
-    // A test can lower it, so that few shards share a commit journal.
-    size_t max_journal_groups = storage::JournalGroups::kMaxGroups;
+    // A test can set it, so that few shards have several commit journals.
+    std::optional<size_t> max_journal_groups = std::nullopt;
+    // A test can set it, so that background work on small files takes several steps.
+    std::optional<uint64_t> min_disk_step_bytes = std::nullopt;
   };
 
   // One Io for each shard. The error is one sentence for the user.
@@ -92,6 +94,7 @@ class Server {
   Server(const BrokerConfig& config, const std::vector<Io*>& ios, const Options& options);
   Result<void, std::string> start_up(const Options& options);
   void use_journals(storage::JournalOptions journals, size_t max_groups);
+  void use_disk_schedulers(std::optional<uint64_t> min_step_bytes);
   void create_shared_services(const Options& options);
   Result<void, std::string> load_single_node(std::unique_ptr<CatalogReplay> replayed, const Options& options);
   void create_network_services();

@@ -25,6 +25,7 @@
 #include "reactor/base/log.h"
 #include "reactor/workers/helper_threads.h"
 #include "storage/dir/log_starts.h"
+#include "storage/file/disk_scheduler.h"
 #include "storage/log/sync_queue.h"
 
 namespace pelton::broker {
@@ -60,6 +61,7 @@ bool ServerStop::OneShard::runs_membership() const { return all.in_cluster() && 
 
 void ServerStop::begin(Shard&) {
   log_info("Stopping");
+  for (const storage::LogDir* directory : server_.log_dirs_->online()) directory->scheduler->stop_pacing();
   for (auto& here : server_.broker_shards_)
     shards_.push_back(std::make_unique<OneShard>(*this, server_.shard(here->shard.id())));
   if (!server_.backup_) return enter_all(in_cluster() ? Phase::kResign : Phase::kDrain);

@@ -16,7 +16,7 @@ class SimStore final : public storage::ObjectStore {
     request<void>(step, key, std::move(done), [=, this](bool late) { return write(key, bytes, late); });
   }
 
-  void put_file(std::string key, FileRange source, Callback<void> done) override {
+  void put_file(std::string key, storage::UploadSource source, Callback<void> done) override {
     request<void>(Fault::kAtLogUpload, key, std::move(done), [=, this](bool late) -> Outcome<void> {
       Content bytes(source.length);
       if (shard_.io().files().pread(source.file, bytes, source.position).value_or(0) != source.length) {

@@ -309,7 +309,33 @@ Status SimDisk::truncate(FileFd fd, uint64_t size) {
   return {};
 }
 
-void SimDisk::start_writeback(FileFd fd, uint64_t, uint64_t) { (void)file(fd); }
+// As in the kernel, a failure drops the dirty pages of the range, and the descriptor learns of it only once.
+Status SimDisk::write_back(FileFd fd, uint64_t position, uint64_t length) {
+  if (!powered()) return sys_error(EIO);
+  world_.count(Fault::kWritebackStep);
+  world_.trace("write back", file(fd)->id(), position);
+  Sync range = begin_sync(fd);
+  if (!sync_fails()) return tells_error(range) ? Status(sys_error(EIO)) : Status();
+  std::erase_if(range.contents->blocks, [&](const auto& block) {
+    return block.number < position / kBlock || block.number * kBlock >= position + length;
+  });
+  range.contents->size_written = 0;
+  fail_sync(range);
+  return sys_error(EIO);
+}
+
+// A power loss may bring the name of the file back without the bytes, as it can on ext4 without a journal.
+uint64_t SimDisk::shrink_unlinked(FileFd fd, uint64_t bytes) {
+  const FilePtr shrunk = file(fd);
+  std::vector<FilePtr> named;
+  collect(root_, /*durable=*/false, named);
+  const auto openers = std::ranges::count_if(open_, [&](const auto& each) { return each.second.file == shrunk; });
+  if (shrunk->size() <= bytes || openers > 1 || std::ranges::count(named, shrunk) > 0 || !begin_change()) return 0;
+  shrunk->truncate(shrunk->size() - bytes);
+  world_.count(Fault::kShrinkingStep);
+  world_.trace("shrink", shrunk->id(), shrunk->size());
+  return bytes;
+}
 
 // ---------------------------------------------------------------- directories
 

@@ -69,6 +69,8 @@ enum class Fault : size_t {
   kEndWithUnopenedLogs,
   kWritebackPressure,
   kSharedSync,
+  kWritebackStep,
+  kShrinkingStep,
   // Both simulations must have the kinds of share groups.
   kExpiredLock,           // A member holds its records for about the lock duration.
   kRenewedLock,
@@ -168,7 +170,7 @@ inline constexpr std::array<std::string_view, static_cast<size_t>(Fault::kCount)
     "crashes in a shutdown", "changed shard counts", "starts without a journal", "changes of flush.messages",
     "DeleteRecords requests", "deletions by retention", "journal writes", "journal wraps", "replays",
     "crashes in a replay", "starts with unopened logs", "exits with unopened logs", "reports of writeback pressure",
-    "shared syncs",
+    "shared syncs", "writeback steps", "steps that shrink a deleted file",
     "expired locks", "renewed locks", "stale acknowledgements", "dropped share sessions", "rejected records",
     "records at the delivery limit",
     "broker crashes", "power losses of all brokers", "controlled shutdowns", "pauses", "network partitions",

@@ -1,6 +1,7 @@
 // A shard's storage on real files, with a clock, syncs and faults in the hands of the test.
 #pragma once
 
+#include <algorithm>
 #include <deque>
 #include <filesystem>
 #include <fstream>
@@ -10,8 +11,10 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <gtest/gtest.h>
@@ -87,7 +90,17 @@ class FaultyFiles final : public FileSystem {
     ++syncs;
     return sync_error == 0 ? Status() : sys_error(sync_error);
   }
-  void start_writeback(FileFd, uint64_t, uint64_t) override { ++writebacks; }
+  Status write_back(FileFd fd, uint64_t position, uint64_t length) override {
+    writebacks.push_back({fd, position, length});
+    return writeback_error == 0 ? Status() : sys_error(std::exchange(writeback_error, 0));
+  }
+  uint64_t shrink_unlinked(FileFd fd, uint64_t bytes) override {
+    struct stat info{};
+    if (::fstat(fd, &info) != 0 || info.st_nlink > 0 || !shrinks_files) return 0;
+    const uint64_t freed = std::min(bytes, files_.size(fd).value_or(0));
+    if (freed > 0 && files_.truncate(fd, *files_.size(fd) - freed)) shrinks.push_back(freed);
+    return freed;
+  }
   Status rename(const std::string& from, const std::string& to) override {
     if (no_space(to)) return sys_error(ENOSPC);
     return files_.rename(from, to);
@@ -111,7 +124,9 @@ class FaultyFiles final : public FileSystem {
     return files_.list(path);
   }
   Result<int64_t> modified_ms(const std::string& path) override { return files_.modified_ms(path); }
-  Result<FileSystemSpace> space(const std::string& path) override { return files_.space(path); }
+  Result<FileSystemSpace> space(const std::string& path) override {
+    return reported_space ? *reported_space : files_.space(path);
+  }
   Result<FileFd> lock(const std::string& path) override {
     Result<FileFd> fd = files_.lock(path);
     if (fd) ++open_files;
@@ -120,6 +135,7 @@ class FaultyFiles final : public FileSystem {
 
   // That many calls that need room work, and then none until it is set again.
   std::optional<int> room;
+  std::optional<FileSystemSpace> reported_space;
   std::string full;  // paths that begin so have none
   int refused = 0;   // for want of room
   // The process has as many files open as it may.
@@ -140,7 +156,10 @@ class FaultyFiles final : public FileSystem {
   int syncs = 0;
   int bulk_syncs = 0;
   std::set<std::string> bulk_synced;
-  int writebacks = 0;
+  std::vector<FileRange> writebacks;
+  int writeback_error = 0;  // Like the kernel, the next write_back() alone reports it.
+  bool shrinks_files = false;  // Unlike the real call, it ignores other openers.
+  std::vector<uint64_t> shrinks;
   std::vector<std::string> synced_directories;
   std::map<FileFd, std::string> paths;
 
@@ -183,12 +202,9 @@ class TestIo final : public Io {
     ended_.clear();
   }
   void wake() override {}
+  void sleep_until(uint64_t deadline_ns) override { time_ns = std::max(time_ns, deadline_ns); }
   bool writeback_pressure() override { return under_pressure; }
 
-  bool write_back(FileRange) override {
-    writebacks += takes_write_back ? 1 : 0;
-    return takes_write_back;
-  }
   void sync(FileFd file, Op& op) override { start({&op, file, false}); }
   void sync_directory(FileFd directory, Op& op) override { start({&op, directory, true}); }
   void unlink(const char* path, Op& op) override {
@@ -301,8 +317,6 @@ class TestIo final : public Io {
 
   FaultyFiles fs;
   bool auto_complete = true;
-  bool takes_write_back = true;
-  int writebacks = 0;  // that were taken; those of `fs` are such as a shard would wait for
   int read_error = 0;  // of reads off the shard's path
   int tried_reads = 0;
   bool tells_what_is_cached = true;

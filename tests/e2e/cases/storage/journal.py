@@ -68,7 +68,7 @@ class _Topic:
 
 @case(smoke=True, brokers=("pelton",))
 def bounded_plain_files(context):
-    """Each shard has one journal of a fixed size however much passes through it, and a clean shutdown leaves none."""
+    """Two shards share one journal of a fixed size however much passes through it. A clean shutdown removes it."""
     broker = context.own(_SETTINGS)
     topic = _Topic(broker)
     topic.produce_until_journaled(broker)
@@ -79,7 +79,7 @@ def bounded_plain_files(context):
     topic.produce_until_journaled(broker)
     expect(not any(journals.hold(broker.data_dir, value) for value in first), "the journals have not wrapped")
     found = [(path.is_file(), path.stat().st_size) for path in broker.data_dir.glob(".journal*")]
-    expect_equal(found, [(True, _JOURNAL_BYTES)] * 2, "kinds and sizes of the journals")
+    expect_equal(found, [(True, 2 * _JOURNAL_BYTES)], "kinds and sizes of the journals")
     broker.stop()
     expect_equal(list(broker.data_dir.glob(".journal*")), [], "journals after a clean shutdown")
     topic.check(broker.start())

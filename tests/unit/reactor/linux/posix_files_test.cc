@@ -89,7 +89,7 @@ TEST_F(PosixFilesTest, AFileIsNotCutToTheSizeThatItHas) {
   files.close(unwritable);
   ASSERT_TRUE(files.truncate(fd, 3));
   EXPECT_EQ(files.size(fd), 3u);
-  files.start_writeback(fd, 0, 3);
+  EXPECT_TRUE(files.write_back(fd, 0, 3));
   EXPECT_TRUE(files.sync(fd));
   files.close(fd);
 }

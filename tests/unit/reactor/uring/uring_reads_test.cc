@@ -83,14 +83,6 @@ TEST_F(UringReadsTest, WhatIsCachedAndWhatSyncsDoesNotStandInLine) {
   EXPECT_EQ(waited_.last(), 1) << "the one in line";
 }
 
-TEST_F(UringReadsTest, WriteBackTakesOneWorkerAtMost) {
-  EXPECT_TRUE(io_->write_back({file_, 0, 50'000}));
-  EXPECT_FALSE(io_->write_back({file_, 50'000, 50'000}));
-  // Each ends, also one whose file is gone.
-  turn_until([&] { return io_->write_back({-1, 0, 1}); });
-  turn_until([&] { return io_->write_back({file_, 50'000, 50'000}); });
-}
-
 TEST_F(UringReadsTest, AColdReadDoesNotWaitBehindAnotherDisk) {
   ASSERT_EQ(::fsync(file_), 0);
   ASSERT_EQ(::posix_fadvise(file_, 0, 0, POSIX_FADV_DONTNEED), 0);

@@ -1,6 +1,7 @@
 // What counts as synced, and when.
 #include <gtest/gtest.h>
 
+#include "storage/file/disk_scheduler.h"
 #include "storage/log/shard_storage.h"
 #include "storage/log/sync_queue.h"
 #include "tests/unit/storage/harness.h"
@@ -148,47 +149,8 @@ TEST(Sync, MetadataChangesStartNoEarlyWriteBack) {
       (*log)->append(h.batches.back(), 0, AppendOrigin::kClient, 0);
       h.settle();
     }
-    EXPECT_EQ(h.log_dir->has_steady_syncs(h.io.time_ns), topic == "synced");
+    EXPECT_EQ(h.log_dir->scheduler->pacing(h.io.time_ns), topic == "synced");
   }
-}
-
-TEST(Sync, WriteBackBeginsEarlyBesideSteadySyncsOnly) {
-  LogConfig config;
-  config.flush_messages = kFlushNever;
-  Harness h(config);
-  config.flush_messages = 1;
-  Observer observer;
-  auto synced = h.log_dir->create_log(*h.storage, observer, {"synced", 0}, h.topic_id, config);
-  ASSERT_TRUE(synced.has_value());
-  auto write_back_of_20_mib = [&] {
-    int before = h.io.writebacks;
-    for (int i = 0; i < 20; ++i) {
-      h.append({.value_bytes = 1 << 20});
-      h.turn();
-    }
-    return h.io.writebacks - before;
-  };
-  auto sync_after = [&](uint64_t ms) {
-    h.io.time_ns += ms * 1'000'000;
-    h.turn();
-    h.batches.push_back(test::make_batch({}));
-    (*synced)->append(h.batches.back(), 0, AppendOrigin::kClient, 0);
-    h.settle();
-  };
-  EXPECT_EQ(write_back_of_20_mib(), 0);
-  sync_after(5'000);
-  sync_after(5'000);
-  EXPECT_EQ(write_back_of_20_mib(), 0) << "one now and then";
-  sync_after(100);
-  EXPECT_EQ(write_back_of_20_mib(), 3) << "what was there already counts";
-  h.io.takes_write_back = false;
-  EXPECT_EQ(write_back_of_20_mib(), 0);
-  h.io.takes_write_back = true;
-  EXPECT_EQ(write_back_of_20_mib(), 3) << "and what the disk had no room for";
-  EXPECT_EQ(h.io.fs.writebacks, 0) << "on the shard";
-  h.io.time_ns += 11'000'000'000;
-  h.turn();
-  EXPECT_EQ(write_back_of_20_mib(), 0);
 }
 
 TEST(Sync, ANewConfigurationCountsForWhatLiesUnsynced) {

@@ -1,0 +1,75 @@
+#include "reactor/linux/file_shrinking.h"
+
+#include <fcntl.h>
+#include <linux/magic.h>
+#include <sys/stat.h>
+#include <sys/statfs.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <csignal>
+#include <optional>
+
+#include "reactor/linux/page_cache.h"
+
+namespace pelton::posix {
+namespace {
+
+// A cut inside a page or a block would zero the rest of it. Neither is larger than this.
+constexpr uint64_t kCutAlignment = uint64_t{64} << 10;
+
+// A folio is aligned to its size, and covers at most as many pages as one page table has entries.
+uint64_t largest_folio_bytes() {
+  const auto page = static_cast<uint64_t>(::sysconf(_SC_PAGESIZE));
+  return page * (page / sizeof(uint64_t));
+}
+
+// A stacked or remote file system does not know all links and openers of a file.
+bool knows_all_users(int file) {
+  struct statfs kind{};
+  return ::fstatfs(file, &kind) == 0 && (kind.f_type == EXT4_SUPER_MAGIC || kind.f_type == XFS_SUPER_MAGIC);
+}
+
+// The kernel grants a write lease only if no other descriptor or mapping refers to the file. An open during the lease
+// raises SIGIO, which would end the process, so the signal is changed to one that is ignored.
+bool is_sole_opener(int file) {
+  if (::fcntl(file, F_SETSIG, SIGURG) != 0 || ::fcntl(file, F_SETLEASE, F_WRLCK) != 0) return false;
+  return ::fcntl(file, F_SETLEASE, F_UNLCK) == 0;
+}
+
+// Truncation zeroes the rest of the cached folio that holds the cut, and a socket may still refer to that folio. The
+// kernel evicts no folio that has such a reference, and nobody else can read the file, so an absent one stays absent.
+bool evict_folio_at(int file, uint64_t cut) {
+  const uint64_t folio = largest_folio_bytes();
+  const uint64_t begin = cut / folio * folio;
+  const std::optional<CachedPages> around = count_cached_pages(file, begin, folio);
+  // The eviction would write dirty pages that are about to be deleted.
+  if (!around || around->dirty > 0) return false;
+  if (around->cached == 0) return true;
+  (void)::posix_fadvise(file, static_cast<off_t>(begin), static_cast<off_t>(folio), POSIX_FADV_DONTNEED);
+  const std::optional<CachedPages> left = count_cached_pages(file, cut, 1);
+  return left && left->cached == 0;
+}
+
+// Such a file has few blocks to free, and XFS would write its data before it shortens it.
+bool is_mostly_dirty(int file, uint64_t size) {
+  const std::optional<CachedPages> pages = count_cached_pages(file, 0, size);
+  return pages && pages->dirty * static_cast<uint64_t>(::sysconf(_SC_PAGESIZE)) > size / 2;
+}
+
+}  // namespace
+
+uint64_t shrink_unlinked(int file, uint64_t bytes, bool avoid_cachestat) {
+  struct stat info{};
+  if (::fstat(file, &info) != 0 || !S_ISREG(info.st_mode) || info.st_nlink != 0) return 0;
+  const auto size = static_cast<uint64_t>(info.st_size);
+  uint64_t cut = (size - std::min(size, bytes)) / kCutAlignment * kCutAlignment;
+  if (cut == 0 || !knows_all_users(file) || !is_sole_opener(file)) return 0;
+  if (cut % largest_folio_bytes() != 0 && (avoid_cachestat || !evict_folio_at(file, cut))) {
+    cut -= cut % largest_folio_bytes();
+    if (cut == 0 || (!avoid_cachestat && is_mostly_dirty(file, size))) return 0;
+  }
+  return ::ftruncate(file, static_cast<off_t>(cut)) == 0 ? size - cut : 0;
+}
+
+}  // namespace pelton::posix

@@ -1,0 +1,82 @@
+// PacedFiles is the file system as background work sees it on a worker thread. While the disk is paced, it divides
+// reads, writes and shrinking into the steps of a DiskJob, and sleeps between them. Otherwise it changes nothing.
+//
+// A paced write also writes its bytes back, and fails if that fails. A later sync would not report that error, so the
+// caller must not use a file again after a failed write.
+//
+// One thread at a time uses the object. A shard must not call it.
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "reactor/core/file_system.h"
+#include "reactor/core/io.h"
+#include "storage/file/disk_job.h"
+
+namespace pelton::storage {
+
+// DirectoryWork runs the queues below this name in a lane of their own, so that no roll waits for a job that sleeps.
+inline constexpr std::string_view kPacedLane = "/.paced";
+inline std::string paced_queue(const std::string& log_directory, const std::string& name) {
+  return log_directory + std::string(kPacedLane) + "/" + name;
+}
+
+class PacedFiles final : public FileSystem {
+ public:
+  // Files are read from the disk `source` and changed on `target`, which may be the same.
+  PacedFiles(Io& io, DiskWork kind, const std::shared_ptr<DiskScheduler>& source,
+             const std::shared_ptr<DiskScheduler>& target);
+  PacedFiles(Io& io, DiskWork kind, const std::shared_ptr<DiskScheduler>& disk) : PacedFiles(io, kind, disk, disk) {}
+
+  // See DiskJob::set_backlog.
+  void set_backlog(uint64_t bytes);
+  // See DiskJob::set_pressure. Any thread may call it at any time.
+  void set_pressure(double urgency) { pressure_.store(urgency, std::memory_order_relaxed); }
+
+  Result<size_t> pread(FileFd fd, MutableBytes into, uint64_t position) override;
+  Result<size_t> pread_uncached(FileFd fd, MutableBytes into, uint64_t position) override;
+  Status pwritev(FileFd fd, const iovec* pieces, int count, uint64_t position) override;
+  // These two do nothing unless the disk is paced.
+  Status write_back(FileFd fd, uint64_t position, uint64_t length) override;
+  uint64_t shrink_unlinked(FileFd fd, uint64_t bytes) override;
+  Status sync(FileFd fd) override;
+  Status sync_directory(const std::string& path) override;
+  Status unlink(const std::string& path) override;
+
+  Result<FileFd> open(const std::string& path, OpenMode mode) override { return files_.open(path, mode); }
+  void close(FileFd fd) override { files_.close(fd); }
+  Result<uint64_t> size(FileFd fd) override { return files_.size(fd); }
+  Status truncate(FileFd fd, uint64_t size) override { return files_.truncate(fd, size); }
+  Status rename(const std::string& from, const std::string& to) override { return files_.rename(from, to); }
+  Status make_directory(const std::string& path) override { return files_.make_directory(path); }
+  Status remove_directory(const std::string& path) override { return files_.remove_directory(path); }
+  bool exists(const std::string& path) override { return files_.exists(path); }
+  Result<std::vector<DirectoryEntry>> list(const std::string& path) override { return files_.list(path); }
+  Result<int64_t> modified_ms(const std::string& path) override { return files_.modified_ms(path); }
+  Result<FileSystemSpace> space(const std::string& path) override { return files_.space(path); }
+  Result<FileFd> lock(const std::string& path) override { return files_.lock(path); }
+
+ private:
+  using Read = Result<size_t> (FileSystem::*)(FileFd, MutableBytes, uint64_t);
+
+  bool paced(const DiskJob& job) { return job.disk().pacing(io_.now_ns()); }
+  // Waits for the job's next step, and returns the time after that.
+  uint64_t await_step(DiskJob& job);
+  template <class Act>
+  Status run_whole(DiskOperation operation, Act act);
+  Result<size_t> read_in_steps(Read read, FileFd fd, MutableBytes into, uint64_t position);
+
+  Io& io_;
+  FileSystem& files_;
+  std::shared_ptr<DiskJob> reads_;
+  std::shared_ptr<DiskJob> changes_;  // It is the same job as `reads_` if there is only one disk.
+  std::atomic<double> pressure_{0};
+};
+
+}  // namespace pelton::storage

@@ -1,0 +1,50 @@
+// CheckpointPace decides when a journal checkpoint starts its next sync (docs/design/disk-scheduler.md).
+//
+// The Journal of one shard owns it.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <utility>
+
+#include "storage/file/disk_job.h"
+
+namespace pelton::storage {
+
+class CheckpointPace {
+ public:
+  struct Checkpoint {
+    size_t logs = 0;
+    uint64_t bytes = 0;        // The logs have this much that is not synced.
+    uint64_t interval_ns = 0;  // The previous checkpoint began this long ago.
+    bool spreads = false;      // Nothing waits for it, so it may use a part of the next interval.
+  };
+
+  explicit CheckpointPace(std::shared_ptr<DiskScheduler> disk) : job_(std::move(disk), DiskWork::kCheckpoint) {}
+
+  [[nodiscard]] DiskScheduler& disk() const { return job_.disk(); }
+  void begin(const Checkpoint& checkpoint);
+  // `logs` are left to sync. Returns whether their syncs have to wait for next_sync_ns(), one at a time.
+  bool update(size_t logs, double urgency, uint64_t now_ns);
+  // Returns when the next sync may start. Call it again at that time.
+  uint64_t next_sync_ns(uint64_t now_ns);
+  // A sync that is not `measured` may be shared with other logs.
+  void on_sync_started(uint64_t now_ns, bool measured);
+  void on_sync_ended(uint64_t now_ns);
+  // Returns whether separate syncs of the remaining logs would outlast the next interval. That is not known until the
+  // first one has ended.
+  [[nodiscard]] bool needs_shared_sync() const;
+
+ private:
+  DiskJob job_;
+  Checkpoint checkpoint_;
+  size_t remaining_ = 0;
+  uint64_t next_sync_ns_ = 0;
+  bool has_slot_ = false;
+  bool has_measured_ = false;
+  std::optional<uint64_t> sync_began_ns_;
+};
+
+}  // namespace pelton::storage

@@ -1,0 +1,28 @@
+// What a log keeps for the paced writeback of its segments (writeback.h).
+#pragma once
+
+#include <cstdint>
+
+namespace pelton::storage {
+
+class Writeback;
+
+struct WritebackState {
+  // Everything before this place has been written back, which does not make it durable.
+  int64_t segment_base = 0;
+  uint64_t position = 0;
+
+  // These three are set while the log waits for a step. The sizes are its part of the queue's backlog.
+  Writeback* queue = nullptr;
+  uint64_t queued_bytes = 0;
+  uint64_t queued_lag_bytes = 0;
+
+  int64_t goal = 0;             // A sync up to this offset follows the writeback. It is 0 if none does.
+  bool sync_requested = false;  // A sync has been requested since the last step began.
+
+  // No client waits for the batches below this offset, because the replica is this many bytes behind its leader.
+  int64_t catch_up_end = -1;
+  uint64_t catch_up_bytes = 0;
+};
+
+}  // namespace pelton::storage

@@ -1,0 +1,125 @@
+"""Background work on a disk where clients wait for syncs: it gets done, and its steps harm no other user of a file."""
+
+import contextlib
+import os
+import pathlib
+import threading
+import time
+
+from tests.e2e.case import await_that, case, expect, expect_equal
+from tests.support import kafka_codec, metrics
+from tests.support.connection import Connection
+
+_SETTINGS = {"log.retention.check.interval.ms": 200, "log.initial.task.delay.ms": 100, "log.cleaner.backoff.ms": 100}
+_PAGE_CACHE = {"flush.messages": 2**63 - 1}
+_SEGMENTS = {"segment.bytes": 4 << 20, "file.delete.delay.ms": 0}
+_VALUE_BYTES = 500_000
+_BATCHES_IN_SEGMENT = 8
+
+
+def _batch(key, value):
+    return kafka_codec.batch([(key, value)], timestamp=int(time.time() * 1000))
+
+
+@contextlib.contextmanager
+def _waiting_client(broker):
+    """Writes to a synced topic throughout, and checks afterwards that it has every record."""
+    stop, offsets = threading.Event(), []
+    with Connection(broker.port) as connection:
+        topic_id = connection.create_topic("synced")
+
+        def produce():
+            while not stop.wait(0.01):
+                offsets.append(connection.produce(topic_id, 0, _batch(None, b"x"))["BaseOffset"])
+
+        thread = threading.Thread(target=produce)
+        thread.start()
+        try:
+            await_that(lambda: metrics.value(broker, "pelton_disk_paced") == 1, "the disk is not paced")
+            yield
+        finally:
+            stop.set()
+            thread.join()
+        expect_equal([batch["base"] for batch in connection.read_log(topic_id)], offsets, "the synced records")
+
+
+def _fill(connection, name, configs, keys):
+    """Returns the topic's id and the value of each offset."""
+    topic_id = connection.create_topic(name, 1, _PAGE_CACHE | _SEGMENTS | configs)
+    values = [os.urandom(_VALUE_BYTES) for _ in keys]
+    for key, value in zip(keys, values, strict=True):
+        expect_equal(connection.produce(topic_id, 0, _batch(key, value))["ErrorCode"], 0, "the error of Produce")
+    return topic_id, values
+
+
+def _paced_seconds(broker, work):
+    return metrics.value(broker, "pelton_disk_paced_work_seconds_total", work=work)
+
+
+def _await_no_backlog(broker):
+    def holds_deleted_segment():
+        for descriptor in pathlib.Path(f"/proc/{broker.pid}/fd").iterdir():
+            with contextlib.suppress(FileNotFoundError):
+                if (target := str(descriptor.readlink())).endswith("(deleted)") and ".log" in target:
+                    return True
+        return False
+
+    await_that(lambda: metrics.value(broker, "pelton_disk_backlog_bytes") == 0, "a backlog stays")
+    await_that(lambda: not holds_deleted_segment(), "a deleted segment stays open")
+
+
+@case(smoke=True, brokers=("pelton",))
+def deletion_spares_backups(context):
+    """A deleted segment stays whole under another link, for an open descriptor, and behind a symbolic link."""
+    broker = context.own(_SETTINGS | metrics.listener())
+    backup = context.folder("backup")
+    with _waiting_client(broker), Connection(broker.port) as connection:
+        _fill(connection, "doomed", {}, [None] * (4 * _BATCHES_IN_SEGMENT + 1))
+        (folder,) = broker.partition_dirs("doomed")
+        linked, opened, moved, *others = sorted(folder.glob("*.log"))
+        expect_equal(len(others), 2, "further segments")
+        contents = [path.read_bytes() for path in (linked, opened, moved)]
+        (backup / "linked").hardlink_to(linked)
+        moved.rename(backup / "moved")
+        moved.symlink_to(backup / "moved")
+        with opened.open("rb") as reader:
+            answer = connection.call("DeleteTopics", 6, {"TimeoutMs": 10000, "Topics": [{"Name": "doomed"}]})
+            expect_equal(answer["Responses"][0]["ErrorCode"], 0, "the error of DeleteTopics")
+            await_that(lambda: not list(broker.data_dir.glob("doomed-*")), "the topic's directory stays")
+            _await_no_backlog(broker)
+            found = [(backup / "linked").read_bytes(), reader.read(), (backup / "moved").read_bytes()]
+        expect_equal([a == b for a, b in zip(found, contents, strict=True)], [True] * 3, "the copies that are whole")
+        expect(_paced_seconds(broker, "deletion") > 0, "the deletion was not paced")
+        expect(_paced_seconds(broker, "writeback") > 0, "nothing was written back")
+
+
+@case(smoke=True, brokers=("pelton",))
+def compaction(context):
+    """Paced compaction keeps the newest value of each key, also across a crash."""
+    broker = context.own(_SETTINGS | metrics.listener())
+    keys = [b"%d" % (index // 2) for index in range(3 * _BATCHES_IN_SEGMENT + 1)]
+
+    def stored(connection):
+        return [record[4] for batch in connection.read_log(topic_id) for record in batch["records"]]
+
+    with _waiting_client(broker), Connection(broker.port) as connection:
+        configs = {"cleanup.policy": "compact", "min.cleanable.dirty.ratio": 0}
+        topic_id, values = _fill(connection, "keyed", configs, keys)
+        newest = list(dict(zip(keys, values, strict=True)).values())
+        await_that(lambda: stored(connection) == newest, "the topic is not compacted")
+        _await_no_backlog(broker)
+        expect(_paced_seconds(broker, "compaction") > 0, "compaction was not paced")
+    broker.kill9()
+    with Connection(broker.start().port) as connection:
+        connection.wait_for_leader(topic_id)
+        expect(stored(connection) == newest, "the records differ after the restart")
+
+
+@case(brokers=("pelton",))
+def nothing_is_paced_without_waiting_clients(context):
+    """A disk with only page-cache topics gets no early writeback."""
+    broker = context.own(_SETTINGS | metrics.listener())
+    with Connection(broker.port) as connection:
+        _fill(connection, "cached", {}, [None] * (2 * _BATCHES_IN_SEGMENT))
+    expect_equal(metrics.value(broker, "pelton_disk_paced"), 0, "pelton_disk_paced")
+    expect_equal(metrics.value(broker, "pelton_disk_paced_work_seconds_total"), 0, "the time of paced work")
