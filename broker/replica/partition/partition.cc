@@ -165,9 +165,10 @@ void Partition::wait_committed(CommitWaiter& waiter) {
     if (unwritten && !log_->failed()) return wait_in(resigned_waiters_, waiter);
     return waiter.done(waiter.owner, proto::ErrorCode::kNotLeaderOrFollower);
   }
-  if (waiter.offset <= high_watermark_.offset)
-    return waiter.done(waiter.owner, proto::ErrorCode::kNone);
-  wait_in(committed_waiters_, waiter);
+  if (waiter.offset > high_watermark_.offset) return wait_in(committed_waiters_, waiter);
+  // A repeated batch may have been committed from the page cache, before the topic became synced.
+  if (synced_policy()) return wait_synced(waiter);
+  waiter.done(waiter.owner, proto::ErrorCode::kNone);
 }
 
 void Partition::wait_written(CommitWaiter& waiter) {

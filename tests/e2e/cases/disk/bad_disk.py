@@ -4,6 +4,7 @@ apart, what is healthy goes on, and a slow read holds up nobody else. With each 
 import contextlib
 import functools
 import os
+import select
 import signal
 import ssl
 import time
@@ -191,6 +192,31 @@ def stop_before_a_sync_has_ended(context):
         broker.start()
         with Connection(broker.port) as connection:
             expect_equal(connection.fetch(topic_id, 0, 0)["HighWatermark"], 2, "records after the restart")
+        broker.stop()
+
+
+@case(brokers=("pelton",))
+def retry_after_a_topic_becomes_synced(context):
+    """A batch that was committed from the page cache is acknowledged to its retry only once it is durable."""
+    with mounted_disk(context) as disk:
+        broker = _start(context, disk, {"metadata.log.dir": context.folder("metadata")})
+        with Connection(broker.port) as producer, Connection(broker.port) as admin:
+            topic_id = producer.create_topic("retried", 1, {"flush.messages": 2**63 - 1})
+            records = batch([(b"k", b"1")], producer_id=7, producer_epoch=0, sequence=0)
+            expect_equal(producer.produce(topic_id, 0, records)["ErrorCode"], 0, "the first attempt")
+            disk.order("held-sync")
+            configs = [{"Name": "flush.messages", "ConfigOperation": 0, "Value": "1"}]
+            altered = admin.call("IncrementalAlterConfigs", 1, {"Resources": [
+                {"ResourceType": 2, "ResourceName": "retried", "Configs": configs}]})
+            expect_equal(altered["Responses"][0]["ErrorCode"], 0, "the change of flush.messages")
+            retry = {"Acks": -1, "TimeoutMs": 10000, "TopicData": [
+                {"TopicId": topic_id, "PartitionData": [{"Index": 0, "Records": records}]}]}
+            producer.send("Produce", 13, retry)
+            early, _, _ = select.select([producer.socket], [], [], 1)
+            disk.order()
+            expect_equal(early, [], "responses while the sync is held")
+            answer = producer.receive()["Responses"][0]["PartitionResponses"][0]
+            expect_equal((answer["ErrorCode"], answer["BaseOffset"]), (0, 0), "the retry")
         broker.stop()
 
 
