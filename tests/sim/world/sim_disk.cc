@@ -577,16 +577,20 @@ Status SimDisk::sync_paths(std::span<const SyncPath> paths) {
   if (!powered()) return sys_error(EIO);
   world_.spend(kBlockingSyncNs);
   world_.trace("sync paths", paths.size());
+  // As on a real machine, an error does not keep the other files from reporting theirs.
+  Status outcome;
   for (const SyncPath& each : paths) {
-    if (each.failure != 0) return sys_error(each.failure);
     Result<FileFd> fd = open(each.path, each.is_directory ? OpenMode::kDirectory : OpenMode::kRead);
-    if (!fd && fd.error().code == ENOENT) continue;
-    if (!fd) return std::unexpected(fd.error());
-    Status synced = finish_blocking(each.is_directory ? begin_directory_sync(*fd) : begin_sync(*fd));
-    close(*fd);
-    if (!synced) return synced;
+    Status synced = fd || fd.error().code == ENOENT ? Status() : std::unexpected(fd.error());
+    if (each.failure != 0) {
+      synced = sys_error(each.failure);
+    } else if (fd) {
+      synced = finish_blocking(each.is_directory ? begin_directory_sync(*fd) : begin_sync(*fd));
+    }
+    if (fd) close(*fd);
+    if (!synced) outcome = synced;
   }
-  return {};
+  return outcome;
 }
 
 class SimDisk::WholeSync final : public FileSystemSync {
