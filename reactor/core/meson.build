@@ -4,6 +4,7 @@ sources = files(
   'file_system.cc',
   'loop.cc',
   'shard.cc',
+  'time_slice.cc',
   'timer_wheel.cc',
   'turn_line.cc',
 )

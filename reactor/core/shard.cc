@@ -8,6 +8,7 @@
 
 #include "reactor/core/cores.h"
 #include "reactor/core/mailbox.h"
+#include "reactor/core/time_slice.h"
 
 namespace pelton {
 namespace {
@@ -156,6 +157,7 @@ void* ShardThreads::Threads::run(void* argument) {
   One& self = *static_cast<One*>(argument);
   ::pthread_setname_np(::pthread_self(), ("shard-" + std::to_string(self.shard->id())).c_str());
   if (self.core >= 0) run_on_core(self.core);
+  request_time_slice(TimeSlice::kShort);
   self.all->gate.wait(kShut, std::memory_order_acquire);
   if (self.all->gate.load(std::memory_order_acquire) == kOpen) self.shard->loop().run();
   return nullptr;

@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "reactor/base/log.h"
+#include "reactor/core/time_slice.h"
 
 namespace pelton {
 namespace {
@@ -187,6 +188,7 @@ bool TaskThreads::await_job(Lock& lock) {
 void TaskThreads::work() {
   ::pthread_setname_np(::pthread_self(), "file-worker");
   (void)::sched_setaffinity(0, sizeof cores_, &cores_);
+  request_time_slice(TimeSlice::kShort);
   Lock lock(mutex_);
   while (!stopping_ && (run_next(lock) || await_job(lock))) {
   }

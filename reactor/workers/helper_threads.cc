@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "reactor/core/cores.h"
+#include "reactor/core/time_slice.h"
 
 namespace pelton {
 namespace {
@@ -32,6 +33,7 @@ void become_helper() {
   ::pthread_setname_np(::pthread_self(), "helper");
   // Where it is forbidden the helper competes as an equal: slower shards, nothing wrong.
   (void)::setpriority(PRIO_PROCESS, static_cast<id_t>(::gettid()), kNice);
+  request_time_slice(TimeSlice::kDefault);
 }
 
 template <class Body>
