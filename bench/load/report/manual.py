@@ -12,7 +12,7 @@ from bench.load.suite.results import KINDS, short, value
 # A result file, as results.write() creates it.
 Document = dict[str, Any]
 
-# A published run must have these figures of the README: row, metric and label.
+# A published run must have these figures of docs/performance.md: row, metric and label.
 HEADLINES = [
     ("produce", "cpu_s_per_gb", "Broker CPU to produce 1 GB (Kafka's perf tool, page cache)"),
     ("produce-synced", "mb_per_s", "Synced produce throughput (Kafka's perf tool, 1 producer)"),

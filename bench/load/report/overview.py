@@ -10,7 +10,9 @@ from bench.load.report import (
     manual,
     security_tables,
     share_tables,
+    showcase,
     tables,
+    tail_tables,
     tiered_tables,
 )
 from bench.load.report.manual import Document, paragraph, version
@@ -39,6 +41,7 @@ _COMPARISONS = {
     "coordinators": ("Coordinators", coordinator_tables.TABLES, ("transactions-16", "transactions_per_s")),
     "share_groups": ("Share groups", share_tables.TABLES, ("produce-to-consumer", "p50_us")),
     "security": ("Logins", security_tables.TABLES, None),
+    "latency": ("Fixed rates with each broker's defaults", [tail_tables.LATENCY_TABLE], None),
 }
 _MORE_IS_BETTER = {"transactions_per_s", *(name for name, about in METRICS.items() if about.better == MORE)}
 _DESCRIBE_THE_LOAD = {"commits", "records_per_fetch", *(name for name, about in METRICS.items() if not about.better)}
@@ -57,6 +60,11 @@ class _Figure:
         """Returns Pelton's value and Apache Kafka's, or nothing unless both were measured."""
         found = [value(self.document["summary"], self.row, kind, self.metric) for kind in _BROKERS]
         return [] if None in found else found
+
+    def rounds(self) -> list[int]:
+        """Returns the number of rounds of each broker, or nothing unless both were measured."""
+        summary = self.document["summary"]
+        return [len(summary[self.row][kind][self.metric]["values"]) for kind in _BROKERS] if self.values() else []
 
     def times(self) -> str:
         return str(times_text(self.document["summary"], self.metric, *((self.row, kind) for kind in _BROKERS)))
@@ -81,18 +89,19 @@ class _Figure:
         return [self.label, *ranges, self.times()]
 
 
-def readme(document: Document) -> str:
-    durability = (
-        "With their own defaults, Pelton syncs before it acknowledges and Apache Kafka does not. In the other rows, "
-        'both have the same durability setting. "equal" means that the ranges of the rounds overlap.'
+def showcase_table(shown: showcase.Showcase) -> str:
+    """Returns the README's figures and their source. docs/performance.md has the same text."""
+    document, machine = shown.document, shown.document["machine"]
+    figures = [(_Figure(document, row, metric, label), unit) for row, metric, label, unit in shown.figures]
+    rounds = sorted({count for figure, _ in figures for count in figure.rounds()})
+    source = (
+        "Each broker has its default durability: Pelton syncs before it acknowledges, and Apache Kafka does not. "
+        f"Pelton {version(document)}, and Apache Kafka {machine['apache_kafka']} shared {machine['cores']} cores "
+        f"({machine['processor']}) with their clients. Rounds for each figure: {' or '.join(map(str, rounds))}. "
+        '"equal" means that the ranges of the rounds overlap.'
     )
-    return (
-        paragraph(f"{_source(document)} {durability}")
-        + "\n\n"
-        + _headlines(document, [])
-        + "\n"
-        + _transports(document)
-    )
+    table = _table([shown.heading, *_HEAD[1:]], [figure.cells(unit) for figure, unit in figures])
+    return f"{table}\n{paragraph(source)}\n"
 
 
 def page_sections(document: Document, comparisons: dict[str, Document]) -> dict[str, str]:
@@ -100,9 +109,11 @@ def page_sections(document: Document, comparisons: dict[str, Document]) -> dict[
     separate = list(_comparison_figures(comparisons))
     features = [[*figure.cells(), version(figure.document)] for figure, shown in separate if shown]
     return {
+        "defaults": showcase_table(showcase.choose(document, comparisons)),
         "source": paragraph(_source(document)) + "\n",
-        "gains": _headlines(document, _GAINS),
+        "gains": _headlines(document),
         "features": _table([*_HEAD, "Version"], features),
+        "transports": _transports(document),
         "tls": _tls(document),
         "behind": _behind([*_main_figures(document), *(figure for figure, _ in separate)]),
         "method": _method(document),
@@ -118,8 +129,8 @@ def _source(document: Document) -> str:
     )
 
 
-def _headlines(document: Document, further: list[tuple[str, str, str]]) -> str:
-    figures = (_Figure(document, *line) for line in (*manual.HEADLINES, *further, *_DEFAULTS))
+def _headlines(document: Document) -> str:
+    figures = (_Figure(document, *line) for line in (*manual.HEADLINES, *_GAINS, *_DEFAULTS))
     return _table(_HEAD, [figure.cells(manual.unit(figure.metric)) for figure in figures])
 
 

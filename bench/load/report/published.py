@@ -13,6 +13,7 @@ from bench.load.report import (
     overview,
     security_tables,
     share_tables,
+    showcase,
     tail_tables,
     tiered_tables,
     timeline,
@@ -104,7 +105,7 @@ def finish(root: pathlib.Path, comparison: Comparison, run: Run) -> int:
         return 1
     if run.arguments.publish:
         publish_comparison(root, comparison, run.result_file)
-        print(f"published: bench/results/{comparison.name}.json, {OVERVIEW} and {REPORT}")
+        print(f"published: bench/results/{comparison.name}.json, and the figures in README.md and docs/")
     return 0
 
 
@@ -129,17 +130,19 @@ def _generated(
     if document["settings"]["quick"]:
         raise ValueError("the figures of a --quick run are too rough to publish")
     if missing := manual.missing_headlines(document):
-        raise ValueError(f"the README needs results of both brokers for these cases: {' '.join(missing)}")
+        raise ValueError(f"{OVERVIEW} needs results of both brokers for these cases: {' '.join(missing)}")
     summary = {overview_marker(name): text for name, text in overview.page_sections(document, comparisons).items()}
     separate = {
         marker_of(each): each.markdown(comparisons[each.name]) for each in COMPARISONS if each.name in comparisons
     }
+    shown = showcase.choose(document, comparisons)
     pages = {
-        root / "README.md": {BEGIN: overview.readme(document)},
+        root / "README.md": {BEGIN: overview.showcase_table(shown)},
         root / OVERVIEW: summary,
         root / REPORT: {BEGIN: manual.all_figures(document)} | separate,
     }
     drawn = {root / "docs" / name: charts.svg(chart, document) for name, chart in charts.CHARTS.items()}
+    drawn[root / "docs" / showcase.CHART] = charts.svg(shown.chart, shown.document)
     if timelines := timeline.of(document, "sustained"):
         drawn[root / "docs" / timeline.CHART] = timeline.chart_file(timelines)
     return {path: _with_sections(path, sections) for path, sections in pages.items()} | drawn

@@ -19,6 +19,14 @@ _WORK = {
 }
 
 
+def _lines(metrics: dict[str, str]) -> list[tuple[str, str, str]]:
+    return [(case.name, name, f"`{case.name}`: {text}") for case in tail_rows.CASES for name, text in metrics.items()]
+
+
+LATENCY_TABLE: Table = (_BROKERS | {"raw": "Raw floor"}, _lines(_LATENCY))
+_WORK_TABLE: Table = (_BROKERS, _lines(_WORK))
+
+
 def markdown(document: Document) -> str:
     machine = document["machine"]
     versions = (
@@ -27,10 +35,7 @@ def markdown(document: Document) -> str:
     )
     measured = {kind for kinds in document["summary"].values() for kind in kinds}
     tables: list[Table] = [
-        (
-            {kind: title for kind, title in columns.items() if kind in measured},
-            [(case.name, name, f"`{case.name}`: {text}") for case in tail_rows.CASES for name, text in metrics.items()],
-        )
-        for columns, metrics in ((_BROKERS | {"raw": "Raw floor"}, _LATENCY), (_BROKERS, _WORK))
+        ({kind: title for kind, title in columns.items() if kind in measured}, lines)
+        for columns, lines in (LATENCY_TABLE, _WORK_TABLE)
     ]
     return render(document, versions, tables)

@@ -15,7 +15,7 @@ import xml.etree.ElementTree
 ROOT = pathlib.Path(__file__).resolve().parents[3]
 sys.path.insert(0, str(ROOT))
 
-from bench.load.report import manual, published, transports  # noqa: E402
+from bench.load.report import manual, published, showcase, transports  # noqa: E402
 from bench.load.suite import progress, results  # noqa: E402
 
 ROWS = [row for row, _, _ in manual.HEADLINES]
@@ -49,6 +49,7 @@ class Publish(unittest.TestCase):
             row: {"pelton": [{metric: 111}, {metric: 111}], "kafka": [{metric: 444}, {metric: 444}]}
             for row, metric, _ in manual.HEADLINES
         }
+        self.samples["sustained"] = {"pelton": [{"consumed_p99_us": 111}], "kafka": [{"consumed_p99_us": 444}]}
         self.runner = unittest.mock.Mock(samples=self.samples, failures=[], guest=None)
         self.runner.progress = progress.Progress([], {})
 
@@ -83,8 +84,8 @@ class Publish(unittest.TestCase):
 
     def test_marks_the_figures_in_which_pelton_is_worse(self):
         self.run_script("--publish", *ROWS)
-        self.assertIn("| 111 MB/s | 444 MB/s | **4.0× less (worse)** |", self.readme.read_text())
-        self.assertIn("| 111 s/GB | 444 s/GB | 4.0× less |", self.readme.read_text())
+        self.assertIn("| 111 MB/s | 444 MB/s | **4.0× less (worse)** |", self.section("gains"))
+        self.assertIn("| 111 s/GB | 444 s/GB | 4.0× less |", self.section("gains"))
 
     def test_shows_raw_and_the_verdict_on_every_design_target(self):
         self.samples["latency-synced"] = {"pelton": [{"consumed_p50_us": 1000}], "raw": [{"consumed_p50_us": 500}]}
@@ -98,7 +99,7 @@ class Publish(unittest.TestCase):
     def test_shows_overlapping_ranges_as_equal(self):
         self.samples["produce-synced"]["pelton"].append({"mb_per_s": 444})
         self.run_script("--publish", *ROWS)
-        self.assertIn("| 111 MB/s | 444 MB/s | equal |", self.readme.read_text())
+        self.assertIn("| 111 MB/s | 444 MB/s | equal |", self.section("gains"))
         self.assertRegex(self.page.read_text(), r"\(`produce-synced`\).*\| equal \|\n")
         self.assertNotIn("synced", self.section("behind"))
 
@@ -124,22 +125,83 @@ class Publish(unittest.TestCase):
         self.run_script("--publish", *ROWS)
         self.assertRegex(self.page.read_text(), r"`produce-tls`.*\| 3.0× less \| 2.0× more \|\n")
         self.assertIn("| Produce, 16 KiB batches | 2.0× more | not measured |", self.section("tls"))
-        self.assertIn("batches: broker CPU | 111 s/GB | 222 s/GB | 444 s/GB | 666 s/GB |", self.readme.read_text())
-        self.assertIn("responses: throughput | 111 MB/s | not measured | 444 MB/s |", self.readme.read_text())
+        self.assertIn("batches: broker CPU | 111 s/GB | 222 s/GB | 444 s/GB | 666 s/GB |", self.section("transports"))
+        self.assertIn("responses: throughput | 111 MB/s | not measured | 444 MB/s |", self.section("transports"))
         chart = xml.etree.ElementTree.parse(self.plot.with_stem("performance-tls")).getroot()
         self.assertEqual([text for text in chart.itertext() if text.isdigit()], ["111", "222", "444", "666"])
 
     def test_shows_the_defaults_only_as_measured(self):
         self.run_script("--publish", *ROWS)
-        self.assertIn("own defaults) | not measured | not measured |", self.readme.read_text())
+        self.assertIn("own defaults) | not measured | not measured |", self.section("gains"))
+        self.assertIn("perf tool | not measured | not measured |", self.readme.read_text())
         self.samples["defaults-produce"] = {
             "pelton": [{"cpu_s_per_gb": 2, "mb_per_s": 10}],
             "kafka": [{"cpu_s_per_gb": 6, "mb_per_s": 20}],
         }
         self.run_script("--publish", *ROWS)
-        for text in (self.readme.read_text(), self.section("gains")):
-            self.assertIn("own defaults) | 2 s/GB | 6 s/GB | 3.0× less |", text)
-            self.assertIn("own defaults) | 10 MB/s | 20 MB/s | **2.0× less (worse)** |", text)
+        self.assertIn("perf tool | 2 s/GB | 6 s/GB | 3.0× less |", self.readme.read_text())
+        self.assertIn("own defaults) | 2 s/GB | 6 s/GB | 3.0× less |", self.section("gains"))
+        self.assertIn("own defaults) | 10 MB/s | 20 MB/s | **2.0× less (worse)** |", self.section("gains"))
+
+    def publish_latency(self):
+        """Publishes a run in which Pelton has the higher median and the lower p99, which differs between the cases."""
+        self.page.write_text(self.page.read_text() + published.marker_of(published.LATENCY) + published.END)
+        samples = {
+            case.name: {
+                kind: [{"p50_us": p50, "p99_us": p99 + index, "broker_cpu_s_per_gb": 5}] * 5
+                for kind, p50, p99 in (("pelton", 60, 200), ("kafka", 30, 800), ("raw", 10, 100))
+                if kind in case.kinds
+            }
+            for index, case in enumerate(published.LATENCY.cases)
+        }
+        settings = {"quick": False, "rounds": 5, "command": "compare_latency"}
+        results.write(self.root / "run.json", MACHINE | {"pelton": "10.0.0, commit def5678"}, settings, samples, [], [])
+        published.publish_comparison(self.root, published.LATENCY, self.root / "run.json")
+
+    def readme_chart(self):
+        return list(xml.etree.ElementTree.parse(self.page.parent / showcase.CHART).getroot().itertext())
+
+    def test_the_readme_shows_the_main_run_until_a_latency_run_is_published(self):
+        self.run_script("--publish", *ROWS)
+        self.assertIn("with retention | 111 µs | 444 µs | 4.0× less |", self.readme.read_text())
+        self.assertRegex(self.readme.read_text(), r"each\sfigure:\s1\.")
+        self.assertEqual([text for text in self.readme_chart() if text.isdigit()], ["111", "444"])
+
+    def test_a_latency_run_replaces_the_figures_and_the_chart_of_the_readme(self):
+        self.run_script("--publish", *ROWS)
+        self.publish_latency()
+        readme = self.readme.read_text()
+        self.assertIn("| 20 MB/s, 8 partitions, with retention | Pelton |", readme)
+        self.assertIn("| 60 µs | 30 µs | **2.0× more (worse)** |", readme)
+        self.assertIn("| 200 µs | 800 µs | 4.0× less |", readme)
+        self.assertIn("| 5 s/GB | 5 s/GB | equal |", readme)
+        self.assertRegex(readme, r"each\sfigure:\s5\.")
+        self.assertEqual(readme, f"Before.\n{published.BEGIN}{self.section('defaults')}{published.END}After.\n")
+        names = [case.name for case in published.LATENCY.cases]
+        bars = [str(p99 + names.index(row)) for row in ("light", "steady", "heavy", "wide") for p99 in (200, 800)]
+        self.assertEqual([text for text in self.readme_chart() if text.isdigit()], bars)
+        for text in (readme, " ".join(self.readme_chart())):
+            self.assertIn("def5678", text)
+            self.assertNotIn("abc1234", text)
+        self.assertEqual(published.stale_files(self.root), [])
+
+    def test_a_later_main_run_keeps_the_latency_run_in_the_readme(self):
+        self.run_script("--publish", *ROWS)
+        self.publish_latency()
+        before = self.readme.read_text(), self.readme_chart()
+        self.run_script("--publish", *ROWS)
+        self.assertEqual((self.readme.read_text(), self.readme_chart()), before)
+
+    def test_lists_the_figures_of_a_latency_run_in_which_pelton_is_behind(self):
+        self.run_script("--publish", *ROWS)
+        self.publish_latency()
+        self.assertIn("`wide`: p50, µs | 60 ", self.section("behind"))
+        self.assertNotIn("p99", self.section("behind"))
+
+    def test_the_readme_is_short_and_shows_the_generated_chart(self):
+        readme = (ROOT / "README.md").read_text()
+        self.assertLessEqual(len(readme.splitlines()), 130)
+        self.assertIn(f"](docs/{showcase.CHART})", readme.partition(published.BEGIN)[0])
 
     def test_lists_exactly_the_figures_in_which_pelton_is_behind(self):
         self.samples["slow-consumers"] = {
