@@ -52,7 +52,8 @@ void DiskJob::set_backlog(uint64_t bytes, uint64_t now_ns) {
   if (drained_in_interval_ || shrinks) {
     lag_urgency_ = std::max(lag_urgency_ - (kLagUrgencyStep * static_cast<double>(intervals)), 0.0);
   } else if (bytes_in_interval_ > 0) {
-    lag_urgency_ = std::min(lag_urgency_ + kLagUrgencyStep, 1.0);
+    const bool far_behind = bytes > backlog_before_interval_ + bytes_in_interval_;
+    lag_urgency_ = std::min(lag_urgency_ + (kLagUrgencyStep * (far_behind ? 2 : 1)), 1.0);
   }
   backlog_before_interval_ = bytes;
   bytes_in_interval_ = 0;

@@ -88,7 +88,9 @@ void UnlinkQueue::on_due() {
 
 void UnlinkQueue::collect_due() {
   while (!waiting_.empty() && waiting_.begin()->first <= loop_.now_ns()) {
-    due_bytes_ += due_.emplace_back(std::move(waiting_.begin()->second)).bytes;
+    Doomed& doomed = due_.emplace_back(std::move(waiting_.begin()->second));
+    doomed.due_ns = waiting_.begin()->first;
+    due_bytes_ += doomed.bytes;
     waiting_.erase(waiting_.begin());
   }
 }
@@ -123,9 +125,14 @@ void UnlinkQueue::step() {
   loop_.io().remove_directory(unlinking_.c_str(), remove_);
 }
 
+// Retention adds its segments minutes apart, so the backlog shrinks most of the time even while the queue falls behind.
+// One large deletion is no reason to hurry, unless later ones wait for it.
 void UnlinkQueue::schedule_removal() {
+  constexpr double kUrgentLagNs = 600e9;
   const uint64_t now_ns = loop_.now_ns();
   collect_due();
+  const uint64_t newest_ns = due_.empty() ? 0 : due_.back().due_ns;
+  job_->set_pressure(static_cast<double>(newest_ns - std::min(newest_ns, current_.due_ns)) / kUrgentLagNs);
   job_->set_backlog(due_bytes_, now_ns);
   const uint64_t start_ns = expedited_ ? now_ns : job_->next_start_ns(now_ns);
   start_ns > now_ns ? loop_.timers().start(step_due_, start_ns) : start_removal();
@@ -207,7 +214,7 @@ void UnlinkQueue::end() {
 
 void UnlinkQueue::next_leftover() {
   if (!leftovers_.empty()) {
-    due_.push_back({.directories = {{std::move(leftovers_.back())}}, .leftover = true});
+    due_.push_back({.directories = {{std::move(leftovers_.back())}}, .leftover = true, .due_ns = loop_.now_ns()});
     leftovers_.pop_back();
     return;
   }

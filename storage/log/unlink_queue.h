@@ -56,6 +56,7 @@ class UnlinkQueue {
     DirectorySync* renamed_in = nullptr;
     uint64_t bytes = 0;  // This much of it is known to be left.
     bool leftover = false;
+    uint64_t due_ns = 0;
   };
 
   [[nodiscard]] bool busy() const { return listing_ || synced_.is_linked() || step_due_.active() || in_flight(); }

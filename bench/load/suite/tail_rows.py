@@ -34,6 +34,8 @@ _BROKERS = ("kafka", "pelton", "baseline")
 _WARM_UP_S = 1
 # A new Pelton broker first grows its journals.
 _FIRST_WARM_UP_S = 4
+# Pelton's deletions start slowly. A sample that began before they keep up would flatter it.
+_PACED_DELETION_WARM_UP_S = 7
 _POLL_S = 0.2
 # A guest returns free memory to its host 2 s after it was freed.
 _AFTER_FREEING_S = 2.5
@@ -155,7 +157,8 @@ class _Latency:
             ):
                 is_new = context.round == 0 and kind in ("pelton", "baseline")
                 usual_s = _AFTER_FREEING_S if _returns_free_memory() else _WARM_UP_S
-                time.sleep(_FIRST_WARM_UP_S if is_new else usual_s)
+                usual_s = _FIRST_WARM_UP_S if is_new else usual_s
+                time.sleep(_PACED_DELETION_WARM_UP_S if retains and kind == "pelton" else usual_s)
                 segments = segment_sizes(subject.log_dirs[0], topic) if retains else {}
                 sample = _measure(subject, client, work, bench.seconds)
                 if retains:

@@ -120,6 +120,16 @@ TEST_F(PacedDisk, AJobKeepsUpWithAnyInflowThatTheDiskCanTake) {
   }
 }
 
+TEST_F(PacedDisk, AJobThatIsFarBehindGetsUrgentWithinFourSeconds) {
+  DiskJob job(disk, DiskWork::kDeletion);
+  job.set_backlog(0, now_ns);
+  for (uint64_t second = 1; second <= 5; ++second) {
+    step(job, 200 * kMiB);
+    job.set_backlog(second * 100 * kMiB, now_ns += kSecond);
+  }
+  EXPECT_EQ(job.urgency(), 1);
+}
+
 TEST_F(PacedDisk, TheUrgencyRisesAsFreeSpaceFalls) {
   FaultyFiles files;
   const DiskJob job(disk, DiskWork::kDeletion);

@@ -1,5 +1,6 @@
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <filesystem>
@@ -212,6 +213,20 @@ TEST_F(PacedWork, ADeletedFileShrinksInStepsOnlyWhileClientsWait) {
   EXPECT_TRUE(h.storage->deletions->idle());
   EXPECT_EQ(h.io.fs.open_files, open_files);
   EXPECT_EQ(disk().totals(DiskWork::kDeletion).backlog_bytes, 0U);
+}
+
+TEST_F(PacedWork, ADeletionHurriesOnlyWhenMuchLaterOnesWaitForIt) {
+  let_clients_wait();
+  add_deleted_file(16 * kMiB);
+  pass_ms(1);
+  h.io.time_ns += 600'000 * kMs;
+  disk().note_waiting_clients(h.io.time_ns);
+  pass_ms(1);
+  ASSERT_FALSE(h.io.fs.shrinks.empty());
+  EXPECT_EQ(std::ranges::max(h.io.fs.shrinks), kStepBytes);
+  h.storage->deletions->delete_files({h.partition("absent")}, 0, nullptr, 0);
+  pass_ms(3);
+  EXPECT_EQ(std::ranges::max(h.io.fs.shrinks), 16 * kStepBytes);
 }
 
 TEST_F(PacedWork, AFullDiskEndsThePacingOfADeletion) {
