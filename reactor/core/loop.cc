@@ -18,7 +18,7 @@ constexpr uint64_t kDoNotWait = 0;  // a deadline in the past
 }  // namespace
 
 Loop::Loop(Io& io, bool shuffle)
-    : io_(io), timers_(io.now_ns()), now_ns_(io.now_ns()), shuffle_(shuffle) {}
+    : io_(io), timers_(io.now_ns()), budget_(io, shuffle), now_ns_(io.now_ns()), shuffle_(shuffle) {}
 
 void Loop::post(Completion& task) {
   task.mark_started();
@@ -49,14 +49,32 @@ bool Loop::run_turn(bool wait) {
 
 bool Loop::run_work() {
   now_ns_ = io_.now_ns();
+  budget_.renew();
   bool ran = run_ready();
   run_expected();
   if (deliver_ != nullptr) ran |= deliver_(mail_owner_);
-  ran |= timers_.advance(now_ns_) > 0;
+  ran |= fire_timers();
   ran |= run_turn_ends();
+  ran |= run_deferred();
   ready_.splice(ready_.end(), reaped_early_);
   expected_.clear();
   return ran;
+}
+
+bool Loop::fire_timers() {
+  WorkStep step(budget_);
+  const bool fired = timers_.advance(now_ns_, &step) > 0;
+  if (timers_.has_overdue()) budget_.defer(overdue_timers_);
+  return fired;
+}
+
+// The poll submits the sends and journal writes of this iteration, so that they do not wait for the long work.
+bool Loop::run_deferred() {
+  if (!budget_.has_deferred()) return false;
+  io_.poll(reaped_early_, kDoNotWait);
+  budget_.run_deferred();
+  run_turn_ends();
+  return true;
 }
 
 void Loop::count_turn() {
@@ -97,7 +115,7 @@ bool Loop::has_turn_ends() const {
 }
 
 std::optional<uint64_t> Loop::wait_deadline(bool wait) {
-  if (!wait || stopped_ || !ready_.empty() || has_turn_ends()) return kDoNotWait;
+  if (!wait || stopped_ || !ready_.empty() || has_turn_ends() || budget_.has_deferred()) return kDoNotWait;
   // Last, since a "yes" announces to the other shards that this one sleeps.
   if (may_wait_ != nullptr && !may_wait_(mail_owner_)) return kDoNotWait;
   return timers_.next_ns();

@@ -6,6 +6,7 @@
 //   4. timers that are due
 //   5. turn ends: write what was appended in this turn (one pwritev a segment), answer what that
 //      satisfies, hand replies to the sockets, send messages that found a full mailbox
+//   6. deferred long work within its budget (work_budget.h), and the turn ends that it requests
 //
 // Owner shard: the thread that calls run_turn. In simulation one thread turns all loops.
 // With `shuffle` the order of ready completions is drawn from Io::random, to find hidden order.
@@ -19,6 +20,7 @@
 #include "reactor/core/completion.h"
 #include "reactor/core/io.h"
 #include "reactor/core/timer_wheel.h"
+#include "reactor/core/work_budget.h"
 
 namespace pelton {
 
@@ -69,6 +71,7 @@ class Loop {
 
   Io& io() { return io_; }
   TimerWheel& timers() { return timers_; }
+  WorkBudget& budget() { return budget_; }
   // The time of this turn (read once after poll).
   uint64_t now_ns() const { return now_ns_; }
   int64_t wall_ms() { return io_.wall_ms(); }
@@ -111,6 +114,9 @@ class Loop {
   bool run_work();
   void run_polling();
   bool run_ready();
+  bool fire_timers();
+  void fire_overdue_timers() { fire_timers(); }
+  bool run_deferred();
   bool flush_is_due(uint64_t since_ns);
   void flush_early();
   void run_expected();
@@ -123,6 +129,8 @@ class Loop {
 
   Io& io_;
   TimerWheel timers_;
+  WorkBudget budget_;
+  DeferredWork overdue_timers_ = DeferredWork::bind<&Loop::fire_overdue_timers>(this);
   ReadyList ready_;
   ReadyList reaped_early_;  // They run after the tasks that the iteration posts, as if the next poll had found them.
   std::vector<const Completion*> expected_;  // They are only compared, because their owners may be gone.

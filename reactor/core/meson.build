@@ -7,4 +7,5 @@ sources = files(
   'time_slice.cc',
   'timer_wheel.cc',
   'turn_line.cc',
+  'work_budget.cc',
 )

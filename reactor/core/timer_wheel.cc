@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <bit>
 
+#include "reactor/core/work_budget.h"
+
 namespace pelton {
 namespace {
 
@@ -50,26 +52,22 @@ void TimerWheel::cascade(int level) {
   }
 }
 
-int TimerWheel::fire_slot() {
-  size_t index = tick_ & (kSlots - 1);
-  // Taken out first: what a timer starts now belongs to a later tick, also when it names this slot.
-  Slot due;
-  due.swap(slots_[0][index]);
-  occupied_[0] &= ~(uint64_t{1} << index);
+int TimerWheel::fire_due(WorkStep* step) {
+  constexpr size_t kTimerCost = 8;
   int fired = 0;
-  while (!due.empty()) {
-    Timer& timer = due.front();
-    due.pop_front();
+  while (!due_.empty() && (step == nullptr || !step->must_yield(kTimerCost))) {
+    Timer& timer = due_.front();
+    due_.pop_front();
     ++fired;
     timer.fire_(timer.owner_);
   }
   return fired;
 }
 
-int TimerWheel::advance(uint64_t now_ns) {
+int TimerWheel::advance(uint64_t now_ns, WorkStep* step) {
   uint64_t target = now_ns / kTickNs;
-  int fired = 0;
-  while (tick_ < target) {
+  int fired = fire_due(step);
+  while (tick_ < target && due_.empty()) {
     std::optional<uint64_t> next = next_tick();
     if (!next || *next > target) {
       tick_ = target;  // nothing cascades or fires on the way
@@ -80,12 +78,17 @@ int TimerWheel::advance(uint64_t now_ns) {
       uint64_t period = uint64_t{1} << (level * kSlotBits);
       if (tick_ % period == 0) cascade(level);
     }
-    fired += fire_slot();
+    // Taken out first: what a timer starts now belongs to a later tick, also when it names this slot.
+    size_t index = tick_ & (kSlots - 1);
+    due_.swap(slots_[0][index]);
+    occupied_[0] &= ~(uint64_t{1} << index);
+    fired += fire_due(step);
   }
   return fired;
 }
 
 std::optional<uint64_t> TimerWheel::next_ns() const {
+  if (has_overdue()) return tick_ * kTickNs;
   std::optional<uint64_t> next = next_tick();
   if (!next) return std::nullopt;
   return *next * kTickNs;

@@ -16,6 +16,7 @@
 
 namespace pelton {
 
+class WorkStep;
 struct TimerTag;
 
 class Timer : public ListHook<TimerTag> {
@@ -51,8 +52,9 @@ class TimerWheel {
   void start(Timer& timer, uint64_t deadline_ns);
   void cancel(Timer& timer);
   // Fires what is due at `now_ns`. A timer may start or cancel any timer, itself included.
-  // Returns how many fired.
-  int advance(uint64_t now_ns);
+  // Returns how many fired. If `step` must yield, the other timers stay active and fire first in the next call.
+  int advance(uint64_t now_ns, WorkStep* step = nullptr);
+  bool has_overdue() const { return !due_.empty(); }
   // A time at or before the next deadline, nullopt when no timer runs. Never later than the next
   // deadline; may be earlier when only coarse levels are occupied.
   std::optional<uint64_t> next_ns() const;
@@ -65,12 +67,13 @@ class TimerWheel {
 
   void place(Timer& timer, uint64_t earliest);
   void cascade(int level);
-  int fire_slot();
+  int fire_due(WorkStep* step);
   std::optional<uint64_t> next_tick() const;
   std::optional<uint64_t> next_tick_on(int level) const;
 
   uint64_t tick_ = 0;  // the last tick that has been fired
   std::array<std::array<Slot, kSlots>, kLevels> slots_;
+  Slot due_;  // These timers of the last tick have not fired yet.
   // One bit a slot that may hold timers; cleared lazily when a slot is found empty.
   mutable std::array<uint64_t, kLevels> occupied_{};
 };

@@ -173,6 +173,12 @@ void Request::hop(ShardId to, Continue next) {
   here_->shard.send(to, message_);
 }
 
+void Request::continue_later(Continue next) {
+  CHECK(phase_ == Phase::kRunning && next_ == nullptr);
+  next_ = next;
+  here_->shard.loop().budget().defer(deferred_);
+}
+
 void Request::finish() {
   CHECK(phase_ == Phase::kRunning, "a request is answered once");
   phase_ = Phase::kAnswered;
@@ -194,7 +200,11 @@ void Request::arrived(Shard& shard) {
     home_with_answer_ = true;
     return connection_->on_answered(*this);
   }
-  const MeteredScope metered(shard.io(), time_meter);
+  run_next();
+}
+
+void Request::run_next() {
+  const MeteredScope metered(here_->shard.io(), time_meter);
   Continue next = std::exchange(next_, nullptr);
   next(*here_, *this);
 }

@@ -187,6 +187,9 @@ class Request : public InFlight {
 
   // Runs `next` on shard `to` with this request (in a later turn, also when `to` is this shard).
   void hop(ShardId to, Continue next);
+  // Runs `next` on this shard as deferred work. A handler calls it when its WorkStep must yield. Later requests of the
+  // connection may start meanwhile, as after a hop.
+  void continue_later(Continue next);
 
   // Turns a callable into a continuation. `state` is borrowed until that runs, and is restored before the call.
   template <class Then>
@@ -261,6 +264,7 @@ class Request : public InFlight {
   void count_error(int16_t error);
   void finish();
   void arrived(Shard& here);  // message delivery: runs next_ or goes home
+  void run_next();
   void on_sent(SendEnd end);
 
   ShardId home_;
@@ -279,6 +283,7 @@ class Request : public InFlight {
   BrokerShard* here_ = nullptr;  // the shard that holds the request now
   Continue next_ = nullptr;
   Message message_;
+  DeferredWork deferred_ = DeferredWork::bind<&Request::run_next>(this);
   SendReply sending_;
   RequestTimes times_;
   std::unique_ptr<LoggedRequest> logged_;

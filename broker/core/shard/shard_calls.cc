@@ -17,15 +17,14 @@ void ShardCalls::Call::deliver(Shard& shard) {
 struct ShardCalls::Visit final : Call {
   Visit(ShardId its_last, Step its_step, Visited its_done)
       : last(its_last), step(std::move(its_step)), done(std::move(its_done)) {}
-  ~Visit() override { repeat.take_back(); }
 
   void serve(BrokerShard& there, ShardCalls& /*its_calls*/) override {
     here = &there;
-    run_step(0);
+    run_step();
   }
-  void run_step(int32_t /*result*/) {
+  void run_step() {
     Shard& shard = here->shard;
-    if (!step(*here)) return shard.loop().post(repeat);
+    if (!step(*here)) return shard.loop().budget().defer(next_step);
     if (shard.id() == last) return here->calls.reply(*this);
     shard.send(static_cast<ShardId>(shard.id() + 1), message);
   }
@@ -35,7 +34,7 @@ struct ShardCalls::Visit final : Call {
   Step step;
   Visited done;
   BrokerShard* here = nullptr;
-  Completion repeat = Completion::bind<&Visit::run_step>(this);
+  DeferredWork next_step = DeferredWork::bind<&Visit::run_step>(this);
 };
 
 void ShardCalls::visit(ShardId to, Step step, Visited done) {

@@ -76,7 +76,8 @@ class ShardCalls {
     }
   }
 
-  // Repeats `step` on the shard `to`, once per iteration of its event loop, until the step has finished.
+  // Repeats `step` on the shard `to` until it has finished. The step should use a WorkStep, and its repetitions are
+  // deferred work.
   void visit(ShardId to, Step step, Visited done);
   // Does the same on one shard after another, from shard 0. The call goes directly from each shard to the next.
   void visit_each(Step step, Visited done);

@@ -15,6 +15,7 @@ unit_programs += {
     'core/shared_budget_test.cc',
     'core/time_slice_test.cc',
     'core/timer_wheel_test.cc',
+    'core/work_budget_test.cc',
     'epoll/epoll_io_test.cc',
     'linux/cgroup_test.cc',
     'linux/file_calls_test.cc',
