@@ -221,17 +221,34 @@ def write_tags(code, body):
 # --- size -----------------------------------------------------------------------------------------
 
 
-def size_of_one(field, value):
+def struct_size(message, value, limit="SIZE_MAX"):
+    """The call that sizes a struct. In a response, it may stop once the size exceeds `limit`."""
+    if message.kind == "response":
+        return f"struct_size({value}, {limit}, version)"
+    return f"struct_size({value}, version)"
+
+
+def size_of_one(field, message, value, limit):
     base = field.type.base
     if field.type.struct:
-        return f"struct_size({value}, version)"
+        return struct_size(message, value, limit)
     if base in FIXED_SIZES:
         return str(FIXED_SIZES[base])
     return f"{base}_size({flag(field)}, {value})"
 
 
-def add_size(code, field, body, here, total):
+def add_size(code, field, body, here, total, stops=False):
+    """Adds the field's size to `total`. With `stops`, the function returns once that exceeds `limit`."""
     value = body.member(field)
+    limit = "limit" if stops else "SIZE_MAX"
+
+    def add_items(items):
+        code.open(f"for (const auto& item : {items})")
+        code.add(f"{total} += {size_of_one(field, body.message, 'item', limit)};")
+        if stops:
+            code.add(f"if ({total} > limit) return {total};")
+        code.close()
+
     if field.type.array:
         items = f"*{value}" if is_optional(field) else value
         size = f"{value}->size()" if is_optional(field) else f"{value}.size()"
@@ -240,17 +257,13 @@ def add_size(code, field, body, here, total):
         when = f"if ({value}) " if is_optional(field) else ""
         if field.type.base in FIXED_SIZES:
             code.add(f"{when}{total} += {FIXED_SIZES[field.type.base]} * {size};")
-        elif when:
-            code.open(f"if ({value})")
-            code.add(f"for (const auto& item : {items}) {total} += {size_of_one(field, 'item')};")
-            code.close()
         else:
-            code.add(f"for (const auto& item : {items}) {total} += {size_of_one(field, 'item')};")
+            guarded(code, value if when else True, lambda: add_items(items))
     elif is_pointer(field):
         code.add(f"{total} += 1;")
-        code.add(f"if ({value} != nullptr) {total} += struct_size(*{value}, version);")
+        code.add(f"if ({value} != nullptr) {total} += {struct_size(body.message, '*' + value, limit)};")
     else:
-        code.add(f"{total} += {size_of_one(field, value)};")
+        code.add(f"{total} += {size_of_one(field, body.message, value, limit)};")
 
 
 def is_fixed(field):
@@ -259,17 +272,19 @@ def is_fixed(field):
 
 def emit_size(code, body, name):
     made = Code()
+    stops = body.message.kind == "response"
     regular = list(body.regular())
     always = sum(FIXED_SIZES[f.type.base] for f, _, when in regular if when is True and is_fixed(f))
     made.add(f"size_t n = {always};")
     for field, here, when in regular:
         if not (when is True and is_fixed(field)):
-            guarded(made, when, lambda: add_size(made, field, body, here, "n"))
+            guarded(made, when, lambda: add_size(made, field, body, here, "n", stops))
     if body.flexible is not False:
         guarded(made, True if body.flexible is True else "flexible",
                 lambda: add_tag_sizes(made, body))
     made.add("return n;")
-    function(code, f"size_t struct_size(const {name}& x, int16_t version)", made, body.context,
+    limit = "[[maybe_unused]] size_t limit, " if stops else ""
+    function(code, f"size_t struct_size(const {name}& x, {limit}int16_t version)", made, body.context,
              body.message)
 
 

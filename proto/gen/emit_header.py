@@ -43,6 +43,9 @@ def emit_message(code, file, message):
     code.add("size_t size(int16_t version) const;")
     code.add("void dump(std::string& out, int16_t version) const;")
     code.close(";")
+    if message.kind == "response":
+        code.add("template <>")
+        code.add(f"bool exceeds_size(const {message.name}& response, int16_t version, size_t limit);")
 
 
 def emit_fields(code, message, fields, top):

@@ -2,6 +2,7 @@
 // views into the frame (or whatever the sender of a reply keeps alive), arrays live in an arena.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 
 #include "reactor/base/bytes.h"
@@ -29,5 +30,10 @@ struct Records {
     return external_size > 0 ? external_size : static_cast<uint32_t>(bytes.size());
   }
 };
+
+// Returns whether response.size(version) exceeds `limit`, in a time that depends on the limit and not on the size.
+// The generator defines it for every response.
+template <class Response>
+bool exceeds_size(const Response& response, int16_t version, size_t limit);
 
 }  // namespace pelton::proto

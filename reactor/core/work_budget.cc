@@ -13,6 +13,8 @@ void WorkBudget::renew() {
   spent_ = false;
 }
 
+size_t WorkBudget::inline_limit(size_t usual) { return ends_at_random_ && io_.random() % 8 == 0 ? 0 : usual; }
+
 uint64_t WorkBudget::charge(uint64_t since_ns, size_t units) {
   const uint64_t now_ns = io_.now_ns();
   used_ns_ += now_ns - std::max(since_ns, std::exchange(charged_until_ns_, now_ns));

@@ -63,6 +63,10 @@ class WorkBudget {
     if (!work.pending()) queue_.push_back(work);
   }
 
+  // Returns the size up to which work that cannot be divided runs on the shard instead of the worker pool. That is
+  // `usual`, or sometimes 0 with `ends_at_random`.
+  [[nodiscard]] size_t inline_limit(size_t usual);
+
   // Only Loop calls these.
   void renew();
   [[nodiscard]] bool has_deferred() const { return !queue_.empty(); }

@@ -38,13 +38,13 @@ void RequestMetrics::record(proto::ApiKey api, const RequestTimes& times, uint64
   add(Stage::kTotal, between(times.received, sent_ns));
 }
 
-void RequestMetrics::count_error(proto::ApiKey api, int16_t error) {
+void RequestMetrics::count_error(proto::ApiKey api, int16_t error, uint64_t count) {
   auto key = static_cast<size_t>(api);
   auto place = static_cast<size_t>(error + 1);  // the first code is -1
   if (key >= errors_by_key_.size() || place >= ErrorCounts{}.size()) return;
   auto& counts = errors_by_key_[key];
   if (!counts) counts = std::make_unique<ErrorCounts>();
-  ++(*counts)[place];
+  (*counts)[place] += count;
 }
 
 std::vector<ErrorCount> RequestMetrics::errors() const {

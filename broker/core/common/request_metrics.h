@@ -53,7 +53,7 @@ class RequestMetrics {
  public:
   // The answer has left (or there was none to send).
   void record(proto::ApiKey api, const RequestTimes& times, uint64_t sent_ns);
-  void count_error(proto::ApiKey api, int16_t error);
+  void count_error(proto::ApiKey api, int16_t error, uint64_t count = 1);
 
   using ByApi = std::map<int16_t, ApiMetrics>;
   // A copy of what there is now.

@@ -2,6 +2,7 @@ sources = files(
   'reply.cc',
   'rejection_reason.cc',
   'request.cc',
+  'request_encoding.cc',
   'request_events.cc',
   'request_log.cc',
   'request_memory.cc',

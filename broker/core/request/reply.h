@@ -47,10 +47,12 @@ class Reply {
 
   // File ranges of this reply, filled before encode.
   std::vector<ReplyRange>& ranges() { return ranges_; }
+  const std::vector<ReplyRange>& ranges() const { return ranges_; }
 
   bool empty() const { return bytes_used_ == 0; }
   Bytes bytes() const { return {buffer_.get(), bytes_used_}; }
   std::span<const proto::WireWriter::Hole> holes() const { return holes_; }
+  size_t external_bytes() const;
   uint64_t total_bytes() const;  // on the wire, size field included
   void reset();
 
@@ -58,7 +60,6 @@ class Reply {
   MutableBytes make_room(size_t body_size, int16_t api_key, int16_t version);
   void write_head(proto::WireWriter& out, int16_t api_key, int16_t version, int32_t correlation_id);
   void end(const proto::WireWriter& out);
-  size_t external_bytes() const;
 
   std::unique_ptr<uint8_t[]> buffer_;
   size_t capacity_ = 0;

@@ -153,8 +153,6 @@ bool Request::decoded(proto::DecodeError error) {
   return false;
 }
 
-void Request::count_error(int16_t error) { here_->request_metrics.count_error(api_key_, error); }
-
 void Request::charge() {
   if (away_) return;
   size_t bytes = sizeof(Request) + arena_.reserved() + (home_with_answer_ ? reply_.bytes().size() : 0);
@@ -176,6 +174,7 @@ void Request::hop(ShardId to, Continue next) {
 void Request::continue_later(Continue next) {
   CHECK(phase_ == Phase::kRunning && next_ == nullptr);
   next_ = next;
+  if (here_->shard.id() == home_) charge();
   here_->shard.loop().budget().defer(deferred_);
 }
 

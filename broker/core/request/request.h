@@ -153,12 +153,18 @@ class Request : public InFlight {
   // An answer in another version than asked (ApiVersions answers an unknown version in version 0).
   template <class T>
   void respond_as(const T& response, int16_t version) {
-    T sent = response;  // A message holds only views, so the copy is cheap.
-    if constexpr (requires { sent.throttle_time_ms; }) sent.throttle_time_ms = throttle_ms_;
-    reply_.encode(sent, static_cast<int16_t>(api_key_), version, correlation_id_);
-    visit_errors(response, [this](int16_t error) { count_error(error); });
-    if (logged_ && reply_.bytes().size() <= kMostLogged) sent.dump(logged_->answered, version);
+    encode(with_throttle_time(response), version);
     finish();
+  }
+  // Acts like respond(), but a worker thread sizes and encodes a large response. The request must therefore own
+  // everything that the response's views point to: in its arena, its frame, its states, or an immutable object that a
+  // state holds. None of that may change afterwards.
+  template <class T>
+  void respond_large(const T& response) {
+    if (!proto::exceeds_size(response, version_, inline_response_bytes())) return respond(response);
+    encode_on_worker(&make_state<T>(with_throttle_time(response)), [](Request& request, const void* kept) {
+      request.encode(*static_cast<const T*>(kept), request.version_);
+    });
   }
   // A body that was encoded before, in this version. It has no errors to count, and the request log does not show it.
   void respond_encoded(Bytes body);
@@ -254,6 +260,25 @@ class Request : public InFlight {
     StateEnd* next;
   };
 
+  class WorkerEncoding;
+  using Encode = void (*)(Request& request, const void* response);
+
+  // A message holds only views, so the copy is cheap.
+  template <class T>
+  T with_throttle_time(T response) const {
+    if constexpr (requires { response.throttle_time_ms; }) response.throttle_time_ms = throttle_ms_;
+    return response;
+  }
+  // It may run on a worker thread.
+  template <class T>
+  void encode(const T& response, int16_t version) {
+    reply_.encode(response, static_cast<int16_t>(api_key_), version, correlation_id_);
+    visit_errors(response, [this](int16_t error) { count_error(error); });
+    if (logged_ && reply_.bytes().size() <= kMostLogged) response.dump(logged_->answered, version);
+  }
+  size_t inline_response_bytes() const;
+  void encode_on_worker(const void* response, Encode how);
+
   void at_end(void* first, size_t count, Destroy destroy) {
     auto* end = arena_.make<StateEnd>();
     *end = {first, count, destroy, state_ends_};
@@ -282,6 +307,7 @@ class Request : public InFlight {
   Reply reply_;
   BrokerShard* here_ = nullptr;  // the shard that holds the request now
   Continue next_ = nullptr;
+  WorkerEncoding* encoding_ = nullptr;  // It is set while a worker thread encodes the response.
   Message message_;
   DeferredWork deferred_ = DeferredWork::bind<&Request::run_next>(this);
   SendReply sending_;
