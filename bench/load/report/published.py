@@ -14,6 +14,7 @@ from bench.load.report import (
     security_tables,
     share_tables,
     showcase,
+    stall_tables,
     tail_tables,
     tiered_tables,
     timeline,
@@ -28,6 +29,7 @@ from bench.load.suite import (
     results,
     security_rows,
     share_rows,
+    stall_rows,
     tail_goals,
     tail_rows,
     tiered_rows,
@@ -70,7 +72,16 @@ LATENCY = Comparison(
     optional_kinds=("baseline",),
     add_options=tail_rows.add_options,
 )
-COMPARISONS = (CLIENTS, COORDINATORS, SHARE_GROUPS, SECURITY, CLUSTER, FAILOVER, TIERED, CORES, LATENCY)
+STALLS = Comparison(
+    "stalls",
+    stall_rows.CASES,
+    cluster_rows.take_sample,
+    stall_rows.GOALS,
+    stall_tables.markdown,
+    optional_kinds=("baseline",),
+    add_options=stall_rows.add_options,
+)
+COMPARISONS = (CLIENTS, COORDINATORS, SHARE_GROUPS, SECURITY, CLUSTER, FAILOVER, TIERED, CORES, LATENCY, STALLS)
 
 
 def marker_of(comparison: Comparison) -> str:

@@ -49,10 +49,12 @@ class Run:
     def _rounds(self, case: Case) -> int:
         return int(self.arguments.rounds or (1 if self.arguments.quick else case.rounds))
 
-    def measure_all(self, brokers: Callable[[pathlib.Path, contextlib.ExitStack, bool], object]) -> None:
+    def measure_all(
+        self, brokers: Callable[[pathlib.Path, contextlib.ExitStack, bool], object], parent: pathlib.Path = OUTPUT
+    ) -> None:
         """Measures all selected cases on one set of brokers, which `brokers(folder, cleanup, quick)` creates."""
         with contextlib.ExitStack() as cleanup:
-            folder = cleanup.enter_context(tempfile.TemporaryDirectory(prefix=f"{self._comparison.name}-", dir=OUTPUT))
+            folder = cleanup.enter_context(tempfile.TemporaryDirectory(prefix=f"{self._comparison.name}-", dir=parent))
             work, quick = pathlib.Path(folder), self.arguments.quick
             context = Context(work, quick, pair=brokers(work, cleanup, quick), held=cleanup)
             for case in self.cases:

@@ -10,7 +10,8 @@ KINDS = ("kafka", "pelton", "raw")
 NAMES = {"kafka": "Apache Kafka", "pelton": "Pelton", "raw": "raw program"}
 # Bounds, which every round has to keep.
 WORST_CASES = {"longest_call_ms", "longest_sleep_ms", "threads_more", "rss_mib_more", "rss_mib_max",
-               "other_produce_max_us", "other_metadata_max_us", "other_max_us", "longest_stall_ms"}
+               "other_produce_max_us", "other_metadata_max_us", "other_max_us", "longest_stall_ms",
+               "longest_iteration_ms"}
 
 
 def summary(values):

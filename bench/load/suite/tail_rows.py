@@ -10,7 +10,7 @@ import time
 from collections.abc import Iterator
 from typing import Any
 
-from bench.load.suite import measure, paced_load, pair, tail_work
+from bench.load.suite import baseline, measure, paced_load, pair, tail_work
 from bench.load.suite.client_rows import Case, Sample
 from bench.load.suite.context import Context, touch_memory
 from bench.load.suite.paced_load import HEAVY, LIGHT, STEADY, WIDE, Load
@@ -48,17 +48,7 @@ _SATURATED_BYTES_PER_S = 150_000_000
 def add_options(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--seconds", type=float, help="the length of a sample; the default is 6, or 3 with --quick")
     parser.add_argument("--warm-up", type=float, metavar="SECONDS", help="for Apache Kafka; 90, or 5 with --quick")
-    parser.add_argument("--baseline", type=pathlib.Path, metavar="PATH", help="also measure this Pelton binary")
-    for option, whose in (("--override", "Pelton"), ("--baseline-override", "the baseline")):
-        text = f"a broker setting for {whose} alone; it can be repeated"
-        parser.add_argument(option, action="append", default=[], type=_setting, metavar="KEY=VALUE", help=text)
-
-
-def _setting(text: str) -> tuple[str, str]:
-    key, equals, value = text.partition("=")
-    if not equals:
-        raise argparse.ArgumentTypeError(f"{text} is not KEY=VALUE")
-    return key, value
+    baseline.add_options(parser)
 
 
 class Bench:

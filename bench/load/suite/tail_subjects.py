@@ -11,7 +11,7 @@ import time
 from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
-from bench.load.suite import loop_disk, pair, throttled_disk
+from bench.load.suite import baseline, loop_disk, pair, throttled_disk
 from bench.load.suite.raw_broker import RawBroker
 from tests.e2e.case import expect
 from tests.support import brokers, kraft, metrics
@@ -120,11 +120,11 @@ def segment_sizes(log_dir: pathlib.Path, topic: str) -> dict[str, int]:
     return sizes
 
 
-def wait_until(holds: Callable[[], bool], otherwise: str) -> None:
+def wait_until(holds: Callable[[], bool], otherwise: str, interval_s: float = 0.05) -> None:
     end = time.monotonic() + 90
     while not holds():
         expect(time.monotonic() < end, otherwise)
-        time.sleep(0.05)
+        time.sleep(interval_s)
 
 
 class Subjects:
@@ -170,9 +170,7 @@ class Subjects:
     def _pelton(
         self, kind: str, needs: Needs, work_dir: pathlib.Path, on_disk: pathlib.Path, held: contextlib.ExitStack
     ) -> Subject:
-        arguments = self._arguments
-        binary = arguments.baseline.resolve() if kind == "baseline" else brokers.pelton_binary()
-        overrides = dict(arguments.baseline_override if kind == "baseline" else arguments.override)
+        binary, overrides = baseline.binary(self._arguments, kind), baseline.overrides(self._arguments, kind)
         log_dirs = [on_disk / name for name in ("first", "second")[: 1 + needs.second_directory]]
         own = {"log.dirs": ",".join(map(str, log_dirs))}
         if needs.second_broker:

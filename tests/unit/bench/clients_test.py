@@ -19,7 +19,7 @@ METRICS = ["cpu_ns_per_record", "allocations_per_record", "ack_p50_us", "ack_p99
 METRICS += ["transactions_per_s", "p50_us", "p99_us", "cpu_ms_to_target", "cpu_ms_to_stable"]
 METRICS += ["cpu_us_per_request", "cpu_us_per_login", "quota_error_percent", "during_of_before"]
 METRICS += ["stall_ms", "cpu_ms_per_s", "in_sync_ms", "leader_ms", "follower_ms", "mb_per_s", "usable_cores"]
-METRICS += ["p99.9_us", "broker_cpu_s_per_gb"]
+METRICS += ["p99.9_us", "broker_cpu_s_per_gb", "longest_iteration_ms", "longest_stall_ms", "duration_ms"]
 CLIENT_BEGIN = published.marker_of(published.CLIENTS)
 
 
