@@ -127,16 +127,22 @@ bool Loop::run_ready() {
   if (shuffle_) shuffle(turn);
   int ran = 0;
   uint64_t flushed_ns = now_ns_;
-  for (; ran < kReadyBudget && !turn.empty(); ++ran) {
+  while (ran < kReadyBudget && !turn.empty()) {
+    ++ran;
     Completion& completion = turn.front();
     turn.pop_front();
     completion.run();
     if (turn.empty() || !flush_is_due(flushed_ns)) continue;
+    if (queue_time_is_over(now_ns_)) break;
     flush_early();
     flushed_ns = io_.now_ns();
   }
   ready_.splice(ready_.begin(), turn);
   return ran > 0;
+}
+
+bool Loop::queue_time_is_over(uint64_t since_ns) {
+  return shuffle_ ? io_.random() % 8 == 0 : io_.now_ns() - since_ns >= kQueueTimeNs;
 }
 
 bool Loop::flush_is_due(uint64_t since_ns) {

@@ -66,6 +66,8 @@ struct LoopCounters {
 class Loop {
  public:
   static constexpr uint64_t kStallNs = 10'000'000;
+  // An iteration runs completions for about this long, and then messages for as long. The rest stays queued in order.
+  static constexpr uint64_t kQueueTimeNs = 1'000'000;
 
   explicit Loop(Io& io, bool shuffle = false);
 
@@ -98,8 +100,10 @@ class Loop {
   // Lets run() poll for up to this long instead of sleeping (busy_poll.h). 0 turns that off.
   void set_busy_poll(uint64_t limit_ns) { busy_poll_ns_ = limit_ns; }
   // When the completions of an iteration have run for this long, their writes and responses do not wait for the rest.
-  // 0 turns that off. With `shuffle`, it happens at random.
+  // 0 turns that off, and kQueueTimeNs for completions too. With `shuffle`, it happens at random.
   void set_flush_interval(uint64_t interval_ns) { flush_interval_ns_ = interval_ns; }
+  // Returns whether a queue that has been served since `since_ns` must wait for the next iteration.
+  bool queue_time_is_over(uint64_t since_ns);
   // Returns whether the running TurnEnd is part of such a flush, so that more completions of the iteration follow.
   bool flushes_early() const { return flushes_early_; }
   // The operation has just been started, and its data is there. It may then complete within the flush interval of this

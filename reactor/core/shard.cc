@@ -15,6 +15,8 @@ namespace {
 
 // Messages taken from one sender in one turn, so that a busy sender does not starve the others.
 constexpr int kMailBudget = 256;
+// The clock is read after this many messages of one queue, so every queue makes progress in every iteration.
+constexpr int kMessagesPerCheck = 8;
 
 }  // namespace
 
@@ -59,44 +61,54 @@ void Shard::send_from_outside(Message& message) {
   io().wake();
 }
 
-bool Shard::deliver_from_outside() {
+void Shard::collect_from_outside() {
   // A plain look first: the exchange would take the line away from a sender in every turn.
-  if (outside_.load(std::memory_order_relaxed) == nullptr) return false;
-  Message* in_order = nullptr;
-  for (Message* newest = outside_.exchange(nullptr, std::memory_order_acq_rel); newest != nullptr;) {
-    Message* older = newest->next_outside_;
-    newest->next_outside_ = in_order;
-    in_order = newest;
-    newest = older;
-  }
-  while (in_order != nullptr) {
-    Message& message = *in_order;
-    in_order = message.next_outside_;
+  if (outside_.load(std::memory_order_relaxed) == nullptr) return;
+  Messages in_order;
+  for (Message* each = outside_.exchange(nullptr, std::memory_order_acq_rel); each != nullptr;
+       each = each->next_outside_)
+    in_order.push_front(*each);
+  from_outside_.splice(from_outside_.end(), in_order);
+}
+
+bool Shard::must_pause(int delivered) {
+  if (delivered == 0 || delivered % kMessagesPerCheck != 0) return false;
+  if (mail_since_ns_ == 0) mail_since_ns_ = io().now_ns();
+  return loop_.queue_time_is_over(mail_since_ns_);
+}
+
+// Messages that join the list meanwhile wait for the next iteration.
+bool Shard::deliver_some(Messages& messages) {
+  if (messages.empty()) return false;
+  Messages due;
+  due.swap(messages);
+  for (int delivered = 0; !due.empty() && !must_pause(delivered); ++delivered) {
+    Message& message = due.front();
+    due.pop_front();
     message.deliver(*this);  // from here on it may be sent again, or be gone
   }
+  messages.splice(messages.begin(), due);
   return true;
 }
 
 bool Shard::deliver_mail() {
   mailboxes_.awake(id_);
-  bool delivered = deliver_from_outside();
-  IntrusiveList<Message, OverflowTag> own;
-  own.swap(to_self_);
-  while (!own.empty()) {
-    Message& message = own.front();
-    own.pop_front();
-    message.deliver(*this);
-    delivered = true;
-  }
+  mail_since_ns_ = 0;
+  collect_from_outside();
+  bool delivered = deliver_some(from_outside_);
+  delivered |= deliver_some(to_self_);
   mailboxes_.take_senders(id_, [&](ShardId from) {
     int taken = 0;
-    for (; taken < kMailBudget; ++taken) {
+    for (;; ++taken) {
+      if (taken == kMailBudget || must_pause(taken)) {
+        mailboxes_.mark_sender(from, id_);
+        break;
+      }
       Message* message = mailboxes_.pop(from, id_);
       if (message == nullptr) break;
       message->deliver(*this);
     }
     if (taken == 0) return;
-    if (taken == kMailBudget) mailboxes_.mark_sender(from, id_);
     delivered = true;
     mailboxes_.made_room(from, id_);
   });
@@ -105,7 +117,7 @@ bool Shard::deliver_mail() {
 }
 
 bool Shard::may_wait() {
-  if (!to_self_.empty() || !mailboxes_.prepare_sleep(id_)) return false;
+  if (!to_self_.empty() || !from_outside_.empty() || !mailboxes_.prepare_sleep(id_)) return false;
   for (ShardId to = 0; has_overflow_ && to < overflow_.size(); ++to)
     if (!overflow_[to].empty() && !mailboxes_.await_room(id_, to)) return false;
   return true;

@@ -72,8 +72,12 @@ class Shard {
   }
 
  private:
+  using Messages = IntrusiveList<Message, OverflowTag>;
+
   bool deliver_mail();
-  bool deliver_from_outside();
+  void collect_from_outside();
+  bool deliver_some(Messages& messages);
+  bool must_pause(int delivered);
   bool may_wait();
   void flush_overflow();
 
@@ -84,8 +88,10 @@ class Shard {
   void* context_ = nullptr;
   uint64_t messages_sent_ = 0;
   std::atomic<Message*> outside_{nullptr};  // the newest first
-  std::vector<IntrusiveList<Message, OverflowTag>> overflow_;
-  IntrusiveList<Message, OverflowTag> to_self_;
+  std::vector<Messages> overflow_;
+  Messages to_self_;
+  Messages from_outside_;       // They have been taken from outside_, the oldest first.
+  uint64_t mail_since_ns_ = 0;  // It is 0 until this iteration has delivered enough messages to read the clock.
   TurnEnd overflow_end_;
 };
 

@@ -250,6 +250,24 @@ TEST(LoopFlush, ResponsesDoNotWaitForTheRestOfALongIteration) {
   EXPECT_THAT(log, ElementsAre("a", "b", "send", "c", "d", "send", "handshakes"));
 }
 
+TEST(LoopFlush, SlowCompletionsContinueInOrderInTheNextIteration) {
+  ClockIo io;
+  Loop loop(io);
+  loop.set_flush_interval(200);
+  std::vector<std::string> log;
+  std::deque<Task> tasks;
+  for (const char* name : {"a", "b", "c"}) {
+    Task& task = tasks.emplace_back(log, name);
+    task.loop = &loop;
+    task.then = [](Task& self) { static_cast<ClockIo&>(self.loop->io()).now += Loop::kQueueTimeNs / 2; };
+    loop.post(task.done);
+  }
+  loop.run_turn(false);
+  EXPECT_THAT(log, ElementsAre("a", "b"));
+  loop.run_turn(false);
+  EXPECT_THAT(log, ElementsAre("a", "b", "c"));
+}
+
 TEST(LoopFlush, ExpectedOperationsJoinTheIterationUntilTheFlushIsDue) {
   ClockIo io;
   Loop loop(io);

@@ -68,6 +68,34 @@ TEST_F(TwoShards, AMessageToItselfIsDeliveredLater) {
   EXPECT_EQ(zero.messages_sent(), 0u);
 }
 
+// Every reading of this clock finds the time for messages used up.
+struct RushingIo final : test::TestIo {
+  uint64_t now_ns() override { return now += Loop::kQueueTimeNs; }
+  uint64_t now = 0;
+};
+
+TEST(SlowMessages, EveryQueueContinuesInOrderInLaterIterations) {
+  RushingIo io0, io1;
+  Mailboxes boxes{2};
+  Shard zero{0, io0, boxes};
+  Shard one{1, io1, boxes};
+  std::vector<int> from_peer, from_self, from_outside;
+  std::deque<Note> notes;
+  for (int number = 0; number < 20; ++number) {
+    zero.send(1, notes.emplace_back(from_peer, number).message);
+    one.send(1, notes.emplace_back(from_self, number).message);
+    one.send_from_outside(notes.emplace_back(from_outside, number).message);
+  }
+  for (size_t delivered : {8U, 16U, 20U}) {
+    EXPECT_EQ(one.loop().sleep_deadline(), 0U);
+    one.loop().run_turn(false);
+    for (const std::vector<int>* each : {&from_peer, &from_self, &from_outside}) {
+      EXPECT_EQ(each->size(), delivered);
+      EXPECT_TRUE(std::ranges::is_sorted(*each));
+    }
+  }
+}
+
 TEST_F(TwoShards, AFullRingKeepsOrder) {
   std::deque<Note> notes;
   for (int i = 0; i < 50; ++i) notes.emplace_back(log, i);
