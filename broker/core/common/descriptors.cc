@@ -2,8 +2,10 @@
 
 #include <algorithm>
 
+#include <fcntl.h>
 #include <fmt/format.h>
 #include <sys/resource.h>
+#include <unistd.h>
 
 namespace pelton::broker {
 namespace {
@@ -17,6 +19,8 @@ constexpr size_t kParts = 15;
 // Each of the store's 64 threads has a connection and libcurl's socket pair. The rest is for the files of uploads.
 constexpr size_t kSetAsideOfStore = 256;
 constexpr size_t kMaxOfRemoteCache = 512;
+// A table of this size takes 1 MiB of kernel memory.
+constexpr size_t kMaxInitialTable = size_t{128} << 10;
 
 size_t store_descriptors = 0;  // Like the limit, it belongs to the process and is set before the shards start.
 
@@ -29,15 +33,28 @@ size_t limit_now() {
 // What nobody shares: taken by the broker itself, whatever its clients do.
 size_t needed(size_t shards) { return kSetAside + store_descriptors + shards * (kSetAsideOfShard + kFewestSegments); }
 
+void raise_to_hard_limit() {
+  rlimit limit{};
+  if (getrlimit(RLIMIT_NOFILE, &limit) != 0) return;
+  limit.rlim_cur = limit.rlim_max;
+  setrlimit(RLIMIT_NOFILE, &limit);  // when it fails what there is has to do
+}
+
 }  // namespace
+
+// The table never shrinks. If a call fails, the table grows on demand.
+void grow_descriptor_table() {
+  raise_to_hard_limit();
+  const int any = ::open("/", O_PATH | O_CLOEXEC);
+  if (any < 0) return;
+  const int last = ::fcntl(any, F_DUPFD_CLOEXEC, static_cast<int>(std::min(limit_now(), kMaxInitialTable)) - 1);
+  if (last >= 0) ::close(last);
+  ::close(any);
+}
 
 std::expected<void, std::string> raise_descriptor_limit(size_t shards, bool tiered) {
   store_descriptors = tiered ? kSetAsideOfStore : 0;
-  rlimit limit{};
-  if (getrlimit(RLIMIT_NOFILE, &limit) == 0) {
-    limit.rlim_cur = limit.rlim_max;
-    setrlimit(RLIMIT_NOFILE, &limit);  // when it fails what there is has to do
-  }
+  raise_to_hard_limit();
   size_t fewest = needed(shards) + kFewestConnections * kParts / 10;
   if (limit_now() >= fewest) return {};
   return std::unexpected(fmt::format(

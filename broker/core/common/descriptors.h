@@ -10,6 +10,10 @@
 
 namespace pelton::broker {
 
+// Makes the kernel allocate the descriptor table now. Call it before the first thread starts: from then on, each
+// doubling of the table waits for an RCU grace period, and stalls every thread that opens a descriptor for 10 to 20 ms.
+void grow_descriptor_table();
+
 // Takes as many as the process is allowed to have at all. The error says that these are too few for so many shards, and
 // what to do. Before anything counts them. With `tiered`, the shares leave room for the object store from then on.
 std::expected<void, std::string> raise_descriptor_limit(size_t shards, bool tiered);

@@ -131,6 +131,7 @@ bool await_ready(const Server& server, const sigset_t& signals, const SystemdNot
 int serve(BrokerConfig config, const std::vector<std::string>& notices) {
   auto started = std::chrono::steady_clock::now();
   sigset_t signals = block_signals();
+  grow_descriptor_table();
   std::optional<StartSignals> start_signals(std::in_place, signals);
   SystemdNotify manager = SystemdNotify::from_environment();
   const auto stopping = start_shutdown_watchdog(manager);
