@@ -47,8 +47,7 @@ void Arena::drop_last_chunk() {
 
 Bytes Arena::copy(Bytes bytes) {
   if (bytes.empty()) return {};
-  void* place = allocate(bytes.size(), 1);
-  CHECK(place != nullptr, "arena limit");
+  void* place = raw(bytes.size(), 1);
   std::memcpy(place, bytes.data(), bytes.size());
   return {static_cast<const uint8_t*>(place), bytes.size()};
 }
@@ -59,7 +58,13 @@ void Arena::reset(size_t limit) {
   used_ = 0;
   current_ = 0;
   at_ = 0;
-  while (reserved_ > kKeptBytes) drop_last_chunk();
+  while (shrink()) continue;
+}
+
+bool Arena::shrink() {
+  if (reserved_ <= kKeptBytes) return false;
+  drop_last_chunk();
+  return true;
 }
 
 }  // namespace pelton::proto

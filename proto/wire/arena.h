@@ -62,6 +62,13 @@ class Arena {
     return one.empty() ? nullptr : one.data();
   }
 
+  // Returns memory that has not been initialized or touched. Exceeding the limit is a bug of the caller.
+  void* raw(size_t size, size_t alignment) {
+    void* place = allocate(size, alignment);
+    CHECK(place != nullptr, "arena limit");
+    return place;
+  }
+
   std::string_view copy(std::string_view text) { return as_text(copy(as_bytes(text))); }
   Bytes copy(Bytes bytes);
 
@@ -75,6 +82,8 @@ class Arena {
   // Forgets everything handed out, and takes any number of elements. Chunks stay, but for those above kKeptBytes
   // together.
   void reset(size_t limit);
+  // Frees one of the chunks that reset() would free, and returns whether there was one. Only reset() may follow.
+  bool shrink();
   // Raises or lowers the limit; what is handed out stays.
   void set_limit(size_t limit) { limit_ = limit; }
   void set_element_limit(size_t elements) { elements_left_ = elements; }

@@ -66,6 +66,7 @@ class WorkBudget {
   // Returns the size up to which work that cannot be divided runs on the shard instead of the worker pool. That is
   // `usual`, or sometimes 0 with `ends_at_random`.
   [[nodiscard]] size_t inline_limit(size_t usual);
+  [[nodiscard]] bool ends_at_random() const { return ends_at_random_; }
 
   // Only Loop calls these.
   void renew();

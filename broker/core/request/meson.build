@@ -6,4 +6,5 @@ sources = files(
   'request_events.cc',
   'request_log.cc',
   'request_memory.cc',
+  'request_pool.cc',
 )

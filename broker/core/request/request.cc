@@ -1,7 +1,9 @@
 #include "broker/core/request/request.h"
 
 #include <algorithm>
+#include <cstddef>
 #include <memory>
+#include <utility>
 
 #include "broker/core/metadata/snapshot.h"
 #include "broker/core/request/request_memory.h"
@@ -93,12 +95,32 @@ void Request::end() {
   logged_.reset();
   for (StateEnd* each = state_ends_; each != nullptr; each = each->next) each->destroy(each->first, each->count);
   state_ends_ = nullptr;
-  arena_.reset(kFirstArenaLimit);  // now: it may be long until the request is used again, and nobody counts it
   hold_.reset();
   time_meter.reset();
   memory_.charge(charged_, 0);
   connection_ = nullptr;
+}
+
+void Request::free_memory() {
+  for (StateArray* each = state_arrays_; each != nullptr; each = each->next) each->destroy(each->first, each->count);
+  state_arrays_ = nullptr;
+  arena_.reset(kFirstArenaLimit);  // now: it may be long until the request is used again, and nobody counts it
   phase_ = Phase::kFree;
+}
+
+bool Request::free_some_memory(WorkStep& step) {
+  for (; state_arrays_ != nullptr; state_arrays_ = state_arrays_->next) {
+    StateArray& array = *state_arrays_;
+    while (array.count > 0) {
+      if (step.must_yield()) return false;
+      --array.count;
+      array.destroy(static_cast<std::byte*>(array.first) + (array.count * array.element_bytes), 1);
+    }
+  }
+  while (arena_.shrink())
+    if (step.must_yield(WorkBudget::kExpensive)) return false;
+  free_memory();
+  return true;
 }
 
 void Request::release_frame() {
@@ -178,8 +200,16 @@ void Request::continue_later(Continue next) {
   here_->shard.loop().budget().defer(deferred_);
 }
 
+void Request::continue_in_order(Continue next) {
+  CHECK(here_->shard.id() == home_);
+  holds_connection_ = true;
+  connection_->hold_requests();
+  continue_later(next);
+}
+
 void Request::finish() {
   CHECK(phase_ == Phase::kRunning, "a request is answered once");
+  if (when_encoded_ != nullptr) std::exchange(when_encoded_, nullptr)(*here_, *this);
   phase_ = Phase::kAnswered;
   times_.answered = here_->shard.io().now_ns();
   if (here_->shard.id() == home_) {
@@ -204,6 +234,7 @@ void Request::arrived(Shard& shard) {
 
 void Request::run_next() {
   const MeteredScope metered(here_->shard.io(), time_meter);
+  if (std::exchange(holds_connection_, false)) connection_->release_requests();
   Continue next = std::exchange(next_, nullptr);
   next(*here_, *this);
 }

@@ -96,7 +96,7 @@ class Request : public InFlight {
   // them is several times as much.
   static constexpr size_t kMostDecoded = 16 * 1024 * 1024;
   // And in elements of arrays (topics, partitions, groups, ...), together: what most handlers do with one takes 0.1 to
-  // 0.4 us, and they do all of it in one turn. Both limits grow on a broker that has more topics and partitions.
+  // 0.4 us, and decoding is one step. Both limits grow on a broker that has more topics and partitions.
   static constexpr size_t kMostElements = 100'000;
 
   // Decodes the body as T (in the arena). nullptr: malformed; the connection is being closed and the
@@ -137,6 +137,22 @@ class Request : public InFlight {
     return {objects, count};
   }
 
+  // Returns untouched memory for `count` objects. If they have a destructor, the caller must construct all of them
+  // before it responds. They are destroyed after the other states, and may outlive the connection.
+  template <class T>
+  std::span<T> reserve_states(size_t count) {
+    static_assert(alignof(T) <= alignof(std::max_align_t));
+    if (count == 0) return {};
+    T* objects = static_cast<T*>(arena_.raw(count * sizeof(T), alignof(T)));
+    if constexpr (!std::is_trivially_destructible_v<T>) {
+      auto* array = arena_.make<StateArray>();
+      *array = {objects, count, sizeof(T), [](void* first, size_t n) { std::destroy_n(static_cast<T*>(first), n); },
+                state_arrays_};
+      state_arrays_ = array;
+    }
+    return {objects, count};
+  }
+
   // --- answers; may be called on any shard, by whoever holds the request ---
   // The response's external records are reply().ranges(), indexed by their token; what pins their files is
   // state of the request (make_state), which goes when the reply has left.
@@ -166,6 +182,8 @@ class Request : public InFlight {
       request.encode(*static_cast<const T*>(kept), request.version_);
     });
   }
+  // Runs `then` on the responding shard once the response is in reply(). It can release what the views pointed to.
+  void when_encoded(Continue then) { when_encoded_ = then; }
   // A body that was encoded before, in this version. It has no errors to count, and the request log does not show it.
   void respond_encoded(Bytes body);
   // Raises the throttle time that the response reports. respond_encoded() cannot report one.
@@ -196,6 +214,9 @@ class Request : public InFlight {
   // Runs `next` on this shard as deferred work. A handler calls it when its WorkStep must yield. Later requests of the
   // connection may start meanwhile, as after a hop.
   void continue_later(Continue next);
+  // Does the same on the home shard, but the connection starts no other request until `next` has run. The steps of a
+  // handler then take effect in the order of the requests.
+  void continue_in_order(Continue next);
 
   // Turns a callable into a continuation. `state` is borrowed until that runs, and is restored before the call.
   template <class Then>
@@ -222,8 +243,11 @@ class Request : public InFlight {
   Request(ShardId home, RequestMemory& memory);
   ~Request();
   void begin(RequestOrigin& connection, FrameHold hold, MutableBytes frame, const proto::RequestHead& head);
-  // Forgets the request: destroys handler state, releases the frame.
+  // Destroys the handler's states and releases the frame. The object can be used again when its memory has been freed.
   void end();
+  // These destroy the arrays of reserve_states() and shrink the arena. The second returns whether it has finished.
+  void free_memory();
+  bool free_some_memory(WorkStep& step);
   // Releases the receive buffer early. body() becomes empty, and client_id() stays valid while anything needs it.
   void release_frame();
   bool frame_released() const { return frame_released_; }
@@ -260,6 +284,13 @@ class Request : public InFlight {
     StateEnd* next;
   };
 
+  struct StateArray {
+    void* first;
+    size_t count;
+    size_t element_bytes;
+    Destroy destroy;
+    StateArray* next;
+  };
   class WorkerEncoding;
   using Encode = void (*)(Request& request, const void* response);
 
@@ -307,6 +338,7 @@ class Request : public InFlight {
   Reply reply_;
   BrokerShard* here_ = nullptr;  // the shard that holds the request now
   Continue next_ = nullptr;
+  Continue when_encoded_ = nullptr;
   WorkerEncoding* encoding_ = nullptr;  // It is set while a worker thread encodes the response.
   Message message_;
   DeferredWork deferred_ = DeferredWork::bind<&Request::run_next>(this);
@@ -321,7 +353,9 @@ class Request : public InFlight {
   bool frame_released_ = false;
   bool little_memory_ = false;   // its decoding may take less than its size would allow
   Shelve shelve_ = nullptr;
+  bool holds_connection_ = false;  // See continue_in_order().
   StateEnd* state_ends_ = nullptr;
+  StateArray* state_arrays_ = nullptr;
   enum class Phase : uint8_t { kFree, kRunning, kAnswered } phase_ = Phase::kFree;  // who holds it
 };
 

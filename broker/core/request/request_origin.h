@@ -27,6 +27,10 @@ class RequestOrigin {
   // Reports the fetch session that has to migrate with the connection.
   virtual void note_session(int32_t session_id) = 0;
 
+  // No further request starts until each hold has been released, and until the iteration of the release has ended.
+  virtual void hold_requests() = 0;
+  virtual void release_requests() = 0;
+
   // Releases the frame of a request that goes on waiting. Every view into the frame becomes invalid.
   virtual void release_frame(Request& request) = 0;
   // The response is ready, or the request has finished without one.

@@ -17,6 +17,7 @@
 #include "broker/core/config/broker_config.h"
 #include "broker/core/metadata/kept_metadata.h"
 #include "broker/core/metadata/snapshot.h"
+#include "broker/core/shard/connection_order.h"
 #include "broker/core/shard/disk_failure_listener.h"
 #include "broker/core/shard/metadata_listener.h"
 #include "broker/core/shard/shard_calls.h"
@@ -59,6 +60,7 @@ struct ShardCounters {
 struct BrokerShard {
   Shard& shard;
   ShardCalls calls{shard};  // It outlives every member that can hold a CallReply.
+  ConnectionOrder connection_order{shard.loop().budget()};
   // This shard's own copy of the newest configuration; changes in use_catalog(), between two turns' work.
   const BrokerConfig& config;
   const storage::LogDirs& log_dirs;

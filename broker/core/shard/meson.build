@@ -1,4 +1,5 @@
 sources = files(
   'broker_shard.cc',
+  'connection_order.cc',
   'shard_calls.cc',
 )

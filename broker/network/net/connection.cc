@@ -196,6 +196,16 @@ void Connection::on_part_of_frame() {
   report_buffer_progress();
 }
 
+void Connection::hold_requests() {
+  ++holds_;
+  reader_.pause();
+}
+
+void Connection::release_requests() {
+  --holds_;
+  here_.shard.loop().at_turn_end(flush_);  // flush() resumes reading.
+}
+
 void Connection::release_frame(Request& request) {
   responses_.release_frame(request);
   if (reader_.paused()) here_.shard.loop().at_turn_end(flush_);  // flush() resumes reading.
@@ -266,7 +276,7 @@ void Connection::on_sent(Request& request, SendEnd end) {
 void Connection::update_reading() {
   if (ends()) return;
   bool full = waits_to_move() || (rare_ && rare_->mute_timer.active()) || waits_for_ != nullptr || had_its_turn_ ||
-              next_turn_.pending() || responses_.is_full();
+              holds_ > 0 || next_turn_.pending() || responses_.is_full();
   if (authenticator_ && limit_for_login()) full = true;
   // Who has nothing under way is always served: what it waits for would not free the memory.
   if (set_.memory().is_short() && requests() > 0) {

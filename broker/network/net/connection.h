@@ -106,6 +106,8 @@ class Connection final : public FrameSink,
   // For Request: see works_on and uses_session.
   void note_target(ShardId shard, Request::Work work) override;
   void note_session(int32_t session_id) override { session_id_ = session_id; }
+  void hold_requests() override;
+  void release_requests() override;
   void release_frame(Request& request) override;
   // For Request: the answer is ready (or there is none), and it has left (or will not).
   void on_answered(Request& request) override;
@@ -205,6 +207,7 @@ class Connection final : public FrameSink,
 
   // The reasons for which reading pauses, apart from a full response queue.
   const Request* waits_for_ = nullptr;  // No other request starts until this one has its response.
+  uint16_t holds_ = 0;                  // This many handlers have yielded, and must go before the next request.
   bool had_its_turn_ = false;           // Its requests took long, so next_turn_ is posted when this iteration ends.
   Completion next_turn_;                // While it is pending, the requests of other connections go first.
   std::unique_ptr<RarePauses> rare_;

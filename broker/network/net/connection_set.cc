@@ -44,7 +44,8 @@ ConnectionSet::ConnectionSet(BrokerShard& here, const Sharded<ConnectionSet>& al
       acceptors_(here.shard, *this),
       memory_shedding_(here.shard.loop(), connections_, buffers_, receive_pool_, memory_),
       handshakes_(here.shard.loop()),
-      load_expiry_(here.shard.loop()) {
+      load_expiry_(here.shard.loop()),
+      requests_(here.shard, memory_) {
   if (here.shard.id() == kCatalogShard) socket_budget_ = std::make_unique<SocketBudget>(here.config);
   send_options_.buffers = &read_buffers_;
   send_options_.turns = &send_turns_;
@@ -304,11 +305,28 @@ void ConnectionSet::close_listener(const std::string& name) {
   tls_contexts_.erase(name);
   for (Arrival& arrival : arrivals_)
     if (arrival.info().listener == name) arrival.close(CloseReason::kListenerClosed);
-  for (Connection& connection : connections_)
-    if (connection.info().listener == name) connection.end_with_listener();
+  next_orphan_id_ = 0;
+  end_orphans();
+}
+
+// Ends the connections whose listener is closed. Their system calls follow at the end of the iteration, where the
+// budget cannot measure them, so the cost limits an iteration to about 64 connections.
+void ConnectionSet::end_orphans() {
+  WorkBudget& budget = here_.shard.loop().budget();
+  WorkStep step(budget);
+  const uint64_t first_id = next_orphan_id_;
+  for (auto each = by_id_.lower_bound(first_id); each != by_id_.end(); ++each) {
+    next_orphan_id_ = each->info().id;
+    if (next_orphan_id_ != first_id && step.must_yield()) return budget.defer(ending_);
+    // The admission of a connection that has ended or migrated may be gone.
+    if (each->ends() || acceptors_.find(each->admission().opening) != nullptr) continue;
+    each->end_with_listener();
+    step.add_cost(WorkBudget::kMaxUnits / 64);
+  }
 }
 
 void ConnectionSet::drain() {
+  requests_.stop_deferring();
   for (Arrival& arrival : arrivals_) arrival.close(CloseReason::kStopping);
   for (auto each = connections_.begin(); each != connections_.end();) {
     Connection& connection = *each++;
@@ -341,21 +359,6 @@ void ConnectionSet::remove(Connection& connection) {
   --open_;
   here_.open_connections.store(open_, std::memory_order_relaxed);
   delete &connection;
-}
-
-// ---------------------------------------------------------------- requests
-
-Request& ConnectionSet::take_request() {
-  if (free_requests_.empty()) return *new Request(here_.shard.id(), memory_);
-  Request* request = free_requests_.back().release();
-  free_requests_.pop_back();
-  return *request;
-}
-
-void ConnectionSet::give_back(Request& request) {
-  request.end();
-  std::unique_ptr<Request> free(&request);
-  if (free_requests_.size() < kKeptRequests) free_requests_.push_back(std::move(free));
 }
 
 }  // namespace pelton::broker

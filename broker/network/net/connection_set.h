@@ -15,6 +15,7 @@
 
 #include "broker/core/config/broker_config.h"
 #include "broker/core/request/request_memory.h"
+#include "broker/core/request/request_pool.h"
 #include "broker/core/shard/sharded.h"
 #include "broker/network/net/acceptors.h"
 #include "broker/network/net/admission.h"
@@ -93,8 +94,8 @@ class ConnectionSet {
 
   // --- for Connection and Arrival ---
   FindHandler handler_lookup() const { return find_handler_; }
-  Request& take_request();
-  void give_back(Request& request);
+  Request& take_request() { return requests_.take(); }
+  void give_back(Request& request) { requests_.give_back(request); }
   void remove(Connection& connection);  // destroys it
   void remove(Arrival& arrival);        // too
   void start_connection(SocketFd socket, std::unique_ptr<ByteStream> stream, ConnectionInfo info,
@@ -121,7 +122,6 @@ class ConnectionSet {
   const SendOptions& send_options() const { return send_options_; }
 
  private:
-  static constexpr size_t kKeptRequests = 64;
   // What requests of all connections may take before those that take long wait for the next turn. What other shards
   // and the answers take comes to it.
   static constexpr uint64_t kMostOfTurnNs = 1'000'000;
@@ -135,6 +135,7 @@ class ConnectionSet {
 
   Connection& add(SocketFd socket, std::unique_ptr<ByteStream> stream, ConnectionInfo info, Admission& admission,
                   const std::optional<SaslSession>& migrated);
+  void end_orphans();
   void log_refusal(const Admission& admission);
   void start_arrival(SocketFd socket, ConnectionInfo info, Admission& admission);
   std::vector<ShedCandidate> shed_candidates(size_t count, const ShedFilter& filter, bool may_scan_all);
@@ -180,7 +181,9 @@ class ConnectionSet {
   LoadExpiry load_expiry_;
   std::unique_ptr<SocketBudget> socket_budget_;  // Only the set of kCatalogShard has one, which all shards use.
   uint64_t next_id_ = 0;
-  std::vector<std::unique_ptr<Request>> free_requests_;
+  RequestPool requests_;
+  DeferredWork ending_ = DeferredWork::bind<&ConnectionSet::end_orphans>(this);
+  uint64_t next_orphan_id_ = 0;  // end_orphans() continues at this connection.
 };
 
 }  // namespace pelton::broker

@@ -4,9 +4,14 @@
 // the home shard runs in place. When every slot has finished, `done` runs on the home shard.
 // A slot has the members topic_id and index, and runs only after the log of that partition has been opened.
 // If it has a method declines_to_wait(BrokerShard&) that returns true, it is finished instead of waiting for that.
+//
+// A part starts its slots in steps of the shard's WorkBudget. A slot costs 1 unit, or what its method cost() returns.
+// On each shard, the parts of one connection start all their slots in the order in which the parts have arrived.
 // Lifetime: state of its request (Request::make_state); slots too.
 #pragma once
 
+#include <cstddef>
+#include <optional>
 #include <span>
 
 #include "broker/core/request/request.h"
@@ -15,6 +20,7 @@
 #include "broker/replica/partition/partition_set.h"
 #include "reactor/core/shard.h"
 #include "reactor/core/shard_index.h"
+#include "storage/log/append_queue.h"
 
 namespace pelton::broker {
 
@@ -38,23 +44,42 @@ class FanOut {
     Part(FanOut* its_all, ShardId its_shard)
         : all(its_all),
           shard(its_shard),
+          place{.work = DeferredWork::bind<&Part::resume>(this), .connection = its_all->request_.connection().id},
           message(Message::bind<&Part::arrived>(this)),
           release_message(Message::bind<&Part::release_arrived>(this)) {}
 
     void run(BrokerShard& where) {
       here = &where;
       pending = 1;  // held until every slot has been started
-      for (Slot* slot = first; slot != nullptr;) {
-        Slot* following = slot->next;
-        ++pending;
-        if (where.partitions->opener().must_wait(slot->topic_id, slot->index)) {
-          run_when_open(*slot);
-        } else {
-          run_slot(*slot);
-        }
-        slot = following;
-      }
+      if (!where.connection_order.is_free(place.connection)) return where.connection_order.defer(place);
+      start_slots();
+    }
+    void resume() {
+      const MeteredScope metered(here->shard.io(), all->request_.time_meter);
+      start_slots();
+    }
+    void start_slots() {
+      if (!start_some_slots()) return here->connection_order.defer(place);
+      here->connection_order.leave(place);
       finish_one();
+    }
+    // Returns whether all slots have been started.
+    bool start_some_slots() {
+      WorkStep step(here->shard.loop().budget());
+      std::optional<storage::AppendQueue::Bulk> bulk;
+      if (slot_count > kMaxPromptSlots) bulk.emplace(*here->storage.appends);
+      while (first != nullptr) {
+        Slot& slot = *first;
+        if (step.must_yield(cost_of(slot))) return false;
+        first = slot.next;
+        ++pending;
+        if (here->partitions->opener().must_wait(slot.topic_id, slot.index)) {
+          run_when_open(slot);
+        } else {
+          run_slot(slot);
+        }
+      }
+      return true;
     }
     void run_when_open(Slot& slot) {
       if constexpr (requires { slot.declines_to_wait(*here); }) {
@@ -87,8 +112,10 @@ class FanOut {
 
     FanOut* all;
     ShardId shard;
-    Slot* first = nullptr;
+    ConnectionOrder::Place place;
+    Slot* first = nullptr;  // It is the next slot to start.
     Slot* last = nullptr;
+    size_t slot_count = 0;
     Part* next_part = nullptr;
     ShardIndexLink<Part> index_link;
     BrokerShard* here = nullptr;
@@ -104,8 +131,9 @@ class FanOut {
   FanOut(BrokerShard& home, Request& request, Run run, Done done, Done released = nullptr)
       : home_(home), request_(request), run_(run), done_(done), released_(released) {}
 
-  // Adds a slot to those of start(), and must be called before it.
+  // Adds a slot to those of start(), and must be called before it. A slot without a shard is ignored.
   void add(Slot& slot) {
+    if (slot.shard == kNoShard) return;
     Part* part = &parts_by_shard_.find_or_create(slot.shard, [&]() -> Part& {
       auto& created = request_.template make_state<Part>(this, slot.shard);
       created.next_part = parts_;
@@ -115,11 +143,11 @@ class FanOut {
     slot.part = part;
     (part->last != nullptr ? part->last->next : part->first) = &slot;
     part->last = &slot;
+    ++part->slot_count;
   }
 
-  void start(std::span<Slot> slots) {
-    for (Slot& slot : slots)
-      if (slot.shard != kNoShard) add(slot);
+  void start(std::span<Slot> slots = {}) {
+    for (Slot& slot : slots) add(slot);
     if (parts_ != nullptr) request_.works_on(parts_->next_part == nullptr ? parts_->shard : kNoShard);
     parts_pending_ = 1;  // held until every part has been sent
     Part* local = nullptr;
@@ -148,6 +176,14 @@ class FanOut {
   }
 
  private:
+  // The logs that a larger part appends to are written after those of small requests.
+  static constexpr size_t kMaxPromptSlots = 64;
+
+  static size_t cost_of(const Slot& slot) {
+    if constexpr (requires { slot.cost(); }) return slot.cost();
+    return 1;
+  }
+
   void part_done(const Part& part) {
     if (!part.reported) return count_done();
     --parts_released_;

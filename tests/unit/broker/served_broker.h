@@ -43,7 +43,8 @@ class ServedBroker {
       ios_.push_back(make_io());
       ios.push_back(ios_.back().get());
     }
-    auto opened = Server::open(config, ios, {.has_threads = false, .shuffle = true, .transaction_channel = channel});
+    auto opened =
+        Server::open(config, ios, {.has_threads = false, .shuffle = shuffle, .transaction_channel = channel});
     ASSERT_TRUE(opened.has_value()) << opened.error();
     server = std::move(*opened);
     auto listening = server->listen();
@@ -165,6 +166,7 @@ class ServedBroker {
   uint16_t port() const { return port_; }
 
   BrokerConfig config;
+  bool shuffle = true;  // It also ends the work budget at random, so that small requests take the paths of large ones.
   std::unique_ptr<Server> server;
 
  protected:

@@ -128,6 +128,7 @@ class SkippingBroker final : public test::ServedBroker {
 class SteadyStateTest : public ::testing::TestWithParam<Use> {
  protected:
   void SetUp() override {
+    broker_.shuffle = false;
     if (GetParam().with_acls) test::enable_authorizer(broker_);
     broker_.start();
     broker_.create_topic("t", kPartitions, {{"flush.messages", GetParam().flush_messages}});

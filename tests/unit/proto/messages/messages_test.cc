@@ -56,6 +56,15 @@ std::string dumped(const Message& message, int16_t version) {
   return text;
 }
 
+TEST(Messages, ExceedsSizeAgreesWithSizeAtEveryLimit) {
+  std::vector<MetadataResponse::MetadataResponsePartition> partitions(3);
+  std::vector<MetadataResponse::MetadataResponseTopic> topics(2, {.name = "t", .partitions = partitions});
+  MetadataResponse response;
+  response.topics = topics;
+  const size_t size = encoded(response, 12).size();
+  for (size_t limit = 0; limit <= size; ++limit) EXPECT_EQ(exceeds_size(response, 12, limit), limit < size);
+}
+
 TEST(Messages, ClassicFormByHand) {
   // MetadataRequest v4: two topics, no auto-creation
   Frame bytes = {0, 0, 0, 2, 0, 1, 'a', 0, 2, 'b', 'c', 0};
