@@ -6,14 +6,15 @@
 #include "proto/messages/delete_records.h"
 
 #include <algorithm>
-#include <map>
 #include <set>
+#include <tuple>
 #include <utility>
 
 #include "broker/api/services/handlers.h"
 #include "broker/api/services/services.h"
 #include "broker/api/services/topic_permission.h"
 #include "broker/core/common/answer_limit.h"
+#include "broker/core/request/passes.h"
 #include "broker/core/request/request.h"
 #include "broker/core/shard/broker_shard.h"
 #include "broker/replica/directories/directory_shard.h"
@@ -45,23 +46,39 @@ struct RecordsSlot : FanOut<RecordsSlot>::SlotBase {
   Uuid topic_id;
   int32_t index = 0;
   int64_t offset = 0;
+  bool superseded = false;  // A later entry of the request names the partition again, and only that one counts.
   ErrorCode error = ErrorCode::kNone;
   storage::PartitionCheckpoint line;  // after the log start was raised
   storage::LogDir* move_target = nullptr;  // It is set if that directory has got the entry too.
   int64_t low_watermark = -1;
   uint64_t deadline_ns = 0;
   uint64_t poll_ns = kFirstPollNs;
+  static size_t cost() { return 4; }
   void on_poll();
   Timer poll = Timer::bind<&RecordsSlot::on_poll>(this);
 };
 
 struct RecordsState : storage::LogStartWaiter {
-  Request* request = nullptr;
-  ShardId origin = kNoShard;
+  RecordsState(Request& its_request, const DeleteRecordsRequest& its_asked)
+      : request(&its_request), asked(its_asked), permission(its_request, Operation::kDelete) {}
+
+  Request* request;
+  const DeleteRecordsRequest& asked;
+  size_t count = 0;
+  uint64_t deadline_ns = 0;
+  Passes::Position position;
+  TopicPermission permission;
   DiskSpace* disk_space = nullptr;  // It is set while the request has borrowed the disk reserve.
-  // A partition that is named again counts once, with its last offset; topics come together.
-  std::map<std::pair<std::string_view, int32_t>, RecordsSlot*> by_partition;
   std::span<RecordsSlot> slots;
+  std::span<RecordsSlot*> by_partition;  // The response has this order.
+  FanOut<RecordsSlot>* fan_out = nullptr;
+  std::set<const storage::LogDir*> directories;
+  bool has_log_start = false;  // Some log starts above 0, so its checkpoint must become durable.
+  // The response.
+  std::span<DeleteRecordsResponse::DeleteRecordsTopicResult> topics;
+  std::span<DeleteRecordsResponse::DeleteRecordsPartitionResult> rows;
+  size_t used_topics = 0;
+  size_t used_rows = 0;
 };
 
 ErrorCode raise(Partition& partition, int64_t offset) {
@@ -113,43 +130,48 @@ void RecordsSlot::on_poll() {
   if (poll_replicas(*part->here, *this)) FanOut<RecordsSlot>::finish(*this);
 }
 
-void respond(Request& request) {
+void add_row(RecordsState& state, const RecordsSlot& slot) {
+  if (state.used_topics == 0 || state.topics[state.used_topics - 1].name != slot.topic)
+    state.topics[state.used_topics++] = {.name = slot.topic, .partitions = state.rows.subspan(state.used_rows, 0)};
+  auto& rows = state.topics[state.used_topics - 1].partitions;
+  rows = {rows.data(), rows.size() + 1};
+  auto& row = state.rows[state.used_rows++];
+  row.partition_index = slot.index;
+  row.error_code = proto::wire(slot.error);
+  row.low_watermark = slot.error == ErrorCode::kNone ? slot.low_watermark : -1;
+}
+
+void respond(BrokerShard&, Request& request) {
   auto& state = *static_cast<RecordsState*>(request.state);
-  proto::Arena& arena = request.arena();
-  size_t count = state.by_partition.size();
-  auto topics = arena.array<DeleteRecordsResponse::DeleteRecordsTopicResult>(count);
-  auto partitions = arena.array<DeleteRecordsResponse::DeleteRecordsPartitionResult>(count);
-  size_t topic_count = 0, told = 0;
-  for (const auto& [key, slot] : state.by_partition) {
-    auto& answer = partitions[told];
-    answer.partition_index = slot->index;
-    answer.error_code = proto::wire(slot->error);
-    answer.low_watermark = slot->error == ErrorCode::kNone ? slot->low_watermark : -1;
-    bool new_topic = topic_count == 0 || topics[topic_count - 1].name != slot->topic;
-    if (new_topic) topics[topic_count++] = {.name = slot->topic, .partitions = partitions.subspan(told, 0)};
-    auto& row = topics[topic_count - 1].partitions;
-    row = {row.data(), row.size() + 1};
-    ++told;
-  }
+  Passes passes(request, state.position, state.count);
+  passes.make(state.topics, std::min(state.count, state.asked.topics.size()));
+  passes.make(state.rows, state.count);
+  passes.each(state.by_partition, [&](const RecordsSlot* slot) {
+    if (!slot->superseded) add_row(state, *slot);
+  });
+  if (!passes.finish()) return request.continue_later(&respond);
   DeleteRecordsResponse response;
-  response.topics = topics.first(topic_count);
-  request.respond(response);
+  response.topics = state.topics.first(state.used_topics);
+  request.respond_large(response);
 }
 
 void await_replicas(BrokerShard& here, Request& request) {
   auto& state = *static_cast<RecordsState*>(request.state);
-  for (RecordsSlot& slot : state.slots) {
+  Passes passes(request, state.position, state.count);
+  passes.once(
+      [&] { state.fan_out = &request.make_state<FanOut<RecordsSlot>>(here, request, &poll_replicas, &respond); });
+  passes.each(state.slots, [&](RecordsSlot& slot) {
     slot.next = nullptr;
-    if (slot.error != ErrorCode::kNone) slot.shard = kNoShard;
-  }
-  auto done = [](BrokerShard&, Request& finished) { respond(finished); };
-  request.make_state<FanOut<RecordsSlot>>(here, request, &poll_replicas, done).start(state.slots);
+    if (slot.error == ErrorCode::kNone) state.fan_out->add(slot);
+  });
+  if (!passes.finish()) return request.continue_later(&await_replicas);
+  state.fan_out->start();
 }
 
 void finish_locally(RecordsState& state) {
   Request& request = *state.request;
-  if (!request.here().config.cluster.has_other_brokers()) return respond(request);
-  request.hop(state.origin, &await_replicas);
+  if (!request.here().config.cluster.has_other_brokers()) return respond(request.here(), request);
+  request.hop(request.home(), &await_replicas);
 }
 
 void on_durable(void* owner, Status outcome) {
@@ -163,9 +185,7 @@ void on_durable(void* owner, Status outcome) {
 }
 
 void await_checkpoints(BrokerShard& here, RecordsState& state) {
-  std::set<const storage::LogDir*> directories;
-  for (const RecordsSlot& slot : state.slots) directories.insert({slot.line.home, slot.move_target});
-  here.services->catalog_shard->log_starts.wait(state, directories);
+  here.services->catalog_shard->log_starts.wait(state, state.directories);
 }
 
 // On the catalog's shard, which writes the checkpoints.
@@ -179,12 +199,15 @@ void make_durable(BrokerShard& here, Request& request) {
   state.disk_space->borrow_reserve([&here, &state] { await_checkpoints(here, state); });
 }
 
-void raised(BrokerShard&, Request& request) {
+void raised(BrokerShard& here, Request& request) {
   auto& state = *static_cast<RecordsState*>(request.state);
-  bool any = std::ranges::any_of(state.slots, [](const RecordsSlot& slot) {
-    return slot.error == ErrorCode::kNone && slot.line.log_start_offset > 0;
+  Passes passes(request, state.position, state.count);
+  passes.each(state.slots, [&](const RecordsSlot& slot) {
+    state.directories.insert({slot.line.home, slot.move_target});
+    if (slot.error == ErrorCode::kNone && slot.line.log_start_offset > 0) state.has_log_start = true;
   });
-  if (!any) return respond(request);
+  if (!passes.finish()) return request.continue_later(&raised);
+  if (!state.has_log_start) return respond(here, request);
   request.hop(kCatalogShard, &make_durable);
 }
 
@@ -207,6 +230,37 @@ void locate(BrokerShard& here, TopicPermission& permission, RecordsSlot& slot) {
   slot.shard = partition->shard;
 }
 
+void start(BrokerShard& here, Request& request) {
+  auto& state = *static_cast<RecordsState*>(request.state);
+  const auto asked = state.asked.topics;
+  Passes passes(request, state.position, state.count + asked.size());
+  passes.make(state.slots, state.count);
+  passes.make(state.by_partition, state.count);
+  const auto partitions_of = [&](size_t topic) { return asked[topic].partitions.size(); };
+  passes.nested(asked.size(), partitions_of, [&](size_t topic, size_t index, size_t total) {
+    RecordsSlot& slot = state.slots[total];
+    slot.topic = asked[topic].name;
+    slot.index = asked[topic].partitions[index].partition_index;
+    slot.offset = asked[topic].partitions[index].offset;
+    slot.deadline_ns = state.deadline_ns;
+    state.by_partition[total] = &slot;
+  });
+  passes.sort(state.by_partition, [](const RecordsSlot* left, const RecordsSlot* right) {
+    return std::tie(left->topic, left->index, left) < std::tie(right->topic, right->index, right);
+  });
+  passes.repeat(state.count, [&](size_t place) {
+    RecordsSlot& slot = *state.by_partition[place];
+    const RecordsSlot* next = place + 1 < state.count ? state.by_partition[place + 1] : nullptr;
+    slot.superseded = next != nullptr && next->index == slot.index && next->topic == slot.topic;
+  });
+  passes.each(state.slots, [&](RecordsSlot& slot) {
+    if (!slot.superseded) locate(here, state.permission, slot);
+    state.fan_out->add(slot);
+  });
+  if (!passes.finish()) return request.continue_in_order(&start);
+  state.fan_out->start();
+}
+
 }  // namespace
 
 void handle(BrokerShard& here, Request& request) {
@@ -216,28 +270,12 @@ void handle(BrokerShard& here, Request& request) {
   for (const auto& topic : asked->topics) count += topic.partitions.size();
   if (!answer_has_room(request.arena(), count * sizeof(RecordsSlot)))
     return request.close_connection("too many partitions in one DeleteRecords request");
-  auto& state = request.make_state<RecordsState>();
+  auto& state = request.make_state<RecordsState>(request, *asked);
   request.state = &state;
-  state.request = &request;
-  state.origin = here.shard.id();
-  state.slots = request.make_states<RecordsSlot>(count);
-  size_t used = 0;
-  for (const auto& topic : asked->topics) {
-    for (const auto& partition : topic.partitions) {
-      auto [known, added] =
-          state.by_partition.try_emplace({topic.name, partition.partition_index}, &state.slots[used]);
-      if (added) ++used;
-      RecordsSlot& slot = *known->second;
-      slot.topic = topic.name;
-      slot.index = partition.partition_index;
-      slot.offset = partition.offset;
-      slot.deadline_ns = here.shard.loop().now_ns() + ns_of_ms(std::max(asked->timeout_ms, 0));
-    }
-  }
-  state.slots = state.slots.first(used);
-  TopicPermission permission(request, Operation::kDelete);
-  for (RecordsSlot& slot : state.slots) locate(here, permission, slot);
-  request.make_state<FanOut<RecordsSlot>>(here, request, &raise_slot, &raised).start(state.slots);
+  state.count = count;
+  state.deadline_ns = here.shard.loop().now_ns() + ns_of_ms(std::max(asked->timeout_ms, 0));
+  state.fan_out = &request.make_state<FanOut<RecordsSlot>>(here, request, &raise_slot, &raised);
+  start(here, request);
 }
 
 }  // namespace pelton::broker::delete_records_api

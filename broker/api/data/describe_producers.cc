@@ -4,6 +4,7 @@
 #include "proto/messages/describe_producers.h"
 
 #include <atomic>
+#include <memory>
 #include <vector>
 
 #include "broker/api/services/handlers.h"
@@ -11,6 +12,7 @@
 #include "broker/control/controller/topic_changes.h"
 #include "broker/core/common/answer_limit.h"
 #include "broker/core/common/limit_log.h"
+#include "broker/core/request/passes.h"
 #include "broker/core/request/request.h"
 #include "broker/core/shard/broker_shard.h"
 #include "broker/network/net/large_answers.h"
@@ -35,17 +37,37 @@ struct ProducersSlot : FanOut<ProducersSlot>::SlotBase {
   std::string_view message;
   std::vector<storage::ActiveProducer> producers;
   Room* room = nullptr;
+
+  // The owner's shard copies the partition's producers, at about 0.05 us each.
+  size_t cost() const {
+    Partition* partition = part->here->partitions->find(topic_id, index);
+    const bool has_state = partition != nullptr && !partition->log().unopened() && !partition->log().failed();
+    return has_state ? 1 + (partition->log().producer_count() / 16) : 1;
+  }
 };
 
 struct ProducersState {
-  const DescribeProducersRequest* asked;
+  ProducersState(Request& request, const DescribeProducersRequest& its_asked)
+      : asked(its_asked),
+        permission(request, Operation::kRead),
+        answer(request),
+        room(static_cast<int64_t>(answer.small_bytes())) {
+    for (const auto& topic : asked.topics) count += topic.partition_indexes.size();
+  }
+
+  const DescribeProducersRequest& asked;
+  size_t count = 0;
+  Passes::Position position;
+  TopicPermission permission;
   std::span<ProducersSlot> slots;
+  FanOut<ProducersSlot>* fan_out = nullptr;
   LargeAnswer answer;
   bool large = false;
   Room room;
-
-  ProducersState(Request& request, const DescribeProducersRequest* its_asked, std::span<ProducersSlot> its_slots)
-      : asked(its_asked), slots(its_slots), answer(request), room(static_cast<int64_t>(answer.small_bytes())) {}
+  // The response. There is a row for each slot.
+  std::span<DescribeProducersResponse::TopicResponse> topics;
+  std::span<DescribeProducersResponse::PartitionResponse> rows;
+  size_t listed_rows = 0;
 };
 
 bool look_up(BrokerShard& here, ProducersSlot& slot) {
@@ -70,23 +92,42 @@ bool look_up(BrokerShard& here, ProducersSlot& slot) {
   return true;
 }
 
-void fill(Request& request, const ProducersSlot& slot,
-          DescribeProducersResponse::PartitionResponse& answer) {
-  answer.partition_index = slot.index;
-  answer.error_code = static_cast<int16_t>(slot.error);
-  if (!slot.message.empty()) answer.error_message = slot.message;
-  auto producers =
-      request.arena().array<DescribeProducersResponse::ProducerState>(slot.producers.size());
-  for (size_t i = 0; i < producers.size(); ++i) {
-    const storage::ActiveProducer& from = slot.producers[i];
-    producers[i] = {.producer_id = proto::ProducerId(from.producer_id),
-                    .producer_epoch = from.epoch,
-                    .last_sequence = from.last_sequence,
-                    .last_timestamp = from.last_timestamp,
-                    .coordinator_epoch = from.coordinator_epoch,
-                    .current_txn_start_offset = from.transaction_first_offset};
-  }
-  answer.active_producers = producers;
+DescribeProducersResponse::ProducerState describe(const storage::ActiveProducer& producer) {
+  return {.producer_id = proto::ProducerId(producer.producer_id),
+          .producer_epoch = producer.epoch,
+          .last_sequence = producer.last_sequence,
+          .last_timestamp = producer.last_timestamp,
+          .coordinator_epoch = producer.coordinator_epoch,
+          .current_txn_start_offset = producer.transaction_first_offset};
+}
+
+void respond(BrokerShard&, Request& request) {
+  auto& state = *static_cast<ProducersState*>(request.state);
+  const auto asked = state.asked.topics;
+  Passes passes(request, state.position, state.large ? SIZE_MAX : state.count + asked.size());
+  passes.make(state.topics, asked.size());
+  passes.make(state.rows, state.count);
+  passes.repeat(asked.size(), [&](size_t topic) {
+    state.topics[topic].name = asked[topic].name;
+    state.topics[topic].partitions = state.rows.subspan(state.listed_rows, asked[topic].partition_indexes.size());
+    state.listed_rows += asked[topic].partition_indexes.size();
+  });
+  const auto add_row = [&](size_t index) {
+    const ProducersSlot& slot = state.slots[index];
+    auto& row = state.rows[index];
+    row.partition_index = slot.index;
+    row.error_code = proto::wire(slot.error);
+    if (!slot.message.empty()) row.error_message = slot.message;
+    row.active_producers = request.reserve_states<DescribeProducersResponse::ProducerState>(slot.producers.size());
+    return slot.producers.size();
+  };
+  passes.nested(state.count, add_row, [&](size_t index, size_t producer, size_t) {
+    std::construct_at(&state.rows[index].active_producers[producer], describe(state.slots[index].producers[producer]));
+  });
+  if (!passes.finish()) return request.continue_later(&respond);
+  DescribeProducersResponse response;
+  response.topics = state.topics;
+  request.respond_large(response);
 }
 
 void look_up_all(BrokerShard& here, Request& request);
@@ -97,34 +138,26 @@ void look_up_large(BrokerShard& here, Request& request) {
   look_up_all(here, request);
 }
 
-void stand_in_line(ProducersState& state) {
-  for (ProducersSlot& slot : state.slots) {
-    if (slot.shard == kNoShard) continue;
+void stand_in_line(BrokerShard&, Request& request) {
+  auto& state = *static_cast<ProducersState*>(request.state);
+  Passes passes(request, state.position, state.count);
+  passes.each(state.slots, [](ProducersSlot& slot) {
+    if (slot.shard == kNoShard) return;
     slot.next = nullptr;
     slot.error = ErrorCode::kNone;
     slot.message = {};
     slot.producers = {};
-  }
+  });
+  if (!passes.finish()) return request.continue_later(&stand_in_line);
   state.large = true;
   state.answer.begin(&look_up_large);
 }
 
-void respond(BrokerShard&, Request& request) {
+void looked_up(BrokerShard& here, Request& request) {
   auto& state = *static_cast<ProducersState*>(request.state);
-  if (state.room < 0 && !state.large) return stand_in_line(state);
+  if (state.room < 0 && !state.large) return stand_in_line(here, request);
   if (state.room < 0) log_limit(Limit::kResponseSize, "DescribeProducers");
-  const auto& asked = state.asked->topics;
-  auto topics = request.arena().array<DescribeProducersResponse::TopicResponse>(asked.size());
-  size_t next = 0;
-  for (size_t i = 0; i < topics.size(); ++i) {
-    topics[i].name = asked[i].name;
-    topics[i].partitions = request.arena().array<DescribeProducersResponse::PartitionResponse>(
-        asked[i].partition_indexes.size());
-    for (auto& answer : topics[i].partitions) fill(request, state.slots[next++], answer);
-  }
-  DescribeProducersResponse response;
-  response.topics = topics;
-  request.respond(response);
+  respond(here, request);
 }
 
 void refuse(ProducersSlot& slot, ErrorCode error, std::string_view message = {}) {
@@ -150,8 +183,29 @@ void locate(BrokerShard& here, TopicPermission& permission, std::string_view top
 }
 
 void look_up_all(BrokerShard& here, Request& request) {
-  request.make_state<FanOut<ProducersSlot>>(here, request, &look_up, &respond)
-      .start(static_cast<ProducersState*>(request.state)->slots);
+  auto& state = *static_cast<ProducersState*>(request.state);
+  Passes passes(request, state.position, state.count);
+  passes.once([&] { state.fan_out = &request.make_state<FanOut<ProducersSlot>>(here, request, &look_up, &looked_up); });
+  passes.each(state.slots, [&](ProducersSlot& slot) { state.fan_out->add(slot); });
+  if (!passes.finish()) return request.continue_later(&look_up_all);
+  state.fan_out->start();
+}
+
+// The LargeAnswer holds back the connection's later requests.
+void locate_all(BrokerShard& here, Request& request) {
+  auto& state = *static_cast<ProducersState*>(request.state);
+  const auto asked = state.asked.topics;
+  Passes passes(request, state.position, state.count + asked.size());
+  passes.make(state.slots, state.count);
+  const auto partitions_of = [&](size_t topic) { return asked[topic].partition_indexes.size(); };
+  passes.nested(asked.size(), partitions_of, [&](size_t topic, size_t index, size_t total) {
+    ProducersSlot& slot = state.slots[total];
+    slot.index = asked[topic].partition_indexes[index];
+    slot.room = &state.room;
+    locate(here, state.permission, asked[topic].name, slot);
+  });
+  if (!passes.finish()) return request.continue_later(&locate_all);
+  look_up_all(here, request);
 }
 
 }  // namespace
@@ -159,22 +213,8 @@ void look_up_all(BrokerShard& here, Request& request) {
 void handle(BrokerShard& here, Request& request) {
   auto* asked = request.decode<DescribeProducersRequest>();
   if (asked == nullptr) return;
-  size_t count = 0;
-  for (const auto& topic : asked->topics) count += topic.partition_indexes.size();
-  auto slots = request.make_states<ProducersSlot>(count);
-  auto& state = request.make_state<ProducersState>(request, asked, slots);
-  request.state = &state;
-  TopicPermission permission(request, Operation::kRead);
-  size_t next = 0;
-  for (const auto& topic : asked->topics) {
-    for (int32_t index : topic.partition_indexes) {
-      ProducersSlot& slot = slots[next++];
-      slot.index = index;
-      slot.room = &state.room;
-      locate(here, permission, topic.name, slot);
-    }
-  }
-  look_up_all(here, request);
+  request.state = &request.make_state<ProducersState>(request, *asked);
+  locate_all(here, request);
 }
 
 }  // namespace pelton::broker::describe_producers_api

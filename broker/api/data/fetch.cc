@@ -5,6 +5,8 @@
 
 #include <algorithm>
 #include <limits>
+#include <list>
+#include <memory>
 #include <optional>
 #include <utility>
 
@@ -13,6 +15,8 @@
 #include "broker/api/services/handlers.h"
 #include "broker/api/services/services.h"
 #include "broker/core/metadata/leader_hints.h"
+#include "broker/core/request/leader_endpoints.h"
+#include "broker/core/request/passes.h"
 #include "broker/core/request/request.h"
 #include "broker/core/shard/broker_shard.h"
 #include "broker/data/fetch/delayed_fetch.h"
@@ -37,6 +41,44 @@ constexpr int16_t kFirstVersionWithRack = 11;
 // This is enough to decode a full fetch of about 100,000 partitions.
 constexpr size_t kReplicaDecodeBytes = size_t{8} << 20;
 constexpr int8_t kReadCommitted = 1;
+// The table of a larger session is reserved, because growing it visits all partitions at once.
+constexpr size_t kMaxUnreservedPartitions = 1024;
+
+// Finds the slot of a partition that the request names again: the last naming counts, in the first's
+// place, as in Apache Kafka.
+class SlotsByPartition {
+ public:
+  explicit SlotsByPartition(std::span<FetchSlot> slots) : slots_(slots) {}
+
+  FetchSlot& slot_for(std::string_view topic, Uuid topic_id, int32_t index) {
+    if (used_ < kFew) {
+      for (size_t i = 0; i < used_; ++i) {
+        FetchSlot& slot = slots_[i];
+        if (slot.index == index && slot.topic_id == topic_id && slot.topic == topic) return slot;
+      }
+      return slots_[used_++];
+    }
+    if (places_.empty()) {
+      places_.reserve(slots_.size());
+      for (size_t i = 0; i < used_; ++i) places_.emplace(Key{slots_[i].topic, slots_[i].topic_id, slots_[i].index}, i);
+    }
+    auto [place, added] = places_.try_emplace(Key{topic, topic_id, index}, used_);
+    if (added) ++used_;
+    return slots_[place->second];
+  }
+  std::span<FetchSlot> used() const { return slots_.first(used_); }
+
+ private:
+  // Up to here a walk is cheaper than a table, and needs no memory.
+  static constexpr size_t kFew = 32;
+  using Key = FetchSession::Key;
+
+  std::span<FetchSlot> slots_;
+  size_t used_ = 0;
+  boost::unordered_flat_map<Key, size_t, FetchSession::KeyHash> places_;
+};
+
+class AnswerTopics;
 
 struct FetchState {
   const FetchRequest* asked;
@@ -52,7 +94,35 @@ struct FetchState {
   std::shared_ptr<FetchSession> taken;
   DelayedFetch* delayed = nullptr;
   SessionWatches* watches = nullptr;  // It is null if the fetch visits every partition.
+  int32_t most_wait_ms = std::numeric_limits<int32_t>::max();
+
+  // The progress of the steps before and after the read.
+  Passes::Position position;
+  bool shares_session = false;  // Another fetch may change the session, so this one prepares in one step.
+  size_t count = 0;             // The number of partitions that the current stage visits.
+  std::span<FetchSlot> own_slots;
+  std::span<FetchSlot*> slots;
+  std::optional<SlotsByPartition> by_partition;
+  std::list<SessionPartition>::iterator next_cached;
+  bool has_lost = false;  // See was_lost().
+  bool authorizes_again = false;
+  uint64_t send_bytes = 0;
+  size_t rows = 0;  // The number of partitions in the response.
+  AnswerTopics* topics = nullptr;
 };
+
+FetchState& state_of(const Request& request) { return *static_cast<FetchState*>(request.state); }
+
+// Starts a step before the read. Such a step ends with yield() unless its passes are complete.
+Passes preparing_passes(Request& request, FetchState& fetch) {
+  if (fetch.session != nullptr) fetch.session->preparing = false;
+  return {request, fetch.position, fetch.shares_session ? 0 : fetch.count};
+}
+
+void yield(Request& request, const FetchState& fetch, Request::Continue next) {
+  if (fetch.session != nullptr) fetch.session->preparing = true;
+  request.continue_in_order(next);
+}
 
 bool ends_session(const FetchRequest& asked) {
   return asked.session_epoch == kFinalEpoch || asked.session_epoch == kInitialEpoch;
@@ -97,14 +167,24 @@ void locate(const BrokerShard& here, const FetchState& fetch, const FoundTopic& 
   slot.shard = partition->shard;
 }
 
-// Leaves in each slot the shard that owns it, or its error.
-void locate_all(BrokerShard& here, Request& request, const FetchState& fetch, std::span<FetchSlot*> slots) {
-  FoundTopic topic;
-  for (size_t i = 0; i < slots.size(); ++i) {
-    if (i == 0 || !same_topic(fetch, *slots[i - 1], *slots[i])) topic = find_topic(here, request, fetch, *slots[i]);
-    locate(here, fetch, topic, *slots[i]);
+// Looks a topic up once for consecutive slots. It lives for one step, because the catalog may change after that.
+class TopicFinder {
+ public:
+  TopicFinder(BrokerShard& here, Request& request) : here_(here), request_(request) {}
+
+  const FoundTopic& of(const FetchSlot& slot) {
+    const FetchState& fetch = state_of(request_);
+    if (last_ == nullptr || !same_topic(fetch, *last_, slot)) topic_ = find_topic(here_, request_, fetch, slot);
+    last_ = &slot;
+    return topic_;
   }
-}
+
+ private:
+  BrokerShard& here_;
+  Request& request_;
+  const FetchSlot* last_ = nullptr;
+  FoundTopic topic_;
+};
 
 // Removes everything that was read from a slot.
 void withhold(FetchSlot& slot, ErrorCode error) {
@@ -117,18 +197,11 @@ void withhold(FetchSlot& slot, ErrorCode error) {
 
 // A permission may have been revoked while the fetch waited. The records of a topic that was deleted meanwhile are
 // withheld too, because a topic id without a name cannot be authorized.
-void authorize_again(BrokerShard& here, Request& request, FetchState& fetch, std::span<FetchSlot*> slots) {
-  fetch.may_replicate = fetch.may_replicate && authorize_broker(request);
-  FoundTopic topic;
-  const FetchSlot* checked = nullptr;
-  for (FetchSlot* each : slots) {
-    FetchSlot& slot = *each;
-    if (slot.shard == kNoShard) continue;
-    if (checked == nullptr || !same_topic(fetch, *checked, slot)) topic = find_topic(here, request, fetch, slot);
-    checked = &slot;
-    if (!topic && (topic.error() == ErrorCode::kTopicAuthorizationFailed || slot.error == ErrorCode::kNone))
-      withhold(slot, topic.error());
-  }
+void authorize_again(TopicFinder& topics, FetchSlot& slot) {
+  if (slot.shard == kNoShard) return;
+  const FoundTopic& topic = topics.of(slot);
+  if (!topic && (topic.error() == ErrorCode::kTopicAuthorizationFailed || slot.error == ErrorCode::kNone))
+    withhold(slot, topic.error());
 }
 
 template <class SlotOrSessionPartition>
@@ -141,25 +214,18 @@ void ask(const FetchRequest::FetchPartition& partition, SlotOrSessionPartition& 
   cached.follower_high_watermark = partition.high_watermark;
 }
 
-void update_session(FetchSession& session, const FetchRequest& asked) {
-  for (const auto& topic : asked.topics) {
-    for (const auto& partition : topic.partitions) {
-      if (auto* cached = session.find({topic.topic, topic.topic_id, partition.partition})) {
-        ask(partition, *cached);
-        session.changed(*cached);
-        continue;
-      }
-      SessionPartition added;
-      added.topic = topic.topic;
-      added.topic_id = topic.topic_id;
-      added.index = partition.partition;
-      ask(partition, added);
-      session.add(std::move(added));
-    }
+void update_partition(FetchSession& session, const FetchRequest::FetchTopic& topic,
+                      const FetchRequest::FetchPartition& partition) {
+  if (auto* cached = session.find({topic.topic, topic.topic_id, partition.partition})) {
+    ask(partition, *cached);
+    return session.changed(*cached);
   }
-  for (const auto& topic : asked.forgotten_topics_data)
-    for (int32_t index : topic.partitions)
-      session.forget({topic.topic, topic.topic_id, index});
+  SessionPartition added;
+  added.topic = topic.topic;
+  added.topic_id = topic.topic_id;
+  added.index = partition.partition;
+  ask(partition, added);
+  session.add(std::move(added));
 }
 
 void refuse_session(Request& request, ErrorCode error) {
@@ -197,8 +263,13 @@ void begin_session(BrokerShard& here, FetchState& fetch) {
                                      fetch.may_replicate);
   if (fetch.session == nullptr) return;
   fetch.session->uses_topic_ids = fetch.by_id;
-  update_session(*fetch.session, *fetch.asked);
-  if (!here.services->sessions.resized(*fetch.session)) fetch.session.reset();
+  if (needs->partitions > kMaxUnreservedPartitions) fetch.session->reserve(needs->partitions);
+}
+
+// The client begins again, with a session of its real size if there is room, or without one.
+void drop_session(BrokerShard& here, Request& request, const FetchState& fetch) {
+  here.services->sessions.close(fetch.asked->session_id);
+  refuse_session(request, ErrorCode::kFetchSessionIdNotFound);
 }
 
 // The session that the request means. False: it has been answered with an error.
@@ -217,104 +288,89 @@ bool enter_session(BrokerShard& here, Request& request, FetchState& fetch) {
     return false;
   }
   fetch.incremental = true;
-  bool keepable = session_needs(asked).has_value();
-  if (keepable) update_session(*fetch.session, asked);
-  if (!keepable || !here.services->sessions.resized(*fetch.session)) {
-    // The client begins again, with a session of its real size if there is room, or without one.
-    here.services->sessions.close(asked.session_id);
-    refuse_session(request, ErrorCode::kFetchSessionIdNotFound);
+  if (session_needs(asked)) return true;
+  drop_session(here, request, fetch);
+  return false;
+}
+
+// Checks the size of the updated session. False: the request has been answered with an error.
+bool keep_session(BrokerShard& here, Request& request, FetchState& fetch) {
+  const bool fits = here.services->sessions.resized(*fetch.session);
+  if (!fetch.incremental) {
+    if (!fits) fetch.session.reset();
+    return true;
+  }
+  if (!fits) {
+    drop_session(here, request, fetch);
     return false;
   }
   if (fetch.session->size() == 0) {  // all forgotten: what it would keep is nothing
-    here.services->sessions.close(asked.session_id);
+    here.services->sessions.close(fetch.asked->session_id);
     fetch.session.reset();
     fetch.incremental = false;
   }
   return true;
 }
 
-std::span<FetchSlot> slots_of_session(Request& request, FetchSession& session) {
-  auto slots = request.make_states<FetchSlot>(session.size());
-  size_t next = 0;
+void copy_session(Request& request, FetchState& fetch, Passes& passes) {
+  passes.make(fetch.own_slots, fetch.count);
   std::string_view topic;
-  for (const SessionPartition& cached : session.partitions()) {
-    FetchSlot& slot = slots[next++];
+  passes.each(fetch.own_slots, [&](FetchSlot& slot) {
+    const SessionPartition& cached = *fetch.next_cached++;
     if (cached.topic != topic) topic = request.arena().copy(cached.topic);
     copy_to_slot(cached, slot);
     slot.topic = topic;
-  }
-  return slots;
+  });
 }
 
 // Whether a partition that the client was told of is refused now (its topic has been deleted): news, with which nobody
 // waits. Told once, it is refused as any other that was never there.
 bool was_lost(const FetchSlot* slot) { return slot->shard == kNoShard && slot->told_high_watermark >= 0; }
 
-// Finds the slot of a partition that the request names again: the last naming counts, in the first's
-// place, as in Apache Kafka.
-class SlotsByPartition {
- public:
-  explicit SlotsByPartition(std::span<FetchSlot> slots) : slots_(slots) {}
-
-  FetchSlot& slot_for(std::string_view topic, Uuid topic_id, int32_t index) {
-    if (used_ < kFew) {
-      for (size_t i = 0; i < used_; ++i) {
-        FetchSlot& slot = slots_[i];
-        if (slot.index == index && slot.topic_id == topic_id && slot.topic == topic) return slot;
-      }
-      return slots_[used_++];
-    }
-    if (places_.empty())
-      for (size_t i = 0; i < used_; ++i)
-        places_.emplace(Key{slots_[i].topic, slots_[i].topic_id, slots_[i].index}, i);
-    auto [place, added] = places_.try_emplace(Key{topic, topic_id, index}, used_);
-    if (added) ++used_;
-    return slots_[place->second];
-  }
-  std::span<FetchSlot> used() const { return slots_.first(used_); }
-
- private:
-  // Up to here a walk is cheaper than a table, and needs no memory.
-  static constexpr size_t kFew = 32;
-  using Key = FetchSession::Key;
-
-  std::span<FetchSlot> slots_;
-  size_t used_ = 0;
-  boost::unordered_flat_map<Key, size_t, FetchSession::KeyHash> places_;
-};
-
-std::span<FetchSlot> slots_of_request(Request& request, const FetchRequest& asked) {
-  size_t count = 0;
-  for (const auto& topic : asked.topics) count += topic.partitions.size();
-  SlotsByPartition slots(request.make_states<FetchSlot>(count));
-  for (const auto& topic : asked.topics) {
-    for (const auto& partition : topic.partitions) {
-      FetchSlot& slot = slots.slot_for(topic.topic, topic.topic_id, partition.partition);
-      slot.topic = topic.topic;
-      slot.topic_id = topic.topic_id;
-      slot.index = partition.partition;
-      ask(partition, slot);
-    }
-  }
-  return slots.used();
+void copy_request(FetchState& fetch, Passes& passes) {
+  const auto topics = fetch.asked->topics;
+  passes.make(fetch.own_slots, fetch.count);
+  passes.once([&] { fetch.by_partition.emplace(fetch.own_slots); });
+  const auto partitions_of = [&](size_t topic) { return topics[topic].partitions.size(); };
+  passes.nested(topics.size(), partitions_of, [&](size_t topic, size_t index, size_t) {
+    const auto& partition = topics[topic].partitions[index];
+    FetchSlot& slot = fetch.by_partition->slot_for(topics[topic].topic, topics[topic].topic_id, partition.partition);
+    slot.topic = topics[topic].topic;
+    slot.topic_id = topics[topic].topic_id;
+    slot.index = partition.partition;
+    ask(partition, slot);
+  });
+  passes.once([&] {
+    fetch.own_slots = fetch.by_partition->used();
+    fetch.by_partition.reset();
+  });
 }
 
-// Returns the slots that the fetch starts with, each with its shard or its error.
-std::span<FetchSlot*> make_slots(BrokerShard& here, Request& request, FetchState& fetch) {
-  if (fetch.incremental) fetch.watches = here.services->sessions.watches_of(fetch.session, here.shard.count());
+// Creates the slots that the fetch starts with, each with its shard or its error.
+void make_slots(BrokerShard& here, Request& request, FetchState& fetch, Passes& passes) {
+  TopicFinder topics(here, request);
+  const auto locate_slot = [&](FetchSlot& slot) {
+    locate(here, fetch, topics.of(slot), slot);
+    fetch.has_lost = fetch.has_lost || was_lost(&slot);
+  };
   if (fetch.watches != nullptr) {
-    int64_t replica_epoch = fetch.asked->replica_state.replica_epoch;
-    fetch.watches->begin_fetch(request, {fetch.reads_to, fetch.replica, fetch.may_replicate, replica_epoch});
-    locate_all(here, request, fetch, fetch.watches->slots());
-    fetch.watches->assign_watches();
-    return fetch.watches->slots();
+    passes.repeat(fetch.count, [&](size_t) {
+      FetchSlot& slot = fetch.watches->add_slot();
+      locate_slot(slot);
+      fetch.watches->assign_watch(slot);
+    });
+    return passes.once([&] { fetch.slots = fetch.watches->slots(); });
   }
-  auto all = fetch.session != nullptr ? slots_of_session(request, *fetch.session)
-                                      : slots_of_request(request, *fetch.asked);
-  auto slots = request.arena().array<FetchSlot*>(all.size());
-  for (size_t i = 0; i < all.size(); ++i) slots[i] = &all[i];
-  locate_all(here, request, fetch, slots);
-  return slots;
+  if (fetch.session != nullptr) {
+    copy_session(request, fetch, passes);
+  } else {
+    copy_request(fetch, passes);
+  }
+  passes.once([&] { fetch.slots = request.arena().array<FetchSlot*>(fetch.own_slots.size()); });
+  passes.repeat(fetch.slots.size(), [&](size_t index) {
+    fetch.slots[index] = &fetch.own_slots[index];
+    locate_slot(fetch.own_slots[index]);
+  });
 }
 
 // An incremental answer names only the partitions of which there is news.
@@ -373,18 +429,18 @@ void fill(Request& request, const FetchState& fetch, const FetchSlot& slot, Fetc
 // The answer's topics: consecutive partitions of one topic share an entry, as in Apache Kafka.
 class AnswerTopics {
  public:
-  AnswerTopics(const BrokerShard& here, Request& request, const FetchState& fetch, size_t partitions)
+  AnswerTopics(const BrokerShard& here, Request& request, const FetchState& fetch)
       : here_(here),
         request_(request),
         fetch_(fetch),
-        hints_(*here.catalog, request.connection(), here.config),
-        topics_(request.arena().array<FetchResponse::FetchableTopicResponse>(partitions)),
-        data_(request.arena().array<FetchResponse::PartitionData>(partitions)) {}
+        topics_(request.reserve_states<FetchResponse::FetchableTopicResponse>(fetch.rows)),
+        data_(request.reserve_states<FetchResponse::PartitionData>(fetch.rows)) {}
 
-  void add(const FetchSlot& slot) {
-    fill(request_, fetch_, slot, data_[told_]);
-    if (slot.error != ErrorCode::kNone) add_hint(slot, data_[told_]);
+  void add(const FetchSlot& slot, LeaderHints& hints) {
+    fill(request_, fetch_, slot, *std::construct_at(&data_[told_]));
+    if (slot.error != ErrorCode::kNone) add_hint(slot, hints, data_[told_]);
     if (last_ == nullptr || !same_topic(fetch_, *last_, slot)) {
+      std::construct_at(&topics_[topic_count_]);
       // The name of a watched slot may be destroyed with the watches, before the response is encoded.
       topics_[topic_count_].topic = fetch_.watches != nullptr ? request_.arena().copy(slot.topic) : slot.topic;
       topics_[topic_count_].topic_id = slot.topic_id;
@@ -399,34 +455,26 @@ class AnswerTopics {
   std::span<FetchResponse::FetchableTopicResponse> topics() const {
     return topics_.first(topic_count_);
   }
-  std::span<FetchResponse::NodeEndpoint> endpoints() const {
-    return hints_.endpoints<FetchResponse::NodeEndpoint>(request_.arena());
-  }
+  void end_step(const LeaderHints& hints) { add_leader_endpoints(hints, request_.arena(), endpoints_); }
+  std::span<FetchResponse::NodeEndpoint> endpoints() const { return endpoints_; }
 
  private:
-  void add_hint(const FetchSlot& slot, FetchResponse::PartitionData& data) {
+  void add_hint(const FetchSlot& slot, LeaderHints& hints, FetchResponse::PartitionData& data) {
     bool moved = slot.error == ErrorCode::kNotLeaderOrFollower && here_.config.cluster.has_other_brokers();
     if (!moved && slot.error != ErrorCode::kFencedLeaderEpoch) return;
     const TopicInfo* topic = here_.catalog->find(slot.topic_id);
-    if (topic != nullptr) hints_.add(*topic->partition(slot.index), data.current_leader);
+    if (topic != nullptr) hints.add(*topic->partition(slot.index), data.current_leader);
   }
 
   const BrokerShard& here_;
   Request& request_;
   const FetchState& fetch_;
-  LeaderHints hints_;
+  std::span<FetchResponse::NodeEndpoint> endpoints_;
   std::span<FetchResponse::FetchableTopicResponse> topics_;
   std::span<FetchResponse::PartitionData> data_;
   size_t topic_count_ = 0, told_ = 0;
   const FetchSlot* last_ = nullptr;
 };
-
-// Charges the records to the client's quota, and returns whether they may be sent.
-bool admit(BrokerShard& here, Request& request, std::span<FetchSlot*> slots) {
-  uint64_t bytes = 0;
-  for (const FetchSlot* slot : slots) bytes += slot->send_bytes;
-  return request.quota->admit_fetch(here, request, bytes);
-}
 
 // As in Apache Kafka, the response has no partitions, and a throttled full fetch creates no session.
 void respond_throttled(BrokerShard& here, Request& request, const FetchState& fetch) {
@@ -451,33 +499,58 @@ void count_sent(BrokerShard& here, const FetchState& fetch, const FetchSlot& slo
   here.partitions->count_sent(slot.topic_id, slot.send_bytes, records);
 }
 
-void respond(BrokerShard& here, Request& request, DelayedFetch& op) {
-  auto& fetch = *static_cast<FetchState*>(request.state);
-  std::span<FetchSlot*> slots = op.slots();
-  if (here.authorizer != nullptr && here.catalog->end_offset() != fetch.authorized_at) {
-    if (fetch.watches != nullptr) slots = fetch.watches->add_unauthorized(request);
-    authorize_again(here, request, fetch, slots);
-  }
-  if (request.quota != nullptr && !admit(here, request, slots)) return respond_throttled(here, request, fetch);
-  size_t count = 0;
-  for (const FetchSlot* slot : slots) count += is_told(fetch, *slot) ? 1 : 0;
-  AnswerTopics topics(here, request, fetch, count);
+void build_response(BrokerShard& here, Request& request) {
+  FetchState& fetch = state_of(request);
+  AnswerTopics& topics = *fetch.topics;
+  LeaderHints hints(*here.catalog, request.connection(), here.config);
+  Passes passes(request, fetch.position, fetch.slots.size());
   // What was read first, then what was refused, each in request order.
   for (bool refused : {false, true}) {
-    for (const FetchSlot* slot : slots) {
-      if ((slot->shard == kNoShard) != refused || !is_told(fetch, *slot)) continue;
+    passes.each(fetch.slots, [&](const FetchSlot* slot) {
+      if ((slot->shard == kNoShard) != refused || !is_told(fetch, *slot)) return;
       note_told(fetch, *slot);
-      topics.add(*slot);
+      topics.add(*slot, hints);
       count_sent(here, fetch, *slot);
-    }
+    });
   }
+  topics.end_step(hints);
+  if (!passes.finish()) return request.continue_later(&build_response);
   if (fetch.watches != nullptr) here.services->sessions.end_fetch(*fetch.watches);
   FetchResponse response;
   response.responses = topics.topics();
   response.session_id = fetch.session != nullptr ? fetch.session->id : kNoSession;
   request.uses_session(response.session_id);
   response.node_endpoints = topics.endpoints();
+  if (passes.in_steps()) return request.respond_large(response);
   request.respond(response);
+}
+
+// Decides what may be sent, and charges the records to the client's quota.
+void admit(BrokerShard& here, Request& request) {
+  FetchState& fetch = state_of(request);
+  TopicFinder topics(here, request);
+  Passes passes(request, fetch.position, fetch.slots.size());
+  passes.each(fetch.slots, [&](FetchSlot* slot) {
+    if (fetch.authorizes_again) authorize_again(topics, *slot);
+    fetch.send_bytes += slot->send_bytes;
+    if (is_told(fetch, *slot)) ++fetch.rows;
+  });
+  if (!passes.finish()) return request.continue_later(&admit);
+  if (request.quota != nullptr && !request.quota->admit_fetch(here, request, fetch.send_bytes))
+    return respond_throttled(here, request, fetch);
+  fetch.topics = &request.make_state<AnswerTopics>(here, request, fetch);
+  build_response(here, request);
+}
+
+void respond(BrokerShard& here, Request& request, DelayedFetch& op) {
+  FetchState& fetch = state_of(request);
+  fetch.slots = op.slots();
+  fetch.authorizes_again = here.authorizer != nullptr && here.catalog->end_offset() != fetch.authorized_at;
+  if (fetch.authorizes_again) {
+    if (fetch.watches != nullptr) fetch.slots = fetch.watches->add_unauthorized(request);
+    fetch.may_replicate = fetch.may_replicate && authorize_broker(request);
+  }
+  admit(here, request);
 }
 
 FetchState& begin(BrokerShard& here, Request& request, const FetchRequest& asked) {
@@ -499,18 +572,21 @@ FetchState& begin(BrokerShard& here, Request& request, const FetchRequest& asked
   return fetch;
 }
 
-// The session was entered; the answer comes when there is enough, or after `most_wait_ms`.
-void read_and_wait(BrokerShard& here, Request& request, int32_t most_wait_ms) {
-  auto& fetch = *static_cast<FetchState*>(request.state);
+// The answer comes when there is enough, or after FetchState::most_wait_ms.
+void read_and_wait(BrokerShard& here, Request& request) {
+  FetchState& fetch = state_of(request);
+  Passes passes = preparing_passes(request, fetch);
+  make_slots(here, request, fetch, passes);
+  if (!passes.finish()) return yield(request, fetch, &read_and_wait);
   const FetchRequest* asked = fetch.asked;
-  auto slots = make_slots(here, request, fetch);
   DelayedFetch::Limits limits;
   // A client that has gone is not always noticed (its pipeline may be full): nobody waits longer than an
   // idle connection lives.
-  limits.max_wait_ms = std::min(asked->max_wait_ms, most_wait_ms);
+  limits.max_wait_ms = std::min(asked->max_wait_ms, fetch.most_wait_ms);
   if (here.config.connections_max_idle_ms > 0)
     limits.max_wait_ms = std::min(limits.max_wait_ms, here.config.connections_max_idle_ms);
-  if (fetch.incremental && std::ranges::any_of(slots, was_lost)) limits.max_wait_ms = 0;
+  // A connection that began to end between two steps could not end this wait.
+  if ((fetch.incremental && fetch.has_lost) || Connection::of(request).ends()) limits.max_wait_ms = 0;
   limits.max_bytes = std::min(asked->max_bytes, here.config.fetch_max_bytes);
   if (request.quota != nullptr) limits.max_bytes = request.quota->limit_fetch(here, request, limits.max_bytes);
   limits.min_bytes = std::min(asked->min_bytes, limits.max_bytes);
@@ -522,7 +598,48 @@ void read_and_wait(BrokerShard& here, Request& request, int32_t most_wait_ms) {
   limits.follower_epoch = asked->replica_state.replica_epoch;
   if (here.config.cluster.rack_aware_reads) limits.rack = asked->rack_id;
   fetch.delayed = &request.make_state<DelayedFetch>(here, here.services->fetch_shards, request, limits, &respond);
-  fetch.delayed->start(slots, fetch.watches);
+  fetch.delayed->start(fetch.slots, fetch.watches);
+}
+
+size_t count_partitions(const auto& topics) {
+  size_t count = 0;
+  for (const auto& topic : topics) count += topic.partitions.size();
+  return count;
+}
+
+// The session, if there is one, has all changes of the request.
+void choose_partitions(BrokerShard& here, Request& request) {
+  FetchState& fetch = state_of(request);
+  if (fetch.incremental) fetch.watches = here.services->sessions.watches_of(fetch.session, here.shard.count());
+  if (fetch.watches != nullptr) {
+    const int64_t epoch = fetch.asked->replica_state.replica_epoch;
+    fetch.count = fetch.watches->begin_fetch(request, {fetch.reads_to, fetch.replica, fetch.may_replicate, epoch});
+  } else if (fetch.session != nullptr) {
+    fetch.count = fetch.session->size();
+    fetch.next_cached = fetch.session->partitions().begin();
+  } else {
+    fetch.count = count_partitions(fetch.asked->topics);
+  }
+  read_and_wait(here, request);
+}
+
+void update_session(BrokerShard& here, Request& request) {
+  FetchState& fetch = state_of(request);
+  const auto named = fetch.asked->topics;
+  const auto forgotten = fetch.asked->forgotten_topics_data;
+  Passes passes = preparing_passes(request, fetch);
+  passes.nested(
+      named.size(), [&](size_t topic) { return named[topic].partitions.size(); },
+      [&](size_t topic, size_t index, size_t) {
+        update_partition(*fetch.session, named[topic], named[topic].partitions[index]);
+      });
+  passes.nested(
+      forgotten.size(), [&](size_t topic) { return forgotten[topic].partitions.size(); },
+      [&](size_t topic, size_t index, size_t) {
+        fetch.session->forget({forgotten[topic].topic, forgotten[topic].topic_id, forgotten[topic].partitions[index]});
+      });
+  if (!passes.finish()) return yield(request, fetch, &update_session);
+  if (keep_session(here, request, fetch)) choose_partitions(here, request);
 }
 
 void resume(BrokerShard& here, Request& request, std::shared_ptr<FetchSession> session, bool incremental) {
@@ -531,21 +648,26 @@ void resume(BrokerShard& here, Request& request, std::shared_ptr<FetchSession> s
   FetchState& fetch = begin(here, request, *asked);
   fetch.session = std::move(session);
   fetch.incremental = incremental;
-  read_and_wait(here, request, 0);
+  fetch.shares_session = true;
+  fetch.most_wait_ms = 0;
+  choose_partitions(here, request);
 }
 
 void shelve(BrokerShard& here, Request& request) {
-  auto& fetch = *static_cast<FetchState*>(request.state);
-  if (fetch.replica >= 0 || !ShelvedFetch::takes(request)) return;
+  FetchState& fetch = state_of(request);
+  if (fetch.delayed == nullptr || fetch.replica >= 0 || !ShelvedFetch::takes(request)) return;
   if (auto wait = fetch.delayed->take_wait())
     ShelvedFetch::shelve(here, request, *wait, fetch.session, fetch.incremental, &resume);
 }
 
 void read(BrokerShard& here, Request& request) {
-  auto& fetch = *static_cast<FetchState*>(request.state);
+  FetchState& fetch = state_of(request);
   if (!enter_session(here, request, fetch)) return;
   request.set_shelve(&shelve);
-  read_and_wait(here, request, std::numeric_limits<int32_t>::max());
+  if (fetch.session == nullptr) return choose_partitions(here, request);
+  fetch.shares_session = fetch.session.use_count() > 2;  // The shard's table and this fetch hold one reference each.
+  fetch.count = count_partitions(fetch.asked->topics) + count_partitions(fetch.asked->forgotten_topics_data);
+  update_session(here, request);
 }
 
 ShardId next_of(BrokerShard& here) {
@@ -555,7 +677,7 @@ ShardId next_of(BrokerShard& here) {
 // From shard to shard until one has the session, and home with it. A client that comes back by another connection
 // ends its old session so, before it waits for its eviction.
 void look_for_session(BrokerShard& here, Request& request) {
-  auto& fetch = *static_cast<FetchState*>(request.state);
+  FetchState& fetch = state_of(request);
   if (here.shard.id() == fetch.home) {
     here.services->sessions.put(std::move(fetch.taken), here.shard.loop().now_ns());
     return read(here, request);

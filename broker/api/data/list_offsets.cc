@@ -2,12 +2,15 @@
 
 #include "proto/messages/list_offsets.h"
 
+#include <memory>
+
 #include <boost/unordered/unordered_flat_map.hpp>
 
 #include "broker/api/services/handlers.h"
 #include "broker/api/services/services.h"
 #include "broker/api/services/topic_permission.h"
 #include "broker/core/common/helper_turn.h"
+#include "broker/core/request/passes.h"
 #include "broker/core/request/request.h"
 #include "broker/core/shard/broker_shard.h"
 #include "broker/data/fetch/delayed_fetch.h"
@@ -49,13 +52,30 @@ struct OffsetSlot : FanOut<OffsetSlot>::SlotBase {
   int64_t end = 0;
   ErrorCode error = ErrorCode::kNone;
   storage::TimestampOffset found;
-  std::optional<TimestampLookup> lookup;
+  std::unique_ptr<TimestampLookup> lookup;  // It exists only if a lookup by time has had to wait.
   bool repeated = false;  // has no row of its own: the first naming of the partition tells the error
+
+  // A lookup by time reads the index and the segment.
+  size_t cost() const { return timestamp >= 0 || timestamp == kMaxTimestamp ? WorkBudget::kExpensive : 1; }
 };
 
 struct OffsetsState {
-  const ListOffsetsRequest* asked;
+  OffsetsState(const Request& request, const ListOffsetsRequest& its_asked)
+      : asked(its_asked), permission(request, Operation::kDescribe) {
+    for (const auto& topic : asked.topics) count += topic.partitions.size();
+  }
+
+  const ListOffsetsRequest& asked;
+  size_t count = 0;
+  Passes::Position position;
+  TopicPermission permission;
   std::span<OffsetSlot> slots;
+  boost::unordered_flat_map<std::pair<std::string_view, int32_t>, OffsetSlot*> seen;
+  FanOut<OffsetSlot>* fan_out = nullptr;
+  // The response.
+  std::span<ListOffsetsResponse::ListOffsetsTopicResponse> topics;
+  size_t used_topics = 0;
+  uint64_t worker_ns = 0;
 };
 
 // The lowest request version that may ask for a special time.
@@ -95,11 +115,12 @@ int64_t tiered_offset(const BrokerShard& here, Partition& partition, int64_t tim
 }
 
 bool look_up_time(BrokerShard& here, OffsetSlot& slot, Partition& partition) {
-  slot.lookup.emplace(here, here.services->produce, partition, slot.turn, &slot, [](void* owner) {
+  const TimestampLookup::Done done = [](void* owner) {
     auto& its_slot = *static_cast<OffsetSlot*>(owner);
     take_found(its_slot);
     FanOut<OffsetSlot>::finish(its_slot);
-  });
+  };
+  slot.lookup = std::make_unique<TimestampLookup>(here, here.services->produce, partition, slot.turn, &slot, done);
   slot.lookup->include_remote(remote_reader(here), slot.timeout_ms);
   bool largest = slot.timestamp == kMaxTimestamp;
   bool consumer = slot.replica_id == kConsumer;
@@ -107,6 +128,7 @@ bool look_up_time(BrokerShard& here, OffsetSlot& slot, Partition& partition) {
   const storage::LogPosition& upper = consumer ? partition.high_watermark() : partition.log().written_end();
   if (!slot.lookup->start(largest ? TimestampLookup::kLargest : slot.timestamp, upper)) return false;
   take_found(slot);
+  slot.lookup.reset();
   return true;
 }
 
@@ -146,44 +168,46 @@ bool look_up(BrokerShard& here, OffsetSlot& slot) {
   }
 }
 
-void charge_workers(BrokerShard& here, Request& request, std::span<const OffsetSlot> slots) {
-  uint64_t worker_ns = 0;
-  for (const OffsetSlot& slot : slots) worker_ns += slot.worker_ns;
-  if (worker_ns > 0) request.quota->charge_worker(here, request, worker_ns);
+void fill(const Request& request, const OffsetSlot& slot, ListOffsetsResponse::ListOffsetsPartitionResponse& row) {
+  row.partition_index = slot.index;
+  row.error_code = proto::wire(slot.error);
+  if (slot.error == ErrorCode::kOffsetNotAvailable && request.version() < kFirstVersionWithNotAvailable)
+    row.error_code = proto::wire(ErrorCode::kLeaderNotAvailable);
+  if (slot.error != ErrorCode::kNone) return;
+  row.timestamp = slot.found.timestamp;
+  row.offset = slot.found.offset;
+  row.leader_epoch = slot.found.leader_epoch;
 }
 
 void respond(BrokerShard& here, Request& request) {
-  auto& offsets = *static_cast<OffsetsState*>(request.state);
-  if (request.quota != nullptr) charge_workers(here, request, offsets.slots);
-  auto topics =
-      request.arena().array<ListOffsetsResponse::ListOffsetsTopicResponse>(offsets.asked->topics.size());
-  size_t next = 0;
-  size_t used = 0;
-  for (const auto& asked : offsets.asked->topics) {
-    auto& topic = topics[used];
-    topic.name = asked.name;
-    topic.partitions =
-        request.arena().array<ListOffsetsResponse::ListOffsetsPartitionResponse>(asked.partitions.size());
-    size_t rows = 0;
-    for (size_t each = 0; each < asked.partitions.size(); ++each) {
-      const OffsetSlot& slot = offsets.slots[next++];
-      if (slot.repeated) continue;
-      auto& answer = topic.partitions[rows++];
-      answer.partition_index = slot.index;
-      answer.error_code = static_cast<int16_t>(slot.error);
-      if (slot.error == ErrorCode::kOffsetNotAvailable && request.version() < kFirstVersionWithNotAvailable)
-        answer.error_code = proto::wire(ErrorCode::kLeaderNotAvailable);
-      if (slot.error != ErrorCode::kNone) continue;
-      answer.timestamp = slot.found.timestamp;
-      answer.offset = slot.found.offset;
-      answer.leader_epoch = slot.found.leader_epoch;
-    }
-    topic.partitions = topic.partitions.first(rows);
-    if (rows > 0 || asked.partitions.empty()) ++used;
-  }
+  auto& state = *static_cast<OffsetsState*>(request.state);
+  const auto asked = state.asked.topics;
+  Passes passes(request, state.position, state.count + asked.size());
+  passes.make(state.topics, asked.size());
+  const auto add_topic = [&](size_t topic) {
+    const size_t count = asked[topic].partitions.size();
+    state.topics[topic].name = asked[topic].name;
+    state.topics[topic].partitions =
+        request.arena().array<ListOffsetsResponse::ListOffsetsPartitionResponse>(count).first(0);
+    return count;
+  };
+  passes.nested(asked.size(), add_topic, [&](size_t topic, size_t, size_t total) {
+    const OffsetSlot& slot = state.slots[total];
+    state.worker_ns += slot.worker_ns;
+    if (slot.repeated) return;
+    auto& rows = state.topics[topic].partitions;
+    rows = {rows.data(), rows.size() + 1};
+    fill(request, slot, rows.back());
+  });
+  passes.repeat(asked.size(), [&](size_t topic) {
+    if (!state.topics[topic].partitions.empty() || asked[topic].partitions.empty())
+      state.topics[state.used_topics++] = state.topics[topic];
+  });
+  if (!passes.finish()) return request.continue_later(&respond);
+  if (request.quota != nullptr && state.worker_ns > 0) request.quota->charge_worker(here, request, state.worker_ns);
   ListOffsetsResponse response;
-  response.topics = topics.first(used);
-  request.respond(response);
+  response.topics = state.topics.first(state.used_topics);
+  request.respond_large(response);
 }
 
 void locate(BrokerShard& here, Request& request, const ListOffsetsRequest::ListOffsetsTopic& topic,
@@ -207,22 +231,43 @@ void locate(BrokerShard& here, Request& request, const ListOffsetsRequest::ListO
 }
 
 // A partition named more than once, in one entry of its topic or in several, is an error, told once.
-void refuse_repeated(const ListOffsetsRequest& asked, std::span<OffsetSlot> slots) {
-  boost::unordered_flat_map<std::pair<std::string_view, int32_t>, OffsetSlot*> seen;
-  size_t next = 0;
-  for (const auto& topic : asked.topics) {
-    for (OffsetSlot& slot : slots.subspan(next, topic.partitions.size())) {
-      if (slot.error == ErrorCode::kTopicAuthorizationFailed) continue;
-      auto [first, added] = seen.try_emplace({topic.name, slot.index}, &slot);
-      if (added) continue;
-      slot.repeated = true;
-      for (OffsetSlot* each : {&slot, first->second}) {
-        each->shard = kNoShard;
-        each->error = ErrorCode::kInvalidRequest;
-      }
-    }
-    next += topic.partitions.size();
+void refuse_if_repeated(OffsetsState& state, std::string_view topic, OffsetSlot& slot) {
+  if (slot.error == ErrorCode::kTopicAuthorizationFailed) return;
+  if (state.seen.empty()) state.seen.reserve(state.count);
+  auto [first, added] = state.seen.try_emplace({topic, slot.index}, &slot);
+  if (added) return;
+  slot.repeated = true;
+  for (OffsetSlot* each : {&slot, first->second}) {
+    each->shard = kNoShard;
+    each->error = ErrorCode::kInvalidRequest;
   }
+}
+
+void start(BrokerShard& here, Request& request) {
+  auto& state = *static_cast<OffsetsState*>(request.state);
+  const ListOffsetsRequest& asked = state.asked;
+  const HelperTurn turn = turn_of(request.connection());
+  Passes passes(request, state.position, state.count + asked.topics.size());
+  passes.make(state.slots, state.count);
+  const auto partitions_of = [&](size_t topic) { return asked.topics[topic].partitions.size(); };
+  passes.nested(asked.topics.size(), partitions_of, [&](size_t topic, size_t index, size_t total) {
+    const auto& partition = asked.topics[topic].partitions[index];
+    OffsetSlot& slot = state.slots[total];
+    slot.index = partition.partition_index;
+    slot.timestamp = partition.timestamp;
+    slot.current_leader_epoch = partition.current_leader_epoch;
+    if (here.config.cluster.has_other_brokers()) slot.replica_id = asked.replica_id.value;
+    slot.read_committed = asked.isolation_level == 1;
+    slot.timeout_ms = asked.timeout_ms;
+    slot.turn = turn;
+    if (request.time_meter) slot.turn.cpu_ns = &slot.worker_ns;
+    locate(here, request, asked.topics[topic], state.permission, slot);
+    if (state.count > 1) refuse_if_repeated(state, asked.topics[topic].name, slot);
+  });
+  passes.each(state.slots, [&](OffsetSlot& slot) { state.fan_out->add(slot); });
+  if (!passes.finish()) return request.continue_in_order(&start);
+  state.seen = decltype(state.seen)();
+  state.fan_out->start();
 }
 
 }  // namespace
@@ -230,28 +275,10 @@ void refuse_repeated(const ListOffsetsRequest& asked, std::span<OffsetSlot> slot
 void handle(BrokerShard& here, Request& request) {
   auto* asked = request.decode<ListOffsetsRequest>();
   if (asked == nullptr) return;
-  size_t count = 0;
-  for (const auto& topic : asked->topics) count += topic.partitions.size();
-  auto slots = request.make_states<OffsetSlot>(count);
-  request.state = &request.make_state<OffsetsState>(OffsetsState{asked, slots});
-  TopicPermission permission(request, Operation::kDescribe);
-  size_t next = 0;
-  for (const auto& topic : asked->topics) {
-    for (const auto& partition : topic.partitions) {
-      OffsetSlot& slot = slots[next++];
-      slot.index = partition.partition_index;
-      slot.timestamp = partition.timestamp;
-      slot.current_leader_epoch = partition.current_leader_epoch;
-      if (here.config.cluster.has_other_brokers()) slot.replica_id = asked->replica_id.value;
-      slot.read_committed = asked->isolation_level == 1;
-      slot.timeout_ms = asked->timeout_ms;
-      slot.turn = turn_of(request.connection());
-      if (request.time_meter) slot.turn.cpu_ns = &slot.worker_ns;
-      locate(here, request, topic, permission, slot);
-    }
-  }
-  if (count > 1) refuse_repeated(*asked, slots);
-  request.make_state<FanOut<OffsetSlot>>(here, request, &look_up, &respond).start(slots);
+  auto& state = request.make_state<OffsetsState>(request, *asked);
+  request.state = &state;
+  state.fan_out = &request.make_state<FanOut<OffsetSlot>>(here, request, &look_up, &respond);
+  start(here, request);
 }
 
 }  // namespace pelton::broker::list_offsets_api

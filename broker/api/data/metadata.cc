@@ -3,6 +3,7 @@
 #include "proto/messages/metadata.h"
 
 #include <algorithm>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <set>
@@ -11,6 +12,8 @@
 #include <utility>
 #include <vector>
 
+#include <boost/unordered/unordered_flat_set.hpp>
+
 #include "broker/api/services/authorized_operations.h"
 #include "broker/api/services/handlers.h"
 #include "broker/api/services/services.h"
@@ -18,6 +21,7 @@
 #include "broker/core/metadata/topology.h"
 #include "broker/core/metadata/well_known.h"
 #include "broker/core/request/controller_client.h"
+#include "broker/core/request/passes.h"
 #include "broker/core/request/request.h"
 #include "broker/core/shard/broker_shard.h"
 #include "broker/network/net/large_answers.h"
@@ -36,11 +40,30 @@ constexpr int16_t kUnavailableReplicasFrom = 1;
 constexpr int16_t kListenerErrorFrom = 6;
 constexpr int16_t kTopicIdsFrom = 12;  // as what is asked for; answers carry them from 10 on
 
+// What the response points into. It is released once the response is encoded, and not when a slow client has read it.
+struct Rows {
+  std::shared_ptr<const CatalogSnapshot> catalog;  // All steps use this snapshot.
+  std::vector<Topic> topics;
+  std::vector<const TopicInfo*> sources;  // There is one for each row. It is null if the row has an error.
+  size_t partitions = 0;
+  bool has_partition_errors = false;
+  // These find the topics that the request names twice.
+  boost::unordered_flat_set<std::string_view, std::hash<std::string_view>> names;
+  std::set<Uuid> ids;
+};
+
+class AllTopics;
+
 struct State {
   const MetadataRequest* asked = nullptr;
-  TopicCreation creation;                // The missing topics that the client may create.
-  std::vector<Topic> topics;             // The rows of the response.
+  bool by_id = false;
+  TopicCreation creation;  // The missing topics that the client may create.
+  Passes::Position position;
+  Rows rows;
+  AllTopics* all = nullptr;  // It is null if the request names its topics.
 };
+
+State& state_of(const Request& request) { return *static_cast<State*>(request.state); }
 
 bool asks_for_all(const MetadataRequest& asked, int16_t version) {
   return version == 0 ? asked.topics->empty() : !asked.topics.has_value();
@@ -55,87 +78,88 @@ bool asks_by_id(const MetadataRequest& asked, int16_t version) {
 // Topics that one request may create; clients ask again for what is still missing.
 constexpr size_t kMaxCreated = 100;
 
+void add_row(Rows& rows, const Topic& row, const TopicInfo* source = nullptr) {
+  rows.topics.push_back(row);
+  rows.sources.push_back(source);
+}
+
+void add_topic(Request& request, const TopicInfo& topic) {
+  State& state = state_of(request);
+  Topic row{.name = topic.name, .topic_id = topic.id, .is_internal = topic.internal};
+  if (state.asked->include_topic_authorized_operations)
+    row.topic_authorized_operations = authorized_operations(request, ResourceType::kTopic, topic.name);
+  add_row(state.rows, row, &topic);
+  state.rows.partitions += topic.partitions.size();
+}
+
+void add_by_id(Request& request, const Uuid& id) {
+  Rows& rows = state_of(request).rows;
+  const TopicInfo* topic = rows.catalog->find(id);
+  if (topic != nullptr && authorize(request, Operation::kDescribe, ResourceType::kTopic, topic->name))
+    return add_topic(request, *topic);
+  ErrorCode error = topic == nullptr ? ErrorCode::kUnknownTopicId : ErrorCode::kTopicAuthorizationFailed;
+  add_row(rows, {.error_code = proto::wire(error), .name = std::nullopt, .topic_id = id});
+}
+
+void add_by_name(Request& request, std::string_view name) {
+  State& state = state_of(request);
+  if (!authorize(request, Operation::kDescribe, ResourceType::kTopic, name))
+    return add_row(state.rows, {.error_code = proto::wire(ErrorCode::kTopicAuthorizationFailed), .name = name});
+  if (const TopicInfo* topic = state.rows.catalog->find(name)) return add_topic(request, *topic);
+  ErrorCode error = ErrorCode::kUnknownTopicOrPartition;
+  if (auto refused = state.creation.refused.find(name); refused != state.creation.refused.end()) {
+    error = refused->second;
+  } else if (!check_topic_name(name).empty()) {
+    error = ErrorCode::kInvalidTopicException;
+  }
+  Topic row{.error_code = proto::wire(error), .name = name, .is_internal = is_internal_topic(name)};
+  if (state.asked->include_topic_authorized_operations && error != ErrorCode::kTopicAuthorizationFailed)
+    row.topic_authorized_operations = authorized_operations(request, ResourceType::kTopic, name);
+  add_row(state.rows, row);
+}
+
+// Describes brokers and partitions. It lives for one step, because its Topology points into the configuration.
 class Answer {
  public:
-  Answer(BrokerShard& here, Request& request, const CatalogSnapshot& catalog, State& state)
+  Answer(BrokerShard& here, Request& request)
       : here_(here),
         request_(request),
-        state_(state),
-        catalog_(catalog),
-        topics_(state.topics),
+        rows_(state_of(request).rows),
+        catalog_(*rows_.catalog),
         topology_(catalog_, request.connection(), here.config) {}
 
-  // Points into this object.
+  void add_partitions(Passes& passes) {
+    const auto enter = [&](size_t topic) {
+      const size_t count = rows_.sources[topic] == nullptr ? 0 : rows_.sources[topic]->partitions.size();
+      rows_.topics[topic].partitions = request_.reserve_states<PartitionAnswer>(count);
+      return count;
+    };
+    passes.nested(rows_.topics.size(), enter, [&](size_t topic, size_t index, size_t) {
+      PartitionAnswer& row = *std::construct_at(&rows_.topics[topic].partitions[index]);
+      fill(rows_.sources[topic]->partitions[index], row);
+      if (row.error_code != 0) rows_.has_partition_errors = true;
+    });
+  }
+
   MetadataResponse make() {
+    proto::Arena& arena = request_.arena();
     MetadataResponse response;
     auto brokers = topology_.brokers();
-    auto nodes = request_.arena().array<MetadataResponse::MetadataResponseBroker>(brokers.size());
+    response.brokers = arena.array<MetadataResponse::MetadataResponseBroker>(brokers.size());
     for (size_t i = 0; i < brokers.size(); ++i) {
-      nodes[i] = {.node_id = brokers[i].id, .host = brokers[i].host, .port = brokers[i].port,
-                  .rack = brokers[i].rack};
+      response.brokers[i] = {.node_id = brokers[i].id, .host = arena.copy(brokers[i].host), .port = brokers[i].port};
+      if (brokers[i].rack) response.brokers[i].rack = arena.copy(*brokers[i].rack);
     }
-    response.brokers = nodes;
     response.cluster_id = here_.log_dirs.cluster_id();
     response.controller_id = topology_.controller();
-    response.topics = topics_;
-    if (state_.asked->include_cluster_authorized_operations) {
+    response.topics = rows_.topics;
+    if (state_of(request_).asked->include_cluster_authorized_operations) {
       response.cluster_authorized_operations = authorized_cluster_operations(request_);
     }
     return response;
   }
 
-  void add_requested() {
-    std::set<std::string_view> names;
-    std::set<Uuid> ids;
-    bool by_id = asks_by_id(*state_.asked, request_.version());
-    for (const Asked& topic : *state_.asked->topics) {
-      if (by_id && topic.topic_id.is_zero()) continue;
-      if (by_id ? ids.insert(topic.topic_id).second : names.insert(*topic.name).second) {
-        by_id ? add_by_id(topic.topic_id) : add_by_name(*topic.name);
-      }
-    }
-  }
-
-  void add(const TopicInfo& topic) {
-    Topic answer{.name = topic.name, .topic_id = topic.id, .is_internal = topic.internal};
-    auto partitions = request_.arena().array<PartitionAnswer>(topic.partitions.size());
-    for (size_t i = 0; i < partitions.size(); ++i) fill(topic.partitions[i], partitions[i]);
-    answer.partitions = partitions;
-    if (state_.asked->include_topic_authorized_operations) {
-      answer.topic_authorized_operations =
-          authorized_operations(request_, ResourceType::kTopic, topic.name);
-    }
-    topics_.push_back(answer);
-  }
-
  private:
-  void add_by_id(const Uuid& id) {
-    const TopicInfo* topic = catalog_.find(id);
-    if (topic != nullptr &&
-        authorize(request_, Operation::kDescribe, ResourceType::kTopic, topic->name)) {
-      return add(*topic);
-    }
-    ErrorCode error = topic == nullptr ? ErrorCode::kUnknownTopicId : ErrorCode::kTopicAuthorizationFailed;
-    topics_.push_back({.error_code = proto::wire(error), .name = std::nullopt, .topic_id = id});
-  }
-
-  void add_by_name(std::string_view name) {
-    if (!authorize(request_, Operation::kDescribe, ResourceType::kTopic, name)) {
-      topics_.push_back({.error_code = proto::wire(ErrorCode::kTopicAuthorizationFailed), .name = name});
-      return;
-    }
-    if (const TopicInfo* topic = catalog_.find(name)) return add(*topic);
-    ErrorCode error = ErrorCode::kUnknownTopicOrPartition;
-    if (auto refused = state_.creation.refused.find(name); refused != state_.creation.refused.end()) {
-      error = refused->second;
-    } else if (!check_topic_name(name).empty()) {
-      error = ErrorCode::kInvalidTopicException;
-    }
-    topics_.push_back({.error_code = proto::wire(error), .name = name, .is_internal = is_internal_topic(name)});
-    if (state_.asked->include_topic_authorized_operations && error != ErrorCode::kTopicAuthorizationFailed)
-      topics_.back().topic_authorized_operations = authorized_operations(request_, ResourceType::kTopic, name);
-  }
-
   ErrorCode leader_error(const PartitionInfo& info) const {
     const BrokerInfo* leader = here_.config.cluster.has_other_brokers() ? catalog_.find_broker(info.leader) : nullptr;
     bool lacks_listener = leader != nullptr && leader->listener(request_.connection().listener) == nullptr;
@@ -171,74 +195,89 @@ class Answer {
 
   BrokerShard& here_;
   Request& request_;
-  const State& state_;
+  Rows& rows_;
   const CatalogSnapshot& catalog_;
-  std::vector<Topic>& topics_;
   Topology topology_;
 };
 
-// Builds the response for all topics from one snapshot, in steps of bounded size.
+// The rows of the topics exist already.
+void respond(BrokerShard& here, Request& request) {
+  State& state = state_of(request);
+  Answer answer(here, request);
+  Passes passes(request, state.position, state.rows.topics.size() + state.rows.partitions);
+  answer.add_partitions(passes);
+  if (!passes.finish()) return request.continue_later(&respond);
+  request.respond_large(answer.make());
+}
+
+// Builds the response for all topics, or takes it from the shard's cache.
 class AllTopics {
  public:
-  AllTopics(BrokerShard& here, Request& request, State& state) : here_(here), request_(request), state_(state) {}
+  AllTopics(BrokerShard& here, Request& request)
+      : here_(here), request_(request), state_(state_of(request)), rows_(state_.rows) {}
 
   void start() {
+    state_.all = this;
     if (here_.authorizer == nullptr && respond_from_cache()) return;
-    request_.state = this;
-    if (here_.catalog->topics().size() + here_.catalog->partition_count() <= kRowsPerStep) return begin();
+    if (here_.catalog->topics().size() + here_.catalog->partition_count() <= kMaxUnqueuedRows) return begin();
     holds_connection_.emplace(request_);
     wait();
   }
 
  private:
-  static constexpr size_t kRowsPerStep = 4'000;  // A row is a topic or a partition.
+  // A shard builds one larger response at a time, which bounds the memory. A row is a topic or a partition.
+  static constexpr size_t kMaxUnqueuedRows = 4'000;
 
   template <void (AllTopics::*Step)()>
-  void next_iteration() {
-    request_.hop(request_.home(), [](BrokerShard&, Request& back) { (static_cast<AllTopics*>(back.state)->*Step)(); });
+  static void run(BrokerShard&, Request& request) {
+    (state_of(request).all->*Step)();
   }
 
-  // The shard is busy with the other response for as long as this request waits.
+  // The other response is being built or encoded for as long as this request waits.
   void wait() {
-    if (here_.kept_metadata.is_building()) return next_iteration<&AllTopics::wait>();
+    if (here_.kept_metadata.is_building()) return request_.continue_later(&run<&AllTopics::wait>);
     here_.kept_metadata.set_building(true);
     begin();
   }
 
   void begin() {
-    catalog_ = here_.catalog;
-    next_ = here_.authorizer == nullptr ? catalog_->topics().end() : catalog_->topics().begin();
-    authorize_some();
+    rows_.catalog = here_.catalog;
+    next_ = rows_.catalog->topics().begin();
+    request_.when_encoded(&run<&AllTopics::on_encoded>);
+    authorize_topics();
   }
 
   // Permissions are checked for every request, so the cache never holds or serves the view of one user.
-  void authorize_some() {
-    for (size_t rows = 0; next_ != catalog_->topics().end(); ++next_, ++rows) {
-      if (rows == kRowsPerStep) return next_iteration<&AllTopics::authorize_some>();
+  void authorize_topics() {
+    const size_t count = here_.authorizer == nullptr ? 0 : rows_.catalog->topics().size();
+    Passes passes(request_, state_.position, count);
+    passes.repeat(count, [&](size_t) {
       hidden_.push_back(!authorize_quietly(request_, Operation::kDescribe, ResourceType::kTopic, next_->first));
       sees_all_ = sees_all_ && !hidden_.back();
-    }
+      ++next_;
+    });
+    if (!passes.finish()) return request_.continue_later(&run<&AllTopics::authorize_topics>);
     if (respond_from_cache()) return;
-    next_ = catalog_->topics().begin();
-    if (sees_all_) state_.topics.reserve(catalog_->topics().size());
-    add_some();
+    next_ = rows_.catalog->topics().begin();
+    if (sees_all_) rows_.topics.reserve(rows_.catalog->topics().size());
+    add_topics();
   }
 
-  void add_some() {
-    Answer answer(here_, request_, *catalog_, state_);
-    for (size_t rows = 0; next_ != catalog_->topics().end(); ++next_, ++rows, ++position_) {
-      if (rows >= kRowsPerStep) return next_iteration<&AllTopics::add_some>();
-      if (!sees_all_ && hidden_[position_]) continue;
-      answer.add(*next_->second);
-      rows += next_->second->partitions.size();
-    }
-    respond(answer.make());
+  void add_topics() {
+    const size_t count = rows_.catalog->topics().size();
+    Passes passes(request_, state_.position, count);
+    passes.repeat(count, [&](size_t index) {
+      if (sees_all_ || !hidden_[index]) add_topic(request_, *next_->second);
+      ++next_;
+    });
+    if (!passes.finish()) return request_.continue_later(&run<&AllTopics::add_topics>);
+    respond(here_, request_);
   }
 
   bool is_cacheable() const {
     const MetadataRequest& asked = *state_.asked;
     if (asked.include_cluster_authorized_operations || asked.include_topic_authorized_operations) return false;
-    if (catalog_ != nullptr && catalog_ != here_.catalog) return false;
+    if (rows_.catalog != nullptr && rows_.catalog != here_.catalog) return false;
     return sees_all_ && request_.logged() == nullptr && request_.throttle_ms() == 0;
   }
 
@@ -249,71 +288,76 @@ class AllTopics {
   bool respond_from_cache() {
     Bytes kept = is_cacheable() ? here_.kept_metadata.find(asker()) : Bytes();
     if (kept.empty()) return false;
-    auto held = finish();
     request_.respond_encoded(kept);
     return true;
   }
 
-  void respond(const MetadataResponse& response) {
-    bool cacheable = is_cacheable();
-    auto held = finish();
-    if (cacheable) visit_errors(response, [&](int16_t) { cacheable = false; });
-    if (!cacheable) return request_.respond(response);
-    std::vector<uint8_t> body(response.size(request_.version()));
-    proto::WireWriter out(body);
-    response.encode(out, request_.version());
+  void on_encoded() {
     KeptMetadata& cache = here_.kept_metadata;
-    KeptMetadata::Asker key = asker();
-    request_.respond_encoded(body);
-    cache.keep(std::move(key), std::move(body));
-  }
-
-  // Returns what the response points into, so that it is released once the response is encoded and not when a slow
-  // client has read it.
-  std::pair<std::shared_ptr<const CatalogSnapshot>, std::vector<Topic>> finish() {
-    if (holds_connection_) here_.kept_metadata.set_building(false);
-    return {std::move(catalog_), std::move(state_.topics)};
+    const size_t head = proto::response_header_size(static_cast<int16_t>(request_.api_key()), request_.version());
+    const Bytes body = request_.reply().bytes().subspan(proto::kFrameSizeBytes + head);
+    if (is_cacheable() && !rows_.has_partition_errors && body.size() <= KeptMetadata::kMostBytes &&
+        cache.find(asker()).empty())
+      cache.keep(asker(), {body.begin(), body.end()});
+    if (holds_connection_) cache.set_building(false);
+    next_ = {};
+    rows_ = Rows();
   }
 
   BrokerShard& here_;
   Request& request_;
   State& state_;
+  Rows& rows_;
   // It keeps the connection from starting further requests, whose responses the memory limits could not see yet.
   std::optional<LargeAnswer> holds_connection_;
-  std::shared_ptr<const CatalogSnapshot> catalog_;
   TopicsByName::Iterator next_;
-  size_t position_ = 0;       // The index of next_ while rows are added.
   std::vector<bool> hidden_;  // It has one element for each topic if there is an authorizer.
   bool sees_all_ = true;
 };
 
-void answer(BrokerShard& here, Request& request) {
-  State& state = *static_cast<State*>(request.state);
-  Answer requested(here, request, *here.catalog, state);
-  requested.add_requested();
-  MetadataResponse response = requested.make();
-  std::vector<Topic> rows = std::move(state.topics);  // They are released as soon as the response is encoded.
-  request.respond(response);
+void add_requested(BrokerShard& here, Request& request) {
+  State& state = state_of(request);
+  Rows& rows = state.rows;
+  Passes passes(request, state.position, state.asked->topics->size());
+  passes.once([&] {
+    rows.catalog = here.catalog;
+    rows.topics.reserve(state.asked->topics->size());
+    request.when_encoded([](BrokerShard&, Request& encoded) { state_of(encoded).rows = Rows(); });
+  });
+  passes.each(*state.asked->topics, [&](const Asked& topic) {
+    if (!state.by_id) {
+      if (rows.names.insert(*topic.name).second) add_by_name(request, *topic.name);
+    } else if (!topic.topic_id.is_zero() && rows.ids.insert(topic.topic_id).second) {
+      add_by_id(request, topic.topic_id);
+    }
+  });
+  if (!passes.finish()) return request.continue_later(&add_requested);
+  respond(here, request);
 }
 
-// Finds the missing topics to create. A topic that the client may not describe is never created.
-void authorize_creation(const BrokerShard& here, const Request& request, State& state) {
-  const MetadataRequest& asked = *state.asked;
-  if (!here.config.auto_create_topics || !asked.allow_auto_topic_creation) return;
-  if (asks_by_id(asked, request.version())) return;
-  for (const Asked& topic : *asked.topics) {
-    std::string_view name = *topic.name;
-    if (here.catalog->find(name) != nullptr || state.creation.refused.contains(name)) continue;
-    if (!authorize_quietly(request, Operation::kDescribe, ResourceType::kTopic, name)) continue;
-    if (!authorize_quietly(request, Operation::kCreate, ResourceType::kCluster, kClusterResource) &&
-        !authorize(request, Operation::kCreate, ResourceType::kTopic, name)) {
-      state.creation.refused[name] = ErrorCode::kTopicAuthorizationFailed;
-    } else if (name != kOffsetsTopic && (is_internal_topic(name) || name == kMetadataTopic)) {
-      state.creation.refused[name] = ErrorCode::kUnknownTopicOrPartition;  // Only the broker itself creates it.
-    } else if (state.creation.names.size() < kMaxCreated && check_topic_name(name).empty()) {
-      state.creation.names.insert(name);
-    }
+// A topic that the client may not describe is never created.
+void authorize_creation(const BrokerShard& here, const Request& request, std::string_view name) {
+  TopicCreation& creation = state_of(request).creation;
+  if (here.catalog->find(name) != nullptr || creation.refused.contains(name)) return;
+  if (!authorize_quietly(request, Operation::kDescribe, ResourceType::kTopic, name)) return;
+  if (!authorize_quietly(request, Operation::kCreate, ResourceType::kCluster, kClusterResource) &&
+      !authorize(request, Operation::kCreate, ResourceType::kTopic, name)) {
+    creation.refused[name] = ErrorCode::kTopicAuthorizationFailed;
+  } else if (name != kOffsetsTopic && (is_internal_topic(name) || name == kMetadataTopic)) {
+    creation.refused[name] = ErrorCode::kUnknownTopicOrPartition;  // Only the broker itself creates it.
+  } else if (creation.names.size() < kMaxCreated && check_topic_name(name).empty()) {
+    creation.names.insert(name);
   }
+}
+
+void create_missing(BrokerShard& here, Request& request) {
+  State& state = state_of(request);
+  Passes passes(request, state.position, state.asked->topics->size());
+  passes.each(*state.asked->topics, [&](const Asked& topic) { authorize_creation(here, request, *topic.name); });
+  if (!passes.finish()) return request.continue_in_order(&create_missing);
+  if (state.creation.names.empty()) return add_requested(here, request);
+  // If a topic is still unknown in the response, the client asks again.
+  here.services->controller.create_topics(request, state.creation, add_requested);
 }
 
 // Names are nullable from 10 on, but may be left out only where topics can be asked for by id.
@@ -347,11 +391,11 @@ void handle(BrokerShard& here, Request& request) {
   State& state = request.make_state<State>();
   state.asked = asked;
   request.state = &state;
-  if (asks_for_all(*asked, request.version())) return request.make_state<AllTopics>(here, request, state).start();
-  authorize_creation(here, request, state);
-  if (state.creation.names.empty()) return answer(here, request);
-  // If a topic is still unknown in the response, the client asks again.
-  here.services->controller.create_topics(request, state.creation, answer);
+  if (asks_for_all(*asked, request.version())) return request.make_state<AllTopics>(here, request).start();
+  state.by_id = asks_by_id(*asked, request.version());
+  const bool may_create = here.config.auto_create_topics && asked->allow_auto_topic_creation && !state.by_id;
+  if (may_create) return create_missing(here, request);
+  add_requested(here, request);
 }
 
 }  // namespace pelton::broker::metadata_api

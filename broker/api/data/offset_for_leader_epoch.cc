@@ -9,6 +9,7 @@
 #include "broker/api/services/handlers.h"
 #include "broker/api/services/services.h"
 #include "broker/api/services/topic_permission.h"
+#include "broker/core/request/passes.h"
 #include "broker/core/request/request.h"
 #include "broker/core/shard/broker_shard.h"
 #include "broker/replica/partition/fan_out.h"
@@ -37,8 +38,21 @@ struct EpochSlot : FanOut<EpochSlot>::SlotBase {
 };
 
 struct EpochState {
-  const OffsetForLeaderEpochRequest* asked;
+  EpochState(const Request& request, const OffsetForLeaderEpochRequest& its_asked)
+      : asked(its_asked), permission(request, Operation::kDescribe) {
+    for (const auto& topic : asked.topics) count += topic.partitions.size();
+  }
+
+  const OffsetForLeaderEpochRequest& asked;
+  size_t count = 0;
+  bool is_broker = false;
+  bool describes = false;
+  Passes::Position position;
+  TopicPermission permission;
   std::span<EpochSlot> slots;
+  std::span<CopyReport> copies;
+  FanOut<EpochSlot>* fan_out = nullptr;
+  std::span<OffsetForLeaderEpochResponse::OffsetForLeaderTopicResult> topics;
 };
 
 bool look_up(BrokerShard& here, EpochSlot& slot) {
@@ -75,28 +89,30 @@ void encode_copy(const CopyReport& copy, OffsetForLeaderEpochResponse::EpochEndO
 }
 
 void respond(BrokerShard&, Request& request) {
-  auto& epochs = *static_cast<EpochState*>(request.state);
-  auto topics = request.arena().array<OffsetForLeaderEpochResponse::OffsetForLeaderTopicResult>(
-      epochs.asked->topics.size());
-  size_t next = 0;
-  for (size_t i = 0; i < topics.size(); ++i) {
-    const auto& asked = epochs.asked->topics[i];
-    topics[i].topic = asked.topic;
-    topics[i].partitions = request.arena().array<OffsetForLeaderEpochResponse::EpochEndOffset>(
-        asked.partitions.size());
-    for (auto& answer : topics[i].partitions) {
-      const EpochSlot& slot = epochs.slots[next++];
-      answer.partition = slot.index;
-      answer.error_code = static_cast<int16_t>(slot.error);
-      answer.leader_epoch = slot.end.leader_epoch;
-      answer.end_offset = slot.end.end_offset;
-      answer.has_damage = epochs.asked->describe_copies && slot.has_damage;
-      if (slot.copy != nullptr) encode_copy(*slot.copy, answer);
-    }
-  }
+  auto& state = *static_cast<EpochState*>(request.state);
+  const auto asked = state.asked.topics;
+  Passes passes(request, state.position, state.count + asked.size());
+  passes.make(state.topics, asked.size());
+  const auto add_topic = [&](size_t topic) {
+    const size_t count = asked[topic].partitions.size();
+    state.topics[topic].topic = asked[topic].topic;
+    state.topics[topic].partitions = request.arena().array<OffsetForLeaderEpochResponse::EpochEndOffset>(count);
+    return count;
+  };
+  passes.nested(asked.size(), add_topic, [&](size_t topic, size_t index, size_t total) {
+    const EpochSlot& slot = state.slots[total];
+    auto& row = state.topics[topic].partitions[index];
+    row.partition = slot.index;
+    row.error_code = proto::wire(slot.error);
+    row.leader_epoch = slot.end.leader_epoch;
+    row.end_offset = slot.end.end_offset;
+    row.has_damage = state.asked.describe_copies && slot.has_damage;
+    if (slot.copy != nullptr) encode_copy(*slot.copy, row);
+  });
+  if (!passes.finish()) return request.continue_later(&respond);
   OffsetForLeaderEpochResponse response;
-  response.topics = topics;
-  request.respond(response);
+  response.topics = state.topics;
+  request.respond_large(response);
 }
 
 void locate(BrokerShard& here, std::string_view topic, EpochSlot& slot) {
@@ -109,42 +125,50 @@ void locate(BrokerShard& here, std::string_view topic, EpochSlot& slot) {
   slot.shard = info->shard;
 }
 
+void start(BrokerShard& here, Request& request) {
+  auto& state = *static_cast<EpochState*>(request.state);
+  const auto asked = state.asked.topics;
+  Passes passes(request, state.position, state.count + asked.size());
+  passes.make(state.slots, state.count);
+  passes.make(state.copies, state.describes ? state.count : 0);
+  const auto partitions_of = [&](size_t topic) { return asked[topic].partitions.size(); };
+  passes.nested(asked.size(), partitions_of, [&](size_t topic, size_t index, size_t total) {
+    const auto& partition = asked[topic].partitions[index];
+    EpochSlot& slot = state.slots[total];
+    slot.index = partition.partition;
+    slot.current_leader_epoch = partition.current_leader_epoch;
+    slot.leader_epoch = partition.leader_epoch;
+    slot.for_follower = state.asked.replica_id.value >= 0;
+    if (state.describes) {
+      slot.copy = &state.copies[total];
+      slot.accept = static_cast<CopyState>(partition.accept_copy);
+    }
+    if (slot.accept != CopyState::kUnknown &&
+        !authorize(request, Operation::kAlter, ResourceType::kCluster, kClusterResource)) {
+      slot.error = ErrorCode::kClusterAuthorizationFailed;
+    } else if (state.is_broker || state.permission.allows(asked[topic].topic)) {
+      locate(here, asked[topic].topic, slot);
+    } else {
+      slot.error = ErrorCode::kTopicAuthorizationFailed;
+    }
+    state.fan_out->add(slot);
+  });
+  if (!passes.finish()) return request.continue_in_order(&start);
+  state.fan_out->start();
+}
+
 }  // namespace
 
 void handle(BrokerShard& here, Request& request) {
   auto* asked = request.decode<OffsetForLeaderEpochRequest>();
   if (asked == nullptr) return;
-  size_t count = 0;
-  for (const auto& topic : asked->topics) count += topic.partitions.size();
-  auto slots = request.make_states<EpochSlot>(count);
-  request.state = &request.make_state<EpochState>(EpochState{asked, slots});
-  bool is_broker = authorize_quietly(request, Operation::kClusterAction, ResourceType::kCluster, kClusterResource);
-  TopicPermission permission(request, Operation::kDescribe);
-  const bool describes = asked->describe_copies && here.services->recovery != nullptr;
-  const auto copies = request.make_states<CopyReport>(describes ? count : 0);
-  size_t next = 0;
-  for (const auto& topic : asked->topics) {
-    for (const auto& partition : topic.partitions) {
-      EpochSlot& slot = slots[next++];
-      slot.index = partition.partition;
-      slot.current_leader_epoch = partition.current_leader_epoch;
-      slot.leader_epoch = partition.leader_epoch;
-      slot.for_follower = asked->replica_id.value >= 0;
-      if (describes) {
-        slot.copy = &copies[next - 1];
-        slot.accept = static_cast<CopyState>(partition.accept_copy);
-      }
-      if (slot.accept != CopyState::kUnknown &&
-          !authorize(request, Operation::kAlter, ResourceType::kCluster, kClusterResource)) {
-        slot.error = ErrorCode::kClusterAuthorizationFailed;
-      } else if (is_broker || permission.allows(topic.topic)) {
-        locate(here, topic.topic, slot);
-      } else {
-        slot.error = ErrorCode::kTopicAuthorizationFailed;
-      }
-    }
-  }
-  request.make_state<FanOut<EpochSlot>>(here, request, describes ? &describe_copy : &look_up, &respond).start(slots);
+  auto& state = request.make_state<EpochState>(request, *asked);
+  request.state = &state;
+  state.is_broker = authorize_quietly(request, Operation::kClusterAction, ResourceType::kCluster, kClusterResource);
+  state.describes = asked->describe_copies && here.services->recovery != nullptr;
+  state.fan_out =
+      &request.make_state<FanOut<EpochSlot>>(here, request, state.describes ? &describe_copy : &look_up, &respond);
+  start(here, request);
 }
 
 }  // namespace pelton::broker::offset_for_leader_epoch_api

@@ -50,9 +50,11 @@ constexpr size_t kMaxReportedRefusals = 4096;
 using FoundTopic = Result<const TopicInfo*, ErrorCode>;
 
 // The permission is checked first, so that the error does not reveal whether a forbidden topic exists.
-FoundTopic find_topic(const BrokerShard& here, const Request& request, const ProduceRequest::TopicProduceData& topic) {
+FoundTopic find_topic(const ProduceState& state, const ProduceRequest::TopicProduceData& topic) {
+  if (!state.may_write) return std::unexpected(ErrorCode::kTransactionalIdAuthorizationFailed);
+  const Request& request = state.request;
   bool by_id = request.version() >= kFirstVersionWithTopicIds;
-  const TopicInfo* info = by_id ? here.catalog->find(topic.topic_id) : here.catalog->find(topic.name);
+  const TopicInfo* info = by_id ? state.catalog->find(topic.topic_id) : state.catalog->find(topic.name);
   if (by_id && info == nullptr) return std::unexpected(ErrorCode::kUnknownTopicId);
   if (!authorize(request, Operation::kWrite, ResourceType::kTopic, by_id ? info->name : topic.name))
     return std::unexpected(ErrorCode::kTopicAuthorizationFailed);
@@ -74,27 +76,28 @@ void locate(const Request& request, const FoundTopic& topic, ProduceSlot& slot) 
 }
 
 // Finds the partitions and cuts out the batches.
-void locate_all(ProduceState& state, bool transaction_allowed) {
-  size_t next = 0;
-  Bytes body = state.request.body();
-  for (const auto& topic : state.asked.topic_data) {
-    FoundTopic found = transaction_allowed ? find_topic(state.home, state.request, topic)
-                                           : std::unexpected(ErrorCode::kTransactionalIdAuthorizationFailed);
-    for (const auto& partition : topic.partition_data) {
-      ProduceSlot& slot = state.slots[next++];
-      slot.index = partition.index;
-      slot.acks = state.asked.acks;
-      slot.version = state.request.version();
-      slot.timeout_ms = state.asked.timeout_ms;
-      locate(state.request, found, slot);
-      if (slot.shard == kNoShard) continue;
-      Bytes records = partition.records.bytes;
-      size_t at = records.empty() ? 0 : static_cast<size_t>(records.data() - body.data());
-      slot.batch = state.request.body().subspan(at, records.size());
-      check_frame(slot, state.request.version());
-      if (slot.shard == kNoShard) log_if_outdated(state.request, slot);
-    }
-  }
+void locate_all(ProduceState& state, Passes& passes) {
+  const auto topics = state.asked.topic_data;
+  const MutableBytes body = state.request.body();
+  const auto enter = [&](size_t topic) {
+    state.topic = find_topic(state, topics[topic]);
+    return topics[topic].partition_data.size();
+  };
+  passes.nested(topics.size(), enter, [&](size_t topic, size_t index, size_t total) {
+    const auto& partition = topics[topic].partition_data[index];
+    ProduceSlot& slot = state.slots[total];
+    slot.index = partition.index;
+    slot.acks = state.asked.acks;
+    slot.version = state.request.version();
+    slot.timeout_ms = state.asked.timeout_ms;
+    locate(state.request, state.topic, slot);
+    if (slot.shard == kNoShard) return;
+    Bytes records = partition.records.bytes;
+    size_t at = records.empty() ? 0 : static_cast<size_t>(records.data() - body.data());
+    slot.batch = body.subspan(at, records.size());
+    check_frame(slot, state.request.version());
+    if (slot.shard == kNoShard) log_if_outdated(state.request, slot);
+  });
 }
 
 // Bytes that are no batch of this format are not, whatever bits they have.
@@ -103,53 +106,47 @@ bool is_transactional(Bytes records) {
   return size && *size <= records.size() && BatchView(records).transactional();
 }
 
-bool has_transactional(const ProduceRequest& asked) {
-  for (const auto& topic : asked.topic_data)
-    for (const auto& partition : topic.partition_data)
-      if (is_transactional(partition.records.bytes)) return true;
-  return false;
-}
-
 // Transactional batches need a transactional id that the client may write. The batch header decides, because a client
 // can omit the id from the request.
-bool may_write_transactional(const ProduceState& state) {
-  if (!has_transactional(state.asked)) return true;
-  const auto& id = state.asked.transactional_id;
-  return id && authorize(state.request, Operation::kWrite, ResourceType::kTransactionalId, *id);
+void authorize_transaction(ProduceState& state, Passes& passes) {
+  const auto topics = state.asked.topic_data;
+  const auto partitions_of = [&](size_t topic) { return topics[topic].partition_data.size(); };
+  passes.nested(topics.size(), partitions_of, [&](size_t topic, size_t index, size_t) {
+    if (state.has_transactional || !is_transactional(topics[topic].partition_data[index].records.bytes)) return;
+    state.has_transactional = true;
+    const auto& id = state.asked.transactional_id;
+    state.may_write = id && authorize(state.request, Operation::kWrite, ResourceType::kTransactionalId, *id);
+  });
 }
 
 // The transactional batches of a request belong to one producer.
-bool has_several_producers(const ProduceState& state) {
-  const ProduceSlot* first = nullptr;
-  for (const ProduceSlot& slot : state.slots) {
-    if (slot.shard == kNoShard || slot.superseded) continue;
-    BatchView batch{Bytes(slot.batch)};
-    if (!batch.transactional() || !batch.has_producer_id()) continue;
-    if (first == nullptr) {
-      first = &slot;
-      continue;
-    }
-    BatchView other{Bytes(first->batch)};
-    if (batch.producer_id() != other.producer_id() || batch.producer_epoch() != other.producer_epoch())
-      return true;
-  }
-  return false;
+void compare_producer(ProduceState& state, const ProduceSlot& slot) {
+  if (slot.shard == kNoShard || slot.superseded) return;
+  BatchView batch{Bytes(slot.batch)};
+  if (!batch.transactional() || !batch.has_producer_id()) return;
+  if (state.first_transactional == nullptr) state.first_transactional = &slot;
+  BatchView first{Bytes(state.first_transactional->batch)};
+  if (batch.producer_id() != first.producer_id() || batch.producer_epoch() != first.producer_epoch())
+    state.has_several_producers = true;
 }
 
-// What concerns every batch, or the whole request.
-void check_request(ProduceState& state) {
-  bool several_producers = has_several_producers(state);
-  bool acks_known = state.asked.acks >= -1 && state.asked.acks <= 1;
-  for (ProduceSlot& slot : state.slots) {
-    if (several_producers) {
-      slot.refuse(ErrorCode::kInvalidProducerIdMapping,
-                  "all transactional batches in a request must have the same producer");
-    } else if (slot.superseded) {
-      slot.shard = kNoShard;
-    } else if (!acks_known && slot.shard != kNoShard) {
-      slot.refuse(ErrorCode::kInvalidRequiredAcks);
-    }
+// Applies what concerns the whole request to one of its slots.
+void check_request(const ProduceState& state, ProduceSlot& slot) {
+  const bool acks_known = state.asked.acks >= -1 && state.asked.acks <= 1;
+  if (state.has_several_producers) {
+    slot.refuse(ErrorCode::kInvalidProducerIdMapping,
+                "all transactional batches in a request must have the same producer");
+  } else if (slot.superseded) {
+    slot.shard = kNoShard;
+  } else if (!acks_known && slot.shard != kNoShard) {
+    slot.refuse(ErrorCode::kInvalidRequiredAcks);
   }
+}
+
+// The CRC and the records of 2 KiB are checked in about 1 us.
+size_t cost_of_check(const ProduceSlot& slot) {
+  const bool compressed = BatchView(slot.batch).codec() != proto::Codec::kNone;
+  return (slot.batch.size() / 2048) + (compressed ? WorkBudget::kExpensive : 0);
 }
 
 void check_batch(ProduceState& state, ProduceSlot& slot) {
@@ -277,28 +274,47 @@ void append_in_order(ProduceState& state) {
     submit_jobs(state.home, state.request);
 }
 
-void find_batches(ProduceState& state) {
-  state.now_ms = state.home.shard.loop().wall_ms();
-  locate_all(state, may_write_transactional(state));
-  mark_superseded(state);
-  check_request(state);
+void check_batches(BrokerShard& here, Request& request) {
+  ProduceState& state = state_of(request);
+  // Up to 4 MiB of batches count as a request of ordinary size.
+  const size_t size = std::max(state.count + state.asked.topic_data.size(), request.body().size() >> 14);
+  Passes passes(request, state.position, size);
+  passes.make(state.slots, state.count);
+  authorize_transaction(state, passes);
+  locate_all(state, passes);
+  mark_superseded(state, passes);
+  if (state.has_transactional)
+    passes.each(state.slots, [&](const ProduceSlot& slot) { compare_producer(state, slot); });
+  passes.each(state.slots, [&](ProduceSlot& slot) {
+    check_request(state, slot);
+    if (slot.shard == kNoShard) return;
+    if (state.exceeds_quota) return refuse_for_quota(slot);
+    passes.add_cost(cost_of_check(slot));
+    check_batch(state, slot);
+  });
+  if (!passes.finish()) {
+    if (state.held_catalog == nullptr) state.held_catalog = here.catalog;
+    return request.continue_in_order(&check_batches);
+  }
+  state.held_catalog.reset();
+  append_in_order(state);
+}
+
+void begin_checks(BrokerShard& here, Request& request) {
+  ProduceState& state = state_of(request);
+  state.now_ms = here.shard.loop().wall_ms();
+  state.catalog = here.catalog.get();
+  check_batches(here, request);
 }
 
 void produce(BrokerShard& here, Request& request) {
-  ProduceState& state = state_of(request);
-  if (request.quota != nullptr) request.quota->charge_produce(here, request, state.asked.acks);
-  find_batches(state);
-  for (ProduceSlot& slot : state.slots)
-    if (slot.shard != kNoShard) check_batch(state, slot);
-  append_in_order(state);
+  if (request.quota != nullptr) request.quota->charge_produce(here, request, state_of(request).asked.acks);
+  begin_checks(here, request);
 }
 
-void refuse_batches(BrokerShard&, Request& request) {
-  ProduceState& state = state_of(request);
-  find_batches(state);
-  for (ProduceSlot& slot : state.slots)
-    if (slot.shard != kNoShard) refuse_for_quota(slot);
-  append_in_order(state);
+void refuse_batches(BrokerShard& here, Request& request) {
+  state_of(request).exceeds_quota = true;
+  begin_checks(here, request);
 }
 
 }  // namespace
@@ -308,10 +324,8 @@ void handle(BrokerShard& here, Request& request) {
   if (asked == nullptr) return;
   // As in Apache Kafka, the time that a request with acks=0 uses on shards does not count for request_percentage.
   if (request.quota != nullptr && asked->acks == 0) request.quota->exempt();
-  size_t count = 0;
-  for (const auto& topic : asked->topic_data) count += topic.partition_data.size();
-  auto& state = request.make_state<ProduceState>(here, here.services->produce, here.services->connections, request,
-                                                 *asked, request.make_states<ProduceSlot>(count));
+  auto& state =
+      request.make_state<ProduceState>(here, here.services->produce, here.services->connections, request, *asked);
   request.state = &state;
   state.start = &append_all;
   state.connection = request.connection().id;

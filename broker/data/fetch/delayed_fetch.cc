@@ -74,8 +74,8 @@ bool DelayedFetch::satisfied() {
   const bool remote = waits_for_store();
   if ((limits_.max_wait_ms <= 0 && !remote) || home_.stopping) return true;
   // A partition that was refused before any read does not keep the others from waiting.
-  for (const FetchSlot* slot : slots_)
-    if (slot->shard != kNoShard && slot->is_urgent()) return true;
+  for (const FetchPart* part = parts_; part != nullptr; part = part->next)
+    if (part->is_urgent()) return true;
   // As in Apache Kafka: at first what would be sent counts, and after that what each partition has up to its limit.
   uint64_t bytes = delayed_ ? 0 : share_bytes();
   for (const FetchPart* part = parts_; part != nullptr; part = part->next) {

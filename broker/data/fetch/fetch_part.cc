@@ -1,6 +1,8 @@
 #include "broker/data/fetch/fetch_part.h"
 
 #include <algorithm>
+#include <cstddef>
+#include <utility>
 
 #include "broker/data/fetch/fetch_session.h"
 #include "broker/data/fetch/partition_read.h"
@@ -10,6 +12,12 @@
 #include "broker/replica/partition/partition_set.h"
 
 namespace pelton::broker {
+namespace {
+
+// The further units of the work budget that a read with records costs. It searches the index and may copy the slice.
+constexpr size_t kCostOfRecords = 3;
+
+}  // namespace
 
 FetchPart::FetchPart(DelayedFetch& fetch, ShardId shard)
     : fetch_(fetch),
@@ -57,6 +65,16 @@ void FetchPart::commanded(Shard& at) {
   carry_out();
 }
 
+void FetchPart::defer(Step step) {
+  next_step_ = step;
+  here_->shard.loop().budget().defer(deferred_);
+}
+
+void FetchPart::run_deferred() {
+  const MeteredScope metered(here_->shard.io(), fetch_.request().time_meter);
+  (this->*next_step_)();
+}
+
 void FetchPart::carry_out() {
   waited_ = false;
   if (command_ == Command::kWatch) return start_watching();
@@ -77,15 +95,14 @@ void FetchPart::on_read() {
 }
 
 bool FetchPart::enough() {
-  if ((fetch_.limits_.max_wait_ms <= 0 && !waits_for_store_) || here_->stopping) return true;
-  for (FetchSlot* slot = first_; slot != nullptr; slot = slot->next)
-    if (slot->is_urgent()) return true;
+  if ((fetch_.limits_.max_wait_ms <= 0 && !waits_for_store_) || here_->stopping || urgent_) return true;
   return bytes_ >= static_cast<uint64_t>(std::max(fetch_.limits_.min_bytes, waits_for_store_ ? 1 : 0));
 }
 
 // Many may be due at the same time.
 void FetchPart::expire() {
   trigger_ = 0;
+  if (watches_ == Watches::kLinking) return;
   here_->partitions->watch_turns().tell(standing_ != nullptr ? standing_->waiter() : first_->watch);
 }
 
@@ -105,7 +122,8 @@ void FetchPart::collected(Shard& at) {
 void FetchPart::end_wait() {
   deadline_ns_ = 0;
   waited_ = true;
-  if (watches_linked_) end_watching();
+  keeps_waiting_ = false;
+  if (watches_ == Watches::kLinked) end_watching();
 }
 
 void FetchPart::report() {
@@ -144,19 +162,24 @@ void FetchPart::sort_slots() {
 }
 
 void FetchPart::read_all() {
-  while (add_changed() != nullptr) continue;
+  for (WorkStep step(here_->shard.loop().budget()); add_changed() != nullptr;)
+    if (step.must_yield()) return defer(&FetchPart::read_all);
   if (!sorted_) sort_slots();
   bytes_ = 0;
-  waits_for_store_ = false;
+  waits_for_store_ = urgent_ = false;
   reading_ = first_;
   read_more();
 }
 
 void FetchPart::read_more() {
-  for (; reading_ != nullptr; reading_ = reading_->next) {
+  for (WorkStep step(here_->shard.loop().budget()); reading_ != nullptr; reading_ = reading_->next) {
+    if (step.must_yield()) return defer(&FetchPart::read_more);
+    unwatch(*reading_);
     if (!read_slot(*reading_)) return;
+    if (reading_->slice.length > 0) step.add_cost(kCostOfRecords);
     bytes_ += reading_->slice.length;
     if (reading_->remote_wait) waits_for_store_ = true;
+    if (reading_->is_urgent()) urgent_ = true;
   }
   cold_.reset();
   on_read();
@@ -201,7 +224,7 @@ FetchWait FetchPart::wait_of(const FetchSlot& slot) const {
 }
 
 std::optional<ShelvedFetch::Wait> FetchPart::take_wait() {
-  if (!watches_linked_ || waits_for_store_) return std::nullopt;
+  if (watches_ != Watches::kLinked || waits_for_store_) return std::nullopt;
   ShelvedFetch::Wait wait{.what = wait_of(*first_), .enough_bytes = trigger_, .deadline_ns = timer_.deadline_ns()};
   stop_watching();
   return wait;
@@ -223,25 +246,32 @@ bool FetchPart::measure(FetchSlot& slot) {
 
 void FetchPart::start_watching() {
   available_ = 0;
-  bool wait = !here_->stopping;
+  watches_ = Watches::kLinking;
+  keeps_waiting_ = true;
+  linking_ = first_;
+  link_more();
+}
+
+// The idle partitions that have changed join the slots.
+void FetchPart::link_more() {
+  for (WorkStep step(here_->shard.loop().budget());; linking_ = linking_->next) {
+    if (linking_ == nullptr) linking_ = add_changed();
+    if (linking_ == nullptr) break;
+    if (step.must_yield()) return defer(&FetchPart::link_more);
+    FetchSlot& slot = *linking_;
+    slot.slice = {};  // a waiting fetch pins nothing
+    Partition* partition = here_->partitions->find(slot.topic_id, slot.index);
+    if (partition == nullptr || !measure(slot)) keeps_waiting_ = false;
+    if (partition == nullptr) continue;
+    available_ += slot.available;
+    watch(slot, *partition);
+  }
   if (standing_ != nullptr) {
-    while (add_changed() != nullptr) continue;
     standing_->wait();
     here_->fetch_watches += standing_->idle();
   }
-  for (FetchSlot* slot = first_; slot != nullptr; slot = slot->next) {
-    slot->slice = {};  // a waiting fetch pins nothing
-    Partition* partition = here_->partitions->find(slot->topic_id, slot->index);
-    if (partition == nullptr) {
-      wait = false;
-      continue;
-    }
-    wait = measure(*slot) && wait;
-    available_ += slot->available;
-    watch(*slot, *partition);
-  }
-  watches_linked_ = true;
-  if (!wait || available_ >= trigger_) end_watching();
+  watches_ = Watches::kLinked;
+  if (!keeps_waiting_ || here_->stopping || available_ >= trigger_) end_watching();
 }
 
 void FetchPart::watch(FetchSlot& slot, Partition& partition) {
@@ -249,6 +279,12 @@ void FetchPart::watch(FetchSlot& slot, Partition& partition) {
   slot.watch.moved = &FetchPart::moved;
   watch_limit(partition, fetch_.limits_.reads_to, slot.watch);
   ++here_->fetch_watches;
+}
+
+void FetchPart::unwatch(FetchSlot& slot) {
+  if (!slot.watch.is_linked()) return;  // it is being told, or its partition had gone before
+  slot.watch.unlink();
+  --here_->fetch_watches;
 }
 
 void FetchPart::end_watching() {
@@ -260,6 +296,8 @@ void FetchPart::end_watching() {
 // A Produce request or a journal round advances many partitions, one after another. A part that read at the first of
 // them would leave the others to a second fetch.
 void FetchPart::wake() {
+  keeps_waiting_ = false;
+  if (watches_ == Watches::kLinking) return;
   if (first_ == last_ && standing_ == nullptr) return end_watching();
   stop_watching();
   waited_ = true;
@@ -273,6 +311,7 @@ void FetchPart::moved(void* slot) {
 
 void FetchPart::on_moved(FetchSlot& slot) {
   --here_->fetch_watches;
+  if (watches_ == Watches::kNone) return;
   uint64_t before = slot.available;
   bool wait = measure(slot);
   available_ += slot.available - before;
@@ -283,18 +322,20 @@ void FetchPart::on_moved(FetchSlot& slot) {
 // Idle partitions have changed, or the wait has expired. Those partitions are now watched like the other slots.
 void FetchPart::on_changed() {
   bool wait = true;
+  WorkStep step(here_->shard.loop().budget());
   while (FetchSlot* slot = add_changed()) {
     --here_->fetch_watches;
     wait = measure(*slot) && wait;
     available_ += slot->available;
     if (wait) watch(*slot, *here_->partitions->find(slot->topic_id, slot->index));
+    if (step.must_yield() && (!wait || available_ >= trigger_)) break;  // The read adds the others.
   }
   if (!wait || available_ >= trigger_) return wake();
   standing_->wait();
 }
 
 void FetchPart::stop_watching() {
-  watches_linked_ = false;
+  watches_ = Watches::kNone;
   if (standing_ != nullptr) {
     standing_->waiter().unlink();
     here_->fetch_watches -= standing_->idle();
@@ -303,11 +344,8 @@ void FetchPart::stop_watching() {
     here_->shard.loop().timers().cancel(timer_);
     --here_->delayed_fetches;
   }
-  for (FetchSlot* slot = first_; slot != nullptr; slot = slot->next) {
-    if (!slot->watch.is_linked()) continue;  // it is being told, or its partition had gone before
-    slot->watch.unlink();
-    --here_->fetch_watches;
-  }
+  WorkStep step(here_->shard.loop().budget());
+  for (FetchSlot* slot = first_; slot != nullptr && !step.must_yield(); slot = slot->next) unwatch(*slot);
 }
 
 }  // namespace pelton::broker

@@ -1,7 +1,7 @@
 // FetchPart: the partitions of one fetch that one shard owns. See DelayedFetch.
 //
 // Lent to the owner shard from a command until its report. While it is lent, home touches nothing but
-// the collect message.
+// the collect message. The part reads its slots, and links their watches, in steps of the owner's WorkBudget.
 #pragma once
 
 #include <memory>
@@ -27,6 +27,8 @@ class FetchPart {
   bool segment_ended() const { return segment_ended_; }
   // Returns whether the last read has left a slot with a remote wait.
   bool waits_for_store() const { return waits_for_store_; }
+  // Returns whether the last read has found a slot that is urgent.
+  bool is_urgent() const { return urgent_; }
   FetchPart* next = nullptr;
   ShardIndexLink<FetchPart> index_link;
 
@@ -44,7 +46,13 @@ class FetchPart {
 
  private:
   enum class Command : uint8_t { kServe, kRead, kWatch };
+  // Linking always runs to its end, so that available() covers all slots. After a wait, the next read unlinks the
+  // watches that are left.
+  enum class Watches : uint8_t { kNone, kLinking, kLinked };
+  using Step = void (FetchPart::*)();
 
+  void defer(Step step);
+  void run_deferred();
   void command(Command next);
   void commanded(Shard& at);    // command_message_, on the owner
   void collected(Shard& at);    // collect_message_, on the owner
@@ -60,7 +68,9 @@ class FetchPart {
   bool read_slot(FetchSlot& slot);  // false: the disk was asked
   void request_opens(const FetchSlot* slot);
   void start_watching();
+  void link_more();
   void watch(FetchSlot& slot, Partition& partition);
+  void unwatch(FetchSlot& slot);
   void end_watching();
   void wake();
   void end_wait();
@@ -81,13 +91,16 @@ class FetchPart {
   FetchSlot* first_ = nullptr;
   FetchSlot* last_ = nullptr;
   FetchSlot* reading_ = nullptr;  // the next to be read
+  FetchSlot* linking_ = nullptr;  // Its watch is linked next.
   std::unique_ptr<storage::ColdRead> cold_;  // while the disk is asked
   ShardId shard_;
   bool sorted_ = true;            // The slots are in session order.
   Command command_ = Command::kRead;
   bool waited_ = false;           // long enough for this command: what is read now is reported
   bool first_read_ = true;        // Only this read shows a follower's progress, which may be outdated after a wait.
-  bool watches_linked_ = false;
+  Watches watches_ = Watches::kNone;
+  bool keeps_waiting_ = false;    // Nothing has ended the wait since the linking began.
+  bool urgent_ = false;
   bool opens_requested_ = false;
   bool segment_ended_ = false;
   bool waits_for_store_ = false;
@@ -99,6 +112,8 @@ class FetchPart {
   uint64_t bytes_ = 0;
   Timer timer_;                   // of a part that is alone, on the owner
   TurnEnd read_after_appends_;
+  Step next_step_ = nullptr;
+  DeferredWork deferred_ = DeferredWork::bind<&FetchPart::run_deferred>(this);
   Message command_message_;
   Message collect_message_;
   Message report_message_;

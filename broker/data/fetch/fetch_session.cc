@@ -16,8 +16,8 @@ constexpr uint64_t kMinEvictionNs = 120'000'000'000;
 // The most that one new session evicts: each goes in one turn, and all of them need not be gone for it.
 constexpr int kMostEvictions = 16;
 
-// The most that one session names. A request of 45 bytes reads them all in one turn of its shard: some 2 us each. Who
-// asks for more goes on without a session, and names them each time.
+// The most that one session names. A request of 45 bytes can make the broker read them all, at about 2 us each. A
+// client that asks for more goes on without a session, and names them each time.
 constexpr size_t kMostPartitions = 10'000;
 // A follower cannot choose its partitions.
 constexpr size_t kMaxReplicaPartitions = 100'000;
@@ -142,7 +142,7 @@ std::shared_ptr<FetchSession> FetchSessions::resume(int32_t id, int32_t epoch, b
     return nullptr;
   }
   FetchSession& session = *found->second.session;
-  if (session.epoch != epoch) {
+  if (session.epoch != epoch || session.preparing) {
     error = proto::ErrorCode::kInvalidFetchSessionEpoch;
     return nullptr;
   }

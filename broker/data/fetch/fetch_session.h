@@ -79,6 +79,7 @@ class FetchSession {
   int32_t epoch = kInitialEpoch;   // expected of the next request
   bool uses_topic_ids = false;
   bool privileged = false;
+  bool preparing = false;  // A fetch has yielded while it changes or copies the partitions. No other may resume it.
   uint64_t created_ns = 0;
   uint64_t last_used_ns = 0;
 
@@ -87,6 +88,7 @@ class FetchSession {
   size_t size() const { return partitions_.size(); }
   // The memory that it takes.
   size_t bytes() const;
+  void reserve(size_t partitions) { by_key_.reserve(partitions); }
   SessionPartition* find(const Key& key);
   SessionPartition& add(SessionPartition partition);
   void forget(const Key& key);

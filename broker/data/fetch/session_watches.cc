@@ -1,6 +1,7 @@
 #include "broker/data/fetch/session_watches.h"
 
 #include <algorithm>
+#include <memory>
 #include <utility>
 
 #include "broker/security/auth/authorize.h"
@@ -98,7 +99,7 @@ void SessionWatches::activate_unauthorized(const Request& request) {
   }
 }
 
-void SessionWatches::begin_fetch(Request& request, const Reader& reader) {
+size_t SessionWatches::begin_fetch(Request& request, const Reader& reader) {
   in_use_ = true;
   int64_t catalog_offset = request.here().catalog->end_offset();
   if (reader != reader_) {
@@ -112,26 +113,29 @@ void SessionWatches::begin_fetch(Request& request, const Reader& reader) {
 
   for (uint32_t index : active_) members_[index].active = members_[index].partition != nullptr;
   std::erase_if(active_, [&](uint32_t index) { return !members_[index].active; });
-  std::ranges::sort(active_, {}, [&](uint32_t index) { return members_[index].order; });
-  request_slots_ = request.make_states<FetchSlot>(active_.size());
-  for (size_t i = 0; i < active_.size(); ++i) {
-    copy_to_slot(*members_[active_[i]].partition, request_slots_[i]);
-    slots_.push_back(&request_slots_[i]);
-  }
-  active_.clear();
+  const auto order_of = [&](uint32_t index) { return members_[index].order; };
+  if (!std::ranges::is_sorted(active_, {}, order_of)) std::ranges::sort(active_, {}, order_of);
+  request_slots_ = request.reserve_states<FetchSlot>(active_.size());
+  return active_.size();
 }
 
-void SessionWatches::assign_watches() {
-  for (const FetchSlot& slot : request_slots_) {
-    if (slot.shard == kNoShard) continue;
-    SessionMember& member = members_[slot.member];
-    if (member.watch == nullptr) {
-      member.shard = slot.shard;
-      member.watch = &watches_on(slot.shard).allocate(slot.member);
-    }
-    CHECK(member.shard == slot.shard, "a partition's shard depends only on its topic name and index");
-    member.watch->topic_id = slot.topic_id;
+FetchSlot& SessionWatches::add_slot() {
+  FetchSlot& slot = *std::construct_at(&request_slots_[slots_.size()]);
+  copy_to_slot(*members_[active_[slots_.size()]].partition, slot);
+  slots_.push_back(&slot);
+  if (slots_.size() == active_.size()) active_.clear();
+  return slot;
+}
+
+void SessionWatches::assign_watch(const FetchSlot& slot) {
+  if (slot.shard == kNoShard) return;
+  SessionMember& member = members_[slot.member];
+  if (member.watch == nullptr) {
+    member.shard = slot.shard;
+    member.watch = &watches_on(slot.shard).allocate(slot.member);
   }
+  CHECK(member.shard == slot.shard, "a partition's shard depends only on its topic name and index");
+  member.watch->topic_id = slot.topic_id;
 }
 
 std::span<FetchSlot*> SessionWatches::collect_changed() {

@@ -49,9 +49,11 @@ class SessionWatches {
   void activate(const SessionPartition& partition) { activate(partition.member); }
   void move_to_end(const SessionPartition& partition) { members_[partition.member].order = next_order_++; }
 
-  // Creates slots for the active partitions. The caller looks them up in the catalog and then calls assign_watches().
-  void begin_fetch(Request& request, const Reader& reader);
-  void assign_watches();
+  // Returns the number of active partitions. For each of them, the caller takes a slot from add_slot(), looks it up in
+  // the catalog and passes it to assign_watch(). The session must not change meanwhile.
+  size_t begin_fetch(Request& request, const Reader& reader);
+  FetchSlot& add_slot();
+  void assign_watch(const FetchSlot& slot);
   // Returns the slots of the running fetch in session order.
   std::span<FetchSlot*> slots() { return slots_; }
   std::span<const std::shared_ptr<ShardWatches>> shards() const { return shards_; }
@@ -76,7 +78,7 @@ class SessionWatches {
   std::vector<uint32_t> active_;  // Indexes of active members that have no slot yet. It may contain unused members.
   std::vector<std::shared_ptr<ShardWatches>> shards_;
   std::vector<FetchSlot*> slots_;
-  std::span<FetchSlot> request_slots_;  // The slots that begin_fetch() has created.
+  std::span<FetchSlot> request_slots_;  // add_slot() creates these slots.
   uint64_t next_order_ = 0;
   bool in_use_ = false;
   // The idle partitions were last checked for this reader, connection and catalog.

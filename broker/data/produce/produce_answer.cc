@@ -8,6 +8,7 @@
 
 #include "broker/core/common/answer_limit.h"
 #include "broker/core/metadata/leader_hints.h"
+#include "broker/core/request/leader_endpoints.h"
 #include "broker/core/request/request.h"
 #include "broker/data/produce/produce_job.h"
 
@@ -21,16 +22,11 @@ using Topic = ProduceRequest::TopicProduceData;
 
 constexpr int16_t kFirstVersionWithHints = 10;
 
-// Where an entry of the request stands.
-struct Entry {
-  const Topic* topic;
-  ProduceSlot* slot;
+auto key_of(const ProduceEntry& entry) { return std::tie(entry.topic->name, entry.topic->topic_id, entry.slot->index); }
 
-  auto key() const { return std::tie(topic->name, topic->topic_id, slot->index); }
-  bool same_topic(const Entry& other) const {
-    return topic->name == other.topic->name && topic->topic_id == other.topic->topic_id;
-  }
-};
+bool is_same_topic(const Topic& left, const Topic& right) {
+  return left.name == right.name && left.topic_id == right.topic_id;
+}
 
 // The Java producer lists partitions in the order of a hash table.
 bool may_repeat(std::span<const ProduceRequest::PartitionProduceData> partitions) {
@@ -52,23 +48,10 @@ bool may_repeat(const ProduceRequest& asked) {
   if (topics.size() > kFewTopics) return true;
   for (size_t i = 0; i < topics.size(); ++i) {
     for (size_t j = 0; j < i; ++j)
-      if (topics[i].name == topics[j].name && topics[i].topic_id == topics[j].topic_id) return true;
+      if (is_same_topic(topics[i], topics[j])) return true;
     if (may_repeat(topics[i].partition_data)) return true;
   }
   return false;
-}
-
-// By topic and partition; those of one partition in request order.
-std::span<Entry> sorted_entries(ProduceState& state) {
-  auto entries = state.request.arena().array<Entry>(state.slots.size());
-  size_t next = 0;
-  for (const Topic& topic : state.asked.topic_data)
-    for (size_t p = 0; p < topic.partition_data.size(); ++p, ++next)
-      entries[next] = {&topic, &state.slots[next]};
-  std::ranges::sort(entries, [](const Entry& a, const Entry& b) {
-    return a.key() != b.key() ? a.key() < b.key() : a.slot < b.slot;
-  });
-  return entries;
 }
 
 std::string_view kept(Request& request, const std::string& text) { return request.arena().copy(text); }
@@ -104,47 +87,77 @@ void fill(Request& request, const ProduceSlot& slot, LeaderHints& hints,
   if (topic != nullptr) hints.add(*topic->partition(slot.index), answer.current_leader);
 }
 
+void add_topic(ProduceState& state, const Topic& asked) {
+  auto& topic = state.response.responses[state.used_topics++];
+  topic.name = asked.name;
+  topic.topic_id = asked.topic_id;
+  topic.partition_responses = state.rows.subspan(state.used_rows, 0);
+}
+
+void add_row(ProduceState& state, const ProduceSlot& slot, LeaderHints& hints, Passes& passes) {
+  auto& rows = state.response.responses[state.used_topics - 1].partition_responses;
+  rows = {rows.data(), rows.size() + 1};
+  fill(state.request, slot, hints, state.rows[state.used_rows++]);
+  if (slot.refused != nullptr) passes.add_cost(slot.refused->errors.size());
+}
+
 // Topics as they were asked; those without partitions are left out.
-std::span<ProduceResponse::TopicProduceResponse> answer_in_order(ProduceState& state, LeaderHints& hints) {
-  proto::Arena& arena = state.request.arena();
-  auto topics = arena.array<ProduceResponse::TopicProduceResponse>(state.asked.topic_data.size());
-  size_t used = 0, next = 0;
-  for (const Topic& asked : state.asked.topic_data) {
-    if (asked.partition_data.empty()) continue;
-    auto answers = arena.array<ProduceResponse::PartitionProduceResponse>(asked.partition_data.size());
-    for (auto& answer : answers) fill(state.request, state.slots[next++], hints, answer);
-    topics[used].name = asked.name;
-    topics[used].topic_id = asked.topic_id;
-    topics[used++].partition_responses = answers;
-  }
-  return topics.first(used);
+void answer_in_order(ProduceState& state, LeaderHints& hints, Passes& passes) {
+  const auto enter = [&](size_t topic) {
+    const Topic& asked = state.asked.topic_data[topic];
+    if (!asked.partition_data.empty()) add_topic(state, asked);
+    return asked.partition_data.size();
+  };
+  passes.nested(state.asked.topic_data.size(), enter,
+                [&](size_t, size_t, size_t total) { add_row(state, state.slots[total], hints, passes); });
 }
 
 // Each topic once, without the superseded entries.
-std::span<ProduceResponse::TopicProduceResponse> answer_sorted(ProduceState& state, LeaderHints& hints) {
-  proto::Arena& arena = state.request.arena();
-  std::span<Entry> entries = sorted_entries(state);
-  auto topics = arena.array<ProduceResponse::TopicProduceResponse>(entries.size());
-  auto answers = arena.array<ProduceResponse::PartitionProduceResponse>(entries.size());
-  size_t used = 0;
-  for (size_t i = 0, first = 0, last = 0; i < entries.size(); ++i) {
-    if (!entries[i].slot->superseded) fill(state.request, *entries[i].slot, hints, answers[last++]);
-    if (i + 1 < entries.size() && entries[i].same_topic(entries[i + 1])) continue;
-    topics[used].name = entries[i].topic->name;
-    topics[used].topic_id = entries[i].topic->topic_id;
-    topics[used++].partition_responses = answers.subspan(first, last - first);
-    first = last;
+void answer_sorted(ProduceState& state, LeaderHints& hints, Passes& passes) {
+  passes.repeat(state.sorted.size(), [&](size_t place) {
+    const ProduceEntry& entry = state.sorted[place];
+    if (place == 0 || !is_same_topic(*state.sorted[place - 1].topic, *entry.topic)) add_topic(state, *entry.topic);
+    if (!entry.slot->superseded) add_row(state, *entry.slot, hints, passes);
+  });
+}
+
+void build_response(BrokerShard& home, Request& request) {
+  auto& state = *static_cast<ProduceState*>(request.state);
+  ProduceResponse& response = state.response;
+  LeaderHints hints(*home.catalog, request.connection(), home.config);
+  Passes passes(request, state.position, state.count + state.asked.topic_data.size());
+  passes.make(response.responses, state.asked.topic_data.size());
+  passes.make(state.rows, state.count);
+  if (state.may_repeat) {
+    answer_sorted(state, hints, passes);
+  } else {
+    answer_in_order(state, hints, passes);
   }
-  return topics.first(used);
+  add_leader_endpoints(hints, request.arena(), response.node_endpoints);
+  if (!passes.finish()) return request.continue_later(&build_response);
+  response.responses = response.responses.first(state.used_topics);
+  if (passes.in_steps()) return request.respond_large(response);
+  request.respond(response);
 }
 
 }  // namespace
 
-void mark_superseded(ProduceState& state) {
-  if (!may_repeat(state.asked)) return;
-  std::span<Entry> entries = sorted_entries(state);
-  for (size_t i = 0; i + 1 < entries.size(); ++i)
-    entries[i].slot->superseded = entries[i].key() == entries[i + 1].key();
+void mark_superseded(ProduceState& state, Passes& passes) {
+  passes.once([&] { state.may_repeat = may_repeat(state.asked); });
+  if (!state.may_repeat) return;
+  const std::span<const Topic> topics = state.asked.topic_data;
+  passes.make(state.sorted, state.count);
+  passes.nested(
+      topics.size(), [&](size_t topic) { return topics[topic].partition_data.size(); },
+      [&](size_t topic, size_t, size_t total) { state.sorted[total] = {&topics[topic], &state.slots[total]}; });
+  passes.sort(state.sorted, [](const ProduceEntry& left, const ProduceEntry& right) {
+    const auto order = key_of(left) <=> key_of(right);
+    return order != 0 ? order < 0 : left.slot < right.slot;
+  });
+  passes.repeat(state.count, [&](size_t place) {
+    const ProduceEntry& entry = state.sorted[place];
+    entry.slot->superseded = place + 1 < state.count && key_of(entry) == key_of(state.sorted[place + 1]);
+  });
 }
 
 void release_batches(BrokerShard&, Request& request) {
@@ -156,7 +169,7 @@ void release_batches(BrokerShard&, Request& request) {
   request.origin().release_frame(request);
 }
 
-void answer_produce(BrokerShard&, Request& request) {
+void answer_produce(BrokerShard& home, Request& request) {
   auto& state = *static_cast<ProduceState*>(request.state);
   if (state.asked.acks == -1) --state.home.delayed_produces;
   release_rebuilt(state);
@@ -167,11 +180,7 @@ void answer_produce(BrokerShard&, Request& request) {
         return request.close_connection("a Produce request with acks=0 failed");
     return request.respond_nothing();
   }
-  ProduceResponse response;
-  LeaderHints hints(*state.home.catalog, request.connection(), state.home.config);
-  response.responses = may_repeat(state.asked) ? answer_sorted(state, hints) : answer_in_order(state, hints);
-  response.node_endpoints = hints.endpoints<ProduceResponse::NodeEndpoint>(request.arena());
-  request.respond(response);
+  build_response(home, request);
 }
 
 }  // namespace pelton::broker

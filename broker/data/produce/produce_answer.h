@@ -9,7 +9,7 @@ namespace pelton::broker {
 
 // Of several entries for one partition the last counts, as in Apache Kafka, which keeps them in a map: marks
 // the others. Called before anything is done with the slots; topics and slots are in request order.
-void mark_superseded(ProduceState& state);
+void mark_superseded(ProduceState& state, Passes& passes);
 
 // Every batch is written or refused, and the request only waits for commits. Keeps what the response needs, and
 // releases the receive buffer and the recompressed batches.

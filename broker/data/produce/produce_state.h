@@ -11,6 +11,7 @@
 #include <string_view>
 #include <vector>
 
+#include "broker/core/request/passes.h"
 #include "broker/data/produce/prepare.h"
 #include "broker/data/produce/produce_order.h"
 #include "broker/data/produce/refused_batches.h"
@@ -57,7 +58,7 @@ struct ProduceSlot : FanOut<ProduceSlot>::SlotBase {
   ProduceSlot() : timeout(Timer::bind<&ProduceSlot::on_timeout>(this)) {}
 
   // asked
-  const TopicInfo* topic = nullptr;  // of the snapshot of this turn
+  const TopicInfo* topic = nullptr;  // It points into ProduceState::catalog.
   Uuid topic_id;
   int32_t index = 0;
   int16_t acks = 0;
@@ -104,22 +105,47 @@ struct ProduceSlot : FanOut<ProduceSlot>::SlotBase {
   }
 };
 
+// An entry of the request, with its slot.
+struct ProduceEntry {
+  const proto::ProduceRequest::TopicProduceData* topic = nullptr;
+  ProduceSlot* slot = nullptr;
+};
+
 struct ProduceState : ProduceOrder::Place {
   ProduceState(BrokerShard& home_shard, ProduceShard& its_produce, ConnectionSet& its_connections, Request& its_request,
-               proto::ProduceRequest& its_asked, std::span<ProduceSlot> its_slots)
-      : home(home_shard),
-        produce(its_produce),
-        connections(its_connections),
-        request(its_request),
-        asked(its_asked),
-        slots(its_slots) {}
+               proto::ProduceRequest& its_asked)
+      : home(home_shard), produce(its_produce), connections(its_connections), request(its_request), asked(its_asked) {
+    for (const auto& each : asked.topic_data) count += each.partition_data.size();
+  }
 
   BrokerShard& home;
   ProduceShard& produce;
   ConnectionSet& connections;
   Request& request;
   proto::ProduceRequest& asked;
+  size_t count = 0;  // The number of slots.
+  Passes::Position position;
   std::span<ProduceSlot> slots;
+  // It is empty unless a partition may be named twice. The entries of one partition are in request order.
+  std::span<ProduceEntry> sorted;
+  bool may_repeat = false;
+
+  // These are used while the batches are checked. All steps use one catalog, which the request holds once it yields.
+  const CatalogSnapshot* catalog = nullptr;
+  std::shared_ptr<const CatalogSnapshot> held_catalog;
+  Result<const TopicInfo*, proto::ErrorCode> topic;  // The slots that are being located belong to this topic.
+  bool exceeds_quota = false;
+  bool has_transactional = false;
+  bool may_write = true;  // It is false if the client may not use the transactional id.
+  const ProduceSlot* first_transactional = nullptr;
+  bool has_several_producers = false;
+
+  // The response is built from these.
+  proto::ProduceResponse response;
+  std::span<proto::ProduceResponse::PartitionProduceResponse> rows;
+  size_t used_topics = 0;
+  size_t used_rows = 0;
+
   int64_t now_ms = 0;
   bool has_jobs = false;
   int pending_jobs = 0;
