@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <iterator>
-#include <tuple>
 #include <utility>
 
 #include "storage/dir/log_dir_names.h"
@@ -33,17 +32,6 @@ Status write_again(FileSystem& files, const std::string& path) {
   if (!file) return std::unexpected(file.error());
   iovec piece{text->data(), text->size()};
   return files.pwritev(file->fd(), &piece, 1, 0);
-}
-
-bool is_of_empty_log(const PartitionCheckpoint& line) {
-  return line.recovery_point == 0 && line.log_start_offset == 0 && line.high_watermark == 0 && line.clean_end == 0;
-}
-
-std::vector<SyncPath> checkpoint_paths_in(const std::string& directory) {
-  return {{.path = directory + "/" + kRecoveryPointCheckpoint},
-          {.path = directory + "/" + kHighWatermarkCheckpoint},
-          {.path = directory + "/" + kCleanerCheckpoint},
-          {.path = directory, .is_directory = true}};
 }
 
 }  // namespace
@@ -105,8 +93,6 @@ void LogDir::sync_later(std::vector<SyncPath> paths) {
   std::ranges::move(paths, std::back_inserter(pending_));
 }
 
-std::vector<SyncPath> LogDir::checkpoint_paths() const { return checkpoint_paths_in(path()); }
-
 // Syncs the pending paths, the checkpoints, the durable marks and the log directory itself.
 Status LogDir::sync_pending(bool shared) {
   Result<std::vector<DirectoryEntry>> entries = state_->files.list(path());
@@ -125,43 +111,11 @@ Status LogDir::sync_pending(bool shared) {
 const std::vector<FoundPartition>& LogDir::partitions() const { return state_->partitions; }
 std::vector<std::string> LogDir::take_leftovers() { return std::exchange(state_->leftovers, {}); }
 
-// An earlier partition that nobody has forgotten, or not in every file: a new log that the old recovery point speaks of
-// would look damaged. What is said of a log that was always empty is true of the new one.
-Status LogDir::State::forget_earlier(const std::string& name) {
-  std::unique_lock guard(checkpoints_mutex);
-  if (auto line = checkpoints.extract(name); line && !is_of_empty_log(line.mapped())) note_gone(name, line.mapped());
-  if (!stale_lines.contains(name) && !leaving_lines.contains(name) && !stale_starts.contains(name)) return {};
-  guard.unlock();
-  std::scoped_lock saving(saving_mutex, starts_file_mutex);
-  guard.lock();
-  Status gone = save_log_starts();
-  if (gone) gone = save_checkpoints(guard);
-  if (gone) gone = files.sync_paths(checkpoint_paths_in(options.path));
-  if (!gone) stale_lines.insert(name);  // saved, maybe, but not synced
-  return gone;
-}
-
-Status LogDir::State::save_log_starts_unlocked() {
-  std::lock_guard placing(starts_file_mutex);
-  std::unique_lock guard(checkpoints_mutex);
-  find_log_starts();
-  const LogStarts saving = starts;
-  const std::unordered_set<std::string> covered = stale_starts;
-  if (starts_in_file != saving.version) {
-    guard.unlock();
-    if (Status saved = write_file_atomically(files, path(kLogStartOffsetCheckpoint), saving.text); !saved) return saved;
-    guard.lock();
-    starts_in_file = saving.version;
-  }
-  for (const std::string& name : covered) stale_starts.erase(name);
-  return {};
-}
-
 Result<std::unique_ptr<Log>> LogDir::create_log(ShardStorage& storage, LogObserver& observer,
                                                 const TopicPartition& id, Uuid topic_id,
                                                 const LogConfig& config, MakeFiles when) {
   std::string name = id.directory_name();
-  if (Status gone = state_->forget_earlier(name); !gone) return std::unexpected(gone.error());
+  if (Status gone = state_->forget_earlier(id); !gone) return std::unexpected(gone.error());
   Result<DirectorySync*> sync = storage.syncs->directory(state_->options.path);
   if (!sync) return std::unexpected(sync.error());
   state_->open_marks(**sync);
@@ -311,7 +265,9 @@ Status LogDir::set_aside(const TopicPartition& id) {
   if (!forgotten) {
     // create_log() has to know that there is a line; that topic has nothing to do with where the old one ended.
     std::lock_guard guard(state_->checkpoints_mutex);
-    state_->checkpoints[name].recovery_point = 0;
+    PartitionCheckpoint& line = state_->checkpoints[id];
+    line.id = id;
+    line.recovery_point = 0;
   }
   return renamed ? forgotten : renamed;
 }
@@ -327,149 +283,21 @@ bool LogDir::discard_unfinished(const FoundPartition& found) {
 
 Status LogDir::settle() {
   if (!state_->unsettled.exchange(false)) return {};
-  {
-    std::scoped_lock guard(state_->starts_file_mutex, state_->checkpoints_mutex);
-    if (Status saved = state_->save_log_starts(); !saved) return saved;
-  }
+  if (Status saved = state_->save_log_starts(); !saved) return saved;
   // Only a file's own sync is sure to report a writeback error from before this process started.
   Status synced = sync_pending(/*shared=*/false);
   if (!synced) state_->note_failed_sync();
   return synced;
 }
 
-std::optional<PartitionCheckpoint> LogDir::checkpoint_of(const TopicPartition& id) const {
-  std::lock_guard guard(state_->checkpoints_mutex);
-  auto found = state_->checkpoints.find(id.directory_name());
-  if (found == state_->checkpoints.end()) return std::nullopt;
-  return found->second;
-}
-
-void LogDir::note_checkpoints(const std::vector<PartitionCheckpoint>& all) {
-  std::lock_guard guard(state_->checkpoints_mutex);
-  auto before = std::exchange(state_->checkpoints, {});
-  for (const PartitionCheckpoint& checkpoint : all) {
-    std::string name = checkpoint.id.directory_name();
-    PartitionCheckpoint& line = state_->checkpoints[name] = checkpoint;
-    // The line was made before a client was told of a later start.
-    auto old = before.extract(name);
-    bool same = old && old.mapped().topic_id == line.topic_id;
-    if (same) line.log_start_offset = std::max(line.log_start_offset, old.mapped().log_start_offset);
-  }
-  // Of a partition that was made after the lines: a client knows this start, and the next lines have it.
-  for (const std::string& name : std::exchange(state_->noted, {})) {
-    if (auto line = before.extract(name)) state_->checkpoints.insert(std::move(line));
-  }
-  for (const auto& [name, line] : before) state_->note_gone(name, line);
-  state_->find_log_starts();
-  state_->lines_unsaved = true;
-}
-
-void LogDir::update_checkpoints(const std::vector<PartitionCheckpoint>& batch) {
-  auto fields = [](const PartitionCheckpoint& line) {
-    return std::tuple(line.topic_id, line.recovery_point, line.log_start_offset, line.high_watermark, line.clean_end,
-                      line.caught_up_ms);
-  };
-  std::lock_guard guard(state_->checkpoints_mutex);
-  for (const PartitionCheckpoint& next : batch) {
-    if (next.home != this) continue;
-    ++state_->lines_in_round;
-    PartitionCheckpoint& line = state_->checkpoints[next.id.directory_name()];
-    if (fields(line) == fields(next)) continue;
-    PartitionCheckpoint old = std::exchange(line, next);
-    // A client may have been given a later log start since the entry was collected.
-    if (old.topic_id == line.topic_id) line.log_start_offset = std::max(line.log_start_offset, old.log_start_offset);
-    if (line.log_start_offset != old.log_start_offset) state_->starts_outdated = true;
-    state_->lines_unsaved = true;
-  }
-}
-
-void LogDir::end_checkpoint_round(const std::function<bool(const PartitionCheckpoint&)>& is_stale) {
-  std::lock_guard guard(state_->checkpoints_mutex);
-  state_->noted.clear();
-  if (state_->checkpoints.size() <= std::exchange(state_->lines_in_round, 0)) return;
-  size_t dropped = std::erase_if(state_->checkpoints, [&](const auto& entry) {
-    if (!is_stale(entry.second)) return false;
-    state_->note_gone(entry.first, entry.second);
-    return true;
-  });
-  if (dropped == 0) return;
-  state_->find_log_starts();
-  state_->lines_unsaved = true;
-}
-
-Status LogDir::save_checkpoints() {
-  std::lock_guard saving(state_->saving_mutex);
-  std::unique_lock guard(state_->checkpoints_mutex);
-  if (std::exchange(state_->starts_outdated, false)) state_->find_log_starts();
-  return state_->lines_unsaved ? state_->save_checkpoints(guard) : Status();
-}
-
-void LogDir::note_log_start(const PartitionCheckpoint& line) {
-  std::lock_guard guard(state_->checkpoints_mutex);
-  std::string name = line.id.directory_name();
-  auto [found, added] = state_->checkpoints.try_emplace(name, line);
-  state_->noted.insert(std::move(name));
-  PartitionCheckpoint& known = found->second;
-  if (!added && known.topic_id != line.topic_id) known = line;
-  known.log_start_offset = std::max(known.log_start_offset, line.log_start_offset);
-  state_->find_log_starts();
-}
-
-LogDir::LogStarts LogDir::log_starts() const {
-  std::lock_guard guard(state_->checkpoints_mutex);
-  return state_->starts;
-}
-
-Result<bool> LogDir::place_log_starts(const std::string& file, uint64_t version) {
-  std::lock_guard placing(state_->starts_file_mutex);
-  std::unique_lock guard(state_->checkpoints_mutex);
-  if (state_->starts.version != version) return false;
-  guard.unlock();  // Shards take this lock, and a rename may wait for the disk.
-  Status renamed = state_->files.rename(file, state_->path(kLogStartOffsetCheckpoint));
-  if (!renamed) return std::unexpected(renamed.error());
-  guard.lock();
-  state_->starts_in_file = version;
-  if (state_->starts.version == version) state_->stale_starts.clear();
-  return true;
-}
-
-std::vector<TopicPartition> LogDir::in_checkpoints() const {
-  std::lock_guard guard(state_->checkpoints_mutex);
-  std::vector<TopicPartition> ids;
-  for (const auto& [name, checkpoint] : state_->checkpoints) ids.push_back(checkpoint.id);
-  return ids;
-}
-
-Status LogDir::forget(const std::vector<TopicPartition>& deleted) {
-  std::lock_guard saving(state_->saving_mutex);
-  std::unique_lock guard(state_->checkpoints_mutex);
-  std::vector<decltype(state_->checkpoints)::node_type> lines;
-  for (const TopicPartition& id : deleted) {
-    auto line = state_->checkpoints.extract(id.directory_name());
-    if (!line) continue;
-    state_->note_gone(line.key(), line.mapped());
-    lines.push_back(std::move(line));
-  }
-  // Their lines may have gone with those that were noted last, and still be in the files.
-  if (lines.empty() && !state_->lines_unsaved) return {};
-  state_->unsettled = true;
-  Status saved = state_->save_checkpoints(guard);
-  // They are on disk as before: whoever makes such a partition again has to know.
-  if (!saved) {
-    for (auto& line : lines) state_->checkpoints.insert(std::move(line));
-  }
-  state_->find_log_starts();
-  return saved;
-}
-
 Status LogDir::mark_clean_shutdown(int64_t broker_epoch) {
   std::string text;
   {
-    std::scoped_lock guard(state_->starts_file_mutex, state_->checkpoints_mutex);
+    std::lock_guard guard(state_->checkpoints_mutex);
     bool complete = state_->offline_logs.empty() && !state_->has_incomplete_replica;
     text = format_clean_shutdown(complete ? broker_epoch : kNoBrokerEpoch, state_->offline_logs);
-    if (Status saved = state_->save_log_starts(); !saved) return saved;
   }
+  if (Status saved = state_->save_log_starts(); !saved) return saved;
   // The marker vouches for the indexes, snapshots and checkpoints of all partitions.
   if (Status synced = sync_pending(/*shared=*/true); !synced) return synced;
   // Apache Kafka ignores the list in the marker, and would open an unrecovered log without checking it.

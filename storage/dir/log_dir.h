@@ -153,8 +153,8 @@ class LogDir final : public LogHome {
 
   // Checkpoint of a log that was read at open, for a partition that is not loaded (yet).
   std::optional<PartitionCheckpoint> checkpoint_of(const TopicPartition& id) const;
-  // What the checkpoints are to say, log_starts() too. Lines of partitions that are not in `all` go, unless their log
-  // start was noted since the last time.
+  // Replaces the entries at shutdown. Those of partitions that are not in `all` are dropped, unless their log start was
+  // noted since the last round.
   void note_checkpoints(const std::vector<PartitionCheckpoint>& all);
   // Recovery points, high watermarks and how far logs are compacted go into their files, unless they are there since
   // they were noted. On any thread; it may wait for the disk.
@@ -162,23 +162,26 @@ class LogDir final : public LogHome {
   // A periodic checkpoint round passes its entries in batches. Entries of other directories are ignored, and
   // save_checkpoints() writes nothing unless an entry has changed.
   void update_checkpoints(const std::vector<PartitionCheckpoint>& batch);
-  // Ends such a round. If the directory has more entries than the round passed, it drops the stale ones.
-  void end_checkpoint_round(const std::function<bool(const PartitionCheckpoint&)>& is_stale);
+  // Returns whether the directory has more entries than the round has passed, so that some may be stale.
+  bool has_unconfirmed_checkpoints() const;
+  // Checks a few entries from `from` on and drops the stale ones. Returns the next entry to check, if there is one.
+  using IsStale = std::function<bool(const PartitionCheckpoint&)>;
+  std::optional<TopicPartition> drop_stale_checkpoints(const TopicPartition& from, const IsStale& is_stale);
+  void end_checkpoint_round();
 
   // The log start that clients are to be told of: it does not go back with older lines. The rest of the line
   // counts when there is none of this partition yet.
   void note_log_start(const PartitionCheckpoint& line);
-  // What log-start-offset-checkpoint has to hold; another version when it has changed (log_start_checkpoint.h).
-  struct LogStarts {
-    std::string text;
-    uint64_t version = 0;
-  };
-  LogStarts log_starts() const;
-  // Renames `file`, synced, over the checkpoint. False: the log starts have changed since `version`.
+  // The version rises with every change of a log start (log_start_checkpoint.h).
+  uint64_t log_starts_version() const;
+  // Returns the text of log-start-offset-checkpoint, with all changes so far. It visits every entry.
+  std::string format_log_starts() const;
+  // Renames `file`, which is synced and has the changes up to `version`, over the checkpoint. Returns false if a later
+  // version is in place already.
   Result<bool> place_log_starts(const std::string& file, uint64_t version);
   // The partitions that have lines.
   std::vector<TopicPartition> in_checkpoints() const;
-  // The partitions were deleted: their lines leave the checkpoints. On stable storage when log_starts() are, and
+  // The partitions were deleted: their lines leave the checkpoints. On stable storage when the log starts are, and
   // checkpoint_paths() were synced after this.
   Status forget(const std::vector<TopicPartition>& deleted);
   // Returns the files that save_checkpoints() writes, and the directory that holds them.

@@ -1,7 +1,6 @@
 // LogDir::State: opening and formatting a data directory, its checkpoints.
 #include <algorithm>
 #include <cstring>
-#include <tuple>
 
 #include <fmt/format.h>
 
@@ -251,7 +250,7 @@ Result<bool, std::string> LogDir::State::read_checkpoint(const char* name, std::
   }
   for (OffsetCheckpointEntry& entry : *entries) {
     TopicPartition id{std::move(entry.topic), entry.partition};
-    PartitionCheckpoint& checkpoint = checkpoints[id.directory_name()];
+    PartitionCheckpoint& checkpoint = checkpoints[id];
     checkpoint.id = std::move(id);
     set(checkpoint, std::max<int64_t>(entry.offset, 0));
   }
@@ -279,9 +278,8 @@ Result<void, std::string> LogDir::State::read_checkpoints() {
                          "DeleteRecords request",
                          [](PartitionCheckpoint& line, int64_t offset) { line.log_start_offset = offset; });
   if (!read) return Failure(read.error());
-  find_log_starts();
   // This file is only written when its version differs, so a damaged one needs a new version.
-  starts.version = *read ? 1 : 0;
+  starts_version = *read ? 1 : 0;
   return {};
 }
 
@@ -317,65 +315,6 @@ void LogDir::State::open_marks(DirectorySync& sync) {
 void LogDir::State::note_failed_sync() {
   auto marks = DurableMarks::create(files, path(kDurableMarks + std::to_string(next_marks++)));
   if (marks) (*marks)->note_failed_sync();
-}
-
-// The mutex of the checkpoints is held, in these three.
-Status LogDir::State::save_checkpoints(std::unique_lock<std::mutex>& lines) {
-  std::vector<OffsetCheckpointEntry> recovery, watermark, compacted, caught_up;
-  for (const auto& [name, checkpoint] : checkpoints) {
-    const auto& [topic, partition] = checkpoint.id;
-    recovery.push_back({topic, partition, checkpoint.recovery_point});
-    watermark.push_back({topic, partition, checkpoint.high_watermark});
-    if (checkpoint.clean_end > 0) compacted.push_back({topic, partition, checkpoint.clean_end});
-    if (checkpoint.caught_up_ms > 0) caught_up.push_back({topic, partition, checkpoint.caught_up_ms});
-  }
-  auto save = [&](const char* name, const std::vector<OffsetCheckpointEntry>& entries) {
-    return replace_file_unsynced(files, path(name), format_offset_checkpoint(entries));
-  };
-  leaving_lines.swap(stale_lines);
-  lines_unsaved = false;
-  lines.unlock();
-  Status saved = save(kRecoveryPointCheckpoint, recovery);
-  if (saved) saved = save(kHighWatermarkCheckpoint, watermark);
-  // Most directories have nothing that is compacted.
-  if (saved && (!compacted.empty() || files.exists(path(kCleanerCheckpoint))))
-    saved = save(kCleanerCheckpoint, compacted);
-  if (saved && (!caught_up.empty() || files.exists(path(kCaughtUpCheckpoint))))
-    saved = save(kCaughtUpCheckpoint, caught_up);
-  lines.lock();
-  if (!saved) {
-    stale_lines.merge(leaving_lines);
-    lines_unsaved = true;
-  }
-  leaving_lines.clear();
-  return saved;
-}
-
-// Log starts of 0 say nothing and are left out, as in Apache Kafka.
-void LogDir::State::find_log_starts() {
-  std::vector<OffsetCheckpointEntry> entries;
-  for (const auto& [name, checkpoint] : checkpoints) {
-    if (checkpoint.log_start_offset <= 0) continue;
-    entries.push_back({checkpoint.id.topic, checkpoint.id.partition, checkpoint.log_start_offset});
-  }
-  std::sort(entries.begin(), entries.end(), [](const auto& a, const auto& b) {
-    return std::tie(a.topic, a.partition) < std::tie(b.topic, b.partition);
-  });
-  std::string text = format_offset_checkpoint(entries);
-  if (text == starts.text) return;
-  starts.text = std::move(text);
-  ++starts.version;
-}
-
-// Blocking, durable: an older version that a shard is writing meanwhile is not put over it.
-Status LogDir::State::save_log_starts() {
-  find_log_starts();
-  if (starts_in_file == starts.version) return {};
-  Status saved = write_file_atomically(files, path(kLogStartOffsetCheckpoint), starts.text);
-  if (!saved) return saved;
-  starts_in_file = starts.version;
-  stale_starts.clear();
-  return {};
 }
 
 void LogDir::State::take_out(const TopicPartition& id) {

@@ -2,13 +2,14 @@
 #pragma once
 
 #include <atomic>
+#include <functional>
+#include <map>
 #include <mutex>
 #include <optional>
 #include <set>
 #include <string>
 #include <string_view>
 #include <unordered_map>
-#include <unordered_set>
 #include <vector>
 
 #include "storage/dir/log_dir.h"
@@ -60,19 +61,25 @@ struct LogDir::State {
   // Returns whether the file is damaged. `effect` tells the operator what the loss of an entry means.
   template <class Set>
   Result<bool, std::string> read_checkpoint(const char* name, std::string_view effect, Set set);
-  // With both mutexes held; that of `lines` is given up while the files are written.
-  Status save_checkpoints(std::unique_lock<std::mutex>& lines);
-  // The line has left `checkpoints`.
-  void note_gone(const std::string& name, const PartitionCheckpoint& line) {
-    stale_lines.insert(name);
-    if (line.log_start_offset > 0) stale_starts.insert(name);
+  // These two need checkpoints_mutex. note_gone() is for an entry that has left `checkpoints`.
+  void note_gone(const PartitionCheckpoint& line) {
+    stale_lines.insert(line.id);
+    if (line.log_start_offset > 0) note_stale_start(line.id);
   }
-  // Before a partition of that name is made.
-  Status forget_earlier(const std::string& name);
-  void find_log_starts();
+  void note_stale_start(const TopicPartition& id) { stale_starts[id] = last_stale_version = ++starts_version; }
+
+  // The following methods take checkpoints_mutex themselves, and never hold it for long.
+  // Visits a copy of each entry in order. An entry that changes meanwhile may be seen before or after its change.
+  void for_each_checkpoint(const std::function<void(const PartitionCheckpoint&)>& visit);
+  // The caller holds saving_mutex.
+  Status write_checkpoints();
+  // Call it before a partition of that name is created.
+  Status forget_earlier(const TopicPartition& id);
+  std::string format_log_starts();
+  // It blocks until the file is durable.
   Status save_log_starts();
-  // Saves the log starts from a worker thread. The caller holds no mutex, and no shard waits for the disk meanwhile.
-  Status save_log_starts_unlocked();
+  void note_starts_in_file(uint64_t version);
+
   void take_out(const TopicPartition& id);
   Status clear_unfinished(const std::string& partition);
   Status set_earlier_aside(const TopicPartition& id, Uuid topic_id, Uuid unique);
@@ -115,20 +122,26 @@ struct LogDir::State {
   std::mutex saving_mutex;
   // Held while the checkpoint of log starts is replaced. It is taken before checkpoints_mutex.
   std::mutex starts_file_mutex;
-  // Over all that follows. Shards load their logs at the same time; the checkpoints are read and written rarely.
+  // It guards all that follows. Every shard takes it, so it is held for at most kCheckpointsPerLock entries.
   std::mutex checkpoints_mutex;
-  std::unordered_map<std::string, PartitionCheckpoint> checkpoints;  // by directory name
+  static constexpr size_t kCheckpointsPerLock = 128;
+  struct Entry : PartitionCheckpoint {
+    uint64_t noted_in_round = 0;  // note_log_start() was last called for the entry in this round.
+  };
+  std::map<TopicPartition, Entry> checkpoints;
   bool lines_unsaved = false;          // they were noted since the files were written
-  bool starts_outdated = false;        // A log start in `checkpoints` has changed since `starts` was computed.
+  uint64_t round = 1;                  // It counts the checkpoint rounds.
   size_t lines_in_round = 0;           // The entries that the periodic round in progress has passed.
   std::set<std::string> offline_logs;  // of this run: the next clean stop does not vouch for them
-  std::unordered_set<std::string> noted;  // whose log start was, since the checkpoints were written
-  // Whose lines have left `checkpoints`, but maybe not yet the files that save_checkpoints() writes, and that of log
-  // starts.
-  std::unordered_set<std::string> stale_lines, stale_starts;
-  std::unordered_set<std::string> leaving_lines;  // stale ones of the save that is under way
-  LogDir::LogStarts starts;      // of them; version 0: what the file held at open
-  uint64_t starts_in_file = 0;  // the version that is in the file
+  // These entries have left `checkpoints`, but may still be in the files that write_checkpoints() writes.
+  std::set<TopicPartition> stale_lines;
+  std::set<TopicPartition> leaving_lines;  // stale ones of the save that is under way
+  // It rises with every change of a log start. Version 0 is what the file held at startup.
+  uint64_t starts_version = 0;
+  uint64_t starts_in_file = 0;  // The file has at least the changes up to this version.
+  // These log starts were removed or lowered in the given versions, so an older file has wrong entries for them.
+  std::map<TopicPartition, uint64_t> stale_starts;
+  uint64_t last_stale_version = 0;
 };
 
 }  // namespace pelton::storage

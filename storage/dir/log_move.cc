@@ -151,7 +151,7 @@ Status LogMove::copy_rest(FileSystem& files, const LogCopy::Pass& pass, const Pa
   if (const Status copied = copy_->run(files, pass); !copied) return copied;
   target_.update_checkpoints({line});
   Status saved = target_.save_checkpoints();
-  if (saved) saved = target_.state_->save_log_starts_unlocked();
+  if (saved) saved = target_.state_->save_log_starts();
   return saved ? files.sync_paths(target_.checkpoint_paths()) : saved;
 }
 

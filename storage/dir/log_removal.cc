@@ -1,6 +1,7 @@
 #include "storage/dir/log_removal.h"
 
 #include <algorithm>
+#include <deque>
 #include <iterator>
 #include <mutex>
 #include <utility>
@@ -36,6 +37,7 @@ class LogRemoval::Rounds {
   static constexpr uint64_t kPollNs = 2'000'000;
   static constexpr uint64_t kRepeatNs = 1'000'000'000;
   static constexpr uint64_t kMaxReleaseNs = 5'000'000'000;
+  static constexpr size_t kEntryCost = 8;
 
   DirectoryWork& work() { return storage_.files->work(); }
   [[nodiscard]] std::string path_of(const Entry& entry) const { return home_.path() + "/" + entry.id.directory_name(); }
@@ -61,6 +63,7 @@ class LogRemoval::Rounds {
   }
 
   void await_release() {
+    if (current_.empty()) current_.swap(queued_);
     std::ranges::move(std::exchange(queued_, {}), std::back_inserter(current_));
     if (home_.offline()) return end(sys_error(EIO));
     if (!release()) {
@@ -76,7 +79,15 @@ class LogRemoval::Rounds {
   void rename_all(Status erased) {
     note(erased);
     renames_ = current_.size();
-    for (Entry& entry : current_) {
+    next_ = 0;
+    queue_renames();
+  }
+
+  void queue_renames() {
+    WorkStep step(storage_.loop.budget());
+    while (next_ < current_.size()) {
+      if (step.must_yield(kEntryCost)) return storage_.loop.budget().defer(more_renames_);
+      Entry& entry = current_[next_++];
       const auto name = entry.files == Files::kDelete ? &deleted_directory_name : &stray_directory_name;
       const Uuid unique = entry.files == Files::kKeepForRefill ? entry.topic_id : random_uuid(storage_.loop.io());
       const std::string to = home_.path() + "/" + name(entry.id, unique);
@@ -117,7 +128,15 @@ class LogRemoval::Rounds {
       if (!removal_.stopped_) begin_after(kRepeatNs);
       return;
     }
-    for (const Entry& entry : std::exchange(current_, {})) removal_.finish(home_, entry, outcome_);
+    report();
+  }
+
+  void report() {
+    WorkStep step(storage_.loop.budget());
+    for (; !current_.empty(); current_.pop_front()) {
+      if (step.must_yield(kEntryCost)) return storage_.loop.budget().defer(more_reports_);
+      removal_.finish(home_, current_.front(), outcome_);
+    }
     busy_ = false;
     if (!queued_.empty()) begin_after(0);
   }
@@ -125,13 +144,16 @@ class LogRemoval::Rounds {
   LogRemoval& removal_;
   ShardStorage& storage_;
   LogDir& home_;
-  std::vector<Entry> queued_;
-  std::vector<Entry> current_;
+  std::deque<Entry> queued_;
+  std::deque<Entry> current_;
   bool busy_ = false;
+  size_t next_ = 0;  // The renames of the entries before this one have been queued.
   size_t renames_ = 0;
   uint64_t release_deadline_ns_ = 0;
   Status outcome_;
   Timer timer_ = Timer::bind<&Rounds::await_release>(this);
+  DeferredWork more_renames_ = DeferredWork::bind<&Rounds::queue_renames>(this);
+  DeferredWork more_reports_ = DeferredWork::bind<&Rounds::report>(this);
 };
 
 LogRemoval::LogRemoval(ShardStorage& storage, Done done) : storage_(storage), done_(std::move(done)) {}
@@ -185,7 +207,7 @@ void LogRemoval::finish(LogDir& home, const Entry& entry, Status outcome) {
 }
 
 // This runs on a worker thread.
-Status LogRemoval::erase_offsets(FileSystem& files, LogDir& home, const std::vector<Entry>& entries) {
+Status LogRemoval::erase_offsets(FileSystem& files, LogDir& home, const std::deque<Entry>& entries) {
   const auto is_removed = [&](Uuid topic_id, const std::string& name) {
     return std::ranges::any_of(
         entries, [&](const Entry& entry) { return entry.topic_id == topic_id && entry.id.directory_name() == name; });
@@ -196,7 +218,7 @@ Status LogRemoval::erase_offsets(FileSystem& files, LogDir& home, const std::vec
   std::vector<TopicPartition> ids;
   std::ranges::transform(entries, std::back_inserter(ids), &Entry::id);
   if (const Status forgotten = home.forget(ids); !forgotten) return forgotten;
-  if (const Status saved = home.state_->save_log_starts_unlocked(); !saved) return saved;
+  if (const Status saved = home.state_->save_log_starts(); !saved) return saved;
   std::vector<SyncPath> paths = home.checkpoint_paths();
   const Result<std::vector<DirectoryEntry>> names = files.list(home.path());
   if (!names) return std::unexpected(names.error());

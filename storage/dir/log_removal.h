@@ -12,6 +12,7 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <memory>
 #include <set>
@@ -62,7 +63,7 @@ class LogRemoval {
 
   void add(LogDir& home, Entry entry);
   void finish(LogDir& home, const Entry& entry, Status outcome);
-  static Status erase_offsets(FileSystem& files, LogDir& home, const std::vector<Entry>& entries);
+  static Status erase_offsets(FileSystem& files, LogDir& home, const std::deque<Entry>& entries);
 
   ShardStorage& storage_;
   Done done_;

@@ -44,10 +44,8 @@ void LogStartCheckpoint::stop(SysError error) {
 void LogStartCheckpoint::begin() {
   again_ = false;
   covered_.splice(covered_.end(), waiting_);
-  LogDir::LogStarts starts = directory_.log_starts();
-  version_ = starts.version;
+  version_ = directory_.log_starts_version();
   if (version_ == durable_) return end({});
-  text_ = std::move(starts.text);
   step_ = Step::kWrite;
   io_.run_task(task_.on_disk(directory_.path()));
 }
@@ -69,7 +67,8 @@ Status LogStartCheckpoint::write_file(FileSystem& files) {
   Result<FileFd> file = files.open(temporary_, OpenMode::kCreateNew);
   if (!file) return std::unexpected(file.error());
   file_ = *file;
-  iovec piece{text_.data(), text_.size()};
+  std::string text = directory_.format_log_starts();
+  iovec piece{text.data(), text.size()};
   return files.pwritev(file_, &piece, 1, 0);
 }
 

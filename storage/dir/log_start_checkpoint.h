@@ -58,8 +58,7 @@ class LogStartCheckpoint {
   bool stopped_ = false;
   uint64_t version_ = 0;    // of the log starts that are being written
   uint64_t durable_ = 0;    // of those on stable storage
-  std::string text_;
-  bool placed_ = false;  // It stays false if the log starts have changed since the file was written.
+  bool placed_ = false;  // It stays false if another thread has put a newer file in place.
   FileFd file_ = -1;
   FileFd parent_ = -1;
   Waiters waiting_;

@@ -3,6 +3,7 @@ sources = files(
   'future_logs.cc',
   'log_copy.cc',
   'log_dir.cc',
+  'log_dir_checkpoints.cc',
   'log_dir_names.cc',
   'log_dir_open.cc',
   'log_dir_survey.cc',

@@ -1,6 +1,7 @@
 // Small value types that the layers of storage/ exchange with each other and with the broker.
 #pragma once
 
+#include <compare>
 #include <cstdint>
 #include <string>
 
@@ -9,7 +10,7 @@ namespace pelton::storage {
 struct TopicPartition {
   std::string topic;
   int32_t partition = 0;
-  friend bool operator==(const TopicPartition&, const TopicPartition&) = default;
+  friend auto operator<=>(const TopicPartition&, const TopicPartition&) = default;
   std::string directory_name() const { return topic + "-" + std::to_string(partition); }
 };
 

@@ -44,7 +44,7 @@ class TwoDisks final : public storage::LogObserver {
     log_->set_log_start_offset(log_start_);
     directory(0).note_checkpoints({{id_, log_->recovery_point(), log_start_, durable_end_, topic_id_}});
     EXPECT_TRUE(directory(0).save_checkpoints());
-    EXPECT_TRUE(write_file_atomically(disk_, "/a/log-start-offset-checkpoint", directory(0).log_starts().text));
+    EXPECT_TRUE(write_file_atomically(disk_, "/a/log-start-offset-checkpoint", directory(0).format_log_starts()));
     EXPECT_TRUE(disk_.sync_paths(directory(0).checkpoint_paths()));
   }
   ~TwoDisks() override { end_process(); }

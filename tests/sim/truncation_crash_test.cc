@@ -60,7 +60,7 @@ class Replica final : public storage::LogObserver {
     log_->set_clean_end(9);
     directory_->note_checkpoints({{id_, log_->recovery_point(), kLogStart, kOldEnd, topic_id_, nullptr, 9}});
     EXPECT_TRUE(directory_->save_checkpoints());
-    EXPECT_TRUE(write_file_atomically(disk_, "/data/log-start-offset-checkpoint", directory_->log_starts().text));
+    EXPECT_TRUE(write_file_atomically(disk_, "/data/log-start-offset-checkpoint", directory_->format_log_starts()));
     EXPECT_TRUE(disk_.sync_paths(directory_->checkpoint_paths()));
     begin_compaction();
   }

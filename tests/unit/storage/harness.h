@@ -495,7 +495,7 @@ class Harness {
   void save_checkpoints() {
     ASSERT_TRUE(write_checkpoints(*log_dir, {{id, log->recovery_point(), log->log_start_offset(),
                                               log->written_end().offset, topic_id, nullptr, log->clean_end()}}));
-    write_all(dir / "data/log-start-offset-checkpoint", log_dir->log_starts().text);
+    write_all(dir / "data/log-start-offset-checkpoint", log_dir->format_log_starts());
   }
   void restart() {
     stop();

@@ -343,14 +343,14 @@ TEST(LogDir, ALogStartNotedMeanwhileIsNotLost) {
   Uuid made_id{{9}};
   h.log_dir->note_log_start({made, 5, 7, 9, made_id});
   ASSERT_TRUE(test::write_checkpoints(*h.log_dir, {{h.id, 30, 10, 20, h.topic_id}}));
-  EXPECT_EQ(h.log_dir->log_starts().text, "0\n2\nmade 0 7\nt 0 10\n");
+  EXPECT_EQ(h.log_dir->format_log_starts(), "0\n2\nmade 0 7\nt 0 10\n");
   EXPECT_EQ(h.log_dir->checkpoint_of(made)->recovery_point, 5);
   ASSERT_TRUE(test::write_checkpoints(*h.log_dir, {{h.id, 30, 10, 20, h.topic_id}, {made, 8, 0, 9, made_id}}));
-  EXPECT_EQ(h.log_dir->log_starts().text, "0\n2\nmade 0 7\nt 0 10\n");
+  EXPECT_EQ(h.log_dir->format_log_starts(), "0\n2\nmade 0 7\nt 0 10\n");
   EXPECT_EQ(h.log_dir->checkpoint_of(made)->recovery_point, 8);
   // It is not there any more: that is no news of its log start.
   ASSERT_TRUE(test::write_checkpoints(*h.log_dir, {{h.id, 30, 10, 20, h.topic_id}}));
-  EXPECT_EQ(h.log_dir->log_starts().text, "0\n1\nt 0 10\n");
+  EXPECT_EQ(h.log_dir->format_log_starts(), "0\n1\nt 0 10\n");
   // Deleted after it was noted.
   h.log_dir->note_log_start({made, 5, 7, 9, made_id});
   ASSERT_TRUE(h.log_dir->forget({made}));
@@ -476,7 +476,7 @@ TEST(LogDir, Checkpoints) {
   auto parsed = parse_offset_checkpoint(text);
   ASSERT_TRUE(parsed.has_value());
   EXPECT_EQ(parsed->size(), 2u);
-  EXPECT_EQ(h.log_dir->log_starts().text, "0\n1\nt 0 10\n");
+  EXPECT_EQ(h.log_dir->format_log_starts(), "0\n1\nt 0 10\n");
   ASSERT_TRUE(h.log_dir->mark_clean_shutdown());
   EXPECT_EQ(read_all(h.dir / "data/log-start-offset-checkpoint"), "0\n1\nt 0 10\n");
   EXPECT_EQ(h.log_dir->checkpoint_of(h.id)->high_watermark, 20);

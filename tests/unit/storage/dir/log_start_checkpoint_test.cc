@@ -86,6 +86,37 @@ TEST_F(LogStartCheckpointTest, WhatComesMeanwhileGoesWithTheNextWriting) {
   EXPECT_TRUE(h_.io.started.empty()) << "one writing for both";
 }
 
+TEST_F(LogStartCheckpointTest, LaterRaisesDoNotDelayAWaiter) {
+  Waiting waiting;
+  raise(0, 5);
+  checkpoint_.wait(waiting);
+  h_.settle();
+  raise(1, 6);
+  end_sync();
+  end_sync();
+  EXPECT_EQ(waiting.told, 1);
+  EXPECT_EQ(file(), "0\n1\nt 0 5\n");
+}
+
+TEST_F(LogStartCheckpointTest, ManyEntriesAreFormattedInOrderAndDroppedInSteps) {
+  constexpr int32_t kPartitions = 512;
+  std::string expected = "0\n512\n";
+  for (int32_t partition = 0; partition < kPartitions; ++partition) {
+    raise(kPartitions - 1 - partition, 5);
+    expected += "t " + std::to_string(partition) + " 5\n";
+  }
+  EXPECT_EQ(h_.log_dir->format_log_starts(), expected);
+  for (std::optional<TopicPartition> next = TopicPartition(); next;) {
+    size_t checked = 0;
+    next = h_.log_dir->drop_stale_checkpoints(*next, [&](const PartitionCheckpoint& line) {
+      ++checked;
+      return line.id.partition != 300;
+    });
+    ASSERT_LE(checked, 128U);
+  }
+  EXPECT_EQ(h_.log_dir->format_log_starts(), "0\n1\nt 300 5\n");
+}
+
 // A topic made anew while its old line is being written: the old line must not come after it.
 TEST_F(LogStartCheckpointTest, AnOlderFileIsNotPutOverANewerOne) {
   Waiting waiting;
@@ -160,11 +191,11 @@ TEST_F(LogStartCheckpointTest, StopEndsEveryWait) {
 TEST_F(LogStartCheckpointTest, OlderLinesDoNotTakeItBack) {
   raise(0, 5);
   ASSERT_TRUE(test::write_checkpoints(*h_.log_dir, {{h_.id, 1, 3, 1, h_.topic_id}}).has_value());
-  EXPECT_EQ(h_.log_dir->log_starts().text, "0\n1\nt 0 5\n");
+  EXPECT_EQ(h_.log_dir->format_log_starts(), "0\n1\nt 0 5\n");
   EXPECT_EQ(h_.log_dir->checkpoint_of(h_.id)->recovery_point, 1);
   // Another topic of that name has a start of its own.
   ASSERT_TRUE(test::write_checkpoints(*h_.log_dir, {{h_.id, 1, 3, 1, Uuid{{9}}}}).has_value());
-  EXPECT_EQ(h_.log_dir->log_starts().text, "0\n1\nt 0 3\n");
+  EXPECT_EQ(h_.log_dir->format_log_starts(), "0\n1\nt 0 3\n");
 }
 
 }  // namespace
