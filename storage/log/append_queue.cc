@@ -31,7 +31,7 @@ AppendQueue::AppendQueue(Loop& loop, SyncQueue& syncs, StorageCounters& counters
     : loop_(loop),
       syncs_(syncs),
       counters_(counters),
-      write_end_(TurnEnd::bind<&AppendQueue::write_all>(this, kPhaseWrite)),
+      write_end_(TurnEnd::bind<&AppendQueue::write_dirty>(this, kPhaseWrite)),
       workers_(loop) {}
 
 AppendQueue::~AppendQueue() = default;
@@ -60,6 +60,14 @@ void AppendQueue::release_if_idle(Log::Parts& log) {
 }
 
 void AppendQueue::mark_dirty(Log::Parts& log) {
+  if (bulk_scopes_ > 0) {
+    if (!log.ListHook<DirtyTag>::is_linked()) {
+      log.dirty_in_bulk = true;
+      bulk_.push_back(log);
+    }
+    return loop_.budget().defer(more_bulk_);
+  }
+  if (std::exchange(log.dirty_in_bulk, false)) log.ListHook<DirtyTag>::unlink();
   if (!log.ListHook<DirtyTag>::is_linked()) dirty_.push_back(log);
   loop_.at_turn_end(write_end_);
 }
@@ -178,25 +186,39 @@ void AppendQueue::after_write(Log::Parts& log) {
   }
 }
 
-// Observers append again, close or destroy logs: the list is taken first and a log is not touched after
-// its observer was told.
-void AppendQueue::write_all() {
-  IntrusiveList<Log::Parts, DirtyTag> now;
-  now.swap(dirty_);
-  while (!now.empty()) {
-    Log::Parts& log = now.front();
-    now.pop_front();
-    if (log.pending) advance(log, /*may_block=*/false);
-    const bool writable = log.state.running() && !log.unmade && !log.state.paused(loop_.now_ns());
-    const bool has_job = log.pending && (log.pending->saving || !log.pending->rolls.empty());
-    if (writable && !log.state.frozen() && !has_job && has_files_to_save(log)) {
-      pending_of(log);
-      start_save_job(log);
-    }
-    notify(log);
-  }
+// Observers append again, close or destroy logs, so the list is taken first.
+// A log costs one unit, so that the few logs of an ordinary iteration never wait for long work.
+void AppendQueue::write_some(DirtyLogs& logs, DeferredWork& rest) {
+  DirtyLogs now;
+  now.swap(logs);
+  WorkStep step(loop_.budget());
+  while (!now.empty() && !step.must_yield()) write_first(now);
+  if (!now.empty()) loop_.budget().defer(rest);
+  logs.splice(logs.begin(), now);
   workers_.start();
   syncs_.start();
+}
+
+void AppendQueue::flush() {
+  DirtyLogs now;
+  now.swap(dirty_);
+  now.splice(now.end(), bulk_);
+  while (!now.empty()) write_first(now);
+  workers_.start();
+  syncs_.start();
+}
+
+void AppendQueue::write_first(DirtyLogs& logs) {
+  Log::Parts& log = logs.front();
+  logs.pop_front();
+  if (log.pending) advance(log, /*may_block=*/false);
+  const bool writable = log.state.running() && !log.unmade && !log.state.paused(loop_.now_ns());
+  const bool has_job = log.pending && (log.pending->saving || !log.pending->rolls.empty());
+  if (writable && !log.state.frozen() && !has_job && has_files_to_save(log)) {
+    pending_of(log);
+    start_save_job(log);
+  }
+  notify(log);
 }
 
 // Makes one call that may destroy the log. The log stays dirty if more calls are due.

@@ -200,24 +200,24 @@ void Journal::on_lane_changed() {
   if (life_ == Life::kDraining && entries_.empty()) schedule_run();
 }
 
-// An observer may add entries, or destroy any log, which clears its entries.
 void Journal::confirm_entries(uint64_t durable) {
   if (entries_.empty() || entries_.front().lane_end > durable) return;
   pace_.disk().note_client_sync(loop_.now_ns() - std::min(loop_.now_ns(), oldest_entry_.started_ns));
-  for (size_t i = 0; i < entries_.size() && entries_[i].lane_end <= durable; ++i) {
-    Log::Parts* log = std::exchange(entries_[i].log, nullptr);
-    if (log == nullptr || !log->state.running()) continue;
-    log->sync.journal().durable = entries_[i].end;
-    log->observer.on_synced();
+  const auto first_open = std::ranges::upper_bound(entries_, durable, {}, &Entry::lane_end);
+  for (const Entry& entry : std::span(entries_.begin(), first_open)) {
+    if (entry.log == nullptr || !entry.log->state.running()) continue;
+    entry.log->sync.journal().durable = entry.end;
+    directory_.queue.note_durable(*entry.log);
   }
-  std::erase_if(entries_, [durable](const Entry& entry) { return entry.lane_end <= durable; });
+  entries_.erase(entries_.begin(), first_open);
   if (entries_.empty()) {
     oldest_entry_.unlink();
     loop_.timers().cancel(gather_limit_);
-    return;
+  } else {
+    directory_.congestion.track(oldest_entry_, loop_.now_ns());
+    if (gather_limit_.active()) loop_.timers().start(gather_limit_, loop_.now_ns() + kMaxCommitGatherNs);
   }
-  directory_.congestion.track(oldest_entry_, loop_.now_ns());
-  if (gather_limit_.active()) loop_.timers().start(gather_limit_, loop_.now_ns() + kMaxCommitGatherNs);
+  directory_.queue.report_durable();
 }
 
 // The batches are in their segments, and no sync of those has failed, so a sync still makes them durable.

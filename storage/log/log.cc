@@ -158,9 +158,10 @@ Result<std::vector<AbortedTransaction>, proto::ErrorCode> Log::aborted_transacti
 
 size_t Log::producer_count() const { return parts_->producers.state().size(); }
 
-void Log::expire_producers(int64_t now_ms) {
-  if (!parts_->state.running() || !parts_->producers.loaded()) return;
-  parts_->producers.expire(*parts_, now_ms);
+bool Log::expire_producers(int64_t now_ms, int64_t& cursor, WorkStep& step) {
+  if (!parts_->state.running() || !parts_->producers.loaded()) return true;
+  ProducerTable& table = parts_->producers.table_at(*parts_, now_ms);
+  return table.expire_some(now_ms, parts_->config.producer_id_expiration_ms, cursor, step);
 }
 
 int64_t Log::evict_producers(int64_t cutoff_ms, size_t& quota) {
@@ -180,6 +181,15 @@ std::vector<ActiveProducer> Log::active_producers() const {
   parts_->producers.state().for_each(
       [&](int64_t id, const ProducerEntry& entry) { all.push_back(describe_producer(id, entry)); });
   return all;
+}
+
+std::vector<ActiveProducer> Log::producers_in_transaction() const {
+  std::vector<ActiveProducer> open;
+  if (!parts_->producers.state().first_open_transaction()) return open;
+  parts_->producers.state().for_each([&](int64_t id, const ProducerEntry& entry) {
+    if (entry.transaction_first_offset >= 0) open.push_back(describe_producer(id, entry));
+  });
+  return open;
 }
 
 std::optional<ActiveProducer> Log::find_producer(int64_t producer_id) const {

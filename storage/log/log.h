@@ -24,6 +24,10 @@
 #include "storage/file/log_config.h"
 #include "storage/file/log_types.h"
 
+namespace pelton {
+class WorkStep;
+}
+
 namespace pelton::storage {
 
 class LogDir;               // log_dir.h
@@ -239,11 +243,14 @@ class Log {
   Result<std::vector<AbortedTransaction>, proto::ErrorCode> aborted_transactions(int64_t offset, int64_t upper);
   size_t producer_count() const;
   // Drops the state of producers that have been idle for producer.id.expiration.ms. Does no I/O.
-  void expire_producers(int64_t now_ms);
+  // `cursor` starts at -1. It returns false if the step must yield, and is then called again with the same cursor.
+  bool expire_producers(int64_t now_ms, int64_t& cursor, WorkStep& step);
   // See ProducerTable::evict(). The times are those of the monotonic clock.
   int64_t evict_producers(int64_t cutoff_ms, size_t& quota);
   // In no order.
   std::vector<ActiveProducer> active_producers() const;
+  // Returns only those that have an open transaction. It visits no producer if there is none.
+  std::vector<ActiveProducer> producers_in_transaction() const;
   std::optional<ActiveProducer> find_producer(int64_t producer_id) const;
   TransactionStanding transaction_standing(int64_t producer_id, int16_t epoch) const;
 

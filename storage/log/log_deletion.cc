@@ -68,7 +68,7 @@ void LogDeletion::delete_leftovers(std::vector<std::string> directories) {
 
 void LogDeletion::delete_partition(Unrenamed directory) {
   const std::string path = directory.path;
-  renaming_.insert(path);
+  begin_renaming(path);
   work_.run(
       path, this, [directory](FileSystem& files) { return rename_deleted_partition(files, directory); },
       [this, directory](Status outcome) { on_renamed(directory, outcome); });
@@ -92,29 +92,36 @@ void LogDeletion::on_renamed(Unrenamed directory, Status outcome) {
 
 void LogDeletion::await_queued_work(const std::string& path) {
   if (!work_.busy(path)) return;
-  renaming_.insert(path);
+  begin_renaming(path);
   work_.run(path, this, [](FileSystem&) { return Status(); }, [this, path](Status) { end_renaming(path); });
+}
+
+void LogDeletion::begin_renaming(const std::string& path) {
+  renaming_.insert(path);
+  ++renames_by_topic_[std::string(topic_of(path))];
 }
 
 void LogDeletion::end_renaming(const std::string& path) {
   renaming_.erase(renaming_.find(path));
-  if (renaming_.contains(path)) return;
+  const std::string topic(topic_of(path));
+  if (--renames_by_topic_[topic] > 0) return;
+  renames_by_topic_.erase(topic);
   std::list<RenameWaiter> ready;
   for (auto at = rename_waiters_.begin(); at != rename_waiters_.end();) {
     const auto waiter = at++;
-    waiter->paths.erase(path);
-    if (waiter->paths.empty()) ready.splice(ready.end(), rename_waiters_, waiter);
+    waiter->topics.erase(topic);
+    if (waiter->topics.empty()) ready.splice(ready.end(), rename_waiters_, waiter);
   }
   for (RenameWaiter& waiter : ready) waiter.done();
 }
 
 void LogDeletion::after_renames(const TopicNames& topics, std::move_only_function<void()> done) {
-  std::set<std::string> paths;
-  for (const std::string& path : renaming_) {
-    if (topics.contains(topic_of(path))) paths.insert(path);
+  TopicNames awaited;
+  for (const auto& [topic, renames] : renames_by_topic_) {
+    if (topics.contains(topic)) awaited.insert(awaited.end(), topic);
   }
-  if (paths.empty()) return done();
-  rename_waiters_.push_back({std::move(paths), std::move(done)});
+  if (awaited.empty()) return done();
+  rename_waiters_.push_back({std::move(awaited), std::move(done)});
 }
 
 Status LogDeletion::make_way(const std::string& path) {

@@ -61,7 +61,7 @@ class LogDeletion {
   // Lets after_renames() wait for the work that is queued for a deleted partition whose files were not complete.
   void await_queued_work(const std::string& path);
   using TopicNames = std::set<std::string, std::less<>>;
-  // Calls `done`, possibly before it returns, when the renames in flight for partitions of these topics have ended.
+  // Calls `done`, possibly before it returns, when each of these topics has had no rename in flight.
   void after_renames(const TopicNames& topics, std::move_only_function<void()> done);
   // Completes the rename of a deleted partition that is still in `path`. It blocks in that case, so it is only for
   // callers that create a partition with blocking calls.
@@ -75,12 +75,13 @@ class LogDeletion {
 
  private:
   struct RenameWaiter {
-    std::set<std::string> paths;
+    TopicNames topics;
     std::move_only_function<void()> done;
   };
 
   UnlinkQueue& queue_of(const std::string& log_directory);
   void on_renamed(Unrenamed directory, Status outcome);
+  void begin_renaming(const std::string& path);
   void end_renaming(const std::string& path);
   void on_rename_due();
   void start_rename_timer();
@@ -90,6 +91,7 @@ class LogDeletion {
   DirectoryWork& work_;
   std::map<std::string, UnlinkQueue> unlinks_;  // The key is the path of the log directory.
   std::multiset<std::string> renaming_;  // Holds the paths whose rename is queued or running.
+  std::map<std::string, size_t, std::less<>> renames_by_topic_;  // It counts the paths in renaming_.
   std::list<RenameWaiter> rename_waiters_;
   std::map<std::string, Unrenamed> unrenamed_;  // Holds the failed renames, by path.
   int renames_left_ = 0;  // until they are given up

@@ -29,6 +29,7 @@ class LogTruncation;    // log_truncation.h
 class SegmentRenames;   // segment_renames.h
 struct DerivedSnapshot;  // segment_upload.cc
 struct DirtyTag;
+struct DurableTag;
 struct SyncTag;
 struct UnmadeTag;
 struct WritebackTag;
@@ -37,7 +38,11 @@ struct WritebackTag;
 // a larger gap than this lies between two segments, because the offsets of a segment have to fit 31 bits.
 inline constexpr int64_t kMaxGapInSegment = int64_t{1} << 30;
 
-struct Log::Parts : ListHook<DirtyTag>, ListHook<SyncTag>, ListHook<UnmadeTag>, ListHook<WritebackTag> {
+struct Log::Parts : ListHook<DirtyTag>,
+                    ListHook<DurableTag>,
+                    ListHook<SyncTag>,
+                    ListHook<UnmadeTag>,
+                    ListHook<WritebackTag> {
   Parts(ShardStorage& storage_, LogObserver& observer_, const std::string& data_directory,
         const std::string& directory_name, Uuid topic_id_, const LogConfig& config_);
   ~Parts();
@@ -121,6 +126,7 @@ struct Log::Parts : ListHook<DirtyTag>, ListHook<SyncTag>, ListHook<UnmadeTag>, 
   uint32_t truncations = 0;
   // Damage has kept a check from rebuilding an empty transaction index. Log moves this to its findings.
   bool may_lack_aborts = false;
+  bool dirty_in_bulk = false;  // AppendQueue has last linked the log into its bulk queue.
 
   int64_t remote_end = -1;
   int64_t expired_end = 0;

@@ -77,7 +77,9 @@ void ProducerLog::begin_scan(const Log::Parts& log, const Segment& segment) {
 }
 
 void ProducerLog::expire(const Log::Parts& log, int64_t wall_ms) {
-  table_at(log, wall_ms).expire(wall_ms, log.config.producer_id_expiration_ms);
+  constexpr size_t kMaxSmallTable = 2048;
+  ProducerTable& table = table_at(log, wall_ms);
+  if (table.size() <= kMaxSmallTable) table.expire(wall_ms, log.config.producer_id_expiration_ms);
 }
 
 std::shared_ptr<ProducerBudget> ProducerLog::hand_over_budget(const ShardStorage& storage) {

@@ -29,6 +29,7 @@ class ProducerLog {
   // These two set the clock of the table: for a running log, or for a scan of the segment, which blocks.
   ProducerTable& table_at(const Log::Parts& log, int64_t wall_ms, bool historic = false);
   void begin_scan(const Log::Parts& log, const Segment& segment);
+  // Drops the expired producers of a small table. Those of a large one are left to Log::expire_producers().
   void expire(const Log::Parts& log, int64_t wall_ms);
   // Returns the budget for a load that replaces this log, so that its producers are not counted twice.
   std::shared_ptr<ProducerBudget> hand_over_budget(const ShardStorage& storage);

@@ -16,6 +16,7 @@
 #include "reactor/base/intrusive_list.h"
 #include "reactor/base/result.h"
 #include "storage/log/log.h"
+#include "storage/producer/producer_snapshot.h"
 #include "storage/segment/segment.h"
 
 namespace pelton::storage {
@@ -46,8 +47,8 @@ struct PendingWrite {
 struct QueuedRoll {
   PendingWrite last_batches;  // These end the old segment.
   std::unique_ptr<Segment> segment;
-  std::vector<uint8_t> snapshot;  // This is the producer state at the start of the new segment.
-  bool to_delete = false;         // The old segment is deleted next, so it can do without indexes and snapshot.
+  ProducerCopy producers;  // This is the producer state at the start of the new segment.
+  bool to_delete = false;  // The old segment is deleted next, so it can do without indexes and snapshot.
   uint64_t memory = 0;
 };
 

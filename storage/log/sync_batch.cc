@@ -9,7 +9,7 @@
 namespace pelton::storage {
 namespace {
 
-// This bounds the work of one event loop iteration.
+// The results of a batch are recorded in one step, and its paths take memory.
 constexpr size_t kMaxLogsInBatch = 2048;
 // A new log has a segment, partition.metadata, the leader epochs and its directory.
 constexpr size_t kPathsOfNewLog = 4;
@@ -48,6 +48,7 @@ bool SyncBatch::gather() {
 }
 
 bool SyncBatch::claim_queue() {
+  if (more_plans_.pending()) return true;
   if (within_.wanted.empty()) gathered_ = false;
   if (within_.wanted.empty() || !enabled()) return false;
   if (gather()) return true;
@@ -58,7 +59,9 @@ bool SyncBatch::claim_queue() {
 
 void SyncBatch::start() {
   gathered_ = false;
+  WorkStep step(queue_.loop_.budget());
   while (!within_.wanted.empty() && plans_.size() < kMaxLogsInBatch) {
+    if (step.must_yield()) return queue_.loop_.budget().defer(more_plans_);
     Log::Parts& log = within_.wanted.front();
     within_.wanted.pop_front();
     add(log);
@@ -67,6 +70,11 @@ void SyncBatch::start() {
   queued_ = within_.wanted.size();
   within_.congestion.track(operation_, queue_.io_.now_ns());
   queue_.io_.run_task(task_.on_disk(within_.path));
+}
+
+void SyncBatch::continue_start() {
+  start();
+  queue_.start();
 }
 
 void SyncBatch::add(Log::Parts& log) {
@@ -121,8 +129,9 @@ void SyncBatch::on_done(int32_t result) {
   for (const Plan& plan : plans_) {
     if (plan.log == nullptr) continue;
     plan.log->sync.detach_plan();
-    queue_.finish(*plan.log, plan.result);
+    if (queue_.end_sync(*plan.log, plan.result)) queue_.note_durable(*plan.log);
   }
+  queue_.report_durable();
   plans_.clear();
   queue_.start();
 }

@@ -3,7 +3,7 @@
 // A log whose writeback has failed fails. Any other log that the batch has not made durable returns to the front of the
 // queue and is synced file by file.
 //
-// A shard has one object for each log directory. It must not be destroyed while running() is true.
+// A shard has one object for each log directory. It must not be destroyed while in_flight() is true.
 #pragma once
 
 #include <cstddef>
@@ -26,7 +26,9 @@ class SyncBatch {
   void offer(Log::Parts& log);
   // Starts a batch if the queue is long enough. Returns whether the queued logs should wait for the next batch.
   bool claim_queue();
-  [[nodiscard]] bool running() const { return !plans_.empty(); }
+  // A batch is running while its logs are collected, and then while it is in flight.
+  [[nodiscard]] bool running() const { return !plans_.empty() || more_plans_.pending(); }
+  [[nodiscard]] bool in_flight() const { return !plans_.empty() && !more_plans_.pending(); }
 
  private:
   struct Plan : SyncPlan {
@@ -38,6 +40,7 @@ class SyncBatch {
   bool gather();
   void on_gathered() { queue_.start(); }
   void start();
+  void continue_start();
   void add(Log::Parts& log);
   int32_t work(FileSystem& files);
   void on_done(int32_t result);
@@ -46,6 +49,7 @@ class SyncBatch {
   DirectorySync& within_;
   SyncQueue& queue_;
   std::list<Plan> plans_;
+  DeferredWork more_plans_ = DeferredWork::bind<&SyncBatch::continue_start>(this);
   uint64_t paused_until_ns_ = 0;
   bool gathered_ = false;  // The timer has been started for the logs that are queued now.
   Timer gather_timer_ = Timer::bind<&SyncBatch::on_gathered>(this);

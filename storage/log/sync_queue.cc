@@ -88,7 +88,7 @@ bool SyncQueue::busy() const {
   bool running = !running_file_syncs_.empty();
   for (const auto& directory : directories_) {
     running |= directory->running || (directory->journal && directory->journal->busy());
-    running |= directory->batch->running();
+    running |= directory->batch->in_flight();
     running |= directory->writeback && directory->writeback->running();
     running |= directory->catch_up && directory->catch_up->running();
     running |= directory->marks && directory->marks->writing();
@@ -98,9 +98,10 @@ bool SyncQueue::busy() const {
 
 bool SyncQueue::idle() const {
   auto is_idle = [](const auto& each) {
+    if (each->batch->running()) return false;
     return each->wanted.empty() && (!each->journal || each->journal->idle()) && (!each->cuts || each->cuts->idle());
   };
-  return postponed_.empty() && !busy() && std::ranges::all_of(directories_, is_idle);
+  return postponed_.empty() && unreported_.empty() && !busy() && std::ranges::all_of(directories_, is_idle);
 }
 
 Result<DirectorySync*> SyncQueue::directory(const std::string& path) {
@@ -507,8 +508,9 @@ void DirectorySync::on_done(int32_t result) {
   while (!covered.empty()) {
     Log::Parts& log = covered.front();
     covered.pop_front();
-    queue.finish(log, result);
+    if (queue.end_sync(log, result)) queue.note_durable(log);
   }
+  queue.report_durable();
   // An observer may call start(), which must not reuse `covered` before it is empty.
   running = false;
   queue.start();
@@ -525,19 +527,37 @@ void SyncQueue::finish_writeback(Log::Parts& log, int32_t result) {
   if (log.state.running()) pursue_goal(log);
 }
 
-// The observer may do anything to the log, even destroy it: it is told last.
-void SyncQueue::finish(Log::Parts& log, int32_t result) {
+// Returns whether on_synced() is due. Otherwise the observer may have destroyed the log.
+bool SyncQueue::end_sync(Log::Parts& log, int32_t result) {
   log.sync.finish();
-  if (!log.state.running()) return;
+  if (!log.state.running()) return false;
   if (result < 0) {
     log.fail({-result});
     // start() can run inside a call of the observer, so the end of the iteration reports that failure.
     if (!starting_) log.tell_failure();
-    return;
+    return false;
   }
   if (log.sync.end().offset < log.sync.goal() || has_new_files(log)) want(log, log.sync.goal());
   pursue_goal(log);
-  log.observer.on_synced();
+  return true;
+}
+
+void SyncQueue::finish(Log::Parts& log, int32_t result) {
+  if (end_sync(log, result)) log.observer.on_synced();
+}
+
+void SyncQueue::note_durable(Log::Parts& log) {
+  if (!log.ListHook<DurableTag>::is_linked()) unreported_.push_back(log);
+}
+
+void SyncQueue::report_durable() {
+  WorkStep step(loop_.budget());
+  while (!unreported_.empty()) {
+    if (step.must_yield()) return loop_.budget().defer(more_reports_);
+    Log::Parts& log = unreported_.front();
+    unreported_.pop_front();
+    if (!log.state.failed()) log.observer.on_synced();
+  }
 }
 
 }  // namespace pelton::storage

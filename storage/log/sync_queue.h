@@ -43,6 +43,7 @@ class SyncQueue;
 class Writeback;
 struct DirectorySync;
 struct StorageCounters;
+struct DurableTag;
 struct SyncTag;
 using SyncList = IntrusiveList<Log::Parts, SyncTag>;
 
@@ -159,6 +160,10 @@ class SyncQueue {
   // Call before the shard is torn down. The journals keep their entries, as they would after a crash.
   void abandon_journals();
   void start();
+  // These two serve an operation that has made many logs durable. The first one queues a log, and the second one
+  // notifies the observers within the work budget. An observer may destroy any log.
+  void note_durable(Log::Parts& log);
+  void report_durable();
   // No sync is in flight, and none waits for one.
   bool idle() const;
   // The log is being destroyed.
@@ -194,6 +199,7 @@ class SyncQueue {
   void write_marks(Log::Parts& log);
   void start_directory_sync(DirectorySync& directory);
   static void advance(Log::Parts& log, const LogPosition& covers);
+  [[nodiscard]] bool end_sync(Log::Parts& log, int32_t result);
   void finish(Log::Parts& log, int32_t result);
   void finish_writeback(Log::Parts& log, int32_t result);
   bool busy() const;
@@ -207,6 +213,8 @@ class SyncQueue {
   std::shared_ptr<const JournalGroups> journal_groups_;
   Shard* shard_ = nullptr;
   bool starting_ = false;  // start() is on the stack.
+  IntrusiveList<Log::Parts, DurableTag> unreported_;
+  DeferredWork more_reports_ = DeferredWork::bind<&SyncQueue::report_durable>(this);
   SyncList postponed_;
   SyncWaiters postponed_waiters_;
   Timer retry_;

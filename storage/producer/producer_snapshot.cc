@@ -1,6 +1,8 @@
 #include "storage/producer/producer_snapshot.h"
 
 #include <algorithm>
+#include <array>
+#include <utility>
 
 #include "proto/records/crc32c.h"
 #include "storage/file/open_file.h"
@@ -38,28 +40,45 @@ ProducerEntry decode_entry(const uint8_t* from, const ProducerEntry* earlier) {
 
 }  // namespace
 
-std::vector<uint8_t> encode_producer_snapshot(const ProducerState& state, bool all_batches) {
-  size_t count = state.size();
-  if (all_batches) state.for_each([&](int64_t, const ProducerEntry& entry) { count += entry.earlier().size(); });
-  std::vector<uint8_t> bytes(kHeaderSize + kCountSize + count * kEntrySize);
-  store_be<int16_t>(bytes.data(), kSnapshotVersion);
-  store_be<int32_t>(bytes.data() + kHeaderSize, static_cast<int32_t>(count));
-  uint8_t* to = bytes.data() + kHeaderSize + kCountSize;
-  for (const auto& [id, stored] : state.sorted()) {
-    const ProducerEntry& entry = *stored;
-    for (size_t i = 0; all_batches && i < entry.earlier().size(); ++i, to += kEntrySize) {
+ProducerCopy copy_producers(const ProducerState& state, bool all_batches) {
+  ProducerCopy copy;
+  // Counting the batches first would take a second pass. The pages of a large reserve are not touched.
+  copy.entries.reserve(state.size() * kEntrySize * (all_batches ? ProducerEntry::kBatches : 1));
+  state.for_each([&](int64_t id, const ProducerEntry& entry) {
+    const auto add = [&](ProducerBatch batch, int64_t timestamp) {
+      std::array<uint8_t, kEntrySize> bytes;
+      batch.timestamp = timestamp;
+      encode_entry(id, entry, batch, bytes.data());
+      copy.entries.insert(copy.entries.end(), bytes.begin(), bytes.end());
+    };
+    for (size_t i = 0; all_batches && i < entry.earlier().size(); ++i) {
       // A batch's timestamp may be later than the producer's, and a reader must not let it outlive the last entry.
-      ProducerBatch batch = entry.earlier()[i];
-      batch.timestamp = std::min(batch.timestamp, entry.last_timestamp);
-      encode_entry(id, entry, batch, to);
+      add(entry.earlier()[i], std::min(entry.earlier()[i].timestamp, entry.last_timestamp));
     }
-    ProducerBatch last = entry.empty() ? ProducerBatch() : entry.last();
-    last.timestamp = entry.last_timestamp;
-    encode_entry(id, entry, last, to);
-    to += kEntrySize;
+    add(entry.empty() ? ProducerBatch() : entry.last(), entry.last_timestamp);
+  });
+  return copy;
+}
+
+std::vector<uint8_t> encode_producer_snapshot(const ProducerCopy& copy) {
+  // The position breaks ties, so the batches of one producer keep their order.
+  std::vector<std::pair<int64_t, size_t>> order;
+  order.reserve(copy.entries.size() / kEntrySize);
+  for (size_t at = 0; at < copy.entries.size(); at += kEntrySize) {
+    order.emplace_back(load_be<int64_t>(copy.entries.data() + at), at);
   }
+  std::ranges::sort(order);
+  std::vector<uint8_t> bytes(kHeaderSize + kCountSize + copy.entries.size());
+  store_be<int16_t>(bytes.data(), kSnapshotVersion);
+  store_be<int32_t>(bytes.data() + kHeaderSize, static_cast<int32_t>(order.size()));
+  uint8_t* to = bytes.data() + kHeaderSize + kCountSize;
+  for (const auto& [id, at] : order) to = std::copy_n(copy.entries.data() + at, kEntrySize, to);
   store_be<uint32_t>(bytes.data() + 2, proto::crc32c(Bytes(bytes).subspan(kHeaderSize)));
   return bytes;
+}
+
+std::vector<uint8_t> encode_producer_snapshot(const ProducerState& state, bool all_batches) {
+  return encode_producer_snapshot(copy_producers(state, all_batches));
 }
 
 std::optional<ProducerState> decode_producer_snapshot(Bytes bytes) {

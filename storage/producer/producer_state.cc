@@ -189,13 +189,4 @@ void ProducerState::put(int64_t producer_id, const ProducerEntry& entry) {
   if (first >= 0) open_[first] = {first, kUnknownSegment, 0};
 }
 
-std::vector<std::pair<int64_t, const ProducerEntry*>> ProducerState::sorted() const {
-  std::vector<std::pair<int64_t, const ProducerEntry*>> all;
-  all.reserve(size());
-  for_each([&](int64_t id, const ProducerEntry& entry) { all.emplace_back(id, &entry); });
-  std::sort(all.begin(), all.end(),
-            [](const auto& a, const auto& b) { return a.first < b.first; });
-  return all;
-}
-
 }  // namespace pelton::storage

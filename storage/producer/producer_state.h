@@ -74,8 +74,6 @@ class ProducerState {
   void for_each(Visit&& visit) const {
     producers_.for_each(visit);
   }
-  // In the order of their ids.
-  std::vector<std::pair<int64_t, const ProducerEntry*>> sorted() const;
 
  private:
   struct Ended {

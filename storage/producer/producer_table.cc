@@ -1,6 +1,7 @@
 #include "storage/producer/producer_table.h"
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 namespace pelton::storage {
@@ -55,15 +56,31 @@ void ProducerTable::erase(int64_t id) {
   on_resized();
 }
 
-void ProducerTable::expire(int64_t wall_ms, int64_t expiration_ms) {
+bool ProducerTable::has_expired(const Node& node, int64_t wall_ms, int64_t expiration_ms) const {
   const int64_t written_by_ms = clock_.now_ms - std::min(expiration_ms, ProducerBudget::kRetryWindowMs);
-  std::erase_if(nodes_, [&](const auto& each) {
-    const Node& node = each.second;
-    if (node.entry.transaction_first_offset >= 0 || (charge_ && node.written_ms > written_by_ms)) return false;
-    // A client's timestamp can have any value, so subtracting it could overflow.
-    return node.entry.last_timestamp <= wall_ms - expiration_ms;
-  });
+  if (node.entry.transaction_first_offset >= 0 || (charge_ && node.written_ms > written_by_ms)) return false;
+  // A client's timestamp can have any value, so subtracting it could overflow.
+  return node.entry.last_timestamp <= wall_ms - expiration_ms;
+}
+
+void ProducerTable::expire(int64_t wall_ms, int64_t expiration_ms) {
+  std::erase_if(nodes_, [&](const auto& each) { return has_expired(each.second, wall_ms, expiration_ms); });
   on_resized();
+}
+
+// The table shrinks only at the end, because that changes the order of the producers.
+bool ProducerTable::expire_some(int64_t wall_ms, int64_t expiration_ms, int64_t& next_id, WorkStep& step) {
+  auto next = nodes_.find(next_id);
+  if (next == nodes_.end()) next = nodes_.begin();
+  while (next != nodes_.end()) {
+    next = has_expired(next->second, wall_ms, expiration_ms) ? nodes_.erase(next) : std::next(next);
+    if (next == nodes_.end() || !step.must_yield()) continue;
+    next_id = next->first;
+    if (charge_) charge_->set(size());
+    return false;
+  }
+  on_resized();
+  return true;
 }
 
 int64_t ProducerTable::evict(int64_t cutoff_ms, size_t& quota) {

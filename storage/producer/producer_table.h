@@ -10,6 +10,7 @@
 #include <unordered_map>
 
 #include "reactor/base/intrusive_list.h"
+#include "reactor/core/work_budget.h"
 #include "storage/producer/producer_budget.h"
 #include "storage/producer/producer_entry.h"
 
@@ -52,6 +53,9 @@ class ProducerTable {
   void erase(int64_t id);
   // Removes the producers whose last timestamp is `expiration_ms` older than `wall_ms`, unless they have just written.
   void expire(int64_t wall_ms, int64_t expiration_ms);
+  // Does the same in steps, and returns whether it has finished. `next_id` starts at -1. If the table is rehashed
+  // between two steps, some producers may stay until the next pass.
+  bool expire_some(int64_t wall_ms, int64_t expiration_ms, int64_t& next_id, WorkStep& step);
   // Evicts idle producers whose last write was no later than `cutoff_ms`, while the budget is above its target, and
   // subtracts them from `quota`. Returns the time of the next candidate's last write, or INT64_MAX without a candidate.
   int64_t evict(int64_t cutoff_ms, size_t& quota);
@@ -64,6 +68,7 @@ class ProducerTable {
     int64_t written_ms = 0;
   };
 
+  [[nodiscard]] bool has_expired(const Node& node, int64_t wall_ms, int64_t expiration_ms) const;
   void stamp(Node& node) const;
   void touch(Node& node);
   int64_t oldest_write_ms();

@@ -64,8 +64,7 @@ void TransactionRecovery::on_catalog_applied(BrokerShard& here) {
 
 void TransactionRecovery::collect(Partition& partition) {
   if (partition.log().failed()) return;
-  for (const storage::ActiveProducer& producer : partition.log().active_producers()) {
-    if (producer.transaction_first_offset < 0) continue;
+  for (const storage::ActiveProducer& producer : partition.log().producers_in_transaction()) {
     unresolved_.push_back({partition.topic_id(), partition.id().partition, producer});
   }
   if (pending_ == 0 && !unresolved_.empty()) schedule(0);

@@ -1,6 +1,7 @@
 // Append and read of one log.
 #include <gtest/gtest.h>
 
+#include "storage/log/append_queue.h"
 #include "tests/unit/storage/harness.h"
 
 namespace pelton::storage::log_test {
@@ -345,6 +346,53 @@ TEST(Log, IdleDescriptorsAreClosedAndPinnedOnesStay) {
   }
   EXPECT_EQ(h.io.fs.open_files, without - 1);
   EXPECT_EQ(h.read_bytes(0, 1000).size(), make_batch({}).size());
+}
+
+// A change of the configuration makes a log dirty, even one without files.
+struct DirtyLogs {
+  explicit DirtyLogs(test::Harness& h) {
+    LogConfig changed = h.config;
+    changed.retention_ms = 12'345;
+    for (int32_t index = 0; index < kCount; ++index) {
+      const TopicPartition id{"many", index};
+      auto log = h.log_dir->create_log(*h.storage, observer, id, h.topic_id, h.config, MakeFiles::kOnRequest);
+      logs.emplace_back(std::move(log.value()))->set_config(changed);
+    }
+  }
+
+  static constexpr int32_t kCount = 200;
+  test::Observer observer;
+  std::vector<std::unique_ptr<Log>> logs;
+};
+
+TEST(Log, ManyDirtyLogsYieldToOtherLongWork) {
+  struct Sweep {
+    void run() { written_before = many.observer.written; }
+    DirtyLogs& many;
+    int written_before = -1;
+    DeferredWork rest = DeferredWork::bind<&Sweep::run>(this);
+  };
+  test::Harness h;
+  DirtyLogs many(h);
+  Sweep sweep{many};
+  h.loop->budget().defer(sweep.rest);
+  h.settle();
+  EXPECT_GT(sweep.written_before, 0);
+  EXPECT_LE(sweep.written_before, 64);
+  EXPECT_EQ(many.observer.written, DirtyLogs::kCount);
+}
+
+TEST(Log, AnAppendDoesNotWaitBehindBulkWork) {
+  test::Harness h;
+  h.append({});
+  h.settle();
+  std::optional<AppendQueue::Bulk> bulk(std::in_place, *h.storage->appends);
+  DirtyLogs many(h);
+  bulk.reset();
+  h.append({});
+  many.observer.when_written = [&] { EXPECT_EQ(h.log->written_end().offset, h.log->next_offset()); };
+  h.settle();
+  EXPECT_EQ(many.observer.written, DirtyLogs::kCount);
 }
 
 }  // namespace

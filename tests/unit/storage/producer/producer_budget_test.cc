@@ -47,6 +47,15 @@ struct ProducerBudgetTest : testing::Test {
     }
     h.settle();
   }
+  // Returns the number of steps.
+  int expire() {
+    int64_t cursor = -1;
+    for (int steps = 1;; ++steps) {
+      WorkBudget work(h.io, /*ends_at_random=*/false);
+      WorkStep step(work);
+      if (h.log->expire_producers(h.io.wall_ms(), cursor, step)) return steps;
+    }
+  }
   void pass_ms(int64_t ms) {
     h.io.time_ns += static_cast<uint64_t>(ms) * 1'000'000;
     h.turn();
@@ -59,11 +68,21 @@ struct ProducerBudgetTest : testing::Test {
 TEST_F(ProducerBudgetTest, AnOldTimestampDoesNotMakeAProducerIdle) {
   EXPECT_EQ(produce(0, 100), 70);
   pass_ms(kWindowMs - 1);
-  h.log->expire_producers(h.io.wall_ms());
+  expire();
   EXPECT_EQ(h.append(spec(100)).error, ErrorCode::kNotEnoughReplicas);
   EXPECT_TRUE(h.append(spec(0)).duplicate);
   pass_ms(1);
-  h.log->expire_producers(h.io.wall_ms());
+  expire();
+  EXPECT_EQ(budget->used(), 0U);
+}
+
+TEST_F(ProducerBudgetTest, ALargeTableExpiresInSteps) {
+  constexpr int64_t kProducers = WorkBudget::kMaxUnits + 100;
+  replicate(0, kProducers, /*timestamp=*/0, /*high_watermark=*/0);
+  EXPECT_GT(expire(), 1);
+  EXPECT_EQ(budget->used(), size_t{kProducers});
+  pass_ms(kWindowMs);
+  EXPECT_GT(expire(), 1);
   EXPECT_EQ(budget->used(), 0U);
 }
 
