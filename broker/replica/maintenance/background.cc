@@ -12,9 +12,8 @@
 namespace pelton::broker {
 namespace {
 
-// Logs without anything to delete that are looked at in one turn.
-constexpr size_t kRetainedInATurn = 64;
-constexpr size_t kCheckpointsPerBatch = 1'000;
+// A shard passes this many checkpoint entries while it holds the mutex of a log directory.
+constexpr size_t kCheckpointsPerBatch = 64;
 
 // Returns the delay before the first run of a periodic task. If log.initial.task.delay.ms is not set, its default does
 // not hold back a task whose interval is shorter.
@@ -53,7 +52,6 @@ Background::Background(BrokerShard& here, storage::LogStarts& log_starts, const 
       all_(all),
       disk_threads_(disk_threads),
       retention_(Timer::bind<&Background::on_retention>(this)),
-      retain_some_(Message::bind<&Background::retain_some>(this)),
       lookups_(here.storage,
                [this](const storage::LogHome* home) {
                  to_retain_.push_back(disk_of(home)->reading_for);
@@ -98,7 +96,7 @@ void Background::run_overdue_retention() {
 }
 
 void Background::begin_retention() {
-  if (!here_.stopping && !std::exchange(retaining_, true)) here_.shard.send(here_.shard.id(), retain_some_);
+  if (!here_.stopping && !std::exchange(retaining_, true)) here_.shard.loop().budget().defer(retain_some_);
 }
 
 // The log is not open yet, waits for a worker thread or the journal, or has more to delete. Other logs go first.
@@ -116,8 +114,6 @@ void Background::continue_retention() {
   begin_retention();
 }
 
-void Background::retain_some(Shard&) { go_on(); }
-
 // Returns whether all that retention reads is in memory. Otherwise the partition is queued again after its disk's read.
 bool Background::prefetch_retention(Partition& partition, int64_t now_ms) {
   Disk* disk = disk_of(partition.log().home());
@@ -131,44 +127,45 @@ bool Background::prefetch_retention(Partition& partition, int64_t now_ms) {
   return lookups_.run(&disk->directory, [&] { partition.look_at_retention(now_ms); });
 }
 
-void Background::go_on() {
-  if (here_.stopping) return;
-  int64_t now_ms = here_.shard.loop().wall_ms();
-  if (to_retain_.empty()) {
-    // Unfinished logs and the next logs of the pass are queued together, so that neither starves the other.
-    if (std::exchange(unfinished_due_, false)) {
-      to_retain_.assign(unfinished_.begin(), unfinished_.end());
-      unfinished_.clear();
-    }
-    for (Disk& disk : disks_) {
-      for (size_t i = 0; i < kRetainedInATurn && can_unblock(disk); ++i)
-        to_retain_.push_back(disk.blocked.extract(disk.blocked.begin()).value());
-    }
-    retention_walk_.step(here_, kRetainedInATurn, [&](Partition& partition) {
-      to_retain_.emplace_back(partition.topic_id(), partition.id().partition);
-    });
+// Unfinished logs, blocked logs and the next log of the pass are queued together, so that none starves the others.
+void Background::queue_checks(WorkStep& step) {
+  if (std::exchange(unfinished_due_, false)) {
+    to_retain_.assign(unfinished_.begin(), unfinished_.end());
+    unfinished_.clear();
   }
-  size_t producers = 0;  // Retention also expires them.
-  for (size_t i = 0; i < kRetainedInATurn && !to_retain_.empty(); ++i) {
-    if (producers >= ProducerExpiry::kMaxProducersPerIteration) break;
-    auto [topic_id, index] = to_retain_.back();
+  for (Disk& disk : disks_) {
+    if (can_unblock(disk)) to_retain_.push_back(disk.blocked.extract(disk.blocked.begin()).value());
+  }
+  if (const Partition* partition = retention_walk_.next(here_, step, 1)) {
+    to_retain_.emplace_back(partition->topic_id(), partition->id().partition);
+  }
+}
+
+void Background::retain(Key key, int64_t now_ms) {
+  Partition* partition = here_.partitions->find(key.first, key.second);
+  if (partition == nullptr) return;
+  if (partition->log().unopened()) return continue_retention_later(key.first, key.second);
+  if (!prefetch_retention(*partition, now_ms) || partition->apply_retention(now_ms) == 0) return;
+  continue_retention_later(key.first, key.second);
+}
+
+void Background::retain_some() {
+  if (here_.stopping) return;
+  Loop& loop = here_.shard.loop();
+  const int64_t now_ms = loop.wall_ms();
+  WorkStep step(loop.budget());
+  while (true) {
+    if (to_retain_.empty()) queue_checks(step);
+    if (to_retain_.empty() || step.must_yield(WorkBudget::kExpensive)) break;
+    const Key key = to_retain_.back();
     to_retain_.pop_back();
-    Partition* partition = here_.partitions->find(topic_id, index);
-    if (partition == nullptr) continue;
-    if (partition->log().unopened()) {
-      continue_retention_later(topic_id, index);
-      continue;
-    }
-    producers += partition->log().producer_count();
-    if (!prefetch_retention(*partition, now_ms) || partition->apply_retention(now_ms) == 0) continue;
-    continue_retention_later(topic_id, index);
-    break;
+    retain(key, now_ms);
   }
   retaining_ = !to_retain_.empty() || !retention_walk_.finished() || unfinished_due_ ||
                std::ranges::any_of(disks_, [&](const Disk& disk) { return can_unblock(disk); });
   if (!retaining_ && retention_.active()) return;
   if (!retaining_) return start_retention_timer(here_.config.log_retention_check_interval_ms);
-  here_.shard.send(here_.shard.id(), retain_some_);
+  loop.budget().defer(retain_some_);
 }
 
 void Background::on_checkpoint() {
@@ -176,7 +173,7 @@ void Background::on_checkpoint() {
   pending_ = all_.size();
   for (Background* each : all_) {
     here_.calls.visit(each->here_.shard.id(), [each](BrokerShard&) { return each->collect(); }, [this, each] {
-      if (!here_.stopping && !each->interrupted_ && --pending_ == 0) write();
+      if (!here_.stopping && !each->interrupted_ && --pending_ == 0) end_round();
     });
   }
 }
@@ -205,21 +202,48 @@ bool Background::collect() {
     if (in_round_) checkpoint_walk_.start(here_);
   }
   std::vector<storage::PartitionCheckpoint> lines;
-  checkpoint_walk_.step(here_, kCheckpointsPerBatch,
-                        [&](Partition& partition) { lines.push_back(checkpoint_of(partition)); });
-  for (storage::LogDir* directory : here_.log_dirs.online()) directory->update_checkpoints(lines);
+  const auto pass_on = [&] {
+    for (storage::LogDir* directory : here_.log_dirs.online()) directory->update_checkpoints(lines);
+    lines.clear();
+  };
+  WorkStep step(here_.shard.loop().budget());
+  checkpoint_walk_.step(here_, step, 1, [&](Partition& partition) {
+    lines.push_back(checkpoint_of(partition));
+    if (lines.size() == kCheckpointsPerBatch) pass_on();
+  });
+  pass_on();
   return checkpoint_walk_.finished();
 }
 
-void Background::write() {
-  std::shared_ptr<const CatalogSnapshot> catalog = checkpoint_metadata_();
+void Background::end_round() {
+  checkpoint_metadata_();
+  if (!std::ranges::any_of(all_, &Background::in_round_)) return write();
+  for (Disk& disk : disks_) {
+    if (!disk.directory.offline() && disk.directory.has_unconfirmed_checkpoints()) disk.next_to_drop.emplace();
+  }
+  drop_stale_entries();
+}
+
+// Each step takes the newest catalog, because an older one would make the entries of a new topic look stale.
+void Background::drop_stale_entries() {
+  if (here_.stopping) return;
+  const std::shared_ptr<const CatalogSnapshot> catalog = checkpoint_metadata_();
   // An entry that was read at startup has no topic id until a round has confirmed it.
-  auto is_stale = [&](const storage::PartitionCheckpoint& line) {
+  const storage::LogDir::IsStale is_stale = [&](const storage::PartitionCheckpoint& line) {
     return line.topic_id != kMetadataTopicId && catalog->find(line.topic_id) == nullptr;
   };
-  for (storage::LogDir* directory : here_.log_dirs.online()) {
-    if (std::ranges::any_of(all_, &Background::in_round_)) directory->end_checkpoint_round(is_stale);
+  WorkStep step(here_.shard.loop().budget());
+  for (Disk& disk : disks_) {
+    while (disk.next_to_drop) {
+      if (step.must_yield(WorkBudget::kExpensive)) return here_.shard.loop().budget().defer(drop_more_);
+      disk.next_to_drop = disk.directory.drop_stale_checkpoints(*disk.next_to_drop, is_stale);
+    }
   }
+  for (Disk& disk : disks_) disk.directory.end_checkpoint_round();
+  write();
+}
+
+void Background::write() {
   // A directory that is still writing an earlier round gets its entries with a later one.
   for (Disk& disk : disks_) {
     if (disk.directory.offline() || std::exchange(disk.saving, true)) continue;

@@ -1,4 +1,4 @@
-// Background: one shard's slow clock: retention of its partitions, a few a turn, and on the catalog's shard the
+// Background: one shard's slow clock: retention of its partitions, in steps, and on the catalog's shard the
 // checkpoint files, for which every shard notes its entries in batches. If an entry has changed, the thread of its disk
 // writes the files, because ext4 writes a file out when it is renamed over another, behind all other writeback.
 // Neither task waits for one log directory before it serves the others.
@@ -10,6 +10,7 @@
 #include <deque>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <set>
 #include <utility>
 #include <vector>
@@ -51,6 +52,7 @@ class Background {
     storage::LogDir& directory;
     Key reading_for;        // The retention check of this partition has started the latest read.
     std::set<Key> blocked;  // The checks of these partitions have met a read in flight.
+    std::optional<storage::TopicPartition> next_to_drop;  // The search for stale checkpoint entries continues here.
     bool saving = false;
     Status saved;
     HelperJob job = HelperJob::bind<&Disk::save, &Disk::on_saved>(this);
@@ -63,12 +65,15 @@ class Background {
   void begin_retention();
   void continue_retention_later(Uuid topic_id, int32_t index);
   void continue_retention();
-  void retain_some(Shard&);
-  void go_on();
+  void queue_checks(WorkStep& step);
+  void retain(Key key, int64_t now_ms);
+  void retain_some();
   void start_retention_timer(int64_t delay_ms);
   void on_checkpoint();
   bool joins_round();
   bool collect();  // Copies the next batch of this shard's entries, and returns whether it has finished.
+  void end_round();
+  void drop_stale_entries();
   void write();
   void start_checkpoint_timer(int64_t delay_ms);
 
@@ -80,7 +85,7 @@ class Background {
   std::deque<Disk> disks_;
   Timer retention_;
   bool retaining_ = false;
-  Message retain_some_;
+  DeferredWork retain_some_ = DeferredWork::bind<&Background::retain_some>(this);
   PartitionWalk retention_walk_;
   std::vector<std::pair<Uuid, int32_t>> to_retain_;  // The partitions to check next, from back to front.
   std::set<std::pair<Uuid, int32_t>> unfinished_;    // These partitions are checked again after a short pause.
@@ -89,6 +94,7 @@ class Background {
   storage::DiskLookups lookups_;
   Timer checkpoint_;
   PartitionWalk checkpoint_walk_;
+  DeferredWork drop_more_ = DeferredWork::bind<&Background::drop_stale_entries>(this);
   bool in_round_ = false;  // The catalog's shard reads it at the end of a round.
   bool interrupted_ = false;  // The shard has begun to stop, so its entries may be incomplete.
   bool wrote_before_ = false;

@@ -10,9 +10,6 @@
 namespace pelton::broker {
 namespace {
 
-// One event loop iteration plans this many logs, and checks the cleanup policy of this many.
-constexpr size_t kPlansPerIteration = 64;
-constexpr size_t kPoliciesPerIteration = 1000;
 // A log that has waited this long behind others is compacted at full speed, because compaction is falling behind.
 constexpr double kUrgentWaitNs = 600e9;
 constexpr uint64_t kPermitPollNs = 20'000'000;
@@ -52,15 +49,15 @@ void Compactor::on_due() {
   if (here_.stopping) return;
   std::erase_if(rounds_, [](const auto& round) { return round.second.ended(); });
   if (failures_.sync_failed) return release_permit();
-  if (!collect_candidates()) return wait(0);
+  WorkBudget& budget = here_.shard.loop().budget();
+  WorkStep step(budget);
+  if (!collect_candidates(step)) return budget.defer(rest_);
   if (permit_ && !poll_permit()) return;
-  for (size_t planned = 0; !candidates_.empty(); ++planned) {
-    const size_t rounds_before = rounds_.size();
+  for (; !candidates_.empty(); candidates_.pop_back()) {
+    // A plan that has work opens every segment of its log.
+    if (step.must_yield(WorkBudget::kExpensive)) return budget.defer(rest_);
     if (!start_round(candidates_.back())) return;
     release_permit();
-    candidates_.pop_back();
-    // A plan that has work opens every segment of its log.
-    if (!candidates_.empty() && (rounds_.size() > rounds_before || planned + 1 == kPlansPerIteration)) return wait(0);
   }
   wait(ns_of_ms(here_.config.log_cleaner_backoff_ms));
 }
@@ -83,8 +80,8 @@ void Compactor::end_idle_threads() {
   here_.storage.files->work().run(directory_.path() + "/", nullptr, std::move(join), nullptr);
 }
 
-// Returns false if the walk needs another event loop iteration.
-bool Compactor::collect_candidates() {
+// Returns false if the walk needs another step.
+bool Compactor::collect_candidates(WorkStep& step) {
   if (walk_.finished()) {
     if (!candidates_.empty()) return true;
     const uint64_t now_ns = here_.shard.loop().now_ns();
@@ -93,7 +90,7 @@ bool Compactor::collect_candidates() {
     walk_.start(here_);
     if (walk_.finished()) return true;
   }
-  walk_.step(here_, kPoliciesPerIteration, [&](Partition& partition) {
+  walk_.step(here_, step, 1, [&](Partition& partition) {
     const bool has_work = partition.config().compact_policy || partition.log().has_unfinished_swap();
     if (has_work && partition.log().home() == &directory_) {
       candidates_.push_back({partition.topic_id(), partition.id().partition});

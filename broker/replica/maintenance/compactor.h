@@ -32,7 +32,7 @@ class Compactor final : private ReplicaListener {
   static void on_cold_read(void* self);
   void on_permit_released();
   void end_idle_threads();
-  bool collect_candidates();
+  bool collect_candidates(WorkStep& step);
   bool start_round(ReplicaKey key);
   bool poll_permit();
   void release_permit();
@@ -51,6 +51,7 @@ class Compactor final : private ReplicaListener {
   CompactionFailures failures_;
   std::map<ReplicaKey, CompactionRound> rounds_;
   Timer due_ = Timer::bind<&Compactor::on_due>(this);
+  DeferredWork rest_ = DeferredWork::bind<&Compactor::on_due>(this);
   Timer idle_check_ = Timer::bind<&Compactor::end_idle_threads>(this);
 };
 

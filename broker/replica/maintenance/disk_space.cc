@@ -7,6 +7,7 @@
 #include "reactor/base/backoff.h"
 #include "reactor/base/log.h"
 #include "storage/dir/disk_reserve.h"
+#include "storage/log/append_queue.h"
 #include "storage/log/log_deletion.h"
 
 namespace pelton::broker {
@@ -237,10 +238,11 @@ void DiskSpace::start_tour(Step step) {
 }
 
 // The message makes two laps. Between its two visits a shard has ended an event loop iteration, and has therefore
-// written the appends that it had queued.
+// written the appends that it had queued. Before the reserve is released, that includes the deferred ones.
 void DiskSpace::visit(Shard& shard) {
   const size_t shards = shard.count();
   if (visits_ < shards) {
+    if (step_ == Step::kBarrier) shard.context<BrokerShard>().storage.appends->flush();
     storage::LogDeletion& deletions = *shard.context<BrokerShard>().storage.deletions;
     for (const storage::LogDir* directory : tour_directories_) deletions.expedite(directory->path());
     if (tour_runs_retention_) run_retention_(shard.id());

@@ -3,8 +3,7 @@
 #include <algorithm>
 #include <cstddef>
 #include <memory>
-#include <utility>
-#include <vector>
+#include <optional>
 
 #include "broker/replica/partition/partition_walk.h"
 #include "reactor/base/duration.h"
@@ -22,29 +21,38 @@ class EvictionPass {
 
   // Returns whether the pass has finished with the shard.
   bool step(BrokerShard& there) {
-    constexpr size_t kMaxLogsPerStep = 64;
-    constexpr size_t kMaxEvictionsPerStep = 1024;
     if (there.stopping) return true;
-    if (pending_.empty()) {
-      if (walk_.finished()) walk_.start(there);
-      walk_.step(there, kMaxLogsPerStep,
-                 [&](Partition& partition) { pending_.emplace_back(partition.topic_id(), partition.id().partition); });
-    }
-    for (size_t quota = kMaxEvictionsPerStep; !pending_.empty(); pending_.pop_back()) {
-      Partition* partition = there.partitions->find(pending_.back().first, pending_.back().second);
-      if (partition == nullptr) continue;
-      const int64_t oldest_ms = partition->log().evict_producers(cutoff_ms_, quota);
-      if (quota == 0) return false;
-      oldest_write_ms_ = std::min(oldest_write_ms_, oldest_ms);
+    if (walk_.finished()) walk_.start(there);
+    WorkStep work(there.shard.loop().budget());
+    Partition* partition = unfinished_ ? there.partitions->find(unfinished_->topic_id, unfinished_->index) : nullptr;
+    unfinished_.reset();
+    if (partition == nullptr) partition = walk_.next(there, work, 1);
+    for (; partition != nullptr; partition = walk_.next(there, work, 1)) {
+      if (evict(partition->log(), work)) continue;
+      unfinished_ = ReplicaKey{partition->topic_id(), partition->id().partition};
+      return false;
     }
     return walk_.finished();
   }
 
  private:
+  // Returns whether it has finished with the log. One eviction costs one unit.
+  bool evict(storage::Log& log, WorkStep& work) {
+    do {
+      size_t quota = WorkBudget::kExpensive;
+      const int64_t oldest_ms = log.evict_producers(cutoff_ms_, quota);
+      if (quota == 0) continue;
+      work.add_cost(WorkBudget::kExpensive - quota);
+      oldest_write_ms_ = std::min(oldest_write_ms_, oldest_ms);
+      return true;
+    } while (!work.must_yield(WorkBudget::kExpensive));
+    return false;
+  }
+
   int64_t cutoff_ms_;
   int64_t oldest_write_ms_ = INT64_MAX;
   PartitionWalk walk_;
-  std::vector<std::pair<Uuid, int32_t>> pending_;
+  std::optional<ReplicaKey> unfinished_;  // The pass continues in this log.
 };
 
 }  // namespace

@@ -1,15 +1,10 @@
 #include "broker/replica/maintenance/producer_expiry.h"
 
-#include <cstddef>
+#include <optional>
 
 #include "reactor/base/duration.h"
 
 namespace pelton::broker {
-
-ProducerExpiry::ProducerExpiry(BrokerShard& here)
-    : here_(here),
-      timer_(Timer::bind<&ProducerExpiry::begin_check>(this)),
-      continue_check_(Message::bind<&ProducerExpiry::continue_check>(this)) {}
 
 void ProducerExpiry::start() {
   here_.start_timer(timer_, ns_of_ms(here_.config.producer_id_expiration_check_interval_ms));
@@ -18,25 +13,29 @@ void ProducerExpiry::start() {
 void ProducerExpiry::begin_check() {
   if (here_.stopping) return;
   walk_.start(here_);
-  continue_check(here_.shard);
+  continue_check();
 }
 
-void ProducerExpiry::continue_check(Shard& shard) {
-  constexpr size_t kMaxLogsPerIteration = 64;
+void ProducerExpiry::continue_check() {
   if (here_.stopping) return;
-  size_t producers = 0;
-  const auto expire = [&](Partition& partition) {
-    producers += partition.log().producer_count();
-    partition.log().expire_producers(shard.loop().wall_ms());
-  };
-  for (size_t i = 0; i < kMaxLogsPerIteration && producers < kMaxProducersPerIteration; ++i) {
-    walk_.step(here_, 1, expire);
+  Loop& loop = here_.shard.loop();
+  WorkStep step(loop.budget());
+  const int64_t now_ms = loop.wall_ms();
+  Partition* partition = unfinished_ ? here_.partitions->find(unfinished_->topic_id, unfinished_->index) : nullptr;
+  if (partition == nullptr) partition = next_partition(step);
+  for (; partition != nullptr; partition = next_partition(step)) {
+    if (partition->log().expire_producers(now_ms, cursor_, step)) continue;
+    unfinished_ = ReplicaKey{partition->topic_id(), partition->id().partition};
+    break;
   }
-  if (walk_.finished()) {
-    start();
-  } else {
-    shard.send(shard.id(), continue_check_);
-  }
+  if (walk_.finished()) return start();
+  loop.budget().defer(rest_);
+}
+
+Partition* ProducerExpiry::next_partition(WorkStep& step) {
+  unfinished_.reset();
+  cursor_ = -1;
+  return walk_.next(here_, step, 1);
 }
 
 }  // namespace pelton::broker

@@ -12,8 +12,8 @@
 namespace pelton::broker {
 namespace {
 
-// The shard adds this many partitions in one iteration, and waits for their files before it adds more.
-constexpr size_t kMaxAddedPerIteration = 8;
+// From a partition whose files the response waits for, the shard adds this many before it waits for the disk.
+constexpr size_t kMaxAddedBeforeWait = 8;
 // A full disk or a lack of descriptors can last for seconds or hours.
 constexpr uint64_t kFirstRetryNs = 1'000'000'000;
 constexpr uint64_t kLastRetryNs = 8'000'000'000;
@@ -29,21 +29,21 @@ bool PartitionCreator::is_missing(const TopicInfo& topic, const PartitionInfo& i
   return earlier == nullptr || set_.find(earlier->id, info.index) == nullptr;
 }
 
-template <class Visit>
-void PartitionCreator::for_each_new(const CatalogSnapshot& next, Visit&& visit) {
-  for (const TopicInfo* topic : next.changes_since(uncreated_ > 0 ? nullptr : set_.applied()).changed) {
-    for (const PartitionInfo& info : topic->partitions) {
-      if (is_missing(*topic, info)) visit(*topic, info);
-    }
-  }
+std::vector<const TopicInfo*> PartitionCreator::candidates(const CatalogSnapshot& next) const {
+  return next.changes_since(uncreated_ > 0 ? nullptr : set_.applied()).changed;
 }
+
+void PartitionCreator::defer(DeferredWork& work) { here_.shard.loop().budget().defer(work); }
 
 void PartitionCreator::load(const CatalogSnapshot& first) {
   factory_.scan();
-  for_each_new(first, [&](const TopicInfo& topic, const PartitionInfo& info) {
-    auto added = add(topic, info, factory_.locate(topic, info));
-    if (!added && uncreated_++ == 0) logged_failure_ = added.error();
-  });
+  for (const TopicInfo* topic : candidates(first)) {
+    for (const PartitionInfo& info : topic->partitions) {
+      if (!is_missing(*topic, info)) continue;
+      auto added = add(*topic, info, factory_.locate(*topic, info));
+      if (!added && uncreated_++ == 0) logged_failure_ = added.error();
+    }
+  }
   if (uncreated_ == 0) return;
   start_retry(kFirstRetryNs);
   log_error("{}; retrying every few seconds", logged_failure_);
@@ -52,29 +52,34 @@ void PartitionCreator::load(const CatalogSnapshot& first) {
 void PartitionCreator::open(const CatalogSnapshot& next, Opened done) {
   CHECK(!opening_, "one catalog after the other");
   here_.shard.loop().timers().cancel(retry_);
+  retry_more_.cancel();
   retry_failures_ = 0;
   created_.clear();
   first_failure_.clear();
-  opening_ = Opening{{}, 0, std::move(done), {}};
-  for_each_new(
-      next, [&](const TopicInfo& topic, const PartitionInfo& info) { opening_->missing.emplace_back(&topic, &info); });
-  here_.shard.send(here_.shard.id(), open_more_);
+  opening_ = Opening{.walk = TopicWalk(candidates(next)), .done = std::move(done)};
+  defer(open_more_);
 }
 
-void PartitionCreator::open_some(Shard&) {
+void PartitionCreator::open_some() {
   if (!opening_) return;  // The broker is stopping.
-  const auto& missing = opening_->missing;
-  size_t end = std::min(missing.size(), opening_->at + kMaxAddedPerIteration);
-  for (; opening_->at < end; ++opening_->at) {
+  WorkStep step(here_.shard.loop().budget());
+  auto& missing = opening_->missing;
+  const auto collect = [&](const TopicInfo& topic, const PartitionInfo& info) {
+    if (is_missing(topic, info)) missing.emplace_back(&topic, &info);
+  };
+  if (!opening_->walk.step(here_.shard.id(), step, collect)) return defer(open_more_);
+  for (size_t ahead = 0; opening_->at < missing.size() && ahead < kMaxAddedBeforeWait; ++opening_->at) {
+    // The few partitions that follow an awaited one are added together, so that their files are created in parallel.
+    if (opening_->creating.empty() && step.must_yield(WorkBudget::kExpensive)) return defer(open_more_);
     auto [topic, info] = missing[opening_->at];
     auto added = add_new(*topic, *info);
     if (!added) note_failure(topic->id, info->index, std::move(added.error()));
+    if (!opening_->creating.empty()) ++ahead;
   }
   if (!opening_->creating.empty()) {
     if (here_.log_dirs.several()) here_.start_timer(creation_overdue_, disk_wait_limit_ns(false));
     return;  // on_files_created() continues.
   }
-  if (end < missing.size()) return here_.shard.send(here_.shard.id(), open_more_);
   Opening ended = std::move(*opening_);
   opening_.reset();
   uncreated_ = ended.failures;
@@ -109,7 +114,7 @@ void PartitionCreator::on_files_created(Partition& partition, Status created) {
   }
   if (!creating.empty()) return;
   here_.shard.loop().timers().cancel(creation_overdue_);
-  here_.shard.send(here_.shard.id(), open_more_);
+  defer(open_more_);
 }
 
 // Every later metadata change waits for this one, so the partitions join the set while their files are being created.
@@ -125,26 +130,31 @@ void PartitionCreator::start_retry(uint64_t delay_ns) {
   here_.start_timer(retry_, retry_delay_ns_);
 }
 
-// This does not run between open() and resume(), because open() tries every missing partition itself.
 void PartitionCreator::on_retry() {
-  if (here_.stopping) return;
+  retry_walk_ = TopicWalk(candidates(*set_.applied()));
+  retry_some();
+}
+
+// This does nothing while the set is changing, because open() tries every missing partition itself.
+void PartitionCreator::retry_some() {
+  if (set_.is_changing() || here_.stopping) return;
   created_.clear();
-  size_t passed = 0, tried = 0, made = 0;
-  bool more = false;
-  for_each_new(*set_.applied(), [&](const TopicInfo& topic, const PartitionInfo& info) {
-    // A partition that keeps failing must not hold back the others.
-    if (passed++ < retry_failures_) return;
-    more = more || tried == kMaxAddedPerIteration;
-    if (more) return;
-    ++tried;
-    auto added = add_new(topic, info);
-    if (added) set_.announce(*set_.find(topic.id, info.index));
-    if (added) ++made;
-    if (!added && first_failure_.empty()) first_failure_ = added.error();
-  });
-  retry_failures_ += tried - made;
-  if (made > 0) here_.notify_catalog_applied();
-  if (more) return here_.shard.loop().timers().start(retry_, here_.shard.loop().now_ns());
+  WorkStep step(here_.shard.loop().budget());
+  bool made = false;
+  const auto retry = [&](const TopicInfo& topic, const PartitionInfo& info) {
+    if (!is_missing(topic, info)) return;
+    step.add_cost(WorkBudget::kExpensive);
+    if (auto added = add_new(topic, info); !added) {
+      ++retry_failures_;
+      if (first_failure_.empty()) first_failure_ = added.error();
+      return;
+    }
+    set_.announce(*set_.find(topic.id, info.index));
+    made = true;
+  };
+  const bool finished = retry_walk_.step(here_.shard.id(), step, retry);
+  if (made) here_.notify_catalog_applied();
+  if (!finished) return defer(retry_more_);
   uncreated_ = std::exchange(retry_failures_, 0);
   bool repeated = first_failure_ == logged_failure_;
   logged_failure_ = std::exchange(first_failure_, {});
@@ -155,29 +165,32 @@ void PartitionCreator::on_retry() {
 
 void PartitionCreator::free_name(const storage::TopicPartition& id) {
   freed_.push_back(id);
-  here_.shard.loop().timers().start(add_freed_, here_.shard.loop().now_ns());
+  defer(add_freed_);
 }
 
 void PartitionCreator::add_freed() {
-  constexpr size_t kMaxNamesPerIteration = 64;
-  if (set_.is_changing() || here_.stopping) return;  // resume() starts the timer again.
-  for (size_t i = 0; i < kMaxNamesPerIteration && !freed_.empty(); ++i) {
+  if (set_.is_changing() || here_.stopping) return;  // resume() continues.
+  WorkStep step(here_.shard.loop().budget());
+  while (!freed_.empty()) {
+    if (step.must_yield()) return defer(add_freed_);
     const storage::TopicPartition id = std::move(freed_.back());
     freed_.pop_back();
     const TopicInfo* topic = set_.applied()->find(id.topic);
     const PartitionInfo* info = topic != nullptr ? topic->partition(id.partition) : nullptr;
     if (info == nullptr || !is_missing(*topic, *info)) continue;
+    step.add_cost(WorkBudget::kExpensive);
     if (add_new(*topic, *info)) {
       set_.announce(*set_.find(topic->id, info->index));
+    } else if (retry_more_.pending()) {
+      ++retry_failures_;  // The retry in progress may have passed this partition.
     } else if (uncreated_++ == 0) {
       start_retry(kFirstRetryNs);
     }
   }
-  if (!freed_.empty()) here_.shard.loop().timers().start(add_freed_, here_.shard.loop().now_ns());
 }
 
 void PartitionCreator::resume() {
-  if (!freed_.empty()) here_.shard.loop().timers().start(add_freed_, here_.shard.loop().now_ns());
+  if (!freed_.empty()) defer(add_freed_);
   if (uncreated_ > 0) start_retry(kFirstRetryNs);
 }
 

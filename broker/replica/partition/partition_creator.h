@@ -1,4 +1,4 @@
-// PartitionCreator adds the partitions that the catalog places on one shard, a few per event loop iteration. It retries
+// PartitionCreator adds the partitions that the catalog places on one shard, within the work budget. It retries
 // those that cannot be created, and adds a replica when a removed log has released its name.
 //
 // It belongs to that shard's PartitionSet.
@@ -15,7 +15,9 @@
 
 #include "broker/replica/partition/partition_factory.h"
 #include "broker/replica/partition/partition_remover.h"
-#include "reactor/core/shard.h"
+#include "broker/replica/partition/topic_walk.h"
+#include "reactor/core/timer_wheel.h"
+#include "reactor/core/work_budget.h"
 
 namespace pelton::broker {
 
@@ -43,8 +45,9 @@ class PartitionCreator {
  private:
   // The state of an open() that is in progress.
   struct Opening {
+    TopicWalk walk;  // It fills `missing`.
     std::vector<std::pair<const TopicInfo*, const PartitionInfo*>> missing;
-    size_t at;
+    size_t at = 0;
     Opened done;
     Result<void, std::string> outcome;
     size_t failures = 0;
@@ -55,10 +58,10 @@ class PartitionCreator {
 
   // Returns whether the partition belongs here, is not in the set, and can be added now.
   bool is_missing(const TopicInfo& topic, const PartitionInfo& info);
-  // Calls visit(topic, partition) for each missing partition of `next`.
-  template <class Visit>
-  void for_each_new(const CatalogSnapshot& next, Visit&& visit);
-  void open_some(Shard&);
+  // Returns the topics of `next` that may have missing partitions.
+  [[nodiscard]] std::vector<const TopicInfo*> candidates(const CatalogSnapshot& next) const;
+  void defer(DeferredWork& work);
+  void open_some();
   void on_files_created(Partition& partition, Status created);
   void on_creation_overdue();
   void note_failure(Uuid topic_id, int32_t index, std::string error);
@@ -69,6 +72,7 @@ class PartitionCreator {
   void add_freed();
   void start_retry(uint64_t delay_ns);
   void on_retry();
+  void retry_some();
 
   BrokerShard& here_;
   PartitionSet& set_;
@@ -79,14 +83,16 @@ class PartitionCreator {
   boost::unordered_flat_map<const storage::LogDir*, uint64_t> created_;
   size_t uncreated_ = 0;  // While it is above 0, the next open() checks every topic.
   uint64_t retry_delay_ns_ = 0;
-  size_t retry_failures_ = 0;  // The current retry has failed for this many of the first missing partitions.
+  TopicWalk retry_walk_;
+  size_t retry_failures_ = 0;  // The current retry has failed for this many partitions.
   std::string first_failure_;
   std::string logged_failure_;
   std::vector<storage::TopicPartition> freed_;  // A replica may be waiting for one of these names.
-  Timer add_freed_ = Timer::bind<&PartitionCreator::add_freed>(this);
+  DeferredWork add_freed_ = DeferredWork::bind<&PartitionCreator::add_freed>(this);
   Timer retry_ = Timer::bind<&PartitionCreator::on_retry>(this);
   Timer creation_overdue_ = Timer::bind<&PartitionCreator::on_creation_overdue>(this);
-  Message open_more_ = Message::bind<&PartitionCreator::open_some>(this);
+  DeferredWork open_more_ = DeferredWork::bind<&PartitionCreator::open_some>(this);
+  DeferredWork retry_more_ = DeferredWork::bind<&PartitionCreator::retry_some>(this);
 };
 
 }  // namespace pelton::broker

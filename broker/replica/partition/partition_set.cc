@@ -7,8 +7,24 @@
 #include "broker/core/shard/disk_failure_listener.h"
 #include "broker/replica/partition/replica.h"
 #include "reactor/base/log.h"
+#include "storage/log/append_queue.h"
 
 namespace pelton::broker {
+namespace {
+
+// A smaller deletion is a part of take_over(), so that its partitions serve for as long as the catalog shows them.
+constexpr size_t kMaxAtomicRemovals = 128;
+
+// Coordinators lose their partitions together with the topic.
+std::vector<const TopicInfo*> early_removals(std::vector<const TopicInfo*> deleted, WorkBudget& budget) {
+  std::erase_if(deleted, [](const TopicInfo* topic) { return topic->internal; });
+  size_t partitions = 0;
+  for (const TopicInfo* topic : deleted) partitions += topic->partitions.size();
+  if (partitions > 0 && partitions <= budget.inline_limit(kMaxAtomicRemovals)) deleted.clear();
+  return deleted;
+}
+
+}  // namespace
 
 PartitionSet::PartitionSet(BrokerShard& here)
     : here_(here),
@@ -37,7 +53,38 @@ void PartitionSet::load(std::shared_ptr<const CatalogSnapshot> first) {
 
 void PartitionSet::open(std::shared_ptr<const CatalogSnapshot> next, PartitionCreator::Opened done) {
   next_ = std::move(next);
-  creator_.open(*next_, std::move(done));
+  opened_ = std::move(done);
+  TopicChanges changes = next_->changes_since(applied_.get());
+  to_remove_ = TopicWalk(early_removals(std::move(changes.removed), here_.shard.loop().budget()));
+  // A replica's role must not be newer than the shard's catalog, from which recovery applies it again.
+  to_configure_ = here_.config.cluster.has_other_brokers() ? TopicWalk() : TopicWalk(std::move(changes.changed));
+  prepare();
+}
+
+void PartitionSet::prepare() {
+  WorkStep step(here_.shard.loop().budget());
+  const auto remove_deleted = [&](const TopicInfo& topic, const PartitionInfo& info) {
+    Partition* partition = find(topic.id, info.index);
+    if (partition == nullptr) return;
+    step.add_cost(WorkBudget::kExpensive);
+    remove(*partition, proto::ErrorCode::kUnknownTopicOrPartition, storage::LogRemoval::Files::kDelete);
+  };
+  const auto configure = [&](const TopicInfo& topic, const PartitionInfo& info) {
+    const storage::AppendQueue::Bulk bulk(*here_.storage.appends);
+    apply(topic, info);
+  };
+  const ShardId shard = here_.shard.id();
+  if (!to_remove_.step(shard, step, remove_deleted) || !to_configure_.step(shard, step, configure)) {
+    return here_.shard.loop().budget().defer(preparing_);
+  }
+  creator_.open(*next_, std::exchange(opened_, nullptr));
+}
+
+void PartitionSet::apply(const TopicInfo& topic, const PartitionInfo& info) {
+  Partition* partition = find(topic.id, info.index);
+  if (partition == nullptr) return;
+  partition->set_config(topic.log_config);
+  partition->apply_metadata(topic, info);
 }
 
 bool PartitionSet::is_leaving(Uuid topic_id, int32_t index) const {
@@ -62,6 +109,7 @@ std::vector<Partition*> PartitionSet::leaving(const TopicChanges& changes) {
 
 void PartitionSet::take_over(std::shared_ptr<const CatalogSnapshot> next) {
   TopicChanges changes = next->changes_since(applied_.get());
+  if (!here_.config.cluster.has_other_brokers()) changes.changed.clear();  // open() has applied them.
   for (Partition* partition : leaving(changes)) {
     bool deleted = next->find(partition->topic_id()) == nullptr;
     remove(*partition, deleted ? proto::ErrorCode::kUnknownTopicOrPartition : proto::ErrorCode::kNotLeaderOrFollower,
@@ -70,10 +118,7 @@ void PartitionSet::take_over(std::shared_ptr<const CatalogSnapshot> next) {
   for (const TopicInfo* topic : changes.removed) traffic_.erase(topic->id);
   for (const TopicInfo* topic : changes.changed) {
     for (const PartitionInfo& info : topic->partitions) {
-      Partition* partition = info.shard == here_.shard.id() ? find(topic->id, info.index) : nullptr;
-      if (partition == nullptr) continue;
-      partition->set_config(topic->log_config);
-      partition->apply_metadata(*topic, info);
+      if (info.shard == here_.shard.id()) apply(*topic, info);
     }
   }
   applied_ = std::move(next);
@@ -197,6 +242,7 @@ void PartitionSet::request_syncs() {
 
 std::vector<std::string> PartitionSet::close_all() {
   here_.storage.closing = true;
+  preparing_.cancel();
   creator_.close();
   remover_.close();
   loaders_.stop_reloads();

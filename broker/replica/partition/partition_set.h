@@ -1,7 +1,8 @@
 // PartitionSet: the partitions one shard owns, found by topic id and index.
 //
-// Owner shard: one. Follows the catalog in two steps: open() makes ready what a new snapshot adds, a few
-// logs a turn; take_over() retires what it has not, when every shard is ready.
+// Owner shard: one. Follows the catalog in two steps: open() makes ready what a new snapshot adds, within
+// the work budget; take_over() retires what it has not, when every shard is ready. take_over() is atomic, so open()
+// also does what is too long for it and need not be atomic: a large deletion, and a single node's new configurations.
 //
 // In a cluster it holds only this broker's replicas, and neither step waits for files to be created or removed. A
 // replica whose name still belongs to a removed log joins the set later (docs/design/replicas.md).
@@ -27,6 +28,7 @@
 #include "broker/replica/partition/partition_creator.h"
 #include "broker/replica/partition/read_watch.h"
 #include "broker/replica/partition/replica_listener.h"
+#include "broker/replica/partition/topic_walk.h"
 
 namespace pelton::broker {
 
@@ -46,12 +48,12 @@ class PartitionSet final : private PartitionOwner {
   // ones are created; a failure is logged and retried as after open(). It blocks, so only startup calls it.
   void load(std::shared_ptr<const CatalogSnapshot> first);
 
-  // Creates the logs of partitions that `next` adds here, in several turns, then tells `done` (in a later
-  // turn): they are usable, though the catalog does not show them yet. The error is the first one; the
+  // Creates the logs of partitions that `next` adds here, in several steps, then calls `done` (never inside
+  // this call): they are usable, though the catalog does not show them yet. The error is the first one; the
   // others were created all the same, and what is missing is tried again: by the next open(), whose error it is not,
   // and by itself. One at a time. Of very many only the first have their files by then (storage/log/log_creation.h).
   void open(std::shared_ptr<const CatalogSnapshot> next, PartitionCreator::Opened done);
-  // After open(next): retires the partitions that are not in `next`, hands on changed configs.
+  // After open(next): retires the partitions that are not in `next`, and gives replicas their new roles.
   void take_over(std::shared_ptr<const CatalogSnapshot> next);
 
   // Returns whether the next take_over() removes this partition.
@@ -125,6 +127,8 @@ class PartitionSet final : private PartitionOwner {
     }
   };
 
+  void prepare();
+  void apply(const TopicInfo& topic, const PartitionInfo& info);
   void insert(std::unique_ptr<Partition> partition);
   void on_log_failed(Partition& partition, SysError error) override;
   void on_disk_full(Partition& partition, bool blocks_retention) override;
@@ -143,6 +147,11 @@ class PartitionSet final : private PartitionOwner {
   boost::unordered_flat_map<Key, std::unique_ptr<Partition>, KeyHash> partitions_;
   std::vector<ReplicaListener*> listeners_;
   std::shared_ptr<const CatalogSnapshot> next_;
+  // These belong to the part of open() that comes before the creator's.
+  TopicWalk to_remove_;
+  TopicWalk to_configure_;
+  PartitionCreator::Opened opened_;
+  DeferredWork preparing_ = DeferredWork::bind<&PartitionSet::prepare>(this);
   DirectoryChoice choice_;
   PartitionRemover remover_;  // It holds partitions that a load still uses, so it must outlive `loaders_`.
   LogLoaders loaders_;

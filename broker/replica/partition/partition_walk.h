@@ -8,6 +8,7 @@
 #include "broker/core/metadata/snapshot.h"
 #include "broker/core/shard/broker_shard.h"
 #include "broker/replica/partition/partition_set.h"
+#include "reactor/core/work_budget.h"
 
 namespace pelton::broker {
 
@@ -21,23 +22,27 @@ class PartitionWalk {
   // A walk that has not been started counts as finished.
   [[nodiscard]] bool finished() const { return catalog_ == nullptr; }
 
-  // Calls visit(Partition&) for at most `limit` further partitions.
-  template <class Visit>
-  void step(const BrokerShard& here, size_t limit, const Visit& visit) {
-    if (finished()) return;
-    // Skipping a partition of another shard costs a fraction of a visit.
-    constexpr size_t kVisitCost = 8;
-    for (size_t budget = limit * kVisitCost; topic_ != catalog_->topics().end(); ++topic_, index_ = 0) {
+  // Returns the next partition, or null if the walk has finished or the step must yield. `cost` is that of one visit.
+  Partition* next(const BrokerShard& here, WorkStep& work, size_t cost) {
+    if (finished()) return nullptr;
+    for (; topic_ != catalog_->topics().end(); ++topic_, index_ = 0) {
       const TopicInfo& topic = *topic_->second;
-      for (; index_ < topic.partitions.size(); ++index_) {
-        if (budget < kVisitCost) return;
+      while (index_ < topic.partitions.size()) {
         const PartitionInfo& info = topic.partitions[index_];
         Partition* partition = info.shard == here.shard.id() ? here.partitions->find(topic.id, info.index) : nullptr;
-        budget -= partition == nullptr ? 1 : kVisitCost;
-        if (partition != nullptr) visit(*partition);
+        if (work.must_yield(partition == nullptr ? 1 : cost)) return nullptr;
+        ++index_;
+        if (partition != nullptr) return partition;
       }
     }
     catalog_.reset();
+    return nullptr;
+  }
+
+  // Calls visit(Partition&) for further partitions until the step must yield.
+  template <class Visit>
+  void step(const BrokerShard& here, WorkStep& work, size_t cost, const Visit& visit) {
+    while (Partition* partition = next(here, work, cost)) visit(*partition);
   }
 
  private:

@@ -27,25 +27,45 @@ void StallWatch::add(Entry& entry, Partition& partition) {
   entry.end = finished_end(partition);
   entry.advanced_at = checks_;
   entries_.push_back(entry);
-  if (!timer_.active()) here_.start_timer(timer_, kStallCheckNs);
+  if (!timer_.active() && !rest_.pending()) here_.start_timer(timer_, kStallCheckNs);
+}
+
+uint64_t& StallWatch::disk_advanced_at(Partition& partition) {
+  return advanced_at_[{partition.log().home(), partition.config().synced()}];
 }
 
 void StallWatch::check() {
-  if (here_.stopping) return;
   ++checks_;
-  const auto disk_advanced_at = [this](Partition& partition) -> uint64_t& {
-    return advanced_at_[{partition.log().home(), partition.config().synced()}];
-  };
-  entries_.remove_if([&](const Entry& entry) {
-    if (has_unfinished_work(*entry.partition)) return false;
-    if (!entry.partition->retired() && !entry.partition->log().failed()) disk_advanced_at(*entry.partition) = checks_;
-    return true;
-  });
-  for (Entry& entry : entries_) {
-    const int64_t end = finished_end(*entry.partition);
-    if (std::exchange(entry.end, end) != end) entry.advanced_at = disk_advanced_at(*entry.partition) = checks_;
+  to_measure_.splice(to_measure_.end(), entries_);
+  continue_check();
+}
+
+void StallWatch::note_progress(Entry& entry) {
+  Partition& partition = *entry.partition;
+  entry.unlink();
+  if (!has_unfinished_work(partition)) {
+    if (!partition.retired() && !partition.log().failed()) disk_advanced_at(partition) = checks_;
+    return;
   }
-  for (const Entry& entry : entries_) {
+  const int64_t end = finished_end(partition);
+  if (std::exchange(entry.end, end) != end) entry.advanced_at = disk_advanced_at(partition) = checks_;
+  to_judge_.push_back(entry);
+}
+
+void StallWatch::continue_check() {
+  if (here_.stopping) return;
+  WorkBudget& budget = here_.shard.loop().budget();
+  WorkStep step(budget);
+  while (!to_measure_.empty()) {
+    if (step.must_yield()) return budget.defer(rest_);
+    note_progress(to_measure_.front());
+  }
+  while (!to_judge_.empty()) {
+    if (step.must_yield()) return budget.defer(rest_);
+    Entry& entry = to_judge_.front();
+    to_judge_.pop_front();
+    entries_.push_back(entry);
+    if (!has_unfinished_work(*entry.partition)) continue;
     const bool disk_advances = checks_ - disk_advanced_at(*entry.partition) < kChecksUntilStalled;
     if (checks_ - entry.advanced_at >= (disk_advances ? kChecksUntilStalledInQueue : kChecksUntilStalled)) {
       here_.partitions->report_impairment(*entry.partition, Impairment::kStalled);

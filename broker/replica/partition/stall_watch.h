@@ -10,6 +10,7 @@
 
 #include "reactor/base/intrusive_list.h"
 #include "reactor/core/timer_wheel.h"
+#include "reactor/core/work_budget.h"
 
 namespace pelton::storage {
 class LogDir;
@@ -39,14 +40,21 @@ class StallWatch {
  private:
   void add(Entry& entry, Partition& partition);
   void check();
+  void continue_check();
+  void note_progress(Entry& entry);
+  uint64_t& disk_advanced_at(Partition& partition);
 
   BrokerShard& here_;
   IntrusiveList<Entry, StallWatch> entries_;
+  // A check moves the entries through these two lists, because it needs the progress of all before it judges one.
+  IntrusiveList<Entry, StallWatch> to_measure_;
+  IntrusiveList<Entry, StallWatch> to_judge_;
   // Checks are counted instead of timed, so that a pause of the whole process does not look like a stall.
   uint64_t checks_ = 0;
   // The key is a log directory and whether the topics are synced. The value is as in Entry.
   std::map<std::pair<const storage::LogDir*, bool>, uint64_t> advanced_at_;
   Timer timer_ = Timer::bind<&StallWatch::check>(this);
+  DeferredWork rest_ = DeferredWork::bind<&StallWatch::continue_check>(this);
 };
 
 }  // namespace pelton::broker

@@ -1,7 +1,7 @@
 // A standing watch stays linked to its partition between requests. When the partition changes, the watch moves to a
 // list of changed partitions instead of running a callback. Further changes cost nothing until it is linked again.
 //
-// WatchTurns moves standing watches at once, outside its per-iteration budget, so that a fetch sees every change that
+// WatchTurns moves standing watches at once, outside the work budget, so that a fetch sees every change that
 // has been acknowledged. Only the waiter is woken within that budget.
 //
 // These objects are used only on the shard that owns the partitions.

@@ -1,5 +1,7 @@
 #include "broker/replica/partition/watch_turns.h"
 
+#include <utility>
+
 #include "broker/replica/partition/standing_watch.h"
 
 namespace pelton::broker {
@@ -23,18 +25,18 @@ void WatchTurns::tell(PartitionWatch& watch) {
   tell_some();
 }
 
+// The first watch is free, so that an append with one waiting consumer does not read the clock. Every change
+// thus serves the front of the queue, which keeps it moving when the budget is spent.
 void WatchTurns::tell_some() {
-  if (uint64_t turn = loop_.counters().turns; turn != turn_) {
-    turn_ = turn;
-    left_ = kInATurn;
-  }
-  while (left_ > 0 && !line_.empty()) {
-    --left_;
+  if (line_.empty() || std::exchange(telling_, true)) return;
+  WorkStep step(loop_.budget());
+  do {
     PartitionWatch& first = line_.front();
     line_.pop_front();
     first.moved(first.owner);
-  }
-  if (!line_.empty() && !next_turn_.pending()) loop_.post(next_turn_);
+  } while (!line_.empty() && !step.must_yield(WorkBudget::kExpensive));
+  telling_ = false;
+  if (!line_.empty()) loop_.budget().defer(rest_);
 }
 
 }  // namespace pelton::broker

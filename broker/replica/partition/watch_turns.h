@@ -1,4 +1,4 @@
-// WatchTurns: who watches the partitions of a shard is told that they moved, so many in a turn of the loop. Tens of
+// WatchTurns: who watches the partitions of a shard is told that they moved, within the work budget. Tens of
 // thousands may wait for one record, and each of them is an answer.
 //
 // Who cannot be told in this turn stands in line and is told in the next ones, in order. A watch is told once and has
@@ -7,9 +7,6 @@
 //
 // Owner shard: one for each shard. Lifetime: its PartitionSet's. A watch may be unlinked or destroyed at any time.
 #pragma once
-
-#include <cstddef>
-#include <cstdint>
 
 #include "reactor/base/intrusive_list.h"
 #include "reactor/core/loop.h"
@@ -25,11 +22,7 @@ using PartitionWatches = IntrusiveList<PartitionWatch, WatchTag>;
 
 class WatchTurns {
  public:
-  // Some milliseconds when each is answered.
-  static constexpr size_t kInATurn = 256;
-
-  explicit WatchTurns(Loop& loop) : loop_(loop), next_turn_(Completion::bind<&WatchTurns::on_next_turn>(this)) {}
-  ~WatchTurns() { loop_.take_back(next_turn_); }
+  explicit WatchTurns(Loop& loop) : loop_(loop) {}
   WatchTurns(const WatchTurns&) = delete;
   WatchTurns& operator=(const WatchTurns&) = delete;
 
@@ -40,13 +33,11 @@ class WatchTurns {
 
  private:
   void tell_some();
-  void on_next_turn(int32_t) { tell_some(); }
 
   Loop& loop_;
   PartitionWatches line_;
-  uint64_t turn_ = 0;  // of the loop
-  size_t left_ = kInATurn;
-  Completion next_turn_;
+  bool telling_ = false;  // tell_some() is on the stack.
+  DeferredWork rest_ = DeferredWork::bind<&WatchTurns::tell_some>(this);
 };
 
 }  // namespace pelton::broker

@@ -9,7 +9,6 @@ namespace {
 
 // Further abandoned copies are found in the metadata once another copy has replaced them.
 constexpr size_t kMaxAbandoned = 16;
-constexpr size_t kUnfinishedPerStep = 1000;
 
 }  // namespace
 
@@ -40,7 +39,7 @@ void PartitionCleaner::start(const std::optional<DeletionRules>& rules) {
 const storage::RemoteSegment* PartitionCleaner::next_unfinished(const DeletionRules& rules) {
   if (!cursor_) return nullptr;
   const storage::RemoteSegments::Ordered& unfinished = rules.segments.unfinished();
-  size_t visited = 0;
+  WorkStep step(target_.context.here.shard.loop().budget());
   for (auto next = unfinished.upper_bound(&*cursor_); next != unfinished.end(); ++next) {
     const storage::RemoteSegment& segment = **next;
     cursor_->start_offset = segment.start_offset;
@@ -48,7 +47,7 @@ const storage::RemoteSegment* PartitionCleaner::next_unfinished(const DeletionRu
     const bool waits = segment.state == storage::RemoteState::kDeleteStarted && emptied_.contains(segment.id) &&
                        !SegmentDeletion::has_settled(segment, target_.context);
     if (!waits && rules.allow(segment)) return &segment;
-    if (++visited == kUnfinishedPerStep) {
+    if (step.must_yield()) {
       target_.wake();
       return nullptr;
     }

@@ -7,13 +7,13 @@
 namespace pelton::broker {
 
 bool RemoteChain::extend(const storage::RemoteSegments& segments, storage::EpochHistory history, int64_t log_start,
-                         int64_t local_start) {
+                         int64_t local_start, WorkStep& step) {
   for (; !links_.empty() && links_.front().end <= log_start; links_.pop_front()) {
     bytes_ -= links_.front().bytes;
     holes_ -= links_.front().is_hole ? 1 : 0;
   }
   end_ = std::max(end_, log_start);
-  for (size_t step = 0; step < kLinksPerStep; ++step) {
+  while (!step.must_yield()) {
     if (const storage::RemoteSegment* segment = segments.find(history, end_)) {
       const int64_t next = std::max(segment->shared_end(history), end_ + 1);
       // The size of a part of a segment is estimated from its offsets.

@@ -8,17 +8,16 @@
 #include <cstdint>
 #include <deque>
 
+#include "reactor/core/work_budget.h"
 #include "storage/remote/remote_segments.h"
 
 namespace pelton::broker {
 
 class RemoteChain {
  public:
-  static constexpr size_t kLinksPerStep = 1000;
-
   // Returns false if it has to be called again. The chain ends at the first offset that only the local log has.
   bool extend(const storage::RemoteSegments& segments, storage::EpochHistory history, int64_t log_start,
-              int64_t local_start);
+              int64_t local_start, WorkStep& step);
   // Returns the end of the oldest segments that are older than `before_ms`, or whose removal leaves at least
   // `max_bytes` together with the `local_bytes` after the chain. A negative limit is none. It returns 0 for no segment.
   [[nodiscard]] int64_t expired_end(int64_t before_ms, int64_t max_bytes, uint64_t local_bytes, int64_t upper) const;

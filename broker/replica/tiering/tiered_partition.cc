@@ -151,7 +151,9 @@ void TieredPartition::apply_retention(Partition& partition) {
   const storage::LogConfig& config = partition.config();
   if (discards_remote_data(config)) return raise_log_start(partition, log.local_log_start_offset(), "disabled");
   RemoteChain& chain = term_->chain;
-  if (!chain.extend(*target_.segments(), log.leader_epochs(), log.log_start_offset(), log.local_log_start_offset())) {
+  WorkStep step(target_.context.here.shard.loop().budget());
+  const int64_t local_start = log.local_log_start_offset();
+  if (!chain.extend(*target_.segments(), log.leader_epochs(), log.log_start_offset(), local_start, step)) {
     return target_.wake();
   }
   retention_due_ = false;
@@ -185,7 +187,7 @@ void TieredPartition::sync_log_start(Partition& partition) {
   if (syncing_ || start <= term_->durable_start || context.here.partitions->file_users().is_switching(&partition)) {
     return;
   }
-  // Noting a log start costs as much as the directory has partitions, so it waits until a deletion may need it.
+  // Saving a log start costs as much as the directory has partitions, so it waits until a deletion may need it.
   const DeletionRules then{*target_.segments(), partition.log().leader_epochs(), partition.leader_epoch(), start,
                            discards_live_copies(partition)};
   if (then.first_finished() == nullptr && then.segments.unfinished().empty()) return;

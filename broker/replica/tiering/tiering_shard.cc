@@ -13,8 +13,7 @@
 namespace pelton::broker {
 namespace {
 
-constexpr size_t kTieringWalkStep = 256;
-constexpr size_t kTieringStepsPerRun = 8;
+constexpr size_t kTieringWalkCost = 4;
 // A round with a stale catalog applies no retention, so the next one follows sooner.
 constexpr int64_t kStaleRoundMs = 3000;
 // The end of a job notifies no other shard, so a shard that waits for a slot polls.
@@ -105,7 +104,7 @@ void TieringShard::begin_round(uint64_t lease_ns) {
   ++context_->round;
   if (context_->catalog_is_fresh()) mark_deleted_topics();
   if (walk_.finished()) walk_.start(here_);
-  for (const auto& [key, partition] : partitions_) to_update_.push(key);
+  if (!partitions_.empty()) next_in_round_ = partitions_.begin()->first;
   run_within(0);
 }
 
@@ -122,9 +121,19 @@ void TieringShard::mark_deleted_topics() {
   }
 }
 
-void TieringShard::walk() {
+void TieringShard::queue_round(WorkStep& step) {
+  if (!next_in_round_) return;
+  for (auto next = partitions_.lower_bound(*next_in_round_); next != partitions_.end(); ++next) {
+    next_in_round_ = next->first;
+    if (step.must_yield()) return;
+    to_update_.push(next->first);
+  }
+  next_in_round_.reset();
+}
+
+void TieringShard::walk(WorkStep& step) {
   if (walk_.finished()) return;
-  walk_.step(here_, kTieringWalkStep, [this](Partition& partition) {
+  walk_.step(here_, step, kTieringWalkCost, [this](Partition& partition) {
     track(partition);
     sample(partition);
   });
@@ -193,8 +202,12 @@ void TieringShard::run_within(uint64_t delay_ns) {
 
 void TieringShard::run() {
   if (context_->lifetime.ended() || here_.stopping) return;
-  walk();
-  for (size_t step = 0; step < kTieringStepsPerRun; ++step) {
+  WorkBudget& budget = here_.shard.loop().budget();
+  WorkStep step(budget);
+  queue_round(step);
+  walk(step);
+  bool has_work = false;
+  do {
     if (!to_update_.empty()) update(to_update_.pop());
     if (may_copy()) {
       const ReplicaKey key = to_copy_.pop();
@@ -205,8 +218,9 @@ void TieringShard::run() {
       if (TieredPartition* partition = find(key); partition != nullptr && partition->start_upkeep())
         to_delete_.push(key);
     }
-  }
-  if (!walk_.finished() || !to_update_.empty() || may_copy() || may_delete()) run_within(0);
+    has_work = !to_update_.empty() || may_copy() || may_delete();
+  } while (has_work && !step.must_yield(WorkBudget::kExpensive));
+  if (has_work || next_in_round_ || !walk_.finished()) budget.defer(rest_);
 }
 
 void TieringShard::update(ReplicaKey key) {

@@ -64,7 +64,8 @@ class TieringShard final : private MetadataListener, private RemoteMetadataListe
   void request_lease();
   void begin_round(uint64_t lease_ns);
   void mark_deleted_topics();
-  void walk();
+  void queue_round(WorkStep& step);
+  void walk(WorkStep& step);
   void sample(Partition& partition);
   void track(Partition& partition);
   TieredPartition& track(const storage::RemotePartition& id);
@@ -83,6 +84,7 @@ class TieringShard final : private MetadataListener, private RemoteMetadataListe
   std::function<uint64_t()> catalog_lease_;
   std::shared_ptr<const CatalogSnapshot> catalog_;
   std::map<ReplicaKey, std::unique_ptr<TieredPartition>> partitions_;
+  std::optional<ReplicaKey> next_in_round_;  // The round has not queued the partitions from this key on yet.
   PartitionWalk walk_;
   std::multimap<int64_t, std::string> sampled_;  // These are the walk's most recent uploads, by their time.
   bool walk_found_loading_ = false;
@@ -96,6 +98,7 @@ class TieringShard final : private MetadataListener, private RemoteMetadataListe
   Queue to_delete_;
   Timer round_ = Timer::bind<&TieringShard::request_lease>(this);
   Timer run_ = Timer::bind<&TieringShard::run>(this);
+  DeferredWork rest_ = DeferredWork::bind<&TieringShard::run>(this);
 };
 
 }  // namespace pelton::broker

@@ -225,7 +225,7 @@ TEST_P(SessionWatchesTest, ChangesBeyondTheBudgetOfAnIterationAreVisibleAtOnce) 
   ChangedPartitions changed;
   std::deque<StandingWatch> watches;
   PartitionWatches list;
-  for (size_t i = 0; i < 2 * WatchTurns::kInATurn; ++i) list.push_front(watches.emplace_back(changed));
+  for (size_t i = 0; i < 2 * WorkBudget::kMaxUnits; ++i) list.push_front(watches.emplace_back(changed));
   turns.tell(list);
   EXPECT_EQ(changed.watches.size(), watches.size());
   EXPECT_TRUE(list.empty()) << "the next append finds no watch";

@@ -5,11 +5,11 @@
 
 #include <poll.h>
 
-#include "broker/replica/partition/watch_turns.h"
 #include "proto/messages/delete_topics.h"
 #include "proto/messages/fetch.h"
 #include "proto/messages/produce.h"
 #include "proto/records/batch_builder.h"
+#include "reactor/core/work_budget.h"
 #include "tests/unit/broker/served_broker.h"
 
 namespace pelton::broker::waiting_fetches_test {
@@ -17,6 +17,7 @@ namespace {
 
 constexpr int32_t kFetches = 1'000;
 constexpr int16_t kVersion = 12;
+constexpr uint64_t kMaxInATurn = WorkBudget::kMaxUnits / WorkBudget::kExpensive;
 
 class FetchClient {
  public:
@@ -135,9 +136,9 @@ TEST_P(WaitingFetchesTest, ARecordEndsTheWaitsOfSomeInATurn) {
   broker_.turn_until([&] { return waiting() == kFetches; });
   produce();
   broker_.turn_until([&] { return waiting() < kFetches; });
-  EXPECT_GE(waiting(), kFetches - WatchTurns::kInATurn);
+  EXPECT_GE(waiting(), kFetches - kMaxInATurn);
   produce();  // another one while they stand in line
-  EXPECT_LE(most_in_a_turn(), WatchTurns::kInATurn);
+  EXPECT_LE(most_in_a_turn(), kMaxInATurn);
   // 61 is the least that a batch takes.
   EXPECT_TRUE(client.receive_all([](Bytes answer) { EXPECT_GT(answer.size(), 61u + 40); }));
   EXPECT_EQ(broker_.server->shard(0).fetch_watches, 0u);
@@ -148,7 +149,7 @@ TEST_P(WaitingFetchesTest, TimeEndsTheWaitsOfSomeInATurn) {
   uint64_t before = broker_.server->shard(0).counters.requests;
   FetchClient client(broker_, 1'000);
   broker_.turn_until([&] { return broker_.server->shard(0).counters.requests == before + kFetches; });
-  EXPECT_LE(most_in_a_turn(), WatchTurns::kInATurn);
+  EXPECT_LE(most_in_a_turn(), kMaxInATurn);
   EXPECT_TRUE(client.receive_all([](Bytes answer) { EXPECT_LT(answer.size(), 100u); }));
 }
 
@@ -160,7 +161,7 @@ TEST_P(WaitingFetchesTest, NobodyIsForgottenWhenTheTopicGoes) {
   request.topic_names = {&name, 1};
   request.timeout_ms = 10'000;
   broker_.send(request, 5);
-  EXPECT_LE(most_in_a_turn(), WatchTurns::kInATurn);
+  EXPECT_LE(most_in_a_turn(), kMaxInATurn);
   EXPECT_TRUE(client.receive_all([](Bytes) {}));
   EXPECT_EQ(broker_.server->shard(0).fetch_watches, 0u);
 }
@@ -169,7 +170,7 @@ TEST_P(WaitingFetchesTest, NobodyIsForgottenWhenTheBrokerStops) {
   FetchClient client(broker_, 3'600'000);
   broker_.turn_until([&] { return waiting() == kFetches; });
   broker_.server->request_stop();
-  EXPECT_LE(most_in_a_turn(), WatchTurns::kInATurn);
+  EXPECT_LE(most_in_a_turn(), kMaxInATurn);
   EXPECT_TRUE(client.receive_all([](Bytes) {}));
 }
 

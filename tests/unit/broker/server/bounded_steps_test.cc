@@ -14,11 +14,15 @@
 #include "broker/control/controller/writer.h"
 #include "broker/data/produce/produce_shard.h"
 #include "broker/replica/partition/partition_walk.h"
+#include "proto/messages/delete_topics.h"
 #include "proto/messages/metadata.h"
+#include "reactor/core/work_budget.h"
 #include "tests/unit/broker/served_broker.h"
 
 namespace pelton::broker::bounded_steps_test {
 namespace {
+
+constexpr size_t kMaxReplayedRecords = WorkBudget::kMaxUnits / WorkBudget::kExpensive;
 
 class BoundedStepsTest : public ::testing::Test {
  protected:
@@ -63,15 +67,40 @@ TEST_F(BoundedStepsTest, WalkVisitsEachPartitionOfItsShardOnce) {
   PartitionWalk walk;
   for (walk.start(shard(1)); !walk.finished();) {
     size_t before = visited.size();
-    walk.step(shard(1), 3, [&](Partition& each) { visited.emplace_back(each.id().topic, each.id().partition); });
+    WorkBudget budget(shard(1).shard.io(), /*ends_at_random=*/false);
+    WorkStep step(budget);
+    walk.step(shard(1), step, WorkBudget::kMaxUnits / 3,
+              [&](Partition& each) { visited.emplace_back(each.id().topic, each.id().partition); });
     ASSERT_LE(visited.size() - before, 3U);
   }
   EXPECT_EQ(visited.size(), shard(1).partitions->size());
   EXPECT_EQ(std::ranges::adjacent_find(visited, std::greater_equal()), visited.end());
 }
 
+TEST_F(BoundedStepsTest, LargeTopicIsDeletedInSteps) {
+  broker_.start();
+  broker_.create_topic("t", 800);
+  std::string_view name = "t";
+  proto::DeleteTopicsRequest request;
+  request.topic_names = {&name, 1};
+  request.timeout_ms = 10'000;
+  broker_.send(request, 5);
+  size_t left = shard(1).partitions->size();
+  broker_.turn_until([&] {
+    const size_t before = std::exchange(left, shard(1).partitions->size());
+    EXPECT_LE(before - left, WorkBudget::kMaxUnits / WorkBudget::kExpensive + 4);
+    return left == 0;
+  });
+  proto::DeleteTopicsResponse response;
+  broker_.receive(response, 5);
+  ASSERT_EQ(response.responses.size(), 1U);
+  EXPECT_EQ(response.responses[0].error_code, 0);
+  EXPECT_EQ(shard(0).partitions->size(), 0U);
+}
+
 TEST_F(BoundedStepsTest, InvalidBatchesUseUpTheDecompressionBudget) {
   constexpr size_t kPartitions = 20;
+  broker_.shuffle = false;  // The request must be checked in one iteration.
   broker_.start();
   broker_.create_topic("t", kPartitions, {{"max.decompressed.message.bytes", "1000"}});
   proto::BatchBuilder builder({.codec = proto::Codec::kZstd});
@@ -96,20 +125,20 @@ TEST_F(BoundedStepsTest, InvalidBatchesUseUpTheDecompressionBudget) {
 }
 
 TEST_F(BoundedStepsTest, LargeChangeIsReplayedInSteps) {
-  constexpr size_t kPartitions = 2 * CatalogWriter::kMaxRecordsPerStep + 10;
+  constexpr size_t kPartitions = 2 * kMaxReplayedRecords + 10;
   broker_.start();
   request_topic(kPartitions);
   size_t replayed = 0;
   broker_.turn_until([&] {
     size_t before = std::exchange(replayed, replayed_partitions());
-    EXPECT_LE(replayed - before, CatalogWriter::kMaxRecordsPerStep);
+    EXPECT_LE(replayed - before, kMaxReplayedRecords);
     return shard(1).catalog->find("t") != nullptr;
   });
   EXPECT_EQ(shard(1).catalog->partition_count(), kPartitions);
 }
 
 TEST_F(BoundedStepsTest, ShutdownDuringReplayKeepsTheChange) {
-  constexpr size_t kPartitions = 2 * CatalogWriter::kMaxRecordsPerStep + 10;
+  constexpr size_t kPartitions = 2 * kMaxReplayedRecords + 10;
   broker_.start();
   request_topic(kPartitions);
   broker_.turn_until([&] { return replayed_partitions() > 0; });

@@ -6,6 +6,8 @@
 #include "broker/replica/remote/remote_quota.h"
 #include "broker/replica/tiering/deletion_rules.h"
 #include "broker/replica/tiering/remote_chain.h"
+#include "reactor/core/work_budget.h"
+#include "tests/support/test_io.h"
 
 namespace pelton::broker::remote_retention_test {
 namespace {
@@ -30,7 +32,13 @@ class RemoteRetention : public testing::Test {
     return segment;
   }
   [[nodiscard]] DeletionRules rules(int64_t start) const { return {segments_, history_, history_.back().epoch, start}; }
+  bool extend(int64_t log_start, int64_t local_start) {
+    WorkBudget budget(io_, /*ends_at_random=*/false);
+    WorkStep step(budget);
+    return chain_.extend(segments_, history_, log_start, local_start, step);
+  }
 
+  pelton::test::TestIo io_;
   storage::RemoteSegments segments_;
   std::vector<storage::LeaderEpochEntry> history_{{0, 0}};
   RemoteChain chain_;
@@ -45,20 +53,20 @@ TEST_F(RemoteRetention, SizeCountsEveryOffsetOnce) {
   add(20, 30, 1);
   add(20, 30, 2);
   add(30, 40, 2, RemoteState::kCopyStarted);
-  ASSERT_TRUE(chain_.extend(segments_, history_, 0, 30));
+  ASSERT_TRUE(extend(0, 30));
   EXPECT_EQ(chain_.bytes(), 300u);
   EXPECT_EQ(chain_.expired_end(-1, 251, 50, 99), 0);
   EXPECT_EQ(chain_.expired_end(-1, 250, 50, 99), 10);
   EXPECT_EQ(chain_.expired_end(-1, 150, 50, 99), 20);
   EXPECT_EQ(chain_.expired_end(-1, 0, 50, 29), 20);
-  ASSERT_TRUE(chain_.extend(segments_, history_, 20, 30));
+  ASSERT_TRUE(extend(20, 30));
   EXPECT_EQ(chain_.bytes(), 100u);
 }
 
 TEST_F(RemoteRetention, AHoleExpiresOnlyWithALaterSegment) {
   add(0, 10);
   add(20, 30);
-  ASSERT_TRUE(chain_.extend(segments_, history_, 0, 40));
+  ASSERT_TRUE(extend(0, 40));
   EXPECT_EQ(chain_.first_hole_start(), 10);
   EXPECT_EQ(chain_.first_hole_end(), 20);
   EXPECT_EQ(chain_.expired_end(30, -1, 0, 99), 10);
@@ -68,16 +76,17 @@ TEST_F(RemoteRetention, AHoleExpiresOnlyWithALaterSegment) {
 TEST_F(RemoteRetention, RecordsThatAreOnlyLocalEndTheChain) {
   add(0, 10);
   add(20, 30);
-  ASSERT_TRUE(chain_.extend(segments_, history_, 0, 10));
+  ASSERT_TRUE(extend(0, 10));
   EXPECT_EQ(chain_.first_hole_end(), 0);
   EXPECT_EQ(chain_.expired_end(99, 0, 0, 99), 10);
 }
 
 TEST_F(RemoteRetention, TheChainGrowsInBoundedSteps) {
-  for (int64_t offset = 0; offset < 1500; ++offset) add(offset, offset + 1);
-  EXPECT_FALSE(chain_.extend(segments_, history_, 0, 1500));
-  EXPECT_TRUE(chain_.extend(segments_, history_, 0, 1500));
-  EXPECT_EQ(chain_.bytes(), 15'000u);
+  constexpr int64_t kSegments = WorkBudget::kMaxUnits + 100;
+  for (int64_t offset = 0; offset < kSegments; ++offset) add(offset, offset + 1);
+  EXPECT_FALSE(extend(0, kSegments));
+  while (!extend(0, kSegments)) continue;
+  EXPECT_EQ(chain_.bytes(), uint64_t{10 * kSegments});
 }
 
 TEST_F(RemoteRetention, AFinishedSegmentGoesOnlyBelowTheConfirmedStart) {
