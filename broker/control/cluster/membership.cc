@@ -18,6 +18,7 @@
 #include "broker/core/metadata/unsupported_state.h"
 #include "reactor/base/duration.h"
 #include "reactor/base/event_log.h"
+#include "reactor/core/work_budget.h"
 
 namespace pelton::broker {
 namespace {
@@ -177,6 +178,8 @@ class Member final : public Membership, MetadataObserver::Listener, BrokerLifecy
   void publish(CatalogReplay& state) {
     if (publishing_) return;
     if (!state.has_changes()) return note_applied(state.end_offset());
+    WorkBudget& budget = here_.shard.loop().budget();
+    if (WorkStep step(budget); !state.prepare_snapshot(step)) return budget.defer(preparation_);
     std::shared_ptr<const CatalogSnapshot> next = state.snapshot();
     newest_ = next;
     check_controllers(state);
@@ -271,6 +274,7 @@ class Member final : public Membership, MetadataObserver::Listener, BrokerLifecy
   bool config_changed_ = false;  // The publication in progress changes the broker's configuration.
   uint64_t leave_by_ns_ = 0;
   LogLimiter tiered_errors_;
+  DeferredWork preparation_ = DeferredWork::bind<&Member::on_metadata>(this);
   Message join_ = Message::bind<&Member::on_join>(this);
   Timer join_timer_ = Timer::bind<&Member::on_join_timeout>(this);
   Timer directories_timer_ = Timer::bind<&Member::await_directories>(this);

@@ -22,7 +22,6 @@ namespace {
 
 constexpr int32_t kMetadataWaitMs = 500;
 constexpr int32_t kMetadataFetchBytes = 1 << 20;
-constexpr size_t kRecordsPerIteration = 256;
 constexpr int64_t kObserverBackoffMs = 20;
 constexpr int64_t kMaxObserverBackoffMs = 250;
 constexpr int64_t kMaxMetadataOffset = int64_t{1} << 62;
@@ -169,7 +168,7 @@ void MetadataObserver::on_fetched(const proto::FetchResponse& response) {
   } else {
     log_.begin_snapshot(snapshot);
   }
-  apply(here_.shard);
+  apply();
 }
 
 bool MetadataObserver::must_check_history() const {
@@ -292,7 +291,7 @@ void MetadataObserver::on_snapshot_piece(const proto::FetchSnapshotResponse& res
   } else if (download.complete && metadata_snapshot_event.admit()) {
     metadata_snapshot_event.log({{"offset", download.id.end_offset}, {"bytes", piece->size}});
   }
-  apply(here_.shard);
+  apply();
 }
 
 // The snapshots of two controllers may order their records differently, so a download starts again.
@@ -319,16 +318,21 @@ void MetadataObserver::report_invalid(const std::string& problem) {
     log_error("Cannot fetch the metadata from the controller: {}; retrying", problem_);
 }
 
-void MetadataObserver::apply(Shard& shard) {
+// Any record may be the first one to change a large topic, which is then copied.
+void MetadataObserver::apply() {
   if (stopped_) return;
-  auto complete = log_.apply_some(kRecordsPerIteration);
+  WorkBudget& budget = here_.shard.loop().budget();
+  Result<bool, std::string> complete = false;
+  for (WorkStep step(budget); complete && !*complete && !step.must_yield(WorkBudget::kExpensive);) {
+    complete = log_.apply_some(1);
+  }
   if (!complete) return listener_.fail("cannot apply the cluster's metadata: " + printable(complete.error()));
   status_.fenced_end = log_.fenced_end();
-  if (!*complete) return shard.send(shard.id(), apply_);
+  if (!*complete) return budget.defer(apply_);
   listener_.on_metadata();
   if (stopped_) return;
   if (problem_.empty()) return send_next();
-  shard.loop().timers().start(retry_, shard.loop().now_ns() + ns_of_ms(kMaxObserverBackoffMs));
+  here_.start_timer(retry_, ns_of_ms(kMaxObserverBackoffMs));
 }
 
 }  // namespace pelton::broker

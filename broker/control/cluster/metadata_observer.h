@@ -17,6 +17,7 @@
 #include "broker/core/shard/broker_shard.h"
 #include "broker/network/peer/peer.h"
 #include "reactor/base/log.h"
+#include "reactor/core/work_budget.h"
 
 namespace pelton::proto {
 struct FetchResponse;
@@ -67,7 +68,7 @@ class MetadataObserver {
   void fail_for_lost_history();
   void try_next_controller(const std::string& problem);
   void report_invalid(const std::string& problem);
-  void apply(Shard& shard);
+  void apply();
 
   BrokerShard& here_;
   PeerShard& peers_;
@@ -91,7 +92,7 @@ class MetadataObserver {
   ControllerOutage outage_;
   LogLimiter errors_;
   Timer retry_ = Timer::bind<&MetadataObserver::send_next>(this);
-  Message apply_ = Message::bind<&MetadataObserver::apply>(this);
+  DeferredWork apply_ = DeferredWork::bind<&MetadataObserver::apply>(this);
 };
 
 }  // namespace pelton::broker

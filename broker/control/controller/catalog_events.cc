@@ -42,11 +42,12 @@ std::string_view resource_field(int8_t type) {
 
 }  // namespace
 
-void CatalogEvents::collect(const CatalogReplay& before, const MetadataRecords& records) {
-  if (!events_enabled()) return;
+bool CatalogEvents::collect(const CatalogReplay& before, const MetadataRecords& records, WorkStep& step) {
+  if (!events_enabled()) return true;
   proto::Arena arena(SIZE_MAX);
-  for (size_t i = 0; i < records.count(); ++i) {
-    const auto frame = read_metadata_frame(records.value(i));
+  for (; next_record_ < records.count(); ++next_record_) {
+    if (step.must_yield()) return false;
+    const auto frame = read_metadata_frame(records.value(next_record_));
     if (!frame) continue;
     if (frame->type == proto::TopicRecord::kRecordType) {
       const auto record = decode_planned<proto::TopicRecord>(*frame, arena);
@@ -67,6 +68,7 @@ void CatalogEvents::collect(const CatalogReplay& before, const MetadataRecords& 
       add_config(*frame, arena);
     }
   }
+  return true;
 }
 
 // The records of one topic or resource are adjacent, so only the last event can be the one that a record continues.

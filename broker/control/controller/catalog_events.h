@@ -11,6 +11,7 @@
 #include "broker/core/metadata/metadata_record.h"
 #include "broker/core/metadata/replay.h"
 #include "reactor/base/uuid.h"
+#include "reactor/core/work_budget.h"
 
 namespace pelton::broker {
 
@@ -18,8 +19,8 @@ class Request;
 
 class CatalogEvents {
  public:
-  // `before` must not include the records yet.
-  void collect(const CatalogReplay& before, const MetadataRecords& records);
+  // `before` must not include the records yet. Returns false if the step must yield, and continues at the next call.
+  bool collect(const CatalogReplay& before, const MetadataRecords& records, WorkStep& step);
   // `origin` may be null.
   void log(const Request* origin) const;
 
@@ -41,6 +42,7 @@ class CatalogEvents {
   void add_config(const MetadataFrame& frame, proto::Arena& arena);
 
   std::vector<Event> events_;
+  size_t next_record_ = 0;
 };
 
 }  // namespace pelton::broker

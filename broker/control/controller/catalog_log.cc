@@ -39,7 +39,10 @@ Result<OpenedMetadataLog, std::string> CatalogLog::open(std::unique_ptr<CatalogR
   return opened;
 }
 
-bool CatalogLog::append(std::vector<uint8_t> batch, bool replay_later) {
+bool CatalogLog::has_lost_batches() const { return has_batches() && log_->log().next_offset() != in_flight_end_; }
+
+bool CatalogLog::append(std::vector<uint8_t> batch) {
+  if (has_lost_batches()) return false;
   in_flight_.push_back(std::move(batch));
   std::vector<uint8_t>& bytes = in_flight_.back();
   auto appended = log_->append(bytes, storage::AppendOrigin::kCoordinator, here_.shard.io().wall_ms());
@@ -50,7 +53,7 @@ bool CatalogLog::append(std::vector<uint8_t> batch, bool replay_later) {
   auto opened = replay_->open_batch(bytes);
   CHECK(opened.has_value(), opened ? "" : opened.error().c_str());
   unreplayed_.emplace(*opened);
-  if (!replay_later) replay_some(SIZE_MAX);
+  in_flight_end_ = log_->log().next_offset();
   return true;
 }
 

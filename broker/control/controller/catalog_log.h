@@ -30,16 +30,17 @@ class CatalogLog {
   Partition& partition() { return *log_; }
   [[nodiscard]] const CatalogReplay& state() const { return *replay_; }
   [[nodiscard]] const std::shared_ptr<const CatalogSnapshot>& snapshot() const { return snapshot_; }
+  bool prepare_snapshot(WorkStep& step) { return replay_->prepare_snapshot(step); }
   void take_snapshot() { snapshot_ = replay_->snapshot(); }
 
-  // Returns false if the log refuses the batch. Otherwise the state includes it, at once or through replay_some().
-  bool append(std::vector<uint8_t> batch, bool replay_later);
+  // Returns false if the log refuses the batch. Otherwise replay_some() has to complete it before the next one.
+  bool append(std::vector<uint8_t> batch);
   // Returns whether the state now includes every batch.
   bool replay_some(size_t limit);
   [[nodiscard]] bool has_unreplayed() const { return unreplayed_.has_value(); }
-  // Returns the size of the last batch that has not been released, or 0.
-  [[nodiscard]] size_t last_batch_bytes() const { return in_flight_.empty() ? 0 : in_flight_.back().size(); }
   [[nodiscard]] bool has_batches() const { return !in_flight_.empty(); }
+  // Returns whether a failed write has rolled back a batch that the state includes.
+  [[nodiscard]] bool has_lost_batches() const;
   // Frees the appended batches when their commit has ended, and returns their size.
   size_t release_batches();
   // Starts a snapshot file if one is due. snapshot() must be current.
@@ -77,7 +78,8 @@ class CatalogLog {
   std::unique_ptr<MetadataSnapshots> snapshots_;
   std::shared_ptr<const CatalogSnapshot> snapshot_;
   std::vector<std::vector<uint8_t>> in_flight_;
-  std::optional<CatalogReplay::OpenBatch> unreplayed_;  // The last batch of in_flight_, if it is large.
+  int64_t in_flight_end_ = 0;
+  std::optional<CatalogReplay::OpenBatch> unreplayed_;  // It points into the last batch of in_flight_.
   Timer watch_ = Timer::bind<&CatalogLog::on_watch>(this);
   int watches_left_ = 0;
   std::unique_ptr<storage::ColdRead> watch_read_;

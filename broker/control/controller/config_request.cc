@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include <boost/unordered/unordered_flat_map.hpp>
 #include <fmt/format.h>
 
 #include "broker/control/controller/planner.h"
@@ -22,6 +23,7 @@
 #include "broker/security/auth/authorize.h"
 #include "proto/messages/alter_configs.h"
 #include "proto/messages/incremental_alter_configs.h"
+#include "reactor/core/work_budget.h"
 
 namespace pelton::broker {
 namespace {
@@ -29,10 +31,12 @@ namespace {
 using proto::ErrorCode;
 using enum ConfigResourceType;
 
-// They are planned in one turn. As many records Apache Kafka's controller makes for one request at most.
+// As many records Apache Kafka's controller makes for one request at most.
 constexpr size_t kMaxChangesPerRequest = 10'000;
 // What the changes of one request say, and what their resources set before: all of it is parsed.
 constexpr size_t kMaxBytesPerRequest = size_t{2} << 20;
+// Checking one resource parses all of its values.
+constexpr size_t kChangeCost = WorkBudget::kExpensive;
 
 ConfigFault check_allowed(const Request& request, const ConfigChange& change) {
   switch (static_cast<ConfigResourceType>(change.type)) {
@@ -74,7 +78,7 @@ ConfigFault change_loggers(BrokerShard& here, const Request& request, const Conf
 
 // What can be said, or done, without the catalog. Returns whether something is left for it.
 bool preprocess(BrokerShard& here, const Request& request, ConfigRequest& asked) {
-  std::map<std::pair<int8_t, std::string_view>, int> times;
+  boost::unordered_flat_map<std::pair<int8_t, std::string_view>, int> times(asked.changes.size());
   for (const ConfigChange& change : asked.changes) ++times[{change.type, change.name}];
   bool left = false;
   for (size_t i = 0; i < asked.changes.size(); ++i) {
@@ -183,7 +187,10 @@ class ForwardedConfigs {
 
   template <class Message, class Response>
   void forward(Forwarder& forwarder) {
-    validate();
+    if (!validate()) {
+      return request_.continue_later(
+          request_.continuation([this, &forwarder](BrokerShard&, Request&) { forward<Message, Response>(forwarder); }));
+    }
     if (pending_.empty()) return asked_.respond(request_, asked_);
     auto respond = [this](const Response* response, const ForwardOutcome& outcome) {
       ConfigFault missing{outcome.error, std::string(outcome.why)};
@@ -203,22 +210,26 @@ class ForwardedConfigs {
     std::vector<std::string> audit_entries;
   };
 
-  void validate() {
+  // Returns false if it must continue later.
+  bool validate() {
     const ConfigTexts none;
-    size_t bytes = 0;
-    for (size_t i = 0; i < asked_.changes.size(); ++i) {
+    WorkStep step(here_.shard.loop().budget());
+    while (next_ < asked_.changes.size()) {
+      if (step.must_yield(kChangeCost)) return false;
+      const size_t i = next_++;
       if (is_settled(asked_, i)) continue;
       const ConfigChange& change = asked_.changes[i];
       const ConfigTexts* stored = here_.catalog->find_config(static_cast<ConfigResourceType>(change.type), change.name);
       const ConfigTexts& before = stored != nullptr ? *stored : none;
-      bytes += bytes_to_plan(before, change);
+      bytes_ += bytes_to_plan(before, change);
       ConfigFault& outcome = asked_.outcomes[i];
-      outcome = bytes > kMaxBytesPerRequest ? too_much() : check_before_forwarding(here_.config, change, before);
+      outcome = bytes_ > kMaxBytesPerRequest ? too_much() : check_before_forwarding(here_.config, change, before);
       if (outcome.error != ErrorCode::kNone) continue;
       Pending& pending = pending_[{change.type, change.name}];
       pending.index = i;
       add_audit_entries(before, change, pending.audit_entries);
     }
+    return true;
   }
 
   template <class Message>
@@ -258,6 +269,8 @@ class ForwardedConfigs {
   BrokerShard& here_;
   Request& request_;
   ConfigRequest& asked_;
+  size_t next_ = 0;
+  size_t bytes_ = 0;
   std::map<std::pair<int8_t, std::string_view>, Pending> pending_;  // The key is a resource's type and name.
 };
 
@@ -268,28 +281,31 @@ class AlterConfigs final : public RequestChange {
 
   bool frees_space() const override { return std::ranges::any_of(asked_.changes, affects_retention); }
 
-  void plan(const CatalogReplay& state, MetadataRecords& records) override {
-    size_t bytes = 0;
-    PlannedConfigs planned;
-    for (size_t i = 0; i < asked_.changes.size(); ++i) {
+  bool plan(const CatalogReplay& state, MetadataRecords& records, WorkStep& step) override {
+    while (next_ < asked_.changes.size()) {
+      if (step.must_yield(kChangeCost)) return false;
+      const size_t i = next_++;
       const ConfigChange& change = asked_.changes[i];
       if (is_settled(asked_, i)) continue;
       const ConfigTexts& before = state.config(static_cast<ConfigResourceType>(change.type), std::string(change.name));
-      bytes += bytes_to_plan(before, change);
-      if (bytes > kMaxBytesPerRequest) {
+      bytes_ += bytes_to_plan(before, change);
+      if (bytes_ > kMaxBytesPerRequest) {
         asked_.outcomes[i] = too_much();
         continue;
       }
-      asked_.outcomes[i] = plan_config_change(state, change, planned, records);
+      asked_.outcomes[i] = plan_config_change(state, change, planned_, records);
       bool changes = asked_.outcomes[i].error == ErrorCode::kNone && !asked_.validate_only;
       if (!changes) continue;
       tell_idle(here_, change);
       add_audit_entries(before, change, audit_entries_);
     }
+    return true;
   }
 
-  void committed() override {
-    for (const std::string& entry : audit_entries_) audit_change(request_, entry);
+  bool audit_next() override {
+    if (audited_ == audit_entries_.size()) return false;
+    audit_change(request_, audit_entries_[audited_++]);
+    return true;
   }
 
  private:
@@ -303,7 +319,11 @@ class AlterConfigs final : public RequestChange {
   void respond() override { asked_.respond(request_, asked_); }
 
   ConfigRequest& asked_;
+  size_t next_ = 0;
+  size_t bytes_ = 0;
+  PlannedConfigs planned_;
   std::vector<std::string> audit_entries_;
+  size_t audited_ = 0;
 };
 
 }  // namespace
@@ -325,7 +345,7 @@ bool prepare_config_changes(BrokerShard& here, Request& request, ConfigRequest& 
 
 void commit_config_changes(BrokerShard& here, ChangePlanner& planner, Request& request) {
   bool validate_only = static_cast<ConfigRequest*>(request.state)->validate_only;
-  planner.run(std::make_unique<AlterConfigs>(here, request), validate_only);
+  planner.run(request, std::make_unique<AlterConfigs>(here, request), validate_only);
 }
 
 void forward_config_changes(BrokerShard& here, Forwarder& forwarder, Request& request) {

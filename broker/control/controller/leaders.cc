@@ -12,6 +12,7 @@ namespace {
 
 constexpr int32_t kNobody = -1;
 
+}  // namespace
 class LeaderPlanner {
  public:
   LeaderPlanner(const CatalogReplay& state, const BrokerShard& here, LeadersAt when, MetadataRecords& records)
@@ -25,6 +26,7 @@ class LeaderPlanner {
         log_defaults_(state.broker_config()->log_defaults) {}
 
   void plan(const TopicInfo& topic, const PartitionInfo& partition) {
+    if (partition.replicas.size() != 1 || partition.replicas.front() != self_.value) return;
     storage::LogDir* home = home_of(topic, partition);
     int32_t leader = home != nullptr ? self_.value : kNobody;
     constexpr int16_t kWithDirectories = 1;
@@ -81,20 +83,36 @@ class LeaderPlanner {
   storage::LogConfig log_defaults_;
   std::optional<std::unordered_map<std::string, storage::LogDirs::Holder>> holders_;
 };
-
-}  // namespace
-
 void plan_leaders(const CatalogReplay& state, const BrokerShard& here, LeadersAt when, MetadataRecords& records) {
   LeaderPlanner planner(state, here, when, records);
   for (const auto& [name, topic] : state.topics()) {
-    for (const PartitionInfo& partition : topic->partitions) {
-      if (partition.replicas.size() == 1 && partition.replicas.front() == here.config.node_id)
-        planner.plan(*topic, partition);
-    }
+    for (const PartitionInfo& partition : topic->partitions) planner.plan(*topic, partition);
   }
 }
 
-void LostLogDirChange::plan(const CatalogReplay& state, MetadataRecords& records) {
+LostLogDirChange::LostLogDirChange(const BrokerShard& here) : here_(here) {}
+
+LostLogDirChange::~LostLogDirChange() = default;
+
+bool LostLogDirChange::plan(const CatalogReplay& state, MetadataRecords& records, WorkStep& step) {
+  if (leaders_ == nullptr) {
+    plan_registration(state, records);
+    leaders_ = std::make_unique<LeaderPlanner>(state, here_, LeadersAt::kLostLogDir, records);
+  }
+  for (auto at = state.topics().lower_bound(next_topic_); at != state.topics().end(); ++at, next_partition_ = 0) {
+    const TopicInfo& topic = *at->second;
+    for (; next_partition_ < topic.partitions.size(); ++next_partition_) {
+      if (step.must_yield()) {
+        next_topic_ = topic.name;
+        return false;
+      }
+      leaders_->plan(topic, topic.partitions[next_partition_]);
+    }
+  }
+  return true;
+}
+
+void LostLogDirChange::plan_registration(const CatalogReplay& state, MetadataRecords& records) const {
   int32_t node_id = here_.config.node_id;
   const BrokerRegistration* registered = state.broker(node_id);
   std::vector<Uuid> directories = here_.log_dirs.ids();
@@ -106,7 +124,6 @@ void LostLogDirChange::plan(const CatalogReplay& state, MetadataRecords& records
     record.log_dirs = directories;
     records.add(record, kWithLogDirs);
   }
-  plan_leaders(state, here_, LeadersAt::kLostLogDir, records);
 }
 
 }  // namespace pelton::broker

@@ -4,6 +4,8 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
+#include <string>
 
 #include "broker/control/controller/writer.h"
 #include "broker/core/metadata/metadata_record.h"
@@ -20,16 +22,24 @@ enum class LeadersAt : uint8_t {
 // Adds the changes that make the catalog say so. Apache Kafka leaves partitions without a leader when it stops, too.
 void plan_leaders(const CatalogReplay& state, const BrokerShard& here, LeadersAt when, MetadataRecords& records);
 
+class LeaderPlanner;
+
 // A log directory went offline: it leaves the node's registration, and its partitions have no leader.
 class LostLogDirChange final : public CatalogChange {
  public:
-  explicit LostLogDirChange(const BrokerShard& here) : here_(here) {}
+  explicit LostLogDirChange(const BrokerShard& here);
+  ~LostLogDirChange() override;
   bool makes_nothing() const override { return true; }
-  void plan(const CatalogReplay& state, MetadataRecords& records) override;
+  bool plan(const CatalogReplay& state, MetadataRecords& records, WorkStep& step) override;
   void done(proto::ErrorCode) override {}
 
  private:
+  void plan_registration(const CatalogReplay& state, MetadataRecords& records) const;
+
   const BrokerShard& here_;
+  std::unique_ptr<LeaderPlanner> leaders_;  // It may refer to the state, because this change is never only validated.
+  std::string next_topic_;
+  size_t next_partition_ = 0;
 };
 
 }  // namespace pelton::broker

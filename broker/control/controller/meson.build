@@ -9,6 +9,7 @@ sources = files(
   'metadata_log.cc',
   'metadata_repair.cc',
   'metadata_snapshots.cc',
+  'planner.cc',
   'producer_id_allocator.cc',
   'registration.cc',
   'removed_topics.cc',

@@ -133,11 +133,14 @@ Status MetadataSnapshots::write(FileSystem& files, const std::vector<uint8_t>& b
 }
 
 void MetadataSnapshots::write_piece() {
-  MetadataRecords records;
-  bool more = records_->next(records, kPieceBytes);
-  run([this, batch = more ? batches_->data(records) : batches_->footer()](FileSystem& files) {
-    return write(files, batch);
-  }, more ? &MetadataSnapshots::write_piece : &MetadataSnapshots::sync_file);
+  if (records_ == nullptr) return sync_file();
+  auto encode_and_write = [this](FileSystem& files) {
+    MetadataRecords records;
+    if (records_->next(records, kPieceBytes)) return write(files, batches_->data(records));
+    records_.reset();
+    return write(files, batches_->footer());
+  };
+  run(std::move(encode_and_write), &MetadataSnapshots::write_piece);
 }
 
 void MetadataSnapshots::sync_file() {

@@ -3,8 +3,8 @@
 // since the last one; then lets go of what metadata.max.retention.* makes superfluous: older snapshots, and the
 // log before the oldest snapshot that stays.
 //
-// Owner shard: kCatalogShard; owned by the writer of the catalog. The shard encodes a snapshot piece by piece, and a
-// worker writes each piece. At most one snapshot is written at a time.
+// Owner shard: kCatalogShard; owned by the writer of the catalog. A worker encodes and writes a snapshot piece by
+// piece. At most one snapshot is written at a time.
 // Order: file synced, named, name synced, only then is anything deleted: after a crash at any point a
 // start finds a whole snapshot and the log from its end on.
 #pragma once

@@ -24,21 +24,14 @@ class ChangePlanner {
   template <class Change, class... Args>
   void start(Request& request, bool validate_only, Args... args) {
     auto arrive = [this, validate_only, args...](BrokerShard& there, Request& arrived) {
-      run(std::make_unique<Change>(there, arrived, args...), validate_only);
+      run(arrived, std::make_unique<Change>(there, arrived, args...), validate_only);
     };
     request.hop(kCatalogShard, request.continuation(arrive));
   }
 
   // Passes the change to the writer, or only plans it. Its done() is called in either case.
-  void run(std::unique_ptr<CatalogChange> change, bool validate_only) {
-    if (validate_only) {
-      MetadataRecords unused;
-      change->plan(writer_.state(), unused);
-      change->done(proto::ErrorCode::kNone);
-    } else if (auto refused = writer_.submit(std::move(change))) {
-      refused->done(proto::ErrorCode::kNotController);
-    }
-  }
+  void run(Request& request, std::unique_ptr<CatalogChange> change, bool validate_only);
+  void submit(std::unique_ptr<CatalogChange> change);
 
   CatalogWriter& writer() { return writer_; }
   [[nodiscard]] ReplicaHome home() const { return replica_home(here_, writer_.removed_topics()); }

@@ -24,7 +24,7 @@ class ProducerIdAllocator::ProducerIdBlock final : public CatalogChange {
 
   [[nodiscard]] bool makes_nothing() const override { return true; }
 
-  void plan(const CatalogReplay& state, MetadataRecords& records) override {
+  bool plan(const CatalogReplay& state, MetadataRecords& records, WorkStep& /*step*/) override {
     first_ = state.next_producer_id();
     int32_t node_id = owner_.node_id_;
     const BrokerRegistration* broker = state.broker(node_id);
@@ -33,6 +33,7 @@ class ProducerIdAllocator::ProducerIdBlock final : public CatalogChange {
     record.broker_epoch = broker == nullptr ? -1 : broker->epoch;
     record.next_producer_id = first_ + kProducerIdBlock;
     records.add(record);
+    return true;
   }
   void committed() override { committed_ = true; }
   // Another change of the round may have failed.

@@ -9,6 +9,7 @@
 #include "broker/core/shard/disk_failure_listener.h"
 #include "broker/core/shard/disk_threads.h"
 #include "broker/replica/partition/partition_set.h"
+#include "reactor/core/work_budget.h"
 #include "storage/dir/log_starts.h"
 #include "storage/file/lookup_files.h"
 #include "storage/log/log_deletion.h"
@@ -23,10 +24,8 @@ class RemovedTopics::Removal {
       : all_(all),
         here_(all.here_),
         number_(++all.started_),
-        partitions_(std::exchange(all.partitions_, {})),
-        directories_(std::exchange(all.directories_, {})) {
-    for (const storage::TopicPartition& id : partitions_) topics_.insert(id.topic);
-  }
+        removed_(std::exchange(all.topics_, {})),
+        directories_(std::exchange(all.directories_, {})) {}
   Removal(const Removal&) = delete;
   Removal& operator=(const Removal&) = delete;
   ~Removal() {
@@ -34,13 +33,14 @@ class RemovedTopics::Removal {
   }
 
   void start() {
+    if (!list_partitions()) return here_.shard.loop().budget().defer(rest_);
     await_renames();
     if (!here_.log_dirs.several()) return;
     const bool short_of_space = std::ranges::any_of(directories_, &storage::LogDir::short_of_space);
     here_.start_timer(overdue_, disk_wait_limit_ns(short_of_space));
   }
   bool holds(std::string_view topic) const { return topics_.contains(topic); }
-  bool ended() const { return topics_.empty(); }
+  bool ended() const { return removed_.empty(); }
   // A removal from several directories does not show which of them is slow.
   bool is_overdue_in(const storage::LogDir& directory) const {
     return is_overdue_ && !ended() && directories_.size() == 1 && directories_.contains(&directory);
@@ -62,6 +62,9 @@ class RemovedTopics::Removal {
     storage::SyncWaiter synced;
   };
 
+  // These two return false if they must continue later.
+  bool list_partitions();
+  bool find_other_directories();
   void await_renames();
   void rewrite_checkpoints();
   void leave(Status outcome);
@@ -73,6 +76,10 @@ class RemovedTopics::Removal {
   RemovedTopics& all_;
   BrokerShard& here_;
   const uint64_t number_;
+  std::vector<std::shared_ptr<const TopicInfo>> removed_;
+  size_t next_topic_ = 0;
+  size_t next_index_ = 0;
+  size_t next_partition_ = 0;
   std::vector<storage::TopicPartition> partitions_;
   std::set<const storage::LogDir*> directories_;
   storage::LogDeletion::TopicNames topics_;
@@ -82,7 +89,40 @@ class RemovedTopics::Removal {
   Status outcome_;
   Lifetime lifetime_;  // The shards' storage outlives this object.
   Timer overdue_ = Timer::bind<&Removal::on_overdue>(this);
+  DeferredWork rest_ = DeferredWork::bind<&Removal::start>(this);
+  DeferredWork search_ = DeferredWork::bind<&Removal::rewrite_checkpoints>(this);
 };
+
+bool RemovedTopics::Removal::list_partitions() {
+  const storage::LogDirs& all = here_.log_dirs;
+  WorkStep step(here_.shard.loop().budget());
+  for (; next_topic_ < removed_.size(); ++next_topic_, next_index_ = 0) {
+    const TopicInfo& topic = *removed_[next_topic_];
+    topics_.insert(topic.name);
+    for (; next_index_ < topic.partitions.size(); ++next_index_) {
+      if (step.must_yield()) return false;
+      const PartitionInfo& info = topic.partitions[next_index_];
+      partitions_.push_back({topic.name, info.index});
+      const storage::LogDir* home = all.several() ? all.for_new(info.directory) : &all.metadata();
+      if (home != nullptr) directories_.insert(home);
+    }
+  }
+  return true;
+}
+
+// A partition may be in another directory than the catalog says, for example right after a move.
+bool RemovedTopics::Removal::find_other_directories() {
+  std::vector<storage::LogDir*> others = here_.log_dirs.online();
+  std::erase_if(others, [this](const storage::LogDir* directory) { return directories_.contains(directory); });
+  WorkStep step(here_.shard.loop().budget());
+  for (; !others.empty() && next_partition_ < partitions_.size(); ++next_partition_) {
+    if (step.must_yield(others.size())) return false;
+    for (storage::LogDir* directory : others) {
+      if (directory->checkpoint_of(partitions_[next_partition_])) directories_.insert(directory);
+    }
+  }
+  return true;
+}
 
 void RemovedTopics::Removal::await_renames() {
   auto wait = [this](BrokerShard& there, CallReply<std::monostate> reply) {
@@ -93,12 +133,10 @@ void RemovedTopics::Removal::await_renames() {
 }
 
 void RemovedTopics::Removal::rewrite_checkpoints() {
+  if (!find_other_directories()) return here_.shard.loop().budget().defer(search_);
   pending_ = 1;
   for (storage::LogDir* directory : here_.log_dirs.online()) {
-    // A partition may be in another directory than the catalog says, for example right after a move.
-    auto has_line = [&](const storage::TopicPartition& id) { return directory->checkpoint_of(id).has_value(); };
-    if (!directories_.contains(directory) && std::ranges::none_of(partitions_, has_line)) continue;
-    directories_.insert(directory);
+    if (!directories_.contains(directory)) continue;
     ++pending_;
     rewrites_.emplace_back(*this, *directory).start();
   }
@@ -146,9 +184,10 @@ void RemovedTopics::Removal::leave(Status outcome) {
   if (--pending_ > 0) return;
   here_.shard.loop().timers().cancel(overdue_);
   topics_.clear();
-  std::vector<storage::TopicPartition> partitions = std::move(partitions_);
+  partitions_ = std::vector<storage::TopicPartition>();
+  std::vector<std::shared_ptr<const TopicInfo>> removed = std::exchange(removed_, {});
   if (!outcome_) {
-    std::ranges::move(partitions, std::back_inserter(all_.partitions_));
+    std::ranges::move(removed, std::back_inserter(all_.topics_));
     all_.directories_.merge(directories_);
   }
   all_.done_(number_, outcome_);
@@ -159,17 +198,10 @@ RemovedTopics::RemovedTopics(BrokerShard& here, storage::LogStarts& log_starts, 
 
 RemovedTopics::~RemovedTopics() = default;
 
-void RemovedTopics::note(const CatalogSnapshot& shown, const CatalogReplay& state) {
-  for (Uuid id : state.removed_topics()) {
-    const TopicInfo* topic = shown.find(id);
-    if (topic == nullptr) continue;
-    for (const PartitionInfo& info : topic->partitions) {
-      partitions_.push_back({topic->name, info.index});
-      const storage::LogDirs& all = here_.log_dirs;
-      const storage::LogDir* home = all.several() ? all.for_new(info.directory) : &all.metadata();
-      if (home != nullptr) directories_.insert(home);
-    }
-  }
+bool RemovedTopics::note(const std::shared_ptr<const CatalogSnapshot>& shown, const CatalogSnapshot& next) {
+  const std::vector<const TopicInfo*> removed = next.changes_since(shown.get()).removed;
+  for (const TopicInfo* topic : removed) topics_.emplace_back(shown, topic);
+  return !removed.empty();
 }
 
 void RemovedTopics::forget() {

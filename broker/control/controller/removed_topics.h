@@ -32,9 +32,9 @@ class RemovedTopics {
   // Waits for a rewrite of the checkpoints that is in progress.
   ~RemovedTopics();
 
-  // Topics that `shown` has and `state` has no more.
-  void note(const CatalogSnapshot& shown, const CatalogReplay& state);
-  bool any() const { return !partitions_.empty(); }
+  // Notes the topics that `shown` has and `next` does not. Returns whether there are any.
+  bool note(const std::shared_ptr<const CatalogSnapshot>& shown, const CatalogSnapshot& next);
+  bool any() const { return !topics_.empty(); }
   // Call when every shard has retired them. Waits until their directories are renamed, so that any shard can use the
   // names again, and then removes their lines. Calls done once, and overdue at most once before that. After an error
   // they are kept for the next round.
@@ -51,8 +51,8 @@ class RemovedTopics {
   storage::LogStarts& log_starts_;
   Overdue overdue_;
   Done done_;
-  std::vector<storage::TopicPartition> partitions_;
-  std::set<const storage::LogDir*> directories_;  // They may hold one of partitions_.
+  std::vector<std::shared_ptr<const TopicInfo>> topics_;
+  std::set<const storage::LogDir*> directories_;  // A failed removal has used them.
   uint64_t started_ = 0;
   std::vector<std::unique_ptr<Removal>> removals_;  // Those that have ended are freed when the next one starts.
 };

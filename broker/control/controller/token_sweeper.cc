@@ -10,21 +10,26 @@
 
 namespace pelton::broker {
 
-// Checks a bounded range of tokens, and then submits the step for the next range.
+// Removes one batch of expired tokens, and then submits the step for the remaining tokens.
 class TokenSweeper::Step final : public CatalogChange {
  public:
   Step(TokenSweeper& sweeper, std::string first_id) : sweeper_(sweeper), first_id_(std::move(first_id)) {}
 
   [[nodiscard]] bool makes_nothing() const override { return true; }
 
-  void plan(const CatalogReplay& state, MetadataRecords& records) override {
+  bool plan(const CatalogReplay& state, MetadataRecords& records, WorkStep& step) override {
     const int64_t now_ms = sweeper_.here_.shard.loop().wall_ms();
     const TokenStore::Tokens& tokens = state.tokens().by_id();
     auto at = tokens.lower_bound(first_id_);
-    for (size_t count = 0; at != tokens.end() && count < CatalogWriter::kMaxRecordsPerStep; ++at, ++count) {
+    for (; at != tokens.end() && records.count() < kMaxRemovals; ++at) {
+      if (step.must_yield()) {
+        first_id_ = at->first;
+        return false;
+      }
       if (at->second->has_expired(now_ms)) records.add(proto::RemoveDelegationTokenRecord{.token_id = at->first});
     }
     if (at != tokens.end()) next_id_ = at->first;
+    return true;
   }
 
   void done(proto::ErrorCode error) override {
@@ -33,6 +38,8 @@ class TokenSweeper::Step final : public CatalogChange {
   }
 
  private:
+  static constexpr size_t kMaxRemovals = 256;
+
   TokenSweeper& sweeper_;
   std::string first_id_;
   std::optional<std::string> next_id_;

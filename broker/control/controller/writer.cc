@@ -78,7 +78,8 @@ Result<void, std::string> CatalogWriter::open(std::unique_ptr<CatalogReplay> rep
 void CatalogWriter::continue_log(bool empty, const std::vector<std::vector<uint8_t>>& bootstrap) {
   MetadataRecords records;
   if (empty) {
-    append(leader_change_batch(here_.config.node_id, metadata_log().leader_epoch(), here_.shard.io().wall_ms()));
+    append_at_startup(
+        leader_change_batch(here_.config.node_id, metadata_log().leader_epoch(), here_.shard.io().wall_ms()));
     for (const auto& value : bootstrap) records.add_value(value);
     if (bootstrap.empty()) {
       records.add(proto::FeatureLevelRecord{.name = kMetadataVersionFeature,
@@ -97,11 +98,12 @@ void CatalogWriter::continue_log(bool empty, const std::vector<std::vector<uint8
   for (size_t taken = 0; !refused_; records.clear()) {
     while (taken < leaders.count() && records.bytes() < kLeadersBatchBytes) records.add_value(leaders.value(taken++));
     if (records.empty()) break;
-    append(records.batch(here_.shard.io().wall_ms(), metadata_log().leader_epoch()));
+    append_at_startup(records.batch(here_.shard.io().wall_ms(), metadata_log().leader_epoch()));
   }
   // The state now includes the bootstrap records, whose users take precedence.
   plan_initial_users(state(), here_.config, records);
-  if (!refused_ && !records.empty()) append(records.batch(here_.shard.io().wall_ms(), metadata_log().leader_epoch()));
+  if (!refused_ && !records.empty())
+    append_at_startup(records.batch(here_.shard.io().wall_ms(), metadata_log().leader_epoch()));
   if (refused_) log_.fail();
   if (log_.has_batches()) commit();
 }
@@ -115,7 +117,10 @@ void CatalogWriter::stop() {
   bool was_stopped = std::exchange(stopped_, true);
   here_.shard.loop().timers().cancel(read_again_);
   log_.stop();
-  if (step_.pending()) audit_some(SIZE_MAX);
+  for (CatalogChange& change : round_) {
+    while (unaudited_ && change.audit_next()) continue;
+  }
+  current_.reset();
   Changes round;  // its commit or its publication may never end
   round.swap(round_);
   end_all(round, ErrorCode::kNotController);
@@ -163,17 +168,78 @@ void CatalogWriter::plan_round() {
     return finish_round(ErrorCode::kKafkaStorageError);
   }
   log_.free_replaced();
-  size_t changes = 0, bytes = 0;
-  while (!waiting_.empty() && changes < kMaxRoundChanges && bytes < kMaxRoundBytes && !log_.has_unreplayed()) {
-    CatalogChange& change = waiting_.front();
-    if (state().topics_removed() > 0 && !change.makes_nothing()) break;
-    waiting_.pop_front();
-    --waiting_count_;
-    round_.push_back(change);
-    ++changes;
-    if (!take(change)) break;
-    bytes += log_.last_batch_bytes();
+  // A change that arrives from now on waits for the next round, for which it may need the disk reserve.
+  candidates_ = std::min(waiting_count_, kMaxRoundChanges);
+  round_bytes_ = 0;
+  continue_planning();
+}
+
+// Each change is planned, appended and replayed before the next one starts. Nothing else sees it before publish().
+void CatalogWriter::continue_planning() {
+  if (stopped_) return finish_round(ErrorCode::kNotController);
+  WorkBudget& budget = here_.shard.loop().budget();
+  {
+    WorkStep step(budget);
+    while (true) {
+      if (!replay(step)) return budget.defer(planning_);
+      if (!current_ && !start_next_change()) break;
+      if (!plan_current(step)) return budget.defer(planning_);
+      append_current();
+    }
   }
+  end_planning();
+}
+
+bool CatalogWriter::start_next_change() {
+  if (refused_ || candidates_ == 0 || round_bytes_ >= kMaxRoundBytes) return false;
+  CatalogChange& change = waiting_.front();
+  if (state().topics_removed() > 0 && !change.makes_nothing()) return false;
+  waiting_.pop_front();
+  --waiting_count_;
+  --candidates_;
+  round_.push_back(change);
+  current_ = Plan{.records = {}, .complete = false};
+  return true;
+}
+
+bool CatalogWriter::plan_current(WorkStep& step) {
+  CatalogChange& change = round_.back();
+  if (!current_->complete) {
+    if (!change.plan(state(), current_->records, step)) return false;
+    current_->complete = true;
+    step.add_cost(current_->records.count());
+  }
+  return change.events_.collect(state(), current_->records, step) && !step.must_yield();
+}
+
+void CatalogWriter::append_current() {
+  CatalogChange& change = round_.back();
+  const MetadataRecords records = std::move(current_->records);
+  current_.reset();
+  if (records.empty()) return;
+  if (here_.log_dirs.metadata().short_of_space() && !change.frees_space() && !change.makes_nothing())
+    return refuse(change, ErrorCode::kKafkaStorageError);
+  if (records.bytes() > kMaxChangeBytes) return refuse(change, ErrorCode::kPolicyViolation);
+  std::vector<uint8_t> batch = records.batch(here_.shard.io().wall_ms(), metadata_log().leader_epoch());
+  if (batch.size() > static_cast<size_t>(metadata_log().config().segment_bytes))
+    return refuse(change, ErrorCode::kPolicyViolation);
+  round_bytes_ += batch.size();
+  if (!log_.append(std::move(batch))) refused_ = true;
+}
+
+// Any record may be the first one to change a large topic, which is then copied.
+bool CatalogWriter::replay(WorkStep& step) {
+  while (log_.has_unreplayed()) {
+    if (step.must_yield(WorkBudget::kExpensive)) return false;
+    log_.replay_some(1);
+  }
+  return true;
+}
+
+void CatalogWriter::end_planning() {
+  // A write may have failed between two steps, when nothing waited for it.
+  if (log_.has_batches() && metadata_log().log().failed()) return give_up_round();
+  refused_ = refused_ || log_.has_lost_batches();
   if (log_.has_batches()) return commit();
   if (!refused_) return finish_round(ErrorCode::kNone);
   // The state shows nothing that the log has not.
@@ -182,37 +248,25 @@ void CatalogWriter::plan_round() {
   finish_round(ErrorCode::kKafkaStorageError);
 }
 
-// Plans one change and appends and applies its records. False: the log takes nothing now.
-bool CatalogWriter::take(CatalogChange& change) {
-  MetadataRecords records;
-  change.plan(state(), records);
-  if (records.empty()) return true;
-  if (here_.log_dirs.metadata().short_of_space() && !change.frees_space() && !change.makes_nothing())
-    return refuse(change, ErrorCode::kKafkaStorageError);
-  if (records.bytes() > kMaxChangeBytes) return refuse(change, ErrorCode::kPolicyViolation);
-  std::vector<uint8_t> batch = records.batch(here_.shard.io().wall_ms(), metadata_log().leader_epoch());
-  if (batch.size() > static_cast<size_t>(metadata_log().config().segment_bytes))
-    return refuse(change, ErrorCode::kPolicyViolation);
-  change.events_.collect(state(), records);
-  append(std::move(batch), records.count() > kMaxRecordsPerStep);
-  return !refused_;
-}
-
-bool CatalogWriter::refuse(CatalogChange& change, ErrorCode error) {
+void CatalogWriter::refuse(CatalogChange& change, ErrorCode error) {
   change.unlink();
   change.done(error);
   delete &change;
+}
+
+void CatalogWriter::append_at_startup(std::vector<uint8_t> batch) {
+  if (!log_.append(std::move(batch))) refused_ = true;
+  log_.replay_some(SIZE_MAX);
+}
+
+bool CatalogWriter::audit(WorkStep& step) {
+  for (CatalogChange& change : round_) {
+    while (unaudited_ && change.audit_next()) {
+      if (step.must_yield(WorkBudget::kExpensive)) return false;
+    }
+  }
+  unaudited_ = false;
   return true;
-}
-
-// The bytes are kept until they are committed. Replays them too: what comes next in this round
-// is planned against it; nobody else sees it before publish().
-void CatalogWriter::append(std::vector<uint8_t> batch, bool replay_later) {
-  if (!log_.append(std::move(batch), replay_later)) refused_ = true;
-}
-
-bool CatalogWriter::audit_some(size_t limit) {
-  return std::ranges::all_of(round_, [&](CatalogChange& change) { return change.audit_some(limit); });
 }
 
 void CatalogWriter::commit() {
@@ -230,13 +284,15 @@ void CatalogWriter::on_committed(ErrorCode error) {
     change.events_.log(change.origin());
     change.committed();
   }
-  on_step(0);
+  unaudited_ = true;
+  complete_round();
 }
 
-void CatalogWriter::on_step(int32_t) {
-  if (!log_.replay_some(kMaxRecordsPerStep) || !audit_some(kMaxRecordsPerStep)) return here_.shard.loop().post(step_);
-  size_t bytes = log_.release_batches();
+void CatalogWriter::complete_round() {
   bool start = round_.empty();  // what the start added is in the snapshot already
+  WorkBudget& budget = here_.shard.loop().budget();
+  if (WorkStep step(budget); !audit(step) || (!start && !log_.prepare_snapshot(step))) return budget.defer(completion_);
+  size_t bytes = log_.release_batches();
   if (!start) publish();
   log_.note_committed(bytes);
   if (start) finish_round(ErrorCode::kNone);
@@ -263,9 +319,9 @@ void CatalogWriter::give_up_round() {
 }
 
 void CatalogWriter::publish() {
-  removes_topics_ = state().topics_removed() > 0;
-  removed_.note(*log_.snapshot(), state());
+  const std::shared_ptr<const CatalogSnapshot> shown = log_.snapshot();
   log_.take_snapshot();
+  removes_topics_ = removed_.note(shown, *log_.snapshot());
   if (!stopped_ && !log_.check()) refused_ = true;
   publication_.start(log_.snapshot());
 }

@@ -22,6 +22,7 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -36,6 +37,7 @@
 #include "broker/replica/partition/partition.h"
 #include "reactor/base/intrusive_list.h"
 #include "reactor/core/timer_wheel.h"
+#include "reactor/core/work_budget.h"
 
 namespace pelton::broker {
 
@@ -51,12 +53,15 @@ class CatalogChange : public ListHook<ChangeTag> {
   virtual bool frees_space() const { return false; }
   // Returns whether the change deletes topics, and therefore is done only when their names can be used again.
   virtual bool deletes_topics() const { return false; }
-  // Puts the records that make the change into `records`, or none. `state` has all earlier changes.
-  virtual void plan(const CatalogReplay& state, MetadataRecords& records) = 0;
+  // Puts the records that make the change into `records`, or none. `state` has all earlier changes. Returns false if
+  // the step must yield, and is then called again with the same records. A plan keeps no pointer into `state`
+  // meanwhile, because the state goes on changing while a change is only validated. done() may come before the plan is
+  // complete.
+  virtual bool plan(const CatalogReplay& state, MetadataRecords& records, WorkStep& step) = 0;
   // The records are in the log for good, whatever done() will say: a shard may not be able to follow.
   virtual void committed() {}
-  // Writes at most `limit` further audit lines of a committed change. Returns whether all of them are written.
-  virtual bool audit_some(size_t /*limit*/) { return true; }
+  // Writes the next audit line of a committed change. Returns false if none was left.
+  virtual bool audit_next() { return false; }
   // kNone: committed, and applied on every shard. Else nothing was changed, or (kKafkaStorageError) it
   // is not known whether it will be there after a restart.
   virtual void done(proto::ErrorCode error) = 0;
@@ -74,9 +79,6 @@ class DiskSpace;
 class CatalogWriter {
  public:
   static constexpr size_t kMaxWaiting = 1'000;
-  // A larger change is the last one of its round, and is replayed in steps of this size after its commit.
-  static constexpr size_t kMaxRecordsPerStep = 256;
-
   // `disk_space` is null if the server keeps no disk reserve.
   CatalogWriter(BrokerShard& here, storage::LogStarts& log_starts, DiskSpace* disk_space);
   ~CatalogWriter();
@@ -97,19 +99,29 @@ class CatalogWriter {
 
  private:
   using Changes = IntrusiveList<CatalogChange, ChangeTag>;
+  struct Plan {
+    MetadataRecords records;
+    bool complete;
+  };
 
   void continue_log(bool empty, const std::vector<std::vector<uint8_t>>& bootstrap);
 
   void wake_when_idle();
   void on_turn(int32_t);
   void plan_round();
-  bool take(CatalogChange& change);
-  bool refuse(CatalogChange& change, proto::ErrorCode error);
-  void append(std::vector<uint8_t> batch, bool replay_later = false);
+  void continue_planning();
+  bool start_next_change();
+  // These return false if the step must yield.
+  bool plan_current(WorkStep& step);
+  bool replay(WorkStep& step);
+  bool audit(WorkStep& step);
+  void append_current();
+  void refuse(CatalogChange& change, proto::ErrorCode error);
+  void append_at_startup(std::vector<uint8_t> batch);
+  void end_planning();
   void commit();
   void on_committed(proto::ErrorCode error);
-  bool audit_some(size_t limit);
-  void on_step(int32_t);
+  void complete_round();
   void give_up_round();
   void publish();
   void on_published(bool failed);
@@ -125,8 +137,13 @@ class CatalogWriter {
   Changes waiting_;
   size_t waiting_count_ = 0;
   Changes round_;
+  size_t candidates_ = 0;   // The round may take this many further waiting changes.
+  size_t round_bytes_ = 0;
+  std::optional<Plan> current_;  // It belongs to the last change of round_.
+  bool unaudited_ = false;       // The round is committed, but its audit lines may be incomplete.
   std::map<uint64_t, Changes> overdue_deletions_;  // The key is the number of the removal that they wait for.
-  Completion step_ = Completion::bind<&CatalogWriter::on_step>(this);
+  DeferredWork planning_ = DeferredWork::bind<&CatalogWriter::continue_planning>(this);
+  DeferredWork completion_ = DeferredWork::bind<&CatalogWriter::complete_round>(this);
   CommitWaiter commit_;
   Publication publication_;
   RemovedTopics removed_;

@@ -36,33 +36,29 @@ std::span<const StoredAcl* const> AclSearch::matches(size_t filter) const {
 
 void AclSearch::resume(BrokerShard& here, Request& request) {
   AclSearch& self = of(request);
-  bool complete = self.search();
+  bool complete = self.search(here.shard.loop().budget());
   if (!self.response_.has_room(self.response_bytes_)) {
     self.error_ = {proto::ErrorCode::kInvalidRequest, "too many ACLs match for one response; use narrower filters"};
   } else if (!complete && here.stopping) {
     self.error_ = {proto::ErrorCode::kNotController, "the broker is shutting down"};
   } else if (!complete) {
     if (Connection::of(request).closed()) return request.respond_nothing();
-    return request.hop(here.shard.id(), &resume);
+    return request.continue_later(&resume);
   } else if (self.response_.must_begin(self.response_bytes_)) {
     return self.response_.begin(request.continuation(self.done_));
   }
   std::exchange(self.done_, nullptr)(here, request);
 }
 
-// Does the work of one event loop iteration, and returns whether the search is complete.
-bool AclSearch::search() {
-  constexpr size_t kSteps = 8192;
-  constexpr size_t kStepsToStartScan = 32;
-  size_t steps = kSteps;
-  size_t counted = found_.size();
-  while (steps > 0 && ends_.size() < filters_.size()) {
+// Does one step of the search, and returns whether the search is complete.
+bool AclSearch::search(WorkBudget& budget) {
+  constexpr size_t kScanSteps = 16;
+  WorkStep step(budget);
+  const size_t counted = found_.size();
+  while (ends_.size() < filters_.size() && !step.must_yield(kScanSteps)) {
     const AclFilter& filter = filters_[ends_.size()];
-    if (!scan_) {
-      scan_.emplace(*acls_, filter);
-      steps -= std::min(steps, kStepsToStartScan);
-    }
-    if (filter.has_valid_codes() && !scan_->run(steps, found_)) break;
+    if (!scan_) scan_.emplace(*acls_, filter);
+    if (size_t steps = kScanSteps; filter.has_valid_codes() && !scan_->run(steps, found_)) continue;
     scan_.reset();
     ends_.push_back(found_.size());
   }

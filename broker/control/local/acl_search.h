@@ -59,7 +59,7 @@ class AclSearch {
 
  private:
   static void resume(BrokerShard& here, Request& request);
-  bool search();
+  bool search(WorkBudget& budget);
 
   std::shared_ptr<const AclStore> acls_;
   std::span<const AclFilter> filters_;

@@ -98,26 +98,32 @@ std::string add_records(const Parts& parts, const QuotaValues& before, const Quo
 class AlterClientQuotas final : public RequestChange {
  public:
   AlterClientQuotas(BrokerShard& here, Request& request, const AlterClientQuotasRequest& asked)
-      : RequestChange(here, request) {
-    for (const auto& entry : asked.entries) {
-      Parts parts;
-      for (const auto& part : entry.entity) parts[part.entity_type] = part.entity_name;
-      auto [place, is_new] = alterations_.try_emplace(std::move(parts), Alteration{.operations = entry.ops});
-      place->second.is_repeated = !is_new;
-    }
-  }
+      : RequestChange(here, request), unread_(asked.entries) {}
 
   [[nodiscard]] bool makes_nothing() const override { return true; }
 
-  void plan(const CatalogReplay& state, MetadataRecords& records) override {
-    entity_count_ = state.client_quotas().entities().size();
-    name_bytes_ = state.client_quotas().total_name_bytes();
-    for (auto& [parts, alteration] : alterations_) plan_one(state.client_quotas(), parts, alteration, records);
+  bool plan(const CatalogReplay& state, MetadataRecords& records, WorkStep& step) override {
+    while (!unread_.empty()) {
+      if (step.must_yield(kEntityCost)) return false;
+      read_next_entry();
+    }
+    if (!unplanned_) {
+      entity_count_ = state.client_quotas().entities().size();
+      name_bytes_ = state.client_quotas().total_name_bytes();
+      unplanned_ = unaudited_ = alterations_.begin();
+    }
+    for (auto& entry = *unplanned_; entry != alterations_.end(); ++entry) {
+      if (step.must_yield(kEntityCost)) return false;
+      plan_one(state.client_quotas(), entry->first, entry->second, records);
+    }
+    return true;
   }
 
-  void committed() override {
-    for (const auto& entry : alterations_)
-      if (!entry.second.change.empty()) audit_change(request_, entry.second.change);
+  bool audit_next() override {
+    if (unaudited_ == alterations_.end()) return false;
+    const std::string& change = unaudited_++->second.change;
+    if (!change.empty()) audit_change(request_, change);
+    return true;
   }
 
  private:
@@ -133,6 +139,19 @@ class AlterClientQuotas final : public RequestChange {
     std::string message;
     std::string change;  // It is empty if no record was written.
   };
+
+  using Alterations = std::map<Parts, Alteration>;
+
+  static constexpr size_t kEntityCost = 4;
+
+  void read_next_entry() {
+    const AlterClientQuotasRequest::EntryData& entry = unread_.front();
+    unread_ = unread_.subspan(1);
+    Parts parts;
+    for (const auto& part : entry.entity) parts[part.entity_type] = part.entity_name;
+    auto [place, is_new] = alterations_.try_emplace(std::move(parts), Alteration{.operations = entry.ops});
+    place->second.is_repeated = !is_new;
+  }
 
   void plan_one(const ClientQuotas& quotas, const Parts& parts, Alteration& alteration, MetadataRecords& records) {
     if (alteration.is_repeated) return alteration.refuse("the entity is listed twice");
@@ -165,6 +184,7 @@ class AlterClientQuotas final : public RequestChange {
   }
 
   void fail_all(ErrorCode error) override {
+    while (!unread_.empty()) read_next_entry();
     for (auto& entry : alterations_)
       if (entry.second.error == ErrorCode::kNone) entry.second.refuse(std::string(proto::name(error)), error);
   }
@@ -181,7 +201,10 @@ class AlterClientQuotas final : public RequestChange {
     request_.respond(AlterClientQuotasResponse{.entries = entries});
   }
 
-  std::map<Parts, Alteration> alterations_;
+  std::span<const AlterClientQuotasRequest::EntryData> unread_;
+  Alterations alterations_;
+  std::optional<Alterations::iterator> unplanned_;  // It is empty until all entries have been read.
+  Alterations::iterator unaudited_;
   size_t entity_count_ = 0;
   size_t name_bytes_ = 0;
 };

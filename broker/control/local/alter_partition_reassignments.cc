@@ -71,7 +71,7 @@ void handle(BrokerShard& here, ChangePlanner&, Request& request) {
     topics[i] = {.name = named.name, .partitions = partitions};
   }
   response.responses = topics;
-  request.respond(response);
+  request.respond_large(response);
 }
 
 }  // namespace pelton::broker::alter_partition_reassignments_api

@@ -26,7 +26,7 @@ using proto::ErrorCode;
 using AlterRequest = proto::AlterUserScramCredentialsRequest;
 using UserResult = proto::AlterUserScramCredentialsResponse::AlterUserScramCredentialsResult;
 
-// Each new credential costs three short hashes, and a request is planned in one event loop iteration.
+// Each new credential costs three short hashes, and other changes of the metadata wait while a request is planned.
 constexpr size_t kMaxChanges = 1'000;
 
 // Responds with the same error for every entry of the request.
@@ -80,39 +80,47 @@ class CredentialChange final : public RequestChange {
 
   [[nodiscard]] bool makes_nothing() const override { return true; }
 
-  void plan(const CatalogReplay& state, MetadataRecords& records) override {
-    for (const auto& deletion : decoded_.deletions) add(deletion.name, {deletion.mechanism}, state);
-    for (const auto& upsertion : decoded_.upsertions) add(upsertion.name, {upsertion.mechanism, &upsertion}, state);
-    std::map<scram::ScramHash, size_t> created;
-    for (auto& [user, change] : users_) {
-      if (change.error != ErrorCode::kNone) continue;
-      if (change.upsertion == nullptr) {
-        records.add(proto::RemoveUserScramCredentialRecord{.name = user, .mechanism = change.mechanism});
-        continue;
-      }
-      scram::ScramHash hash = *scram::scram_hash_numbered(change.mechanism);
-      const ScramUsers::ByUser& stored = state.scram_users().of(hash);
-      if (!stored.contains(user) && stored.size() + ++created[hash] > ScramUsers::kMaxUsers) {
-        change.fail(ErrorCode::kPolicyViolation, "the mechanism already has 20,000 users");
-        continue;
-      }
-      const auto& fields = *change.upsertion;
-      add_scram_record(
-          hash, user,
-          scram::make_credential(hash, as_text(fields.salted_password), as_text(fields.salt), fields.iterations),
-          records);
+  bool plan(const CatalogReplay& state, MetadataRecords& records, WorkStep& step) override {
+    if (!unplanned_) {
+      for (const auto& deletion : decoded_.deletions) add(deletion.name, {deletion.mechanism}, state);
+      for (const auto& upsertion : decoded_.upsertions) add(upsertion.name, {upsertion.mechanism, &upsertion}, state);
+      unplanned_ = unaudited_ = users_.begin();
     }
+    for (auto& entry = *unplanned_; entry != users_.end(); ++entry) {
+      if (step.must_yield(WorkBudget::kExpensive)) return false;
+      if (entry->second.error == ErrorCode::kNone) plan_one(state, entry->first, entry->second, records);
+    }
+    return true;
   }
 
-  void committed() override {
-    for (const auto& [user, change] : users_) {
-      if (change.error != ErrorCode::kNone) continue;
-      audit_change(request_, fmt::format("{} the {} credential of user {}", change.upsertion ? "set" : "deleted",
-                                         scram::mechanism_name(*scram::scram_hash_numbered(change.mechanism)), user));
-    }
+  bool audit_next() override {
+    if (unaudited_ == users_.end()) return false;
+    const auto& [user, change] = *unaudited_++;
+    if (change.error != ErrorCode::kNone) return true;
+    audit_change(request_, fmt::format("{} the {} credential of user {}", change.upsertion ? "set" : "deleted",
+                                       scram::mechanism_name(*scram::scram_hash_numbered(change.mechanism)), user));
+    return true;
   }
 
  private:
+  using Users = std::map<std::string_view, UserChange>;
+
+  void plan_one(const CatalogReplay& state, std::string_view user, UserChange& change, MetadataRecords& records) {
+    if (change.upsertion == nullptr) {
+      return records.add(proto::RemoveUserScramCredentialRecord{.name = user, .mechanism = change.mechanism});
+    }
+    const scram::ScramHash hash = *scram::scram_hash_numbered(change.mechanism);
+    const ScramUsers::ByUser& stored = state.scram_users().of(hash);
+    if (!stored.contains(user) && stored.size() + ++created_[hash] > ScramUsers::kMaxUsers) {
+      return change.fail(ErrorCode::kPolicyViolation, "the mechanism already has 20,000 users");
+    }
+    const auto& fields = *change.upsertion;
+    add_scram_record(
+        hash, user,
+        scram::make_credential(hash, as_text(fields.salted_password), as_text(fields.salt), fields.iterations),
+        records);
+  }
+
   void add(std::string_view user, const UserChange& change, const CatalogReplay& state) {
     auto [entry, is_new] = users_.try_emplace(user, change);
     if (is_new) return entry->second.check(user, state);
@@ -137,7 +145,10 @@ class CredentialChange final : public RequestChange {
   }
 
   const AlterRequest& decoded_;
-  std::map<std::string_view, UserChange> users_;
+  Users users_;
+  std::optional<Users::iterator> unplanned_;  // It is empty until the plan begins.
+  Users::iterator unaudited_;
+  std::map<scram::ScramHash, size_t> created_;
 };
 
 }  // namespace

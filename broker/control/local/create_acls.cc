@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <functional>
+#include <optional>
 #include <set>
 #include <span>
 #include <utility>
@@ -61,7 +62,7 @@ CreationResult failure(AclError error) {
 void respond_with(Request& request, std::span<CreationResult> results) {
   CreateAclsResponse response;
   response.results = results;
-  request.respond(response);
+  request.respond_large(response);
 }
 
 class CreateAcls final : public RequestChange {
@@ -73,27 +74,17 @@ class CreateAcls final : public RequestChange {
 
   bool makes_nothing() const override { return true; }
 
-  void plan(const CatalogReplay& state, MetadataRecords& records) override {
-    auto version = state.features().find(kMetadataVersionFeature);
-    bool cidr = version != state.features().end() && version->second >= kFirstMetadataVersionWithCidr;
-    const AclStore& acls = state.acls();
-    size_t text_bytes = acls.text_bytes();
-    for (size_t i = 0; i < creations_.size(); ++i) {
-      AclBinding acl = binding_of(creations_[i]);
-      if (std::string_view problem = check_new_acl(acl); !problem.empty()) {
-        results_[i] = failure({ErrorCode::kInvalidRequest, problem});
-      } else if (!cidr && acl.host.contains('/')) {
-        results_[i] = failure({ErrorCode::kUnsupportedVersion, "a CIDR host needs metadata.version 4.4-IV1 or later"});
-      } else if (created_.size() <= kMaxCreations && !acls.contains(acl) && created_.insert(acl).second) {
-        text_bytes += acl.text_bytes();
-      }
+  bool plan(const CatalogReplay& state, MetadataRecords& records, WorkStep& step) override {
+    if (!unrecorded_) {
+      if (!check_creations(state, step)) return false;
+      check_limits(state.acls());
+      unrecorded_ = created_.begin();
     }
-    if (created_.empty()) return;
-    if (created_.size() > kMaxCreations) return refuse("one request cannot create more than 10000 ACLs");
-    if (acls.size() + created_.size() > kMaxAcls || text_bytes > kMaxTextBytes) {
-      return refuse("the broker stores at most 200000 ACLs with 32 MiB of text; delete some or use prefixed patterns");
+    for (auto& acl = *unrecorded_; acl != created_.end(); ++acl) {
+      if (step.must_yield(kAclCost)) return false;
+      records.add(record_of(*acl, random_uuid(here_.shard.io())));
     }
-    for (const AclBinding& acl : created_) records.add(record_of(acl, random_uuid(here_.shard.io())));
+    return true;
   }
 
   void committed() override {
@@ -105,13 +96,41 @@ class CreateAcls final : public RequestChange {
     }
   }
 
-  bool audit_some(size_t limit) override {
-    for (; limit > 0 && !created_.empty(); --limit, created_.erase(created_.begin()))
-      audit_acl_change(request_, "created", *created_.begin());
-    return created_.empty();
+  bool audit_next() override {
+    if (created_.empty()) return false;
+    audit_acl_change(request_, "created", created_.extract(created_.begin()).value());
+    return true;
   }
 
  private:
+  static constexpr size_t kAclCost = 2;
+
+  bool check_creations(const CatalogReplay& state, WorkStep& step) {
+    auto version = state.features().find(kMetadataVersionFeature);
+    const bool cidr = version != state.features().end() && version->second >= kFirstMetadataVersionWithCidr;
+    for (; checked_ < creations_.size(); ++checked_) {
+      if (step.must_yield(kAclCost)) return false;
+      const AclBinding acl = binding_of(creations_[checked_]);
+      CreationResult& result = results_[checked_];
+      if (const std::string_view problem = check_new_acl(acl); !problem.empty()) {
+        result = failure({ErrorCode::kInvalidRequest, problem});
+      } else if (!cidr && acl.host.contains('/')) {
+        result = failure({ErrorCode::kUnsupportedVersion, "a CIDR host needs metadata.version 4.4-IV1 or later"});
+      } else if (created_.size() <= kMaxCreations && !state.acls().contains(acl) && created_.insert(acl).second) {
+        text_bytes_ += acl.text_bytes();
+      }
+    }
+    return true;
+  }
+
+  void check_limits(const AclStore& acls) {
+    if (created_.empty()) return;
+    if (created_.size() > kMaxCreations) return refuse("one request cannot create more than 10000 ACLs");
+    if (acls.size() + created_.size() > kMaxAcls || acls.text_bytes() + text_bytes_ > kMaxTextBytes) {
+      refuse("the broker stores at most 200000 ACLs with 32 MiB of text; delete some or use prefixed patterns");
+    }
+  }
+
   void refuse(std::string_view why) {
     created_.clear();
     fail_valid({ErrorCode::kPolicyViolation, why});
@@ -126,7 +145,10 @@ class CreateAcls final : public RequestChange {
 
   std::span<const CreateAclsRequest::AclCreation> creations_;
   std::span<CreationResult> results_;
+  size_t checked_ = 0;
   std::set<AclBinding> created_;
+  size_t text_bytes_ = 0;
+  std::optional<std::set<AclBinding>::iterator> unrecorded_;  // It is empty until all creations have been checked.
 };
 
 }  // namespace

@@ -33,6 +33,31 @@ std::optional<std::vector<std::vector<int32_t>>> assignments_of(const Asked& ask
   return assignments;
 }
 
+// Builds the response in steps. The request owns it.
+class PartitionsResponse {
+ public:
+  explicit PartitionsResponse(TopicOutcomes<Asked>& outcomes) : outcomes_(outcomes) {}
+
+  void build(BrokerShard& here, Request& request) {
+    WorkStep step(here.shard.loop().budget());
+    const auto add = [this](std::string_view name, const TopicOutcome& outcome) {
+      results_.push_back({.name = name, .error_code = static_cast<int16_t>(outcome.error)});
+      if (outcome.error != ErrorCode::kNone) results_.back().error_message = outcome.message;
+    };
+    if (!outcomes_.visit_some(step, add)) {
+      return request.continue_later(
+          request.continuation([this](BrokerShard& there, Request& its) { build(there, its); }));
+    }
+    CreatePartitionsResponse response;
+    response.results = results_;
+    request.respond_large(response);
+  }
+
+ private:
+  TopicOutcomes<Asked>& outcomes_;
+  std::vector<Answer> results_;
+};
+
 class CreatePartitions final : public TopicsChange<Asked> {
  public:
   CreatePartitions(BrokerShard& here, Request& request, ChangePlanner& planner, const CreatePartitionsRequest& asked,
@@ -48,17 +73,7 @@ class CreatePartitions final : public TopicsChange<Asked> {
                                   assignments_of(asked, request_.connection(), here_.config), records);
   }
 
-  void respond() override {
-    std::vector<Answer> answers;
-    for (const auto& [name, outcome] : outcomes()) {
-      Answer answer{.name = name, .error_code = static_cast<int16_t>(outcome.error)};
-      if (outcome.error != ErrorCode::kNone) answer.error_message = outcome.message;
-      answers.push_back(answer);
-    }
-    CreatePartitionsResponse response;
-    response.results = answers;
-    request_.respond(response);
-  }
+  void respond() override { request_.make_state<PartitionsResponse>(outcomes_).build(here_, request_); }
 };
 
 }  // namespace

@@ -2,7 +2,6 @@
 
 #include "proto/messages/create_topics.h"
 
-#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -47,30 +46,34 @@ NewTopic to_new_topic(const Asked& asked, const ConnectionInfo& connection, cons
   return topic;
 }
 
-// Told in one turn: each with all of its keys, some two kilobytes.
-constexpr size_t kTopicsPerTurn = 500;
+// Each topic takes about 2 KiB with all of its keys, so a larger response waits in the queue of large responses.
+constexpr size_t kMaxTopicsOfSmallResponse = 500;
 
-// The answer: it tells every key of each topic, so that many topics take several turns. State of its request.
+// The answer: it tells every key of each topic, so that many topics take several steps. State of its request.
 class Answering {
  public:
-  using Outcomes = std::map<std::string_view, TopicOutcome>;
-  Answering(Request& request, Outcomes outcomes)
-      : request_(request), outcomes_(std::move(outcomes)), next_(outcomes_.begin()) {
-    results_.reserve(outcomes_.size());
+  Answering(Request& request, TopicOutcomes<Asked>& outcomes) : request_(request), outcomes_(outcomes) {
     request.state = this;
   }
 
-  void go_on(BrokerShard& here) {
-    for (size_t told = 0; next_ != outcomes_.end(); ++next_, ++told) {
-      if (told == kTopicsPerTurn) return request_.hop(here.shard.id(), &next_turn);
-      results_.push_back(to_result(here, next_->first, next_->second));
-    }
-    CreateTopicsResponse response;
-    response.topics = results_;
-    request_.respond(response);
-  }
+  // A round may end hundreds of requests at once, so even the first step is deferred.
+  void start() { request_.continue_later(&next_turn); }
 
  private:
+  static constexpr size_t kKeysPerUnit = 8;
+
+  void go_on(BrokerShard& here) {
+    WorkStep step(here.shard.loop().budget());
+    const auto add = [&](std::string_view name, const TopicOutcome& outcome) {
+      results_.push_back(to_result(here, name, outcome));
+      if (const auto& configs = results_.back().configs) step.add_cost(configs->size() / kKeysPerUnit);
+    };
+    if (!outcomes_.visit_some(step, add)) return request_.continue_later(&next_turn);
+    CreateTopicsResponse response;
+    response.topics = results_;
+    request_.respond_large(response);
+  }
+
   static void next_turn(BrokerShard& here, Request& request) {
     static_cast<Answering*>(request.state)->go_on(here);
   }
@@ -114,8 +117,7 @@ class Answering {
   }
 
   Request& request_;
-  const Outcomes outcomes_;
-  Outcomes::const_iterator next_;
+  TopicOutcomes<Asked>& outcomes_;
   std::vector<Result> results_;
   const TopicOutcome* last_described_ = nullptr;
   std::span<ConfigAnswer> last_configs_;
@@ -139,7 +141,7 @@ class CreateTopics final : public TopicsChange<Asked> {
                              records);
   }
 
-  void respond() override { request_.make_state<Answering>(request_, take_outcomes()).go_on(here_); }
+  void respond() override { request_.make_state<Answering>(request_, outcomes_).start(); }
 };
 
 }  // namespace
@@ -147,7 +149,8 @@ class CreateTopics final : public TopicsChange<Asked> {
 void handle(BrokerShard& here, ChangePlanner& planner, Request& request) {
   auto* asked = request.decode<CreateTopicsRequest>();
   if (asked == nullptr) return;
-  if (asked->topics.size() <= kTopicsPerTurn) return start_change<CreateTopics>(here, planner, request, *asked);
+  if (asked->topics.size() <= kMaxTopicsOfSmallResponse)
+    return start_change<CreateTopics>(here, planner, request, *asked);
   request.make_state<LargeAnswer>(request).begin(request.continuation(
       [&planner, asked](BrokerShard& home, Request& its) { start_change<CreateTopics>(home, planner, its, *asked); }));
 }

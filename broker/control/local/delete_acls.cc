@@ -55,25 +55,30 @@ class DeleteAcls final : public RequestChange {
 
   bool makes_nothing() const override { return true; }
 
-  void plan(const CatalogReplay& state, MetadataRecords& records) override {
-    for (const StoredAcl* acl : search_.matches()) {
+  bool plan(const CatalogReplay& state, MetadataRecords& records, WorkStep& step) override {
+    for (; next_ < search_.matches().size(); ++next_) {
+      if (step.must_yield()) return false;
+      const StoredAcl* acl = search_.matches()[next_];
       if (removed_.contains(acl) || !state.acls().contains(acl->id)) continue;
       if (removed_.size() == kMaxRemovals) {
         error_ = {ErrorCode::kInvalidRequest, "one request cannot delete more than 10000 ACLs; use narrower filters"};
         removed_.clear();
-        return records.clear();
+        records.clear();
+        return true;
       }
       removed_.insert(acl);
       records.add(proto::RemoveAccessControlEntryRecord{.id = acl->id});
     }
+    return true;
   }
 
   void committed() override { unaudited_.assign(removed_.begin(), removed_.end()); }
 
-  bool audit_some(size_t limit) override {
-    for (; limit > 0 && !unaudited_.empty(); --limit, unaudited_.pop_back())
-      audit_acl_change(request_, "deleted", unaudited_.back()->binding);
-    return unaudited_.empty();
+  bool audit_next() override {
+    if (unaudited_.empty()) return false;
+    audit_acl_change(request_, "deleted", unaudited_.back()->binding);
+    unaudited_.pop_back();
+    return true;
   }
 
  private:
@@ -84,7 +89,7 @@ class DeleteAcls final : public RequestChange {
   void respond() override {
     size_t filters = search_.filters().size();
     if (error_) return respond_with_error(request_, filters, error_);
-    std::vector<Row> rows;
+    auto& rows = request_.make_state<std::vector<Row>>();
     rows.reserve(search_.matches().size());  // The results point into it.
     DeleteAclsResponse response;
     response.filter_results = request_.arena().array<FilterResult>(filters);
@@ -99,10 +104,11 @@ class DeleteAcls final : public RequestChange {
       }
       response.filter_results[i] = {.error_message = std::nullopt, .matching_acls = std::span(rows).subspan(first)};
     }
-    request_.respond(response);
+    request_.respond_large(response);
   }
 
   const AclSearch& search_;
+  size_t next_ = 0;
   std::unordered_set<const StoredAcl*> removed_;
   std::vector<const StoredAcl*> unaudited_;
   AclError error_;

@@ -45,30 +45,33 @@ class DeleteTopics final : public CatalogChange {
   bool deletes_topics() const override { return true; }
   const Request* origin() const override { return &request_; }
 
-  void plan(const CatalogReplay& catalog, MetadataRecords& records) override {
-    if (here_.shard.loop().wall_ms() > state_.deadline_ms) {
-      for (const Asked& topic : state_.topics) add(topic, ErrorCode::kRequestTimedOut, "");
-      return;
+  bool plan(const CatalogReplay& catalog, MetadataRecords& records, WorkStep& step) override {
+    const std::vector<Asked>& topics = state_.topics;
+    if (counted_ == 0 && here_.shard.loop().wall_ms() > state_.deadline_ms) {
+      fail_unplanned(ErrorCode::kRequestTimedOut);
+      return true;
     }
-    std::map<std::pair<std::optional<std::string_view>, Uuid>, int> times;
-    for (const Asked& topic : state_.topics) ++times[{topic.name, topic.topic_id}];
-    std::set<Uuid> deleted;
-    for (const Asked& topic : state_.topics) {
-      int& count = times[{topic.name, topic.topic_id}];
-      if (count == 1) {
-        plan_one(catalog, topic, deleted, records);
-      } else if (count > 1) {
+    for (; counted_ < topics.size(); ++counted_) {
+      if (step.must_yield()) return false;
+      ++times_[{topics[counted_].name, topics[counted_].topic_id}];
+    }
+    for (; next_ < topics.size(); ++next_) {
+      if (step.must_yield(kDeletionCost)) return false;
+      const Asked& topic = topics[next_];
+      const auto times = times_.extract({topic.name, topic.topic_id});
+      if (times.empty()) continue;  // A repeated topic has one result.
+      if (times.mapped() == 1) {
+        plan_one(catalog, topic, deleted_, records);
+      } else {
         add(topic, ErrorCode::kInvalidRequest, "the topic is listed more than once");
-        count = 0;  // told once
       }
     }
+    return true;
   }
 
   void done(ErrorCode error) override {
     std::vector<Answer> answers;
-    if (error != ErrorCode::kNone && outcomes_.empty()) {
-      for (const Asked& topic : state_.topics) add(topic, error, "");
-    }
+    fail_unplanned(error);
     for (const Outcome& outcome : outcomes_) {
       ErrorCode code = outcome.error == ErrorCode::kNone ? error : outcome.error;
       Answer answer;
@@ -87,6 +90,8 @@ class DeleteTopics final : public CatalogChange {
   }
 
  private:
+  static constexpr size_t kDeletionCost = 4;
+
   struct Outcome {
     std::string name;
     bool has_name = false;
@@ -94,6 +99,10 @@ class DeleteTopics final : public CatalogChange {
     ErrorCode error = ErrorCode::kNone;
     std::string message;
   };
+
+  void fail_unplanned(ErrorCode error) {
+    for (; next_ < state_.topics.size(); ++next_) add(state_.topics[next_], error, "");
+  }
 
   void plan_one(const CatalogReplay& catalog, const Asked& asked, std::set<Uuid>& deleted,
                 MetadataRecords& records) {
@@ -146,6 +155,10 @@ class DeleteTopics final : public CatalogChange {
   Request& request_;
   ChangePlanner& planner_;
   State& state_;
+  std::map<std::pair<std::optional<std::string_view>, Uuid>, int> times_;
+  size_t counted_ = 0;
+  size_t next_ = 0;
+  std::set<Uuid> deleted_;
   std::vector<Outcome> outcomes_;
 };
 

@@ -3,6 +3,7 @@
 #include "proto/messages/elect_leaders.h"
 
 #include <algorithm>
+#include <memory>
 #include <vector>
 
 #include "broker/control/local/local_handlers.h"
@@ -47,7 +48,7 @@ void respond(Request& request, ErrorCode error, std::span<TopicAnswer> results) 
   ElectLeadersResponse response;
   response.error_code = static_cast<int16_t>(error);
   response.replica_election_results = results;
-  request.respond(response);
+  request.respond_large(response);
 }
 
 // An error that is everybody's is told of each partition: answers of version 0 have no other place for it.
@@ -97,7 +98,9 @@ void handle(BrokerShard& here, ChangePlanner&, Request& request) {
   if (!names_none && type != kPreferred && type != kUnclean) {
     return fail(request, *asked, ErrorCode::kInvalidRequest, "unknown election type");
   }
-  if (!asked->topic_partitions) return elect_all(*here.catalog, request, type);
+  // The response points to the catalog's topic names.
+  if (!asked->topic_partitions)
+    return elect_all(*request.make_state<std::shared_ptr<const CatalogSnapshot>>(here.catalog), request, type);
   auto topics = request.arena().array<TopicAnswer>(asked->topic_partitions->size());
   for (size_t i = 0; i < topics.size(); ++i) {
     const auto& named = (*asked->topic_partitions)[i];

@@ -1,6 +1,7 @@
 #include "broker/control/local/local_controller.h"
 
 #include <memory>
+#include <set>
 #include <span>
 #include <string>
 #include <tuple>
@@ -24,7 +25,7 @@ class DirectoryChange final : public CatalogChange {
 
   [[nodiscard]] bool makes_nothing() const override { return true; }
   [[nodiscard]] bool frees_space() const override { return true; }  // A move is a way off a full disk.
-  void plan(const CatalogReplay& state, MetadataRecords& records) override {
+  bool plan(const CatalogReplay& state, MetadataRecords& records, WorkStep& /*step*/) override {
     for (auto& [directory, replica] : assignments_) {
       const TopicInfo* topic = state.find(replica.topic_id);
       const PartitionInfo* info = topic != nullptr ? topic->partition(replica.index) : nullptr;
@@ -35,6 +36,7 @@ class DirectoryChange final : public CatalogChange {
       record.directories = std::span(&directory, 1);
       records.add(record, partition_record_version(state));
     }
+    return true;
   }
   void done(proto::ErrorCode /*error*/) override {}
 
@@ -48,10 +50,12 @@ class AutomaticTopics final : public CatalogChange {
                   Request::Continue next)
       : here_(here), request_(request), planner_(planner), topics_(topics), caller_(caller), next_(next) {}
 
-  void plan(const CatalogReplay& state, MetadataRecords& records) override {
-    for (std::string_view name : topics_.names) {
-      if (state.find(name) == nullptr) plan_one(state, name, records);
+  bool plan(const CatalogReplay& state, MetadataRecords& records, WorkStep& step) override {
+    for (; next_name_ != topics_.names.end(); ++next_name_) {
+      if (step.must_yield(WorkBudget::kExpensive)) return false;
+      if (state.find(*next_name_) == nullptr) plan_one(state, *next_name_, records);
     }
+    return true;
   }
   void done(proto::ErrorCode /*error*/) override {
     auto finish = [&topics = topics_, failures = std::move(failures_), next = next_](BrokerShard& there, Request& its) {
@@ -90,6 +94,7 @@ class AutomaticTopics final : public CatalogChange {
   TopicCreation& topics_;
   ShardId caller_;
   Request::Continue next_;
+  std::set<std::string_view>::const_iterator next_name_ = topics_.names.begin();
   std::vector<std::pair<std::string_view, std::string>> failures_;
 };
 
@@ -101,12 +106,14 @@ class OwnTopicChange final : public CatalogChange {
         topic_(
             internal_topic(topic.name, here.config).value_or(NewTopic{.name = topic.name, .configs = topic.configs})) {}
 
-  void plan(const CatalogReplay& state, MetadataRecords& records) override {
-    if (state.find(topic_.name) != nullptr) return;
+  bool plan(const CatalogReplay& state, MetadataRecords& records, WorkStep& /*step*/) override {
+    if (state.find(topic_.name) != nullptr) return true;
     const TopicOutcome outcome =
         plan_create_topic(state, here_.config, planner_.home(), topic_, random_uuid(here_.shard.io()), records);
-    if (outcome.error == proto::ErrorCode::kNone) return;
-    here_.notices.internal_topic.tell("cannot create {}: {}", topic_.name, outcome.message);
+    if (outcome.error != proto::ErrorCode::kNone) {
+      here_.notices.internal_topic.tell("cannot create {}: {}", topic_.name, outcome.message);
+    }
+    return true;
   }
   void done(proto::ErrorCode /*error*/) override {}
 
@@ -166,7 +173,7 @@ void LocalController::create_topics(Request& request, TopicCreation& topics, Req
 void LocalController::create_own_topic(OwnTopic topic) {
   if (std::exchange(submitting_topic_, true)) return;
   auto create = [this, topic = std::move(topic)](BrokerShard& there) {
-    if (!there.stopping) planner_->run(std::make_unique<OwnTopicChange>(there, *planner_, topic), false);
+    if (!there.stopping) planner_->submit(std::make_unique<OwnTopicChange>(there, *planner_, topic));
   };
   here_.calls.post(kCatalogShard, std::move(create), [this] { submitting_topic_ = false; });
 }

@@ -60,9 +60,10 @@ class TokenChange : public RequestChange {
   using RequestChange::RequestChange;
 
   [[nodiscard]] bool makes_nothing() const final { return true; }
-  void plan(const CatalogReplay& state, MetadataRecords& records) final {
+  bool plan(const CatalogReplay& state, MetadataRecords& records, WorkStep& /*step*/) final {
     error_ = check_support(state);
     if (succeeded()) error_ = change(state.tokens(), here_.shard.loop().wall_ms(), records);
+    return true;
   }
   void committed() final {
     if (succeeded()) audit_change(request_, audit_text_);

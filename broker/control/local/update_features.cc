@@ -44,8 +44,11 @@ class UpdateFeatures final : public RequestChange {
   UpdateFeatures(BrokerShard& here, Request& request, const UpdateFeaturesRequest& asked, int64_t deadline_ms)
       : RequestChange(here, request, deadline_ms), asked_(asked) {}
 
-  void plan(const CatalogReplay& state, MetadataRecords& records) override {
-    if (late()) return fail_all(ErrorCode::kRequestTimedOut);
+  bool plan(const CatalogReplay& state, MetadataRecords& records, WorkStep& /*step*/) override {
+    if (late()) {
+      fail_all(ErrorCode::kRequestTimedOut);
+      return true;
+    }
     for (const auto& update : asked_.feature_updates) {
       UpgradeType type = request_.version() >= kUpgradeTypeFrom ? static_cast<UpgradeType>(update.upgrade_type)
                          : update.allow_downgrade               ? UpgradeType::kSafeDowngrade
@@ -53,8 +56,10 @@ class UpdateFeatures final : public RequestChange {
       why_ = plan_feature_change(state, update.feature, update.max_version_level, type, records);
       if (why_.empty()) continue;
       error_ = ErrorCode::kInvalidUpdateVersion;
-      return records.clear();
+      records.clear();
+      break;
     }
+    return true;
   }
   void committed() override {
     if (error_ != ErrorCode::kNone) return;

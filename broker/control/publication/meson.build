@@ -1,3 +1,4 @@
 sources = files(
   'publication.cc',
+  'retired_catalogs.cc',
 )

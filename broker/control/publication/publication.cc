@@ -12,6 +12,7 @@ namespace pelton::broker {
 Publication::Publication(BrokerShard& here, void* owner, Done done) : here_(here), owner_(owner), done_(done) {}
 
 void Publication::start(std::shared_ptr<const CatalogSnapshot> snapshot) {
+  retired_.add(here_.catalog);
   auto open = [snapshot](BrokerShard& there, CallReply<bool> reply) {
     there.partitions->open(snapshot, [&there, reply](const Result<void, std::string>& outcome) {
       if (!outcome) there.notices.cannot_open.tell("shard {}: {}", there.shard.id(), outcome.error());
@@ -30,7 +31,10 @@ void Publication::show(const std::shared_ptr<const CatalogSnapshot>& snapshot, b
     there.notify_catalog_applied();
     reply({});
   };
-  here_.calls.call_all<std::monostate>(take_over, [this, failed](const auto&) { done_(owner_, failed); });
+  here_.calls.call_all<std::monostate>(take_over, [this, failed](const auto&) {
+    retired_.release_unused();
+    done_(owner_, failed);
+  });
 }
 
 }  // namespace pelton::broker

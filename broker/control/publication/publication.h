@@ -6,6 +6,7 @@
 
 #include <memory>
 
+#include "broker/control/publication/retired_catalogs.h"
 #include "broker/core/metadata/snapshot.h"
 #include "broker/core/shard/broker_shard.h"
 
@@ -26,6 +27,7 @@ class Publication {
   BrokerShard& here_;
   void* owner_;
   Done done_;
+  RetiredCatalogs retired_{here_};
 };
 
 }  // namespace pelton::broker

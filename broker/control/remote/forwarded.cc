@@ -248,7 +248,7 @@ void relay(Forwarder& forwarder, Request& request) {
   auto respond = [&request, decoded](const Response* response, const ForwardOutcome& outcome) {
     if (response == nullptr) return request.respond(Failure(outcome, request.arena()).response_to<Response>(*decoded));
     Audit(request).log(*decoded, *response);
-    request.respond(*response);
+    request.respond_large(*response);
   };
   if (endangers_remote_records(request, *decoded)) {
     return respond(nullptr, {proto::ErrorCode::kInvalidRequest,

@@ -1,4 +1,5 @@
 sources = files(
+  'change_walk.cc',
   'client_quotas.cc',
   'group_settings.cc',
   'kept_metadata.cc',

@@ -87,10 +87,14 @@ void change_partition(PartitionInfo& partition, const proto::PartitionChangeReco
   set_extra(partition, std::move(extra), node_id);
 }
 
+bool has_eligible_replicas(const PartitionInfo& partition) {
+  const PartitionExtra* extra = partition.extra.get();
+  return extra != nullptr && !(extra->eligible_leader_replicas.empty() && extra->last_known_elr.empty());
+}
+
 void clear_eligible_replicas(PartitionInfo& partition, int32_t node_id) {
-  if (partition.extra == nullptr) return;
+  if (!has_eligible_replicas(partition)) return;
   PartitionExtra extra = *partition.extra;
-  if (extra.eligible_leader_replicas.empty() && extra.last_known_elr.empty()) return;
   ++partition.partition_epoch;  // The controller counts this as a change, and AlterPartition must name its epoch.
   extra.eligible_leader_replicas.clear();
   extra.last_known_elr.clear();

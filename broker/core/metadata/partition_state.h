@@ -17,6 +17,7 @@ namespace pelton::broker {
 // `node_id` selects the replica whose log directory becomes PartitionInfo::directory.
 PartitionInfo partition_of(const proto::PartitionRecord& record, int32_t node_id);
 void change_partition(PartitionInfo& partition, const proto::PartitionChangeRecord& change, int32_t node_id);
+bool has_eligible_replicas(const PartitionInfo& partition);
 // Forgets eligible leader replicas (ClearElrRecord).
 void clear_eligible_replicas(PartitionInfo& partition, int32_t node_id);
 

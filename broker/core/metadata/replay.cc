@@ -307,7 +307,6 @@ std::shared_ptr<const BrokerConfig> CatalogReplay::broker_config(
 }
 
 void CatalogReplay::use_broker_config() {
-  if (!broker_config_changed_) return;
   std::vector<std::string> left_out;
   std::shared_ptr<const BrokerConfig> before = broker_config_;
   broker_config_ = broker_config(&left_out);
@@ -320,12 +319,19 @@ void CatalogReplay::use_broker_config() {
       broker_config_->cluster.min_insync_replicas == before->cluster.min_insync_replicas) {
     return;
   }
-  for (const auto& [name, topic] : topics_) {
-    if (!(log_config_of(*topic, *broker_config_) == topic->log_config) ||
-        topic_replication(*broker_config_, topic->config) != topic->replication) {
-      change(topic->id);
+  unchecked_from_ = "";
+}
+
+void CatalogReplay::check_next_topic() {
+  auto next = topics_.lower_bound(*unchecked_from_);
+  if (next != topics_.end()) {
+    const TopicInfo& topic = *next++->second;
+    if (!(log_config_of(topic, *broker_config_) == topic.log_config) ||
+        topic_replication(*broker_config_, topic.config) != topic.replication) {
+      change(topic.id);
     }
   }
+  unchecked_from_ = next != topics_.end() ? std::optional(next->first) : std::nullopt;
 }
 
 void CatalogReplay::refresh(TopicInfo& topic) const {
@@ -341,34 +347,58 @@ void CatalogReplay::refresh(TopicInfo& topic) const {
   }
 }
 
-// Brings the changed topics up to date on the way.
-void CatalogReplay::note_changes(CatalogSnapshot& snapshot) {
-  for (Uuid id : changed_) {
-    auto name = names_.find(id);
-    if (name == names_.end()) continue;
-    const std::shared_ptr<TopicInfo>& topic = topics_.find(name->second)->second;
-    refresh(*topic);
-    snapshot.changed_.push_back(topic);
+CatalogSnapshot& CatalogReplay::next_snapshot() {
+  if (next_snapshot_ == nullptr) {
+    next_snapshot_ = std::make_shared<CatalogSnapshot>();
+    next_snapshot_->start_from(last_snapshot_.get());
   }
-  changed_.clear();
-  for (Uuid id : std::exchange(removed_, {})) {
-    if (last_snapshot_ == nullptr) break;
-    // One that came and went since is in neither.
-    if (const auto* old = last_snapshot_->by_id_.find(id)) snapshot.removed_.push_back(*old);
+  return *next_snapshot_;
+}
+
+bool CatalogReplay::is_prepared() const {
+  return !broker_config_changed_ && removed_.empty() && changed_.empty() && !unchecked_from_;
+}
+
+// Removals come before changes, because a new topic may have the name of a removed one.
+size_t CatalogReplay::prepare_next() {
+  if (broker_config_changed_) {
+    use_broker_config();
+    return WorkBudget::kExpensive;
   }
-  snapshot.derive_topics(last_snapshot_.get());
+  if (!removed_.empty()) {
+    next_snapshot().remove_topic(removed_.extract(removed_.begin()).value());
+    return 0;
+  }
+  if (changed_.empty()) {
+    check_next_topic();
+    return 0;
+  }
+  const Uuid id = changed_.extract(changed_.begin()).value();
+  const std::shared_ptr<TopicInfo>& topic = topics_.find(names_.at(id))->second;
+  refresh(*topic);
+  next_snapshot().set_topic(topic);
+  return topic->partitions.size();
+}
+
+bool CatalogReplay::prepare_snapshot(WorkStep& step) {
+  constexpr size_t kTopicCost = 4;
+  while (!is_prepared()) {
+    if (step.must_yield(kTopicCost)) return false;
+    step.add_cost(prepare_next());
+  }
+  return true;
 }
 
 std::shared_ptr<const CatalogSnapshot> CatalogReplay::snapshot() {
-  use_broker_config();
+  while (!is_prepared()) prepare_next();
   // At startup, a value that a later record has corrected gets no warning.
   if (last_snapshot_ == nullptr) {
     for (const auto& [resource, texts] : configs_) {
       for (const auto& [key, text] : *texts) warn_if_unreadable(resource, key, text);
     }
   }
-  auto snapshot = std::make_shared<CatalogSnapshot>();
-  note_changes(*snapshot);
+  next_snapshot();
+  const std::shared_ptr<CatalogSnapshot> snapshot = std::exchange(next_snapshot_, nullptr);
   has_changes_ = false;
   if (shared_brokers_ == nullptr) shared_brokers_ = describe_brokers(brokers_);
   snapshot->brokers_ = shared_brokers_;

@@ -26,6 +26,7 @@
 #include "proto/records/batch.h"
 #include "proto/wire/arena.h"
 #include "reactor/base/result.h"
+#include "reactor/core/work_budget.h"
 
 namespace pelton::broker {
 
@@ -101,6 +102,9 @@ class CatalogReplay {
   // From now on, a record that cannot be applied is reported to `on_skipped` and does not end the replay.
   void skip_invalid_records(std::function<void(const std::string&)> on_skipped) { on_skipped_ = std::move(on_skipped); }
 
+  // Does the work of the next snapshot() that grows with the changes, and returns whether none is left. Records may be
+  // applied between two steps. It counts as a snapshot for topics_removed(), removed_topics() and was_removed().
+  bool prepare_snapshot(WorkStep& step);
   std::shared_ptr<const CatalogSnapshot> snapshot();
   // Returns false if a new snapshot would differ from the last one only in its end offset.
   bool has_changes() const { return has_changes_; }
@@ -165,13 +169,17 @@ class CatalogReplay {
   Outcome apply_one(Bytes value, int64_t offset);
   Outcome apply_value(Bytes value, int64_t offset);
   Outcome apply_frame(const MetadataFrame& frame, int64_t offset);
-  // A broker's configuration changed: the topics whose log runs differently now count as changed.
   void use_broker_config();
+  // Marks the next topic as changed if the broker's defaults make its logs run differently now.
+  void check_next_topic();
   void refresh(TopicInfo& topic) const;
   // Changes a resource's texts: nullptr, the key is set no more.
   void set_config(const ConfigResource& resource, std::string_view key, const std::string_view* text);
   void forget_configs(const ConfigResource& resource);
-  void note_changes(CatalogSnapshot& snapshot);
+  bool is_prepared() const;
+  // Takes one change into next_snapshot_, and returns the cost of that in the units of WorkStep.
+  size_t prepare_next();
+  CatalogSnapshot& next_snapshot();
 
   int shards_;
   BrokerConfig from_files_;
@@ -184,6 +192,8 @@ class CatalogReplay {
   std::set<Uuid> changed_;  // since the last snapshot: no snapshot holds these
   std::set<Uuid> removed_;  // likewise
   std::shared_ptr<const CatalogSnapshot> last_snapshot_;
+  std::shared_ptr<CatalogSnapshot> next_snapshot_;  // It is null until its preparation begins.
+  std::optional<std::string> unchecked_from_;       // The topics from this name on may have outdated defaults.
   ConfigsByResource configs_;
   // The entry of configs_ that changed last. No snapshot holds it, so further records change it in place.
   std::shared_ptr<ConfigTexts> unshared_texts_;

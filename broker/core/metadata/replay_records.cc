@@ -190,17 +190,19 @@ struct RecordAppliers {
   }
 
   static Outcome apply(CatalogReplay& replay, const proto::ClearElrRecord& record) {
-    std::vector<Uuid> topics;
-    for (const auto& [name, topic] : replay.topics_) {
-      if (record.topic_name.empty() || name == record.topic_name) topics.push_back(topic->id);
-    }
-    if (topics.empty() && !record.topic_name.empty()) {
-      return std::unexpected(fmt::format("topic {} does not exist", record.topic_name));
-    }
-    for (Uuid id : topics) {
-      for (PartitionInfo& partition : replay.change(id)->partitions)
+    // Only a topic that has such replicas is copied.
+    const auto clear = [&replay](const TopicInfo& topic) {
+      if (std::ranges::none_of(topic.partitions, has_eligible_replicas)) return;
+      for (PartitionInfo& partition : replay.change(topic.id)->partitions)
         clear_eligible_replicas(partition, replay.from_files_.node_id);
+    };
+    if (record.topic_name.empty()) {
+      for (const auto& [name, topic] : replay.topics_) clear(*topic);
+      return {};
     }
+    const TopicInfo* topic = replay.find(record.topic_name);
+    if (topic == nullptr) return std::unexpected(fmt::format("topic {} does not exist", record.topic_name));
+    clear(*topic);
     return {};
   }
 

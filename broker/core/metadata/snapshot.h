@@ -73,7 +73,7 @@ using ConfigsByResource = PersistentMap<ConfigResource, std::shared_ptr<const Co
 class CatalogSnapshot {
  public:
   // What is other than in `before` (null: nothing was there). Costs as much as has changed when `before` is the
-  // snapshot that was made right before this one, else a look at every topic.
+  // snapshot that was made right before this one, else a comparison of two pointers for every topic.
   TopicChanges changes_since(const CatalogSnapshot* before) const;
   const TopicInfo* find(std::string_view name) const;
   const TopicInfo* find(Uuid id) const;
@@ -114,8 +114,12 @@ class CatalogSnapshot {
  private:
   friend class CatalogReplay;
   TopicChanges compare(const CatalogSnapshot* before) const;
-  // Starts from the topics of `previous` (null: none) and applies removed_ and changed_.
-  void derive_topics(const CatalogSnapshot* previous);
+  // These three build a snapshot. `previous` may be null, and must live until the snapshot is complete.
+  void start_from(const CatalogSnapshot* previous);
+  void set_topic(std::shared_ptr<const TopicInfo> topic);
+  void remove_topic(Uuid id);
+  // Returns the topic's state so far. A second change of one topic outdates changed_ and removed_.
+  const TopicInfo* begin_change(Uuid id);
   TopicsByName by_name_;
   PersistentMap<Uuid, std::shared_ptr<const TopicInfo>> by_id_;
   size_t partition_count_ = 0;

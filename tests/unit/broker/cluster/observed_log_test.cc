@@ -4,12 +4,17 @@
 
 #include <algorithm>
 #include <array>
+#include <cstring>
+#include <map>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "broker/control/cluster/join_checks.h"
-#include "broker/core/metadata/changed_partitions.h"
+#include "broker/core/metadata/change_walk.h"
 #include "proto/messages/metadata_records.h"
+#include "reactor/core/work_budget.h"
+#include "tests/support/test_io.h"
 
 namespace pelton::broker::observed_log_test {
 namespace {
@@ -28,11 +33,39 @@ Buffer batch(SnapshotName start, const Record&... each) {
   return bytes;
 }
 
+class StoppedClockIo final : public pelton::test::TestIo {
+ public:
+  uint64_t now_ns() override { return 1; }
+  void poll(ReadyList& /*ready*/, std::optional<uint64_t> /*deadline_ns*/) override {}
+};
+
+// Returns the records that create a topic, which is named after its number.
+Buffer numbered_topic(int64_t offset, uint32_t number, int32_t partitions) {
+  Uuid id = id_of('n');
+  std::memcpy(static_cast<void*>(&id), &number, sizeof number);
+  MetadataRecords records;
+  const std::string name = std::to_string(number);
+  records.add(proto::TopicRecord{.name = name, .topic_id = id});
+  for (int32_t index = 0; index < partitions; ++index) {
+    records.add(proto::PartitionRecord{.partition_id = index, .topic_id = id});
+  }
+  Buffer bytes = records.batch(0, 1);
+  proto::set_base_offset(bytes, offset);
+  return bytes;
+}
+
 class ObservedLogTest : public ::testing::Test {
  protected:
   void receive(const Buffer& bytes, int64_t high_watermark) {
     ASSERT_TRUE(log.append(bytes, high_watermark));
     ASSERT_TRUE(log.apply_some(SIZE_MAX).value());
+  }
+  void add_topic(uint32_t number, int32_t partitions) {
+    receive(numbered_topic(log.applied_end(), number, partitions), log.applied_end() + 1 + partitions);
+  }
+  template <class Record>
+  void add(const Record& record) {
+    receive(batch({log.applied_end(), 1}, record), log.applied_end() + 1);
   }
   std::string topics() {
     std::string names;
@@ -139,6 +172,51 @@ TEST_F(ObservedLogTest, ATruncatedSnapshotLeavesTheStateAlone) {
   EXPECT_EQ(topics(), "ac");
 }
 
+TEST_F(ObservedLogTest, AWalkIsBoundedAndIncludesTheCatalogsThatArriveMeanwhile) {
+  constexpr size_t kPartitions = WorkBudget::kMaxUnits + 500;
+  StoppedClockIo io;
+  WorkBudget budget(io, /*ends_at_random=*/false);
+  std::map<std::string, size_t> visits;
+  ChangeWalk walk(budget, ChangeWalk::Scope::kPartitions,
+                  [&](const TopicInfo& each, const PartitionInfo&) { ++visits[each.name]; });
+  add_topic(1, kPartitions);
+  add_topic(2, 1);
+  walk.follow(log.state()->snapshot());
+  EXPECT_LE(visits["1"], WorkBudget::kMaxUnits + WorkBudget::kExpensive);
+  add_topic(3, 1);
+  walk.follow(log.state()->snapshot());
+  add(proto::RemoveTopicRecord{.topic_id = log.state()->find("2")->id});
+  const auto newest = log.state()->snapshot();
+  walk.follow(newest);
+  EXPECT_FALSE(walk.has_reached(newest));
+  budget.renew();
+  budget.run_deferred();
+  EXPECT_TRUE(walk.has_reached(newest));
+  EXPECT_EQ(visits, (std::map<std::string, size_t>{{"1", kPartitions}, {"2", 2}, {"3", 1}}));
+}
+
+TEST_F(ObservedLogTest, ANewDefaultIsPreparedInStepsBetweenOtherRecords) {
+  constexpr uint32_t kTopics = 2000;
+  for (uint32_t number = 0; number < kTopics; ++number) add_topic(number, 1);
+  const auto before = log.state()->snapshot();
+  add(proto::ConfigRecord{.resource_type = 4, .resource_name = "", .name = "log.retention.ms", .value = "1234"});
+  StoppedClockIo io;
+  WorkBudget budget(io, /*ends_at_random=*/false);
+  {
+    WorkStep step(budget);
+    ASSERT_FALSE(log.state()->prepare_snapshot(step));
+  }
+  // The first step has already taken the first topic.
+  add(proto::RemoveTopicRecord{.topic_id = before->find("0")->id});
+  const auto after = log.state()->snapshot();
+  const TopicChanges changes = after->changes_since(before.get());
+  EXPECT_EQ(changes.removed, std::vector{before->find("0")});
+  EXPECT_EQ(changes.changed.size(), kTopics - 1);
+  EXPECT_EQ(after->partition_count(), kTopics - 1);
+  for (const auto& [name, each] : after->topics()) ASSERT_EQ(each->log_config.retention_ms, 1234) << name;
+  EXPECT_NE(before->find("1")->log_config.retention_ms, 1234);
+}
+
 TEST_F(ObservedLogTest, TheCatalogNamesOwnDirectoriesAndChangedPartitions) {
   std::array replicas{proto::BrokerId(2), proto::BrokerId(1)};
   std::array directories{id_of('x'), id_of('y')};
@@ -152,8 +230,12 @@ TEST_F(ObservedLogTest, TheCatalogNamesOwnDirectoriesAndChangedPartitions) {
   receive(batch({3, 1}, proto::PartitionChangeRecord{.partition_id = 1, .topic_id = id_of('a')}), 4);
   auto after = log.state()->snapshot();
   std::vector<int32_t> changed;
-  for_each_changed_partition(before.get(), *after,
-                             [&](const auto&, const auto& info) { changed.push_back(info.index); });
+  StoppedClockIo io;
+  WorkBudget budget(io, /*ends_at_random=*/false);
+  ChangeWalk walk(budget, ChangeWalk::Scope::kPartitions,
+                  [&](const auto&, const auto& info) { changed.push_back(info.index); });
+  walk.skip_to(before);
+  walk.follow(after);
   EXPECT_EQ(changed, std::vector{1});
   EXPECT_EQ(before->brokers(), after->brokers());
 }

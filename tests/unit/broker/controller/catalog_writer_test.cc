@@ -127,10 +127,11 @@ class CatalogWriterTest : public ::testing::Test {
    public:
     Create(CatalogWriterTest& test, NewTopic topic, Outcome& outcome)
         : test_(test), topic_(std::move(topic)), outcome_(outcome) {}
-    void plan(const CatalogReplay& state, MetadataRecords& records) override {
+    bool plan(const CatalogReplay& state, MetadataRecords& records, WorkStep& /*step*/) override {
       BrokerShard& here = test_.server_->shard(kCatalogShard);
       outcome_.topic = plan_create_topic(state, here.config, test_.server_->planner().home(), topic_,
                                          random_uuid(here.shard.io()), records);
+      return true;
     }
     void done(ErrorCode error) override {
       outcome_.done = true;
@@ -148,8 +149,9 @@ class CatalogWriterTest : public ::testing::Test {
    public:
     Delete(std::string name, Outcome& outcome) : name_(std::move(name)), outcome_(outcome) {}
     bool makes_nothing() const override { return true; }
-    void plan(const CatalogReplay& state, MetadataRecords& records) override {
+    bool plan(const CatalogReplay& state, MetadataRecords& records, WorkStep& /*step*/) override {
       outcome_.topic = plan_delete_topic(*state.find(name_), records);
+      return true;
     }
     void done(ErrorCode error) override {
       outcome_.done = true;
