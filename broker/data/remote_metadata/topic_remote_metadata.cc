@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <functional>
 #include <utility>
 
 #include "broker/core/metadata/well_known.h"
@@ -38,7 +39,9 @@ TopicRemoteMetadata::TopicRemoteMetadata(BrokerShard& here, PeerShard& peers,
       snapshots_(here, source_, updating_snapshot),
       context_{here, source_, freshness, snapshots_},
       publisher_(context_, producer_,
-                 [this](int32_t index) { return replays_[static_cast<size_t>(index)]->catch_up(); }) {
+                 [this](int32_t index) { return replays_[static_cast<size_t>(index)]->catch_up(); }),
+      changes_(here.shard.loop().budget(), ChangeWalk::Scope::kTopics,
+               std::bind_front(&TopicRemoteMetadata::on_partition_changed, this)) {
   context_.on_round_ended = [this](int32_t index, const auto& changed) { on_round_ended(index, changed); };
   context_.on_snapshot_updated = [this] {
     for (auto& replay : replays_) replay->update_snapshot();
@@ -75,11 +78,14 @@ std::vector<storage::RemotePartition> TopicRemoteMetadata::deleted_partitions() 
 
 void TopicRemoteMetadata::on_catalog_applied(BrokerShard& here) {
   if (here.catalog == context_.catalog) return;
+  // use_topic() still reads the previous catalog.
   const auto before = std::exchange(context_.catalog, here.catalog);
-  const bool started_over = use_topic(here.catalog->find(kRemoteMetadataTopic));
-  const TopicChanges changes = here.catalog->changes_since(started_over ? nullptr : before.get());
-  for (const TopicInfo* topic : changes.removed) on_topic_changed(*topic);
-  for (const TopicInfo* topic : changes.changed) on_topic_changed(*topic);
+  if (use_topic(here.catalog->find(kRemoteMetadataTopic))) changes_.skip_to(nullptr);
+  changes_.follow(here.catalog);
+  start_polling();
+}
+
+void TopicRemoteMetadata::start_polling() {
   if ((in_use_ || !replays_.empty()) && !poll_.active()) here_.start_timer(poll_, 0);
 }
 
@@ -102,16 +108,14 @@ bool TopicRemoteMetadata::use_topic(const TopicInfo* topic) {
   return !same_topic;
 }
 
-void TopicRemoteMetadata::on_topic_changed(const TopicInfo& topic) {
-  in_use_ = in_use_ || topic.log_config.remote_storage;
+void TopicRemoteMetadata::on_partition_changed(const TopicInfo& topic, const PartitionInfo& partition) {
+  if (topic.log_config.remote_storage && !std::exchange(in_use_, true)) start_polling();
   if (replays_.empty()) return;
   const bool may_have_segments = topic.log_config.remote_storage || topic.log_config.remote_delete_on_disable;
-  for (const PartitionInfo& partition : topic.partitions) {
-    const ReplicaKey key{topic.id, partition.index};
-    MetadataReplay& replay = replay_of(key);
-    replay.on_partition_changed(key);
-    if (may_have_segments && is_on_shard(here_, partition) && !replay.is_current(key)) replay.catch_up();
-  }
+  const ReplicaKey key{topic.id, partition.index};
+  MetadataReplay& replay = replay_of(key);
+  replay.on_partition_changed(key);
+  if (may_have_segments && is_on_shard(here_, partition) && !replay.is_current(key)) replay.catch_up();
 }
 
 void TopicRemoteMetadata::on_round_ended(int32_t index, const std::set<ReplicaKey>& changed) {

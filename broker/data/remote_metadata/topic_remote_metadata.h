@@ -12,6 +12,7 @@
 #include <string>
 #include <vector>
 
+#include "broker/core/metadata/change_walk.h"
 #include "broker/core/shard/metadata_listener.h"
 #include "broker/data/remote_metadata/metadata_publisher.h"
 
@@ -39,7 +40,8 @@ class TopicRemoteMetadata final : public RemoteMetadata, public MetadataListener
   [[nodiscard]] MetadataReplay& replay_of(ReplicaKey key) const;
   // Returns whether the replays have started over.
   bool use_topic(const TopicInfo* topic);
-  void on_topic_changed(const TopicInfo& topic);
+  void on_partition_changed(const TopicInfo& topic, const PartitionInfo& partition);
+  void start_polling();
   void on_round_ended(int32_t index, const std::set<ReplicaKey>& changed);
   void poll();
   void create_topic();
@@ -53,6 +55,7 @@ class TopicRemoteMetadata final : public RemoteMetadata, public MetadataListener
   MetadataPublisher publisher_;
   std::vector<std::unique_ptr<MetadataReplay>> replays_;  // There is one for each partition of the metadata topic.
   std::vector<RemoteMetadataListener*> listeners_;
+  ChangeWalk changes_;
   bool in_use_ = false;  // The catalog has had a tiered topic.
   uint64_t creation_attempts_ = 0;
   Timer poll_ = Timer::bind<&TopicRemoteMetadata::poll>(this);

@@ -30,21 +30,24 @@ void Adoptions::watch(const ReplicaKey& key) {
 }
 
 void Adoptions::schedule() {
-  if (polling_ || timer_.active() || watched_.empty()) return;
+  if (polling_ || sweep_.in_progress() || timer_.active() || watched_.empty()) return;
   here_.start_timer(timer_, kAdoptionPollNs);
 }
 
 void Adoptions::poll() {
   if (here_.stopping) return;
-  const auto markers = std::make_shared<std::vector<std::pair<ReplicaKey, std::string>>>();
-  std::erase_if(watched_, [&](const ReplicaKey& key) {
+  WorkBudget& budget = here_.shard.loop().budget();
+  WorkStep step(budget);
+  const bool finished = sweep_.step(watched_, step, 1, [this](const ReplicaKey& key) {
     Partition* partition = here_.partitions->find(key.topic_id, key.index);
     if (partition == nullptr || partition->replica()->condition().verified) return true;
     const storage::Log& log = partition->log();
-    if (!log.failed()) markers->emplace_back(key, log.directory() + "/" + storage::kAdoptMarker);
+    if (!log.failed()) markers_.emplace_back(key, log.directory() + "/" + storage::kAdoptMarker);
     return false;
   });
-  if (markers->empty()) return schedule();
+  if (!finished) return budget.defer(rest_);
+  if (markers_.empty()) return schedule();
+  const auto markers = std::make_shared<decltype(markers_)>(std::exchange(markers_, {}));
   polling_ = true;
   here_.storage.files->work().run(
       kAdoptionJobs, this,

@@ -4,9 +4,14 @@
 #pragma once
 
 #include <set>
+#include <string>
+#include <utility>
+#include <vector>
 
 #include "broker/core/metadata/replica_key.h"
+#include "broker/core/metadata/replica_sweep.h"
 #include "reactor/core/timer_wheel.h"
+#include "reactor/core/work_budget.h"
 
 namespace pelton::broker {
 
@@ -30,8 +35,11 @@ class Adoptions {
 
   BrokerShard& here_;
   std::set<ReplicaKey> watched_;
+  ReplicaSweep sweep_;
+  std::vector<std::pair<ReplicaKey, std::string>> markers_;  // The sweep collects their paths.
   bool polling_ = false;
   Timer timer_ = Timer::bind<&Adoptions::poll>(this);
+  DeferredWork rest_ = DeferredWork::bind<&Adoptions::poll>(this);
 };
 
 }  // namespace pelton::broker

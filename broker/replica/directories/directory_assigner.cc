@@ -1,28 +1,40 @@
 #include "broker/replica/directories/directory_assigner.h"
 
+#include <functional>
 #include <utility>
 #include <vector>
 
-#include "broker/core/metadata/changed_partitions.h"
 #include "broker/core/shard/broker_shard.h"
+#include "broker/replica/follower/follower_shard.h"
 #include "broker/replica/partition/partition_set.h"
 #include "reactor/base/log.h"
 
 namespace pelton::broker {
 namespace {
 
-// This also keeps a request below the controller's limit of 2,250 assignments.
-constexpr size_t kMaxChecksPerIteration = 500;
+// The controller's limit is 2,250 assignments.
+constexpr size_t kMaxAssignmentsPerRequest = 500;
+constexpr size_t kReplicaCheckCost = 4;
 constexpr uint64_t kRepeatCheckNs = 1'000'000'000;
 // If no log opens during this many repeats, a disk may hang, and the logs of the others stop waiting for it.
 constexpr int kMaxRepeatsWithoutOpening = 30;
 
+// The cost grows with the smaller of the two sets.
+void move_keys(std::set<ReplicaKey>& from, std::set<ReplicaKey>& to) {
+  if (from.size() > to.size()) from.swap(to);
+  to.merge(from);
+  from.clear();
+}
 }  // namespace
 
-DirectoryAssigner::DirectoryAssigner(BrokerShard& here, PeerShard& peers, ControllerClient& controller)
+DirectoryAssigner::DirectoryAssigner(BrokerShard& here, PeerShard& peers, ControllerClient& controller,
+                                     const FollowerShard& followers)
     : here_(here),
       controller_(controller),
-      enabled_(here.config.cluster.has_other_brokers() || here.log_dirs.several()) {
+      followers_(followers),
+      enabled_(here.config.cluster.has_other_brokers() || here.log_dirs.several()),
+      changes_(here.shard.loop().budget(), ChangeWalk::Scope::kPartitions,
+               std::bind_front(&DirectoryAssigner::on_partition_changed, this)) {
   if (!has_elections()) return;
   guard_ = std::make_unique<ElectionGuard>(here, peers);
   here.partitions->add_listener(*this);
@@ -30,18 +42,19 @@ DirectoryAssigner::DirectoryAssigner(BrokerShard& here, PeerShard& peers, Contro
 
 void DirectoryAssigner::on_catalog_applied() {
   if (!enabled_) return;
-  const std::shared_ptr<const CatalogSnapshot> before = std::exchange(seen_, here_.catalog);
-  if (!before && here_.config.cluster.owns_metadata_log())
-    return;  // The startup of a single node has corrected the catalog.
-  for_each_changed_partition(before.get(), *seen_, [&](const TopicInfo& topic, const PartitionInfo& info) {
-    if (info.shard == here_.shard.id() && has_local_replica(here_.config, info)) mark({topic.id, info.index});
-  });
-  const auto is_gone = [&](const ReplicaKey& key) {
-    const TopicInfo* topic = seen_->find(key.topic_id);
-    return topic == nullptr || !has_local_replica(here_.config, *topic->partition(key.index));
-  };
-  for (std::set<ReplicaKey>* keys : {&unopened_, &to_elect_}) std::erase_if(*keys, is_gone);
+  // The startup of a single node has corrected the catalog.
+  if (!std::exchange(has_catalog_, true) && here_.config.cluster.owns_metadata_log()) {
+    return changes_.skip_to(here_.catalog);
+  }
+  changes_.follow(here_.catalog);
   if (!ready_) schedule();
+}
+
+// The check of a replica that has left also removes it from the sets.
+void DirectoryAssigner::on_partition_changed(const TopicInfo& topic, const PartitionInfo& info) {
+  if (info.shard != here_.shard.id()) return;
+  const ReplicaKey key{topic.id, info.index};
+  if (has_local_replica(here_.config, info) || unopened_.contains(key) || to_elect_.contains(key)) mark(key);
 }
 
 void DirectoryAssigner::anticipate(const std::optional<DirectoryAssignment>& move) {
@@ -78,22 +91,27 @@ void DirectoryAssigner::schedule() {
   if (!check_.active()) here_.shard.loop().timers().start(check_, here_.shard.loop().now_ns());
 }
 
+void DirectoryAssigner::defer_check() { here_.shard.loop().budget().defer(checking_); }
+
 void DirectoryAssigner::repeat() {
   if (!unopened_.empty() && here_.log_dirs.several() && ++repeats_without_opening_ >= kMaxRepeatsWithoutOpening) {
     log_warn("Shard {} continues without {} logs that are slow to open. They lead nothing until then; check their disk",
              here_.shard.id(), unopened_.size());
     waits_for_logs_ = false;
-    to_check_.merge(unopened_);
+    move_keys(unopened_, to_check_);
   }
-  to_check_.merge(to_repeat_);
-  to_check_.merge(to_watch_);
+  move_keys(to_repeat_, to_check_);
+  move_keys(to_watch_, to_check_);
   schedule();
 }
 
 void DirectoryAssigner::check_some() {
-  if (sending_ || stopped_ || !seen_) return;
+  if (sending_ || stopped_ || !has_catalog_) return;
+  // A new leader cancels the need for a refill, which the check would otherwise act on.
+  if (!changes_.has_reached(here_.catalog) || (has_elections() && !followers_.has_applied_catalog())) return schedule();
   std::vector<DirectoryAssignment> assignments;
-  for (size_t i = 0; i < kMaxChecksPerIteration && !to_check_.empty(); ++i) {
+  WorkStep step(here_.shard.loop().budget());
+  while (!to_check_.empty() && assignments.size() < kMaxAssignmentsPerRequest && !step.must_yield(kReplicaCheckCost)) {
     const ReplicaKey key = to_check_.extract(to_check_.begin()).value();
     to_repeat_.erase(key);
     to_watch_.erase(key);
@@ -112,7 +130,7 @@ void DirectoryAssigner::check_some() {
       schedule();
     });
   } else if (!to_check_.empty()) {
-    schedule();
+    defer_check();
   } else if (to_repeat_.empty() && unopened_.empty()) {
     ready_ = true;
   }
@@ -130,7 +148,10 @@ std::optional<Uuid> DirectoryAssigner::check(const ReplicaKey& key) {
   const bool assigned = info != nullptr && has_local_replica(here_.config, *info);
   if (has_elections() && (partition != nullptr || !assigned)) guard_->forget_uncreated(key);
   if (has_elections() && guard_->demotions().restore_if_healed(key, partition, info)) to_watch_.insert(key);
-  if (!assigned) return std::nullopt;
+  if (!assigned) {
+    to_elect_.erase(key);
+    return std::nullopt;
+  }
   if (has_elections()) return check_in_cluster(key, partition, *info);
   // An old metadata version has no directories.
   if (partition == nullptr || partition->log().home() == nullptr || info->directory.is_zero()) return std::nullopt;

@@ -10,16 +10,20 @@
 #include <optional>
 #include <set>
 
+#include "broker/core/metadata/change_walk.h"
 #include "broker/core/metadata/snapshot.h"
 #include "broker/core/request/controller_client.h"
 #include "broker/replica/directories/election_guard.h"
 #include "broker/replica/partition/replica_listener.h"
+#include "reactor/core/work_budget.h"
 
 namespace pelton::broker {
 
+class FollowerShard;
+
 class DirectoryAssigner final : private ReplicaListener {
  public:
-  DirectoryAssigner(BrokerShard& here, PeerShard& peers, ControllerClient& controller);
+  DirectoryAssigner(BrokerShard& here, PeerShard& peers, ControllerClient& controller, const FollowerShard& followers);
 
   void on_catalog_applied();
   // Assigns a replica to the directory that it is about to move to, until the next call.
@@ -35,7 +39,9 @@ class DirectoryAssigner final : private ReplicaListener {
 
   [[nodiscard]] bool has_elections() const;
   void mark(const ReplicaKey& key);
+  void on_partition_changed(const TopicInfo& topic, const PartitionInfo& info);
   void schedule();
+  void defer_check();
   void check_some();
   void repeat();
   // These return the directory that has to be sent for the replica, if any.
@@ -45,9 +51,11 @@ class DirectoryAssigner final : private ReplicaListener {
 
   BrokerShard& here_;
   ControllerClient& controller_;
+  const FollowerShard& followers_;
   const bool enabled_;
   std::unique_ptr<ElectionGuard> guard_;  // It exists only if has_elections().
-  std::shared_ptr<const CatalogSnapshot> seen_;
+  ChangeWalk changes_;
+  bool has_catalog_ = false;
   std::set<ReplicaKey> to_check_;
   std::set<ReplicaKey> to_repeat_;
   std::set<ReplicaKey> unopened_;
@@ -59,7 +67,8 @@ class DirectoryAssigner final : private ReplicaListener {
   bool sending_ = false;
   bool stopped_ = false;
   std::atomic<bool> ready_{false};
-  Timer check_ = Timer::bind<&DirectoryAssigner::check_some>(this);
+  Timer check_ = Timer::bind<&DirectoryAssigner::defer_check>(this);
+  DeferredWork checking_ = DeferredWork::bind<&DirectoryAssigner::check_some>(this);
   Timer repeat_ = Timer::bind<&DirectoryAssigner::repeat>(this);
 };
 

@@ -8,8 +8,8 @@
 namespace pelton::broker {
 
 DirectoryShard::DirectoryShard(BrokerShard& here, PeerShard& peers, ControllerClient& controller,
-                               ThrottleClock& move_clock)
-    : assigner_(std::make_unique<DirectoryAssigner>(here, peers, controller)),
+                               const FollowerShard& followers, ThrottleClock& move_clock)
+    : assigner_(std::make_unique<DirectoryAssigner>(here, peers, controller, followers)),
       mover_(std::make_unique<LogMover>(here, move_clock, *assigner_)) {}
 
 DirectoryShard::~DirectoryShard() = default;

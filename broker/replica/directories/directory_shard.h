@@ -10,12 +10,14 @@ namespace pelton::broker {
 class ControllerClient;
 class ThrottleClock;
 class DirectoryAssigner;
+class FollowerShard;
 class LogMover;
 class PeerShard;
 
 class DirectoryShard final : public ClusterService {
  public:
-  DirectoryShard(BrokerShard& here, PeerShard& peers, ControllerClient& controller, ThrottleClock& move_clock);
+  DirectoryShard(BrokerShard& here, PeerShard& peers, ControllerClient& controller, const FollowerShard& followers,
+                 ThrottleClock& move_clock);
   ~DirectoryShard() override;
 
   // Returns whether the broker may be unfenced as far as this shard is concerned: every log has been opened, and the

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <iterator>
 #include <memory>
 #include <string>
 #include <tuple>
@@ -86,7 +87,7 @@ void ReplicaHealth::on_impaired(Partition& partition, Impairment cause) {
   trouble.cause = cause;
   trouble.confirm_ns = loop.now_ns() + (has_grace ? ns_of_ms(kShortageGraceMs) : 0);
   trouble.next_ns = loop.now_ns() + ns_of_ms(has_grace ? kProbeIntervalMs : absence_ms);
-  if (!timer_.active()) loop.timers().start(timer_, loop.now_ns());
+  if (!timer_.active() && !sweep_.in_progress()) loop.timers().start(timer_, loop.now_ns());
 }
 
 void ReplicaHealth::on_replica_removed(Partition& partition) {
@@ -95,34 +96,56 @@ void ReplicaHealth::on_replica_removed(Partition& partition) {
 
 void ReplicaHealth::check() {
   if (here_.stopping) return;
+  rest_.cancel();
   Loop& loop = here_.shard.loop();
-  const uint64_t now_ns = loop.now_ns();
-  std::erase_if(troubles_, [&](const auto& entry) { return !entry.second.active && now_ns >= entry.second.next_ns; });
+  WorkStep step(loop.budget());
+  const bool finished = sweep_.step(troubles_, step, 1, [&](const auto& entry) {
+    if (!entry.second.active) return loop.now_ns() >= entry.second.next_ns;
+    examine(entry.first, entry.second);
+    return false;
+  });
+  if (!finished) return loop.budget().defer(rest_);
+  act_on_findings();
+  if (!troubles_.empty()) here_.start_timer(timer_, ns_of_ms(kHealthCheckMs));
+}
+
+void ReplicaHealth::examine(const ReplicaKey& key, const Trouble& trouble) {
+  Partition* partition = here_.partitions->find(key.topic_id, key.index);
+  const storage::LogDir* home = partition != nullptr ? partition->log().home() : nullptr;
+  if (home == nullptr || home->offline()) return;
+  const uint64_t now_ns = here_.shard.loop().now_ns();
+  if (now_ns >= trouble.confirm_ns) confirm(*partition, trouble.cause);
+  Findings& found = findings_[home];
+  if (trouble.cause == Impairment::kNoResources) {
+    found.is_full = true;
+    found.needs_reserve = found.needs_reserve || partition->may_use_reserve();
+  }
+  if (home->short_of_space() && !partition->may_use_reserve()) return;
+  const bool stalled = trouble.cause == Impairment::kStalled && StallWatch::has_unfinished_work(*partition);
+  if (now_ns < trouble.next_ns || stalled || partition->log().failed()) return;
+  found.due.emplace(trouble.next_ns, key);
+  if (found.due.size() > kMaxProbesPerJob) found.due.erase(std::prev(found.due.end()));
+}
+
+void ReplicaHealth::act_on_findings() {
+  const uint64_t now_ns = here_.shard.loop().now_ns();
   const bool reports_full = now_ns >= next_full_report_ns_;
   if (reports_full) next_full_report_ns_ = now_ns + ns_of_ms(kFullReportIntervalMs);
   for (storage::LogDir* home : here_.log_dirs.online()) {
-    std::vector<std::pair<uint64_t, ReplicaKey>> due;
-    bool is_full = false;
-    bool needs_reserve = false;
-    for (const auto& [key, trouble] : troubles_) {
-      Partition* partition = trouble.active ? here_.partitions->find(key.topic_id, key.index) : nullptr;
-      if (partition == nullptr || partition->log().home() != home) continue;
-      if (now_ns >= trouble.confirm_ns) confirm(*partition, trouble.cause);
-      is_full = is_full || trouble.cause == Impairment::kNoResources;
-      needs_reserve = needs_reserve || (trouble.cause == Impairment::kNoResources && partition->may_use_reserve());
-      if (home->short_of_space() && !partition->may_use_reserve()) continue;
-      const bool stalled = trouble.cause == Impairment::kStalled && StallWatch::has_unfinished_work(*partition);
-      if (now_ns >= trouble.next_ns && !stalled && !partition->log().failed()) due.emplace_back(trouble.next_ns, key);
-    }
+    const Findings& found = findings_[home];
     // No append reports the full disk any more, but deletions must still take effect at once.
-    if (is_full && reports_full) here_.disk_failures.report_full(here_, *home, /*blocks_retention=*/needs_reserve);
-    if (due.empty() || probing_.contains(home)) continue;
-    std::vector<ReplicaKey> keys(std::min(due.size(), kMaxProbesPerJob));
-    std::ranges::partial_sort(due, due.begin() + std::ssize(keys));
-    for (size_t i = 0; i < keys.size(); ++i) keys[i] = due[i].second;
-    probe(*home, std::move(keys));
+    if (found.is_full && reports_full) {
+      here_.disk_failures.report_full(here_, *home, /*blocks_retention=*/found.needs_reserve);
+    }
+    std::vector<ReplicaKey> keys;
+    for (const auto& [due_ns, key] : found.due) {
+      // The replica may have been removed or probed since an earlier step.
+      const auto trouble = troubles_.find(key);
+      if (trouble != troubles_.end() && trouble->second.next_ns == due_ns) keys.push_back(key);
+    }
+    if (!keys.empty() && !probing_.contains(home)) probe(*home, std::move(keys));
   }
-  if (!troubles_.empty()) loop.timers().start(timer_, now_ns + ns_of_ms(kHealthCheckMs));
+  findings_.clear();
 }
 
 void ReplicaHealth::confirm(Partition& partition, Impairment cause) {

@@ -8,12 +8,15 @@
 #include <cstdint>
 #include <map>
 #include <set>
+#include <utility>
 #include <vector>
 
 #include "broker/core/common/notices.h"
 #include "broker/core/metadata/replica_key.h"
+#include "broker/core/metadata/replica_sweep.h"
 #include "broker/replica/partition/partition.h"
 #include "broker/replica/partition/replica_listener.h"
+#include "reactor/core/work_budget.h"
 
 namespace pelton::broker {
 
@@ -35,21 +38,33 @@ class ReplicaHealth final : private ReplicaListener {
     uint64_t next_ns = 0;     // This is the time of the next probe, or the time to forget an inactive entry.
   };
 
+  // What a check has found in one log directory.
+  struct Findings {
+    std::set<std::pair<uint64_t, ReplicaKey>> due;  // These probes have been due for the longest time.
+    bool is_full = false;
+    bool needs_reserve = false;
+  };
+
   void on_impaired(Partition& partition, Impairment cause) override;
   void on_replica_removed(Partition& partition) override;
 
   void check();
+  void examine(const ReplicaKey& key, const Trouble& trouble);
+  void act_on_findings();
   void confirm(Partition& partition, Impairment cause);
   void probe(storage::LogDir& home, std::vector<ReplicaKey> keys);
   void on_probed(const ReplicaKey& key, bool works);
 
   BrokerShard& here_;
   std::map<ReplicaKey, Trouble> troubles_;
+  ReplicaSweep sweep_;
+  std::map<const storage::LogDir*, Findings> findings_;
   std::set<const storage::LogDir*> probing_;
   uint64_t next_full_report_ns_ = 0;
   RepeatedNotice impaired_;
   RepeatedNotice recovered_;
   Timer timer_ = Timer::bind<&ReplicaHealth::check>(this);
+  DeferredWork rest_ = DeferredWork::bind<&ReplicaHealth::check>(this);
 };
 
 }  // namespace pelton::broker

@@ -10,6 +10,7 @@
 #include "broker/core/shard/broker_shard.h"
 #include "broker/replica/isr/replication_throttle.h"
 #include "reactor/base/duration.h"
+#include "storage/log/append_queue.h"
 
 namespace pelton::broker {
 namespace {
@@ -33,6 +34,12 @@ constexpr int64_t kInterruptGraceMs = 5;
 constexpr int64_t kMaxThrottlePauseMs = 1000;
 constexpr int64_t kFetcherBackoffStepMs = 20;
 constexpr uint32_t kFailuresToReport = 20;
+// A response with more rows is copied and applied as long work.
+constexpr size_t kMaxRowsAppliedInline = 64;
+constexpr size_t kRowCost = 2;
+constexpr size_t kRecordBytesPerUnit = 2048;
+// This is the size of a ListOffsets or OffsetForLeaderEpoch request, whose response is applied at once.
+constexpr size_t kMaxListedPartitions = 1000;
 
 }  // namespace
 
@@ -170,11 +177,9 @@ void Fetcher::build_fetch(proto::FetchRequest& request, proto::Arena& arena, int
 }
 
 void Fetcher::on_fetched(PeerResult<proto::FetchResponse>& result) {
-  in_flight_ = false;
   poll_ends_ns_ = 0;
-  fetched_ns_ = loop_.now_ns();
   loop_.timers().cancel(interrupt_);
-  loop_.at_turn_end(advance_);
+  end_fetch();
   if (result.error) return back_off();
   if (const auto error = static_cast<proto::ErrorCode>(result.message.error_code); error != proto::ErrorCode::kNone) {
     // The leader may have evicted the session, and a full request follows at once.
@@ -186,18 +191,57 @@ void Fetcher::on_fetched(PeerResult<proto::FetchResponse>& result) {
   }
   failures_ = 0;
   session_.confirm(result.message.session_id);
-  const std::shared_ptr<HeldResponse>& response = responses_.front();
-  for (const auto& topic : result.message.responses) {
-    for (const auto& row : topic.partitions) {
-      FollowedPartition* partition = shard_.find(topic.topic_id, row.partition_index);
-      if (partition == nullptr || partition->fetcher() != this || !FollowerSession::take(*partition)) continue;
-      partition->ListHook<Fetcher>::unlink();
-      storing_.push_back(*partition);
-      partition->on_fetched(row, response);
+  HeldResponse& response = *responses_.front();
+  size_t rows = 0;
+  for (const auto& topic : result.message.responses) rows += topic.partitions.size();
+  if (rows <= loop_.budget().inline_limit(kMaxRowsAppliedInline)) {
+    for (const auto& topic : result.message.responses) {
+      for (const auto& row : topic.partitions) apply_row(topic.topic_id, row);
     }
+    confirmed_ms_ = requested_ms_;
+    if (response.users > 0) response.buffer = result.response->retain();
+    return;
   }
+  kept_rows_.reserve(rows);
+  for (const auto& topic : result.message.responses) {
+    for (const auto& row : topic.partitions) kept_rows_.push_back({topic.topic_id, row});
+  }
+  ++response.users;
+  response.buffer = result.response->retain();
+  in_flight_ = true;
+  apply_kept_rows();
+}
+
+void Fetcher::apply_row(Uuid topic_id, const proto::FetchResponse::PartitionData& row) {
+  FollowedPartition* partition = shard_.find(topic_id, row.partition_index);
+  if (partition == nullptr || partition->fetcher() != this || !FollowerSession::take(*partition)) return;
+  partition->ListHook<Fetcher>::unlink();
+  storing_.push_back(*partition);
+  partition->on_fetched(row, responses_.front());
+}
+
+// For each partition, this is the same as a response that arrives a little later.
+void Fetcher::apply_kept_rows() {
+  const storage::AppendQueue::Bulk bulk(*here_.storage.appends);
+  WorkStep step(loop_.budget());
+  for (; next_row_ < kept_rows_.size(); ++next_row_) {
+    const FetchedRow& row = kept_rows_[next_row_];
+    const size_t cost = kRowCost + (row.data.records.bytes.size() / kRecordBytesPerUnit);
+    if (step.must_yield(cost)) return loop_.budget().defer(applying_);
+    apply_row(row.topic_id, row.data);
+  }
+  kept_rows_.clear();
+  next_row_ = 0;
   confirmed_ms_ = requested_ms_;
-  if (response->users > 0) response->buffer = result.response->retain();
+  HeldResponse& response = *responses_.front();
+  if (--response.users == 0) response.buffer.reset();
+  end_fetch();
+}
+
+void Fetcher::end_fetch() {
+  in_flight_ = false;
+  fetched_ns_ = loop_.now_ns();
+  loop_.at_turn_end(advance_);
 }
 
 void Fetcher::back_off() {
@@ -205,9 +249,15 @@ void Fetcher::back_off() {
   retry_ns_ = loop_.now_ns() + ns_of_ms(std::min(failures_++ * kFetcherBackoffStepMs, longest_ms));
 }
 
+void Fetcher::begin_listing(Queue& partitions) {
+  for (size_t count = 0; count < kMaxListedPartitions && !partitions.empty(); ++count) {
+    listing_.splice(listing_.end(), partitions, partitions.begin());
+  }
+}
+
 void Fetcher::send_list_offsets(Queue& partitions, int64_t timestamp) {
   using Listing = proto::ListOffsetsRequest;
-  listing_.swap(partitions);
+  begin_listing(partitions);
   const auto build = [this, timestamp](Listing& request, proto::Arena& arena, int16_t /*version*/) {
     request.replica_id = proto::BrokerId{here_.config.node_id};
     request.topics = group_by_topic<Listing::ListOffsetsTopic>(
@@ -251,7 +301,7 @@ void Fetcher::on_listed(const proto::ListOffsetsResponse& response, int64_t time
 
 void Fetcher::send_epoch_request() {
   using Query = proto::OffsetForLeaderEpochRequest;
-  listing_.swap(need_epoch_end_);
+  begin_listing(need_epoch_end_);
   const auto build = [this](Query& request, proto::Arena& arena, int16_t /*version*/) {
     request.replica_id = proto::BrokerId{here_.config.node_id};
     request.topics = group_by_topic<Query::OffsetForLeaderTopic>(

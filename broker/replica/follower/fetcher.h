@@ -7,6 +7,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <vector>
 
 #include "broker/network/peer/peer.h"
 #include "broker/replica/follower/followed_partition.h"
@@ -14,6 +15,7 @@
 #include "proto/messages/list_offsets.h"
 #include "proto/messages/offset_for_leader_epoch.h"
 #include "reactor/core/loop.h"
+#include "reactor/core/work_budget.h"
 
 namespace pelton::broker {
 
@@ -50,6 +52,12 @@ class Fetcher {
 
  private:
   using Queue = IntrusiveList<FollowedPartition, Fetcher>;
+  // Only the records of `data` stay valid after the response's callback.
+  struct FetchedRow {
+    Uuid topic_id;
+    proto::FetchResponse::PartitionData data;
+  };
+
   // Logs on a slow disk may hold this many receive buffers before the fetcher waits for them.
   static constexpr size_t kMaxHeldResponses = 3;
 
@@ -58,7 +66,12 @@ class Fetcher {
   void send_fetch();
   void build_fetch(proto::FetchRequest& request, proto::Arena& arena, int16_t version);
   void on_fetched(PeerResult<proto::FetchResponse>& result);
+  void apply_row(Uuid topic_id, const proto::FetchResponse::PartitionData& row);
+  void apply_kept_rows();
+  void end_fetch();
   void back_off();
+  // Moves the partitions of the next request to `listing_`.
+  void begin_listing(Queue& partitions);
   void interrupt();
   void send_list_offsets(Queue& partitions, int64_t timestamp);
   void on_listed(const proto::ListOffsetsResponse& response, int64_t timestamp);
@@ -85,6 +98,8 @@ class Fetcher {
   Queue need_epoch_end_;
   Queue listing_;  // They are in the ListOffsets or OffsetForLeaderEpoch request in flight.
 
+  std::vector<FetchedRow> kept_rows_;  // A large response is applied in steps, and is in flight until then.
+  size_t next_row_ = 0;
   bool in_flight_ = false;
   uint32_t failures_ = 0;
   uint64_t retry_ns_ = 0;
@@ -96,6 +111,7 @@ class Fetcher {
   TurnEnd advance_ = TurnEnd::bind<&Fetcher::advance>(this, kPhaseAnswer);
   Timer wake_ = Timer::bind<&Fetcher::advance>(this);
   Timer interrupt_ = Timer::bind<&Fetcher::interrupt>(this);
+  DeferredWork applying_ = DeferredWork::bind<&Fetcher::apply_kept_rows>(this);
 };
 
 }  // namespace pelton::broker

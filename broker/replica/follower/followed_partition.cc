@@ -73,6 +73,8 @@ void FollowedPartition::unfollow() {
 
 void FollowedPartition::advance() {
   if (fetcher_ == nullptr || waits_for_disk() || retry_.active()) return;
+  // FollowerShard applies a large change in steps, and has yet to assign the new role.
+  if (partition_.leader_epoch() > role_.leader_epoch) return fetcher_->withdraw(*this);
   ReplicaCondition& condition = partition_.replica()->condition();
   stopped_ = condition.stops_fetching();
   // The leader serves a connection in order, so its response follows the last fetch.

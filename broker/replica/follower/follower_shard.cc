@@ -1,6 +1,7 @@
 #include "broker/replica/follower/follower_shard.h"
 
 #include <algorithm>
+#include <functional>
 #include <utility>
 
 #include "broker/core/shard/broker_shard.h"
@@ -32,6 +33,8 @@ FollowerShard::FollowerShard(BrokerShard& here, PeerShard& peers, ReplicationThr
     : here_(here),
       peers_(peers),
       throttle_(throttle),
+      changes_(here.shard.loop().budget(), ChangeWalk::Scope::kTopics,
+               std::bind_front(&FollowerShard::on_partition_changed, this)),
       failures_(here.shard.loop(), LogLevel::kWarn, "partitions cannot be replicated on this shard"),
       healer_(std::make_unique<LogHealer>(here, peers, counters_)) {}
 
@@ -47,16 +50,15 @@ FollowedPartition* FollowerShard::find(Uuid topic_id, int32_t index) const {
   return found == partitions_.end() ? nullptr : found->second.get();
 }
 
-FollowerStatus FollowerShard::status() const {
-  FollowerStatus status;
-  for (const auto& [key, followed] : partitions_) {
-    if (followed->fetcher() == nullptr) continue;
-    ++status.partitions;
-    status.failed_partitions += followed->failing() ? 1 : 0;
-    status.max_lag = std::max(status.max_lag, followed->lag());
-  }
-  return status;
+void FollowerShard::add_status(const Partition& partition, FollowerStatus& status) const {
+  const FollowedPartition* followed = find(partition.topic_id(), partition.id().partition);
+  if (followed == nullptr || followed->fetcher() == nullptr) return;
+  ++status.partitions;
+  status.failed_partitions += followed->failing() ? 1 : 0;
+  status.max_lag = std::max(status.max_lag, followed->lag());
 }
+
+bool FollowerShard::has_applied_catalog() const { return changes_.has_reached(here_.catalog); }
 
 int64_t FollowerShard::lag(const Partition& partition) const {
   const FollowedPartition* followed = find(partition.topic_id(), partition.id().partition);
@@ -64,14 +66,13 @@ int64_t FollowerShard::lag(const Partition& partition) const {
 }
 
 void FollowerShard::on_catalog_applied(BrokerShard& here) {
-  const std::shared_ptr<const CatalogSnapshot> before = std::exchange(applied_, here.catalog);
-  if (before == applied_) return;
-  for (const TopicInfo* topic : applied_->changes_since(before.get()).changed) {
-    for (const PartitionInfo& info : topic->partitions) {
-      if (info.shard != here.shard.id()) continue;
-      if (Partition* partition = here.partitions->find(topic->id, info.index)) assign(*partition);
-    }
-  }
+  applied_ = here.catalog;
+  changes_.follow(applied_);
+}
+
+void FollowerShard::on_partition_changed(const TopicInfo& topic, const PartitionInfo& info) {
+  if (info.shard != here_.shard.id()) return;
+  if (Partition* partition = here_.partitions->find(topic.id, info.index)) assign(*partition);
 }
 
 void FollowerShard::assign(Partition& partition) {
@@ -128,7 +129,18 @@ void FollowerShard::collect_soon() {
 
 void FollowerShard::collect() {
   std::erase_if(fetchers_, [](const auto& each) { return each.second->empty(); });
-  std::erase_if(removed_, [](const auto& followed) { return !followed->waits_for_disk(); });
+  unchecked_removed_ = removed_.size();
+  free_removed();
+}
+
+void FollowerShard::free_removed() {
+  WorkBudget& budget = here_.shard.loop().budget();
+  WorkStep step(budget);
+  for (; unchecked_removed_ > 0; --unchecked_removed_) {
+    if (step.must_yield()) return budget.defer(freeing_);
+    if (removed_.front()->waits_for_disk()) removed_.push_back(std::move(removed_.front()));
+    removed_.pop_front();
+  }
   if (!removed_.empty()) collect_soon();
 }
 

@@ -6,23 +6,24 @@
 #include <boost/unordered/unordered_flat_map.hpp>
 #include <cstddef>
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <map>
 #include <memory>
 #include <utility>
-#include <vector>
 
 #include "broker/core/common/notices.h"
+#include "broker/core/metadata/change_walk.h"
 #include "broker/core/shard/cluster_service.h"
 #include "broker/replica/isr/replication_throttle.h"
 #include "broker/replica/partition/replica_listener.h"
 #include "reactor/base/uuid.h"
 #include "reactor/core/timer_wheel.h"
+#include "reactor/core/work_budget.h"
 
 namespace pelton::broker {
 
 class PeerShard;
-class CatalogSnapshot;
 class Fetcher;
 class FollowedPartition;
 class LogHealer;
@@ -50,8 +51,10 @@ class FollowerShard final : public ClusterService, private ReplicaListener {
   void set_remote(RemoteTier* remote) { remote_ = remote; }
 
   [[nodiscard]] const FollowerCounters& counters() const { return counters_; }
-  // It visits every followed partition.
-  [[nodiscard]] FollowerStatus status() const;
+  // Adds the partition to the status if this shard follows it.
+  void add_status(const Partition& partition, FollowerStatus& status) const;
+  // Returns whether every replica has the role that the shard's catalog gives it.
+  [[nodiscard]] bool has_applied_catalog() const;
   // Returns the number of offsets between the end of the log and the leader's last reported high watermark.
   [[nodiscard]] int64_t lag(const Partition& partition) const;
 
@@ -82,6 +85,8 @@ class FollowerShard final : public ClusterService, private ReplicaListener {
   [[nodiscard]] FollowedPartition* find(Uuid topic_id, int32_t index) const;
   void collect_soon();
   void collect();
+  void free_removed();
+  void on_partition_changed(const TopicInfo& topic, const PartitionInfo& info);
 
   BrokerShard& here_;
   PeerShard& peers_;
@@ -89,6 +94,7 @@ class FollowerShard final : public ClusterService, private ReplicaListener {
   RemoteTier* remote_ = nullptr;
   size_t rebuild_downloads_ = 0;
   std::shared_ptr<const CatalogSnapshot> applied_;
+  ChangeWalk changes_;
   FollowerCounters counters_;
   RepeatedNotice failures_;
   std::unique_ptr<LogHealer> healer_;
@@ -97,8 +103,10 @@ class FollowerShard final : public ClusterService, private ReplicaListener {
   std::map<std::pair<int32_t, bool>, std::unique_ptr<Fetcher>> fetchers_;
   // An entry stays until its replica is removed, even while this broker leads.
   boost::unordered_flat_map<Key, std::unique_ptr<FollowedPartition>, KeyHash> partitions_;
-  std::vector<std::unique_ptr<FollowedPartition>> removed_;  // They stay until their disk operations have ended.
+  std::deque<std::unique_ptr<FollowedPartition>> removed_;  // They stay until their disk operations have ended.
+  size_t unchecked_removed_ = 0;
   Timer collect_ = Timer::bind<&FollowerShard::collect>(this);
+  DeferredWork freeing_ = DeferredWork::bind<&FollowerShard::free_removed>(this);
 };
 
 }  // namespace pelton::broker

@@ -1,6 +1,8 @@
 #include "broker/replica/isr/isr_shard.h"
 
 #include <algorithm>
+#include <functional>
+#include <utility>
 
 #include "broker/replica/isr/isr_sender.h"
 #include "broker/replica/partition/partition_set.h"
@@ -10,7 +12,7 @@
 namespace pelton::broker {
 namespace {
 
-constexpr size_t kChecksPerIteration = 1024;
+constexpr size_t kIsrCheckCost = 2;
 constexpr uint64_t kMinCheckIntervalNs = 10'000'000;
 
 bool goes_back(const IsrState& state, const FollowerFetch& fetch) {
@@ -27,7 +29,9 @@ IsrShard::IsrShard(BrokerShard& here, PeerShard& peers, ReplicationThrottle thro
       peers_(peers),
       throttle_(throttle),
       contacts_(contacts),
-      isolated_(here.shard.loop(), LogLevel::kWarn, "partitions get no fetches from their followers on this shard") {}
+      isolated_(here.shard.loop(), LogLevel::kWarn, "partitions get no fetches from their followers on this shard"),
+      changes_(here.shard.loop().budget(), ChangeWalk::Scope::kTopics,
+               std::bind_front(&IsrShard::check_if_recovering, this)) {}
 
 IsrShard::~IsrShard() = default;
 
@@ -48,22 +52,22 @@ void IsrShard::on_fetch(Partition& partition, const FollowerFetch& fetch) {
 }
 
 void IsrShard::on_catalog_applied(BrokerShard& here) {
-  if (stopped_ || here.catalog == applied_) return;
-  for (const TopicInfo* topic : here.catalog->changes_since(applied_.get()).changed) {
-    for (const PartitionInfo& info : topic->partitions) {
-      if (!info.extra || info.extra->leader_recovery_state == 0) continue;
-      if (Partition* partition = here.partitions->find(topic->id, info.index)) check(*partition);
-    }
-  }
+  if (stopped_) return;
   // A follower outside the ISR stops holding back the high watermark when it is fenced.
-  if (!applied_ || applied_->brokers() != here.catalog->brokers()) check_after(0);
-  applied_ = here.catalog;
+  if (std::exchange(brokers_, here.catalog->brokers()) != here.catalog->brokers()) check_after(0);
+  changes_.follow(here.catalog);
+}
+
+void IsrShard::check_if_recovering(const TopicInfo& topic, const PartitionInfo& info) {
+  if (stopped_ || !info.extra || info.extra->leader_recovery_state == 0) return;
+  if (Partition* partition = here_.partitions->find(topic.id, info.index)) check(*partition);
 }
 
 // Followers cannot fetch from now on, so requests that wait for them would delay the shutdown until they time out.
 void IsrShard::stop() {
   stopped_ = true;
   here_.shard.loop().timers().cancel(timer_);
+  rest_.cancel();
   sender_.reset();
   here_.partitions->for_each([](Partition& partition) { partition.replica()->stop(); });
 }
@@ -71,13 +75,18 @@ void IsrShard::stop() {
 void IsrShard::check_after(uint64_t delay_ns) { here_.start_timer(timer_, delay_ns); }
 
 void IsrShard::check_some() {
+  // A check that is requested during a walk follows it, because the walk has already passed some partitions.
+  if (rest_.pending()) return check_after(kMinCheckIntervalNs);
   if (walk_.finished()) {
     walk_.start(here_);
     isolated_in_walk_ = 0;
   }
-  walk_.step(here_, kChecksPerIteration, [this](Partition& partition) { check(partition); });
-  if (walk_.finished()) counters_.isolated_partitions = isolated_in_walk_;
-  check_after(walk_.finished() ? std::max(isr_context(here_).max_lag_ns / 2, kMinCheckIntervalNs) : 0);
+  WorkBudget& budget = here_.shard.loop().budget();
+  WorkStep step(budget);
+  walk_.step(here_, step, kIsrCheckCost, [this](Partition& partition) { check(partition); });
+  if (!walk_.finished()) return budget.defer(rest_);
+  counters_.isolated_partitions = isolated_in_walk_;
+  if (!timer_.active()) check_after(std::max(isr_context(here_).max_lag_ns / 2, kMinCheckIntervalNs));
 }
 
 void IsrShard::check(Partition& partition) {

@@ -5,10 +5,12 @@
 #include <memory>
 
 #include "broker/core/common/notices.h"
+#include "broker/core/metadata/change_walk.h"
 #include "broker/core/shard/cluster_service.h"
 #include "broker/replica/isr/leader_isolation.h"
 #include "broker/replica/isr/replication_throttle.h"
 #include "broker/replica/partition/partition_walk.h"
+#include "reactor/core/work_budget.h"
 
 namespace pelton::broker {
 
@@ -45,6 +47,7 @@ class IsrShard final : public ClusterService {
  private:
   void check_after(uint64_t delay_ns);
   void check_some();
+  void check_if_recovering(const TopicInfo& topic, const PartitionInfo& info);
   // Returns whether the ISR must stay as it is, so that a follower can take over.
   bool check_isolation(Partition& partition);
   void submit(const Partition& partition);
@@ -55,10 +58,12 @@ class IsrShard final : public ClusterService {
   FollowerContacts& contacts_;
   RepeatedNotice isolated_;
   uint64_t isolated_in_walk_ = 0;
-  std::shared_ptr<const CatalogSnapshot> applied_;
+  std::shared_ptr<const BrokersById> brokers_;
+  ChangeWalk changes_;
   std::unique_ptr<IsrSender> sender_;  // It is created for the first proposal.
   PartitionWalk walk_;
   Timer timer_ = Timer::bind<&IsrShard::check_some>(this);
+  DeferredWork rest_ = DeferredWork::bind<&IsrShard::check_some>(this);
   bool stopped_ = false;
   IsrCounters counters_;
 };

@@ -15,7 +15,7 @@ namespace pelton::broker {
 namespace {
 
 constexpr uint64_t kRecoveryCheckNs = 25'000'000;
-constexpr size_t kMaxAttemptsPerIteration = 1024;
+constexpr size_t kAttemptCost = 4;
 constexpr uint64_t kAwaitReportsNs = 5'000'000'000;
 // For this time after its startup, a broker assumes that fenced brokers are starting too.
 constexpr uint64_t kAwaitStartingBrokersNs = 10'000'000'000;
@@ -99,22 +99,22 @@ void LeaderRecovery::on_unfenced() {
 void LeaderRecovery::watch(Partition& partition) {
   if (!partition.replica()->recovering()) return;
   attempts_.try_emplace({partition.topic_id(), partition.id().partition});
-  if (!timer_.active()) here_.start_timer(timer_, 0);
+  if (!timer_.active() && !sweep_.in_progress()) here_.start_timer(timer_, 0);
 }
 
 void LeaderRecovery::check() {
   if (here_.stopping) return;
-  auto entry = attempts_.lower_bound(next_to_check_);
-  for (size_t i = 0; i < kMaxAttemptsPerIteration && entry != attempts_.end(); ++i) {
-    Partition* partition = here_.partitions->find(entry->first.topic_id, entry->first.index);
-    const bool ended = partition == nullptr || partition->retired() || advance(*partition, entry->second);
-    entry = ended ? attempts_.erase(entry) : std::next(entry);
-  }
-  const bool finished = entry == attempts_.end();
-  next_to_check_ = finished ? ReplicaKey() : entry->first;
+  rest_.cancel();
+  WorkBudget& budget = here_.shard.loop().budget();
+  WorkStep step(budget);
+  const bool finished = sweep_.step(attempts_, step, kAttemptCost, [this](auto& entry) {
+    Partition* partition = here_.partitions->find(entry.first.topic_id, entry.first.index);
+    return partition == nullptr || partition->retired() || advance(*partition, entry.second);
+  });
   // The coordinators have not seen these elections yet.
   if (std::exchange(has_new_leaders_, false)) here_.notify_catalog_applied();
-  if (!attempts_.empty()) here_.start_timer(timer_, finished ? kRecoveryCheckNs : 0);
+  if (!finished) return budget.defer(rest_);
+  if (!attempts_.empty()) here_.start_timer(timer_, kRecoveryCheckNs);
 }
 
 bool LeaderRecovery::advance(Partition& partition, Attempt& attempt) {

@@ -11,7 +11,9 @@
 #include <string_view>
 
 #include "broker/core/common/notices.h"
+#include "broker/core/metadata/replica_sweep.h"
 #include "broker/replica/recovery/copy_queries.h"
+#include "reactor/core/work_budget.h"
 
 namespace pelton::broker {
 
@@ -65,13 +67,14 @@ class LeaderRecovery {
   FollowerShard& followers_;
   IsrShard& isr_;
   std::map<ReplicaKey, Attempt> attempts_;
-  ReplicaKey next_to_check_;
+  ReplicaSweep sweep_;
   std::optional<uint64_t> first_unfenced_ns_;
   bool has_new_leaders_ = false;
   RepeatedNotice waiting_;
   RepeatedNotice copying_;
   RepeatedNotice withdrawn_;
   Timer timer_ = Timer::bind<&LeaderRecovery::check>(this);
+  DeferredWork rest_ = DeferredWork::bind<&LeaderRecovery::check>(this);
 };
 
 }  // namespace pelton::broker

@@ -19,6 +19,7 @@ constexpr uint64_t kLostCheckNs = 1'000'000'000;
 constexpr uint64_t kDefaultRequestIntervalNs = 5'000'000'000;
 constexpr int32_t kDefaultRequestTimeoutMs = 5'000;
 constexpr int8_t kSetOnTopic = 1;
+constexpr size_t kLostCheckCost = 4;
 
 // Returns nothing if the controller's own configuration decides.
 std::optional<bool> unclean_setting(const CatalogSnapshot& catalog, const Partition& partition) {
@@ -55,19 +56,21 @@ bool LostPartitions::may_be_lost(Partition& partition) const {
 void LostPartitions::watch(Partition& partition) {
   if (!may_be_lost(partition)) return;
   watched_.try_emplace({partition.topic_id(), partition.id().partition});
-  if (!timer_.active()) here_.start_timer(timer_, 0);
+  if (!timer_.active() && !sweep_.in_progress()) here_.start_timer(timer_, 0);
 }
 
 void LostPartitions::check() {
   if (here_.stopping) return;
-  for (auto entry = watched_.begin(); entry != watched_.end();) {
-    Partition* partition = here_.partitions->find(entry->first.topic_id, entry->first.index);
-    if (partition == nullptr || !may_be_lost(*partition)) {
-      entry = watched_.erase(entry);
-    } else {
-      advance(*partition, entry++->second);
-    }
-  }
+  rest_.cancel();
+  WorkBudget& budget = here_.shard.loop().budget();
+  WorkStep step(budget);
+  const bool finished = sweep_.step(watched_, step, kLostCheckCost, [this](auto& entry) {
+    Partition* partition = here_.partitions->find(entry.first.topic_id, entry.first.index);
+    if (partition == nullptr || !may_be_lost(*partition)) return true;
+    advance(*partition, entry.second);
+    return false;
+  });
+  if (!finished) return budget.defer(rest_);
   if (!watched_.empty()) return here_.start_timer(timer_, kLostCheckNs);
   controller_.reset();
   allowed_by_default_ = false;

@@ -7,8 +7,10 @@
 #include <memory>
 #include <string>
 
+#include "broker/core/metadata/replica_sweep.h"
 #include "broker/replica/recovery/copy_acceptor.h"
 #include "broker/replica/recovery/copy_queries.h"
+#include "reactor/core/work_budget.h"
 
 namespace pelton::broker {
 
@@ -37,10 +39,12 @@ class LostPartitions {
   CopyQueries& queries_;
   CopyAcceptor& acceptor_;
   std::map<ReplicaKey, Watched> watched_;
+  ReplicaSweep sweep_;
   std::unique_ptr<Peer> controller_;
   bool allowed_by_default_ = false;
   uint64_t next_request_ns_ = 0;
   Timer timer_ = Timer::bind<&LostPartitions::check>(this);
+  DeferredWork rest_ = DeferredWork::bind<&LostPartitions::check>(this);
 };
 
 }  // namespace pelton::broker

@@ -1,8 +1,7 @@
 #include "broker/replica/recovery/recovery_shard.h"
 
-#include <utility>
+#include <functional>
 
-#include "broker/core/metadata/changed_partitions.h"
 #include "broker/core/shard/broker_shard.h"
 #include "broker/replica/partition/partition_set.h"
 #include "broker/replica/partition/replica.h"
@@ -12,6 +11,8 @@ namespace pelton::broker {
 RecoveryShard::RecoveryShard(BrokerShard& here, PeerShard& peers, FollowerShard& followers, IsrShard& isr,
                              RemoteTier* remote)
     : here_(here),
+      changes_(here.shard.loop().budget(), ChangeWalk::Scope::kPartitions,
+               std::bind_front(&RecoveryShard::on_partition_changed, this)),
       queries_(here, peers),
       acceptor_(here, remote),
       leaders_(here, queries_, acceptor_, followers, isr),
@@ -26,11 +27,12 @@ CopyReport RecoveryShard::describe(Partition& partition, int32_t epoch, CopyStat
 void RecoveryShard::on_catalog_applied(BrokerShard& here) {
   if (!here.partitions->loaded()) return;
   if (is_active_broker(here, here.config.node_id)) leaders_.on_unfenced();
-  const std::shared_ptr<const CatalogSnapshot> before = std::exchange(applied_, here.catalog);
-  for_each_changed_partition(before.get(), *applied_, [&](const TopicInfo& topic, const PartitionInfo& info) {
-    if (info.shard != here.shard.id()) return;
-    if (Partition* partition = here.partitions->find(topic.id, info.index)) watch(*partition);
-  });
+  changes_.follow(here.catalog);
+}
+
+void RecoveryShard::on_partition_changed(const TopicInfo& topic, const PartitionInfo& info) {
+  if (info.shard != here_.shard.id()) return;
+  if (Partition* partition = here_.partitions->find(topic.id, info.index)) watch(*partition);
 }
 
 void RecoveryShard::start() { here_.partitions->add_listener(*this); }

@@ -2,8 +2,8 @@
 #pragma once
 
 #include <cstdint>
-#include <memory>
 
+#include "broker/core/metadata/change_walk.h"
 #include "broker/core/shard/cluster_service.h"
 #include "broker/replica/partition/replica_listener.h"
 #include "broker/replica/recovery/leader_recovery.h"
@@ -27,10 +27,11 @@ class RecoveryShard final : public ClusterService, private ReplicaListener {
   void on_log_offline(Partition& partition) override { watch(partition); }
   void on_condition_changed(Partition& partition) override { watch(partition); }
   void on_replica_removed(Partition& partition) override;
+  void on_partition_changed(const TopicInfo& topic, const PartitionInfo& info);
   void watch(Partition& partition);
 
   BrokerShard& here_;
-  std::shared_ptr<const CatalogSnapshot> applied_;
+  ChangeWalk changes_;
   CopyQueries queries_;
   CopyAcceptor acceptor_;
   LeaderRecovery leaders_;

@@ -138,7 +138,7 @@ void ServerShard::create_replication(ShardLinks& links) {
     controller_ = std::make_unique<LocalController>(*this);
   }
   links.controllers.add(*controller_);
-  directories_ = std::make_unique<DirectoryShard>(*this, *peer_shard_, *controller_, links.move_clock);
+  directories_ = std::make_unique<DirectoryShard>(*this, *peer_shard_, *controller_, *followers_, links.move_clock);
   start(*directories_);
 }
 
