@@ -8,12 +8,14 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "broker/api/services/handlers.h"
 #include "broker/api/services/services.h"
 #include "broker/core/common/answer_limit.h"
 #include "broker/core/config/log_dir_paths.h"
 #include "broker/core/metadata/placement.h"
+#include "broker/core/request/passes.h"
 #include "broker/core/request/request.h"
 #include "broker/core/shard/broker_shard.h"
 #include "broker/replica/directories/directory_shard.h"
@@ -70,55 +72,82 @@ bool run(BrokerShard& here, MoveSlot& slot) {
   return true;
 }
 
-void respond(BrokerShard& /*here*/, Request& request) { request.respond(*static_cast<Response*>(request.state)); }
+struct MoveState {
+  struct Topic {
+    const proto::AlterReplicaLogDirsRequest::AlterReplicaLogDirTopic* asked;
+    const Place* place;  // It is null if the path is not in log.dirs.
+  };
+
+  bool allowed = false;
+  std::vector<Topic> topics;
+  size_t slot_count = 0;
+  std::span<MoveSlot> slots;
+  Response response;
+  FanOut<MoveSlot>* fan_out = nullptr;
+  Passes::Position position;
+};
+
+void respond(BrokerShard& /*here*/, Request& request) {
+  request.respond_large(static_cast<MoveState*>(request.state)->response);
+}
+
+void prepare(BrokerShard& here, Request& request) {
+  auto& state = *static_cast<MoveState*>(request.state);
+  const auto add_result = [&](size_t topic) {
+    const auto& asked = *state.topics[topic].asked;
+    const size_t count = asked.partitions.size();
+    state.response.results[topic] = {asked.name,
+                                     request.arena().array<Response::AlterReplicaLogDirPartitionResult>(count)};
+    return count;
+  };
+  const auto add_slot = [&](size_t topic, size_t partition, size_t slot) {
+    const auto& [asked, place] = state.topics[topic];
+    const int32_t index = asked->partitions[partition];
+    const ErrorCode error = state.allowed ? check(place, asked->name, index) : ErrorCode::kClusterAuthorizationFailed;
+    auto& result = state.response.results[topic].partitions[partition];
+    result = {index, proto::wire(error)};
+    if (error != ErrorCode::kNone) return;
+    const TopicInfo* known = here.catalog->find(asked->name);
+    state.slots[slot] = {{shard_of(asked->name, index, here.shard.count())},
+                         asked->name,
+                         known != nullptr ? known->id : Uuid{},
+                         index,
+                         place->directory.get(),
+                         &result.error_code};
+    state.fan_out->add(state.slots[slot]);
+  };
+  Passes passes(request, state.position, state.slot_count + state.topics.size());
+  passes.make(state.slots, state.slot_count);
+  passes.nested(state.topics.size(), add_result, add_slot);
+  if (!passes.finish()) return request.continue_in_order(&prepare);
+  state.fan_out->start();
+}
 
 }  // namespace
 
 void handle(BrokerShard& here, Request& request) {
   const auto* body = request.decode<proto::AlterReplicaLogDirsRequest>();
   if (body == nullptr) return;
-  const bool allowed = authorize(request, Operation::kAlter, ResourceType::kCluster, kClusterResource);
+  auto& state = request.make_state<MoveState>();
+  request.state = &state;
+  state.allowed = authorize(request, Operation::kAlter, ResourceType::kCluster, kClusterResource);
   std::map<std::string, const Place*, std::less<>> places;
   for (const Place& place : here.log_dirs.places()) {
     if (place.for_partitions) places.emplace(absolute_directory(place.path), &place);
   }
-  size_t topic_count = 0;
-  size_t slot_count = 0;
-  for (const auto& directory : body->dirs) {
-    topic_count += directory.topics.size();
-    for (const auto& topic : directory.topics) slot_count += topic.partitions.size();
-  }
-  if (!answer_has_room(request.arena(), slot_count * sizeof(MoveSlot))) {
-    return request.close_connection("too many partitions for one AlterReplicaLogDirs response");
-  }
-  auto& response = request.make_state<Response>();
-  request.state = &response;
-  response.results = request.arena().array<Response::AlterReplicaLogDirTopicResult>(topic_count);
-  const std::span<MoveSlot> slots = request.make_states<MoveSlot>(slot_count);
-  auto next_result = response.results.begin();
-  auto next_slot = slots.begin();
   for (const auto& directory : body->dirs) {
     auto found = places.find(directory.path);
-    const Place* place = found == places.end() ? nullptr : found->second;
     for (const auto& topic : directory.topics) {
-      auto partitions = request.arena().array<Response::AlterReplicaLogDirPartitionResult>(topic.partitions.size());
-      *next_result++ = {topic.name, partitions};
-      for (size_t i = 0; i < partitions.size(); ++i) {
-        const int32_t index = topic.partitions[i];
-        const ErrorCode error = allowed ? check(place, topic.name, index) : ErrorCode::kClusterAuthorizationFailed;
-        partitions[i] = {index, proto::wire(error)};
-        if (error != ErrorCode::kNone) continue;
-        const TopicInfo* known = here.catalog->find(topic.name);
-        *next_slot++ = {{shard_of(topic.name, index, here.shard.count())},
-                        topic.name,
-                        known != nullptr ? known->id : Uuid{},
-                        index,
-                        place->directory.get(),
-                        &partitions[i].error_code};
-      }
+      state.topics.push_back({&topic, found == places.end() ? nullptr : found->second});
+      state.slot_count += topic.partitions.size();
     }
   }
-  request.make_state<FanOut<MoveSlot>>(here, request, &run, &respond).start(slots);
+  if (!answer_has_room(request.arena(), state.slot_count * sizeof(MoveSlot))) {
+    return request.close_connection("too many partitions for one AlterReplicaLogDirs response");
+  }
+  state.response.results = request.arena().array<Response::AlterReplicaLogDirTopicResult>(state.topics.size());
+  state.fan_out = &request.make_state<FanOut<MoveSlot>>(here, request, &run, &respond);
+  prepare(here, request);
 }
 
 }  // namespace pelton::broker::alter_replica_log_dirs_api

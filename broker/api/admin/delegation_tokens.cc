@@ -25,6 +25,7 @@
 #include "proto/messages/describe_delegation_token.h"
 #include "proto/messages/expire_delegation_token.h"
 #include "proto/messages/renew_delegation_token.h"
+#include "reactor/core/work_budget.h"
 
 namespace pelton::broker {
 namespace {
@@ -47,7 +48,7 @@ void refuse_token_listing(Request& request, proto::ErrorCode error) {
   request.respond(proto::DescribeDelegationTokenResponse{.error_code = proto::wire(error)});
 }
 
-// Collects the tokens that a request selects and may see, a bounded number in each event loop iteration.
+// Collects the tokens that a request selects and may see, in steps.
 class TokenListing {
  public:
   static constexpr size_t kMaxOwners = 10'000;
@@ -60,10 +61,11 @@ class TokenListing {
   }
 
   void scan() {
-    constexpr size_t kTokensPerStep = 512;
+    constexpr size_t kTokenCost = 2;
+    WorkStep step(request_.here().shard.loop().budget());
     const TokenStore::Tokens& tokens = tokens_->by_id();
     auto at = tokens.lower_bound(next_id_);
-    for (size_t count = 0; at != tokens.end() && count < kTokensPerStep; ++at, ++count) {
+    for (; at != tokens.end() && !step.must_yield(kTokenCost); ++at) {
       const StoredToken& token = *at->second;
       if (!is_selected(token) || !is_visible(token)) continue;
       found_.push_back(&token);
@@ -73,7 +75,7 @@ class TokenListing {
     if (at == tokens.end()) return answer_.begin(request_.continuation([this](BrokerShard&, Request&) { respond(); }));
     if (Connection::of(request_).closed()) return request_.respond_nothing();
     next_id_ = at->first;
-    request_.hop(request_.here().shard.id(), request_.continuation([this](BrokerShard&, Request&) { scan(); }));
+    request_.continue_later(request_.continuation([this](BrokerShard&, Request&) { scan(); }));
   }
 
  private:
@@ -96,8 +98,7 @@ class TokenListing {
   }
 
   void respond() {
-    std::vector<Response::DescribedDelegationToken> rows(found_.size());
-    std::vector<std::vector<Response::DescribedDelegationTokenRenewer>> renewers(found_.size());
+    const auto rows = request_.arena().array<Response::DescribedDelegationToken>(found_.size());
     for (size_t i = 0; i < rows.size(); ++i) {
       const StoredToken& token = *found_[i];
       auto& row = rows[i];
@@ -109,13 +110,13 @@ class TokenListing {
       row.max_timestamp = token.max_ms;
       row.token_id = token.id;
       row.hmac = as_bytes(token.hmac);
-      for (const std::string& renewer : token.renewers) {
-        const auto [type, name] = split_principal(renewer);
-        renewers[i].push_back({type, name});
+      row.renewers = request_.arena().array<Response::DescribedDelegationTokenRenewer>(token.renewers.size());
+      for (size_t j = 0; j < row.renewers.size(); ++j) {
+        const auto [type, name] = split_principal(token.renewers[j]);
+        row.renewers[j] = {type, name};
       }
-      row.renewers = renewers[i];
     }
-    request_.respond(Response{.tokens = rows});
+    request_.respond_large(Response{.tokens = rows});
   }
 
   Request& request_;

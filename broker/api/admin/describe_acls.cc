@@ -9,6 +9,8 @@
 #include "broker/api/services/handlers.h"
 #include "broker/control/local/acl_search.h"
 #include "broker/core/request/request.h"
+#include "broker/core/shard/broker_shard.h"
+#include "reactor/core/work_budget.h"
 
 namespace pelton::broker::describe_acls_api {
 namespace {
@@ -24,32 +26,47 @@ void respond_with_error(Request& request, AclError error) {
   request.respond(response);
 }
 
-void respond_with_matches(BrokerShard&, Request& request) {
-  const AclSearch& search = AclSearch::of(request);
-  if (search.error()) return respond_with_error(request, search.error());
-  std::vector<DescribeAclsResponse::AclDescription> rows(search.matches().size());
+// The request owns the rows, which point into the ACLs that its search keeps alive.
+struct AclRows {
+  std::vector<DescribeAclsResponse::AclDescription> rows;
   std::vector<DescribeAclsResponse::DescribeAclsResource> resources;
-  const AclBinding* previous = nullptr;
-  size_t first = 0;
-  for (size_t i = 0; i < rows.size(); ++i) {
-    const AclBinding& acl = search.matches()[i]->binding;
+};
+
+void add_rows(BrokerShard& here, Request& request, AclRows& built) {
+  const std::span<const StoredAcl* const> matches = AclSearch::of(request).matches();
+  auto& [rows, resources] = built;
+  rows.reserve(matches.size());  // The resources point into it.
+  WorkStep step(here.shard.loop().budget());
+  while (rows.size() < matches.size()) {
+    if (step.must_yield()) {
+      return request.continue_later(
+          request.continuation([&built](BrokerShard& there, Request& its) { add_rows(there, its, built); }));
+    }
+    const AclBinding& acl = matches[rows.size()]->binding;
+    const AclBinding* previous = rows.empty() ? nullptr : &matches[rows.size() - 1]->binding;
     if (previous == nullptr || previous->type != acl.type || previous->pattern != acl.pattern ||
         previous->name != acl.name) {
       resources.push_back({.resource_type = std::to_underlying(acl.type),
                            .resource_name = acl.name,
                            .pattern_type = std::to_underlying(acl.pattern)});
-      first = i;
     }
-    rows[i] = {.principal = acl.principal,
-               .host = acl.host,
-               .operation = std::to_underlying(acl.operation),
-               .permission_type = std::to_underlying(acl.permission)};
-    resources.back().acls = std::span(rows).subspan(first, i + 1 - first);
-    previous = &acl;
+    rows.push_back({.principal = acl.principal,
+                    .host = acl.host,
+                    .operation = std::to_underlying(acl.operation),
+                    .permission_type = std::to_underlying(acl.permission)});
+    resources.back().acls = std::span(rows).last(resources.back().acls.size() + 1);
   }
   DescribeAclsResponse response;
   response.resources = resources;
-  request.respond(response);
+  request.respond_large(response);
+}
+
+void respond_with_matches(BrokerShard& here, Request& request) {
+  const AclSearch& search = AclSearch::of(request);
+  if (search.error()) return respond_with_error(request, search.error());
+  auto& built = request.make_state<AclRows>();
+  built.resources.reserve(search.matches().size());
+  add_rows(here, request, built);
 }
 
 }  // namespace

@@ -3,6 +3,7 @@
 #include "proto/messages/describe_client_quotas.h"
 
 #include <algorithm>
+#include <memory>
 #include <vector>
 
 #include "broker/api/services/handlers.h"
@@ -11,6 +12,7 @@
 #include "broker/core/shard/broker_shard.h"
 #include "broker/network/net/large_answers.h"
 #include "broker/security/auth/authorize.h"
+#include "reactor/core/work_budget.h"
 
 namespace pelton::broker::describe_client_quotas_api {
 namespace {
@@ -91,14 +93,22 @@ DescribeClientQuotasResponse::EntryData describe(proto::Arena& arena, const Quot
   return {.entity = parts.first(part_count), .values = quotas.first(quota_count)};
 }
 
-void respond(BrokerShard& here, Request& request) {
-  const auto& filter = *static_cast<const DescribeClientQuotasRequest*>(request.state);
+struct QuotaListing {
+  const DescribeClientQuotasRequest* filter;
+  std::shared_ptr<const ClientQuotas> quotas;
+  ClientQuotas::Entities::Iterator next;
   std::vector<DescribeClientQuotasResponse::EntryData> entries;
-  for (const auto& [stored, values] : here.catalog->client_quotas()->entities()) {
-    QuotaEntity entity = view_of(stored);
-    if (matches(entity, filter)) entries.push_back(describe(request.arena(), entity, values));
+};
+
+void respond(BrokerShard& here, Request& request) {
+  auto& [filter, quotas, next, entries] = *static_cast<QuotaListing*>(request.state);
+  WorkStep step(here.shard.loop().budget());
+  for (; next != quotas->entities().end(); ++next) {
+    if (step.must_yield()) return request.continue_later(&respond);
+    const QuotaEntity entity = view_of(next->first);
+    if (matches(entity, *filter)) entries.push_back(describe(request.arena(), entity, next->second));
   }
-  request.respond(DescribeClientQuotasResponse{.error_message = std::nullopt, .entries = entries});
+  request.respond_large(DescribeClientQuotasResponse{.error_message = std::nullopt, .entries = entries});
 }
 
 }  // namespace
@@ -113,9 +123,10 @@ void handle(BrokerShard& here, Request& request) {
     return request.respond(DescribeClientQuotasResponse{
         .error_code = proto::wire(fault.error), .error_message = fault.why, .entries = std::nullopt});
   }
-  request.state = asked;
   constexpr size_t kBytesPerEntity = 512;  // This covers the entry in the arena and its encoding, without the names.
   const ClientQuotas& quotas = *here.catalog->client_quotas();
+  request.state =
+      &request.make_state<QuotaListing>(asked, here.catalog->client_quotas(), quotas.entities().begin());
   auto& large = request.make_state<LargeAnswer>(request);
   if (large.must_begin(quotas.entities().size() * kBytesPerEntity + quotas.total_name_bytes()))
     return large.begin(&respond);

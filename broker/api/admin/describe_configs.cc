@@ -1,5 +1,5 @@
 // DescribeConfigs: of topics, of this broker and of all, of groups, client metrics subscriptions and loggers.
-// A request may name many resources, and the same one many times: they are described a part in a turn, out of
+// A request may name many resources, and the same one many times: they are described in steps, out of
 // the snapshot that was there at first.
 
 #include "proto/messages/describe_configs.h"
@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <memory>
 #include <string>
+#include <utility>
 
 #include <fmt/format.h>
 
@@ -22,6 +23,7 @@
 #include "broker/core/shard/broker_shard.h"
 #include "broker/network/net/large_answers.h"
 #include "broker/security/auth/authorize.h"
+#include "reactor/core/work_budget.h"
 
 namespace pelton::broker::describe_configs_api {
 namespace {
@@ -35,10 +37,17 @@ using Synonym = DescribeConfigsResponse::DescribeConfigsSynonym;
 using Result = DescribeConfigsResponse::DescribeConfigsResult;
 using enum ConfigResourceType;
 
-// What one turn does, in the cost of describing one key (about a microsecond).
-constexpr size_t kCostPerTurn = 2'000;
+// A response with more keys waits in the queue of large responses.
+constexpr size_t kMaxKeysOfSmallResponse = 2'000;
 // Far more than there are.
 constexpr size_t kMaxKeysAsked = 10'000;
+
+struct DescribedTopic {
+  const ConfigTexts* config = nullptr;
+  std::span<Entry> entries;
+  size_t encoded_bytes = 0;
+  size_t arena_bytes = 0;
+};
 
 // State of its request.
 class Describing {
@@ -77,25 +86,30 @@ class Describing {
   }
 
   void go_on(BrokerShard& here) {
-    for (cost_ = 0; at_ < results_.size(); ++at_) {
-      if (cost_ >= kCostPerTurn) return go_on_later(here);
+    WorkStep step(here.shard.loop().budget());
+    for (; at_ < results_.size(); ++at_) {
+      if (keys_ >= kMaxKeysOfSmallResponse && !std::exchange(large_, true)) return answer().begin(&next_turn);
+      if (step.must_yield()) {
+        answer();
+        return request_.continue_later(&next_turn);
+      }
+      const size_t before = keys_++;
       describe(asked_.resources[at_], results_[at_]);
-      ++cost_;
+      step.add_cost(keys_ - before);
     }
     respond();
   }
 
-  // What takes more than a turn may become a hundred megabytes.
-  void go_on_later(BrokerShard& here) {
-    if (large_) return request_.hop(here.shard.id(), &next_turn);
-    large_ = true;
-    request_.make_state<LargeAnswer>(request_).begin(&next_turn);
+  // The first call must precede the handler's return, in case the response becomes large.
+  LargeAnswer& answer() {
+    if (answer_ == nullptr) answer_ = &request_.make_state<LargeAnswer>(request_);
+    return *answer_;
   }
 
   void respond() {
     DescribeConfigsResponse response;
     response.results = results_;
-    request_.respond(response);
+    request_.respond_large(response);
   }
 
   static void next_turn(BrokerShard& here, Request& request) {
@@ -135,7 +149,16 @@ class Describing {
       return fail(result, ErrorCode::kUnknownTopicOrPartition, fmt::format("topic {} does not exist", name));
     }
     if (!may_describe(resource, result)) return;
-    fill(describe_topic(config_, topic->config, wanted(resource)), result);
+    const WantedKeys keys = wanted(resource);
+    if (keys.all() && last_topic_.config != nullptr && *last_topic_.config == topic->config) {
+      if (!admit(last_topic_.entries.size(), last_topic_.encoded_bytes, last_topic_.arena_bytes, result)) return;
+      shared_bytes_ += last_topic_.arena_bytes;
+      result.configs = last_topic_.entries;
+      return;
+    }
+    const DescribedConfigs configs = describe_topic(config_, topic->config, keys);
+    fill(configs, result);
+    if (keys.all()) last_topic_ = {&topic->config, result.configs, encoded_bytes(configs), answer_bytes(configs)};
   }
 
   void describe_group_resource(const Resource& resource, Result& result) {
@@ -200,7 +223,7 @@ class Describing {
   WantedKeys wanted(const Resource& resource) {
     const auto& keys = resource.configuration_keys;
     if (!keys || keys->empty()) return {};
-    cost_ += keys->size();
+    keys_ += keys->size();
     return WantedKeys(*keys);
   }
 
@@ -231,15 +254,21 @@ class Describing {
     return bytes;
   }
 
-  void fill(const DescribedConfigs& configs, Result& result) {
-    cost_ += configs.size();
-    encoded_ += encoded_bytes(configs);
+  // Counts the keys of one resource, and refuses the resource if the response has no room for them.
+  bool admit(size_t keys, size_t encoded, size_t arena_bytes, Result& result) {
+    keys_ += keys;
+    encoded_ += encoded;
     double scale = response_scale(request_);
-    full_ = encoded_ > scale * kMaxEncodedBytes || arena_.used() + answer_bytes(configs) > scale * kMaxAnswerBytes;
-    if (full_) {
-      log_limit(Limit::kResponseSize, "DescribeConfigs");
-      return refuse_full(result);
-    }
+    full_ = encoded_ > scale * kMaxEncodedBytes ||
+            arena_.used() + shared_bytes_ + arena_bytes > scale * kMaxAnswerBytes;
+    if (!full_) return true;
+    log_limit(Limit::kResponseSize, "DescribeConfigs");
+    refuse_full(result);
+    return false;
+  }
+
+  void fill(const DescribedConfigs& configs, Result& result) {
+    if (!admit(configs.size(), encoded_bytes(configs), answer_bytes(configs), result)) return;
     auto entries = arena_.array<Entry>(configs.size());
     for (size_t i = 0; i < entries.size(); ++i) fill(configs[i], entries[i]);
     result.configs = entries;
@@ -287,9 +316,13 @@ class Describing {
   const DescribeConfigsRequest& asked_;
   std::span<Result> results_;
   size_t at_ = 0;
-  size_t cost_ = 0;    // in this turn
+  size_t keys_ = 0;  // It counts the resources, and the keys that were requested or described.
   size_t encoded_ = 0;
-  bool large_ = false;  // one turn was not enough
+  // Successive topics with the same overrides share their entries.
+  DescribedTopic last_topic_;
+  size_t shared_bytes_ = 0;  // They count as copies, so that the size limit does not depend on the order of the topics.
+  LargeAnswer* answer_ = nullptr;
+  bool large_ = false;
   bool full_ = false;   // no room for another resource: none is looked at any more
 };
 

@@ -3,10 +3,10 @@
 #include "proto/messages/describe_log_dirs.h"
 
 #include <algorithm>
+#include <map>
 #include <memory>
 #include <mutex>
 #include <optional>
-#include <set>
 #include <utility>
 #include <vector>
 
@@ -25,6 +25,7 @@
 #include "broker/replica/remote/store_access.h"
 #include "broker/replica/tiering/tiering_shard.h"
 #include "broker/security/auth/authorize.h"
+#include "reactor/core/work_budget.h"
 #include "storage/file/lookup_files.h"
 
 namespace pelton::broker::describe_log_dirs_api {
@@ -50,11 +51,6 @@ struct SizeSlot : FanOut<SizeSlot>::SlotBase {
 
 // Holds the result of statvfs for each of LogDirs::places().
 using Spaces = std::vector<std::optional<FileSystemSpace>>;
-
-struct SizesState {
-  std::shared_ptr<const CatalogSnapshot> catalog;  // holds the topics
-  std::span<SizeSlot> slots;                       // by topic and partition
-};
 
 void measure_restore_loss(const BrokerShard& here, const storage::Log& log, SizeSlot& slot) {
   const RemoteTier& remote = *here.services->remote;
@@ -90,126 +86,188 @@ bool look_up(BrokerShard& here, SizeSlot& slot) {
   return true;
 }
 
-std::span<DescribeLogDirsResponse::DescribeLogDirsTopic> topics_of(proto::Arena& arena,
-                                                                   std::span<const SizeSlot> slots,
-                                                                   const storage::LogDir* home) {
-  auto topics = arena.array<DescribeLogDirsResponse::DescribeLogDirsTopic>(slots.size());
-  auto partitions = arena.array<DescribeLogDirsResponse::DescribeLogDirsPartition>(slots.size());
-  const TopicInfo* topic = nullptr;
-  size_t topic_count = 0, told = 0;
-  for (const SizeSlot& slot : slots) {
-    const bool future = slot.future_home == home;
-    if (slot.home != home && !future) continue;
-    partitions[told].partition_index = slot.index;
-    partitions[told].partition_size = static_cast<int64_t>(future ? slot.future_bytes : slot.bytes);
-    partitions[told].offset_lag = future ? slot.future_lag : 0;
-    partitions[told].is_future_key = future;
-    if (slot.tiering && !future) {
-      partitions[told].remote_bytes = static_cast<int64_t>(slot.tiering->remote_bytes);
-      partitions[told].copy_lag_bytes = static_cast<int64_t>(slot.tiering->copy_lag_bytes);
-      partitions[told].remote_error = slot.tiering->last_error;
-      partitions[told].local_only_bytes = slot.local_only_bytes;
-      partitions[told].restore_loss_offsets = slot.restore_loss_offsets;
-    }
-    if (slot.topic != topic) {
-      topic = slot.topic;
-      topics[topic_count++] = {.name = topic->name, .partitions = partitions.subspan(told, 0)};
-    }
-    auto& row = topics[topic_count - 1].partitions;
-    row = {row.data(), row.size() + 1};
-    ++told;
+using TopicRow = DescribeLogDirsResponse::DescribeLogDirsTopic;
+using PartitionRow = DescribeLogDirsResponse::DescribeLogDirsPartition;
+
+PartitionRow row_of(const SizeSlot& slot, bool future) {
+  PartitionRow row;
+  row.partition_index = slot.index;
+  row.partition_size = static_cast<int64_t>(future ? slot.future_bytes : slot.bytes);
+  row.offset_lag = future ? slot.future_lag : 0;
+  row.is_future_key = future;
+  if (slot.tiering && !future) {
+    row.remote_bytes = static_cast<int64_t>(slot.tiering->remote_bytes);
+    row.copy_lag_bytes = static_cast<int64_t>(slot.tiering->copy_lag_bytes);
+    row.remote_error = slot.tiering->last_error;
+    row.local_only_bytes = slot.local_only_bytes;
+    row.restore_loss_offsets = slot.restore_loss_offsets;
   }
-  return topics.first(topic_count);
+  return row;
 }
 
-DescribeLogDirsResponse::DescribeLogDirsResult describe(BrokerShard& here, Request& request,
-                                                        const storage::LogDirs::Place& place,
-                                                        const std::optional<FileSystemSpace>& space) {
-  DescribeLogDirsResponse::DescribeLogDirsResult result;
-  result.log_dir = request.arena().copy(absolute_directory(place.path));
-  if (!place.online()) {
-    result.error_code = proto::wire(ErrorCode::kKafkaStorageError);
-    return result;
+// Selects the partitions, measures them on their shards, and builds the response, each in steps. The request owns it.
+class LogDirsListing {
+ public:
+  LogDirsListing(BrokerShard& here, Request& request, const DescribeLogDirsRequest& asked)
+      : here_(here),
+        request_(request),
+        catalog_(here.catalog),
+        lists_all_(!asked.topics),
+        unlisted_(catalog_->topics().begin()),
+        fan_out_(here, request, &look_up, &resume<&LogDirsListing::measure_space>),
+        spaces_(here.log_dirs.places().size()),
+        rows_(spaces_.size()) {
+    if (asked.topics) unread_ = *asked.topics;
+    request.state = this;
   }
-  auto& state = *static_cast<SizesState*>(request.state);
-  result.is_cordoned = here.config.cordons.has(place.path);
-  result.topics = topics_of(request.arena(), state.slots, place.directory.get());
-  if (space) {
-    result.total_bytes = static_cast<int64_t>(space->total_bytes);
-    result.usable_bytes = static_cast<int64_t>(space->usable_bytes);
-  }
-  return result;
-}
 
-void respond(BrokerShard& here, Request& request, const Spaces& spaces) {
-  std::vector<DescribeLogDirsResponse::DescribeLogDirsResult> results;
-  for (size_t i = 0; i < spaces.size(); ++i) {
-    const storage::LogDirs::Place& place = here.log_dirs.places()[i];
-    if (place.for_partitions) results.push_back(describe(here, request, place, spaces[i]));
-  }
-  DescribeLogDirsResponse response;
-  response.results = results;
-  request.respond(response);
-}
-
-// statvfs may wait for a network file system. All requests of a shard share one queue, and so one worker thread.
-void measure_space(BrokerShard& here, Request& request) {
-  auto spaces = std::make_shared<Spaces>(here.log_dirs.places().size());
-  auto measure = [&directories = here.log_dirs, spaces](FileSystem& files) {
-    for (size_t i = 0; i < spaces->size(); ++i) {
-      const storage::LogDirs::Place& place = directories.places()[i];
-      if (!place.for_partitions || !place.online()) continue;
-      if (Result<FileSystemSpace> space = files.space(place.path)) (*spaces)[i] = *space;
+  void select() {
+    if (WorkStep step(here_.shard.loop().budget()); !select_topics(step)) {
+      return request_.continue_later(&resume<&LogDirsListing::select>);
     }
-    return Status();
+    next_ = selected_.begin();
+    add_slots();
+  }
+
+ private:
+  struct Selected {
+    const TopicInfo* topic = nullptr;
+    std::vector<bool> wanted;  // It is empty if the request is for all partitions.
+    std::span<SizeSlot> slots;
   };
-  here.storage.files->work().run("statvfs", nullptr, std::move(measure),
-                                 [&here, &request, spaces](Status) { respond(here, request, *spaces); });
-}
+  using SelectedByName = std::map<std::string_view, Selected>;
 
-// On a direct listener a broker has one shard's partitions.
-bool shown_here(const Request& request, const CatalogSnapshot& catalog, const PartitionInfo& partition) {
-  if (request.connection().direct()) return partition.shard == request.home();
-  return has_local_replica(*catalog.broker_config(), partition);
-}
+  template <void (LogDirsListing::*Next)()>
+  static void resume(BrokerShard& /*here*/, Request& request) {
+    (static_cast<LogDirsListing*>(request.state)->*Next)();
+  }
 
-size_t count_shown(const Request& request, const CatalogSnapshot& catalog) {
-  if (!catalog.broker_config()->cluster.has_other_brokers()) return catalog.partition_count();
-  size_t count = 0;
-  for (const auto& [name, topic] : catalog.topics())
-    for (const PartitionInfo& partition : topic->partitions) count += shown_here(request, catalog, partition) ? 1 : 0;
-  return count;
-}
+  bool select_topics(WorkStep& step) {
+    for (; lists_all_ && unlisted_ != catalog_->topics().end(); ++unlisted_) {
+      if (step.must_yield()) return false;
+      selected_.try_emplace(selected_.end(), unlisted_->first)->second.topic = unlisted_->second.get();
+    }
+    for (; !unread_.empty(); unread_ = unread_.subspan(1)) {
+      if (step.must_yield()) return false;
+      const TopicInfo* topic = catalog_->find(unread_.front().topic);
+      if (topic == nullptr) continue;
+      Selected& selected = selected_[topic->name];
+      selected.topic = topic;
+      selected.wanted.resize(topic->partitions.size());
+      for (const int32_t index : unread_.front().partitions) {
+        if (topic->partition(index) != nullptr) selected.wanted[static_cast<size_t>(index)] = true;
+      }
+    }
+    return true;
+  }
 
-void add(std::span<SizeSlot> slots, size_t& used, const TopicInfo& topic, const PartitionInfo& partition) {
-  SizeSlot& slot = slots[used++];
-  slot.topic = &topic;
-  slot.topic_id = topic.id;
-  slot.index = partition.index;
-  slot.shard = partition.shard;
-}
+  // On a direct listener a broker has one shard's partitions.
+  bool is_shown(const Selected& selected, const PartitionInfo& partition) const {
+    if (!lists_all_ && !selected.wanted[static_cast<size_t>(partition.index)]) return false;
+    if (request_.connection().direct()) return partition.shard == request_.home();
+    return has_local_replica(*catalog_->broker_config(), partition);
+  }
 
-std::span<SizeSlot> all_partitions(Request& request, const CatalogSnapshot& catalog, size_t count) {
-  auto slots = request.make_states<SizeSlot>(count);
-  size_t used = 0;
-  for (const auto& [name, topic] : catalog.topics())
-    for (const PartitionInfo& partition : topic->partitions)
-      if (shown_here(request, catalog, partition)) add(slots, used, *topic, partition);
-  return slots.first(used);
-}
+  void add_slots() {
+    WorkStep step(here_.shard.loop().budget());
+    for (; next_ != selected_.end(); ++next_) {
+      Selected& selected = next_->second;
+      const TopicInfo& topic = *selected.topic;
+      if (step.must_yield(topic.partitions.size())) return request_.continue_later(&resume<&LogDirsListing::add_slots>);
+      const auto shown = [&](const PartitionInfo& partition) { return is_shown(selected, partition); };
+      const auto count = static_cast<size_t>(std::ranges::count_if(topic.partitions, shown));
+      if (!answer_has_room(request_.arena(), count * sizeof(SizeSlot)))
+        return request_.close_connection("too many partitions for one DescribeLogDirs response");
+      selected.slots = request_.make_states<SizeSlot>(count);
+      auto slot = selected.slots.begin();
+      for (const PartitionInfo& partition : topic.partitions) {
+        if (!shown(partition)) continue;
+        slot->topic = &topic;
+        slot->topic_id = topic.id;
+        slot->index = partition.index;
+        slot->shard = partition.shard;
+        fan_out_.add(*slot++);
+      }
+    }
+    next_ = selected_.begin();
+    fan_out_.start();
+  }
 
-std::span<SizeSlot> asked_partitions(Request& request, const CatalogSnapshot& catalog,
-                                     const DescribeLogDirsRequest& asked) {
-  std::set<std::pair<std::string_view, int32_t>> wanted;
-  for (const auto& topic : *asked.topics)
-    for (int32_t index : topic.partitions)
-      if (auto* info = catalog.find_partition(topic.topic, index); info && shown_here(request, catalog, *info))
-        wanted.insert({topic.topic, index});
-  auto slots = request.make_states<SizeSlot>(wanted.size());
-  size_t used = 0;
-  for (const auto& [name, index] : wanted) add(slots, used, *catalog.find(name), *catalog.find_partition(name, index));
-  return slots.first(used);
-}
+  // statvfs may wait for a network file system. All requests of a shard share one queue, and so one worker thread.
+  void measure_space() {
+    auto spaces = std::make_shared<Spaces>(spaces_.size());
+    auto measure = [&directories = here_.log_dirs, spaces](FileSystem& files) {
+      for (size_t i = 0; i < spaces->size(); ++i) {
+        const storage::LogDirs::Place& place = directories.places()[i];
+        if (!place.for_partitions || !place.online()) continue;
+        if (Result<FileSystemSpace> space = files.space(place.path)) (*spaces)[i] = *space;
+      }
+      return Status();
+    };
+    here_.storage.files->work().run("statvfs", nullptr, std::move(measure), [this, spaces](Status) {
+      spaces_ = std::move(*spaces);
+      add_rows();
+    });
+  }
+
+  void add_rows() {
+    WorkStep step(here_.shard.loop().budget());
+    for (; next_ != selected_.end(); ++next_) {
+      if (step.must_yield(rows_.size() + next_->second.slots.size()))
+        return request_.continue_later(&resume<&LogDirsListing::add_rows>);
+      for (size_t i = 0; i < rows_.size(); ++i) {
+        const storage::LogDirs::Place& place = here_.log_dirs.places()[i];
+        if (place.online()) add_row(next_->second, place.directory.get(), rows_[i]);
+      }
+    }
+    respond();
+  }
+
+  void add_row(const Selected& selected, const storage::LogDir* home, std::vector<TopicRow>& rows) {
+    const auto is_there = [home](const SizeSlot& slot) { return slot.home == home || slot.future_home == home; };
+    const auto count = static_cast<size_t>(std::ranges::count_if(selected.slots, is_there));
+    if (count == 0) return;
+    rows.push_back({.name = selected.topic->name, .partitions = request_.arena().array<PartitionRow>(count)});
+    auto row = rows.back().partitions.begin();
+    for (const SizeSlot& slot : selected.slots) {
+      if (is_there(slot)) *row++ = row_of(slot, slot.future_home == home);
+    }
+  }
+
+  void respond() {
+    for (size_t i = 0; i < rows_.size(); ++i) {
+      const storage::LogDirs::Place& place = here_.log_dirs.places()[i];
+      if (!place.for_partitions) continue;
+      DescribeLogDirsResponse::DescribeLogDirsResult& result = results_.emplace_back();
+      result.log_dir = request_.arena().copy(absolute_directory(place.path));
+      if (!place.online()) {
+        result.error_code = proto::wire(ErrorCode::kKafkaStorageError);
+        continue;
+      }
+      result.is_cordoned = here_.config.cordons.has(place.path);
+      result.topics = rows_[i];
+      if (!spaces_[i]) continue;
+      result.total_bytes = static_cast<int64_t>(spaces_[i]->total_bytes);
+      result.usable_bytes = static_cast<int64_t>(spaces_[i]->usable_bytes);
+    }
+    DescribeLogDirsResponse response;
+    response.results = results_;
+    request_.respond_large(response);
+  }
+
+  BrokerShard& here_;
+  Request& request_;
+  const std::shared_ptr<const CatalogSnapshot> catalog_;
+  const bool lists_all_;
+  TopicsByName::Iterator unlisted_;
+  std::span<const DescribeLogDirsRequest::DescribableLogDirTopic> unread_;
+  SelectedByName selected_;
+  SelectedByName::iterator next_;
+  FanOut<SizeSlot> fan_out_;
+  Spaces spaces_;
+  std::vector<std::vector<TopicRow>> rows_;  // It has the rows of each of LogDirs::places().
+  std::vector<DescribeLogDirsResponse::DescribeLogDirsResult> results_;
+};
 
 }  // namespace
 
@@ -221,16 +279,7 @@ void handle(BrokerShard& here, Request& request) {
     response.error_code = proto::wire(ErrorCode::kClusterAuthorizationFailed);
     return request.respond(response);
   }
-  auto& state = request.make_state<SizesState>();
-  request.state = &state;
-  state.catalog = here.catalog;
-  // Either way not more than there are.
-  const size_t count = count_shown(request, *here.catalog);
-  if (!answer_has_room(request.arena(), count * sizeof(SizeSlot)))
-    return request.close_connection("too many partitions for one DescribeLogDirs response");
-  state.slots = asked->topics ? asked_partitions(request, *here.catalog, *asked)
-                              : all_partitions(request, *here.catalog, count);
-  request.make_state<FanOut<SizeSlot>>(here, request, &look_up, &measure_space).start(state.slots);
+  request.make_state<LogDirsListing>(here, request, *asked).select();
 }
 
 }  // namespace pelton::broker::describe_log_dirs_api

@@ -3,6 +3,7 @@
 #include "proto/messages/describe_topic_partitions.h"
 
 #include <algorithm>
+#include <memory>
 #include <set>
 #include <vector>
 
@@ -13,6 +14,7 @@
 #include "broker/core/metadata/topology.h"
 #include "broker/core/request/request.h"
 #include "broker/core/shard/broker_shard.h"
+#include "reactor/core/work_budget.h"
 
 namespace pelton::broker::describe_topic_partitions_api {
 namespace {
@@ -24,56 +26,69 @@ using Topic = DescribeTopicPartitionsResponse::DescribeTopicPartitionsResponseTo
 using PartitionAnswer = DescribeTopicPartitionsResponse::DescribeTopicPartitionsResponsePartition;
 using Cursor = DescribeTopicPartitionsResponse::Cursor;
 
+// The request owns the page, which is built in steps from the catalog of the request's arrival.
 class Page {
  public:
   Page(BrokerShard& here, Request& request, const DescribeTopicPartitionsRequest& asked)
       : request_(request),
         asked_(asked),
-        catalog_(*here.catalog),
-        topology_(catalog_, request.connection(), here.config),
+        catalog_(here.catalog),
+        topology_(*catalog_, request.connection(), *catalog_->broker_config()),
+        unvisited_(catalog_->topics().lower_bound(first_name())),
         in_cluster_(here.config.cluster.has_other_brokers()),
         left_(std::max(1, std::min(here.config.request_partition_limit,
                                    asked.response_partition_limit))) {}
 
-  void respond() {
-    asked_.topics.empty() ? add_visible() : add_named();
+  void respond(BrokerShard& here, Request& request) {
+    if (WorkStep step(here.shard.loop().budget()); !(asked_.topics.empty() ? add_visible(step) : add_named(step))) {
+      return request.continue_later(
+          request.continuation([this](BrokerShard& there, Request& its) { respond(there, its); }));
+    }
     DescribeTopicPartitionsResponse response;
     response.topics = topics_;
     response.next_cursor = next_;
-    request_.respond(response);
+    request.respond_large(response);
   }
 
  private:
   std::string_view first_name() const { return asked_.cursor == nullptr ? "" : asked_.cursor->topic_name; }
 
-  void add_visible() {
-    const TopicsByName& all = catalog_.topics();
-    for (auto at = all.lower_bound(first_name()); at != all.end() && next_ == nullptr; ++at) {
-      if (authorize_quietly(request_, Operation::kDescribe, ResourceType::kTopic, at->first)) add(at->first);
+  // These two return false if the step must yield.
+  bool add_visible(WorkStep& step) {
+    for (; unvisited_ != catalog_->topics().end() && next_ == nullptr; ++unvisited_) {
+      if (step.must_yield()) return false;
+      const std::string_view name = unvisited_->first;
+      if (authorize_quietly(request_, Operation::kDescribe, ResourceType::kTopic, name)) add(name, step);
     }
+    return true;
   }
 
-  void add_named() {
-    std::set<std::string_view> names;
-    for (const auto& topic : asked_.topics) {
-      if (topic.name >= first_name()) names.insert(topic.name);
+  bool add_named(WorkStep& step) {
+    for (; sorted_ < asked_.topics.size(); ++sorted_) {
+      if (step.must_yield()) return false;
+      if (asked_.topics[sorted_].name >= first_name()) names_.insert(asked_.topics[sorted_].name);
     }
-    // As in Apache Kafka, the forbidden topics of the request follow every page and never become its cursor.
-    std::vector<std::string_view> forbidden;
-    for (std::string_view name : names) {
+    for (; !names_.empty(); names_.erase(names_.begin())) {
+      if (step.must_yield()) return false;
+      const std::string_view name = *names_.begin();
       if (!authorize(request_, Operation::kDescribe, ResourceType::kTopic, name)) {
-        forbidden.push_back(name);
+        forbidden_.push_back(name);
       } else if (next_ == nullptr) {
-        add(name);
+        add(name, step);
       }
     }
-    for (std::string_view name : forbidden)
+    // As in Apache Kafka, the forbidden topics of the request follow every page and never become its cursor.
+    for (std::string_view name : forbidden_)
       topics_.push_back({.error_code = proto::wire(ErrorCode::kTopicAuthorizationFailed), .name = name});
+    return true;
   }
 
-  void add(std::string_view name) {
+  void add(std::string_view name, WorkStep& step) {
     if (left_ == 0) return set_next(name, 0);
-    if (const TopicInfo* topic = catalog_.find(name)) return add(*topic);
+    if (const TopicInfo* topic = catalog_->find(name)) {
+      add(*topic);
+      return step.add_cost(topics_.back().partitions.size());
+    }
     add_error(name, check_topic_name(name).empty() ? ErrorCode::kUnknownTopicOrPartition
                                                    : ErrorCode::kInvalidTopicException);
   }
@@ -132,10 +147,14 @@ class Page {
 
   Request& request_;
   const DescribeTopicPartitionsRequest& asked_;
-  const CatalogSnapshot& catalog_;
+  const std::shared_ptr<const CatalogSnapshot> catalog_;
   Topology topology_;
+  TopicsByName::Iterator unvisited_;
   bool in_cluster_;
   int32_t left_;  // partitions that still fit
+  size_t sorted_ = 0;
+  std::set<std::string_view> names_;
+  std::vector<std::string_view> forbidden_;
   std::vector<Topic> topics_;
   Cursor* next_ = nullptr;
 };
@@ -166,7 +185,7 @@ void handle(BrokerShard& here, Request& request) {
   const auto* asked = request.decode<DescribeTopicPartitionsRequest>();
   if (asked == nullptr) return;
   if (!valid_cursor(*asked)) return refuse(request, *asked);
-  Page(here, request, *asked).respond();
+  request.make_state<Page>(here, request, *asked).respond(here, request);
 }
 
 }  // namespace pelton::broker::describe_topic_partitions_api

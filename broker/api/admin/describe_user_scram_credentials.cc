@@ -4,7 +4,9 @@
 
 #include <algorithm>
 #include <iterator>
+#include <memory>
 #include <ranges>
+#include <utility>
 #include <vector>
 
 #include "broker/api/services/handlers.h"
@@ -14,6 +16,7 @@
 #include "broker/core/shard/broker_shard.h"
 #include "broker/network/net/large_answers.h"
 #include "broker/security/auth/authorize.h"
+#include "reactor/core/work_budget.h"
 
 namespace pelton::broker::describe_user_scram_credentials_api {
 namespace {
@@ -24,7 +27,7 @@ using proto::ErrorCode;
 using proto::sasl::ScramHash;
 using Result = DescribeUserScramCredentialsResponse::DescribeUserScramCredentialsResult;
 
-// The users that a request names are described in one event loop iteration.
+// The names of a request are sorted in one event loop iteration.
 constexpr size_t kMaxUsers = 10'000;
 
 Result describe_user(proto::Arena& arena, const ScramUsers& users, std::string_view name) {
@@ -39,18 +42,32 @@ Result describe_user(proto::Arena& arena, const ScramUsers& users, std::string_v
           .error_message = "the user has no SCRAM credentials"};
 }
 
-// `names` is sorted. A user that is listed twice gets one result, which is an error.
-void respond_with_users(Request& request, const ScramUsers& users, const std::vector<std::string_view>& names) {
-  auto results = request.arena().array<Result>(names.size());
-  size_t count = 0;
-  for (std::string_view name : names) {
-    if (count > 0 && results[count - 1].user == name) {
-      results[count - 1] = {name, proto::wire(ErrorCode::kDuplicateResource), "the user is listed twice"};
+struct UserListing {
+  std::shared_ptr<const ScramUsers> users;
+  std::vector<std::string_view> names;  // They are sorted.
+  size_t next = 0;
+  std::vector<Result> results;
+};
+
+// A user that is listed twice gets one result, which is an error.
+void describe_users(BrokerShard& here, Request& request) {
+  auto& [users, names, next, results] = *static_cast<UserListing*>(request.state);
+  results.reserve(names.size());
+  WorkStep step(here.shard.loop().budget());
+  for (; next < names.size(); ++next) {
+    if (step.must_yield()) return request.continue_later(&describe_users);
+    if (!results.empty() && results.back().user == names[next]) {
+      results.back() = {names[next], proto::wire(ErrorCode::kDuplicateResource), "the user is listed twice"};
     } else {
-      results[count++] = describe_user(request.arena(), users, name);
+      results.push_back(describe_user(request.arena(), *users, names[next]));
     }
   }
-  request.respond(DescribeUserScramCredentialsResponse{.error_message = std::nullopt, .results = results.first(count)});
+  request.respond_large(DescribeUserScramCredentialsResponse{.error_message = std::nullopt, .results = results});
+}
+
+void respond_with_users(BrokerShard& here, Request& request, std::vector<std::string_view> names) {
+  request.state = &request.make_state<UserListing>(here.catalog->scram_users(), std::move(names));
+  describe_users(here, request);
 }
 
 void describe_all(BrokerShard& here, Request& request) {
@@ -58,7 +75,7 @@ void describe_all(BrokerShard& here, Request& request) {
   std::vector<std::string_view> names;
   std::ranges::set_union(std::views::keys(users.of(ScramHash::kSha256)), std::views::keys(users.of(ScramHash::kSha512)),
                          std::back_inserter(names));
-  respond_with_users(request, users, names);
+  respond_with_users(here, request, std::move(names));
 }
 
 // As in Kafka, the error is repeated in a result without a name for each of the `users` that the request lists.
@@ -86,7 +103,7 @@ void handle(BrokerShard& here, Request& request) {
   std::vector<std::string_view> names;
   for (const auto& user : *decoded->users) names.push_back(user.name);
   std::ranges::sort(names);
-  respond_with_users(request, *here.catalog->scram_users(), names);
+  respond_with_users(here, request, std::move(names));
 }
 
 }  // namespace pelton::broker::describe_user_scram_credentials_api
