@@ -31,7 +31,7 @@ void Scrape::start(const SampleLimits& limits) {
   for (ShardId id = 0; id < home_.shard.count(); ++id) {
     auto step = [&sampler = samplers_.emplace_back(limits, home_.catalog), begun = false](BrokerShard& there) mutable {
       if (!std::exchange(begun, true)) sampler.begin(there);
-      return sampler.take_slice(there);
+      return sampler.take_some(there);
     };
     home_.calls.visit(id, step, [this] { one_is_back(); });
   }
@@ -52,11 +52,11 @@ void Scrape::write_text() {
   std::vector<const ShardSample*> samples;
   for (const ShardSampler& sampler : samplers_) samples.push_back(&sampler.sample());
   text_ = metrics_page(samples, facts_, disks_);
+  samplers_.clear();  // Freeing tens of thousands of names would stall the shard too.
 }
 
 void Scrape::rendered(Shard&) {
   running_ = false;
-  samplers_.clear();
   done_(owner_, std::make_shared<const std::string>(std::exchange(text_, {})));
 }
 

@@ -1,4 +1,4 @@
-// Scrape: makes one metrics page: every shard fills its sample, a slice a turn, and a helper thread writes
+// Scrape: makes one metrics page: every shard fills its sample, in steps, and a helper thread writes
 // the text.
 //
 // Owner shard: the one it was made on (home); while a shard's visit is there, that shard alone touches the

@@ -23,12 +23,8 @@
 namespace pelton::broker {
 namespace {
 
-// Of one turn: a partition takes some hundred nanoseconds, a group some microseconds.
-constexpr size_t kPartitionsPerSlice = 1'000;
-constexpr size_t kGroupsPerSlice = 50;
-constexpr size_t kTopicsPerSlice = 1'000;
-constexpr size_t kTransactionsPerSlice = 2'000;
-constexpr size_t kSharePartitionsPerSlice = 1'000;
+constexpr size_t kPartitionSampleCost = 2;
+constexpr size_t kGroupSampleCost = 4;
 
 }  // namespace
 
@@ -93,7 +89,6 @@ void ShardSampler::begin(BrokerShard& here) {
   sample_.membership = MembershipSample::of(here);
   sample_.isr = here.services->isr.counters();
   sample_.follower_counters = here.services->followers.counters();
-  sample_.followed = here.services->followers.status();
   if (here.services->remote != nullptr) sample_.remote = here.services->remote->health.report();
   partitions_.start(here);
 }
@@ -122,47 +117,52 @@ void ShardSampler::take_process(BrokerShard& here) {
   process.helper_bytes_limit = here.helpers->byte_limit();
 }
 
-bool ShardSampler::take_slice(BrokerShard& here) {
-  return take_topics(here) && take_transactions(here) && take_partitions(here) && take_offsets(here) &&
-         take_share_partitions(here);
+bool ShardSampler::take_some(BrokerShard& here) {
+  WorkStep step(here.shard.loop().budget());
+  return take_topics(here, step) && take_transactions(here, step) && take_partitions(here, step) &&
+         take_offsets(here, step) && take_share_partitions(here, step);
 }
 
-bool ShardSampler::take_topics(BrokerShard& here) {
-  const size_t count = std::min(limits_.topics, sample_.catalog->topics().size());
-  for (size_t end = std::min(count, sample_.topics.size() + kTopicsPerSlice); sample_.topics.size() < end; ++topic_) {
+bool ShardSampler::take_topics(BrokerShard& here, WorkStep& step) {
+  for (const size_t count = std::min(limits_.topics, sample_.catalog->topics().size()); sample_.topics.size() < count;
+       ++topic_) {
+    if (step.must_yield()) return false;
     Uuid id = topic_->second->id;
     std::optional<TopicTraffic>& traffic = sample_.topics.emplace_back();
     if (here.catalog->find(id) != nullptr) traffic = here.partitions->traffic(id);
   }
-  return sample_.topics.size() == count;
+  return true;
 }
 
-bool ShardSampler::take_transactions(BrokerShard& here) {
-  if (sample_.transactions.open == 0 || transaction_coordinator_ < 0) return true;
-  auto found = here.services->transactions.list_from(transaction_coordinator_);
-  if (found.index != std::exchange(transaction_coordinator_, found.index)) next_transactional_id_.clear();
-  if (found.index < 0) return true;
+bool ShardSampler::take_transactions(BrokerShard& here, WorkStep& step) {
+  if (sample_.transactions.open == 0) return true;
   const int64_t now_ms = here.shard.loop().wall_ms();
-  size_t visited = 0;
   auto visit = [&](std::string_view, const transaction::TransactionMetadata& each) {
+    if (step.must_yield()) return false;
     if (each.open() && each.start_ms >= 0)
       sample_.oldest_transaction_ms = std::max(sample_.oldest_transaction_ms, now_ms - each.start_ms);
-    return ++visited < kTransactionsPerSlice;
+    return true;
   };
-  std::optional<std::string> next;
-  if (found.coordinator != nullptr) next = found.coordinator->visit_from(next_transactional_id_, visit);
-  if (!next) ++transaction_coordinator_;
-  next_transactional_id_ = std::move(next).value_or("");
-  return false;
+  for (; transaction_coordinator_ >= 0; ++transaction_coordinator_) {
+    auto found = here.services->transactions.list_from(transaction_coordinator_);
+    if (found.index != std::exchange(transaction_coordinator_, found.index)) next_transactional_id_.clear();
+    if (found.index < 0) break;
+    std::optional<std::string> next;
+    if (found.coordinator != nullptr) next = found.coordinator->visit_from(next_transactional_id_, visit);
+    next_transactional_id_ = next.value_or("");
+    if (next) return false;
+  }
+  return true;
 }
 
-bool ShardSampler::take_partitions(BrokerShard& here) {
-  partitions_.step(here, kPartitionsPerSlice, [&](Partition& partition) { take_partition(here, partition); });
+bool ShardSampler::take_partitions(BrokerShard& here, WorkStep& step) {
+  partitions_.step(here, step, kPartitionSampleCost, [&](Partition& partition) { take_partition(here, partition); });
   return partitions_.finished();
 }
 
 void ShardSampler::take_partition(const BrokerShard& here, Partition& partition) {
   sample_.led.add(partition, here.shard.loop().now_ns());
+  here.services->followers.add_status(partition, sample_.followed);
   const storage::Log& log = partition.log();
   if (log.unopened()) {
     ++sample_.unopened_partitions;
@@ -190,55 +190,64 @@ void ShardSampler::take_partition(const BrokerShard& here, Partition& partition)
                                 .current = has_current_offsets(here, partition)});
 }
 
-bool ShardSampler::take_offsets(BrokerShard& here) {
-  group::GroupShard::Listed listed = here.services->groups.list_from(coordinator_);
-  if (listed.index < 0) return true;
-  auto take = [&](const group::Group& each) {
-    ++sample_.groups;
-    group::GroupStatus status = each.status();
-    GroupCount& count = sample_.groups_by_status[{to_string(status.type), status.state}];
-    ++count.groups;
-    count.members += each.member_count();
-    const group::TopicOffsets* topics = listed.coordinator->offsets().find(each.id());
-    if (topics == nullptr) return;
-    for (const auto& [topic, partitions] : *topics) {
-      size_t taken = std::min(partitions.size(), limits_.offsets - sample_.offsets.size());
-      taken = std::min(taken, limits_.group_name_bytes / std::max<size_t>(each.id().size(), 1));
-      limits_.group_name_bytes -= taken * each.id().size();
-      sample_.left_out += partitions.size() - taken;
-      for (const auto& [partition, committed] : std::views::take(partitions, static_cast<std::ptrdiff_t>(taken)))
-        sample_.offsets.push_back({std::string(each.id()), topic, partition, committed.offset});
+bool ShardSampler::take_offsets(BrokerShard& here, WorkStep& step) {
+  for (;; ++coordinator_, group_.reset(), next_topic_.reset()) {
+    group::GroupShard::Listed listed = here.services->groups.list_from(coordinator_);
+    if (listed.index < 0) return true;
+    if (listed.index != std::exchange(coordinator_, listed.index)) group_ = next_topic_ = std::nullopt;
+    while (listed.coordinator != nullptr) {
+      const group::TopicOffsets* topics = next_topic_ ? listed.coordinator->offsets().find(*group_) : nullptr;
+      if (topics != nullptr && !take_group_offsets(*topics, step)) return false;
+      next_topic_.reset();
+      const group::Group* next = listed.coordinator->next_group(group_);
+      if (next == nullptr) break;
+      if (step.must_yield(kGroupSampleCost)) return false;
+      count_group(*next);
+      group_ = next->id();
+      next_topic_ = "";
     }
-  };
-  if (listed.index != coordinator_) after_group_.reset();
-  coordinator_ = listed.index;
-  if (listed.coordinator != nullptr)
-    after_group_ = listed.coordinator->visit_after(after_group_, kGroupsPerSlice, take);
-  if (listed.coordinator == nullptr || !after_group_) {
-    after_group_.reset();
-    ++coordinator_;
   }
-  return false;
 }
 
-bool ShardSampler::take_share_partitions(BrokerShard& here) {
-  const auto listed = here.services->share_states.list_from(share_coordinator_);
-  if (listed.index < 0) return true;
-  if (listed.index != std::exchange(share_coordinator_, listed.index)) next_share_key_ = {};
-  if (listed.coordinator != nullptr) {
+void ShardSampler::count_group(const group::Group& each) {
+  ++sample_.groups;
+  group::GroupStatus status = each.status();
+  GroupCount& count = sample_.groups_by_status[{to_string(status.type), status.state}];
+  ++count.groups;
+  count.members += each.member_count();
+}
+
+bool ShardSampler::take_group_offsets(const group::TopicOffsets& topics, WorkStep& step) {
+  for (const auto& [topic, partitions] : std::ranges::subrange(topics.lower_bound(*next_topic_), topics.end())) {
+    size_t taken = std::min(partitions.size(), limits_.offsets - sample_.offsets.size());
+    taken = std::min(taken, limits_.group_name_bytes / std::max<size_t>(group_->size(), 1));
+    if (step.must_yield(1 + taken)) {
+      next_topic_ = topic;
+      return false;
+    }
+    limits_.group_name_bytes -= taken * group_->size();
+    sample_.left_out += partitions.size() - taken;
+    for (const auto& [partition, committed] : std::views::take(partitions, static_cast<std::ptrdiff_t>(taken)))
+      sample_.offsets.push_back({*group_, topic, partition, committed.offset});
+  }
+  return true;
+}
+
+bool ShardSampler::take_share_partitions(BrokerShard& here, WorkStep& step) {
+  for (;; ++share_coordinator_, next_share_key_ = {}) {
+    const auto listed = here.services->share_states.list_from(share_coordinator_);
+    if (listed.index < 0) return true;
+    if (listed.index != std::exchange(share_coordinator_, listed.index)) next_share_key_ = {};
+    if (listed.coordinator == nullptr) continue;
     const auto& states = listed.coordinator->table().states();
-    size_t visited = 0;
     for (const auto& [key, state] : std::ranges::subrange(states.lower_bound(next_share_key_), states.end())) {
-      if (visited++ == kSharePartitionsPerSlice) {
+      if (step.must_yield()) {
         next_share_key_ = key;
         return false;
       }
       take_share_partition(key, {state.start_offset, state.delivery_complete_count});
     }
   }
-  next_share_key_ = {};
-  ++share_coordinator_;
-  return false;
 }
 
 void ShardSampler::take_share_partition(const share::ShareKey& key, share::ShareProgress progress) {

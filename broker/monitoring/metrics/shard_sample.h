@@ -1,5 +1,5 @@
 // ShardSample: what one shard tells for one scrape: plain copies, so that the page can be written
-// elsewhere. take() collects a slice of the shard's partitions and groups at a time.
+// elsewhere. ShardSampler collects the shard's partitions and groups in steps.
 //
 // Owner: the scrape; filled on the shard that it samples, read after all shards have finished.
 // Invariant: bounded: past the limits the rest is counted and left out.
@@ -16,6 +16,7 @@
 #include <utility>
 #include <vector>
 
+#include "broker/coordinator/group/offset_store.h"
 #include "broker/coordinator/transaction/transaction_coordinator.h"
 #include "broker/core/common/request_metrics.h"
 #include "broker/core/config/config_size.h"
@@ -34,10 +35,15 @@
 #include "broker/replica/tiering/tiering_status.h"
 #include "broker/replica/verifier/verifier_status.h"
 #include "broker/security/quota/throttle_counts.h"
+#include "reactor/core/work_budget.h"
 #include "reactor/workers/helper_threads.h"
 #include "storage/file/disk_scheduler.h"
 
 namespace pelton::broker {
+
+namespace group {
+class Group;
+}
 
 struct PartitionSample {
   std::string topic;
@@ -182,29 +188,32 @@ class ShardSampler {
   ShardSampler(const SampleLimits& limits, std::shared_ptr<const CatalogSnapshot> catalog);
 
   void begin(BrokerShard& here);
-  // Collects some more; true: finished. Call once a turn.
-  bool take_slice(BrokerShard& here);
+  // Does one step, and returns whether the sample is complete.
+  bool take_some(BrokerShard& here);
   const ShardSample& sample() const { return sample_; }
 
  private:
   void take_process(BrokerShard& here);
-  bool take_topics(BrokerShard& here);
-  bool take_transactions(BrokerShard& here);
-  bool take_partitions(BrokerShard& here);
+  bool take_topics(BrokerShard& here, WorkStep& step);
+  bool take_transactions(BrokerShard& here, WorkStep& step);
+  bool take_partitions(BrokerShard& here, WorkStep& step);
   void take_partition(const BrokerShard& here, Partition& partition);
-  bool take_offsets(BrokerShard& here);
-  bool take_share_partitions(BrokerShard& here);
+  bool take_offsets(BrokerShard& here, WorkStep& step);
+  void count_group(const group::Group& each);
+  bool take_group_offsets(const group::TopicOffsets& topics, WorkStep& step);
+  bool take_share_partitions(BrokerShard& here, WorkStep& step);
   void take_share_partition(const share::ShareKey& key, share::ShareProgress progress);
 
   SampleLimits limits_;
   ShardSample sample_;
-  // Where the slices are; things may come and go between two of them.
+  // Where the steps are; things may come and go between two of them.
   TopicsByName::Iterator topic_;
   int32_t transaction_coordinator_ = 0;  // It is -1 when all have been visited.
   std::string next_transactional_id_;
   PartitionWalk partitions_;
   int32_t coordinator_ = 0;
-  std::optional<std::string> after_group_;
+  std::optional<std::string> group_;       // This is the last group that was counted.
+  std::optional<std::string> next_topic_;  // It is set while the offsets of that group are incomplete.
   int32_t share_coordinator_ = 0;
   share::ShareKey next_share_key_;
 };

@@ -12,7 +12,7 @@ class BrokersQuery final : public Query {
   BrokersQuery(Parameters& parameters, const Context& context)
       : context_(context), limit_(parameters.limit()), cursor_(parameters.numeric_cursor()) {}
 
-  bool visit(BrokerShard&, Slice&) override { return true; }
+  bool visit(BrokerShard&, WorkStep&) override { return true; }
 
   JsonResponse render() const override {
     Json::array_t items;

@@ -24,15 +24,14 @@ class ConnectionsQuery final : public Query {
       : limit_(parameters.limit()), filter_(parameters), first_id_(parameters.numeric_cursor()), next_id_(first_id_) {}
 
   // `rows_` keeps one connection more than the page, which is the cursor of the next page.
-  bool visit(BrokerShard& here, Slice& slice) override {
+  bool visit(BrokerShard& here, WorkStep& step) override {
     const ConnectionSet::ById& connections = here.services->connections.by_id();
     const uint64_t now_ns = here.shard.loop().now_ns();
     for (auto each = connections.lower_bound(next_id_); each != connections.end(); ++each) {
       next_id_ = each->info().id;
       if (rows_.size() > limit_ && next_id_ > rows_.rbegin()->first) break;
-      if (!slice.has_room()) return false;
-      slice.spend(4);
-      slice.spend_on_text(each->info().principal.size());
+      if (step.must_yield(4)) return false;
+      step.add_cost(text_cost(each->info().principal.size()));
       if (each->closed() || !matches(*each)) continue;
       Row row{each->info(), each->details(), here.shard.id()};
       row.age_ns = now_ns - std::min(now_ns, each->details().connected_ns());

@@ -15,7 +15,7 @@ class DisksQuery final : public Query {
   DisksQuery(Parameters& parameters, const Context& context)
       : context_(context), limit_(parameters.limit()), cursor_(parameters.numeric_cursor()) {}
 
-  bool visit(BrokerShard& here, Slice&) override {
+  bool visit(BrokerShard& here, WorkStep&) override {
     log_dirs_ = &here.log_dirs;  // Any thread may read it.
     if (here.shard.id() == kCatalogShard) {
       verifier_ = here.services->catalog_shard->verifier.status();

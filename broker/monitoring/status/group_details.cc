@@ -19,9 +19,9 @@ class OneGroupQuery : public Query {
     if (id_.abbreviated()) round_ = Round::kSearch;
   }
 
-  bool visit(BrokerShard& here, Slice& slice) final {
-    if (round_ == Round::kSearch) return search_group(here, slice, walk_, id_);
-    if (round_ == Round::kPartitions) return visit_partitions(here, slice);
+  bool visit(BrokerShard& here, WorkStep& step) final {
+    if (round_ == Round::kSearch) return search_group(here, step, walk_, id_);
+    if (round_ == Round::kPartitions) return visit_partitions(here, step);
     const std::optional<coordinator::Place> place = group::coordinator_place(*catalog_, id_.name());
     if (id_.abbreviated() || !place || place->shard != here.shard.id()) return true;
     const int32_t leader = catalog_->find(place->topic_id)->partition(place->partition)->leader;
@@ -33,7 +33,7 @@ class OneGroupQuery : public Query {
     if (!found) return true;
     status_ = found->status();
     members_ = found->member_count();
-    return visit_group(*coordinator, *found, slice);
+    return visit_group(*coordinator, *found, step);
   }
 
   bool next_round() final {
@@ -43,8 +43,8 @@ class OneGroupQuery : public Query {
   }
 
  protected:
-  virtual bool visit_group(const group::GroupCoordinator& coordinator, const group::Group& found, Slice& slice) = 0;
-  virtual bool visit_partitions(BrokerShard&, Slice&) { return true; }
+  virtual bool visit_group(const group::GroupCoordinator& coordinator, const group::Group& found, WorkStep& step) = 0;
+  virtual bool visit_partitions(BrokerShard&, WorkStep&) { return true; }
 
   JsonResponse respond(Json::array_t items, const std::optional<std::string>& next) const {
     if (elsewhere_) return error_response(404, fmt::format("broker {} coordinates this group", *elsewhere_));
@@ -111,7 +111,7 @@ class MembersQuery final : public OneGroupQuery {
 
  private:
   static constexpr size_t kMaxListedPartitions = 32;
-  // Decoding a classic assignment cannot be sliced. This size holds about 16,000 partitions.
+  // Decoding a classic assignment cannot be divided. This size holds about 16,000 partitions.
   static constexpr size_t kMaxDecodedBytes = 64 * 1024;
 
   struct Row {
@@ -139,35 +139,34 @@ class MembersQuery final : public OneGroupQuery {
     std::vector<std::pair<Uuid, int32_t>> assignment;
   };
 
-  bool visit_group(const group::GroupCoordinator&, const group::Group& found, Slice& slice) override {
+  bool visit_group(const group::GroupCoordinator&, const group::Group& found, WorkStep& step) override {
     const auto next_id = [&](std::optional<std::string_view> after) {
       const std::optional<std::string_view> id = found.next_member_id(after);
-      if (id) slice.spend_on_text(id->size());
+      if (id) step.add_cost(text_cost(id->size()));
       return id;
     };
-    while (searching_ && slice.has_room()) searching_ = !after_->search_step(next_id);
+    while (searching_ && !step.must_yield()) searching_ = !after_->search_step(next_id);
     if (searching_) return false;
     std::optional<std::string_view> after;
     if (after_) after = after_->name();
     for (auto id = found.next_member_id(after); id; id = found.next_member_id(id)) {
       has_more_ = rows_.size() == limit_;
       if (has_more_) break;
-      if (!slice.has_room()) return false;
-      slice.spend(4);
-      slice.spend_on_text(id->size());
-      add_row(*id, found.view_member(*id), slice);
+      if (step.must_yield(4)) return false;
+      step.add_cost(text_cost(id->size()));
+      add_row(*id, found.view_member(*id), step);
       after_.emplace(std::string(*id));
     }
     return true;
   }
 
-  void add_row(std::string_view id, const group::MemberView& member, Slice& slice) {
+  void add_row(std::string_view id, const group::MemberView& member, WorkStep& step) {
     Row& row = rows_.emplace_back(id, member);
     if (member.assignment) {
-      slice.spend(member.assignment->size() / 16);
+      step.add_cost(member.assignment->size() / 16);
       row.assign(*member.assignment);
     } else if (const auto& bytes = member.embedded_assignment; bytes && bytes->size() <= kMaxDecodedBytes) {
-      slice.spend(bytes->size() / 16);
+      step.add_cost(bytes->size() / 16);
       if (const auto decoded = group::read_assignment(*bytes, *catalog_)) row.assign(decoded->partitions);
     }
   }
@@ -206,10 +205,10 @@ class OffsetsQuery final : public OneGroupQuery {
   }
 
  private:
-  bool visit_group(const group::GroupCoordinator& coordinator, const group::Group& found, Slice& slice) override {
-    return offsets_.copy(coordinator, found, *catalog_, 0, limit_ + 1, position_, slice);
+  bool visit_group(const group::GroupCoordinator& coordinator, const group::Group& found, WorkStep& step) override {
+    return offsets_.copy(coordinator, found, *catalog_, 0, limit_ + 1, position_, step);
   }
-  bool visit_partitions(BrokerShard& here, Slice& slice) override { return offsets_.read_partitions(here, slice); }
+  bool visit_partitions(BrokerShard& here, WorkStep& step) override { return offsets_.read_partitions(here, step); }
 
   OffsetPosition position_;
   OffsetList offsets_;

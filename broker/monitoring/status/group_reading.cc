@@ -17,24 +17,24 @@ const share_group::StateTopics& share_topics_of(const group::Group& found) {
 
 }  // namespace
 
-bool search_group(BrokerShard& here, Slice& slice, CoordinatorWalk& walk, NameKey& key) {
-  return walk.advance(here, slice, [&](const group::GroupCoordinator& coordinator) {
+bool search_group(BrokerShard& here, WorkStep& step, CoordinatorWalk& walk, NameKey& key) {
+  return walk.advance(here, step, [&](const group::GroupCoordinator& coordinator) {
     return key.search_step([&](std::string_view after) -> std::optional<std::string_view> {
       const group::Group* found = coordinator.next_group(after);
       if (!found) return std::nullopt;
-      slice.spend_on_text(found->id().size());
+      step.add_cost(text_cost(found->id().size()));
       return found->id();
     });
   });
 }
 
 size_t count_offsets(const group::GroupCoordinator& coordinator, const group::Group& found, size_t enough,
-                     Slice& slice) {
+                     WorkStep& step) {
   const auto count = [&](const auto& topics, const auto& size_of) {
     size_t total = 0;
     for (auto topic = topics.begin(); topic != topics.end() && total < enough; ++topic) {
       total += size_of(topic->second);
-      slice.spend(1);
+      step.add_cost(1);
     }
     return total;
   };
@@ -54,24 +54,23 @@ std::optional<int64_t> OffsetList::Entry::lag() const {
 
 bool OffsetList::copy(const group::GroupCoordinator& coordinator, const group::Group& found,
                       const CatalogSnapshot& catalog, size_t owner, size_t max_entries, OffsetPosition& position,
-                      Slice& slice) {
+                      WorkStep& step) {
   return found.type() == group::GroupType::kShare
-             ? copy_share_partitions(found, catalog, owner, max_entries, position, slice)
-             : copy_committed(coordinator.offsets().find(found.id()), catalog, owner, max_entries, position, slice);
+             ? copy_share_partitions(found, catalog, owner, max_entries, position, step)
+             : copy_committed(coordinator.offsets().find(found.id()), catalog, owner, max_entries, position, step);
 }
 
 bool OffsetList::copy_committed(const group::TopicOffsets* offsets, const CatalogSnapshot& catalog, size_t owner,
-                                size_t max_entries, OffsetPosition& position, Slice& slice) {
+                                size_t max_entries, OffsetPosition& position, WorkStep& step) {
   if (offsets == nullptr) return true;
   for (auto topic = offsets->lower_bound(position.topic); topic != offsets->end(); ++topic) {
     if (topic->first != position.topic) position = {.topic = topic->first};
     const TopicInfo* info = catalog.find(topic->first);
-    slice.spend(2);
+    step.add_cost(2);
     for (auto each = topic->second.lower_bound(position.partition); each != topic->second.end(); ++each) {
       position.partition = each->first;
       if (entries_.size() >= max_entries) return true;
-      if (!slice.has_room()) return false;
-      slice.spend(1);
+      if (step.must_yield()) return false;
       const PartitionInfo* partition = info != nullptr ? info->partition(each->first) : nullptr;
       if (partition == nullptr) continue;
       entries_.push_back({.owner = owner,
@@ -85,12 +84,11 @@ bool OffsetList::copy_committed(const group::TopicOffsets* offsets, const Catalo
 }
 
 bool OffsetList::copy_share_partitions(const group::Group& found, const CatalogSnapshot& catalog, size_t owner,
-                                       size_t max_entries, OffsetPosition& position, Slice& slice) {
+                                       size_t max_entries, OffsetPosition& position, WorkStep& step) {
   const share_group::StateTopics& topics = share_topics_of(found);
   auto unsorted = position.last_share_topic ? topics.upper_bound(*position.last_share_topic) : topics.begin();
   for (; unsorted != topics.end(); ++unsorted) {
-    if (!slice.has_room()) return false;
-    slice.spend(2);
+    if (step.must_yield(2)) return false;
     position.last_share_topic = unsorted->first;
     if (const TopicInfo* info = catalog.find(unsorted->first)) position.share_topics.emplace(info->name, info);
   }
@@ -101,14 +99,14 @@ bool OffsetList::copy_share_partitions(const group::Group& found, const CatalogS
     position.topic = topic->first;
     const TopicInfo* info = topic->second;
     const auto listed = topics.find(info->id);
-    slice.spend(2);
+    step.add_cost(2);
     if (listed == topics.end()) continue;
     const std::vector<int32_t>& partitions = listed->second.partitions;
     for (auto each = std::ranges::lower_bound(partitions, position.partition); each != partitions.end(); ++each) {
       position.partition = *each;
       if (entries_.size() >= max_entries) return true;
-      if (!slice.has_room()) return false;
-      slice.spend_on_text(2 * key.group_id.size());
+      if (step.must_yield()) return false;
+      step.add_cost(text_cost(2 * key.group_id.size()));
       const PartitionInfo* partition = info->partition(*each);
       if (partition == nullptr) continue;
       key.topic_id = info->id;
@@ -122,25 +120,24 @@ bool OffsetList::copy_share_partitions(const group::Group& found, const CatalogS
   return true;
 }
 
-void OffsetList::read_progress(BrokerShard& here, Entry& entry, Slice& slice) {
+void OffsetList::read_progress(BrokerShard& here, Entry& entry, WorkStep& step) {
   const auto listed = here.services->share_states.list_from(entry.share_coordinator->partition);
   if (listed.index != entry.share_coordinator->partition || listed.coordinator == nullptr) return;
   share::ShareKey& key = share_keys_.at(entry.owner);
   key.topic_id = entry.topic->id;
   key.partition = entry.partition->index;
-  slice.spend_on_text(4 * key.group_id.size());
+  step.add_cost(text_cost(4 * key.group_id.size()));
   const share_state::StoredState* stored = listed.coordinator->table().find(key);
   if (stored == nullptr) return;
   const share::ShareProgress progress{stored->start_offset, stored->delivery_complete_count};
   if (progress.known()) entry.progress = progress;
 }
 
-bool OffsetList::read_partitions(BrokerShard& here, Slice& slice) {
+bool OffsetList::read_partitions(BrokerShard& here, WorkStep& step) {
   for (; next_ < entries_.size(); ++next_) {
-    if (!slice.has_room()) return false;
-    slice.spend(1);
+    if (step.must_yield()) return false;
     Entry& entry = entries_[next_];
-    if (entry.share_coordinator && entry.share_coordinator->shard == here.shard.id()) read_progress(here, entry, slice);
+    if (entry.share_coordinator && entry.share_coordinator->shard == here.shard.id()) read_progress(here, entry, step);
     if (entry.partition->shard != here.shard.id()) continue;
     Partition* partition = here.partitions->find(entry.topic->id, entry.partition->index);
     if (partition == nullptr || !has_current_offsets(here, *partition)) continue;

@@ -21,11 +21,11 @@ namespace pelton::broker::status {
 // Visits the loaded coordinators of a shard. It is ready for the next shard when it has finished with one.
 class CoordinatorWalk {
  public:
-  // Calls step(GroupCoordinator&) until it returns true, and then goes on to the next coordinator. step() must spend
-  // from the slice. Returns true after the last coordinator.
-  template <class Step>
-  bool advance(BrokerShard& here, Slice& slice, const Step& step) {
-    while (slice.has_room()) {
+  // Calls visit(GroupCoordinator&) until it returns true, and then goes on to the next coordinator. Returns true after
+  // the last coordinator.
+  template <class Visit>
+  bool advance(BrokerShard& here, WorkStep& step, const Visit& visit) {
+    while (!step.must_yield()) {
       const group::GroupShard::Listed listed = here.services->groups.list_from(index_);
       if (listed.index < 0) {
         index_ = 0;
@@ -34,7 +34,7 @@ class CoordinatorWalk {
       if (listed.index != index_ || listed.coordinator == nullptr) after.reset();
       index_ = listed.index;
       if (listed.coordinator == nullptr) incomplete = true;
-      if (listed.coordinator == nullptr || step(*listed.coordinator)) {
+      if (listed.coordinator == nullptr || visit(*listed.coordinator)) {
         after.reset();
         ++index_;
       }
@@ -42,7 +42,7 @@ class CoordinatorWalk {
     return false;
   }
 
-  std::optional<std::string> after;  // step() keeps its position here. It is cleared for each coordinator.
+  std::optional<std::string> after;  // visit() keeps its position here. It is cleared for each coordinator.
   bool incomplete = false;           // A coordinator was skipped because it is loading or offline.
 
  private:
@@ -50,7 +50,7 @@ class CoordinatorWalk {
 };
 
 // Searches the shard's groups for the full name of an abbreviated key. Returns true when it is done with the shard.
-bool search_group(BrokerShard& here, Slice& slice, CoordinatorWalk& walk, NameKey& key);
+bool search_group(BrokerShard& here, WorkStep& step, CoordinatorWalk& walk, NameKey& key);
 
 // A position in a group's offsets, which are ordered by topic and partition.
 struct OffsetPosition {
@@ -63,7 +63,7 @@ struct OffsetPosition {
 
 // Counts the partitions that OffsetList would list for the group, and stops once it has reached `enough`.
 size_t count_offsets(const group::GroupCoordinator& coordinator, const group::Group& found, size_t enough,
-                     Slice& slice);
+                     WorkStep& step);
 
 // OffsetList copies committed offsets, or the partitions of share groups, on the group coordinators' shards. Another
 // round adds the high watermarks, and the progress that this broker's share coordinators have stored.
@@ -87,19 +87,19 @@ class OffsetList {
   };
 
   // Appends the offsets from `position` on, until the list has `max_entries`, and advances the position. It skips
-  // partitions that the catalog lacks. Returns false if the slice ended first.
+  // partitions that the catalog lacks. Returns false if the step must yield first.
   bool copy(const group::GroupCoordinator& coordinator, const group::Group& found, const CatalogSnapshot& catalog,
-            size_t owner, size_t max_entries, OffsetPosition& position, Slice& slice);
+            size_t owner, size_t max_entries, OffsetPosition& position, WorkStep& step);
   // Returns true when it is done with the shard.
-  bool read_partitions(BrokerShard& here, Slice& slice);
+  bool read_partitions(BrokerShard& here, WorkStep& step);
   const std::vector<Entry>& entries() const { return entries_; }
 
  private:
   bool copy_committed(const group::TopicOffsets* offsets, const CatalogSnapshot& catalog, size_t owner,
-                      size_t max_entries, OffsetPosition& position, Slice& slice);
+                      size_t max_entries, OffsetPosition& position, WorkStep& step);
   bool copy_share_partitions(const group::Group& found, const CatalogSnapshot& catalog, size_t owner,
-                             size_t max_entries, OffsetPosition& position, Slice& slice);
-  void read_progress(BrokerShard& here, Entry& entry, Slice& slice);
+                             size_t max_entries, OffsetPosition& position, WorkStep& step);
+  void read_progress(BrokerShard& here, Entry& entry, WorkStep& step);
 
   std::vector<Entry> entries_;
   std::map<size_t, share::ShareKey> share_keys_;  // Each owner has one, so that a lookup does not copy the group id.

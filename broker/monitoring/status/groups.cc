@@ -20,16 +20,16 @@ class GroupsQuery final : public Query {
         cursor_(parameters.key("cursor")),
         round_(cursor_ && cursor_->abbreviated() ? Round::kCursor : Round::kSelect) {}
 
-  bool visit(BrokerShard& here, Slice& slice) override {
+  bool visit(BrokerShard& here, WorkStep& step) override {
     switch (round_) {
       case Round::kCursor:
-        return search_group(here, slice, walk_, *cursor_);
+        return search_group(here, step, walk_, *cursor_);
       case Round::kSelect:
-        return walk_.advance(here, slice, [&](const auto& coordinator) { return select(here, coordinator, slice); });
+        return walk_.advance(here, step, [&](const auto& coordinator) { return select(here, coordinator, step); });
       case Round::kOffsets:
-        return copy_offsets(here, slice);
+        return copy_offsets(here, step);
       case Round::kHighWatermarks:
-        return offsets_.read_partitions(here, slice);
+        return offsets_.read_partitions(here, step);
     }
     return true;
   }
@@ -79,16 +79,16 @@ class GroupsQuery final : public Query {
   };
 
   // Examines one group. `smallest_` keeps one group more than the page, which shows whether another page follows.
-  bool select(const BrokerShard& here, const group::GroupCoordinator& coordinator, Slice& slice) {
+  bool select(const BrokerShard& here, const group::GroupCoordinator& coordinator, WorkStep& step) {
     if (!walk_.after && cursor_) walk_.after = cursor_->name();
     const group::Group* found = coordinator.next_group(walk_.after);
-    slice.spend_on_text(found ? 4 * found->id().size() : 0);
+    step.add_cost(text_cost(found ? 4 * found->id().size() : 0));
     if (!found || (smallest_.size() > limit_ && found->id() > smallest_.rbegin()->first)) return true;
     walk_.after = found->id();
     if (!filter_.matches(found->id())) return false;
-    slice.spend(4);
+    step.add_cost(4);
     Row row{found->status(), shortened(found->listed_protocol_type()), found->member_count(),
-            count_offsets(coordinator, *found, kMaxPartitionsPerPage, slice), here.shard.id()};
+            count_offsets(coordinator, *found, kMaxPartitionsPerPage, step), here.shard.id()};
     smallest_.emplace(found->id(), std::move(row));
     if (smallest_.size() > limit_ + 1) smallest_.erase(std::prev(smallest_.end()));
     return false;
@@ -103,16 +103,16 @@ class GroupsQuery final : public Query {
     has_more_ = !smallest_.empty();
   }
 
-  bool copy_offsets(BrokerShard& here, Slice& slice) {
+  bool copy_offsets(BrokerShard& here, WorkStep& step) {
     for (; row_ < rows_.size(); ++row_, position_ = {}) {
       const auto& [id, row] = rows_[row_];
       if (row.shard != here.shard.id()) continue;
-      if (!slice.has_room()) return false;
+      if (step.must_yield()) return false;
       group::GroupCoordinator* coordinator = here.services->groups.find_loaded(id).coordinator;
       const group::Group* found = coordinator != nullptr ? coordinator->find_group(id) : nullptr;
       if (found == nullptr) continue;
-      if (!offsets_.copy(*coordinator, *found, *catalog_, row_, SIZE_MAX, position_, slice)) return false;
-      slice.spend_on_text(2 * id.size());
+      if (!offsets_.copy(*coordinator, *found, *catalog_, row_, SIZE_MAX, position_, step)) return false;
+      step.add_cost(text_cost(2 * id.size()));
     }
     row_ = 0;
     return true;

@@ -51,7 +51,7 @@ class OverviewQuery final : public Query {
  public:
   explicit OverviewQuery(const Context& context) : context_(context) {}
 
-  bool visit(BrokerShard& here, Slice&) override {
+  bool visit(BrokerShard& here, WorkStep&) override {
     if (here.shard.id() == kCatalogShard) {
       now_ms_ = here.shard.loop().wall_ms();
       monotonic_ms_ = here.shard.loop().now_ns() / 1'000'000;

@@ -14,8 +14,8 @@ class PartitionRowsQuery : public Query {
  public:
   explicit PartitionRowsQuery(const Context& context) : catalog_(context.catalog) {}
 
-  // A whole page fits in one slice.
-  bool visit(BrokerShard& here, Slice&) override {
+  // A whole page fits in one step.
+  bool visit(BrokerShard& here, WorkStep&) override {
     for (Row& row : rows_) {
       if (row.info->shard != here.shard.id()) continue;
       row.state = PartitionState::of(here, *row.topic, *row.info);
@@ -113,8 +113,8 @@ class UnderReplicatedQuery final : public PartitionRowsQuery {
     }
   }
 
-  bool visit(BrokerShard& here, Slice& slice) override {
-    return !here.config.cluster.has_other_brokers() || (select(slice) && PartitionRowsQuery::visit(here, slice));
+  bool visit(BrokerShard& here, WorkStep& step) override {
+    return !here.config.cluster.has_other_brokers() || (select(step) && PartitionRowsQuery::visit(here, step));
   }
 
   JsonResponse render() const override { return page_response(items(), next_); }
@@ -125,24 +125,23 @@ class UnderReplicatedQuery final : public PartitionRowsQuery {
   static constexpr std::string_view kSecondPassMark = "~";
 
   // Returns true when the partitions of the page have been chosen.
-  bool select(Slice& slice) {
-    if (!run_pass(slice)) return false;
+  bool select(WorkStep& step) {
+    if (!run_pass(step)) return false;
     if (next_ || pass_ != Pass::kLeaderless) return true;
     pass_ = Pass::kWithLeader;
     topic_ = catalog_->topics().begin();
-    return run_pass(slice);
+    return run_pass(step);
   }
 
   bool is_in_pass(const PartitionInfo& info) const {
     return info.leader < 0 ? pass_ != Pass::kWithLeader : pass_ != Pass::kLeaderless && is_under_replicated(info);
   }
 
-  bool run_pass(Slice& slice) {
+  bool run_pass(WorkStep& step) {
     for (; !next_ && topic_ != catalog_->topics().end(); ++topic_, index_ = 0) {
       const TopicInfo& topic = *topic_->second;
       for (; !next_ && index_ < topic.partitions.size(); ++index_) {
-        if (!slice.has_room()) return false;
-        slice.spend(1);
+        if (step.must_yield()) return false;
         const PartitionInfo& info = topic.partitions[index_];
         if (!is_in_pass(info)) continue;
         if (rows_.size() == limit_) {

@@ -1,10 +1,9 @@
 // Query collects the data of one JSON response. It visits the shards one after another, and a worker thread renders it.
 //
 // Only the thread that currently holds a query touches it. Topics, groups and connections may come and go between two
-// slices, so a query keeps copies and positions, and points only into its own catalog snapshot.
+// steps, so a query keeps copies and positions, and points only into its own catalog snapshot.
 #pragma once
 
-#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
@@ -17,22 +16,12 @@
 #include "broker/monitoring/metrics/metrics_page.h"
 #include "broker/monitoring/metrics/replication_summary.h"
 #include "broker/monitoring/status/parameters.h"
+#include "reactor/core/work_budget.h"
 
 namespace pelton::broker::status {
 
-// The work that a query may do in one event loop iteration. A unit is about 200 ns.
-class Slice {
- public:
-  static constexpr size_t kBytesPerUnit = 128;
-
-  bool has_room() const { return units_ > 0; }
-  void spend(size_t units) { units_ -= std::min(units, units_); }
-  // Charges for one item whose text of this size was scanned or copied.
-  void spend_on_text(size_t bytes) { spend(1 + bytes / kBytesPerUnit); }
-
- private:
-  size_t units_ = 1000;
-};
+// Returns the cost of one item whose text of this size was scanned or copied, in the units of WorkStep.
+constexpr size_t text_cost(size_t bytes) { return 1 + (bytes / 128); }
 
 struct JsonResponse {
   int status = 200;
@@ -42,8 +31,8 @@ struct JsonResponse {
 class Query {
  public:
   virtual ~Query() = default;
-  // Returns true when the query has finished with this shard. Otherwise it is called again with a new slice.
-  virtual bool visit(BrokerShard& here, Slice& slice) = 0;
+  // Returns true when the query has finished with this shard. Otherwise it is called again in a later step.
+  virtual bool visit(BrokerShard& here, WorkStep& step) = 0;
   // It is called after the last shard. Returns true to visit all shards again.
   virtual bool next_round() { return false; }
   virtual JsonResponse render() const = 0;

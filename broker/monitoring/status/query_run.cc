@@ -16,14 +16,14 @@ class QueryRun {
       : home_(home), query_(std::move(query)), reply_(reply) {}
 
   void start_round() {
-    home_.calls.visit_each([this](BrokerShard& there) { return run_slice(there); }, [this] { end_round(); });
+    home_.calls.visit_each([this](BrokerShard& there) { return run_step(there); }, [this] { end_round(); });
   }
 
  private:
-  bool run_slice(BrokerShard& there) {
+  bool run_step(BrokerShard& there) {
     stopped_ = stopped_ || there.stopping;
-    Slice slice;
-    return stopped_ || query_->visit(there, slice);
+    WorkStep step(there.shard.loop().budget());
+    return stopped_ || query_->visit(there, step);
   }
 
   void end_round() {

@@ -1,4 +1,4 @@
-// Runs a Query: it carries the query from shard to shard, gives it one slice per event loop iteration, and has a worker
+// Runs a Query: it carries the query from shard to shard, runs its steps as long work, and has a worker
 // thread render the response.
 #pragma once
 

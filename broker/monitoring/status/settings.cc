@@ -17,7 +17,7 @@ class ConfigQuery final : public Query {
         cursor_(parameters.numeric_cursor()),
         with_defaults_(parameters.flag("defaults", true)) {}
 
-  bool visit(BrokerShard&, Slice&) override { return true; }
+  bool visit(BrokerShard&, WorkStep&) override { return true; }
 
   JsonResponse render() const override {
     const std::vector<EffectiveSetting> settings = effective_settings(*config_);

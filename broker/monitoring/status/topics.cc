@@ -24,13 +24,12 @@ class TopicsQuery final : public Query {
     candidate_ = catalog_->topics().lower_bound(cursor ? cursor->name() : "");
   }
 
-  bool visit(BrokerShard& here, Slice& slice) override {
-    if (!select(slice)) return false;
+  bool visit(BrokerShard& here, WorkStep& step) override {
+    if (!select(step)) return false;
     for (; row_ < rows_.size(); ++row_, partition_ = 0) {
       Row& row = rows_[row_];
       for (; partition_ < row.topic->partitions.size(); ++partition_) {
-        if (!slice.has_room()) return false;
-        slice.spend(1);
+        if (step.must_yield()) return false;
         const PartitionInfo& info = row.topic->partitions[partition_];
         if (info.shard != here.shard.id()) continue;
         row.add(PartitionState::of(here, *row.topic, info));
@@ -92,11 +91,11 @@ class TopicsQuery final : public Query {
   };
 
   // Returns true when the topics of the page have been chosen. The cursor is the first topic that did not fit.
-  bool select(Slice& slice) {
+  bool select(WorkStep& step) {
     for (; !next_ && candidate_ != catalog_->topics().end(); ++candidate_) {
-      if (!slice.has_room()) return false;
+      if (step.must_yield()) return false;
       const TopicInfo& topic = *candidate_->second;
-      slice.spend_on_text(topic.name.size());
+      step.add_cost(text_cost(topic.name.size()));
       if ((topic.internal && !with_internal_) || !filter_.matches(topic.name)) continue;
       if (rows_.size() == limit_ || spanned_ >= kMaxPartitionsPerPage) {
         next_ = NameKey::encode(topic.name);

@@ -15,13 +15,14 @@ class TotalsQuery final : public Query {
  public:
   explicit TotalsQuery(std::shared_ptr<Totals> totals) : totals_(std::move(totals)) {}
 
-  bool visit(BrokerShard& here, Slice& slice) override {
+  bool visit(BrokerShard& here, WorkStep& step) override {
     if (counting_groups_) {
-      return coordinators_.advance(here, slice, [&](const group::GroupCoordinator& coordinator) {
-        coordinators_.after = coordinator.visit_after(coordinators_.after, kGroupsPerStep,
-                                                      [&](const group::Group&) { ++totals_->groups; });
-        slice.spend(kGroupsPerStep);
-        return !coordinators_.after;
+      return coordinators_.advance(here, step, [&](const group::GroupCoordinator& coordinator) {
+        const group::Group* next = coordinator.next_group(coordinators_.after);
+        if (next == nullptr) return true;
+        coordinators_.after = next->id();
+        ++totals_->groups;
+        return false;
       });
     }
     totals_->directories.resize(here.log_dirs.places().size());
@@ -30,7 +31,7 @@ class TotalsQuery final : public Query {
       if (here.config.cluster.has_other_brokers()) cluster_ = here.catalog;
       totals_->offline_partitions += here.partitions->uncreated();
     }
-    partitions_.step(here, kPartitionsPerSlice, [&](Partition& partition) { count(here, partition); });
+    partitions_.step(here, step, 1, [&](Partition& partition) { count(here, partition); });
     return partitions_.finished();
   }
 
@@ -41,8 +42,6 @@ class TotalsQuery final : public Query {
   }
 
  private:
-  static constexpr size_t kPartitionsPerSlice = 500;
-  static constexpr size_t kGroupsPerStep = 16;
   static constexpr size_t kMaxDamageExamples = 5;
 
   void count(const BrokerShard& here, Partition& partition) {
