@@ -29,8 +29,8 @@
 namespace pelton::broker {
 namespace {
 
-constexpr size_t kBackupStepBytes = 32 << 10;
-constexpr int kBackupStepEntries = 1'000;
+// Encoding this much of a backup costs one unit of the work budget.
+constexpr size_t kBackupBytesPerUnit = 32;
 constexpr int64_t kBackupPostponementMs = 1'000;
 constexpr int kMaxBackupPostponements = 60;
 constexpr int64_t kLastBackupPostponementMs = 100;
@@ -164,22 +164,24 @@ void CatalogBackup::begin() {
 bool CatalogBackup::step(BrokerShard& here) {
   if (here.stopping) round_->interrupted = true;
   if (round_->interrupted || round_->encoder.size() > storage::kMaxBackupBytes) return true;
-  if (add_metadata() || add_partitions(here) || add_offsets(here)) return false;
+  WorkStep work(here.shard.loop().budget());
+  if (add_metadata(work) || add_partitions(here, work) || add_offsets(here, work)) return false;
   round_->rewind();
   return true;
 }
 
-bool CatalogBackup::add_metadata() {
-  MetadataRecords records;
-  const bool more = round_->records.next(records, kBackupStepBytes);
-  for (size_t i = 0; i < records.count(); ++i) round_->encoder.add_metadata_record(records.value(i));
-  return more;
+bool CatalogBackup::add_metadata(WorkStep& work) {
+  for (MetadataRecords records; round_->records.next(records, 1); records.clear()) {
+    for (size_t i = 0; i < records.count(); ++i) round_->encoder.add_metadata_record(records.value(i));
+    if (work.must_yield(1 + (records.bytes() / kBackupBytesPerUnit))) return true;
+  }
+  return false;
 }
 
-bool CatalogBackup::add_partitions(BrokerShard& here) {
+bool CatalogBackup::add_partitions(BrokerShard& here, WorkStep& work) {
   Round::Cursor& at = round_->at;
-  for (int visited = 0; at.topic != round_->catalog->topics().end(); ++visited) {
-    if (visited == kBackupStepEntries) return true;
+  while (at.topic != round_->catalog->topics().end()) {
+    if (work.must_yield()) return true;
     const TopicInfo& topic = *at.topic->second;
     if (at.partition == topic.partitions.size()) {
       ++at.topic;
@@ -229,23 +231,23 @@ bool CatalogBackup::add_segment(BrokerShard& here, Partition& partition) {
   return false;
 }
 
-bool CatalogBackup::add_offsets(BrokerShard& here) {
+// The offsets of one group are added in one step, so that a backup never has a part of a commit.
+bool CatalogBackup::add_offsets(BrokerShard& here, WorkStep& work) {
   Round::Cursor& at = round_->at;
-  const group::GroupShard::Listed listed = here.services->groups.list_from(at.coordinator);
-  if (listed.coordinator == nullptr) return false;
-  at.coordinator = listed.index;
-  const group::GroupOffsets& groups = listed.coordinator->offsets().all();
-  const size_t limit = round_->encoder.size() + kBackupStepBytes;
-  for (auto next = at.last_group ? groups.upper_bound(*at.last_group) : groups.begin(); next != groups.end(); ++next) {
-    round_->add_group(*listed.coordinator, next->first);
-    if (round_->encoder.size() < limit) continue;
-    at.last_group = next->first;
-    return true;
+  for (;; at.last_group.reset(), ++at.coordinator, ++round_->coordinators) {
+    const group::GroupShard::Listed listed = here.services->groups.list_from(at.coordinator);
+    if (listed.coordinator == nullptr) return false;
+    at.coordinator = listed.index;
+    const group::GroupOffsets& groups = listed.coordinator->offsets().all();
+    auto next = at.last_group ? groups.upper_bound(*at.last_group) : groups.begin();
+    for (; next != groups.end(); ++next) {
+      if (work.must_yield()) return true;
+      const size_t before = round_->encoder.size();
+      round_->add_group(*listed.coordinator, next->first);
+      work.add_cost((round_->encoder.size() - before) / kBackupBytesPerUnit);
+      at.last_group = next->first;
+    }
   }
-  at.last_group.reset();
-  ++at.coordinator;
-  ++round_->coordinators;
-  return true;
 }
 
 void CatalogBackup::on_collected() {

@@ -3,8 +3,8 @@
 // The object is named after the id of __remote_log_metadata. A broker that starts on an empty disk gives that topic
 // another id, so it cannot replace the backup of the lost disk.
 //
-// It belongs to kCatalogShard. While it collects, it visits one shard after another and does a bounded amount of work
-// per iteration. Destroy it after the event loops have ended.
+// It belongs to kCatalogShard. While it collects, it visits one shard after another as long work.
+// Destroy it after the event loops have ended.
 #pragma once
 
 #include <cstdint>
@@ -14,6 +14,7 @@
 
 #include "broker/core/shard/broker_shard.h"
 #include "broker/core/shard/metadata_listener.h"
+#include "reactor/core/work_budget.h"
 
 namespace pelton::broker {
 
@@ -40,10 +41,10 @@ class CatalogBackup final : private MetadataListener {
   void on_catalog_applied(BrokerShard& here) override;
   void begin();
   bool step(BrokerShard& here);
-  // Each of these adds a piece to the round, and returns whether more is left.
-  bool add_metadata();
-  bool add_partitions(BrokerShard& here);
-  bool add_offsets(BrokerShard& here);
+  // Each of these adds to the round until the step must yield, and returns whether more is left.
+  bool add_metadata(WorkStep& work);
+  bool add_partitions(BrokerShard& here, WorkStep& work);
+  bool add_offsets(BrokerShard& here, WorkStep& work);
   bool add_segment(BrokerShard& here, Partition& partition);
   void on_collected();
   void postpone();

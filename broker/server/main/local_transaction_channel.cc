@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <map>
 #include <memory>
+#include <optional>
 #include <utility>
 
 #include "broker/api/services/services.h"
@@ -17,6 +18,7 @@
 #include "broker/replica/partition/log_opener.h"
 #include "broker/replica/partition/partition_set.h"
 #include "broker/server/main/marker_results.h"
+#include "storage/log/append_queue.h"
 
 namespace pelton::broker {
 
@@ -58,6 +60,10 @@ void LocalTransactionChannel::write_markers(const coordinator::Marker& marker,
   }
   for (auto& [shard, targets] : by_shard) {
     auto write = [marker, keys = std::move(targets.keys)](BrokerShard& there, auto reply) {
+      // The markers are appended in one step, so that a later call cannot overtake them. Only the writes wait.
+      constexpr size_t kMaxOrdinaryMarkers = 64;
+      std::optional<storage::AppendQueue::Bulk> bulk;
+      if (keys.size() > kMaxOrdinaryMarkers) bulk.emplace(*there.storage.appends);
       auto written = std::make_shared<MarkerResults>(keys.size(), reply);
       for (size_t i = 0; i < keys.size(); ++i) {
         write_local_marker(there, keys[i].topic_id, keys[i].index, marker,
