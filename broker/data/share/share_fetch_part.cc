@@ -79,8 +79,10 @@ void ShareFetchPart::read_slots() {
     static const std::shared_ptr<const TimeMeter> kUnmetered;
     const bool in_handler = at.id() == fetch_.request_.home() && fetch_.claimant_ != this;
     const MeteredScope metered(at.io(), in_handler ? kUnmetered : fetch_.request_.time_meter);
+    WorkStep step(at.loop().budget());
     for (; reading_ != nullptr; reading_ = reading_->next) {
       if (!fetch_.has_room() && !reading_->is_new) continue;
+      if (step.must_yield()) return at.loop().budget().defer(read_rest_);
       const bool finished = read_slot(*reading_);
       owner_.scan().clear();
       if (!finished) return;

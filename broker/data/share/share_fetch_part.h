@@ -56,6 +56,7 @@ class ShareFetchPart {
   Message wait_;
   Message collect_;
   Message collected_;
+  DeferredWork read_rest_ = DeferredWork::bind<&ShareFetchPart::read_slots>(this);
 };
 
 }  // namespace pelton::broker::share

@@ -190,7 +190,8 @@ void SharePartition::undo(LockOwner owner, std::span<const AcquiredRange> ranges
 }
 
 void SharePartition::release_all(LockOwner owner) {
-  if (refresh() == nullptr || !window_) return;
+  // The end of every session visits all partitions of its group, and most of them have no lock.
+  if (!window_ || !window_->has_locks() || refresh() == nullptr || !window_) return;
   window_->release_all(owner);
   schedule();
 }
@@ -213,14 +214,16 @@ void SharePartition::settle() {
 void SharePartition::wake_waiters(Partition* partition) {
   const bool ends_all =
       partition == nullptr || partition->log().failed() || here_.stopping || load_error_ != ErrorCode::kNone;
-  size_t woken = 0;
+  constexpr size_t kWakeCost = 8;
+  WorkBudget& budget = here_.shard.loop().budget();
+  WorkStep step(budget);
   for (auto at = waiters_.begin(); at != waiters_.end();) {
     ShareWaiter& waiter = *at++;
     if (!ends_all && !(waiter.min_bytes == 0 && is_ready())) {
       if (!has_records(*partition, 1)) return;
       if (!has_records(*partition, waiter.min_bytes)) continue;
     }
-    if (++woken > WatchTurns::kInATurn) return start_timer(now_ns());
+    if (step.must_yield(kWakeCost)) return budget.defer(wake_rest_);
     waiter.unlink();
     waiter.wake();
   }

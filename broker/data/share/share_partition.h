@@ -149,6 +149,7 @@ class SharePartition {
   PartitionWatch watch_;
   uint64_t used_ns_;
   TurnEnd settle_;
+  DeferredWork wake_rest_ = DeferredWork::bind<&SharePartition::settle>(this);
   Timer timer_;
 };
 
