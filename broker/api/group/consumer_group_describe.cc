@@ -17,39 +17,44 @@ constexpr int8_t kConsumerMemberType = 1;
 
 struct Describer : group::SubscriberDescriber<proto::ConsumerGroupDescribeResponse> {
   using Body = proto::ConsumerGroupDescribeRequest;
+  using Group = consumer_group::Group;
 
   static bool enabled(const CatalogSnapshot& catalog) { return consumer_group::is_enabled(catalog); }
   static auto& protocol(group::GroupCoordinator& coordinator) { return coordinator.consumer_groups(); }
 
-  static size_t bytes(const consumer_group::Group& group, const CatalogSnapshot& catalog) {
-    size_t total = group.preferred_assignor().value_or("").size() + kPaddingBytes;
-    for (const auto& [id, member] : group.members()) {
-      total += member_bytes(*member, catalog) + assignment_bytes(member->current.revoking, catalog);
-      if (const auto& target = group.target_of(id)) total += assignment_bytes(*target, catalog);
-    }
-    return total;
+  static size_t group_bytes(const Group& group) {
+    return group.preferred_assignor().value_or("").size() + kPaddingBytes;
   }
 
-  static void describe(const consumer_group::Group& group, const CatalogSnapshot& catalog, const Body& /*body*/,
-                       proto::Arena& arena, Response::DescribedGroup& described) {
-    auto copy = [&](std::string_view text) { return arena.copy(text); };
+  static size_t member_bytes(const consumer_group::Member& member, const CatalogSnapshot& catalog) {
+    const auto& target = member.group.target_of(member.id);
+    return subscriber_bytes(member, catalog) + assignment_bytes(member.current.revoking, catalog) +
+           (target ? assignment_bytes(*target, catalog) : 0);
+  }
+
+  static void describe(const Group& group, const CatalogSnapshot& catalog, const Body& /*body*/, proto::Arena& arena,
+                       Response::DescribedGroup& described) {
+    describe_epochs(group, described);
     described.assignor_name =
-        copy(group.preferred_assignor().value_or(catalog.broker_config()->consumer_groups.assignors.front()));
-    describe_group(group, arena, described, [&](const consumer_group::Member& member, DescribedMember& out) {
-      out.instance_id = member.metadata.instance_id.transform(copy);
-      out.subscribed_topic_regex = copy(member.metadata.regex);
-      // A member still consumes the partitions that it has been told to release.
-      out.assignment = describe_assignment(catalog, arena, member.current.assigned, member.current.revoking);
-      if (const auto& target = group.target_of(member.id))
-        out.target_assignment = describe_assignment(catalog, arena, *target);
-      out.member_type = member.is_classic() ? kClassicMemberType : kConsumerMemberType;
-    });
+        arena.copy(group.preferred_assignor().value_or(catalog.broker_config()->consumer_groups.assignors.front()));
   }
 
-  static bool may_describe_topics(const Request& request, const Response::DescribedGroup& group) {
-    return std::ranges::all_of(group.members, [&](const DescribedMember& member) {
-      return may_describe(request, member.assignment) && may_describe(request, member.target_assignment);
-    });
+  DescribedMember describe_member(const consumer_group::Member& member, const CatalogSnapshot& catalog,
+                                  proto::Arena& arena) {
+    auto copy = [&](std::string_view text) { return arena.copy(text); };
+    DescribedMember out = describe_subscriber(member, arena);
+    out.instance_id = member.metadata.instance_id.transform(copy);
+    out.subscribed_topic_regex = copy(member.metadata.regex);
+    // A member still consumes the partitions that it has been told to release.
+    out.assignment = describe_assignment(catalog, arena, member.current.assigned, member.current.revoking);
+    if (const auto& target = member.group.target_of(member.id))
+      out.target_assignment = describe_assignment(catalog, arena, *target);
+    out.member_type = member.is_classic() ? kClassicMemberType : kConsumerMemberType;
+    return out;
+  }
+
+  static bool may_describe_member(const Request& request, const DescribedMember& member) {
+    return may_describe(request, member.assignment) && may_describe(request, member.target_assignment);
   }
 };
 

@@ -31,11 +31,14 @@ class Deleting final : public group::GroupWalk {
   std::span<Result> results;
 
  private:
-  Step visit(BrokerShard& here, Item& item) override {
+  Step visit(BrokerShard& here, Item& item, WorkStep& step) override {
     Result& result = results[item.index()];
     auto found = here.services->groups.find(result.group_id);
     result.error_code = proto::wire(found.error);
-    if (found.error == ErrorCode::kNone) found.coordinator->delete_group_and_state(result.group_id, item.wait());
+    if (found.error != ErrorCode::kNone) return Step::kDone;
+    if (waits_for_group(found.coordinator->tasks(), result.group_id, item)) return Step::kWait;
+    step.add_cost(WorkBudget::kExpensive);
+    found.coordinator->delete_group_and_state(result.group_id, item.wait());
     return Step::kDone;
   }
   void committed(size_t index, ErrorCode error) override {
@@ -46,7 +49,7 @@ class Deleting final : public group::GroupWalk {
   void finish() override {
     DeleteGroupsResponse response;
     response.results = results;
-    request().respond(response);
+    request().respond_large(response);
   }
 };
 

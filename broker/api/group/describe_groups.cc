@@ -93,17 +93,18 @@ class Describing final : public group::GroupWalk {
   std::span<DescribedGroup> answers;
 
  private:
-  Step visit(BrokerShard& here, Item& item) override {
+  Step visit(BrokerShard& here, Item& item, WorkStep& step) override {
     DescribedGroup& answer = answers[item.index()];
     auto found = here.services->groups.find_loaded(answer.group_id);
     if (found.error != ErrorCode::kNone) {
       answer.error_code = proto::wire(found.error);
       return Step::kDone;
     }
+    if (waits_for_group(found.coordinator->tasks(), answer.group_id, item)) return Step::kWait;
     const group::ClassicGroup* group = found.coordinator->groups().find(answer.group_id);
     if (group != nullptr && !full_) {
-      spend(2 * group->members().size());
       size_t bytes = copied_bytes(*group);
+      step.add_cost(group->members().size() + cost_of(bytes));
       if (its_answer().must_begin(bytes)) return Step::kTooLarge;
       full_ = !its_answer().has_room(bytes);
       if (!full_) grow(bytes);
@@ -124,7 +125,7 @@ class Describing final : public group::GroupWalk {
   void finish() override {
     DescribeGroupsResponse response;
     response.groups = answers;
-    request().respond(response);
+    request().respond_large(response);
   }
 
   bool full_ = false;  // no room for another group: none is looked at any more

@@ -2,9 +2,9 @@
 
 #include "proto/messages/heartbeat.h"
 
+#include "broker/api/group/group_route.h"
 #include "broker/api/services/handlers.h"
 #include "broker/api/services/services.h"
-#include "broker/coordinator/group/group_lookup.h"
 #include "broker/coordinator/group/group_shard.h"
 #include "broker/core/request/request.h"
 #include "broker/core/shard/broker_shard.h"

@@ -2,10 +2,10 @@
 
 #include "proto/messages/join_group.h"
 
+#include "broker/api/group/group_route.h"
 #include "broker/api/services/handlers.h"
 #include "broker/api/services/services.h"
 #include "broker/coordinator/group/client_host.h"
-#include "broker/coordinator/group/group_lookup.h"
 #include "broker/coordinator/group/group_shard.h"
 #include "broker/core/request/request.h"
 #include "broker/core/shard/broker_shard.h"
@@ -21,10 +21,23 @@ using proto::JoinGroupResponse;
 struct Joining final : group::JoinWaiter {
   Joining(Request& its_request, const JoinGroupRequest& its_asked)
       : request(its_request), asked(its_asked) {}
-  void answer(const JoinGroupResponse& response) override { request.respond(response); }
+  // The leader's response is never deferred, because the other members wait for its assignment.
+  void answer(const JoinGroupResponse& response) override {
+    if (!response.members.empty() || !group::must_defer_response(request, response.error_code))
+      return request.respond(response);
+    auto copy = [this](std::string_view text) { return request.arena().copy(text); };
+    deferred = response;
+    deferred.protocol_type = response.protocol_type.transform(copy);
+    deferred.protocol_name = response.protocol_name.transform(copy);
+    deferred.leader = copy(response.leader);
+    deferred.member_id = copy(response.member_id);
+    request.continue_later(
+        [](BrokerShard&, Request& self) { self.respond(static_cast<Joining*>(self.state)->deferred); });
+  }
 
   Request& request;
   const JoinGroupRequest& asked;
+  JoinGroupResponse deferred;
 };
 
 void respond_error(Request& request, ErrorCode error, std::string_view member_id = {}) {

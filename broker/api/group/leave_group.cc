@@ -2,9 +2,9 @@
 
 #include "proto/messages/leave_group.h"
 
+#include "broker/api/group/group_route.h"
 #include "broker/api/services/handlers.h"
 #include "broker/api/services/services.h"
-#include "broker/coordinator/group/group_lookup.h"
 #include "broker/coordinator/group/group_shard.h"
 #include "broker/core/common/answer_limit.h"
 #include "broker/core/request/request.h"

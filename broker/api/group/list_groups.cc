@@ -1,4 +1,4 @@
-// ListGroups: the committed groups of all shards, visited one after another, some of them in each turn.
+// ListGroups: the committed groups of all shards, visited one after another, within the work budget.
 
 #include "proto/messages/list_groups.h"
 
@@ -12,6 +12,7 @@
 #include "broker/api/services/services.h"
 #include "broker/coordinator/group/group_shard.h"
 #include "broker/coordinator/group/group_statuses.h"
+#include "broker/coordinator/runtime/coordinator_lookup.h"
 #include "broker/coordinator/runtime/java_string.h"
 #include "broker/core/common/ascii.h"
 #include "broker/core/request/request.h"
@@ -28,7 +29,8 @@ using proto::ListGroupsRequest;
 using proto::ListGroupsResponse;
 using ListEntry = group::GroupCoordinator::ListEntry;
 
-constexpr size_t kGroupsPerTurn = 2'000;
+// The groups of a coordinator are listed in Apache Kafka's order, in runs of at most this many.
+constexpr size_t kMaxSortedGroups = 2'000;
 
 // An empty filter lets everything through.
 bool passes(const ListGroupsRequest& asked, group::GroupStatus status) {
@@ -52,6 +54,7 @@ struct Listing {
   std::vector<group::GroupStatus> wanted;
   bool sees_all = false;  // may describe the cluster, and with it every group
   std::vector<ListGroupsResponse::ListedGroup> groups;
+  std::vector<std::pair<uint64_t, ListGroupsResponse::ListedGroup>> run;  // These are not in `groups` yet.
   ErrorCode error = ErrorCode::kNone;
   ShardId shard = 0;      // that is being visited
   int32_t partition = 0;  // on it, from here on
@@ -71,42 +74,57 @@ void list_one(Request& request, Listing& listing, const ListEntry& group) {
     return;
   }
   listing.answer.grow(sizeof(ListGroupsResponse::ListedGroup) + group.id.size() + type.size());
-  listing.groups.push_back({.group_id = arena.copy(group.id),
-                            .protocol_type = arena.copy(type),
-                            .group_state = status.state,
-                            .group_type = to_string(status.type)});
+  listing.run.push_back({kafka_hash_order(group.id),
+                         {.group_id = arena.copy(group.id),
+                          .protocol_type = arena.copy(type),
+                          .group_state = status.state,
+                          .group_type = to_string(status.type)}});
+}
+
+void end_run(Listing& listing) {
+  std::ranges::sort(listing.run, {}, [](const auto& entry) { return entry.first; });
+  for (const auto& [order, group] : listing.run) listing.groups.push_back(group);
+  listing.run.clear();
 }
 
 void respond(Request& request, Listing& listing) {
   ListGroupsResponse response;
   response.error_code = proto::wire(listing.error);
   if (listing.error == ErrorCode::kNone) response.groups = listing.groups;
-  request.respond(response);
+  request.respond_large(response);
+}
+
+// Returns false if `step` must yield before the last group of the coordinator.
+bool list_coordinator(const group::GroupCoordinator& owner, Request& request, Listing& listing, WorkStep& step) {
+  constexpr size_t kIdBytesPerUnit = 64;
+  while (auto entry = owner.next_list_entry(listing.after)) {
+    if (step.must_yield(1 + entry->id.size() / kIdBytesPerUnit)) return false;
+    if (entry->status) list_one(request, listing, *entry);
+    if (listing.error != ErrorCode::kNone) break;
+    if (listing.run.size() == kMaxSortedGroups) end_run(listing);
+    listing.after = entry->id;
+  }
+  return true;
 }
 
 // Whether every group of this shard is in the list.
 bool list_some(BrokerShard& here, Request& request, Listing& listing) {
-  size_t left = kGroupsPerTurn;
-  while (left > 0 && listing.error == ErrorCode::kNone) {
+  WorkStep step(here.shard.loop().budget());
+  while (listing.error == ErrorCode::kNone) {
     auto listed = here.services->groups.list_from(listing.partition);
-    if (listed.index < 0) return true;
+    // The coordinator of the previous step may have resigned.
+    if (listed.index != listing.partition) listing.after.reset();
+    if (listed.index < 0) break;
+    listing.partition = listed.index;
     // A group that is missing from the list would look deleted: better no list.
     if (listed.error == ErrorCode::kCoordinatorLoadInProgress) listing.error = listed.error;
-    std::optional<std::string> last;
-    if (listed.coordinator != nullptr && listing.error == ErrorCode::kNone) {
-      std::vector<std::pair<uint64_t, ListEntry>> slice;
-      for (auto entry = listed.coordinator->next_list_entry(listing.after); entry && !last;
-           entry = listed.coordinator->next_list_entry(entry->id)) {
-        if (entry->status) slice.emplace_back(kafka_hash_order(entry->id), *entry);
-        if (--left == 0) last = entry->id;
-      }
-      std::ranges::sort(slice, {}, [](const auto& entry) { return entry.first; });
-      for (const auto& [order, group] : slice) list_one(request, listing, group);
-    }
-    listing.partition = last ? listed.index : listed.index + 1;
-    listing.after = std::move(last);
+    if (listed.coordinator != nullptr && !list_coordinator(*listed.coordinator, request, listing, step)) return false;
+    end_run(listing);
+    ++listing.partition;
+    listing.after.reset();
   }
-  return listing.error != ErrorCode::kNone;
+  end_run(listing);
+  return true;
 }
 
 void go_on(BrokerShard& home, Request& request);
@@ -115,7 +133,7 @@ void list_here(BrokerShard& here, Request& request) {
   auto& listing = *static_cast<Listing*>(request.state);
   listing.shard = here.shard.id();
   if (listing.answer.must_begin(0)) return listing.answer.begin(&go_on);
-  if (!list_some(here, request, listing)) return request.hop(here.shard.id(), &list_here);
+  if (!list_some(here, request, listing)) return request.continue_later(&list_here);
   auto next = static_cast<ShardId>(here.shard.id() + 1);
   if (listing.error != ErrorCode::kNone || next == here.shard.count() || request.connection().direct())
     return respond(request, listing);
@@ -124,7 +142,7 @@ void list_here(BrokerShard& here, Request& request) {
 }
 
 void go_on(BrokerShard&, Request& request) {
-  request.hop(static_cast<Listing*>(request.state)->shard, &list_here);
+  coordinator::continue_on(request, static_cast<Listing*>(request.state)->shard, &list_here);
 }
 
 }  // namespace

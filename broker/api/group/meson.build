@@ -4,6 +4,7 @@ sources = files(
   'delete_groups.cc',
   'describe_groups.cc',
   'find_coordinator.cc',
+  'group_route.cc',
   'heartbeat.cc',
   'join_group.cc',
   'leave_group.cc',

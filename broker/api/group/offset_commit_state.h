@@ -45,7 +45,7 @@ class OffsetCommitState {
     }
     Response response;
     response.topics = topics_;
-    request_.respond(response);
+    request_.respond_large(response);
   }
 
  private:

@@ -2,9 +2,9 @@
 
 #include "proto/messages/offset_delete.h"
 
+#include "broker/api/group/group_route.h"
 #include "broker/api/services/handlers.h"
 #include "broker/api/services/services.h"
-#include "broker/coordinator/group/group_lookup.h"
 #include "broker/coordinator/group/group_shard.h"
 #include "broker/core/common/answer_limit.h"
 #include "broker/core/request/request.h"
@@ -30,7 +30,7 @@ struct Deleting final : coordinator::Continuation {
     if (error != ErrorCode::kNone) return request.respond_error<OffsetDeleteResponse>(error);
     OffsetDeleteResponse response;
     response.topics = answers;
-    request.respond(response);
+    request.respond_large(response);
   }
 
   Request& request;
@@ -43,9 +43,8 @@ void delete_offsets(BrokerShard& here, Request& request) {
   auto& deleting = *static_cast<Deleting*>(request.state);
   auto found = here.services->groups.find(deleting.asked.group_id);
   if (found.error != ErrorCode::kNone) return request.respond_error<OffsetDeleteResponse>(found.error);
-  ErrorCode error = found.coordinator->delete_offsets(deleting.asked.group_id, deleting.accepted);
-  if (error != ErrorCode::kNone) return request.respond_error<OffsetDeleteResponse>(error);
-  found.writer->after_pending(deleting);
+  ErrorCode error = found.coordinator->delete_offsets(deleting.asked.group_id, deleting.accepted, deleting);
+  if (error != ErrorCode::kNone) request.respond_error<OffsetDeleteResponse>(error);
 }
 
 ErrorCode topic_error(const Request& request, const TopicInfo* topic, std::string_view name) {

@@ -4,6 +4,8 @@
 #include "proto/messages/offset_fetch.h"
 
 #include <algorithm>
+#include <optional>
+#include <string>
 #include <utility>
 
 #include "broker/api/services/handlers.h"
@@ -31,10 +33,33 @@ constexpr int16_t kGroupErrorFrom = 2;
 constexpr int16_t kSeveralGroupsFrom = 8;
 constexpr int16_t kTopicIdsFrom = 10;
 
-// So many partitions are looked up in one turn.
-constexpr size_t kPartitionsPerTurn = 10'000;
 // What one takes of the answer's room, metadata aside: less on the wire, but time.
 constexpr size_t kBytesEach = sizeof(ResponsePartition);
+
+// A fetch of all offsets of a group passes over them twice: to size the response, and to fill it.
+struct AllOffsets {
+  // Returns true for the first offset of each topic in a pass.
+  bool enters_topic(std::string_view name) {
+    if (topic == name) return false;
+    topic = name;
+    return true;
+  }
+
+  group::OffsetCursor cursor;
+  std::optional<std::string> topic;
+  size_t bytes = 0;
+  size_t topic_count = 0;
+  size_t row_count = 0;
+  bool sized = false;
+  std::span<ResponseTopic> topics;
+  std::span<ResponsePartition> rows;
+  size_t used_topics = 0;
+  size_t used_rows = 0;
+  // These three refer to `topic`.
+  Uuid present_id;  // It is zero if the topic does not exist.
+  bool visible = false;
+  bool listed = false;
+};
 
 class Fetching final : public group::GroupWalk {
  public:
@@ -48,14 +73,21 @@ class Fetching final : public group::GroupWalk {
   void set_error(ResponseGroup& answer, ErrorCode error);
 
  private:
-  Step visit(BrokerShard& here, Item& item) override;
+  Step visit(BrokerShard& here, Item& item, WorkStep& step) override;
   void finish() override;
+  // Returns true if the item waits for earlier requests or records of its group. It may set `error` otherwise.
+  bool waits_to_read(const group::GroupShard::Found& found, Item& item, ErrorCode& error);
+  Step fetch_asked(BrokerShard& here, const group::CommittedOffsets& offsets, ResponseGroup& answer, WorkStep& step);
+  Step fetch_all(BrokerShard& here, const group::CommittedOffsets& offsets, ResponseGroup& answer, WorkStep& step);
+  // Returns the next row of a fetch of all offsets, or null if the offset is not shown.
+  ResponsePartition* add_row(BrokerShard& here, std::string_view topic, const group::CommittedOffset& offset);
+  void fill_row(const group::CommittedOffsets& offsets, std::string_view group_id, std::string_view topic,
+                const group::CommittedOffset* offset, ResponsePartition& answer);
 
-  Step fetch_asked(BrokerShard& here, const group::CommittedOffsets& offsets, ResponseGroup& answer);
-  Step fetch_all(BrokerShard& here, const group::CommittedOffsets& offsets, ResponseGroup& answer);
-  void fetch_partition(const group::CommittedOffsets& offsets, std::string_view group_id,
-                       std::string_view topic, Uuid topic_id, ResponsePartition& answer);
-
+  // All steps of a group read from one snapshot, so the response never shows a part of a commit.
+  group::CommittedOffsets::Snapshot snapshot_;
+  bool reading_ = false;
+  AllOffsets all_;
   size_t topic_at_ = 0;      // in the group that is being visited
   size_t partition_at_ = 0;
   const Item* waited_for_ = nullptr;  // Only the first visit of a group waits.
@@ -101,10 +133,8 @@ void Fetching::set_error(ResponseGroup& answer, ErrorCode error) {
   }
 }
 
-void Fetching::fetch_partition(const group::CommittedOffsets& offsets, std::string_view group_id,
-                               std::string_view topic, Uuid topic_id, ResponsePartition& answer) {
-  const group::CommittedOffset* offset = offsets.find(group_id, topic, answer.partition_index);
-  if (offset != nullptr && !same_topic(offset->topic_id, topic_id)) offset = nullptr;
+void Fetching::fill_row(const group::CommittedOffsets& offsets, std::string_view group_id, std::string_view topic,
+                        const group::CommittedOffset* offset, ResponsePartition& answer) {
   size_t bytes = kBytesEach + (offset == nullptr ? 0 : offset->metadata.size());
   if (its_answer().has_room(bytes)) {
     fill(answer, offset, request().arena());
@@ -113,74 +143,84 @@ void Fetching::fetch_partition(const group::CommittedOffsets& offsets, std::stri
     fill(answer, nullptr, request().arena());
     answer.error_code = proto::wire(ErrorCode::kInvalidRequest);
   }
-  if (!asked.require_stable || !offsets.is_unstable(group_id, topic, answer.partition_index)) return;
+  if (!asked.require_stable || !offsets.is_unstable(group_id, topic, answer.partition_index, &snapshot_)) return;
   fill(answer, nullptr, request().arena());
   answer.error_code = proto::wire(ErrorCode::kUnstableOffsetCommit);
 }
 
 Fetching::Step Fetching::fetch_asked(BrokerShard& here, const group::CommittedOffsets& offsets,
-                                     ResponseGroup& answer) {
-  size_t left = kPartitionsPerTurn;
+                                     ResponseGroup& answer, WorkStep& step) {
   for (; topic_at_ < answer.topics.size(); ++topic_at_, partition_at_ = 0) {
     ResponseTopic& topic = answer.topics[topic_at_];
     if (has_error(topic)) continue;
     const TopicInfo* present = here.catalog->find(topic.name);
     Uuid topic_id = present == nullptr ? topic.topic_id : present->id;
     for (; partition_at_ < topic.partitions.size(); ++partition_at_) {
-      if (left-- == 0) return Step::kAgain;
+      if (step.must_yield()) return Step::kAgain;
       if (its_answer().must_begin(0)) return Step::kTooLarge;
-      spend(1);
-      fetch_partition(offsets, answer.group_id, topic.name, topic_id, topic.partitions[partition_at_]);
+      ResponsePartition& row = topic.partitions[partition_at_];
+      const group::CommittedOffset* offset = offsets.find(answer.group_id, topic.name, row.partition_index, &snapshot_);
+      if (offset != nullptr && !same_topic(offset->topic_id, topic_id)) offset = nullptr;
+      fill_row(offsets, answer.group_id, topic.name, offset, row);
     }
   }
   return Step::kDone;
 }
 
-// What a group's topics and partitions take in the arena.
-size_t answer_bytes(const group::TopicOffsets& topics) {
-  size_t bytes = 0;
-  for (const auto& [name, partitions] : topics) {
-    bytes += sizeof(ResponseTopic) + name.size() + partitions.size() * sizeof(ResponsePartition);
-    for (const auto& [partition, offset] : partitions) bytes += offset.metadata.size();
+ResponsePartition* Fetching::add_row(BrokerShard& here, std::string_view topic, const group::CommittedOffset& offset) {
+  const bool uses_ids = request().version() >= kTopicIdsFrom;
+  if (all_.enters_topic(topic)) {
+    const TopicInfo* present = here.catalog->find(topic);
+    all_.present_id = present != nullptr ? present->id : Uuid();
+    // Without an id, the topic cannot be named.
+    all_.visible = (present != nullptr || !uses_ids) &&
+                   authorize_quietly(request(), Operation::kDescribe, ResourceType::kTopic, topic);
+    all_.listed = false;
   }
-  return bytes;
+  if (!all_.visible || !same_topic(offset.topic_id, all_.present_id)) return nullptr;
+  CHECK(all_.used_rows < all_.rows.size(), "both passes read the same snapshot");
+  ResponsePartition* row = &all_.rows[all_.used_rows++];
+  if (!std::exchange(all_.listed, true)) {
+    ResponseTopic& added = all_.topics[all_.used_topics++];
+    added.name = request().arena().copy(topic);
+    if (uses_ids) added.topic_id = all_.present_id;
+    added.partitions = {row, row};
+  }
+  std::span<ResponsePartition>& partitions = all_.topics[all_.used_topics - 1].partitions;
+  partitions = {partitions.data(), partitions.size() + 1};
+  return row;
 }
 
-Fetching::Step Fetching::fetch_all(BrokerShard& here, const group::CommittedOffsets& offsets, ResponseGroup& answer) {
-  group::TopicOffsets copy;
-  const group::TopicOffsets* topics = offsets.find(answer.group_id, copy);
-  if (topics == nullptr) return Step::kDone;
-  size_t bytes = answer_bytes(*topics);
-  if (its_answer().must_begin(bytes)) return Step::kTooLarge;
-  if (!its_answer().has_room(bytes)) {
-    set_error(answer, ErrorCode::kInvalidRequest);
-    return Step::kDone;
-  }
-  proto::Arena& arena = request().arena();
-  auto all = arena.array<ResponseTopic>(topics->size());
-  size_t used = 0;
-  for (const auto& [name, partitions] : *topics) {
-    if (!authorize_quietly(request(), Operation::kDescribe, ResourceType::kTopic, name)) continue;
-    const TopicInfo* present = here.catalog->find(name);
-    ResponseTopic& topic = all[used];
-    if (request().version() >= kTopicIdsFrom) {
-      if (present == nullptr) continue;  // without an id it cannot be named
-      topic.topic_id = present->id;
+Fetching::Step Fetching::fetch_all(BrokerShard& here, const group::CommittedOffsets& offsets, ResponseGroup& answer,
+                                   WorkStep& step) {
+  auto count = [&](std::string_view topic, int32_t, const group::CommittedOffset& offset) {
+    if (all_.enters_topic(topic)) {
+      ++all_.topic_count;
+      all_.bytes += sizeof(ResponseTopic) + topic.size();
     }
-    topic.name = arena.copy(std::string_view(name));
-    topic.partitions = arena.array<ResponsePartition>(partitions.size());
-    spend(1 + partitions.size());
-    size_t kept = 0;
-    for (const auto& [partition, offset] : partitions) {
-      if (present != nullptr && !same_topic(offset.topic_id, present->id)) continue;
-      ResponsePartition& row = topic.partitions[kept++];
-      row.partition_index = partition;
-      fetch_partition(offsets, answer.group_id, name, Uuid(), row);
+    ++all_.row_count;
+    all_.bytes += sizeof(ResponsePartition) + offset.metadata.size();
+  };
+  auto copy = [&](std::string_view topic, int32_t partition, const group::CommittedOffset& offset) {
+    ResponsePartition* row = add_row(here, topic, offset);
+    if (row == nullptr) return;
+    row->partition_index = partition;
+    fill_row(offsets, answer.group_id, topic, &offset, *row);
+  };
+  if (!all_.sized) {
+    if (!offsets.visit(answer.group_id, &snapshot_, all_.cursor, step, count)) return Step::kAgain;
+    if (all_.row_count == 0) return Step::kDone;
+    if (its_answer().must_begin(all_.bytes)) return Step::kTooLarge;
+    if (!its_answer().has_room(all_.bytes)) {
+      set_error(answer, ErrorCode::kInvalidRequest);
+      return Step::kDone;
     }
-    topic.partitions = topic.partitions.first(kept);
-    if (kept > 0) ++used;
+    all_ = {.sized = true,
+            .topics = request().arena().array<ResponseTopic>(all_.topic_count),
+            .rows = request().arena().array<ResponsePartition>(all_.row_count)};
   }
-  answer.topics = all.first(used);
+  if (!offsets.visit(answer.group_id, &snapshot_, all_.cursor, step, copy)) return Step::kAgain;
+  answer.topics = all_.topics.first(all_.used_topics);
   return Step::kDone;
 }
 
@@ -209,41 +249,53 @@ ErrorCode prepare_topic(BrokerShard& here, Request& request, const RequestTopic&
   return allowed ? ErrorCode::kNone : ErrorCode::kTopicAuthorizationFailed;
 }
 
-Fetching::Step Fetching::visit(BrokerShard& here, Item& item) {
+bool Fetching::waits_to_read(const group::GroupShard::Found& found, Item& item, ErrorCode& error) {
+  const RequestGroup& requested = asked.groups[item.index()];
+  if (waits_for_group(found.coordinator->tasks(), requested.group_id, item)) return true;
+  if (auto group = found.coordinator->find_group(requested.group_id))
+    error = group->validate_offset_fetch(requested.member_id, requested.member_epoch);
+  // An uncommitted change of the group is no reason to reject a member.
+  int64_t position = error != ErrorCode::kNone ? found.coordinator->last_group_change(requested.group_id) : -1;
+  if (position >= 0) error = ErrorCode::kNone;
+  // The client may have sent a commit directly before this request, and must then see it.
+  position = std::max(position, found.coordinator->committed_offsets().last_position(requested.group_id));
+  if (std::exchange(waited_for_, &item) == &item || position < 0 || found.writer->stalled()) return false;
+  found.writer->after_commit(position, item.wait());
+  return true;
+}
+
+Fetching::Step Fetching::visit(BrokerShard& here, Item& item, WorkStep& step) {
   ResponseGroup& answer = answers[item.index()];
   auto found = here.services->groups.find_loaded(answer.group_id);
   ErrorCode error = found.error;
-  if (error == ErrorCode::kNone) {
-    const RequestGroup& requested = asked.groups[item.index()];
-    if (auto group = found.coordinator->find_group(answer.group_id))
-      error = group->validate_offset_fetch(requested.member_id, requested.member_epoch);
-    // An uncommitted change of the group is no reason to reject a member.
-    int64_t position = error != ErrorCode::kNone ? found.coordinator->last_group_change(answer.group_id) : -1;
-    if (position >= 0) error = ErrorCode::kNone;
-    // The client may have sent a commit directly before this request, and must then see it.
-    position = std::max(position, found.coordinator->committed_offsets().last_position(answer.group_id));
-    if (std::exchange(waited_for_, &item) != &item && position >= 0 && !found.writer->stalled()) {
-      found.writer->after_commit(position, item.wait());
-      return Step::kWait;
-    }
+  if (error == ErrorCode::kNone && !reading_) {
+    if (waits_to_read(found, item, error)) return Step::kWait;
+    found.coordinator->committed_offsets().open(snapshot_);
   }
+  // The coordinator has been loaded again since the previous step.
+  if (error == ErrorCode::kNone && !snapshot_.is_open()) error = ErrorCode::kCoordinatorLoadInProgress;
+
+  Step next = Step::kDone;
   if (error != ErrorCode::kNone) {
     set_error(answer, error);
-    topic_at_ = partition_at_ = 0;
-    return Step::kDone;
+  } else if (asked.groups[item.index()].topics) {
+    next = fetch_asked(here, found.coordinator->committed_offsets(), answer, step);
+  } else {
+    next = fetch_all(here, found.coordinator->committed_offsets(), answer, step);
   }
-  const group::CommittedOffsets& offsets = found.coordinator->committed_offsets();
-  Step step = asked.groups[item.index()].topics ? fetch_asked(here, offsets, answer) : fetch_all(here, offsets, answer);
-  if (step != Step::kDone) return step;
-  topic_at_ = partition_at_ = 0;
-  return Step::kDone;
+  reading_ = next == Step::kAgain;
+  if (reading_) return next;
+  snapshot_.close();
+  all_ = {};
+  if (next == Step::kDone) topic_at_ = partition_at_ = 0;
+  return next;
 }
 
 void Fetching::finish() {
   OffsetFetchResponse response;
   if (request().version() >= kSeveralGroupsFrom) {
     response.groups = answers;
-    return request().respond(response);
+    return request().respond_large(response);
   }
   proto::Arena& arena = request().arena();
   const ResponseGroup& only = answers.front();
@@ -263,7 +315,7 @@ void Fetching::finish() {
                              .error_code = from.error_code};
     }
   }
-  request().respond(response);
+  request().respond_large(response);
 }
 
 void prepare_topics(BrokerShard& here, Request& request, std::span<const RequestTopic> asked, bool group_allowed,

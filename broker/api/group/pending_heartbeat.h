@@ -7,9 +7,9 @@
 #include <vector>
 
 #include "broker/api/group/error_response.h"
+#include "broker/api/group/group_route.h"
 #include "broker/api/services/services.h"
 #include "broker/coordinator/group/client_host.h"
-#include "broker/coordinator/group/group_lookup.h"
 #include "broker/coordinator/group/group_shard.h"
 #include "broker/coordinator/modern/protocol_helpers.h"
 #include "broker/core/shard/broker_shard.h"
@@ -30,7 +30,9 @@ class PendingHeartbeat : public coordinator::Continuation {
       return fail({proto::ErrorCode::kGroupAuthorizationFailed});
     if (const modern::Status status = check(*here.catalog); !status.ok()) return fail(status);
     const Request::Continue next = request_.continuation([this](BrokerShard& there, Request&) { run(there); });
-    if (!go_to_coordinator(here, request_, body_.group_id, next)) fail({proto::ErrorCode::kNotCoordinator});
+    // Even a small heartbeat may reconcile thousands of partitions, or hash thousands of topics.
+    if (!go_to_coordinator(here, request_, body_.group_id, next, WorkBudget::kExpensive))
+      fail({proto::ErrorCode::kNotCoordinator});
   }
 
  protected:

@@ -6,8 +6,8 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <span>
 #include <string_view>
-#include <vector>
 
 #include "broker/api/group/describe_walk.h"
 #include "broker/coordinator/runtime/java_string.h"
@@ -34,57 +34,63 @@ struct SubscriberDescriber {
     return bytes;
   }
 
-  static size_t member_bytes(const auto& member, const CatalogSnapshot& catalog) {
+  static size_t subscriber_bytes(const auto& member, const CatalogSnapshot& catalog) {
     return sizeof(DescribedMember) + kPaddingBytes + member.id.size() + member.metadata.memory_bytes() +
            assignment_bytes(member.current.assigned, catalog);
   }
 
-  // Merges the partitions of all `parts` by topic. Deleted topics are omitted.
-  template <class... Parts>
+  // Merges the partitions of two assignments, whose topics and partitions are sorted. Deleted topics are omitted.
+  template <class Topics>
   static typename Response::Assignment describe_assignment(const CatalogSnapshot& catalog, proto::Arena& arena,
-                                                           const Parts&... parts) {
-    std::map<Uuid, std::vector<int32_t>> merged;
-    for (const auto* part : {&parts...}) {
-      for (const auto& topic : *part) {
-        if (catalog.find(topic.topic_id) == nullptr) continue;
-        std::vector<int32_t>& partitions = merged[topic.topic_id];
-        partitions.insert(partitions.end(), topic.partitions.begin(), topic.partitions.end());
-      }
+                                                           const Topics& first, const Topics& second = {}) {
+    auto topics = arena.array<DescribedTopic>(first.size() + second.size());
+    size_t count = 0;
+    auto left = first.begin();
+    auto right = second.begin();
+    while (left != first.end() || right != second.end()) {
+      const bool left_is_next = right == second.end() || (left != first.end() && left->topic_id < right->topic_id);
+      const Uuid id = left_is_next ? left->topic_id : right->topic_id;
+      std::span<const int32_t> from_left;
+      std::span<const int32_t> from_right;
+      if (left != first.end() && left->topic_id == id) from_left = (left++)->partitions;
+      if (right != second.end() && right->topic_id == id) from_right = (right++)->partitions;
+      const TopicInfo* info = catalog.find(id);
+      if (info == nullptr) continue;
+      auto partitions = arena.array<int32_t>(from_left.size() + from_right.size());
+      std::ranges::merge(from_left, from_right, partitions.begin());
+      topics[count++] = {id, arena.copy(std::string_view(info->name)), partitions};
     }
-    auto topics = arena.array<DescribedTopic>(merged.size());
-    size_t index = 0;
-    for (const auto& [id, partitions] : merged) {
-      DescribedTopic& topic = topics[index++];
-      topic = {id, arena.copy(std::string_view(catalog.find(id)->name)), arena.array<int32_t>(partitions.size())};
-      std::ranges::partial_sort_copy(partitions, topic.partitions);
-    }
-    return {topics};
+    return {topics.first(count)};
   }
 
-  // Fills in the fields that both types have. complete(member, out) adds the other fields of a member.
-  template <class Subscribers, class Complete>
-  static void describe_group(const Subscribers& group, proto::Arena& arena,
-                             typename Response::DescribedGroup& described, const Complete& complete) {
-    auto copy = [&](std::string_view text) { return arena.copy(text); };
+  // These two fill in the fields that both types have.
+  static void describe_epochs(const auto& group, typename Response::DescribedGroup& described) {
     described.group_state = group.status().state;
     described.group_epoch = group.epoch();
     described.assignment_epoch = group.target_epoch();
-    std::multimap<uint64_t, const typename Subscribers::Member*> in_kafka_order;
-    for (const auto& [id, member] : group.members()) in_kafka_order.emplace(kafka_hash_order(id), member.get());
-    described.members = arena.array<DescribedMember>(in_kafka_order.size());
-    size_t index = 0;
-    for (const auto& [rank, member] : in_kafka_order) {
-      const auto& metadata = member->metadata;
-      DescribedMember& out = described.members[index++];
-      out = {.member_id = copy(member->id),
-             .rack_id = metadata.rack_id.transform(copy),
-             .member_epoch = member->current.epoch,
-             .client_id = copy(metadata.client_id),
-             .client_host = copy(metadata.client_host),
-             .subscribed_topic_names = arena.array<std::string_view>(metadata.topic_names.size())};
-      std::ranges::transform(metadata.topic_names, out.subscribed_topic_names.begin(), copy);
-      complete(*member, out);
+  }
+
+  DescribedMember describe_subscriber(const auto& member, proto::Arena& arena) {
+    auto copy = [&](std::string_view text) { return arena.copy(text); };
+    const auto& metadata = member.metadata;
+    auto [names, is_new] = copied_names.try_emplace(member.subscription);
+    if (is_new) {
+      names->second = arena.array<std::string_view>(metadata.topic_names.size());
+      std::ranges::transform(metadata.topic_names, names->second.begin(), copy);
     }
+    return {.member_id = copy(member.id),
+            .rack_id = metadata.rack_id.transform(copy),
+            .member_epoch = member.current.epoch,
+            .client_id = copy(metadata.client_id),
+            .client_host = copy(metadata.client_host),
+            .subscribed_topic_names = names->second};
+  }
+
+  static uint64_t rank(std::string_view member_id) { return kafka_hash_order(member_id); }
+
+  // Only the assignments of the members name topics that need a permission.
+  static bool may_describe_group(const Request& /*request*/, const typename Response::DescribedGroup& /*described*/) {
+    return true;
   }
 
   static bool may_describe(const Request& request, const typename Response::Assignment& assignment) {
@@ -92,6 +98,9 @@ struct SubscriberDescriber {
       return authorize(request, Operation::kDescribe, ResourceType::kTopic, topic.topic_name);
     });
   }
+
+  // The members that subscribe alike share one copy of the topic names.
+  std::map<modern::SharedSubscription, std::span<std::string_view>> copied_names;
 };
 
 }  // namespace pelton::broker::group

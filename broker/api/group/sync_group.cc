@@ -2,9 +2,9 @@
 
 #include "proto/messages/sync_group.h"
 
+#include "broker/api/group/group_route.h"
 #include "broker/api/services/handlers.h"
 #include "broker/api/services/services.h"
-#include "broker/coordinator/group/group_lookup.h"
 #include "broker/coordinator/group/group_shard.h"
 #include "broker/core/request/request.h"
 #include "broker/core/shard/broker_shard.h"
@@ -22,10 +22,20 @@ constexpr int16_t kProtocolNamedFrom = 5;
 struct Syncing final : group::SyncWaiter {
   Syncing(Request& its_request, const SyncGroupRequest& its_asked)
       : request(its_request), asked(its_asked) {}
-  void answer(const SyncGroupResponse& response) override { request.respond(response); }
+  void answer(const SyncGroupResponse& response) override {
+    if (!group::must_defer_response(request, response.error_code)) return request.respond(response);
+    auto copy = [this](std::string_view text) { return request.arena().copy(text); };
+    deferred = response;
+    deferred.protocol_type = response.protocol_type.transform(copy);
+    deferred.protocol_name = response.protocol_name.transform(copy);
+    deferred.assignment = request.arena().copy(response.assignment);
+    request.continue_later(
+        [](BrokerShard&, Request& self) { self.respond(static_cast<Syncing*>(self.state)->deferred); });
+  }
 
   Request& request;
   const SyncGroupRequest& asked;
+  SyncGroupResponse deferred;
 };
 
 void sync(BrokerShard& here, Request& request) {

@@ -2,10 +2,10 @@
 
 #include "proto/messages/txn_offset_commit.h"
 
+#include "broker/api/group/group_route.h"
 #include "broker/api/group/offset_commit_state.h"
 #include "broker/api/services/handlers.h"
 #include "broker/api/services/services.h"
-#include "broker/coordinator/group/group_lookup.h"
 #include "broker/coordinator/group/group_shard.h"
 #include "broker/security/auth/authorize.h"
 

@@ -8,9 +8,9 @@
 #include <vector>
 
 #include "broker/api/group/error_response.h"
+#include "broker/api/group/group_route.h"
 #include "broker/api/services/handlers.h"
 #include "broker/api/services/services.h"
-#include "broker/coordinator/group/group_lookup.h"
 #include "broker/coordinator/group/group_shard.h"
 #include "broker/core/metadata/group_settings.h"
 #include "broker/core/request/request_events.h"
@@ -57,7 +57,7 @@ class Alteration final : public coordinator::Continuation {
     if (error != ErrorCode::kNone) return respond_error<Response>(request_, error);
     if (altered_ > 0 && altered_event.admit())
       log_event_of(&request_, altered_event, {{"group", body_.group_id}, {"partitions", altered_}});
-    request_.respond(Response{.responses = topics_});
+    request_.respond_large(Response{.responses = topics_});
   }
 
  private:

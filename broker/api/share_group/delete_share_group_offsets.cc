@@ -8,9 +8,9 @@
 #include <vector>
 
 #include "broker/api/group/error_response.h"
+#include "broker/api/group/group_route.h"
 #include "broker/api/services/handlers.h"
 #include "broker/api/services/services.h"
-#include "broker/coordinator/group/group_lookup.h"
 #include "broker/coordinator/group/group_shard.h"
 #include "broker/core/metadata/group_settings.h"
 #include "broker/core/request/request_events.h"

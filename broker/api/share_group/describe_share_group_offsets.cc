@@ -67,13 +67,14 @@ class OffsetsWalk final : public group::GroupWalk {
   }
 
  private:
-  Step visit(BrokerShard& here, Item& item) override {
+  Step visit(BrokerShard& here, Item& item, WorkStep& step) override {
     GroupResult& result = groups_[item.index()];
     auto found = here.services->groups.find_loaded(result.group_id);
     if (found.error != ErrorCode::kNone || full_) {
       set_error(result, full_ ? ErrorCode::kInvalidRequest : found.error);
       return Step::kDone;
     }
+    if (waits_for_group(found.coordinator->tasks(), result.group_id, item)) return Step::kWait;
     const share_group::Group* group = found.coordinator->share_groups().find(result.group_id);
     if (group == nullptr) return Step::kDone;
     const share_group::StateTopics& topics = group->state_partitions().initialized;
@@ -85,6 +86,7 @@ class OffsetsWalk final : public group::GroupWalk {
       set_error(result, ErrorCode::kInvalidRequest);
     } else {
       grow(bytes);
+      step.add_cost(cost_of(bytes));
       result.topics = visible_topics(*here.catalog, topics);
     }
     return Step::kDone;
@@ -132,7 +134,7 @@ class OffsetsWalk final : public group::GroupWalk {
                       .lag = lags[i].lag,
                       .error_code = proto::wire(lags[i].error)};
     }
-    request().respond(Response{.groups = groups_});
+    request().respond_large(Response{.groups = groups_});
   }
 
   std::span<GroupResult> groups_;

@@ -42,12 +42,18 @@ class LagReader::Read {
     proto::ErrorCode error = proto::ErrorCode::kUnknownTopicOrPartition;
   };
 
+  WorkBudget& budget() const { return reader_.here_.shard.loop().budget(); }
+
   void read_end_offsets() {
-    for (const PartitionCall& call : summaries_.calls()) {
-      if (progress_of(call.result).known()) ends_.try_emplace({call.topic_id, call.partition});
+    constexpr size_t kQueryCost = 4;
+    WorkStep step(budget());
+    for (; next_query_ < partitions_.size(); ++next_query_) {
+      if (step.must_yield(kQueryCost)) return budget().defer(querying_);
+      const PartitionCall& call = summaries_.calls()[next_query_];
+      if (!progress_of(call.result).known()) continue;
+      auto [entry, is_new] = ends_.try_emplace({call.topic_id, call.partition});
+      if (is_new) read_end_offset(entry->first, entry->second);
     }
-    pending_ = 1;
-    for (auto& [key, end] : ends_) read_end_offset(key, end);
     part_done();
   }
 
@@ -63,8 +69,15 @@ class LagReader::Read {
   }
 
   void part_done() {
-    if (--pending_ > 0) return;
-    for (size_t i = 0; i < partitions_.size(); ++i) fill(partitions_[i], summaries_.calls()[i].result);
+    if (--pending_ == 0) complete();
+  }
+
+  void complete() {
+    WorkStep step(budget());
+    for (; next_result_ < partitions_.size(); ++next_result_) {
+      if (step.must_yield()) return budget().defer(completing_);
+      fill(partitions_[next_result_], summaries_.calls()[next_result_].result);
+    }
     const auto owner = reader_.reads_.extract(this);
     done_(std::move(partitions_));
   }
@@ -89,7 +102,11 @@ class LagReader::Read {
   std::vector<PartitionLag> partitions_;
   Callback done_;
   std::map<ReplicaKey, EndOffset> ends_;
-  size_t pending_ = 0;
+  size_t pending_ = 1;  // It counts the queries, and read_end_offsets() until it has started all of them.
+  size_t next_query_ = 0;
+  size_t next_result_ = 0;
+  DeferredWork querying_ = DeferredWork::bind<&Read::read_end_offsets>(this);
+  DeferredWork completing_ = DeferredWork::bind<&Read::complete>(this);
 };
 
 LagReader::LagReader(BrokerShard& here, share::ShareStateChannel& channel, PeerShard& peers,

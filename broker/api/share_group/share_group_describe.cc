@@ -14,27 +14,32 @@ namespace {
 
 struct Describer : group::SubscriberDescriber<proto::ShareGroupDescribeResponse> {
   using Body = proto::ShareGroupDescribeRequest;
+  using Group = share_group::Group;
 
   static bool enabled(const CatalogSnapshot& catalog) { return share_groups_enabled(catalog); }
   static auto& protocol(group::GroupCoordinator& coordinator) { return coordinator.share_groups(); }
 
-  static size_t bytes(const share_group::Group& group, const CatalogSnapshot& catalog) {
-    size_t total = kPaddingBytes;
-    for (const auto& [id, member] : group.members()) total += member_bytes(*member, catalog);
-    return total;
+  static size_t group_bytes(const Group& /*group*/) { return kPaddingBytes; }
+
+  static size_t member_bytes(const share_group::Member& member, const CatalogSnapshot& catalog) {
+    return subscriber_bytes(member, catalog);
   }
 
-  static void describe(const share_group::Group& group, const CatalogSnapshot& catalog, const Body& /*body*/,
-                       proto::Arena& arena, Response::DescribedGroup& described) {
+  static void describe(const Group& group, const CatalogSnapshot& /*catalog*/, const Body& /*body*/,
+                       proto::Arena& /*arena*/, Response::DescribedGroup& described) {
+    describe_epochs(group, described);
     described.assignor_name = share_group::kAssignorName;
-    describe_group(group, arena, described, [&](const share_group::Member& member, DescribedMember& out) {
-      out.assignment = describe_assignment(catalog, arena, member.current.assigned);
-    });
   }
 
-  static bool may_describe_topics(const Request& request, const Response::DescribedGroup& group) {
-    return std::ranges::all_of(group.members,
-                               [&](const DescribedMember& member) { return may_describe(request, member.assignment); });
+  DescribedMember describe_member(const share_group::Member& member, const CatalogSnapshot& catalog,
+                                  proto::Arena& arena) {
+    DescribedMember out = describe_subscriber(member, arena);
+    out.assignment = describe_assignment(catalog, arena, member.current.assigned);
+    return out;
+  }
+
+  static bool may_describe_member(const Request& request, const DescribedMember& member) {
+    return may_describe(request, member.assignment);
   }
 };
 

@@ -34,7 +34,7 @@ std::span<Described::TaskOffset> describe_offsets(const streams_group::SharedOff
   });
 }
 
-Described::Member describe_member(const streams_group::Member& member, proto::Arena& arena) {
+Described::Member copy_member(const streams_group::Member& member, proto::Arena& arena) {
   auto copy = [&](std::string_view text) { return arena.copy(text); };
   const streams_group::MemberMetadata& metadata = member.metadata;
   Described::Endpoint* endpoint = metadata.endpoint ? arena.make<Described::Endpoint>() : nullptr;
@@ -85,6 +85,7 @@ Described::Topology describe_topology(const streams_group::Group& group, proto::
 struct Describer {
   using Body = proto::StreamsGroupDescribeRequest;
   using Response = Described;
+  using Group = streams_group::Group;
 
   static constexpr std::string_view kTopicsDenied =
       "The described group uses topics that the client is not authorized to describe.";
@@ -93,12 +94,13 @@ struct Describer {
   static auto& protocol(group::GroupCoordinator& coordinator) { return coordinator.streams_groups(); }
 
   // Each part takes less memory in the description than in the group.
-  static size_t bytes(const streams_group::Group& group, const CatalogSnapshot& /*catalog*/) {
-    size_t bytes = sizeof(group) + (group.topology() ? group.topology()->memory_bytes() : 0);
-    for (const auto& [id, member] : group.members()) {
-      bytes += sizeof(Described::Member) + member->charge.bytes() + streams_group::memory_bytes(*group.target_of(id));
-    }
-    return bytes;
+  static size_t group_bytes(const Group& group) {
+    return sizeof(group) + (group.topology() ? group.topology()->memory_bytes() : 0);
+  }
+
+  static size_t member_bytes(const streams_group::Member& member, const CatalogSnapshot& /*catalog*/) {
+    return sizeof(Described::Member) + member.charge.bytes() +
+           streams_group::memory_bytes(*member.group.target_of(member.id));
   }
 
   static void describe(const streams_group::Group& group, const CatalogSnapshot& /*catalog*/, const Body& body,
@@ -110,11 +112,18 @@ struct Describer {
     described.topology = arena.make<Described::Topology>();
     *described.topology = describe_topology(group, arena);
     if (body.include_topology_description) described.topology_description_status = kDescriptionNotStored;
-    described.members = copy_array<Described::Member>(
-        arena, group.members(), [&](const auto& entry) { return describe_member(*entry.second, arena); });
   }
 
-  static bool may_describe_topics(const Request& request, const Described::DescribedGroup& described) {
+  static Described::Member describe_member(const streams_group::Member& member, const CatalogSnapshot& /*catalog*/,
+                                           proto::Arena& arena) {
+    return copy_member(member, arena);
+  }
+
+  static uint64_t rank(std::string_view /*member_id*/) { return 0; }
+
+  static bool may_describe_member(const Request& /*request*/, const Described::Member& /*member*/) { return true; }
+
+  static bool may_describe_group(const Request& request, const Described::DescribedGroup& described) {
     bool allowed = true;
     for (const Described::Subtopology& subtopology : *described.topology->subtopologies) {
       streams_group::for_each_topic(subtopology, [&](std::string_view topic) {

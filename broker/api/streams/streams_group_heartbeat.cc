@@ -141,7 +141,7 @@ class Heartbeat final : public group::PendingHeartbeat<HeartbeatRequest, Respons
                       .task_offset_interval_ms = result_.settings.task_offset_interval_ms,
                       .endpoint_information_epoch = result_.endpoint_epoch};
     if (body_.member_epoch >= 0) response.acceptable_recovery_lag = result_.settings.acceptable_recovery_lag;
-    proto::Arena arena(SIZE_MAX);
+    proto::Arena& arena = request_.arena();
     response.status = streams_group::copy_array<Response::Status>(arena, result_.statuses, [](const auto& status) {
       return Response::Status{std::to_underlying(status.code), status.detail};
     });
@@ -154,7 +154,7 @@ class Heartbeat final : public group::PendingHeartbeat<HeartbeatRequest, Respons
       response.warmup_tasks = ids(streams_group::kWarmup);
     }
     if (result_.endpoints) response.partitions_by_user_endpoint = result_.endpoints->entries;
-    request_.respond(response);
+    request_.respond_large(response);
   }
 
   streams_group::HeartbeatResult result_;

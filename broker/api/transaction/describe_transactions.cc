@@ -1,4 +1,4 @@
-// DescribeTransactions: the committed state of transactional ids. It visits one id per event loop iteration.
+// DescribeTransactions: the committed state of transactional ids. Each id is a piece of deferred work.
 
 #include "proto/messages/describe_transactions.h"
 
@@ -105,12 +105,12 @@ void describe_next(BrokerShard& here, Request& request) {
     Description& description = progress.descriptions[progress.at];
     if (description.error_code != 0) continue;
     if (auto place = coordinator::place_of(*here.catalog, kTransactionsTopic, description.transactional_id))
-      return request.hop(place->shard, &on_coordinator);
+      return coordinator::continue_on(request, place->shard, &on_coordinator);
     set_error(description, ErrorCode::kNotCoordinator);
   }
   DescribeTransactionsResponse response;
   response.transaction_states = progress.descriptions;
-  request.respond(response);
+  request.respond_large(response);
 }
 
 }  // namespace

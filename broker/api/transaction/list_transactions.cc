@@ -19,6 +19,7 @@
 
 #include "broker/api/services/handlers.h"
 #include "broker/api/services/services.h"
+#include "broker/coordinator/runtime/coordinator_lookup.h"
 #include "broker/coordinator/transaction/transaction_shard.h"
 #include "broker/core/request/request.h"
 #include "broker/core/shard/broker_shard.h"
@@ -35,7 +36,8 @@ using transaction::TransactionMetadata;
 using transaction::TransactionState;
 using Listed = ListTransactionsResponse::TransactionState;
 
-// Each visited id counts with its length and the size of its entry in the response.
+// It bounds the memory of a slice, and the time of its job. Each visited id counts with its length and the size of its
+// entry in the response.
 constexpr size_t kSliceBytes = 64 * 1024;
 constexpr int64_t kMaxPatternMemory = 256 * 1024;
 
@@ -86,7 +88,7 @@ void respond(Request& request, ErrorCode error) {
     response.unknown_state_filters = listing_of(request).unknown_states;
     response.transaction_states = listing_of(request).listed;
   }
-  request.respond(response);
+  request.respond_large(response);
 }
 
 bool passes(const Listing& listing, const TransactionMetadata& metadata, int64_t now_ms) {
@@ -111,7 +113,7 @@ void append_slice(BrokerShard&, Request& request) {
     listing.listed.push_back({request.arena().copy(std::string_view(candidate.id)),
                               proto::ProducerId(candidate.producer_id), to_string(candidate.state)});
   }
-  request.hop(listing.shard, &read_slice);
+  coordinator::continue_on(request, listing.shard, &read_slice);
 }
 
 // The first call compiles the pattern, even without candidates.
@@ -150,7 +152,7 @@ void read_slice(BrokerShard& here, Request& request) {
   std::optional<std::string> next = found.coordinator->visit_from(listing.first_id, visit);
   listing.partition = next ? found.index : found.index + 1;
   listing.first_id = next.value_or("");
-  if (listing.slice->candidates.empty()) return request.hop(here.shard.id(), &read_slice);
+  if (listing.slice->candidates.empty()) return request.continue_later(&read_slice);
   match_slice(here, request);
 }
 

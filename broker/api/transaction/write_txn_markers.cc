@@ -56,7 +56,7 @@ struct MarkersState {
   void finish_one() {
     if (--pending > 0) return;
     response.markers = merge_by_producer(request.arena(), response.markers);
-    request.respond(response);
+    request.respond_large(response);
   }
 };
 

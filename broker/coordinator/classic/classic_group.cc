@@ -298,12 +298,11 @@ void ClassicGroup::restore(int32_t generation, std::optional<std::string> protoc
 void ClassicGroup::compute_subscriptions() {
   subscribed_topics_.reset();
   if (!uses_consumer_protocol()) return;
-  std::set<std::string, std::less<>> topics;
   if (!members_.empty() && !protocol_name_) return;
-  for (const auto& [id, member] : members_) {
-    if (!add_subscribed_topics(member->metadata(*protocol_name_), topics)) return;
-  }
-  subscribed_topics_ = std::move(topics);
+  std::vector<Bytes> metadata;
+  metadata.reserve(members_.size());
+  for (const auto& [id, member] : members_) metadata.push_back(member->metadata(*protocol_name_));
+  subscribed_topics_ = all_subscribed_topics(metadata);
 }
 
 bool ClassicGroup::subscribed_to(std::string_view topic) const {

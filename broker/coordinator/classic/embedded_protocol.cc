@@ -49,12 +49,22 @@ assignor::Assignment existing_partitions(std::span<TopicPartitions> listed, cons
 
 }  // namespace
 
-bool add_subscribed_topics(Bytes metadata, std::set<std::string, std::less<>>& topics) {
-  proto::Arena arena(proto::Arena::limit_for(metadata.size()));
-  proto::ConsumerProtocolSubscription subscription;
-  if (!decode_embedded(subscription, metadata, arena, 0)) return false;
-  for (std::string_view topic : subscription.topics) topics.emplace(topic);
-  return true;
+std::optional<std::set<std::string, std::less<>>> all_subscribed_topics(std::span<const Bytes> metadata) {
+  std::set<std::string, std::less<>> topics;
+  std::vector<std::string_view> previous;
+  proto::Arena arena(0);
+  for (Bytes bytes : metadata) {
+    arena.reset(proto::Arena::limit_for(bytes.size()));
+    proto::ConsumerProtocolSubscription subscription;
+    if (!decode_embedded(subscription, bytes, arena, 0)) return std::nullopt;
+    // The members of a group mostly list the same topics.
+    if (std::ranges::equal(subscription.topics, previous)) continue;
+    previous.assign(subscription.topics.begin(), subscription.topics.end());
+    for (std::string_view topic : previous) {
+      if (!topics.contains(topic)) topics.emplace(topic);
+    }
+  }
+  return topics;
 }
 
 std::optional<EmbeddedSubscription> read_subscription(Bytes metadata, const CatalogSnapshot& catalog) {

@@ -6,6 +6,7 @@
 #include <functional>
 #include <optional>
 #include <set>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -16,8 +17,8 @@
 
 namespace pelton::broker::group {
 
-// Adds the topics of one member's metadata. Returns false if the metadata does not start with a subscription.
-bool add_subscribed_topics(Bytes metadata, std::set<std::string, std::less<>>& topics);
+// Returns the topics of all members, or no value if the metadata of a member does not start with a subscription.
+std::optional<std::set<std::string, std::less<>>> all_subscribed_topics(std::span<const Bytes> metadata);
 
 struct EmbeddedSubscription {
   std::vector<std::string> topics;  // These are sorted and unique.

@@ -99,8 +99,10 @@ bool ConsumerGroups::write_regexes(Group& group, std::span<const RegexResolution
     if (!is_new && old->second.topics == resolved->topics) continue;
     add_regex(records, group.id(), regex, *resolved);
     if (!writer_.fits(records)) return false;
-    count_topics(delta, resolved->topics, 1);
-    if (!is_new) count_topics(delta, old->second.topics, -1);
+    std::span<const std::string> before;
+    if (!is_new) before = old->second.topics;
+    modern::for_each_difference(before, resolved->topics,
+                                [&](const std::string& topic, bool add) { delta[topic] += add ? 1 : -1; });
     size_t old_bytes = is_new ? 0 : memory_bytes(old->second.topics);
     growth += std::max(memory_bytes(resolved->topics), old_bytes) - old_bytes;
     changes_topics = changes_topics || !is_new || !resolved->topics.empty();

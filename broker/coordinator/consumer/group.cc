@@ -84,16 +84,19 @@ ErrorCode Group::validate_partition_commit(const group::Committer& committer, Uu
 }
 
 void Group::set_regex(std::string_view regex, std::optional<ResolvedRegex> resolved) {
-  if (resolved) {
-    for (const std::string& topic : resolved->topics) count_topic(topic, true);
-    add_bytes(regex_bytes(regex, *resolved), 0);
-  }
-  if (auto old = regexes_.find(regex); old != regexes_.end()) {
-    for (const std::string& topic : old->second.topics) count_topic(topic, false);
+  const auto old = regexes_.find(regex);
+  std::span<const std::string> before;
+  std::span<const std::string> after;
+  if (old != regexes_.end()) before = old->second.topics;
+  if (resolved) after = resolved->topics;
+  modern::for_each_difference(before, after, [&](const std::string& topic, bool add) { count_topic(topic, add); });
+  if (old != regexes_.end()) {
     add_bytes(0, regex_bytes(regex, old->second));
     regexes_.erase(old);
   }
-  if (resolved) regexes_.emplace(regex, std::move(*resolved));
+  if (!resolved) return;
+  add_bytes(regex_bytes(regex, *resolved), 0);
+  regexes_.emplace(regex, std::move(*resolved));
 }
 
 void Group::index_metadata(const Member& member, bool add) {

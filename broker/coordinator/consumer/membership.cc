@@ -5,7 +5,6 @@
 #include <vector>
 
 #include "broker/coordinator/consumer/consumer_groups.h"
-#include "broker/coordinator/modern/metadata_hash.h"
 
 namespace pelton::broker::consumer_group {
 namespace {
@@ -161,7 +160,7 @@ int64_t ConsumerGroups::metadata_hash(const NameCounts& topics) const {
   std::vector<std::string_view> names;
   names.reserve(topics.size());
   for (const auto& [name, count] : topics) names.emplace_back(name);
-  return modern::group_hash(catalog(), names);
+  return hash_of(names);
 }
 
 int64_t ConsumerGroups::hash_after(const Group& group, const TopicDelta& delta) const {
@@ -174,12 +173,13 @@ int64_t ConsumerGroups::hash_after(const Group& group, const TopicDelta& delta) 
     if (found != topics.end() && std::cmp_greater_equal(-change, found->second)) removed.push_back(name);
   }
   if (added.empty() && removed.empty() && !group.transient.hash_is_stale) return group.metadata_hash();
+  const ptrdiff_t added_count = std::ssize(added);
   std::vector<std::string_view> names = std::move(added);
   for (const auto& [name, count] : topics) {
     if (!std::ranges::binary_search(removed, std::string_view(name))) names.emplace_back(name);
   }
-  std::ranges::sort(names);
-  return modern::group_hash(catalog(), names);
+  std::ranges::inplace_merge(names, names.begin() + added_count);
+  return hash_of(names);
 }
 
 size_t ConsumerGroups::bytes_of_new_topics(const Group& group, const TopicDelta& delta) const {

@@ -75,6 +75,7 @@ void TargetComputation::run() {
   }
   for (assignor::Member& member : input_.members) member.subscription = renumbered[member.subscription];
   targets = assignor::assign(kind_, input_);
+  input_.members.clear();
 }
 
 }  // namespace pelton::broker::consumer_group

@@ -38,9 +38,13 @@ void GroupCoordinator::loaded() {
 void GroupCoordinator::unloaded(proto::ErrorCode error) {
   environment_.timers().cancel(expiry_timer_);
   environment_.timers().cancel(sweep_timer_);
+  sweep_work_.cancel();
+  tasks().unloaded(error);
   for (GroupProtocol* protocol : protocols_) protocol->unloaded(error);
   all_groups_.clear();
   verifier_.unloaded(error);
+  if (offsets_.all().empty()) return;
+  environment_.dispose([offsets = offsets_.release()](WorkStep& step) mutable { return free_offsets(offsets, step); });
 }
 
 }  // namespace pelton::broker::group

@@ -8,6 +8,7 @@
 
 #include <array>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <optional>
 #include <set>
@@ -78,23 +79,14 @@ class GroupCoordinator final : public coordinator::StateMachine, public GroupOwn
   const Group* find_group(std::string_view group_id) const { return all_groups_.find(group_id); }
   // Returns the group with the smallest id above `after`, or the first group.
   const Group* next_group(std::optional<std::string_view> after) const { return all_groups_.next(after); }
-  // Visits up to `limit` groups whose ids come after `after`, in the order of their ids. visit() must not add or remove
-  // groups. Returns the id after which to continue, or no value at the end.
-  template <class Visit>
-  std::optional<std::string> visit_after(std::optional<std::string_view> after, size_t limit, Visit&& visit) const {
-    for (; limit > 0; --limit) {
-      const Group* group = next_group(after);
-      if (!group) return std::nullopt;
-      visit(*group);
-      after = group->id();
-    }
-    return std::optional<std::string>(after);
-  }
   const OffsetStore& offsets() const { return offsets_; }
+  // A request must wait here while its group is busy. The functions below otherwise finish the group's task at once.
+  GroupTasks& tasks() { return all_groups_.tasks(); }
   OffsetVerifier& verifier() { return verifier_; }
 
   // --- The functions above also show uncommitted records. These are for responses ---
   const CommittedOffsets& committed_offsets() const { return committed_offsets_; }
+  CommittedOffsets& committed_offsets() { return committed_offsets_; }
   // Returns the position of the group's last uncommitted record that is not an offset, or -1.
   int64_t last_group_change(std::string_view group_id) const { return group_changes_.last_position(group_id); }
   // Returns false while the creation, deletion or conversion of the group is not committed.
@@ -111,7 +103,8 @@ class GroupCoordinator final : public coordinator::StateMachine, public GroupOwn
   std::optional<ListEntry> next_list_entry(std::optional<std::string_view> after) const;
 
   // An error of the whole commit is returned, `then` is not called. Otherwise each partition has
-  // its error code, and `then` is told when what could be committed is.
+  // its error code, and `then` is told when what could be committed is. A commit that takes several
+  // steps reports every error to `then`, and its views must stay valid until then.
   proto::ErrorCode commit_offsets(const OffsetCommit& commit, coordinator::Continuation& then);
   // Writes the marker, which commits or discards the pending offsets of its producer.
   void complete_transaction(const coordinator::Marker& marker, coordinator::Continuation& then);
@@ -129,11 +122,12 @@ class GroupCoordinator final : public coordinator::StateMachine, public GroupOwn
   proto::ErrorCode delete_group(std::string_view group_id);
   // Deletes the state of a share group first. `then` is called when the tombstones are committed, or with an error.
   void delete_group_and_state(std::string_view group_id, coordinator::Continuation& then);
-  // An error of the whole, or each partition's where it says.
-  proto::ErrorCode delete_offsets(std::string_view group_id,
-                                  std::span<const OffsetDeletePartition> partitions);
+  // Returns an error of the whole request without calling `then`. Otherwise each partition gets its error code, and
+  // `then` is called when the tombstones are committed. The views must stay valid until then.
+  proto::ErrorCode delete_offsets(std::string_view group_id, std::span<const OffsetDeletePartition> partitions,
+                                  coordinator::Continuation& then);
 
-  // --- sweeps: looks at all groups, some of them each millisecond ---
+  // --- sweeps: looks at all groups, as deferred work ---
   // Offsets that have expired, and groups that are left with nothing.
   void expire_offsets() { start_sweep(Sweep::kExpiry); }
   // Topics are gone: so are, a little later, the offsets of their groups.
@@ -152,9 +146,6 @@ class GroupCoordinator final : public coordinator::StateMachine, public GroupOwn
   void loaded() override;
   void unloaded(proto::ErrorCode error) override;
 
-  // All 50 coordinators of a shard may sweep in the same event loop iteration.
-  static constexpr size_t kGroupsPerSlice = 16;
-
  private:
   // --- GroupOwner ---
   void group_unused(const ClassicGroup& group) override;
@@ -167,19 +158,53 @@ class GroupCoordinator final : public coordinator::StateMachine, public GroupOwn
   void before_group_change(std::string_view group_id, int64_t position);
 
   // group_offsets.cc
+  struct CommitProgress {
+    int64_t now_ms = 0;
+    size_t next = 0;           // It is an index into the commit's partitions.
+    size_t allowed_bytes = 0;  // The records may take this much.
+    size_t growth = 0;         // The offsets need this much more memory.
+  };
   proto::ErrorCode check_commit(const OffsetCommit& commit) const;
-  bool memory_admits(const OffsetCommit& commit);
-  bool add_commit_records(const OffsetCommit& commit);
+  size_t memory_growth(const OffsetCommit& commit, const OffsetCommitPartition& partition) const;
+  // Adds the records, and returns the error of the whole commit. Returns no value if `step` must yield.
+  std::optional<proto::ErrorCode> prepare_commit(const OffsetCommit& commit, CommitProgress& progress,
+                                                 RecordBuffer& records, WorkStep* step);
+  void commit_in_steps(const OffsetCommit& commit, CommitProgress progress, coordinator::Continuation& then);
+  void replay_in_steps(std::string_view group_id, RecordBuffer records, int64_t first_position);
+  // Call it before a marker of the producer may be written.
+  void finish_tasks_of(int64_t producer_id);
+
+  // group_deletion.cc
+  using OffsetFilter = std::function<bool(std::string_view topic, int32_t partition, const CommittedOffset& offset)>;
+  // A tombstone is written and replayed in 2 to 3 us. That time is measured only after a step has collected them all.
+  static constexpr size_t kTombstoneCost = 16;
+  proto::ErrorCode check_deletion(std::string_view group_id) const;
+  // Writes the tombstones of the group and of the offsets that it still has.
+  proto::ErrorCode write_deletion(std::string_view group_id);
+  // Deletes the offsets that `filter` selects, from `cursor` on, until `step` must yield. Returns true at the end.
+  bool remove_offsets(std::string_view group_id, OffsetCursor& cursor, WorkStep& step, const OffsetFilter& filter);
+  // Writes and clears records_. Returns false if a record was too large.
+  bool write_tombstones();
 
   // group_sweep.cc
   enum Sweep : unsigned { kExpiry = 1, kTopics = 2, kUnused = 4 };
+  struct GroupSweep {
+    std::string group_id;
+    OffsetCursor cursor;
+    size_t expired_offsets = 0;
+    bool keeps_offsets = false;
+  };
   void start_sweep(Sweep what);
-  void sweep_slice();
-  void sweep_group(const Group& group, int64_t now_ms);
+  void sweep_later();
+  void sweep_some();
+  // Continues the sweep of a group that was busy, or whose offsets take several steps.
+  void sweep_as_task(GroupSweep sweep);
+  // Returns true when it has finished with the group.
+  bool sweep_group(GroupSweep& sweep, WorkStep& step);
+  // Returns true if the current sweep may expire the group and its offsets.
+  bool expires(const Group& group) const;
+  bool sweep_offsets(const Group& group, GroupSweep& sweep, WorkStep& step);
   void sweep_share_group(const share_group::Group& group);
-  // Whether no offset is left that keeps the group.
-  bool expire_group_offsets(const Group& group, int64_t now_ms);
-  void forget_lost_topics(const Group& group);
   void forget_lost_topics(const Group& group, const TopicOffsets& topics);
   void expiry_due();
   void start_expiry_timer();
@@ -192,7 +217,7 @@ class GroupCoordinator final : public coordinator::StateMachine, public GroupOwn
   GroupMap all_groups_;
   ClassicGroups groups_;
   OffsetStore offsets_;
-  CommittedOffsets committed_offsets_{offsets_};
+  CommittedOffsets committed_offsets_{offsets_, environment_};
   GroupChanges group_changes_;
   GroupMigration migration_;
   consumer_group::ConsumerGroups consumer_groups_;
@@ -212,7 +237,8 @@ class GroupCoordinator final : public coordinator::StateMachine, public GroupOwn
   unsigned sweeping_ = 0;
   unsigned wanted_ = 0;
   std::optional<std::string> swept_to_;
-  Timer sweep_timer_ = Timer::bind<&GroupCoordinator::sweep_slice>(this);
+  Timer sweep_timer_ = Timer::bind<&GroupCoordinator::sweep_later>(this);
+  DeferredWork sweep_work_ = DeferredWork::bind<&GroupCoordinator::sweep_some>(this);
 };
 
 }  // namespace pelton::broker::group

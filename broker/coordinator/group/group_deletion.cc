@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <span>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "broker/coordinator/group/group_coordinator.h"
@@ -21,12 +22,46 @@ void add_tombstones(RecordBuffer& records, std::string_view group_id, const Topi
 
 }  // namespace
 
-ErrorCode GroupCoordinator::delete_group(std::string_view group_id) {
+bool GroupCoordinator::write_tombstones() {
+  bool written = writer_.write_each(records_);
+  records_.clear();
+  return written;
+}
+
+bool GroupCoordinator::remove_offsets(std::string_view group_id, OffsetCursor& cursor, WorkStep& step,
+                                      const OffsetFilter& filter) {
+  auto visit = [&](std::string_view topic, int32_t partition, const CommittedOffset& offset) {
+    if (step.must_yield()) {
+      cursor = {std::string(topic), partition};
+      return false;
+    }
+    if (filter(topic, partition, offset)) {
+      add_offset_tombstone(records_, group_id, topic, partition);
+      step.add_cost(kTombstoneCost);
+    }
+    return true;
+  };
+  records_.clear();
+  const bool ended = offsets_.visit_from(group_id, cursor, visit);
+  write_tombstones();
+  return ended;
+}
+
+ErrorCode GroupCoordinator::check_deletion(std::string_view group_id) const {
   const Group* group = find_group(group_id);
   if (!group) return ErrorCode::kGroupIdNotFound;
   const share_group::Group* share = share_groups_.find(group_id);
   if (share != nullptr ? !share_groups_.is_unused(*share) : !group->empty()) return ErrorCode::kNonEmptyGroup;
-  if (ErrorCode error = writer_.write_error(); error != ErrorCode::kNone) return error;
+  return writer_.write_error();
+}
+
+ErrorCode GroupCoordinator::delete_group(std::string_view group_id) {
+  tasks().finish(group_id);
+  ErrorCode error = check_deletion(group_id);
+  return error == ErrorCode::kNone ? write_deletion(group_id) : error;
+}
+
+ErrorCode GroupCoordinator::write_deletion(std::string_view group_id) {
   records_.clear();
   if (const TopicOffsets* topics = offsets_.find(group_id))
     add_tombstones(records_, group_id, *topics);
@@ -35,13 +70,23 @@ ErrorCode GroupCoordinator::delete_group(std::string_view group_id) {
     add_tombstones(records_, group_id, topics);
   });
   // The group last: what a crash leaves of it can be deleted again.
-  group->add_tombstones(records_);
-  bool written = writer_.write_each(records_);
-  records_.clear();
-  return written ? ErrorCode::kNone : ErrorCode::kUnknownServerError;
+  if (const Group* group = find_group(group_id)) group->add_tombstones(records_);
+  return write_tombstones() ? ErrorCode::kNone : ErrorCode::kUnknownServerError;
 }
 
 void GroupCoordinator::delete_group_and_state(std::string_view group_id, coordinator::Continuation& then) {
+  tasks().finish(group_id);
+  const share_group::Group* share = share_groups_.find(group_id);
+  if (share == nullptr) {
+    if (ErrorCode error = check_deletion(group_id); error != ErrorCode::kNone) return then.done(error);
+    auto remove = [this, id = std::string(group_id), cursor = OffsetCursor(), &then](WorkStep& step) mutable {
+      if (!remove_offsets(id, cursor, step, [](auto&&...) { return true; })) return false;
+      ErrorCode error = write_deletion(id);
+      error == ErrorCode::kNone ? writer_.after_pending(then) : then.done(error);
+      return true;
+    };
+    return tasks().run(environment_.budget(), group_id, std::move(remove), &then);
+  }
   auto finish = [this, id = std::string(group_id), &then](const share_group::Status& status,
                                                           std::span<const share_group::PartitionCall> calls) {
     auto failed = std::ranges::find_if(calls, [](const auto& call) { return call.result.error != ErrorCode::kNone; });
@@ -49,34 +94,38 @@ void GroupCoordinator::delete_group_and_state(std::string_view group_id, coordin
     if (error == ErrorCode::kNone) error = delete_group(id);
     return error == ErrorCode::kNone ? writer_.after_pending(then) : then.done(error);
   };
-  const share_group::Group* share = share_groups_.find(group_id);
-  if (share == nullptr) return finish({}, {});
   std::vector<Uuid> topic_ids;
   for (const auto& [id, name] : share->state_partitions().topic_names()) topic_ids.push_back(id);
   share_groups_.delete_state(group_id, topic_ids, std::move(finish));
 }
 
-ErrorCode GroupCoordinator::delete_offsets(std::string_view group_id,
-                                           std::span<const OffsetDeletePartition> partitions) {
-  const Group* group = find_group(group_id);
-  if (!group) return ErrorCode::kGroupIdNotFound;
-  if (ErrorCode error = group->validate_offset_delete(); error != ErrorCode::kNone) return error;
+ErrorCode GroupCoordinator::delete_offsets(std::string_view group_id, std::span<const OffsetDeletePartition> partitions,
+                                           coordinator::Continuation& then) {
+  tasks().finish(group_id);
+  const Group* found = find_group(group_id);
+  if (!found) return ErrorCode::kGroupIdNotFound;
+  if (ErrorCode error = found->validate_offset_delete(); error != ErrorCode::kNone) return error;
   if (ErrorCode error = writer_.write_error(); error != ErrorCode::kNone) return error;
-  records_.clear();
-  for (const OffsetDeletePartition& partition : partitions) {
-    if (group->subscribed_to(partition.topic)) {
-      *partition.error_code = proto::wire(ErrorCode::kGroupSubscribedToTopic);
-      continue;
+
+  auto remove = [this, group_id, partitions, written = true, &then](WorkStep& step) mutable {
+    const Group* group = find_group(group_id);
+    records_.clear();
+    for (; !partitions.empty() && !step.must_yield(); partitions = partitions.subspan(1)) {
+      const auto& [topic, partition, error_code] = partitions.front();
+      const bool subscribed = group != nullptr && group->subscribed_to(topic);
+      *error_code = proto::wire(subscribed ? ErrorCode::kGroupSubscribedToTopic : ErrorCode::kNone);
+      if (subscribed) continue;
+      if (!offsets_.find(group_id, topic, partition) && !offsets_.has_pending(group_id, topic, partition)) continue;
+      add_offset_tombstone(records_, group_id, topic, partition);
+      step.add_cost(kTombstoneCost);
     }
-    *partition.error_code = proto::wire(ErrorCode::kNone);
-    bool has_offset =
-        offsets_.find(group_id, partition.topic, partition.partition) != nullptr ||
-        offsets_.has_pending(group_id, partition.topic, partition.partition);
-    if (has_offset) add_offset_tombstone(records_, group_id, partition.topic, partition.partition);
-  }
-  bool written = writer_.write_each(records_);
-  records_.clear();
-  return written ? ErrorCode::kNone : ErrorCode::kUnknownServerError;
+    written = write_tombstones() && written;
+    if (!partitions.empty()) return false;
+    written ? writer_.after_pending(then) : then.done(ErrorCode::kUnknownServerError);
+    return true;
+  };
+  tasks().run(environment_.budget(), group_id, std::move(remove), &then);
+  return ErrorCode::kNone;
 }
 
 }  // namespace pelton::broker::group

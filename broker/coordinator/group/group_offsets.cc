@@ -1,5 +1,7 @@
 // Committing offsets.
 #include <algorithm>
+#include <utility>
+#include <vector>
 
 #include "broker/coordinator/group/group_coordinator.h"
 #include "broker/coordinator/runtime/java_string.h"
@@ -51,16 +53,27 @@ ErrorCode GroupCoordinator::check_commit(const OffsetCommit& commit) const {
 
 ErrorCode GroupCoordinator::commit_offsets(const OffsetCommit& commit,
                                            coordinator::Continuation& then) {
+  if (commit.producer) finish_tasks_of(commit.producer->id);
+  tasks().finish(commit.group_id);
   ErrorCode error = check_commit(commit);
   if (error != ErrorCode::kNone) return error;
   // A transactional commit comes from a producer, so it does not show that the member is alive.
   if (ClassicGroup* group = commit.producer ? nullptr : groups_.find(commit.group_id))
     groups_.keep_alive(*group, commit.member_id);
-  if (committed_offsets_.full() || !memory_admits(commit)) return ErrorCode::kCoordinatorLoadInProgress;
-  if (!add_commit_records(commit)) {
+  if (committed_offsets_.full()) return ErrorCode::kCoordinatorLoadInProgress;
+
+  CommitProgress progress{.now_ms = environment_.wall_ms(), .allowed_bytes = kCommitBaseBytes};
+  WorkStep step(environment_.budget());
+  records_.clear();
+  // The verification of a transaction holds only until this call returns.
+  std::optional<ErrorCode> prepared = prepare_commit(commit, progress, records_, commit.producer ? nullptr : &step);
+  if (!prepared) {
+    commit_in_steps(commit, progress, then);
+    return ErrorCode::kNone;
+  }
+  if (*prepared != ErrorCode::kNone) {
     records_.clear();
-    log_limit(Limit::kCoordinatorBatch, commit.group_id);
-    return ErrorCode::kUnknownServerError;
+    return *prepared;
   }
   if (commit.producer && !records_.empty()) {
     writer_.write_transactional(records_, *commit.producer, then);
@@ -71,35 +84,79 @@ ErrorCode GroupCoordinator::commit_offsets(const OffsetCommit& commit,
   return ErrorCode::kNone;
 }
 
+// The records are still written as one batch, in the last step.
+void GroupCoordinator::commit_in_steps(const OffsetCommit& commit, CommitProgress progress,
+                                       coordinator::Continuation& then) {
+  auto prepare = [this, commit, progress, records = std::exchange(records_, {}), &then](WorkStep& step) mutable {
+    std::optional<ErrorCode> error = prepare_commit(commit, progress, records, &step);
+    if (!error) return false;
+    // A timeout may have removed the member since the first step.
+    OffsetCommit sender = commit;
+    sender.partitions = {};
+    if (*error == ErrorCode::kNone) error = check_commit(sender);
+    if (*error != ErrorCode::kNone) {
+      then.done(*error);
+    } else if (std::optional<int64_t> first = writer_.write_ahead(records, then)) {
+      replay_in_steps(commit.group_id, std::move(records), *first);
+    }
+    return true;
+  };
+  tasks().defer(environment_.budget(), commit.group_id, std::move(prepare), &then);
+}
+
+// The first record is replayed at once, because it may create the group.
+void GroupCoordinator::replay_in_steps(std::string_view group_id, RecordBuffer records, int64_t first_position) {
+  auto replay_one = [this, first_position](const RecordBuffer& all, size_t index) {
+    const coordinator::ReplayedRecord record{
+        .offset = first_position + static_cast<int64_t>(index), .key = all.key(index), .value = all.value(index)};
+    before_write(record);
+    CHECK(replay(record), "its own record can be replayed");
+  };
+  replay_one(records, 0);
+  auto replay_rest = [replay_one, records = std::move(records), next = size_t{1}](WorkStep& step) mutable {
+    constexpr size_t kReplayCost = 2;
+    for (; next < records.count(); ++next) {
+      if (step.must_yield(kReplayCost)) return false;
+      replay_one(records, next);
+    }
+    return true;
+  };
+  tasks().defer(environment_.budget(), group_id, std::move(replay_rest));
+}
+
+void GroupCoordinator::finish_tasks_of(int64_t producer_id) {
+  const GroupOffsets* pending = tasks().empty() ? nullptr : offsets_.pending_of(producer_id);
+  if (pending == nullptr) return;
+  std::vector<std::string> group_ids;  // A task may remove pending offsets.
+  for (const auto& [group_id, topics] : *pending) group_ids.push_back(group_id);
+  for (const std::string& group_id : group_ids) tasks().finish(group_id);
+}
+
 void GroupCoordinator::complete_transaction(const coordinator::Marker& marker, coordinator::Continuation& then) {
+  finish_tasks_of(marker.producer_id);
   verifier_.on_marker(marker);
   writer_.write_marker(marker, then);
 }
 
 // Commits that replace what is there are welcome also when memory is short. One open transaction at a time may
 // replace each offset in this way.
-bool GroupCoordinator::memory_admits(const OffsetCommit& commit) {
-  size_t bytes = 0;
-  for (const OffsetCommitPartition& partition : commit.partitions) {
-    size_t metadata = partition.metadata.value_or("").size();
-    const CommittedOffset* present =
-        offsets_.find(commit.group_id, partition.topic, partition.partition);
-    if (present == nullptr ||
-        (commit.producer && offsets_.has_pending(commit.group_id, partition.topic, partition.partition))) {
-      bytes += OffsetStore::bytes_of({}) + metadata;
-    } else {
-      bytes += metadata - std::min(metadata, present->metadata.size());
-    }
+size_t GroupCoordinator::memory_growth(const OffsetCommit& commit, const OffsetCommitPartition& partition) const {
+  size_t metadata = partition.metadata.value_or("").size();
+  const CommittedOffset* present = offsets_.find(commit.group_id, partition.topic, partition.partition);
+  if (present == nullptr ||
+      (commit.producer && offsets_.has_pending(commit.group_id, partition.topic, partition.partition))) {
+    return OffsetStore::bytes_of({}) + metadata;
   }
-  return memory_.admits(bytes);
+  return metadata - std::min(metadata, present->metadata.size());
 }
 
-// False: more than one batch can hold.
-bool GroupCoordinator::add_commit_records(const OffsetCommit& commit) {
-  int64_t now = environment_.wall_ms();
-  size_t allowed_bytes = kCommitBaseBytes;
-  records_.clear();
-  for (const OffsetCommitPartition& partition : commit.partitions) {
+std::optional<ErrorCode> GroupCoordinator::prepare_commit(const OffsetCommit& commit, CommitProgress& progress,
+                                                          RecordBuffer& records, WorkStep* step) {
+  const int64_t now = progress.now_ms;
+  for (; progress.next < commit.partitions.size(); ++progress.next) {
+    if (step != nullptr && step->must_yield()) return std::nullopt;
+    const OffsetCommitPartition& partition = commit.partitions[progress.next];
+    progress.growth += memory_growth(commit, partition);
     std::string_view metadata = partition.metadata.value_or("");
     if (metadata_too_large(partition, config_)) {
       *partition.error_code = proto::wire(ErrorCode::kOffsetMetadataTooLarge);
@@ -114,11 +171,14 @@ bool GroupCoordinator::add_commit_records(const OffsetCommit& commit) {
                            .topic_id = partition.topic_id};
     if (commit.retention_ms != -1)
       offset.expire_timestamp = now + std::min(commit.retention_ms, INT64_MAX - now);
-    add_offset_commit(records_, commit.group_id, partition.topic, partition.partition, offset);
-    allowed_bytes += kCommitBytesPerPartition + metadata.size();
-    if (records_.payload_bytes() > allowed_bytes || !writer_.fits(records_)) return false;
+    add_offset_commit(records, commit.group_id, partition.topic, partition.partition, offset);
+    progress.allowed_bytes += kCommitBytesPerPartition + metadata.size();
+    if (records.payload_bytes() > progress.allowed_bytes || !writer_.fits(records)) {
+      log_limit(Limit::kCoordinatorBatch, commit.group_id);
+      return ErrorCode::kUnknownServerError;
+    }
   }
-  return true;
+  return memory_.admits(progress.growth) ? ErrorCode::kNone : ErrorCode::kCoordinatorLoadInProgress;
 }
 
 }  // namespace pelton::broker::group

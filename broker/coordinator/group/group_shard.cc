@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <utility>
+#include <vector>
 
 #include "broker/core/config/shared_budgets.h"
 #include "broker/core/metadata/well_known.h"
@@ -28,6 +29,14 @@ coordinator::CoordinatorShard::Options group_shard_options(const BrokerConfig& c
 
 GroupCoordinator* as_group_coordinator(coordinator::StateMachine* machine) {
   return static_cast<GroupCoordinator*>(machine);
+}
+
+// Each topic costs a lookup in every coordinator, so this many make one expensive item of a WorkStep.
+std::vector<const TopicInfo*> take_some_topics(std::vector<const TopicInfo*>& topics) {
+  const auto first = topics.end() - std::min<ptrdiff_t>(std::ssize(topics), 16);
+  std::vector<const TopicInfo*> taken(first, topics.end());
+  topics.erase(first, topics.end());
+  return taken;
 }
 
 GroupShard::Found as_found_group(const coordinator::CoordinatorShard::Found& found) {
@@ -66,13 +75,27 @@ void GroupShard::complete_transaction(int32_t partition, const coordinator::Mark
 }
 
 void GroupShard::on_catalog_applied(BrokerShard& here) {
+  constexpr size_t kMaxPendingCatalogs = 256;
   coordinators_.follow_catalog();
-  // A coordinator that is still loading checks its topics when it has loaded.
-  if (applied_) {
-    auto changes = here.catalog->changes_since(applied_.get());
-    coordinators_.for_each_loaded([&](auto& machine) { as_group_coordinator(&machine)->topics_changed(changes); });
-  }
+  if (applied_) pending_changes_.push_back({applied_, here.catalog, here.catalog->changes_since(applied_.get())});
   applied_ = here.catalog;
+  while (pending_changes_.size() > kMaxPendingCatalogs) report_some_changes();
+  report_changes();
+}
+
+void GroupShard::report_changes() {
+  WorkBudget& budget = coordinators_.environment().budget();
+  for (WorkStep step(budget); !pending_changes_.empty(); report_some_changes()) {
+    if (step.must_yield(WorkBudget::kExpensive)) return budget.defer(reporting_);
+  }
+}
+
+// A coordinator that is still loading checks its topics when it has loaded.
+void GroupShard::report_some_changes() {
+  TopicChanges& pending = pending_changes_.front().changes;
+  const TopicChanges some{.changed = take_some_topics(pending.changed), .removed = take_some_topics(pending.removed)};
+  coordinators_.for_each_loaded([&](auto& machine) { as_group_coordinator(&machine)->topics_changed(some); });
+  if (pending.changed.empty() && pending.removed.empty()) pending_changes_.pop_front();
 }
 
 const std::shared_ptr<const CatalogSnapshot>& GroupShard::catalog() const { return here_.catalog; }

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <memory>
 #include <string_view>
 
@@ -13,6 +14,7 @@
 #include "broker/core/metadata/snapshot.h"
 #include "broker/core/shard/metadata_listener.h"
 #include "reactor/base/log.h"
+#include "reactor/core/work_budget.h"
 
 namespace pelton::broker::group {
 
@@ -57,6 +59,16 @@ class GroupShard final : public MetadataListener,
   void complete_transaction(int32_t partition, const coordinator::Marker& marker, coordinator::ErrorCallback done);
 
  private:
+  // The snapshots keep the topics alive. The coordinators have not received these changes yet.
+  struct PendingChanges {
+    std::shared_ptr<const CatalogSnapshot> before;
+    std::shared_ptr<const CatalogSnapshot> after;
+    TopicChanges changes;
+  };
+
+  // Passes a few topics of the oldest pending changes to all coordinators.
+  void report_some_changes();
+  void report_changes();
   void remove_unused_groups();
   std::unique_ptr<coordinator::StateMachine> make(coordinator::RecordWriter& writer) override;
   // --- MemoryGauge::Relief, TopicDirectory ---
@@ -70,6 +82,8 @@ class GroupShard final : public MetadataListener,
   MemoryGauge memory_;
   LogLimiter short_log_;
   std::shared_ptr<const CatalogSnapshot> applied_;
+  std::deque<PendingChanges> pending_changes_;
+  DeferredWork reporting_ = DeferredWork::bind<&GroupShard::report_changes>(this);
   coordinator::CoordinatorShard coordinators_;  // It is last because the coordinators use the other members.
 };
 

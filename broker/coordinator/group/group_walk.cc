@@ -1,6 +1,7 @@
 #include "broker/coordinator/group/group_walk.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "broker/coordinator/group/group_lookup.h"
 #include "broker/core/shard/broker_shard.h"
@@ -8,11 +9,8 @@
 namespace pelton::broker::group {
 namespace {
 
-// In looks at a partition or a member; a visit costs some by itself.
-constexpr size_t kLooksPerTurn = 10'000;
-constexpr size_t kLooksPerVisit = 20;
-// Copied, and encoded later, in the time of a look.
-constexpr size_t kBytesPerLook = 256;
+constexpr size_t kVisitCost = 2;
+constexpr size_t kCopiedBytesPerUnit = 256;
 
 }  // namespace
 
@@ -23,16 +21,21 @@ coordinator::Continuation& GroupWalk::Item::wait() {
 
 void GroupWalk::Item::done(proto::ErrorCode error) {
   GroupWalk& walk = *walk_;
-  walk.committed(index_, error);
+  if (!std::exchange(queued_, false)) walk.committed(index_, error);
   --walk.outstanding_;
   if (walk.outstanding_ == 0 && walk.waiting_on_ != nullptr) walk.walk(*walk.waiting_on_);
 }
 
 void GroupWalk::committed(size_t, proto::ErrorCode) {}
 
-void GroupWalk::grow(size_t bytes) {
-  large_->grow(bytes);
-  spend(bytes / kBytesPerLook);
+size_t GroupWalk::cost_of(size_t bytes) { return bytes / kCopiedBytesPerUnit; }
+
+// An item that has waited in the queue goes ahead of the later waiters.
+bool GroupWalk::waits_for_group(GroupTasks& tasks, std::string_view group_id, Item& item) {
+  if (!(item.has_queued_ ? tasks.has_task(group_id) : tasks.is_busy(group_id))) return false;
+  item.queued_ = item.has_queued_ = true;
+  tasks.wait(request_.here().shard.loop().budget(), group_id, item.wait());
+  return true;
 }
 
 bool GroupWalk::queues_for(size_t bytes) {
@@ -66,19 +69,17 @@ void GroupWalk::walk_on(BrokerShard& here, Request& request) {
 
 void GroupWalk::walk(BrokerShard& here) {
   waiting_on_ = nullptr;
-  spent_ = 0;
-  for (; at_ < items_.size(); ++at_) {
+  WorkStep work(here.shard.loop().budget());
+  for (const size_t first = at_; at_ < items_.size(); ++at_) {
     Item& item = items_[at_];
     if (item.shard_ != here.shard.id()) {
       if (all_committed(here)) request_.hop(item.shard_, &walk_on);
       return;
     }
-    bool turn_over = spent_ >= kLooksPerTurn;
-    spent_ += kLooksPerVisit;
-    Step step = turn_over ? Step::kAgain : visit(here, item);
-    if (step == Step::kAgain) return request_.hop(here.shard.id(), &walk_on);
+    Step step = at_ != first && work.must_yield(kVisitCost) ? Step::kAgain : visit(here, item, work);
+    if (step == Step::kAgain) return request_.continue_later(&walk_on);
     if (step == Step::kWait) {
-      if (all_committed(here)) request_.hop(here.shard.id(), &walk_on);
+      if (all_committed(here)) request_.continue_later(&walk_on);
       return;
     }
     if (step == Step::kTooLarge) {

@@ -1,5 +1,5 @@
 // GroupWalk: one request about several groups. Each group is visited on the shard that coordinates it, shard
-// after shard, a bounded part of them in a turn; visits on one shard wait for their commits together.
+// after shard, within the shard's work budget; visits on one shard wait for their commits together.
 //
 // State of its request (make_state), on whatever shard that is: whoever holds the request owns the walk.
 #pragma once
@@ -9,9 +9,11 @@
 #include <span>
 #include <string_view>
 
+#include "broker/coordinator/group_type/group_tasks.h"
 #include "broker/coordinator/runtime/state_machine.h"
 #include "broker/core/request/request.h"
 #include "broker/network/net/large_answers.h"
+#include "reactor/core/work_budget.h"
 
 namespace pelton::broker::group {
 
@@ -30,6 +32,8 @@ class GroupWalk {
     GroupWalk* walk_ = nullptr;
     size_t index_ = 0;
     ShardId shard_ = 0;
+    bool queued_ = false;      // It waits in the queue of its group, and not for a commit.
+    bool has_queued_ = false;
   };
 
   explicit GroupWalk(Request& request) : request_(request) {}
@@ -52,14 +56,16 @@ class GroupWalk {
     kWait,     // The group is visited again when what item.wait() was given to has ended.
     kTooLarge  // of an answer that has to stand in line before it grows further: visits the group again
   };
-  virtual Step visit(BrokerShard& here, Item& item) = 0;
-  // A visit has looked at so many partitions or members: a turn ends sooner.
-  void spend(size_t looks) { spent_ += looks; }
+  virtual Step visit(BrokerShard& here, Item& item, WorkStep& step) = 0;
+  // Returns true, and visit() must then return kWait, if the group is busy with earlier requests.
+  bool waits_for_group(GroupTasks& tasks, std::string_view group_id, Item& item);
+  // Returns the cost of copying so many bytes, for a WorkStep.
+  static size_t cost_of(size_t bytes);
+
   // For answers that may be many times their requests: the handler says so, and each visit asks before it copies.
   void may_be_large() { large_.emplace(request_); }
   const LargeAnswer& its_answer() const { return *large_; }
-  // So many bytes are copied, which takes time too.
-  void grow(size_t bytes);
+  void grow(size_t bytes) { large_->grow(bytes); }
   // finish() calls it before it takes this much more memory. If it returns true, the request has entered the queue of
   // large responses, and finish() must return. It is then called again.
   bool queues_for(size_t bytes);
@@ -79,7 +85,6 @@ class GroupWalk {
   std::span<Item> items_;  // by shard
   size_t count_ = 0;
   size_t at_ = 0;
-  size_t spent_ = 0;  // in this turn
   size_t outstanding_ = 0;
   BrokerShard* waiting_on_ = nullptr;
 };

@@ -17,6 +17,18 @@ size_t bytes_of_name(std::string_view name) {
 
 }  // namespace
 
+bool free_offsets(GroupOffsets& offsets, WorkStep& step) {
+  for (; !offsets.empty(); offsets.erase(offsets.begin())) {
+    for (TopicOffsets& topics = offsets.begin()->second; !topics.empty(); topics.erase(topics.begin())) {
+      PartitionOffsets& partitions = topics.begin()->second;
+      for (; !partitions.empty(); partitions.erase(partitions.begin())) {
+        if (step.must_yield()) return false;
+      }
+    }
+  }
+  return true;
+}
+
 size_t OffsetStore::bytes_of(const CommittedOffset& offset) {
   return kNodeBytes + sizeof(CommittedOffset) + offset.metadata.size();
 }

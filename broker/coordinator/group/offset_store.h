@@ -10,9 +10,11 @@
 #include <set>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "broker/coordinator/runtime/memory_gauge.h"
 #include "reactor/base/uuid.h"
+#include "reactor/core/work_budget.h"
 
 namespace pelton::broker::group {
 
@@ -29,6 +31,15 @@ struct CommittedOffset {
 using PartitionOffsets = std::map<int32_t, CommittedOffset>;
 using TopicOffsets = std::map<std::string, PartitionOffsets, std::less<>>;
 using GroupOffsets = std::map<std::string, TopicOffsets, std::less<>>;
+
+// A position among the offsets of one group. The default is before all of them.
+struct OffsetCursor {
+  std::string topic;
+  int32_t partition = INT32_MIN;
+};
+
+// Frees the offsets until `step` must yield. Returns true when none is left.
+bool free_offsets(GroupOffsets& offsets, WorkStep& step);
 
 class OffsetStore {
  public:
@@ -47,6 +58,23 @@ class OffsetStore {
   // nullptr when the group has none.
   const TopicOffsets* find(std::string_view group) const;
   const GroupOffsets& all() const { return offsets_; }
+  // Calls visit(topic, partition, offset) for the group's offsets in order, from `from` on, until it returns false.
+  // Returns true if it has visited all of them.
+  template <class Visit>
+  bool visit_from(std::string_view group, const OffsetCursor& from, Visit&& visit) const {
+    const TopicOffsets* topics = find(group);
+    if (topics == nullptr) return true;
+    for (auto topic = topics->lower_bound(from.topic); topic != topics->end(); ++topic) {
+      const auto& [name, partitions] = *topic;
+      auto at = name == from.topic ? partitions.lower_bound(from.partition) : partitions.begin();
+      for (; at != partitions.end(); ++at) {
+        if (!visit(std::string_view(name), at->first, at->second)) return false;
+      }
+    }
+    return true;
+  }
+  // Takes the offsets out of a store that is about to be destroyed.
+  GroupOffsets release() { return std::exchange(offsets_, {}); }
   bool has_pending(std::string_view group, std::string_view topic, int32_t partition) const;
   bool has_pending(std::string_view group) const;
   // Returns null if the producer's transaction has no offsets here.

@@ -13,6 +13,7 @@
 #include <utility>
 
 #include "broker/coordinator/group_type/group.h"
+#include "broker/coordinator/group_type/group_tasks.h"
 
 namespace pelton::broker::group {
 
@@ -50,8 +51,11 @@ class GroupMap {
   // Call it after GroupProtocol::unloaded(), which does the work of before_erase() for all groups.
   void clear() { groups_.clear(); }
 
+  GroupTasks& tasks() { return tasks_; }
+
  private:
   std::map<std::string, std::unique_ptr<Group>, std::less<>> groups_;
+  GroupTasks tasks_;
 };
 
 }  // namespace pelton::broker::group

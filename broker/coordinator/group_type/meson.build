@@ -1,4 +1,5 @@
 sources = files(
   'group.cc',
   'group_events.cc',
+  'group_tasks.cc',
 )

@@ -20,6 +20,7 @@
 #include "broker/coordinator/modern/member.h"
 #include "broker/coordinator/modern/protocol_helpers.h"
 #include "broker/core/shard/lifetime.h"
+#include "reactor/base/intrusive_list.h"
 
 namespace pelton::broker::modern {
 
@@ -30,6 +31,16 @@ struct TransientState {
   uint64_t assign_after_ns = 0;                // It delays the next attempt after a target was too large to be stored.
   std::optional<uint64_t> rebalance_began_ns;  // It is set until the completion of a rebalance is logged.
   std::optional<Lifetime> lifetime;            // It guards the results of worker jobs, which can outlive the group.
+};
+
+// Reads the members of one group in several steps. Destroying the group unlinks its readers.
+class MemberReader : public ListHook<MemberReader> {
+ public:
+  // The metadata, the assignment or the target of this member id is about to change. The member may not exist yet.
+  virtual void before_change(std::string_view member_id) = 0;
+
+ protected:
+  ~MemberReader() = default;
 };
 
 template <class Traits>
@@ -68,6 +79,9 @@ class ModernGroup : public group::Group {
     auto found = targets_.find(member_id);
     return found == targets_.end() ? Traits::kEmptyTarget : found->second;
   }
+
+  // The reader must unlink itself before it leaves the shard.
+  void add_reader(MemberReader& reader) { readers_.push_back(reader); }
 
   // --- group::Group ---
   std::string_view listed_protocol_type() const override { return group::to_string(kType); }
@@ -117,6 +131,7 @@ class ModernGroup : public group::Group {
   }
 
   void set_member_metadata(std::string_view member_id, typename Traits::Metadata metadata) {
+    notify_readers(member_id);
     Member& member = find_or_add(member_id);
     track_metadata(member, false);
     member.metadata = std::move(metadata);
@@ -126,6 +141,7 @@ class ModernGroup : public group::Group {
   }
 
   void set_current(std::string_view member_id, typename Traits::Current current) {
+    notify_readers(member_id);
     Member& member = find_or_add(member_id);
     track_current(member, false);
     member.current = std::move(current);
@@ -140,6 +156,7 @@ class ModernGroup : public group::Group {
   }
 
   void remove_target(std::string_view member_id) {
+    notify_readers(member_id);
     auto found = targets_.find(member_id);
     if (found == targets_.end()) return;
     add_bytes(0, target_bytes(member_id, found->second));
@@ -147,6 +164,7 @@ class ModernGroup : public group::Group {
   }
 
   void remove_member(std::string_view member_id) {
+    notify_readers(member_id);
     auto found = members_.find(member_id);
     if (found == members_.end()) return;
     Member& member = *found->second;
@@ -182,6 +200,10 @@ class ModernGroup : public group::Group {
   MemoryGauge& memory_;
 
  private:
+  void notify_readers(std::string_view member_id) {
+    for (MemberReader& reader : readers_) reader.before_change(member_id);
+  }
+
   Member& find_or_add(std::string_view member_id) {
     if (Member* found = find(member_id)) return *found;
     auto owner = std::make_unique<Member>(self(), std::string(member_id), listener_, memory_);
@@ -223,6 +245,7 @@ class ModernGroup : public group::Group {
   TextMap<Member*> members_by_instance_;
   TextMap<SharedTarget> targets_;
   std::map<int32_t, size_t> stable_members_by_epoch_;
+  IntrusiveList<MemberReader, MemberReader> readers_;
 };
 
 }  // namespace pelton::broker::modern

@@ -70,6 +70,19 @@ int64_t topic_hash(const TopicInfo& topic, const RackOf& rack_of) {
 }
 
 int64_t group_hash(const CatalogSnapshot& catalog, std::span<const std::string_view> topics) {
+  return TopicHashes().group_hash(catalog, topics);
+}
+
+void TopicHashes::forget(std::string_view topic) {
+  if (hashes_.empty()) return;
+  if (auto found = hashes_.find(topic); found != hashes_.end()) hashes_.erase(found);
+}
+
+int64_t TopicHashes::group_hash(const CatalogSnapshot& catalog, std::span<const std::string_view> topics) {
+  if (brokers_ != catalog.brokers()) {
+    brokers_ = catalog.brokers();
+    hashes_.clear();
+  }
   const BrokerConfig& config = *catalog.broker_config();
   RackOf rack_of = [&](int32_t id) -> std::optional<std::string_view> {
     if (!config.cluster.has_other_brokers() && !config.rack.empty()) return config.rack;
@@ -79,8 +92,13 @@ int64_t group_hash(const CatalogSnapshot& catalog, std::span<const std::string_v
   };
   HashInput input;
   for (std::string_view name : topics) {
-    if (const TopicInfo* topic = catalog.find(name))
-      input.put(static_cast<uint64_t>(topic_hash(*topic, rack_of)), sizeof(uint64_t));
+    auto known = hashes_.find(name);
+    if (known == hashes_.end()) {
+      const TopicInfo* topic = catalog.find(name);
+      if (topic == nullptr) continue;
+      known = hashes_.emplace(name, topic_hash(*topic, rack_of)).first;
+    }
+    input.put(static_cast<uint64_t>(known->second), sizeof(uint64_t));
   }
   return input.hash();
 }

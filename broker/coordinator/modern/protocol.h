@@ -13,6 +13,7 @@
 #include <expected>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <type_traits>
@@ -22,6 +23,7 @@
 #include "broker/coordinator/group_type/group_protocol.h"
 #include "broker/coordinator/modern/decoded_record.h"
 #include "broker/coordinator/modern/group.h"
+#include "broker/coordinator/modern/metadata_hash.h"
 #include "broker/coordinator/modern/records.h"
 #include "broker/coordinator/modern/target_job.h"
 #include "reactor/base/check.h"
@@ -67,6 +69,8 @@ class ModernProtocol : public group::GroupProtocol, public Listener<Traits> {
   // --- group::GroupProtocol ---
   void unloaded(proto::ErrorCode) override { groups_by_topic_.clear(); }
   void topics_changed(const TopicChanges& changes) override {
+    for (const TopicInfo* topic : changes.changed) topic_hashes_.forget(topic->name);
+    for (const TopicInfo* topic : changes.removed) topic_hashes_.forget(topic->name);
     if (!has_had_groups_) return;
     groups_by_topic_.for_each_affected(changes, [](Group& group) { group.transient.hash_is_stale = true; });
   }
@@ -74,6 +78,7 @@ class ModernProtocol : public group::GroupProtocol, public Listener<Traits> {
   // --- Listener ---
   void topic_use_changed(Group& group, std::string_view topic, bool used) override {
     groups_by_topic_.set(topic, group, used);
+    if (!used) topic_hashes_.forget(topic);
   }
 
   void timed_out(Member& member, Timeout timeout) override {
@@ -103,6 +108,11 @@ class ModernProtocol : public group::GroupProtocol, public Listener<Traits> {
 
   // --- The steps of a heartbeat ---
 
+  // Returns the metadata hash of these sorted topics.
+  int64_t hash_of(std::span<const std::string_view> topics) const {
+    return topic_hashes_.group_hash(this->catalog(), topics);
+  }
+
   // Returns the member that has sent a heartbeat.
   template <class Request>
   std::expected<Member*, Status> find_sender(const Request& request) const {
@@ -128,11 +138,12 @@ class ModernProtocol : public group::GroupProtocol, public Listener<Traits> {
   // is full, the next heartbeat tries again.
   void compute_target(Group& group, const std::shared_ptr<TargetJob<Traits>>& job, bool may_offload) {
     if (may_offload && job->is_large()) {
-      group.transient.assigning = offload(group, job, [this, &group, job] { store_target(group, *job); });
+      group.transient.assigning = offload(group, job, [this, &group, job] { store_target_in_steps(group, job); });
       return;
     }
     job->run();
-    store_target(group, *job);
+    TargetProgress progress;
+    store_target(group, *job, progress, nullptr);
   }
 
   // Stores the next assignment of a member that revokes, and starts or cancels its rebalance timeout.
@@ -217,6 +228,11 @@ class ModernProtocol : public group::GroupProtocol, public Listener<Traits> {
  private:
   using Target = typename Traits::Target;
 
+  struct TargetProgress {
+    size_t next = 0;         // It is an index into the job's targets.
+    bool oversized = false;  // The target of a member did not fit into a batch.
+  };
+
   static std::string_view type_name() { return group::to_string(Traits::kType); }
 
   // Compaction can remove any earlier record of a group, so a value creates the group and member that it names, and a
@@ -253,38 +269,74 @@ class ModernProtocol : public group::GroupProtocol, public Listener<Traits> {
     return *(left != nullptr ? left : right) == Target{};
   }
 
-  // Members may have come and gone during the computation. The result is still a valid target for its epoch, and the
-  // group epoch is then ahead of it, so a group with constant changes keeps making progress.
-  void store_target(Group& group, const TargetJob<Traits>& job) {
-    group.transient.assigning = false;
-    if (group.target_epoch() >= job.epoch) return;
-    // A target that cannot be committed would make all heartbeats wait for it, so a usable one stays.
-    if (!accepts_writes() && group.target_epoch() >= Group::kInitialEpoch) return;
+  // The group's requests wait meanwhile, so none of them sees a part of the target.
+  void store_target_in_steps(Group& group, const std::shared_ptr<TargetJob<Traits>>& job) {
+    const Lifetime& lifetime = *group.transient.lifetime;
+    group::GroupTasks& tasks = groups_.tasks();
+    if (tasks.has_task(group.id())) {
+      auto retry = lifetime.guard([this, &group, job](proto::ErrorCode error) {
+        if (error == proto::ErrorCode::kNone) store_target_in_steps(group, job);
+      });
+      return tasks.wait(environment_.budget(), group.id(), coordinator::continue_with(std::move(retry)));
+    }
+    auto store = lifetime.guard([this, &group, job, progress = TargetProgress()](WorkStep& step, bool& done) mutable {
+      done = store_target(group, *job, progress, &step);
+    });
+    tasks.run(environment_.budget(), group.id(), [store = std::move(store)](WorkStep& step) mutable {
+      bool done = true;  // A group that is gone needs no target.
+      store(step, done);
+      return done;
+    });
+  }
+
+  // Writes the targets that differ from the stored ones. Returns false if `step`, which may be null, must yield.
+  bool write_member_targets(Group& group, TargetJob<Traits>& job, TargetProgress& progress, WorkStep* step) {
+    constexpr size_t kMemberCost = 4;
+    constexpr size_t kBytesPerUnit = 32;
     RecordBuffer records;
-    for (size_t i = 0; i < job.targets.size(); ++i) {
-      const auto& [id, instance_id] = job.assignees[i];
+    for (; progress.next < job.targets.size(); ++progress.next) {
+      if (step != nullptr && step->must_yield(kMemberCost)) return false;
+      const auto& [id, instance_id] = job.assignees[progress.next];
+      const std::shared_ptr<const Target> target = std::move(job.targets[progress.next]);
       // The replacement of a static member takes over its target, possibly without a new group epoch.
       const Member* member = group.find(id);
       if (member == nullptr && instance_id) member = group.find_static(*instance_id);
       if (member == nullptr) continue;
       auto stored = group.targets().find(member->id);
-      if (stored == group.targets().end() || !same_target(stored->second.get(), job.targets[i].get()))
-        Traits::add_member_target(records, group.id(), member->id, job.targets[i].get());
+      if (stored != group.targets().end() && same_target(stored->second.get(), target.get())) continue;
+      records.clear();
+      Traits::add_member_target(records, group.id(), member->id, target.get());
+      if (!writer_.write_each(records)) progress.oversized = true;
+      if (step != nullptr) step->add_cost(records.payload_bytes() / kBytesPerUnit);
     }
+    return true;
+  }
+
+  // Members may have come and gone during the computation. The result is still a valid target for its epoch, and the
+  // group epoch is then ahead of it, so a group with constant changes keeps making progress. Returns true at the end.
+  bool store_target(Group& group, TargetJob<Traits>& job, TargetProgress& progress, WorkStep* step) {
+    // A target that cannot be committed would make all heartbeats wait for it, so a usable one stays.
+    const bool keeps_target = progress.next == 0 && !accepts_writes() && group.target_epoch() >= Group::kInitialEpoch;
+    const bool wanted = !keeps_target && group.target_epoch() < job.epoch;
+    if (wanted && !write_member_targets(group, job, progress, step)) return false;
+    group.transient.assigning = false;
+    if (!wanted) return true;
     // The records may need several batches. The epoch goes last, so the target is computed again after a crash.
-    if (!writer_.write_each(records)) {
+    if (progress.oversized) {
       log_warn("The assignment of a member of {} group {} exceeds max.message.bytes of __consumer_offsets", type_name(),
                printable(group.id()));
       group.transient.assign_after_ns = environment_.now_ns() + kOversizedRetryNs;
-      return;
+      return true;
     }
-    records.clear();
+    RecordBuffer records;
     CommonRecords<Traits>::add_target_epoch(records, group.id(), job.epoch, environment_.wall_ms());
     write(records);
     target_stored(group);
+    return true;
   }
 
   TopicIndex<Group> groups_by_topic_;
+  mutable TopicHashes topic_hashes_;
   uint64_t replayed_records_ = 0;
   bool has_had_groups_ = false;
 };

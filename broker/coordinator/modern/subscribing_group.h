@@ -37,8 +37,24 @@ inline size_t memory_bytes(const std::vector<std::string>& names) {
 // Returns sorted copies without duplicates.
 inline std::vector<std::string> sorted_names(std::span<const std::string_view> names) {
   std::vector<std::string_view> views(names.begin(), names.end());
-  std::ranges::sort(views);
+  if (!std::ranges::is_sorted(views)) std::ranges::sort(views);
   return {views.begin(), std::ranges::unique(views).begin()};
+}
+
+// Calls change(name, true) for each name that only `after` has, and change(name, false) for each that only `before`
+// has. Both lists are sorted.
+template <class Change>
+void for_each_difference(std::span<const std::string> before, std::span<const std::string> after, Change change) {
+  auto old = before.begin();
+  for (const std::string& name : after) {
+    for (; old != before.end() && *old < name; ++old) change(*old, false);
+    if (old != before.end() && *old == name) {
+      ++old;
+    } else {
+      change(name, true);
+    }
+  }
+  for (; old != before.end(); ++old) change(*old, false);
 }
 
 inline size_t assignment_bytes(const assignor::Assignment& assignment) {

@@ -27,7 +27,7 @@ struct TargetJob {
 
   // Returns true if run() takes too long for the event loop.
   virtual bool is_large() const = 0;
-  // Sets one target for each assignee.
+  // Sets one target for each assignee. It releases the previous targets, so that the group frees them one by one.
   virtual void run() = 0;
 
   int32_t epoch;

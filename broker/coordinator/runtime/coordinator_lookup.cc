@@ -27,4 +27,9 @@ bool route(BrokerShard& here, Request& request, std::string_view topic, std::str
   return true;
 }
 
+void continue_on(Request& request, ShardId to, Request::Continue next) {
+  if (to == request.here().shard.id()) return request.continue_later(next);
+  request.hop(to, next);
+}
+
 }  // namespace pelton::broker::coordinator

@@ -24,4 +24,7 @@ std::optional<Place> place_of(const CatalogSnapshot& catalog, std::string_view t
 // running it if the internal topic does not exist.
 bool route(BrokerShard& here, Request& request, std::string_view topic, std::string_view key, Request::Continue next);
 
+// Runs `next` on the shard `to`, as deferred work if that shard holds the request.
+void continue_on(Request& request, ShardId to, Request::Continue next);
+
 }  // namespace pelton::broker::coordinator

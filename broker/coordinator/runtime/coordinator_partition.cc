@@ -91,13 +91,13 @@ bool CoordinatorPartition::start_loading() {
   return true;
 }
 
-bool CoordinatorPartition::load_slice(size_t& budget) {
+bool CoordinatorPartition::load_slice(size_t max_bytes, WorkStep* step) {
   CHECK(state_ == State::kLoading);
-  LogReplay::Step step = replay_->step(budget);
-  if (step == LogReplay::Step::kMore) return false;
+  LogReplay::Step outcome = replay_->step(max_bytes, step);
+  if (outcome == LogReplay::Step::kMore) return false;
   passed_over_ = replay_->passed_over();
   first_passed_over_ = replay_->first_passed_over();
-  if (step == LogReplay::Step::kFailed) {
+  if (outcome == LogReplay::Step::kFailed) {
     failure_ = replay_->failure();
     state_ = State::kFailed;
     machine_->unloaded(ErrorCode::kNotCoordinator);
@@ -127,6 +127,13 @@ void CoordinatorPartition::write(const RecordBuffer& records, Replay replay, Con
   if (then == nullptr) return;
   ++pending_;
   batch_waiting_.push_back(then);
+}
+
+std::optional<int64_t> CoordinatorPartition::write_ahead(const RecordBuffer& records, Continuation& then) {
+  const int64_t before = next_position_;
+  write(records, Replay::kLater, &then);
+  if (records.empty() || next_position_ == before) return std::nullopt;
+  return next_position_ - static_cast<int64_t>(records.count());
 }
 
 void CoordinatorPartition::write_transactional(const RecordBuffer& records, Producer producer, Continuation& then) {
@@ -274,7 +281,7 @@ void CoordinatorPartition::make_room(size_t bytes) {
 void CoordinatorPartition::put(const RecordBuffer& records, size_t index, Replay replay) {
   ReplayedRecord record{.offset = next_position_++, .key = records.key(index), .value = records.value(index)};
   batch_->append(environment_.wall_ms(), record.key, record.value);
-  machine_->before_write(record);
+  if (replay != Replay::kLater) machine_->before_write(record);
   if (replay == Replay::kYes) CHECK(machine_->replay(record), "its own record can be replayed");
 }
 

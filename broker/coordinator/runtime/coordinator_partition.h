@@ -68,9 +68,11 @@ class CoordinatorPartition final : public RecordWriter {
 
   // True when it began; false while writes are still out (wants_reload comes again).
   bool start_loading();
-  // Replays up to `budget` bytes of the log (at least a batch) and takes them off it. Returns
+  // Replays up to `max_bytes` of the log (at least a batch), until `step` must yield. Returns
   // whether loading is over, then active or failed.
-  bool load_slice(size_t& budget);
+  bool load_slice(size_t max_bytes, WorkStep* step = nullptr);
+  // Returns true if the next call continues a slice that is in memory.
+  bool has_slice() const { return replay_ && replay_->has_slice(); }
   // Returns the offset at which the next slice of a load begins.
   int64_t load_offset() const { return replay_ ? replay_->next_offset() : log_->start_offset(); }
   const std::string& failure() const { return failure_; }
@@ -82,6 +84,7 @@ class CoordinatorPartition final : public RecordWriter {
   using RecordWriter::after_commit;
   using RecordWriter::write;
   void write(const RecordBuffer& records, Replay replay, Continuation* then) override;
+  std::optional<int64_t> write_ahead(const RecordBuffer& records, Continuation& then) override;
   proto::ErrorCode write_error() const override;
   bool fits(const RecordBuffer& records) const override;
   void after_pending(Continuation& then) override;

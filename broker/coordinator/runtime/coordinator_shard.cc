@@ -19,7 +19,7 @@ using proto::ErrorCode;
 
 namespace {
 
-constexpr size_t kMaxLoadBytesPerIteration = size_t{1} << 20;
+constexpr size_t kMaxLoadBufferBytes = size_t{1} << 20;
 constexpr uint64_t kFirstLoadRetryNs = 1'000'000'000;
 constexpr uint64_t kMaxLoadRetryNs = 60'000'000'000;
 
@@ -207,28 +207,27 @@ void CoordinatorShard::retry_failed() {
 }
 
 void CoordinatorShard::load_more() {
-  if (to_load_.empty() || load_sent_) return;
-  load_sent_ = true;
-  here_.shard.send(here_.shard.id(), load_);
+  if (!to_load_.empty()) environment_.budget().defer(load_);
 }
 
-void CoordinatorShard::load_some(Shard& /*shard*/) {
-  load_sent_ = false;
-  size_t budget = std::clamp(options_.load_buffer_bytes, size_t{1}, kMaxLoadBytesPerIteration);
-  for (size_t next = 0; budget > 0 && next < to_load_.size();) {
+void CoordinatorShard::load_some() {
+  const size_t max_bytes = std::clamp(options_.load_buffer_bytes, size_t{1}, kMaxLoadBufferBytes);
+  WorkStep step(environment_.budget());
+  for (size_t next = 0; next < to_load_.size();) {
     CoordinatorPartition& partition = *to_load_[next];
-    if (!prefetch_slice(partition, budget)) {
+    // A load that waits does not count against the step, so that it cannot starve the loads behind it.
+    if (!partition.has_slice() && !prefetch_slice(partition, max_bytes)) {
       ++next;
-    } else if (load_slice(partition, budget)) {
-      std::erase(to_load_, &partition);
+      continue;
     }
+    if (load_slice(partition, max_bytes, step)) std::erase(to_load_, &partition);
+    if (step.must_yield(WorkBudget::kExpensive)) return load_more();
   }
-  if (budget == 0) load_more();
 }
 
 // Returns whether the next slice, and what the first append needs, are in memory. Otherwise load_some() runs again when
 // more of that is. The load itself reports errors, but this read finds damage before any of it is replayed.
-bool CoordinatorShard::prefetch_slice(const CoordinatorPartition& partition, size_t budget) {
+bool CoordinatorShard::prefetch_slice(const CoordinatorPartition& partition, size_t max_bytes) {
   const int32_t index = partition.partition_index();
   Partition* source = here_.partitions->find(coordinators_.at(index).topic_id, index);
   if (source == nullptr) return true;
@@ -240,16 +239,16 @@ bool CoordinatorShard::prefetch_slice(const CoordinatorPartition& partition, siz
     if (partition.load_offset() >= log.next_offset()) return;
     std::ignore = log.for_each_batch(partition.load_offset(), [&](Bytes batch) {
       bytes += batch.size();
-      return bytes < budget;
+      return bytes < max_bytes;
     });
   });
   return cached && !waits_for_repair(*source);
 }
 
-bool CoordinatorShard::load_slice(CoordinatorPartition& partition, size_t& budget) {
+bool CoordinatorShard::load_slice(CoordinatorPartition& partition, size_t max_bytes, WorkStep& step) {
   // A partition with a write in flight calls wants_reload() again when that write has ended.
   if (partition.state() == CoordinatorPartition::State::kNotLoaded && !partition.start_loading()) return true;
-  if (!partition.load_slice(budget)) return false;
+  if (!partition.load_slice(max_bytes, &step)) return false;
   report_load(partition);
   return true;
 }

@@ -1,5 +1,5 @@
 // Hosts one shard's coordinators of an internal topic: one for each partition of that topic that the shard leads.
-// It loads them in slices, with other work in between, and flushes their records once per event loop iteration.
+// It loads them as deferred work, and flushes their records once per event loop iteration.
 // A load that waits for its disk lets the loads on other disks go ahead.
 //
 // Only its shard uses it. The shard's partitions outlive it. Its owner must destroy it before anything that the state
@@ -18,7 +18,7 @@
 #include "broker/replica/partition/replica_listener.h"
 #include "reactor/base/uuid.h"
 #include "reactor/core/loop.h"
-#include "reactor/core/shard.h"
+#include "reactor/core/work_budget.h"
 #include "storage/log/disk_lookups.h"
 
 namespace pelton::broker::coordinator {
@@ -111,10 +111,10 @@ class CoordinatorShard final : public CoordinatorHost, public ReplicaListener {
   void retry_failed();
   void flush_all();
   void load_more();
-  void load_some(Shard& shard);
-  bool prefetch_slice(const CoordinatorPartition& partition, size_t budget);
+  void load_some();
+  bool prefetch_slice(const CoordinatorPartition& partition, size_t max_bytes);
   // Returns whether the partition leaves the queue of loads.
-  bool load_slice(CoordinatorPartition& partition, size_t& budget);
+  bool load_slice(CoordinatorPartition& partition, size_t max_bytes, WorkStep& step);
   void report_load(const CoordinatorPartition& partition);
 
   BrokerShard& here_;
@@ -124,12 +124,11 @@ class CoordinatorShard final : public CoordinatorHost, public ReplicaListener {
   std::vector<CoordinatorPartition*> to_flush_;
   std::vector<CoordinatorPartition*> to_load_;
   TurnEnd flush_end_ = TurnEnd::bind<&CoordinatorShard::flush_all>(this, kPhaseWrite);
-  Message load_ = Message::bind<&CoordinatorShard::load_some>(this);
+  DeferredWork load_ = DeferredWork::bind<&CoordinatorShard::load_some>(this);
   Timer retry_ = Timer::bind<&CoordinatorShard::retry_failed>(this);
   uint64_t retry_delay_ns_ = 0;
   std::map<int32_t, std::string> logged_failures_;  // It holds the last failure of each partition that is not loaded.
   storage::DiskLookups prefetches_;
-  bool load_sent_ = false;
   bool stopped_ = false;
   std::map<int32_t, Hosted> coordinators_;  // The key is the partition index.
   // These coordinators are unloaded, but their logs may still read the bytes of their batches.

@@ -13,69 +13,92 @@ namespace {
 
 // Far more than the largest batch these topics take; a bound for damaged or hostile files.
 constexpr size_t kMaxPlainBytes = size_t{256} << 20;
+constexpr size_t kReplayedBytesPerUnit = 64;
 
 }  // namespace
 
-LogReplay::Step LogReplay::step(size_t& budget) {
-  if (next_ >= log_.next_offset()) return Step::kEnd;
-  budget_ = budget;
-  int64_t before = next_;
-  Status read = log_.read(next_, *this);
-  budget = budget_;
-  if (!read) {
-    failure_ = fmt::format("reading at offset {}: {}", next_, to_string(read.error()));
+LogReplay::Step LogReplay::step(size_t max_bytes, WorkStep* work) {
+  if (!has_slice()) {
+    if (next_ >= log_.next_offset()) return Step::kEnd;
+    read_slice(max_bytes);
+  }
+  while (has_slice()) {
+    if (work != nullptr && work->must_yield()) return Step::kMore;
+    const size_t bytes = records_ ? replay_record() : open_batch();
+    if (work != nullptr) work->add_cost(bytes / kReplayedBytesPerUnit);
+  }
+  if (!read_status_) {
+    failure_ = fmt::format("reading at offset {}: {}", next_, to_string(read_status_.error()));
     return Step::kFailed;
   }
   // Offsets at the end may have no batch (compaction): nothing read means nothing is left.
-  return next_ == before || next_ >= log_.next_offset() ? Step::kEnd : Step::kMore;
+  return next_ == slice_offset_ || next_ >= log_.next_offset() ? Step::kEnd : Step::kMore;
+}
+
+void LogReplay::read_slice(size_t max_bytes) {
+  slice_offset_ = next_;
+  max_slice_bytes_ = max_bytes;
+  slice_.clear();
+  batch_ends_.clear();
+  next_batch_ = 0;
+  read_status_ = log_.read(next_, *this);
 }
 
 bool LogReplay::visit(Bytes batch) {
-  replay_batch(batch);
-  budget_ -= std::min(budget_, batch.size());
-  return budget_ > 0;
+  slice_.insert(slice_.end(), batch.begin(), batch.end());
+  batch_ends_.push_back(slice_.size());
+  return slice_.size() < max_slice_bytes_;
 }
 
-void LogReplay::replay_batch(Bytes bytes) {
+size_t LogReplay::open_batch() {
+  const size_t begin = next_batch_ == 0 ? 0 : batch_ends_[next_batch_ - 1];
+  const Bytes bytes = Bytes(slice_).subspan(begin, batch_ends_[next_batch_++] - begin);
   auto batch = proto::validate(bytes, {.origin = proto::BatchOrigin::kLog});
   if (!batch) {
     pass_over(next_, proto::to_string(batch.error()));
     // Its header may say anything: on behind it, but never behind the log's end, and never nowhere.
     int64_t behind = proto::BatchView(bytes).next_offset();
     next_ = behind > next_ && behind <= log_.next_offset() ? behind : next_ + 1;
-    return;
+    return bytes.size();
   }
+  batch_.emplace(*batch);
   if (batch->control()) {
-    replay_control(*batch);
+    replay_control(*batch_);
+  } else if (batch->codec() == proto::Codec::kNone) {
+    records_.emplace(batch->records_bytes(), batch->count());
   } else {
-    replay_records(*batch);
+    plain_.clear();
+    auto plain = proto::decompress(batch->codec(), batch->records_bytes(), kMaxPlainBytes, plain_);
+    if (plain) records_.emplace(plain_, batch->count());
+    if (!plain) pass_over(batch->base_offset(), proto::to_string(plain.error()));
   }
-  next_ = std::max(next_, batch->next_offset());
+  if (!records_) close_batch();
+  return bytes.size();
 }
 
-void LogReplay::replay_records(const proto::BatchView& batch) {
-  Bytes records = batch.records_bytes();
-  if (batch.codec() != proto::Codec::kNone) {
-    plain_.clear();
-    auto plain = proto::decompress(batch.codec(), records, kMaxPlainBytes, plain_);
-    if (!plain) return pass_over(batch.base_offset(), proto::to_string(plain.error()));
-    records = plain_;
-  }
-  proto::RecordIterator iterator(records, batch.count());
+size_t LogReplay::replay_record() {
   proto::RecordView record;
-  while (iterator.next(record)) {
-    int64_t offset = batch.offset_of(record);
-    if (offset < next_) continue;
-    if (!record.key) {
-      pass_over(offset, "the record has no key");
-      continue;
-    }
-    ReplayedRecord replayed{.offset = offset, .key = *record.key, .value = record.value};
-    if (batch.transactional()) replayed.producer_id = batch.producer_id();
-    if (!machine_.replay(replayed)) pass_over(offset, "the record's key or value cannot be decoded");
+  if (!records_->next(record)) {
+    if (auto status = records_->status(); !status) pass_over(batch_->base_offset(), proto::to_string(status.error()));
+    close_batch();
+    return 0;
   }
-  if (auto status = iterator.status(); !status)
-    pass_over(batch.base_offset(), proto::to_string(status.error()));
+  int64_t offset = batch_->offset_of(record);
+  if (offset < next_) return 0;
+  if (!record.key) {
+    pass_over(offset, "the record has no key");
+    return 0;
+  }
+  ReplayedRecord replayed{.offset = offset, .key = *record.key, .value = record.value};
+  if (batch_->transactional()) replayed.producer_id = batch_->producer_id();
+  if (!machine_.replay(replayed)) pass_over(offset, "the record's key or value cannot be decoded");
+  return record.key->size() + record.value.value_or(Bytes()).size();
+}
+
+void LogReplay::close_batch() {
+  next_ = std::max(next_, batch_->next_offset());
+  records_.reset();
+  batch_.reset();
 }
 
 void LogReplay::replay_control(const proto::BatchView& batch) {

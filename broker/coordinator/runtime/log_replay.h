@@ -7,12 +7,14 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "broker/coordinator/runtime/coordinator_log.h"
 #include "broker/coordinator/runtime/state_machine.h"
+#include "proto/records/batch.h"
 
 namespace pelton::broker::coordinator {
 
@@ -22,8 +24,11 @@ class LogReplay final : public BatchVisitor {
       : log_(log), machine_(machine), next_(log.start_offset()) {}
 
   enum class Step { kMore, kEnd, kFailed };
-  // Replays batches until `budget` bytes of them were read, and takes them off it.
-  Step step(size_t& budget);
+  // Replays the slice that was read before, or else reads and replays one of `max_bytes` (at least a batch). If `work`
+  // must yield, the rest of the slice stays for the next call.
+  Step step(size_t max_bytes, WorkStep* work = nullptr);
+  // Returns true if the next step does not read the log.
+  bool has_slice() const { return records_ || next_batch_ < batch_ends_.size(); }
   // After kFailed: why, for the log.
   const std::string& failure() const { return failure_; }
   // Records, and whole batches, that were passed over, and what was wrong with the first.
@@ -33,15 +38,26 @@ class LogReplay final : public BatchVisitor {
 
  private:
   bool visit(Bytes batch) override;
-  void replay_batch(Bytes batch);
-  void replay_records(const proto::BatchView& batch);
+  void read_slice(size_t max_bytes);
+  // These two return the number of bytes that they have processed.
+  size_t open_batch();
+  size_t replay_record();
+  void close_batch();
   void replay_control(const proto::BatchView& batch);
   void pass_over(int64_t offset, std::string_view why);
 
   CoordinatorLog& log_;
   StateMachine& machine_;
   int64_t next_;
-  size_t budget_ = 0;
+  int64_t slice_offset_ = 0;
+  size_t max_slice_bytes_ = 0;
+  Status read_status_;
+  std::vector<uint8_t> slice_;
+  std::vector<size_t> batch_ends_;  // These are positions in slice_. The header of a damaged batch cannot be trusted.
+  size_t next_batch_ = 0;
+  // These two are set while the records of a batch are being replayed.
+  std::optional<proto::BatchView> batch_;
+  std::optional<proto::RecordIterator> records_;
   std::vector<uint8_t> plain_;  // records of a compressed batch
   std::string failure_;
   uint64_t passed_over_ = 0;

@@ -31,6 +31,8 @@ ShardEnvironment::~ShardEnvironment() = default;
 
 TimerWheel& ShardEnvironment::timers() { return here_.shard.loop().timers(); }
 
+WorkBudget& ShardEnvironment::budget() { return here_.shard.loop().budget(); }
+
 uint64_t ShardEnvironment::now_ns() { return here_.shard.loop().now_ns(); }
 
 int64_t ShardEnvironment::wall_ms() { return here_.shard.loop().wall_ms(); }
@@ -47,6 +49,18 @@ bool ShardEnvironment::offload(std::move_only_function<void()> work, std::move_o
   if (here_.helpers->submit(here_.shard, job.job, HelperTurn{})) return true;
   jobs_.pop_front();
   return false;
+}
+
+void ShardEnvironment::dispose(SteppedWork work) {
+  disposals_.push_back(std::move(work));
+  budget().defer(disposing_);
+}
+
+void ShardEnvironment::dispose_some() {
+  WorkStep step(budget());
+  for (; !disposals_.empty(); disposals_.pop_front()) {
+    if (!disposals_.front()(step)) return budget().defer(disposing_);
+  }
 }
 
 }  // namespace pelton::broker::coordinator

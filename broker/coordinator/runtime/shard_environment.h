@@ -21,16 +21,23 @@ class ShardEnvironment final : public Environment {
   ShardEnvironment& operator=(const ShardEnvironment&) = delete;
 
   TimerWheel& timers() override;
+  WorkBudget& budget() override;
   uint64_t now_ns() override;
   int64_t wall_ms() override;
   uint64_t random() override;
   bool offload(std::move_only_function<void()> work, std::move_only_function<void()> done) override;
+  void dispose(SteppedWork work) override;
 
  private:
   struct Job;
 
+  void dispose_some();
+
   BrokerShard& here_;
   std::list<Job> jobs_;
+  // Freeing a state is faster than loading it, and both share the budget, so this queue stays short.
+  std::list<SteppedWork> disposals_;
+  DeferredWork disposing_ = DeferredWork::bind<&ShardEnvironment::dispose_some>(this);
 };
 
 }  // namespace pelton::broker::coordinator

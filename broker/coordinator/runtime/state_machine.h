@@ -16,6 +16,7 @@
 #include "proto/messages/error_code.h"
 #include "reactor/base/bytes.h"
 #include "reactor/core/timer_wheel.h"
+#include "reactor/core/work_budget.h"
 
 namespace pelton::storage {
 enum class TransactionStanding;  // storage/log/log.h
@@ -44,9 +45,10 @@ struct Producer {
   friend bool operator==(const Producer&, const Producer&) = default;
 };
 
-enum class Replay : bool {
+enum class Replay : uint8_t {
   kNo,   // the state already is what the records say, or takes it over when they are committed
   kYes,  // replayed at once; taken back if the write fails, by loading the log again
+  kLater,  // Only RecordWriter::write_ahead() uses this value.
 };
 
 // Where a state machine puts the records of an event. Several events share a batch.
@@ -55,6 +57,9 @@ class RecordWriter {
   // `then` may be nullptr; it is not called from inside write() when there are records. Records too
   // large for one batch are not written and not replayed; `then` gets kUnknownServerError.
   virtual void write(const RecordBuffer& records, Replay replay, Continuation* then) = 0;
+  // Acts like write(), but the caller announces and replays the records itself, possibly in steps. Until then it must
+  // keep others from using the state that they change. Returns the position of the first record if any was written.
+  virtual std::optional<int64_t> write_ahead(const RecordBuffer& records, Continuation& then) = 0;
   // Returns an error while the partition has too few in-sync replicas, no disk space, or too many uncommitted writes.
   // A write with a continuation then gets this error and is neither appended nor replayed. Other writes are accepted
   // and wait.
@@ -96,10 +101,14 @@ class RecordWriter {
   ~RecordWriter() = default;
 };
 
+// Does a part of some long work, and returns true when all of it is done.
+using SteppedWork = std::move_only_function<bool(WorkStep& step)>;
+
 // The machine's clock, timers and randomness; by hand in tests.
 class Environment {
  public:
   virtual TimerWheel& timers() = 0;
+  virtual WorkBudget& budget() = 0;
   virtual uint64_t now_ns() = 0;
   virtual int64_t wall_ms() = 0;
   virtual uint64_t random() = 0;
@@ -107,6 +116,8 @@ class Environment {
   // shard. `work` may use only what it owns. The state machine may be gone when `done` runs, and both are dropped if
   // the event loop ends first. Returns false, and runs neither, if the pool is full or the broker is stopping.
   virtual bool offload(std::move_only_function<void()> work, std::move_only_function<void()> done) = 0;
+  // Frees the large state of an unloaded machine as deferred work. `work` owns that state, and may be dropped.
+  virtual void dispose(SteppedWork work) = 0;
 
  protected:
   ~Environment() = default;

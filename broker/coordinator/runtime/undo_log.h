@@ -1,7 +1,7 @@
 // UndoLog keeps the values that uncommitted records have replaced, so that a reader can see the committed state.
 //
-// A state machine owns it, on its shard. A position is the ReplayedRecord::offset of a written record, and positions
-// are added in ascending order. The runtime's limits on uncommitted batches bound the size.
+// A state machine owns it, on its shard. A position is the ReplayedRecord::offset of a written record, and the
+// positions of each key are added in ascending order. The runtime's limits on uncommitted batches bound the size.
 #pragma once
 
 #include <cstddef>
@@ -31,10 +31,16 @@ class UndoLog {
   }
   // Forgets the changes before this position.
   void commit(int64_t end) {
-    for (; !order_.empty() && order_.front()->second.front().position < end; order_.pop_front()) {
-      order_.front()->second.pop_front();
-      if (order_.front()->second.empty()) changes_.erase(order_.front());
-    }
+    while (has_change_before(end)) forget_oldest();
+  }
+  // These two do the same for one change at a time.
+  [[nodiscard]] bool has_change_before(int64_t end) const {
+    return !order_.empty() && order_.front()->second.front().position < end;
+  }
+  void forget_oldest() {
+    order_.front()->second.pop_front();
+    if (order_.front()->second.empty()) changes_.erase(order_.front());
+    order_.pop_front();
   }
 
   // Returns null if the key has no uncommitted change, which means that its current value is committed.

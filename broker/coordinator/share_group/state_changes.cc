@@ -59,6 +59,14 @@ size_t note_first_partition_count(Group& group, const TopicInfo& topic) {
   return count != counts.end() ? count->second : 0;
 }
 
+bool has_all_partitions(const StateTopics& topics, const TopicInfo& topic) {
+  auto found = topics.find(topic.id);
+  if (found == topics.end() || found->second.partitions.empty()) return false;
+  const std::vector<int32_t>& partitions = found->second.partitions;
+  return partitions.size() == topic.partitions.size() && partitions.front() == 0 &&
+         std::cmp_equal(partitions.back(), partitions.size() - 1);
+}
+
 void store_deleted(StatePartitions& state, std::span<const PartitionCall> calls) {
   std::set<Uuid> failed;
   for (const PartitionCall& call : calls) {
@@ -83,6 +91,7 @@ void ShareGroups::initialize_partitions(Group& group, const ShareSettings& setti
     const TopicInfo* topic = catalog().find(name);
     if (topic == nullptr) continue;
     const size_t first_count = note_first_partition_count(group, *topic);
+    if (has_all_partitions(known.initialized, *topic)) continue;
     for (int32_t index = 0; std::cmp_less(index, topic->partitions.size()); ++index) {
       if (has_partition(known.initialized, topic->id, index)) continue;
       const int64_t start_offset = std::cmp_less(index, first_count) ? -1 : 0;

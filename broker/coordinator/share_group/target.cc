@@ -8,7 +8,6 @@
 #include <utility>
 #include <vector>
 
-#include "broker/coordinator/modern/metadata_hash.h"
 #include "broker/coordinator/share_group/share_groups.h"
 #include "broker/coordinator/share_group/simple_assignor.h"
 #include "broker/core/metadata/group_settings.h"
@@ -25,7 +24,10 @@ struct ShareGroups::TargetComputation final : modern::TargetJob<Traits> {
   using TargetJob::TargetJob;
 
   bool is_large() const override { return size > kMaxInlineAssignmentSize; }
-  void run() override { targets = assign_simple(input); }
+  void run() override {
+    targets = assign_simple(input);
+    input.members.clear();
+  }
 
   size_t size = 0;
   AssignorInput input;
@@ -38,7 +40,7 @@ void ShareGroups::refresh_epoch(Group& group, bool raised) {
     std::vector<std::string_view> names;
     names.reserve(group.subscribed_topics().size());
     for (const auto& [name, count] : group.subscribed_topics()) names.emplace_back(name);
-    hash = modern::group_hash(catalog(), names);
+    hash = hash_of(names);
     state.may_lack_state = true;
   }
   const bool topics_changed = hash != group.metadata_hash();

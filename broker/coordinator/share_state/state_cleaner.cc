@@ -7,10 +7,12 @@
 namespace pelton::broker::share_state {
 namespace {
 
-// One step handles share partitions that take about this much memory.
-constexpr size_t kCleanerStepBytes = size_t{64} << 10;
-constexpr int32_t kCleanerStepMs = 1;
 constexpr int32_t kCleanerRetryMs = 1'000;
+
+size_t cleaning_cost(const StoredState& stored) {
+  constexpr size_t kBytesPerUnit = 64;
+  return stored.charge.bytes() / kBytesPerUnit;
+}
 
 }  // namespace
 
@@ -21,7 +23,8 @@ void StateCleaner::start() {
 }
 
 void StateCleaner::stop() {
-  for (Timer* timer : {&prune_, &round_, &step_}) environment_.timers().cancel(*timer);
+  for (Timer* timer : {&prune_, &round_, &retry_}) environment_.timers().cancel(*timer);
+  cleaning_.cancel();
 }
 
 void StateCleaner::start_timer(Timer& timer, int32_t delay_ms) {
@@ -44,37 +47,38 @@ void StateCleaner::start_round() {
   round_position_ = table_.end();
   const auto deleted = [this](const auto& topic) { return context_.partition_count(topic.first) == 0; };
   if (!sweep_from_ && std::ranges::any_of(table_.topics(), deleted)) sweep_from_.emplace();
-  step();
+  clean_later();
 }
 
 void StateCleaner::on_topic_deleted(Uuid topic_id) {
   if (!table_.topics().contains(topic_id)) return;
   sweep_from_.emplace();
-  if (!step_.active()) start_timer(step_, kCleanerStepMs);
+  clean_later();
 }
 
-void StateCleaner::step() {
+void StateCleaner::clean() {
   const auto has_work = [this] { return sweep_from_ || (table_.oldest() && table_.needed_from() < cold_before_); };
   if (!has_work()) return;
-  if (writer_.write_error() != proto::ErrorCode::kNone) return start_timer(step_, kCleanerRetryMs);
-  sweep_from_ ? remove_deleted() : snapshot_cold();
-  if (has_work()) start_timer(step_, kCleanerStepMs);
+  if (writer_.write_error() != proto::ErrorCode::kNone) return start_timer(retry_, kCleanerRetryMs);
+  WorkStep step(environment_.budget());
+  sweep_from_ ? remove_deleted(step) : snapshot_cold(step);
+  if (has_work()) clean_later();
 }
 
-void StateCleaner::remove_deleted() {
+void StateCleaner::remove_deleted(WorkStep& step) {
   auto at = table_.states().lower_bound(*sweep_from_);
-  for (size_t bytes = 0; at != table_.states().end() && bytes < kCleanerStepBytes;) {
+  while (at != table_.states().end() && !step.must_yield()) {
     const auto& [key, stored] = *at++;
-    bytes += stored.charge.bytes();
+    step.add_cost(cleaning_cost(stored));
     if (context_.partition_count(key.topic_id) == 0) write(key, {.type = StateRecord::Type::kTombstone});
   }
   sweep_from_ = at == table_.states().end() ? std::nullopt : std::optional(at->first);
 }
 
-void StateCleaner::snapshot_cold() {
-  for (size_t bytes = 0; bytes < kCleanerStepBytes && table_.needed_from() < cold_before_;) {
+void StateCleaner::snapshot_cold(WorkStep& step) {
+  while (table_.needed_from() < cold_before_ && !step.must_yield()) {
     const StoredState& stored = *table_.oldest();
-    bytes += stored.charge.bytes();
+    step.add_cost(cleaning_cost(stored));
     StateRecord record{StateRecord::Type::kSnapshot, stored.summary(), next_epoch(stored.snapshot_epoch),
                        stored.create_ms, environment_.wall_ms()};
     record.state.batches = stored.ranges.batches();

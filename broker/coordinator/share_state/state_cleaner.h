@@ -1,7 +1,7 @@
 // StateCleaner keeps one partition of __share_group_state short. It prunes the records that no share partition needs,
 // repeats the snapshots of idle share partitions so that pruning can advance, and removes the state of deleted topics.
 //
-// It belongs to one coordinator. It works in steps, so that the shard serves requests in between.
+// It belongs to one coordinator. It works within the shard's work budget.
 #pragma once
 
 #include <cstdint>
@@ -27,9 +27,10 @@ class StateCleaner {
  private:
   void prune();
   void start_round();
-  void step();
-  void remove_deleted();
-  void snapshot_cold();
+  void clean_later() { environment_.budget().defer(cleaning_); }
+  void clean();
+  void remove_deleted(WorkStep& step);
+  void snapshot_cold(WorkStep& step);
   bool write(const share::ShareKey& key, const StateRecord& record);
   void start_timer(Timer& timer, int32_t delay_ms);
 
@@ -43,7 +44,8 @@ class StateCleaner {
   std::optional<share::ShareKey> sweep_from_;
   Timer prune_ = Timer::bind<&StateCleaner::prune>(this);
   Timer round_ = Timer::bind<&StateCleaner::start_round>(this);
-  Timer step_ = Timer::bind<&StateCleaner::step>(this);
+  Timer retry_ = Timer::bind<&StateCleaner::clean_later>(this);
+  DeferredWork cleaning_ = DeferredWork::bind<&StateCleaner::clean>(this);
 };
 
 }  // namespace pelton::broker::share_state

@@ -9,7 +9,6 @@
 #include <utility>
 #include <vector>
 
-#include "broker/coordinator/modern/metadata_hash.h"
 #include "broker/coordinator/streams/streams_groups.h"
 #include "reactor/base/duration.h"
 
@@ -225,7 +224,7 @@ Status StreamsGroups::identify_member(Heartbeat& beat) const {
 std::shared_ptr<const ConfiguredTopology> StreamsGroups::configured_topology(const Heartbeat& beat) const {
   std::shared_ptr<const ConfiguredTopology> known = beat.group != nullptr ? beat.group->transient.configured : nullptr;
   if (known && !beat.group->transient.hash_is_stale) return known;
-  const int64_t hash = modern::group_hash(catalog(), beat.topology->required_topics());
+  const int64_t hash = hash_of(beat.topology->required_topics());
   return known && known->metadata_hash == hash ? known : configure(beat.topology, catalog(), hash);
 }
 

@@ -35,6 +35,7 @@ struct StreamsGroups::TargetComputation final : modern::TargetJob<Traits> {
   bool is_large() const override { return size > kMaxInlineSize; }
   void run() override {
     for (Tasks& tasks : assign_sticky(input)) targets.push_back(std::make_shared<const Tasks>(std::move(tasks)));
+    input.members.clear();
   }
 
   AssignorInput input;

@@ -14,8 +14,6 @@ using proto::ErrorCode;
 
 namespace {
 
-// A load can find many overdue timers. Spreading them out keeps the event loop responsive.
-constexpr uint64_t kOverdueSpacingNs = 5'000;
 constexpr int64_t kTimerRetryMs = 1'000;
 
 TransactionStatus::Phase phase_of(TransactionState state) {
@@ -148,12 +146,9 @@ size_t TransactionCoordinator::memory_of(std::string_view id, const TransactionM
 void TransactionCoordinator::loaded() {
   active_ = std::make_shared<bool>();
   uint64_t now_ns = environment_.now_ns();
-  uint64_t overdue = 0;
   for (auto& [id, entry] : entries_) {
     if (entry.metadata.ending()) entry.unmarked = entry.metadata.partitions;
-    uint64_t deadline_ns = entry.metadata.ending() ? now_ns : deadline_of(entry);
-    if (deadline_ns <= now_ns) deadline_ns = now_ns + overdue++ * kOverdueSpacingNs;
-    environment_.timers().start(entry.timer, deadline_ns);
+    environment_.timers().start(entry.timer, entry.metadata.ending() ? now_ns : deadline_of(entry));
   }
 }
 

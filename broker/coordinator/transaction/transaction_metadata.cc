@@ -46,7 +46,10 @@ Producer TransactionMetadata::client_producer() const {
 }
 
 void sort_distinct(std::vector<TransactionPartition>& partitions) {
-  if (!std::ranges::is_sorted(partitions)) std::ranges::sort(partitions);
+  // An addition appends a few partitions to a long sorted list.
+  const auto unsorted = std::ranges::is_sorted_until(partitions);
+  std::ranges::sort(unsorted, partitions.end());
+  std::ranges::inplace_merge(partitions, unsorted);
   partitions.erase(std::ranges::unique(partitions).begin(), partitions.end());
 }
 

@@ -12,7 +12,9 @@
 
 #include "broker/coordinator/runtime/coordinator_partition.h"
 #include "proto/records/batch.h"
+#include "reactor/core/work_budget.h"
 #include "storage/producer/producer_state.h"
+#include "tests/support/test_io.h"
 
 namespace pelton::broker::coordinator {
 
@@ -120,6 +122,11 @@ class FakeLog final : public CoordinatorLog {
 class ManualEnvironment final : public Environment {
  public:
   TimerWheel& timers() override { return wheel_; }
+  // Each call of the test itself stands for a new iteration of the event loop.
+  WorkBudget& budget() override {
+    if (!in_iteration_) budget_.renew();
+    return budget_;
+  }
   uint64_t now_ns() override { return now_ns_; }
   int64_t wall_ms() override { return 1'700'000'000'000 + static_cast<int64_t>(now_ns_ / 1'000'000); }
   uint64_t random() override { return random_ = random_ * 6364136223846793005ull + 1442695040888963407ull; }
@@ -127,22 +134,42 @@ class ManualEnvironment final : public Environment {
     if (!refuse_jobs) jobs.emplace_back(std::move(work), std::move(done));
     return !refuse_jobs;
   }
+  void dispose(SteppedWork /*work*/) override {}
   // Runs the jobs that were offloaded before the call.
   void run_jobs() {
     for (auto& [work, done] : std::exchange(jobs, {})) {
       work();
       done();
     }
+    finish_work();
+  }
+  // Runs deferred work for one budget. The clock of the budget stands still, so only its units end it.
+  void run_iteration() {
+    budget_.renew();
+    in_iteration_ = true;
+    budget_.run_deferred();
+    in_iteration_ = false;
+  }
+  void finish_work() {
+    while (budget_.has_deferred()) run_iteration();
   }
   void advance_to(uint64_t now_ns) {
     now_ns_ = now_ns;
     wheel_.advance(now_ns);
+    run_iteration();
   }
 
   bool refuse_jobs = false;
   std::vector<std::pair<std::move_only_function<void()>, std::move_only_function<void()>>> jobs;
 
  private:
+  struct StoppedClock final : pelton::test::TestIo {
+    uint64_t now_ns() override { return 0; }
+  };
+
+  StoppedClock clock_;
+  WorkBudget budget_{clock_, false};
+  bool in_iteration_ = false;
   uint64_t now_ns_ = 1'000'000'000;
   uint64_t random_ = 1;
   TimerWheel wheel_{now_ns_};

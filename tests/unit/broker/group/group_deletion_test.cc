@@ -38,9 +38,11 @@ class DeletionTest : public GroupTest {
   ErrorCode delete_offset(std::string_view topic = "t", int32_t partition = 0) {
     int16_t partition_error = -1;
     OffsetDeletePartition one{.topic = topic, .partition = partition, .error_code = &partition_error};
-    ErrorCode error = coordinator->delete_offsets("g", {&one, 1});
+    Done done;
+    ErrorCode error = coordinator->delete_offsets("g", {&one, 1}, done);
     if (error != ErrorCode::kNone) return error;
     commit();
+    EXPECT_EQ(done.result, ErrorCode::kNone);
     return static_cast<ErrorCode>(partition_error);
   }
 };
@@ -197,23 +199,6 @@ TEST_F(DeletionTest, OnlyADeletedTopicWithOffsetsStartsASweep) {
   }
   EXPECT_FALSE(has_offset("t"));
   EXPECT_FALSE(coordinator->offsets().has_topic("t"));
-}
-
-TEST_F(DeletionTest, ASweepTakesSomeGroupsInATurn) {
-  constexpr int kGroups = 3 * static_cast<int>(GroupCoordinator::kGroupsPerSlice) + 10;
-  for (int i = 0; i < kGroups; ++i) commit_offset({.group = std::to_string(i)});
-  topics.erase("t");
-  coordinator->topics_deleted();
-  size_t left = coordinator->offsets().all().size();
-  int turns = 0;
-  for (; !coordinator->offsets().all().empty(); ++turns) {
-    pass_ms(1);
-    size_t now = coordinator->offsets().all().size();
-    EXPECT_LE(left - now, GroupCoordinator::kGroupsPerSlice);
-    left = now;
-    ASSERT_LT(turns, 100);
-  }
-  EXPECT_GE(turns, 4);
 }
 
 }  // namespace

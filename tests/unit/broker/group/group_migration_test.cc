@@ -300,7 +300,8 @@ TEST_F(MixedGroupTest, DeletionSparesSubscribedTopicsAndGroupsWithMembers) {
   beat("b", 0);
   int16_t errors[2] = {};
   const OffsetDeletePartition partitions[] = {{"t", 0, &errors[0]}, {"u", 0, &errors[1]}};
-  EXPECT_EQ(coordinator->delete_offsets("g", partitions), ErrorCode::kNone);
+  auto& ignored = coordinator::continue_with([](ErrorCode) {});
+  EXPECT_EQ(coordinator->delete_offsets("g", partitions, ignored), ErrorCode::kNone);
   EXPECT_EQ(errors[0], proto::wire(ErrorCode::kGroupSubscribedToTopic));
   EXPECT_FALSE(has_offset("u"));
   EXPECT_EQ(coordinator->delete_group("g"), ErrorCode::kNonEmptyGroup);
@@ -356,10 +357,8 @@ TEST_F(MixedGroupTest, GroupsOfBothKindsAreVisitedInTheOrderOfTheirIds) {
   for (std::string_view id : {"z", "a", "h"}) commit_offset("t", id);
   beat("b", 0);
   std::string visited;
-  std::optional<std::string> after;
-  do {
-    after = coordinator->visit_after(after, 2, [&](const Group& group) { visited += group.id(); });
-  } while (after);
+  for (const Group* next = coordinator->next_group({}); next != nullptr; next = coordinator->next_group(next->id()))
+    visited += next->id();
   EXPECT_EQ(visited, "aghz");
 }
 

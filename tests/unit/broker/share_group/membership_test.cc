@@ -192,7 +192,8 @@ TEST_F(ShareMembership, GroupTypesExcludeEachOther) {
   ASSERT_TRUE(join("a").status.ok());
   leave("a");
   EXPECT_EQ(coordinator->commit_offsets(offsets, stored_offset), ErrorCode::kGroupIdNotFound);
-  EXPECT_EQ(coordinator->delete_offsets("g", {}), ErrorCode::kGroupIdNotFound);
+  coordinator::Done not_called;
+  EXPECT_EQ(coordinator->delete_offsets("g", {}, not_called), ErrorCode::kGroupIdNotFound);
 }
 
 TEST_F(ShareMembership, EmptyGroupNeverExpiresAndOnlyOneWithoutStateYieldsMemory) {
