@@ -96,6 +96,7 @@ def changed_listeners_are_registered(context):
         node.call("IncrementalAlterConfigs", 1, {"Resources": [cordon]})["Responses"][0]["ErrorCode"], 0, "error"
     )
     before = cluster.partitions("orders")
+    expect_equal([(row["LeaderId"], set(row["IsrNodes"])) for row in before], [(1, {1, 2})], "the leader and the ISR")
 
     def await_ports(*ports):
         cluster.until(

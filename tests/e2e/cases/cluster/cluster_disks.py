@@ -269,6 +269,7 @@ def damage_found_by_a_read(context):
     topic_id = cluster.create_topic("t", [[1, 2]], {"segment.bytes": 1 << 20, "min.insync.replicas": 2})
     _write(cluster, "t", values)
     before = cluster.partitions("t")
+    expect_equal([(row["LeaderId"], set(row["IsrNodes"])) for row in before], [(1, {1, 2})], "the leader and the ISR")
     shortened, zeroed, *_, active = sorted(node.data_dir.glob("t-0/*.log"))
     intact = {path: path.read_bytes() for path in (shortened, zeroed, active)}
     os.truncate(shortened, 1000)

@@ -58,7 +58,7 @@ class _Stage:
             fetch()
             return [set(row["IsrNodes"]) for row in self.cluster.partitions(self.topic)]
 
-        self.cluster.until(look, lambda found: all(each == isr for each in found), f"the ISR {isr}")
+        self.cluster.until(look, lambda found: found and all(each == isr for each in found), f"the ISR {isr}")
 
     def delete_records(self, offset, timeout_ms):
         connection = self.leader.connect()

@@ -2,7 +2,7 @@
 
 import time
 
-from tests.e2e.case import case, expect_equal
+from tests.e2e.case import case, expect, expect_equal
 from tests.support import brokers, released
 from tests.support.cluster import own_cluster
 from tests.support.cluster_load import PLAIN, TRANSACTIONAL_ID, Load
@@ -70,6 +70,7 @@ def all_controllers_down(context):
     cluster = own_cluster(context, controllers=3, session_ms=6000)
     load = Load(context, cluster)
     leaders = cluster.leaders(PLAIN)
+    expect(leaders and set(leaders) <= set(cluster.brokers), f"not every partition has a leader: {leaders}")
     for controller in cluster.controllers:
         controller.kill9()
     end = time.monotonic() + 3 * cluster.session_ms / 1000

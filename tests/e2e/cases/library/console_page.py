@@ -55,6 +55,7 @@ def _opened(context, broker, *options):
             yield page, site
         page.await_texts("does not respond", selector="#notices")
         expect_equal([error for error in tab.errors if error[0] != "network"], [], "errors of the page")
+        expect(any(url.startswith(site.origin) for url in tab.requests), "the browser has recorded no request")
         expect_equal([url for url in tab.requests if not url.startswith((site.origin, "data:"))], [], "other requests")
 
 

@@ -46,6 +46,7 @@ def _queries(with_cluster=True):
         if panel["type"] != "row"
         for target in panel["targets"]
     ]
+    expect(queries, "the dashboard's panels have no query")
     for variable in dashboard["templating"]["list"]:
         if variable["type"] == "query":
             selector, label = re.fullmatch(r"label_values\((.*), (\w+)\)", variable["query"]).groups()

@@ -175,6 +175,7 @@ def in_a_browser(context):
         broker.start()
         await_that(lambda: page.text("#health") in ("Healthy", "Warning"), "the page has not recovered")
         expect_equal([error for error in tab.errors if error[0] != "network"], [], "errors during the restart")
+        expect(origin in tab.requests, "the browser has not recorded the request for the page")
         expect_equal([url for url in tab.requests if not url.startswith(origin)], [], "foreign requests")
 
 

@@ -22,7 +22,7 @@ _PATHS = ("auto", "sendfile", "splice", "copy")
 def some(context):
     """100 rounds with each path."""
     for path in _PATHS:
-        expect(_rounds(context, path, 100) > 0, f"{path}: the clients that left have received no records to check")
+        _rounds(context, path, 100)
 
 
 @case(brokers=("pelton",), only_with_all="repeats a default case for 13,600 rounds")
@@ -50,7 +50,6 @@ def _play_beside_readers(broker, logs, count, seed):
 
 
 def _rounds(context, path, count):
-    """Returns the number of bytes of records that the clients that left have read and checked."""
     broker = context.own({"pelton.shards": 2, "pelton.fetch.send.path": path,
                           "socket.send.buffer.bytes": 65536})
     with Connection(broker.port) as connection:
@@ -62,6 +61,7 @@ def _rounds(context, path, count):
     _wait_for_descriptors(broker, 1 << 30)
     opened, resident = _descriptors(broker), broker.rss_bytes()
     received, verified = _play_beside_readers(broker, logs, count, 1)
+    expect(received > 0, f"{path}: the clients that left have received no records to check")
     expect(min(verified) > 0, f"times the clients beside have read their log: {verified}")
     _wait_for_descriptors(broker, opened + 4)
     grown = (broker.rss_bytes() - resident) / _MIB
@@ -74,7 +74,6 @@ def _rounds(context, path, count):
     context.note(f"{path}: {count} clients went with {received / _MIB:.0f} MiB read of their answers, beside "
                  f"{sum(verified)} whole reads; memory grew by {grown:.1f} MiB")
     broker.stop()
-    return received
 
 
 def _play(broker, logs, count, seed):

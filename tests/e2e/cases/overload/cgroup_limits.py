@@ -211,7 +211,6 @@ def _producers(largest_request, scale):
 
 
 def _flood_in_128_mib(context, scale, total_bytes):
-    """Returns the number of batches that were acknowledged and found again after a crash."""
     if brokers.sanitized():
         raise Skip("AddressSanitizer needs more than 128 MiB")
     with _broker_in_cgroup(context, memory=128 * _MIB) as (broker, cgroup):
@@ -240,17 +239,17 @@ def _flood_in_128_mib(context, scale, total_bytes):
         broker.kill9()
         broker.start()
         stored = _stored_batches(broker, ids)
+        expect(flood.acknowledged, "no batch was acknowledged")
         expect_equal(len(stored), len(flood.acknowledged), "the number of stored batches")
         for topic, partition, offset, crc in flood.acknowledged:
             found = stored.get((topic, partition, offset))
             expect(found is not None and crc in (None, found), f"offset {offset} of {topic}-{partition} is lost")
-    return len(stored)
 
 
 @case(brokers=_PELTON)
 def flood(context):
     """Producers that send all they can get backpressure, and the broker survives in 128 MiB."""
-    expect(_flood_in_128_mib(context, scale=1, total_bytes=100 * _MIB) > 0, "no batch was acknowledged")
+    _flood_in_128_mib(context, scale=1, total_bytes=100 * _MIB)
 
 
 @case(brokers=_PELTON, only_with_all="its 1,500 MiB delay the syncs of other cases")

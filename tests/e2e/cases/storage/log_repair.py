@@ -498,7 +498,6 @@ def _corrupt(generator, path):
 
 
 def _random_damage(context, rounds):
-    """Returns the number of batches that the broker has served after the repairs."""
     broker = context.own(_NO_JOURNAL)
     small = hand_made.Log(int(time.time() * 1000))
     for number in range(40):
@@ -529,14 +528,14 @@ def _random_damage(context, rounds):
                     expect(valid, f"seed {seed}: partition {partition} has a corrupt batch after\n{text}")
             broker.kill9()
         shutil.rmtree(folder)
-    return served
+    # The seeds are fixed, and their repairs leave hundreds of batches to serve.
+    expect(served > 0, "the broker has served no batch after any repair")
 
 
 @case(brokers=_PELTON)
 def random_damage(context):
     """Random damage never crashes the tool, one repair is enough, and the broker then serves every partition."""
-    # The seeds are fixed, and their repairs leave hundreds of batches to serve.
-    expect(_random_damage(context, 16) > 0, "the broker has served no batch after any repair")
+    _random_damage(context, 16)
 
 
 @case(brokers=_PELTON, only_with_all="repeats a default case with 300 seeds")

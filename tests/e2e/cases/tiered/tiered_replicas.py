@@ -97,6 +97,7 @@ def rebuilt_follower_leads(context):
         producer.end(commit=False)
     await_local_start(cluster.brokers[1], 12)
     history = epoch_ends(cluster.brokers[1])
+    expect_equal(history, [6, 12], "the ends of the first two epochs")
 
     cluster.reassign(_NAME, [1, 2, 3])
     cluster.await_isr(_NAME, {1, 2, 3})
