@@ -1,19 +1,17 @@
 """Divides the long cases into shares, and selects the share of a checkout. As a program, it prints that share.
 
-A change is a series of commits without a long pause, and each change takes the next share. Author and CI run the same
-cases for a commit, and further commits keep them. Work that spans a long pause counts as two changes.
+Each change (see tools/checks/changes.py) takes the next share. Author and CI run the same cases for a commit, and
+further commits keep them.
 """
 
-import itertools
-import subprocess
 import time
 import zlib
 
 from tests.support import processes
+from tools.checks import changes, source_tree
 
 # Raise this number when a share adds more than about two minutes to a run.
 COUNT = 10
-_PAUSE_SECONDS = 3 * 3600
 _DAY_SECONDS = 24 * 3600
 
 
@@ -23,16 +21,10 @@ def contains(share, name):
 
 
 def current(root, now):
-    def git(*arguments):
-        return subprocess.run(["git", *arguments], cwd=root, capture_output=True, text=True).stdout.split()
-
-    # Author dates survive a rebase and an amendment.
-    times = sorted(map(int, git("log", "--format=%at"))) if (root / ".git").exists() else []
-    if not times or git("status", "--porcelain", "--untracked-files=no"):
-        times.append(now)
-    if len(times) == 1 or git("rev-parse", "--is-shallow-repository") == ["true"]:
-        return times[-1] // _DAY_SECONDS % COUNT  # Without the history, the share changes daily.
-    return sum(later - earlier > _PAUSE_SECONDS for earlier, later in itertools.pairwise(times)) % COUNT
+    history = changes.history(root, now)
+    if not source_tree.has_whole_history(root):
+        return history[-1][-1].time // _DAY_SECONDS % COUNT  # Without the history, the share changes daily.
+    return (len(history) - 1) % COUNT
 
 
 if __name__ == "__main__":

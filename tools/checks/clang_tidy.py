@@ -15,16 +15,13 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from proto.gen import main as generator
 from tests.support import processes
+from tools.checks import compilation
+from tools.checks.schedule import Schedule
 
 _CLANG_TIDY = "clang-tidy-22"
 _UNITS = "build/check/clang-tidy"
 _CACHE = Path(processes.CACHE, "clang-tidy")
-_GENERATED = "build/check/generated"
-_FLAGS = ["-std=c++23", "-D_GNU_SOURCE", '-DPELTON_VERSION="0"', "-I.", "-Iclient/include", f"-I{_GENERATED}"]
-# Transparent huge pages save page faults, as they do for the compilers in tools/build.
-_ENVIRONMENT = {"GLIBC_TUNABLES": "glibc.malloc.hugetlb=1", **os.environ}
 _COMPILER_ERROR = "[clang-diagnostic-error]"
 # The small folders below each of these paths share a unit.
 _MODULES = re.compile(r"(tests/unit/(?:broker|reactor|storage)|broker/\w+|client|proto|reactor|storage|tools)(/|$)")
@@ -33,17 +30,17 @@ _KEPT_VERSIONS = 4
 _ENTRY_POINT = re.compile(rb'^(?:extern "C" )?int (?:main|LLVMFuzzerTestOneInput)\(', re.MULTILINE)
 
 
-def check(root: Path, files: list[str]) -> str:
-    _generate_headers(root)
+def check(root: Path, files: list[str], schedule: Schedule) -> str:
+    compilation.generate_headers(root)
     (root / _UNITS).mkdir(parents=True, exist_ok=True)
-    checker = _Checker(root)
+    checker = _Checker(root, schedule)
     units: dict[str, list[str]] = {}
     for folder, names in _by_folder(files).items():
         module = _MODULES.match(folder) if len(names) <= _SMALL_FOLDER_FILES else None
         units.setdefault(module[1] if module else folder, []).extend(names)
-    largest_first = sorted(units.values(), key=len, reverse=True)
-    with ThreadPoolExecutor(int(subprocess.check_output([processes.ROOT / "tools/compiler_jobs"]))) as pool:
-        return "".join(pool.map(checker.check_files, largest_first))
+    ordered = sorted(units.values(), key=lambda unit: (schedule.rank(unit), -len(unit)))
+    with ThreadPoolExecutor(compilation.jobs()) as pool:
+        return "".join(pool.map(checker.check_files, ordered))
 
 
 def _by_folder(files: list[str]) -> dict[str, list[str]]:
@@ -53,20 +50,14 @@ def _by_folder(files: list[str]) -> dict[str, list[str]]:
     return folders
 
 
-def _generate_headers(root: Path) -> None:
-    folder = root / _GENERATED / "proto/messages"
-    folder.mkdir(parents=True, exist_ok=True)
-    outputs = generator.generate(generator.ROOT / "proto/schema")
-    generator.write_changed(folder, {name: text for name, text in outputs.items() if name.endswith(".h")})
-
-
 class _Checker:
-    def __init__(self, root: Path) -> None:
+    def __init__(self, root: Path, schedule: Schedule) -> None:
         self._root = root
+        self._schedule = schedule
         self._started = time.time()
         version = subprocess.run([_CLANG_TIDY, "--version"], check=True, capture_output=True, text=True).stdout
         version = re.sub(r"Host CPU: .*", "", version)
-        self._settings = [version, (root / ".clang-tidy").read_text(), *_FLAGS]
+        self._settings = [version, (root / ".clang-tidy").read_text(), *compilation.FLAGS]
         self._digests: dict[str, str] = {}
 
     def check_files(self, files: list[str]) -> str:
@@ -83,7 +74,7 @@ class _Checker:
         return "".join(self.check_files(part) for part in parts)
 
     def _check_unit(self, files: list[str]) -> str:
-        if self._passed_before(files):
+        if self._passed_before(files) or not self._schedule.admits(files):
             return ""
         source = self._path(files, ".cc")
         dependency_file = self._path(files, ".d")
@@ -91,8 +82,8 @@ class _Checker:
         # The filter limits findings to the files of this unit, which excludes exempt headers.
         own_files = "|".join(re.escape(name) for name in files)
         options = ["--quiet", "--config-file=.clang-tidy", f"--header-filter=^(\\./)?({own_files})$"]
-        command = [_CLANG_TIDY, *options, str(source), "--", *_FLAGS, f"-Wp,-MD,{dependency_file}"]
-        done = subprocess.run(command, cwd=self._root, env=_ENVIRONMENT, capture_output=True, text=True)
+        command = [_CLANG_TIDY, *options, str(source), "--", *compilation.FLAGS, f"-Wp,-MD,{dependency_file}"]
+        done = subprocess.run(command, cwd=self._root, env=compilation.ENVIRONMENT, capture_output=True, text=True)
         if done.returncode != 0:
             return done.stdout or f"{_CLANG_TIDY} exited with {done.returncode} on {files}:\n{done.stderr}"
         self._record_pass(files, dependency_file.read_text())

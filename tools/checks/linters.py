@@ -1,4 +1,4 @@
-"""Runs the linters on the files that are not exempt. A linter returns its findings, which are empty if it passes."""
+"""Runs the quick linters on the files that are not exempt. A linter returns its findings, or nothing if it passes."""
 
 import dataclasses
 import subprocess
@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping
 from pathlib import Path
 
 from tests.support import installs
-from tools.checks import clang_tidy, exemptions
+from tools.checks import exemptions
 from tools.checks.source_tree import Language
 
 _CLANG_FORMAT = "clang-format-19"
@@ -19,7 +19,6 @@ class Linter:
     check: Callable[[Path, list[str]], str]
     fix: Callable[[Path, list[str]], str] | None = None
     includes_tests: bool = True
-    quick: bool = True
 
     def select(self, files: Mapping[str, Language]) -> list[str]:
         return [
@@ -72,5 +71,4 @@ LINTERS = (
     Linter("ruff", Language.PYTHON, lambda root, files: _python_tool(root, "ruff", "check", "--no-cache", *files)),
     Linter("mypy", Language.PYTHON, _mypy, includes_tests=False),
     Linter("shellcheck", Language.SHELL, lambda root, files: findings_of(root, "shellcheck", "-x", *files)),
-    Linter("clang-tidy", Language.CPP, clang_tidy.check, quick=False),
 )

@@ -29,6 +29,10 @@ def has_commit(root: Path, revision: str) -> bool:
     return (root / ".git").exists() and subprocess.run(command, cwd=root, capture_output=True).returncode == 0
 
 
+def has_whole_history(root: Path) -> bool:
+    return has_commit(root, "HEAD") and git(root, "rev-parse", "--is-shallow-repository").strip() == "false"
+
+
 def language_of(path: Path) -> Language | None:
     """A script without a suffix is recognised by its first line."""
     if path.suffix:
@@ -40,11 +44,11 @@ def language_of(path: Path) -> Language | None:
 
 def sources(root: Path) -> dict[str, Language]:
     """Returns the tracked source files and the untracked ones that are not ignored, by their path from the root."""
-    names = sorted(name for name in _list_files(root) if (root / name).is_file())
+    names = sorted(name for name in list_files(root) if (root / name).is_file())
     return {name: language for name in names if (language := language_of(root / name))}
 
 
-def _list_files(root: Path) -> list[str]:
+def list_files(root: Path) -> list[str]:
     command = ["ls-files", "--cached", "--others", "--exclude-standard"]
     if (root / ".git").exists():
         return git(root, *command).splitlines()

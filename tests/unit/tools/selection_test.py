@@ -1,0 +1,120 @@
+"""Tests how CI finds the current change, and which steps and files it selects for it."""
+
+import os
+import tempfile
+import unittest
+from pathlib import Path
+
+from tests.e2e import shares
+from tests.runner import turns
+from tests.support import processes
+from tools.checks import changes, missing_includes, source_tree
+from tools.checks.schedule import Schedule
+
+_START = 1_800_000_000
+_HOUR = 3600
+
+
+class FolderTest(unittest.TestCase):
+    def setUp(self):
+        self.root = Path(self.enterContext(tempfile.TemporaryDirectory()))
+
+    def write(self, name, text):
+        (self.root / name).parent.mkdir(parents=True, exist_ok=True)
+        (self.root / name).write_text(text)
+
+
+class ChangeTest(FolderTest):
+    def git(self, *arguments):
+        environment = {"PATH": os.environ["PATH"], "EMAIL": "test@localhost"}
+        processes.run(["git", "-c", "user.name=test", *arguments], 60, cwd=self.root, env=environment)
+
+    def commit(self, name, hour):
+        self.write(name, str(hour))
+        self.git("init")
+        self.git("add", ".")
+        self.git("commit", "-m", "test", f"--date=@{_START + hour * _HOUR}")
+
+    def current(self, hour):
+        return changes.paths(changes.history(self.root, _START + hour * _HOUR)[-1:])
+
+    def test_a_change_begins_after_a_pause_and_lists_its_latest_paths_first(self):
+        for name, hour in (("old", 0), ("first", 4), ("second file", 6), ("third", 8)):
+            self.commit(name, hour)
+        self.assertEqual(self.current(100), ["third", "second file", "first"])
+
+    def test_uncommitted_work_counts_as_a_commit(self):
+        self.commit("old", 0)
+        self.commit("recent", 4)
+        self.write("untracked", "")
+        self.assertEqual(self.current(100), ["untracked", "recent"])
+        self.write("old", "edited")
+        self.assertEqual(self.current(5), ["old", "untracked", "recent"])
+        self.assertEqual(self.current(100), ["old", "untracked"])
+
+    def test_without_history_every_file_has_changed(self):
+        self.write("a/file", "")
+        self.assertEqual(self.current(0), ["a/file"])
+
+
+class TurnTest(unittest.TestCase):
+    def test_every_step_runs_once_in_any_interval(self):
+        for first in range(shares.COUNT):
+            runs = [turns.left_out(["README.md"], (first + n) % shares.COUNT) for n in range(turns.INTERVAL)]
+            for step in turns.STEPS:
+                self.assertEqual(sum(step not in left_out for left_out in runs), 1, step)
+
+    def test_a_changed_path_selects_its_step_with_every_share(self):
+        for share in range(shares.COUNT):
+            self.assertNotIn("guest storage", turns.left_out(["README.md", "storage/journal/lane.cc"], share))
+            self.assertEqual(turns.left_out(["tools/test"], share), {})
+
+    def test_the_table_names_existing_steps_and_paths(self):
+        script, files = (processes.ROOT / "tools/test").read_text(), source_tree.list_files(processes.ROOT)
+        for step, paths in turns.STEPS.items():
+            self.assertRegex(script, rf'run\w* \w+ "{step}"')
+            self.assertEqual([path for path in paths if not any(name.startswith(path) for name in files)], [], step)
+
+
+class ScheduleTest(unittest.TestCase):
+    def test_changed_files_come_first_and_have_more_time(self):
+        now = 0
+        schedule = Schedule(["a/newest", "a/newer"], ["b/old"], 600, clock=lambda: now)
+        units = [["c/unknown"], ["b/old"], ["a/newer"], ["b/old", "a/newest"]]
+        self.assertEqual(sorted(units, key=schedule.rank), units[::-1])
+        self.assertTrue(schedule.admits(["b/old"]))
+        self.assertEqual(list(schedule.omissions()), [])
+        now = 599
+        self.assertTrue(schedule.admits(["b/old", "a/newest"]))
+        self.assertFalse(schedule.admits(["c/unknown"]))
+        now = 600
+        self.assertFalse(schedule.admits(["a/newer"]))
+        changed, unchanged = schedule.omissions()
+        self.assertRegex(changed, "^left out: 1 CHANGED files.* in a$")
+        self.assertRegex(unchanged, "^left out: 1 unchanged files")
+
+    def test_without_a_limit_everything_is_admitted(self):
+        times = iter([0, 100 * _HOUR])
+        self.assertTrue(Schedule(clock=lambda: next(times)).admits(["any"]))
+
+
+class AffectedTest(FolderTest):
+    def test_a_header_affects_its_source_and_then_its_includers_by_distance(self):
+        includes = {
+            "a/far.cc": "a/middle.h",
+            "a/middle.h": "a/base.h",
+            "a/near.cc": "a/base.h",
+            "a/base.cc": "a/base.h",
+            "a/base.h": "a/middle.h",
+            "a/other.cc": "a/other.h",
+            "a/user.cc": "pelton/public.h",
+        }
+        for name, header in includes.items():
+            self.write(name, f'#include "{header}"\n')
+
+        def affected(*changed):
+            return missing_includes.affected(self.root, list(includes), changed)
+
+        self.assertEqual(affected("a/base.h", "a/deleted.cc"), (["a/base.cc"], ["a/near.cc", "a/far.cc"]))
+        self.assertEqual(affected("a/other.cc", "client/include/pelton/public.h"), (["a/other.cc"], ["a/user.cc"]))
+        self.assertEqual(affected("README.md"), ([], []))
