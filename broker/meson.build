@@ -61,7 +61,7 @@ foreach name, compiled : broker_sources
     compiled,
     dependencies : broker_uses,
     cpp_args : pch_args,
-    cpp_pch : folder_units ? 'server/main/precompiled.h' : [],
+    cpp_pch : 'server/main/precompiled.h',
     override_options : name == 'broker' ? [] : cold,
   )
 endforeach

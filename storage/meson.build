@@ -17,7 +17,7 @@ storage_lib = static_library(
   'storage',
   compiled,
   cpp_args : pch_args,
-  cpp_pch : folder_units ? 'dir/precompiled.h' : [],
+  cpp_pch : 'dir/precompiled.h',
   dependencies : storage_uses,
 )
 

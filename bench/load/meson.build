@@ -80,7 +80,7 @@ load_objects = static_library(
   'load_objects',
   load_mains,
   cpp_args : pch_args,
-  cpp_pch : folder_units ? 'programs/precompiled.h' : [],
+  cpp_pch : 'programs/precompiled.h',
   dependencies : load_uses,
   implicit_include_directories : false,
   build_by_default : false,

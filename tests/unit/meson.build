@@ -28,7 +28,7 @@ unit_objects = static_library(
   'unit_objects',
   all_unit_sources,
   cpp_args : pch_args,
-  cpp_pch : folder_units ? '../support/precompiled.h' : [],
+  cpp_pch : '../support/precompiled.h',
   dependencies : unit_uses,
   override_options : unoptimized,
   build_by_default : false,
