@@ -1,5 +1,6 @@
 #include "reactor/core/time_slice.h"
 
+#include <gtest/gtest.h>
 #include <sched.h>
 #include <sys/resource.h>
 #include <sys/syscall.h>
@@ -8,8 +9,6 @@
 #include <array>
 #include <cstdint>
 #include <thread>
-
-#include <gtest/gtest.h>
 
 namespace pelton::time_slice_test {
 namespace {

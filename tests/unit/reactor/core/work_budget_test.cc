@@ -1,12 +1,12 @@
 #include "reactor/core/work_budget.h"
 
+#include <gtest/gtest.h>
+
 #include <cstddef>
 #include <cstdint>
 #include <deque>
 #include <optional>
 #include <set>
-
-#include <gtest/gtest.h>
 
 #include "reactor/core/loop.h"
 #include "tests/support/test_io.h"
