@@ -71,7 +71,8 @@ bool Loop::fire_timers() {
 // The poll submits the sends and journal writes of this iteration, so that they do not wait for the long work.
 bool Loop::run_deferred() {
   if (!budget_.has_deferred()) return false;
-  io_.poll(reaped_early_, kDoNotWait);
+  // A stopped loop would never run the completions that it reaps, and destructors wait for them.
+  if (!stopped_) io_.poll(reaped_early_, kDoNotWait);
   budget_.run_deferred();
   run_turn_ends();
   return true;

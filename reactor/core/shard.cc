@@ -117,6 +117,8 @@ bool Shard::deliver_mail() {
 }
 
 bool Shard::may_wait() {
+  // The poll before the deferred work may have consumed the wake-up for a message from another thread.
+  if (outside_.load(std::memory_order_acquire) != nullptr) return false;
   if (!to_self_.empty() || !from_outside_.empty() || !mailboxes_.prepare_sleep(id_)) return false;
   for (ShardId to = 0; has_overflow_ && to < overflow_.size(); ++to)
     if (!overflow_[to].empty() && !mailboxes_.await_room(id_, to)) return false;

@@ -227,6 +227,7 @@ class AllTopics {
  private:
   // A shard builds one larger response at a time, which bounds the memory. A row is a topic or a partition.
   static constexpr size_t kMaxUnqueuedRows = 4'000;
+  static constexpr uint64_t kPollNs = 1'000'000;
 
   template <void (AllTopics::*Step)()>
   static void run(BrokerShard&, Request& request) {
@@ -235,7 +236,7 @@ class AllTopics {
 
   // The other response is being built or encoded for as long as this request waits.
   void wait() {
-    if (here_.kept_metadata.is_building()) return request_.continue_later(&run<&AllTopics::wait>);
+    if (here_.kept_metadata.is_building()) return here_.start_timer(poll_, kPollNs);
     here_.kept_metadata.set_building(true);
     begin();
   }
@@ -313,6 +314,7 @@ class AllTopics {
   TopicsByName::Iterator next_;
   std::vector<bool> hidden_;  // It has one element for each topic if there is an authorizer.
   bool sees_all_ = true;
+  Timer poll_ = Timer::bind<&AllTopics::wait>(this);
 };
 
 void add_requested(BrokerShard& here, Request& request) {

@@ -27,7 +27,8 @@ constinit EventKind group_deleted_event{"group_deleted", "Deleted a group"};
 
 class Deleting final : public group::GroupWalk {
  public:
-  explicit Deleting(Request& its_request) : GroupWalk(its_request) {}
+  // A response that may be large holds back the connection, whose later requests must not overtake the deletions.
+  explicit Deleting(Request& its_request) : GroupWalk(its_request) { may_be_large(); }
   std::span<Result> results;
 
  private:

@@ -152,7 +152,7 @@ Fetching::Step Fetching::fetch_asked(BrokerShard& here, const group::CommittedOf
                                      ResponseGroup& answer, WorkStep& step) {
   for (; topic_at_ < answer.topics.size(); ++topic_at_, partition_at_ = 0) {
     ResponseTopic& topic = answer.topics[topic_at_];
-    if (has_error(topic)) continue;
+    if (partition_at_ == 0 && has_error(topic)) continue;  // Later, the first row may have an error of its own.
     const TopicInfo* present = here.catalog->find(topic.name);
     Uuid topic_id = present == nullptr ? topic.topic_id : present->id;
     for (; partition_at_ < topic.partitions.size(); ++partition_at_) {

@@ -329,6 +329,11 @@ void MetadataObserver::apply() {
   if (!complete) return listener_.fail("cannot apply the cluster's metadata: " + printable(complete.error()));
   status_.fenced_end = log_.fenced_end();
   if (!*complete) return budget.defer(apply_);
+  // The next response would otherwise postpone the publication of this one.
+  if (CatalogReplay* state = log_.state();
+      status_.state == MemberState::kRunning && state != nullptr && state->has_changes()) {
+    if (WorkStep step(budget); !state->prepare_snapshot(step)) return budget.defer(apply_);
+  }
   listener_.on_metadata();
   if (stopped_) return;
   if (problem_.empty()) return send_next();

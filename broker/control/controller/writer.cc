@@ -174,7 +174,8 @@ void CatalogWriter::plan_round() {
   continue_planning();
 }
 
-// Each change is planned, appended and replayed before the next one starts. Nothing else sees it before publish().
+// Each change is planned, appended and replayed before the next one starts. No catalog shows it before
+// publish(), but a validation or a backup between two steps can see a part of it.
 void CatalogWriter::continue_planning() {
   if (stopped_) return finish_round(ErrorCode::kNotController);
   WorkBudget& budget = here_.shard.loop().budget();

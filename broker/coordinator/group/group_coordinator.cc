@@ -23,7 +23,8 @@ GroupCoordinator::GroupCoordinator(const GroupConfig& config, coordinator::Envir
 void GroupCoordinator::topics_changed(const TopicChanges& changes) {
   for (GroupProtocol* protocol : protocols_) protocol->topics_changed(changes);
   auto may_be_used = [this](const TopicInfo* topic) {
-    return offsets_.has_topic(topic->name) || share_groups_.has_had_groups();
+    // An operation in progress may be about to commit the first offsets of the topic.
+    return offsets_.has_topic(topic->name) || share_groups_.has_had_groups() || !tasks().empty();
   };
   if (std::ranges::any_of(changes.removed, may_be_used)) topics_deleted();
 }

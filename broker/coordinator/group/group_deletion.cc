@@ -20,6 +20,15 @@ void add_tombstones(RecordBuffer& records, std::string_view group_id, const Topi
   }
 }
 
+// A step writes one batch. It covers at least 128 offsets, so that a deletion of ordinary size is atomic.
+auto batch_limit(WorkBudget& budget, WorkStep& step) {
+  constexpr size_t kMinOffsetsInBatch = 128;
+  return [&step, minimum = budget.inline_limit(kMinOffsetsInBatch), visited = size_t{0}]() mutable {
+    const bool yields = step.must_yield();
+    return ++visited > minimum && yields;
+  };
+}
+
 }  // namespace
 
 bool GroupCoordinator::write_tombstones() {
@@ -30,8 +39,9 @@ bool GroupCoordinator::write_tombstones() {
 
 bool GroupCoordinator::remove_offsets(std::string_view group_id, OffsetCursor& cursor, WorkStep& step,
                                       const OffsetFilter& filter) {
+  auto batch_is_full = batch_limit(environment_.budget(), step);
   auto visit = [&](std::string_view topic, int32_t partition, const CommittedOffset& offset) {
-    if (step.must_yield()) {
+    if (batch_is_full()) {
       cursor = {std::string(topic), partition};
       return false;
     }
@@ -110,7 +120,8 @@ ErrorCode GroupCoordinator::delete_offsets(std::string_view group_id, std::span<
   auto remove = [this, group_id, partitions, written = true, &then](WorkStep& step) mutable {
     const Group* group = find_group(group_id);
     records_.clear();
-    for (; !partitions.empty() && !step.must_yield(); partitions = partitions.subspan(1)) {
+    auto batch_is_full = batch_limit(environment_.budget(), step);
+    for (; !partitions.empty() && !batch_is_full(); partitions = partitions.subspan(1)) {
       const auto& [topic, partition, error_code] = partitions.front();
       const bool subscribed = group != nullptr && group->subscribed_to(topic);
       *error_code = proto::wire(subscribed ? ErrorCode::kGroupSubscribedToTopic : ErrorCode::kNone);

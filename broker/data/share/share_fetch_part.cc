@@ -82,7 +82,8 @@ void ShareFetchPart::read_slots() {
     WorkStep step(at.loop().budget());
     for (; reading_ != nullptr; reading_ = reading_->next) {
       if (!fetch_.has_room() && !reading_->is_new) continue;
-      if (step.must_yield()) return at.loop().budget().defer(read_rest_);
+      // A woken fetch takes its records now, or the same records would wake the next waiter too.
+      if (fetch_.claimant_ != this && step.must_yield()) return at.loop().budget().defer(read_rest_);
       const bool finished = read_slot(*reading_);
       owner_.scan().clear();
       if (!finished) return;

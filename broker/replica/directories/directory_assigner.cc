@@ -28,7 +28,7 @@ void move_keys(std::set<ReplicaKey>& from, std::set<ReplicaKey>& to) {
 }  // namespace
 
 DirectoryAssigner::DirectoryAssigner(BrokerShard& here, PeerShard& peers, ControllerClient& controller,
-                                     const FollowerShard& followers)
+                                     FollowerShard& followers)
     : here_(here),
       controller_(controller),
       followers_(followers),
@@ -107,8 +107,6 @@ void DirectoryAssigner::repeat() {
 
 void DirectoryAssigner::check_some() {
   if (sending_ || stopped_ || !has_catalog_) return;
-  // A new leader cancels the need for a refill, which the check would otherwise act on.
-  if (!changes_.has_reached(here_.catalog) || (has_elections() && !followers_.has_applied_catalog())) return schedule();
   std::vector<DirectoryAssignment> assignments;
   WorkStep step(here_.shard.loop().budget());
   while (!to_check_.empty() && assignments.size() < kMaxAssignmentsPerRequest && !step.must_yield(kReplicaCheckCost)) {
@@ -129,7 +127,7 @@ void DirectoryAssigner::check_some() {
       sending_ = false;
       schedule();
     });
-  } else if (!to_check_.empty()) {
+  } else if (!to_check_.empty() || (!ready_ && !changes_.has_reached(here_.catalog))) {
     defer_check();
   } else if (to_repeat_.empty() && unopened_.empty()) {
     ready_ = true;
@@ -145,6 +143,8 @@ std::optional<Uuid> DirectoryAssigner::check(const ReplicaKey& key) {
   const TopicInfo* topic = here_.catalog->find(key.topic_id);
   const PartitionInfo* info = topic != nullptr ? topic->partition(key.index) : nullptr;
   Partition* partition = here_.partitions->find(key.topic_id, key.index);
+  // A new leader cancels the need for a refill, which the check would otherwise act on.
+  if (has_elections() && partition != nullptr && !followers_.has_applied_catalog()) followers_.assign(*partition);
   const bool assigned = info != nullptr && has_local_replica(here_.config, *info);
   if (has_elections() && (partition != nullptr || !assigned)) guard_->forget_uncreated(key);
   if (has_elections() && guard_->demotions().restore_if_healed(key, partition, info)) to_watch_.insert(key);

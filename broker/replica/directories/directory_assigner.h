@@ -23,7 +23,7 @@ class FollowerShard;
 
 class DirectoryAssigner final : private ReplicaListener {
  public:
-  DirectoryAssigner(BrokerShard& here, PeerShard& peers, ControllerClient& controller, const FollowerShard& followers);
+  DirectoryAssigner(BrokerShard& here, PeerShard& peers, ControllerClient& controller, FollowerShard& followers);
 
   void on_catalog_applied();
   // Assigns a replica to the directory that it is about to move to, until the next call.
@@ -51,7 +51,7 @@ class DirectoryAssigner final : private ReplicaListener {
 
   BrokerShard& here_;
   ControllerClient& controller_;
-  const FollowerShard& followers_;
+  FollowerShard& followers_;
   const bool enabled_;
   std::unique_ptr<ElectionGuard> guard_;  // It exists only if has_elections().
   ChangeWalk changes_;

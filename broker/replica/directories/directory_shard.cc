@@ -8,7 +8,7 @@
 namespace pelton::broker {
 
 DirectoryShard::DirectoryShard(BrokerShard& here, PeerShard& peers, ControllerClient& controller,
-                               const FollowerShard& followers, ThrottleClock& move_clock)
+                               FollowerShard& followers, ThrottleClock& move_clock)
     : assigner_(std::make_unique<DirectoryAssigner>(here, peers, controller, followers)),
       mover_(std::make_unique<LogMover>(here, move_clock, *assigner_)) {}
 

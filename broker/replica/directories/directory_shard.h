@@ -16,7 +16,7 @@ class PeerShard;
 
 class DirectoryShard final : public ClusterService {
  public:
-  DirectoryShard(BrokerShard& here, PeerShard& peers, ControllerClient& controller, const FollowerShard& followers,
+  DirectoryShard(BrokerShard& here, PeerShard& peers, ControllerClient& controller, FollowerShard& followers,
                  ThrottleClock& move_clock);
   ~DirectoryShard() override;
 

@@ -231,7 +231,7 @@ bool CatalogBackup::add_segment(BrokerShard& here, Partition& partition) {
   return false;
 }
 
-// The offsets of one group are added in one step, so that a backup never has a part of a commit.
+// The offsets of one group are added in one step and between its operations, so that a backup has no part of a commit.
 bool CatalogBackup::add_offsets(BrokerShard& here, WorkStep& work) {
   Round::Cursor& at = round_->at;
   for (;; at.last_group.reset(), ++at.coordinator, ++round_->coordinators) {
@@ -241,7 +241,7 @@ bool CatalogBackup::add_offsets(BrokerShard& here, WorkStep& work) {
     const group::GroupOffsets& groups = listed.coordinator->offsets().all();
     auto next = at.last_group ? groups.upper_bound(*at.last_group) : groups.begin();
     for (; next != groups.end(); ++next) {
-      if (work.must_yield()) return true;
+      if (work.must_yield() || listed.coordinator->tasks().has_task(next->first)) return true;
       const size_t before = round_->encoder.size();
       round_->add_group(*listed.coordinator, next->first);
       work.add_cost((round_->encoder.size() - before) / kBackupBytesPerUnit);

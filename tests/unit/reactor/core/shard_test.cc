@@ -96,6 +96,23 @@ TEST(SlowMessages, EveryQueueContinuesInOrderInLaterIterations) {
   }
 }
 
+TEST_F(TwoShards, ThePollBeforeDeferredWorkLosesNoWakeUp) {
+  struct Late {
+    void send() { shard.send_from_outside(note.message); }
+    void idle() {}
+    Shard& shard;
+    Note note;
+    TurnEnd end = TurnEnd::bind<&Late::send>(this, kPhaseSend);
+    DeferredWork work = DeferredWork::bind<&Late::idle>(this);
+  } late{.shard = one, .note = Note(log, 1)};
+  one.loop().at_turn_end(late.end);
+  one.loop().budget().defer(late.work);
+  one.loop().run_turn(false);
+  EXPECT_EQ(one.loop().sleep_deadline(), 0U);
+  one.loop().run_turn(false);
+  EXPECT_EQ(log, std::vector<int>{1});
+}
+
 TEST_F(TwoShards, AFullRingKeepsOrder) {
   std::deque<Note> notes;
   for (int i = 0; i < 50; ++i) notes.emplace_back(log, i);
