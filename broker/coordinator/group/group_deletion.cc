@@ -20,13 +20,17 @@ void add_tombstones(RecordBuffer& records, std::string_view group_id, const Topi
   }
 }
 
-// A step writes one batch. It covers at least 128 offsets, so that a deletion of ordinary size is atomic.
-auto batch_limit(WorkBudget& budget, WorkStep& step) {
-  constexpr size_t kMinOffsetsInBatch = 128;
-  return [&step, minimum = budget.inline_limit(kMinOffsetsInBatch), visited = size_t{0}]() mutable {
-    const bool yields = step.must_yield();
-    return ++visited > minimum && yields;
-  };
+// Each step of a deletion writes a batch. One of ordinary size has a single step, so that it is atomic.
+bool is_atomic(WorkBudget& budget, size_t offsets) {
+  constexpr size_t kMaxAtomicOffsets = 128;
+  return offsets <= budget.inline_limit(kMaxAtomicOffsets);
+}
+
+size_t count_offsets(const TopicOffsets* topics) {
+  size_t count = 0;
+  if (topics == nullptr) return count;
+  for (const auto& [topic, partitions] : *topics) count += partitions.size();
+  return count;
 }
 
 }  // namespace
@@ -39,9 +43,8 @@ bool GroupCoordinator::write_tombstones() {
 
 bool GroupCoordinator::remove_offsets(std::string_view group_id, OffsetCursor& cursor, WorkStep& step,
                                       const OffsetFilter& filter) {
-  auto batch_is_full = batch_limit(environment_.budget(), step);
   auto visit = [&](std::string_view topic, int32_t partition, const CommittedOffset& offset) {
-    if (batch_is_full()) {
+    if (step.must_yield()) {
       cursor = {std::string(topic), partition};
       return false;
     }
@@ -89,8 +92,9 @@ void GroupCoordinator::delete_group_and_state(std::string_view group_id, coordin
   const share_group::Group* share = share_groups_.find(group_id);
   if (share == nullptr) {
     if (ErrorCode error = check_deletion(group_id); error != ErrorCode::kNone) return then.done(error);
-    auto remove = [this, id = std::string(group_id), cursor = OffsetCursor(), &then](WorkStep& step) mutable {
-      if (!remove_offsets(id, cursor, step, [](auto&&...) { return true; })) return false;
+    const bool atomic = is_atomic(environment_.budget(), count_offsets(offsets_.find(group_id)));
+    auto remove = [this, id = std::string(group_id), cursor = OffsetCursor(), atomic, &then](WorkStep& step) mutable {
+      if (!atomic && !remove_offsets(id, cursor, step, [](auto&&...) { return true; })) return false;
       ErrorCode error = write_deletion(id);
       error == ErrorCode::kNone ? writer_.after_pending(then) : then.done(error);
       return true;
@@ -120,8 +124,8 @@ ErrorCode GroupCoordinator::delete_offsets(std::string_view group_id, std::span<
   auto remove = [this, group_id, partitions, written = true, &then](WorkStep& step) mutable {
     const Group* group = find_group(group_id);
     records_.clear();
-    auto batch_is_full = batch_limit(environment_.budget(), step);
-    for (; !partitions.empty() && !batch_is_full(); partitions = partitions.subspan(1)) {
+    const bool atomic = is_atomic(environment_.budget(), partitions.size());
+    for (; !partitions.empty() && (atomic || !step.must_yield()); partitions = partitions.subspan(1)) {
       const auto& [topic, partition, error_code] = partitions.front();
       const bool subscribed = group != nullptr && group->subscribed_to(topic);
       *error_code = proto::wire(subscribed ? ErrorCode::kGroupSubscribedToTopic : ErrorCode::kNone);

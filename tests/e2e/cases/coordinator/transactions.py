@@ -159,3 +159,17 @@ def tool_aborts_a_hanging_transaction(context):
         tool("abort", "--topic", topic, "--partition", 0, "--start-offset", 0)
         expect_equal(_end_offsets(connection, topic), (2, 2), "the end offsets after the abort")
         expect_equal(_values(connection, topic_id), [], "the committed values")
+
+
+@case(smoke=True)
+def pending_offset_in_a_large_fetch(context):
+    """OffsetFetch takes several steps for this many partitions, and an unstable first row hides none of the others."""
+    topic, count = context.topic("pending"), 9000
+    with Connection(context.shared().port) as connection:
+        connection.create_topic(topic, 1)
+        transactional.stable_offsets(connection, topic, topic, [0])
+        producer = _producer(connection, topic)
+        producer.commit_offsets(topic, topic, {0: 5})
+        offsets = transactional.stable_offsets(connection, topic, topic, range(count))
+        producer.end(False)
+    expect_equal((offsets[0], set(offsets[1:]), len(offsets)), (None, {-1}, count), "the offsets")
