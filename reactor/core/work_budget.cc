@@ -17,7 +17,8 @@ size_t WorkBudget::inline_limit(size_t usual) { return ends_at_random_ && io_.ra
 
 uint64_t WorkBudget::charge(uint64_t since_ns, size_t units) {
   const uint64_t now_ns = io_.now_ns();
-  used_ns_ += now_ns - std::max(since_ns, std::exchange(charged_until_ns_, now_ns));
+  // All time of deferred work counts, including the items before a step has read the clock.
+  used_ns_ += now_ns - std::max(running_deferred_ ? 0 : since_ns, std::exchange(charged_until_ns_, now_ns));
   used_units_ += units;
   spent_ = spent_ || used_ns_ >= kTimeNs || used_units_ >= kMaxUnits || (ends_at_random_ && io_.random() % 8 == 0);
   return now_ns;
@@ -28,11 +29,12 @@ void WorkBudget::run_deferred() {
   IntrusiveList<DeferredWork, DeferredWork> due;
   due.swap(queue_);
   running_deferred_ = true;
-  for (uint64_t began_ns = io_.now_ns(); !due.empty();) {
+  charged_until_ns_ = io_.now_ns();
+  while (!due.empty()) {
     DeferredWork& work = due.front();
     due.pop_front();
     work.run_(work.owner_);
-    began_ns = charge(began_ns, 1);
+    charge(charged_until_ns_, 1);
     if (spent_) break;
   }
   running_deferred_ = false;

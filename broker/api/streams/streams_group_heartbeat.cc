@@ -20,6 +20,7 @@
 #include "broker/coordinator/streams/endpoints.h"
 #include "broker/coordinator/streams/streams_groups.h"
 #include "broker/core/metadata/topic_name.h"
+#include "broker/core/metadata/well_known.h"
 #include "broker/core/request/controller_client.h"
 #include "broker/core/request/request.h"
 #include "broker/core/shard/broker_shard.h"

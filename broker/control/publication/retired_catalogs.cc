@@ -8,6 +8,7 @@
 
 #include "broker/core/acl/acl_store.h"
 #include "storage/file/directory_work.h"
+#include "storage/file/lookup_files.h"
 
 namespace pelton::broker {
 namespace {

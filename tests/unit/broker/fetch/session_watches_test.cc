@@ -1,6 +1,7 @@
 // A fetch in a large session visits only the partitions that have changed, and responds as if it had visited them all.
 #include "broker/data/fetch/session_watches.h"
 
+#include <algorithm>
 #include <deque>
 #include <random>
 #include <string>
@@ -12,6 +13,7 @@
 #include "proto/messages/delete_acls.h"
 #include "proto/messages/delete_topics.h"
 #include "tests/unit/broker/auth/single_acl.h"
+#include "tests/unit/broker/clocked_broker.h"
 #include "tests/unit/broker/fetch/session_client.h"
 
 namespace pelton::broker::session_watches_test {
@@ -124,9 +126,15 @@ class SessionWatchesTest : public ::testing::TestWithParam<int> {
     return total - std::exchange(visits_, total);
   }
   // Nothing that these tests wait for involves the disk or a timer, so a few iterations finish it.
+  // Runs until nothing is deferred. A worker's job, such as the encoding of a response, starts within 5 ms.
   void settle() {
-    int turns = 0;
-    broker_.turn_until([&] { return ++turns > 16; });
+    int calm_turns = 0;
+    broker_.turn_until([&] {
+      const auto is_busy = [](Shard* shard) { return shard->loop().budget().has_deferred(); };
+      calm_turns = std::ranges::any_of(broker_.server->shards(), is_busy) ? 0 : calm_turns + 1;
+      if (calm_turns == 8) broker_.skip(6'000'000);
+      return calm_turns > 16;
+    });
   }
 
   // Leaves a session in which every partition of topic "t" is idle.
@@ -146,7 +154,7 @@ class SessionWatchesTest : public ::testing::TestWithParam<int> {
   }
 
   std::deque<std::vector<uint8_t>> batches_;
-  test::ServedBroker broker_{GetParam()};
+  test::ClockedBroker broker_{GetParam()};
   uint64_t visits_ = 0;
 };
 

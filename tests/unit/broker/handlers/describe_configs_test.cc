@@ -5,7 +5,7 @@
 
 #include "proto/messages/describe_configs.h"
 #include "proto/messages/incremental_alter_configs.h"
-#include "tests/unit/broker/served_broker.h"
+#include "tests/unit/broker/clocked_broker.h"
 
 namespace pelton::broker::describe_configs_test {
 namespace {
@@ -19,7 +19,10 @@ constexpr int16_t kVersion = 4;
 
 class DescribeConfigsTest : public ::testing::Test {
  protected:
-  void SetUp() override { broker_.start(); }
+  void SetUp() override {
+    broker_.shuffle = false;
+    broker_.start();
+  }
 
   DescribeConfigsRequest request(std::span<const Resource> resources) {
     DescribeConfigsRequest request;
@@ -31,12 +34,14 @@ class DescribeConfigsTest : public ::testing::Test {
     uint64_t before = answered();
     broker_.send(request, kVersion);
     int turns = 0;
+    broker_.set_clock_stopped(true);
     broker_.turn_until([&] { return ++turns, answered() > before; });
+    broker_.set_clock_stopped(false);
     broker_.receive(response, kVersion);
     return turns;
   }
 
-  test::ServedBroker broker_{1};
+  test::ClockedBroker broker_{1};
 
  private:
   // Answers that have been made.
@@ -53,11 +58,11 @@ TEST_F(DescribeConfigsTest, ManyResourcesAreDescribedOverManyTurns) {
   one[0].configuration_keys = std::span(keys);
   int few = turns(request(one), response);
   ASSERT_EQ(response.results.size(), 1u);
-  // A turn has time for two; the bytes come in a few.
-  std::vector<Resource> many(30, one[0]);
+  // The budget of an iteration covers 9 of them.
+  std::vector<Resource> many(99, one[0]);
   many.back().configuration_keys.reset();
   EXPECT_GT(turns(request(many), response), few + 10);
-  ASSERT_EQ(response.results.size(), 30u);
+  ASSERT_EQ(response.results.size(), many.size());
   for (size_t i = 0; i + 1 < many.size(); ++i) EXPECT_TRUE(response.results[i].configs.empty());
   EXPECT_GT(response.results.back().configs.size(), 300u);
 }

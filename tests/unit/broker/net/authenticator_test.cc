@@ -17,6 +17,7 @@ constexpr int32_t kFailureDelayMs = 5'000;
 class AuthenticatorTest : public testing::Test, public test::ServedBroker {
  protected:
   void SetUp() override {
+    shuffle = false;  // A response that a worker encodes at random would wait for the clock.
     config.sasl_failure_delay_ms = kFailureDelayMs;
     config.layers.from_files = {
         {"sasl.enabled.mechanisms", "PLAIN"},

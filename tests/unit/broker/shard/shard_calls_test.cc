@@ -132,15 +132,16 @@ TEST_F(ShardCallsTest, ResultsOfAllShardsAreInShardOrder) {
   EXPECT_EQ(results, (std::vector{10, 11, 12}));
 }
 
-TEST_F(ShardCallsTest, AVisitTakesOneStepPerIteration) {
+TEST_F(ShardCallsTest, AVisitTakesOneDeferredStepPerIteration) {
   auto step = [&](BrokerShard& there) {
     events += std::to_string(there.shard.id());
     return events.size() % 3 == 0;
   };
   calls(1).visit_each(step, [&] { events += " done"; });
   iterate(0);
+  EXPECT_EQ(events, "00") << "the first step runs as a message, and the second as deferred work";
   iterate(0);
-  EXPECT_EQ(events, "00");
+  EXPECT_EQ(events, "000");
   settle();
   EXPECT_EQ(events, "000111222 done");
 }
