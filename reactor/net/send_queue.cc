@@ -6,6 +6,13 @@
 #include "reactor/base/check.h"
 
 namespace pelton {
+namespace {
+
+// Each file range costs system calls however small it is. This many pieces take as long as sending that many bytes.
+constexpr size_t kMaxPiecesPerShare = 256;
+constexpr size_t kCostOfMaxPieces = size_t{4} << 20;
+
+}  // namespace
 
 SendQueue::SendQueue(Loop& loop, SocketFd socket, SendCost cost, const SendOptions& options)
     : loop_(loop),
@@ -75,7 +82,14 @@ void SendQueue::drive() {
   const uint64_t started_ns = bulk ? loop_.io().now_ns() : 0;
   driving_ = true;
   pop_finished();
-  while (!end_if_aborted() && !pieces_.empty() && step()) {
+  const size_t pieces_before = pieces_.size();
+  while (!end_if_aborted() && !pieces_.empty()) {
+    if (pieces_.size() + kMaxPiecesPerShare <= pieces_before) {
+      turns_.take(kCostOfMaxPieces, SendCost::kPlain);
+      wait_for_turn();
+      break;
+    }
+    if (!step()) break;
   }
   if (bulk) turns_.note_bulk_time(loop_.io().now_ns() - started_ns);
   driving_ = false;

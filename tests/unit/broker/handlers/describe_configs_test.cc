@@ -53,15 +53,16 @@ class DescribeConfigsTest : public ::testing::Test {
 
 TEST_F(DescribeConfigsTest, ManyResourcesAreDescribedOverManyTurns) {
   DescribeConfigsResponse response;
-  std::vector<std::string_view> keys(1'000, "k");
+  std::vector<std::string_view> keys(1'000, "kk");
   std::vector<Resource> one(1, {.resource_type = kBrokerType, .resource_name = "1"});
   one[0].configuration_keys = std::span(keys);
   int few = turns(request(one), response);
   ASSERT_EQ(response.results.size(), 1u);
-  // The budget of an iteration covers 9 of them.
-  std::vector<Resource> many(99, one[0]);
+  // Each key costs one unit, and an iteration ends with the resource that exceeds the budget.
+  std::vector<Resource> many(60, one[0]);
+  const size_t steps = (many.size() - 1) / ((WorkBudget::kMaxUnits / keys.size()) + 1);
   many.back().configuration_keys.reset();
-  EXPECT_GT(turns(request(many), response), few + 10);
+  EXPECT_GE(turns(request(many), response), few + static_cast<int>(steps) - 1);
   ASSERT_EQ(response.results.size(), many.size());
   for (size_t i = 0; i + 1 < many.size(); ++i) EXPECT_TRUE(response.results[i].configs.empty());
   EXPECT_GT(response.results.back().configs.size(), 300u);

@@ -524,6 +524,17 @@ TEST_F(ScriptedSocketTest, SmallRangesGoOutWithTheBytesAroundThem) {
   EXPECT_EQ(here.collect(all.size()), all);
 }
 
+TEST_F(ScriptedSocketTest, ManyTinyRangesTakeSeveralIterations) {
+  SendQueue& queue = here.open(SendPath::kAuto);
+  data = pattern(2'000, 3);
+  file = here.make_file(data);
+  for (size_t position = 0; position < data.size(); ++position) queue.push(file, position, 1);
+  queue.end_reply(answer.reply);
+  queue.flush();
+  EXPECT_EQ(script->inline_reads, 256);
+  EXPECT_EQ(here.collect(data.size()), data);
+}
+
 TEST_F(ScriptedSocketTest, ARangeLeavesWithWhatFollowsItAndNothingStaysCorked) {
   SendQueue& queue = here.open(SendPath::kAuto);
   data = pattern(3'000'000, 3);
