@@ -14,8 +14,6 @@ constexpr double kUrgentDirtyBytes = 8 << 20;
 constexpr double kUrgentCatchUpBytes = 256 << 20;
 // A replica leaves the queue during each fetch, which does not mean that it has caught up.
 constexpr uint64_t kCatchUpIdleNs = 1'000'000'000;
-// This bounds the work of one event loop iteration.
-constexpr int kMaxLogsPerIteration = 256;
 
 // A step that an earlier urgency has enlarged must not keep logs out of the queue.
 uint64_t worthwhile_bytes(const DiskJob& job, uint64_t step_bytes) {
@@ -105,7 +103,7 @@ void Writeback::schedule() {
 }
 
 void Writeback::on_due() {
-  for (int count = 0; count < kMaxLogsPerIteration && !logs_.empty(); ++count) {
+  for (WorkStep step(queue_.loop_.budget()); !logs_.empty() && !step.must_yield();) {
     Log::Parts& log = logs_.front();
     dequeue(log);
     if (begin_step(log)) break;
