@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "broker/coordinator/group/group_coordinator.h"
+#include "broker/coordinator/group/tombstone_batch.h"
 
 namespace pelton::broker::group {
 
@@ -20,17 +21,27 @@ void add_tombstones(RecordBuffer& records, std::string_view group_id, const Topi
   }
 }
 
-// Each step of a deletion writes a batch. One of ordinary size has a single step, so that it is atomic.
-bool is_atomic(WorkBudget& budget, size_t offsets) {
-  constexpr size_t kMaxAtomicOffsets = 128;
-  return offsets <= budget.inline_limit(kMaxAtomicOffsets);
-}
+// Up to this size, the tombstones of a group and of its offsets are written in one step.
+constexpr size_t kMaxOffsetsDeletedAtOnce = 128;
 
 size_t count_offsets(const TopicOffsets* topics) {
   size_t count = 0;
   if (topics == nullptr) return count;
   for (const auto& [topic, partitions] : *topics) count += partitions.size();
   return count;
+}
+
+// Adds tombstones from `cursor` on, and returns whether it has reached the end of the group's offsets.
+bool collect_tombstones(const OffsetStore& offsets, std::string_view group_id, OffsetCursor& cursor,
+                        TombstoneBatch& batch, WorkStep& step) {
+  return offsets.visit_from(group_id, cursor, [&](std::string_view topic, int32_t partition, const CommittedOffset&) {
+    if (batch.full() || step.must_yield()) {
+      cursor = {std::string(topic), partition};
+      return false;
+    }
+    add_offset_tombstone(batch.records(), group_id, topic, partition);
+    return true;
+  });
 }
 
 }  // namespace
@@ -92,9 +103,14 @@ void GroupCoordinator::delete_group_and_state(std::string_view group_id, coordin
   const share_group::Group* share = share_groups_.find(group_id);
   if (share == nullptr) {
     if (ErrorCode error = check_deletion(group_id); error != ErrorCode::kNone) return then.done(error);
-    const bool atomic = is_atomic(environment_.budget(), count_offsets(offsets_.find(group_id)));
-    auto remove = [this, id = std::string(group_id), cursor = OffsetCursor(), atomic, &then](WorkStep& step) mutable {
-      if (!atomic && !remove_offsets(id, cursor, step, [](auto&&...) { return true; })) return false;
+    const bool at_once =
+        count_offsets(offsets_.find(group_id)) <= environment_.budget().inline_limit(kMaxOffsetsDeletedAtOnce);
+    auto remove = [this, id = std::string(group_id), cursor = OffsetCursor(), batch = TombstoneBatch(),
+                   collected = at_once, &then](WorkStep& step) mutable {
+      while (!collected || batch.replaying()) {
+        if (!batch.replaying()) collected = collect_tombstones(offsets_, id, cursor, batch, step);
+        if ((!collected && !batch.full()) || !batch.apply(writer_, *this, step)) return false;
+      }
       ErrorCode error = write_deletion(id);
       error == ErrorCode::kNone ? writer_.after_pending(then) : then.done(error);
       return true;
@@ -121,22 +137,19 @@ ErrorCode GroupCoordinator::delete_offsets(std::string_view group_id, std::span<
   if (ErrorCode error = found->validate_offset_delete(); error != ErrorCode::kNone) return error;
   if (ErrorCode error = writer_.write_error(); error != ErrorCode::kNone) return error;
 
-  auto remove = [this, group_id, partitions, written = true, &then](WorkStep& step) mutable {
+  auto remove = [this, group_id, partitions, batch = TombstoneBatch(), &then](WorkStep& step) mutable {
     const Group* group = find_group(group_id);
-    records_.clear();
-    const bool atomic = is_atomic(environment_.budget(), partitions.size());
-    for (; !partitions.empty() && (atomic || !step.must_yield()); partitions = partitions.subspan(1)) {
+    for (; !partitions.empty(); partitions = partitions.subspan(1)) {
+      if ((batch.full() && !batch.apply(writer_, *this, step)) || step.must_yield()) return false;
       const auto& [topic, partition, error_code] = partitions.front();
       const bool subscribed = group != nullptr && group->subscribed_to(topic);
       *error_code = proto::wire(subscribed ? ErrorCode::kGroupSubscribedToTopic : ErrorCode::kNone);
       if (subscribed) continue;
       if (!offsets_.find(group_id, topic, partition) && !offsets_.has_pending(group_id, topic, partition)) continue;
-      add_offset_tombstone(records_, group_id, topic, partition);
-      step.add_cost(kTombstoneCost);
+      add_offset_tombstone(batch.records(), group_id, topic, partition);
     }
-    written = write_tombstones() && written;
-    if (!partitions.empty()) return false;
-    written ? writer_.after_pending(then) : then.done(ErrorCode::kUnknownServerError);
+    if (!batch.apply(writer_, *this, step)) return false;
+    batch.failed() ? then.done(ErrorCode::kUnknownServerError) : writer_.after_pending(then);
     return true;
   };
   tasks().run(environment_.budget(), group_id, std::move(remove), &then);

@@ -167,6 +167,7 @@ def pending_offset_in_a_large_fetch(context):
     topic, count = context.topic("pending"), 9000
     with Connection(context.shared().port) as connection:
         connection.create_topic(topic, 1)
+        transactional.call_when_ready(connection, "FindCoordinator", 4, {"KeyType": 0, "CoordinatorKeys": [topic]})
         transactional.stable_offsets(connection, topic, topic, [0])
         producer = _producer(connection, topic)
         producer.commit_offsets(topic, topic, {0: 5})

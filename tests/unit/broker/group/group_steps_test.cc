@@ -89,6 +89,19 @@ TEST_F(GroupStepsTest, ARequestWaitsUntilItsGroupIsDeleted) {
   EXPECT_TRUE(coordinator->tasks().empty());
 }
 
+TEST_F(GroupStepsTest, AnInterruptedDeletionLeavesAllOffsetsOrNone) {
+  store("g", kManyOffsets);
+  Done deleted;
+  coordinator->delete_group_and_state("g", deleted);
+  while (stored() == kManyOffsets) environment.run_iteration();
+  commit();
+  ASSERT_GT(stored(), 0U) << "the deletion must still be in progress";
+  runtime->unload(ErrorCode::kNotCoordinator);
+  ASSERT_TRUE(runtime->start_loading());
+  while (!runtime->load_slice(SIZE_MAX, nullptr)) continue;
+  EXPECT_EQ(stored(), 0U);
+}
+
 TEST_F(GroupStepsTest, OffsetsAreDeletedInSteps) {
   store("g", kManyOffsets);
   int16_t error = -1;
