@@ -10,7 +10,9 @@
 #include "broker/core/metadata/replay.h"
 #include "broker/core/shard/share_state_channel.h"
 #include "reactor/base/check.h"
+#include "reactor/core/work_budget.h"
 #include "storage/log/log.h"
+#include "tests/support/test_io.h"
 
 namespace pelton::broker::group {
 namespace {
@@ -18,16 +20,26 @@ namespace {
 using coordinator::Continuation;
 using coordinator::ReplayedRecord;
 
+struct StoppedClock final : pelton::test::TestIo {
+  uint64_t now_ns() override { return 0; }
+};
+
 struct Surroundings final : coordinator::Environment, coordinator::RecordWriter, TopicDirectory,
                             share::ShareStateChannel {
   TimerWheel& timers() override { return wheel; }
+  WorkBudget& budget() override { return work_budget; }
   uint64_t now_ns() override { return kNow; }
   int64_t wall_ms() override { return 1'800'000'000'000; }
   uint64_t random() override { return 1; }
   bool offload(std::move_only_function<void()>, std::move_only_function<void()>) override { return false; }
+  void dispose(coordinator::SteppedWork /*work*/) override {}
 
   void write(const RecordBuffer&, coordinator::Replay, Continuation* then) override {
     if (then != nullptr) waiting.push_back(then);
+  }
+  std::optional<int64_t> write_ahead(const RecordBuffer& /*records*/, Continuation& then) override {
+    waiting.push_back(&then);
+    return 0;
   }
   proto::ErrorCode write_error() const override { return proto::ErrorCode::kNone; }
   bool fits(const RecordBuffer&) const override { return true; }
@@ -55,6 +67,8 @@ struct Surroundings final : coordinator::Environment, coordinator::RecordWriter,
 
   static constexpr uint64_t kNow = 1'000'000'000;
   TimerWheel wheel{kNow};
+  static inline StoppedClock clock;
+  WorkBudget work_budget{clock, false};
   std::vector<Continuation*> waiting;
 };
 
