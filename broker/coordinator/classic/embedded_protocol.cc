@@ -53,11 +53,14 @@ std::optional<std::set<std::string, std::less<>>> all_subscribed_topics(std::spa
   std::set<std::string, std::less<>> topics;
   std::vector<std::string_view> previous;
   proto::Arena arena(0);
+  Bytes decoded;  // These are the bytes that the last decoding has read.
   for (Bytes bytes : metadata) {
+    // The members of a group mostly differ only in the fields of later versions, or in their user data.
+    if (!decoded.empty() && as_text(bytes).starts_with(as_text(decoded))) continue;
     arena.reset(proto::Arena::limit_for(bytes.size()));
     proto::ConsumerProtocolSubscription subscription;
     if (!decode_embedded(subscription, bytes, arena, 0)) return std::nullopt;
-    // The members of a group mostly list the same topics.
+    decoded = bytes.first(sizeof(int16_t) + subscription.size(0));
     if (std::ranges::equal(subscription.topics, previous)) continue;
     previous.assign(subscription.topics.begin(), subscription.topics.end());
     for (std::string_view topic : previous) {
