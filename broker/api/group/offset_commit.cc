@@ -39,18 +39,23 @@ void commit(BrokerShard& here, Request& request) {
   if (error != ErrorCode::kNone) committing.done(error);
 }
 
+void check(BrokerShard& here, Request& request) {
+  auto& committing = *static_cast<Committing*>(request.state);
+  if (!committing.check_topics(*here.catalog)) return request.continue_in_order(&check);
+  if (committing.accepted().empty()) return committing.done(ErrorCode::kNone);
+  if (!group::go_to_coordinator(here, request, committing.decoded().group_id, &commit))
+    committing.done(ErrorCode::kNotCoordinator);
+}
+
 }  // namespace
 
 void handle(BrokerShard& here, Request& request) {
   auto* decoded = request.decode<OffsetCommitRequest>();
   if (decoded == nullptr) return;
   bool allowed = authorize(request, Operation::kRead, ResourceType::kGroup, decoded->group_id);
-  auto& committing = request.make_state<Committing>(here, request, *decoded, request.version() >= kTopicIdsFrom,
-                                                    allowed ? ErrorCode::kNone : ErrorCode::kGroupAuthorizationFailed);
-  request.state = &committing;
-  if (committing.accepted().empty()) return committing.done(ErrorCode::kNone);
-  if (!group::go_to_coordinator(here, request, decoded->group_id, &commit))
-    committing.done(ErrorCode::kNotCoordinator);
+  request.state = &request.make_state<Committing>(request, *decoded, request.version() >= kTopicIdsFrom,
+                                                  allowed ? ErrorCode::kNone : ErrorCode::kGroupAuthorizationFailed);
+  check(here, request);
 }
 
 }  // namespace pelton::broker::offset_commit_api

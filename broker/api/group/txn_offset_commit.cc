@@ -81,17 +81,23 @@ ErrorCode check_permissions(const Request& request, const TxnOffsetCommitRequest
   return allowed ? ErrorCode::kNone : ErrorCode::kGroupAuthorizationFailed;
 }
 
+void check(BrokerShard& here, Request& request) {
+  auto& committing = *static_cast<Committing*>(request.state);
+  if (!committing.check_topics(*here.catalog)) return request.continue_in_order(&check);
+  const std::string_view group_id = committing.decoded().group_id;
+  if (committing.accepted().empty()) return committing.done(ErrorCode::kNone);
+  if (group_id.empty()) return committing.done(ErrorCode::kInvalidGroupId);
+  if (!group::go_to_coordinator(here, request, group_id, &verify)) committing.done(ErrorCode::kNotCoordinator);
+}
+
 }  // namespace
 
 void handle(BrokerShard& here, Request& request) {
   auto* decoded = request.decode<TxnOffsetCommitRequest>();
   if (decoded == nullptr) return;
-  auto& committing = request.make_state<Committing>(here, request, *decoded, request.version() >= kTopicIdsFrom,
-                                                    check_permissions(request, *decoded));
-  request.state = &committing;
-  if (committing.accepted().empty()) return committing.done(ErrorCode::kNone);
-  if (decoded->group_id.empty()) return committing.done(ErrorCode::kInvalidGroupId);
-  if (!group::go_to_coordinator(here, request, decoded->group_id, &verify)) committing.done(ErrorCode::kNotCoordinator);
+  request.state = &request.make_state<Committing>(request, *decoded, request.version() >= kTopicIdsFrom,
+                                                  check_permissions(request, *decoded));
+  check(here, request);
 }
 
 }  // namespace pelton::broker::txn_offset_commit_api

@@ -160,17 +160,20 @@ class GroupCoordinator final : public coordinator::StateMachine, public GroupOwn
   // group_offsets.cc
   struct CommitProgress {
     int64_t now_ms = 0;
-    size_t next = 0;           // It is an index into the commit's partitions.
+    size_t checked = 0;        // The group has accepted this many of the commit's partitions.
+    size_t next = 0;           // It is the first partition whose record has not been added.
     size_t allowed_bytes = 0;  // The records may take this much.
     size_t growth = 0;         // The offsets need this much more memory.
   };
-  proto::ErrorCode check_commit(const OffsetCommit& commit) const;
+  proto::ErrorCode check_committer(const OffsetCommit& commit) const;
+  // Returns the error of the whole commit, or no value if `step` must yield.
+  std::optional<proto::ErrorCode> check_partitions(const OffsetCommit& commit, CommitProgress& progress,
+                                                   WorkStep* step) const;
   size_t memory_growth(const OffsetCommit& commit, const OffsetCommitPartition& partition) const;
   // Adds the records, and returns the error of the whole commit. Returns no value if `step` must yield.
   std::optional<proto::ErrorCode> prepare_commit(const OffsetCommit& commit, CommitProgress& progress,
                                                  RecordBuffer& records, WorkStep* step);
   void commit_in_steps(const OffsetCommit& commit, CommitProgress progress, coordinator::Continuation& then);
-  void replay_in_steps(std::string_view group_id, RecordBuffer records, int64_t first_position);
   // Call it before a marker of the producer may be written.
   void finish_tasks_of(int64_t producer_id);
 

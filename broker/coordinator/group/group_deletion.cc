@@ -107,8 +107,8 @@ void GroupCoordinator::delete_group_and_state(std::string_view group_id, coordin
         count_offsets(offsets_.find(group_id)) <= environment_.budget().inline_limit(kMaxOffsetsDeletedAtOnce);
     auto remove = [this, id = std::string(group_id), cursor = OffsetCursor(), batch = TombstoneBatch(),
                    collected = at_once, &then](WorkStep& step) mutable {
-      while (!collected || batch.replaying()) {
-        if (!batch.replaying()) collected = collect_tombstones(offsets_, id, cursor, batch, step);
+      while (!collected || batch.sealed()) {
+        if (!batch.sealed()) collected = collect_tombstones(offsets_, id, cursor, batch, step);
         if ((!collected && !batch.full()) || !batch.apply(writer_, *this, step)) return false;
       }
       ErrorCode error = write_deletion(id);

@@ -5,6 +5,7 @@
 
 #include "broker/coordinator/group/group_coordinator.h"
 #include "broker/coordinator/runtime/java_string.h"
+#include "broker/coordinator/runtime/stepped_batch.h"
 #include "broker/core/common/limit_log.h"
 
 namespace pelton::broker::group {
@@ -34,28 +35,35 @@ bool metadata_too_large(const OffsetCommitPartition& partition, const GroupConfi
 
 }  // namespace
 
-ErrorCode GroupCoordinator::check_commit(const OffsetCommit& commit) const {
+ErrorCode GroupCoordinator::check_committer(const OffsetCommit& commit) const {
   const Group* group = find_group(commit.group_id);
   if (!group) {
     if (commit.generation < 0) return ErrorCode::kNone;  // Replaying the commit creates a simple group.
     bool client_knows = commit.producer || commit.version >= kGroupNotFoundFrom;
     return client_knows ? ErrorCode::kGroupIdNotFound : ErrorCode::kIllegalGeneration;
   }
-  Committer committer = committer_of(commit);
-  ErrorCode error = group->validate_offset_commit(committer);
-  for (const OffsetCommitPartition& partition : commit.partitions) {
-    if (error != ErrorCode::kNone) break;
+  return group->validate_offset_commit(committer_of(commit));
+}
+
+std::optional<ErrorCode> GroupCoordinator::check_partitions(const OffsetCommit& commit, CommitProgress& progress,
+                                                            WorkStep* step) const {
+  const Group* group = find_group(commit.group_id);
+  const Committer committer = committer_of(commit);
+  for (; group != nullptr && progress.checked < commit.partitions.size(); ++progress.checked) {
+    if (step != nullptr && step->must_yield()) return std::nullopt;
+    const OffsetCommitPartition& partition = commit.partitions[progress.checked];
     if (metadata_too_large(partition, config_)) continue;
-    error = group->validate_partition_commit(committer, partition.topic_id, partition.partition);
+    ErrorCode error = group->validate_partition_commit(committer, partition.topic_id, partition.partition);
+    if (error != ErrorCode::kNone) return error;
   }
-  return error;
+  return ErrorCode::kNone;
 }
 
 ErrorCode GroupCoordinator::commit_offsets(const OffsetCommit& commit,
                                            coordinator::Continuation& then) {
   if (commit.producer) finish_tasks_of(commit.producer->id);
   tasks().finish(commit.group_id);
-  ErrorCode error = check_commit(commit);
+  ErrorCode error = check_committer(commit);
   if (error != ErrorCode::kNone) return error;
   // A transactional commit comes from a producer, so it does not show that the member is alive.
   if (ClassicGroup* group = commit.producer ? nullptr : groups_.find(commit.group_id))
@@ -84,44 +92,28 @@ ErrorCode GroupCoordinator::commit_offsets(const OffsetCommit& commit,
   return ErrorCode::kNone;
 }
 
-// The records are still written as one batch, in the last step.
 void GroupCoordinator::commit_in_steps(const OffsetCommit& commit, CommitProgress progress,
                                        coordinator::Continuation& then) {
-  auto prepare = [this, commit, progress, records = std::exchange(records_, {}), &then](WorkStep& step) mutable {
-    std::optional<ErrorCode> error = prepare_commit(commit, progress, records, &step);
-    if (!error) return false;
+  // A buffer that grows copies all its records in one step. Few records are larger than this.
+  constexpr size_t kReservedRecordBytes = 192;
+  records_.reserve(commit.partitions.size(), commit.partitions.size() * kReservedRecordBytes);
+  auto write = [this, commit, progress, batch = coordinator::SteppedBatch(std::exchange(records_, {})),
+                &then](WorkStep& step) mutable {
+    // After its last record, this checks only the memory limit.
+    std::optional<ErrorCode> error = prepare_commit(commit, progress, batch.records(), &step);
+    if (!error || (*error == ErrorCode::kNone && !batch.encode(step))) return false;
     // A timeout may have removed the member since the first step.
-    OffsetCommit sender = commit;
-    sender.partitions = {};
-    if (*error == ErrorCode::kNone) error = check_commit(sender);
+    if (*error == ErrorCode::kNone) error = check_committer(commit);
     if (*error != ErrorCode::kNone) {
       then.done(*error);
-    } else if (std::optional<int64_t> first = writer_.write_ahead(records, then)) {
-      replay_in_steps(commit.group_id, std::move(records), *first);
+    } else if (batch.write(writer_, *this, then)) {
+      // The replay is a task of its own, because the request may end before it.
+      auto replay_rest = [this, rest = std::move(batch)](WorkStep& next) mutable { return rest.replay(*this, next); };
+      tasks().defer(environment_.budget(), commit.group_id, std::move(replay_rest));
     }
     return true;
   };
-  tasks().defer(environment_.budget(), commit.group_id, std::move(prepare), &then);
-}
-
-// The first record is replayed at once, because it may create the group.
-void GroupCoordinator::replay_in_steps(std::string_view group_id, RecordBuffer records, int64_t first_position) {
-  auto replay_one = [this, first_position](const RecordBuffer& all, size_t index) {
-    const coordinator::ReplayedRecord record{
-        .offset = first_position + static_cast<int64_t>(index), .key = all.key(index), .value = all.value(index)};
-    before_write(record);
-    CHECK(replay(record), "its own record can be replayed");
-  };
-  replay_one(records, 0);
-  auto replay_rest = [replay_one, records = std::move(records), next = size_t{1}](WorkStep& step) mutable {
-    constexpr size_t kReplayCost = 2;
-    for (; next < records.count(); ++next) {
-      if (step.must_yield(kReplayCost)) return false;
-      replay_one(records, next);
-    }
-    return true;
-  };
-  tasks().defer(environment_.budget(), group_id, std::move(replay_rest));
+  tasks().defer(environment_.budget(), commit.group_id, std::move(write), &then);
 }
 
 void GroupCoordinator::finish_tasks_of(int64_t producer_id) {
@@ -152,6 +144,7 @@ size_t GroupCoordinator::memory_growth(const OffsetCommit& commit, const OffsetC
 
 std::optional<ErrorCode> GroupCoordinator::prepare_commit(const OffsetCommit& commit, CommitProgress& progress,
                                                           RecordBuffer& records, WorkStep* step) {
+  if (auto checked = check_partitions(commit, progress, step); checked != ErrorCode::kNone) return checked;
   const int64_t now = progress.now_ms;
   for (; progress.next < commit.partitions.size(); ++progress.next) {
     if (step != nullptr && step->must_yield()) return std::nullopt;

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "broker/core/common/limit_log.h"
+#include "proto/records/batch_header.h"
 #include "reactor/base/check.h"
 #include "reactor/base/duration.h"
 
@@ -129,11 +130,44 @@ void CoordinatorPartition::write(const RecordBuffer& records, Replay replay, Con
   batch_waiting_.push_back(then);
 }
 
-std::optional<int64_t> CoordinatorPartition::write_ahead(const RecordBuffer& records, Continuation& then) {
-  const int64_t before = next_position_;
-  write(records, Replay::kLater, &then);
-  if (records.empty() || next_position_ == before) return std::nullopt;
-  return next_position_ - static_cast<int64_t>(records.count());
+std::optional<int64_t> CoordinatorPartition::write_ahead(std::vector<uint8_t> batch, int32_t count,
+                                                         Continuation& then) {
+  CHECK(state_ == State::kActive && count > 0);
+  host_.wants_flush(*this);
+  ErrorCode error = write_error();
+  if (error == ErrorCode::kNone && !finish_batch(batch, count)) {
+    log_limit(Limit::kCoordinatorBatch, fmt::format("about {} bytes for a coordinator", batch.size()));
+    error = ErrorCode::kUnknownServerError;
+  }
+  if (error != ErrorCode::kNone) {
+    reject(then, error);
+    return std::nullopt;
+  }
+  if (batch_) append_to_log();
+  make_room(batch.size());
+  built_batch_ = std::move(batch);
+  ++pending_;
+  batch_waiting_.push_back(&then);
+  return std::exchange(next_position_, next_position_ + count);
+}
+
+bool CoordinatorPartition::finish_batch(std::vector<uint8_t>& batch, int32_t count) const {
+  if (!may_fit(batch.size() - proto::kBatchHeaderSize)) return false;
+  const int64_t now_ms = environment_.wall_ms();
+  proto::BatchHeaderFields header{
+      .last_offset_delta = count - 1, .base_timestamp = now_ms, .max_timestamp = now_ms, .count = count};
+  if (options_.codec != proto::Codec::kNone) {
+    // As in build(), the records stay uncompressed if compression fails or its result is too large.
+    std::vector<uint8_t> compressed(proto::kBatchHeaderSize);
+    if (proto::compress(options_.codec, Bytes(batch).subspan(proto::kBatchHeaderSize), compressed) &&
+        compressed.size() <= log_->max_batch_bytes()) {
+      batch = std::move(compressed);
+      header.attributes = static_cast<int16_t>(options_.codec);
+    }
+  }
+  if (batch.size() > log_->max_batch_bytes()) return false;
+  proto::write_batch_header(batch, header);
+  return true;
 }
 
 void CoordinatorPartition::write_transactional(const RecordBuffer& records, Producer producer, Continuation& then) {
@@ -281,7 +315,7 @@ void CoordinatorPartition::make_room(size_t bytes) {
 void CoordinatorPartition::put(const RecordBuffer& records, size_t index, Replay replay) {
   ReplayedRecord record{.offset = next_position_++, .key = records.key(index), .value = records.value(index)};
   batch_->append(environment_.wall_ms(), record.key, record.value);
-  if (replay != Replay::kLater) machine_->before_write(record);
+  machine_->before_write(record);
   if (replay == Replay::kYes) CHECK(machine_->replay(record), "its own record can be replayed");
 }
 

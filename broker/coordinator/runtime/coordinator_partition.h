@@ -84,7 +84,7 @@ class CoordinatorPartition final : public RecordWriter {
   using RecordWriter::after_commit;
   using RecordWriter::write;
   void write(const RecordBuffer& records, Replay replay, Continuation* then) override;
-  std::optional<int64_t> write_ahead(const RecordBuffer& records, Continuation& then) override;
+  std::optional<int64_t> write_ahead(std::vector<uint8_t> batch, int32_t count, Continuation& then) override;
   proto::ErrorCode write_error() const override;
   bool fits(const RecordBuffer& records) const override;
   void after_pending(Continuation& then) override;
@@ -132,6 +132,8 @@ class CoordinatorPartition final : public RecordWriter {
   bool add(const RecordBuffer& records, size_t first, size_t end, Replay replay);
   bool build_alone(const RecordBuffer& records, size_t first, size_t end, std::vector<uint8_t>& bytes,
                    Producer producer = {}) const;
+  // Compresses a batch of write_ahead() and fills its header. Returns false if it is too large.
+  bool finish_batch(std::vector<uint8_t>& batch, int32_t count) const;
   // Appends a batch of a transaction behind everything written so far. Returns whether the log accepted it.
   bool append_alone(std::unique_ptr<Write> write, int16_t transaction_version, Continuation& then);
   // Returns false if the transaction is still open.
@@ -174,7 +176,7 @@ class CoordinatorPartition final : public RecordWriter {
 
   // The batch being filled in this turn.
   std::optional<proto::BatchBuilder> batch_;
-  std::vector<uint8_t> built_batch_;  // The encoding of batch_, if it was built to check its size. It takes no more.
+  std::vector<uint8_t> built_batch_;  // If it is not empty, it is written in place of batch_, which takes no more.
   std::vector<Continuation*> batch_waiting_;
   proto::ErrorCode append_error_ = proto::ErrorCode::kNone;  // of this turn
   std::vector<std::pair<Continuation*, proto::ErrorCode>> rejected_;

@@ -8,4 +8,5 @@ sources = files(
   'record_buffer.cc',
   'shard_environment.cc',
   'state_machine.cc',
+  'stepped_batch.cc',
 )

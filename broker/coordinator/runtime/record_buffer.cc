@@ -27,6 +27,13 @@ size_t RecordBuffer::batch_bytes(size_t index) const {
   return entry.key_size + static_cast<size_t>(std::max(entry.value_size, 0)) + kRecordOverhead;
 }
 
+size_t RecordBuffer::batch_bytes() const { return bytes_.size() + entries_.size() * kRecordOverhead; }
+
+void RecordBuffer::reserve(size_t count, size_t payload_bytes) {
+  entries_.reserve(count);
+  bytes_.reserve(payload_bytes);
+}
+
 void RecordBuffer::clear() {
   if (bytes_.capacity() + entries_.capacity() * sizeof(Entry) > kMaxKeptBytes) *this = RecordBuffer();
   bytes_.clear();

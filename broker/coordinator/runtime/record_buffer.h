@@ -38,6 +38,9 @@ class RecordBuffer {
   size_t payload_bytes() const { return bytes_.size(); }
   // At least what the record takes in an uncompressed batch.
   size_t batch_bytes(size_t index) const;
+  // Returns the sum of that size over all records.
+  size_t batch_bytes() const;
+  void reserve(size_t count, size_t payload_bytes);
   void clear();
 
  private:

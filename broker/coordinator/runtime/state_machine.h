@@ -10,6 +10,7 @@
 #include <memory>
 #include <optional>
 #include <utility>
+#include <vector>
 
 #include "broker/coordinator/runtime/record_buffer.h"
 #include "broker/core/shard/transaction_channel.h"
@@ -48,7 +49,6 @@ struct Producer {
 enum class Replay : uint8_t {
   kNo,   // the state already is what the records say, or takes it over when they are committed
   kYes,  // replayed at once; taken back if the write fails, by loading the log again
-  kLater,  // Only RecordWriter::write_ahead() uses this value.
 };
 
 // Where a state machine puts the records of an event. Several events share a batch.
@@ -57,9 +57,9 @@ class RecordWriter {
   // `then` may be nullptr; it is not called from inside write() when there are records. Records too
   // large for one batch are not written and not replayed; `then` gets kUnknownServerError.
   virtual void write(const RecordBuffer& records, Replay replay, Continuation* then) = 0;
-  // Acts like write(), but the caller announces and replays the records itself, possibly in steps. Until then it must
-  // keep others from using the state that they change. Returns the position of the first record if any was written.
-  virtual std::optional<int64_t> write_ahead(const RecordBuffer& records, Continuation& then) = 0;
+  // Acts like write() for SteppedBatch, which announces and replays the records itself. `batch` has room for a header,
+  // followed by at least one uncompressed record. Returns the position of the first record if the batch was written.
+  virtual std::optional<int64_t> write_ahead(std::vector<uint8_t> batch, int32_t count, Continuation& then) = 0;
   // Returns an error while the partition has too few in-sync replicas, no disk space, or too many uncommitted writes.
   // A write with a continuation then gets this error and is neither appended nor replayed. Other writes are accepted
   // and wait.

@@ -153,6 +153,50 @@ TEST_F(GroupStepsTest, ALargeCommitIsOneBatchThatIsReplayedAndLoadedInSteps) {
   EXPECT_EQ(stored(), kLargeCommit);
 }
 
+TEST_F(GroupStepsTest, ALargeCommitIsCheckedBuiltAndEncodedInSteps) {
+  store("g", 1);
+  const size_t count = 2 * WorkBudget::kMaxUnits;
+  log->max_batch *= 2;
+  const Done& done = begin_commit("g", count);
+  size_t steps = 1;
+  for (; stored() == 1 && !done.result; ++steps) environment.run_iteration();
+  EXPECT_GE(steps, 6U) << "each of the three passes needs two budgets";
+  environment.finish_work();
+  commit();
+  EXPECT_EQ(done.result, ErrorCode::kNone);
+  EXPECT_EQ(stored(), count);
+}
+
+TEST_F(GroupStepsTest, ALargeCommitKeepsItsPlaceAmongOtherCommits) {
+  const Done& large = begin_commit("g", kLargeCommit);
+  const Done& before = begin_commit("before", 1);
+  environment.finish_work();
+  const Done& after = begin_commit("after", 1);
+  commit();
+  for (const Done* done : {&before, &large, &after}) EXPECT_EQ(done->result, ErrorCode::kNone);
+  ASSERT_EQ(disk.batches.size(), 3U);
+  EXPECT_EQ(coordinator->offsets().find("g", "t", 0)->record_offset, 1);
+  EXPECT_EQ(coordinator->offsets().find("after", "t", 0)->record_offset, static_cast<int64_t>(kLargeCommit) + 1);
+}
+
+TEST_F(GroupStepsTest, ALargeCommitFitsIfItsCompressedBatchDoes) {
+  RecordBuffer one;
+  add_offset_commit(one, "g", "t", 0, {});
+  const size_t max_batch = (one.payload_bytes() + 1) * kLargeCommit;  // The keys and values alone would fit.
+  log->max_batch = max_batch;
+  store("g", kLargeCommit);
+  EXPECT_EQ(commits.back().done.result, ErrorCode::kUnknownServerError);
+  EXPECT_EQ(stored(), 0U);
+
+  write_options.codec = proto::Codec::kLz4;
+  start();
+  log->max_batch = max_batch;
+  store("g", kLargeCommit);
+  EXPECT_EQ(commits.back().done.result, ErrorCode::kNone);
+  start();
+  EXPECT_EQ(stored(), kLargeCommit);
+}
+
 TEST_F(GroupStepsTest, ASnapshotShowsNoLaterChange) {
   store("g", 3, 1);
   CommittedOffsets& offsets = coordinator->committed_offsets();
