@@ -27,9 +27,8 @@ void Publication::start(std::shared_ptr<const CatalogSnapshot> snapshot) {
 void Publication::show(const std::shared_ptr<const CatalogSnapshot>& snapshot, bool failed) {
   auto take_over = [snapshot](BrokerShard& there, CallReply<std::monostate> reply) {
     there.use_catalog(snapshot);
-    there.partitions->take_over(there.catalog);
+    there.partitions->take_over(there.catalog, [reply] { reply({}); });
     there.notify_catalog_applied();
-    reply({});
   };
   here_.calls.call_all<std::monostate>(take_over, [this, failed](const auto&) {
     retired_.release_unused();

@@ -142,7 +142,7 @@ Uuid DirectoryAssigner::own_directory(const ReplicaKey& key, Partition& partitio
 std::optional<Uuid> DirectoryAssigner::check(const ReplicaKey& key) {
   const TopicInfo* topic = here_.catalog->find(key.topic_id);
   const PartitionInfo* info = topic != nullptr ? topic->partition(key.index) : nullptr;
-  Partition* partition = here_.partitions->find(key.topic_id, key.index);
+  Partition* partition = here_.partitions->find_current(key.topic_id, key.index);
   // A new leader cancels the need for a refill, which the check would otherwise act on.
   if (has_elections() && partition != nullptr && !followers_.has_applied_catalog()) followers_.assign(*partition);
   const bool assigned = info != nullptr && has_local_replica(here_.config, *info);

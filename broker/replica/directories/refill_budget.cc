@@ -207,7 +207,7 @@ bool RefillBudget::update(const ReplicaKey& key, Entry& entry, const FileSystemS
   const TopicInfo* topic = here_.catalog->find(key.topic_id);
   const PartitionInfo* info = topic != nullptr ? topic->partition(key.index) : nullptr;
   if (info == nullptr || !has_local_replica(here_.config, *info)) return false;
-  Partition* partition = here_.partitions->find(key.topic_id, key.index);
+  Partition* partition = here_.partitions->find_current(key.topic_id, key.index);
   if (partition == nullptr) return true;  // The old copy is being set aside.
   if (entry.stage == Stage::kWaiting) try_admit(*partition, *info, entry, space);
   if (entry.stage <= Stage::kAdmitted) return true;

@@ -91,7 +91,7 @@ void Fetcher::offer(FollowedPartition& partition) {
 void Fetcher::update_throttle(FollowedPartition& partition) {
   if (!partition.offered()) return;
   partition.ListHook<Fetcher>::unlink();
-  if (partition.obeys_throttle()) throttled_.push_back(partition);
+  if (partition.obeys_throttle()) (pausing_.pending() ? to_pause_ : throttled_).push_back(partition);
 }
 
 void Fetcher::withdraw(FollowedPartition& partition) {
@@ -121,7 +121,7 @@ void Fetcher::request_epoch_end(FollowedPartition& partition) {
 }
 
 void Fetcher::advance() {
-  if (in_flight_) return;
+  if (in_flight_ || pausing_.pending()) return;
   const uint64_t now_ns = loop_.now_ns();
   loop_.timers().cancel(wake_);
   if (now_ns < retry_ns_) return loop_.timers().start(wake_, retry_ns_);
@@ -130,13 +130,24 @@ void Fetcher::advance() {
   if (!need_start_.empty()) return send_list_offsets(need_start_, kListEarliest);
   if (!need_local_start_.empty()) return send_list_offsets(need_local_start_, kListEarliestLocal);
   if (!need_last_tiered_.empty()) return send_list_offsets(need_last_tiered_, kListLastTiered);
-  if (!throttled_.empty() && shard_.throttle_.delay_ns(ThrottlePriority::kAdding) > 0) {
-    for (auto next = throttled_.begin(); next != throttled_.end();) {
-      FollowedPartition& partition = *next++;  // A pause unlinks it.
-      const uint64_t delay_ns = shard_.throttle_.delay_ns(partition.priority());
-      if (delay_ns > 0) partition.pause(std::min(delay_ns, ns_of_ms(kMaxThrottlePauseMs)));
-    }
+  if (throttled_.empty() || shard_.throttle_.delay_ns(ThrottlePriority::kAdding) == 0) return fetch_when_ready();
+  to_pause_.splice(to_pause_.end(), throttled_);
+  pause_throttled();
+}
+
+void Fetcher::pause_throttled() {
+  for (WorkStep step(loop_.budget()); !to_pause_.empty();) {
+    if (step.must_yield()) return loop_.budget().defer(pausing_);
+    FollowedPartition& partition = to_pause_.front();
+    throttled_.splice(throttled_.end(), to_pause_, to_pause_.begin());
+    const uint64_t delay_ns = shard_.throttle_.delay_ns(partition.priority());
+    if (delay_ns > 0) partition.pause(std::min(delay_ns, ns_of_ms(kMaxThrottlePauseMs)));
   }
+  fetch_when_ready();
+}
+
+void Fetcher::fetch_when_ready() {
+  const uint64_t now_ns = loop_.now_ns();
   if (session_.empty()) return;
   const uint64_t slow_ns = fetched_ns_ + ns_of_ms(kSlowStoreMs);
   if (!storing_.empty() && now_ns < slow_ns) return loop_.timers().start(wake_, slow_ns);

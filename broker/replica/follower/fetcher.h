@@ -63,6 +63,8 @@ class Fetcher {
 
   void connect();
   void advance();
+  void pause_throttled();
+  void fetch_when_ready();
   void send_fetch();
   void build_fetch(proto::FetchRequest& request, proto::Arena& arena, int16_t version);
   void on_fetched(PeerResult<proto::FetchResponse>& result);
@@ -91,6 +93,7 @@ class Fetcher {
   // A partition is in at most one of these queues.
   Queue storing_;    // They write or sync the last response, and are still in the leader's session.
   Queue throttled_;  // They are offered, but the throttle may withdraw them.
+  Queue to_pause_;   // They are offered, and no request is sent until the throttle has been checked for them.
   Queue need_end_;
   Queue need_start_;
   Queue need_local_start_;
@@ -111,6 +114,7 @@ class Fetcher {
   TurnEnd advance_ = TurnEnd::bind<&Fetcher::advance>(this, kPhaseAnswer);
   Timer wake_ = Timer::bind<&Fetcher::advance>(this);
   Timer interrupt_ = Timer::bind<&Fetcher::interrupt>(this);
+  DeferredWork pausing_ = DeferredWork::bind<&Fetcher::pause_throttled>(this);
   DeferredWork applying_ = DeferredWork::bind<&Fetcher::apply_kept_rows>(this);
 };
 

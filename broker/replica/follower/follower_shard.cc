@@ -72,13 +72,15 @@ void FollowerShard::on_catalog_applied(BrokerShard& here) {
 
 void FollowerShard::on_partition_changed(const TopicInfo& topic, const PartitionInfo& info) {
   if (info.shard != here_.shard.id()) return;
-  if (Partition* partition = here_.partitions->find(topic.id, info.index)) assign(*partition);
+  if (Partition* partition = here_.partitions->find_current(topic.id, info.index)) assign(*partition);
 }
 
 void FollowerShard::assign(Partition& partition) {
   const TopicInfo* topic = applied_ ? applied_->find(partition.topic_id()) : nullptr;
   const PartitionInfo* info = topic != nullptr ? topic->partition(partition.id().partition) : nullptr;
   if (stopped_ || info == nullptr || partition.retired()) return;
+  // The walk over the changed topics has yet to reach this partition.
+  if (here_.partitions->is_behind(partition)) return;
   healer_->watch(partition);
   const int32_t self = here_.config.node_id;
   const int32_t source = info->leader == self ? partition.replica()->recovery_source() : info->leader;

@@ -60,7 +60,7 @@ void IsrShard::on_catalog_applied(BrokerShard& here) {
 
 void IsrShard::check_if_recovering(const TopicInfo& topic, const PartitionInfo& info) {
   if (stopped_ || !info.extra || info.extra->leader_recovery_state == 0) return;
-  if (Partition* partition = here_.partitions->find(topic.id, info.index)) check(*partition);
+  if (Partition* partition = here_.partitions->find_current(topic.id, info.index)) check(*partition);
 }
 
 // Followers cannot fetch from now on, so requests that wait for them would delay the shutdown until they time out.

@@ -12,7 +12,7 @@
 namespace pelton::broker {
 namespace {
 
-// A smaller deletion is a part of take_over(), so that its partitions serve for as long as the catalog shows them.
+// A smaller removal is a part of take_over(), so that its partitions serve for as long as the catalog shows them.
 constexpr size_t kMaxAtomicRemovals = 128;
 
 // Coordinators lose their partitions together with the topic.
@@ -45,6 +45,22 @@ Partition* PartitionSet::find(Uuid topic_id, int32_t index) {
   return found == partitions_.end() ? nullptr : found->second.get();
 }
 
+Partition* PartitionSet::find_current(Uuid topic_id, int32_t index) {
+  Partition* partition = find(topic_id, index);
+  if (partition != nullptr && is_behind(*partition)) {
+    const storage::AppendQueue::Bulk bulk(*here_.storage.appends);
+    const TopicInfo& topic = *applied_->find(topic_id);
+    apply(topic, *topic.partition(index));
+  }
+  return partition;
+}
+
+bool PartitionSet::is_behind(const Partition& partition) const {
+  const TopicInfo* topic = to_apply_.finished() ? nullptr : applied_->find(partition.topic_id());
+  const PartitionInfo* info = topic != nullptr ? topic->partition(partition.id().partition) : nullptr;
+  return info != nullptr && !partition.replica()->has_applied(*topic, *info);
+}
+
 void PartitionSet::load(std::shared_ptr<const CatalogSnapshot> first) {
   creator_.load(*first);
   applied_ = std::move(first);
@@ -56,8 +72,7 @@ void PartitionSet::open(std::shared_ptr<const CatalogSnapshot> next, PartitionCr
   opened_ = std::move(done);
   TopicChanges changes = next_->changes_since(applied_.get());
   to_remove_ = TopicWalk(early_removals(std::move(changes.removed), here_.shard.loop().budget()));
-  // A replica's role must not be newer than the shard's catalog, from which recovery applies it again.
-  to_configure_ = here_.config.cluster.has_other_brokers() ? TopicWalk() : TopicWalk(std::move(changes.changed));
+  to_prepare_ = TopicWalk(std::move(changes.changed));
   prepare();
 }
 
@@ -69,20 +84,32 @@ void PartitionSet::prepare() {
     step.add_cost(WorkBudget::kExpensive);
     remove(*partition, proto::ErrorCode::kUnknownTopicOrPartition, storage::LogRemoval::Files::kDelete);
   };
-  const auto configure = [&](const TopicInfo& topic, const PartitionInfo& info) {
+  const auto prepare_changed = [&](const TopicInfo& topic, const PartitionInfo& info) {
+    // A replica's role must not be newer than the shard's catalog, from which recovery applies it again.
+    if (here_.config.cluster.has_other_brokers()) return prepare_removal(topic, info, step);
     const storage::AppendQueue::Bulk bulk(*here_.storage.appends);
     apply(topic, info);
   };
   const ShardId shard = here_.shard.id();
-  if (!to_remove_.step(shard, step, remove_deleted) || !to_configure_.step(shard, step, configure)) {
+  if (!to_remove_.step(shard, step, remove_deleted) || !to_prepare_.step(shard, step, prepare_changed)) {
     return here_.shard.loop().budget().defer(preparing_);
   }
   creator_.open(*next_, std::exchange(opened_, nullptr));
 }
 
+void PartitionSet::prepare_removal(const TopicInfo& topic, const PartitionInfo& info, WorkStep& step) {
+  Partition* partition = has_local_replica(here_.config, info) ? nullptr : find(topic.id, info.index);
+  if (partition == nullptr) return;
+  if (topic.internal || reassigned_.size() < here_.shard.loop().budget().inline_limit(kMaxAtomicRemovals)) {
+    return reassigned_.push_back({topic.id, info.index});
+  }
+  step.add_cost(WorkBudget::kExpensive);
+  remove(*partition, proto::ErrorCode::kNotLeaderOrFollower, storage::LogRemoval::Files::kDelete);
+}
+
 void PartitionSet::apply(const TopicInfo& topic, const PartitionInfo& info) {
   Partition* partition = find(topic.id, info.index);
-  if (partition == nullptr) return;
+  if (partition == nullptr || (partition->is_replicated() && partition->replica()->has_applied(topic, info))) return;
   partition->set_config(topic.log_config);
   partition->apply_metadata(topic, info);
 }
@@ -94,36 +121,43 @@ bool PartitionSet::is_leaving(Uuid topic_id, int32_t index) const {
   return info == nullptr || !has_local_replica(here_.config, *info);
 }
 
-std::vector<Partition*> PartitionSet::leaving(const TopicChanges& changes) {
-  std::vector<Partition*> all;
-  auto collect = [&](const TopicInfo& topic, bool deleted) {
-    for (const PartitionInfo& info : topic.partitions) {
-      if (info.shard != here_.shard.id() || (!deleted && has_local_replica(here_.config, info))) continue;
-      if (Partition* partition = find(topic.id, info.index)) all.push_back(partition);
-    }
-  };
-  for (const TopicInfo* topic : changes.removed) collect(*topic, true);
-  for (const TopicInfo* topic : changes.changed) collect(*topic, false);
-  return all;
-}
-
-void PartitionSet::take_over(std::shared_ptr<const CatalogSnapshot> next) {
+void PartitionSet::take_over(std::shared_ptr<const CatalogSnapshot> next, std::function<void()> done) {
   TopicChanges changes = next->changes_since(applied_.get());
   if (!here_.config.cluster.has_other_brokers()) changes.changed.clear();  // open() has applied them.
-  for (Partition* partition : leaving(changes)) {
-    bool deleted = next->find(partition->topic_id()) == nullptr;
-    remove(*partition, deleted ? proto::ErrorCode::kUnknownTopicOrPartition : proto::ErrorCode::kNotLeaderOrFollower,
-           storage::LogRemoval::Files::kDelete);
-  }
-  for (const TopicInfo* topic : changes.removed) traffic_.erase(topic->id);
-  for (const TopicInfo* topic : changes.changed) {
+  const auto remove_replica = [this](const Key& key, proto::ErrorCode error) {
+    if (Partition* partition = find(key.topic_id, key.index))
+      remove(*partition, error, storage::LogRemoval::Files::kDelete);
+  };
+  for (const TopicInfo* topic : changes.removed) {
     for (const PartitionInfo& info : topic->partitions) {
-      if (info.shard == here_.shard.id()) apply(*topic, info);
+      if (info.shard != here_.shard.id()) continue;
+      remove_replica({topic->id, info.index}, proto::ErrorCode::kUnknownTopicOrPartition);
     }
+  }
+  for (const Key& key : std::exchange(reassigned_, {})) remove_replica(key, proto::ErrorCode::kNotLeaderOrFollower);
+  for (const TopicInfo* topic : changes.removed) traffic_.erase(topic->id);
+  // The coordinators follow the catalog at once.
+  for (const TopicInfo* topic : changes.changed) {
+    if (!topic->internal) continue;
+    for (const PartitionInfo& info : topic->partitions) apply(*topic, info);
   }
   applied_ = std::move(next);
   next_.reset();
   creator_.resume();
+  to_apply_ = TopicWalk(std::move(changes.changed));
+  taken_over_ = std::move(done);
+  apply_roles();
+}
+
+void PartitionSet::apply_roles() {
+  {
+    const storage::AppendQueue::Bulk bulk(*here_.storage.appends);
+    WorkStep step(here_.shard.loop().budget());
+    if (!to_apply_.step(here_.shard.id(), step, std::bind_front(&PartitionSet::apply, this))) {
+      return here_.shard.loop().budget().defer(applying_);
+    }
+  }
+  std::exchange(taken_over_, nullptr)();
 }
 
 void PartitionSet::insert(std::unique_ptr<Partition> partition) {
@@ -243,6 +277,8 @@ void PartitionSet::request_syncs() {
 std::vector<std::string> PartitionSet::close_all() {
   here_.storage.closing = true;
   preparing_.cancel();
+  applying_.cancel();
+  to_apply_ = {};
   creator_.close();
   remover_.close();
   loaders_.stop_reloads();

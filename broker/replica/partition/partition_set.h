@@ -1,14 +1,19 @@
 // PartitionSet: the partitions one shard owns, found by topic id and index.
 //
 // Owner shard: one. Follows the catalog in two steps: open() makes ready what a new snapshot adds, within
-// the work budget; take_over() retires what it has not, when every shard is ready. take_over() is atomic, so open()
-// also does what is too long for it and need not be atomic: a large deletion, and a single node's new configurations.
+// the work budget; take_over() retires what it has not, when every shard is ready. That retirement is atomic, so open()
+// removes partitions in advance if they are many. It also applies a single node's new configurations.
+//
+// In a cluster, take_over() continues in steps, so a replica's role and configuration can be one catalog behind the
+// shard's, but never ahead of it. To a request, that is metadata that arrives a little later. Code that decides from
+// both the catalog and the role uses find_current().
 //
 // In a cluster it holds only this broker's replicas, and neither step waits for files to be created or removed. A
 // replica whose name still belongs to a removed log joins the set later (docs/design/replicas.md).
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <mutex>
 #include <set>
@@ -43,6 +48,11 @@ class PartitionSet final : private PartitionOwner {
 
   // nullptr when this shard does not own it (or it is gone). Its log may be unopened (log_opener.h).
   Partition* find(Uuid topic_id, int32_t index);
+  // Finds the partition, and first applies a change that take_over() has not reached yet. That may run the callbacks of
+  // any waiter on this shard, so neither such a callback nor an operation on a log may call it.
+  Partition* find_current(Uuid topic_id, int32_t index);
+  // Returns whether take_over() has yet to change the partition's role or configuration.
+  bool is_behind(const Partition& partition) const;
 
   // Adds the partitions of the first snapshot. Most logs that exist on disk are opened later (log_opener.h). Missing
   // ones are created; a failure is logged and retried as after open(). It blocks, so only startup calls it.
@@ -53,8 +63,9 @@ class PartitionSet final : private PartitionOwner {
   // others were created all the same, and what is missing is tried again: by the next open(), whose error it is not,
   // and by itself. One at a time. Of very many only the first have their files by then (storage/log/log_creation.h).
   void open(std::shared_ptr<const CatalogSnapshot> next, PartitionCreator::Opened done);
-  // After open(next): retires the partitions that are not in `next`, and gives replicas their new roles.
-  void take_over(std::shared_ptr<const CatalogSnapshot> next);
+  // After open(next): retires the partitions that are not in `next`, and gives replicas their new roles. Only those
+  // of internal topics always have them on return. It calls `done` when all have, which may be inside this call.
+  void take_over(std::shared_ptr<const CatalogSnapshot> next, std::function<void()> done);
 
   // Returns whether the next take_over() removes this partition.
   bool is_leaving(Uuid topic_id, int32_t index) const;
@@ -128,6 +139,8 @@ class PartitionSet final : private PartitionOwner {
   };
 
   void prepare();
+  void prepare_removal(const TopicInfo& topic, const PartitionInfo& info, WorkStep& step);
+  void apply_roles();
   void apply(const TopicInfo& topic, const PartitionInfo& info);
   void insert(std::unique_ptr<Partition> partition);
   void on_log_failed(Partition& partition, SysError error) override;
@@ -135,7 +148,6 @@ class PartitionSet final : private PartitionOwner {
   void on_suspected(Partition& partition, const Suspicion& cause) override;
   void remove(Partition& partition, proto::ErrorCode error, storage::LogRemoval::Files files);
   bool is_used_by_worker(const Partition& partition) const;
-  std::vector<Partition*> leaving(const TopicChanges& changes);
 
   BrokerShard& here_;
   WatchTurns watch_turns_;
@@ -149,9 +161,14 @@ class PartitionSet final : private PartitionOwner {
   std::shared_ptr<const CatalogSnapshot> next_;
   // These belong to the part of open() that comes before the creator's.
   TopicWalk to_remove_;
-  TopicWalk to_configure_;
+  TopicWalk to_prepare_;
+  std::vector<Key> reassigned_;  // take_over() removes these replicas.
   PartitionCreator::Opened opened_;
   DeferredWork preparing_ = DeferredWork::bind<&PartitionSet::prepare>(this);
+  // These belong to the steps of take_over().
+  TopicWalk to_apply_;
+  std::function<void()> taken_over_;
+  DeferredWork applying_ = DeferredWork::bind<&PartitionSet::apply_roles>(this);
   DirectoryChoice choice_;
   PartitionRemover remover_;  // It holds partitions that a load still uses, so it must outlive `loaders_`.
   LogLoaders loaders_;

@@ -93,12 +93,20 @@ bool Replica::keeps_deletions() const {
 
 void Replica::watch_disk() { shard_.stalls_.watch(stall_entry_, partition_); }
 
+bool Replica::has_applied(const TopicInfo& topic, const PartitionInfo& info) const {
+  return partition_epoch_ == info.partition_epoch && partition_.leader_epoch_ == info.leader_epoch &&
+         min_insync_replicas_ == topic.replication.min_insync_replicas &&
+         leader_throttled_ == topic.replication.leader_throttled.contains(info.index) &&
+         partition_.config_ == Partition::effective(topic.log_config, partition_.always_synced_);
+}
+
 void Replica::apply(const TopicInfo& topic, const PartitionInfo& info) {
   if (stopped_) return;
   const BrokerShard& here = shard_.here_;
   const bool new_epoch = std::exchange(partition_.leader_epoch_, info.leader_epoch) != info.leader_epoch;
   const bool changed = std::exchange(partition_epoch_, info.partition_epoch) != info.partition_epoch;
   leader_throttled_ = topic.replication.leader_throttled.contains(info.index);
+  min_insync_replicas_ = topic.replication.min_insync_replicas;
   if (new_epoch) {
     leader_high_watermark_ = leader_log_start_ = -1;
     condition_.gaps.forget_readers();
@@ -109,7 +117,7 @@ void Replica::apply(const TopicInfo& topic, const PartitionInfo& info) {
   if (elected && !recovering_) {
     led_epoch_ = info.leader_epoch;
     if (!isr_) isr_ = std::make_unique<IsrState>(info.leader);
-    isr_->apply(info, topic.replication.min_insync_replicas, here.shard.loop().now_ns());
+    isr_->apply(info, min_insync_replicas_, here.shard.loop().now_ns());
     if (new_epoch || !partition_.leads_) start_leading();
     update();
   } else {

@@ -48,6 +48,8 @@ class Replica : public ListHook<ReplicaShard> {
   [[nodiscard]] bool keeps_deletions() const;
   // Call it after an append, so that a write or sync that never returns is noticed.
   void watch_disk();
+  // Returns whether the partition already has this role and configuration.
+  [[nodiscard]] bool has_applied(const TopicInfo& topic, const PartitionInfo& info) const;
   // Marks the copy as verified on an operator's request.
   void adopt();
   // Advances the high watermark as far as the log and the other replicas allow.
@@ -97,6 +99,7 @@ class Replica : public ListHook<ReplicaShard> {
   std::unique_ptr<IsrState> isr_;
   std::function<void()> truncated_;
   int32_t partition_epoch_ = -1;
+  int32_t min_insync_replicas_ = 0;
   int32_t led_epoch_ = -1;  // This is the last leader epoch in which this object has led.
   int32_t recovery_source_ = -1;
   bool recovering_ = false;

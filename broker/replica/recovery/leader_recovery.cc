@@ -108,7 +108,7 @@ void LeaderRecovery::check() {
   WorkBudget& budget = here_.shard.loop().budget();
   WorkStep step(budget);
   const bool finished = sweep_.step(attempts_, step, kAttemptCost, [this](auto& entry) {
-    Partition* partition = here_.partitions->find(entry.first.topic_id, entry.first.index);
+    Partition* partition = here_.partitions->find_current(entry.first.topic_id, entry.first.index);
     return partition == nullptr || partition->retired() || advance(*partition, entry.second);
   });
   // The coordinators have not seen these elections yet.

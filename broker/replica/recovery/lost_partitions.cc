@@ -65,7 +65,7 @@ void LostPartitions::check() {
   WorkBudget& budget = here_.shard.loop().budget();
   WorkStep step(budget);
   const bool finished = sweep_.step(watched_, step, kLostCheckCost, [this](auto& entry) {
-    Partition* partition = here_.partitions->find(entry.first.topic_id, entry.first.index);
+    Partition* partition = here_.partitions->find_current(entry.first.topic_id, entry.first.index);
     if (partition == nullptr || !may_be_lost(*partition)) return true;
     advance(*partition, entry.second);
     return false;

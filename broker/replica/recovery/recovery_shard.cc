@@ -32,7 +32,7 @@ void RecoveryShard::on_catalog_applied(BrokerShard& here) {
 
 void RecoveryShard::on_partition_changed(const TopicInfo& topic, const PartitionInfo& info) {
   if (info.shard != here_.shard.id()) return;
-  if (Partition* partition = here_.partitions->find(topic.id, info.index)) watch(*partition);
+  if (Partition* partition = here_.partitions->find_current(topic.id, info.index)) watch(*partition);
 }
 
 void RecoveryShard::start() { here_.partitions->add_listener(*this); }

@@ -224,9 +224,10 @@ void TieringShard::run() {
 }
 
 void TieringShard::update(ReplicaKey key) {
+  Partition* partition = here_.partitions->find_current(key.topic_id, key.index);
   TieredPartition* tracked = find(key);
   if (tracked == nullptr) {
-    if (Partition* partition = here_.partitions->find(key.topic_id, key.index)) track(*partition);
+    if (partition != nullptr) track(*partition);
     return;
   }
   tracked->update();

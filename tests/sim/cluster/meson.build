@@ -142,6 +142,7 @@ foreach name : [
   'repair_restores_unlisted_epochs',
   'coordinator_waits_for_repair',
   'metadata_copy_stays_current',
+  'many_roles_change_in_steps',
   'snapshot_leader_copies',
   'snapshot_leader_waits_for_slow_startups',
   'emptied_leader_has_not_diverged',
