@@ -163,15 +163,18 @@ void ChunkCache::borrow_files() {
 }
 
 // Finished chunks keep borrowed descriptors only while half of those are free.
-void ChunkCache::return_files() {
-  if (borrowed_files_ == 0) return;
+bool ChunkCache::return_files(WorkStep& step) {
+  if (borrowed_files_ == 0) return true;
   const size_t needed = std::max(2 * active_usage_.files, own_files());
   const bool scarce = budgets_.borrowed_files.used() > budgets_.max_borrowed_files / 2;
-  while (scarce && used_.files > needed && evict_from(finished_)) {
+  bool yields = false;
+  while (!yields && scarce && used_.files > needed && evict_from(finished_)) {
+    yields = step.must_yield(WorkBudget::kExpensive);
   }
   const size_t kept = std::min(borrowed_files_, std::max(needed, used_.files) - own_files());
   budgets_.borrowed_files.release(std::exchange(borrowed_files_, kept) - kept);
   set_used(used_);
+  return !yields;
 }
 
 void ChunkCache::admit() {
@@ -290,26 +293,45 @@ void ChunkCache::erase(Chunk& chunk) {
   chunks_.erase({chunk.segment.id, chunk.bounds.range.position});
 }
 
-void ChunkCache::sweep() {
-  if (here_.stopping) return;
-  for (auto at = chunks_.begin(); at != chunks_.end();) {
+bool ChunkCache::expire_chunks(WorkStep& step) {
+  for (auto at = sweep_from_ ? chunks_.lower_bound(*sweep_from_) : chunks_.end(); at != chunks_.end();) {
+    sweep_from_ = at->first;
+    if (step.must_yield()) return false;
     Chunk& chunk = (at++)->second;
     const uint64_t idle_ns = now_ns() - chunk.used_ns;
     if (chunk.state == Download::State::kReady && chunk.active && idle_ns > kChunkAbandonedNs) note_read(chunk, true);
     const bool is_due = (chunk.state == Download::State::kQueued && idle_ns > kChunkAbandonedNs) ||
                         (chunk.state == Download::State::kReady && idle_ns > kChunkExpiresNs && !disk_work_.paced()) ||
                         (chunk.state == Download::State::kFailed && now_ns() >= chunk.retry_ns);
-    if (is_due && !is_pinned(chunk) && chunk.wait.use_count() <= 1) erase(chunk);
+    if (!is_due || is_pinned(chunk) || chunk.wait.use_count() > 1) continue;
+    step.add_cost(WorkBudget::kExpensive);
+    erase(chunk);
   }
-  // The logs may have grown, or connections may have borrowed descriptors.
+  sweep_from_.reset();
+  return true;
+}
+
+// The logs may have grown, or connections may have borrowed descriptors.
+bool ChunkCache::evict_excess(WorkStep& step) {
   const Usage limit = capacity();
   while (used_.bytes > limit.bytes || used_.files > limit.files) {
     if (!evict_from(finished_) && (used_.files == 1 || !evict_from(active_))) break;
+    if (step.must_yield(WorkBudget::kExpensive)) return false;
   }
   while (broker_exceeds(broker_capacity(), 0) && evict_from(finished_)) {
+    if (step.must_yield(WorkBudget::kExpensive)) return false;
   }
+  return true;
+}
+
+void ChunkCache::sweep() {
+  if (here_.stopping) return;
+  sweeping_.cancel();
+  WorkBudget& budget = here_.shard.loop().budget();
+  WorkStep step(budget);
+  if (!expire_chunks(step) || !evict_excess(step) || !return_files(step)) return budget.defer(sweeping_);
+  sweep_from_ = Key();
   count_pins();
-  return_files();
   tend_files();
   if (!released_.empty()) here_.start_timer(sweep_timer_, kChunkSweepNs);
   if (chunks_.empty()) return disk_.directory.clear();

@@ -15,6 +15,7 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -23,6 +24,7 @@
 #include "broker/replica/remote_cache/chunk_disk_work.h"
 #include "broker/replica/remote_cache/chunk_file.h"
 #include "broker/replica/remote_cache/download_waits.h"
+#include "reactor/core/work_budget.h"
 
 namespace pelton::broker {
 
@@ -56,6 +58,7 @@ class ChunkCache {
   void discard(Chunk& chunk, SysError error);
 
  private:
+  using Key = std::pair<Uuid, uint64_t>;  // It holds the segment id and the position.
   using Chunks = IntrusiveList<Chunk, Download>;
   struct Usage {
     uint64_t bytes = 0;
@@ -84,7 +87,7 @@ class ChunkCache {
   void set_active(Chunk& chunk, bool active);
   Usage count_pins();
   void borrow_files();
-  void return_files();
+  bool return_files(WorkStep& step);
 
   void schedule() { here_.shard.loop().at_turn_end(admit_); }
   void admit();
@@ -99,6 +102,9 @@ class ChunkCache {
   void close_released();
   void erase(Chunk& chunk);
   void sweep();
+  // These two and return_files() return false if the step must yield.
+  bool expire_chunks(WorkStep& step);
+  bool evict_excess(WorkStep& step);
   void tend_files();
   void measure_disk();
 
@@ -129,7 +135,8 @@ class ChunkCache {
   int32_t downloading_ = 0;
   size_t next_verifier_ = 0;
 
-  std::map<std::pair<Uuid, uint64_t>, Chunk> chunks_;  // The key is the segment id and the position.
+  std::map<Key, Chunk> chunks_;
+  std::optional<Key> sweep_from_ = Key();  // It is empty while a sweep that has passed all chunks evicts some.
   // These two are queues. In the others, the least recently used chunk comes first.
   Chunks missed_;
   Chunks ahead_;
@@ -143,6 +150,7 @@ class ChunkCache {
   TurnEnd admit_ = TurnEnd::bind<&ChunkCache::admit>(this, kPhaseAnswer);
   Timer blocked_timer_ = Timer::bind<&ChunkCache::schedule>(this);
   Timer sweep_timer_ = Timer::bind<&ChunkCache::sweep>(this);
+  DeferredWork sweeping_ = DeferredWork::bind<&ChunkCache::sweep>(this);
 };
 
 }  // namespace pelton::broker

@@ -90,7 +90,18 @@ void DownloadWaits::end(ReplicaKey key, RemoteWaitState& wait) {
 }
 
 void DownloadWaits::end_pauses() {
-  for (const auto& [key, wait] : std::exchange(pauses_, {})) end(key.first, *wait);
+  if (ending_.pending()) return here_.start_timer(timer_, ns_of_ms(1));
+  expired_.swap(pauses_);
+  end_expired();
+}
+
+void DownloadWaits::end_expired() {
+  WorkBudget& budget = here_.shard.loop().budget();
+  for (WorkStep step(budget); !expired_.empty();) {
+    if (step.must_yield(WorkBudget::kExpensive)) return budget.defer(ending_);
+    const auto node = expired_.extract(expired_.begin());
+    end(node.key().first, *node.mapped());
+  }
 }
 
 }  // namespace pelton::broker

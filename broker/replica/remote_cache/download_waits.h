@@ -11,6 +11,7 @@
 #include "broker/replica/partition/partition.h"
 #include "broker/replica/remote/remote_tier.h"
 #include "broker/replica/remote_cache/remote_wait.h"
+#include "reactor/core/work_budget.h"
 #include "storage/object/object_store.h"
 #include "storage/remote/remote_segment.h"
 
@@ -50,15 +51,20 @@ class DownloadWaits {
   void finish(Download& download, const storage::StoreResult<void>& outcome);
 
  private:
+  using Pauses = std::map<std::pair<ReplicaKey, proto::ErrorCode>, std::shared_ptr<RemoteWaitState>>;
+
   std::unexpected<RemoteWait> pause(ReplicaKey key, proto::ErrorCode error, uint64_t delay_ns);
   void report(const Download& download, const storage::StoreError& error);
   void end(ReplicaKey key, RemoteWaitState& wait);
   void end_pauses();
+  void end_expired();
 
   BrokerShard& here_;
   RemoteTier& tier_;
-  std::map<std::pair<ReplicaKey, proto::ErrorCode>, std::shared_ptr<RemoteWaitState>> pauses_;
+  Pauses pauses_;
+  Pauses expired_;  // They end in steps, during which their readers may pause again.
   Timer timer_ = Timer::bind<&DownloadWaits::end_pauses>(this);
+  DeferredWork ending_ = DeferredWork::bind<&DownloadWaits::end_expired>(this);
 };
 
 }  // namespace pelton::broker

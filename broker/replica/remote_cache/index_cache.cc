@@ -107,8 +107,9 @@ CachedIndex* IndexCache::request(const Partition& partition, const storage::Remo
   } else {
     queue_.push_back(index);
     ++queued_;
-    start_downloads();
   }
+  used_bytes_ += memory_of(index);
+  if (!is_one_chunk) start_downloads();
   return &index;
 }
 
@@ -130,28 +131,34 @@ void IndexCache::on_downloaded(CachedIndex& index, const storage::StoreResult<st
   start_downloads();
   index.used_ns = here_.shard.loop().now_ns();
   if (!bytes) return waits_.finish(index, std::unexpected(bytes.error()));
+  used_bytes_ -= memory_of(index);
   const bool valid = index.kind == storage::RemoteIndex::kOffset      ? parse_cuts(*bytes, chunk_bytes_, index)
                      : index.kind == storage::RemoteIndex::kTimestamp ? parse_times(*bytes, index)
                                                                       : parse_aborted(*bytes, index);
+  used_bytes_ += memory_of(index);
   if (valid) return waits_.finish(index, {});
   waits_.finish(index, std::unexpected(
                            storage::StoreError{storage::StoreError::Kind::kDamaged, "its .indexes object is damaged"}));
 }
 
 void IndexCache::sweep() {
-  size_t bytes = 0;
-  for (const auto& [key, index] : indexes_) bytes += memory_of(index);
+  sweeping_.cancel();
   const uint64_t now_ns = here_.shard.loop().now_ns();
-  std::erase_if(indexes_, [&](const auto& entry) {
-    const CachedIndex& index = entry.second;
-    const bool is_full = bytes > kShardIndexBytes || bytes_.others() + bytes > kBrokerIndexBytes;
+  WorkBudget& budget = here_.shard.loop().budget();
+  WorkStep step(budget);
+  for (auto at = indexes_.lower_bound(sweep_from_); at != indexes_.end();) {
+    sweep_from_ = at->first;
+    if (step.must_yield()) return budget.defer(sweeping_);
+    const CachedIndex& index = at->second;
+    const bool is_full = used_bytes_ > kShardIndexBytes || bytes_.others() + used_bytes_ > kBrokerIndexBytes;
     const uint64_t max_idle_ns = is_full ? kIndexSweepNs : kIndexExpiresNs;
     const bool is_due = (index.state == Download::State::kFailed && now_ns >= index.retry_ns) ||
                         (index.state == Download::State::kReady && now_ns - index.used_ns > max_idle_ns);
-    if (is_due) bytes -= memory_of(index);
-    return is_due;
-  });
-  bytes_.set(bytes);
+    if (is_due) used_bytes_ -= memory_of(index);
+    at = is_due ? indexes_.erase(at) : std::next(at);
+  }
+  sweep_from_ = {};
+  bytes_.set(used_bytes_);
   if (!indexes_.empty()) here_.start_timer(sweep_timer_, kIndexSweepNs);
 }
 

@@ -13,6 +13,7 @@
 #include "broker/replica/remote/remote_budgets.h"
 #include "broker/replica/remote_cache/chunk_file.h"
 #include "broker/replica/remote_cache/download_waits.h"
+#include "reactor/core/work_budget.h"
 #include "storage/format/time_index.h"
 #include "storage/format/transaction_index.h"
 #include "storage/remote/manifest.h"
@@ -46,6 +47,8 @@ class IndexCache {
   CachedIndex* prefetch(const Partition& partition, const storage::RemoteSegment& segment, storage::RemoteIndex kind);
 
  private:
+  using Key = std::pair<Uuid, storage::RemoteIndex>;
+
   CachedIndex* request(const Partition& partition, const storage::RemoteSegment& segment, storage::RemoteIndex kind,
                        size_t max_queued);
   void start_downloads();
@@ -56,12 +59,15 @@ class IndexCache {
   RemoteTier& tier_;
   DownloadWaits& waits_;
   uint32_t chunk_bytes_;
-  std::map<std::pair<Uuid, storage::RemoteIndex>, CachedIndex> indexes_;
+  std::map<Key, CachedIndex> indexes_;
+  size_t used_bytes_ = 0;
+  Key sweep_from_{};
   IntrusiveList<CachedIndex, Download> queue_;
   size_t queued_ = 0;
   int32_t downloading_ = 0;
   Contribution bytes_{tier_.budgets.index_bytes};
   Timer sweep_timer_ = Timer::bind<&IndexCache::sweep>(this);
+  DeferredWork sweeping_ = DeferredWork::bind<&IndexCache::sweep>(this);
 };
 
 }  // namespace pelton::broker
