@@ -150,8 +150,8 @@ Result<bool> BatchCleaner::clean_marker(const proto::BatchView& marker, bool las
 }
 
 bool BatchCleaner::is_newest_of_producer(const proto::BatchView& batch) const {
-  auto newest = plan_.newest_batches.find(batch.producer_id());
-  return newest != plan_.newest_batches.end() && newest->second == batch.last_offset();
+  const ProducerEntry* producer = plan_.producers.find(batch.producer_id());
+  return producer != nullptr && !producer->empty() && producer->last().last_offset == batch.last_offset();
 }
 
 Result<bool> BatchCleaner::leave_header(const proto::BatchView& batch, bool last, std::vector<uint8_t>& out) const {

@@ -8,12 +8,12 @@
 #include <limits>
 #include <memory>
 #include <string>
-#include <unordered_map>
 #include <vector>
 
 #include "reactor/core/file_system.h"
 #include "storage/compaction/key_offsets.h"
 #include "storage/format/transaction_index.h"
+#include "storage/producer/producer_map.h"
 #include "storage/segment/segment.h"
 
 namespace pelton::storage {
@@ -52,7 +52,7 @@ struct CompactionPlan {
   int64_t end = 0;               // of the last segment; every transaction that begins before it has ended
   std::vector<AbortedTransaction> aborted;  // of those, which end behind it
   std::vector<int64_t> snapshots;           // of producers, at which offsets
-  std::unordered_map<int64_t, int64_t> newest_batches;  // last offset by producer
+  ProducerMap producers;                    // The header of each producer's newest batch stays.
   int64_t now_ms = 0;
   int64_t delete_retention_ms = 0;
   bool keep_deletions = false;  // Tombstones and markers stay even after their delete horizon.

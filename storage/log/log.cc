@@ -175,13 +175,7 @@ static ActiveProducer describe_producer(int64_t id, const ProducerEntry& entry) 
           entry.transaction_first_offset};
 }
 
-std::vector<ActiveProducer> Log::active_producers() const {
-  std::vector<ActiveProducer> all;
-  all.reserve(producer_count());
-  parts_->producers.state().for_each(
-      [&](int64_t id, const ProducerEntry& entry) { all.push_back(describe_producer(id, entry)); });
-  return all;
-}
+const ProducerMap& Log::producers() const { return parts_->producers.state().map(); }
 
 std::vector<ActiveProducer> Log::producers_in_transaction() const {
   std::vector<ActiveProducer> open;

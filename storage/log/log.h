@@ -31,6 +31,7 @@ class WorkStep;
 namespace pelton::storage {
 
 class LogDir;               // log_dir.h
+class ProducerMap;          // producer_map.h
 struct AbortedTransaction;  // transaction_index.h
 struct CompactionPlan;      // compaction_plan.h
 struct LeaderEpochEntry;    // leader_epochs.h
@@ -247,9 +248,9 @@ class Log {
   bool expire_producers(int64_t now_ms, int64_t& cursor, WorkStep& step);
   // See ProducerTable::evict(). The times are those of the monotonic clock.
   int64_t evict_producers(int64_t cutoff_ms, size_t& quota);
-  // In no order.
-  std::vector<ActiveProducer> active_producers() const;
-  // Returns only those that have an open transaction. It visits no producer if there is none.
+  // A copy of the result is cheap, and keeps the current state.
+  const ProducerMap& producers() const;
+  // Returns the producers that have an open transaction. It visits no producer if there is none.
   std::vector<ActiveProducer> producers_in_transaction() const;
   std::optional<ActiveProducer> find_producer(int64_t producer_id) const;
   TransactionStanding transaction_standing(int64_t producer_id, int16_t epoch) const;

@@ -236,8 +236,8 @@ void Log::Parts::start_roll() {
   std::swap(roll.last_batches, queued.newest);
   roll.segment = std::make_unique<Segment>(*storage.descriptors, *storage.index_blocks, directory, offsets.next());
   roll.segment->start_empty();
-  roll.producers = copy_producers(producers.state(), config.replicated);
-  roll.memory = sizeof(QueuedRoll) + sizeof(Segment) + roll.producers.entries.size();
+  roll.producers = producers.state().map();
+  roll.memory = sizeof(QueuedRoll) + sizeof(Segment) + roll.producers.size() * kSnapshotEntryBytes;
   queued.roll_memory += roll.memory;
   draw_roll_jitter();
   storage.appends->mark_dirty(*this);

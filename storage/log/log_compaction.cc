@@ -155,9 +155,7 @@ std::optional<CompactionPlan> LogCompaction::next_plan(Log::Parts& log, int64_t 
     int64_t end = log.segments.end_of(i, log.offsets.next());
     plan.later_segments.push_back({log.segments[i].base_offset(), log.segments[i].written(), end});
   }
-  log.producers.state().for_each([&](int64_t id, const ProducerEntry& entry) {
-    if (!entry.empty()) plan.newest_batches[id] = entry.last().last_offset;
-  });
+  plan.producers = log.producers.state().map();
   plan.snapshots = log.producers.snapshots();
   // The round's audit reports a damaged index, if it has an entry that the round needs.
   Status found = find_aborted_behind(log.segments, plan.end, plan.aborted);

@@ -47,7 +47,7 @@ struct PendingWrite {
 struct QueuedRoll {
   PendingWrite last_batches;  // These end the old segment.
   std::unique_ptr<Segment> segment;
-  ProducerCopy producers;  // This is the producer state at the start of the new segment.
+  ProducerMap producers;   // This is the producer state at the start of the new segment.
   bool to_delete = false;  // The old segment is deleted next, so it can do without indexes and snapshot.
   uint64_t memory = 0;
 };

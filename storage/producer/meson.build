@@ -1,6 +1,7 @@
 sources = files(
   'producer_budget.cc',
   'producer_entry.cc',
+  'producer_map.cc',
   'producer_snapshot.cc',
   'producer_state.cc',
   'producer_table.cc',

@@ -14,11 +14,11 @@ namespace pelton::storage {
 
 class ProducerBudget {
  public:
-  // This covers a node of the hash table and its buckets.
+  // This covers a node of ProducerMap and the spare room of its chunk.
   static constexpr size_t kBytesPerProducer = 208;
   // A log can always have this many producers, even if replication or loading has exceeded the budget.
   static constexpr size_t kGuaranteedPerLog = 16;
-  // This bounds the time for which a snapshot occupies the shard.
+  // This bounds the size of a snapshot.
   static constexpr size_t kMaxPerLog = size_t{1} << 18;
   // A producer may repeat a batch for this long after its last write, so it is not idle before.
   static constexpr int64_t kRetryWindowMs = 300'000;

@@ -1,7 +1,6 @@
 #include "storage/producer/producer_snapshot.h"
 
 #include <algorithm>
-#include <array>
 #include <utility>
 
 #include "proto/records/crc32c.h"
@@ -12,7 +11,6 @@ namespace {
 
 constexpr size_t kHeaderSize = 2 + 4;  // version, CRC
 constexpr size_t kCountSize = 4;
-constexpr size_t kEntrySize = 8 + 2 + 4 + 8 + 4 + 8 + 4 + 8;
 
 void encode_entry(int64_t id, const ProducerEntry& entry, const ProducerBatch& last, uint8_t* to) {
   store_be<int64_t>(to, id);
@@ -40,45 +38,38 @@ ProducerEntry decode_entry(const uint8_t* from, const ProducerEntry* earlier) {
 
 }  // namespace
 
-ProducerCopy copy_producers(const ProducerState& state, bool all_batches) {
-  ProducerCopy copy;
-  // Counting the batches first would take a second pass. The pages of a large reserve are not touched.
-  copy.entries.reserve(state.size() * kEntrySize * (all_batches ? ProducerEntry::kBatches : 1));
-  state.for_each([&](int64_t id, const ProducerEntry& entry) {
-    const auto add = [&](ProducerBatch batch, int64_t timestamp) {
-      std::array<uint8_t, kEntrySize> bytes;
-      batch.timestamp = timestamp;
-      encode_entry(id, entry, batch, bytes.data());
-      copy.entries.insert(copy.entries.end(), bytes.begin(), bytes.end());
-    };
-    for (size_t i = 0; all_batches && i < entry.earlier().size(); ++i) {
-      // A batch's timestamp may be later than the producer's, and a reader must not let it outlive the last entry.
-      add(entry.earlier()[i], std::min(entry.earlier()[i].timestamp, entry.last_timestamp));
-    }
-    add(entry.empty() ? ProducerBatch() : entry.last(), entry.last_timestamp);
-  });
-  return copy;
-}
-
-std::vector<uint8_t> encode_producer_snapshot(const ProducerCopy& copy) {
-  // The position breaks ties, so the batches of one producer keep their order.
-  std::vector<std::pair<int64_t, size_t>> order;
-  order.reserve(copy.entries.size() / kEntrySize);
-  for (size_t at = 0; at < copy.entries.size(); at += kEntrySize) {
-    order.emplace_back(load_be<int64_t>(copy.entries.data() + at), at);
+std::vector<uint8_t> encode_producer_snapshot(const ProducerMap& producers, bool all_batches) {
+  std::vector<std::pair<int64_t, const ProducerEntry*>> by_id;
+  by_id.reserve(producers.size());
+  size_t count = producers.size();
+  for (size_t position = 0; position < producers.size(); ++position) {
+    const StoredProducer& producer = producers[position];
+    by_id.emplace_back(producer.id, &producer.entry);
+    if (all_batches) count += producer.entry.earlier().size();
   }
-  std::ranges::sort(order);
-  std::vector<uint8_t> bytes(kHeaderSize + kCountSize + copy.entries.size());
+  std::ranges::sort(by_id);
+  std::vector<uint8_t> bytes(kHeaderSize + kCountSize + (count * kSnapshotEntryBytes));
   store_be<int16_t>(bytes.data(), kSnapshotVersion);
-  store_be<int32_t>(bytes.data() + kHeaderSize, static_cast<int32_t>(order.size()));
+  store_be<int32_t>(bytes.data() + kHeaderSize, static_cast<int32_t>(count));
   uint8_t* to = bytes.data() + kHeaderSize + kCountSize;
-  for (const auto& [id, at] : order) to = std::copy_n(copy.entries.data() + at, kEntrySize, to);
+  const auto add = [&](int64_t id, const ProducerEntry& entry, ProducerBatch batch, int64_t timestamp) {
+    batch.timestamp = timestamp;
+    encode_entry(id, entry, batch, to);
+    to += kSnapshotEntryBytes;
+  };
+  for (const auto& [id, entry] : by_id) {
+    for (size_t i = 0; all_batches && i < entry->earlier().size(); ++i) {
+      // A batch's timestamp may be later than the producer's, and a reader must not let it outlive the last entry.
+      add(id, *entry, entry->earlier()[i], std::min(entry->earlier()[i].timestamp, entry->last_timestamp));
+    }
+    add(id, *entry, entry->empty() ? ProducerBatch() : entry->last(), entry->last_timestamp);
+  }
   store_be<uint32_t>(bytes.data() + 2, proto::crc32c(Bytes(bytes).subspan(kHeaderSize)));
   return bytes;
 }
 
 std::vector<uint8_t> encode_producer_snapshot(const ProducerState& state, bool all_batches) {
-  return encode_producer_snapshot(copy_producers(state, all_batches));
+  return encode_producer_snapshot(state.map(), all_batches);
 }
 
 std::optional<ProducerState> decode_producer_snapshot(Bytes bytes) {
@@ -88,9 +79,9 @@ std::optional<ProducerState> decode_producer_snapshot(Bytes bytes) {
   if (load_be<uint32_t>(bytes.data() + 2) != proto::crc32c(checked)) return std::nullopt;
   int32_t count = load_be<int32_t>(checked.data());
   Bytes entries = checked.subspan(kCountSize);
-  if (count < 0 || entries.size() != static_cast<size_t>(count) * kEntrySize) return std::nullopt;
+  if (count < 0 || entries.size() != static_cast<size_t>(count) * kSnapshotEntryBytes) return std::nullopt;
   ProducerState state;
-  for (; !entries.empty(); entries = entries.subspan(kEntrySize)) {
+  for (; !entries.empty(); entries = entries.subspan(kSnapshotEntryBytes)) {
     const int64_t id = load_be<int64_t>(entries.data());
     state.put(id, decode_entry(entries.data(), state.find(id)));
   }

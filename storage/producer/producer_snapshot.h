@@ -19,16 +19,11 @@
 namespace pelton::storage {
 
 inline constexpr int16_t kSnapshotVersion = 1;
+inline constexpr size_t kSnapshotEntryBytes = 8 + 2 + 4 + 8 + 4 + 8 + 4 + 8;
 inline constexpr size_t kMaxSnapshotBytes = 1 << 30;
 
 std::vector<uint8_t> encode_producer_snapshot(const ProducerState& state, bool all_batches = false);
-// These are the two halves of encode_producer_snapshot(). The first one only copies the state, so that a worker thread
-// can do the sorting and the checksum.
-struct ProducerCopy {
-  std::vector<uint8_t> entries;
-};
-ProducerCopy copy_producers(const ProducerState& state, bool all_batches);
-std::vector<uint8_t> encode_producer_snapshot(const ProducerCopy& copy);
+std::vector<uint8_t> encode_producer_snapshot(const ProducerMap& producers, bool all_batches);
 // nullopt when the bytes are no sound snapshot: recovery then takes an older one.
 std::optional<ProducerState> decode_producer_snapshot(Bytes bytes);
 

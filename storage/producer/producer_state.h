@@ -67,6 +67,7 @@ class ProducerState {
   void expire(int64_t now_ms, int64_t expiration_ms) { producers_.expire(now_ms, expiration_ms); }
 
   ProducerTable& table() { return producers_; }
+  const ProducerMap& map() const { return producers_.map(); }
   size_t size() const { return producers_.size(); }
   const ProducerEntry* find(int64_t producer_id) const { return producers_.find(producer_id); }
   void put(int64_t producer_id, const ProducerEntry& entry);

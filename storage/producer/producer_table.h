@@ -7,12 +7,11 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
-#include <unordered_map>
 
-#include "reactor/base/intrusive_list.h"
 #include "reactor/core/work_budget.h"
 #include "storage/producer/producer_budget.h"
 #include "storage/producer/producer_entry.h"
+#include "storage/producer/producer_map.h"
 
 namespace pelton::storage {
 
@@ -37,12 +36,14 @@ class ProducerTable {
   // Returns the table's part of the budget until its next change, for a table that is about to be replaced.
   void release_charge();
 
-  [[nodiscard]] size_t size() const { return nodes_.size(); }
-  [[nodiscard]] const ProducerEntry* find(int64_t id) const;
+  [[nodiscard]] size_t size() const { return map_.size(); }
+  // Any change of the table invalidates the result.
+  [[nodiscard]] const ProducerEntry* find(int64_t id) const { return map_.find(id); }
   template <class Visit>
   void for_each(const Visit& visit) const {
-    for (const auto& [id, node] : nodes_) visit(id, node.entry);
+    for (size_t position = 0; position < size(); ++position) visit(map_[position].id, map_[position].entry);
   }
+  [[nodiscard]] const ProducerMap& map() const { return map_; }
 
   // Returns whether the producer is known or the budget has room for it, if necessary after an eviction.
   bool admit(int64_t id);
@@ -53,32 +54,24 @@ class ProducerTable {
   void erase(int64_t id);
   // Removes the producers whose last timestamp is `expiration_ms` older than `wall_ms`, unless they have just written.
   void expire(int64_t wall_ms, int64_t expiration_ms);
-  // Does the same in steps, and returns whether it has finished. `next_id` starts at -1. If the table is rehashed
-  // between two steps, some producers may stay until the next pass.
-  bool expire_some(int64_t wall_ms, int64_t expiration_ms, int64_t& next_id, WorkStep& step);
+  // Does the same in steps, and returns whether it has finished. `cursor` starts at -1.
+  bool expire_some(int64_t wall_ms, int64_t expiration_ms, int64_t& cursor, WorkStep& step);
   // Evicts idle producers whose last write was no later than `cutoff_ms`, while the budget is above its target, and
   // subtracts them from `quota`. Returns the time of the next candidate's last write, or INT64_MAX without a candidate.
   int64_t evict(int64_t cutoff_ms, size_t& quota);
 
  private:
-  // A node of the hash table fills an allocation of 192 bytes.
-  struct Node : ListHook<> {
-    int64_t id = -1;
-    ProducerEntry entry;
-    int64_t written_ms = 0;
-  };
+  using Position = ProducerMap::Position;
 
-  [[nodiscard]] bool has_expired(const Node& node, int64_t wall_ms, int64_t expiration_ms) const;
-  void stamp(Node& node) const;
-  void touch(Node& node);
+  void expire_at(Position position, int64_t wall_ms, int64_t expiration_ms);
+  ProducerEntry& touch(Position position);
   int64_t oldest_write_ms();
   bool evict_oldest();
   bool repeat_eviction();
   void make_room(size_t max_evictions);
   void on_resized();
 
-  std::unordered_map<int64_t, Node> nodes_;
-  IntrusiveList<Node> by_age_;  // A producer with an open transaction may be missing until its next write.
+  ProducerMap map_;  // A producer with an open transaction may be missing from its list until its next write.
   std::unique_ptr<ProducerCharge> charge_;
   ProducerClock clock_;
 };

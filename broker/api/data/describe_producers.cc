@@ -5,7 +5,6 @@
 
 #include <atomic>
 #include <memory>
-#include <vector>
 
 #include "broker/api/services/handlers.h"
 #include "broker/api/services/topic_permission.h"
@@ -18,6 +17,7 @@
 #include "broker/network/net/large_answers.h"
 #include "broker/replica/partition/fan_out.h"
 #include "broker/replica/partition/partition_set.h"
+#include "storage/producer/producer_map.h"
 
 namespace pelton::broker::describe_producers_api {
 namespace {
@@ -35,14 +35,14 @@ struct ProducersSlot : FanOut<ProducersSlot>::SlotBase {
   int32_t index = 0;
   ErrorCode error = ErrorCode::kNone;
   std::string_view message;
-  std::vector<storage::ActiveProducer> producers;
+  storage::ProducerMap producers;
   Room* room = nullptr;
 
-  // The owner's shard copies the partition's producers, at about 0.05 us each.
+  // The owner's shard copies the partition's producers, at about 0.1 us for each chunk of 64.
   size_t cost() const {
     Partition* partition = part->here->partitions->find(topic_id, index);
     const bool has_state = partition != nullptr && !partition->log().unopened() && !partition->log().failed();
-    return has_state ? 1 + (partition->log().producer_count() / 16) : 1;
+    return has_state ? 1 + (partition->log().producer_count() / 512) : 1;
   }
 };
 
@@ -88,17 +88,18 @@ bool look_up(BrokerShard& here, ProducersSlot& slot) {
     slot.message = "the response would be too large";
     return true;
   }
-  slot.producers = partition->log().active_producers();
+  slot.producers = partition->log().producers();
   return true;
 }
 
-DescribeProducersResponse::ProducerState describe(const storage::ActiveProducer& producer) {
-  return {.producer_id = proto::ProducerId(producer.producer_id),
-          .producer_epoch = producer.epoch,
-          .last_sequence = producer.last_sequence,
-          .last_timestamp = producer.last_timestamp,
-          .coordinator_epoch = producer.coordinator_epoch,
-          .current_txn_start_offset = producer.transaction_first_offset};
+DescribeProducersResponse::ProducerState describe(const storage::StoredProducer& producer) {
+  const storage::ProducerEntry& entry = producer.entry;
+  return {.producer_id = proto::ProducerId(producer.id),
+          .producer_epoch = entry.epoch,
+          .last_sequence = entry.empty() ? proto::kNoSequence : entry.last().last_sequence,
+          .last_timestamp = entry.last_timestamp,
+          .coordinator_epoch = entry.coordinator_epoch,
+          .current_txn_start_offset = entry.transaction_first_offset};
 }
 
 void respond(BrokerShard&, Request& request) {
@@ -122,7 +123,10 @@ void respond(BrokerShard&, Request& request) {
     return slot.producers.size();
   };
   passes.nested(state.count, add_row, [&](size_t index, size_t producer, size_t) {
-    std::construct_at(&state.rows[index].active_producers[producer], describe(state.slots[index].producers[producer]));
+    storage::ProducerMap& producers = state.slots[index].producers;
+    std::construct_at(&state.rows[index].active_producers[producer], describe(producers[producer]));
+    // The copy would otherwise keep outdated chunks until the client has read the response.
+    if (producer + 1 == producers.size()) producers = {};
   });
   if (!passes.finish()) return request.continue_later(&respond);
   DescribeProducersResponse response;

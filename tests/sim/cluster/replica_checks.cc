@@ -9,6 +9,7 @@
 
 #include "broker/replica/partition/partition.h"
 #include "proto/records/batch.h"
+#include "storage/producer/producer_map.h"
 
 namespace pelton::sim {
 namespace {
@@ -138,7 +139,10 @@ void compare_partition(Cluster& cluster, const Route& route, bool tombstones_las
 void compare_producers(Cluster& cluster, const Route& route) {
   const auto producers_on = [&](int32_t id) {
     std::set<std::string> found;
-    for (const storage::ActiveProducer& each : cluster.replica(id, route)->log().active_producers()) {
+    const storage::Log& log = cluster.replica(id, route)->log();
+    for (size_t position = 0; position < log.producer_count(); ++position) {
+      const storage::ActiveProducer each =
+          log.find_producer(log.producers()[position].id).value_or(storage::ActiveProducer());
       found.insert(fmt::format("{}/{} at sequence {}", each.producer_id, each.epoch, each.last_sequence));
     }
     return found;

@@ -46,6 +46,7 @@ unit_programs += {
     'object/directory_store_test.cc',
     'object/s3_test.cc',
     'producer/producer_budget_test.cc',
+    'producer/producer_map_test.cc',
     'producer/producer_state_test.cc',
     'remote/history_choice_test.cc',
     'remote/remote_formats_test.cc',

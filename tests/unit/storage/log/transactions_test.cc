@@ -102,12 +102,12 @@ TEST(Transactions, Standing) {
   h.append_bytes(test::make_marker(5, 2, proto::ControlType::kAbort, 1), 0, AppendOrigin::kCoordinator);
   EXPECT_EQ(standing(5, 0), TransactionStanding::kStaleEpoch);
   EXPECT_EQ(standing(5, 2), TransactionStanding::kUnknown);
-  auto producers = h.log->active_producers();
-  ASSERT_EQ(producers.size(), 1u);
-  EXPECT_EQ(producers[0].epoch, 2);
-  EXPECT_EQ(producers[0].last_sequence, -1) << "batches of the old epoch are forgotten";
-  EXPECT_EQ(producers[0].coordinator_epoch, 1);
-  EXPECT_EQ(producers[0].transaction_first_offset, -1);
+  ASSERT_EQ(h.log->producer_count(), 1u);
+  const ActiveProducer producer = h.log->find_producer(5).value();
+  EXPECT_EQ(producer.epoch, 2);
+  EXPECT_EQ(producer.last_sequence, -1) << "batches of the old epoch are forgotten";
+  EXPECT_EQ(producer.coordinator_epoch, 1);
+  EXPECT_EQ(producer.transaction_first_offset, -1);
 }
 
 // A marker of an older coordinator, or of an older epoch of the producer, is refused and changes nothing.

@@ -1,0 +1,70 @@
+// ProducerMap stores producers by id, and keeps a list of them from the oldest to the newest.
+//
+// No operation visits all producers. The nodes lie in a SharedArray, so a copy is cheap, never changes with the
+// original, and may go to another thread. The index uses linear hashing with one bucket for each node: adding a
+// producer splits one bucket, and erasing one merges two, so the map never rehashes.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+
+#include "storage/producer/producer_entry.h"
+#include "storage/producer/shared_array.h"
+
+namespace pelton::storage {
+
+struct StoredProducer {
+  int64_t id = -1;
+  int64_t written_ms = 0;
+  ProducerEntry entry;
+};
+
+class ProducerMap {
+ public:
+  // The producers have the positions below size(). Only erase() changes a position.
+  using Position = uint32_t;
+  static constexpr Position kNone = UINT32_MAX;
+
+  [[nodiscard]] size_t size() const { return nodes_.size(); }
+  [[nodiscard]] Position position_of(int64_t id) const;
+  // Any change of the map invalidates the results of these three. The caller of edit() must not change the id.
+  [[nodiscard]] const ProducerEntry* find(int64_t id) const;
+  const StoredProducer& operator[](size_t position) const { return nodes_[position].producer; }
+  StoredProducer& edit(Position position) { return nodes_.edit(position).producer; }
+
+  // The id must be new. The producer is not in the list yet.
+  Position add(int64_t id);
+  // Moves the last producer to the free position.
+  void erase(Position position);
+
+  // These two return kNone at the end of the list.
+  [[nodiscard]] Position oldest() const { return oldest_; }
+  [[nodiscard]] Position newer_than(Position position) const { return nodes_[position].newer; }
+  void make_newest(Position position);
+  // Removes the producer from the list, if it is there.
+  void unlist(Position position);
+
+ private:
+  struct Node {
+    Position bucket = kNone;  // This is the first node of the bucket whose number is this node's position.
+    Position next = kNone;    // This is the next node of the bucket that holds this node.
+    Position older = kNone;
+    Position newer = kNone;
+    StoredProducer producer;
+  };
+
+  [[nodiscard]] Position bucket_of(int64_t id) const;
+  // Puts the node, and all that follow it through `next`, into their buckets.
+  void distribute(Position first);
+  Position& link_to(Position position);
+  [[nodiscard]] bool is_listed(Position position) const;
+  // These two return the links of a neighbor in the list. For kNone, they return an end of the list.
+  Position& link_after(Position older);
+  Position& link_before(Position newer);
+
+  SharedArray<Node> nodes_;
+  Position oldest_ = kNone;
+  Position newest_ = kNone;
+};
+
+}  // namespace pelton::storage
