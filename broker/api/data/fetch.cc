@@ -106,6 +106,7 @@ struct FetchState {
   std::list<SessionPartition>::iterator next_cached;
   bool has_lost = false;  // See was_lost().
   bool authorizes_again = false;
+  uint64_t shared_bytes = 0;  // The slots have got this much of max_bytes, including those that were withheld since.
   uint64_t send_bytes = 0;
   size_t rows = 0;  // The number of partitions in the response.
   AnswerTopics* topics = nullptr;
@@ -352,6 +353,7 @@ void make_slots(BrokerShard& here, Request& request, FetchState& fetch, Passes& 
   const auto locate_slot = [&](FetchSlot& slot) {
     locate(here, fetch, topics.of(slot), slot);
     fetch.has_lost = fetch.has_lost || was_lost(&slot);
+    fetch.delayed->add(slot);
   };
   if (fetch.watches != nullptr) {
     passes.repeat(fetch.count, [&](size_t) {
@@ -531,6 +533,8 @@ void admit(BrokerShard& here, Request& request) {
   TopicFinder topics(here, request);
   Passes passes(request, fetch.position, fetch.slots.size());
   passes.each(fetch.slots, [&](FetchSlot* slot) {
+    slot->send_bytes = fetch.delayed->share_of(*slot, fetch.shared_bytes);
+    fetch.shared_bytes += slot->send_bytes;
     if (fetch.authorizes_again) authorize_again(topics, *slot);
     fetch.send_bytes += slot->send_bytes;
     if (is_told(fetch, *slot)) ++fetch.rows;
@@ -597,8 +601,7 @@ void read_and_wait(BrokerShard& here, Request& request) {
   limits.follower = fetch.replica;
   limits.follower_epoch = asked->replica_state.replica_epoch;
   if (here.config.cluster.rack_aware_reads) limits.rack = asked->rack_id;
-  fetch.delayed = &request.make_state<DelayedFetch>(here, here.services->fetch_shards, request, limits, &respond);
-  fetch.delayed->start(fetch.slots, fetch.watches);
+  fetch.delayed->start(limits, fetch.slots, fetch.watches);
 }
 
 size_t count_partitions(const auto& topics) {
@@ -620,6 +623,7 @@ void choose_partitions(BrokerShard& here, Request& request) {
   } else {
     fetch.count = count_partitions(fetch.asked->topics);
   }
+  fetch.delayed = &request.make_state<DelayedFetch>(here, here.services->fetch_shards, request, &respond);
   read_and_wait(here, request);
 }
 

@@ -7,20 +7,21 @@
 
 namespace pelton::broker {
 
-DelayedFetch::DelayedFetch(BrokerShard& home, const Sharded<const FetchShard>& shards, Request& request,
-                           const Limits& limits, Done done)
+DelayedFetch::DelayedFetch(BrokerShard& home, const Sharded<const FetchShard>& shards, Request& request, Done done)
     : home_(home),
       shards_(shards),
       request_(request),
-      limits_(limits),
       done_(done),
       timer_(Timer::bind<&DelayedFetch::expire>(this)) {}
 
-void DelayedFetch::start(std::span<FetchSlot*> slots, SessionWatches* watches) {
+void DelayedFetch::add(FetchSlot& slot) {
+  if (slot.shard != kNoShard) part_on(slot.shard).add(slot);
+}
+
+void DelayedFetch::start(const Limits& limits, std::span<FetchSlot*> slots, SessionWatches* watches) {
+  limits_ = limits;
   slots_ = slots;
   watches_ = watches;
-  for (FetchSlot* slot : slots_)
-    if (slot->shard != kNoShard) part_on(slot->shard).add(*slot);
   if (watches_ != nullptr) add_watches();
   if (part_count_ == 0) return finish();
   request_.works_on(part_count_ == 1 ? parts_->shard() : kNoShard);
@@ -77,12 +78,13 @@ bool DelayedFetch::satisfied() {
   for (const FetchPart* part = parts_; part != nullptr; part = part->next)
     if (part->is_urgent()) return true;
   // As in Apache Kafka: at first what would be sent counts, and after that what each partition has up to its limit.
-  uint64_t bytes = delayed_ ? 0 : share_bytes();
+  const auto enough = static_cast<uint64_t>(std::max(limits_.min_bytes, remote ? 1 : 0));
+  uint64_t bytes = delayed_ ? 0 : sendable_bytes(enough);
   for (const FetchPart* part = parts_; part != nullptr; part = part->next) {
     if (part->segment_ended()) return true;
     bytes += part->available();
   }
-  return bytes >= static_cast<uint64_t>(std::max(limits_.min_bytes, remote ? 1 : 0));
+  return bytes >= enough;
 }
 
 void DelayedFetch::watch() {
@@ -123,20 +125,19 @@ void DelayedFetch::expire() {
   if (watching_) collect();
 }
 
-uint64_t DelayedFetch::share_bytes() {
-  int64_t left = limits_.max_bytes;
+uint32_t DelayedFetch::share_of(const FetchSlot& slot, uint64_t sent) const {
+  if (slot.slice.length == 0) return 0;
+  int64_t left = limits_.max_bytes - static_cast<int64_t>(sent);
+  uint32_t take = static_cast<uint32_t>(std::clamp<int64_t>(left, 0, slot.slice.length));
+  // Each part has read its first batch whole; only the first of all is given beyond its limits.
+  bool whole = std::min<int64_t>(take, slot.max_bytes) >= slot.slice.first_batch_bytes;
+  if (!whole) take = sent > 0 ? 0 : slot.slice.first_batch_bytes;
+  return std::min(take, slot.slice.length);
+}
+
+uint64_t DelayedFetch::sendable_bytes(uint64_t enough) const {
   uint64_t sent = 0;
-  for (FetchSlot* each : slots_) {
-    FetchSlot& slot = *each;
-    uint32_t take = static_cast<uint32_t>(std::clamp<int64_t>(left, 0, slot.slice.length));
-    // Each part has read its first batch whole; only the first of all is given beyond its limits.
-    bool whole = std::min<int64_t>(take, slot.max_bytes) >= slot.slice.first_batch_bytes;
-    if (!whole) take = sent > 0 ? 0 : slot.slice.first_batch_bytes;
-    take = std::min(take, slot.slice.length);
-    slot.send_bytes = take;
-    sent += take;
-    left -= take;
-  }
+  for (size_t i = 0; i < slots_.size() && sent < enough; ++i) sent += share_of(*slots_[i], sent);
   return sent;
 }
 
@@ -148,7 +149,6 @@ void DelayedFetch::finish() {
       if (slot->remote_wait) slot->error = slot->remote_wait->error;
   }
   if (watches_ != nullptr) watches_->move_changed_into(request_);
-  share_bytes();
   done_(home_, request_, *this);
 }
 

@@ -125,12 +125,15 @@ class DelayedFetch {
     std::string_view rack;  // It is empty unless a consumer may be sent to a follower in this rack.
   };
 
-  DelayedFetch(BrokerShard& home, const Sharded<const FetchShard>& shards, Request& request, const Limits& limits,
-               Done done);
+  DelayedFetch(BrokerShard& home, const Sharded<const FetchShard>& shards, Request& request, Done done);
 
+  // Gives a slot to the part on its shard. Call it for each slot in order, before start().
+  void add(FetchSlot& slot);
   // Reads, waits if it must, and calls `done`. `slots` are in the order in which they share max_bytes.
   // With `watches`, the fetch also covers the session's idle partitions, and slots() gains those that have changed.
-  void start(std::span<FetchSlot*> slots, SessionWatches* watches);
+  void start(const Limits& limits, std::span<FetchSlot*> slots, SessionWatches* watches);
+  // Returns the bytes of the slot's slice that the response carries, if the slots before it carry `sent` bytes.
+  uint32_t share_of(const FetchSlot& slot, uint64_t sent) const;
 
   // Gives up a wait for a single partition of this shard, and says what is waited for. nullopt: it does not wait so.
   std::optional<ShelvedFetch::Wait> take_wait();
@@ -159,7 +162,8 @@ class DelayedFetch {
   void watch();
   void collect();
   void expire();
-  uint64_t share_bytes();      // the request's limit, in request order; what is sent of all
+  // Returns the bytes that a response would carry now, but stops counting at `enough`.
+  uint64_t sendable_bytes(uint64_t enough) const;
   void finish();
 
   BrokerShard& home_;

@@ -186,12 +186,14 @@ void FetchPart::read_more() {
 }
 
 // The slots are read in order, but their logs can be opened in parallel.
-void FetchPart::request_opens(const FetchSlot* slot) {
-  for (; slot != nullptr; slot = slot->next) {
-    Partition* partition = here_->partitions->find(slot->topic_id, slot->index);
+void FetchPart::request_opens() {
+  for (WorkStep step(here_->shard.loop().budget()); opening_ != nullptr; opening_ = opening_->next) {
+    if (step.must_yield()) return defer(&FetchPart::request_opens);
+    Partition* partition = here_->partitions->find(opening_->topic_id, opening_->index);
     if (partition == nullptr || !partition->log().unopened()) continue;
-    here_->partitions->opener().when_open(slot->topic_id, slot->index, [] {});
+    here_->partitions->opener().when_open(opening_->topic_id, opening_->index, [] {});
   }
+  defer(&FetchPart::read_more);
 }
 
 bool FetchPart::read_slot(FetchSlot& slot) {
@@ -200,8 +202,12 @@ bool FetchPart::read_slot(FetchSlot& slot) {
   Partition* partition = attempt.find();
   if (partition == nullptr) return true;
   if (partition->log().unopened()) {
-    here_->partitions->opener().when_open(slot.topic_id, slot.index, [this] { read_more(); });
-    if (!std::exchange(opens_requested_, true)) request_opens(slot.next);
+    if (std::exchange(opens_requested_, true) || slot.next == nullptr) {
+      here_->partitions->opener().when_open(slot.topic_id, slot.index, [this] { read_more(); });
+    } else {
+      opening_ = &slot;
+      request_opens();
+    }
     return false;
   }
   if (!attempt.prepare(fetch_.request(), first_read_)) return true;

@@ -66,7 +66,7 @@ class FetchPart {
   void read_more();
   void on_read();
   bool read_slot(FetchSlot& slot);  // false: the disk was asked
-  void request_opens(const FetchSlot* slot);
+  void request_opens();
   void start_watching();
   void link_more();
   void watch(FetchSlot& slot, Partition& partition);
@@ -91,6 +91,7 @@ class FetchPart {
   FetchSlot* first_ = nullptr;
   FetchSlot* last_ = nullptr;
   FetchSlot* reading_ = nullptr;  // the next to be read
+  FetchSlot* opening_ = nullptr;  // The opening of its log is requested next.
   FetchSlot* linking_ = nullptr;  // Its watch is linked next.
   std::unique_ptr<storage::ColdRead> cold_;  // while the disk is asked
   ShardId shard_;
