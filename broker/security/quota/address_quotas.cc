@@ -1,8 +1,12 @@
 #include "broker/security/quota/address_quotas.h"
 
+#include <arpa/inet.h>
+
 #include <algorithm>
+#include <array>
 
 #include "broker/core/config/connection_limits_config.h"
+#include "reactor/base/bytes.h"
 #include "reactor/base/log.h"
 
 namespace pelton::broker::quota {
@@ -12,6 +16,16 @@ std::optional<std::string> address_of(std::string_view name) {
   auto parsed = parse_address_limits(std::string(name) + ":0");
   if (!parsed || parsed->empty() || !is_numeric_address(parsed->begin()->first)) return std::nullopt;
   return parsed->begin()->first;
+}
+
+std::optional<AddressQuotas::Key> AddressQuotas::key_of(const std::string& address) {
+  constexpr uint64_t kMappedIpv4 = 0xffff'0000'0000;
+  if (address.contains('\0')) return std::nullopt;
+  std::array<uint8_t, sizeof(in6_addr)> bytes{};
+  if (inet_pton(AF_INET, address.c_str(), bytes.data()) == 1)
+    return Key(0, kMappedIpv4 | load_be<uint32_t>(bytes.data()));
+  if (inet_pton(AF_INET6, address.c_str(), bytes.data()) != 1) return std::nullopt;
+  return Key(load_be<uint64_t>(bytes.data()), load_be<uint64_t>(bytes.data() + sizeof(uint64_t)));
 }
 
 void AddressQuotas::load(const ClientQuotas& quotas) {
@@ -24,8 +38,8 @@ void AddressQuotas::load(const ClientQuotas& quotas) {
     if (!rate || entity.ip.scope == QuotaScope::kAbsent) continue;
     if (entity.ip.scope == QuotaScope::kDefault) {
       default_rate_ = rate;
-    } else if (auto address = address_of(entity.ip.name)) {
-      rates_[*address] = *rate;
+    } else if (auto key = key_of(entity.ip.name).or_else([&] { return address_of(entity.ip.name).and_then(key_of); })) {
+      rates_[*key] = *rate;
     } else {
       ++ignored;
     }
@@ -38,7 +52,8 @@ void AddressQuotas::load(const ClientQuotas& quotas) {
 uint64_t AddressQuotas::admit(BucketTable& buckets, const Windows& windows, const ClientQuotas& quotas,
                               const std::string& address, uint64_t now_ns) {
   if (version_ != quotas.address_version()) load(quotas);
-  auto own = rates_.find(address);
+  const std::optional<Key> key = rates_.empty() ? std::nullopt : key_of(address);
+  auto own = key ? rates_.find(*key) : rates_.end();
   std::optional<double> rate = own != rates_.end() ? own->second : default_rate_;
   if (!rate) return 0;
   Limit limit = make_limit(buckets, QuotaType::kConnections, *rate, address);

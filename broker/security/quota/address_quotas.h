@@ -3,11 +3,12 @@
 // ConnectionLimits owns it and uses it on kCatalogShard.
 #pragma once
 
+#include <boost/unordered/unordered_flat_map.hpp>
 #include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
-#include <unordered_map>
+#include <utility>
 
 #include "broker/core/metadata/client_quotas.h"
 #include "broker/security/quota/bucket_table.h"
@@ -27,10 +28,15 @@ class AddressQuotas {
                  uint64_t now_ns);
 
  private:
+  // These are the halves of an IPv6 address, or of an IPv4 address in its mapped form. Formatting the text of each
+  // address would make load() several times slower.
+  using Key = std::pair<uint64_t, uint64_t>;
+
+  static std::optional<Key> key_of(const std::string& address);
   void load(const ClientQuotas& quotas);
 
   uint64_t version_ = 0;
-  std::unordered_map<std::string, double> rates_;
+  boost::unordered_flat_map<Key, double> rates_;
   std::optional<double> default_rate_;
 };
 

@@ -256,6 +256,16 @@ TEST_F(Quotas, EachAddressHasItsOwnConnectionRate) {
   EXPECT_EQ(admitted("127.0.0.1", kSecond), 100);
 }
 
+TEST_F(Quotas, EverySpellingOfAnAddressFindsItsConnections) {
+  for (const char* name : {"10.0.0.1", "::ffff:10.0.0.2", "localhost", "[0::2]", "example.com"})
+    set({{"ip", name}}, QuotaType::kConnections, 0.01);
+  AddressQuotas addresses;
+  for (const char* address : {"10.0.0.1", "10.0.0.2", "127.0.0.1", "::2"})
+    EXPECT_GT(addresses.admit(buckets, windows, quotas, address, 0), 0U) << address;
+  for (const char* address : {"10.0.0.3", "::10.0.0.1", "0.0.0.2"})
+    EXPECT_EQ(addresses.admit(buckets, windows, quotas, address, 0), 0U) << address;
+}
+
 // A fetched metadata snapshot is replayed into a new store, which may get as many records as the old one.
 TEST_F(Quotas, ReadersNoticeAReplacedStore) {
   auto replace_store = [&](double rate) {
