@@ -3,12 +3,13 @@
 import contextlib
 import pathlib
 import resource
+import socket
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 
 from bench.load.suite import stall_requests
 from bench.load.suite.stall_requests import Request, Topics
-from bench.load.suite.stall_subject import MEMBERS, OFFSETS, PERIODIC_JOBS, PRODUCERS, SUBSCRIBED_TOPICS, Subject
+from bench.load.suite.stall_subject import MEMBERS, OFFSETS, PERIODIC_JOBS, PROBE, PRODUCERS, SUBSCRIBED_TOPICS, Subject
 from bench.load.suite.tail_subjects import wait_until
 from tests.e2e.case import expect, expect_equal
 from tests.support import metrics, wire
@@ -21,6 +22,7 @@ _REPEATS = 3
 _POLL_S = 0.005
 _BROKER_RESOURCE = 4
 _LARGE_TOPIC_PARTITIONS = 4000
+_CLASSIC_MEMBERS = 5000
 
 
 def _repeat(subject: Subject, measured: Measured, request: Request) -> bytes:
@@ -36,6 +38,11 @@ def _expect_rows(subject: Subject, measured: Measured, request: Request, count: 
     expect(len(rows) >= count, f"{request.api} returned {len(rows)} {path[-1]} instead of {count}")
 
 
+def _allow_many_connections() -> None:
+    limit = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
+    resource.setrlimit(resource.RLIMIT_NOFILE, (limit, limit))
+
+
 def idle(_subject: Subject, measured: Measured) -> None:
     """These figures are the machine's noise."""
     with measured():
@@ -45,8 +52,7 @@ def idle(_subject: Subject, measured: Measured) -> None:
 def connections(subject: Subject, measured: Measured) -> None:
     """5,000 clients connect to a broker that has just started, in bursts that fit into its listen backlog."""
     request = Request.of("ApiVersions", 0, {})
-    limit = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
-    resource.setrlimit(resource.RLIMIT_NOFILE, (limit, limit))
+    _allow_many_connections()
     subject.broker.stop()
     subject.start()
     responses: set[bytes] = set()
@@ -218,6 +224,53 @@ def join_consumer_group(subject: Subject, measured: Measured) -> None:
     request.rows(response)
 
 
+def _exchange(clients: Sequence[socket.socket], requests: Sequence[Request]) -> list[bytes]:
+    """Each client sends its request before any response is read."""
+    for client, request in zip(clients, requests, strict=True):
+        client.sendall(request.frame)
+    return [wire.receive(client) for client in clients]
+
+
+def _form_classic_group(port: int, group: str, opened: contextlib.ExitStack) -> tuple[dict[str, socket.socket], int]:
+    """Returns the connections by member id, with the leader first, and the generation."""
+    join = stall_requests.join_classic(group, "", PROBE, b"")
+    leader = join.call(port)[0]["MemberId"]
+    clients = []
+    for _ in range(_CLASSIC_MEMBERS - 1):
+        clients.append(opened.enter_context(wire.connect(port, stall_requests.TIMEOUT_S)))
+        clients[-1].sendall(join.frame)
+    describe = Request.of("DescribeGroups", 4, {"Groups": [group]})
+    wait_until(lambda: len(describe.call(port, "Groups", "Members")) == _CLASSIC_MEMBERS, "members have not joined")
+    # The rebalance waits for the leader.
+    members = {leader: opened.enter_context(wire.connect(port, stall_requests.TIMEOUT_S))}
+    [joined] = _exchange([members[leader]], [stall_requests.join_classic(group, leader, PROBE, b"")])
+    members |= {join.rows(wire.receive(client))[0]["MemberId"]: client for client in clients}
+    return members, join.rows(joined)[0]["GenerationId"]
+
+
+def rebalance_classic_group(subject: Subject, measured: Measured) -> None:
+    """Each member changes its user data, so the rebalance waits for all of them. They leave afterwards."""
+    _allow_many_connections()
+    subject.await_coordinators()
+    group = subject.new_name("classic")
+    with contextlib.ExitStack() as opened:
+        members, generation = _form_classic_group(subject.port, group, opened)
+        clients, leader = list(members.values()), next(iter(members))
+        assignments = {member: member.encode() for member in members}
+        joins = [stall_requests.join_classic(group, member, PROBE, b"changed") for member in members]
+        syncs = [
+            stall_requests.sync_classic(group, member, generation + 1, assignments if member == leader else {})
+            for member in members
+        ]
+        with measured():
+            _exchange(clients, joins)
+            responses = _exchange(clients, syncs)
+    received = [syncs[0].rows(response)[0]["Assignment"] for response in responses]
+    expect(received == list(assignments.values()), "members did not get their assignments")
+    leaving = {"GroupId": group, "Members": [{"MemberId": member} for member in members]}
+    Request.of("LeaveGroup", 3, leaving).call(subject.port, "Members")
+
+
 def scrape(subject: Subject, measured: Measured) -> None:
     topics = subject.many
     with measured():
@@ -274,6 +327,7 @@ ACTIVITIES: dict[str, Activity] = {
     "offset-fetch": fetch_offsets,
     "large-group-describe": describe_consumer_group,
     "large-group-join": join_consumer_group,
+    "classic-rebalance": rebalance_classic_group,
     "scrape": scrape,
     "broker-config": change_broker_config,
     "periodic-jobs": periodic_jobs,

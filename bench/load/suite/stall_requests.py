@@ -3,6 +3,7 @@ encoded before the measurement, and its response is decoded afterwards."""
 
 import dataclasses
 import functools
+import struct
 import time
 from collections.abc import Sequence
 from typing import Any, Self
@@ -113,6 +114,21 @@ def fetch_offsets(groups: Sequence[str]) -> Request:
 def describe_configs(topics: Topics) -> Request:
     resources = [{"ResourceType": TOPIC, "ResourceName": name, "ConfigurationKeys": None} for name in topics.names]
     return Request.of("DescribeConfigs", 4, {"Resources": resources})
+
+
+def join_classic(group: str, member: str, topic: str, user_data: bytes) -> Request:
+    """Below version 4, a new member joins with its first request. The subscription has version 0."""
+    topics = struct.pack(">hih", 0, 1, len(topic)) + topic.encode()
+    protocols = [{"Name": "range", "Metadata": topics + struct.pack(">i", len(user_data)) + user_data}]
+    values = {"GroupId": group, "MemberId": member, "ProtocolType": "consumer", "Protocols": protocols}
+    timeouts = dict.fromkeys(("SessionTimeoutMs", "RebalanceTimeoutMs"), 1000 * TIMEOUT_S)
+    return Request.of("JoinGroup", 3, values | timeouts)
+
+
+def sync_classic(group: str, member: str, generation: int, assignments: dict[str, bytes]) -> Request:
+    rows = [{"MemberId": each, "Assignment": assignment} for each, assignment in assignments.items()]
+    values = {"GroupId": group, "MemberId": member, "GenerationId": generation, "Assignments": rows}
+    return Request.of("SyncGroup", 3, values)
 
 
 def join(group: str, member: str, topics: Sequence[str]) -> Request:

@@ -66,6 +66,10 @@ class Requests(unittest.TestCase):
         self.assertEqual(first.renamed("group-1", "group-2"), second)
         self.assertRaises(AssertionError, first.renamed, "group-1", "group-10")
 
+    def test_a_classic_member_sends_a_subscription_of_version_0(self) -> None:
+        request = stall_requests.join_classic("group", "member", "ab", b"c")
+        self.assertTrue(request.frame.endswith(bytes.fromhex("0000000f 0000 00000001 0002 6162 00000001 63")))
+
     def test_the_error_of_a_partition_fails_the_sample(self) -> None:
         request = stall_requests.commit_offsets("group", self.topics)
 
