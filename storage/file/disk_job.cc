@@ -7,8 +7,8 @@
 namespace pelton::storage {
 namespace {
 
-// Without urgency, all jobs together use 1/4 of the disk's time.
-constexpr double kPausePerStep = 3;
+// Without urgency, all jobs together use 1/6 of the disk's time.
+constexpr double kPausePerStep = 5;
 // A step should take this part of a client's sync, because that sync may wait for it and then flushes its data.
 constexpr double kStepPerSync = 0.5;
 constexpr double kMinStepNs = 100'000;

@@ -59,8 +59,8 @@ TEST_F(PacedDisk, NothingWaitsUnlessClientsDo) {
 
 TEST_F(PacedDisk, ThePaceRisesWithTheUrgency) {
   DiskJob job(disk, DiskWork::kWriteback);
-  EXPECT_NEAR(share_of(job), 0.25, 0.01);
-  job.set_pressure(2.0 / 3);
+  EXPECT_NEAR(share_of(job), 1.0 / 6, 0.01);
+  job.set_pressure(0.8);
   EXPECT_NEAR(share_of(job), 0.5, 0.03);
   job.set_pressure(1);
   EXPECT_NEAR(share_of(job), 1, 0.01);
@@ -86,7 +86,7 @@ TEST_F(PacedDisk, JobsTakeTurns) {
   now_ns += kSecond;
   EXPECT_EQ(first.next_start_ns(now_ns), now_ns);
   EXPECT_EQ(second.next_start_ns(now_ns), now_ns + first.slot_ns());
-  EXPECT_EQ(first.slot_ns(), 5 * kMs);
+  EXPECT_EQ(first.slot_ns(), 15 * kMs / 2);
 }
 
 TEST_F(PacedDisk, AStepThatHangsDelaysNoOtherJob) {
@@ -94,13 +94,13 @@ TEST_F(PacedDisk, AStepThatHangsDelaysNoOtherJob) {
   DiskJob deletion(disk, DiskWork::kDeletion);
   for (int i = 0; i < 20; ++i) step(verifier, 100 * kMiB);
   const uint64_t began_ns = verifier.next_start_ns(now_ns += kSecond);
-  EXPECT_EQ(deletion.next_start_ns(began_ns), began_ns + (5 * kMs));
+  EXPECT_EQ(deletion.next_start_ns(began_ns), began_ns + (15 * kMs / 2));
   now_ns = began_ns + (30 * kSecond);
   disk->note_waiting_clients(now_ns);
   verifier.record(DiskOperation::kWrite, 128 << 10, began_ns, now_ns);
   EXPECT_EQ(verifier.next_start_ns(now_ns), now_ns + (250 * kMs));
   deletion.record(DiskOperation::kFree, kMiB, now_ns, now_ns);
-  EXPECT_LT(deletion.next_start_ns(now_ns), now_ns + (8 * kMs));
+  EXPECT_LT(deletion.next_start_ns(now_ns), now_ns + (12 * kMs));
 }
 
 TEST_F(PacedDisk, AJobKeepsUpWithAnyInflowThatTheDiskCanTake) {
@@ -168,7 +168,7 @@ TEST_F(PacedDisk, ThreadsGetDifferentSlotsAndShareTheTotals) {
   std::vector<uint64_t> all;
   for (const std::vector<uint64_t>& own : starts) all.insert(all.end(), own.begin(), own.end());
   std::ranges::sort(all);
-  for (size_t i = 0; i < all.size(); ++i) ASSERT_EQ(all[i], now_ns + (i * 400'000));
+  for (size_t i = 0; i < all.size(); ++i) ASSERT_EQ(all[i], now_ns + (i * 600'000));
   EXPECT_EQ(disk->totals(DiskWork::kMove).busy_ns, uint64_t{100'000} * kThreads * kSteps);
   EXPECT_EQ(disk->totals(DiskWork::kMove).backlog_bytes, 0U);
 }
