@@ -37,7 +37,7 @@ struct Surroundings final : coordinator::Environment, coordinator::RecordWriter,
   void write(const RecordBuffer&, coordinator::Replay, Continuation* then) override {
     if (then != nullptr) waiting.push_back(then);
   }
-  std::optional<int64_t> write_ahead(const RecordBuffer& /*records*/, Continuation& then) override {
+  std::optional<int64_t> write_ahead(std::vector<uint8_t> /*batch*/, int32_t /*count*/, Continuation& then) override {
     waiting.push_back(&then);
     return 0;
   }
