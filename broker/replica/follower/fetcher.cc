@@ -143,6 +143,8 @@ void Fetcher::pause_throttled() {
     const uint64_t delay_ns = shard_.throttle_.delay_ns(partition.priority());
     if (delay_ns > 0) partition.pause(std::min(delay_ns, ns_of_ms(kMaxThrottlePauseMs)));
   }
+  // Between the steps, partitions may have left the session to wait for another request, and advance() did nothing.
+  if (session_.empty() && throttled_.empty()) return loop_.at_turn_end(advance_);
   fetch_when_ready();
 }
 
