@@ -72,8 +72,9 @@ def run(command, timeout, check=True, **options):
 
 def read_line(child, seconds):
     """The next line of a child's standard output (a text pipe), fails when it stays silent."""
-    ready, _, _ = select.select([child.stdout], [], [], seconds)
-    if not ready:
+    poller = select.poll()
+    poller.register(child.stdout, select.POLLIN)
+    if not poller.poll(seconds * 1000):
         raise AssertionError(f"no line within {seconds} s from {describe(child.args)}")
     return child.stdout.readline()
 
