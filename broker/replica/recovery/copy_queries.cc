@@ -45,6 +45,11 @@ void CopyQueries::query(int32_t broker, Partition& partition, Done done) {
   if (!send_.active()) here_.start_timer(send_, 0);
 }
 
+void CopyQueries::query(int32_t broker, const ReplicaKey& key, const std::string& topic, Done done) {
+  links_[broker].waiting.push_back({.key = key, .topic = topic, .done = std::move(done)});
+  if (!send_.active()) here_.start_timer(send_, 0);
+}
+
 void CopyQueries::send_waiting() {
   if (here_.stopping) return;
   for (auto& [broker, link] : links_) {

@@ -29,6 +29,8 @@ class CopyQueries {
   // `done` runs once, and never inside this call. It gets CopyState::kBusy if the broker does not respond, or has
   // another leader epoch for the partition. The partition need not outlive the call.
   void query(int32_t broker, Partition& partition, Done done);
+  // Queries a partition in any leader epoch. This broker need not have a replica of it.
+  void query(int32_t broker, const ReplicaKey& key, const std::string& topic, Done done);
   // Drops all queries.
   void stop() { links_.clear(); }
 
