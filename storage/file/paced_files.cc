@@ -59,8 +59,12 @@ Result<size_t> PacedFiles::pread_uncached(FileFd fd, MutableBytes into, uint64_t
 // The kernel writes a folio back as a whole, and a folio can be as large as the write that has created it. Each step
 // therefore makes its own write.
 Status PacedFiles::pwritev(FileFd fd, const iovec* pieces, int count, uint64_t position) {
+  const std::span all(pieces, static_cast<size_t>(count));
+  uint64_t bytes = 0;
+  for (const iovec& piece : all) bytes += piece.iov_len;
+  if (const Status fits = space_limit_.admit(files_, changes_->disk().directory(), bytes); !fits) return fits;
   if (!paced(*changes_)) return files_.pwritev(fd, pieces, count, position);
-  for (const iovec& piece : std::span(pieces, static_cast<size_t>(count))) {
+  for (const iovec& piece : all) {
     for (size_t done = 0; done < piece.iov_len;) {
       const size_t length = std::min<uint64_t>(piece.iov_len - done, changes_->step_bytes(DiskOperation::kWrite));
       const iovec part{static_cast<uint8_t*>(piece.iov_base) + done, length};

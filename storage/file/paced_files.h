@@ -1,8 +1,10 @@
 // PacedFiles is the file system as background work sees it on a worker thread. While the disk is paced, it divides
-// reads, writes and shrinking into the steps of a DiskJob, and sleeps between them. Otherwise it changes nothing.
+// reads, writes and shrinking into the steps of a DiskJob, and sleeps between them.
 //
 // A paced write also writes its bytes back, and fails if that fails. A later sync would not report that error, so the
 // caller must not use a file again after a failed write.
+//
+// An object serves one job, whose writes fail with ENOSPC at its SpaceLimit, whether or not the disk is paced.
 //
 // One thread at a time uses the object. A shard must not call it.
 #pragma once
@@ -18,6 +20,7 @@
 #include "reactor/core/file_system.h"
 #include "reactor/core/io.h"
 #include "storage/file/disk_job.h"
+#include "storage/file/space_limit.h"
 
 namespace pelton::storage {
 
@@ -77,6 +80,7 @@ class PacedFiles final : public FileSystem {
   std::shared_ptr<DiskJob> reads_;
   std::shared_ptr<DiskJob> changes_;  // It is the same job as `reads_` if there is only one disk.
   std::atomic<double> pressure_{0};
+  SpaceLimit space_limit_;
 };
 
 }  // namespace pelton::storage
