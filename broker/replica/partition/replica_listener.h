@@ -12,6 +12,8 @@ class Partition;
 
 class ReplicaListener {
  public:
+  // The partition has joined the set, possibly at startup or with an offline log.
+  virtual void on_replica_added(Partition& /*partition*/) {}
   // The replica has got a usable log without a change of the catalog. The log was opened after startup, loaded again,
   // or created late. The partition already has its role.
   virtual void on_log_opened(Partition& /*partition*/) {}
