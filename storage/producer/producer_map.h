@@ -7,6 +7,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <utility>
 
 #include "storage/producer/producer_entry.h"
 #include "storage/producer/shared_array.h"
@@ -24,6 +25,19 @@ class ProducerMap {
   // The producers have the positions below size(). Only erase() changes a position.
   using Position = uint32_t;
   static constexpr Position kNone = UINT32_MAX;
+
+  ProducerMap() = default;
+  ProducerMap(const ProducerMap&) = default;
+  ProducerMap& operator=(const ProducerMap&) = default;
+  // A move leaves the source empty.
+  ProducerMap(ProducerMap&& other) noexcept { *this = std::move(other); }
+  ProducerMap& operator=(ProducerMap&& other) noexcept {
+    nodes_ = std::move(other.nodes_);
+    oldest_ = std::exchange(other.oldest_, kNone);
+    newest_ = std::exchange(other.newest_, kNone);
+    return *this;
+  }
+  ~ProducerMap() = default;
 
   [[nodiscard]] size_t size() const { return nodes_.size(); }
   [[nodiscard]] Position position_of(int64_t id) const;

@@ -8,6 +8,7 @@
 #include <boost/smart_ptr/intrusive_ptr.hpp>
 #include <boost/smart_ptr/intrusive_ref_counter.hpp>
 #include <cstddef>
+#include <utility>
 #include <vector>
 
 namespace pelton::storage {
@@ -16,6 +17,18 @@ template <class T>
 class SharedArray {
  public:
   static constexpr size_t kChunkSize = 64;
+
+  SharedArray() = default;
+  SharedArray(const SharedArray&) = default;
+  SharedArray& operator=(const SharedArray&) = default;
+  // A move leaves the source empty.
+  SharedArray(SharedArray&& other) noexcept { *this = std::move(other); }
+  SharedArray& operator=(SharedArray&& other) noexcept {
+    chunks_ = std::exchange(other.chunks_, {});
+    size_ = std::exchange(other.size_, 0);
+    return *this;
+  }
+  ~SharedArray() = default;
 
   [[nodiscard]] size_t size() const { return size_; }
   // Any change of the array, including edit(), invalidates the reference.

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <map>
 #include <random>
+#include <utility>
 #include <vector>
 
 namespace pelton::storage::producer_map_test {
@@ -66,6 +67,21 @@ TEST(ProducerMap, ItAndItsCopiesFollowAModel) {
     ASSERT_NO_FATAL_FAILURE(current.check());
     ASSERT_NO_FATAL_FAILURE(copy.check());
     copy = current;
+  }
+}
+
+TEST(ProducerMap, AMoveLeavesAnEmptyMapThatCanBeUsed) {
+  Modeled source;
+  Modeled target;
+  const auto construct = [](ProducerMap& from, ProducerMap& to) { to = ProducerMap(std::move(from)); };
+  const auto assign = [](ProducerMap& from, ProducerMap& to) { to = std::move(from); };
+  for (const auto transfer : {+construct, +assign}) {
+    for (int64_t id = 0; id < 100; ++id) source.write(id, id);
+    transfer(source.map, target.map);
+    target.timestamps = std::exchange(source.timestamps, {});
+    target.by_age = std::exchange(source.by_age, {});
+    ASSERT_NO_FATAL_FAILURE(target.check());
+    ASSERT_NO_FATAL_FAILURE(source.check());
   }
 }
 
