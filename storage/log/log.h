@@ -42,6 +42,8 @@ struct ShardStorage;        // the shard's append queue, descriptor cache and io
 struct TimestampSearch;     // timestamp_search.h
 
 struct OffsetRange {
+  bool contains(const OffsetRange& other) const { return begin <= other.begin && other.end <= end; }
+
   int64_t begin = 0;
   int64_t end = 0;
   friend bool operator==(const OffsetRange&, const OffsetRange&) = default;

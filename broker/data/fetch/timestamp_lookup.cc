@@ -33,7 +33,7 @@ bool may_miss_open_range(Partition& partition, storage::OffsetRange searched) {
   const bool first_attempt = partition.replica()->condition().gaps.state == GapSearch::State::kSearching;
   for (auto gap = log.gap_from(0); gap && gap->begin < searched.end; gap = log.gap_from(gap->end)) {
     const bool matters = first_attempt || gap->end > searched.begin || log.missing_from(gap->begin) == gap;
-    if (matters && partition.replica()->hides(gap->begin, -1)) return true;
+    if (matters && !partition.replica()->admit_reader(gap->begin, -1)) return true;
   }
   return false;
 }

@@ -29,7 +29,7 @@ void SourceReader::look_up() {
   if (offset >= log.next_offset()) return finish(proto::ErrorCode::kNone);
   // The high watermark of a new leader may be behind, and another replica may have the records that this one lacks.
   if (offset >= partition->high_watermark().offset ||
-      (partition->is_replicated() && partition->replica()->hides(offset, -1))) {
+      (partition->is_replicated() && !partition->replica()->admit_reader(offset, -1))) {
     return finish(proto::ErrorCode::kOffsetNotAvailable);
   }
   Result<storage::FileSlice, proto::ErrorCode> slice;

@@ -130,7 +130,7 @@ bool ShareFetchPart::acquire(ShareSlot& slot, Partition& partition, SharePartiti
   bounds.first_batch_whole = fetch_.bytes_ == 0;
   bounds.needed = bounds.first_batch_whole && !limits.behind_others;
   // Offsets in a gap of this replica must not be archived while another replica may still have them.
-  if (partition.is_replicated() && partition.replica()->hides(bounds.first_offset, -1)) {
+  if (partition.is_replicated() && !partition.replica()->admit_reader(bounds.first_offset, -1)) {
     slot.error = ErrorCode::kNotLeaderOrFollower;
     return true;
   }

@@ -2,6 +2,7 @@ sources = files(
   'checkpoints.cc',
   'directory_choice.cc',
   'isr_state.cc',
+  'lacking_replicas.cc',
   'log_opener.cc',
   'log_reloader.cc',
   'partial_reads.cc',

@@ -367,6 +367,24 @@ void Partition::set_remote_end(int64_t offset) {
   log_->set_remote_end(offset);
 }
 
+const RemoteHole* Partition::remote_hole() const {
+  const bool holds = remote_hole_ && leads_ && remote_hole_->leader_epoch == leader_epoch_ &&
+                     remote_hole_->offsets.end > log_->log_start_offset();
+  return holds ? remote_hole_.get() : nullptr;
+}
+
+void Partition::set_remote_hole(std::optional<storage::OffsetRange> offsets) {
+  if (const RemoteHole* known = remote_hole(); known != nullptr && known->offsets == offsets) return;
+  remote_hole_ = offsets ? std::make_unique<RemoteHole>(RemoteHole{*offsets, leader_epoch_}) : nullptr;
+}
+
+void Partition::accept_loss(storage::OffsetRange offsets) {
+  if (owner_ == nullptr || retired_ || log_->failed()) return;
+  if (remote_hole() != nullptr && offsets.contains(remote_hole_->offsets)) remote_hole_->accepted = true;
+  if (replica_ && log_->gap_from(0)) replica_->condition().gaps.accepted = offsets;
+  owner_->announce_condition(*this);
+}
+
 int Partition::apply_retention(int64_t now_ms) {
   // Another broker, or Apache Kafka on this directory, has ended the topic's tiering, and nothing else here notices.
   if (leads_ && !config_.remote_system && !config_.remote_topic && config_.remote_delete_on_disable) {

@@ -10,6 +10,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 
 #include "broker/replica/partition/partial_reads.h"
 #include "broker/replica/partition/repeated_reads.h"
@@ -41,6 +42,13 @@ struct CommitWaiter : ListHook<CommitTag> {
   int64_t offset = 0;
   void* owner = nullptr;
   void (*done)(void* owner, proto::ErrorCode error) = nullptr;
+};
+
+// Offsets of a tiered partition that are neither local nor in the object store, as its leader has found.
+struct RemoteHole {
+  storage::OffsetRange offsets;
+  int32_t leader_epoch = -1;
+  bool accepted = false;  // An operator has given them up, which tiered storage has yet to record.
 };
 
 class Partition;
@@ -130,6 +138,11 @@ class Partition final : public storage::LogObserver {
   void raise_log_start(int64_t offset);
   // Calls Log::set_remote_end(), and makes retention overdue if the offset has risen.
   void set_remote_end(int64_t offset);
+  // Returns null unless this broker has found such a hole in its present leadership, and the log start is before it.
+  const RemoteHole* remote_hole() const;
+  void set_remote_hole(std::optional<storage::OffsetRange> offsets);
+  // Starts one attempt to give up the missing and damaged ranges that lie inside these offsets.
+  void accept_loss(storage::OffsetRange offsets);
   // Returns whether local retention depends on appends to this partition, which may therefore use the disk reserve.
   bool may_use_reserve() const;
   // Deletes what is past the limits, a bounded number of segments; returns how many. look_at_retention() comes first,
@@ -138,6 +151,7 @@ class Partition final : public storage::LogObserver {
   // Returns whether a limit has changed or the log start has risen since retention last finished here, or retention
   // found the disk full.
   bool retention_overdue() const { return retention_overdue_; }
+  void request_retention() { retention_overdue_ = true; }
   void look_at_retention(int64_t now_ms) { log_->look_at_retention(now_ms, high_watermark_.offset); }
 
   // Makes whoever watches look again (the shard is stopping).
@@ -203,6 +217,7 @@ class Partition final : public storage::LogObserver {
   storage::LogConfig config_;
   std::unique_ptr<storage::Log> log_;
   std::unique_ptr<Replica> replica_;
+  std::unique_ptr<RemoteHole> remote_hole_;
   storage::LogPosition high_watermark_;
   storage::LogPosition last_stable_;
   PartitionOwner* owner_ = nullptr;  // The metadata log has none.

@@ -29,6 +29,7 @@
 #include "broker/core/metadata/snapshot.h"
 #include "broker/replica/partition/directory_choice.h"
 #include "broker/replica/partition/file_users.h"
+#include "broker/replica/partition/lacking_replicas.h"
 #include "broker/replica/partition/partition.h"
 #include "broker/replica/partition/partition_creator.h"
 #include "broker/replica/partition/read_watch.h"
@@ -81,6 +82,7 @@ class PartitionSet final : private PartitionOwner {
   void report_impairment(Partition& partition, Impairment cause) override;
   void on_damaged(Partition& partition, storage::OffsetRange range) override;
   ReadWatch& read_watch() { return read_watch_; }
+  const LackingReplicas& lacking() const { return lacking_; }
   // Passes a change of the replica's condition on to the listeners.
   void announce_condition(Partition& partition) override;
   // Reports a log that has been opened or created, or that has turned out to be offline.
@@ -157,7 +159,8 @@ class PartitionSet final : private PartitionOwner {
   TopicTraffic total_traffic_;
   std::unique_ptr<ReplicaShard> replica_shard_;
   boost::unordered_flat_map<Key, std::unique_ptr<Partition>, KeyHash> partitions_;
-  std::vector<ReplicaListener*> listeners_;
+  LackingReplicas lacking_;
+  std::vector<ReplicaListener*> listeners_{&lacking_};
   std::shared_ptr<const CatalogSnapshot> next_;
   // These belong to the part of open() that comes before the creator's.
   TopicWalk to_remove_;

@@ -13,8 +13,6 @@ namespace {
 constexpr size_t kMaxWriteEnds = 32;
 // Nothing is readable below a position in this segment.
 constexpr int64_t kNoSegmentBase = -1;
-// Readers that would skip a range wait this long for replicas that do not respond, because they may be starting too.
-constexpr uint64_t kHideGapsNs = 15'000'000'000;
 
 }  // namespace
 
@@ -32,28 +30,27 @@ bool is_active_broker(const BrokerShard& here, int32_t id) {
 }
 
 bool Replica::hides(int64_t offset, int32_t reader) const {
-  // An old copy may hold records that the partition has lost and replaced since.
-  if (!isr_ && !condition_.verified && (reader < 0 || reader != partition_.leader_id())) return true;
   using enum GapSearch::State;
   const storage::Log& log = partition_.log();
-  const GapSearch& search = condition_.gaps;
+  const GapSearch::State state = condition_.gaps.state;
   // A transaction marker that the load has skipped affects the records around it.
-  if (reader < 0 && log.has_uncertain_transactions() && search.state != kNoCopy) {
-    search.reader_waits = true;
-    return true;
-  }
+  if (reader < 0 && log.has_uncertain_transactions() && state != kNoCopy) return true;
   const std::optional<storage::OffsetRange> gap = log.gap_from(offset);
   if (!gap || offset < gap->begin) return false;
-  const bool damaged = log.damage_from(offset) == gap;
-  // A consumer never skips records that another replica is known to have.
-  const bool may_skip = search.state == kUnanswered ? !damaged || reader >= 0 : !damaged && reader >= 0;
-  const bool gives_up = isr_ && may_skip && search.state != kSearching &&
-                        shard_.here_.shard.loop().now_ns() >= search.found_ns + kHideGapsNs;
-  // Gap markers for an in-sync follower would commit records that no replica can read.
-  const bool would_commit = damaged && isr_ && reader >= 0 && isr_->maybe_in_isr(reader);
-  const bool hidden = would_commit || (search.state != kNoCopy && !gives_up);
-  search.reader_waits = search.reader_waits || hidden;
-  return hidden;
+  if (reader < 0 || !isr_ || state == kSearching) return state != kNoCopy;
+  // A follower gets gap markers, which accept no loss, so that it can join the ISR.
+  if (log.damage_from(offset) != gap) return false;
+  // Markers for an in-sync follower would commit records that no replica can read. If the repair is blocked, the
+  // follower waits for the records themselves, which the next leader has.
+  return isr_->maybe_in_isr(reader) || state == kBlocked;
+}
+
+bool Replica::admit_reader(int64_t offset, int32_t reader) {
+  // An old copy may hold records that the partition has lost and replaced since.
+  if (!isr_ && !condition_.verified && (reader < 0 || reader != partition_.leader_id())) return false;
+  if (!hides(offset, reader)) return true;
+  condition_.gaps.reader_waits = true;
+  return false;
 }
 
 bool Replica::awaits_repair() const {
@@ -73,7 +70,8 @@ void Replica::reload_log() {
 void Replica::note_damage(bool is_first) {
   GapSearch& search = condition_.gaps;
   if (is_first || search.state != GapSearch::State::kSearching) search.found_ns = shard_.here_.shard.loop().now_ns();
-  if (is_first) search.forget_readers();
+  if (is_first) search.reader_waits = false;
+  search.accepted.reset();
   search.state = GapSearch::State::kSearching;
   ++search.reports;
 }
@@ -109,7 +107,7 @@ void Replica::apply(const TopicInfo& topic, const PartitionInfo& info) {
   min_insync_replicas_ = topic.replication.min_insync_replicas;
   if (new_epoch) {
     leader_high_watermark_ = leader_log_start_ = -1;
-    condition_.gaps.forget_readers();
+    condition_.gaps.reader_waits = false;
   }
   const bool elected = info.leader == here.config.node_id;
   recovering_ = elected && led_epoch_ != info.leader_epoch && (recovering_ || may_be_behind(info));

@@ -36,6 +36,8 @@ class Replica : public ListHook<ReplicaShard> {
   // Returns whether the reader, which is a follower's id or negative, must not read at this offset, because it would
   // skip or misread records that another replica may have.
   [[nodiscard]] bool hides(int64_t offset, int32_t reader) const;
+  // Returns false if the copy is unverified or hides the offset. In the second case, it notes that a reader waits.
+  [[nodiscard]] bool admit_reader(int64_t offset, int32_t reader);
   // Returns whether the log has a missing or damaged range that another replica may still supply.
   [[nodiscard]] bool awaits_repair() const;
   // Returns whether an uncommitted batch is damaged. The followers cannot get past it.

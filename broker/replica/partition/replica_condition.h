@@ -5,6 +5,9 @@
 
 #include <cstdint>
 #include <optional>
+#include <vector>
+
+#include "storage/log/log.h"
 
 namespace pelton::broker {
 
@@ -48,26 +51,24 @@ struct RefillProgress {
 
 // The search for other copies of a log's missing and damaged ranges. It has no meaning while there is no such range.
 struct GapSearch {
-  // A log with several ranges has the highest of their states.
+  // A log with several ranges has the highest of their states. No state ends because time has passed.
   enum class State : uint8_t {
-    kNoCopy,      // Every other replica lacks the range, or has been silent for too long.
-    kUnanswered,  // A replica that may have the range has not responded.
+    kNoCopy,      // Every other assigned replica has responded that it lacks the range.
+    kUnanswered,  // A replica that may have the range has not supplied it.
     kBlocked,     // A replica probably has the range, but it cannot be copied into this log.
     kSearching,
   };
 
-  void forget_readers() {
-    reader_waits = false;
-    blocked_ns = 0;
-  }
-
   State state = State::kSearching;
-  uint32_t reports = 0;  // It counts the findings.
+  bool reader_waits = false;  // A reader has been refused in this leader epoch.
+  bool reloading = false;     // The log is failed only in order to load it again.
+  bool has_new_marker = false;  // A follower has appended a gap marker, which the log reports after its next load.
+  uint32_t reports = 0;       // It counts the findings.
   uint64_t found_ns = 0;
-  mutable bool reader_waits = false;  // A reader has been refused in this leader epoch.
-  uint64_t blocked_ns = 0;            // It has waited in the state kBlocked since this time, unless it is 0.
-  bool reloading = false;             // The log is failed only in order to load it again.
-  uint64_t reload_ns = 0;             // That began at this time, unless it is 0.
+  uint64_t reload_ns = 0;        // The reload began at this time, unless it is 0.
+  std::vector<int32_t> holders;  // These brokers may have a range, according to the last attempt.
+  // The next attempt gives up the ranges inside these offsets that it cannot repair. A new finding cancels that.
+  std::optional<storage::OffsetRange> accepted;
 };
 
 struct ReplicaCondition {
