@@ -97,6 +97,9 @@ void TieredPartition::update() {
   if (led_replica() == nullptr) {
     copier_.cancel();
     term_.reset();
+    // Only a leader uploads and searches for holes, and the next term finds its own failures.
+    target_.context.tier.health.end_failure(RemoteActivity::kCopy, target_.key());
+    target_.context.tier.health.end_failure(RemoteActivity::kMetadata, target_.key());
     if (leads(partition)) term_ = Term{term_of(*partition), {}};
   } else if (!uploads_segments(*partition)) {
     copier_.cancel();
@@ -165,7 +168,10 @@ void TieredPartition::apply_retention(Partition& partition) {
     raise_log_start(partition, chain.expired_end(before_ms, config.retention_bytes, local_bytes, upper), "retention");
     raise_log_start(partition, log.expired_end(), "retention");
   }
-  if (chain.first_hole_end() <= log.log_start_offset()) return target_.clear_error(RemoteActivity::kMetadata);
+  if (chain.first_hole_end() <= log.log_start_offset()) {
+    partition.set_remote_hole(std::nullopt);
+    return target_.clear_error(RemoteActivity::kMetadata);
+  }
   if (hole_repair_.idle()) {
     term_->hole = {std::max(chain.first_hole_start(), log.log_start_offset()), chain.first_hole_end()};
   }
