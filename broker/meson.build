@@ -27,7 +27,7 @@ broker_units = {
     ['control/local', 'control/remote'],
     ['coordinator/share_group', 'api/share_group'],
     ['coordinator/streams', 'api/streams'],
-    ['api/admin'],
+    ['api/problems', 'api/admin'],
     ['monitoring/http'],  # pelton-cli links this unit without the rest of the broker.
     ['monitoring/status'],
     ['server/startup', 'server/backup', 'server/service'],

@@ -130,6 +130,13 @@ class SyncQueue {
   // What logs in this data directory share. Opened when first asked for, kept open: the kernel reports
   // write-back errors since then.
   Result<DirectorySync*> directory(const std::string& path);
+  // Returns null unless directory() has opened it, so it never waits for the disk.
+  const DirectorySync* find(const std::string& path) const {
+    for (const auto& known : directories_) {
+      if (known->path == path) return known.get();
+    }
+    return nullptr;
+  }
 
   // Call before the first append. Without it, every log is synced directly.
   void use_journals(JournalOptions options) { journal_options_ = options; }

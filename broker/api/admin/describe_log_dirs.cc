@@ -1,4 +1,5 @@
 // DescribeLogDirs: the data directories, their room, and the sizes of the partitions in each.
+// With Pelton's tagged fields, it also lists the broker's problems and the replicas that lack records.
 
 #include "proto/messages/describe_log_dirs.h"
 
@@ -10,6 +11,8 @@
 #include <utility>
 #include <vector>
 
+#include "broker/api/problems/problem_finder.h"
+#include "broker/api/problems/replica_problems.h"
 #include "broker/api/services/handlers.h"
 #include "broker/api/services/services.h"
 #include "broker/core/common/answer_limit.h"
@@ -112,9 +115,10 @@ class LogDirsListing {
       : here_(here),
         request_(request),
         catalog_(here.catalog),
+        asked_(asked),
         lists_all_(!asked.topics),
         unlisted_(catalog_->topics().begin()),
-        fan_out_(here, request, &look_up, &resume<&LogDirsListing::measure_space>),
+        fan_out_(here, request, &look_up, &resume<&LogDirsListing::list_incomplete>),
         spaces_(here.log_dirs.places().size()),
         rows_(spaces_.size()) {
     if (asked.topics) unread_ = *asked.topics;
@@ -193,6 +197,28 @@ class LogDirsListing {
     fan_out_.start();
   }
 
+  void list_incomplete() {
+    if (!asked_.describe_incomplete) return list_problems();
+    find_incomplete_replicas(here_, [this](const std::optional<std::vector<ReplicaKey>>& keys) {
+      if (!keys) return request_.close_connection("the broker is stopping");
+      for (const ReplicaKey& key : *keys) incomplete_.push_back({key.topic_id, key.index});
+      list_problems();
+    });
+  }
+
+  // The search measures the disks too, and responds even if one of them hangs.
+  void list_problems() {
+    // A broker that asks only for the incomplete replicas must not wait for statvfs.
+    const bool needs_space = !asked_.describe_incomplete || lists_all_ || !selected_.empty();
+    if (!asked_.describe_problems) return needs_space ? measure_space() : add_rows();
+    find_problems(here_, [this](SharedProblemReport report) {
+      report_ = std::move(report);
+      for (const Problem& each : report_->problems) problems_.push_back({each.kind.code, each.kind.severe, each.text});
+      for (size_t i = 0; i < spaces_.size(); ++i) spaces_[i] = report_->disks[i].space;
+      add_rows();
+    });
+  }
+
   // statvfs may wait for a network file system. All requests of a shard share one queue, and so one worker thread.
   void measure_space() {
     auto spaces = std::make_shared<Spaces>(spaces_.size());
@@ -252,12 +278,17 @@ class LogDirsListing {
     }
     DescribeLogDirsResponse response;
     response.results = results_;
+    response.lists_problems = asked_.describe_problems;
+    response.problems = problems_;
+    response.lists_incomplete = asked_.describe_incomplete;
+    response.incomplete_replicas = incomplete_;
     request_.respond_large(response);
   }
 
   BrokerShard& here_;
   Request& request_;
   const std::shared_ptr<const CatalogSnapshot> catalog_;
+  const DescribeLogDirsRequest& asked_;
   const bool lists_all_;
   TopicsByName::Iterator unlisted_;
   std::span<const DescribeLogDirsRequest::DescribableLogDirTopic> unread_;
@@ -267,6 +298,9 @@ class LogDirsListing {
   Spaces spaces_;
   std::vector<std::vector<TopicRow>> rows_;  // It has the rows of each of LogDirs::places().
   std::vector<DescribeLogDirsResponse::DescribeLogDirsResult> results_;
+  SharedProblemReport report_;  // `problems_` points into it.
+  std::vector<DescribeLogDirsResponse::Problem> problems_;
+  std::vector<DescribeLogDirsResponse::IncompleteReplica> incomplete_;
 };
 
 }  // namespace

@@ -23,10 +23,12 @@ class IsrShard;
 class Listening;
 class LogVerifier;
 class PeerShard;
+class ProblemFinder;
 class RecoveryShard;
 class ProduceShard;
 class TieringShard;
 class TlsWatch;
+class TroubledReplicas;
 struct FetchShard;
 struct MembershipStatus;
 struct RemoteTier;
@@ -88,6 +90,8 @@ struct Services {
   const Sharded<const FetchShard>& fetch_shards;
   const Sharded<ProduceShard>& produce_shards;
   const Sharded<share::ShareShard>& share_shards;
+  TroubledReplicas& troubled_replicas;
+  ProblemFinder* problem_finder = nullptr;              // It is null except on kCatalogShard.
   const CatalogShardServices* catalog_shard = nullptr;  // It is null on the other shards.
   RecoveryShard* recovery = nullptr;                    // It is null on a single node.
   RemoteTier* remote = nullptr;                         // It is null unless the broker enables tiering.

@@ -50,6 +50,7 @@ class GroupShard final : public MetadataListener,
   };
   Listed list_from(int32_t index);
   const MemoryGauge& memory() const { return memory_; }
+  [[nodiscard]] const coordinator::CoordinatorShard& coordinators() const { return coordinators_; }
   // Removes unused groups if another shard lacks memory that this shard has borrowed.
   void return_borrowed_memory();
 

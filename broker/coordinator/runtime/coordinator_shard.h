@@ -84,6 +84,9 @@ class CoordinatorShard final : public CoordinatorHost, public ReplicaListener {
   }
 
   Environment& environment() { return environment_; }
+  [[nodiscard]] const Options& options() const { return options_; }
+  // Returns why the last load has failed, for each partition that has not been loaded since.
+  [[nodiscard]] const std::map<int32_t, std::string>& load_failures() const { return logged_failures_; }
 
  private:
   struct Hosted {

@@ -39,6 +39,7 @@ class ShareStateShard final : public MetadataListener,
   Listed list_from(int32_t index);
 
   [[nodiscard]] const MemoryGauge& memory() const { return memory_; }
+  [[nodiscard]] const coordinator::CoordinatorShard& coordinators() const { return coordinators_; }
 
  private:
   std::unique_ptr<coordinator::StateMachine> make(coordinator::RecordWriter& writer) override;

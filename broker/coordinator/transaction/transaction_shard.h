@@ -52,6 +52,7 @@ class TransactionShard final : public MetadataListener,
   coordinator::Environment& environment() { return coordinators_.environment(); }
   const TransactionCounters& counters() const { return counters_; }
   const MemoryGauge& memory() const { return memory_; }
+  [[nodiscard]] const coordinator::CoordinatorShard& coordinators() const { return coordinators_; }
 
  private:
   std::unique_ptr<coordinator::StateMachine> make(coordinator::RecordWriter& writer) override;

@@ -314,6 +314,7 @@ void MetadataReplay::continue_round() {
   completed_catalog_ = std::exchange(round_, nullptr)->catalog;
   completed_ = started_;
   failing_since_ns_.reset();
+  failure_.clear();
   std::set<ReplicaKey> changed;
   for (ReplicaKey key : std::exchange(unsettled_, {}))
     (settle(key, entries_.at(key)) ? changed : unsettled_).insert(key);
@@ -329,7 +330,8 @@ void MetadataReplay::fail_round(std::string_view reason) {
   if (!failing_since_ns_) failing_since_ns_ = now_ns;
   if (now_ns - *failing_since_ns_ < ns_of_ms(kReplayPatienceMs)) return;
   failing_since_ns_ = now_ns;
-  report(fmt::format("cannot be read at offset {}: {}", position_, reason));
+  failure_ = fmt::format("cannot be read at offset {}: {}", position_, reason);
+  report(failure_);
 }
 
 void MetadataReplay::report(std::string_view problem) const {

@@ -50,6 +50,8 @@ class MetadataReplay {
   // Starts a round, now or after the present one, and returns its number.
   uint64_t catch_up();
   [[nodiscard]] uint64_t completed_round() const { return completed_; }
+  // Returns the failure that has been reported since the last completed round, or an empty text.
+  [[nodiscard]] const std::string& failure() const { return failure_; }
   // The replay does nothing until this or catch_up() has been called.
   void activate();
   void poll();
@@ -125,6 +127,7 @@ class MetadataReplay {
   bool repeat_ = false;
   std::shared_ptr<const CatalogSnapshot> completed_catalog_;  // It is null until the replay has reached the end.
   std::optional<uint64_t> failing_since_ns_;
+  std::string failure_;
   int snapshot_attempts_ = kSnapshotAttempts;  // It is 0 unless a snapshot may be ahead of the position.
   int64_t snapshot_due_offset_ = storage::kMinSnapshotRecords;
   uint64_t snapshot_retry_ns_ = 0;

@@ -65,6 +65,20 @@ bool TopicRemoteMetadata::is_current(ReplicaKey key) const {
   return segments(key) != nullptr && replay_of(key).is_current(key);
 }
 
+std::string TopicRemoteMetadata::obstacle() const {
+  if (replays_.empty() && creation_attempts_ >= kCreationAttemptsPerReport) {
+    return fmt::format(
+        "{} could not be created; check rlmm.config.remote.log.metadata.topic.replication.factor and the broker's log",
+        kRemoteMetadataTopic);
+  }
+  for (size_t index = 0; index < replays_.size(); ++index) {
+    if (replays_[index]->failure().empty()) continue;
+    return fmt::format("{}-{} {}; bring that partition online", kRemoteMetadataTopic, index,
+                       replays_[index]->failure());
+  }
+  return {};
+}
+
 void TopicRemoteMetadata::publish(const storage::RemotePartition& partition, storage::RemoteSegment segment,
                                   Published done) {
   publisher_.publish(partition, std::move(segment), std::move(done));
@@ -99,6 +113,7 @@ bool TopicRemoteMetadata::use_topic(const TopicInfo* topic) {
       context_.report(fmt::format("{} has been deleted, so its remote segments are unknown", kRemoteMetadataTopic));
     publisher_.abandon();
     replays_.clear();
+    creation_attempts_ = 0;
     if (topic == nullptr) return true;
     context_.used_partitions = count_used_partitions(here_.config, *topic);
   }
@@ -134,11 +149,7 @@ void TopicRemoteMetadata::poll() {
 }
 
 void TopicRemoteMetadata::create_topic() {
-  if (++creation_attempts_ % kCreationAttemptsPerReport == 0) {
-    context_.report(fmt::format(
-        "{} could not be created; check rlmm.config.remote.log.metadata.topic.replication.factor and the broker's log",
-        kRemoteMetadataTopic));
-  }
+  if (++creation_attempts_ % kCreationAttemptsPerReport == 0) context_.report(obstacle());
   controllers_[kCatalogShard].create_own_topic({std::string(kRemoteMetadataTopic), {}});
 }
 

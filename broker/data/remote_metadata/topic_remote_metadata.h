@@ -30,6 +30,7 @@ class TopicRemoteMetadata final : public RemoteMetadata, public MetadataListener
 
   [[nodiscard]] const storage::RemoteSegments* segments(ReplicaKey key) const override;
   [[nodiscard]] bool is_current(ReplicaKey key) const override;
+  [[nodiscard]] std::string obstacle() const override;
   void add_listener(RemoteMetadataListener& listener) override { listeners_.push_back(&listener); }
   void publish(const storage::RemotePartition& partition, storage::RemoteSegment segment, Published done) override;
   [[nodiscard]] std::vector<storage::RemotePartition> deleted_partitions() const override;

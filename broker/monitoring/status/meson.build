@@ -1,6 +1,7 @@
 sources = files(
   'brokers.cc',
   'connections.cc',
+  'copy_check.cc',
   'disks.cc',
   'group_details.cc',
   'group_reading.cc',

@@ -1,33 +1,21 @@
-// The route /api/overview: warnings, and the counters from which the page derives its plots. Its cost depends only on
-// the number of shards, brokers, listeners and log directories.
+// The route /api/overview: the broker's problems, those that the cluster's metadata shows, and the counters from which
+// the page derives its plots. Its cost depends only on the number of shards, brokers and problems.
 #include <fmt/ranges.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
-#include <algorithm>
-#include <array>
 #include <fstream>
 #include <utility>
 
 #include "broker/api/services/services.h"
-#include "broker/coordinator/group/group_shard.h"
 #include "broker/core/config/resources.h"
 #include "broker/monitoring/status/json.h"
 #include "broker/monitoring/status/query.h"
-#include "broker/network/listener/tls_watch.h"
-#include "broker/network/net/connection_limits.h"
 #include "broker/network/net/connection_set.h"
 #include "broker/replica/partition/partition_set.h"
-#include "broker/replica/remote/remote_health.h"
-#include "broker/replica/remote/remote_tier.h"
 
 namespace pelton::broker::status {
 namespace {
-
-constexpr int64_t kSecondsPerDay = 24 * 60 * 60;
-constexpr int64_t kCertificateWarningDays = 14;
-
-bool nearly_exhausted(uint64_t used, uint64_t limit) { return limit > 0 && used >= limit - limit / 10; }
 
 // Unlike read_process_stats(), this does not list the descriptors, of which there may be very many.
 Json process_json() {
@@ -49,19 +37,15 @@ Json process_json() {
 
 class OverviewQuery final : public Query {
  public:
-  explicit OverviewQuery(const Context& context) : context_(context) {}
+  explicit OverviewQuery(const Context& context) : context_(context), warnings_(context.problems->problems) {}
 
   bool visit(BrokerShard& here, WorkStep&) override {
     if (here.shard.id() == kCatalogShard) {
       now_ms_ = here.shard.loop().wall_ms();
       monotonic_ms_ = here.shard.loop().now_ns() / 1'000'000;
       member_ = MembershipSample::of(here);
-      if (member_) check_cluster(*member_, here.config.cluster);
-      check_storage(here);
-      check_listeners(here);
+      if (member_) check_cluster(*member_);
     }
-    check_memory(here);
-    if (here.services->remote != nullptr) check_remote(here.services->remote->health.report());
     ++shards_;
     connections_ += here.services->connections.open_connections();
     traffic_ += here.partitions->total_traffic();
@@ -101,26 +85,20 @@ class OverviewQuery final : public Query {
     body["latency"] = latency_json();
     Json& warnings = body["warnings"] = Json::array();
     const char* health = "ok";
-    for (const Warning& each : warnings_) {
+    for (const Problem& each : warnings_) {
       Json& warning = warnings.emplace_back();
-      warning["severity"] = each.is_error ? "error" : "warning";
-      warning["code"] = each.code;
-      warning["message"] = each.message;
-      if (each.is_error || warnings.size() == 1) health = each.is_error ? "error" : "warning";
+      warning["severity"] = each.kind.severe ? "error" : "warning";
+      warning["code"] = each.kind.code;
+      warning["message"] = each.text;
+      if (each.kind.severe || warnings.size() == 1) health = each.kind.severe ? "error" : "warning";
     }
     body["health"] = health;
     return json_response(body);
   }
 
  private:
-  struct Warning {
-    bool is_error;
-    const char* code;
-    std::string message;
-  };
-
-  void warn(const char* code, std::string message) { warnings_.push_back({false, code, std::move(message)}); }
-  void fail(const char* code, std::string message) { warnings_.push_back({true, code, std::move(message)}); }
+  void warn(const char* code, std::string message) { warnings_.push_back({{code, false}, std::move(message)}); }
+  void fail(const char* code, std::string message) { warnings_.push_back({{code, true}, std::move(message)}); }
 
   std::vector<int32_t> fenced_brokers() const {
     std::vector<int32_t> ids;
@@ -130,20 +108,8 @@ class OverviewQuery final : public Query {
     return ids;
   }
 
-  void check_cluster(const MembershipSample& member, const ClusterConfig& config) {
-    if (member.state == "fenced") {
-      fail("fenced", "The controller has fenced this broker, so it leads no partitions. Check its log.");
-    } else if (member.state == "shutting_down") {
-      warn("leaving", "This broker hands its partitions over and then stops.");
-    } else if (!member.running()) {
-      warn("joining", "This broker is joining its cluster and does not serve clients yet.");
-    }
-    if (const uint64_t age_ms = member.metadata_age_ms.value_or(0);
-        std::cmp_greater(age_ms, config.session_timeout_ms)) {
-      fail("controller_unreachable",
-           fmt::format("No active controller has responded for {} s, so this view of the cluster may be out of date.",
-                       age_ms / 1000));
-    }
+  // These are no problems of this broker, and pelton-cli derives them from the same metadata.
+  void check_cluster(const MembershipSample& member) {
     for (const auto& [id, voter] : member.status.voters) {
       if (!voter.up) warn("controller_down", fmt::format("Controller {} is down. Start or replace it.", id));
     }
@@ -185,85 +151,6 @@ class OverviewQuery final : public Query {
     return cluster;
   }
 
-  void check_storage(const BrokerShard& here) {
-    for (size_t index = 0; index < context_.disks.size(); ++index) {
-      const DiskSample& disk = context_.disks[index];
-      const storage::LogDirs::Place& place = here.log_dirs.places()[index];
-      if (!place.online()) {
-        fail("directory_offline",
-             fmt::format("The log directory {} is offline. Repair its disk and restart the broker.", disk.path));
-      } else if (place.directory->short_of_space()) {
-        fail("disk_full", fmt::format("The disk of {} is full, so its partitions reject records. Free space, lower "
-                                      "retention or delete topics.",
-                                      disk.path));
-      } else if (disk.space && disk.space->usable_bytes < disk.space->total_bytes / 10) {
-        warn("disk_low", fmt::format("The disk of {} has less than 10% free space.", disk.path));
-      }
-    }
-    if (!context_.totals) return;
-    if (const uint64_t count = context_.totals->offline_partitions; count > 0) {
-      fail("partitions_offline", fmt::format("Offline partitions: {}. The broker's log gives the reason.", count));
-    }
-    if (const uint64_t count = context_.totals->damaged_partitions; count > 0) {
-      fail("partitions_damaged",
-           fmt::format("Partitions with damaged batches: {}, including {}. If no other replica has those records, stop "
-                       "the broker and run pelton-cli log repair.",
-                       count, fmt::join(context_.totals->damage_examples, ", ")));
-    }
-    if (const uint64_t count = context_.totals->unopened_partitions; count > 0) {
-      warn("partitions_unopened",
-           fmt::format("Partitions that are still being opened after the startup: {}. Requests for them wait.", count));
-    }
-  }
-
-  void check_remote(const RemoteReport& report) {
-    constexpr int64_t kRecentMs = 5 * 60'000;
-    const auto recent = [&](int64_t time_ms) { return time_ms > 0 && now_ms_ - time_ms < kRecentMs; };
-    const auto text = [&](int64_t time_ms, const std::string& message) {
-      return fmt::format("{} s ago: {}.", std::max<int64_t>(now_ms_ - time_ms, 0) / 1000, message);
-    };
-    if (recent(report.last_loss_ms)) fail("remote_data_missing", text(report.last_loss_ms, report.last_loss));
-    for (size_t i = 0; i < report.activities.size(); ++i) {
-      const RemoteOutcomes& each = report.activities[i];
-      if (!recent(each.last_error_ms) || each.last_error == report.last_loss) continue;
-      if (!std::exchange(remote_warned_[i], true)) warn("remote_errors", text(each.last_error_ms, each.last_error));
-    }
-  }
-
-  void check_listeners(const BrokerShard& here) {
-    for (const ConnectionLimits::ListenerCount& listener :
-         here.services->catalog_shard->connection_limits.listener_counts()) {
-      if (listener.waiting == 0) continue;
-      warn("connections_waiting", fmt::format("Connections that wait for admission on {}: {}. Raise max.connections, "
-                                              "max.connection.creation.rate or the open file limit.",
-                                              listener.name, listener.waiting));
-    }
-    for (const TlsWatch::Facts& tls : here.services->catalog_shard->tls_watch.facts()) {
-      const int64_t left_s = tls.expires_s - now_ms_ / 1000;
-      if (left_s < 0) {
-        fail("certificate_expired", fmt::format("The certificate of listener {} has expired.", tls.listener));
-      } else if (left_s < kCertificateWarningDays * kSecondsPerDay) {
-        warn("certificate_expiring", fmt::format("The certificate of listener {} expires in {:.1f} days.", tls.listener,
-                                                 static_cast<double>(left_s) / kSecondsPerDay));
-      }
-    }
-  }
-
-  void check_memory(const BrokerShard& here) {
-    const RequestMemory& requests = here.services->connections.memory();
-    if (nearly_exhausted(requests.used_bytes(), requests.limit_bytes())) {
-      warn("request_memory", fmt::format("Shard {} uses over 90% of its request memory. At the limit, it stops reading "
-                                         "from clients.",
-                                         here.shard.id()));
-    }
-    const MemoryGauge& groups = here.services->groups.memory();
-    if (nearly_exhausted(groups.used(), groups.limit())) {
-      warn("group_memory", fmt::format("Shard {} uses over 90% of its group memory. At the limit, it rejects new "
-                                       "members and offsets.",
-                                       here.shard.id()));
-    }
-  }
-
   Json latency_json() const {
     Json latency;
     for (size_t bucket = 0; bucket <= LatencyHistogram::kBounds; ++bucket) {
@@ -285,8 +172,7 @@ class OverviewQuery final : public Query {
   LatencyHistogram produce_;
   LatencyHistogram fetch_;
   LatencyHistogram other_;
-  std::array<bool, kRemoteActivityNames.size()> remote_warned_{};  // A store that is down affects every shard.
-  std::vector<Warning> warnings_;
+  std::vector<Problem> warnings_;
 };
 
 }  // namespace

@@ -11,6 +11,7 @@
 #include <string>
 #include <vector>
 
+#include "broker/api/problems/problem_finder.h"
 #include "broker/core/shard/broker_shard.h"
 #include "broker/monitoring/metrics/disk_sampler.h"
 #include "broker/monitoring/metrics/metrics_page.h"
@@ -46,10 +47,6 @@ struct Totals {
     uint64_t damaged_partitions = 0;
   };
   std::vector<Directory> directories;  // They are in the order of LogDirs::places().
-  uint64_t offline_partitions = 0;
-  uint64_t unopened_partitions = 0;
-  uint64_t damaged_partitions = 0;
-  std::vector<std::string> damage_examples;
   uint64_t groups = 0;
   LeaderSummary led;
   ClusterCensus cluster;  // It is empty on a single node.
@@ -61,6 +58,7 @@ struct Context {
   ProcessFacts process;
   std::vector<DiskSample> disks;
   std::optional<Totals> totals;  // It is empty if no count has succeeded yet.
+  SharedProblemReport problems;  // Only the overview gets it.
 };
 
 // A listing ends its page early when the items together span this many partitions. It always has one item.

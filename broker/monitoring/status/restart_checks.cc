@@ -1,9 +1,11 @@
 #include "broker/monitoring/status/restart_checks.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <cstddef>
+#include <set>
 #include <string_view>
 #include <vector>
 
@@ -12,6 +14,12 @@
 
 namespace pelton::broker::status {
 namespace {
+
+constexpr std::string_view kRepairAdvice =
+    "A repair normally ends by itself, and 'pelton-cli cluster status' shows what it waits for. If it is blocked, move "
+    "the leadership from the incomplete replica with 'pelton-cli partition hand-over', and add a replica or lower "
+    "min.insync.replicas so that it can be refilled. If no replica has the records, give them up with 'pelton-cli "
+    "partition accept-loss'.\n";
 
 // Counts partitions and names the first few.
 class PartitionNames {
@@ -43,11 +51,14 @@ bool is_expected_in_isr(const PartitionInfo& partition, const BrokerInfo& self) 
 }
 
 // The controller elects no member of the ISR whose directory is offline, such as a copy that is being refilled.
-int64_t count_successors(const CatalogSnapshot& catalog, const PartitionInfo& partition, int32_t self) {
-  return std::ranges::count_if(partition.isr, [&](int32_t id) {
-    const BrokerInfo* broker = catalog.find_broker(id);
-    return id != self && broker != nullptr && broker->is_online(directory_of(partition, id));
-  });
+bool is_electable(const CatalogSnapshot& catalog, const PartitionInfo& partition, int32_t id) {
+  const BrokerInfo* broker = catalog.find_broker(id);
+  return broker != nullptr && broker->is_online(directory_of(partition, id));
+}
+
+bool lists_replica(const ReplicasByBroker& replicas, int32_t broker, ReplicaKey key) {
+  const auto found = replicas.find(broker);
+  return found != replicas.end() && std::ranges::binary_search(found->second, key);
 }
 
 // The cap lets a broker stop whenever all replicas are in sync, because waiting could then gain nothing.
@@ -59,27 +70,64 @@ bool can_lose_isr_member(const TopicInfo& topic, const PartitionInfo& partition,
 
 }  // namespace
 
-RestartChecks RestartChecks::of(const CatalogSnapshot& catalog, int32_t self) {
+RestartVerdict judge_caught_up(const CatalogSnapshot& catalog, int32_t self, const ReplicasByBroker& uncounted) {
   const BrokerInfo* broker = catalog.find_broker(self);
-  if (broker == nullptr) return {.not_caught_up = "unregistered\n", .cannot_stop = {}};
+  if (broker == nullptr) return {.obstacle = "unregistered\n", .assumed_copies = {}};
+  RestartVerdict verdict;
   PartitionNames behind;
-  PartitionNames offline;
-  PartitionNames below_minimum;
+  PartitionNames incomplete;
   for (const auto& [name, topic] : catalog.topics()) {
     for (const PartitionInfo& partition : topic->partitions) {
       // A partition without a leader may need a broker that starts only after this one is ready.
       if (partition.leader < 0 || !lists_broker(partition.replicas, self)) continue;
-      const bool in_isr = lists_broker(partition.isr, self);
-      const bool in_sync = in_isr && broker->is_online(partition.directory);
-      if (!in_sync && is_expected_in_isr(partition, *broker)) behind.add(*topic, partition);
-      const int64_t successors = count_successors(catalog, partition, self);
-      if (in_isr && !can_lose_isr_member(*topic, partition, successors)) {
-        (successors == 0 ? offline : below_minimum).add(*topic, partition);
+      if (!is_expected_in_isr(partition, *broker)) continue;
+      const ReplicaKey key{topic->id, partition.index};
+      if (!lists_broker(partition.isr, self) || !broker->is_online(partition.directory)) {
+        behind.add(*topic, partition);
+      } else if (lists_replica(uncounted, self, key)) {
+        incomplete.add(*topic, partition);
+      } else {
+        verdict.assumed_copies[self].push_back(key);
       }
     }
   }
-  return {.not_caught_up = behind.line("not in the ISR yet"),
-          .cannot_stop = offline.line("would go offline") + below_minimum.line("would be below min.insync.replicas")};
+  const std::string lack = incomplete.line("records are missing or damaged");
+  verdict.obstacle = fmt::format("{}{}{}", behind.line("not in the ISR yet"), lack, lack.empty() ? "" : kRepairAdvice);
+  return verdict;
+}
+
+RestartVerdict judge_can_stop(const CatalogSnapshot& catalog, int32_t self, const ReplicasByBroker& uncounted) {
+  RestartVerdict verdict;
+  PartitionNames offline;
+  PartitionNames below_minimum;
+  PartitionNames few_copies;
+  std::set<int32_t> lacking_brokers;
+  std::vector<int32_t> lacking;
+  for (const auto& [name, topic] : catalog.topics()) {
+    for (const PartitionInfo& partition : topic->partitions) {
+      if (partition.leader < 0 || !lists_broker(partition.isr, self)) continue;
+      const ReplicaKey key{topic->id, partition.index};
+      int64_t successors = 0;
+      lacking.clear();
+      for (const int32_t id : partition.isr) {
+        if (id == self || !is_electable(catalog, partition, id)) continue;
+        ++successors;
+        lists_replica(uncounted, id, key) ? lacking.push_back(id) : verdict.assumed_copies[id].push_back(key);
+      }
+      if (!can_lose_isr_member(*topic, partition, successors)) {
+        (successors == 0 ? offline : below_minimum).add(*topic, partition);
+      } else if (!can_lose_isr_member(*topic, partition, successors - std::ssize(lacking))) {
+        few_copies.add(*topic, partition);
+        lacking_brokers.insert(lacking.begin(), lacking.end());
+      }
+    }
+  }
+  verdict.obstacle = offline.line("would go offline") + below_minimum.line("would be below min.insync.replicas");
+  if (lacking_brokers.empty()) return verdict;
+  verdict.obstacle += fmt::format("{}brokers that lack records or do not respond: {}\n{}",
+                                  few_copies.line("would have too few complete copies"),
+                                  fmt::join(lacking_brokers, " "), kRepairAdvice);
+  return verdict;
 }
 
 }  // namespace pelton::broker::status

@@ -1,20 +1,27 @@
-// The rules of the probes /caught-up and /can-stop. They use only the metadata.
+// The rules of the probes /caught-up and /can-stop. They use the metadata, and what the brokers report of their copies.
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <string>
+#include <vector>
 
+#include "broker/core/metadata/replica_key.h"
 #include "broker/core/metadata/snapshot.h"
 
 namespace pelton::broker::status {
 
-// Each text gives the reason why its check fails, and is empty if the check succeeds.
-struct RestartChecks {
-  // It visits every partition, so it belongs on a worker thread.
-  static RestartChecks of(const CatalogSnapshot& catalog, int32_t self);
+using ReplicasByBroker = std::map<int32_t, std::vector<ReplicaKey>>;
 
-  std::string not_caught_up;
-  std::string cannot_stop;
+struct RestartVerdict {
+  std::string obstacle;  // It gives the reason for a failure, and is empty after a success.
+  // The verdict assumes that these replicas count as copies. Those of one topic are adjacent.
+  ReplicasByBroker assumed_copies;
 };
+
+// `uncounted` has the replicas that are known not to count as copies (copy_rule.h), sorted for each broker. Both
+// functions visit every partition, so they belong on a worker thread.
+RestartVerdict judge_caught_up(const CatalogSnapshot& catalog, int32_t self, const ReplicasByBroker& uncounted);
+RestartVerdict judge_can_stop(const CatalogSnapshot& catalog, int32_t self, const ReplicasByBroker& uncounted);
 
 }  // namespace pelton::broker::status

@@ -138,9 +138,20 @@ bool StatusPage::refresh_samples() {
 }
 
 void StatusPage::start(std::unique_ptr<Call> call) {
+  if (call->make != overview_query || here_.stopping) return run(std::move(call), nullptr);
+  ++running_;
+  find_problems(here_, [this, waiting = std::move(call)](SharedProblemReport problems) mutable {
+    --running_;
+    if (!waiting->client.empty()) run(std::move(waiting), std::move(problems));
+    start_calls();
+  });
+}
+
+void StatusPage::run(std::unique_ptr<Call> call, SharedProblemReport problems) {
   if (here_.stopping) return send_json(call->client.front(), error_response(503, "the broker is stopping"));
   Parameters parameters(call->parameters);
-  std::unique_ptr<Query> query = call->make(parameters, {here_.catalog, process_, disks_, totals_});
+  std::unique_ptr<Query> query =
+      call->make(parameters, {here_.catalog, process_, disks_, totals_, std::move(problems)});
   if (const auto error = parameters.error()) return send_json(call->client.front(), error_response(400, *error));
   ++running_;
   run_query(here_, std::move(query), [this, call = std::move(call)](JsonResponse response) {

@@ -44,6 +44,7 @@ class StatusPage {
   void serve_index(HttpConnection& connection, const HttpRequest& request);
   void start_calls();
   void start(std::unique_ptr<Call> call);
+  void run(std::unique_ptr<Call> call, SharedProblemReport problems);
   // Starts the measurements that are due. Returns whether the current disks and totals are recent enough to be used.
   bool refresh_samples();
   void measure_disks();

@@ -1,6 +1,4 @@
 // Counts the Totals, which StatusPage keeps for the overview, the brokers and the disks.
-#include <fmt/format.h>
-
 #include <utility>
 
 #include "broker/monitoring/status/group_reading.h"
@@ -29,7 +27,6 @@ class TotalsQuery final : public Query {
     if (partitions_.finished()) {
       partitions_.start(here);
       if (here.config.cluster.has_other_brokers()) cluster_ = here.catalog;
-      totals_->offline_partitions += here.partitions->uncreated();
     }
     partitions_.step(here, step, 1, [&](Partition& partition) { count(here, partition); });
     return partitions_.finished();
@@ -42,23 +39,14 @@ class TotalsQuery final : public Query {
   }
 
  private:
-  static constexpr size_t kMaxDamageExamples = 5;
-
   void count(const BrokerShard& here, Partition& partition) {
     totals_->led.add(partition, here.shard.loop().now_ns());
     const PartitionState state = PartitionState::of(&partition);
-    totals_->offline_partitions += state.kind == PartitionState::Kind::kOffline ? 1 : 0;
-    totals_->unopened_partitions += state.kind == PartitionState::Kind::kUnopened ? 1 : 0;
-    const auto& damage = partition.log().damage();
-    if (!damage.empty() && totals_->damaged_partitions++ < kMaxDamageExamples) {
-      totals_->damage_examples.push_back(
-          fmt::format("{} at offset {}", partition.id().directory_name(), damage.front().begin));
-    }
     const auto& places = here.log_dirs.places();
     for (size_t index = 0; index < places.size() && state.directory != nullptr; ++index) {
       if (places[index].directory.get() != state.directory) continue;
       ++totals_->directories[index].partitions;
-      totals_->directories[index].damaged_partitions += damage.empty() ? 0 : 1;
+      totals_->directories[index].damaged_partitions += partition.log().damage().empty() ? 0 : 1;
       totals_->directories[index].bytes += state.extent ? state.extent->bytes : 0;
     }
   }

@@ -12,8 +12,6 @@ namespace pelton::broker {
 namespace {
 
 constexpr uint64_t kDiskCheckNs = 1'000'000'000;
-// A disk that is only busy keeps its share of the new partitions.
-constexpr uint64_t kHungAfterNs = 3'000'000'000;
 
 }  // namespace
 

@@ -5,6 +5,7 @@
 
 #include <atomic>
 #include <cstddef>
+#include <cstdint>
 #include <map>
 #include <string>
 #include <vector>
@@ -17,6 +18,9 @@
 namespace pelton::broker {
 
 struct BrokerShard;
+
+// A disk counts as hung if an operation takes this long. One that is only busy keeps its share of the new partitions.
+inline constexpr uint64_t kHungAfterNs = 3'000'000'000;
 
 // Returns null unless a directory with this id is online and takes partitions.
 storage::LogDir* find_online_directory(const storage::LogDirs& directories, Uuid id);

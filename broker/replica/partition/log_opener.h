@@ -57,6 +57,8 @@ class LogOpener {
   // Forgets a retired partition and resumes its waiters. The partition must live until uses() returns false.
   void forget(const Partition& partition);
 
+  // Returns how many logs must_wait().
+  [[nodiscard]] size_t unopened() const { return entries_.size(); }
   // Returns how many unopened logs need recovery.
   [[nodiscard]] size_t unrecovered() const { return to_recover_; }
   [[nodiscard]] bool loading() const;

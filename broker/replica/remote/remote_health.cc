@@ -7,7 +7,9 @@
 namespace pelton::broker {
 
 void RemoteHealth::report_success(RemoteActivity activity) {
-  report_.activities[std::to_underlying(activity)].last_success_ms = loop_.wall_ms();
+  RemoteOutcomes& outcomes = report_.activities[std::to_underlying(activity)];
+  outcomes.last_success_ms = loop_.wall_ms();
+  outcomes.failing = false;
 }
 
 void RemoteHealth::report_error(RemoteActivity activity, std::string message) {
@@ -20,26 +22,53 @@ void RemoteHealth::report_lost(RemoteActivity activity, std::string message) {
   if (loop_.now_ns() >= in_contact_until_ns_) return report_error(activity, std::move(message));
   if (may_log(loss_quiet_until_ns_)) log_error("{}", message);
   ++report_.counters.lost_objects;
-  report_.last_loss_ms = loop_.wall_ms();
   report_.last_loss = message;
   record(activity, std::move(message));
 }
 
-void RemoteHealth::note_read_error(ReplicaKey key, std::string message) {
+bool RemoteHealth::is_recent(int64_t time_ms) const {
+  constexpr int64_t kShownMs = 60'000;
+  return time_ms > 0 && loop_.wall_ms() - time_ms < kShownMs;
+}
+
+void RemoteHealth::begin_failure(RemoteActivity activity, ReplicaKey key, std::string message) {
+  failures_[std::to_underlying(activity)][key] = std::move(message);
+}
+
+void RemoteHealth::end_failure(RemoteActivity activity, ReplicaKey key) {
+  failures_[std::to_underlying(activity)].erase(key);
+}
+
+void RemoteHealth::end_failures(ReplicaKey key) {
+  for (Failures& each : failures_) each.erase(key);
+}
+
+const RemoteHealth::Failures& RemoteHealth::failures(RemoteActivity activity) const {
+  return failures_[std::to_underlying(activity)];
+}
+
+void RemoteHealth::note_read_error(ReplicaKey key, ReadError error) {
   constexpr size_t kMaxPartitions = 1024;
   if (read_errors_.size() >= kMaxPartitions) read_errors_.clear();
-  read_errors_[key] = {loop_.wall_ms(), std::move(message)};
+  error.time_ms = loop_.wall_ms();
+  read_errors_[key] = std::move(error);
+}
+
+void RemoteHealth::note_read(ReplicaKey key, Uuid segment) {
+  const auto found = read_errors_.find(key);
+  if (found == read_errors_.end()) return;
+  if (!found->second.lost || found->second.segment == segment) found->second.resolved = true;
 }
 
 const RemoteHealth::ReadError* RemoteHealth::read_error(ReplicaKey key) const {
-  constexpr int64_t kShownMs = 60'000;
   const auto found = read_errors_.find(key);
-  return found != read_errors_.end() && loop_.wall_ms() - found->second.time_ms < kShownMs ? &found->second : nullptr;
+  return found != read_errors_.end() && is_recent(found->second.time_ms) ? &found->second : nullptr;
 }
 
 void RemoteHealth::record(RemoteActivity activity, std::string message) {
   RemoteOutcomes& outcomes = report_.activities[std::to_underlying(activity)];
   ++outcomes.errors;
+  outcomes.failing = true;
   outcomes.last_error_ms = loop_.wall_ms();
   outcomes.last_error = std::move(message);
 }

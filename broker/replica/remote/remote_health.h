@@ -1,4 +1,4 @@
-// RemoteHealth holds one shard's counters and last errors of tiered storage, for the metrics and the status page.
+// RemoteHealth holds one shard's counters and failures of tiered storage, for the metrics and the list of problems.
 #pragma once
 
 #include <array>
@@ -38,12 +38,12 @@ struct RemoteOutcomes {
   int64_t last_error_ms = 0;
   int64_t last_success_ms = 0;
   std::string last_error;
+  bool failing = false;  // No success has followed the last error.
 };
 
 struct RemoteReport {
   RemoteCounters counters;
   std::array<RemoteOutcomes, kRemoteActivityNames.size()> activities;
-  int64_t last_loss_ms = 0;
   std::string last_loss;
 };
 
@@ -62,13 +62,29 @@ class RemoteHealth {
   // Works like report_error() for an object that is missing or damaged, which a retry does not repair.
   void report_lost(RemoteActivity activity, std::string message);
 
+  // Returns whether an error is younger than a minute. Nothing shows the end of an error that no retry follows.
+  [[nodiscard]] bool is_recent(int64_t time_ms) const;
+
+  // A partition's failure lasts until it is ended, because the activity has succeeded or is no longer needed.
+  using Failures = std::map<ReplicaKey, std::string>;
+  void begin_failure(RemoteActivity activity, ReplicaKey key, std::string message);
+  void end_failure(RemoteActivity activity, ReplicaKey key);
+  void end_failures(ReplicaKey key);
+  [[nodiscard]] const Failures& failures(RemoteActivity activity) const;
+
   struct ReadError {
-    int64_t time_ms = 0;
+    Uuid segment;
+    bool lost = false;  // An object is missing or damaged.
     std::string message;
+    int64_t time_ms = 0;
+    bool resolved = false;  // A later read has succeeded, which for a lost object has to be in the same segment.
   };
-  void note_read_error(ReplicaKey key, std::string message);
-  // Returns null unless a read of the partition has failed in the last minute.
+  void note_read_error(ReplicaKey key, ReadError error);
+  void note_read(ReplicaKey key, Uuid segment);
+  // Returns null unless a read of the partition has failed recently.
   [[nodiscard]] const ReadError* read_error(ReplicaKey key) const;
+  // Returns the last error of each partition, for a bounded number of partitions.
+  [[nodiscard]] const std::map<ReplicaKey, ReadError>& read_errors() const { return read_errors_; }
 
  private:
   void record(RemoteActivity activity, std::string message);
@@ -78,6 +94,7 @@ class RemoteHealth {
   const std::atomic<uint64_t>& in_contact_until_ns_;
   RemoteReport report_;
   std::array<uint64_t, kRemoteActivityNames.size()> quiet_until_ns_{};
+  std::array<Failures, kRemoteActivityNames.size()> failures_;
   std::map<ReplicaKey, ReadError> read_errors_;
   uint64_t loss_quiet_until_ns_ = 0;
 };

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <functional>
+#include <string>
 #include <vector>
 
 #include "broker/core/metadata/replica_key.h"
@@ -34,6 +35,8 @@ class RemoteMetadata {
   // Returns whether segments() has all that was committed before the replica's present leader epoch began. A leader
   // uploads and deletes nothing until then. It is also true for deleted_partitions().
   [[nodiscard]] virtual bool is_current(ReplicaKey key) const = 0;
+  // Returns why the metadata has been unusable for longer than an election takes, with the remedy, or an empty text.
+  [[nodiscard]] virtual std::string obstacle() const = 0;
   // The listener must live until the event loop has stopped.
   virtual void add_listener(RemoteMetadataListener& listener) = 0;
 

@@ -57,6 +57,7 @@ void DownloadWaits::finish(Download& download, const storage::StoreResult<void>&
   download.state = outcome ? Download::State::kReady : Download::State::kFailed;
   if (outcome) {
     tier_.health.report_success(RemoteActivity::kFetch);
+    tier_.health.note_read(download.replica(), download.segment.id);
   } else {
     download.retry_ns = here_.shard.loop().now_ns() + ns_of_ms(is_lost_object(outcome.error()) ? 3'000 : 1'000);
     report(download, outcome.error());
@@ -74,13 +75,12 @@ void DownloadWaits::report(const Download& download, const storage::StoreError& 
   std::string message =
       fmt::format("Cannot read the remote segment with offsets {} to {} of {}: {}", segment->start_offset,
                   segment->end_offset, partition->id().directory_name(), error.message);
-  tier_.health.note_read_error(download.replica(), message);
   // Only a leader whose replay has caught up knows every deletion.
   const bool may_be_deleted = error.kind == storage::StoreError::Kind::kNotFound &&
                               (!partition->is_leader() || !tier_.metadata.is_current(download.replica()));
-  if (is_lost_object(error) && !may_be_deleted) {
-    return tier_.health.report_lost(RemoteActivity::kFetch, std::move(message));
-  }
+  const bool lost = is_lost_object(error) && !may_be_deleted;
+  tier_.health.note_read_error(download.replica(), {.segment = segment->id, .lost = lost, .message = message});
+  if (lost) return tier_.health.report_lost(RemoteActivity::kFetch, std::move(message));
   tier_.health.report_error(RemoteActivity::kFetch, std::move(message));
 }
 

@@ -84,9 +84,11 @@ struct TieringTarget {
     last_error = std::move(message);
     last_error_ms = context.now_ms();
     failed_activity = activity;
+    context.tier.health.begin_failure(activity, key(), last_error);
   }
   void clear_error(RemoteActivity activity) {
     if (activity == failed_activity) last_error.clear();
+    context.tier.health.end_failure(activity, key());
   }
   void report_error(RemoteActivity activity, std::string_view action, std::string_view cause) {
     if (cause.empty()) return;

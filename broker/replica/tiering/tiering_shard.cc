@@ -233,6 +233,7 @@ void TieringShard::update(ReplicaKey key) {
   tracked->update();
   if (tracked->idle()) {
     partitions_.erase(key);
+    context_->tier.health.end_failures(key);
     return;
   }
   to_copy_.push(key);

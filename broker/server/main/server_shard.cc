@@ -3,6 +3,8 @@
 #include <algorithm>
 
 #include "broker/api/dispatch/dispatch.h"
+#include "broker/api/problems/problem_finder.h"
+#include "broker/api/problems/troubled_replicas.h"
 #include "broker/api/services/services.h"
 #include "broker/api/share_group/lag_reader.h"
 #include "broker/control/local/local_controller.h"
@@ -156,10 +158,12 @@ void ServerShard::create_request_path(ShardLinks& links, coordinator::Transactio
   metadata_listeners.push_back(groups_.get());
   transactions_ = std::make_unique<transaction::TransactionShard>(*this, channel);
   metadata_listeners.push_back(transactions_.get());
-  services_ =
-      std::make_unique<Services>(*sasl_, *quotas_, *connections_, *controller_, *peer_shard_, *isr_, *followers_,
-                                 *directories_, *sessions_, *produce_, *groups_, *transactions_, channel, *shares_,
-                                 *share_states_, *share_router_, *share_lag_, links.fetch, links.produce, links.shares);
+  troubled_replicas_ = std::make_unique<TroubledReplicas>(*partitions_);
+  if (shard.id() == kCatalogShard) problem_finder_ = std::make_unique<ProblemFinder>(*this);
+  services_ = std::make_unique<Services>(*sasl_, *quotas_, *connections_, *controller_, *peer_shard_, *isr_,
+                                         *followers_, *directories_, *sessions_, *produce_, *groups_, *transactions_,
+                                         channel, *shares_, *share_states_, *share_router_, *share_lag_, links.fetch,
+                                         links.produce, links.shares, *troubled_replicas_, problem_finder_.get());
   if (tiered_) services_->remote = &tiered_->tier();
   services_->recovery = replica_recovery_.get();
   services = services_.get();

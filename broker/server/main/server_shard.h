@@ -95,6 +95,8 @@ class ServerShard final : public BrokerShard {
   std::unique_ptr<share_group::LagReader> share_lag_;
   std::unique_ptr<share::DeadLetterQueue> dead_letters_;
   std::unique_ptr<share::ShareShard> shares_;
+  std::unique_ptr<TroubledReplicas> troubled_replicas_;
+  std::unique_ptr<ProblemFinder> problem_finder_;
   Timer shortage_poll_ = Timer::bind<&ServerShard::poll_shortages>(this);
 };
 

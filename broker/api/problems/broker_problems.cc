@@ -1,0 +1,172 @@
+#include "broker/api/problems/broker_problems.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "broker/api/services/services.h"
+#include "broker/control/cluster/membership_status.h"
+#include "broker/coordinator/group/group_shard.h"
+#include "broker/coordinator/share_state/share_state_shard.h"
+#include "broker/coordinator/transaction/transaction_shard.h"
+#include "broker/core/config/log_dir_paths.h"
+#include "broker/core/shard/broker_shard.h"
+#include "broker/network/listener/tls_watch.h"
+#include "broker/network/net/connection_limits.h"
+#include "broker/network/net/connection_set.h"
+#include "storage/dir/disk_reserve.h"
+#include "storage/producer/producer_budget.h"
+
+namespace pelton::broker {
+namespace {
+
+constexpr int64_t kSecondsPerDay = int64_t{24} * 60 * 60;
+constexpr int64_t kCertificateWarningDays = 14;
+// A refused write is rolled back, so a full disk can have almost as much room as a batch of the default limit takes.
+constexpr uint64_t kMinUsableBytes = uint64_t{1} << 20;
+
+bool uses_percent(uint64_t used, uint64_t limit, uint64_t percent) {
+  return limit > 0 && used >= limit - (limit / 100 * (100 - percent));
+}
+
+bool is_full(const storage::LogDir& directory, const DiskProbe& probe) {
+  if (directory.short_of_space() || (probe.write_error && storage::is_out_of_space(*probe.write_error))) return true;
+  return probe.space && probe.space->total_bytes > 0 && probe.space->usable_bytes < kMinUsableBytes;
+}
+
+void check_membership(const BrokerShard& here, ProblemList& problems) {
+  const MembershipStatus& member = here.services->catalog_shard->membership;
+  if (member.state < MemberState::kRunning) {
+    problems.add({"joining", false}, "This broker is joining its cluster and does not serve clients yet.");
+  } else if (member.state > MemberState::kRunning) {
+    problems.add({"leaving", false}, "This broker hands its partitions over and then stops.");
+  } else if (member.fenced) {
+    problems.add({"fenced", true}, "The controller has fenced this broker, so it leads no partitions. Check its log.");
+  }
+  const uint64_t now_ns = here.shard.loop().now_ns();
+  const uint64_t age_ms = (now_ns - std::min(member.last_fetch_ns, now_ns)) / 1'000'000;
+  if (member.last_fetch_ns != 0 && std::cmp_greater(age_ms, here.config.cluster.session_timeout_ms)) {
+    problems.add({"controller_unreachable", true},
+                 fmt::format("No active controller has responded for {} s, so this view of the cluster may be out of "
+                             "date. Check the controllers and the network.",
+                             age_ms / 1000));
+  }
+}
+
+void check_listeners(const BrokerShard& here, ProblemList& problems) {
+  const CatalogShardServices& shared = *here.services->catalog_shard;
+  for (const ConnectionLimits::ListenerCount& listener : shared.connection_limits.listener_counts()) {
+    if (listener.waiting == 0) continue;
+    problems.add({"connections_waiting", false},
+                 fmt::format("Connections that wait for admission on {}: {}. Raise max.connections, "
+                             "max.connection.creation.rate or the open file limit.",
+                             listener.name, listener.waiting));
+  }
+  for (const TlsWatch::Facts& tls : shared.tls_watch.facts()) {
+    const int64_t left_s = tls.expires_s - (here.shard.loop().wall_ms() / 1000);
+    if (left_s < 0) {
+      problems.add({"certificate_expired", true},
+                   fmt::format("The certificate of listener {} has expired. Replace its files.", tls.listener));
+    } else if (left_s < kCertificateWarningDays * kSecondsPerDay) {
+      problems.add({"certificate_expiring", false},
+                   fmt::format("The certificate of listener {} expires in {:.1f} days.", tls.listener,
+                               static_cast<double>(left_s) / kSecondsPerDay));
+    }
+  }
+}
+
+struct CoordinatorTerms {
+  std::string_view memory_code;
+  std::string_view memory;
+  std::string_view rejected;
+  std::string_view setting;
+};
+
+template <class Coordinators>
+void check_coordinators(const BrokerShard& here, const Coordinators& host, const CoordinatorTerms& terms,
+                        ProblemList& problems) {
+  const coordinator::CoordinatorShard::Options& options = host.coordinators().options();
+  for (const auto& [index, failure] : host.coordinators().load_failures()) {
+    problems.add({"coordinator_failed", true},
+                 fmt::format("{}-{} cannot be loaded, so its {} have no coordinator: {}. The broker keeps trying. "
+                             "Repair the partition, or delete the topic, which discards {}.",
+                             options.topic, index, options.keys, failure, options.contents));
+  }
+  const MemoryGauge& memory = host.memory();
+  if (!uses_percent(memory.used(), memory.limit(), 90)) return;
+  // A request is rejected when it does not fit, so the usage may stay just below the limit.
+  const bool exhausted = uses_percent(memory.used(), memory.limit(), 99);
+  problems.add({terms.memory_code, exhausted},
+               fmt::format("Shard {} uses {} of its {}. At the limit, it rejects {}. Raise {}.", here.shard.id(),
+                           exhausted ? "all" : "over 90%", terms.memory, terms.rejected, terms.setting));
+}
+
+}  // namespace
+
+void check_log_directory(const BrokerShard& here, size_t index, const DiskProbe& probe, ProblemList& problems) {
+  const storage::LogDirs::Place& place = here.log_dirs.places()[index];
+  const std::string path = absolute_directory(place.path);
+  const bool has_catalog =
+      here.config.cluster.owns_metadata_log() && place.directory.get() == &here.log_dirs.metadata();
+  const std::string_view catalog_effect =
+      has_catalog ? " The metadata log is there too, so no topic can be created." : "";
+  if (!place.online()) {
+    problems.add({"directory_offline", true},
+                 fmt::format("The log directory {} is offline. Repair its disk and restart the broker.", path));
+  } else if (is_full(*place.directory, probe)) {
+    problems.add({"disk_full", true},
+                 fmt::format("The disk of {} is full, so its partitions reject records.{} {}", path, catalog_effect,
+                             here.config.remote.enabled
+                                 ? "Free space. For tiered topics, check the uploads and lower local.retention.*."
+                                 : "Free space, lower retention or delete topics."));
+  } else if (probe.hangs) {
+    problems.add({"directory_hung", true},
+                 fmt::format("The disk of {} has not completed a write or sync for several seconds, so producers wait. "
+                             "Check the device, the mount and the kernel's log.",
+                             path));
+  } else if (probe.write_error) {
+    problems.add({"directory_unwritable", true},
+                 fmt::format("No file can be written in {}: {}. Check the disk, the mount, the permissions and the "
+                             "open file limit.",
+                             path, to_string(*probe.write_error)));
+  } else if (probe.space && probe.space->usable_bytes < probe.space->total_bytes / 10) {
+    problems.add({"disk_low", false}, fmt::format("The disk of {} has less than 10% free space.", path));
+  }
+}
+
+void check_process(const BrokerShard& here, ProblemList& problems) {
+  if (here.config.cluster.has_other_brokers()) check_membership(here, problems);
+  check_listeners(here, problems);
+  const storage::ProducerBudget& producers = *here.storage.producer_budget;
+  if (!producers.admits(producers.typical_count())) {
+    problems.add({"producer_memory", true},
+                 fmt::format("The broker remembers {} producers, so the partitions that have most of them reject new "
+                             "ones with NOT_ENOUGH_REPLICAS. Reuse producers, or raise pelton.producers.max.bytes.",
+                             producers.used()));
+  }
+}
+
+void check_shard(const BrokerShard& here, ProblemList& problems) {
+  const Services& services = *here.services;
+  check_coordinators(here, services.groups,
+                     {"group_memory", "group memory", "new members and offsets", "pelton.groups.max.bytes"}, problems);
+  check_coordinators(
+      here, services.transactions,
+      {"transaction_memory", "transaction memory", "new transactional IDs", "pelton.transactions.max.bytes"}, problems);
+  check_coordinators(here, services.share_states,
+                     {"share_memory", "memory for share groups", "new delivery state", "pelton.groups.max.bytes"},
+                     problems);
+  const RequestMemory& requests = services.connections.memory();
+  if (uses_percent(requests.used_bytes(), requests.limit_bytes(), 90)) {
+    problems.add({"request_memory", false},
+                 fmt::format("Shard {} uses over 90% of its request memory. At the limit, it stops reading from "
+                             "clients.",
+                             here.shard.id()));
+  }
+}
+
+}  // namespace pelton::broker

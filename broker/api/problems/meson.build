@@ -1,0 +1,8 @@
+sources = files(
+  'broker_problems.cc',
+  'disk_probes.cc',
+  'problem_finder.cc',
+  'problem_list.cc',
+  'remote_problems.cc',
+  'replica_problems.cc',
+)

@@ -1,0 +1,120 @@
+#include "broker/api/problems/replica_problems.h"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <memory>
+#include <utility>
+
+#include "broker/api/problems/troubled_replicas.h"
+#include "broker/api/services/services.h"
+#include "broker/core/common/copy_rule.h"
+#include "broker/core/shard/broker_shard.h"
+#include "broker/replica/partition/lacking_replicas.h"
+#include "broker/replica/recovery/copy_report.h"
+
+namespace pelton::broker {
+namespace {
+
+const char* explain_impairment(Impairment cause) {
+  if (cause == Impairment::kNoResources) return "it lacks disk space, file descriptors or memory";
+  if (cause == Impairment::kStalled) return "its disk has not completed a write or sync for several seconds";
+  return cause == Impairment::kUnreadable ? "its records cannot be read" : "its log has failed";
+}
+
+bool is_copy(const BrokerShard& here, Partition& partition) {
+  if (!partition.is_replicated()) return counts_as_copy({.has_damage = has_open_repair(partition)});
+  const CopyReport report = report_copy(here, partition);
+  return counts_as_copy(
+      {.copy_state = std::to_underlying(report.state), .intact = report.intact, .has_damage = report.has_damage});
+}
+
+// A log shows neither a gap marker that it has just copied, nor any range while a repair loads it again.
+bool may_hide_lack(Partition& partition) {
+  if (!partition.is_replicated() || has_open_repair(partition)) return false;
+  const GapSearch& search = partition.replica()->condition().gaps;
+  return search.has_new_marker || search.reload_ns != 0;
+}
+
+}  // namespace
+
+bool ReplicaProblems::visit(const BrokerShard& here, WorkStep& step) {
+  if (!here.services->troubled_replicas.step(sweep_, step, [this](Partition& each) { check_troubled(each); })) {
+    return false;
+  }
+  here.partitions->lacking().for_each([this](Partition& each) { check_lacking(each); });
+  offline_ += here.partitions->uncreated();
+  unopened_ += here.partitions->opener().unopened();
+  return true;
+}
+
+void ReplicaProblems::check_troubled(Partition& partition) {
+  constexpr ProblemKind kImpaired{"replica_impaired", true};
+  constexpr ProblemKind kRefillWaits{"refill_waiting", true};
+  if (partition.log().failed()) {
+    ++offline_;
+    if (offline_examples_.size() < ProblemList::kMaxPerKind)
+      offline_examples_.push_back(partition.id().directory_name());
+    return;
+  }
+  const ReplicaCondition& condition = partition.replica()->condition();
+  const bool lacks_room = !condition.verified && condition.progress.behind && condition.progress.max_bytes == 0;
+  if (!condition.impairment && condition.refill == Refill::kNone && !lacks_room) return;
+  const ProblemKind kind = condition.impairment ? kImpaired : kRefillWaits;
+  if (!problems_.has_room(kind)) return problems_.count(kind);
+  const std::string& path = partition.log().directory();
+  if (condition.impairment) {
+    problems_.add(kind, fmt::format("The replica in {} cannot work, because {}. It returns by itself when that has "
+                                    "been fixed.",
+                                    path, explain_impairment(*condition.impairment)));
+  } else if (lacks_room) {
+    problems_.add(kind, fmt::format("The refill of {} waits for disk space. Free space on that disk.", path));
+  } else {
+    problems_.add(kind, fmt::format("The replica in {} needs a refill. That waits until its disk has room for a second "
+                                    "copy, and the other replicas meet min.insync.replicas with a complete one among "
+                                    "them. Free space, start their brokers, add a replica, or lower that setting.",
+                                    path));
+  }
+}
+
+void ReplicaProblems::check_lacking(Partition& partition) {
+  const ProblemKind kind{partition.log().damage().empty() ? "records_missing" : "partitions_damaged", true};
+  if (!problems_.has_room(kind)) return problems_.count(kind);
+  problems_.add(kind, describe_lack(partition) + ".");
+}
+
+void ReplicaProblems::finish() {
+  if (offline_ > 0) {
+    const std::string examples = fmt::format(", including {}", fmt::join(offline_examples_, ", "));
+    problems_.add({"partitions_offline", true},
+                  fmt::format("Offline partitions: {}{}. The broker's log gives the reason and the remedy for each.",
+                              offline_, offline_examples_.empty() ? "" : examples));
+  }
+  if (unopened_ > 0) {
+    problems_.add({"partitions_unopened", false},
+                  fmt::format("Partitions that are still being opened after the startup: {}. Requests for them wait.",
+                              unopened_));
+  }
+}
+
+void find_incomplete_replicas(BrokerShard& here,
+                              std::move_only_function<void(std::optional<std::vector<ReplicaKey>>)> done) {
+  const auto keys = std::make_shared<std::optional<std::vector<ReplicaKey>>>(std::in_place);
+  auto visit = [keys, sweep = ReplicaSweep()](BrokerShard& there) mutable {
+    if (there.stopping) keys->reset();
+    if (!*keys) return true;
+    const auto add_unless_copy = [&](Partition& partition) {
+      if (!is_copy(there, partition)) (*keys)->push_back({partition.topic_id(), partition.id().partition});
+    };
+    const auto check_troubled = [&](Partition& partition) {
+      if (may_hide_lack(partition)) add_unless_copy(partition);
+    };
+    WorkStep step(there.shard.loop().budget());
+    if (!there.services->troubled_replicas.step(sweep, step, check_troubled)) return false;
+    there.partitions->lacking().for_each(add_unless_copy);
+    return true;
+  };
+  here.calls.visit_each(std::move(visit), [keys, then = std::move(done)]() mutable { then(std::move(*keys)); });
+}
+
+}  // namespace pelton::broker
