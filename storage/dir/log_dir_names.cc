@@ -1,8 +1,8 @@
 #include "storage/dir/log_dir_names.h"
 
-#include <algorithm>
-
 #include <fmt/format.h>
+
+#include <algorithm>
 
 #include "storage/format/checkpoint.h"
 #include "storage/format/tier_marker.h"
@@ -50,6 +50,11 @@ std::optional<TopicPartition> parse_future_directory(std::string_view name) {
   return partition ? parse_partition_directory(*partition) : std::nullopt;
 }
 
+std::optional<TopicPartition> parse_stray_directory(std::string_view name) {
+  const std::optional<std::string_view> partition = unmarked_name(name, kStrayMark);
+  return partition ? parse_partition_directory(*partition) : std::nullopt;
+}
+
 bool is_partition_file(std::string_view name) {
   constexpr size_t kOffsetDigits = 20;
   // Probes and repairs write temporary files, and a power loss can leave nothing else of a log that was never synced.
@@ -65,6 +70,12 @@ std::string deleted_directory_name(const TopicPartition& id, const Uuid& unique)
 
 std::string stray_directory_name(const TopicPartition& id, const Uuid& unique) {
   return marked_name(id, unique, kStrayMark);
+}
+
+// The topic id itself names the old copy of a refill.
+std::string reassigned_directory_name(const TopicPartition& id, Uuid topic_id) {
+  for (uint8_t& byte : topic_id.bytes) byte = ~byte;
+  return stray_directory_name(id, topic_id);
 }
 
 std::string future_directory_name(const TopicPartition& id, const Uuid& unique) {

@@ -104,9 +104,10 @@ struct LogDir::State {
   // Something was changed, or read that may be in the page cache only: LogDir::settle() has work.
   std::atomic<bool> unsettled{false};
   std::vector<FoundPartition> partitions;
-  std::vector<std::string> leftovers;  // paths of directories whose deletion had begun
-  std::vector<std::string> futures;    // These are the names of the -future directories.
-  std::unordered_map<std::string, Uuid> topic_ids;  // of `partitions`, by directory name
+  std::vector<std::string> leftovers;                    // paths of directories whose deletion had begun
+  std::vector<std::string> futures;                      // These are the names of the -future directories.
+  std::vector<std::string> strays;                       // These are the names of the -stray directories.
+  std::unordered_map<std::string, Uuid> topic_ids;       // of `partitions`, by directory name
   std::unordered_map<std::string, SysError> unreadable;  // those of which the disk does not tell the id
 
   // What earlier runs noted: the directory's files, and the offsets by "<topic id>-<partition>".

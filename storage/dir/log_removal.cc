@@ -6,8 +6,10 @@
 #include <mutex>
 #include <utility>
 
+#include "reactor/base/log.h"
 #include "storage/dir/log_dir_names.h"
 #include "storage/dir/log_dir_state.h"
+#include "storage/dir/old_copies.h"
 #include "storage/file/lookup_files.h"
 #include "storage/journal/journal_replay.h"
 #include "storage/log/log_deletion.h"
@@ -83,14 +85,19 @@ class LogRemoval::Rounds {
     queue_renames();
   }
 
+  std::string new_name(const Entry& entry) {
+    if (entry.files == Files::kKeepForRefill) return stray_directory_name(entry.id, entry.topic_id);
+    if (entry.files == Files::kKeepReassigned) return reassigned_directory_name(entry.id, entry.topic_id);
+    const auto name = entry.files == Files::kDelete ? &deleted_directory_name : &stray_directory_name;
+    return name(entry.id, random_uuid(storage_.loop.io()));
+  }
+
   void queue_renames() {
     WorkStep step(storage_.loop.budget());
     while (next_ < current_.size()) {
       if (step.must_yield(kEntryCost)) return storage_.loop.budget().defer(more_renames_);
       Entry& entry = current_[next_++];
-      const auto name = entry.files == Files::kDelete ? &deleted_directory_name : &stray_directory_name;
-      const Uuid unique = entry.files == Files::kKeepForRefill ? entry.topic_id : random_uuid(storage_.loop.io());
-      const std::string to = home_.path() + "/" + name(entry.id, unique);
+      const std::string to = home_.path() + "/" + new_name(entry);
       // Even a log without files may have left a job, which this one waits for.
       auto rename = [from = path_of(entry), to, gone = entry.files == Files::kGone](FileSystem& files) {
         if (gone) return Status();
@@ -108,7 +115,12 @@ class LogRemoval::Rounds {
     if (renamed || renamed.error().code == ENOENT) {
       entry.files = Files::kGone;
     } else if (renamed.error().code == EEXIST) {
-      entry.files = Files::kDelete;
+      if (entry.files == Files::kKeepReassigned) {
+        log_warn(
+            "{} is kept as another -stray directory, because {} still exists. Delete it when the partition is healthy",
+            path_of(entry), to);
+      }
+      entry.files = entry.files == Files::kKeepReassigned ? Files::kKeepAsStray : Files::kDelete;
       entry.delete_delay_ms = 0;
       note(sys_error(ENOSPC));  // A transient error repeats the round.
     } else {
@@ -174,9 +186,12 @@ void LogRemoval::forget(LogDir& home, const TopicPartition& id, Uuid topic_id) {
 void LogRemoval::withhold_broker_epoch(LogDir& home) { home.state_->has_incomplete_replica = true; }
 
 void LogRemoval::delete_refilled(LogDir& home, const TopicPartition& id, Uuid topic_id) {
-  storage_.deletions->delete_partition({.path = home.path() + "/" + stray_directory_name(id, topic_id),
-                                        .to = home.path() + "/" + deleted_directory_name(id, topic_id)});
+  delete_old_copy(storage_, home, id,
+                  {.path = home.path() + "/" + stray_directory_name(id, topic_id),
+                   .to = home.path() + "/" + deleted_directory_name(id, topic_id)});
 }
+
+const std::vector<std::string>& LogRemoval::strays_at_startup(const LogDir& home) { return home.state_->strays; }
 
 bool LogRemoval::holds(const TopicPartition& id) const {
   return !names_.empty() && names_.contains(id.directory_name());

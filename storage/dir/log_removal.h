@@ -26,7 +26,8 @@ namespace pelton::storage {
 class LogRemoval {
  public:
   // kKeepForRefill makes a stray that delete_refilled() can find. If there already is one, the files are deleted.
-  enum class Files : uint8_t { kDelete, kKeepAsStray, kKeepForRefill, kGone };
+  // kKeepReassigned uses reassigned_directory_name(), or makes an ordinary stray if that name is taken.
+  enum class Files : uint8_t { kDelete, kKeepAsStray, kKeepForRefill, kKeepReassigned, kGone };
   // Reports that a removal has ended. After an error, which comes from the disk, `home` may still hold traces.
   using Done = std::function<void(LogDir& home, const TopicPartition& id, Status outcome)>;
 
@@ -43,6 +44,8 @@ class LogRemoval {
   static void withhold_broker_epoch(LogDir& home);
   // Deletes the files that kKeepForRefill has left in `home`, if there are any. Their -delete name has the topic id.
   void delete_refilled(LogDir& home, const TopicPartition& id, Uuid topic_id);
+  // Returns the names of the -stray directories that were in `home` when it was opened.
+  static const std::vector<std::string>& strays_at_startup(const LogDir& home);
 
   // Returns whether a removal of this name is in progress. No log may get the name meanwhile.
   [[nodiscard]] bool holds(const TopicPartition& id) const;

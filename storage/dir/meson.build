@@ -1,4 +1,5 @@
 sources = files(
+  'disk_probe.cc',
   'disk_reserve.cc',
   'future_logs.cc',
   'log_copy.cc',
@@ -14,5 +15,6 @@ sources = files(
   'log_removal.cc',
   'log_start_checkpoint.cc',
   'log_starts.cc',
+  'old_copies.cc',
   'partition_repair.cc',
 )

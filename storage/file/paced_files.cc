@@ -52,6 +52,10 @@ Result<size_t> PacedFiles::pread(FileFd fd, MutableBytes into, uint64_t position
   return read_in_steps(&FileSystem::pread, fd, into, position);
 }
 
+Result<size_t> PacedFiles::pread_once(FileFd fd, MutableBytes into, uint64_t position) {
+  return read_in_steps(&FileSystem::pread_once, fd, into, position);
+}
+
 Result<size_t> PacedFiles::pread_uncached(FileFd fd, MutableBytes into, uint64_t position) {
   return read_in_steps(&FileSystem::pread_uncached, fd, into, position);
 }

@@ -43,6 +43,7 @@ class PacedFiles final : public FileSystem {
   void set_pressure(double urgency) { pressure_.store(urgency, std::memory_order_relaxed); }
 
   Result<size_t> pread(FileFd fd, MutableBytes into, uint64_t position) override;
+  Result<size_t> pread_once(FileFd fd, MutableBytes into, uint64_t position) override;
   Result<size_t> pread_uncached(FileFd fd, MutableBytes into, uint64_t position) override;
   Status pwritev(FileFd fd, const iovec* pieces, int count, uint64_t position) override;
   // These two do nothing unless the disk is paced.

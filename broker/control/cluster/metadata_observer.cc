@@ -151,7 +151,6 @@ void MetadataObserver::on_fetched(const proto::FetchResponse& response) {
     leader_epoch_ = partition->current_leader.leader_epoch;
     leader_id_ = partition->current_leader.leader_id.value;
   }
-  if (status_.applied_end >= status_.high_watermark) peers_.set_metadata_time(status_.last_fetch_ns);
   confirm_leader();
   status_.high_watermark = std::max(status_.high_watermark, partition->high_watermark);
   SnapshotName snapshot{partition->snapshot_id.end_offset, partition->snapshot_id.epoch};

@@ -21,6 +21,8 @@ class DiskFailureListener {
   virtual bool report(BrokerShard& here, storage::LogDir& directory, SysError error) = 0;
   // Reports a segment file of this shard that could not be read, although its directory stays online.
   virtual void report_unreadable(BrokerShard& here, FileFd file) = 0;
+  // In a cluster, tests the disk in the background, and fails all logs in the directory if the disk has failed.
+  virtual void probe(BrokerShard& here, storage::LogDir& directory) = 0;
   // `blocks_retention` specifies that retention could not delete segments, and not only that an append was refused.
   virtual void report_full(BrokerShard& here, const storage::LogDir& directory, bool blocks_retention) = 0;
   // Stops the broker. It must be called on kCatalogShard.

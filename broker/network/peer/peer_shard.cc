@@ -41,10 +41,6 @@ PeerShard::VersionRange PeerShard::controller_versions(proto::ApiKey key) const 
   return source.controller_versions_.at(static_cast<size_t>(key)).load(std::memory_order_relaxed);
 }
 
-uint64_t PeerShard::metadata_time_ns() const {
-  return all_[kCatalogShard].metadata_time_ns_.load(std::memory_order_relaxed);
-}
-
 void PeerShard::set_controller_versions(const client::detail::BrokerVersions& versions) {
   for (const proto::ApiInfo& api : proto::all_apis()) {
     auto [min, max] = versions.range(api.key);

@@ -33,9 +33,6 @@ class PeerShard final : public ClusterService {
   // Returns the versions of an API at the controller to which the catalog's shard connected last. The range is empty
   // if the controller lacks the API.
   [[nodiscard]] VersionRange controller_versions(proto::ApiKey key) const;
-  // The metadata observer reports that every shard has applied what the controller had committed at this time.
-  void set_metadata_time(uint64_t time_ns) { metadata_time_ns_.store(time_ns, std::memory_order_relaxed); }
-  [[nodiscard]] uint64_t metadata_time_ns() const;
 
   void on_catalog_applied(BrokerShard& here) override;
   // Closes every connection. All later calls fail.
@@ -63,7 +60,6 @@ class PeerShard final : public ClusterService {
   std::optional<PeerAddress> controller_;
   // The index is the API key. Other shards read the array of the catalog's shard.
   std::array<std::atomic<VersionRange>, 256> controller_versions_;
-  std::atomic<uint64_t> metadata_time_ns_{0};  // Other shards read this one too.
   std::shared_ptr<const void> followed_brokers_;
   std::vector<std::unique_ptr<PeerLink>> links_;
   std::map<std::pair<int32_t, client::ErrorCode>, uint64_t> next_report_ns_;

@@ -43,8 +43,10 @@ DirectoryAssigner::DirectoryAssigner(BrokerShard& here, PeerShard& peers, Contro
 void DirectoryAssigner::on_catalog_applied() {
   if (!enabled_) return;
   // The startup of a single node has corrected the catalog.
-  if (!std::exchange(has_catalog_, true) && here_.config.cluster.owns_metadata_log()) {
-    return changes_.skip_to(here_.catalog);
+  const bool is_first = !std::exchange(has_catalog_, true);
+  if (is_first && here_.config.cluster.owns_metadata_log()) return changes_.skip_to(here_.catalog);
+  if (is_first && has_elections()) {
+    for (const ReplicaKey& key : guard_->removed().resume()) mark(key);
   }
   changes_.follow(here_.catalog);
   if (!ready_) schedule();
@@ -78,6 +80,12 @@ void DirectoryAssigner::on_log_offline(Partition& partition) { mark({partition.t
 
 void DirectoryAssigner::on_condition_changed(Partition& partition) {
   mark({partition.topic_id(), partition.id().partition});
+}
+
+// The guard's listeners have been called before this one.
+void DirectoryAssigner::on_replica_removed(Partition& partition) {
+  const ReplicaKey key{partition.topic_id(), partition.id().partition};
+  if (guard_->removed().holds(key)) mark(key);
 }
 
 bool DirectoryAssigner::has_elections() const { return here_.config.cluster.has_other_brokers(); }
@@ -147,7 +155,7 @@ std::optional<Uuid> DirectoryAssigner::check(const ReplicaKey& key) {
   if (has_elections() && partition != nullptr && !followers_.has_applied_catalog()) followers_.assign(*partition);
   const bool assigned = info != nullptr && has_local_replica(here_.config, *info);
   if (has_elections() && (partition != nullptr || !assigned)) guard_->forget_uncreated(key);
-  if (has_elections() && guard_->demotions().restore_if_healed(key, partition, info)) to_watch_.insert(key);
+  if (has_elections() && guard_->removed().check(key, info)) to_watch_.insert(key);
   if (!assigned) {
     to_elect_.erase(key);
     return std::nullopt;

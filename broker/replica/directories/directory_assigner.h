@@ -36,6 +36,7 @@ class DirectoryAssigner final : private ReplicaListener {
   void on_log_opened(Partition& partition) override;
   void on_log_offline(Partition& partition) override;
   void on_condition_changed(Partition& partition) override;
+  void on_replica_removed(Partition& partition) override;
 
   [[nodiscard]] bool has_elections() const;
   void mark(const ReplicaKey& key);

@@ -48,7 +48,7 @@ ElectionGuard::ElectionGuard(BrokerShard& here, PeerShard& peers)
       adoptions_(here),
       others_(here, peers),
       refills_(here, others_),
-      demotions_(here, peers),
+      removed_(here, others_),
       unverified_(here.shard.loop(), LogLevel::kError,
                   "replicas on this shard cannot lead before they have rejoined the ISR or were adopted with "
                   "'pelton-cli log adopt'") {}
@@ -128,7 +128,7 @@ ElectionGuard::Verdict ElectionGuard::judge_copy(Partition& partition, const Par
   return withdraw(withdrawn_id(move_target.value_or(partition.log().home()->directory_id())), info);
 }
 
-// Returns whether the leader withdraws now.
+// Returns whether the leader withdraws now. A handover that would take the ISR below its minimum is given up.
 bool ElectionGuard::advance_handover(Partition& leader, const PartitionInfo& info) {
   IsrState& state = *leader.replica()->isr_state();
   if (awaits_followers(leader, state)) return false;
@@ -136,7 +136,7 @@ bool ElectionGuard::advance_handover(Partition& leader, const PartitionInfo& inf
   // The controller may have accepted a smaller ISR than the metadata shows, or may be about to.
   const size_t members = std::min(state.isr().size(), state.proposal().empty() ? SIZE_MAX : state.proposal().size());
   const std::optional<bool> spare = members > state.min_isr() ? is_spare(leader, info) : false;
-  if (spare == false && !demotions_.demote(leader, info)) state.set_handover(IsrState::Handover::kNone);
+  if (spare == false) state.set_handover(IsrState::Handover::kNone);
   return spare == true;
 }
 
@@ -149,11 +149,11 @@ bool ElectionGuard::awaits_reload(Partition& partition, const PartitionInfo& inf
   return here_.shard.loop().now_ns() < since_ns + ns_of_ms(grace_ms);
 }
 
-// Only intact replicas count, because a damaged one may be leaving too. The result is empty until they have reported.
+// Only copies count, because a damaged replica may be leaving too. The result is empty until they have reported.
 std::optional<bool> ElectionGuard::is_spare(Partition& partition, const PartitionInfo& info) {
   if (!can_spare(here_, partition, info)) return false;
-  const std::optional<size_t> intact = others_.count_intact(partition, info);
-  return intact ? std::optional(*intact >= min_isr_of(here_, partition, info)) : std::nullopt;
+  const std::optional<size_t> copies = others_.count_copies(partition, info);
+  return copies ? std::optional(*copies >= min_isr_of(here_, partition, info)) : std::nullopt;
 }
 
 ElectionGuard::Verdict ElectionGuard::judge_offline(Partition& partition, const PartitionInfo& info) {

@@ -11,8 +11,8 @@
 #include "broker/core/common/notices.h"
 #include "broker/core/metadata/snapshot.h"
 #include "broker/replica/directories/adoptions.h"
-#include "broker/replica/directories/demotions.h"
 #include "broker/replica/directories/refills.h"
+#include "broker/replica/directories/removed_replicas.h"
 #include "broker/replica/directories/replica_health.h"
 
 namespace pelton::broker {
@@ -33,7 +33,7 @@ class ElectionGuard {
   // Judges an assigned replica whose log has not been created.
   Verdict judge_uncreated(const ReplicaKey& key, const PartitionInfo& info);
   void forget_uncreated(const ReplicaKey& key) { uncreated_since_ns_.erase(key); }
-  Demotions& demotions() { return demotions_; }
+  RemovedReplicas& removed() { return removed_; }
   // Returns whether the controller could elect this broker without an unclean election if its directory were online.
   [[nodiscard]] bool is_candidate(const PartitionInfo& info) const;
   // Call it at shutdown, before the clean-shutdown marker is written.
@@ -63,7 +63,7 @@ class ElectionGuard {
   std::map<ReplicaKey, uint64_t> uncreated_since_ns_;
   OtherCopies others_;
   Refills refills_;
-  Demotions demotions_;
+  RemovedReplicas removed_;
   RepeatedNotice unverified_;
 };
 

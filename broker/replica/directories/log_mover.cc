@@ -1,6 +1,7 @@
 #include "broker/replica/directories/log_mover.h"
 
 #include <algorithm>
+#include <string>
 #include <utility>
 
 #include "broker/core/shard/broker_shard.h"
@@ -8,6 +9,7 @@
 #include "broker/replica/partition/partition_set.h"
 #include "broker/replica/partition/replica.h"
 #include "reactor/base/log.h"
+#include "storage/dir/old_copies.h"
 #include "storage/file/lookup_files.h"
 
 namespace pelton::broker {
@@ -82,7 +84,16 @@ void LogMover::on_log_opened(Partition& partition) {
       continue;
     }
     if (storage::LogMove::has_future_name(partition.id())) move(partition, *future.home);
-    storage::LogMove::delete_copy(here_.storage, *future.home, future.id, future.path);
+    if (!future.has_segments || !partition.log().gap_from(0)) {
+      storage::LogMove::delete_copy(here_.storage, *future.home, future.id, future.path);
+      continue;
+    }
+    storage::keep_old_copy(here_.storage, *future.home, future.id, future.path, [](const std::string& path) {
+      log_warn(
+          "{} is kept from an interrupted move, because it may hold records that are missing or damaged in its source. "
+          "Delete it when the partition is repaired",
+          path);
+    });
   }
 }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "broker/core/common/copy_rule.h"
 #include "broker/core/shard/broker_shard.h"
 #include "broker/replica/partition/replica.h"
 
@@ -31,26 +32,53 @@ bool can_spare(const BrokerShard& here, const Partition& partition, const Partit
   return std::cmp_greater_equal(successors, min_isr_of(here, partition, info));
 }
 
-std::optional<size_t> OtherCopies::count_intact(Partition& partition, const PartitionInfo& info) {
-  const uint64_t now_ns = here_.shard.loop().now_ns();
-  Reports& reports = reports_[{partition.topic_id(), info.index}];
-  if (reports.pending == 0 && now_ns >= reports.refresh_ns) refresh(reports, partition, info);
-  if (now_ns >= reports.expires_ns) return std::nullopt;
-  const auto counts = [&](int32_t id) { return is_successor(here_, info, id); };
-  return static_cast<size_t>(std::ranges::count_if(reports.intact, counts));
+// A replica that has withdrawn is leaving the ISR, even if this broker's metadata does not show that yet.
+void OtherCopies::Tally::add(const CopyReport& report) {
+  if (report.state == CopyState::kWithdrawn) return;
+  if (counts_as_copy({std::to_underlying(report.state), report.intact, report.has_damage})) {
+    ++copies;
+  } else if (report.state == CopyState::kElectable) {
+    ++incomplete;
+  }
 }
 
-void OtherCopies::refresh(Reports& reports, Partition& partition, const PartitionInfo& info) {
+std::optional<size_t> OtherCopies::count_copies(Partition& partition, const PartitionInfo& info) {
+  const auto query = [&](int32_t broker, CopyQueries::Done done) {
+    queries_.query(broker, partition, std::move(done));
+  };
+  const std::optional<Tally> found = tally_with({partition.topic_id(), info.index}, info, query);
+  return found ? std::optional(found->copies) : std::nullopt;
+}
+
+std::optional<OtherCopies::Tally> OtherCopies::tally(const ReplicaKey& key, const std::string& topic,
+                                                     const PartitionInfo& info) {
+  return tally_with(
+      key, info, [&](int32_t broker, CopyQueries::Done done) { queries_.query(broker, key, topic, std::move(done)); });
+}
+
+std::optional<OtherCopies::Tally> OtherCopies::tally_with(const ReplicaKey& key, const PartitionInfo& info,
+                                                          const Query& query) {
+  const uint64_t now_ns = here_.shard.loop().now_ns();
+  Reports& reports = reports_[key];
+  if (reports.pending == 0 && now_ns >= reports.refresh_ns) refresh(reports, info, query);
+  if (now_ns >= reports.expires_ns) return std::nullopt;
+  Tally sum;
+  for (const auto& [id, report] : reports.current) {
+    if (is_successor(here_, info, id)) sum.add(report);
+  }
+  return sum;
+}
+
+void OtherCopies::refresh(Reports& reports, const PartitionInfo& info, const Query& query) {
   reports.refresh_ns = here_.shard.loop().now_ns() + kRefreshReportsNs;
   if (!expiry_.active()) here_.start_timer(expiry_, kReportLifetimeNs);
   for (const int32_t id : info.isr) {
     if (!is_successor(here_, info, id)) continue;
     ++reports.pending;
-    queries_.query(id, partition, [this, &reports, id](const CopyReport& report) {
-      const bool intact = report.state == CopyState::kElectable && report.intact;
-      if (intact || report.state == CopyState::kUnknown) reports.collected.push_back(id);
+    query(id, [this, &reports, id](const CopyReport& report) {
+      reports.collected.emplace_back(id, report);
       if (--reports.pending > 0) return;
-      reports.intact = std::exchange(reports.collected, {});
+      reports.current = std::exchange(reports.collected, {});
       reports.expires_ns = here_.shard.loop().now_ns() + kReportLifetimeNs;
     });
   }

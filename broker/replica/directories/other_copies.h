@@ -3,8 +3,11 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <optional>
+#include <string>
+#include <utility>
 #include <vector>
 
 #include "broker/replica/recovery/copy_queries.h"
@@ -21,23 +24,36 @@ bool can_spare(const BrokerShard& here, const Partition& partition, const Partit
 // OtherCopies queries the successors of one shard's replicas, and keeps their reports for a few seconds.
 class OtherCopies {
  public:
+  struct Tally {
+    void add(const CopyReport& report);
+
+    size_t copies = 0;      // These replicas count as copies (copy_rule.h).
+    size_t incomplete = 0;  // These work, but have missing or damaged records.
+  };
+
   OtherCopies(BrokerShard& here, PeerShard& peers) : here_(here), queries_(here, peers) {}
 
-  // Returns how many successors respond and know of no gap or damage, or nothing if the call has to be repeated.
-  std::optional<size_t> count_intact(Partition& partition, const PartitionInfo& info);
+  // Returns how many successors count as copies in the partition's leader epoch, or nothing if the call has to be
+  // repeated.
+  std::optional<size_t> count_copies(Partition& partition, const PartitionInfo& info);
+  // Sums up the reports of the successors in any leader epoch. This broker need not have a replica.
+  std::optional<Tally> tally(const ReplicaKey& key, const std::string& topic, const PartitionInfo& info);
   void stop() { queries_.stop(); }
 
  private:
+  using BrokerReports = std::vector<std::pair<int32_t, CopyReport>>;
   struct Reports {
-    std::vector<int32_t> intact;
+    BrokerReports current;
     uint64_t expires_ns = 0;
     // These belong to the latest queries.
-    std::vector<int32_t> collected;
+    BrokerReports collected;
     size_t pending = 0;
     uint64_t refresh_ns = 0;
   };
+  using Query = std::function<void(int32_t broker, CopyQueries::Done done)>;
 
-  void refresh(Reports& reports, Partition& partition, const PartitionInfo& info);
+  std::optional<Tally> tally_with(const ReplicaKey& key, const PartitionInfo& info, const Query& query);
+  void refresh(Reports& reports, const PartitionInfo& info, const Query& query);
   void expire();
 
   BrokerShard& here_;

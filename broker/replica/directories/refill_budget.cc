@@ -12,6 +12,7 @@
 #include "storage/dir/log_dir_names.h"
 #include "storage/file/lookup_files.h"
 #include "storage/file/open_file.h"
+#include "storage/file/space_limit.h"
 
 namespace pelton::broker {
 namespace {
@@ -20,7 +21,6 @@ constexpr uint64_t kBudgetPollNs = 250'000'000;
 // An operator may remove files, and retention may shorten a log that waits.
 constexpr uint64_t kRemeasureNs = 10'000'000'000;
 constexpr uint64_t kMaxDeletionWaitNs = 60'000'000'000;
-constexpr uint64_t kMaxHeadroomBytes = uint64_t{1} << 30;
 // A file system that does not report its space holds no refill back.
 constexpr uint64_t kUnlimitedSpace = uint64_t{1} << 60;
 
@@ -34,12 +34,6 @@ int64_t bytes_in_segments(FileSystem& files, const std::string& directory) {
     if (file) bytes += files.size(file->fd()).value_or(0);
   }
   return static_cast<int64_t>(bytes);
-}
-
-// A refill that runs alone may take half of the free space, so that small logs return on a nearly full disk.
-int64_t refill_headroom(const FileSystemSpace& space, bool alone) {
-  const uint64_t usual = std::min(space.total_bytes / 10, kMaxHeadroomBytes);
-  return static_cast<int64_t>(alone ? std::min(usual, space.usable_bytes / 2) : usual);
 }
 
 }  // namespace
@@ -211,14 +205,19 @@ bool RefillBudget::update(const ReplicaKey& key, Entry& entry, const FileSystemS
   if (partition == nullptr) return true;  // The old copy is being set aside.
   if (entry.stage == Stage::kWaiting) try_admit(*partition, *info, entry, space);
   if (entry.stage <= Stage::kAdmitted) return true;
-  if (entry.kept_bytes == 0 || partition->log().home() != entry.home) return false;
-  if (entry.stage == Stage::kDeleting && here_.shard.loop().now_ns() >= entry.deadline_ns) return false;
+  if (partition->log().home() != entry.home) return false;
+  if (entry.stage == Stage::kDeleting && (entry.kept_bytes == 0 || here_.shard.loop().now_ns() >= entry.deadline_ns)) {
+    entry.stage = Stage::kCopying;
+    entry.kept_bytes = 0;
+    entry.measure_ns = UINT64_MAX;
+  }
+  if (entry.kept_bytes == 0) entry.temporary = false;
   if (partition->replica()->condition().verified) {
     // The next refill waits for this space, instead of deleting its own old copy early.
     if (entry.stage == Stage::kCopying) await_deletion(entry);
     return entry.temporary;
   }
-  if (entry.min_free < 0) entry.min_free = refill_headroom(space, /*alone=*/true);
+  if (entry.min_free < 0) entry.min_free = static_cast<int64_t>(storage::headroom_bytes(space));
   limit_copy(*partition, *info, entry, static_cast<int64_t>(space.usable_bytes) - entry.min_free, copies);
   return true;
 }
@@ -230,7 +229,7 @@ void RefillBudget::try_admit(Partition& partition, const PartitionInfo& info, En
   const bool drops_log = entry.temporary && entry.kept_bytes > 0 && !entry.name_taken;
   const int64_t needed = drops_log ? 0 : entry.log_bytes;
   const int64_t others = reserve(entry, needed);
-  entry.min_free = refill_headroom(space, /*alone=*/others == 0);
+  entry.min_free = static_cast<int64_t>(storage::headroom_bytes(space));
   const int64_t missing = needed + others + entry.min_free - static_cast<int64_t>(space.usable_bytes);
   if (needed > 0 && missing > 0) {
     const std::optional<bool> deletable = others > 0 ? std::nullopt : may_delete_early(partition, info, entry);
@@ -253,8 +252,9 @@ void RefillBudget::limit_copy(Partition& partition, const PartitionInfo& info, E
   const int64_t size = works ? static_cast<int64_t>(partition.log().size_bytes()) : 0;
   const int64_t remaining = std::max<int64_t>(entry.kept_bytes - size, 1);
   partition.replica()->condition().progress.max_bytes = spare > 0 ? size + (spare / copies) + 1 : 0;
-  // A refill that cannot advance must not make others wait.
-  reserve(entry, works && info.leader >= 0 && (spare > 0 || entry.stage == Stage::kDeleting) ? remaining : 0);
+  // A refill that cannot advance, or whose size is unknown, must not make others wait.
+  const bool advances = works && info.leader >= 0 && (spare > 0 || entry.stage == Stage::kDeleting);
+  reserve(entry, advances && entry.kept_bytes > 0 ? remaining : 0);
   if (!works || entry.stage == Stage::kDeleting || spare >= remaining) return;
   const std::optional<bool> deletable = may_delete_early(partition, info, entry);
   if (deletable == false && spare <= 0) report_shortage(entry, remaining - spare);
@@ -270,9 +270,9 @@ std::optional<bool> RefillBudget::may_delete_early(Partition& partition, const P
                                                    const Entry& entry) {
   const bool copied_gap = entry.stage == Stage::kCopying && partition.log().gap_from(0);
   if (!entry.temporary || entry.name_taken || copied_gap || !can_spare(here_, partition, info)) return false;
-  const std::optional<size_t> intact = others_.count_intact(partition, info);
-  if (!intact) return std::nullopt;
-  return *intact >= min_isr_of(here_, partition, info);
+  const std::optional<size_t> copies = others_.count_copies(partition, info);
+  if (!copies) return std::nullopt;
+  return *copies >= min_isr_of(here_, partition, info);
 }
 
 void RefillBudget::await_deletion(Entry& entry) const {
@@ -284,8 +284,8 @@ void RefillBudget::await_deletion(Entry& entry) const {
 void RefillBudget::report_shortage(Entry& entry, int64_t missing_bytes) {
   if (std::exchange(entry.reported, true)) return;
   shortages_.tell(
-      "The refill of {} waits, because {} lacks {} bytes for a second copy{}. Free that space, or stop the broker and "
-      "move the partition's directories off that disk",
+      "The refill of {} waits, because {} lacks at least {} bytes for it{}. Free space, reassign the replica, or stop "
+      "the broker and move the partition's directories off that disk",
       entry.id.directory_name(), entry.home->path(), missing_bytes,
       entry.temporary && !entry.name_taken
           ? ". It continues by itself when intact other replicas meet min.insync.replicas"

@@ -1,7 +1,8 @@
-// RefillBudget keeps a refill from filling the disk that also holds its old copy (docs/design/replicas.md#refills).
+// RefillBudget keeps a refill from filling its disk (docs/design/replicas.md#disk-space).
 //
-// A refill reserves the size of its old copy in LogDir::refill_bytes, which all shards share. A worker measures the
-// copies and the free space. One shard owns the object, and it has no timer while that shard has no refill.
+// A refill reserves the size of its old copy, if it has one, in LogDir::refill_bytes, which all shards share. A worker
+// measures the copies and the free space. One shard owns the object, and it has no timer while that shard has no
+// refill.
 #pragma once
 
 #include <cstdint>

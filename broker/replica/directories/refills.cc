@@ -75,15 +75,15 @@ Refills::Step Refills::advance(Partition& partition, const PartitionInfo& info) 
 
 bool Refills::is_dispensable(Partition& partition, const PartitionInfo& info) {
   RefillProgress& progress = partition.replica()->condition().progress;
-  std::optional<size_t> intact = 0;
-  if (can_spare(here_, partition, info)) intact = others_.count_intact(partition, info);
-  if (intact == size_t{0} && !std::exchange(progress.postponed, true)) {
+  std::optional<size_t> copies = 0;
+  if (can_spare(here_, partition, info)) copies = others_.count_copies(partition, info);
+  if (copies == size_t{0} && !std::exchange(progress.postponed, true)) {
     postponed_.tell(
         "{} needs a refill, but keeps its log until the other replicas meet min.insync.replicas and one of them is "
         "intact. Start their brokers, add a replica, or lower that setting",
         partition.id().directory_name());
   }
-  if (intact.value_or(0) == 0) {
+  if (copies.value_or(0) == 0) {
     progress.leave_ns = 0;
     return false;
   }

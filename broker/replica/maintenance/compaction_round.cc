@@ -7,6 +7,7 @@
 #include "broker/replica/partition/replica.h"
 #include "reactor/base/event_log.h"
 #include "reactor/base/log.h"
+#include "storage/dir/disk_reserve.h"
 
 namespace pelton::broker {
 namespace {
@@ -244,6 +245,8 @@ void CompactionRound::take_failure(Partition& partition, SysError error) {
     next = repairable ? "; the partition will not be compacted until it is repaired or the broker is restarted"
                       : "; the partition will not be compacted until the broker is restarted";
     if (round_->failed_read_offset() >= 0) partition.suspect_segment(round_->failed_read_offset());
+  } else if (storage::is_out_of_space(error)) {
+    next = "; it leaves room for other partitions, and continues when the disk has free space for 2 of its segments";
   } else if (!storage::is_transient(error) && error.code != ENOENT) {
     failures_.retries[key_] = {here_.shard.loop().now_ns() + kRestNs, truncations_};
     next = "; retrying in 1 hour";

@@ -4,6 +4,7 @@
 #include <tuple>
 #include <utility>
 
+#include "broker/core/shard/disk_failure_listener.h"
 #include "reactor/base/backoff.h"
 #include "reactor/base/log.h"
 #include "storage/dir/disk_reserve.h"
@@ -138,8 +139,8 @@ void DiskSpace::Disk::work(HelperContext& /*context*/) {
     std::ignore = storage::fill_reserve(files, path, storage::kReserveFiles / 2);
   } else if (step == Step::kRefill) {
     const Status filled = storage::fill_reserve(files, path, storage::kReserveFiles);
-    // Any other error is left for the logs to find.
     directory->set_short_of_space(!filled && storage::is_out_of_space(filled.error()));
+    needs_probe = !filled && !directory->short_of_space();
   } else if (step == Step::kRelease) {
     if (directory->short_of_space()) release_half(files, path, min_kept);
   } else if (!directory->short_of_space() && storage::is_disk_full(files, path)) {
@@ -149,6 +150,8 @@ void DiskSpace::Disk::work(HelperContext& /*context*/) {
 
 void DiskSpace::Disk::on_worked(Shard& /*shard*/) {
   const Step ended = std::exchange(step, Step::kIdle);
+  // Nothing else may touch the disk of idle followers.
+  if (std::exchange(needs_probe, false)) owner.here_.disk_failures.probe(owner.here_, *directory);
   if (std::exchange(awaited, false)) {
     if (std::ranges::none_of(owner.disks_, &Disk::awaited)) owner.end_jobs();
   } else if (ended == Step::kRefillHalf || directory->short_of_space() || warned) {

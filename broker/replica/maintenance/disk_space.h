@@ -68,9 +68,10 @@ class DiskSpace {
     std::atomic<bool> reported{false};
     uint64_t urgent_until_ns = 0;  // Until this time, deleted files do not wait for file.delete.delay.ms.
     bool warned = false;
-    Step step = Step::kIdle;  // It is the step of the job in flight.
-    int min_kept = 0;         // A release leaves at least this many files.
-    bool awaited = false;     // The current step waits for the job.
+    Step step = Step::kIdle;   // It is the step of the job in flight.
+    int min_kept = 0;          // A release leaves at least this many files.
+    bool awaited = false;      // The current step waits for the job.
+    bool needs_probe = false;  // The job has met an error other than a lack of space.
     HelperJob job = HelperJob::bind<&Disk::work, &Disk::on_worked>(this);
   };
 

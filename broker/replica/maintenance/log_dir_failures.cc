@@ -1,9 +1,14 @@
 #include "broker/replica/maintenance/log_dir_failures.h"
 
+#include <cerrno>
+#include <utility>
+
 #include "broker/core/request/controller_client.h"
 #include "broker/replica/maintenance/disk_space.h"
 #include "broker/replica/partition/partition_set.h"
 #include "reactor/base/log.h"
+#include "storage/dir/disk_probe.h"
+#include "storage/file/lookup_files.h"
 
 namespace pelton::broker {
 namespace {
@@ -19,6 +24,7 @@ LogDirFailures::LogDirFailures(Shard& first, const Sharded<ControllerClient>& co
                                const storage::LogDirs& directories, GiveUp give_up)
     : first_(first), controllers_(controllers), directories_(directories), stop_process_(give_up) {
   for (storage::LogDir* directory : directories.online()) {
+    probes_.try_emplace(directory);
     for (ShardId shard = 0; shard < first.count(); ++shard) news_.push_back(std::make_unique<News>(*this, *directory));
   }
 }
@@ -45,6 +51,38 @@ bool LogDirFailures::report(BrokerShard& here, storage::LogDir& directory, SysEr
 
 void LogDirFailures::report_unreadable(BrokerShard& here, FileFd file) {
   if (here.config.cluster.can_refill_logs()) here.partitions->read_watch().report({&file, 1}, /*hanging=*/false);
+}
+
+void LogDirFailures::probe(BrokerShard& here, storage::LogDir& directory) {
+  if (!here.config.cluster.has_other_brokers() || here.stopping || directory.offline()) return;
+  Probe& state = probes_.at(&directory);
+  if (state.running.exchange(true)) return;
+  here.storage.files->work().run(
+      directory.path() + "/.disk-probe", nullptr,
+      [path = directory.path()](FileSystem& files) {
+        return storage::has_disk_failed(files, path) ? sys_error(EIO) : Status();
+      },
+      [this, &here, &directory, &state](Status works) {
+        const bool had_failed = std::exchange(state.failed, !works);
+        state.running = false;
+        if (!works && !here.stopping) on_disk_failed(here, directory, /*is_news=*/!had_failed);
+      });
+}
+
+void LogDirFailures::on_disk_failed(BrokerShard& here, storage::LogDir& directory, bool is_news) {
+  if (report(here, directory, {EIO})) return;
+  if (is_news) {
+    log_error(
+        "The disk of log directory {} has failed: it can be neither read nor written. Its replicas are offline and "
+        "leave "
+        "the ISR. Repair or remount the disk, then restart the broker",
+        directory.path());
+  }
+  for (ShardId shard = 0; shard < here.shard.count(); ++shard) {
+    here.calls.post(shard, [&directory](BrokerShard& there) {
+      if (!there.stopping) there.partitions->fail_in(directory, {EIO});
+    });
+  }
 }
 
 void LogDirFailures::report_full(BrokerShard& here, const storage::LogDir& directory, bool blocks_retention) {

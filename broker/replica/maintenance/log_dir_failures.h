@@ -3,11 +3,14 @@
 //
 // In the directory that has the metadata log a log fails alone. When the metadata log itself fails, or no directory is
 // left that takes partitions, the broker stops. In a cluster, a log fails alone if the broker has only one directory.
+// If a probe finds that its whole disk has failed, all logs fail, and are loaded again when the disk works.
 //
 // Lifetime: that of the server. Reports may be made on any shard; the rest belongs to the catalog's.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <vector>
 
@@ -34,6 +37,7 @@ class LogDirFailures final : public DiskFailureListener {
 
   bool report(BrokerShard& here, storage::LogDir& directory, SysError error) override;
   void report_unreadable(BrokerShard& here, FileFd file) override;
+  void probe(BrokerShard& here, storage::LogDir& directory) override;
   void report_full(BrokerShard& here, const storage::LogDir& directory, bool blocks_retention) override;
   void metadata_log_failed() override;
   // The broker stops because of a failure: nobody has asked for it.
@@ -51,6 +55,12 @@ class LogDirFailures final : public DiskFailureListener {
     Message message;
   };
 
+  struct Probe {
+    std::atomic<bool> running{false};
+    bool failed = false;  // This is the last result. Only the shard that has set `running` uses it.
+  };
+
+  void on_disk_failed(BrokerShard& here, storage::LogDir& directory, bool is_news);
   void tell_catalog();
   void stop_broker();
 
@@ -60,7 +70,8 @@ class LogDirFailures final : public DiskFailureListener {
   const storage::LogDirs& directories_;
   GiveUp stop_process_;
   bool gave_up_ = false;
-  std::vector<std::unique_ptr<News>> news_;  // by directory and shard
+  std::vector<std::unique_ptr<News>> news_;         // by directory and shard
+  std::map<const storage::LogDir*, Probe> probes_;  // Its keys are fixed at construction.
   Timer again_ = Timer::bind<&LogDirFailures::tell_catalog>(this);
 };
 

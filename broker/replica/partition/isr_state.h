@@ -61,7 +61,7 @@ class IsrState {
   enum class Outcome : uint8_t { kAccepted, kRejected, kAwaitMetadata, kRetry };
   enum class Handover : uint8_t {
     kNone,
-    kKeepMinIsr,  // The leader withdraws only if the other members meet the minimum ISR.
+    kKeepMinIsr,  // The leader withdraws if other members that count as copies meet the minimum ISR, or else stays.
     kWithdraw,
   };
   // After a rejection, the next proposal waits this long for the metadata that explains it.

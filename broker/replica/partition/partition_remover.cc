@@ -22,7 +22,7 @@ void PartitionRemover::remove(std::unique_ptr<Partition> partition, storage::Log
   if (!is_in_use_(*partition)) return dispose(*partition, files);
   // A worker uses paths, so it would damage the next log of the same name.
   const std::string name = partition->id().directory_name();
-  departed_.emplace(name, std::move(partition));
+  departed_.emplace(name, Departed{std::move(partition), files});
   here_.shard.loop().timers().start(dispose_departed_, here_.shard.loop().now_ns());
 }
 
@@ -35,8 +35,8 @@ void PartitionRemover::close() { here_.shard.loop().timers().cancel(dispose_depa
 
 void PartitionRemover::dispose_departed() {
   const size_t disposed = std::erase_if(departed_, [this](const auto& entry) {
-    if (is_in_use_(*entry.second)) return false;
-    dispose(*entry.second, storage::LogRemoval::Files::kDelete);
+    if (is_in_use_(*entry.second.partition)) return false;
+    dispose(*entry.second.partition, entry.second.files);
     return true;
   });
   if (disposed > 0) {
@@ -46,7 +46,7 @@ void PartitionRemover::dispose_departed() {
 }
 
 void PartitionRemover::after_departures(const storage::LogDeletion::TopicNames& topics, std::function<void()> done) {
-  const auto is_awaited = [&](const auto& entry) { return topics.contains(entry.second->id().topic); };
+  const auto is_awaited = [&](const auto& entry) { return topics.contains(entry.second.partition->id().topic); };
   if (std::ranges::none_of(departed_, is_awaited)) return done();
   departure_waiters_.emplace_back(topics, std::move(done));
 }

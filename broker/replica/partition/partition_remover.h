@@ -45,6 +45,11 @@ class PartitionRemover {
   void close();
 
  private:
+  struct Departed {
+    std::unique_ptr<Partition> partition;
+    storage::LogRemoval::Files files;
+  };
+
   void dispose(Partition& partition, storage::LogRemoval::Files files);
   void on_removed(storage::LogDir& home, const storage::TopicPartition& id, Status outcome);
 
@@ -52,7 +57,7 @@ class PartitionRemover {
   DirectoryChoice& choice_;
   IsInUse is_in_use_;
   NameFreed name_freed_;
-  std::map<std::string, std::unique_ptr<Partition>> departed_;  // The key is the name of the partition's directory.
+  std::map<std::string, Departed> departed_;  // The key is the name of the partition's directory.
   // Each waiter is for another departed partition's topic, which bounds the list.
   std::vector<std::pair<storage::LogDeletion::TopicNames, std::function<void()>>> departure_waiters_;
   storage::LogRemoval removal_;

@@ -104,7 +104,7 @@ void PartitionSet::prepare_removal(const TopicInfo& topic, const PartitionInfo& 
     return reassigned_.push_back({topic.id, info.index});
   }
   step.add_cost(WorkBudget::kExpensive);
-  remove(*partition, proto::ErrorCode::kNotLeaderOrFollower, storage::LogRemoval::Files::kDelete);
+  remove(*partition, proto::ErrorCode::kNotLeaderOrFollower, storage::LogRemoval::Files::kKeepReassigned);
 }
 
 void PartitionSet::apply(const TopicInfo& topic, const PartitionInfo& info) {
@@ -121,20 +121,26 @@ bool PartitionSet::is_leaving(Uuid topic_id, int32_t index) const {
   return info == nullptr || !has_local_replica(here_.config, *info);
 }
 
+bool PartitionSet::is_reassigned_away(const ReplicaKey& key) const {
+  return is_leaving(key.topic_id, key.index) && next_->find(key.topic_id) != nullptr;
+}
+
 void PartitionSet::take_over(std::shared_ptr<const CatalogSnapshot> next, std::function<void()> done) {
   TopicChanges changes = next->changes_since(applied_.get());
   if (!here_.config.cluster.has_other_brokers()) changes.changed.clear();  // open() has applied them.
-  const auto remove_replica = [this](const Key& key, proto::ErrorCode error) {
-    if (Partition* partition = find(key.topic_id, key.index))
-      remove(*partition, error, storage::LogRemoval::Files::kDelete);
+  using Files = storage::LogRemoval::Files;
+  const auto remove_replica = [this](const Key& key, proto::ErrorCode error, Files files) {
+    if (Partition* partition = find(key.topic_id, key.index)) remove(*partition, error, files);
   };
   for (const TopicInfo* topic : changes.removed) {
     for (const PartitionInfo& info : topic->partitions) {
       if (info.shard != here_.shard.id()) continue;
-      remove_replica({topic->id, info.index}, proto::ErrorCode::kUnknownTopicOrPartition);
+      remove_replica({topic->id, info.index}, proto::ErrorCode::kUnknownTopicOrPartition, Files::kDelete);
     }
   }
-  for (const Key& key : std::exchange(reassigned_, {})) remove_replica(key, proto::ErrorCode::kNotLeaderOrFollower);
+  for (const Key& key : std::exchange(reassigned_, {})) {
+    remove_replica(key, proto::ErrorCode::kNotLeaderOrFollower, Files::kKeepReassigned);
+  }
   for (const TopicInfo* topic : changes.removed) traffic_.erase(topic->id);
   // The coordinators follow the catalog at once.
   for (const TopicInfo* topic : changes.changed) {
@@ -166,7 +172,9 @@ void PartitionSet::insert(std::unique_ptr<Partition> partition) {
   if (partition->log().offline()) set_unusable(*partition, true);
   choice_.count(partition->log().home(), 1);
   Key key{partition->topic_id(), partition->id().partition};
+  Partition& added = *partition;
   partitions_.emplace(key, std::move(partition));
+  for (ReplicaListener* listener : listeners_) listener->on_replica_added(added);
 }
 
 void PartitionSet::on_log_failed(Partition& partition, SysError error) {
@@ -324,7 +332,10 @@ void PartitionSet::on_damaged(Partition& partition, storage::OffsetRange range) 
   announce_condition(partition);
 }
 
+// Each finding and each failed repair is announced, and either may stem from a disk that has failed as a whole.
 void PartitionSet::announce_condition(Partition& partition) {
+  const storage::Log& log = partition.log();
+  if (log.home() != nullptr && !log.failed() && log.needs_repair()) here_.disk_failures.probe(here_, *log.home());
   for (ReplicaListener* listener : listeners_) listener->on_condition_changed(partition);
 }
 

@@ -12,6 +12,7 @@
 // replica whose name still belongs to a removed log joins the set later (docs/design/replicas.md).
 #pragma once
 
+#include <boost/unordered/unordered_flat_map.hpp>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -21,8 +22,6 @@
 #include <unordered_map>
 #include <utility>
 #include <vector>
-
-#include <boost/unordered/unordered_flat_map.hpp>
 
 #include "broker/core/common/notices.h"
 #include "broker/core/metadata/replica_key.h"
@@ -70,6 +69,8 @@ class PartitionSet final : private PartitionOwner {
 
   // Returns whether the next take_over() removes this partition.
   bool is_leaving(Uuid topic_id, int32_t index) const;
+  // Returns whether it does so although the topic stays.
+  bool is_reassigned_away(const ReplicaKey& key) const;
   bool loaded() const { return applied_ != nullptr; }
   // Returns the catalog that the set follows, or null before load() has ended.
   const CatalogSnapshot* applied() const { return applied_.get(); }
@@ -119,7 +120,7 @@ class PartitionSet final : private PartitionOwner {
   // Returns whether that holds for a partition of the internal topic on this shard. Any shard may call it.
   bool has_unusable(Uuid topic_id) const;
 
-  // The directory is offline: so are the logs in it.
+  // Fails the logs in a directory whose disk has failed.
   void fail_in(const storage::LogDir& directory, SysError error);
 
   // Shutdown starts no further load, and waits for the last ones.

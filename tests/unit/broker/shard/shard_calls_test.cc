@@ -17,6 +17,7 @@ namespace {
 struct NoDiskFailures final : DiskFailureListener {
   bool report(BrokerShard&, storage::LogDir&, SysError) override { return false; }
   void report_unreadable(BrokerShard&, FileFd) override {}
+  void probe(BrokerShard&, storage::LogDir&) override {}
   void report_full(BrokerShard&, const storage::LogDir&, bool) override {}
   void metadata_log_failed() override {}
 };
