@@ -7,6 +7,7 @@
 #include <tuple>
 
 #include "broker/core/config/load_config.h"
+#include "broker/replica/directories/handover.h"
 #include "broker/replica/partition/partition_set.h"
 #include "broker/replica/partition/replica.h"
 #include "storage/format/checkpoint.h"
@@ -211,6 +212,20 @@ void Cluster::remove_segment(int32_t id, const Route& route, int64_t base_offset
 void Cluster::adopt(int32_t id, const Route& route) {
   report.note(fmt::format("an operator adopts {}-{} on broker {}", route.topic, route.partition, id));
   std::ignore = storage::write_new_file(machine(id).disk, log_directory(id, route) + "/" + storage::kAdoptMarker, "");
+}
+
+proto::ErrorCode Cluster::hand_over(int32_t id, const Route& route) {
+  broker::Partition* partition = replica(id, route);
+  if (partition == nullptr) return proto::ErrorCode::kNotLeaderOrFollower;
+  report.note(fmt::format("broker {} is asked to hand {}-{} over", id, route.topic, route.partition));
+  BrokerProcess& process = machine(id).process;
+  for (ShardId shard = 0; shard < process.shard_count(); ++shard) {
+    broker::BrokerShard& here = process.shard(shard);
+    if (here.partitions->find(partition->topic_id(), route.partition) == partition) {
+      return broker::request_handover(here, *partition);
+    }
+  }
+  return proto::ErrorCode::kNotLeaderOrFollower;
 }
 
 void Cluster::run_for(uint64_t duration_ns) {

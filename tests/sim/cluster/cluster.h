@@ -71,6 +71,8 @@ class Cluster {
   std::vector<int64_t> segments(int32_t id, const Route& route);
   void remove_segment(int32_t id, const Route& route, int64_t base_offset, bool only_log_file = false);
   void adopt(int32_t id, const Route& route);
+  // Does on the broker what `pelton-cli partition hand-over` requests.
+  proto::ErrorCode hand_over(int32_t id, const Route& route);
 
   void run_for(uint64_t duration_ns);
   // Makes the run_for() in progress return at this time at the latest. An event or a broker may call it.

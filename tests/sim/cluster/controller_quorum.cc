@@ -226,10 +226,6 @@ void ControllerQuorum::dispatch(Session& session) {
       return serve<proto::AssignReplicasToDirsRequest>(session);
     case ApiKey::kCreateTopics:
       return serve<proto::CreateTopicsRequest>(session);
-    case ApiKey::kAlterPartitionReassignments:
-      return serve<proto::AlterPartitionReassignmentsRequest>(session);
-    case ApiKey::kElectLeaders:
-      return serve<proto::ElectLeadersRequest>(session);
     default:
       report_.fail(fmt::format("the controller has not advertised API {}", session.head.api_key));
   }
@@ -240,8 +236,7 @@ void ControllerQuorum::serve_api_versions(Session& session) {
       version_ranges<proto::ApiVersionsRequest, proto::FetchRequest, proto::FetchSnapshotRequest,
                      proto::BrokerRegistrationRequest, proto::BrokerHeartbeatRequest, proto::AlterPartitionRequest,
                      proto::AllocateProducerIdsRequest, proto::AssignReplicasToDirsRequest, proto::CreateTopicsRequest,
-                     proto::DescribeConfigsRequest, proto::DescribeQuorumRequest,
-                     proto::AlterPartitionReassignmentsRequest, proto::ElectLeadersRequest>();
+                     proto::DescribeConfigsRequest, proto::DescribeQuorumRequest>();
   respond(session, proto::ApiVersionsResponse{.api_keys = ranges});
 }
 

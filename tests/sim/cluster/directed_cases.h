@@ -23,7 +23,7 @@ std::span<const DirectedCase> disk_cases();
 std::span<const DirectedCase> failover_cases();
 // Returns the part of them with tiered storage.
 std::span<const DirectedCase> tiered_cases();
-// Returns the part of them in which a replica is refilled.
+// Returns the part of them in which a replica is refilled or removed.
 std::vector<DirectedCase> refill_cases();
 // Returns the part of them in which replicas heal damaged batches.
 std::vector<DirectedCase> healing_cases();
@@ -34,6 +34,6 @@ std::vector<DirectedCase> metadata_cases();
 // Returns the part of them in which a leader is cut off from its followers.
 std::vector<DirectedCase> handover_cases();
 // Returns the part of them in which a leader is damaged at the minimum ISR.
-std::vector<DirectedCase> demotion_cases();
+std::vector<DirectedCase> min_isr_cases();
 
 }  // namespace pelton::sim

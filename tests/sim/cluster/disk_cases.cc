@@ -2,6 +2,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <cerrno>
 #include <optional>
 #include <string>
 #include <tuple>
@@ -209,6 +210,28 @@ void failed_disk_returns(Script& s, bool sync_fails) {
   }
   compare_replicas(s);
   s.move_leader(1);
+}
+
+// The topic is at its minimum ISR and gets no writes. The repair is the only work that uses the follower's disk.
+void dead_disk_leaves_the_isr(Script& s) {
+  s.controller.create_topic(s.route.topic, {{1, 2}}, {});
+  s.await_healthy();
+  s.commit("a");
+  s.run_for(kHandoverNs);
+  SimDisk& disk = s.machine(2).disk;
+  disk.faults.read_error = 1;
+  disk.set_space(0);
+  s.replica(2, s.route)->log().report_read_error(0, {EIO});
+  s.run_for(3 * kSecond);
+  s.require(has(s.state().isr, 2) && s.replica(2, s.route) != nullptr, "a full disk with bad sectors has not failed");
+  disk.set_space(std::nullopt);
+  disk.faults.write_error = 1;
+  s.await_isr({1});
+  s.require(s.replica(2, s.route) == nullptr, "the log is offline, so its repair has ended");
+  s.crash(2, CrashKind::kProcessKill);
+  disk.faults = {};
+  s.start(2);
+  s.require_log("a");
 }
 
 constexpr std::string_view kLetters = "abcdefgh";
@@ -613,7 +636,9 @@ void bad_page_covers_the_other_damage(Script& s) {
   int32_t epoch = s.state().partition_epoch;
   s.run_for(kHandoverNs);
   s.commit("m");
-  s.require(s.state().partition_epoch == epoch, "the ISR keeps its minimum while no reader waits");
+  s.require(s.state().partition_epoch == epoch, "the ISR keeps its minimum");
+  s.require(s.hand_over(1, s.route) == proto::ErrorCode::kNone, "the leader accepts the operator's request");
+  s.await_leader(2);
 
   const uint64_t deadline_ns = s.world.now_ns() + kHandoverNs;
   for (int64_t offset = 0; offset < std::ssize(kLetters); ++offset) {
@@ -646,6 +671,7 @@ constexpr DirectedCase kDiskCases[] = {
     {"hung_disk_hands_over", hung_disk_hands_over},
     {"failed_write", [](Script& s) { failed_disk_returns(s, /*sync_fails=*/false); }},
     {"failed_sync", [](Script& s) { failed_disk_returns(s, /*sync_fails=*/true); }},
+    {"dead_disk_leaves_the_isr", dead_disk_leaves_the_isr},
     {"missing_segment", missing_segment},
     {"empty_replica_does_not_copy_a_gap", empty_replica_does_not_copy_a_gap},
     {"copied_gap_is_repaired", copied_gap_is_repaired},

@@ -121,6 +121,19 @@ void FaultSchedule::act_as_operator() {
   if (!std::ranges::all_of(kBrokerIds, is_ready) || !cluster_.quorum.available()) return;
   replace_lost_leaders();
   add_replicas_for_refills();
+  hand_over_blocked_leaders();
+}
+
+// Such a leader stays unless intact replicas meet the minimum ISR without it.
+void FaultSchedule::hand_over_blocked_leaders() {
+  if (world_.now_ns() < next_handover_ns_) return;
+  next_handover_ns_ = world_.now_ns() + (5 * kSecond);
+  for (const Route& route : cluster_.partitions()) {
+    const int32_t id = cluster_.controller.partition(route).leader;
+    broker::Partition* leader = id < 0 ? nullptr : cluster_.replica(id, route);
+    if (leader == nullptr || !leader->log().gap_from(0)) continue;
+    if (leader->replica()->condition().gaps.state == broker::GapSearch::State::kBlocked) cluster_.hand_over(id, route);
+  }
 }
 
 // A compacted replica that cannot be repaired in place is refilled only if two others meet the minimum ISR.

@@ -39,6 +39,7 @@ class FaultSchedule {
   void restart_after_late_error(int32_t id);
   void act_as_operator();
   void add_replicas_for_refills();
+  void hand_over_blocked_leaders();
   void replace_lost_leaders();
   void elect_most_complete(const Route& route);
   // Describes a replica that is not in sync or not intact, or returns an empty text.
@@ -97,6 +98,7 @@ class FaultSchedule {
   std::set<Fault> aims_;  // One of the next brokers to reach such a step of tiered storage is interrupted.
   std::vector<void (FaultSchedule::*)(int32_t)> waiting_;  // These begin when files may be lost.
   bool refilling_ = false;
+  uint64_t next_handover_ns_ = 0;
   int32_t damaged_broker_ = 0;  // This broker was the last to lose files.
 };
 

@@ -323,61 +323,15 @@ proto::AssignReplicasToDirsResponse ModelController::handle(const proto::AssignR
   return response;
 }
 
-// Brokers send this request and the next one for at most one partition.
-proto::AlterPartitionReassignmentsResponse ModelController::handle(
-    const proto::AlterPartitionReassignmentsRequest& request) {
-  using Response = proto::AlterPartitionReassignmentsResponse;
-  if (denies_alter) return {.error_code = wire(ErrorCode::kClusterAuthorizationFailed)};
-  if (request.topics.empty()) return {};
-  const auto& wanted = request.topics[0].partitions[0];
-  const Route route{std::string(request.topics[0].name), wanted.partition_index};
-  auto rows = arena_.array<Response::ReassignablePartitionResponse>(1);
-  rows[0].partition_index = route.partition;
-  if (image_.topics.contains(route.topic)) {
-    BrokerIds target;
-    for (const proto::BrokerId id : wanted.replicas.value()) target.push_back(id.value);
-    reassign(route, target);
-  } else {
-    rows[0].error_code = wire(ErrorCode::kUnknownTopicOrPartition);
-  }
-  Response response{.responses = arena_.array<Response::ReassignableTopicResponse>(1)};
-  response.responses[0] = {request.topics[0].name, rows};
-  return response;
-}
-
-proto::ElectLeadersResponse ModelController::handle(const proto::ElectLeadersRequest& request) {
-  using Response = proto::ElectLeadersResponse;
-  if (request.election_type != 0 || !request.topic_partitions) report_.fail("a broker requests unlimited elections");
-  if (denies_alter) return {.error_code = wire(ErrorCode::kClusterAuthorizationFailed)};
-  if (request.topic_partitions->empty()) return {};
-  const auto& wanted = request.topic_partitions->front();
-  const Route route{std::string(wanted.topic), wanted.partitions[0]};
-  auto elect_preferred = [&] {
-    if (!image_.topics.contains(route.topic)) return ErrorCode::kUnknownTopicOrPartition;
-    const PartitionState& state = partition(route);
-    if (state.leader == state.replicas.front()) return ErrorCode::kElectionNotNeeded;
-    const int32_t before = state.leader;
-    elect(route, {.preferred = state.replicas.front()});
-    return state.leader == before ? ErrorCode::kPreferredLeaderNotAvailable : ErrorCode::kNone;
-  };
-  auto rows = arena_.array<Response::PartitionResult>(1);
-  rows[0] = {.partition_id = route.partition, .error_code = wire(elect_preferred())};
-  Response response{.replica_election_results = arena_.array<Response::ReplicaElectionResult>(1)};
-  response.replica_election_results[0] = {wanted.topic, rows};
-  return response;
-}
-
 void ModelController::elect(const Route& route, const Election& election) { change(route, partition(route), election); }
 
-// As in Apache Kafka, a running reassignment keeps each of its two lists unless the new one has entries for it.
 void ModelController::reassign(const Route& route, const BrokerIds& target) {
   PartitionState next = partition(route);
+  CHECK(!next.reassigning());
   world_.count(Fault::kReassignment);
-  const BrokerIds adding = without(target, next.replicas);
-  const BrokerIds removing = without(next.replicas, target);
-  if (!adding.empty()) next.adding = adding;
-  if (!removing.empty()) next.removing = removing;
-  next.replicas = united(target, removing);
+  next.adding = without(target, next.replicas);
+  next.removing = without(next.replicas, target);
+  next.replicas = united(target, next.removing);
   change(route, std::move(next));
 }
 

@@ -13,12 +13,10 @@
 
 #include "proto/messages/allocate_producer_ids.h"
 #include "proto/messages/alter_partition.h"
-#include "proto/messages/alter_partition_reassignments.h"
 #include "proto/messages/assign_replicas_to_dirs.h"
 #include "proto/messages/broker_heartbeat.h"
 #include "proto/messages/broker_registration.h"
 #include "proto/messages/create_topics.h"
-#include "proto/messages/elect_leaders.h"
 #include "proto/messages/error_code.h"
 #include "tests/sim/client/routes.h"
 #include "tests/sim/cluster/cluster_image.h"
@@ -42,7 +40,6 @@ class ModelController {
   std::function<void(const Route&)> on_unclean_election = [](const Route&) {};
   int32_t held_fenced = -1;      // Every heartbeat of this broker fences it.
   bool unclean_in_file = false;  // The controllers' files allow unclean elections.
-  bool denies_alter = false;     // Brokers may neither reassign partitions nor request elections.
 
   const ClusterImage& image() const { return image_; }
   const PartitionState& partition(const Route& route) const;
@@ -61,8 +58,6 @@ class ModelController {
   proto::AllocateProducerIdsResponse handle(const proto::AllocateProducerIdsRequest& request);
   proto::AssignReplicasToDirsResponse handle(const proto::AssignReplicasToDirsRequest& request);
   proto::CreateTopicsResponse handle(const proto::CreateTopicsRequest& request);
-  proto::AlterPartitionReassignmentsResponse handle(const proto::AlterPartitionReassignmentsRequest& request);
-  proto::ElectLeadersResponse handle(const proto::ElectLeadersRequest& request);
 
   // These are the actions of an operator. Each new partition needs an active replica.
   void create_topic(const std::string& name, const std::vector<BrokerIds>& assignment, Configs configs = {});

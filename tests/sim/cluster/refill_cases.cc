@@ -1,4 +1,4 @@
-// The directed cases for the rule and the budget of refills.
+// The directed cases for the rule and the budget of refills, and for the files of removed replicas.
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -73,12 +73,7 @@ void overwrite_key_for(Script& s, uint64_t duration_ns) {
   }
 }
 
-// Broker 3 returns after delete.retention.ms with room for 2/3 of its log, while broker 2 is down.
-void old_copy_goes_only_when_others_suffice(Script& s) {
-  s.create({{"cleanup.policy", "compact"},
-            {"segment.ms", "500"},
-            {"delete.retention.ms", "1000"},
-            {"min.cleanable.dirty.ratio", "0"}});
+void write_bulk_records(Script& s) {
   for (int i = 0; i < kBulkRecords; ++i) {
     proto::BatchBuilder builder;
     builder.append(s.world.wall_ms(), as_bytes(fmt::to_string(i)), as_bytes(std::string(kBulkValueBytes, 'v')));
@@ -86,6 +81,15 @@ void old_copy_goes_only_when_others_suffice(Script& s) {
     CHECK(builder.build(batch).has_value());
     s.caller.call_leader(s.route, append_request(s.route, batch, -1));
   }
+}
+
+// Broker 3 returns after delete.retention.ms with room for 2/3 of its log, while broker 2 is down.
+void old_copy_goes_only_when_others_suffice(Script& s) {
+  s.create({{"cleanup.policy", "compact"},
+            {"segment.ms", "500"},
+            {"delete.retention.ms", "1000"},
+            {"min.cleanable.dirty.ratio", "0"}});
+  write_bulk_records(s);
   s.shut_down(3);
   overwrite_key_for(s, 5 * kSecond);
   s.shut_down(2);
@@ -121,6 +125,65 @@ void idle_replica_is_not_overdue(Script& s) {
   });
 }
 
+// The new disk of broker 3 has less room than its headroom when the leader becomes reachable.
+void refill_without_an_old_copy_leaves_space(Script& s) {
+  s.create();
+  write_bulk_records(s);
+  s.shut_down(3);
+  SimDisk& disk = s.machine(3).disk;
+  disk.wipe();
+  s.cut(3, {1});
+  start_and_await(s, 3);
+  s.run_for(2 * kSecond);
+  disk.set_space(kBulkRecords * kBulkValueBytes * 2 / 3);
+  s.run_for(kSecond);
+  s.mend(3, {1});
+  s.run_for(10 * kSecond);
+  s.require(!has(s.state().isr, 3) && disk.refusals() == 0, "the refill pauses before the disk is full");
+  disk.set_space(std::nullopt);
+  s.await_healthy();
+  compare_replicas(s);
+}
+
+// Broker 3 is cut off from the other brokers, so neither side can repair from the other.
+void remove_broker_3(Script& s) {
+  s.controller.reassign(s.route, {1, 2});
+  s.await("the removal", [&] { return old_copies(s, 3) == 1; });
+}
+
+void removed_replica_waits_for_a_copy(Script& s) {
+  s.create();
+  s.commit("a");
+  s.cut(3, {1, 2});
+  remove_broker_3(s);
+  s.run_for(10 * kSecond);
+  if (s.world.chance(0.5)) {
+    s.shut_down(3);
+    start_and_await(s, 3);
+  }
+  s.require(old_copies(s, 3) == 1, "the files stay while no replica has reported");
+  s.mend(3, {1, 2});
+  s.await("the deletion", [&] { return old_copies(s, 3) == 0; });
+}
+
+void removed_replica_is_kept(Script& s, const BrokerIds& lacking) {
+  s.create({{"internal.segment.bytes", "150"}});
+  for (const char letter : std::string("abcdefgh")) s.commit({&letter, 1});
+  s.run_for(kSecond);
+  for (const int32_t id : {3, 2, 1}) s.shut_down(id);
+  for (const int32_t id : lacking) s.remove_segment(id, s.route, 2);
+  s.cut(3, {1, 2});
+  for (const int32_t id : kBrokerIds) start_and_await(s, id);
+  s.await_isr({1, 2});
+  remove_broker_3(s);
+  s.mend(3, {1, 2});
+  s.run_for(20 * kSecond);
+  s.shut_down(3);
+  start_and_await(s, 3);
+  s.run_for(10 * kSecond);
+  s.require(old_copies(s, 3) == 1, "the files are kept, also after a restart");
+}
+
 }  // namespace
 
 std::vector<DirectedCase> refill_cases() {
@@ -129,6 +192,10 @@ std::vector<DirectedCase> refill_cases() {
       {"refill_waits_for_the_minimum_isr", refill_waits_for_the_minimum_isr},
       {"old_copy_goes_only_when_others_suffice", old_copy_goes_only_when_others_suffice},
       {"idle_replica_is_not_overdue", idle_replica_is_not_overdue},
+      {"refill_without_an_old_copy_leaves_space", refill_without_an_old_copy_leaves_space},
+      {"removed_replica_waits_for_a_copy", removed_replica_waits_for_a_copy},
+      {"removed_replica_keeps_its_gap", [](Script& s) { removed_replica_is_kept(s, {3}); }},
+      {"removed_replica_keeps_what_others_lack", [](Script& s) { removed_replica_is_kept(s, {1, 2}); }},
   };
 }
 

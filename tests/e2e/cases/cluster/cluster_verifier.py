@@ -1,13 +1,16 @@
 """The verifier starts repairs in a cluster, and a follower never copies a damaged base offset."""
 
+import subprocess
 import time
 
 from tests.e2e.case import case, expect_equal
+from tests.support.built import built
 from tests.support.cluster import own_cluster
 from tests.support.kafka_codec import batch
 from tests.support.log_tool import cluster_status, flip, positions
 
 _TOPIC_RESOURCE = 2
+_BROKER_RESOURCE = 4
 _VALUES = [b"%03d" % number * 100 for number in range(40)]
 
 
@@ -56,10 +59,10 @@ def a_new_replica_gets_intact_batches(context):
 
 
 @case(long=True, brokers=("pelton",))
-def a_blocked_repair_keeps_the_minimum_isr(context):
+def a_blocked_leader_hands_over_under_a_cordon(context):
     """Only broker 2 has compacted the batch that broker 1 loses. Broker 3 is down, and is being added to one topic."""
     cluster = own_cluster(context, 3, {"pelton.log.verifier.bytes.per.second": 0, "log.cleaner.backoff.ms": 100})
-    first, second, third = cluster.brokers.values()
+    first, _, third = cluster.brokers.values()
     topics = {"settled": [1, 2, 3], "growing": [1, 2]}
     configs = {"cleanup.policy": "compact", "min.cleanable.dirty.ratio": 1, "min.insync.replicas": 2}
     for topic, replicas in topics.items():
@@ -79,23 +82,31 @@ def a_blocked_repair_keeps_the_minimum_isr(context):
     first.start()
     for topic in topics:
         cluster.await_isr(topic, {1, 2})
-    expansions = second.log_file.read_text().count("Added a replica to the ISR")
+    cordon = [{"Name": "cordoned.log.dirs", "Value": "*"}]
+    resource = {"ResourceType": _BROKER_RESOURCE, "ResourceName": "1", "Configs": cordon}
+    (response,) = first.call("IncrementalAlterConfigs", 1, {"Resources": [resource]})["Responses"]
+    expect_equal(response["ErrorCode"], 0, "the error of the cordon")
     for topic in topics:
         cluster.move_leader(topic, 1)
 
         def fetch(topic=topic):
             with first.connect() as connection:
                 connection.fetch(cluster.topic_id(topic), 0, 1)
-            return cluster.leaders(topic)
+            return first.log_file.read_text() + cluster_status(cluster.bootstrap)
 
-        cluster.until(fetch, [2].__eq__, "the handover")
-        cluster.await_replicas(topic, [2, 3, 1])
+        cluster.until(fetch, lambda text, topic=topic: f"hand-over {topic}:0" in text, "the way out")
+        expect_equal(cluster.leaders(topic), [1], f"the leader of {topic}")
+        words = [built("tools/pelton-cli"), "-b", cluster.bootstrap, "partition", "hand-over", f"{topic}:0", "--yes"]
+        done = subprocess.run(words, capture_output=True, text=True, timeout=120, check=False)
+        expect_equal(done.returncode, 0, f"the exit code after {done.stdout}{done.stderr}")
+        cluster.await_leader(topic, 2)
         cluster.await_isr(topic, {1, 2})
+        cluster.await_replicas(topic, [1, 2, 3])
         expect_equal(cluster.read(topic), values, f"the values of {topic}")
-    expect_equal(second.log_file.read_text().count("Added a replica to the ISR"), expansions, "returns to the ISR")
     third.start()
     for topic in topics:
-        cluster.await_replicas(topic, [1, 2, 3])
         cluster.await_isr(topic, {1, 2, 3})
+        cluster.until(lambda topic=topic: list(first.data_dir.glob(f"{topic}-0.*-stray")), bool, "the refill")
+        cluster.await_partition(topic, lambda row: len(row["IsrNodes"]) == 3 and not row["OfflineReplicas"], "the ISR")
         cluster.move_leader(topic, 1)
         expect_equal(cluster.read(topic), values, f"the refilled values of {topic}")

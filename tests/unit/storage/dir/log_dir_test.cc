@@ -1,9 +1,15 @@
 #include "storage/dir/log_dir.h"
 
-#include <algorithm>
-
 #include <gtest/gtest.h>
 
+#include <algorithm>
+
+#include "storage/dir/disk_probe.h"
+#include "storage/dir/log_dir_names.h"
+#include "storage/dir/old_copies.h"
+#include "storage/file/lookup_files.h"
+#include "storage/file/open_file.h"
+#include "storage/file/paced_files.h"
 #include "storage/format/checkpoint.h"
 #include "storage/log/log_deletion.h"
 #include "tests/unit/storage/harness.h"
@@ -43,9 +49,9 @@ TEST(LogDir, FormatsAnEmptyDirectory) {
   std::string cluster = first.dir->cluster_id();
   EXPECT_EQ(cluster.size(), 22u);
   EXPECT_FALSE(first.dir->directory_id().is_zero());
-  EXPECT_EQ(read_all(path + "/meta.properties"),
-            "#\ncluster.id=" + cluster + "\ndirectory.id=" + first.dir->directory_id().to_string() +
-                "\nnode.id=3\nversion=1\n");
+  EXPECT_EQ(read_all(path + "/meta.properties"), "#\ncluster.id=" + cluster +
+                                                     "\ndirectory.id=" + first.dir->directory_id().to_string() +
+                                                     "\nnode.id=3\nversion=1\n");
   EXPECT_EQ(io.fs.syncs, 1) << "the file";
   EXPECT_EQ(io.fs.synced_directories, (std::vector<std::string>{path, temp.path(), temp / "a", temp / "a/b"}));
   EXPECT_EQ(io.fs.bulk_syncs, 0);
@@ -174,6 +180,63 @@ TEST(LogDir, OtherDirectoriesAreLeftAlone) {
   EXPECT_TRUE(fs::exists(h.dir / "data/x-0.0123456789abcdef0123456789abcdef-stray"));
 }
 
+TEST(LogDir, ADiskHasFailedOnlyIfReadsAndWritesFail) {
+  Harness h;
+  test::FaultyFiles& files = h.io.fs;
+  files.fail_suffix = ".tmp";
+  files.write_error = EIO;
+  EXPECT_FALSE(has_disk_failed(files, h.log_dir->path())) << "the reads work";
+  files.unreadable = "meta.properties";
+  for (const int error : {0, ENOSPC, EDQUOT, EIO, EROFS}) {
+    files.write_error = error;
+    EXPECT_EQ(has_disk_failed(files, h.log_dir->path()), error == EIO || error == EROFS) << error;
+  }
+  files.write_error = 0;
+  files.sync_error = EIO;
+  EXPECT_TRUE(has_disk_failed(files, h.log_dir->path())) << "only the page cache has taken the write";
+  files.sync_error = 0;
+  files.unreadable.clear();
+}
+
+TEST(LogDir, ABackgroundJobLeavesItsHeadroom) {
+  Harness h;
+  PacedFiles files(h.io, DiskWork::kCompaction, h.log_dir->scheduler);
+  const OpenFile file = OpenFile::open(files, h.dir / "data/copy", OpenMode::kCreate).value();
+  std::string bytes(100, 'x');
+  const iovec piece{bytes.data(), bytes.size()};
+  const auto write_with = [&](uint64_t free_bytes) {
+    h.io.fs.reported_space = FileSystemSpace{.total_bytes = 100'000, .usable_bytes = free_bytes};
+    return files.pwritev(file.fd(), &piece, 1, 0);
+  };
+  EXPECT_TRUE(write_with(1000));
+  EXPECT_TRUE(write_with(600));
+  const Status refused = write_with(599);
+  ASSERT_FALSE(refused);
+  EXPECT_EQ(refused.error().code, ENOSPC);
+  EXPECT_EQ(headroom_bytes({.total_bytes = 100'000, .usable_bytes = 90'000}), 10'000U);
+  EXPECT_EQ(headroom_bytes({.total_bytes = uint64_t{1} << 40, .usable_bytes = uint64_t{1} << 39}), uint64_t{1} << 30);
+}
+
+TEST(LogDir, AnOldCopyIsDeletedWithoutItsCutFiles) {
+  Harness h;
+  const TopicPartition id{"old", 0};
+  const std::string path = h.log_dir->path() + "/" + reassigned_directory_name(id, h.topic_id);
+  fs::create_directory(path);
+  write_all(path + "/00000000000000000000.log", "records");
+  write_all(path + "/00000000000000000000.log.damaged.cut", "only copy");
+  delete_old_copy(*h.storage, *h.log_dir, id,
+                  {.path = path, .to = h.log_dir->path() + "/" + deleted_directory_name(id, h.topic_id)});
+  h.storage->files->work().finish_all();
+  h.settle();
+  EXPECT_FALSE(fs::exists(path));
+  std::vector<std::string> kept;
+  for (const auto& entry : fs::directory_iterator(h.log_dir->path())) {
+    if (!parse_stray_directory(entry.path().filename().string())) continue;
+    for (const auto& file : fs::directory_iterator(entry)) kept.push_back(read_all(file.path().string()));
+  }
+  EXPECT_EQ(kept, std::vector<std::string>{"only copy"});
+}
+
 TEST(LogDir, LeftoversAreRemovedOneAfterTheOther) {
   Harness h;
   std::vector<std::string> doomed;
@@ -217,8 +280,7 @@ TEST(LogDir, ALeftoverThatStaysKeepsNoOtherBack) {
   EXPECT_TRUE(fs::exists(stays));
   EXPECT_TRUE(h.storage->deletions->idle());
   EXPECT_NE(said.find("Removing 3 leftover directories of deleted partitions"), std::string::npos) << said;
-  EXPECT_NE(said.find("Cannot remove 1 directories of deleted partitions; the first is " + stays),
-            std::string::npos)
+  EXPECT_NE(said.find("Cannot remove 1 directories of deleted partitions; the first is " + stays), std::string::npos)
       << said;
 }
 

@@ -21,14 +21,18 @@ void await_at_min_isr(Script& s, const std::string& what, const std::function<bo
   });
 }
 
-// Reads from each leader until one serves the offset.
-void read_through_handovers(Script& s, int64_t offset) {
+void await_read(Script& s, int64_t offset) {
   const uint64_t deadline_ns = s.world.now_ns() + (20 * kSecond);
   while (!s.try_read(s.state().leader, offset)) {
     s.require(s.world.now_ns() < deadline_ns, "the consumer continues");
-    const uint64_t retry_ns = s.world.now_ns() + (100 * kMilli);
-    await_at_min_isr(s, "the next read", [&] { return s.world.now_ns() >= retry_ns; });
+    s.run_for(100 * kMilli);
   }
+}
+
+void hand_over_to_broker_2(Script& s) {
+  s.require(s.hand_over(1, s.route) == proto::ErrorCode::kNone, "the leader accepts the operator's request");
+  s.await_leader(2);
+  s.await("the former leader", [&] { return has(s.state().isr, 1) && s.controller.is_online(s.state(), 1); });
 }
 
 // Broker 1 leads the ISR of 1 and 2, and has lost offset 1. Compaction has removed that offset from broker 2.
@@ -49,46 +53,63 @@ void block_the_repair(Script& s, const BrokerIds& replicas = {1, 2, 3}) {
   s.replica(1, s.route)->report_damage({1, 2});
 }
 
-void require_healed(Script& s) {
-  await_at_min_isr(s, "the refill and the old order", [&] {
-    return s.is_intact(1) && s.state().replicas == BrokerIds{1, 2, 3} && s.state().isr.size() == 3;
-  });
+void blocked_leader_waits_for_the_operator(Script& s) {
+  block_the_repair(s);
+  const int32_t epoch = s.state().partition_epoch;
+  for (int i = 0; i < 20; ++i) {
+    s.require(!s.try_read(1, 1), "the consumer skips no record");
+    s.run_for(kSecond);
+  }
+  s.require(s.state().partition_epoch == epoch, "neither the leader, the ISR nor the replicas have changed");
+  hand_over_to_broker_2(s);
+  await_read(s, 1);
+  s.start(3);
+  await_at_min_isr(s, "the refill", [&] { return s.is_intact(1) && s.state().isr.size() == 3; });
+  s.require(s.state().replicas == BrokerIds{1, 2, 3}, "the order of the replicas has not changed");
   s.require_log("acdebfghi");
 }
 
-void refill_passes_a_blocked_repair(Script& s) {
-  block_the_repair(s);
-  if (s.world.chance(0.5)) {
-    read_through_handovers(s, 1);
-    s.run_for(10 * kSecond);
-    s.require(s.state().replicas == BrokerIds{2, 3, 1}, "the damaged replica is not the preferred leader");
-  }
-  s.start(3);
-  require_healed(s);
-}
-
-// The reassignment keeps both members, removes the only successor, or removes the damaged leader.
-void demotion_keeps_a_reassignment(Script& s) {
-  for (const BrokerIds& target : std::vector<BrokerIds>{{1, 2, 3}, {3, 1}, {1, 3}, {3, 2}}) {
+// The reassignment keeps both members, or removes the damaged leader.
+void handover_keeps_a_reassignment(Script& s) {
+  for (const BrokerIds& target : std::vector<BrokerIds>{{1, 2, 3}, {3, 2}}) {
     s.route = {fmt::format("topic{}", fmt::join(target, ""))};
     block_the_repair(s, {1, 2});
     s.controller.reassign(s.route, target);
+    hand_over_to_broker_2(s);
     s.start(3);
-    await_at_min_isr(s, "the end of the reassignment", [&] { return !s.state().reassigning(); });
-    read_through_handovers(s, 1);
-    s.require(s.stored(3) == "acdebfghi", "the added replica has every record");
-    // Two replicas allow no refill at a minimum of 2.
-    s.controller.configure(ConfigOwner::kTopic, s.route.topic, {{"min.insync.replicas", "1"}});
-    s.await("the refill and the operator's order",
-            [&] { return (!has(target, 1) || s.is_intact(1)) && s.state().replicas == target; });
+    s.await("the end of the reassignment", [&] { return !s.state().reassigning(); });
+    s.require(s.state().replicas == target, "the partition has the operator's replicas");
+    s.await("the refill", [&] { return !has(target, 1) || s.is_intact(1); });
     s.require_log("acdebfghi");
-    s.quorum.interfere = [&](proto::ApiKey key) {
-      s.require(key != proto::ApiKey::kAlterPartitionReassignments, "the requests end");
-      return ControllerQuorum::Interference{};
-    };
-    s.run_for(5 * kSecond);
-    s.quorum.interfere = nullptr;
   }
+}
+
+// The only follower lacks "x" when the operator's request arrives.
+void handover_keeps_acknowledged_records(Script& s) {
+  s.create();
+  s.commit("a");
+  s.shut_down(3);
+  s.await_isr({1, 2});
+  s.cut(1, {2});
+  s.append(1, "x");
+  s.require(s.hand_over(1, s.route) == proto::ErrorCode::kNone, "the leader accepts the request");
+  s.run_for(500 * kMilli);
+  s.require(s.state().leader == 1, "the leader waits for its follower");
+  s.mend(1, {2});
+  s.await_leader(2);
+  s.start(3);
+  s.require_log("ax");
+}
+
+void handover_needs_a_successor(Script& s) {
+  s.create();
+  s.commit("a");
+  s.require(s.hand_over(2, s.route) == proto::ErrorCode::kNotLeaderOrFollower, "a follower refuses the request");
+  for (const int32_t id : {3, 2}) s.shut_down(id);
+  s.await("the leader to be alone", [&] { return s.replica(1, s.route)->replica()->isr_state()->isr().size() == 1; });
+  s.require(s.hand_over(1, s.route) == proto::ErrorCode::kEligibleLeadersNotAvailable, "the last member refuses it");
+  s.run_for(5 * kSecond);
+  s.require(s.state().leader == 1, "the partition keeps its leader");
 }
 
 // Both members are released by the third replica, and neither may count on the other.
@@ -104,6 +125,9 @@ void two_damaged_members_keep_the_isr(Script& s) {
   for (const int32_t id : {1, 2}) s.start(id);
   s.await_isr({1, 2, 3});
   s.move_leader(1);
+  const uint64_t end_ns = s.world.now_ns() + (10 * kSecond);
+  await_at_min_isr(s, "the operator", [&] { return s.world.now_ns() >= end_ns; });
+  s.move_leader(3);
   await_at_min_isr(s, "both refills", [&] { return s.is_intact(1) && s.is_intact(2) && s.state().isr.size() == 3; });
   s.require_log("acdebfghi");
 }
@@ -120,37 +144,6 @@ void read_error_loses_no_acknowledged_record(Script& s) {
   s.mend(1, {2, 3});
   s.await_healthy();
   s.require_log("abx");
-}
-
-void refused_demotion_keeps_the_isr(Script& s) {
-  s.controller.denies_alter = true;
-  block_the_repair(s);
-  const int32_t epoch = s.state().partition_epoch;
-  for (int i = 0; i < 20; ++i) {
-    s.require(!s.try_read(1, 1), "the consumer skips no record");
-    s.run_for(kSecond);
-  }
-  s.require(s.state().partition_epoch == epoch, "neither the leader nor the ISR has changed");
-  s.move_leader(2);
-  s.start(3);
-  require_healed(s);
-}
-
-// The leader can reach the controller, but does not see that broker 3 has been removed.
-void old_metadata_undoes_no_reassignment(Script& s) {
-  block_the_repair(s);
-  s.quorum.interfere = [](proto::ApiKey key) {
-    return ControllerQuorum::Interference{.response_delay_ns = key == proto::ApiKey::kFetch ? 20 * kSecond : 0};
-  };
-  s.run_for(3 * kSecond);
-  s.controller.reassign(s.route, {1, 2});
-  s.require(!s.try_read(1, 1), "the consumer waits");
-  s.run_for(5 * kSecond);
-  s.require(s.replica(1, s.route)->replica()->isr_state()->handing_over(), "the leader wants to hand over");
-  s.require(s.state().replicas == BrokerIds{1, 2}, "the operator's assignment stays");
-  s.quorum.interfere = nullptr;
-  read_through_handovers(s, 1);
-  s.require(s.state().replicas == BrokerIds{2, 1}, "the new order has the operator's replicas");
 }
 
 // Broker 1 leads the ISR of 1 and 2. Its load has skipped an abort marker, so the repair ends with another load.
@@ -182,40 +175,33 @@ void skip_a_marker(Script& s) {
 
 void reload_waits_for_a_spare_replica(Script& s) {
   skip_a_marker(s);
-  read_through_handovers(s, 0);
-  s.require(s.state().leader == 2, "the intact replica leads");
   const auto generation = s.replica(1, s.route)->log_generation();
   s.run_for(20 * kSecond);
   s.require(s.replica(1, s.route)->log_generation() == generation, "no write has waited for a load");
-  if (s.world.chance(0.5)) {
-    s.require(!s.try_read(1, 0), "the damaged follower serves no consumer");
-    await_at_min_isr(s, "the load that its consumer needs", [&] { return s.is_intact(1); });
-  }
   s.start(3);
-  await_at_min_isr(s, "the repair", [&] { return s.is_intact(1) && s.state().replicas == BrokerIds{1, 2, 3}; });
+  await_at_min_isr(s, "the repair", [&] { return s.is_intact(1); });
   s.require_log("a-b+c");
 }
 
-void refused_demotion_ends_in_a_reload(Script& s) {
-  s.controller.denies_alter = true;
+void waiting_reader_causes_a_reload(Script& s) {
   skip_a_marker(s);
   const int32_t epoch = s.state().partition_epoch;
-  read_through_handovers(s, 0);
+  await_read(s, 0);
   s.require(s.is_intact(1) && s.state().partition_epoch == epoch, "the leader is repaired in its place");
 }
 
 }  // namespace
 
-std::vector<DirectedCase> demotion_cases() {
+std::vector<DirectedCase> min_isr_cases() {
   return {
-      {"refill_passes_a_blocked_repair", refill_passes_a_blocked_repair},
-      {"demotion_keeps_a_reassignment", demotion_keeps_a_reassignment},
+      {"blocked_leader_waits_for_the_operator", blocked_leader_waits_for_the_operator},
+      {"handover_keeps_a_reassignment", handover_keeps_a_reassignment},
+      {"handover_keeps_acknowledged_records", handover_keeps_acknowledged_records},
+      {"handover_needs_a_successor", handover_needs_a_successor},
       {"two_damaged_members_keep_the_isr", two_damaged_members_keep_the_isr},
       {"read_error_loses_no_acknowledged_record", read_error_loses_no_acknowledged_record},
-      {"refused_demotion_keeps_the_isr", refused_demotion_keeps_the_isr},
-      {"old_metadata_undoes_no_reassignment", old_metadata_undoes_no_reassignment},
       {"reload_waits_for_a_spare_replica", reload_waits_for_a_spare_replica},
-      {"refused_demotion_ends_in_a_reload", refused_demotion_ends_in_a_reload},
+      {"waiting_reader_causes_a_reload", waiting_reader_causes_a_reload},
   };
 }
 
