@@ -176,6 +176,7 @@ Result<std::unique_ptr<Log>, LoadError> LogDir::load_log(ShardStorage& storage, 
   LoadFindings findings;
   load.findings = &findings;
   load.clean_end = checkpoint.clean_end;
+  parts->producers.set_idle_offset(checkpoint.idle_offset);
   load.max_leader_epoch = max_leader_epoch;
   if (!clean) state_->unsettled = true;
   // Whose partition it is has to be on disk too: without that its records are a stray's.

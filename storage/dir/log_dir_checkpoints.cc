@@ -94,7 +94,7 @@ void LogDir::note_checkpoints(const std::vector<PartitionCheckpoint>& all) {
 void LogDir::update_checkpoints(const std::vector<PartitionCheckpoint>& batch) {
   const auto fields = [](const PartitionCheckpoint& line) {
     return std::tuple(line.topic_id, line.recovery_point, line.log_start_offset, line.high_watermark, line.clean_end,
-                      line.caught_up_ms);
+                      line.caught_up_ms, line.idle_offset);
   };
   const std::lock_guard guard(state_->checkpoints_mutex);
   for (const PartitionCheckpoint& next : batch) {
@@ -150,11 +150,13 @@ Status LogDir::State::write_checkpoints() {
   std::vector<OffsetCheckpointEntry> watermark;
   std::vector<OffsetCheckpointEntry> compacted;
   std::vector<OffsetCheckpointEntry> caught_up;
+  std::vector<OffsetCheckpointEntry> idle;
   for_each_checkpoint([&](const PartitionCheckpoint& line) {
     recovery.push_back({line.id.topic, line.id.partition, line.recovery_point});
     watermark.push_back({line.id.topic, line.id.partition, line.high_watermark});
     if (line.clean_end > 0) compacted.push_back({line.id.topic, line.id.partition, line.clean_end});
     if (line.caught_up_ms > 0) caught_up.push_back({line.id.topic, line.id.partition, line.caught_up_ms});
+    if (line.idle_offset > 0) idle.push_back({line.id.topic, line.id.partition, line.idle_offset});
   });
   const auto save = [&](const char* name, const std::vector<OffsetCheckpointEntry>& entries) {
     return replace_file_unsynced(files, path(name), format_offset_checkpoint(entries));
@@ -168,6 +170,7 @@ Status LogDir::State::write_checkpoints() {
   if (saved && (!caught_up.empty() || files.exists(path(kCaughtUpCheckpoint)))) {
     saved = save(kCaughtUpCheckpoint, caught_up);
   }
+  if (saved && (!idle.empty() || files.exists(path(kIdleOffsetCheckpoint)))) saved = save(kIdleOffsetCheckpoint, idle);
   guard.lock();
   left.swap(leaving_lines);
   if (!saved) {

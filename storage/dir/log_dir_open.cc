@@ -108,6 +108,7 @@ void LogDir::State::scan(const std::vector<DirectoryEntry>& entries) {
       continue;
     }
     if (parse_future_directory(entry.name)) futures.push_back(entry.name);
+    if (parse_stray_directory(entry.name)) strays.push_back(entry.name);
     std::optional<TopicPartition> id = parse_partition_directory(entry.name);
     if (!id) continue;
     FoundPartition found{std::move(*id), {}};
@@ -243,7 +244,9 @@ Result<bool, std::string> LogDir::State::read_checkpoint(const char* name, std::
   bool damaged = !entries;
   if (damaged) {
     // A compacted offset that is too high would let compaction drop a tombstone before the records that it deletes.
-    bool salvage = text && std::string_view(name) != kCleanerCheckpoint;
+    // Such an idle offset would let a replay forget recent producers.
+    const std::string_view file = name;
+    bool salvage = text && file != kCleanerCheckpoint && file != kIdleOffsetCheckpoint;
     entries = salvage_offset_checkpoint(salvage ? *text : std::string_view());
     log_warn("{} is damaged and will be rewritten; {} of its entries are used. For any other partition, {}", path(name),
              entries->size(), effect);
@@ -272,6 +275,11 @@ Result<void, std::string> LogDir::State::read_checkpoints() {
   if (!read) return Failure(read.error());
   read = read_checkpoint(kCaughtUpCheckpoint, "the time of the last write to the log is used instead",
                          [](PartitionCheckpoint& line, int64_t ms) { line.caught_up_ms = ms; });
+  if (!read) return Failure(read.error());
+  // This file is not synced, and other releases ignore it. A truncation or a deletion leaves a lower high watermark.
+  read = read_checkpoint(
+      kIdleOffsetCheckpoint, "all replayed producers count as recent while they fit into their budget",
+      [](PartitionCheckpoint& line, int64_t offset) { line.idle_offset = std::min(offset, line.high_watermark); });
   if (!read) return Failure(read.error());
   read = read_checkpoint(kLogStartOffsetCheckpoint,
                          "the log starts at its oldest segment, so deleted records may be readable again; repeat any "

@@ -23,6 +23,7 @@ void LogDir::lower_checkpoints(const std::string& name, const CheckpointLimits& 
   state_->lines_unsaved |= lower(entry.recovery_point, limits.recovery_point);
   state_->lines_unsaved |= lower(entry.high_watermark, limits.end_offset);
   state_->lines_unsaved |= lower(entry.clean_end, limits.end_offset);
+  state_->lines_unsaved |= lower(entry.idle_offset, limits.end_offset);
   if (lower(entry.log_start_offset, limits.log_start_offset)) state_->note_stale_start(*id);
 }
 

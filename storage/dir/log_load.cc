@@ -46,6 +46,7 @@ std::unique_ptr<Log> LogLoad::defer(LogDir& home, ShardStorage& storage, LogObse
   parts->begin_offline(checkpoint.log_start_offset, end);
   parts->state.set_unopened(true);
   parts->sync.claim_only(checkpoint.recovery_point);
+  parts->producers.set_idle_offset(checkpoint.idle_offset);
   // After a crash, compacted segments may be the old ones again.
   if (!needs_recovery(home, id)) parts->compaction.set_clean_end(checkpoint.clean_end);
   if ((*sync)->marks) parts->sync.keep_mark((*sync)->marks->reserve({topic_id, id.partition, end}));
@@ -81,6 +82,7 @@ LogLoad::LogLoad(const Log& old, TopicPartition id, const LogConfig& config, int
       closed_cleanly_(first_load_ && !needs_recovery(home_, id_)),
       recovery_point_(old.recovery_point()),
       log_start_offset_(old.log_start_offset()),
+      idle_offset_(old.idle_offset()),
       durable_offset_(old.offline() ? old.next_offset() : old.synced_end().offset),
       // Consumers may have read everything that was written, so those offsets must not be assigned again.
       required_offset_(std::max(durable_offset_, old.written_end().offset)) {
@@ -124,6 +126,7 @@ Result<std::unique_ptr<Log::Parts>, LoadError> LogLoad::load_parts(ShardStorage&
   static LoadObserver observer;
   auto parts = std::make_unique<Log::Parts>(scratch, observer, home_.path(), id_.directory_name(), topic_id_, config_);
   parts->home = &home_;
+  parts->producers.set_idle_offset(idle_offset_);
   const LoadOptions options{.clean = clean,
                             .recovery_point = recovery_point_,
                             .log_start_offset = log_start_offset_,

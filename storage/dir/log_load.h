@@ -98,6 +98,7 @@ class LogLoad {
   bool closed_cleanly_;
   int64_t recovery_point_;
   int64_t log_start_offset_;
+  int64_t idle_offset_;
   int64_t durable_offset_;
   int64_t required_offset_;  // The log must reach this offset.
 

@@ -28,6 +28,8 @@ inline constexpr const char* kHighWatermarkCheckpoint = "replication-offset-chec
 inline constexpr const char* kCleanerCheckpoint = "cleaner-offset-checkpoint";
 // Pelton only. Its "offsets" are the times in ms at which compacted replicas last had every committed record.
 inline constexpr const char* kCaughtUpCheckpoint = "caught-up-time-checkpoint";
+// Pelton only. It has Log::idle_offset() for the logs with many producers.
+inline constexpr const char* kIdleOffsetCheckpoint = "idle-offset-checkpoint";
 inline constexpr const char* kLeaderEpochCheckpoint = "leader-epoch-checkpoint";
 inline constexpr const char* kPartitionMetadata = "partition.metadata";
 inline constexpr const char* kAcceptLossMarker = "accept-data-loss";

@@ -169,6 +169,12 @@ int64_t Log::evict_producers(int64_t cutoff_ms, size_t& quota) {
   return parts_->producers.table_at(*parts_, parts_->storage.loop.wall_ms()).evict(cutoff_ms, quota);
 }
 
+void Log::sample_idle_offset() {
+  if (parts_->state.running() && !parts_->truncation) parts_->producers.sample_idle_offset(*parts_);
+}
+
+int64_t Log::idle_offset() const { return parts_->producers.idle_offset(); }
+
 static ActiveProducer describe_producer(int64_t id, const ProducerEntry& entry) {
   int32_t last_sequence = entry.empty() ? proto::kNoSequence : entry.last().last_sequence;
   return {id, entry.epoch, last_sequence, entry.last_timestamp, entry.coordinator_epoch,

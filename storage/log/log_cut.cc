@@ -89,6 +89,7 @@ LogCutter::LogCutter(Log::Parts& log, const CutRequest& request)
       topic_id_(log.topic_id),
       config_(log.config),
       producer_budget_(log.producers.hand_over_budget(log.storage)),
+      idle_offset_(log.producers.idle_offset()),
       epochs_(log.epochs.history()),
       last_epoch_(epochs_.latest()),
       log_start_offset_(log.offsets.start()),
@@ -271,6 +272,7 @@ Status LogCutter::rebuild() {
   const size_t slash = directory_.rfind('/');
   Log::Parts log(workspace.storage, observer, directory_.substr(0, slash), directory_.substr(slash + 1), topic_id_,
                  config_);
+  log.producers.set_idle_offset(idle_offset_);
   const LoadOptions options{.recovery_point = limits_.recovery_point,
                             .log_start_offset = limits_.log_start_offset,
                             .leftovers = &leftovers_,

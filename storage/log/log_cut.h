@@ -59,6 +59,7 @@ class LogCutter {
   Uuid topic_id_;
   LogConfig config_;
   std::shared_ptr<ProducerBudget> producer_budget_;
+  int64_t idle_offset_;
   LeaderEpochs epochs_;
   int32_t last_epoch_;  // No batch that remains can have a later leader epoch, unless this is -1.
   int64_t log_start_offset_;

@@ -18,8 +18,10 @@ ProducerClock clock_of_segment(const Log::Parts& log, const Segment& segment) {
   const int64_t wall_ms = io.wall_ms();
   return {.now_ms = static_cast<int64_t>(io.now_ns() / ns_of_ms(1)),
           .wall_ms = wall_ms,
-          .historic = true,
-          .min_age_ms = std::max<int64_t>(wall_ms - segment.modified_ms().value_or(wall_ms), 0)};
+          .expiration_ms = log.config.producer_id_expiration_ms,
+          .source = BatchSource::kDisk,
+          .min_age_ms = std::max<int64_t>(wall_ms - segment.modified_ms().value_or(wall_ms), 0),
+          .idle_offset = log.producers.idle_offset()};
 }
 
 // A batch that the disk cannot read is not intact.
@@ -68,7 +70,10 @@ void ProducerLog::begin_empty(const ShardStorage& storage) {
 
 ProducerTable& ProducerLog::table_at(const Log::Parts& log, int64_t wall_ms, bool historic) {
   const auto now_ms = static_cast<int64_t>(log.storage.loop.now_ns() / ns_of_ms(1));
-  state_->table().set_clock({.now_ms = now_ms, .wall_ms = wall_ms, .historic = historic});
+  state_->table().set_clock({.now_ms = now_ms,
+                             .wall_ms = wall_ms,
+                             .expiration_ms = log.config.producer_id_expiration_ms,
+                             .source = historic ? BatchSource::kCatchUp : BatchSource::kLive});
   return state_->table();
 }
 
@@ -82,6 +87,17 @@ void ProducerLog::expire(const Log::Parts& log, int64_t wall_ms) {
   if (table.size() <= kMaxSmallTable) table.expire(wall_ms, log.config.producer_id_expiration_ms);
 }
 
+// While the replica holds history that it has copied above the offset, a replay needs the timestamps instead.
+int64_t ProducerLog::idle_offset() const {
+  return state_ && state_->table().estimated_idle_offset() > idle_.offset() ? 0 : idle_.offset();
+}
+
+// A log that has seen few producers has little to replay, and gets no checkpoint entry.
+void ProducerLog::sample_idle_offset(const Log::Parts& log) {
+  if (idle_.offset() == 0 && state_->table().added() <= ProducerBudget::kGuaranteedPerLog) return;
+  idle_.sample(log.offsets.written_end().offset, static_cast<int64_t>(log.storage.loop.now_ns() / ns_of_ms(1)));
+}
+
 std::shared_ptr<ProducerBudget> ProducerLog::hand_over_budget(const ShardStorage& storage) {
   if (state_) state_->table().release_charge();
   return storage.producer_budget;
@@ -89,13 +105,17 @@ std::shared_ptr<ProducerBudget> ProducerLog::hand_over_budget(const ShardStorage
 
 // Nothing is written before all batches have been read, so that a log that turns out damaged keeps its files.
 Status ProducerLog::load(Log::Parts& log) {
-  Result<SnapshotChoice> choice = newest_snapshot(log, log.offsets.written_end().offset);
+  Result<SnapshotFile> choice = read_newest_snapshot(log, log.offsets.written_end().offset);
   if (!choice) return std::unexpected(choice.error());
-  auto rebuilt = std::make_unique<ProducerState>(std::move(choice->state));
+  auto rebuilt = std::make_unique<ProducerState>();
   last_snapshot_ = choice->offset;
   ProducerTable& table = rebuilt->table();
-  if (table.size() > 0) table.set_clock(clock_of_segment(log, log.segments.holding(choice->offset - 1)));
   table.join(log.storage.producer_budget);
+  if (const std::string bytes = std::move(choice->bytes); bytes.size() > kSnapshotEntryBytes) {
+    table.set_clock(clock_of_segment(log, log.segments.holding(choice->offset - 1)));
+    replay_producer_snapshot(as_bytes(bytes), *rebuilt);
+  }
+  rebuilt->set_end_offset(choice->offset >= 0 ? choice->offset : log.offsets.start());
   std::vector<std::pair<size_t, SegmentAborts>> replayed;
   const size_t first = log.segments.index_of(rebuilt->end_offset());
   for (size_t i = first; i < log.segments.size(); ++i) {

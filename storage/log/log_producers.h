@@ -3,6 +3,7 @@
 // A new snapshot replaces all others that are not at the start of a segment.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -10,6 +11,7 @@
 
 #include "storage/log/log.h"
 #include "storage/log/segment_list.h"
+#include "storage/producer/idle_offset.h"
 #include "storage/producer/producer_state.h"
 
 namespace pelton::storage {
@@ -34,6 +36,13 @@ class ProducerLog {
   // Returns the budget for a load that replaces this log, so that its producers are not counted twice.
   std::shared_ptr<ProducerBudget> hand_over_budget(const ShardStorage& storage);
 
+  // See Log::idle_offset(). A load needs the offset of the previous run, or of the log that it replaces.
+  int64_t idle_offset() const;
+  void set_idle_offset(int64_t offset) { idle_ = IdleOffset(offset); }
+  // Call it when the offsets from `end` on may be assigned again.
+  void limit_idle_offset(int64_t end) { set_idle_offset(std::min(idle_offset(), end)); }
+  void sample_idle_offset(const Log::Parts& log);
+
   const std::vector<int64_t>& snapshots() const { return snapshots_; }
   bool needs_snapshot(int64_t log_end) const { return last_snapshot_ != log_end && log_end > 0; }
   // Renames the previous snapshot to `offset` if neither has a producer, and returns whether it did. That costs less
@@ -54,6 +63,7 @@ class ProducerLog {
 
  private:
   std::unique_ptr<ProducerState> state_;
+  IdleOffset idle_;
   std::vector<int64_t> snapshots_;
   int64_t last_snapshot_ = -1;  // This snapshot was read or written last.
 };

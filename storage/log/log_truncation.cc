@@ -41,6 +41,7 @@ void Log::start_truncation(int64_t offset, bool restart, KeepCut keep, std::shar
   log.remote_end = -1;
   log.expired_end = 0;
   log.derived_snapshot.reset();
+  log.producers.limit_idle_offset(restart ? 0 : offset);
   log.truncation = std::make_shared<LogTruncation>(log, CutRequest{offset, restart, keep, std::move(prefix)});
 }
 
@@ -173,6 +174,7 @@ void LogTruncation::lower_claims() {
   log_.sync.claim_only(limits.recovery_point);
   log_.offsets.limit_start(limits.log_start_offset);
   log_.compaction.limit_clean_end(limits.end_offset);
+  log_.producers.limit_idle_offset(limits.end_offset);
   log_.set_mark();
   if (log_.sync.mark()) stale_marks_write_ = log_.sync.directory()->marks->background_writes();
 }

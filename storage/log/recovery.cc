@@ -286,7 +286,7 @@ class Loader {
     const std::string path = parts_.path(segment_file_name(oldest_base(), kSnapshotSuffix));
     const Result<std::string> text = read_file(parts_.files, path, kMaxSnapshotBytes);
     if (!text) return text.error().code == ENOENT ? Loaded() : failed(text.error());
-    if (accept_loss_ || decode_producer_snapshot(as_bytes(*text))) return {};
+    if (accept_loss_ || is_producer_snapshot(as_bytes(*text))) return {};
     parts_.state.note_load_error({EBADMSG});
     return std::unexpected(fmt::format(
         "{} is damaged, and the earlier segments are only in the object store. Put a copy in place, or create the "
@@ -720,6 +720,7 @@ class Loader {
     }
     if (Status flushed = parts_.epochs.flush(parts_.files, *parts_.directory); !flushed) return failed(flushed.error());
     parts_.draw_roll_jitter();
+    parts_.producers.limit_idle_offset(parts_.offsets.next());
     parts_.producers.drop_stray_snapshots(parts_);
     return {};
   }

@@ -91,7 +91,7 @@ class RemoteJoin {
 
   [[nodiscard]] bool has_snapshot(int64_t offset) const {
     const Result<std::string> bytes = read_file(files_, path(offset, kSnapshotSuffix), kMaxSnapshotBytes);
-    return bytes && decode_producer_snapshot(as_bytes(*bytes));
+    return bytes && is_producer_snapshot(as_bytes(*bytes));
   }
 
   // Follows the batches up to the end of the prefix.

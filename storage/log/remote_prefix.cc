@@ -23,7 +23,7 @@ std::optional<RemotePrefix> parse_remote_prefix(int64_t log_start_offset, int64_
                                                 Bytes producer_snapshot) {
   const auto entries = parse_leader_epochs(as_text(epoch_checkpoint));
   if (!entries || entries->empty() || log_start_offset < 0 || log_start_offset > end_offset ||
-      !decode_producer_snapshot(producer_snapshot)) {
+      !is_producer_snapshot(producer_snapshot)) {
     return std::nullopt;
   }
   return RemotePrefix{log_start_offset, end_offset, *entries, {producer_snapshot.begin(), producer_snapshot.end()}};

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <optional>
+#include <utility>
 
 #include "reactor/base/log.h"
 #include "storage/producer/producer_snapshot.h"
@@ -17,25 +18,32 @@ bool has_transactional_producer(const ProducerState& state) {
   return found;
 }
 
-Result<SnapshotChoice> newest_snapshot(Log::Parts& log, int64_t offset) {
-  SnapshotChoice choice;
-  choice.state.set_end_offset(log.offsets.start());
+Result<SnapshotFile> read_newest_snapshot(Log::Parts& log, int64_t offset) {
+  SnapshotFile file;
   for (size_t i = log.producers.snapshots().size(); i-- > 0;) {
     if (log.producers.snapshots()[i] > offset) continue;
     std::string path = log.path(segment_file_name(log.producers.snapshots()[i], kSnapshotSuffix));
     Result<std::string> text = read_file(log.files, path, kMaxSnapshotBytes);
     if (!text && text.error().code == ENOENT) continue;
     if (!text && text.error().code != EFBIG) return std::unexpected(text.error());
-    std::optional<ProducerState> loaded = text ? decode_producer_snapshot(as_bytes(*text)) : std::nullopt;
-    if (!loaded) {
-      choice.unusable.push_back(std::move(path));
+    if (!text || !is_producer_snapshot(as_bytes(*text))) {
+      file.unusable.push_back(std::move(path));
       continue;
     }
-    choice.state = std::move(*loaded);
-    choice.offset = log.producers.snapshots()[i];
-    choice.state.set_end_offset(choice.offset);
+    file.bytes = std::move(*text);
+    file.offset = log.producers.snapshots()[i];
     break;
   }
+  return file;
+}
+
+Result<SnapshotChoice> newest_snapshot(Log::Parts& log, int64_t offset) {
+  const Result<SnapshotFile> file = read_newest_snapshot(log, offset);
+  if (!file) return std::unexpected(file.error());
+  SnapshotChoice choice;
+  choice.offset = file->offset;
+  if (file->offset >= 0) replay_producer_snapshot(as_bytes(file->bytes), choice.state);
+  choice.state.set_end_offset(file->offset >= 0 ? file->offset : log.offsets.start());
   return choice;
 }
 

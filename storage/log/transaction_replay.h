@@ -15,15 +15,22 @@
 
 namespace pelton::storage {
 
+struct SnapshotFile {
+  std::string bytes;
+  int64_t offset = -1;                // -1: there is no valid snapshot.
+  std::vector<std::string> unusable;  // The newer snapshot files that could not be decoded.
+};
+
 struct SnapshotChoice {
   ProducerState state;
-  int64_t offset = -1;                // -1: there is no valid snapshot, and the state is empty.
-  std::vector<std::string> unusable;  // The newer snapshot files that could not be decoded.
+  int64_t offset = -1;  // -1: there is no valid snapshot, and the state is empty.
 };
 
 bool has_transactional_producer(const ProducerState& state);
 
 // Reads the newest valid snapshot at or before `offset`. A read error is returned, not taken for damage.
+Result<SnapshotFile> read_newest_snapshot(Log::Parts& log, int64_t offset);
+// Replays that snapshot into a temporary state, which need not keep producers without an open transaction.
 Result<SnapshotChoice> newest_snapshot(Log::Parts& log, int64_t offset);
 
 // Returns the reader's current header, or for a control batch the whole batch, which it reads into `buffer`.

@@ -35,18 +35,30 @@ class ProducerBudget {
   // Returns whether a log that has `count` producers may add one.
   [[nodiscard]] bool admits(size_t count) const;
 
+  // A replay calls this when it holds more producers than a running broker admits. It ends a pause of the eviction.
+  void note_overflow(int64_t now_ms);
+  // Returns whether that has happened within the retry window.
+  [[nodiscard]] bool overflowed(int64_t now_ms) const { return overflow_ms_.load() > now_ms - kRetryWindowMs; }
+  // Returns the number of producers that a log keeps whatever their timestamps are. The logs share 1/8 of the budget.
+  [[nodiscard]] size_t protected_count() const;
+
   // Returns true for one caller when idle producers have to be evicted. That caller must call end_eviction().
-  bool begin_eviction() { return used() > limit_ * 3 / 4 && !evicting_.load() && !evicting_.exchange(true); }
+  bool begin_eviction();
   [[nodiscard]] bool above_eviction_target() const { return used() > limit_ * 11 / 16; }
   void end_eviction() { evicting_ = false; }
+  // No eviction begins during a pause.
+  void set_eviction_paused(bool paused) { paused_ = paused; }
 
  private:
   friend class ProducerCharge;
 
   const size_t limit_;
   std::atomic<size_t> used_ = 0;
-  std::atomic<size_t> squares_ = 0;  // This is the sum of the squared counts of all logs.
+  std::atomic<size_t> squares_ = 0;     // This is the sum of the squared counts of all logs.
+  std::atomic<size_t> large_logs_ = 0;  // These logs have more than kGuaranteedPerLog producers.
+  std::atomic<int64_t> overflow_ms_ = INT64_MIN;
   std::atomic<bool> evicting_ = false;
+  std::atomic<bool> paused_ = false;
 };
 
 // ProducerCharge is one log's part of the budget, which its destructor returns.

@@ -1,6 +1,8 @@
 #include "storage/producer/producer_snapshot.h"
 
 #include <algorithm>
+#include <numeric>
+#include <tuple>
 #include <utility>
 
 #include "proto/records/crc32c.h"
@@ -72,14 +74,33 @@ std::vector<uint8_t> encode_producer_snapshot(const ProducerState& state, bool a
   return encode_producer_snapshot(state.map(), all_batches);
 }
 
-std::optional<ProducerState> decode_producer_snapshot(Bytes bytes) {
-  if (bytes.size() < kHeaderSize + kCountSize) return std::nullopt;
-  if (load_be<int16_t>(bytes.data()) != kSnapshotVersion) return std::nullopt;
+bool is_producer_snapshot(Bytes bytes) {
+  if (bytes.size() < kHeaderSize + kCountSize) return false;
+  if (load_be<int16_t>(bytes.data()) != kSnapshotVersion) return false;
   Bytes checked = bytes.subspan(kHeaderSize);
-  if (load_be<uint32_t>(bytes.data() + 2) != proto::crc32c(checked)) return std::nullopt;
+  if (load_be<uint32_t>(bytes.data() + 2) != proto::crc32c(checked)) return false;
   int32_t count = load_be<int32_t>(checked.data());
-  Bytes entries = checked.subspan(kCountSize);
-  if (count < 0 || entries.size() != static_cast<size_t>(count) * kSnapshotEntryBytes) return std::nullopt;
+  return count >= 0 && checked.size() - kCountSize == static_cast<size_t>(count) * kSnapshotEntryBytes;
+}
+
+// Entries without batches have the offset -1. They come first, in the order of their markers' timestamps.
+void replay_producer_snapshot(Bytes bytes, ProducerState& state) {
+  const Bytes entries = bytes.subspan(kHeaderSize + kCountSize);
+  const auto entry_at = [&](uint32_t index) { return entries.data() + (index * kSnapshotEntryBytes); };
+  std::vector<uint32_t> order(entries.size() / kSnapshotEntryBytes);
+  std::iota(order.begin(), order.end(), uint32_t{0});
+  std::ranges::sort(order, {}, [&](uint32_t index) {
+    return std::tuple(load_be<int64_t>(entry_at(index) + 14), load_be<int64_t>(entry_at(index) + 26), index);
+  });
+  for (const uint32_t index : order) {
+    const int64_t id = load_be<int64_t>(entry_at(index));
+    state.restore(id, decode_entry(entry_at(index), state.find(id)));
+  }
+}
+
+std::optional<ProducerState> decode_producer_snapshot(Bytes bytes) {
+  if (!is_producer_snapshot(bytes)) return std::nullopt;
+  Bytes entries = bytes.subspan(kHeaderSize + kCountSize);
   ProducerState state;
   for (; !entries.empty(); entries = entries.subspan(kSnapshotEntryBytes)) {
     const int64_t id = load_be<int64_t>(entries.data());

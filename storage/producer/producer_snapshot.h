@@ -26,6 +26,10 @@ std::vector<uint8_t> encode_producer_snapshot(const ProducerState& state, bool a
 std::vector<uint8_t> encode_producer_snapshot(const ProducerMap& producers, bool all_batches);
 // nullopt when the bytes are no sound snapshot: recovery then takes an older one.
 std::optional<ProducerState> decode_producer_snapshot(Bytes bytes);
+// Makes the same check without building a state.
+bool is_producer_snapshot(Bytes bytes);
+// Replays a valid snapshot into `state`, oldest batch first, so that the state never holds more than it would keep.
+void replay_producer_snapshot(Bytes bytes, ProducerState& state);
 
 // Writes an encoded snapshot without a sync. Its checksum reveals a torn file, and recovery then uses an older one.
 Status write_producer_snapshot(FileSystem& files, const std::string& path, Bytes snapshot);

@@ -71,6 +71,8 @@ class ProducerState {
   size_t size() const { return producers_.size(); }
   const ProducerEntry* find(int64_t producer_id) const { return producers_.find(producer_id); }
   void put(int64_t producer_id, const ProducerEntry& entry);
+  // Unlike put(), it replays the entry's last batch, and so may evict others. Call it in the order of those batches.
+  void restore(int64_t producer_id, const ProducerEntry& entry);
   template <class Visit>
   void for_each(Visit&& visit) const {
     producers_.for_each(visit);
@@ -87,6 +89,8 @@ class ProducerState {
     int64_t producer_id;
     std::optional<ProducerEntry> entry;
   };
+
+  void note_transaction(const ProducerEntry& entry);
 
   ProducerTable producers_;
   std::map<int64_t, LogPosition> open_;  // by their first offset

@@ -2,24 +2,28 @@
 
 #include <algorithm>
 #include <utility>
-#include <vector>
 
 namespace pelton::storage {
 
+void ProducerTable::set_clock(const ProducerClock& clock) {
+  clock_ = clock;
+  batch_age_ms_ = 0;
+}
+
+void ProducerTable::begin_batch(int64_t offset, int64_t timestamp) {
+  if (clock_.source == BatchSource::kLive) return;
+  if (clock_.idle_offset > 0) {
+    // The file's age only orders the idle producers of different logs.
+    batch_age_ms_ = offset < clock_.idle_offset ? std::max(clock_.min_age_ms, ProducerBudget::kRetryWindowMs) : 0;
+    return;
+  }
+  if (!estimate_) estimate_.emplace();
+  // A timestamp after the write is wrong, and would hide all later ones.
+  if (timestamp <= clock_.wall_ms - clock_.min_age_ms) estimate_->sample(offset, timestamp);
+}
+
 void ProducerTable::join(std::shared_ptr<ProducerBudget> budget) {
   charge_ = std::make_unique<ProducerCharge>(std::move(budget));
-  using Age = std::pair<int64_t, int64_t>;
-  std::vector<std::pair<Age, Position>> order;
-  order.reserve(size());
-  for (Position position = map_.oldest(); position != ProducerMap::kNone; position = map_.newer_than(position)) {
-    const ProducerEntry& entry = map_[position].entry;
-    // A snapshot has no offset for a producer whose last write was a marker that raised its epoch.
-    order.emplace_back(Age(entry.empty() ? INT64_MAX : entry.last().last_offset, entry.last_timestamp), position);
-  }
-  std::ranges::stable_sort(order, {}, &std::pair<Age, Position>::first);
-  for (const auto& [age, position] : order) touch(position);
-  on_resized();
-  make_room(SIZE_MAX);
 }
 
 void ProducerTable::release_charge() {
@@ -27,14 +31,19 @@ void ProducerTable::release_charge() {
 }
 
 bool ProducerTable::admit(int64_t id) {
-  return !charge_ || find(id) != nullptr || charge_->budget().admits(size()) || evict_oldest();
+  return !charge_ || find(id) != nullptr || charge_->budget().admits(size()) || evict_oldest(/*needs_room=*/true);
 }
 
 ProducerEntry& ProducerTable::write(int64_t id) {
   if (const Position known = map_.position_of(id); known != ProducerMap::kNone) return touch(known);
   map_.add(id);
+  ++added_;
   on_resized();
-  make_room(2);  // The new producer is not in the list yet. Evicting two lets a table that is too large shrink.
+  if (charge_ && clock_.source != BatchSource::kLive) {
+    ProducerBudget& budget = charge_->budget();
+    if (size() > ProducerBudget::kMaxPerLog || budget.used() > budget.limit()) budget.note_overflow(clock_.now_ms);
+  }
+  make_room();  // The new producer is not in the list yet.
   return touch(map_.position_of(id));
 }
 
@@ -77,46 +86,62 @@ bool ProducerTable::expire_some(int64_t wall_ms, int64_t expiration_ms, int64_t&
 int64_t ProducerTable::evict(int64_t cutoff_ms, size_t& quota) {
   for (;; --quota) {
     const int64_t oldest_ms = oldest_write_ms();
-    const bool wanted = quota > 0 && oldest_ms <= cutoff_ms && charge_->budget().above_eviction_target();
-    if (!wanted || !evict_oldest()) return oldest_ms;
+    const bool needs_room = oldest_ms <= cutoff_ms && charge_->budget().above_eviction_target();
+    if (quota == 0 || !evict_oldest(needs_room)) return oldest_ms;
   }
 }
 
 ProducerEntry& ProducerTable::touch(Position position) {
   map_.make_newest(position);
   StoredProducer& producer = map_.edit(position);
-  producer.written_ms = clock_.now_ms - clock_.min_age_ms;
+  producer.written_ms = clock_.now_ms - batch_age_ms_;
   return producer.entry;
+}
+
+// An entry without batches has no offset, and no retry to recognize.
+bool ProducerTable::is_idle_by_estimate(const ProducerEntry& entry) const {
+  if (!estimate_ || (!entry.empty() && entry.last().last_offset >= estimate_->offset())) return false;
+  return charge_->budget().overflowed(clock_.now_ms) && size() > charge_->budget().protected_count();
 }
 
 int64_t ProducerTable::oldest_write_ms() {
   for (; map_.oldest() != ProducerMap::kNone; map_.unlist(map_.oldest())) {
     const StoredProducer& oldest = map_[map_.oldest()];
-    if (oldest.entry.transaction_first_offset < 0) return charge_ ? oldest.written_ms : INT64_MIN;
+    if (oldest.entry.transaction_first_offset >= 0) continue;
+    if (!charge_) return INT64_MIN;
+    if (!is_idle_by_estimate(oldest.entry)) return oldest.written_ms;
+    return std::min(oldest.written_ms, clock_.now_ms - ProducerBudget::kRetryWindowMs);
   }
   return INT64_MAX;
 }
 
-bool ProducerTable::evict_oldest() {
+// This is the one rule by which running logs and replays drop their oldest producer.
+bool ProducerTable::evict_oldest(bool needs_room) {
   if (oldest_write_ms() > clock_.now_ms - ProducerBudget::kRetryWindowMs) return false;
-  erase(map_[map_.oldest()].id);
+  const StoredProducer& oldest = map_[map_.oldest()];
+  const bool expired = oldest.entry.last_timestamp <= clock_.wall_ms - clock_.expiration_ms;
+  if (!needs_room && !expired && size() <= kMaxIdle) return false;
+  erase(oldest.id);
   return true;
 }
 
-// A replay makes days of producers look recent. A leader admits a producer beyond kMaxPerLog only by evicting an idle
-// one, so the excess was idle already then. Apache Kafka has no such limit, so a recent timestamp overrules this.
+// This bounds a replay whose timestamps do not rise. A leader admits a producer beyond kMaxPerLog only by evicting an
+// idle one, so the excess was idle already then. Apache Kafka has no such limit, so a recent timestamp overrules this.
 bool ProducerTable::repeat_eviction() {
-  if (!clock_.historic || size() <= ProducerBudget::kMaxPerLog || map_.oldest() == ProducerMap::kNone) return false;
-  if (map_[map_.oldest()].entry.last_timestamp > clock_.wall_ms - ProducerBudget::kRetryWindowMs) return false;
-  erase(map_[map_.oldest()].id);
+  if (clock_.source == BatchSource::kLive || size() <= ProducerBudget::kMaxPerLog) return false;
+  if (map_.oldest() == ProducerMap::kNone) return false;
+  const StoredProducer& oldest = map_[map_.oldest()];
+  if (oldest.entry.last_timestamp > clock_.wall_ms - clock_.min_age_ms - ProducerBudget::kRetryWindowMs) return false;
+  erase(oldest.id);
   return true;
 }
 
 // The broker evicts across all logs before the budget is nearly full, but it does not see a log that is being loaded.
-void ProducerTable::make_room(size_t max_evictions) {
-  for (; max_evictions > 0 && size() > ProducerBudget::kGuaranteedPerLog; --max_evictions) {
-    if (size() <= kMaxIdle && !(charge_ && charge_->budget().nearly_full())) return;
-    if (!evict_oldest() && !repeat_eviction()) return;
+// On a shard, evicting two lets a table that is too large shrink.
+void ProducerTable::make_room() {
+  size_t left = clock_.source == BatchSource::kDisk ? SIZE_MAX : 2;
+  for (; left > 0 && size() > ProducerBudget::kGuaranteedPerLog; --left) {
+    if (!evict_oldest(charge_ && charge_->budget().nearly_full()) && !repeat_eviction()) return;
   }
 }
 

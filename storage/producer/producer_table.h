@@ -2,26 +2,39 @@
 //
 // It evicts only idle producers without an open transaction. A table without a budget belongs to a temporary replay
 // that recognizes no retry, so all its producers count as idle. One thread at a time may use a table.
+//
+// A replayed batch counts as written now, unless it is below the log's idle offset. Without that offset, the table
+// estimates it from the timestamps, and uses the estimate only after a replay has exceeded the budget. See "Replayed
+// producers" in docs/design/produce.md.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <optional>
 
 #include "reactor/core/work_budget.h"
+#include "storage/producer/idle_offset.h"
 #include "storage/producer/producer_budget.h"
 #include "storage/producer/producer_entry.h"
 #include "storage/producer/producer_map.h"
 
 namespace pelton::storage {
 
+enum class BatchSource : uint8_t {
+  kLive,     // A client or a coordinator has just sent the batches.
+  kCatchUp,  // The leader had committed them before this replica received them.
+  kDisk,     // A load reads them, and may block.
+};
+
 struct ProducerClock {
   int64_t now_ms = 0;  // This is the broker's monotonic clock.
   int64_t wall_ms = 0;
-  // The next batches are historic if they come from the disk or were committed before this replica received them. The
-  // broker then knows only their minimum age.
-  bool historic = false;
-  int64_t min_age_ms = 0;
+  int64_t expiration_ms = INT64_MAX;  // This is producer.id.expiration.ms.
+  // The remaining members describe the next batches.
+  BatchSource source = BatchSource::kLive;
+  int64_t min_age_ms = 0;   // They were written at least this long before `wall_ms`, which may include an outage.
+  int64_t idle_offset = 0;  // The broker has seen the batches below it become idle. It is 0 without such a record.
 };
 
 class ProducerTable {
@@ -30,8 +43,10 @@ class ProducerTable {
   static constexpr size_t kMaxIdle = 64 * 1024;
 
   // All other methods use the latest clock.
-  void set_clock(const ProducerClock& clock) { clock_ = clock; }
-  // Starts to charge the table. Its producers come from a snapshot, and count as written at the time of the clock.
+  void set_clock(const ProducerClock& clock);
+  // Describes the batch that the next write() is for. The offsets must ascend.
+  void begin_batch(int64_t offset, int64_t timestamp);
+  // Starts to charge the table, which must be empty.
   void join(std::shared_ptr<ProducerBudget> budget);
   // Returns the table's part of the budget until its next change, for a table that is about to be replaced.
   void release_charge();
@@ -44,6 +59,9 @@ class ProducerTable {
     for (size_t position = 0; position < size(); ++position) visit(map_[position].id, map_[position].entry);
   }
   [[nodiscard]] const ProducerMap& map() const { return map_; }
+  // Counts the producers that write() has added, including those that are gone.
+  [[nodiscard]] size_t added() const { return added_; }
+  [[nodiscard]] int64_t estimated_idle_offset() const { return estimate_ ? estimate_->offset() : 0; }
 
   // Returns whether the producer is known or the budget has room for it, if necessary after an eviction.
   bool admit(int64_t id);
@@ -56,8 +74,9 @@ class ProducerTable {
   void expire(int64_t wall_ms, int64_t expiration_ms);
   // Does the same in steps, and returns whether it has finished. `cursor` starts at -1.
   bool expire_some(int64_t wall_ms, int64_t expiration_ms, int64_t& cursor, WorkStep& step);
-  // Evicts idle producers whose last write was no later than `cutoff_ms`, while the budget is above its target, and
-  // subtracts them from `quota`. Returns the time of the next candidate's last write, or INT64_MAX without a candidate.
+  // Evicts idle producers whose last write was no later than `cutoff_ms`, while the budget is above its target. It also
+  // drops the oldest ones that the log would not keep anyway, and subtracts all of them from `quota`. Returns the time
+  // of the next candidate's last write, or INT64_MAX without a candidate.
   int64_t evict(int64_t cutoff_ms, size_t& quota);
 
  private:
@@ -65,15 +84,19 @@ class ProducerTable {
 
   void expire_at(Position position, int64_t wall_ms, int64_t expiration_ms);
   ProducerEntry& touch(Position position);
+  [[nodiscard]] bool is_idle_by_estimate(const ProducerEntry& entry) const;
   int64_t oldest_write_ms();
-  bool evict_oldest();
+  bool evict_oldest(bool needs_room);
   bool repeat_eviction();
-  void make_room(size_t max_evictions);
+  void make_room();
   void on_resized();
 
   ProducerMap map_;  // A producer with an open transaction may be missing from its list until its next write.
   std::unique_ptr<ProducerCharge> charge_;
   ProducerClock clock_;
+  int64_t batch_age_ms_ = 0;
+  size_t added_ = 0;
+  std::optional<IdleOffset> estimate_;  // It is set from the first batch that is replayed without an idle offset.
 };
 
 }  // namespace pelton::storage

@@ -33,6 +33,13 @@ def flood(port, topic, producer_ids, partitions=1, timestamp=None):
     return dict(codes)
 
 
+def mark_idle(broker, topics):
+    """Makes a stopped broker look as if it had run for 5 minutes after the last write to these topics."""
+    lines = (broker.data_dir / "recovery-point-offset-checkpoint").read_text().splitlines()[2:]
+    lines = [line for line in lines if line.split()[0] in topics]
+    (broker.data_dir / "idle-offset-checkpoint").write_text("\n".join(["0", str(len(lines)), *lines, ""]))
+
+
 def backdate(broker, topic, minutes):
     """Makes the segments of a stopped broker look as if their last write had been that long ago."""
     then = time.time() - 60 * minutes

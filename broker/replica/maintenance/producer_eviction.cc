@@ -87,12 +87,19 @@ void ProducerEviction::end_pass(int64_t oldest_write_ms) {
   const int64_t idle_by_ms = now_ms - storage::ProducerBudget::kRetryWindowMs;
   // Under a steady load, a few producers become idle during every pass. They do not justify another one at once.
   if (oldest_write_ms > idle_by_ms || cutoff_ms_ >= idle_by_ms) {
-    cutoff_ms_ = INT64_MIN;
-    return here_.start_timer(timer_, kPauseNs);
+    // A replay that exceeds the budget ends the pause early, and its shard then leads the eviction.
+    budget.set_eviction_paused(true);
+    budget.end_eviction();
+    return here_.start_timer(pause_, kPauseNs);
   }
   // Idle times within 1/4 of the longest count as equal, which keeps the number of passes logarithmic.
   cutoff_ms_ = oldest_write_ms + (now_ms - oldest_write_ms) / 4;
   here_.start_timer(timer_, 0);
+}
+
+void ProducerEviction::end_pause() {
+  here_.storage.producer_budget->set_eviction_paused(false);
+  check_budget();
 }
 
 }  // namespace pelton::broker

@@ -25,10 +25,12 @@ class ProducerEviction {
   void check_budget();
   void begin_pass();
   void end_pass(int64_t oldest_write_ms);
+  void end_pause();
 
   BrokerShard& here_;
   int64_t cutoff_ms_ = INT64_MIN;
   Timer timer_ = Timer::bind<&ProducerEviction::begin_pass>(this);
+  Timer pause_ = Timer::bind<&ProducerEviction::end_pause>(this);
 };
 
 }  // namespace pelton::broker

@@ -47,6 +47,7 @@ unit_programs += {
     'object/s3_test.cc',
     'producer/producer_budget_test.cc',
     'producer/producer_map_test.cc',
+    'producer/producer_replay_test.cc',
     'producer/producer_state_test.cc',
     'remote/history_choice_test.cc',
     'remote/remote_formats_test.cc',

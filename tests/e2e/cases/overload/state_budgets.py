@@ -6,7 +6,7 @@ from tests.e2e import records
 from tests.e2e.case import await_log, await_that, case, expect, expect_equal
 from tests.support import clients, kafka_codec, metrics
 from tests.support.connection import Connection
-from tests.support.producer_flood import backdate, first_batch, flood
+from tests.support.producer_flood import backdate, first_batch, flood, mark_idle
 from tests.support.share_member import ShareMember
 from tests.support.transactional import call_when_ready, error_codes
 
@@ -33,7 +33,7 @@ def _rejected(broker):
 @case(brokers=_PELTON)
 def recent_producers(context):
     """One partition on 64 shards can use the budget, and leaves room for another. Its producers are kept through
-    restarts, although their timestamps are from 1970."""
+    restarts and long outages, although their timestamps are from 1970."""
     broker = context.measured(_800_PRODUCERS | {"pelton.shards": 64})
     with Connection(broker.port) as connection:
         hot = connection.create_topic("hot")
@@ -44,6 +44,7 @@ def recent_producers(context):
     await_log(broker, "raise pelton.producers.max.bytes")
     for end in (broker.kill9, broker.stop):
         end()
+        backdate(broker, "hot", 7 * 24 * 60)
         broker.start({"pelton.shards": 2})
         with Connection(broker.port) as connection:
             expect_equal(connection.produce(hot, 0, first_batch(0, 0))["BaseOffset"], 0, "the offset of a retry")
@@ -64,6 +65,7 @@ def idle_producers(context):
     broker.stop()
     for topic, minutes in idle_minutes.items():
         backdate(broker, topic, minutes)
+    mark_idle(broker, ("a", "b"))
     broker.start()
     expect_equal([len(_producers(broker, topic)) for topic in idle_minutes], [200] * 3, "producers within the budget")
     expect_equal(flood(broker.port, "c", [200]), {0: 1}, "the producer that exceeds 3/4 of the budget")

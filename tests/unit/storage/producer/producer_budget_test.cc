@@ -109,7 +109,7 @@ TEST_F(ProducerBudgetTest, AnOpenTransactionStaysUntilItHasEndedAndIsIdle) {
 }
 
 TEST_F(ProducerBudgetTest, AFollowerKeepsRecentProducersBeyondItsBudget) {
-  replicate(0, 200, /*timestamp=*/0, /*high_watermark=*/0);
+  replicate(0, 200, h.io.wall_ms() - kWindowMs, /*high_watermark=*/0);
   size_t quota = 1'000;
   h.log->evict_producers(INT64_MAX, quota);
   EXPECT_EQ(budget->used(), 200U);
@@ -162,7 +162,7 @@ TEST(ProducerBudget, TheFullestLogsAreRefusedFirst) {
 TEST(ProducerBudget, AReplayDropsOnlyProducersThatTheLeaderMustHaveEvicted) {
   ProducerTable table;
   table.join(budget_for(80));
-  table.set_clock({.wall_ms = kWindowMs, .historic = true});
+  table.set_clock({.wall_ms = kWindowMs, .source = BatchSource::kCatchUp});
   int64_t id = 0;
   for (; std::cmp_less(id, ProducerBudget::kMaxPerLog + 10); ++id) table.write(id).last_timestamp = id == 10 ? 1 : 0;
   EXPECT_EQ(table.size(), ProducerBudget::kMaxPerLog);

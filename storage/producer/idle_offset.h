@@ -1,0 +1,44 @@
+// IdleOffset follows the end of a log at a distance of at least the retry window, from samples of offsets and times.
+//
+// It counts samples instead of subtracting their times. An outage or a jump of the clock therefore counts as one step,
+// however long it was, and there is one more step than the window needs.
+#pragma once
+
+#include <algorithm>
+#include <array>
+#include <cstddef>
+#include <cstdint>
+#include <utility>
+
+#include "storage/producer/producer_budget.h"
+
+namespace pelton::storage {
+
+class IdleOffset {
+ public:
+  static constexpr size_t kSteps = 7;
+  static constexpr int64_t kStepMs = ProducerBudget::kRetryWindowMs / int64_t{kSteps - 1};
+
+  IdleOffset() = default;
+  explicit IdleOffset(int64_t offset) : offset_(offset) {}
+
+  // The batches below this offset are older than the retry window.
+  [[nodiscard]] int64_t offset() const { return offset_; }
+
+  // Notes that the batches below `offset` had been written at `time_ms`. A time that is less than one step after that
+  // of the last sample is ignored.
+  void sample(int64_t offset, int64_t time_ms) {
+    if (time_ms < next_ms_) return;
+    next_ms_ = time_ms + kStepMs;
+    offset_ = std::max(offset_, std::exchange(samples_[oldest_], offset));
+    oldest_ = (oldest_ + 1) % kSteps;
+  }
+
+ private:
+  int64_t offset_ = 0;
+  int64_t next_ms_ = 0;
+  size_t oldest_ = 0;
+  std::array<int64_t, kSteps> samples_{};
+};
+
+}  // namespace pelton::storage
