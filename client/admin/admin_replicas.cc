@@ -13,6 +13,7 @@
 
 #include "client/admin/admin_core.h"
 #include "client/admin/admin_results.h"
+#include "client/admin/replica_requests.h"
 #include "client/call/queries.h"
 #include "pelton/admin.h"
 #include "proto/messages/alter_partition_reassignments.h"
@@ -26,24 +27,8 @@
 namespace pelton::client {
 namespace {
 
-// Collects the array of topics of a request. A Topic consists of a name and a span of entries.
-template <class Topic, class Entry = int32_t>
-class EntriesByTopic {
- public:
-  Error add(const TopicPartition& partition, Entry entry) {
-    entries_[partition.topic].push_back(entry);
-    return detail::check_partition(partition);
-  }
-  std::span<Topic> topics() {
-    topics_.clear();
-    for (auto& [name, entries] : entries_) topics_.push_back({name, entries});
-    return topics_;
-  }
-
- private:
-  std::map<std::string_view, std::vector<Entry>> entries_;
-  std::vector<Topic> topics_;
-};
+using detail::check_replica_broker;
+using detail::EntriesByTopic;
 
 // Each requested partition counts as failed until the response has reported its success.
 class PartitionOutcomes {
@@ -109,10 +94,6 @@ Error add_tiered_replicas(const proto::DescribeLogDirsResponse& reply, std::map<
     }
   }
   return detail::broker_error(reply.error_code, "describing the log directories");
-}
-
-Error check_replica_broker(int32_t id) {
-  return id < 0 ? Error(ErrorCode::kInvalidArgument, "a broker id must not be negative") : Error();
 }
 
 using ReplicaCopies = std::map<TopicPartition, ReplicaCopy>;
@@ -315,31 +296,6 @@ Expected<ReplicaCopies> Admin::describe_copies(int32_t broker, const std::vector
   std::map<TopicPartition, CopyState> none;
   for (const TopicPartition& partition : partitions) none[partition] = CopyState::kUnknown;
   return accept_copies(broker, none);
-}
-
-Expected<std::vector<TopicPartition>> Admin::list_damaged_copies(int32_t broker,
-                                                                 const std::vector<TopicPartition>& partitions) {
-  using Request = proto::OffsetForLeaderEpochRequest;
-  using Reply = proto::OffsetForLeaderEpochResponse;
-  if (Error error = check_replica_broker(broker)) return error;
-  EntriesByTopic<Request::OffsetForLeaderTopic, Request::OffsetForLeaderPartition> entries;
-  for (const TopicPartition& id : partitions) {
-    if (Error error = entries.add(id, {id.partition, -1, -1})) return error;
-  }
-  std::vector<TopicPartition> damaged;
-  Error error = core_->caller().run({.timeout_ms = core_->timeout_ms(), .retries = false}, [&](detail::Call& call) {
-    auto write = [&](int16_t, auto send) { send(Request{.topics = entries.topics(), .describe_copies = true}); };
-    auto read = [&](const Reply& reply, int16_t) {
-      for (const auto& topic : reply.topics) {
-        for (const auto& row : topic.partitions) {
-          if (row.has_damage) damaged.push_back({std::string(topic.topic), row.partition});
-        }
-      }
-    };
-    call.request<Request, Reply>(broker, Request::kMaxVersion, write, read);
-  });
-  if (error) return error;
-  return damaged;
 }
 
 Expected<ReplicaCopies> Admin::accept_copies(int32_t broker, const std::map<TopicPartition, CopyState>& copies) {

@@ -6,6 +6,7 @@ sources = files(
   'admin_deletions.cc',
   'admin_features.cc',
   'admin_groups.cc',
+  'admin_integrity.cc',
   'admin_quotas.cc',
   'admin_replicas.cc',
   'admin_share_offsets.cc',

@@ -282,6 +282,18 @@ class Admin {
   // the partition has no leader and the copy still has the given state. Repeat the call until it returns kElectable.
   Expected<std::map<TopicPartition, ReplicaCopy>> accept_copies(int32_t broker,
                                                                 const std::map<TopicPartition, CopyState>& copies);
+  // Reports which of the broker's copies lack records. This call and the next three make no retries.
+  Expected<std::map<TopicPartition, CopyIntegrity>> describe_integrity(int32_t broker,
+                                                                       const std::vector<TopicPartition>& partitions);
+  // Has the broker give up its missing and damaged records inside these ranges, so that consumers skip them. Repeat
+  // the call until the result no longer reports them.
+  Expected<std::map<TopicPartition, CopyIntegrity>> accept_loss(int32_t broker,
+                                                                const std::map<TopicPartition, OffsetRange>& ranges);
+  // Has the leader of these partitions pass them to other in-sync replicas, and does not wait for the new leaders.
+  // The errors are kUnsupportedVersion if the leader is Apache Kafka or Pelton up to 0.3.0.
+  Expected<PartitionErrors> hand_over(int32_t leader, const std::vector<TopicPartition>& partitions);
+  // Returns the broker's current problems. Apache Kafka and Pelton up to 0.3.0 give kUnsupportedVersion.
+  Expected<std::vector<BrokerProblem>> list_problems(int32_t broker);
   // Starts to move replicas to other directories of their broker. Naming a replica's present directory cancels its
   // move. A replica that does not exist yet gets REPLICA_NOT_AVAILABLE, and is later created in that directory.
   Expected<PartitionErrors> alter_replica_log_dirs(int32_t broker, const std::map<TopicPartition, std::string>& paths);

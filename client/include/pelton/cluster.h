@@ -91,6 +91,29 @@ struct ReplicaCopy {
   bool has_offline_directory = false;  // That directory of the broker may hold another copy.
 };
 
+// The offsets from `begin` up to, but not including, `end`.
+struct OffsetRange {
+  int64_t begin = -1;
+  int64_t end = -1;
+};
+
+// Whether one broker's copy of a partition lacks records. Apache Kafka and Pelton 0.2.0 leave the defaults.
+struct CopyIntegrity {
+  CopyState state = CopyState::kUnknown;  // A single node reports no state either.
+  bool intact = false;                    // It is known only together with the state.
+  bool has_damage = false;
+  bool can_accept_loss = false;  // It is false up to Pelton 0.3.0, and for the local files of a single node.
+  OffsetRange lack{};            // It encloses the missing and damaged records whose loss has not been accepted.
+  int64_t lack_offsets = 0;      // This many offsets of that range are affected.
+  Error error{};
+};
+
+struct BrokerProblem {
+  std::string kind;
+  bool severe = false;  // The problem refuses writes, stops uploads or hides records.
+  std::string text;     // It gives the cause and the remedy, and may contain any characters.
+};
+
 struct LogDirDescription {
   std::string path;
   bool online = true;
