@@ -88,8 +88,14 @@ class FileSystem {
   virtual void close(FileFd fd) = 0;
   // Bytes read, short only at the end of the file.
   virtual Result<size_t> pread(FileFd fd, MutableBytes into, uint64_t position) = 0;
-  // Reads from the disk with O_DIRECT, which leaves the page cache as it is, or like pread() where that is impossible.
-  // It takes any alignment. It blocks, and no other thread may use the descriptor meanwhile.
+  // Reads through the page cache, and evicts the pages that it had to load. It blocks, and turns off the readahead of
+  // the descriptor.
+  virtual Result<size_t> pread_once(FileFd fd, MutableBytes into, uint64_t position) {
+    return pread(fd, into, position);
+  }
+  // Reads from the disk with O_DIRECT, or like pread_once() where that is impossible or a page is dirty. It takes any
+  // alignment. It blocks, and no other thread may use the descriptor meanwhile. Never use it on a file that a shard
+  // appends to: ext4 makes a buffered write wait for all direct reads in flight.
   virtual Result<size_t> pread_uncached(FileFd fd, MutableBytes into, uint64_t position) {
     return pread(fd, into, position);
   }

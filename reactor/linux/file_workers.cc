@@ -11,6 +11,7 @@
 #include "reactor/base/check.h"
 #include "reactor/linux/disk_id.h"
 #include "reactor/linux/page_cache.h"
+#include "reactor/linux/page_loading.h"
 #include "reactor/linux/pipe_pool.h"
 #include "reactor/linux/posix_files.h"
 
@@ -50,6 +51,10 @@ int64_t perform(const FileJob& job) {
       prefetch(range);
       return 0;
     case JobKind::kFill:
+      if (posix::buffered_reads_lock(range.file)) {
+        const Status loaded = posix::load_pages(range.file, range.position, range.length);
+        if (!loaded) return -loaded.error().code;
+      }
       return posix::fill_pipe(job.pipe, range.file, range.position, range.length);
     case JobKind::kLookUp: {
       struct stat unused{};

@@ -1,6 +1,7 @@
 sources = files(
   'bulk_sync.cc',
   'cgroup.cc',
+  'direct_read.cc',
   'disk_id.cc',
   'doorbell.cc',
   'file_lock.cc',
@@ -9,6 +10,7 @@ sources = files(
   'held_receives.cc',
   'linux_io.cc',
   'page_cache.cc',
+  'page_loading.cc',
   'pipe_pool.cc',
   'posix_files.cc',
   'posix_sockets.cc',

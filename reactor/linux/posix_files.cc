@@ -16,8 +16,11 @@
 
 #include "reactor/base/check.h"
 #include "reactor/linux/bulk_sync.h"
+#include "reactor/linux/direct_read.h"
 #include "reactor/linux/file_lock.h"
 #include "reactor/linux/file_shrinking.h"
+#include "reactor/linux/page_cache.h"
+#include "reactor/linux/page_loading.h"
 #include "reactor/linux/probe_mappings.h"
 
 namespace pelton {
@@ -136,6 +139,11 @@ void PosixFiles::close(FileFd fd) {
 }
 
 Result<size_t> PosixFiles::pread(FileFd fd, MutableBytes into, uint64_t position) {
+  if (posix::buffered_reads_lock(fd)) {
+    if (const int64_t cached = PageCache::read(fd, into, position); cached >= 0) return static_cast<size_t>(cached);
+    if (const Status loaded = posix::load_pages(fd, position, into.size()); !loaded)
+      return std::unexpected(loaded.error());
+  }
   size_t done = 0;
   while (done < into.size()) {
     ssize_t got = retrying([&] {
@@ -149,25 +157,22 @@ Result<size_t> PosixFiles::pread(FileFd fd, MutableBytes into, uint64_t position
   return done;
 }
 
+Result<size_t> PosixFiles::pread_once(FileFd fd, MutableBytes into, uint64_t position) {
+  (void)::posix_fadvise(fd, 0, 0, POSIX_FADV_RANDOM);  // Pages that the kernel reads ahead would stay.
+  const std::vector<posix::PageRun> missing = posix::missing_pages(fd, position, into.size());
+  const Result<size_t> got = pread(fd, into, position);
+  for (const posix::PageRun& run : missing) posix::evict_pages(fd, run);
+  return got;
+}
+
 Result<size_t> PosixFiles::pread_uncached(FileFd fd, MutableBytes into, uint64_t position) {
-  struct alignas(kDirectAlignment) Block {
-    uint8_t bytes[kDirectAlignment];
-  };
   const int flags = ::fcntl(fd, F_GETFL);
-  if (flags < 0 || ::fcntl(fd, F_SETFL, flags | O_DIRECT) != 0) return pread(fd, into, position);
-  const size_t skipped = position % sizeof(Block);
-  const size_t count = (skipped + into.size() + sizeof(Block) - 1) / sizeof(Block);
-  const auto blocks = std::make_unique_for_overwrite<Block[]>(count);
-  const ssize_t got = retrying([&] {
-    return ::pread(fd, blocks.get(), count * sizeof(Block), static_cast<off_t>(position - skipped));
-  });
-  const int error = errno;
+  if (flags < 0 || ::fcntl(fd, F_SETFL, flags | O_DIRECT) != 0) return pread_once(fd, into, position);
+  const Result<size_t> got = posix::read_direct(fd, into, position);
   (void)::fcntl(fd, F_SETFL, flags);
-  if (got < 0 && error != EINVAL) return sys_error(error);
-  // Only pread() continues a short read, and so tells it from the end of the file.
-  if (std::cmp_less(got, skipped + into.size())) return pread(fd, into, position);
-  std::copy_n(reinterpret_cast<const uint8_t*>(blocks.get()) + skipped, into.size(), into.data());
-  return into.size();
+  // Only a buffered read continues a short read, and so tells it from the end of the file.
+  const bool incomplete = got ? *got < into.size() : got.error().code == EAGAIN || got.error().code == EOPNOTSUPP;
+  return incomplete ? pread_once(fd, into, position) : got;
 }
 
 Status PosixFiles::pwritev(FileFd fd, const iovec* pieces, int count, uint64_t position) {

@@ -16,6 +16,7 @@ class PosixFiles final : public FileSystem {
   Result<FileFd> open(const std::string& path, OpenMode mode) override;
   void close(FileFd fd) override;
   Result<size_t> pread(FileFd fd, MutableBytes into, uint64_t position) override;
+  Result<size_t> pread_once(FileFd fd, MutableBytes into, uint64_t position) override;
   Result<size_t> pread_uncached(FileFd fd, MutableBytes into, uint64_t position) override;
   Status pwritev(FileFd fd, const iovec* pieces, int count, uint64_t position) override;
   Result<uint64_t> size(FileFd fd) override;

@@ -98,7 +98,9 @@ void LogVerification::run(FileSystem& files) {
     return;
   }
   // A client's write may queue behind a read, so the reads are small. Each failed one can take seconds.
-  const SalvageOptions options{.read_ahead = 128 << 10, .uncached = source_ == Source::kDisk, .max_bad_pages = 256};
+  SalvageOptions options{.read_ahead = 128 << 10, .max_bad_pages = 256};
+  // A direct read would block appends. The file of a closed segment never gets one again, even after a truncation.
+  if (source_ == Source::kDisk) options.read = target_.closed ? &FileSystem::pread_uncached : &FileSystem::pread_once;
   SalvageWindow bytes(files, file->fd(), std::min(target_.size, files.size(file->fd()).value_or(UINT64_MAX)), options);
   if (!from) from = seek(files, bytes);
   const int64_t end = target_.offsets.end;

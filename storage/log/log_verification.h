@@ -25,6 +25,7 @@ class LogVerification {
   // A step ends with the first valid batch that reaches this far.
   static constexpr uint64_t kStepBytes = uint64_t{512} << 10;
 
+  // With kDisk, only the pages of the active segment that are cached already come from the page cache.
   enum class Source : uint8_t { kDisk, kPageCache };
   enum class Plan : uint8_t { kRun, kWait, kDone };
 

@@ -78,8 +78,7 @@ bool SalvageWindow::is_unreadable(uint64_t begin, uint64_t end) const {
 }
 
 bool SalvageWindow::try_read(MutableBytes into, uint64_t position) {
-  const Result<size_t> got =
-      options_.uncached ? files_.pread_uncached(file_, into, position) : files_.pread(file_, into, position);
+  const Result<size_t> got = (files_.*options_.read)(file_, into, position);
   if (got && *got == into.size()) return true;
   error_ = {got ? EBADMSG : got.error().code};
   return false;

@@ -16,7 +16,7 @@ namespace pelton::storage {
 
 struct SalvageOptions {
   size_t read_ahead = SegmentWindow::kWindowBytes;
-  bool uncached = false;
+  decltype(&FileSystem::pread) read = &FileSystem::pread;
   size_t max_bad_pages = SIZE_MAX;  // The window fails beyond this number.
 };
 

@@ -29,7 +29,7 @@ def _own_directory(controller):
 class Cgroup:
     """A cgroup with limits, and a child without any in which the process runs, as in a Kubernetes pod."""
 
-    def __init__(self, memory=None, cpu_quota=None, cpus=None):
+    def __init__(self, memory=None, cpu_quota=None, cpus=None, io=False):
         self._created = []
         self._leaves = {}
         try:
@@ -43,6 +43,8 @@ class Cgroup:
                 mems = _own_directory("cpuset")[0] / "cpuset.mems"
                 v1 = {"cpuset.cpus": cpus, "cpuset.mems": mems.read_text() if mems.exists() else ""}
                 self._limit("cpuset", v1 | {"cgroup.clone_children": 1}, {"cpuset.cpus": cpus})
+            if io:
+                self._limit("blkio", {"blkio.throttle.read_bps_device": ""}, {"io.max": ""})
         except (OSError, Unavailable) as problem:
             self.remove()
             raise Unavailable(f"cannot create a cgroup: {problem}") from None
@@ -67,6 +69,20 @@ class Cgroup:
         """Returns a command prefix that enters the cgroup and then becomes the rest of the command."""
         enter = 'while [ "$1" != -- ]; do echo $$ > "$1" || exit; shift; done; shift; exec "$@"'
         return ("sh", "-c", enter, "sh", *(str(leaf / "cgroup.procs") for leaf in self._leaves.values()), "--")
+
+    @contextlib.contextmanager
+    def reads_held(self, device):
+        """Lets no read of the block device with this number end while the block runs. It needs `io`."""
+        leaf, name = self._leaves["blkio"], f"{os.major(device)}:{os.minor(device)}"
+        if (leaf.parent / "io.max").exists():
+            control, held, free = leaf.parent / "io.max", "rbps=2", "rbps=max"
+        else:  # A limit of v1 does not apply to the children.
+            control, held, free = leaf / "blkio.throttle.read_bps_device", "2", "0"
+        control.write_text(f"{name} {held}")
+        try:
+            yield
+        finally:
+            control.write_text(f"{name} {free}")
 
     def has_reached_memory_limit(self):
         parent = self._leaves["memory"].parent

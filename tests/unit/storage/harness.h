@@ -60,6 +60,11 @@ class FaultyFiles final : public FileSystem {
     }
     return files_.pread(fd, into, position);
   }
+  Result<size_t> pread_uncached(FileFd fd, MutableBytes into, uint64_t position) override {
+    read_directly.push_back(paths[fd]);
+    return pread(fd, into, position);
+  }
+  std::vector<std::string> read_directly;
   // Fails with write_error after write_budget bytes, as a full disk does: what fits is written.
   Status pwritev(FileFd fd, const iovec* pieces, int count, uint64_t position) override {
     ++calls;

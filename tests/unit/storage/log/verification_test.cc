@@ -133,6 +133,14 @@ TEST(Verification, DropsAStepThatATruncationHasOvertaken) {
   EXPECT_EQ(verification.offset(), 30);
 }
 
+TEST(Verification, ReadsOnlyClosedSegmentsDirectly) {
+  Harness h(test::ten_batches_per_segment());
+  test::fill_four_segments(h);
+  flip_in_batch(h, 33, 800);
+  EXPECT_EQ(verify(h, 20).ranges, (Ranges{{33, 34}}));
+  EXPECT_EQ(h.io.fs.read_directly, std::vector{file_of(h, 20, ".log")});
+}
+
 TEST(Verification, UncachedReadsTakeAnyAlignment) {
   const pelton::test::TempDir dir;
   std::string text;
@@ -140,6 +148,7 @@ TEST(Verification, UncachedReadsTakeAnyAlignment) {
   test::write_all(dir / "file", text);
   PosixFiles files;
   const Result<OpenFile> file = OpenFile::open(files, dir / "file", OpenMode::kRead);
+  ASSERT_TRUE(files.sync(file->fd()));  // Dirty pages would be read from the page cache.
   for (const size_t position : {size_t{0}, size_t{4095}, text.size() - 5000, text.size() - 1}) {
     std::vector<uint8_t> bytes(5000);
     bytes.resize(files.pread_uncached(file->fd(), bytes, position).value());
