@@ -6,7 +6,7 @@
 // usage: latency_probe --port n --topic name [--config key=value]... [--samples n] [--warmup n]
 //                      [--pause-us n] [--value-bytes n] [--acks all|1] [--tls-ca file] [--raw 1]
 // --raw 1 is for raw_delivery, which has no topics to create or delete.
-// --existing 1 uses an empty topic that exists already, and keeps it.
+// --existing 1 uses a topic that exists already, and keeps it. Its end is at --end-offset, by default 0.
 #include <fmt/core.h>
 #include <poll.h>
 #include <unistd.h>
@@ -27,7 +27,8 @@ class Probe {
  public:
   Probe(const Endpoint& endpoint, const Topic& topic) : producer_(endpoint), consumer_(endpoint), topic_(topic) {}
 
-  void prepare(size_t value_bytes, int16_t acks) {
+  void prepare(size_t value_bytes, int16_t acks, int64_t end_offset) {
+    offset_ = end_offset;
     frame_ = produce_frame(producer_, topic_, 0, acks, make_batch(1, value_bytes));
     ask();
   }
@@ -107,6 +108,7 @@ int main(int argc, char** argv) {
   int16_t acks = options.text("--acks", "all") == "all" ? -1 : 1;
   const bool raw = options.number("--raw", 0) != 0;
   const bool existing = options.number("--existing", 0) != 0;
+  const int64_t end_offset = options.number("--end-offset", 0);
   options.done();
 
   LatencyHistogram ack, consumed;
@@ -116,7 +118,7 @@ int main(int argc, char** argv) {
                                  : create_topic(endpoint, name, 1, configs);
   {
     Probe probe(endpoint, topic);
-    probe.prepare(value_bytes, acks);
+    probe.prepare(value_bytes, acks, end_offset);
     for (int64_t i = 0; i < warmup; ++i) probe.sample(pause_us);
     for (int64_t i = 0; i < samples; ++i) {
       probe.sample(pause_us);
