@@ -4,6 +4,7 @@
 
 #include <map>
 #include <string>
+#include <vector>
 
 #include "tools/cli/rules/cluster_problems.h"
 
@@ -89,6 +90,38 @@ TEST(ClusterState, ACancellationMustLeaveTheMinimumIsr) {
   EXPECT_FALSE(cluster.needs_adding_replicas(partition({1, 4, 5}, {1, 4}, {4, 5})));
   EXPECT_TRUE(cluster.needs_adding_replicas(partition({1, 2, 3, 4, 5}, {1, 3, 4}, {4, 5})));
   EXPECT_TRUE(cluster.needs_adding_replicas(partition({1, 5, 6}, {6}, {5, 6})));
+}
+
+TEST(ClusterState, AnIncompleteReplicaIsNoCopy) {
+  const ClusterState cluster = with_up({1, 2});
+  PartitionState pair = partition({1, 2}, {1, 2});
+  pair.min_isr = 1;
+  pair.incomplete[1] = {.state = client::CopyState::kElectable};
+  EXPECT_EQ(cluster.health(pair), Health::kIncomplete);
+  EXPECT_TRUE(replica_lags(pair, 1));
+  EXPECT_FALSE(replica_lags(pair, 2));
+  EXPECT_EQ(cluster.stop_effect(pair, 1), StopEffect::kNone);
+  EXPECT_EQ(cluster.stop_effect(pair, 2), StopEffect::kHarmful);
+  pair.isr = {1};
+  EXPECT_EQ(cluster.stop_effect(pair, 2), StopEffect::kHarmful);
+}
+
+TEST(ClusterState, ALogThatIsBeingCreatedIsNoFault) {
+  PartitionState pair = partition({1, 2}, {1, 2});
+  pair.incomplete[1] = {.state = client::CopyState::kBusy};
+  EXPECT_EQ(with_up({1, 2}).health(pair), Health::kHealthy);
+  EXPECT_EQ(with_up({1, 2}).copies(pair), BrokerIds{2});
+}
+
+TEST(ClusterState, ABrokersOwnListReplacesTheObservedProblems) {
+  using Texts = std::vector<std::string>;
+  ClusterState cluster = with_up({1});
+  cluster.brokers[1].log_dirs = {{.path = "/disk", .online = false}};
+  cluster.brokers[1].problems = {{"certificate", false, "A certificate expires."}};
+  EXPECT_EQ(cluster_problems(cluster), Texts{"Directory /disk of broker 1 is offline."});
+  cluster.brokers[1].problems.push_back({"disk", true, "A disk has failed."});
+  EXPECT_EQ(cluster_problems(cluster), Texts{"Broker 1: A disk has failed."});
+  EXPECT_EQ(cluster_warnings(cluster), Texts{"Broker 1: A certificate expires."});
 }
 
 TEST(ClusterState, NewAndLeaderlessReplicasDoNotLag) {

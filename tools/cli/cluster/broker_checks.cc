@@ -2,7 +2,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <functional>
 #include <string>
 
 #include "tools/cli/base/confirm.h"
@@ -10,11 +9,14 @@
 #include "tools/cli/cluster/cluster_commands.h"
 #include "tools/cli/operations/cluster_format.h"
 #include "tools/cli/operations/cluster_reader.h"
+#include "tools/cli/rules/replica_removal.h"
 
 namespace pelton::cli {
 namespace {
 
 constexpr Option kBrokerOption{"--broker", "ID", "The broker's node.id."};
+constexpr Option kAllowIncompleteOption{"--allow-incomplete", "",
+                                        "Count in-sync replicas even if they have missing or damaged records."};
 
 struct Finding {
   bool yes = false;
@@ -24,13 +26,29 @@ struct Finding {
 
 using BrokerCheck = Expected<Finding> (*)(client::Admin& admin, ClusterState& cluster, int32_t id);
 
-PartitionList partitions_where(const ClusterState& cluster, const std::function<bool(const PartitionState&)>& test) {
+PartitionList partitions_where(const ClusterState& cluster, const PartitionTest& test) {
   PartitionList list;
   for (const PartitionState& partition : cluster.partitions) {
     if (test(partition)) list.push_back(&partition);
   }
   std::ranges::stable_partition(list, [](const PartitionState* each) { return !each->internal(); });
   return list;
+}
+
+// A repair can be blocked for good, so a refusal that it causes names the ways to continue.
+std::string repair_advice(const ClusterState& cluster, const PartitionList& obstacles) {
+  for (const PartitionState* partition : obstacles) {
+    const BrokerIds lacking = cluster.lacking(*partition);
+    if (lacking.empty()) continue;
+    return fmt::format(
+        " The replica of {} on broker {} has missing or damaged records, so it does not count as a copy. Wait for its "
+        "repair, which 'pelton-cli cluster status' describes, or give the records up with 'pelton-cli partition "
+        "accept-loss {}'. To continue a rolling restart anyway, add {}; readers of those records may then have to "
+        "wait.",
+        partition_label(partition->id), lacking.front(), partition_argument(partition->id),
+        kAllowIncompleteOption.name);
+  }
+  return {};
 }
 
 Expected<Finding> find_caught_up(client::Admin& admin, ClusterState& cluster, int32_t id) {
@@ -45,13 +63,14 @@ Expected<Finding> find_caught_up(client::Admin& admin, ClusterState& cluster, in
   if (!lagging.empty() && !read_reassignments(admin, cluster)) lagging = partitions_where(cluster, lags);
   if (lagging.empty()) return Finding{true, fmt::format("Broker {} has caught up.", id)};
   const std::string count = count_text(lagging.size(), "partition");
-  return Finding{false, fmt::format("Broker {} has not caught up in {}.", id, count), lagging};
+  return Finding{false, fmt::format("Broker {} has not caught up in {}.{}", id, count, repair_advice(cluster, lagging)),
+                 lagging};
 }
 
 Expected<Finding> find_can_stop(client::Admin& admin, ClusterState& cluster, int32_t id) {
   if (Error error = check_known(cluster, id)) return error;
-  auto in_isr = [&](const PartitionState& partition) { return has_id(partition.isr, id); };
-  if (Error error = read_min_isr(admin, cluster, in_isr)) return error;
+  auto is_hosted = [&](const PartitionState& partition) { return has_id(partition.replicas, id); };
+  if (Error error = read_min_isr(admin, cluster, is_hosted)) return error;
   // Without a controller, no other replica could take over.
   if (Error error = read_reassignments(admin, cluster)) {
     if (!error.retriable()) return error;
@@ -63,8 +82,8 @@ Expected<Finding> find_can_stop(client::Admin& admin, ClusterState& cluster, int
   const PartitionList harmed = partitions_where(cluster, suffers(StopEffect::kHarmful));
   if (!harmed.empty()) {
     return Finding{false,
-                   fmt::format("Broker {} cannot stop now: {} would be offline or below the minimum ISR.", id,
-                               count_text(harmed.size(), "partition")),
+                   fmt::format("Broker {} cannot stop now: {} would be offline or below the minimum ISR.{}", id,
+                               count_text(harmed.size(), "partition"), repair_advice(cluster, harmed)),
                    harmed};
   }
   std::string reason = fmt::format("Broker {} can stop.", id);
@@ -88,6 +107,10 @@ Error run_broker_check(Arguments& arguments, BrokerCheck check) {
   return run_check(arguments, [&](client::Admin& admin) -> Expected<Verdict> {
     auto cluster = read_cluster(admin, kNoReplicas);
     if (!cluster) return cluster.error();
+    // The copies make no difference to the check whether a broker is empty.
+    const bool counts_copies = check != find_is_empty && !arguments.has(kAllowIncompleteOption.name);
+    auto is_hosted = [&](const PartitionState& partition) { return has_id(partition.replicas, id); };
+    if (Error error = counts_copies ? read_copies(admin, *cluster, is_hosted) : Error()) return error;
     auto found = check(admin, *cluster, id);
     if (!found) return found.error();
     if (Error error = found->yes ? check_all_visible(admin, *cluster, id) : Error()) return error;
@@ -109,6 +132,20 @@ Error run_broker_check(Arguments& arguments, BrokerCheck check) {
   });
 }
 
+// An unregistered broker is not expected back, so it must not hold records that the running replicas wait for.
+Error check_dispensable(client::Admin& admin, ClusterState& cluster, int32_t id) {
+  auto is_hosted = [&](const PartitionState& partition) { return has_id(partition.replicas, id); };
+  if (Error error = read_copies(admin, cluster, is_hosted)) return error;
+  const PartitionList needed = partitions_where(cluster, [&](const PartitionState& partition) {
+    return removal_risks_records(cluster, partition, without_ids(partition.replicas, {id}));
+  });
+  if (needed.empty()) return {};
+  return {ErrorCode::kInvalidArgument,
+          fmt::format("broker {} may have the only copy of records that the other replicas of {} lack; start it, or "
+                      "give them up, beginning with 'pelton-cli partition accept-loss {}'",
+                      id, count_text(needed.size(), "partition"), partition_argument(needed.front()->id))};
+}
+
 Error run_broker_unregister(Arguments& arguments) {
   const auto id = static_cast<int32_t>(arguments.required_number("--broker", 0, INT32_MAX));
   auto admin = cluster_admin(Clients(arguments));
@@ -122,6 +159,7 @@ Error run_broker_unregister(Arguments& arguments) {
     return {ErrorCode::kInvalidArgument,
             fmt::format("broker {0} still has {1}; run 'pelton-cli broker drain {0}' first", id, replicas)};
   }
+  if (Error error = check_dispensable(*admin, *cluster, id)) return error;
   if (Error error = confirm(arguments, fmt::format("This unregisters broker {}, which has {}.", id, replicas))) {
     return error;
   }
@@ -142,9 +180,9 @@ Error run_broker_unregister(Arguments& arguments) {
 Command broker_caught_up_command() {
   return {
       .name = "broker caught-up",
-      .summary = "Check that a broker is up and its replicas are in sync.",
+      .summary = "Check that a broker is up and its replicas are in sync and complete.",
       .positional = "--broker",
-      .options = {kBrokerOption, kWaitOption, kJsonReportOption},
+      .options = {kBrokerOption, kWaitOption, kAllowIncompleteOption, kJsonReportOption},
       .notes = "The exit code is 4 if not. Partitions without a leader and replicas that are being added do not count.",
       .run = [](Arguments& arguments) { return run_broker_check(arguments, find_caught_up); },
   };
@@ -155,8 +193,10 @@ Command broker_can_stop_command() {
       .name = "broker can-stop",
       .summary = "Check that the partitions keep their minimum ISR if a broker stops now.",
       .positional = "--broker",
-      .options = {kBrokerOption, kWaitOption, kJsonReportOption},
-      .notes = "The exit code is 4 if not. Partitions that have too few replicas for any restart do not count.",
+      .options = {kBrokerOption, kWaitOption, kAllowIncompleteOption, kJsonReportOption},
+      .notes =
+          "The exit code is 4 if not. Partitions that have too few replicas for any restart do not count.\n"
+          "A replica with missing or damaged records does not count as a member of the ISR.",
       .run = [](Arguments& arguments) { return run_broker_check(arguments, find_can_stop); },
   };
 }

@@ -74,7 +74,8 @@ class StatusReport {
     const PartitionList unhealthy = cluster_.unhealthy_partitions();
     std::map<Health, size_t> counts;
     for (const PartitionState* partition : unhealthy) ++counts[cluster_.health(*partition)];
-    if (!unhealthy.empty()) {
+    // The problems of the brokers already describe the incomplete partitions.
+    if (unhealthy.size() > counts[Health::kIncomplete]) {
       add_problem(fmt::format("Unhealthy partitions: {} offline, {} below the minimum ISR, {} only under-replicated.",
                               counts[Health::kOffline], counts[Health::kBelowMinIsr],
                               counts[Health::kUnderReplicated]));
@@ -98,12 +99,18 @@ class StatusReport {
     problems_json_.push_back(json_bytes(sentence));
   }
 
+  void add_warning(const std::string& text) {
+    warnings_text_ += "Warning: " + printable(text) + '\n';
+    warnings_json_.push_back(json_bytes(text));
+  }
+
   Verdict finish(bool json) {
     const bool healthy = problems_json_.empty();
     json_.raw("healthy", fmt::to_string(healthy)).raw("problems", json_array(problems_json_));
+    json_.raw("warnings", json_array(warnings_json_));
     if (json) return {healthy, json_.line()};
-    return {healthy, fmt::format("Cluster {} is {}healthy.\n{}{}", printable(cluster_.id), healthy ? "" : "not ",
-                                 problems_text_, tables_)};
+    return {healthy, fmt::format("Cluster {} is {}healthy.\n{}{}{}", printable(cluster_.id), healthy ? "" : "not ",
+                                 problems_text_, warnings_text_, tables_)};
   }
 
  private:
@@ -115,6 +122,8 @@ class StatusReport {
   JsonObject json_;
   std::vector<std::string> problems_json_;
   std::string problems_text_;
+  std::vector<std::string> warnings_json_;
+  std::string warnings_text_;
   std::string tables_;
 };
 
@@ -122,13 +131,13 @@ Error run_cluster_status(Arguments& arguments) {
   return run_check(arguments, [&](client::Admin& admin) -> Expected<Verdict> {
     auto cluster = read_cluster(admin, kNoReplicas);
     if (!cluster) return cluster.error();
-    read_failed_logs(admin, *cluster);
+    if (Error error = read_faults(admin, *cluster)) return error;
     auto unhealthy = [&](const PartitionState& partition) { return cluster->health(partition) != Health::kHealthy; };
     if (Error error = read_min_isr(admin, *cluster, unhealthy)) return error;
-    read_damage(admin, *cluster);
     if (Error error = read_controllers(admin, *cluster)) return error;
     StatusReport status(*cluster);
     for (const std::string& problem : cluster_problems(*cluster)) status.add_problem(problem);
+    for (const std::string& warning : cluster_warnings(*cluster)) status.add_warning(warning);
     status.add_brokers();
     status.add_controllers();
     status.add_partitions();
@@ -141,9 +150,11 @@ Error run_cluster_status(Arguments& arguments) {
 Command cluster_status_command() {
   return {
       .name = "cluster status",
-      .summary = "Show the brokers, the controllers and the unhealthy partitions.",
+      .summary = "Show the brokers, the controllers, their problems and the unhealthy partitions.",
       .options = {kWaitOption, kJsonReportOption},
-      .notes = "The exit code is 4 if a node or a log directory is down, or if a replica is out of sync or damaged.",
+      .notes =
+          "The exit code is 4 if a node or a log directory is down, if a replica is out of sync or lacks records, or\n"
+          "if a problem refuses writes, stops uploads or hides records. It is 1 if a query fails.",
       .run = run_cluster_status,
   };
 }

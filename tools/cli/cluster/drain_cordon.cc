@@ -5,9 +5,12 @@
 
 #include <algorithm>
 #include <chrono>
+#include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <thread>
+#include <utility>
 #include <vector>
 
 #include "tools/cli/base/terminal.h"
@@ -23,7 +26,7 @@ constexpr const char* kDrainMarkerKey = "drained.by.pelton.cli";
 client::ConfigResource broker_settings(int32_t id) { return {client::ConfigResourceType::kBroker, std::to_string(id)}; }
 
 // Returns when the broker has applied the change, which its next heartbeat then reports to the controller.
-Error change_cordon(client::Admin& admin, int32_t id, const client::ConfigChanges& changes) {
+Error change_cordon(client::Admin& admin, int32_t id, const client::ConfigChanges& changes, bool cordoned) {
   if (Error error = admin.alter_configs(broker_settings(id), changes)) {
     return explain_denial(error, "AlterConfigs on the cluster");
   }
@@ -31,7 +34,7 @@ Error change_cordon(client::Admin& admin, int32_t id, const client::ConfigChange
   while (std::chrono::steady_clock::now() < deadline) {
     std::this_thread::sleep_for(kWaitSlice);
     auto now = read_brokers(admin, kNoReplicas);
-    if (!now || now->brokers[id].cordoned() == changes.at(kCordonKey).has_value()) return now.error();
+    if (!now || now->brokers[id].cordoned() == cordoned) return now.error();
   }
   return {ErrorCode::kTimedOut, fmt::format("broker {} has not applied the change of {} in 30 s", id, kCordonKey)};
 }
@@ -52,7 +55,7 @@ Error cordon_broker(client::Admin& admin, int32_t id, const BrokerState& broker)
   const bool liftable = former.empty();
   client::ConfigChanges changes{{kCordonKey, "*"}, {kDrainMarkerKey, std::nullopt}};
   if (liftable) changes[kDrainMarkerKey] = "true";
-  if (Error error = change_cordon(admin, id, changes)) return error;
+  if (Error error = change_cordon(admin, id, changes, true)) return error;
   report(fmt::format("cordoned broker {}, so it receives no new partitions; 'pelton-cli {}' undoes that", id,
                      liftable ? fmt::format("broker drain {} --cancel", id)
                               : fmt::format("config set --broker {} {}={}", id, kCordonKey, fmt::join(former, ","))));
@@ -79,6 +82,55 @@ Expected<bool> has_drain_marker(client::Admin& admin, int32_t id) {
   if (entries.error().code() == ErrorCode::kClusterAuthorizationFailed) return false;
   if (!entries) return entries.error();
   return std::ranges::count(*entries, kDrainMarkerKey, &client::ConfigEntry::name) > 0;
+}
+
+// Maps brokers to their own dynamic value of the cordon. A cordon without one comes from the broker's file.
+using FormerCordons = std::map<int32_t, std::optional<std::string>>;
+
+std::string restoring_command(int32_t id, const std::optional<std::string>& value) {
+  return value ? fmt::format("pelton-cli config set --broker {} {}={}", id, kCordonKey, *value)
+               : fmt::format("pelton-cli config set --broker {} --delete-config {}", id, kCordonKey);
+}
+
+Error suspend_cordon(client::Admin& admin, int32_t id, FormerCordons& former) {
+  const auto entries = admin.describe_configs(broker_settings(id));
+  if (!entries) return explain_denial(entries.error(), "AlterConfigs on the cluster");
+  const auto entry = std::ranges::find(*entries, kCordonKey, &client::ConfigEntry::name);
+  const bool is_dynamic = entry != entries->end() && entry->source == client::ConfigSource::kBroker;
+  former[id] = is_dynamic ? entry->value : std::nullopt;
+  report(fmt::format("lifting the cordon of broker {} for one request; if this command is killed, run '{}'", id,
+                     restoring_command(id, former[id])));
+  const Error error = change_cordon(admin, id, {{kCordonKey, ""}}, false);
+  if (error.code() == ErrorCode::kClusterAuthorizationFailed) former.erase(id);
+  return error;
+}
+
+void restore_cordons(client::Admin& admin, const FormerCordons& former) {
+  for (const auto& [id, value] : former) {
+    if (const Error error = change_cordon(admin, id, {{kCordonKey, value}}, true)) {
+      report(fmt::format("warning: the cordon of broker {} may still be lifted ({}); run '{}'", id, error.message(),
+                         restoring_command(id, value)));
+    }
+  }
+}
+
+bool is_cordon_refusal(const Error& error) { return error.message().contains("are cordoned"); }
+
+// The controller learns of a lifted cordon only from the broker's next heartbeat. This updates `errors`.
+Error repeat_while_cordoned(client::Admin& admin, client::ReassignmentChanges changes,
+                            client::PartitionErrors& errors) {
+  const auto deadline = std::chrono::steady_clock::now() + kMetadataDelay;
+  while (!changes.empty() && std::chrono::steady_clock::now() < deadline) {
+    std::this_thread::sleep_for(kWaitSlice);
+    const auto refused = admin.alter_reassignments(changes);
+    if (!refused) return refused.error();
+    for (const auto& [id, replicas] : changes) errors.erase(id);
+    errors.insert(refused->begin(), refused->end());
+    std::erase_if(changes, [&](const auto& entry) {
+      return !refused->contains(entry.first) || !is_cordon_refusal(refused->at(entry.first));
+    });
+  }
+  return {};
 }
 
 }  // namespace
@@ -111,7 +163,7 @@ Expected<BrokerIds> find_drain_cordons(client::Admin& admin, const ClusterState&
 
 Error lift_drain_cordons(client::Admin& admin, const BrokerIds& ids) {
   for (int32_t id : ids) {
-    if (Error error = change_cordon(admin, id, {{kCordonKey, std::nullopt}, {kDrainMarkerKey, std::nullopt}}))
+    if (Error error = change_cordon(admin, id, {{kCordonKey, std::nullopt}, {kDrainMarkerKey, std::nullopt}}, false))
       return error;
     report(fmt::format("lifted the cordon of broker {}", id));
   }
@@ -128,6 +180,34 @@ Error cancel_drain_cordons(client::Admin& admin, const ClusterState& cluster, co
     if (Error error = marked && *marked ? lift_drain_cordons(admin, {id}) : marked.error()) return error;
   }
   return {};
+}
+
+Expected<client::PartitionErrors> reassign_despite_cordons(client::Admin& admin, const ClusterState& cluster,
+                                                           const client::ReassignmentChanges& changes) {
+  auto errors = admin.alter_reassignments(changes);
+  if (!errors) return errors;
+  const auto is_open = [&](int32_t id) { return !cluster.is_up(id) || !cluster.brokers.at(id).cordoned(); };
+  client::ReassignmentChanges repeated;
+  std::set<int32_t> obstacles;
+  for (const auto& [id, error] : *errors) {
+    const PartitionState* partition = cluster.find(id);
+    if (partition == nullptr || !is_cordon_refusal(error)) continue;
+    BrokerIds cordoned = changes.at(id).value_or(BrokerIds());
+    std::erase_if(cordoned, is_open);
+    if (!without_ids(cordoned, partition->replicas).empty()) continue;
+    repeated[id] = changes.at(id);
+    obstacles.insert(cordoned.begin(), cordoned.end());
+  }
+  if (!obstacles.empty()) catch_interrupts();
+  FormerCordons former;
+  for (const int32_t id : obstacles) {
+    const Error error = suspend_cordon(admin, id, former);
+    if (error) report(fmt::format("warning: cannot lift the cordon of broker {}: {}", id, error.message()));
+  }
+  const Error error = repeat_while_cordoned(admin, std::move(repeated), *errors);
+  restore_cordons(admin, former);
+  if (error) return error;
+  return errors;
 }
 
 }  // namespace pelton::cli

@@ -15,4 +15,10 @@ client::Error lift_drain_cordons(client::Admin& admin, const BrokerIds& ids);
 // Lifts the cordons of those brokers that have the mark.
 client::Error cancel_drain_cordons(client::Admin& admin, const ClusterState& cluster, const BrokerIds& drained);
 
+// Works like Admin::alter_reassignments(). Controllers from Apache Kafka 4.4.0 on refuse a list with a cordoned broker
+// even if that broker has the replica already (KAFKA-20832). Such a cordon is lifted for the request and then restored,
+// even after Ctrl-C. A cordon still keeps new replicas off its broker.
+client::Expected<client::PartitionErrors> reassign_despite_cordons(client::Admin& admin, const ClusterState& cluster,
+                                                                   const client::ReassignmentChanges& changes);
+
 }  // namespace pelton::cli

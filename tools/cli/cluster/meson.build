@@ -6,7 +6,10 @@ cli_cluster_sources = files(
   'move_commands.cc',
   'move_plan.cc',
   'move_runner.cc',
+  'move_steps.cc',
   'move_throttle.cc',
+  'partition_accept_loss.cc',
   'partition_elect.cc',
+  'partition_hand_over.cc',
   'unclean_election.cc',
 )

@@ -15,6 +15,7 @@
 #include "tools/cli/operations/cluster_format.h"
 #include "tools/cli/operations/cluster_reader.h"
 #include "tools/cli/rules/replica_planner.h"
+#include "tools/cli/rules/replica_removal.h"
 
 namespace pelton::cli {
 namespace {
@@ -27,7 +28,8 @@ constexpr const char* kMovePermissions =
     "Alter and AlterConfigs on the cluster, and Describe and AlterConfigs on all topics";
 constexpr const char* kMoveNotes =
     "Without --execute, the command only prints its plan. After Ctrl-C, the moves that have started continue.\n"
-    "Repeat the command to resume, or use --cancel. Both remove the throttles at the end.";
+    "Repeat the command to resume, or use --cancel. Both remove the throttles at the end.\n"
+    "A replica that may hold the only copy of records stays until 'pelton-cli partition accept-loss' gives them up.";
 
 // What the options of a command request.
 struct MoveRequest {
@@ -145,7 +147,8 @@ Error list_or_cancel(const Arguments& arguments, client::Admin& admin, ClusterSt
   if (cancel && !arguments.has("--force")) {
     if (Error error = read_min_isr(admin, cluster, &PartitionState::reassigning)) return error;
     std::erase_if(moves, [&](const Move& move) {
-      if (!cluster.needs_adding_replicas(*move.partition)) return false;
+      const PartitionState& partition = *move.partition;
+      if (!cluster.needs_adding_replicas(partition) && !cancellation_risks_records(cluster, partition)) return false;
       kept.push_back(move.partition);
       return true;
     });
@@ -159,8 +162,8 @@ Error list_or_cancel(const Arguments& arguments, client::Admin& admin, ClusterSt
   if (kept.empty()) return {};
   print_to_stderr(health_table(cluster, kept));
   return {ErrorCode::kInvalidArgument,
-          fmt::format("did not cancel {}, because the minimum ISR depends on the new replicas; wait until the old "
-                      "replicas are in sync, or add --force",
+          fmt::format("did not cancel {}, because the minimum ISR or the only copy of records depends on the new "
+                      "replicas; wait until the old replicas are in sync and repaired, or add --force",
                       count_text(kept.size(), "move"))};
 }
 
@@ -178,6 +181,15 @@ Error warn_of_fewer_replicas(client::Admin& admin, ClusterState& cluster, std::v
                      count_text(moves.size(), "partition"),
                      below > 0 ? fmt::format(", {} of them below min.insync.replicas", below) : ""));
   return {};
+}
+
+void warn_of_incomplete_replicas(const ClusterState& cluster, std::vector<Move> moves) {
+  std::erase_if(moves, [&](const Move& move) {
+    return !cluster.copies(*move.partition).empty() || !removal_risks_records(cluster, *move.partition, move.to);
+  });
+  if (moves.empty()) return;
+  report(fmt::format("warning: the old replicas of {}, such as {}, stay while records are missing or damaged",
+                     count_text(moves.size(), "partition"), partition_label(moves.front().partition->id)));
 }
 
 // Partitions can be created on a broker while it is being drained, unless it is cordoned.
@@ -237,6 +249,7 @@ Error run_moves(Arguments& arguments, MoveRequest request) {
   if (Error error = print(json ? moves_json(*cluster, moves) : plan_text(*cluster, moves, limits, execute)))
     return error;
   if (Error error = warn_of_fewer_replicas(*admin, *cluster, moves)) return error;
+  warn_of_incomplete_replicas(*cluster, moves);
   if (!execute) return {};
   if (Error error = lift_drain_cordons(*admin, plan->lifted)) return error;
   cordon_drained(*admin, *cluster, emptied);
@@ -285,7 +298,7 @@ std::vector<Option> with_move_options(std::vector<Option> options) {
       {"--throttle", "BYTES", "The bytes per second that each broker may copy (default: 52428800)."},
       {"--batch-size", "N", "The number of partitions that are copied at a time (default: 100)."},
       {"--cancel", "", "Cancel the moves of these partitions that are in progress."},
-      {"--force", "", "Cancel even if the minimum ISR depends on the new replicas. This can lose records."},
+      {"--force", "", "Cancel even if the partitions depend on the new replicas. This can lose records."},
       kJsonReportOption,
   };
   for (const Option& option : kShared) options.push_back(option);

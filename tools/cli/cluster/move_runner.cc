@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "tools/cli/base/terminal.h"
+#include "tools/cli/cluster/move_steps.h"
 #include "tools/cli/cluster/move_throttle.h"
 #include "tools/cli/operations/cluster_format.h"
 #include "tools/cli/operations/cluster_reader.h"
@@ -22,21 +23,8 @@ namespace {
 using MoveClock = std::chrono::steady_clock;
 using DirectoryRequests = std::map<int32_t, std::map<client::TopicPartition, std::string>>;
 
-// The metadata of a broker may be this far behind the controller's.
-constexpr std::chrono::seconds kMetadataDelay{10};
-// A command outlasts the restart of a node, but does not wait for one that stays down.
-constexpr std::chrono::seconds kMaxOutage{60};
 constexpr std::chrono::seconds kProgressInterval{5};
 constexpr int kMaxSlicesPerPoll = 10;
-
-// A topic may be deleted at any time, which ends its moves.
-Error first_failure(const Expected<client::PartitionErrors>& result, proto::ErrorCode harmless) {
-  if (!result) return result.error();
-  for (const auto& [partition, error] : *result) {
-    if (!has_code(error, harmless) && error.code() != ErrorCode::kUnknownTopicOrPartition) return error;
-  }
-  return {};
-}
 
 Error request_directories(client::Admin& admin, const DirectoryRequests& requests) {
   for (const auto& [broker, paths] : requests) {
@@ -47,31 +35,37 @@ Error request_directories(client::Admin& admin, const DirectoryRequests& request
 }
 
 // Reads the present state of only the topics that have moves.
-Expected<ClusterState> read_moving(client::Admin& admin, std::span<const Move> moves) {
-  std::vector<client::TopicPartition> partitions;
-  std::set<std::string> topics;
+Expected<ClusterState> read_moving(client::Admin& admin, std::span<const Move> moves, const MoveMarkers& markers) {
+  std::set<client::TopicPartition> partitions;
+  std::set<std::string> names;
   for (const Move& move : moves) {
-    partitions.push_back(move.partition->id);
-    topics.insert(move.partition->id.topic);
+    partitions.insert(move.partition->id);
+    names.insert(move.partition->id.topic);
   }
-  auto cluster = read_brokers(admin, partitions);
+  auto cluster = read_brokers(admin, std::vector(partitions.begin(), partitions.end()));
   if (!cluster) return cluster;
-  for (const std::string& name : topics) {
+  std::vector<client::TopicDescription> topics;
+  for (const std::string& name : names) {
     auto topic = admin.describe_topic(name);
     if (topic.error().code() == ErrorCode::kUnknownTopicOrPartition) continue;
     if (!topic) return topic.error();
-    for (const client::PartitionInfo& info : topic->partitions) {
-      cluster->partitions.push_back({{name, info.partition}, info.leader, info.replicas, info.in_sync_replicas});
-    }
+    topics.push_back(std::move(*topic));
   }
+  add_topics(*cluster, std::move(topics));
   if (Error error = read_reassignments(admin, *cluster)) return error;
+  apply_move_markers(*cluster, markers);
+  // The copies come last, so that they show all damage that was found before a new replica joined the ISR.
+  if (Error error = read_copies(admin, *cluster, [&](const auto& each) { return partitions.contains(each.id); })) {
+    return error;
+  }
   return cluster;
 }
 
 // Returns why a move cannot advance.
 Error move_obstacle(const ClusterState& cluster, const PartitionState& partition, const Move& move) {
   // The controller lowers a replication factor only when all remaining replicas are in sync.
-  const bool shrinks = move.to.size() < move.partition->original().size();
+  const bool shrinks =
+      move.to.size() < move.partition->original().size() || partition.adding.size() < partition.removing.size();
   for (int32_t broker : shrinks ? move.to : move.copying()) {
     if (Error error = check_up(cluster, broker)) return {ErrorCode::kNetwork, error.message()};
   }
@@ -111,8 +105,8 @@ std::string stall_text(MovePace::Stall stall, int64_t throttle) {
 
 class MoveRunner {
  public:
-  MoveRunner(client::Admin& admin, std::span<const Move> moves, MoveLimits limits)
-      : admin_(admin), moves_(moves), limits_(limits), total_bytes_(bytes_to_copy(moves)) {}
+  MoveRunner(client::Admin& admin, MoveSteps& steps, std::span<const Move> moves, MoveLimits limits)
+      : admin_(admin), steps_(steps), moves_(moves), limits_(limits), total_bytes_(bytes_to_copy(moves)) {}
 
   Error run() {
     for (std::span<const Move> rest = moves_; !rest.empty();) {
@@ -144,9 +138,9 @@ class MoveRunner {
   }
 
   Expected<bool> start_batch() {
-    auto cluster = read_moving(admin_, pending_);
+    auto cluster = read_moving(admin_, pending_, steps_.markers());
     if (!cluster) return cluster.error();
-    client::ReassignmentChanges changes;
+    MoveTargets targets;
     DirectoryRequests directories;
     for (const Move& move : pending_) {
       const PartitionState* now = cluster->find(move.partition->id);
@@ -157,16 +151,12 @@ class MoveRunner {
       // The plan may be hours old, and must not undo what another operator has done since.
       if (now->target() != move.partition->target() && now->replicas != move.partition->replicas)
         return superseded(move);
-      changes[now->id] = move.to;
+      targets[now] = move.to;
     }
     if (Error error = set_throttles(admin_, pending_, limits_.bytes_per_second)) return error;
     // The directories come first, so that new replicas are created in them.
     if (Error error = request_directories(admin_, directories)) return error;
-    if (Error error = first_failure(admin_.alter_reassignments(changes), proto::ErrorCode::kNone)) {
-      // The controller learns of a lifted cordon only from the broker's next heartbeat.
-      if (error.message().contains("cordoned") && MoveClock::now() < started_ + kMetadataDelay) return false;
-      return error;
-    }
+    if (Error error = steps_.start(*cluster, targets)) return error;
     // Another command that has just ended may have removed the throttles, which no running move needed yet.
     if (Error error = set_throttles(admin_, pending_, limits_.bytes_per_second)) return error;
     idle_since_.clear();
@@ -174,8 +164,10 @@ class MoveRunner {
   }
 
   Expected<bool> poll_batch() {
-    auto cluster = read_moving(admin_, pending_);
+    auto cluster = read_moving(admin_, pending_, steps_.markers());
     if (!cluster) return cluster.error();
+    if (Error error = steps_.advance(*cluster, pending_)) return error;
+    std::erase_if(pending_, [&](const Move& move) { return steps_.stopped().contains(move.partition->id); });
     const ReplicaLocations locations(*cluster);
     std::vector<Move> unfinished;
     std::vector<client::TopicPartition> elections;
@@ -228,10 +220,10 @@ class MoveRunner {
   }
 
   client::Admin& admin_;
+  MoveSteps& steps_;
   const std::span<const Move> moves_;
   const MoveLimits limits_;
   const uint64_t total_bytes_;
-  const MoveClock::time_point started_ = MoveClock::now();
   std::vector<Move> pending_;  // These moves of the present batch have not finished.
   std::map<client::TopicPartition, MoveClock::time_point> idle_since_;  // These are neither running nor finished.
   MovePace pace_;
@@ -249,11 +241,22 @@ Error execute_moves(client::Admin& admin, std::vector<Move> moves, MoveLimits li
   auto blocked = std::ranges::stable_partition(
       moves, [](const Move& move) { return move.partition->leader >= 0 || move.added().empty(); });
   catch_interrupts();
-  const Error error = MoveRunner(admin, {moves.begin(), blocked.begin()}, limits).run();
-  const Error cleanup = remove_idle_throttles(admin);
+  MoveSteps steps(admin, moves);
+  const Error error = MoveRunner(admin, steps, {moves.begin(), blocked.begin()}, limits).run();
+  Error cleanup = remove_idle_throttles(admin);
+  if (!cleanup) cleanup = remove_stale_markers(admin);
   if (error || cleanup) {
     report("any moves that have started continue; repeat the command to resume, or use --cancel instead of --execute");
     return error ? error : cleanup;
+  }
+  if (!steps.stopped().empty()) {
+    const client::TopicPartition& first = *steps.stopped().begin();
+    return {ErrorCode::kInvalidArgument,
+            fmt::format("kept the old replicas of {}, such as {}, because they may hold the only copy of missing or "
+                        "damaged records; wait for the repair, which 'pelton-cli cluster status' describes, or give "
+                        "the records up with 'pelton-cli partition accept-loss {}', and then repeat the command",
+                        count_text(steps.stopped().size(), "partition"), partition_label(first),
+                        partition_argument(first))};
   }
   if (blocked.empty()) return {};
   return {ErrorCode::kLeaderNotAvailable,
@@ -264,19 +267,19 @@ Error execute_moves(client::Admin& admin, std::vector<Move> moves, MoveLimits li
 Error cancel_moves(client::Admin& admin, const ClusterState& cluster, std::span<const Move> moves) {
   const ReplicaLocations locations(cluster);
   DirectoryRequests directories;
-  client::ReassignmentChanges changes;
+  PartitionList batch;
   Error failure;
   auto note = [&](const Error& error) { failure = failure ? failure : error; };
   for (const Move& move : moves) {
     const client::TopicPartition& id = move.partition->id;
     for (const auto& [broker, path] : move.log_dirs) directories[broker][id] = locations.of(id, broker).path;
-    if (move.partition->reassigning()) changes[id] = std::nullopt;
-    if (changes.size() < kPartitionsPerRequest && &move != &moves.back()) continue;
-    note(first_failure(admin.alter_reassignments(changes), proto::ErrorCode::kNoReassignmentInProgress));
-    changes.clear();
+    if (move.partition->reassigning()) batch.push_back(move.partition);
+    if (batch.size() < kPartitionsPerRequest && &move != &moves.back()) continue;
+    note(revert_moves(admin, cluster, std::exchange(batch, {})));
   }
   note(request_directories(admin, directories));
   note(remove_idle_throttles(admin));
+  note(remove_stale_markers(admin));
   return failure;
 }
 

@@ -39,22 +39,9 @@ Expected<client::PartitionErrors> elect_preferred(client::Admin& admin, const Cl
   return errors;
 }
 
-JsonObject elections_json(const PartitionList& partitions, const client::PartitionErrors& errors) {
-  std::vector<std::string> elected, failed;
-  for (const PartitionState* partition : partitions) {
-    JsonObject object = partition_object(partition->id);
-    auto error = errors.find(partition->id);
-    if (error != errors.end()) object.bytes("error", error->second.message());
-    (error == errors.end() ? elected : failed).push_back(object.text());
-  }
-  return JsonObject().raw("elected", json_array(elected)).raw("failed", json_array(failed));
-}
-
 std::string elections_text(const PartitionList& partitions, const client::PartitionErrors& errors) {
   if (partitions.empty()) return "No partition needs an election.\n";
-  TableRows rows = {{"PARTITION", "ERROR"}};
-  for (const auto& [id, error] : errors) rows.push_back({partition_label(id), error.message()});
-  return fmt::format("Elected {}.\n{}", count_text(partitions.size() - errors.size(), "leader"), short_table(rows));
+  return fmt::format("Elected {}.\n{}", count_text(partitions.size() - errors.size(), "leader"), errors_table(errors));
 }
 
 Expected<client::PartitionErrors> elect_unclean(const Arguments& arguments, UncleanElection& election, size_t count) {
@@ -86,7 +73,7 @@ Error run_partition_elect(Arguments& arguments) {
   const auto errors =
       unclean ? elect_unclean(arguments, election, partitions.size()) : elect_preferred(*admin, *cluster, partitions);
   if (!errors) return errors.error();
-  JsonObject json = elections_json(partitions, *errors);
+  JsonObject json = outcomes_json("elected", partitions, *errors);
   if (unclean) json.raw("replicas", election.plan_json());
   if (Error error = print(arguments.has("--json") ? json.line() : elections_text(partitions, *errors))) return error;
   if (errors->empty()) return {};

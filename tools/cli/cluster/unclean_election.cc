@@ -11,14 +11,13 @@
 #include <utility>
 
 #include "tools/cli/base/terminal.h"
+#include "tools/cli/cluster/drain_cordon.h"
 #include "tools/cli/cluster/move_runner.h"
 #include "tools/cli/operations/cluster_reader.h"
 
 namespace pelton::cli {
 namespace {
 
-// The command gives up when no further replica has become electable for this long.
-constexpr std::chrono::seconds kMaxAcceptanceWait{60};
 constexpr std::chrono::milliseconds kAcceptancePause{250};
 // A copy that an interrupted command has accepted is busy until it has loaded, or for 30 s if that fails.
 constexpr int kMaxCopyQueries = 160;
@@ -123,13 +122,13 @@ Expected<client::PartitionErrors> UncleanElection::execute() {
   }
   catch_interrupts();
   std::ignore = std::signal(SIGHUP, SIG_IGN);
-  for (auto deadline = Clock::now() + kMaxAcceptanceWait; !waiting.empty() && Clock::now() < deadline;) {
+  for (auto deadline = Clock::now() + kMaxOutage; !waiting.empty() && Clock::now() < deadline;) {
     const auto ready = take_ready(waiting);
     if (!ready) return explain_denial(ready.error(), "Alter on the cluster");
     for (size_t first = 0; first < ready->size() && !interrupted(); first += kPartitionsPerRequest) {
       const auto batch = std::span(*ready).subspan(first, std::min(kPartitionsPerRequest, ready->size() - first));
       if (Error error = elect(batch)) return explain_denial(error, "Alter on the cluster");
-      deadline = Clock::now() + kMaxAcceptanceWait;
+      deadline = Clock::now() + kMaxOutage;
     }
     if (!waiting.empty()) std::this_thread::sleep_for(kAcceptancePause);
     if (interrupted()) return Error(ErrorCode::kAborted, "the command was interrupted; repeat it to continue");
@@ -179,7 +178,7 @@ Error UncleanElection::elect(std::span<Candidate* const> batch) {
 }
 
 Error UncleanElection::elect_reordered(std::span<Candidate* const> batch, client::ReassignmentChanges& orders) {
-  const auto rejected = admin_.alter_reassignments(orders);
+  const auto rejected = reassign_despite_cordons(admin_, cluster_, orders);
   if (!rejected) return rejected.error();
   for (const auto& [id, error] : *rejected) orders.erase(id);
   std::vector<client::TopicPartition> ids;
@@ -220,7 +219,7 @@ Error UncleanElection::keep_reorderings(client::ReassignmentChanges& orders) {
 
 void UncleanElection::restore(client::ReassignmentChanges orders) {
   for (auto& [id, replicas] : orders) replicas = candidates_.at(id).partition->replicas;
-  const auto rejected = admin_.alter_reassignments(orders);
+  const auto rejected = reassign_despite_cordons(admin_, cluster_, orders);
   for (const auto& [id, replicas] : orders) {
     if (rejected && !rejected->contains(id)) continue;
     report(fmt::format(

@@ -1,7 +1,7 @@
 // UncleanElection makes the most complete replica lead each partition that has no leader.
 //
 // The controller elects the first replica that is online, so the replicas are reordered for the election. A signal
-// takes effect only while no order is changed. SIGKILL can leave another preferred leader, and nothing else.
+// takes effect only while no order is changed. SIGKILL can leave another preferred leader or a lifted cordon.
 #pragma once
 
 #include <cstdint>

@@ -19,7 +19,7 @@ namespace pelton::cli::console {
 namespace {
 
 // The index is a Health.
-constexpr const char* kHealthNames[] = {"offline", "below min ISR", "under-replicated", "healthy"};
+constexpr const char* kHealthNames[] = {"offline", "below min ISR", "under-replicated", "incomplete", "healthy"};
 
 template <class Number>
 std::string known(Number number) {
@@ -166,6 +166,8 @@ Body overview_route(Backend& backend, Query& query) {
       .raw("controllers", known(quorum.voters.size()))
       .integer("controllers_up", std::ranges::count_if(quorum.voters, is_up))
       .boolean("no_active_controller", static_cast<bool>(survey.state.controller_error))
+      .boolean("severe_problem",
+               std::ranges::any_of(survey.state.brokers, [](auto& each) { return each.second.has_severe_problem(); }))
       .raw("topics", known(survey.topics.size()))
       .raw("partitions", known(survey.state.partitions.size()))
       .raw("health", health.text())

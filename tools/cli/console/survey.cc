@@ -87,15 +87,16 @@ Expected<ClusterSurvey> survey_cluster(client::Admin& admin, const ClusterSurvey
     first += topic.partitions.size();
   }
   add_topics(state, std::move(*topics));
-  read_failed_logs(admin, state);
+  const Error faults_error = read_faults(admin, state);
   collect_sizes(survey);
   // If this fails, a partition below its minimum ISR is shown as under-replicated.
   read_min_isr(admin, state, [&](const auto& each) { return state.health(each) == Health::kUnderReplicated; });
   const Error offsets_error = read_offsets(admin, survey);
   // This fails for a user who may not describe the cluster, which is no problem of the cluster.
-  read_damage(admin, state);
   read_controllers(admin, state);
   survey.problems = cluster_problems(state);
+  for (std::string& warning : cluster_warnings(state)) survey.problems.push_back(std::move(warning));
+  if (faults_error) survey.problems.push_back("Problems may be missing: " + faults_error.message());
   if (offsets_error) survey.problems.push_back("Offsets are missing: " + offsets_error.message());
   for (TopicSurvey& topic : survey.topics) add_up(topic, survey, previous);
   return survey;

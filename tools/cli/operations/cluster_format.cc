@@ -13,7 +13,7 @@ namespace pelton::cli {
 namespace {
 
 const char* health_name(Health health) {
-  constexpr const char* kNames[] = {"offline", "below-min-isr", "under-replicated", "healthy"};
+  constexpr const char* kNames[] = {"offline", "below-min-isr", "under-replicated", "incomplete", "healthy"};
   return kNames[static_cast<size_t>(health)];
 }
 
@@ -44,6 +44,10 @@ std::string partition_label(const client::TopicPartition& partition) {
   return fmt::format("{}-{}", partition.topic, partition.partition);
 }
 
+std::string partition_argument(const client::TopicPartition& partition) {
+  return fmt::format("{}:{}", partition.topic, partition.partition);
+}
+
 JsonObject partition_object(const client::TopicPartition& partition) {
   return JsonObject().bytes("topic", partition.topic).integer("partition", partition.partition);
 }
@@ -55,6 +59,24 @@ std::string short_table(TableRows rows) {
   const size_t omitted = rows.size() - kMaxLines;
   rows.resize(kMaxLines);
   return table(std::move(rows)) + fmt::format("... and {} more, which --json lists.\n", omitted);
+}
+
+std::string errors_table(const client::PartitionErrors& errors) {
+  TableRows rows = {{"PARTITION", "ERROR"}};
+  for (const auto& [id, error] : errors) rows.push_back({partition_label(id), error.message()});
+  return short_table(std::move(rows));
+}
+
+JsonObject outcomes_json(std::string_view succeeded, const PartitionList& partitions,
+                         const client::PartitionErrors& errors) {
+  std::vector<std::string> done, failed;
+  for (const PartitionState* partition : partitions) {
+    JsonObject object = partition_object(partition->id);
+    auto error = errors.find(partition->id);
+    if (error != errors.end()) object.bytes("error", error->second.message());
+    (error == errors.end() ? done : failed).push_back(object.text());
+  }
+  return JsonObject().raw(succeeded, json_array(done)).raw("failed", json_array(failed));
 }
 
 std::string down_brokers_text(const ClusterState& cluster) {
@@ -83,6 +105,7 @@ std::string health_json(const ClusterState& cluster, const PartitionList& partit
                           .integer("leader", partition->leader)
                           .raw("replicas", ids_json(partition->replicas))
                           .raw("isr", ids_json(cluster.live_isr(*partition)))
+                          .raw("incomplete_replicas", ids_json(cluster.lacking(*partition)))
                           .integer("min_isr", static_cast<int64_t>(partition->min_isr))
                           .text());
   }

@@ -22,11 +22,17 @@ std::string size_text(uint64_t bytes);
 // Returns a text such as "1 replica" or "2 replicas".
 std::string count_text(size_t count, std::string_view noun);
 std::string partition_label(const client::TopicPartition& partition);
+// Returns the form that commands take, such as "orders:0".
+std::string partition_argument(const client::TopicPartition& partition);
 // Returns an object with the fields topic and partition.
 JsonObject partition_object(const client::TopicPartition& partition);
 
 // Shows the heading and at most 50 rows. It returns nothing if there is only the heading.
 std::string short_table(TableRows rows);
+std::string errors_table(const client::PartitionErrors& errors);
+// Lists the partitions with an error in the field "failed", and the others in the field `succeeded`.
+JsonObject outcomes_json(std::string_view succeeded, const PartitionList& partitions,
+                         const client::PartitionErrors& errors);
 // Returns a line for each broker that is down.
 std::string down_brokers_text(const ClusterState& cluster);
 // The minimum ISR of these partitions must have been read.

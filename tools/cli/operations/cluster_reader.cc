@@ -32,6 +32,12 @@ Expected<std::map<client::TopicPartition, client::Reassignment>> list_reassignme
   return Error(error.code(), fmt::format("the controllers did not list the reassignments: {}", error.message()));
 }
 
+bool any_partition(const PartitionState& /*partition*/) { return true; }
+
+Error failed_query(int32_t broker, std::string_view action, const Error& error) {
+  return {error.code(), fmt::format("broker {} did not {}: {}", broker, action, error.message())};
+}
+
 }  // namespace
 
 Expected<client::Admin> cluster_admin(Clients clients) {
@@ -99,6 +105,7 @@ Expected<ClusterState> read_cluster(client::Admin& admin, const ListedReplicas& 
 
 void add_topics(ClusterState& cluster, std::vector<client::TopicDescription> topics) {
   for (client::TopicDescription& topic : topics) {
+    cluster.topic_ids[topic.name] = std::move(topic.id);
     for (client::PartitionInfo& info : topic.partitions) {
       for (int32_t broker : info.replicas) cluster.brokers.try_emplace(broker);
       cluster.partitions.push_back(
@@ -121,7 +128,7 @@ Error read_reassignments(client::Admin& admin, ClusterState& cluster) {
   return {};
 }
 
-void read_failed_logs(client::Admin& admin, ClusterState& cluster) {
+Error read_failed_logs(client::Admin& admin, ClusterState& cluster) {
   std::map<int32_t, std::set<client::TopicPartition>> unlisted;
   for (const PartitionState& partition : cluster.partitions) {
     if (partition.replicas.size() == 1 && cluster.is_up(partition.leader))
@@ -137,7 +144,9 @@ void read_failed_logs(client::Admin& admin, ClusterState& cluster) {
       while (!remaining.empty() && batch.size() < kPartitionsPerQuery)
         batch.insert(remaining.extract(remaining.begin()));
       const auto responses = admin.describe_log_dirs({id}, std::vector(batch.begin(), batch.end()));
-      if (!responses || !responses->at(id)) break;
+      if (Error error = responses ? responses->at(id).error() : responses.error()) {
+        return failed_query(id, "list its logs", error);
+      }
       erase_listed(batch, *responses->at(id));
       for (const client::TopicPartition& failed : batch) {
         PartitionState* partition = cluster.find(failed);
@@ -148,20 +157,69 @@ void read_failed_logs(client::Admin& admin, ClusterState& cluster) {
       }
     }
   }
+  return {};
 }
 
-void read_damage(client::Admin& admin, ClusterState& cluster) {
-  for (auto& [id, broker] : cluster.brokers) {
+Error query_copies(client::Admin& admin, ClusterState& cluster, const PartitionTest& wanted,
+                   const std::function<void(PartitionState&, int32_t, const client::CopyIntegrity&)>& take) {
+  for (const auto& [id, broker] : cluster.brokers) {
     for (auto next = cluster.partitions.begin(); broker.up() && next != cluster.partitions.end();) {
       std::vector<client::TopicPartition> hosted;
       for (; next != cluster.partitions.end() && hosted.size() < kPartitionsPerQuery; ++next) {
-        if (has_id(next->replicas, id)) hosted.push_back(next->id);
+        if (has_id(next->replicas, id) && wanted(*next)) hosted.push_back(next->id);
       }
-      const auto damaged = admin.list_damaged_copies(id, hosted);
-      if (!damaged) break;
-      broker.damaged.insert(broker.damaged.end(), damaged->begin(), damaged->end());
+      const auto copies = admin.describe_integrity(id, hosted);
+      if (copies.error().code() == ErrorCode::kUnsupportedVersion) break;
+      if (!copies) return failed_query(id, "report on its replicas", copies.error());
+      for (const auto& [partition, copy] : *copies) {
+        // Other errors come from a broker that cannot report, or whose metadata lacks a change of the partition.
+        if (copy.error.code() == ErrorCode::kTopicAuthorizationFailed) {
+          return explain_denial(copy.error, "Describe on all topics");
+        }
+        if (PartitionState* state = cluster.find(partition)) take(*state, id, copy);
+      }
     }
   }
+  return {};
+}
+
+Error read_copies(client::Admin& admin, ClusterState& cluster, const PartitionTest& wanted) {
+  const auto take = [](PartitionState& partition, int32_t broker, const client::CopyIntegrity& copy) {
+    partition.copies_reported |= copy.state != client::CopyState::kUnknown;
+    if (!counts_as_copy(copy)) partition.incomplete[broker] = copy;
+  };
+  return query_copies(admin, cluster, wanted, take);
+}
+
+Error read_problems(client::Admin& admin, ClusterState& cluster) {
+  for (auto& [id, broker] : cluster.brokers) {
+    if (broker.log_dirs.empty()) continue;  // The broker is down, or the user may not describe the cluster.
+    auto problems = admin.list_problems(id);
+    if (problems.error().code() == ErrorCode::kUnsupportedVersion) continue;
+    if (!problems) return failed_query(id, "list its problems", problems.error());
+    broker.problems = std::move(*problems);
+  }
+  return {};
+}
+
+Error read_faults(client::Admin& admin, ClusterState& cluster) {
+  for (const Error& error :
+       {read_failed_logs(admin, cluster), read_copies(admin, cluster, any_partition), read_problems(admin, cluster)}) {
+    if (error) return error;
+  }
+  return {};
+}
+
+Expected<MoveMarkers> read_move_markers(client::Admin& admin) {
+  const auto entries = admin.describe_configs({client::ConfigResourceType::kBroker, ""});
+  // A user who may not read these settings cannot execute a move either.
+  if (entries.error().code() == ErrorCode::kClusterAuthorizationFailed) return MoveMarkers();
+  if (!entries) return entries.error();
+  MoveMarkers markers;
+  for (const client::ConfigEntry& entry : *entries) {
+    if (entry.name.starts_with(kMoveMarkerPrefix)) markers.insert(entry.name);
+  }
+  return markers;
 }
 
 Error read_controllers(client::Admin& admin, ClusterState& cluster) {
@@ -187,11 +245,14 @@ Expected<ClusterState> read_for_planning(client::Admin& admin) {
     partition->replicas = without_ids(reassignment.replicas, reassignment.removing);
   }
   if (Error error = read_reassignments(admin, *cluster)) return error;
+  if (Error error = read_copies(admin, *cluster, any_partition)) return error;
+  const auto markers = read_move_markers(admin);
+  if (!markers) return markers.error();
+  apply_move_markers(*cluster, *markers);
   return cluster;
 }
 
-Error read_min_isr(client::Admin& admin, ClusterState& cluster,
-                   const std::function<bool(const PartitionState&)>& wanted) {
+Error read_min_isr(client::Admin& admin, ClusterState& cluster, const PartitionTest& wanted) {
   const std::string key = "min.insync.replicas";
   std::vector<std::string> topics;
   for (const PartitionState& partition : cluster.partitions) {

@@ -1,6 +1,7 @@
 // Connects to a cluster and fills in a ClusterState. A command reads only the parts that it needs.
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <functional>
 #include <optional>
@@ -13,8 +14,16 @@
 #include "tools/cli/base/command.h"
 #include "tools/cli/connection/clients.h"
 #include "tools/cli/rules/cluster_state.h"
+#include "tools/cli/rules/replica_removal.h"
 
 namespace pelton::cli {
+
+// The metadata of a broker may be this far behind the controller's.
+inline constexpr std::chrono::seconds kMetadataDelay{10};
+// A command outlasts the restart of a node, but does not wait for one that stays down.
+inline constexpr std::chrono::seconds kMaxOutage{60};
+
+using PartitionTest = std::function<bool(const PartitionState&)>;
 
 // Selects the replicas that the brokers list in their log directories.
 using ListedReplicas = std::optional<std::vector<client::TopicPartition>>;
@@ -39,16 +48,23 @@ void add_topics(ClusterState& cluster, std::vector<client::TopicDescription> top
 Error read_reassignments(client::Admin& admin, ClusterState& cluster);
 // Sets PartitionState::log_failed. A single node stays the leader of such a partition, but omits the log from its
 // directories. Replicas that the state already lists cost no request.
-void read_failed_logs(client::Admin& admin, ClusterState& cluster);
-// Sets BrokerState::damaged for the brokers that can report it.
-void read_damage(client::Admin& admin, ClusterState& cluster);
+Error read_failed_logs(client::Admin& admin, ClusterState& cluster);
+// Passes the report of each running replica of the wanted partitions to `take`.
+Error query_copies(client::Admin& admin, ClusterState& cluster, const PartitionTest& wanted,
+                   const std::function<void(PartitionState&, int32_t, const client::CopyIntegrity&)>& take);
+// Sets PartitionState::incomplete and copies_reported.
+Error read_copies(client::Admin& admin, ClusterState& cluster, const PartitionTest& wanted);
+// Sets BrokerState::problems for the brokers that can list them.
+Error read_problems(client::Admin& admin, ClusterState& cluster);
+// Reads the failed logs, the copies and the problems. It continues after an error, and returns the first one.
+Error read_faults(client::Admin& admin, ClusterState& cluster);
+Expected<MoveMarkers> read_move_markers(client::Admin& admin);
 // Reads the quorum and the reassignments. A retriable error is stored in the state instead of being returned. Call this
 // last, because a request that waits for the controllers blocks the connection.
 Error read_controllers(client::Admin& admin, ClusterState& cluster);
-// Reads all that a plan needs: the partitions with their sizes, directories and reassignments.
+// Reads all that a plan needs: the partitions with their sizes, directories, copies and moves.
 Expected<ClusterState> read_for_planning(client::Admin& admin);
-Error read_min_isr(client::Admin& admin, ClusterState& cluster,
-                   const std::function<bool(const PartitionState&)>& wanted);
+Error read_min_isr(client::Admin& admin, ClusterState& cluster, const PartitionTest& wanted);
 // Metadata omits the topics that the user may not describe. This fails if the broker stores any of them.
 Error check_all_visible(client::Admin& admin, ClusterState& cluster, int32_t broker);
 

@@ -12,7 +12,9 @@ bool controller_is_down(const client::QuorumDescription& quorum, const client::Q
 // Returns "active", "standby" or "down".
 const char* controller_state(const client::QuorumDescription& quorum, const client::QuorumVoter& voter);
 
-// Returns a sentence for each problem of a broker, a log directory or a controller.
+// Returns a text for each problem of a broker, a log directory or a controller that makes the cluster unhealthy.
 std::vector<std::string> cluster_problems(const ClusterState& cluster);
+// Returns the other problems that the brokers list.
+std::vector<std::string> cluster_warnings(const ClusterState& cluster);
 
 }  // namespace pelton::cli

@@ -2,8 +2,19 @@
 
 #include <algorithm>
 #include <tuple>
+#include <utility>
+
+#include "broker/core/common/copy_rule.h"
 
 namespace pelton::cli {
+namespace {
+
+auto* find_partition(auto& partitions, const client::TopicPartition& id) {
+  auto found = std::ranges::partition_point(partitions, [&](const auto& each) { return each.id < id; });
+  return found != partitions.end() && found->id == id ? &*found : nullptr;
+}
+
+}  // namespace
 
 bool has_id(const BrokerIds& ids, int32_t id) { return std::ranges::find(ids, id) != ids.end(); }
 
@@ -11,6 +22,15 @@ BrokerIds without_ids(BrokerIds ids, const BrokerIds& removed) {
   std::erase_if(ids, [&](int32_t id) { return has_id(removed, id); });
   return ids;
 }
+
+// A single node has no state, so its missing segments show only in the number of offsets.
+bool counts_as_copy(const client::CopyIntegrity& copy) {
+  return broker::counts_as_copy({.copy_state = std::to_underlying(copy.state),
+                                 .intact = copy.intact,
+                                 .has_damage = copy.has_damage || copy.lack_offsets > 0});
+}
+
+bool BrokerState::has_severe_problem() const { return std::ranges::any_of(problems, &client::BrokerProblem::severe); }
 
 bool BrokerState::cordoned() const {
   return std::ranges::any_of(log_dirs, &client::LogDirDescription::cordoned) &&
@@ -23,8 +43,11 @@ bool ClusterState::is_up(int32_t broker) const {
 }
 
 PartitionState* ClusterState::find(const client::TopicPartition& partition) {
-  auto found = std::ranges::partition_point(partitions, [&](const auto& each) { return each.id < partition; });
-  return found != partitions.end() && found->id == partition ? &*found : nullptr;
+  return find_partition(partitions, partition);
+}
+
+const PartitionState* ClusterState::find(const client::TopicPartition& partition) const {
+  return find_partition(partitions, partition);
 }
 
 BrokerIds ClusterState::live_isr(const PartitionState& partition) const {
@@ -33,10 +56,25 @@ BrokerIds ClusterState::live_isr(const PartitionState& partition) const {
   return ids;
 }
 
+BrokerIds ClusterState::copies(const PartitionState& partition) const {
+  BrokerIds ids = live_isr(partition);
+  std::erase_if(ids, [&](int32_t broker) { return partition.incomplete.contains(broker); });
+  return ids;
+}
+
+BrokerIds ClusterState::lacking(const PartitionState& partition) const {
+  BrokerIds ids;
+  for (const auto& [broker, copy] : partition.incomplete) {
+    if (copy.state != client::CopyState::kBusy && has_id(live_isr(partition), broker)) ids.push_back(broker);
+  }
+  return ids;
+}
+
 Health ClusterState::health(const PartitionState& partition) const {
   if (!is_up(partition.leader)) return Health::kOffline;
   const size_t in_sync = live_isr(partition).size();
-  if (in_sync >= partition.original().size()) return Health::kHealthy;
+  if (in_sync >= partition.original().size())
+    return lacking(partition).empty() ? Health::kHealthy : Health::kIncomplete;
   return in_sync < partition.min_isr ? Health::kBelowMinIsr : Health::kUnderReplicated;
 }
 
@@ -55,8 +93,15 @@ std::vector<const PartitionState*> ClusterState::unhealthy_partitions() const {
 }
 
 StopEffect ClusterState::stop_effect(const PartitionState& partition, int32_t broker) const {
-  if (partition.leader < 0 || !has_id(partition.isr, broker)) return StopEffect::kNone;
-  const size_t remaining = without_ids(live_isr(partition), {broker}).size();
+  if (partition.leader < 0) return StopEffect::kNone;
+  if (!has_id(partition.isr, broker)) {
+    // A replica outside the ISR can still supply the records that all members lack.
+    const bool supplies =
+        is_up(broker) && has_id(partition.original(), broker) && !partition.incomplete.contains(broker);
+    const bool is_needed = copies(partition).empty() && !lacking(partition).empty();
+    return supplies && is_needed ? StopEffect::kHarmful : StopEffect::kNone;
+  }
+  const size_t remaining = without_ids(copies(partition), {broker}).size();
   if (remaining >= partition.min_isr) return StopEffect::kNone;
   const size_t possible = without_ids(partition.original(), {broker}).size();
   return remaining < possible ? StopEffect::kHarmful : StopEffect::kUnavoidable;
@@ -70,7 +115,8 @@ bool ClusterState::needs_adding_replicas(const PartitionState& partition) const 
 }
 
 bool replica_lags(const PartitionState& partition, int32_t broker) {
-  const bool in_sync = has_id(partition.isr, broker) && !has_id(partition.offline, broker);
+  const bool in_sync =
+      has_id(partition.isr, broker) && !has_id(partition.offline, broker) && !partition.incomplete.contains(broker);
   return partition.leader >= 0 && has_id(partition.replicas, broker) && !in_sync && !has_id(partition.adding, broker);
 }
 

@@ -19,16 +19,20 @@ bool has_id(const BrokerIds& ids, int32_t id);
 // Keeps the order of `ids`.
 BrokerIds without_ids(BrokerIds ids, const BrokerIds& removed);
 
+// Applies the rule of broker/core/common/copy_rule.h to a broker's report.
+bool counts_as_copy(const client::CopyIntegrity& copy);
+
 struct BrokerState {
   std::string address;
   std::string rack;
   std::string down_reason = "it is not registered";  // It is empty if the broker is unfenced and responds.
   std::vector<client::LogDirDescription> log_dirs;
-  std::vector<client::TopicPartition> damaged;
+  std::vector<client::BrokerProblem> problems;
 
   [[nodiscard]] bool up() const { return down_reason.empty(); }
   // Returns whether cordons leave no directory for a new replica.
   [[nodiscard]] bool cordoned() const;
+  [[nodiscard]] bool has_severe_problem() const;
 };
 
 struct PartitionState {
@@ -43,6 +47,10 @@ struct PartitionState {
   BrokerIds offline;   // The controller cannot elect these replicas, even if they are in the ISR.
   // The only replica is up, but has no usable log. `leader` is then -1, although the metadata names that broker.
   bool log_failed = false;
+  bool copies_reported = false;                         // At least one replica can report on its copy.
+  std::map<int32_t, client::CopyIntegrity> incomplete;  // These replicas have responded, and do not count as copies.
+  // If it is not empty, `adding` and `removing` come from this marker, and not from the controller (replica_removal.h).
+  std::string move_marker;
 
   [[nodiscard]] bool reassigning() const { return !adding.empty() || !removing.empty(); }
   // Metadata responses do not mark all internal topics, so the name decides.
@@ -52,13 +60,13 @@ struct PartitionState {
   [[nodiscard]] BrokerIds target() const { return without_ids(replicas, removing); }
 };
 
-// The worst comes first.
-enum class Health { kOffline, kBelowMinIsr, kUnderReplicated, kHealthy };
+// The worst comes first. In state kIncomplete, all replicas are in sync, but one has missing or damaged records.
+enum class Health { kOffline, kBelowMinIsr, kUnderReplicated, kIncomplete, kHealthy };
 
 enum class StopEffect {
   kNone,
   kUnavoidable,  // The partition has too few replicas to stay writable, so waiting would not help.
-  kHarmful,      // The partition would be offline or below its minimum ISR, because other replicas are out of sync.
+  kHarmful,      // The partition would be offline or below its minimum ISR, because other replicas are no copies now.
 };
 
 // A replica on a broker that does not respond counts as out of sync, even before the controller has noticed.
@@ -66,13 +74,19 @@ struct ClusterState {
   std::string id;
   std::map<int32_t, BrokerState> brokers;  // They include unregistered brokers that have replicas.
   std::vector<PartitionState> partitions;  // They are sorted by id.
+  std::map<std::string, std::string> topic_ids;
   client::QuorumDescription quorum;
   client::Error controller_error;  // It is set if no active controller responds.
 
   [[nodiscard]] bool is_up(int32_t broker) const;
   // Returns null for an unknown partition.
   PartitionState* find(const client::TopicPartition& partition);
+  [[nodiscard]] const PartitionState* find(const client::TopicPartition& partition) const;
   [[nodiscard]] BrokerIds live_isr(const PartitionState& partition) const;
+  // Returns the members of the live ISR that count as copies.
+  [[nodiscard]] BrokerIds copies(const PartitionState& partition) const;
+  // Returns the other members of the live ISR, except those that are only busy, as while their log is being created.
+  [[nodiscard]] BrokerIds lacking(const PartitionState& partition) const;
   [[nodiscard]] Health health(const PartitionState& partition) const;
   // Lists the partitions of the user's topics before the internal ones, and the worst of each first.
   [[nodiscard]] std::vector<const PartitionState*> unhealthy_partitions() const;
@@ -81,7 +95,8 @@ struct ClusterState {
   [[nodiscard]] bool needs_adding_replicas(const PartitionState& partition) const;
 };
 
-// A replica does not lag if it has no leader to copy from, or if a reassignment is still adding it.
+// A replica lags if it is out of sync or does not count as a copy. It does not lag if it has no leader to copy from, or
+// if a reassignment is still adding it.
 bool replica_lags(const PartitionState& partition, int32_t broker);
 
 }  // namespace pelton::cli

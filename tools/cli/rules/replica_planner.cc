@@ -130,7 +130,8 @@ class ReplicaPlanner {
     const size_t wanted = goal_.replication_factor > 0 ? goal_.replication_factor : item.nodes.size();
     while (item.nodes.size() > wanted) {
       const Node dropped = std::ranges::max(item.nodes, {}, [&](Node node) {
-        return std::tuple(!has_id(item.state->isr, brokers_[node].id), !brokers_[node].receives,
+        const int32_t id = brokers_[node].id;
+        return std::tuple(!has_id(item.state->isr, id), item.state->incomplete.contains(id), !brokers_[node].receives,
                           node != item.nodes.front(), rank(item, node, node));
       });
       std::erase(item.nodes, dropped);

@@ -54,7 +54,7 @@ def a_new_replica_gets_intact_batches(context):
         for node in cluster.brokers.values():
             cluster.until(_segment(node, topic).read_bytes, intact[topic].__eq__, f"an intact {topic} on {node.name}")
     cluster.until(
-        lambda: cluster_status(cluster.bootstrap), lambda text: "including lone-0" in text, "the report of the damage"
+        lambda: cluster_status(cluster.bootstrap), lambda text: "accept-loss lone:0" in text, "the report of the damage"
     )
 
 

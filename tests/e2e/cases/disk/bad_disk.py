@@ -157,7 +157,7 @@ def syncs_that_fail(context):
                 read_whole(broker.port, good)
                 expect_equal(_produced(connection, good), 0, "the other log")
             status = log_tool.cluster_status(broker.bootstrap)
-            expect(f"cannot be loaded: 1, including {path}-1" in status, status)
+            expect(f"Offline partitions: 1, including {path}-1" in status, status)
             broker.kill9()
             broker.start()
             for log in (good, failing):

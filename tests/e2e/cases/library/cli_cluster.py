@@ -72,6 +72,7 @@ def single_node(context):
     )
     expect_equal(_moves(tool, "cluster rebalance --execute"), [], "moves")
     expect_equal(_result(tool, "partition elect"), {"elected": [], "failed": []}, "elections")
+    expect_equal(_result(tool, f"partition accept-loss {name}")["replicas"], [], "replicas that lack records")
     reassign = f"partition reassign {name}"
     for command, message, code in (
         ("broker can-stop 7", "broker 7 is not registered", 1),
@@ -79,6 +80,9 @@ def single_node(context):
         ("broker unregister 1 --yes", "broker 1 is running", 1),
         ("broker drain 1 --execute", "too few brokers", 1),
         ("partition elect missing-topic", "does not exist", 1),
+        ("partition accept-loss missing-topic", "does not exist", 1),
+        ("partition accept-loss", "--topic is required", 2),
+        (f"partition hand-over {name}:0 --yes", "1 handover failed", 1),
         (f"{reassign} --replicas 7", "broker 7 is not registered", 1),
         (f"{reassign} --partition 1 --replicas 1", f"{name}-1 does not exist", 1),
         (f"{reassign}:0,1 --replicas 1", f"{name}-1 does not exist", 1),

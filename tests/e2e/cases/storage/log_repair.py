@@ -179,7 +179,7 @@ def advice_of_the_broker(context):
         await_log(broker, f"advice-{number} is offline", f"pelton-cli log repair {broker.data_dir}/advice-{number}")
     await_log(broker, "advice-1 is offline", "offsets 0 to 9 were on stable storage")
     status = log_tool.cluster_status(broker.bootstrap)
-    _expect_in(status, "is not healthy", "cannot be loaded: 3, including advice-0", "3 offline")
+    _expect_in(status, "is not healthy", "Offline partitions: 3, including advice-0", "3 offline")
     expect("--unclean" not in status, f"the status suggests an election on a single node:\n{status}")
     broker.stop()
     target = shutil.move(broker.data_dir / "advice-0", context.folder("disk"))

@@ -52,7 +52,9 @@ def findings_are_repairable(context):
     warnings = {each["code"]: each["message"] for each in status.get(broker, "overview")["warnings"]}
     expect("log repair" in warnings["partitions_damaged"], f"{warnings}")
     report = log_tool.cluster_status(broker.bootstrap)
-    expect("not healthy" in report and f"{len(places)}, including rot-0" in report, report)
+    incomplete = {line.split()[0] for line in report.splitlines() if line.split()[1:2] == ["incomplete"]}
+    expect("not healthy" in report and "log repair" in report, report)
+    expect_equal(incomplete, {f"rot-{partition}" for partition in range(len(places))}, "the incomplete partitions")
     broker.stop()
     expect([path.read_bytes() for path in broker.segments("rot")] == before, "the broker has changed a segment")
 

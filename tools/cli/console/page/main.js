@@ -26,7 +26,10 @@ function showOverview(overview) {
   const sentence = ([state, number]) =>
     `${count(number)} ${number === 1 ? "partition is" : "partitions are"} ${state}.`;
   const problems = [...overview.problems, ...unhealthy.map(sentence)];
-  const degraded = overview.no_active_controller || unhealthy.some(([state]) => state !== "under-replicated");
+  const degraded =
+    overview.no_active_controller ||
+    overview.severe_problem ||
+    unhealthy.some(([state]) => state !== "under-replicated");
   if (degraded) showHealth("Degraded", "error", problems);
   else if (problems.length > 0) showHealth("Warning", "warning", problems);
   else showHealth("Healthy", "ok", []);

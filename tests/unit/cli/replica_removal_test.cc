@@ -1,0 +1,88 @@
+#include "tools/cli/rules/replica_removal.h"
+
+#include <gtest/gtest.h>
+
+#include <cstdint>
+
+namespace pelton::cli::replica_removal_test {
+namespace {
+
+ClusterState with_up(const BrokerIds& ids) {
+  ClusterState cluster;
+  for (int32_t id : ids) cluster.brokers[id].down_reason.clear();
+  cluster.topic_ids["t"] = "a-B_c";
+  return cluster;
+}
+
+PartitionState partition(const BrokerIds& replicas, const BrokerIds& isr, const BrokerIds& lacking = {}) {
+  PartitionState state{
+      .id = {"t", 0}, .leader = isr.front(), .replicas = replicas, .isr = isr, .copies_reported = true};
+  for (int32_t id : lacking) {
+    state.incomplete[id] = {.state = client::CopyState::kElectable, .lack = {5, 9}, .lack_offsets = 4};
+  }
+  return state;
+}
+
+TEST(ReplicaRemoval, AnInSyncCopyMustRemain) {
+  const ClusterState cluster = with_up({1, 2});
+  EXPECT_FALSE(removal_risks_records(cluster, partition({1, 2}, {1, 2}), {2}));
+  EXPECT_FALSE(removal_risks_records(cluster, partition({1, 2}, {1, 2}, {1}), {2}));
+  EXPECT_TRUE(removal_risks_records(cluster, partition({1, 2}, {1, 2}, {2}), {2}));
+  EXPECT_TRUE(removal_risks_records(cluster, partition({1, 2}, {1}, {2}), {2}));
+  EXPECT_TRUE(removal_risks_records(cluster, partition({1, 2}, {1, 2}, {1, 2}), {2}));
+  EXPECT_FALSE(removal_risks_records(cluster, partition({1, 2}, {1, 2}, {1, 2}), {2, 1}));
+}
+
+TEST(ReplicaRemoval, AnAbsentReplicaMayHaveWhatTheOthersLack) {
+  EXPECT_FALSE(removal_risks_records(with_up({2}), partition({1, 2}, {2}), {2}));
+  EXPECT_TRUE(removal_risks_records(with_up({2}), partition({1, 2}, {2}, {2}), {2}));
+}
+
+TEST(ReplicaRemoval, ANewReplicaOfADamagedLeaderProvesNothing) {
+  PartitionState moving = partition({2, 1}, {1, 2}, {1});
+  moving.adding = {2};
+  EXPECT_TRUE(removal_risks_records(with_up({1, 2}), moving, {2}));
+}
+
+TEST(ReplicaRemoval, ACancellationKeepsANewReplicaThatMayHaveMore) {
+  const ClusterState cluster = with_up({1, 2});
+  const auto adding_2 = [](PartitionState state) {
+    state.adding = {2};
+    return state;
+  };
+  EXPECT_FALSE(cancellation_risks_records(cluster, adding_2(partition({2, 1}, {1, 2}))));
+  EXPECT_FALSE(cancellation_risks_records(cluster, adding_2(partition({2, 1}, {1, 2}, {1, 2}))));
+  EXPECT_TRUE(cancellation_risks_records(cluster, adding_2(partition({2, 1}, {1, 2}, {1}))));
+  EXPECT_TRUE(cancellation_risks_records(with_up({1}), adding_2(partition({2, 1}, {1}, {1}))));
+}
+
+TEST(ReplicaRemoval, AMoveWithoutASecondCopyTakesTwoSteps) {
+  const ClusterState cluster = with_up({1, 2, 3});
+  EXPECT_TRUE(needs_two_steps(cluster, partition({1}, {1}), {2}));
+  EXPECT_TRUE(needs_two_steps(cluster, partition({1, 4}, {1}), {1, 2}));
+  EXPECT_TRUE(needs_two_steps(cluster, partition({1, 2}, {1, 2}, {2}), {2, 3}));
+  EXPECT_FALSE(needs_two_steps(cluster, partition({1, 2}, {1, 2}), {2, 3}));
+  EXPECT_FALSE(needs_two_steps(cluster, partition({1}, {1}), {1, 2}));
+  PartitionState on_kafka = partition({1}, {1});
+  on_kafka.copies_reported = false;
+  EXPECT_FALSE(needs_two_steps(cluster, on_kafka, {2}));
+}
+
+TEST(ReplicaRemoval, AMarkerRestoresTheWholeMove) {
+  ClusterState cluster = with_up({1, 2, 13});
+  const MoveMarkers markers = {marker_of_move(cluster, partition({1, 2}, {1, 2}), {13, 2})};
+  const auto marked = [&](const BrokerIds& replicas) {
+    cluster.partitions = {partition(replicas, replicas)};
+    apply_move_markers(cluster, markers);
+    return cluster.partitions.front();
+  };
+  EXPECT_EQ(marked({13, 2, 1}).original(), (BrokerIds{2, 1}));
+  EXPECT_EQ(marked({13, 2, 1}).target(), (BrokerIds{13, 2}));
+  EXPECT_FALSE(marked({13, 2}).reassigning());
+  EXPECT_FALSE(marked({1, 2}).reassigning());
+  cluster.topic_ids["t"] = "another";
+  EXPECT_FALSE(marked({13, 2, 1}).reassigning());
+}
+
+}  // namespace
+}  // namespace pelton::cli::replica_removal_test
