@@ -128,6 +128,12 @@ Result<FileSlice> correct_slice(Log::Parts& log, FileSlice slice, int64_t offset
 
 }  // namespace
 
+std::optional<FileSlice> Log::mark_lacking(int64_t offset, uint32_t max_bytes) {
+  const std::optional<OffsetRange> gap = gap_from(offset);
+  if (!gap || offset < gap->begin) return std::nullopt;
+  return mark_gap(*parts_, {offset, gap->end}, max_bytes);
+}
+
 Result<FileSlice, proto::ErrorCode> Log::read_for_follower(int64_t offset, uint32_t max_bytes, bool first_batch_whole,
                                                            bool needed) {
   Parts& log = *parts_;

@@ -184,6 +184,9 @@ class Log {
   // differ from the stored ones, the slice has only its `copy`, and may be slightly longer than max_bytes.
   Result<FileSlice, proto::ErrorCode> read_for_follower(int64_t offset, uint32_t max_bytes, bool first_batch_whole,
                                                         bool needed);
+  // Returns gap markers for the rest of the missing or damaged range that holds `offset`, if there is one. They tell
+  // the repair of another replica where this log has records again.
+  std::optional<FileSlice> mark_lacking(int64_t offset, uint32_t max_bytes);
   // Where `offset`'s batch begins; for counting the bytes between two offsets without reading them.
   // nullopt when it is not in the log.
   std::optional<LogPosition> position_of(int64_t offset);
@@ -250,6 +253,10 @@ class Log {
   bool expire_producers(int64_t now_ms, int64_t& cursor, WorkStep& step);
   // See ProducerTable::evict(). The times are those of the monotonic clock.
   int64_t evict_producers(int64_t cutoff_ms, size_t& quota);
+  // Notes the current end and time for idle_offset(). Every checkpoint round calls it.
+  void sample_idle_offset();
+  // Returns an offset below which no batch was written in the last five minutes of the broker's activity, or 0.
+  int64_t idle_offset() const;
   // A copy of the result is cheap, and keeps the current state.
   const ProducerMap& producers() const;
   // Returns the producers that have an open transaction. It visits no producer if there is none.

@@ -130,6 +130,8 @@ struct Log::Parts : ListHook<DirtyTag>,
 
   int64_t remote_end = -1;
   int64_t expired_end = 0;
+  // Local retention drops the uploaded segments below this offset, because the store has records that they lack.
+  int64_t superseded_end = 0;
   // It saves the next upload a replay from the start if the segments have no producer snapshots.
   std::shared_ptr<DerivedSnapshot> derived_snapshot;
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <cstdint>
 
 #include "storage/file/lookup_files.h"
 #include "storage/log/log_parts.h"
@@ -32,11 +33,12 @@ Status subtract_records(FileSystem& files, const std::string& path, uint64_t siz
 
 }  // namespace
 
-LogRepair::LogRepair(Log& log)
+LogRepair::LogRepair(Log& log, OffsetRange accepted)
     : log_(log),
       parts_(*log.parts_),
       jobs_(parts_.storage.files->work()),
       directory_(parts_.directory),
+      accepted_(accepted),
       truncations_(parts_.truncations) {
   std::erase_if(log.findings_.rewrites, [&](int64_t base) {
     const Segment& found = parts_.segments.holding(base);
@@ -74,7 +76,7 @@ LogRepair::Step LogRepair::next(bool may_reload) {
   if (phase_ == Phase::kInstall && !parts_.state.failed()) {
     if (parts_.truncation || parts_.truncations == truncations_) return Step::kWait;
     ++truncations_;
-    repaired_.push_back(parts_.path(segment_file_name(base_offset_, kLogSuffix)));
+    repaired_.push_back({parts_.path(segment_file_name(base_offset_, kLogSuffix)), holes_});
     if (replays_) return Step::kReload;
     end_segment();
   }
@@ -99,6 +101,8 @@ std::optional<LogRepair::Step> LogRepair::run_phase() {
       return copy();
     case Phase::kClose:
       return close_segment();
+    case Phase::kFindMarkers:
+      return find_markers();
     case Phase::kSplice:
       return splice();
     case Phase::kInstall:
@@ -174,6 +178,8 @@ void LogRepair::begin_segment(int64_t offset) {
                                             parts_.storage.loop.wall_ms() - parts_.config.producer_id_expiration_ms);
   next_span_ = fetched_bytes_ = 0;
   skips_range_ = improves_ = keeps_damage_ = adds_epochs_ = false;
+  markers_.reset();
+  holes_.clear();
   phase_ = Phase::kCopy;
 }
 
@@ -201,13 +207,13 @@ std::optional<LogRepair::Step> LogRepair::count_later_records() {
   }
   const OffsetRange gap = *gap_;
   const int64_t lowest = is_stand_in() ? 0 : base_offset_ + 1;
-  copy_.emplace(RangeCopy::Target{.offsets = gap,
-                                  .min_base_offset = gap.begin == parts_.local_start() ? lowest : gap.begin,
-                                  .segment_bytes = static_cast<uint64_t>(parts_.config.segment_bytes),
-                                  // A new segment must not begin inside a gap marker.
-                                  .may_skip = segment().size() == 0 || !is_stand_in(),
-                                  .compacted = parts_.config.compact_policy,
-                                  .dense_after = *removed_records_ == 0});
+  begin_range({.offsets = gap,
+               .min_base_offset = gap.begin == parts_.local_start() ? lowest : gap.begin,
+               .segment_bytes = static_cast<uint64_t>(parts_.config.segment_bytes),
+               // A new segment must not begin inside a gap marker.
+               .may_skip = segment().size() == 0 || !is_stand_in(),
+               .compacted = parts_.config.compact_policy,
+               .dense_after = *removed_records_ == 0});
   phase_ = Phase::kCopy;
   return std::nullopt;
 }
@@ -223,28 +229,70 @@ void LogRepair::begin_span() {
   } else if (wanted.begin < wanted.end) {
     // Apache Kafka's compaction leaves gaps between segments.
     const bool allows_gap = parts_.home != nullptr && parts_.home->inherited;
-    copy_.emplace(RangeCopy::Target{.offsets = wanted,
-                                    .min_base_offset = span.first_offset,
-                                    .lost_bytes = span.end - span.begin,
-                                    .compacted = parts_.config.compact_policy,
-                                    .ends_segment = wanted.end == segment_end() && !allows_gap});
+    begin_range({.offsets = wanted,
+                 .min_base_offset = span.first_offset,
+                 .lost_bytes = span.end - span.begin,
+                 .compacted = parts_.config.compact_policy,
+                 .ends_segment = wanted.end == segment_end() && !allows_gap});
   }
   improves_ = improves_ || !copy_;
 }
 
-CopyProgress LogRepair::take(Bytes records) { return copy_->take(records, parts_.epochs.history()); }
+void LogRepair::begin_range(const RangeCopy::Target& target) {
+  copy_.emplace(target);
+  range_ = target.offsets;
+  resume_offset_.reset();
+  given_up_to_ = range_.begin;
+}
+
+CopyProgress LogRepair::take(Bytes records) {
+  const CopyProgress progress = copy_->take(records, parts_.epochs.history());
+  if (const std::optional<int64_t> resume = copy_->resume_offset()) {
+    resume_offset_ = std::min(*resume, resume_offset_.value_or(INT64_MAX));
+  }
+  return progress;
+}
+
+// Gives up the offsets for which no replica has shown a record, and returns whether the copy continues. A range of a
+// compacted segment is checked by its size, so it cannot be copied in parts.
+bool LogRepair::give_up_some() {
+  // The batches that were fetched for missing segments are installed first.
+  if (!accepted_.contains(range_) || (gap_ && copy_->size() > 0) || leave_to_store()) return false;
+  const int64_t begin = copy_->next_offset();
+  // The copy has started again, because its batches did not fit.
+  if (begin < given_up_to_) std::erase_if(holes_, [&](const OffsetRange& hole) { return hole.begin >= begin; });
+  int64_t end = std::max(std::exchange(resume_offset_, std::nullopt).value_or(range_.end), begin);
+  if (end <= given_up_to_ || (!gap_ && parts_.config.compact_policy)) end = range_.end;
+  given_up_to_ = end;
+  copy_->give_up(end, parts_.epochs.history());
+  if (copy_->next_offset() > begin) holes_.push_back({begin, copy_->next_offset()});
+  return true;
+}
+
+// If the object store has the range, nothing needs to be lost: readers get it there once the local segments are gone.
+bool LogRepair::leave_to_store() {
+  const LogConfig& config = parts_.config;
+  if (!config.remote_storage || config.remote_copy_disabled || range_.end > parts_.remote_end) return false;
+  const int64_t end = parts_.segments.end_of(parts_.segments.index_of(range_.end - 1), INT64_MAX);
+  if (end > parts_.remote_end) return false;
+  parts_.superseded_end = std::max(parts_.superseded_end, end);
+  return true;
+}
 
 std::optional<LogRepair::Step> LogRepair::copy() {
   if (copy_) {
     if (std::vector<uint8_t> batches = copy_->release_batches(); !batches.empty()) {
       const uint64_t position = fetched_bytes_ + copy_->size() - batches.size();
-      job_ = [target = splice_, position, bytes = std::move(batches)](FileSystem& files) {
-        return target->store_fetched(files, position, bytes);
+      job_ = [target = splice_, space = space_, directory = directory_, position,
+              bytes = std::move(batches)](FileSystem& files) {
+        const Status admitted = space->admit(files, *directory, bytes.size());
+        return admitted ? target->store_fetched(files, position, bytes) : admitted;
       };
       return Step::kWork;
     }
-    if (!std::exchange(skips_range_, false) && !copy_->complete()) return Step::kFetch;
-    end_range();
+    const bool skips = std::exchange(skips_range_, false);
+    if (!skips && !copy_->complete()) return Step::kFetch;
+    if (copy_->complete() || !give_up_some()) end_range();
   } else if (!gap_ && next_span_ < segment().damage.size()) {
     begin_span();
   } else if (improves_) {
@@ -267,6 +315,9 @@ void LogRepair::end_range() {
     const DamagedSpan& span = segment().damage[next_span_ - 1];
     pieces_.push_back({PieceKind::kDamaged, span.begin, span.end});
     keeps_damage_ = true;
+  } else if (given_up_to_ > range_.begin) {
+    const DamagedSpan& span = segment().damage[next_span_ - 1];
+    pieces_.push_back({PieceKind::kSetAside, span.begin, span.end});
   }
   copy_.reset();
 }
@@ -280,14 +331,40 @@ std::optional<LogRepair::Step> LogRepair::close_segment() {
     pieces_.push_back({PieceKind::kIntact, spans.empty() ? 0 : spans.back().end, segment().size()});
   }
   splice_->set_contents(gap_ ? gap_->begin : base_offset_, std::exchange(pieces_, {}));
-  phase_ = Phase::kSplice;
+  phase_ = Phase::kFindMarkers;
   return std::nullopt;
+}
+
+std::optional<LogRepair::Step> LogRepair::find_markers() {
+  if (holes_.empty() || markers_) {
+    if (markers_) splice_->set_markers(std::move(*markers_));
+    phase_ = Phase::kSplice;
+    return std::nullopt;
+  }
+  MarkerSearch search{
+      .directory = *directory_, .holes = holes_, .segment_base = gap_ ? gap_->begin : base_offset_, .has_bytes = !gap_};
+  for (size_t i = 0; i < parts_.segments.size(); ++i) {
+    const Segment& each = parts_.segments[i];
+    search.segments.push_back({each.base_offset(), parts_.segments.end_of(i, parts_.offsets.written_end().offset),
+                               each.written(), each.damage});
+  }
+  markers_ = std::make_shared<MarkerBatches>();
+  job_ = [running = std::move(search), found = markers_](FileSystem& files) -> Status {
+    Result<MarkerBatches> markers = running.run(files);
+    if (!markers) return std::unexpected(markers.error());
+    *found = std::move(*markers);
+    return {};
+  };
+  return Step::kWork;
 }
 
 std::optional<LogRepair::Step> LogRepair::splice() {
   const bool ready = prepare_install(parts_, segment_end());
   if (!splice_->done()) {
-    job_ = [running = splice_](FileSystem& files) { return running->step(files, kRepairStepBytes); };
+    job_ = [running = splice_, space = space_, directory = directory_](FileSystem& files) {
+      const Status admitted = space->admit(files, *directory, running->remaining_bytes());
+      return admitted ? running->step(files, kRepairStepBytes) : admitted;
+    };
     return Step::kWork;
   }
   // The installation syncs the directory, and a failed sync is never retried.
@@ -296,7 +373,7 @@ std::optional<LogRepair::Step> LogRepair::splice() {
     return Step::kRestart;
   }
   replays_ = adds_epochs_ || needs_replay();
-  if (replays_ && !may_reload_) {
+  if (replays_ && !may_reload_ && holes_.empty()) {
     end_segment();
     return Step::kPostponed;
   }
@@ -319,7 +396,10 @@ bool LogRepair::needs_replay() const {
 void LogRepair::install() {
   using enum SegmentInstall::Replay;
   const OffsetRange restored = gap_.value_or(OffsetRange{base_offset_, segment_end()});
-  SegmentInstall plan{.base_offset = restored.begin, .size = splice_->size(), .fills_gap = gap_.has_value()};
+  SegmentInstall plan{.base_offset = restored.begin,
+                      .size = splice_->size(),
+                      .fills_gap = gap_.has_value(),
+                      .sets_bytes_aside = splice_->sets_bytes_aside()};
   if (replays_ || !keeps_damage_) plan.replay = replays_ ? kDue : kNotNeeded;
   if (gap_ && is_stand_in() && restored.begin != base_offset_ && restored.begin <= parts_.local_start()) {
     plan.obsolete = base_offset_;

@@ -1,5 +1,8 @@
 // LogRepair makes one pass over the missing and damaged ranges of a running log (docs/design/healing.md).
 //
+// A range that an operator has given up becomes placeholders, as after `pelton-cli log repair`, as far as no replica
+// supplies it. Its damaged bytes go to a *.cut file.
+//
 // It is a state machine without timers or connections. Its caller runs the jobs and fetches the batches that next()
 // asks for. The log's shard owns the object, and only its destructor may run after the log has been destroyed.
 #pragma once
@@ -15,6 +18,7 @@
 #include <vector>
 
 #include "storage/file/directory_work.h"
+#include "storage/file/space_limit.h"
 #include "storage/log/range_copy.h"
 #include "storage/log/segment_splice.h"
 
@@ -32,28 +36,36 @@ class LogRepair {
     kReload,   // Restored batches change the producer state, which only a load rebuilds.
   };
 
-  explicit LogRepair(Log& log);
+  struct Installed {
+    std::string path;               // The segment has been replaced.
+    std::vector<OffsetRange> lost;  // These offsets were given up.
+  };
+
+  // The pass gives up the ranges inside `accepted` that it cannot repair.
+  explicit LogRepair(Log& log, OffsetRange accepted = {});
   ~LogRepair();
   LogRepair(const LogRepair&) = delete;
   LogRepair& operator=(const LogRepair&) = delete;
 
-  // Unless `may_reload` is set, a segment that would need kReload is left as it is.
+  // Unless `may_reload` is set or a loss is accepted in it, a segment that would need kReload is left as it is.
   Step next(bool may_reload);
   DirectoryWork::Work take_job() { return std::move(job_); }
-  [[nodiscard]] bool job_writes() const { return phase_ >= Phase::kCopy; }
+  [[nodiscard]] bool job_writes() const { return phase_ >= Phase::kCopy && phase_ != Phase::kFindMarkers; }
   void abandon_segment(SysError error);
 
   // These apply after kFetch.
   [[nodiscard]] int64_t fetch_offset() const { return copy_->next_offset(); }
   CopyProgress take(Bytes records);
+  // After CopyProgress::kLacks, it returns whether that replica may have later records of the range.
+  [[nodiscard]] bool source_has_rest() const { return copy_->resume_offset().has_value(); }
   void end_source() { copy_->end_source(); }
   void skip_range() { skips_range_ = true; }
 
-  // Returns the paths of the segments that have been repaired since the last call.
-  std::vector<std::string> take_repaired() { return std::exchange(repaired_, {}); }
+  // Returns the segments that have been repaired since the last call.
+  std::vector<Installed> take_repaired() { return std::exchange(repaired_, {}); }
 
  private:
-  enum class Phase : uint8_t { kChoose, kSurvey, kCount, kCopy, kClose, kSplice, kInstall };
+  enum class Phase : uint8_t { kChoose, kSurvey, kCount, kCopy, kClose, kFindMarkers, kSplice, kInstall };
 
   // Each of these returns nothing if the next phase can follow at once.
   std::optional<Step> run_phase();
@@ -62,6 +74,7 @@ class LogRepair {
   std::optional<Step> count_later_records();
   std::optional<Step> copy();
   std::optional<Step> close_segment();
+  std::optional<Step> find_markers();
   std::optional<Step> splice();
 
   [[nodiscard]] Segment& segment() const;
@@ -73,6 +86,9 @@ class LogRepair {
   void begin_segment(int64_t offset);
   void begin_gap(OffsetRange gap);
   void begin_span();
+  void begin_range(const RangeCopy::Target& target);
+  bool give_up_some();
+  bool leave_to_store();
   void end_range();
   void install();
   void end_segment();
@@ -81,13 +97,15 @@ class LogRepair {
   Log::Parts& parts_;
   DirectoryWork& jobs_;
   std::shared_ptr<const std::string> directory_;
+  OffsetRange accepted_;
+  std::shared_ptr<SpaceLimit> space_ = std::make_shared<SpaceLimit>();
   uint32_t truncations_;
   Phase phase_ = Phase::kChoose;
   DirectoryWork::Work job_;
   int64_t surveyed_to_ = 0;
   int64_t filled_to_ = 0;
   std::set<int64_t> to_rewrite_;
-  std::vector<std::string> repaired_;
+  std::vector<Installed> repaired_;
   bool may_reload_ = false;
   bool needs_restart_ = false;
 
@@ -100,6 +118,11 @@ class LogRepair {
   std::shared_ptr<SegmentSplice> splice_;
   std::deque<SegmentSplice::Piece> pieces_;
   std::optional<RangeCopy> copy_;
+  OffsetRange range_;                     // These are the offsets of `copy_`.
+  std::optional<int64_t> resume_offset_;  // A replica may have the range from this offset on.
+  int64_t given_up_to_ = 0;
+  std::vector<OffsetRange> holes_;  // These offsets have become placeholders.
+  std::shared_ptr<MarkerBatches> markers_;
   size_t next_span_ = 0;
   uint64_t fetched_bytes_ = 0;
   bool skips_range_ = false;

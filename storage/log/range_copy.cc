@@ -1,5 +1,8 @@
 #include "storage/log/range_copy.h"
 
+#include <algorithm>
+#include <cstddef>
+
 #include "storage/format/placeholders.h"
 
 namespace pelton::storage {
@@ -18,7 +21,31 @@ CopyProgress RangeCopy::take(Bytes records, const LeaderEpochs& epochs) {
     if (progress != CopyProgress::kMore) break;
   }
   complete_ = progress == CopyProgress::kComplete;
+  resume_offset_ = progress == CopyProgress::kLacks ? find_resume_offset(records) : std::nullopt;
   return progress;
+}
+
+std::optional<int64_t> RangeCopy::find_resume_offset(Bytes records) const {
+  int64_t resume = next_offset_;
+  proto::BatchIterator batches(records);
+  while (const std::optional<proto::BatchView> batch = batches.next()) {
+    if (batch->base_offset() >= target_.offsets.end) return std::nullopt;
+    if (!proto::validate(batch->bytes(), {.origin = proto::BatchOrigin::kLog})) break;
+    if (batch->next_offset() <= resume) continue;
+    resume = std::max(resume, batch->count() == 0 ? batch->next_offset() : batch->base_offset());
+    if (batch->count() > 0) break;
+  }
+  return resume > next_offset_ && resume < target_.offsets.end ? std::optional(resume) : std::nullopt;
+}
+
+void RangeCopy::give_up(int64_t end, const LeaderEpochs& epochs) {
+  if (size_ == 0) first_offset_ = next_offset_;
+  if (!target_.lost_bytes) end = std::min(end, next_offset_ + kMaxPlaceholderOffsets);
+  const size_t before = batches_.size();
+  append_placeholders(next_offset_, end, epochs, batches_);
+  size_ += batches_.size() - before;
+  next_offset_ = end;
+  complete_ = !target_.lost_bytes || end == target_.offsets.end;
 }
 
 CopyProgress RangeCopy::take_batch(const proto::BatchView& batch, const LeaderEpochs& epochs) {

@@ -44,6 +44,8 @@ class RangeCopy {
   CopyProgress take(Bytes records, const LeaderEpochs& epochs);
   // Drops the batches that only their own replica could have confirmed. Call it when that replica has no more.
   void end_source();
+  // Continues the copy with placeholders up to `end`, or as far as they fit. A copy of missing segments ends with them.
+  void give_up(int64_t end, const LeaderEpochs& epochs);
 
   // Returns the batches that were accepted since the last call. They are the last of the copy's size() bytes.
   std::vector<uint8_t> release_batches() { return std::exchange(batches_, {}); }
@@ -51,12 +53,15 @@ class RangeCopy {
   [[nodiscard]] int64_t first_offset() const { return first_offset_; }
   [[nodiscard]] int64_t next_offset() const { return next_offset_; }
   [[nodiscard]] bool complete() const { return complete_; }
+  // If take() has returned kLacks, the replica may have the records of the range from this later offset on.
+  [[nodiscard]] std::optional<int64_t> resume_offset() const { return resume_offset_; }
   // Returns whether a leader epoch begins in the copy that the log lists later or not at all.
   [[nodiscard]] bool adds_epochs() const { return adds_epochs_; }
 
  private:
   CopyProgress take_batch(const proto::BatchView& batch, const LeaderEpochs& epochs);
   bool take_epoch(const proto::BatchView& batch, const LeaderEpochs& epochs);
+  [[nodiscard]] std::optional<int64_t> find_resume_offset(Bytes records) const;
   [[nodiscard]] CopyProgress at_end() const;
   [[nodiscard]] CopyProgress mismatch() const;
   [[nodiscard]] bool needs_same_size() const { return target_.lost_bytes && (target_.compacted || !dense_); }
@@ -64,6 +69,7 @@ class RangeCopy {
   Target target_;
   int64_t first_offset_ = -1;
   int64_t next_offset_;
+  std::optional<int64_t> resume_offset_;
   uint64_t size_ = 0;
   bool dense_ = true;  // Every offset so far has a record.
   bool adds_epochs_ = false;

@@ -490,8 +490,8 @@ class Loader {
     }
     log_error(
         "{}: segments with offsets {} to {} are missing{}. They are copied from another replica if it has them, and "
-        "consumers skip them otherwise. Put the files back, or accept the loss by creating the empty file {}. "
-        "Either takes effect at the next restart",
+        "consumers wait while one may have them. Otherwise put the files back and restart the broker, or accept the "
+        "loss with 'pelton-cli partition accept-loss', or by creating the empty file {} before a restart",
         *parts_.directory, gaps.front().begin, gaps.front().end - 1,
         gaps.size() > 1 ? fmt::format(", and so are {} later ranges", gaps.size() - 1) : "",
         parts_.path(segment_file_name(gaps.front().end, kAcceptedGapSuffix)));

@@ -242,7 +242,7 @@ std::vector<DeletionReason> find_expired(Log::Parts& log, int64_t now_ms, int64_
     // An expired active segment is only rolled. The roll's sync makes the producer snapshot at `end` durable.
     if (limits.local && !last && !before_start && end > std::min(log.remote_end, log.sync.recovery_point())) break;
     // The object store has the missing records for which this segment stands, and readers would skip them here.
-    if (limits.local && !before_start && segment.size() == 0) {
+    if (limits.local && !before_start && (segment.size() == 0 || segment.base_offset() < log.superseded_end)) {
       reasons.resize(i + 1, DeletionReason::kFileRemoved);
       continue;
     }

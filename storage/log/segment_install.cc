@@ -39,7 +39,7 @@ Status rename_spliced(NameChanges& changes, const std::string& directory, const 
     const Result<OpenFile> marker = OpenFile::open(*changes.files, stem + kReplaySuffix, OpenMode::kCreate);
     if (!marker) return std::unexpected(marker.error());
   }
-  if (done && (install.obsolete || install.replay == Replay::kDue)) done = sync();
+  if (done && (install.obsolete || install.sets_bytes_aside || install.replay == Replay::kDue)) done = sync();
   for (const char* suffix : kSplicedFiles) {
     if (done) done = changes.rename(stem + suffix + kSplicedSuffix, stem + suffix);
   }

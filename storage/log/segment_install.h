@@ -15,6 +15,7 @@ struct SegmentInstall {
   int64_t base_offset = 0;
   uint64_t size = 0;
   bool fills_gap = false;
+  bool sets_bytes_aside = false;       // The name of their file has to be durable before the old segment goes.
   std::optional<int64_t> obsolete;     // This segment has no records, and would overlap the new one.
   Replay replay = Replay::kUnchanged;  // It specifies what becomes of the segment's kReplaySuffix file.
 };

@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "storage/compaction/cleaned_segment.h"
+#include "storage/log/lost_markers.h"
 #include "storage/segment/damage_survey.h"
 
 namespace pelton::storage {
@@ -22,7 +23,8 @@ inline constexpr const char* kSplicedSuffix = ".repair.tmp";
 class SegmentSplice {
  public:
   struct Piece {
-    enum class Kind : uint8_t { kIntact, kFetched, kDamaged };
+    // The bytes of a kSetAside piece go to a *.cut file instead of the new segment.
+    enum class Kind : uint8_t { kIntact, kFetched, kDamaged, kSetAside };
     Kind kind = Kind::kIntact;
     uint64_t begin = 0;  // These are positions in the old segment, or among the fetched bytes.
     uint64_t end = 0;
@@ -39,19 +41,28 @@ class SegmentSplice {
 
   Status store_fetched(FileSystem& files, uint64_t position, Bytes batches) const;
   void set_contents(int64_t base_offset, std::deque<Piece> pieces);
+  // These batches take the place of their offsets in the placeholders among the fetched batches.
+  void set_markers(MarkerBatches markers) { markers_ = std::move(markers); }
   // Writes about `max_bytes` more, and syncs the files after the last piece. EBADMSG means that there is new damage.
   Status step(FileSystem& files, uint64_t max_bytes);
   void remove_files(FileSystem& files);
 
   [[nodiscard]] bool done() const { return done_; }
   [[nodiscard]] uint64_t size() const { return output_->size(); }
+  [[nodiscard]] uint64_t remaining_bytes() const;
+  [[nodiscard]] bool sets_bytes_aside() const { return aside_bytes_ > 0; }
   [[nodiscard]] const Restored& restored() const { return restored_; }
 
  private:
   [[nodiscard]] std::string fetched_path() const;
+  [[nodiscard]] std::string aside_path() const;
+  [[nodiscard]] uint64_t written() const { return size() + aside_bytes_; }
   Status copy_some(FileSystem& files, Piece& piece, uint64_t max_size);
   Status copy_batch(SalvageWindow& bytes, Piece& piece);
   Status copy_damaged(SalvageWindow& bytes, Piece& piece);
+  Status set_aside(FileSystem& files, SalvageWindow& bytes, Piece& piece);
+  Status name_cut_file(FileSystem& files) const;
+  Status append_with_markers(const proto::BatchView& placeholder);
   void note_restored(const proto::BatchView& batch);
 
   CompactionPlan plan_;
@@ -62,6 +73,8 @@ class SegmentSplice {
   std::deque<Piece> pieces_;
   std::unique_ptr<CleanedSegment> output_;
   Restored restored_;
+  MarkerBatches markers_;
+  uint64_t aside_bytes_ = 0;
   bool done_ = false;
 };
 

@@ -1,9 +1,11 @@
 // OffsetForLeaderEpoch: where a leader epoch ended, so that a client can find out that its log diverged.
-// With Pelton's tagged fields, any replica reports on its copy (docs/design/replicas.md#unclean-elections).
+// With Pelton's tagged fields, any replica reports on its copy (docs/design/replicas.md#unclean-elections), and an
+// operator accepts a loss or moves a leadership (docs/design/healing.md).
 
 #include "proto/messages/offset_for_leader_epoch.h"
 
 #include <algorithm>
+#include <optional>
 #include <utility>
 
 #include "broker/api/services/handlers.h"
@@ -12,7 +14,9 @@
 #include "broker/core/request/passes.h"
 #include "broker/core/request/request.h"
 #include "broker/core/shard/broker_shard.h"
+#include "broker/replica/directories/handover.h"
 #include "broker/replica/partition/fan_out.h"
+#include "broker/replica/partition/lacking_replicas.h"
 #include "broker/replica/partition/leader_check.h"
 #include "broker/replica/partition/partition_set.h"
 #include "broker/replica/recovery/recovery_shard.h"
@@ -32,8 +36,14 @@ struct EpochSlot : FanOut<EpochSlot>::SlotBase {
   bool for_follower = false;
   ErrorCode error = ErrorCode::kNone;
   storage::EpochEnd end;
-  bool has_damage = false;  // A single node reports only this about its copy.
-  CopyReport* copy = nullptr;  // It is set if the request asks for a report.
+  // These are set only if the request asks for reports, also on a single node.
+  bool reports = false;
+  bool hands_over = false;
+  bool has_damage = false;
+  bool can_accept_loss = false;
+  std::optional<storage::OffsetRange> loss;
+  std::optional<Lack> lack;
+  CopyReport* copy = nullptr;  // It is set for such a request in a cluster.
   CopyState accept = CopyState::kUnknown;
 };
 
@@ -55,12 +65,21 @@ struct EpochState {
   std::span<OffsetForLeaderEpochResponse::OffsetForLeaderTopicResult> topics;
 };
 
+// Carries out the operator's commands, and reports what the replica lacks.
+void serve_operator(BrokerShard& here, Partition& partition, EpochSlot& slot) {
+  if (slot.loss) partition.accept_loss(*slot.loss);
+  if (slot.hands_over) slot.error = request_handover(here, partition);
+  slot.has_damage = !partition.log().damage().empty();
+  slot.lack = lack_of(partition);
+  if (partition.remote_hole() != nullptr) slot.can_accept_loss = true;
+}
+
 bool look_up(BrokerShard& here, EpochSlot& slot) {
   Partition* partition = here.partitions->find(slot.topic_id, slot.index);
   slot.error = check_leader(partition, slot.current_leader_epoch);
   if (slot.error != ErrorCode::kNone) return true;
   slot.end = partition->log().end_of_epoch(slot.leader_epoch);
-  slot.has_damage = !partition->log().damage().empty();
+  if (slot.reports) serve_operator(here, *partition, slot);
   // A follower waits to reach this offset, but batches that are not written yet may still be dropped.
   if (slot.for_follower && slot.leader_epoch == partition->leader_epoch()) {
     slot.end.end_offset = std::min(slot.end.end_offset, partition->log().written_end().offset);
@@ -75,6 +94,7 @@ bool describe_copy(BrokerShard& here, EpochSlot& slot) {
   if (slot.error != ErrorCode::kNone) return true;
   *slot.copy = here.services->recovery->describe(*partition, slot.leader_epoch, slot.accept);
   slot.end = slot.copy->common;
+  serve_operator(here, *partition, slot);
   return true;
 }
 
@@ -106,7 +126,13 @@ void respond(BrokerShard&, Request& request) {
     row.error_code = proto::wire(slot.error);
     row.leader_epoch = slot.end.leader_epoch;
     row.end_offset = slot.end.end_offset;
-    row.has_damage = state.asked.describe_copies && slot.has_damage;
+    row.has_damage = slot.has_damage;
+    row.can_accept_loss = slot.can_accept_loss;
+    if (slot.lack) {
+      row.lack_begin = slot.lack->span.begin;
+      row.lack_end = slot.lack->span.end;
+      row.lack_offsets = slot.lack->offsets;
+    }
     if (slot.copy != nullptr) encode_copy(*slot.copy, row);
   });
   if (!passes.finish()) return request.continue_later(&respond);
@@ -143,9 +169,15 @@ void start(BrokerShard& here, Request& request) {
       slot.copy = &state.copies[total];
       slot.accept = static_cast<CopyState>(partition.accept_copy);
     }
-    if (slot.accept != CopyState::kUnknown &&
-        !authorize(request, Operation::kAlter, ResourceType::kCluster, kClusterResource)) {
+    slot.reports = state.asked.describe_copies;
+    slot.can_accept_loss = state.describes;
+    slot.hands_over = slot.reports && partition.hand_over;
+    if (slot.reports && partition.accept_loss) slot.loss = {partition.loss_begin, partition.loss_end};
+    const bool alters = slot.accept != CopyState::kUnknown || slot.loss || slot.hands_over;
+    if (alters && !authorize(request, Operation::kAlter, ResourceType::kCluster, kClusterResource)) {
       slot.error = ErrorCode::kClusterAuthorizationFailed;
+    } else if (slot.loss && (slot.loss->begin < 0 || slot.loss->end <= slot.loss->begin)) {
+      slot.error = ErrorCode::kInvalidRequest;
     } else if (state.is_broker || state.permission.allows(asked[topic].topic)) {
       locate(here, asked[topic].topic, slot);
     } else {

@@ -140,6 +140,13 @@ void PartitionRead::read_records(uint64_t bytes_before) {
   if (owner_.remote != nullptr && is_only_remote(log(), slot_.fetch_offset))
     return read_remote(static_cast<uint32_t>(most), first, needed);
   bool follower = limits_.follower >= 0;
+  const bool for_repair = !follower && limits_.reads_to == ReadsTo::kLogEnd && partition_->is_replicated();
+  if (auto markers = for_repair ? log().mark_lacking(slot_.fetch_offset, static_cast<uint32_t>(most)) : std::nullopt) {
+    slot_.slice = std::move(*markers);
+    slot_.start = {.offset = slot_.fetch_offset, .segment_base = -1};
+    slot_.has_news = true;
+    return;
+  }
   auto slice = follower ? log().read_for_follower(slot_.fetch_offset, static_cast<uint32_t>(most), first, needed)
                         : log().read(slot_.fetch_offset, static_cast<uint32_t>(most), *limit_, first, needed);
   if (!slice) return set_error(slice.error());

@@ -12,15 +12,13 @@ namespace pelton::broker {
 
 using proto::ErrorCode;
 
-// Any replica serves the repair of another one, which checks the batches against its own leader epochs. That reader
-// would take missing segments of a compacted log for the work of compaction.
+// Any replica serves the repair of another one, which checks the batches against its own leader epochs. The reader gets
+// gap markers for what this log lacks, even while this replica waits too, so two replicas never wait for each other.
+// Until the first attempt has ended, a damaged range may still turn out to be smaller.
 static ErrorCode check_repair_read(Partition& partition, int64_t offset) {
-  const storage::Log& log = partition.log();
-  const std::optional<storage::OffsetRange> bad =
-      partition.config().compact_policy ? log.gap_from(offset) : log.damage_from(offset);
-  if (!bad || offset < bad->begin) return ErrorCode::kNone;
+  const std::optional<storage::OffsetRange> bad = partition.log().damage_from(offset);
   const bool may_change = partition.replica()->condition().gaps.state == GapSearch::State::kSearching;
-  return may_change ? ErrorCode::kKafkaStorageError : ErrorCode::kCorruptMessage;
+  return bad && offset >= bad->begin && may_change ? ErrorCode::kKafkaStorageError : ErrorCode::kNone;
 }
 
 ErrorCode check_reader(const BrokerShard& here, Partition& partition, const FetchSlot& slot,

@@ -234,10 +234,11 @@ void FollowedPartition::append() {
   if (role_.throttled) shard_.throttle_.record(appended.bytes);
   if (!role_.awaited) log.note_catching_up(leader_high_watermark_);
   min_fetch_offset_ = 0;
-  ends_in_gap_ = appended.ends_in_gap;
+  if (appended.ends_in_gap) partition_.replica()->condition().gaps.has_new_marker = true;
   partition_.replica()->watch_disk();
   waiter_.offset = log.next_offset();
   partition_.wait_written(waiter_);
+  if (appended.ends_in_gap) here.partitions->announce_condition(partition_);
 }
 
 void FollowedPartition::on_warmed() {
@@ -250,7 +251,7 @@ void FollowedPartition::on_warmed() {
 
 void FollowedPartition::on_stored(proto::ErrorCode error) {
   release_response();
-  if (std::exchange(ends_in_gap_, false) && error == proto::ErrorCode::kNone) {
+  if (error == proto::ErrorCode::kNone && partition_.replica()->condition().gaps.has_new_marker) {
     return partition_.replica()->reload_log();  // Only a load finds the new gap.
   }
   if (fetcher_ == nullptr) return;

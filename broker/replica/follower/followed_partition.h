@@ -110,7 +110,6 @@ class FollowedPartition final : public SessionMember, public ListHook<Fetcher> {
   bool failure_logged_ = false;
   bool stopped_ = false;  // A refill has stopped the fetches.
   bool warming_ = false;
-  bool ends_in_gap_ = false;  // The last appended batch is a gap marker.
 
   std::shared_ptr<HeldResponse> response_;
   Bytes records_;  // They lie in `response_` or `clipped_marker_`, and have not been appended yet.

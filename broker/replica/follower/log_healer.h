@@ -33,6 +33,8 @@ class LogHealer final : public ReplicaListener {
     uint64_t backoff_ns = 0;
     uint64_t handover_ns = 0;
     uint64_t handover_backoff_ns = 0;
+    bool slow_logged = false;
+    bool accepts_loss = false;  // It applies to the last round.
   };
 
   void on_log_opened(Partition& partition) override;
@@ -45,10 +47,12 @@ class LogHealer final : public ReplicaListener {
   void check();
   bool is_due(Entry& entry, Partition& partition, const PartitionInfo& info) const;
   void end_round(Entry& entry, Partition& partition);
+  void log_slow_attempt(Entry& entry, Partition& partition);
   void consider_handover(Entry& entry, Partition& partition);
 
   BrokerShard& here_;
   RepairContext context_;
+  RepeatedNotice slow_;
   RepeatedNotice unrepaired_;
   RepeatedNotice handovers_;
   std::map<ReplicaKey, Entry> entries_;

@@ -6,9 +6,11 @@
 #include <utility>
 
 #include "broker/core/shard/broker_shard.h"
+#include "broker/replica/partition/lacking_replicas.h"
 #include "broker/replica/partition/replica.h"
 #include "reactor/base/backoff.h"
 #include "reactor/base/duration.h"
+#include "reactor/base/log.h"
 #include "storage/file/lookup_files.h"
 
 namespace pelton::broker {
@@ -21,15 +23,13 @@ constexpr int kMaxEmptyResponses = 6;
 constexpr int32_t kRepairFetchBytes = 1 << 20;
 constexpr int16_t kFirstFetchWithBrokerEpoch = 15;
 constexpr int64_t kMaxRepairPollMs = 100;
-// If a reader of a postponed repair has waited this long in one leader epoch, no handover is going to help it.
-constexpr uint64_t kHandoverPatienceNs = 5'000'000'000;
 
 bool is_in_sync(const PartitionInfo& info, int32_t broker) { return std::ranges::count(info.isr, broker) > 0; }
 
 }  // namespace
 
-RepairRound::RepairRound(RepairContext& context, Partition& partition)
-    : context_(context), partition_(partition), repair_(partition.log()) {
+RepairRound::RepairRound(RepairContext& context, Partition& partition, storage::OffsetRange accepted)
+    : context_(context), partition_(partition), repair_(partition.log(), accepted) {
   continue_after(0);
 }
 
@@ -43,16 +43,14 @@ const PartitionInfo* RepairRound::find_info() const {
 }
 
 // Writes wait while a member of the ISR loads its log, so a leader hands over first. At the minimum ISR, the load waits
-// for the other replicas, unless none is left to wait for or no handover has helped a reader.
+// for the other replicas, unless none is left to wait for or a reader waits.
 bool RepairRound::may_reload(const PartitionInfo& info) const {
   const BrokerShard& here = context_.here;
   if (!is_in_sync(info, here.config.node_id)) return true;
   const int64_t min_isr = here.catalog->find(partition_.topic_id())->replication.min_insync_replicas;
   if (std::ssize(info.isr) > min_isr) return info.leader != here.config.node_id;
   if (std::ssize(info.isr) < min_isr || info.isr.size() == info.replicas.size()) return true;
-  const GapSearch& search = partition_.replica()->condition().gaps;
-  if (info.isr.size() == 1) return search.reader_waits;
-  return search.blocked_ns != 0 && here.shard.loop().now_ns() >= search.blocked_ns + kHandoverPatienceNs;
+  return partition_.replica()->condition().gaps.reader_waits;
 }
 
 // A read of a bad sector can take seconds. The jobs that only read therefore share one queue for each disk, where they
@@ -71,10 +69,7 @@ void RepairRound::advance() {
   const PartitionInfo* info = find_info();
   if (info == nullptr) return end(GapSearch::State::kSearching);
   const storage::LogRepair::Step step = repair_.next(may_reload(*info));
-  for (const std::string& path : repair_.take_repaired()) {
-    ++context_.counters.repaired_segments;
-    context_.repaired.tell("Repaired {}", path);
-  }
+  for (const storage::LogRepair::Installed& segment : repair_.take_repaired()) log_repaired(segment);
   wait_ms_ = step == kWait ? next_backoff(wait_ms_, 1, kMaxRepairPollMs) : 0;
   switch (step) {
     case kWork:
@@ -97,6 +92,19 @@ void RepairRound::advance() {
   end(GapSearch::State::kSearching);
 }
 
+void RepairRound::log_repaired(const storage::LogRepair::Installed& segment) {
+  if (segment.lost.empty()) {
+    ++context_.counters.repaired_segments;
+    return context_.repaired.tell("Repaired {}", segment.path);
+  }
+  int64_t offsets = 0;
+  for (const storage::OffsetRange& range : segment.lost) offsets += range.end - range.begin;
+  log_warn(
+      "Accepted the loss of {} of the offsets {} to {} in {}, as an operator has requested. Consumers skip them, and "
+      "any damaged bytes are kept in a *.cut file beside the segment",
+      offsets, segment.lost.front().begin, segment.lost.back().end - 1, segment.path);
+}
+
 void RepairRound::on_worked(Status worked) {
   if (worked || find_info() == nullptr) return advance();
   const SysError error = worked.error();
@@ -107,7 +115,7 @@ void RepairRound::on_worked(Status worked) {
   if (changed) outcome_.state = std::max(outcome_.state, GapSearch::State::kUnanswered);
   if (!changed && error.code != ENODATA) {
     outcome_.state = GapSearch::State::kBlocked;
-    context_.failed.tell("Cannot repair {}: {}. Retrying; check that the disk works and has room for one more segment",
+    context_.failed.tell("Cannot repair {}: {}. Retrying; check that the disk works and has room for 2 more segments",
                          partition_.log().directory(), to_string(error));
   }
   // Unreadable bytes keep the old file in place, so only another leader can serve the batches that were fetched for it.
@@ -116,8 +124,8 @@ void RepairRound::on_worked(Status worked) {
     outcome_.state = GapSearch::State::kBlocked;
     context_.failed.tell(
         "Cannot repair {}: no replica has supplied all of its unreadable records. Retrying; start the brokers of the "
-        "other replicas, or restore the files from a backup",
-        partition_.log().directory());
+        "other replicas, or give up the records that none has with {}",
+        partition_.log().directory(), accept_loss_command(partition_));
   }
   continue_after(0);
 }
@@ -188,7 +196,8 @@ void RepairRound::take_row(const proto::FetchResponse::PartitionData& row, const
   if (records.empty()) {
     const int64_t offset = repair_.fetch_offset();
     const bool committed = is_in_sync(info, peer_id_) && offset < partition_.high_watermark().offset;
-    if (!committed && offset >= row.high_watermark) return end_source(kNoCopy);
+    // Apache Kafka serves nothing above its high watermark, which may be stale, and rejects offsets beyond its end.
+    if (!committed && offset == row.high_watermark) return end_source(kNoCopy);
     if (++empty_responses_ >= kMaxEmptyResponses) end_source(kUnanswered);
     return;
   }
@@ -200,7 +209,8 @@ void RepairRound::take_row(const proto::FetchResponse::PartitionData& row, const
     case storage::CopyProgress::kComplete:
       return sources_.clear();
     case storage::CopyProgress::kLacks:
-      return end_source(kNoCopy);
+      // Readers skip a range as a whole, so they wait while a replica may have a part of it.
+      return end_source(repair_.source_has_rest() ? kUnanswered : kNoCopy);
     case storage::CopyProgress::kDiffers:
       if (peer_id_ == info.leader) range_.refill_epoch = info.leader_epoch;
       // A replica outside the ISR cannot lead yet, and may be about to truncate these batches.
@@ -227,6 +237,7 @@ void RepairRound::take_error(proto::ErrorCode error, const PartitionInfo& info) 
 
 void RepairRound::end_source(GapSearch::State state) {
   range_.state = std::max(range_.state, state);
+  if (state != GapSearch::State::kNoCopy) range_.holders.push_back(sources_.back());
   repair_.end_source();
   empty_responses_ = 0;
   follower_epoch_.reset();
@@ -234,6 +245,9 @@ void RepairRound::end_source(GapSearch::State state) {
   if (!sources_.empty()) return;
   repair_.skip_range();
   outcome_.state = std::max(outcome_.state, range_.state);
+  for (const int32_t id : range_.holders) {
+    if (std::ranges::count(outcome_.holders, id) == 0) outcome_.holders.push_back(id);
+  }
   if (range_.refill_epoch) outcome_.refill_epoch = range_.refill_epoch;
 }
 

@@ -33,15 +33,18 @@ class RepairRound {
   struct Outcome {
     GapSearch::State state = GapSearch::State::kNoCopy;  // It applies to the ranges that remain.
     std::optional<int32_t> refill_epoch;                 // The leader of this epoch has one of them in another form.
+    std::vector<int32_t> holders;                        // These brokers may have one of them.
   };
 
-  RepairRound(RepairContext& context, Partition& partition);
+  // The round gives up the ranges inside `accepted` that no replica supplies.
+  RepairRound(RepairContext& context, Partition& partition, storage::OffsetRange accepted);
 
   [[nodiscard]] bool ended() const { return lifetime_.ended(); }
   [[nodiscard]] const Outcome& outcome() const { return outcome_; }
 
  private:
   void advance();
+  void log_repaired(const storage::LogRepair::Installed& segment);
   void continue_after(int64_t delay_ms);
   void run_job();
   void on_worked(Status worked);

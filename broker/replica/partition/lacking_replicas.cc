@@ -54,8 +54,7 @@ std::string describe_blocked_repair(const Partition& partition) {
     text += fmt::format(". Move the leadership without loss with {}", partition_command("hand-over", partition));
   }
   return text +
-         ". To continue a rolling restart while another replica is complete, stop this broker, move that directory "
-         "out of the log directory, and start the broker, which then refills the replica";
+         ". To continue a rolling restart, pass --allow-incomplete to 'pelton-cli broker can-stop' and 'caught-up'";
 }
 
 }  // namespace
@@ -97,7 +96,8 @@ std::string describe_lack(Partition& partition) {
       cause = "No replica has supplied them, because every other one lacks them too. A backup may have the files";
       break;
     case GapSearch::State::kUnanswered:
-      cause = "No replica has supplied them, and their readers wait, because " + describe_silent_holders(search.holders);
+      cause =
+          "No replica has supplied them, and their readers wait, because " + describe_silent_holders(search.holders);
       break;
     case GapSearch::State::kBlocked:
       cause = "Their readers wait, because " + describe_blocked_repair(partition);

@@ -60,10 +60,10 @@ struct GapSearch {
   };
 
   State state = State::kSearching;
-  bool reader_waits = false;  // A reader has been refused in this leader epoch.
-  bool reloading = false;     // The log is failed only in order to load it again.
+  bool reader_waits = false;    // A reader has been refused in this leader epoch.
+  bool reloading = false;       // The log is failed only in order to load it again.
   bool has_new_marker = false;  // A follower has appended a gap marker, which the log reports after its next load.
-  uint32_t reports = 0;       // It counts the findings.
+  uint32_t reports = 0;         // It counts the findings.
   uint64_t found_ns = 0;
   uint64_t reload_ns = 0;        // The reload began at this time, unless it is 0.
   std::vector<int32_t> holders;  // These brokers may have a range, according to the last attempt.

@@ -46,7 +46,7 @@ CopyReport report_copy(const BrokerShard& here, Partition& partition, int32_t ep
   report.end = log_end_of(log);
   report.high_watermark = partition.high_watermark().offset;
   if (epoch >= 0) report.common = log.end_of_epoch(epoch);
-  report.intact = !log.needs_repair();
+  report.intact = !log.needs_repair() && !partition.replica()->condition().gaps.has_new_marker;
   report.has_damage = !log.damage().empty();
   return report;
 }

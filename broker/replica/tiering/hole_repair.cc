@@ -1,7 +1,9 @@
 #include "broker/replica/tiering/hole_repair.h"
 
 #include <cerrno>
+#include <optional>
 
+#include "broker/replica/partition/lacking_replicas.h"
 #include "broker/replica/partition/partition.h"
 #include "reactor/base/log.h"
 #include "storage/file/lookup_files.h"
@@ -18,12 +20,18 @@ std::string acceptance_path(const std::string& directory, const storage::RemoteS
   return directory + "/" + storage::segment_file_name(gap.end_offset + 1, storage::kAcceptedGapSuffix);
 }
 
+bool is_accepted_by_command(const Partition& leader, storage::OffsetRange hole) {
+  const RemoteHole* known = leader.remote_hole();
+  return known != nullptr && known->accepted && known->offsets.contains(hole);
+}
+
 }  // namespace
 
 bool HoleRepair::start(Partition& leader, storage::OffsetRange hole) {
   TieringContext& context = target_.context;
   if (running_) return false;
-  if (hole.begin != gap_.start_offset || hole.end != gap_.end_offset + 1) searches_ = 0;
+  if (hole.begin != gap_.start_offset || hole.end != gap_.end_offset + 1 || is_accepted_by_command(leader, hole))
+    searches_ = 0;
   storage::LeaderEpochs epochs;
   epochs.load(leader.log().leader_epochs());
   epochs.truncate_from_end(hole.end);
@@ -80,22 +88,29 @@ void HoleRepair::conclude(bool accepted) {
   const std::string offsets = fmt::format("{}-{} lacks offsets {} to {}", target_.id.topic, target_.id.index,
                                           gap_.start_offset, gap_.end_offset);
   const bool has_epochs = !gap_.epochs.empty() && gap_.epochs.front().start_offset == gap_.start_offset;
-  if (accepted && has_epochs) {
+  const storage::OffsetRange hole{gap_.start_offset, gap_.end_offset + 1};
+  if ((accepted || is_accepted_by_command(*leader, hole)) && has_epochs) {
     log_warn("{}. The loss is accepted, and consumers skip them", offsets);
     return record_finished_segment(target_, gap_, [this](proto::ErrorCode error) {
-      if (error != proto::ErrorCode::kNone)
+      if (error != proto::ErrorCode::kNone) {
         target_.report_error(RemoteActivity::kMetadata, "record a gap", unrecorded_cause(error));
+      } else if (Partition* replica = target_.replica()) {
+        replica->set_remote_hole(std::nullopt);
+        target_.clear_error(RemoteActivity::kMetadata);
+      }
       end();
     });
   }
+  leader->set_remote_hole(has_epochs ? std::optional(hole) : std::nullopt);
   const char* first = leader->is_replicated() ? "Let a replica lead that has them" : "Put their files back";
   target_.set_error(RemoteActivity::kMetadata,
-                    has_epochs ? fmt::format("{}: they are neither local nor in the object store. {}, or "
-                                             "create the empty file {} to let consumers skip only these offsets",
-                                             offsets, first, acceptance_path(directory_, gap_))
-                               : fmt::format("{}: their leader epochs are lost. {}, or create the empty file "
-                                             "{}/{} and restart the broker, which takes them from the object store",
-                                             offsets, first, directory_, storage::kAcceptLossMarker));
+                    has_epochs
+                        ? fmt::format("{}: they are neither local nor in the object store. {}, or "
+                                      "let consumers skip only these offsets with {}, or by creating the empty file {}",
+                                      offsets, first, accept_loss_command(*leader), acceptance_path(directory_, gap_))
+                        : fmt::format("{}: their leader epochs are lost. {}, or create the empty file "
+                                      "{}/{} and restart the broker, which takes them from the object store",
+                                      offsets, first, directory_, storage::kAcceptLossMarker));
   target_.context.tier.health.report_lost(RemoteActivity::kMetadata, target_.last_error);
   end();
 }

@@ -1,7 +1,7 @@
 // HoleRepair closes a range of a leader's offsets that is neither local nor in __remote_log_metadata.
 //
-// It first imports what the store has. If the operator accepts the loss of the rest, it records that as a segment of
-// size 0, which has no objects and which readers skip. It must live until it is idle().
+// It first imports what the store has. If the operator accepts the loss of the rest, by a command or a file, it
+// records that as a segment of size 0, which has no objects and which readers skip. It must live until it is idle().
 #pragma once
 
 #include <cstdint>

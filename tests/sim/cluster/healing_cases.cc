@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "broker/data/share/batch_scan.h"
+#include "broker/replica/partition/lacking_replicas.h"
 #include "broker/replica/partition/replica.h"
 #include "storage/format/checkpoint.h"
 #include "storage/format/leader_epochs.h"
@@ -428,8 +429,8 @@ void replay_reports_a_skipped_batch(Script& s) {
 }
 
 // Writes three segments of four batches, stops all brokers, and returns the timestamp of each offset.
-std::vector<int64_t> write_timed_records(Script& s) {
-  s.create({{"internal.segment.bytes", "300"}});
+std::vector<int64_t> write_timed_records(Script& s, const char* min_isr = "2") {
+  s.create({{"internal.segment.bytes", "300"}, {"min.insync.replicas", min_isr}});
   std::vector<int64_t> times;
   for (size_t i = 0; i < kOldRecords.size(); ++i) {
     times.push_back(s.world.wall_ms());
@@ -462,7 +463,7 @@ void time_lookup_skips_no_open_range(Script& s) {
     s.require(!look_up(5), "a lookup in the range waits for the other replicas");
     s.require(look_up(1), "a lookup before the range succeeds");
     if (missing) s.run_for(20 * kSecond);
-    s.require(look_up(9), "a lookup after the range succeeds without a repair");
+    s.require(look_up(9) != missing, "a lookup after the range waits only if the range's timestamps are unknown");
     for (const int32_t id : {2, 3}) s.start(id);
     s.await_intact(1);
     s.require_log(kOldRecords);
@@ -685,18 +686,146 @@ void coordinator_waits_for_repair(Script& s) {
   require_no_log_emptied(s);
 }
 
-void silent_replica_is_given_up(Script& s) {
-  write_old_records(s);
+// Broker 3 is down and has the only good copy of the batch.
+void damage_running_replicas(Script& s, int64_t offset) {
   s.shut_down(3);
-  for (const int32_t id : {1, 2}) s.flip_bit(id, 5, BatchField::kRecords);
-  for (const int32_t id : {1, 2}) report_offset(s, id, 5);
-  s.run_for(100 * kSecond);
-  s.require(s.replica(1, s.route)->replica()->awaits_repair(), "readers wait for the stopped broker");
-  s.run_for(90 * kSecond);
-  s.require(!s.replica(1, s.route)->replica()->awaits_repair(), "that wait ends");
+  s.await_isr({1, 2});
+  for (const int32_t id : {1, 2}) s.flip_bit(id, offset, BatchField::kRecords);
+  for (const int32_t id : {1, 2}) report_offset(s, id, offset);
+}
+
+void require_wait_for_broker_3(Script& s, int64_t offset) {
+  s.run_for(200 * kSecond);
+  broker::Partition& leader = *s.replica(s.state().leader, s.route);
+  s.require(leader.replica()->awaits_repair() && !s.try_read(s.state().leader, offset), "readers still wait");
+  const std::string text = broker::describe_lack(leader);
+  s.require(text.contains("broker 3 may have them") && text.contains("'pelton-cli partition accept-loss "),
+            "the wait names its cause and its end, but it is: " + text);
+}
+
+void silent_replica_is_awaited(Script& s) {
+  write_old_records(s);
+  damage_running_replicas(s, 5);
+  require_wait_for_broker_3(s, 5);
   s.start(3);
   for (const int32_t id : {1, 2}) s.await_intact(id);
   s.require_log(kOldRecords);
+}
+
+void answered_lack_outlasts_a_silence(Script& s) {
+  write_old_records(s);
+  for (const int32_t id : kBrokerIds) s.flip_bit(id, 5, BatchField::kRecords);
+  for (const int32_t id : kBrokerIds) report_offset(s, id, 5);
+  s.run_for(kHealWithinNs);
+  s.await_healthy();
+  s.shut_down(3);
+  s.run_for(kHealWithinNs);
+  broker::Partition& replica = *s.replica(1, s.route);
+  s.require(!replica.replica()->awaits_repair(), "no reader waits for a replica that has lacked the range");
+  s.require(broker::has_open_repair(replica), "the loss is still not accepted");
+}
+
+void gap_markers_accept_no_loss(Script& s) {
+  write_timed_records(s, "1");
+  const auto base = static_cast<int64_t>(4 * s.world.below(2));
+  s.remove_segment(1, s.route, base);
+  s.machine(2).disk.wipe();
+  for (const int32_t id : {2, 1}) s.start(id);
+  s.await_isr({1, 2});
+  require_wait_for_broker_3(s, base);
+  s.move_leader(3 - s.state().leader);
+  require_wait_for_broker_3(s, base);
+
+  for (const int32_t id : {1, 2}) s.accept_loss(id);
+  for (const int32_t id : {1, 2}) {
+    s.shut_down(id);
+    s.start(id);
+    s.await_isr({1, 2});
+    s.await("an open log", [&] { return s.replica(id, s.route) != nullptr; });
+    s.require(!s.replica(id, s.route)->log().needs_repair(), "the acceptance outlasts a restart");
+    s.require(s.stored(id) == (base == 0 ? "efghijkl" : "abcdijkl"), "the other records remain");
+  }
+  s.await_leader(s.state().leader);
+  s.require(s.try_read(s.state().leader, base).has_value(), "consumers wait no longer");
+}
+
+void sole_replica_accepts_a_loss(Script& s) {
+  s.controller.create_topic(s.route.topic, {{1}}, {{"internal.segment.bytes", "300"}, {"min.insync.replicas", "1"}});
+  s.await_leader(1);
+  for (size_t i = 0; i < kOldRecords.size(); ++i) s.commit(kOldRecords.substr(i, 1));
+  const auto offset = static_cast<int64_t>(s.world.below(12));
+  const StoredBatch batch = s.batch_at(1, offset);
+  s.flip_bit(1, offset, BatchField::kRecords);
+  const std::string damaged = s.machine(1).disk.contents_of(batch.path).substr(batch.position, batch.size);
+  report_offset(s, 1, offset);
+  s.run_for(kSecond);
+  s.replica(1, s.route)->accept_loss({offset + 1, offset + 100});
+  s.run_for(kSecond);
+  s.require(!s.is_intact(1), "a range outside the operator's offsets stays");
+
+  s.accept_loss(1);
+  s.crash(1, CrashKind::kPowerLoss);
+  s.start(1);
+  s.await_leader(1);
+  s.require(s.machine(1).disk.contents_of(batch.path + ".damaged.cut") == damaged, "the damaged bytes are kept");
+  s.controller.reassign(s.route, {1, 2});
+  s.await_healthy();
+  s.require_log(std::string(kOldRecords).erase(offset, 1));
+  for (const int32_t id : {1, 2}) s.require(!s.replica(id, s.route)->log().needs_repair(), "no replica reports it");
+}
+
+// Broker 2 lacks only the first batch of the range that broker 1 lacks.
+void accepted_loss_spares_what_a_replica_has(Script& s) {
+  const bool missing = s.world.chance(0.5);
+  write_timed_records(s);
+  if (missing) s.remove_segment(1, s.route, 4);
+  s.flip_bit(2, 4, BatchField::kRecords);
+  for (const int32_t id : {2, 1}) s.start(id);
+  s.await_isr({1, 2});
+  if (!missing) s.make_unreadable(1, 4);
+  report_offset(s, 2, 4);
+  if (!missing) report_offset(s, 1, 4);
+  s.run_for(kHealWithinNs);
+  for (const int32_t id : {1, 2}) s.accept_loss(id);
+  for (const int32_t id : {1, 2}) s.require(s.stored(id) == "abcdfghijkl", "only the batch without a copy is lost");
+}
+
+void accepted_loss_keeps_transaction_outcomes(Script& s) {
+  const bool first_commits = s.world.chance(0.5);
+  const std::string letters = first_commits ? "a+b-" : "a-b+";
+  ScriptedTransactions producer(s);
+  for (const bool first : {true, false}) {
+    s.caller.call_leader(s.route, producer.write(first ? "a" : "b"));
+    producer.finish(producer.end(first == first_commits));
+  }
+  s.await("both markers", [&] { return s.stored(1) == letters && s.stored(2) == letters; });
+  s.run_for(kSecond);  // The coordinator would repeat a marker that is not acknowledged.
+  damage_running_replicas(s, 1);
+  s.run_for(kSecond);
+  for (const int32_t id : {1, 2}) {
+    s.accept_loss(id);
+    s.require(s.stored(id) == letters, "a new marker has taken the place of the lost one");
+  }
+}
+
+void accepted_loss_lets_a_coordinator_load(Script& s) {
+  ScriptedTransactions producer(s);
+  for (const int64_t offset : {10, 50}) {
+    producer.commit_offset(offset);
+    producer.finish(producer.end(true));
+    s.require(producer.stable_offset() == offset, "the offset is committed");
+  }
+  s.run_for(kSecond);
+  const Route topic = std::exchange(s.route, group_route("scripted"));
+  const int64_t last_commit = s.replica(1, s.route)->log().next_offset() - 2;
+  damage_running_replicas(s, last_commit);
+  s.move_leader(3 - s.state().leader);
+  require_wait_for_broker_3(s, last_commit);
+  const TransactionResponse waiting = s.caller.call(s.state().leader, stable_offset_request("scripted", topic.topic));
+  s.require(waiting.error != proto::ErrorCode::kNone, "the coordinator serves no older offset");
+  for (const int32_t id : {1, 2}) s.accept_loss(id);
+  s.route = topic;
+  s.require(producer.stable_offset() == 10, "the group continues at its previous commit");
 }
 
 }  // namespace
@@ -725,7 +854,13 @@ std::vector<DirectedCase> healing_cases() {
       {"time_lookup_skips_no_open_range", time_lookup_skips_no_open_range},
       {"replay_keeps_the_epochs_of_a_gap", replay_keeps_the_epochs_of_a_gap},
       {"damage_without_a_copy", damage_without_a_copy},
-      {"silent_replica_is_given_up", silent_replica_is_given_up},
+      {"silent_replica_is_awaited", silent_replica_is_awaited},
+      {"answered_lack_outlasts_a_silence", answered_lack_outlasts_a_silence},
+      {"gap_markers_accept_no_loss", gap_markers_accept_no_loss},
+      {"sole_replica_accepts_a_loss", sole_replica_accepts_a_loss},
+      {"accepted_loss_spares_what_a_replica_has", accepted_loss_spares_what_a_replica_has},
+      {"accepted_loss_keeps_transaction_outcomes", accepted_loss_keeps_transaction_outcomes},
+      {"accepted_loss_lets_a_coordinator_load", accepted_loss_lets_a_coordinator_load},
       {"compacted_copies_differ", compacted_copies_differ},
       {"restored_marker_is_replayed", restored_marker_is_replayed},
       {"damage_rewrites_no_transaction_index", damage_rewrites_no_transaction_index},

@@ -7,6 +7,7 @@
 #include <optional>
 #include <utility>
 
+#include "broker/replica/partition/lacking_replicas.h"
 #include "broker/replica/partition/partition.h"
 #include "tests/sim/cluster/replica_checks.h"
 
@@ -81,6 +82,17 @@ void Script::require_log(std::string_view letters) {
   for (int32_t id : state().replicas) {
     std::string found = stored(id);
     require(found == letters, fmt::format("broker {} has '{}', but it has '{}'", id, letters, found));
+  }
+}
+
+void Script::accept_loss(int32_t broker) {
+  for (int attempts = 0;; ++attempts) {
+    await("an open log", [&] { return replica(broker, route) != nullptr; });
+    const auto lack = broker::lack_of(*replica(broker, route));
+    if (!lack) return;
+    require(attempts < 120, "the loss is accepted");
+    replica(broker, route)->accept_loss(lack->span);
+    run_for(500 * kMilli);
   }
 }
 

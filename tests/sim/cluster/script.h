@@ -52,6 +52,8 @@ class Script : public Cluster {
   void make_unreadable(int32_t broker, int64_t offset) { damage.make_unreadable(batch_at(broker, offset)); }
   bool is_intact(int32_t broker) const { return damage.is_intact(broker, route); }
   void await_intact(int32_t broker);
+  // Does for one replica what `pelton-cli partition accept-loss` does, and waits until it lacks nothing.
+  void accept_loss(int32_t broker);
 
   void await_isr(BrokerIds isr);
   // Waits until the controller has elected the broker and the broker knows it.

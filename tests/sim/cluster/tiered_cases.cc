@@ -286,6 +286,19 @@ void accepted_loss_keeps_remote_records(Script& s) {
   require_served(s, 1, "abcdf");
 }
 
+void accepted_damage_is_read_from_the_store(Script& s) {
+  s.controller.create_topic(
+      s.route.topic, {{1}},
+      {{"remote.storage.enable", "true"}, {"retention.ms", "-1"}, {"internal.segment.bytes", "150"}});
+  s.await_leader(1);
+  commit_singly(s, "abcde");
+  s.await("the uploads", [&] { return s.replica(1, s.route)->log().remote_end() == 4; });
+  s.flip_bit(1, 2, BatchField::kRecords);
+  s.replica(1, s.route)->report_damage({2, 3});
+  s.accept_loss(1);
+  require_served(s, 1, "abcde");
+}
+
 // The leader keeps uploading, so the last segment lacks the epochs of "abcd" too.
 void lose_remote_epochs(Script& s, const BrokerIds& replicas) {
   s.controller.create_topic(s.route.topic, {replicas},
@@ -460,6 +473,7 @@ constexpr DirectedCase kTieredCases[] = {
     {.name = "segment_is_damaged_during_upload", .run = segment_is_damaged_during_upload, .tiered = true},
     {.name = "damaged_epoch_is_not_uploaded", .run = damaged_epoch_is_not_uploaded, .tiered = true},
     {.name = "accepted_loss_keeps_remote_records", .run = accepted_loss_keeps_remote_records, .tiered = true},
+    {.name = "accepted_damage_is_read_from_the_store", .run = accepted_damage_is_read_from_the_store, .tiered = true},
     {.name = "stale_leader_continues_after_remote", .run = stale_leader_continues_after_remote, .tiered = true},
     {.name = "sole_replica_loses_remote_epochs", .run = sole_replica_loses_remote_epochs, .tiered = true},
     {.name = "leader_loses_remote_epochs", .run = leader_loses_remote_epochs, .tiered = true},

@@ -68,6 +68,30 @@ TEST(RangeCopy, RejectsWrongOffsetsEpochsAndPlaceholders) {
   }
 }
 
+TEST(RangeCopy, GivesUpOnlyWhatPrecedesTheRecordsOfAReplica) {
+  std::vector<uint8_t> marker;
+  append_placeholders(4, 5, {}, marker, PlaceholderKind::kGapMarker);
+  RangeCopy copy = damaged(3);
+  EXPECT_EQ(copy.take(marker, {}), kLacks);
+  EXPECT_EQ(copy.resume_offset(), 5);
+  copy.end_source();
+  copy.give_up(5, {});
+  EXPECT_FALSE(copy.complete());
+  std::vector<uint8_t> lost;
+  append_placeholders(4, 5, {}, lost);
+  EXPECT_EQ(copy.release_batches(), lost);
+  EXPECT_EQ(copy.take(batches_at({5, 6, 7}), {}), kComplete);
+  EXPECT_EQ(copy.release_batches(), batches_at({5, 6}));
+}
+
+TEST(RangeCopy, AMarkerForTheWholeRangePromisesNoRecord) {
+  std::vector<uint8_t> marker;
+  append_placeholders(4, 7, {}, marker, PlaceholderKind::kGapMarker);
+  RangeCopy copy = damaged(3);
+  EXPECT_EQ(copy.take(marker, {}), kLacks);
+  EXPECT_FALSE(copy.resume_offset());
+}
+
 TEST(RangeCopy, ACompactedRangeMustHaveTheLostSize) {
   EXPECT_EQ(damaged(2, true).take(batches_at({4, 5, 9}), {}), kComplete);
   EXPECT_EQ(damaged(2, true).take(batches_at({4, 5, 6}), {}), kDiffers);
