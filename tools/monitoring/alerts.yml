@@ -28,7 +28,7 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $value }} partitions have damaged batches on {{ $labels.instance }}. See pelton-cli log repair."
+          summary: "{{ $value }} partitions are damaged on {{ $labels.instance }}. Run pelton-cli cluster status."
 
       - alert: PeltonStorageErrors
         # A series appears with its first error, which increase() alone would miss.

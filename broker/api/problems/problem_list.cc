@@ -29,11 +29,10 @@ std::vector<Problem> ProblemList::entries() const {
   std::vector<Problem> entries;
   for (const bool severe : {true, false}) {
     for (const Group& group : groups_) {
-      if (group.kind.severe != severe) continue;
+      if (group.kind.severe != severe || group.texts.empty()) continue;
       for (const std::string& text : group.texts) entries.push_back({group.kind, text});
       if (group.omitted == 0) continue;
-      entries.push_back(
-          {group.kind, fmt::format("Further problems of this kind: {}. See the broker's log.", group.omitted)});
+      entries.back().text += fmt::format(" Further problems of this kind: {}.", group.omitted);
     }
   }
   return entries;

@@ -32,7 +32,7 @@ class ProblemList {
   [[nodiscard]] bool has_room(ProblemKind kind) const;
   void count(ProblemKind kind, size_t problems = 1);
 
-  // Returns the severe problems first. A kind with omitted problems ends with an entry that has their number.
+  // Returns the severe problems first. The last text of a kind has the number of its omitted problems.
   [[nodiscard]] std::vector<Problem> entries() const;
 
  private:

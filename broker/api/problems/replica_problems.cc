@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include <algorithm>
 #include <memory>
 #include <utility>
 
@@ -85,6 +86,7 @@ void ReplicaProblems::check_lacking(Partition& partition) {
 
 void ReplicaProblems::finish() {
   if (offline_ > 0) {
+    std::ranges::sort(offline_examples_);
     const std::string examples = fmt::format(", including {}", fmt::join(offline_examples_, ", "));
     problems_.add({"partitions_offline", true},
                   fmt::format("Offline partitions: {}{}. The broker's log gives the reason and the remedy for each.",

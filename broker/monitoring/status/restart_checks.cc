@@ -16,10 +16,10 @@ namespace pelton::broker::status {
 namespace {
 
 constexpr std::string_view kRepairAdvice =
-    "A repair normally ends by itself, and 'pelton-cli cluster status' shows what it waits for. If it is blocked, move "
-    "the leadership from the incomplete replica with 'pelton-cli partition hand-over', and add a replica or lower "
-    "min.insync.replicas so that it can be refilled. If no replica has the records, give them up with 'pelton-cli "
-    "partition accept-loss'.\n";
+    "A repair normally ends by itself. If it is blocked, 'pelton-cli cluster status' names the cause and the remedy. "
+    "To continue a rolling restart anyway, check only the ISR with --allow-incomplete of 'pelton-cli broker can-stop' "
+    "and 'broker caught-up', and on Kubernetes delete the next pod by hand. If no replica has the records, give them "
+    "up with 'pelton-cli partition accept-loss'.\n";
 
 // Counts partitions and names the first few.
 class PartitionNames {
