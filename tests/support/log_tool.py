@@ -29,6 +29,19 @@ def cluster_status(bootstrap):
     return subprocess.run(words, capture_output=True, text=True, timeout=120, check=False).stdout
 
 
+def await_status(bootstrap, code, text=""):
+    """Waits until `pelton-cli cluster status` prints the text and ends with the exit code."""
+    words = [built("tools/pelton-cli"), "-b", bootstrap, "cluster", "status"]
+    deadline = time.monotonic() + 30
+    while True:
+        done = subprocess.run(words, capture_output=True, text=True, timeout=120, check=False)
+        if done.returncode == code and text in " ".join(done.stdout.split()):
+            return
+        if time.monotonic() > deadline:
+            raise AssertionError(f"the status lacks {text!r}, or its exit code {done.returncode} is not {code}: {done}")
+        time.sleep(0.1)
+
+
 def contents(folder):
     return {path.relative_to(folder): path.read_bytes() for path in folder.rglob("*") if path.is_file()}
 

@@ -34,6 +34,8 @@ unit_programs += {
     'metrics/http_listener_test.cc',
     'metrics/label_values_test.cc',
     'metrics/metrics_test.cc',
+    'metrics/problem_list_test.cc',
+    'metrics/restart_checks_test.cc',
     'metrics/tls_connections_test.cc',
     'net/connection_limits_test.cc',
     'net/connection_rate_test.cc',

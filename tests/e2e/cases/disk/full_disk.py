@@ -13,6 +13,7 @@ from concurrent import futures
 
 from tests.e2e.case import Impossible, await_equal, await_log, await_that, case, expect_equal
 from tests.e2e.cases.disk.bad_disk import mounted_disk
+from tests.support import log_tool
 from tests.support.connection import Connection
 from tests.support.kafka_codec import batch
 
@@ -153,17 +154,25 @@ def the_reserve_lasts(context):
 
 @case(brokers=("pelton",))
 def a_refused_creation_does_not_block_a_deletion(context):
-    """CreateTopics finds the disk full and gets none of the reserve. DeleteTopics works right after it."""
+    """CreateTopics finds the disk full and gets none of the reserve. DeleteTopics works right after it.
+    `cluster status` shows the full disk before and after a refused write, and until space is freed."""
     with _broker_on_small_disk(context) as (broker, disk), Connection(broker.port) as connection:
         kept = _topic_with_records(connection, "kept", 1)
         _topic_with_records(connection, "gone")
         _fill(disk)
+        log_tool.await_status(broker.bootstrap, 4, "is full")  # No write has been refused yet.
         topics = [{"Name": "new", "NumPartitions": 500, "ReplicationFactor": 1}]
         answer = connection.call("CreateTopics", 7, {"timeoutMs": 10000, "Topics": topics})
         expect_equal(answer["Topics"][0]["ErrorCode"], _STORAGE_ERROR, "CreateTopics")
         _delete_topic(connection, "gone")
         _await_removal(disk, "gone")
         _await_produce(connection, kept)
+        _fill(disk)
+        expect_equal(connection.produce(kept, 0, _RECORD)["ErrorCode"], _STORAGE_ERROR, "produce")
+        log_tool.await_status(broker.bootstrap, 4, "is full")
+        for filler in disk.glob("filler*"):
+            filler.unlink()
+        log_tool.await_status(broker.bootstrap, 0)
 
 
 @case(brokers=("pelton",))

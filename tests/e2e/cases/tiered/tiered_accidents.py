@@ -73,6 +73,7 @@ def wrong_store(context):
     broker.bucket.mkdir()
     expect(_WRONG_STORE in _test_store(broker, 1), "--test-store names no reason")
     broker.start()
+    log_tool.await_status(broker.bootstrap, 4, _WRONG_STORE)  # Nothing waits for an upload yet.
     new = Topic(broker, "new")
     new.write(5)
     old.configure({"local.retention.bytes": 1})
@@ -92,6 +93,7 @@ def wrong_store(context):
     old.await_offset(EARLIEST_LOCAL, 8)
     old.expect_values(0, 10)
     await_equal(doomed.objects, [], "the expired objects")
+    log_tool.await_status(broker.bootstrap, 0)
 
     for path in old.objects() + new.objects():
         path.unlink()

@@ -377,6 +377,8 @@ def rehearsal_and_takeover(context):
     _on(successor.start(), events).write(9)
     _on(successor, events).await_offset(EARLIEST_LOCAL, 20)
     _await_read_only(original)
+    log_tool.await_status(original.bootstrap, 4, "pelton-cli log take-over")
+    log_tool.await_status(successor.bootstrap, 0)
     successor.stop()
     stored = log_tool.contents(original.bucket)
     _write_closed_segment(events)

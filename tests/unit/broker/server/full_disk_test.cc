@@ -10,6 +10,7 @@
 #include "broker/control/controller/writer.h"
 #include "proto/messages/delete_records.h"
 #include "proto/messages/delete_topics.h"
+#include "proto/messages/describe_log_dirs.h"
 #include "proto/messages/fetch.h"
 #include "proto/messages/find_coordinator.h"
 #include "proto/messages/incremental_alter_configs.h"
@@ -159,8 +160,33 @@ class FullDiskTest : public ::testing::Test {
     }
   }
 
+  // Returns the kinds of the severe problems, each followed by a space.
+  std::string severe_problems() {
+    proto::DescribeLogDirsRequest request;
+    request.describe_problems = true;
+    const auto response = broker_.call<proto::DescribeLogDirsResponse>(request, 4);
+    EXPECT_TRUE(response.lists_problems);
+    std::string kinds;
+    for (const auto& problem : response.problems) {
+      if (problem.severe) kinds.append(problem.kind).push_back(' ');
+    }
+    return kinds;
+  }
+
   test::FaultyDiskBroker broker_;
 };
+
+TEST_F(FullDiskTest, TheListOfProblemsFollowsTheDisk) {
+  EXPECT_EQ(severe_problems(), "");
+  broker_.disk.room = 0;
+  EXPECT_EQ(severe_problems(), "disk_full ") << "before any write";
+  EXPECT_EQ(produce("t"), ErrorCode::kKafkaStorageError);
+  EXPECT_EQ(severe_problems(), "disk_full ");
+  broker_.disk.room.reset();
+  EXPECT_EQ(severe_problems(), "") << "without a further write";
+  broker_.disk.reported_space = FileSystemSpace{.total_bytes = 1 << 30, .usable_bytes = 500'000};
+  EXPECT_EQ(severe_problems(), "disk_full ") << "a small write would still fit";
+}
 
 TEST_F(FullDiskTest, EverythingThatWritesComesBack) {
   ASSERT_EQ(produce("t"), ErrorCode::kNone);
