@@ -117,8 +117,12 @@ int64_t ProducerTable::oldest_write_ms() {
 
 // This is the one rule by which running logs and replays drop their oldest producer.
 bool ProducerTable::evict_oldest(bool needs_room) {
-  if (oldest_write_ms() > clock_.now_ms - ProducerBudget::kRetryWindowMs) return false;
+  const int64_t idle_by_ms = clock_.now_ms - ProducerBudget::kRetryWindowMs;
+  if (oldest_write_ms() > idle_by_ms) return false;
   const StoredProducer& oldest = map_[map_.oldest()];
+  // A backfill looks like history, so the estimate never removes a producer for which there is room.
+  const bool only_estimated = charge_ && oldest.written_ms > idle_by_ms;
+  if (only_estimated && !needs_room && size() < ProducerBudget::kMaxPerLog) return false;
   const bool expired = oldest.entry.last_timestamp <= clock_.wall_ms - clock_.expiration_ms;
   if (!needs_room && !expired && size() <= kMaxIdle) return false;
   erase(oldest.id);

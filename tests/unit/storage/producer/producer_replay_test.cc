@@ -100,6 +100,15 @@ TEST_P(ProducerRestartTest, TimestampsDoNotCountWhileTheProducersFit) {
   EXPECT_EQ(recognized(0, 700), 700);
 }
 
+TEST_P(ProducerRestartTest, ABackfillAfterHistoryStaysWhileItFits) {
+  const int64_t last_week_ms = h.io.wall_ms() - (7 * kDayMs);
+  produce(0, 2'000, last_week_ms - kDayMs, kMinuteMs);
+  produce(2'000, 2'500, last_week_ms, kMinuteMs);
+  restart(GetParam());
+  EXPECT_LT(used_bytes(), kBudgetBytes * 7 / 8);
+  EXPECT_EQ(recognized(2'000, 2'500), 500);
+}
+
 TEST_P(ProducerRestartTest, HostileTimestampsAndOpenTransactionsSurviveHistoryAndLongOutages) {
   const int64_t now_ms = h.io.wall_ms();
   constexpr int64_t kOpen = 1'000'000;
@@ -156,7 +165,7 @@ TEST_F(ProducerReplayTest, ANewReplicaNeverHoldsMoreThanTheBudget) {
   }
   h.settle();
   EXPECT_LE(peak, kLimit);
-  EXPECT_EQ(budget->used(), kLimit / 8);
+  EXPECT_EQ(budget->used(), (kLimit * 7 / 8) - 1);
   EXPECT_EQ(recognized(kHistory - 6, kHistory), 6);
 }
 
@@ -180,7 +189,7 @@ TEST(ProducerReplay, LogsThatReplayAtOnceShareTheBudgetAndSpareASmallOne) {
   for (int64_t id = 0; id < 150; ++id) replay(logs[0], id);
   EXPECT_LE(peak, budget->limit());
   EXPECT_EQ(logs[0].size(), 150U);
-  EXPECT_EQ(budget->used(), 150U + (4U * 1'439U)) << "the producers of the last day stay";
+  EXPECT_EQ(budget->used(), 150 + (budget->limit() * 7 / 8) - 1) << "the newest producers stay while they fit";
 }
 
 TEST(IdleOffset, AnOutageCountsAsOneStep) {
