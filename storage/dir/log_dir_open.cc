@@ -11,6 +11,7 @@
 #include "storage/dir/log_dir_survey.h"
 #include "storage/file/open_file.h"
 #include "storage/format/checkpoint.h"
+#include "storage/producer/producer_budget.h"
 #include "storage/segment/segment.h"
 
 namespace pelton::storage {
@@ -277,10 +278,15 @@ Result<void, std::string> LogDir::State::read_checkpoints() {
                          [](PartitionCheckpoint& line, int64_t ms) { line.caught_up_ms = ms; });
   if (!read) return Failure(read.error());
   // This file is not synced, and other releases ignore it. A truncation or a deletion leaves a lower high watermark.
-  read = read_checkpoint(
-      kIdleOffsetCheckpoint, "all replayed producers count as recent while they fit into their budget",
-      [](PartitionCheckpoint& line, int64_t offset) { line.idle_offset = std::min(offset, line.high_watermark); });
-  if (!read) return Failure(read.error());
+  // Both files are written together, so a much older one is from before a downgrade and may describe other records.
+  const Result<int64_t> idle_ms = files.modified_ms(path(kIdleOffsetCheckpoint));
+  const int64_t watermarks_ms = files.modified_ms(path(kHighWatermarkCheckpoint)).value_or(0);
+  if (idle_ms && *idle_ms >= watermarks_ms - ProducerBudget::kRetryWindowMs) {
+    read = read_checkpoint(
+        kIdleOffsetCheckpoint, "all replayed producers count as recent while they fit into their budget",
+        [](PartitionCheckpoint& line, int64_t offset) { line.idle_offset = std::min(offset, line.high_watermark); });
+    if (!read) return Failure(read.error());
+  }
   read = read_checkpoint(kLogStartOffsetCheckpoint,
                          "the log starts at its oldest segment, so deleted records may be readable again; repeat any "
                          "DeleteRecords request",

@@ -57,6 +57,9 @@ struct ProducerReplayTest : testing::Test {
     std::filesystem::last_write_time(h.partition("00000000000000000000.log"),
                                      std::chrono::file_clock::from_sys(written));
     h.io.time_ns += static_cast<uint64_t>(outage_ms) * 1'000'000;
+    start();
+  }
+  void start() {
     h.loop = std::make_unique<Loop>(h.io);
     h.storage = std::make_unique<ShardStorage>(*h.loop, 100);
     h.storage->producer_budget = budget = std::make_shared<ProducerBudget>(kBudgetBytes);
@@ -148,6 +151,21 @@ TEST_P(ProducerRestartTest, TheIdleOffsetOverrulesAllTimestamps) {
   h.log->truncate(1'000);
   h.run_truncation();
   EXPECT_EQ(h.log->idle_offset(), 1'000);
+}
+
+TEST_F(ProducerReplayTest, AnIdleOffsetFromBeforeADowngradeIsIgnored) {
+  produce(0, 100, 0, 0);
+  for (size_t step = 0; step <= IdleOffset::kSteps; ++step) {
+    h.log->sample_idle_offset();
+    pass_ms(kMinuteMs);
+  }
+  restart(/*clean=*/true);
+  ASSERT_EQ(h.log->idle_offset(), 100);
+  h.crash();
+  const std::filesystem::path file = h.dir / "data/idle-offset-checkpoint";
+  std::filesystem::last_write_time(file, std::filesystem::last_write_time(file) - std::chrono::hours(1));
+  start();
+  EXPECT_EQ(h.log->idle_offset(), 0);
 }
 
 TEST_F(ProducerReplayTest, ANewReplicaNeverHoldsMoreThanTheBudget) {
