@@ -12,6 +12,7 @@
 #include <cerrno>
 #include <chrono>
 #include <cstddef>
+#include <map>
 #include <optional>
 #include <string>
 #include <thread>
@@ -130,10 +131,17 @@ void evict_pages(int file, PageRun run) {
   (void)::posix_fadvise(file, static_cast<off_t>(run.begin), static_cast<off_t>(run.length()), POSIX_FADV_DONTNEED);
 }
 
+// Each thread calls fstatfs(2) once for a device, because it sums counters of all CPUs, and some versions of XFS make
+// it wait for the removal of deleted files.
 bool buffered_reads_lock(int file) {
-  struct statfs kind{};
+  thread_local std::map<uint64_t, bool> is_xfs;
+  const uint64_t device = disk_id_of_file(file);
   // File systems without a block device have the major number 0.
-  return major(disk_id_of_file(file)) != 0 && ::fstatfs(file, &kind) == 0 && kind.f_type == XFS_SUPER_MAGIC;
+  if (major(device) == 0) return false;
+  if (const auto known = is_xfs.find(device); known != is_xfs.end()) return known->second;
+  struct statfs kind{};
+  if (::fstatfs(file, &kind) != 0) return false;
+  return is_xfs.emplace(device, kind.f_type == XFS_SUPER_MAGIC).first->second;
 }
 
 Status load_pages(int file, uint64_t position, uint64_t length) {
