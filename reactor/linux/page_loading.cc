@@ -80,6 +80,8 @@ Status probe_disk(int file, PageRun run) {
   std::vector<uint8_t> bytes(run.length());
   const Result<size_t> got = read_direct(direct, bytes, run.begin);
   ::close(direct);
+  // The file has been truncated meanwhile, so these pages will never arrive.
+  if (got && *got == 0) return sys_error(EOPNOTSUPP);
   if (got || got.error().code == EAGAIN) return {};
   return std::unexpected(got.error());
 }
