@@ -233,7 +233,7 @@ void Log::set_config(const LogConfig& config) {
 int Log::apply_retention(int64_t now_ms, int64_t high_watermark) {
   if (parts_->state.frozen()) return 1;
   if (directory_was_removed(*parts_)) parts_->fail({ENOENT});
-  const int steps = parts_->retention.apply(*parts_, now_ms, high_watermark);
+  const int steps = parts_->retention.apply(*parts_, findings_.gaps, now_ms, high_watermark);
   forget_deleted_damage();
   return steps;
 }
@@ -241,7 +241,7 @@ int Log::apply_retention(int64_t now_ms, int64_t high_watermark) {
 void Log::look_at_retention(int64_t now_ms, int64_t high_watermark) {
   if (parts_->state.frozen()) return;
   (void)directory_was_removed(*parts_);
-  parts_->retention.prefetch(*parts_, now_ms, high_watermark);
+  parts_->retention.prefetch(*parts_, findings_.gaps, now_ms, high_watermark);
 }
 
 void Log::set_log_start_offset(int64_t offset) {

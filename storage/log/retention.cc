@@ -217,9 +217,16 @@ bool start_saving_indexes(Log::Parts& log) {
   return true;
 }
 
+// Returns whether the offsets from a segment's base to the next one include missing records. Those may be younger than
+// the segment, and followers would delete their copies if the log start passed them.
+bool includes_gap(Retention::Gaps gaps, OffsetRange offsets) {
+  const auto gap = std::ranges::upper_bound(gaps, offsets.begin, {}, &OffsetRange::end);
+  return gap != gaps.end() && gap->begin < offsets.end;
+}
+
 // Returns a reason for each segment, from the first on, that is past the limits and below the high watermark.
 // The order of the rules is Kafka's: time, size, log start.
-std::vector<DeletionReason> find_expired(Log::Parts& log, int64_t now_ms, int64_t high_watermark,
+std::vector<DeletionReason> find_expired(Log::Parts& log, Retention::Gaps gaps, int64_t now_ms, int64_t high_watermark,
                                          uint64_t& read_budget) {
   const RetentionLimits limits = limits_of(log);
   const DeletionReason by_size = limits.local ? DeletionReason::kLocalSize : DeletionReason::kSize;
@@ -255,6 +262,7 @@ std::vector<DeletionReason> find_expired(Log::Parts& log, int64_t now_ms, int64_
       if (age == SegmentAge::kKept) break;
       // The file may be put back, so the log start passes it only when a later segment is deleted.
       if (age == SegmentAge::kFileRemoved) continue;
+      if (!limits.local && includes_gap(gaps, {segment.base_offset(), end})) continue;
     }
     reasons.resize(i, DeletionReason::kFileRemoved);
     reasons.push_back(before_start ? DeletionReason::kLogStart : over ? by_size : by_time);
@@ -264,7 +272,8 @@ std::vector<DeletionReason> find_expired(Log::Parts& log, int64_t now_ms, int64_
 }
 
 // See Log::expired_end(). The segments need not have been uploaded.
-int64_t find_totally_expired(Log::Parts& log, int64_t now_ms, int64_t high_watermark, uint64_t& read_budget) {
+int64_t find_totally_expired(Log::Parts& log, Retention::Gaps gaps, int64_t now_ms, int64_t high_watermark,
+                             uint64_t& read_budget) {
   if (!limits_of(log).local || log.has_remote_prefix() || !log.config.delete_policy) return 0;
   const RetentionLimits limits{log.config.retention_ms, log.config.retention_bytes};
   uint64_t rest = log.segments.size_bytes();
@@ -278,7 +287,7 @@ int64_t find_totally_expired(Log::Parts& log, int64_t now_ms, int64_t high_water
     if (!over) {
       const SegmentAge age = limits.ms < 0 ? SegmentAge::kKept : age_of(log, segment, limits, now_ms, read_budget);
       if (age == SegmentAge::kKept) break;
-      if (age == SegmentAge::kFileRemoved) continue;
+      if (age == SegmentAge::kFileRemoved || includes_gap(gaps, {segment.base_offset(), end})) continue;
     }
     expired = end;
   }
@@ -300,7 +309,7 @@ void Retention::start_roll(Log::Parts& log) {
   log.pending->done = done;
 }
 
-int Retention::step(Log::Parts& log, int64_t now_ms, int64_t high_watermark) {
+int Retention::step(Log::Parts& log, Gaps gaps, int64_t now_ms, int64_t high_watermark) {
   // After prefetch(), reading more would make the shard wait for the disk.
   std::optional<bool> unfinished = std::exchange(unfinished_, std::nullopt);
   // After an error, the next retention check writes the indexes again.
@@ -309,7 +318,7 @@ int Retention::step(Log::Parts& log, int64_t now_ms, int64_t high_watermark) {
   if (log.renames) return log.renames->finished(SegmentRenames::Purpose::kRetention) ? end_deletion(log) : 1;
   if (roll_ == Roll::kRunning) return 1;
   uint64_t budget = unfinished.has_value() ? 0 : UINT64_MAX;
-  std::vector<DeletionReason> reasons = find_expired(log, now_ms, high_watermark, budget);
+  std::vector<DeletionReason> reasons = find_expired(log, gaps, now_ms, high_watermark, budget);
   size_t count = reasons.size();
   if (count == 0) return start_saving_indexes(log) || unfinished.value_or(false) ? 1 : 0;
   // There is always an active segment.
@@ -330,11 +339,11 @@ int Retention::step(Log::Parts& log, int64_t now_ms, int64_t high_watermark) {
 }
 
 // Indexes are checked here because this visits every log in the background, which keeps the check out of startup.
-void Retention::prefetch(Log::Parts& log, int64_t now_ms, int64_t high_watermark) {
+void Retention::prefetch(Log::Parts& log, Gaps gaps, int64_t now_ms, int64_t high_watermark) {
   if (!log.state.running() || log.unmade || log.renames || log.truncation) return;
   uint64_t budget = kRetentionReadBudget;
-  size_t count = find_expired(log, now_ms, high_watermark, budget).size();
-  log.expired_end = find_totally_expired(log, now_ms, high_watermark, budget);
+  size_t count = find_expired(log, gaps, now_ms, high_watermark, budget).size();
+  log.expired_end = find_totally_expired(log, gaps, now_ms, high_watermark, budget);
   for (size_t i = count; i < log.segments.size() && count == 0; ++i) {
     Status checked = log.segments[i].check_indexes(budget);
     if (!checked && checked.error().code != ENOENT) break;  // The next retention check tries again.
@@ -345,7 +354,7 @@ void Retention::prefetch(Log::Parts& log, int64_t now_ms, int64_t high_watermark
 }
 
 // Deletes from the front while the rule holds and everything in the segment is below the high watermark.
-int Retention::apply(Log::Parts& log, int64_t now_ms, int64_t high_watermark) {
+int Retention::apply(Log::Parts& log, Gaps gaps, int64_t now_ms, int64_t high_watermark) {
   if (!log.state.running() || log.truncation) return 0;
   if (log.producers.loaded() && !log.renames)
     log.producers.expire(log, now_ms);
@@ -355,7 +364,7 @@ int Retention::apply(Log::Parts& log, int64_t now_ms, int64_t high_watermark) {
     log.storage.syncs->want(log, log.sync.goal());
     log.storage.syncs->start();
   }
-  int result = step(log, now_ms, high_watermark);
+  int result = step(log, gaps, now_ms, high_watermark);
   if (result == 0) end_pass();
   return result;
 }

@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <span>
 
 #include "storage/log/log.h"
 
@@ -12,15 +13,18 @@ namespace pelton::storage {
 
 class Retention {
  public:
+  // These are the ranges of a log's missing segments, in ascending order.
+  using Gaps = std::span<const OffsetRange>;
+
   // Reads everything that the next apply() needs.
-  void prefetch(Log::Parts& log, int64_t now_ms, int64_t high_watermark);
-  int apply(Log::Parts& log, int64_t now_ms, int64_t high_watermark);
+  void prefetch(Log::Parts& log, Gaps gaps, int64_t now_ms, int64_t high_watermark);
+  int apply(Log::Parts& log, Gaps gaps, int64_t now_ms, int64_t high_watermark);
   void end_pass() { roll_ = Roll::kNone; }
 
  private:
   enum class Roll : uint8_t { kNone, kRunning, kEnded };
 
-  int step(Log::Parts& log, int64_t now_ms, int64_t high_watermark);
+  int step(Log::Parts& log, Gaps gaps, int64_t now_ms, int64_t high_watermark);
   // Rolls so that the active segment can be deleted.
   void start_roll(Log::Parts& log);
 

@@ -14,6 +14,7 @@
 #include "storage/format/placeholders.h"
 #include "tests/unit/storage/compaction/compaction_round.h"
 #include "tests/unit/storage/harness.h"
+#include "tests/unit/storage/renaming_steps.h"
 
 namespace pelton::storage::replication_test {
 namespace {
@@ -222,6 +223,21 @@ TEST_F(Replication, GapMarkersStayAGapThroughACrashAndATruncation) {
   h_.log->truncate(5);
   h_.run_truncation();
   EXPECT_EQ(h_.log->gap_from(0), (OffsetRange{2, 5}));
+}
+
+TEST_F(Replication, RetentionPassesAGapOnlyWhenALaterSegmentExpires) {
+  const int64_t later_ms = h_.io.wall_ms() + test::BatchSpec().timestamp;
+  fill(2);
+  std::vector<uint8_t> marker;
+  append_placeholders(0, 3, LeaderEpochs(), marker, PlaceholderKind::kGapMarker);
+  replicate(2, 1, marker);
+  replicate(5, 1, test::make_batch({.timestamp = later_ms}));
+  h_.settle();
+  expect_end_after_crash(6);
+  test::retain(*h_.storage, *h_.log, later_ms, 6);
+  EXPECT_EQ(h_.log->gap_from(0), (OffsetRange{2, 5}));
+  test::retain(*h_.storage, *h_.log, later_ms + h_.config.retention_ms + 1, 6);
+  EXPECT_GE(h_.log->log_start_offset(), 5);
 }
 
 TEST_F(Replication, AnOutdatedEpochFileIsRebuiltAfterACleanShutdown) {
