@@ -129,6 +129,8 @@ Result<FileSlice> correct_slice(Log::Parts& log, FileSlice slice, int64_t offset
 }  // namespace
 
 std::optional<FileSlice> Log::mark_lacking(int64_t offset, uint32_t max_bytes) {
+  // OFFSET_OUT_OF_RANGE would hide that this log may have the later records of the reader's range.
+  if (offset >= 0 && offset < log_start_offset()) return mark_gap(*parts_, {offset, log_start_offset()}, max_bytes);
   const std::optional<OffsetRange> gap = gap_from(offset);
   if (!gap || offset < gap->begin) return std::nullopt;
   return mark_gap(*parts_, {offset, gap->end}, max_bytes);

@@ -240,6 +240,17 @@ TEST_F(Replication, RetentionPassesAGapOnlyWhenALaterSegmentExpires) {
   EXPECT_GE(h_.log->log_start_offset(), 5);
 }
 
+TEST_F(Replication, ARepairLearnsWhereTheLogStarts) {
+  fill(4);
+  h_.log->set_log_start_offset(3);
+  const auto markers = h_.log->mark_lacking(1, 1000);
+  ASSERT_TRUE(markers);
+  const proto::BatchView first(Bytes(markers->copy.get(), markers->length));
+  EXPECT_TRUE(is_gap_marker(first));
+  EXPECT_EQ(first.next_offset(), 3);
+  EXPECT_FALSE(h_.log->mark_lacking(3, 1000));
+}
+
 TEST_F(Replication, AnOutdatedEpochFileIsRebuiltAfterACleanShutdown) {
   for (int64_t offset = 0; offset < 4; ++offset) replicate(offset, offset < 2 ? 1 : 3);
   restart_with_epochs("0\n1\n1 0\n");
