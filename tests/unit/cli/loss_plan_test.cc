@@ -29,6 +29,12 @@ TEST(LossPlan, NamesTheBrokersThatMayHaveTheRecords) {
   EXPECT_EQ(possible_holders({1, 2, 3, 4, 5, 6}, reports), (BrokerIds{3, 4, 5, 6}));
 }
 
+TEST(LossPlan, ATieredHoleIsALackAlthoughTheLocalLogIsIntact) {
+  CopyIntegrity leader = lacking(5, 9);
+  leader.intact = true;
+  EXPECT_EQ(holding_of({{1, leader}}, 1), Holding::kLacksRecords);
+}
+
 TEST(LossPlan, WaitsUntilAnOpenLogReportsNoRange) {
   const client::OffsetRange shown{5, 9};
   EXPECT_EQ(acceptance_of(lacking(7, 9), shown), Acceptance::kPending);

@@ -23,10 +23,10 @@ BrokerIds without_ids(BrokerIds ids, const BrokerIds& removed) {
   return ids;
 }
 
-// A single node has no state, so its missing segments show only in the number of offsets.
+// The missing segments of a single node, and a hole in a tiered partition, show only in the number of offsets.
 bool counts_as_copy(const client::CopyIntegrity& copy) {
   return broker::counts_as_copy({.copy_state = std::to_underlying(copy.state),
-                                 .intact = copy.intact,
+                                 .intact = copy.intact && copy.lack_offsets == 0,
                                  .has_damage = copy.has_damage || copy.lack_offsets > 0});
 }
 
