@@ -38,6 +38,14 @@ TEST(ReplicaRemoval, AnAbsentReplicaMayHaveWhatTheOthersLack) {
   EXPECT_TRUE(removal_risks_records(with_up({2}), partition({1, 2}, {2}, {2}), {2}));
 }
 
+TEST(ReplicaRemoval, WithoutALeaderOnlyAKnownLackKeepsTheOthers) {
+  PartitionState offline = partition({1, 2}, {1}, {2});
+  offline.leader = -1;
+  EXPECT_TRUE(removal_risks_records(with_up({2}), offline, {2}));
+  offline.incomplete[2] = {.state = client::CopyState::kUnverified, .intact = true};
+  EXPECT_FALSE(removal_risks_records(with_up({2}), offline, {2}));
+}
+
 TEST(ReplicaRemoval, ANewReplicaOfADamagedLeaderProvesNothing) {
   PartitionState moving = partition({2, 1}, {1, 2}, {1});
   moving.adding = {2};

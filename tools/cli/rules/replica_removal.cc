@@ -34,11 +34,16 @@ BrokerIds replicas_named(const BrokerIds& replicas, std::string_view text) {
 
 }  // namespace
 
-// Without a leader, the controller removes nothing before an election. A new replica is no proof by itself, because
-// Apache Kafka and older releases do not report a gap that they have copied.
+// Without a leader, the controller removes nothing before an election, but it does not wait for a repair after that.
+// A new replica is no proof by itself, because Apache Kafka and older releases do not report a gap that they copied.
 bool removal_risks_records(const ClusterState& cluster, const PartitionState& partition, const BrokerIds& to) {
   const BrokerIds leaving = without_ids(partition.replicas, to);
-  if (partition.leader < 0 || partition.incomplete.empty() || leaving.empty()) return false;
+  if (partition.incomplete.empty() || leaving.empty()) return false;
+  if (partition.leader < 0) {
+    return std::ranges::any_of(partition.incomplete, [&](const auto& entry) {
+      return has_id(to, entry.first) && (entry.second.has_damage || entry.second.lack_offsets > 0);
+    });
+  }
   const BrokerIds copies = cluster.copies(partition);
   return without_ids(copies, leaving).empty() || without_ids(copies, partition.adding).empty();
 }
