@@ -5,11 +5,13 @@
 
 #include <algorithm>
 #include <chrono>
+#include <csignal>
 #include <map>
 #include <optional>
 #include <set>
 #include <string>
 #include <thread>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -97,6 +99,8 @@ Error suspend_cordon(client::Admin& admin, int32_t id, FormerCordons& former) {
   if (!entries) return explain_denial(entries.error(), "AlterConfigs on the cluster");
   const auto entry = std::ranges::find(*entries, kCordonKey, &client::ConfigEntry::name);
   const bool is_dynamic = entry != entries->end() && entry->source == client::ConfigSource::kBroker;
+  // Another command has lifted it just now. Restoring that value would undo the other command's restoration.
+  if (is_dynamic && entry->value == "") return {};
   former[id] = is_dynamic ? entry->value : std::nullopt;
   report(fmt::format("lifting the cordon of broker {} for one request; if this command is killed, run '{}'", id,
                      restoring_command(id, former[id])));
@@ -198,7 +202,11 @@ Expected<client::PartitionErrors> reassign_despite_cordons(client::Admin& admin,
     repeated[id] = changes.at(id);
     obstacles.insert(cordoned.begin(), cordoned.end());
   }
-  if (!obstacles.empty()) catch_interrupts();
+  if (!obstacles.empty()) {
+    catch_interrupts();
+    // A terminal that closes must not end the command while a cordon is lifted.
+    std::ignore = std::signal(SIGHUP, SIG_IGN);
+  }
   FormerCordons former;
   for (const int32_t id : obstacles) {
     const Error error = suspend_cordon(admin, id, former);
