@@ -6,8 +6,8 @@ import socket
 
 from tests.e2e.case import await_equal, await_that, case, expect, expect_equal
 from tests.e2e.cases.library.cli import _error_line, _Tool, _Topic
-from tests.e2e.cases.library.cli_admin import _SecuredSite, _setting
-from tests.support import brokers, console, kraft, secured
+from tests.e2e.cases.library.cli_admin import _LossyTap, _SecuredSite, _setting
+from tests.support import brokers, console, kraft, processes, secured
 from tests.support.cluster import BROKER, TOPIC, own_cluster, shared_cluster
 
 _NO = 4
@@ -97,6 +97,21 @@ def single_node(context):
         ("broker caught-up --wait 100", "--broker is required", 2),
     ):
         tool.fails(command, message, code=code)
+
+
+@case(brokers=("pelton",))
+def failed_status_query(context):
+    """The status gives no verdict if a broker's report on its replicas is lost. With --wait, it asks again."""
+    broker, port = context.own_unstarted(), processes.free_port()
+    broker.start({"advertised.listeners": f"PLAINTEXT://127.0.0.1:{port}"})
+    _Topic(context, broker=broker).write([(None, b"v")])
+    tool = _Tool("--bootstrap-server", f"127.0.0.1:{port}")
+    with _LossyTap(port, broker.port) as tap:
+        tap.api, tap.losses = "OffsetForLeaderEpoch", 1000
+        expect_equal(tool.fails("cluster status", "broker 1 did not report on its replicas"), b"", "the verdict")
+        tap.losses = 1
+        tool.run("cluster status --wait 50")
+        expect_equal(tap.losses, 0, "the remaining losses")
 
 
 @case()
