@@ -133,6 +133,16 @@ class Message:
     path: str = ""
     line: int = 0
 
+    def kafka_structs(self) -> list[Struct]:
+        """Returns the structs without those that only Pelton's own fields use."""
+        used, pending = set(), list(self.fields)
+        while pending:
+            each = pending.pop()
+            if each.type.struct and not each.extension and each.type.base not in used:
+                used.add(each.type.base)
+                pending += self.structs[each.type.base].fields
+        return [struct for name, struct in self.structs.items() if name in used]
+
 
 @dataclass
 class Api:

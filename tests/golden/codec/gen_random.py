@@ -43,7 +43,7 @@ def fill_function(message, name, fields, versions, top):
 
 def message_code(message):
     made = [fill_function(message, f"{message.name}::{s.name}", s.fields, s.versions, False)
-            for s in cpp.structs_in_order(message)]
+            for s in cpp.structs_in_order(message) if s in message.kafka_structs()]
     made.append(fill_function(message, message.name, message.fields, message.versions, True))
     return made
 

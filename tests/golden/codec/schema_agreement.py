@@ -172,7 +172,7 @@ class OurForm:
         if message.kind == "request":
             place["listeners"] = sorted(file.api.listeners)
         self.fields(message.name, [f for f in message.fields if not f.extension])
-        for struct in message.structs.values():
+        for struct in message.kafka_structs():
             owner = f"{message.name}.{struct.name}"
             self.places[f"struct {owner}"] = {"versions": str(struct.versions),
                                               "fields": [f.name for f in struct.fields if not f.extension]}
