@@ -71,6 +71,8 @@ bool CopyConfirmer::is_due(Partition& partition, const storage::RemoteSegment& c
   const storage::LogConfig& config = partition.config();
   const std::optional<storage::ClosedSegment> local = partition.log().closed_segment(confirmed_end_);
   if (!local || config.remote_copy_disabled) return false;
+  // An accepted loss spares the records that a confirmed copy has.
+  if (partition.log().gap_from(confirmed_end_)) return true;
   const int64_t time_ms = std::min(copy.max_timestamp_ms, copy.event_timestamp_ms);
   if (config.local_retention_ms >= 0 && time_ms < target_.context.now_ms() - config.local_retention_ms) return true;
   return local->size == 0 ||

@@ -292,9 +292,10 @@ void accepted_damage_is_read_from_the_store(Script& s) {
       {{"remote.storage.enable", "true"}, {"retention.ms", "-1"}, {"internal.segment.bytes", "150"}});
   s.await_leader(1);
   commit_singly(s, "abcde");
-  s.await("the uploads", [&] { return s.replica(1, s.route)->log().remote_end() == 4; });
+  s.run_for(5 * kSecond);
   s.flip_bit(1, 2, BatchField::kRecords);
   s.replica(1, s.route)->report_damage({2, 3});
+  s.await("the confirmation of the copies", [&] { return s.replica(1, s.route)->log().remote_end() == 4; });
   s.accept_loss(1);
   require_served(s, 1, "abcde");
 }
