@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <array>
+#include <memory>
 #include <optional>
 #include <string>
 #include <utility>
@@ -513,7 +514,17 @@ void FaultSchedule::restore_backup(int32_t id) {
     if (!may_lose_files()) return;
     take_down(id, CrashKind::kProcessKill);
     brokers_[id].backup = cluster_.machine(id).disk.back_up();
-    return after(world_.between(4 * kSecond, 8 * kSecond), [this, id] { restore_backup(id); });
+    // The cluster is rarely healthy at a given moment.
+    const uint64_t first_ns = world_.between(4 * kSecond, 8 * kSecond);
+    const auto restored = std::make_shared<bool>(false);
+    for (uint64_t later_ns = 0; later_ns < 4 * kSecond; later_ns += kSecond / 2) {
+      after(first_ns + later_ns, [this, id, restored] {
+        if (*restored || !may_lose_files() || brokers_[id].may_give_up) return;
+        *restored = true;
+        restore_backup(id);
+      });
+    }
+    return;
   }
   if (!may_lose_files() || brokers_[id].may_give_up) return;
   world_.count(Fault::kRestoredDisk);
