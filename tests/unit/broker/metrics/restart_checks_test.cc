@@ -29,8 +29,10 @@ std::shared_ptr<const CatalogSnapshot> in_sync_catalog(int32_t brokers) {
     isr.push_back(id);
   }
   records.add(proto::TopicRecord{"t", kProbedKey.topic_id});
-  records.add(proto::PartitionRecord{.topic_id = kProbedKey.topic_id, .replicas = ids, .isr = isr, .leader = ids[0]},
-              0);
+  records.add(
+      proto::PartitionRecord{
+          .partition_id = 0, .topic_id = kProbedKey.topic_id, .replicas = ids, .isr = isr, .leader = ids[0]},
+      0);
   for (size_t i = 0; i < records.count(); ++i) EXPECT_TRUE(replay.apply(records.value(i), 0).has_value());
   return replay.snapshot();
 }
