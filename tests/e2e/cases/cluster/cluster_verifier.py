@@ -82,12 +82,12 @@ def a_blocked_leader_hands_over_under_a_cordon(context):
     first.start()
     for topic in topics:
         cluster.await_isr(topic, {1, 2})
+        cluster.move_leader(topic, 1)
     cordon = [{"Name": "cordoned.log.dirs", "Value": "*"}]
     resource = {"ResourceType": _BROKER_RESOURCE, "ResourceName": "1", "Configs": cordon}
     (response,) = first.call("IncrementalAlterConfigs", 1, {"Resources": [resource]})["Responses"]
     expect_equal(response["ErrorCode"], 0, "the error of the cordon")
     for topic in topics:
-        cluster.move_leader(topic, 1)
 
         def fetch(topic=topic):
             with first.connect() as connection:
@@ -108,5 +108,6 @@ def a_blocked_leader_hands_over_under_a_cordon(context):
         cluster.await_isr(topic, {1, 2, 3})
         cluster.until(lambda topic=topic: list(first.data_dir.glob(f"{topic}-0.*-stray")), bool, "the refill")
         cluster.await_partition(topic, lambda row: len(row["IsrNodes"]) == 3 and not row["OfflineReplicas"], "the ISR")
-        cluster.move_leader(topic, 1)
+        cluster.elect(topic)
+        cluster.await_leader(topic, 1)
         expect_equal(cluster.read(topic), values, f"the refilled values of {topic}")
