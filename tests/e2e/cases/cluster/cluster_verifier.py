@@ -104,9 +104,11 @@ def a_blocked_leader_hands_over_under_a_cordon(context):
         cluster.await_replicas(topic, [1, 2, 3])
         expect_equal(cluster.read(topic), values, f"the values of {topic}")
     third.start()
+    cluster.until(lambda: list(first.data_dir.glob("growing-0.*-stray")), bool, "the refill")
+    # Broker 3 has the batch of the other topic until it compacts it, so that one is either repaired or refilled.
+    cluster.until(lambda: cluster_status(cluster.bootstrap), lambda text: " is healthy" in text, "intact replicas")
     for topic in topics:
         cluster.await_isr(topic, {1, 2, 3})
-        cluster.until(lambda topic=topic: list(first.data_dir.glob(f"{topic}-0.*-stray")), bool, "the refill")
         cluster.await_partition(topic, lambda row: len(row["IsrNodes"]) == 3 and not row["OfflineReplicas"], "the ISR")
         cluster.elect(topic)
         cluster.await_leader(topic, 1)
