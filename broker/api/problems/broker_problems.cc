@@ -113,7 +113,7 @@ void check_log_directory(const BrokerShard& here, size_t index, const DiskProbe&
   const bool has_catalog =
       here.config.cluster.owns_metadata_log() && place.directory.get() == &here.log_dirs.metadata();
   const std::string_view catalog_effect =
-      has_catalog ? " The metadata log is there too, so no topic can be created." : "";
+      has_catalog ? " The metadata log is there too, so changes of topics can fail." : "";
   if (!place.online()) {
     problems.add({"directory_offline", true},
                  fmt::format("The log directory {} is offline. Repair its disk and restart the broker.", path));

@@ -107,10 +107,11 @@ Error run_broker_check(Arguments& arguments, BrokerCheck check) {
   return run_check(arguments, [&](client::Admin& admin) -> Expected<Verdict> {
     auto cluster = read_cluster(admin, kNoReplicas);
     if (!cluster) return cluster.error();
-    // The copies make no difference to the check whether a broker is empty.
-    const bool counts_copies = check != find_is_empty && !arguments.has(kAllowIncompleteOption.name);
+    const bool counts_copies = check == find_is_empty || !arguments.has(kAllowIncompleteOption.name);
     auto is_hosted = [&](const PartitionState& partition) { return has_id(partition.replicas, id); };
-    if (Error error = counts_copies ? read_copies(admin, *cluster, is_hosted) : Error()) return error;
+    const Error unread = counts_copies ? read_copies(admin, *cluster, is_hosted) : Error();
+    // The copies do not decide whether a broker is empty. They only complete its table.
+    if (unread && check != find_is_empty) return unread;
     auto found = check(admin, *cluster, id);
     if (!found) return found.error();
     if (Error error = found->yes ? check_all_visible(admin, *cluster, id) : Error()) return error;

@@ -253,8 +253,8 @@ Error execute_moves(client::Admin& admin, std::vector<Move> moves, MoveLimits li
     const client::TopicPartition& first = *steps.stopped().begin();
     return {ErrorCode::kInvalidArgument,
             fmt::format("kept the old replicas of {}, such as {}, because they may hold the only copy of missing or "
-                        "damaged records; wait for the repair, which 'pelton-cli cluster status' describes, or give "
-                        "the records up with 'pelton-cli partition accept-loss {}', and then repeat the command",
+                        "damaged records; 'pelton-cli cluster status' shows whether a repair is possible. Otherwise "
+                        "give the records up with 'pelton-cli partition accept-loss {}', and then repeat the command",
                         count_text(steps.stopped().size(), "partition"), partition_label(first),
                         partition_argument(first))};
   }

@@ -149,6 +149,7 @@ Error confirm_losses(const Arguments& arguments, const Losses& losses) {
   if (count == 0) return {};
   std::string plan = fmt::format("This gives up the missing and damaged records of {} for good. Consumers skip them.",
                                  count_text(count, "partition"));
+  plan += " Each broker keeps its damaged bytes in *.cut files.";
   if (!holders.empty()) plan += fmt::format(" These brokers may still have them: {}.", fmt::join(holders, ","));
   return confirm(arguments, plan, losses_table(losses));
 }

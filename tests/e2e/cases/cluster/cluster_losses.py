@@ -95,6 +95,7 @@ def a_drain_keeps_a_damaged_sole_replica(context):
     expect(path.read_bytes() == stored, "the only bytes of the batch have changed")
     (row,) = _result(tool, "cluster status", _NO)["unhealthy_partitions"]
     expect_equal((row["state"], row["incomplete_replicas"]), ("incomplete", [1, 2]), "the partition's state")
+    expect_equal(_result(tool, "broker is-empty 1", _NO)["partitions"], [row], "the remaining replica")
     reason = _result(tool, "broker can-stop 1", _NO)["reason"]
     expect("--allow-incomplete" in reason, reason)
     tool.run("broker can-stop 1 --allow-incomplete")
