@@ -1,6 +1,8 @@
 """A second broker on a log directory exits, whichever kind of lock the first one holds."""
 
 import fcntl
+import os
+import signal
 import subprocess
 
 from tests.e2e.case import case, expect, expect_equal
@@ -21,7 +23,8 @@ def _expect_refused(second, data_dir, message):
         process.kill()
         process.communicate()
         raise AssertionError(f"{second.name} runs on a directory that is in use") from None
-    expect(process.returncode == 1 and message in output, f"{second.name}: {process.returncode}, {output[-2000:]}")
+    causes = "\n".join(line for line in output.splitlines() if not line.startswith("\t"))
+    expect(process.returncode == 1 and message in output, f"{second.name}: {process.returncode}, {causes[:4000]}")
 
 
 @case(smoke=True, brokers=("pelton",))
@@ -57,7 +60,11 @@ def apache_kafka_in_both_orders(context):
         topic_id = connection.create_topic("locked")
     kafka.stop()
     pelton.start()
+    # Kafka opens the metadata log before it asks for the lock. A running Pelton would repair that log at once, and
+    # Kafka could then exit over a renamed file instead.
+    os.kill(pelton.pid, signal.SIGSTOP)
     _expect_refused(kafka, pelton.data_dir, "Failed to acquire lock on file .lock")
+    os.kill(pelton.pid, signal.SIGCONT)
     _expect_refused(context.own_unstarted(), pelton.data_dir, _PELTON_REFUSES)
     for offset in range(2):
         with Connection(pelton.port) as connection:
