@@ -6,7 +6,7 @@ broker_units = {
     ['core/shard', 'core/request', 'security/auth', 'security/quota', 'security/sasl', 'network/peer'],
     ['network/net'],
     ['replica/partition', 'replica/isr', 'replica/remote_cache'],
-    ['replica/follower', 'replica/directories', 'replica/maintenance'],
+    ['replica/follower', 'replica/directories', 'replica/maintenance', 'replica/rules'],
     ['replica/recovery'],
     ['control/publication', 'control/forward', 'control/controller'],
     ['data/produce', 'data/fetch'],

@@ -33,8 +33,7 @@ bool is_copy(const BrokerShard& here, Partition& partition) {
 // A log shows neither a gap marker that it has just copied, nor any range while a repair loads it again.
 bool may_hide_lack(Partition& partition) {
   if (!partition.is_replicated() || has_open_repair(partition)) return false;
-  const GapSearch& search = partition.replica()->condition().gaps;
-  return search.has_new_marker || search.reload_ns != 0;
+  return partition.replica()->condition().reload().state() != PlannedReload::State::kNone;
 }
 
 }  // namespace
@@ -59,15 +58,16 @@ void ReplicaProblems::check_troubled(Partition& partition) {
     return;
   }
   const ReplicaCondition& condition = partition.replica()->condition();
-  const bool lacks_room = !condition.verified && condition.progress.behind && condition.progress.max_bytes == 0;
-  if (!condition.impairment && condition.refill == Refill::kNone && !lacks_room) return;
-  const ProblemKind kind = condition.impairment ? kImpaired : kRefillWaits;
+  const std::optional<UnverifiedCopy>& copy = condition.trust().unverified();
+  const bool lacks_room = copy && copy->behind && copy->max_bytes == 0;
+  if (!condition.impairment() && !condition.refill().exists() && !lacks_room) return;
+  const ProblemKind kind = condition.impairment() ? kImpaired : kRefillWaits;
   if (!problems_.has_room(kind)) return problems_.count(kind);
   const std::string& path = partition.log().directory();
-  if (condition.impairment) {
+  if (condition.impairment()) {
     problems_.add(kind, fmt::format("The replica in {} cannot work, because {}. It returns by itself when that has "
                                     "been fixed.",
-                                    path, explain_impairment(*condition.impairment)));
+                                    path, explain_impairment(*condition.impairment())));
   } else if (lacks_room) {
     problems_.add(kind, fmt::format("The refill of {} waits for disk space. Free space on that disk.", path));
   } else {

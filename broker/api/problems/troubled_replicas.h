@@ -34,8 +34,8 @@ class TroubledReplicas final : private ReplicaListener {
     if (partition.log().failed()) return !partition.log().unopened();
     if (!partition.is_replicated()) return false;
     const ReplicaCondition& condition = partition.replica()->condition();
-    return condition.impairment || condition.refill != Refill::kNone || !condition.verified ||
-           condition.gaps.has_new_marker;
+    return condition.impairment() || condition.refill().exists() || !condition.verified() ||
+           condition.reload().has_new_marker();
   }
 
   void on_replica_added(Partition& partition) override { on_condition_changed(partition); }

@@ -33,7 +33,7 @@ CoordinatorShard::Found found_unless(CoordinatorPartition* runtime,
 // A load past missing or damaged batches would bring back old state, so it waits while another replica may have them.
 bool waits_for_repair(Partition& source) {
   if (!source.is_replicated() || !source.replica()->awaits_repair()) return false;
-  source.replica()->condition().gaps.reader_waits = true;
+  source.replica()->condition().gaps().on_reader_refused();
   return true;
 }
 

@@ -17,7 +17,7 @@ using proto::ErrorCode;
 // Until the first attempt has ended, a damaged range may still turn out to be smaller.
 static ErrorCode check_repair_read(Partition& partition, int64_t offset) {
   const std::optional<storage::OffsetRange> bad = partition.log().damage_from(offset);
-  const bool may_change = partition.replica()->condition().gaps.state == GapSearch::State::kSearching;
+  const bool may_change = partition.replica()->condition().gaps().state() == GapSearch::State::kSearching;
   return bad && offset >= bad->begin && may_change ? ErrorCode::kKafkaStorageError : ErrorCode::kNone;
 }
 

@@ -30,7 +30,7 @@ constexpr size_t kInlineCost = ProduceShard::kInlinePerTurn / 16;
 bool may_miss_open_range(Partition& partition, storage::OffsetRange searched) {
   if (!partition.is_replicated()) return false;
   const storage::Log& log = partition.log();
-  const bool first_attempt = partition.replica()->condition().gaps.state == GapSearch::State::kSearching;
+  const bool first_attempt = partition.replica()->condition().gaps().state() == GapSearch::State::kSearching;
   for (auto gap = log.gap_from(0); gap && gap->begin < searched.end; gap = log.gap_from(gap->end)) {
     const bool matters = first_attempt || gap->end > searched.begin || log.missing_from(gap->begin) == gap;
     if (matters && !partition.replica()->admit_reader(gap->begin, -1)) return true;
@@ -41,8 +41,7 @@ bool may_miss_open_range(Partition& partition, storage::OffsetRange searched) {
 }  // namespace
 
 TimestampLookup::TimestampLookup(BrokerShard& here, ProduceShard& produce, Partition& partition, const HelperTurn& turn,
-                                 void* owner,
-                                 Done done)
+                                 void* owner, Done done)
     : here_(here),
       produce_(produce),
       topic_id_(partition.topic_id()),

@@ -53,10 +53,10 @@ bool ImpairedReplicas::add(Partition& partition) {
   constexpr size_t kUnverified = 5;
   if (!partition.is_replicated()) return false;
   const ReplicaCondition& condition = partition.replica()->condition();
-  if (condition.impairment) ++counts[static_cast<size_t>(*condition.impairment)];
+  if (condition.impairment()) ++counts[static_cast<size_t>(*condition.impairment())];
   if (partition.log().gap_from(0)) ++counts[kMissingSegments];
-  if (!condition.verified) ++counts[kUnverified];
-  return condition.impairment || (!condition.verified && partition.leader_id() < 0);
+  if (!condition.verified()) ++counts[kUnverified];
+  return condition.impairment() || (!condition.verified() && partition.leader_id() < 0);
 }
 
 bool is_under_replicated(const PartitionInfo& partition) {

@@ -175,7 +175,7 @@ std::optional<Uuid> DirectoryAssigner::check_in_cluster(const ReplicaKey& key, P
   }
   const bool moving = anticipated_ && anticipated_->replica == key;
   const std::optional<Uuid> move_target = moving ? std::optional(anticipated_->directory) : std::nullopt;
-  const ElectionGuard::Verdict verdict =
+  const ElectionVerdict verdict =
       partition != nullptr ? guard_->judge(*partition, info, move_target) : guard_->judge_uncreated(key, info);
   if (verdict.check_again) to_watch_.insert(key);
   if (!verdict.electable) return verdict.assign;

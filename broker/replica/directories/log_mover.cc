@@ -246,7 +246,7 @@ void LogMover::on_copied(ReplicaKey key, Status outcome) {
   assigner_.anticipate(DirectoryAssignment{target, *current_});
   const storage::TopicPartition& id = current_partition().id();
   const PartitionInfo* info = here_.catalog->find_partition(id.topic, id.partition);
-  const bool unverified = current_partition().is_replicated() && !current_partition().replica()->condition().verified;
+  const bool unverified = current_partition().is_replicated() && !current_partition().replica()->condition().verified();
   // The metadata names neither directory for a log that is being refilled. Any other unverified copy has to stay where
   // it is, because a startup could take it for the current one in the target.
   const bool assigned =

@@ -96,7 +96,7 @@ std::optional<storage::LogRemoval::Files> RefillBudget::request(Partition& parti
   if (entry.home != partition.log().home() || entry.stage == Stage::kCopying || entry.temporary != temporary) {
     if (entry.home != nullptr) reserve(entry, 0);
     entry = {.id = partition.id(), .home = partition.log().home(), .temporary = temporary};
-    partition.replica()->condition().progress.max_bytes.reset();
+    partition.replica()->condition().trust().on_space_limit(std::nullopt);
     poll_soon();
   }
   if (entry.stage == Stage::kWaiting) return std::nullopt;
@@ -108,7 +108,7 @@ void RefillBudget::cancel(Partition& partition) {
   if (found == entries_.end() || found->second.stage > Stage::kAdmitted) return;
   reserve(found->second, 0);
   entries_.erase(found);
-  if (!partition.replica()->condition().verified) watch(partition);
+  if (!partition.replica()->condition().verified()) watch(partition);
 }
 
 void RefillBudget::on_discarded(const ReplicaKey& key) {
@@ -129,7 +129,7 @@ void RefillBudget::watch(Partition& partition) {
   }
   const auto found = entries_.find(key);
   if (found == entries_.end() || found->second.stage != Stage::kCopying) return;
-  if (found->second.kept_bytes > 0) partition.replica()->condition().progress.max_bytes = 0;
+  if (found->second.kept_bytes > 0) partition.replica()->condition().trust().on_space_limit(0);
   poll_soon();
 }
 
@@ -190,7 +190,7 @@ void RefillBudget::on_measured(storage::LogDir& home, const Measurement& result)
       continue;
     }
     if (Partition* partition = here_.partitions->find(key.topic_id, key.index)) {
-      partition->replica()->condition().progress.max_bytes.reset();
+      partition->replica()->condition().trust().on_space_limit(std::nullopt);
     }
     reserve(entry, 0);
     each = entries_.erase(each);
@@ -212,7 +212,7 @@ bool RefillBudget::update(const ReplicaKey& key, Entry& entry, const FileSystemS
     entry.measure_ns = UINT64_MAX;
   }
   if (entry.kept_bytes == 0) entry.temporary = false;
-  if (partition->replica()->condition().verified) {
+  if (partition->replica()->condition().verified()) {
     // The next refill waits for this space, instead of deleting its own old copy early.
     if (entry.stage == Stage::kCopying) await_deletion(entry);
     return entry.temporary;
@@ -225,7 +225,7 @@ bool RefillBudget::update(const ReplicaKey& key, Entry& entry, const FileSystemS
 void RefillBudget::try_admit(Partition& partition, const PartitionInfo& info, Entry& entry,
                              const FileSystemSpace& space) {
   // Only a partial copy may be dropped in favor of the one that an earlier refill has kept.
-  entry.name_taken = entry.kept_bytes > 0 && partition.replica()->condition().verified;
+  entry.name_taken = entry.kept_bytes > 0 && partition.replica()->condition().verified();
   const bool drops_log = entry.temporary && entry.kept_bytes > 0 && !entry.name_taken;
   const int64_t needed = drops_log ? 0 : entry.log_bytes;
   const int64_t others = reserve(entry, needed);
@@ -251,7 +251,7 @@ void RefillBudget::limit_copy(Partition& partition, const PartitionInfo& info, E
   const bool works = !partition.log().failed();
   const int64_t size = works ? static_cast<int64_t>(partition.log().size_bytes()) : 0;
   const int64_t remaining = std::max<int64_t>(entry.kept_bytes - size, 1);
-  partition.replica()->condition().progress.max_bytes = spare > 0 ? size + (spare / copies) + 1 : 0;
+  partition.replica()->condition().trust().on_space_limit(spare > 0 ? size + (spare / copies) + 1 : 0);
   // A refill that cannot advance, or whose size is unknown, must not make others wait.
   const bool advances = works && info.leader >= 0 && (spare > 0 || entry.stage == Stage::kDeleting);
   reserve(entry, advances && entry.kept_bytes > 0 ? remaining : 0);

@@ -149,7 +149,10 @@ void ReplicaHealth::act_on_findings() {
 }
 
 void ReplicaHealth::confirm(Partition& partition, Impairment cause) {
-  if (std::exchange(partition.replica()->condition().impairment, cause)) return;
+  ReplicaCondition& condition = partition.replica()->condition();
+  const bool known = condition.impairment().has_value();
+  condition.on_impaired(cause);
+  if (known) return;
   impaired_.tell("{} cannot work because {}. Another in-sync replica takes over if there is one. Check {}",
                  partition.id().directory_name(), describe(cause), partition.log().home()->path());
   here_.partitions->announce_condition(partition);
@@ -185,7 +188,8 @@ void ReplicaHealth::on_probed(const ReplicaKey& key, bool works) {
   Trouble& trouble = found->second;
   trouble.active = !works || partition.log().failed();
   trouble.next_ns = here_.shard.loop().now_ns() + ns_of_ms(trouble.active ? kProbeIntervalMs : kForgetTroubleMs);
-  if (trouble.active || !std::exchange(partition.replica()->condition().impairment, std::nullopt)) return;
+  if (trouble.active || !partition.replica()->condition().impairment()) return;
+  partition.replica()->condition().on_recovered();
   recovered_.tell("{} can work again", partition.id().directory_name());
   here_.partitions->announce_condition(partition);
 }

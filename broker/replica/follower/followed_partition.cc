@@ -45,12 +45,13 @@ FollowedPartition::FollowedPartition(FollowerShard& shard, Partition& partition)
   waiter_.done = [](void* self, proto::ErrorCode error) { static_cast<FollowedPartition*>(self)->on_stored(error); };
 }
 
+ReplicaCondition& FollowedPartition::condition() const { return partition_.replica()->condition(); }
+
 void FollowedPartition::follow(Fetcher& fetcher, const Role& role) {
   const Role before = std::exchange(role_, role);
   const bool same = before.leader_epoch == role.leader_epoch && before.mode == role.mode;
   if (same && fetcher_ == &fetcher) return fetcher.update_throttle(*this);
-  // Only the leader that has shown the need for a refill is known to have what the replica lacks.
-  if (before.leader_epoch != role.leader_epoch) partition_.replica()->condition().refill = Refill::kNone;
+  if (before.leader_epoch != role.leader_epoch) condition().refill().on_leader_changed();
   unfollow();
   fetcher_ = &fetcher;
   fetcher.join();
@@ -75,52 +76,65 @@ void FollowedPartition::advance() {
   if (fetcher_ == nullptr || waits_for_disk() || retry_.active()) return;
   // FollowerShard applies a large change in steps, and has yet to assign the new role.
   if (partition_.leader_epoch() > role_.leader_epoch) return fetcher_->withdraw(*this);
-  ReplicaCondition& condition = partition_.replica()->condition();
-  stopped_ = condition.stops_fetching();
-  // The leader serves a connection in order, so its response follows the last fetch.
-  if (condition.fetching == Fetching::kStopping && !partition_.retired()) return fetcher_->request_epoch_end(*this);
-  if (stopped_) return fetcher_->withdraw(*this);
-  if (partition_.retired() || partition_.log().failed() || partition_.log().truncating()) {
-    return fetcher_->withdraw(*this);
+  stopped_ = condition().fence().stops_fetching();
+  const bool retired = partition_.retired();
+  switch (
+      next_follower_step({.mode = role_.mode,
+                          .fence = condition().fence().state(),
+                          .need = condition().refill().state(),
+                          .retired = retired,
+                          .log_usable = !retired && !partition_.log().failed() && !partition_.log().truncating()})) {
+    case FollowerStep::kFetch:
+      return offer_when_stored();
+    case FollowerStep::kIdle:
+      return fetcher_->withdraw(*this);
+    case FollowerStep::kConfirmStop:
+      // The leader serves a connection in order, so its response follows the last fetch.
+      return fetcher_->request_epoch_end(*this);
+    case FollowerStep::kFollowLogStart:
+      return stand_by();
   }
-  if (role_.mode == Mode::kWaiting || condition.refill == Refill::kMissedDeletions) {
-    return fetcher_->withdraw(*this);
-  }
-  if (role_.mode == Mode::kWithdrawn) return stand_by();
+}
+
+void FollowedPartition::offer_when_stored() {
   const storage::Log& log = partition_.log();
   const int64_t end = waiter_.offset = log.next_offset();
-  if (log.written_end().offset < end) return partition_.wait_written(waiter_);
-  // A replica that catches up fetches only as fast as its disk is paced. The fetcher's other partitions do not wait.
-  if (log.awaits_paced_sync() && log.durable_end().offset < end) {
-    fetcher_->withdraw(*this);
-    fetcher_->expect_partition();
-    return partition_.wait_durable(waiter_);
-  }
-  // An offset below the leader's high watermark neither commits a record nor admits this replica to the ISR.
-  if (partition_.config().synced() && log.durable_end().offset < end && end >= leader_high_watermark_) {
-    return partition_.wait_durable(waiter_);
+  switch (disk_wait_before_fetch({.end = end,
+                                  .written_end = log.written_end().offset,
+                                  .durable_end = log.durable_end().offset,
+                                  .leader_high_watermark = leader_high_watermark_,
+                                  .synced_topic = partition_.config().synced(),
+                                  .awaits_paced_sync = log.awaits_paced_sync()})) {
+    case DiskWait::kWrite:
+      return partition_.wait_written(waiter_);
+    case DiskWait::kPacedSync:
+      // The fetcher's other partitions do not wait.
+      fetcher_->withdraw(*this);
+      fetcher_->expect_partition();
+      return partition_.wait_durable(waiter_);
+    case DiskWait::kSync:
+      return partition_.wait_durable(waiter_);
+    case DiskWait::kNone:
+      break;
   }
   offered_end_ = end;
   offered_epoch_ = log.latest_epoch();
-  // The high watermark alone proves too little: it may be stale, and an earlier copy may have acknowledged more.
-  if (needs_required_end()) return fetcher_->request_epoch_end(*this);
-  if (required_end_ >= 0 && leader_high_watermark_ >= 0 && end >= std::max(required_end_, leader_high_watermark_)) {
-    condition.caught_up = true;
+  if (Trust& trust = condition().trust(); trust.unverified()) {
+    if (needs_required_end(trust, required_end_)) return fetcher_->request_epoch_end(*this);
+    const CatchUp progress = judge_catch_up(*trust.unverified(), {.end = end,
+                                                                  .required_end = required_end_,
+                                                                  .leader_high_watermark = leader_high_watermark_,
+                                                                  .log_bytes = log.size_bytes()});
+    trust.on_progress(progress.behind, progress.caught_up);
+    if (progress.lacks_room) return pause(ns_of_ms(kSpacePollMs));
   }
-  if (!condition.verified) {
-    RefillProgress& progress = condition.progress;
-    progress.behind = end < (leader_high_watermark_ >= 0 ? leader_high_watermark_ : required_end_);
-    if (progress.behind && progress.max_bytes && std::cmp_greater_equal(log.size_bytes(), *progress.max_bytes)) {
-      return pause(ns_of_ms(kSpacePollMs));
-    }
-  }
-  condition.fetching = Fetching::kActive;
+  condition().fence().on_fetch();
   offered_ms_ = shard_.here_.shard.loop().wall_ms();
   fetcher_->offer(*this);
 }
 
 void FollowedPartition::apply_stop() {
-  if (fetcher_ != nullptr && (stopped_ || partition_.replica()->condition().stops_fetching())) advance();
+  if (fetcher_ != nullptr && (stopped_ || condition().fence().stops_fetching())) advance();
 }
 
 // A response omits a partition in which nothing has changed.
@@ -128,14 +142,9 @@ void FollowedPartition::note_idle_fetches() {
   if (fetcher_->confirmed_ms() > offered_ms_) missed_deletions_.on_idle(partition_, fetcher_->confirmed_ms());
 }
 
-bool FollowedPartition::needs_required_end() const {
-  const ReplicaCondition& condition = partition_.replica()->condition();
-  return !condition.verified && !condition.caught_up && required_end_ < 0;
-}
-
 void FollowedPartition::on_epoch_end(int64_t offset) {
-  if (Fetching& fetching = partition_.replica()->condition().fetching; fetching == Fetching::kStopping) {
-    fetching = Fetching::kStopped;
+  if (condition().fence().state() == FetchFence::State::kStopping) {
+    condition().fence().on_last_fetch_handled();
     return shard_.here_.partitions->announce_condition(partition_);
   }
   // Apache Kafka can forget an epoch without records when it moves the log to another directory.
@@ -149,12 +158,6 @@ void FollowedPartition::stand_by() {
   offered_epoch_ = -1;
   // The leader's log start lets DeleteRecords free space on a full disk.
   fetcher_->list_start(*this);
-}
-
-void FollowedPartition::request_refill(Refill reason) {
-  fetcher_->withdraw(*this);
-  partition_.replica()->condition().refill = reason;
-  shard_.here_.partitions->announce_condition(partition_);
 }
 
 void FollowedPartition::describe(proto::FetchRequest::FetchPartition& row) const {
@@ -198,7 +201,9 @@ void FollowedPartition::on_fetched(const proto::FetchResponse::PartitionData& ro
   rebuild_attempts_ = 0;
   if (missed_deletions_.check(partition_, {records, row.high_watermark, fetcher_->requested_ms()},
                               shard_.here_.shard.loop().wall_ms())) {
-    return request_refill(Refill::kMissedDeletions);
+    fetcher_->withdraw(*this);
+    condition().refill().on_missed_deletions();
+    return shard_.here_.partitions->announce_condition(partition_);
   }
   leader_high_watermark_ = std::max<int64_t>(row.high_watermark, -1);
   partition_.replica()->follow(leader_high_watermark_, row.log_start_offset);
@@ -234,7 +239,7 @@ void FollowedPartition::append() {
   if (role_.throttled) shard_.throttle_.record(appended.bytes);
   if (!role_.awaited) log.note_catching_up(leader_high_watermark_);
   min_fetch_offset_ = 0;
-  if (appended.ends_in_gap) partition_.replica()->condition().gaps.has_new_marker = true;
+  if (appended.ends_in_gap) condition().reload().on_marker_copied();
   partition_.replica()->watch_disk();
   waiter_.offset = log.next_offset();
   partition_.wait_written(waiter_);
@@ -251,7 +256,7 @@ void FollowedPartition::on_warmed() {
 
 void FollowedPartition::on_stored(proto::ErrorCode error) {
   release_response();
-  if (error == proto::ErrorCode::kNone && partition_.replica()->condition().gaps.has_new_marker) {
+  if (error == proto::ErrorCode::kNone && condition().reload().has_new_marker()) {
     return partition_.replica()->reload_log();  // Only a load finds the new gap.
   }
   if (fetcher_ == nullptr) return;
@@ -271,7 +276,7 @@ void FollowedPartition::release_response() {
 void FollowedPartition::on_diverged(const proto::FetchResponse::EpochEndOffset& leader) {
   if (leader.end_offset < 0) return back_off(proto::ErrorCode::kUnknownServerError);
   const int64_t own_end = partition_.log().end_of_epoch(leader.epoch).end_offset;
-  cut(own_end < 0 ? leader.end_offset : std::min(own_end, leader.end_offset), /*restart=*/false, "diverged");
+  cut(divergence_offset(own_end, leader.end_offset), /*restart=*/false, "diverged");
 }
 
 // An Apache Kafka leader sends a stored gap marker whole. It must not replace the records that this replica still has.
@@ -298,7 +303,7 @@ bool FollowedPartition::resolve_overlap(Bytes records) {
 }
 
 bool FollowedPartition::on_leader_end(int64_t offset) {
-  if (needs_required_end()) {
+  if (needs_required_end(condition().trust(), required_end_)) {
     on_epoch_end(offset);
     return false;
   }
@@ -308,7 +313,7 @@ bool FollowedPartition::on_leader_end(int64_t offset) {
 }
 
 void FollowedPartition::on_leader_start(int64_t offset) {
-  if (role_.mode == Mode::kWithdrawn) {
+  if (role_.mode == FollowerMode::kWithdrawn) {
     if (is_current()) partition_.raise_log_start(std::min(offset, partition_.high_watermark().offset));
     return pause(ns_of_ms(kLogStartPollMs));
   }
@@ -371,13 +376,12 @@ void FollowedPartition::cut(int64_t offset, bool restart, std::string_view reaso
   if (partition_.replica()->recovering() && !restart) return back_off(proto::ErrorCode::kOffsetOutOfRange);
   storage::Log& log = partition_.log();
   const int64_t committed = partition_.high_watermark().offset;
-  // After a restart, records above the checkpointed high watermark may have been committed too.
-  const bool confirmed = partition_.replica()->condition().confirmed;
-  // A former leader may have acknowledged intact records behind a damaged batch, where no follower could reach them.
-  const bool keeps = !confirmed || log.damage_from(offset);
-  using enum storage::KeepCut;
-  restart ? log.restart_at(offset)
-          : log.truncate(offset, offset < committed ? kCommitted : (keeps ? kUnconfirmed : kNothing));
+  const bool confirmed = condition().confirmed();
+  const storage::KeepCut keep = keep_for_cut({.offset = offset,
+                                              .high_watermark = committed,
+                                              .confirmed = confirmed,
+                                              .damage_follows = log.damage_from(offset).has_value()});
+  restart ? log.restart_at(offset) : log.truncate(offset, keep);
   // Only epochs were dropped. The backoff prevents a busy loop with a leader that keeps rejecting this log.
   if (!log.truncating()) return back_off(proto::ErrorCode::kOffsetOutOfRange);
 
@@ -456,7 +460,7 @@ int64_t FollowedPartition::lag() const {
 }
 
 bool FollowedPartition::failing() const {
-  return failure_logged_ || fetcher_->failing() || partition_.replica()->condition().impairment ||
+  return failure_logged_ || fetcher_->failing() || condition().impairment() ||
          (partition_.log().failed() && !partition_.log().unopened());
 }
 

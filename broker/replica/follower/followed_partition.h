@@ -1,4 +1,5 @@
-// FollowedPartition applies a leader's responses to one local replica, and decides when that replica may fetch again.
+// FollowedPartition applies a leader's responses to one local replica, and lets that replica fetch again when the
+// rules allow it (broker/replica/rules/follower_rules.h).
 //
 // A fetch offset acknowledges everything below it. The partition therefore offers itself to its fetcher only when its
 // log has nothing left to write, to truncate or, on a synced topic, to make durable.
@@ -17,6 +18,7 @@
 #include "broker/replica/follower/follower_shard.h"
 #include "broker/replica/follower/missed_deletions.h"
 #include "broker/replica/partition/partition.h"
+#include "broker/replica/rules/follower_rules.h"
 #include "storage/log/cold_read.h"
 
 namespace pelton::broker {
@@ -29,24 +31,19 @@ struct HeldResponse {
 
 class FollowedPartition final : public SessionMember, public ListHook<Fetcher> {
  public:
-  enum class Mode : uint8_t {
-    kFetching,
-    kWaiting,    // The metadata has to change before the replica may do anything.
-    kWithdrawn,  // The replica stays out of the ISR. It only follows the leader's log start.
-  };
   struct Role {
     int32_t leader_epoch = -1;
     bool throttled = false;
     bool awaited = true;  // The replica is in the ISR, or writes wait for it to join.
     ThrottlePriority priority = ThrottlePriority::kExisting;
-    Mode mode = Mode::kFetching;
+    FollowerMode mode = FollowerMode::kFetching;
   };
 
   FollowedPartition(FollowerShard& shard, Partition& partition);
 
   void follow(Fetcher& fetcher, const Role& role);
   void unfollow();
-  // Stops or resumes the fetches as ReplicaCondition::fetching requires.
+  // Stops or resumes the fetches as the replica's FetchFence requires.
   void apply_stop();
   [[nodiscard]] Fetcher* fetcher() const { return fetcher_; }
 
@@ -74,12 +71,12 @@ class FollowedPartition final : public SessionMember, public ListHook<Fetcher> {
   [[nodiscard]] bool waits_for_disk() const { return warming_ || waiter_.is_linked(); }
 
  private:
+  [[nodiscard]] ReplicaCondition& condition() const;
   void advance();
+  void offer_when_stored();
   void note_idle_fetches();
   void stand_by();
-  void request_refill(Refill reason);
   [[nodiscard]] bool is_current() const;
-  [[nodiscard]] bool needs_required_end() const;
   void on_diverged(const proto::FetchResponse::EpochEndOffset& leader);
   void on_moved_to_remote();
   void rebuild(storage::RemotePrefix prefix);

@@ -16,15 +16,13 @@ namespace {
 
 constexpr int64_t kCollectFetchersMs = 10;
 
-// A fetch can admit the replica to the ISR, so the metadata must show first which copy is fetching.
-FollowedPartition::Mode follower_mode(const storage::LogDirs& directories, Partition& partition, Uuid directory,
-                                      bool in_isr) {
-  using enum FollowedPartition::Mode;
-  if (!partition.replica()->condition().verified) return directory == kIncompleteDirectoryId ? kFetching : kWaiting;
+FollowerMode mode_of(const storage::LogDirs& directories, Partition& partition, Uuid directory, bool in_isr) {
   const storage::LogDir* home = partition.log().home();
-  if (home != nullptr && directory == withdrawn_id(home->directory_id())) return in_isr ? kWaiting : kWithdrawn;
-  // A replica that is switching directories withdraws under the id of its target.
-  return find_online_directory(directories, withdrawn_id(directory)) != nullptr ? kWaiting : kFetching;
+  return follower_mode({.verified = partition.replica()->condition().verified(),
+                        .in_isr = in_isr,
+                        .directory = directory,
+                        .home = home != nullptr ? std::optional(home->directory_id()) : std::nullopt,
+                        .withdrawn = find_online_directory(directories, withdrawn_id(directory)) != nullptr});
 }
 
 }  // namespace
@@ -98,7 +96,7 @@ void FollowerShard::assign(Partition& partition) {
                               .awaited = in_isr || info->leader == self ||
                                          std::cmp_less(info->isr.size(), topic->replication.min_insync_replicas),
                               .priority = throttle_priority(*info, self),
-                              .mode = follower_mode(here_.log_dirs, partition, info->directory, in_isr)});
+                              .mode = mode_of(here_.log_dirs, partition, info->directory, in_isr)});
 }
 
 void FollowerShard::on_log_opened(Partition& partition) {

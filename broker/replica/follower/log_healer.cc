@@ -7,6 +7,7 @@
 #include "broker/replica/partition/lacking_replicas.h"
 #include "broker/replica/partition/partition_set.h"
 #include "broker/replica/partition/replica.h"
+#include "broker/replica/rules/healing_rules.h"
 #include "reactor/base/backoff.h"
 
 namespace pelton::broker {
@@ -16,10 +17,13 @@ namespace {
 constexpr ptrdiff_t kMaxRepairRounds = 4;
 constexpr uint64_t kHealerCheckNs = 250'000'000;
 constexpr uint64_t kMaxRepairBackoffNs = 60'000'000'000;
-// Most repairs take less time than this, and then cost no change of leader.
-constexpr uint64_t kRepairGraceNs = 2'000'000'000;
 constexpr uint64_t kFirstHandoverBackoffNs = 5'000'000'000;
 constexpr uint64_t kMaxHandoverBackoffNs = 240'000'000'000;
+
+RepairHandover handover_in_progress(const IsrState& isr) {
+  if (!isr.handing_over()) return RepairHandover::kNone;
+  return isr.handover() == IsrState::Handover::kWithdraw ? RepairHandover::kWithdraw : RepairHandover::kKeepMinIsr;
+}
 
 }  // namespace
 
@@ -71,7 +75,9 @@ void LogHealer::check() {
       }
       if (entry.round || running >= kMaxRepairRounds || !is_due(entry, *partition, *topic->partition(key.index)))
         continue;
-      const auto accepted = std::exchange(partition->replica()->condition().gaps.accepted, std::nullopt);
+      GapSearch& search = partition->replica()->condition().gaps();
+      const std::optional<storage::OffsetRange> accepted = search.accepted();
+      search.on_attempt_began();
       entry.accepts_loss = accepted.has_value();
       entry.round = std::make_unique<RepairRound>(context_, *partition, accepted.value_or(storage::OffsetRange()));
       ++running;
@@ -85,69 +91,65 @@ void LogHealer::check() {
 }
 
 bool LogHealer::is_due(Entry& entry, Partition& partition, const PartitionInfo& info) const {
-  const GapSearch& search = partition.replica()->condition().gaps;
+  const GapSearch& search = partition.replica()->condition().gaps();
   const auto is_active = [&](int32_t id) { return is_active_broker(here_, id); };
   const std::pair sources(info.partition_epoch, std::ranges::count_if(info.replicas, is_active));
-  if (search.reports != entry.reports || sources != entry.sources || search.accepted)
+  if (search.findings() != entry.findings || sources != entry.sources || search.accepted())
     entry.backoff_ns = std::min(entry.backoff_ns, kHealerCheckNs);
-  entry.reports = search.reports;
+  entry.findings = search.findings();
   entry.sources = sources;
   return here_.shard.loop().now_ns() >= entry.ended_ns + entry.backoff_ns;
 }
 
 void LogHealer::end_round(Entry& entry, Partition& partition) {
-  using enum GapSearch::State;
+  using enum AttemptResult::Action;
   RepairRound::Outcome outcome = std::exchange(entry.round, nullptr)->outcome();
   entry.ended_ns = here_.shard.loop().now_ns();
   entry.backoff_ns = next_backoff(entry.backoff_ns, kHealerCheckNs, kMaxRepairBackoffNs);
-  ReplicaCondition& condition = partition.replica()->condition();
-  // Once every replica has lacked the records, none can get them from another, so a later silence is no reason to wait.
-  if (outcome.state == kUnanswered && condition.gaps.state == kNoCopy) outcome.state = kNoCopy;
   if (entry.accepts_loss && partition.config().remote_storage) partition.request_retention();
-  if (!partition.log().gap_from(0)) {
-    if (condition.refill == Refill::kMissingSegments) condition.refill = Refill::kNone;
-  } else if (outcome.state != kSearching && entry.reports == condition.gaps.reports) {
-    if (outcome.refill_epoch == partition.leader_epoch() && condition.refill == Refill::kNone) {
-      condition.refill = Refill::kMissingSegments;
-    }
-    std::ranges::sort(outcome.holders);
-    condition.gaps.holders = std::move(outcome.holders);
-    if (std::exchange(condition.gaps.state, outcome.state) != outcome.state) {
-      unrepaired_.tell("{}", describe_lack(partition));
-    }
+  ReplicaCondition& condition = partition.replica()->condition();
+  const GapSearch::State before = condition.gaps().state();
+  const AttemptResult result = judge_attempt({.before = before,
+                                              .outcome = outcome.state,
+                                              .has_gap = partition.log().gap_from(0).has_value(),
+                                              .new_findings = entry.findings != condition.gaps().findings(),
+                                              .leader_differs = outcome.refill_epoch == partition.leader_epoch()});
+  if (result.action == kRepaired) condition.refill().on_repaired();
+  if (result.action == kRecordAndRefill) condition.refill().on_copies_differ();
+  if (result.action == kRecord || result.action == kRecordAndRefill) {
+    condition.gaps().on_attempt_failed(result.state, std::move(outcome.holders));
+    if (result.state != before) unrepaired_.tell("{}", describe_lack(partition));
   }
   here_.partitions->announce_condition(partition);
 }
 
 void LogHealer::log_slow_attempt(Entry& entry, Partition& partition) {
-  const GapSearch& search = partition.replica()->condition().gaps;
-  if (search.state != GapSearch::State::kSearching || !search.reader_waits) return;
-  if (here_.shard.loop().now_ns() < search.found_ns + kRepairGraceNs || std::exchange(entry.slow_logged, true)) return;
-  slow_.tell("{}", describe_lack(partition));
+  if (!is_slow_attempt(partition.replica()->condition().gaps(), here_.shard.loop().now_ns())) return;
+  if (!std::exchange(entry.slow_logged, true)) slow_.tell("{}", describe_lack(partition));
 }
 
-// At the minimum ISR the leader stays, because the partition would reject writes without it.
 void LogHealer::consider_handover(Entry& entry, Partition& partition) {
-  using enum GapSearch::State;
   IsrState* isr = partition.replica()->isr_state();
-  const GapSearch& search = partition.replica()->condition().gaps;
+  if (isr == nullptr) return;
+  const GapSearch& search = partition.replica()->condition().gaps();
   const uint64_t now_ns = here_.shard.loop().now_ns();
-  if (isr == nullptr || isr->isr().size() < 2 || now_ns < search.found_ns + kRepairGraceNs) return;
-  if (now_ns < entry.handover_ns + entry.handover_backoff_ns) return;
-  const bool has_spare = isr->isr().size() > isr->min_isr();
-  const bool is_slow = search.state != kNoCopy && has_spare && entry.handover_ns < search.found_ns;
-  const bool is_blocked = search.state == kBlocked && has_spare;
-  // The followers cannot get past damage in uncommitted batches, and a new leader drops those.
-  const bool stops_commits = search.state != kSearching && search.reader_waits && !isr->under_min_isr() &&
-                             partition.replica()->has_uncommitted_damage();
-  if (!is_slow && !is_blocked && !stops_commits) return;
-  const auto kind = stops_commits ? IsrState::Handover::kWithdraw : IsrState::Handover::kKeepMinIsr;
-  if (isr->handover() >= kind) return;
+  const RepairHandover kind = handover_for_repair({.search = search.state(),
+                                                   .reader_waits = search.reader_waits(),
+                                                   .uncommitted_damage = partition.replica()->has_uncommitted_damage(),
+                                                   .isr_size = isr->isr().size(),
+                                                   .min_isr = isr->min_isr(),
+                                                   .handover = handover_in_progress(*isr),
+                                                   .found_ns = search.found_ns(),
+                                                   .last_handover_ns = entry.handover_ns,
+                                                   .backoff_ns = entry.handover_backoff_ns,
+                                                   .now_ns = now_ns});
+  if (kind == RepairHandover::kNone) return;
   entry.handover_ns = now_ns;
   entry.handover_backoff_ns = next_backoff(entry.handover_backoff_ns, kFirstHandoverBackoffNs, kMaxHandoverBackoffNs);
   handovers_.tell("{} hands its leadership over, because it cannot serve all of its records",
                   partition.id().directory_name());
-  isr->set_handover(kind);
+  isr->set_handover(kind == RepairHandover::kWithdraw ? IsrState::Handover::kWithdraw
+                                                      : IsrState::Handover::kKeepMinIsr);
   here_.partitions->announce_condition(partition);
 }
 

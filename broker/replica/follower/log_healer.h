@@ -1,5 +1,5 @@
-// LogHealer schedules the repairs of one shard's replicas with missing or damaged ranges, and decides what follows if a
-// repair is slow or impossible: a handover, a refill or another attempt (docs/design/healing.md).
+// LogHealer schedules the repairs of one shard's replicas with missing or damaged ranges, and applies the rules for a
+// repair that is slow or impossible (broker/replica/rules/healing_rules.h).
 //
 // FollowerShard owns it. It has no timer while no replica has such a range.
 #pragma once
@@ -27,7 +27,7 @@ class LogHealer final : public ReplicaListener {
   struct Entry {
     std::unique_ptr<RepairRound> round;
     // A change of these two since the last round began ends the backoff.
-    uint32_t reports = 0;
+    uint32_t findings = 0;
     std::pair<int32_t, ptrdiff_t> sources;  // These are the partition epoch and the number of active replicas.
     uint64_t ended_ns = 0;
     uint64_t backoff_ns = 0;

@@ -17,10 +17,10 @@ bool MissedDeletions::check(Partition& partition, const Response& response, int6
   caught_up_ = false;
   if (!partition.config().compact_policy) return false;
   const storage::Log& log = partition.log();
-  int64_t& caught_up_ms = partition.replica()->condition().caught_up_ms;
+  ReplicaCondition& condition = partition.replica()->condition();
   if (log.log_start_offset() == log.next_offset()) {
     copy_ = {partition.leader_epoch(), now_ms};
-    caught_up_ms = kNeverCaughtUpMs;
+    condition.on_caught_up_at(kNeverCaughtUpMs);
   }
   // Compaction never passes a member of the ISR or an eligible leader replica, so these see no holes.
   int64_t end = log.next_offset();
@@ -35,7 +35,7 @@ bool MissedDeletions::check(Partition& partition, const Response& response, int6
                 now_ms - copy_->fetched_ms > partition.replica()->max_copy_pause_ms())) {
     copy_.reset();
   }
-  const bool overdue = !copy_ && now_ms - caught_up_ms > partition.config().delete_retention_ms;
+  const bool overdue = !copy_ && now_ms - condition.caught_up_ms() > partition.config().delete_retention_ms;
   if (compacted && overdue) return true;
   // A leader that has restarted reports the high watermark of its checkpoint, which may be very old, until it advances.
   const bool advanced = last_high_watermark_ >= 0 && response.high_watermark > last_high_watermark_;
@@ -44,7 +44,7 @@ bool MissedDeletions::check(Partition& partition, const Response& response, int6
   // The batches of this response may still fail to be written, so only the log counts.
   caught_up_ = is_current && log.next_offset() >= response.high_watermark;
   if (caught_up_) {
-    caught_up_ms = std::max(caught_up_ms, response.requested_ms);
+    condition.on_caught_up_at(std::max(condition.caught_up_ms(), response.requested_ms));
     copy_.reset();
   } else if (copy_) {
     copy_->fetched_ms = response.requested_ms;
@@ -53,13 +53,13 @@ bool MissedDeletions::check(Partition& partition, const Response& response, int6
 }
 
 void MissedDeletions::on_idle(Partition& partition, int64_t requested_ms) const {
-  int64_t& caught_up_ms = partition.replica()->condition().caught_up_ms;
-  if (caught_up_) caught_up_ms = std::max(caught_up_ms, requested_ms);
+  ReplicaCondition& condition = partition.replica()->condition();
+  if (caught_up_) condition.on_caught_up_at(std::max(condition.caught_up_ms(), requested_ms));
 }
 
 void MissedDeletions::on_stored(Partition& partition) {
   if (!copy_ || partition.log().next_offset() < last_high_watermark_) return;
-  partition.replica()->condition().caught_up_ms = copy_->fetched_ms;
+  partition.replica()->condition().on_caught_up_at(copy_->fetched_ms);
   caught_up_ = true;
   copy_.reset();
 }

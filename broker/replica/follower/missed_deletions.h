@@ -21,7 +21,7 @@ class MissedDeletions {
   };
 
   // Call it for each response without an error, before its batches are appended. It returns true if the replica has to
-  // be refilled instead, and otherwise advances ReplicaCondition::caught_up_ms.
+  // be refilled instead, and otherwise advances ReplicaCondition::caught_up_ms().
   bool check(Partition& partition, const Response& response, int64_t now_ms);
   // Call it when those batches have been written, because an idle partition gets no further response.
   void on_stored(Partition& partition);

@@ -50,7 +50,7 @@ bool RepairRound::may_reload(const PartitionInfo& info) const {
   const int64_t min_isr = here.catalog->find(partition_.topic_id())->replication.min_insync_replicas;
   if (std::ssize(info.isr) > min_isr) return info.leader != here.config.node_id;
   if (std::ssize(info.isr) < min_isr || info.isr.size() == info.replicas.size()) return true;
-  return partition_.replica()->condition().gaps.reader_waits;
+  return partition_.replica()->condition().gaps().reader_waits();
 }
 
 // A read of a bad sector can take seconds. The jobs that only read therefore share one queue for each disk, where they

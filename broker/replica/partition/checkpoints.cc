@@ -9,7 +9,7 @@ storage::PartitionCheckpoint checkpoint_of(Partition& partition) {
   const bool has_time = partition.is_replicated() && partition.config().compact_policy;
   return {partition.id(), log.recovery_point(), log.log_start_offset(),
           partition.high_watermark().offset, partition.topic_id(), log.home(), log.clean_end(),
-          has_time ? partition.replica()->condition().caught_up_ms : 0, log.idle_offset()};
+          has_time ? partition.replica()->condition().caught_up_ms() : 0, log.idle_offset()};
 }
 
 std::vector<storage::PartitionCheckpoint> checkpoints_of(PartitionSet& partitions) {

@@ -89,15 +89,15 @@ std::string describe_lack(Partition& partition) {
         "{}. Restore the segment from a copy, or stop the broker and run 'pelton-cli log repair' on that directory",
         records);
   }
-  const GapSearch& search = partition.replica()->condition().gaps;
+  const GapSearch& search = partition.replica()->condition().gaps();
   std::string cause;
-  switch (search.state) {
+  switch (search.state()) {
     case GapSearch::State::kNoCopy:
       cause = "No replica has supplied them, because every other one lacks them too. A backup may have the files";
       break;
     case GapSearch::State::kUnanswered:
       cause =
-          "No replica has supplied them, and their readers wait, because " + describe_silent_holders(search.holders);
+          "No replica has supplied them, and their readers wait, because " + describe_silent_holders(search.holders());
       break;
     case GapSearch::State::kBlocked:
       cause = "Their readers wait, because " + describe_blocked_repair(partition);

@@ -88,7 +88,7 @@ bool LogReloader::is_damaged(const Partition& partition) const {
 void LogReloader::add(Partition& partition) {
   disk_failed_.erase({partition.topic_id(), partition.id().partition});
   watched_[{partition.topic_id(), partition.id().partition}] = false;
-  const bool planned = partition.is_replicated() && partition.replica()->condition().gaps.reload_ns != 0;
+  const bool planned = partition.is_replicated() && partition.replica()->condition().reload().began_ns();
   enqueue({.topic_id = partition.topic_id(), .index = partition.id().partition, .planned = planned});
   start_timer(0);
 }

@@ -287,7 +287,7 @@ void Partition::on_suspended(SysError error) {
 
 void Partition::on_log_failed(SysError error) {
   if (!retired_ && owner_ != nullptr && error.code == ENOENT) {
-    if (!replica_ || !std::exchange(replica_->condition().gaps.reloading, false)) {
+    if (!replica_ || !replica_->condition().reload().on_log_failed()) {
       notices_.failed.tell("{} is offline: its directory or one of its files was removed; loading it again",
                            id_.directory_name());
     }
@@ -381,7 +381,7 @@ void Partition::set_remote_hole(std::optional<storage::OffsetRange> offsets) {
 void Partition::accept_loss(storage::OffsetRange offsets) {
   if (owner_ == nullptr || retired_ || log_->failed()) return;
   if (remote_hole() != nullptr && offsets.contains(remote_hole_->offsets)) remote_hole_->accepted = true;
-  if (replica_ && log_->gap_from(0)) replica_->condition().gaps.accepted = offsets;
+  if (replica_ && log_->gap_from(0)) replica_->condition().gaps().on_loss_accepted(offsets);
   owner_->announce_condition(*this);
 }
 

@@ -14,9 +14,9 @@
 
 #include "broker/replica/partition/partial_reads.h"
 #include "broker/replica/partition/repeated_reads.h"
-#include "broker/replica/partition/replica_condition.h"
 #include "broker/replica/partition/topic_traffic.h"
 #include "broker/replica/partition/watch_turns.h"
+#include "broker/replica/rules/replica_condition.h"
 #include "proto/messages/error_code.h"
 #include "reactor/base/intrusive_list.h"
 #include "storage/dir/log_dir.h"

@@ -88,13 +88,15 @@ Result<std::unique_ptr<Partition>, std::string> PartitionFactory::build(const To
   if (here_.config.cluster.has_other_brokers()) {
     const auto entry = origin == Origin::kFound ? home->checkpoint_of(id) : std::nullopt;
     partition->join_cluster(replicas_, entry ? entry->high_watermark : 0);
-    partition->replica()->condition() = {.verified = is_verified(topic, info, origin, home),
-                                         .caught_up_ms = entry ? entry->caught_up_ms : 0};
-    const storage::LogDir* named = find_online_directory(here_.log_dirs, info.directory);
-    const bool moved = origin == Origin::kFound && named != nullptr && !partition->replica()->condition().verified;
-    if (const auto left = moved && named->clean_start() ? named->checkpoint_of(id) : std::nullopt) {
-      partition->replica()->condition().progress.moved_end = held_before(*named, id, topic.id, Origin::kNotFound);
-      partition->replica()->condition().caught_up_ms = left->caught_up_ms;
+    ReplicaCondition& condition = partition->replica()->condition();
+    if (entry) condition.on_caught_up_at(entry->caught_up_ms);
+    if (!is_verified(topic, info, origin, home)) {
+      const storage::LogDir* named = find_online_directory(here_.log_dirs, info.directory);
+      const bool moved = origin == Origin::kFound && named != nullptr && named->clean_start();
+      const auto left = moved ? named->checkpoint_of(id) : std::nullopt;
+      condition.on_found_unverified(left ? std::optional(held_before(*named, id, topic.id, Origin::kNotFound))
+                                         : std::nullopt);
+      if (left) condition.on_caught_up_at(left->caught_up_ms);
     }
   }
   if (home == nullptr) {

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "broker/core/shard/broker_shard.h"
+#include "broker/replica/rules/healing_rules.h"
 #include "reactor/base/duration.h"
 #include "reactor/base/log.h"
 
@@ -30,31 +31,27 @@ bool is_active_broker(const BrokerShard& here, int32_t id) {
 }
 
 bool Replica::hides(int64_t offset, int32_t reader) const {
-  using enum GapSearch::State;
+  using enum ReadFacts::Range;
+  using enum ReadFacts::Reader;
   const storage::Log& log = partition_.log();
-  const GapSearch::State state = condition_.gaps.state;
-  // A transaction marker that the load has skipped affects the records around it.
-  if (reader < 0 && log.has_uncertain_transactions() && state != kNoCopy) return true;
   const std::optional<storage::OffsetRange> gap = log.gap_from(offset);
-  if (!gap || offset < gap->begin) return false;
-  if (reader < 0 || !isr_ || state == kSearching) return state != kNoCopy;
-  // A follower gets gap markers, which accept no loss, so that it can join the ISR.
-  if (log.damage_from(offset) != gap) return false;
-  // Markers for an in-sync follower would commit records that no replica can read. If the repair is blocked, the
-  // follower waits for the records themselves, which the next leader has.
-  return isr_->maybe_in_isr(reader) || state == kBlocked;
+  ReadFacts facts{.search = condition_.gaps().state(), .uncertain_transactions = log.has_uncertain_transactions()};
+  if (gap && offset >= gap->begin) facts.range = log.damage_from(offset) == gap ? kDamaged : kMissing;
+  if (reader >= 0 && !isr_) facts.reader = kRecoveringLeader;
+  if (reader >= 0 && isr_) facts.reader = isr_->maybe_in_isr(reader) ? kFollowerInIsr : kOtherFollower;
+  return read_must_wait(facts);
 }
 
 bool Replica::admit_reader(int64_t offset, int32_t reader) {
   // An old copy may hold records that the partition has lost and replaced since.
-  if (!isr_ && !condition_.verified && (reader < 0 || reader != partition_.leader_id())) return false;
+  if (!isr_ && !condition_.verified() && (reader < 0 || reader != partition_.leader_id())) return false;
   if (!hides(offset, reader)) return true;
-  condition_.gaps.reader_waits = true;
+  condition_.gaps().on_reader_refused();
   return false;
 }
 
 bool Replica::awaits_repair() const {
-  return condition_.gaps.state != GapSearch::State::kNoCopy && partition_.log().gap_from(0);
+  return condition_.gaps().state() != GapSearch::State::kNoCopy && partition_.log().gap_from(0);
 }
 
 bool Replica::has_uncommitted_damage() const {
@@ -62,19 +59,11 @@ bool Replica::has_uncommitted_damage() const {
 }
 
 void Replica::reload_log() {
-  condition_.gaps.reloading = true;
-  condition_.gaps.reload_ns = shard_.here_.shard.loop().now_ns();
+  condition_.reload().on_began(shard_.here_.shard.loop().now_ns());
   partition_.log().fail({ENOENT});
 }
 
-void Replica::note_damage(bool is_first) {
-  GapSearch& search = condition_.gaps;
-  if (is_first || search.state != GapSearch::State::kSearching) search.found_ns = shard_.here_.shard.loop().now_ns();
-  if (is_first) search.reader_waits = false;
-  search.accepted.reset();
-  search.state = GapSearch::State::kSearching;
-  ++search.reports;
-}
+void Replica::note_damage(bool is_first) { condition_.gaps().on_finding(is_first, shard_.here_.shard.loop().now_ns()); }
 
 // The lower limit keeps a very short retention from restarting a refill for ever.
 int64_t Replica::max_copy_pause_ms() const {
@@ -107,7 +96,7 @@ void Replica::apply(const TopicInfo& topic, const PartitionInfo& info) {
   min_insync_replicas_ = topic.replication.min_insync_replicas;
   if (new_epoch) {
     leader_high_watermark_ = leader_log_start_ = -1;
-    condition_.gaps.reader_waits = false;
+    condition_.gaps().on_new_leader_epoch();
   }
   const bool elected = info.leader == here.config.node_id;
   recovering_ = elected && led_epoch_ != info.leader_epoch && (recovering_ || may_be_behind(info));
@@ -130,7 +119,7 @@ bool Replica::may_be_behind(const PartitionInfo& info) const {
   if (info.extra && info.extra->leader_recovery_state != 0) return true;
   // Without eligible leader replicas, the last member stays in the ISR after a crash, and its election counts as clean.
   const auto& catalog = shard_.here_.catalog;
-  return led_epoch_ < 0 && !condition_.confirmed && info.leader_epoch > 0 && info.isr.size() == 1 && catalog &&
+  return led_epoch_ < 0 && !condition_.confirmed() && info.leader_epoch > 0 && info.isr.size() == 1 && catalog &&
          catalog->feature_level("eligible.leader.replicas.version") == 0;
 }
 
@@ -184,7 +173,8 @@ void Replica::on_log_replaced() {
 }
 
 void Replica::adopt() {
-  if (std::exchange(condition_.verified, true)) return;
+  if (condition_.verified()) return;
+  condition_.on_adopted();
   log_warn("Adopted {}: it can lead, and records that only other replicas have are lost if it does",
            partition_.log().directory());
 }
@@ -192,15 +182,13 @@ void Replica::adopt() {
 void Replica::note_findings() {
   const storage::LoadFindings& found = partition_.log().findings();
   if (found.adopted) adopt();
-  condition_.caught_up = condition_.confirmed = false;
-  if (condition_.caught_up_ms == 0) condition_.caught_up_ms = found.modified_ms;
-  condition_.gaps = {.found_ns = shard_.here_.shard.loop().now_ns()};
+  condition_.on_loaded(found.modified_ms, shard_.here_.shard.loop().now_ns());
 }
 
 void Replica::follow(int64_t high_watermark, int64_t log_start_offset) {
   leader_high_watermark_ = high_watermark;
   leader_log_start_ = log_start_offset;
-  condition_.confirmed = true;
+  condition_.on_confirmed();
   update();
 }
 
@@ -240,7 +228,7 @@ void Replica::note_written() {
 void Replica::note_committed() {
   if (isr_ && proving_offset_ >= 0 && partition_.high_watermark_.offset >= proving_offset_) {
     proving_offset_ = -1;
-    condition_.caught_up_ms = proving_ms_;
+    condition_.on_caught_up_at(proving_ms_);
   }
 }
 
@@ -252,7 +240,7 @@ void Replica::update() {
   const int64_t committed =
       isr_ ? isr_->committed_end(own_end, isr_context(shard_.here_)) : std::min(own_end, leader_high_watermark_);
   if (committed > partition_.high_watermark_.offset) {
-    condition_.confirmed = true;
+    condition_.on_confirmed();
     move_high_watermark(committed);
     partition_.announce_high_watermark();
   } else if (!position_known_ && !is_linked()) {

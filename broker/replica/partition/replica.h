@@ -12,8 +12,8 @@
 
 #include "broker/replica/partition/isr_state.h"
 #include "broker/replica/partition/partition.h"
-#include "broker/replica/partition/replica_condition.h"
 #include "broker/replica/partition/stall_watch.h"
+#include "broker/replica/rules/replica_condition.h"
 #include "storage/log/cold_read.h"
 
 namespace pelton::broker {

@@ -4,7 +4,7 @@
 // possibly from inside an operation on the log, so they should only take note and do their work later.
 #pragma once
 
-#include "broker/replica/partition/replica_condition.h"
+#include "broker/replica/rules/replica_condition.h"
 
 namespace pelton::broker {
 

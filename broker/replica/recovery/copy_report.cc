@@ -19,7 +19,7 @@ CopyState state_of_copy(const BrokerShard& here, Partition& partition) {
     return loaders.has_no_files(partition) ? kMissing : kDamaged;
   }
   if (log.truncating()) return kBusy;
-  if (!partition.replica()->condition().verified) return kUnverified;
+  if (!partition.replica()->condition().verified()) return kUnverified;
   const bool online =
       is_unassigned_directory(info->directory) || find_online_directory(here.log_dirs, info->directory) != nullptr;
   return online ? kElectable : kWithdrawn;
@@ -46,7 +46,7 @@ CopyReport report_copy(const BrokerShard& here, Partition& partition, int32_t ep
   report.end = log_end_of(log);
   report.high_watermark = partition.high_watermark().offset;
   if (epoch >= 0) report.common = log.end_of_epoch(epoch);
-  report.intact = !log.needs_repair() && !partition.replica()->condition().gaps.has_new_marker;
+  report.intact = !log.needs_repair() && !partition.replica()->condition().reload().has_new_marker();
   report.has_damage = !log.damage().empty();
   return report;
 }

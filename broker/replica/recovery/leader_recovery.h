@@ -1,5 +1,5 @@
 // LeaderRecovery compares the logs of one shard's uncleanly elected leaders with the other replicas. It then lets each
-// one lead, copy what it lacks, or withdraw (docs/design/replicas.md#unclean-elections).
+// one lead, copy what it lacks, or withdraw (broker/replica/rules/recovery_rules.h).
 //
 // It has no timer while no replica is recovering.
 #pragma once
@@ -8,11 +8,11 @@
 #include <map>
 #include <memory>
 #include <optional>
-#include <string_view>
 
 #include "broker/core/common/notices.h"
 #include "broker/core/metadata/replica_sweep.h"
 #include "broker/replica/recovery/copy_queries.h"
+#include "broker/replica/rules/recovery_rules.h"
 #include "reactor/core/work_budget.h"
 
 namespace pelton::broker {
@@ -40,9 +40,8 @@ class LeaderRecovery {
     uint64_t deadline_ns = 0;            // The survey ends at this time, and so does a copy without progress.
     int stalls = 0;
     LogEnd target;
-    LogEnd reached;
-    int64_t committed = -1;  // This is the highest high watermark of the replicas that were ahead.
-    int32_t committed_on = -1;
+    int64_t reached = 0;
+    KnownCommit committed;
     uint64_t remote_deadline_ns = 0;  // An empty leader waits for its remote segments until this time.
     uint64_t next_survey_ns = 0;
   };
@@ -52,12 +51,14 @@ class LeaderRecovery {
   bool advance(Partition& partition, Attempt& attempt);
   bool check_copy(Partition& partition, Attempt& attempt);
   bool compare(Partition& partition, Attempt& attempt);
-  bool conclude(Partition& partition, Attempt& attempt);
-  bool withdraw(Partition& partition, int32_t ahead, std::string_view obstacle);
+  bool take_step(Partition& partition, Attempt& attempt, const RecoveryStep& step);
+  bool lead(Partition& partition, Attempt& attempt);
+  bool withdraw(Partition& partition, int32_t ahead, RecoveryStep::Obstacle obstacle);
 
   [[nodiscard]] bool waits_for(const Attempt& attempt, int32_t broker) const;
   bool waits_for_restart(const Partition& partition, const PartitionInfo& info, Attempt& attempt);
-  bool yields_to_committed(Partition& partition, const CopySurvey& survey, Attempt& attempt);
+  bool yields_to_committed(Partition& partition, const RecoveringLeader& leader, const ReportsByBroker& reports,
+                           Attempt& attempt);
   bool waits_for_remote(Partition& partition, Attempt& attempt);
   void copy_from(Partition& partition, int32_t source);
 

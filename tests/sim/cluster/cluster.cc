@@ -11,6 +11,7 @@
 #include "broker/replica/partition/partition_set.h"
 #include "broker/replica/partition/replica.h"
 #include "storage/format/checkpoint.h"
+#include "tests/sim/cluster/transition_checks.h"
 #include "tests/sim/share_workload.h"
 #include "tests/sim/tiered/tiered_settings.h"
 
@@ -100,6 +101,7 @@ Cluster::Cluster(uint64_t seed, bool verbose, bool with_fast_failover, bool with
       world(seed, verbose && std::getenv("PELTON_SIM_EVENTS") != nullptr),
       report(world, seed, verbose),
       bucket(world, planted) {
+  check_transitions(report);
   auto rotation = static_cast<int>(world.below(3));
   for (int32_t id : kBrokerIds)
     machines_.emplace_back(world, network, id, 1 + (id + rotation) % 3, fast_failover, tiered ? &bucket : nullptr);
@@ -149,7 +151,7 @@ std::string Cluster::degradation() {
       if (found->leader_epoch() != state.leader_epoch) return describe(id, "has an old leader epoch");
       if (!has(state.isr, id)) return describe(id, "is not in the ISR");
       const broker::ReplicaCondition& condition = found->replica()->condition();
-      if (!condition.verified || condition.impairment) return describe(id, "is unverified or impaired");
+      if (!condition.verified() || condition.impairment()) return describe(id, "is unverified or impaired");
       if (found->replica()->awaits_repair()) return describe(id, "has missing segments");
       if (!controller.image().brokers.at(id).has_directory(state.directories.at(id)))
         return describe(id, "has no directory");

@@ -571,15 +571,13 @@ void needless_refills(Script& s) {
 
 // Broker 2 empties a copy of "abc" that has fetched in this process, and cannot reach broker 1, the only ISR member.
 void replace_fetching_copy(Script& s) {
-  s.create({{"internal.segment.bytes", "100"}});
-  for (const char* letter : {"a", "b", "c"}) s.commit(letter);
+  s.create_differing_copies({2});
   s.quorum.interfere = [](proto::ApiKey api) -> ControllerQuorum::Interference {
     return {.request_delay_ns = api == proto::ApiKey::kAssignReplicasToDirs ? 200 * kMilli : 0};
   };
-  const auto condition = [&]() -> auto& { return s.replica(2, s.route)->replica()->condition(); };
-  condition().refill = broker::Refill::kMissingSegments;
-  s.controller.reassign(s.route, {1, 3, 2});  // The broker notices the request at a change of the partition.
-  s.await("the last fetch", [&] { return condition().fetching == broker::Fetching::kFencing; });
+  s.cause_refills({2});
+  const broker::FetchFence& fence = s.replica(2, s.route)->replica()->condition().fence();
+  s.await("the last fetch", [&] { return fence.state() == broker::FetchFence::State::kFenced; });
   s.cut(2, {1});
   s.await("the empty copy", [&] { return strays(s, 2) == 1 && s.replica(2, s.route) != nullptr; });
   s.quorum.interfere = nullptr;
@@ -593,7 +591,7 @@ void refill_leads_without_the_uncommitted_tail(Script& s) {
   replace_fetching_copy(s);
   for (size_t i = 0; i < kUncommitted; ++i) s.append(1, "x");
   s.mend(2, {1});
-  s.await("a fetch at the high watermark", [&] { return s.replica(2, s.route)->log().next_offset() > 3; });
+  s.await("a fetch at the high watermark", [&] { return s.replica(2, s.route)->log().next_offset() > 4; });
   s.cut(2, {1});
   s.await_isr({1, 2});
   if (s.world.chance(0.5)) s.await_isr({1});

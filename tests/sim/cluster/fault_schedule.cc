@@ -133,7 +133,8 @@ void FaultSchedule::hand_over_blocked_leaders() {
     const int32_t id = cluster_.controller.partition(route).leader;
     broker::Partition* leader = id < 0 ? nullptr : cluster_.replica(id, route);
     if (leader == nullptr || !leader->log().gap_from(0)) continue;
-    if (leader->replica()->condition().gaps.state == broker::GapSearch::State::kBlocked) cluster_.hand_over(id, route);
+    if (leader->replica()->condition().gaps().state() == broker::GapSearch::State::kBlocked)
+      cluster_.hand_over(id, route);
   }
 }
 
@@ -145,7 +146,7 @@ void FaultSchedule::add_replicas_for_refills() {
     const auto is_blocked = [&](int32_t id) {
       broker::Partition* copy = cluster_.replica(id, route);
       return copy != nullptr && copy->log().gap_from(0) &&
-             copy->replica()->condition().gaps.state == broker::GapSearch::State::kBlocked;
+             copy->replica()->condition().gaps().state() == broker::GapSearch::State::kBlocked;
     };
     if (std::ranges::none_of(state.replicas, is_blocked)) continue;
     cluster_.controller.reassign(route, united(state.replicas, {1, 2, 3}));
@@ -161,7 +162,7 @@ void FaultSchedule::replace_lost_leaders() {
     if (state.leader >= 0 || !state.elr.empty()) continue;
     const int32_t last = state.last_known_leader.at(0);
     broker::Partition* replica = cluster_.replica(last, route);
-    const bool unverified = replica != nullptr && !replica->replica()->condition().verified;
+    const bool unverified = replica != nullptr && !replica->replica()->condition().verified();
     if (unverified && last != damaged_broker_) {
       cluster_.adopt(last, route);
     } else if (unverified || (workload_.disks_failed && cluster_.log_directory(last, route).empty())) {
@@ -176,7 +177,7 @@ void FaultSchedule::elect_most_complete(const Route& route) {
   const PartitionState before = controller.partition(route);
   const int32_t best = std::ranges::max(before.replicas, {}, [&](int32_t id) -> std::pair<int32_t, int64_t> {
     broker::Partition* replica = cluster_.replica(id, route);
-    if (replica == nullptr || !replica->replica()->condition().verified) return {-1, -1};
+    if (replica == nullptr || !replica->replica()->condition().verified()) return {-1, -1};
     return {replica->log().latest_epoch(), replica->log().next_offset()};
   });
   if (!controller.is_online(before, best)) return;

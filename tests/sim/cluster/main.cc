@@ -1,13 +1,17 @@
 // cluster_sim_test: the cluster simulation. seed_runner.h describes its arguments.
 // With `--case NAME` before them, it runs a directed case instead of random faults.
 // With `--tiered` before them, the topics use tiered storage.
+// With `--transitions` before them, it runs the directed cases and random faults, and counts the replicas' transitions.
 #include <fmt/format.h>
 
 #include <span>
+#include <string>
 #include <string_view>
+#include <vector>
 
 #include "tests/sim/cluster/directed_cases.h"
 #include "tests/sim/cluster/fault_schedule.h"
+#include "tests/sim/cluster/transition_checks.h"
 
 namespace pelton::sim {
 namespace {
@@ -62,14 +66,35 @@ int run_with_damaged_follower(uint64_t seed, bool verbose) {
   script.report.pass("the replicas are identical");
 }
 
+int run_case(const DirectedCase& directed, uint64_t seed, bool verbose) {
+  Script script(seed, verbose, directed.fast_failover, directed.tiered);
+  directed.run(script);
+  script.report.pass(std::string(directed.name));
+}
+
+// The first seeds stand for seed 1 of each directed case, and the rest for random faults.
+int run_for_transitions(std::span<char*> arguments) {
+  constexpr uint64_t kRandomSeeds = 20;
+  std::vector<DirectedCase> cases = directed_cases();
+  // This case takes minutes.
+  std::erase_if(cases, [](const DirectedCase& each) { return each.name == "reassignment_of_10000_partitions"; });
+  auto run = [&](uint64_t seed, bool verbose) {
+    if (seed > 0 && seed <= cases.size()) return run_case(cases[seed - 1], 1, verbose);
+    return run_random_faults<ShareFault::kNone>(seed - cases.size(), verbose);
+  };
+  SeedProgram program{.command = fmt::format("{} --transitions", arguments[0]),
+                      .run = run,
+                      .default_seeds = cases.size() + kRandomSeeds};
+  share_transition_counts();
+  const int result = run_seed_program(program, arguments.subspan(2));
+  const bool is_whole_run = arguments.size() == 2;
+  return report_transition_counts() || !is_whole_run ? result : kFailed;
+}
+
 int run_directed_case(std::span<char*> arguments) {
   for (const DirectedCase& directed : directed_cases()) {
     if (directed.name != arguments[2]) continue;
-    auto run = [&](uint64_t seed, bool verbose) -> int {
-      Script script(seed, verbose, directed.fast_failover, directed.tiered);
-      directed.run(script);
-      script.report.pass(arguments[2]);
-    };
+    auto run = [&](uint64_t seed, bool verbose) { return run_case(directed, seed, verbose); };
     SeedProgram program{
         .command = fmt::format("{} --case {}", arguments[0], directed.name), .run = run, .default_seeds = 3};
     return run_seed_program(program, arguments.subspan(3));
@@ -92,6 +117,7 @@ int run_tiered_program(std::span<char*> arguments) {
 
 int run_program(std::span<char*> arguments) {
   if (arguments.size() > 1 && std::string_view(arguments[1]) == "--tiered") return run_tiered_program(arguments);
+  if (arguments.size() > 1 && std::string_view(arguments[1]) == "--transitions") return run_for_transitions(arguments);
   if (arguments.size() > 2 && std::string_view(arguments[1]) == "--case") return run_directed_case(arguments);
   SeedProgram program{.command = arguments[0],
                       .run = run_random_faults<ShareFault::kNone>,

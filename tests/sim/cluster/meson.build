@@ -22,6 +22,7 @@ sources = files(
   'requests.cc',
   'script.cc',
   'tiered_cases.cc',
+  'transition_checks.cc',
   'workload.cc',
 )
 cluster_sim_test = executable(
@@ -164,6 +165,9 @@ foreach name : [
   'lost_replica_continues_after_remote',
   'emptied_replica_is_never_a_candidate',
   'refill_waits_for_the_minimum_isr',
+  'repair_cancels_a_refill',
+  'new_leader_cancels_a_refill',
+  'reloaded_copy_catches_up_again',
   'old_copy_goes_only_when_others_suffice',
   'idle_replica_is_not_overdue',
   'unreadable_end_is_refilled',
@@ -218,6 +222,7 @@ endforeach
 if sanitized
   test('more cluster seeds', cluster_sim_test, args : ['--seeds', '7-50'], suite : 'more_seeds', timeout : 1200)
 else
+  test('replica transitions', cluster_sim_test, args : '--transitions', suite : 'more_seeds', timeout : 1200)
   test(
     'cluster reassignment_of_10000_partitions',
     cluster_sim_test,

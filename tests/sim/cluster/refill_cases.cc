@@ -27,27 +27,25 @@ void start_and_await(Script& s, int32_t id) {
   s.await("a restart", [&] { return s.machine(id).process.ready() && s.controller.is_active(id); });
 }
 
-// The brokers notice the request at the next change of the partition, which a new order of the replicas provides.
-void request_refills(Script& s, const BrokerIds& ids) {
-  for (int32_t id : ids) s.replica(id, s.route)->replica()->condition().refill = broker::Refill::kMissingSegments;
-  s.controller.reassign(s.route, {1, 3, 2});
+const broker::ReplicaCondition& condition_of(Script& s, int32_t id) {
+  s.await("an open log", [&] { return s.replica(id, s.route) != nullptr; });
+  return s.replica(id, s.route)->replica()->condition();
 }
 
 // Both followers need a refill, while the controller receives requests late and in any order.
 void emptied_replica_is_never_a_candidate(Script& s) {
-  s.create();
-  for (const char* letter : {"a", "b", "c"}) s.commit(letter);
+  s.create_differing_copies({2, 3});
   s.run_for(kSecond);
   s.quorum.interfere = [&](proto::ApiKey api) -> ControllerQuorum::Interference {
     const bool late = api == proto::ApiKey::kAlterPartition || api == proto::ApiKey::kAssignReplicasToDirs;
     return {.request_delay_ns = late ? s.world.below(200) * kMilli : 0};
   };
-  request_refills(s, {2, 3});
+  s.cause_refills({2, 3});
   s.await("both refills", [&] {
     s.require(s.state().isr.size() >= 2, "the partition keeps its minimum ISR");
     for (int32_t id : s.state().isr) {
       broker::Partition* replica = s.replica(id, s.route);
-      s.require(replica != nullptr && replica->log().next_offset() == 3, "each member of the ISR has every record");
+      s.require(replica != nullptr && replica->log().next_offset() == 4, "each member of the ISR has every record");
     }
     return old_copies(s, 2) == 1 && old_copies(s, 3) == 1 && s.degradation().empty();
   });
@@ -55,15 +53,77 @@ void emptied_replica_is_never_a_candidate(Script& s) {
 }
 
 void refill_waits_for_the_minimum_isr(Script& s) {
-  s.create();
-  s.commit("a");
+  s.create_differing_copies({2});
   s.shut_down(3);
-  request_refills(s, {2});
+  s.cause_refills({2});
   s.run_for(10 * kSecond);
   s.require(has(s.state().isr, 2) && old_copies(s, 2) == 0, "a replica that writes depend on keeps its log");
-  s.commit("b");
+  s.commit("d");
   s.start(3);
   s.await("the refill", [&] { return old_copies(s, 2) == 1; });
+  s.require_log("abcd");
+}
+
+// Broker 3 has the damaged batches in their old form. It returns without joining the ISR, so the refill still waits.
+void repair_cancels_a_refill(Script& s) {
+  s.create_differing_copies({2, 3});
+  s.shut_down(3);
+  s.cause_refills({2});
+  s.flip_bit(2, 2, BatchField::kRecords);
+  s.replica(2, s.route)->report_damage({2, 3});
+  s.require(condition_of(s, 2).gaps().state() == broker::GapSearch::State::kSearching, "a finding restarts the search");
+  s.cut(3, {1});
+  s.start(3);
+  s.await("the repair", [&] { return s.is_intact(2) && !condition_of(s, 2).refill().exists(); });
+  s.mend(3, {1});
+  s.await_healthy();
+  s.require(old_copies(s, 2) == 0 && s.stored(2) == "aabc", "the replica keeps its log");
+}
+
+// Broker 2 has left the ISR, and cannot confirm its last fetch with broker 1.
+void new_leader_cancels_a_refill(Script& s) {
+  s.create_differing_copies({2});
+  s.quorum.interfere = [](proto::ApiKey api) -> ControllerQuorum::Interference {
+    return {.request_delay_ns = api == proto::ApiKey::kAssignReplicasToDirs ? 200 * kMilli : 0};
+  };
+  s.cause_refills({2});
+  s.cut(2, {1});
+  s.await("the stop", [&] { return condition_of(s, 2).fence().stops_fetching(); });
+  s.move_leader(3);
+  s.await("the cancellation", [&] { return !condition_of(s, 2).fence().stops_fetching(); });
+  s.require(old_copies(s, 2) == 0, "the replica keeps its log until the new leader has shown the need");
+  s.mend(2, {1});
+  s.await_intact(2);
+  s.require_log("abc");
+}
+
+// The controller is slow to admit a follower's new copy, whose log has to be loaded again meanwhile.
+void reloaded_copy_catches_up_again(Script& s) {
+  using enum broker::Trust::State;
+  // A failed write takes one of several directories offline until a restart.
+  const int32_t id = s.machine(3).has_two_directories ? 2 : 3;
+  s.create();
+  s.commit("a");
+  s.shut_down(id);
+  s.machine(id).disk.wipe();
+  s.quorum.interfere = [](proto::ApiKey api) -> ControllerQuorum::Interference {
+    return {.request_delay_ns = api == proto::ApiKey::kAlterPartition ? 2 * kSecond : 0};
+  };
+  s.start(id);
+  s.await("the copy to catch up", [&] { return condition_of(s, id).trust().state() == kCaughtUp; });
+  SimDisk::Faults& faults = s.machine(id).disk.faults;
+  faults.write_error = 1;
+  s.append(1, "b");
+  s.await("the failed write", [&] { return s.replica(id, s.route) == nullptr; });
+  faults = {};
+  s.cut(id, {1});
+  if (s.machine(id).has_two_directories) {
+    s.crash(id, CrashKind::kProcessKill);
+    s.start(id);
+  }
+  s.require(condition_of(s, id).trust().state() == kUnverified, "the load ends what was known about the copy");
+  s.quorum.interfere = nullptr;
+  s.mend(id, {1});
   s.require_log("ab");
 }
 
@@ -190,6 +250,9 @@ std::vector<DirectedCase> refill_cases() {
   return {
       {"emptied_replica_is_never_a_candidate", emptied_replica_is_never_a_candidate},
       {"refill_waits_for_the_minimum_isr", refill_waits_for_the_minimum_isr},
+      {"repair_cancels_a_refill", repair_cancels_a_refill},
+      {"new_leader_cancels_a_refill", new_leader_cancels_a_refill},
+      {"reloaded_copy_catches_up_again", reloaded_copy_catches_up_again},
       {"old_copy_goes_only_when_others_suffice", old_copy_goes_only_when_others_suffice},
       {"idle_replica_is_not_overdue", idle_replica_is_not_overdue},
       {"refill_without_an_old_copy_leaves_space", refill_without_an_old_copy_leaves_space},

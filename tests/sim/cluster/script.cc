@@ -9,6 +9,7 @@
 
 #include "broker/replica/partition/lacking_replicas.h"
 #include "broker/replica/partition/partition.h"
+#include "broker/replica/partition/replica.h"
 #include "tests/sim/cluster/replica_checks.h"
 
 namespace pelton::sim {
@@ -21,6 +22,31 @@ void Script::create(Configs configs) {
   controller.create_topic(route.topic, {{1, 2, 3}}, std::move(configs));
   await_healthy();
   await_leader(1);
+}
+
+void Script::create_differing_copies(const BrokerIds& uncompacted) {
+  create({{"cleanup.policy", "compact"}, {"internal.segment.bytes", "100"}, {"min.cleanable.dirty.ratio", "1"}});
+  for (const char* letter : {"a", "a", "b", "c"}) commit(letter);
+  // The restart also empties the journals and the read windows, which hold intact copies.
+  for (const int32_t id : uncompacted) shut_down(id);
+  controller.configure(ConfigOwner::kTopic, route.topic, {{"min.cleanable.dirty.ratio", "0"}});
+  for (const int32_t id : kBrokerIds) {
+    if (!has(uncompacted, id)) await("compaction", [&] { return stored(id) == "abc"; });
+  }
+  controller.configure(ConfigOwner::kTopic, route.topic, {{"min.cleanable.dirty.ratio", "1"}});
+  for (const int32_t id : uncompacted) start(id);
+  await_healthy();
+}
+
+void Script::cause_refills(const BrokerIds& uncompacted) {
+  for (const int32_t id : uncompacted) flip_bit(id, 0, BatchField::kRecords);
+  for (const int32_t id : uncompacted) replica(id, route)->report_damage({0, 1});
+  await("the need for a refill", [&] {
+    return std::ranges::any_of(uncompacted, [&](int32_t id) {
+      broker::Partition* copy = replica(id, route);
+      return copy == nullptr || copy->replica()->condition().refill().exists() || !has(state().isr, id);
+    });
+  });
 }
 
 std::vector<uint8_t> Script::batch(std::string_view letters, const proto::BatchOptions& options) const {

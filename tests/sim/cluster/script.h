@@ -28,6 +28,11 @@ class Script : public Cluster {
 
   // Creates the topic on brokers 1, 2 and 3, with broker 1 as its leader.
   void create(Configs configs = {});
+  // Creates it as a compacted topic with the records "abc" at offsets 1 to 3. The followers `uncompacted` still have an
+  // older "a" at offset 0, so the leader cannot repair that batch.
+  void create_differing_copies(const BrokerIds& uncompacted);
+  // Damages that batch, and waits until one of the brokers has found that it needs a refill.
+  void cause_refills(const BrokerIds& uncompacted);
   // Each letter becomes the key and the value of a record.
   std::vector<uint8_t> batch(std::string_view letters, const proto::BatchOptions& options = {}) const;
   // Writes to the leader with acks=all.

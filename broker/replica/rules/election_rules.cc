@@ -1,0 +1,115 @@
+#include "broker/replica/rules/election_rules.h"
+
+#include "broker/core/metadata/broker_info.h"
+
+namespace pelton::broker {
+namespace {
+
+// Brokers that start together need this long to elect a leader for an unverified copy.
+constexpr uint64_t kLeaderlessGraceNs = 5'000'000'000;
+constexpr uint64_t kUncreatedGraceNs = 3'000'000'000;
+// Writes wait this long for a replica that loads its log again, if they can continue without it.
+constexpr uint64_t kSpareReloadGraceNs = 1'000'000'000;
+
+// The result tells a later startup which copy was the current one, if that is known.
+Uuid offline_id(Uuid directory) {
+  return is_unassigned_directory(directory) ? kLostDirectoryId : withdrawn_id(directory);
+}
+
+// A late fetch can admit the replica to the ISR again. Repeating the assignment removes it.
+ElectionVerdict withdraw_to(Uuid id, const ReplicaStanding& standing) {
+  const bool in_effect = standing.directory == id && !(standing.follows() && standing.in_isr);
+  return {.assign = in_effect ? std::nullopt : std::optional(id)};
+}
+
+// The successor's log replaces the leader's, so it needs the records that were written with acks=1 or acks=0. Followers
+// cannot get past a damaged batch, though.
+bool awaits_followers(const HandoverFacts& facts) { return !facts.isr_has_acknowledged && !facts.uncommitted_damage; }
+
+bool passes_for_current(const ReplicaStanding& standing, const OfflineCopy& copy) {
+  return copy.home && !copy.verified && standing.names_copy;
+}
+
+}  // namespace
+
+bool is_excluded(const ReplicaStanding& standing) {
+  return standing.directory == kIncompleteDirectoryId && !standing.is_candidate();
+}
+
+// An earlier copy may have made the broker a candidate, so that alone does not show that this one is complete. Being in
+// the ISR is not required, because one catalog can contain both the admission and the removal.
+CopyProof find_proof(const ReplicaStanding& standing, const UnverifiedCopy& copy, int64_t log_end,
+                     bool behind_replaced_copy) {
+  const bool admitted = standing.directory == kIncompleteDirectoryId && standing.is_candidate();
+  // A leader admits a follower at the high watermark, and may crash before the follower has caught up with its end.
+  const bool trusts_admission = copy.excluded && !behind_replaced_copy;
+  if (admitted && (copy.caught_up || trusts_admission)) return CopyProof::kRejoined;
+  if (copy.moved_end == log_end) return CopyProof::kMovedByHand;
+  return standing.sole_replica ? CopyProof::kSoleReplica : CopyProof::kNone;
+}
+
+bool needs_operator(const UnverifiedCopy& copy, uint64_t now_ns) {
+  return copy.leaderless_ns && now_ns >= *copy.leaderless_ns + kLeaderlessGraceNs;
+}
+
+ElectionVerdict judge_unverified_copy(const ReplicaStanding& standing, const UnverifiedCopy& copy, uint64_t now_ns) {
+  const bool incomplete = standing.directory == kIncompleteDirectoryId;
+  if (standing.follows() && incomplete) {
+    // Only a fetch of an earlier copy can have admitted one that is behind.
+    ElectionVerdict verdict = copy.behind ? withdraw_to(kIncompleteDirectoryId, standing) : ElectionVerdict{};
+    verdict.check_again = standing.is_candidate();
+    return verdict;
+  }
+  // The controller elects an eligible leader replica only if the ISR is empty. Repeating the assignment leaves it.
+  if (incomplete && standing.in_isr && standing.has_eligible_replicas) return {.assign = kIncompleteDirectoryId};
+  // Until this copy starts to fetch, the one that the metadata names may return and is still complete.
+  if (standing.follows() || standing.names_copy) return {.assign = kIncompleteDirectoryId};
+  return {.assign = standing.directory_online ? std::optional(withdrawn_id(standing.directory)) : std::nullopt,
+          .check_again = standing.leader == ReplicaStanding::Leader::kNone && !needs_operator(copy, now_ns)};
+}
+
+bool needs_spare(const HandoverFacts& facts) {
+  return !awaits_followers(facts) && !facts.forced && facts.members > facts.min_isr;
+}
+
+HandoverStep next_handover_step(const HandoverFacts& facts) {
+  using enum HandoverStep;
+  if (awaits_followers(facts)) return kWait;
+  if (facts.forced) return kWithdraw;
+  if (facts.members <= facts.min_isr) return kGiveUp;
+  if (!facts.spare) return kWait;
+  return *facts.spare ? kWithdraw : kGiveUp;
+}
+
+ElectionVerdict judge_working_copy(const ReplicaStanding& standing, const WorkingCopy& copy) {
+  const bool steps_back = copy.impaired || copy.handover == HandoverStep::kWithdraw;
+  if (steps_back && standing.has_successor()) return withdraw_to(withdrawn_id(copy.directory), standing);
+  // A successor can become active or catch up without a change of this partition.
+  return {.electable = true, .check_again = copy.impaired || copy.handover.has_value()};
+}
+
+bool needs_spare(const ReplicaStanding& standing, const OfflineCopy& copy) {
+  return copy.reloading_for_ns && !passes_for_current(standing, copy);
+}
+
+ElectionVerdict judge_offline_copy(const ReplicaStanding& standing, const OfflineCopy& copy) {
+  if (passes_for_current(standing, copy)) return {.assign = kIncompleteDirectoryId};
+  // At the minimum ISR, a withdrawal would let no write continue, so the load gets as much time as a slow follower.
+  const uint64_t grace_ns = copy.spare == true ? kSpareReloadGraceNs : copy.max_lag_ns;
+  if (copy.reloading_for_ns && *copy.reloading_for_ns < grace_ns) return {.check_again = true};
+  if (standing.directory_online) {
+    return {.assign = offline_id(copy.home && copy.verified ? *copy.home : standing.directory)};
+  }
+  // Heartbeats take care of an offline directory.
+  if (!copy.home || copy.home_offline || !standing.follows()) return {};
+  return withdraw_to(standing.directory, standing);
+}
+
+ElectionVerdict judge_uncreated_copy(const ReplicaStanding& standing, uint64_t waited_ns) {
+  if (waited_ns < kUncreatedGraceNs || !standing.directory_online || !standing.has_successor()) {
+    return {.check_again = true};
+  }
+  return {.assign = offline_id(standing.directory)};
+}
+
+}  // namespace pelton::broker

@@ -1,0 +1,77 @@
+// The rules for whether the controller may elect a replica (docs/design/replicas.md#assignments). ElectionGuard gathers
+// the facts and acts.
+//
+// The controller elects only replicas whose directory is online, and removes the others from the ISR. A replica is
+// therefore kept from leading by assigning it to an id that no broker registers.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+
+#include "broker/replica/rules/replica_condition.h"
+#include "broker/replica/rules/standing.h"
+
+namespace pelton::broker {
+
+struct ElectionVerdict {
+  bool electable = false;      // The replica belongs in its own directory.
+  std::optional<Uuid> assign;  // Otherwise, this id has to be sent for it, if any.
+  bool check_again = false;    // The verdict can change with time alone.
+
+  friend bool operator==(const ElectionVerdict&, const ElectionVerdict&) = default;
+};
+
+// The reason why an unverified copy may count as the current one from now on.
+enum class CopyProof : uint8_t { kNone, kRejoined, kMovedByHand, kSoleReplica };
+
+// Returns whether the metadata shows that no earlier copy makes the broker a candidate any more.
+bool is_excluded(const ReplicaStanding& standing);
+// With `behind_replaced_copy`, a late fetch of an earlier copy could claim records that this one lacks.
+CopyProof find_proof(const ReplicaStanding& standing, const UnverifiedCopy& copy, int64_t log_end,
+                     bool behind_replaced_copy);
+// Returns whether the copy has had no leader for so long that an operator has to be told.
+bool needs_operator(const UnverifiedCopy& copy, uint64_t now_ns);
+ElectionVerdict judge_unverified_copy(const ReplicaStanding& standing, const UnverifiedCopy& copy, uint64_t now_ns);
+
+// In the following facts, `spare` says whether other replicas that count as copies meet the minimum ISR. It is empty
+// until they have reported. Finding that out sends requests, so the caller does it only if needs_spare() is true.
+
+struct HandoverFacts {
+  bool forced = false;                // The leader withdraws even if that takes the ISR below its minimum.
+  bool isr_has_acknowledged = false;  // The ISR has the records that were written with acks=1 or acks=0.
+  bool uncommitted_damage = false;
+  size_t members = 0;  // This is the size of the committed ISR or of a pending proposal, whichever is less.
+  size_t min_isr = 0;
+  std::optional<bool> spare;
+};
+enum class HandoverStep : uint8_t { kWait, kWithdraw, kGiveUp };
+
+bool needs_spare(const HandoverFacts& facts);
+HandoverStep next_handover_step(const HandoverFacts& facts);
+
+// A verified copy with an open log.
+struct WorkingCopy {
+  Uuid directory;  // This is the id of its log directory, or of the target of a move that is about to switch.
+  bool impaired = false;
+  std::optional<HandoverStep> handover;  // It is set for a leader that hands over.
+};
+
+ElectionVerdict judge_working_copy(const ReplicaStanding& standing, const WorkingCopy& copy);
+
+// A copy whose log has failed or has not been opened.
+struct OfflineCopy {
+  bool verified = true;
+  std::optional<Uuid> home;  // This is the id of its log directory, if it has one.
+  bool home_offline = false;
+  std::optional<uint64_t> reloading_for_ns;  // It is set during a planned reload.
+  uint64_t max_lag_ns = 0;
+  std::optional<bool> spare;
+};
+
+bool needs_spare(const ReplicaStanding& standing, const OfflineCopy& copy);
+ElectionVerdict judge_offline_copy(const ReplicaStanding& standing, const OfflineCopy& copy);
+
+ElectionVerdict judge_uncreated_copy(const ReplicaStanding& standing, uint64_t waited_ns);
+
+}  // namespace pelton::broker

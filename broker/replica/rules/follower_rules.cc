@@ -1,0 +1,64 @@
+#include "broker/replica/rules/follower_rules.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "broker/core/metadata/broker_info.h"
+
+namespace pelton::broker {
+
+// A fetch can admit the replica to the ISR, so the metadata must show first which copy is fetching.
+FollowerMode follower_mode(const FollowerAssignment& facts) {
+  using enum FollowerMode;
+  if (!facts.verified) return facts.directory == kIncompleteDirectoryId ? kFetching : kWaiting;
+  if (facts.home && facts.directory == withdrawn_id(*facts.home)) return facts.in_isr ? kWaiting : kWithdrawn;
+  // A replica that is switching directories withdraws under the id of its target.
+  return facts.withdrawn ? kWaiting : kFetching;
+}
+
+FollowerStep next_follower_step(const FollowerFacts& facts) {
+  using enum FollowerStep;
+  if (facts.retired) return kIdle;
+  if (facts.fence == FetchFence::State::kStopping) return kConfirmStop;
+  if (facts.fence > FetchFence::State::kStopping || !facts.log_usable) return kIdle;
+  if (facts.mode == FollowerMode::kWaiting || facts.need == RefillNeed::State::kMissedDeletions) return kIdle;
+  return facts.mode == FollowerMode::kWithdrawn ? kFollowLogStart : kFetch;
+}
+
+DiskWait disk_wait_before_fetch(const FollowerLog& log) {
+  using enum DiskWait;
+  if (log.written_end < log.end) return kWrite;
+  if (log.durable_end >= log.end) return kNone;
+  // A replica that catches up fetches only as fast as its disk is paced.
+  if (log.awaits_paced_sync) return kPacedSync;
+  // An offset below the leader's high watermark neither commits a record nor admits this replica to the ISR.
+  return log.synced_topic && log.end >= log.leader_high_watermark ? kSync : kNone;
+}
+
+// The high watermark alone proves too little: it may be stale, and an earlier copy may have acknowledged more.
+bool needs_required_end(const Trust& trust, int64_t required_end) {
+  return trust.state() == Trust::State::kUnverified && required_end < 0;
+}
+
+CatchUp judge_catch_up(const UnverifiedCopy& copy, const CatchUpFacts& facts) {
+  const int64_t committed = facts.leader_high_watermark;
+  const bool behind = facts.end < (committed >= 0 ? committed : facts.required_end);
+  return {
+      .behind = behind,
+      .caught_up = facts.required_end >= 0 && committed >= 0 && facts.end >= std::max(facts.required_end, committed),
+      .lacks_room = behind && copy.max_bytes && std::cmp_greater_equal(facts.log_bytes, *copy.max_bytes)};
+}
+
+int64_t divergence_offset(int64_t own_end, int64_t leader_end) {
+  return own_end < 0 ? leader_end : std::min(own_end, leader_end);
+}
+
+storage::KeepCut keep_for_cut(const CutFacts& facts) {
+  using enum storage::KeepCut;
+  if (facts.offset < facts.high_watermark) return kCommitted;
+  // After a restart, records above the checkpointed high watermark may have been committed too. And a former leader may
+  // have acknowledged intact records behind a damaged batch, where no follower could reach them.
+  return !facts.confirmed || facts.damage_follows ? kUnconfirmed : kNothing;
+}
+
+}  // namespace pelton::broker

@@ -1,0 +1,83 @@
+// The rules for when a follower may fetch, and for where it truncates (docs/design/follower.md). FollowedPartition
+// gathers the facts and acts.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+
+#include "broker/replica/rules/replica_condition.h"
+#include "reactor/base/uuid.h"
+#include "storage/log/log.h"
+
+namespace pelton::broker {
+
+enum class FollowerMode : uint8_t {
+  kFetching,
+  kWaiting,    // The metadata has to change before the replica may do anything.
+  kWithdrawn,  // The replica stays out of the ISR. It only follows the leader's log start.
+};
+
+struct FollowerAssignment {
+  bool verified = true;
+  bool in_isr = false;
+  Uuid directory;            // The replica is assigned to this id.
+  std::optional<Uuid> home;  // This is the id of its log directory, if it has one.
+  bool withdrawn = false;    // `directory` is the withdrawn id of any online directory of this broker.
+};
+
+FollowerMode follower_mode(const FollowerAssignment& facts);
+
+struct FollowerFacts {
+  FollowerMode mode = FollowerMode::kFetching;
+  FetchFence::State fence = FetchFence::State::kFetching;
+  RefillNeed::State need = RefillNeed::State::kNone;
+  bool retired = false;
+  bool log_usable = true;  // The log has not failed and is not being truncated.
+};
+enum class FollowerStep : uint8_t { kFetch, kIdle, kConfirmStop, kFollowLogStart };
+
+FollowerStep next_follower_step(const FollowerFacts& facts);
+
+struct FollowerLog {
+  int64_t end = 0;
+  int64_t written_end = 0;
+  int64_t durable_end = 0;
+  int64_t leader_high_watermark = -1;
+  bool synced_topic = true;
+  bool awaits_paced_sync = false;
+};
+enum class DiskWait : uint8_t { kNone, kWrite, kPacedSync, kSync };
+
+// Returns what has to end before the next fetch, whose offset acknowledges everything below it.
+DiskWait disk_wait_before_fetch(const FollowerLog& log);
+
+struct CatchUpFacts {
+  int64_t end = 0;
+  int64_t required_end = -1;  // This is the leader's end before the first fetch, or -1 if unknown.
+  int64_t leader_high_watermark = -1;
+  uint64_t log_bytes = 0;
+};
+struct CatchUp {
+  bool behind = false;
+  bool caught_up = false;
+  bool lacks_room = false;
+};
+
+// Returns whether the follower has to request its leader's log end before it fetches.
+bool needs_required_end(const Trust& trust, int64_t required_end);
+CatchUp judge_catch_up(const UnverifiedCopy& copy, const CatchUpFacts& facts);
+
+// Takes the ends that the two logs have for the diverging epoch. The follower's is -1 if it does not know the epoch.
+int64_t divergence_offset(int64_t own_end, int64_t leader_end);
+
+struct CutFacts {
+  int64_t offset = 0;
+  int64_t high_watermark = 0;
+  bool confirmed = false;  // A leader has confirmed the high watermark since the log was loaded.
+  bool damage_follows = false;
+};
+
+// Returns in which kind of file a truncation keeps the removed records.
+storage::KeepCut keep_for_cut(const CutFacts& facts);
+
+}  // namespace pelton::broker

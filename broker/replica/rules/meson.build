@@ -1,0 +1,8 @@
+sources = files(
+  'election_rules.cc',
+  'follower_rules.cc',
+  'healing_rules.cc',
+  'recovery_rules.cc',
+  'refill_rules.cc',
+  'replica_condition.cc',
+)

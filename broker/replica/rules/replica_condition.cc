@@ -1,0 +1,176 @@
+#include "broker/replica/rules/replica_condition.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "broker/replica/rules/transitions.h"
+
+namespace pelton::broker {
+namespace {
+
+template <typename State>
+void observe_change(ReplicaEvent event, State from, State to) {
+  if (from == to || replica_change_observer == nullptr) return;
+  replica_change_observer({event, std::to_underlying(from), std::to_underlying(to)});
+}
+
+template <typename State>
+void change_state(ReplicaEvent event, State& state, State to) {
+  observe_change(event, std::exchange(state, to), to);
+}
+
+}  // namespace
+
+Trust::State Trust::state() const {
+  if (!unverified_) return State::kVerified;
+  return unverified_->caught_up ? State::kCaughtUp : State::kUnverified;
+}
+
+void Trust::on_progress(bool behind, bool caught_up) {
+  if (!unverified_) return;
+  const State before = state();
+  unverified_->behind = behind;
+  if (caught_up) unverified_->caught_up = true;
+  observe_change(ReplicaEvent::kCaughtUp, before, state());
+}
+
+void Trust::on_compared(bool excluded) {
+  if (!unverified_) return;
+  if (excluded) unverified_->excluded = true;
+  unverified_->moved_end.reset();
+}
+
+void Trust::on_log_failed() {
+  if (unverified_) unverified_->excluded = false;
+}
+
+void Trust::on_leaderless(bool leaderless, uint64_t now_ns) {
+  if (!unverified_) return;
+  std::optional<uint64_t>& since_ns = unverified_->leaderless_ns;
+  since_ns = leaderless ? std::optional(since_ns.value_or(now_ns)) : std::nullopt;
+}
+
+void Trust::on_budgeted() {
+  if (unverified_) unverified_->budgeted = true;
+}
+
+void Trust::on_space_limit(std::optional<int64_t> max_bytes) {
+  if (unverified_) unverified_->max_bytes = max_bytes;
+}
+
+void RefillNeed::on_copies_differ() {
+  if (state_ == State::kNone) change_state(ReplicaEvent::kCopiesDiffer, state_, State::kCopiesDiffer);
+}
+
+void RefillNeed::on_missed_deletions() {
+  change_state(ReplicaEvent::kMissedDeletions, state_, State::kMissedDeletions);
+}
+
+void RefillNeed::on_repaired() {
+  if (state_ == State::kCopiesDiffer) change_state(ReplicaEvent::kRepaired, state_, State::kNone);
+}
+
+void RefillNeed::on_leader_changed() { change_state(ReplicaEvent::kLeaderChanged, state_, State::kNone); }
+
+void RefillNeed::on_dispensable(uint64_t leave_ns) {
+  if (!leave_ns_) leave_ns_ = leave_ns;
+}
+
+void FetchFence::on_fetch() { change_state(ReplicaEvent::kFetch, state_, State::kFetching); }
+
+void FetchFence::on_stop() { change_state(ReplicaEvent::kStop, state_, State::kStopping); }
+
+void FetchFence::on_last_fetch_handled() { change_state(ReplicaEvent::kLastFetchHandled, state_, State::kStopped); }
+
+void FetchFence::on_incomplete_id_sent() { change_state(ReplicaEvent::kIncompleteIdSent, state_, State::kFenced); }
+
+void FetchFence::on_resume() { change_state(ReplicaEvent::kResume, state_, State::kFetching); }
+
+void GapSearch::on_finding(bool is_first, uint64_t now_ns) {
+  if (is_first || state_ != State::kSearching) found_ns_ = now_ns;
+  if (is_first) reader_waits_ = false;
+  accepted_.reset();
+  ++findings_;
+  change_state(ReplicaEvent::kSearchRestarted, state_, State::kSearching);
+}
+
+void GapSearch::on_attempt_failed(State result, std::vector<int32_t> holders) {
+  holders_ = std::move(holders);
+  std::ranges::sort(holders_);
+  change_state(ReplicaEvent::kAttemptFailed, state_, result);
+}
+
+PlannedReload::State PlannedReload::state() const {
+  if (load_) return State::kLoading;
+  return has_new_marker_ ? State::kDue : State::kNone;
+}
+
+std::optional<uint64_t> PlannedReload::began_ns() const {
+  return load_ ? std::optional(load_->began_ns) : std::nullopt;
+}
+
+void PlannedReload::on_marker_copied() {
+  const State before = state();
+  has_new_marker_ = true;
+  observe_change(ReplicaEvent::kMarkerCopied, before, state());
+}
+
+void PlannedReload::on_began(uint64_t now_ns) {
+  observe_change(ReplicaEvent::kReloadBegan, state(), State::kLoading);
+  load_ = Load{.began_ns = now_ns};
+}
+
+bool PlannedReload::on_log_failed() { return load_ && std::exchange(load_->expects_failure, false); }
+
+void ReplicaCondition::on_found_unverified(std::optional<int64_t> moved_end) {
+  observe_change(ReplicaEvent::kFoundUnverified, trust_.state(), Trust::State::kUnverified);
+  trust_.unverified_.emplace().moved_end = moved_end;
+}
+
+void ReplicaCondition::on_loaded(int64_t modified_ms, uint64_t now_ns) {
+  if (trust_.unverified_) {
+    observe_change(ReplicaEvent::kProgressForgotten, trust_.state(), Trust::State::kUnverified);
+    trust_.unverified_->caught_up = false;
+  }
+  confirmed_ = false;
+  if (caught_up_ms_ == 0) caught_up_ms_ = modified_ms;
+  observe_change(ReplicaEvent::kSearchRestarted, gaps_.state(), GapSearch::State::kSearching);
+  gaps_ = {};
+  gaps_.found_ns_ = now_ns;
+  observe_change(ReplicaEvent::kReloaded, reload_.state(), PlannedReload::State::kNone);
+  reload_ = {};
+}
+
+void ReplicaCondition::on_verified() {
+  observe_change(ReplicaEvent::kVerified, trust_.state(), Trust::State::kVerified);
+  trust_.unverified_.reset();
+  restart_refill_wait();
+}
+
+void ReplicaCondition::on_adopted() {
+  observe_change(ReplicaEvent::kAdopted, trust_.state(), Trust::State::kVerified);
+  trust_.unverified_.reset();
+}
+
+void ReplicaCondition::on_withdrawn() {
+  observe_change(ReplicaEvent::kWithdrawn, trust_.state(), Trust::State::kUnverified);
+  trust_.unverified_.emplace();
+  restart_refill_wait();
+}
+
+void ReplicaCondition::restart_refill_wait() {
+  refill_.leave_ns_.reset();
+  refill_.postponed_ = false;
+}
+
+void ReplicaCondition::on_impaired(Impairment cause) {
+  observe_change(ReplicaEvent::kImpaired, health(), Health::kImpaired);
+  impairment_ = cause;
+}
+
+void ReplicaCondition::on_recovered() {
+  observe_change(ReplicaEvent::kRecovered, health(), Health::kWorking);
+  impairment_.reset();
+}
+
+}  // namespace pelton::broker

@@ -1,0 +1,233 @@
+// What a broker knows about the completeness and the health of one of its replicas (docs/design/replicas.md#states).
+//
+// The state consists of small machines, which change only through their events. The rules in this folder decide from
+// it, and transitions.h lists the changes that may occur.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <vector>
+
+#include "storage/log/log.h"
+
+namespace pelton::broker {
+
+enum class Impairment : uint8_t {
+  kNoResources,  // Writes lack disk space, descriptors or memory.
+  kStalled,      // A write, a sync or a truncation does not return.
+  kUnreadable,
+  kFailed,  // The log has failed and is loaded again.
+};
+
+// A reason to verify a part of a log at once.
+struct Suspicion {
+  int64_t offset = 0;
+  uint64_t bytes = 0;   // The batches at the offset are verified, and at least this much after them.
+  uint32_t weight = 2;  // A higher weight goes first. For a reader that repeats an offset, it counts the repeats.
+};
+
+// What is known about an unverified copy.
+struct UnverifiedCopy {
+  bool caught_up = false;  // It has fetched everything that a leader had at some time after the copy was loaded.
+  bool excluded = false;   // The metadata has shown the incomplete id without this broker as a possible leader.
+  bool behind = true;      // It is not known to have reached its leader's high watermark.
+  bool budgeted = false;   // RefillBudget knows it.
+  std::optional<int64_t> max_bytes;       // The follower pauses at this size, because its disk is short of space.
+  std::optional<int64_t> moved_end;       // The log was closed cleanly at this offset, in another log directory.
+  std::optional<uint64_t> leaderless_ns;  // This broker has been active without a leader since this time.
+};
+
+// Whether this copy is the one that the ISR and the eligible leader replicas refer to. A verified copy ignores the
+// public events.
+class Trust {
+ public:
+  enum class State : uint8_t { kVerified, kUnverified, kCaughtUp };
+
+  [[nodiscard]] State state() const;
+  [[nodiscard]] const std::optional<UnverifiedCopy>& unverified() const { return unverified_; }
+
+  void on_progress(bool behind, bool caught_up);
+  // The copy has been compared with the metadata. Only the first comparison can show that it was moved by hand.
+  void on_compared(bool excluded);
+  void on_log_failed();
+  void on_leaderless(bool leaderless, uint64_t now_ns);
+  void on_budgeted();
+  void on_space_limit(std::optional<int64_t> max_bytes);
+
+ private:
+  friend class ReplicaCondition;
+
+  std::optional<UnverifiedCopy> unverified_;
+};
+
+// Whether a working follower has to copy its leader's log from the start, and when it may leave the ISR for that.
+class RefillNeed {
+ public:
+  enum class State : uint8_t { kNone, kCopiesDiffer, kMissedDeletions };
+
+  [[nodiscard]] State state() const { return state_; }
+  [[nodiscard]] bool exists() const { return state_ != State::kNone; }
+  [[nodiscard]] std::optional<uint64_t> leave_ns() const { return leave_ns_; }
+  [[nodiscard]] bool postponed() const { return postponed_; }
+
+  // The leader has a missing or damaged range in a form that does not fit into this log.
+  void on_copies_differ();
+  void on_missed_deletions();
+  void on_repaired();
+  // Only the leader that has shown the need is known to have what the replica lacks.
+  void on_leader_changed();
+  // The other replicas can do without this one. The first such event sets the time at which it leaves.
+  void on_dispensable(uint64_t leave_ns);
+  void on_indispensable() { leave_ns_.reset(); }
+  // The wait for the other replicas has been logged.
+  void on_postponed() { postponed_ = true; }
+
+ private:
+  friend class ReplicaCondition;
+
+  State state_ = State::kNone;
+  bool postponed_ = false;
+  std::optional<uint64_t> leave_ns_;
+};
+
+// The steps that keep a fetch of a discarded copy from admitting its empty successor to the ISR.
+class FetchFence {
+ public:
+  enum class State : uint8_t {
+    kNeverFetched,
+    kFetching,
+    kStopping,  // The follower waits until the leader has handled its last fetch.
+    kStopped,
+    kFenced,  // The incomplete id has been sent since then.
+  };
+
+  [[nodiscard]] State state() const { return state_; }
+  [[nodiscard]] bool stops_fetching() const { return state_ > State::kFetching; }
+
+  void on_fetch();
+  void on_stop();
+  void on_last_fetch_handled();
+  void on_incomplete_id_sent();
+  void on_resume();
+
+ private:
+  State state_ = State::kNeverFetched;
+};
+
+// The search for other copies of a log's missing and damaged ranges. It has no meaning while there is no such range.
+class GapSearch {
+ public:
+  // A log with several ranges has the highest of their states. No state ends because time has passed.
+  enum class State : uint8_t {
+    kNoCopy,      // Every other assigned replica has responded that it lacks the range.
+    kUnanswered,  // A replica that may have the range has not supplied it.
+    kBlocked,     // A replica probably has the range, but it cannot be copied into this log.
+    kSearching,
+  };
+
+  [[nodiscard]] State state() const { return state_; }
+  // Returns whether a reader has been refused in this leader epoch.
+  [[nodiscard]] bool reader_waits() const { return reader_waits_; }
+  // Returns the number of findings since the log was loaded.
+  [[nodiscard]] uint32_t findings() const { return findings_; }
+  [[nodiscard]] uint64_t found_ns() const { return found_ns_; }
+  // Returns the brokers that may have a range, according to the last attempt.
+  [[nodiscard]] const std::vector<int32_t>& holders() const { return holders_; }
+  // The next attempt gives up the ranges inside these offsets that it cannot repair. A new finding cancels that.
+  [[nodiscard]] std::optional<storage::OffsetRange> accepted() const { return accepted_; }
+
+  // With `is_first`, the log had no such range before.
+  void on_finding(bool is_first, uint64_t now_ns);
+  void on_attempt_began() { accepted_.reset(); }
+  void on_attempt_failed(State result, std::vector<int32_t> holders);
+  void on_loss_accepted(storage::OffsetRange offsets) { accepted_ = offsets; }
+  void on_reader_refused() { reader_waits_ = true; }
+  void on_new_leader_epoch() { reader_waits_ = false; }
+
+ private:
+  friend class ReplicaCondition;
+
+  State state_ = State::kSearching;
+  bool reader_waits_ = false;
+  uint32_t findings_ = 0;
+  uint64_t found_ns_ = 0;
+  std::vector<int32_t> holders_;
+  std::optional<storage::OffsetRange> accepted_;
+};
+
+// A load that the broker causes on purpose, because only a load finds a copied gap or rebuilds the producer state.
+class PlannedReload {
+ public:
+  enum class State : uint8_t { kNone, kDue, kLoading };
+
+  [[nodiscard]] State state() const;
+  // Returns whether a follower has appended a gap marker, which the log reports only after its next load.
+  [[nodiscard]] bool has_new_marker() const { return has_new_marker_; }
+  [[nodiscard]] std::optional<uint64_t> began_ns() const;
+
+  void on_marker_copied();
+  void on_began(uint64_t now_ns);
+  // Call it when the log reports a missing file. It returns true for the one report that on_began() has announced.
+  [[nodiscard]] bool on_log_failed();
+
+ private:
+  struct Load {
+    uint64_t began_ns = 0;
+    bool expects_failure = true;
+  };
+
+  bool has_new_marker_ = false;
+  std::optional<Load> load_;
+};
+
+class ReplicaCondition {
+ public:
+  enum class Health : uint8_t { kWorking, kImpaired };
+
+  Trust& trust() { return trust_; }
+  RefillNeed& refill() { return refill_; }
+  FetchFence& fence() { return fence_; }
+  GapSearch& gaps() { return gaps_; }
+  PlannedReload& reload() { return reload_; }
+  [[nodiscard]] const Trust& trust() const { return trust_; }
+  [[nodiscard]] const RefillNeed& refill() const { return refill_; }
+  [[nodiscard]] const FetchFence& fence() const { return fence_; }
+  [[nodiscard]] const GapSearch& gaps() const { return gaps_; }
+  [[nodiscard]] const PlannedReload& reload() const { return reload_; }
+
+  [[nodiscard]] bool verified() const { return !trust_.unverified(); }
+  // Returns a cause while the replica should leave its work to others.
+  [[nodiscard]] std::optional<Impairment> impairment() const { return impairment_; }
+  [[nodiscard]] Health health() const { return impairment_ ? Health::kImpaired : Health::kWorking; }
+  // Returns whether a leader has confirmed the high watermark since the log was loaded.
+  [[nodiscard]] bool confirmed() const { return confirmed_; }
+  // Returns a time at which the copy had every committed record, or 0 if none is known.
+  [[nodiscard]] int64_t caught_up_ms() const { return caught_up_ms_; }
+
+  // The replica has been created for a copy that the metadata does not name.
+  void on_found_unverified(std::optional<int64_t> moved_end);
+  // A log has been attached, whose last write was at `modified_ms`.
+  void on_loaded(int64_t modified_ms, uint64_t now_ns);
+  void on_verified();
+  void on_adopted();
+  // The leader has withdrawn, because it lacks records that it cannot copy.
+  void on_withdrawn();
+  void on_impaired(Impairment cause);
+  void on_recovered();
+  void on_confirmed() { confirmed_ = true; }
+  void on_caught_up_at(int64_t time_ms) { caught_up_ms_ = time_ms; }
+
+ private:
+  void restart_refill_wait();
+
+  Trust trust_;
+  RefillNeed refill_;
+  FetchFence fence_;
+  GapSearch gaps_;
+  PlannedReload reload_;
+  std::optional<Impairment> impairment_;
+  bool confirmed_ = false;
+  int64_t caught_up_ms_ = 0;
+};
+
+}  // namespace pelton::broker

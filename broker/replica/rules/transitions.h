@@ -1,0 +1,113 @@
+// The transitions that the state machines of replica_condition.h may take (docs/design/replicas.md#states).
+//
+// Only tests check them, through the observer. A mistake in this table therefore cannot stop a released broker.
+#pragma once
+
+#include <array>
+#include <cstddef>
+#include <cstdint>
+#include <initializer_list>
+#include <optional>
+#include <string_view>
+#include <utility>
+
+#include "broker/replica/rules/replica_condition.h"
+
+namespace pelton::broker {
+
+// Each event belongs to one machine.
+enum class ReplicaEvent : uint8_t {
+  kFoundUnverified,
+  kCaughtUp,
+  kProgressForgotten,
+  kVerified,
+  kAdopted,
+  kWithdrawn,
+  kCopiesDiffer,
+  kMissedDeletions,
+  kRepaired,
+  kLeaderChanged,
+  kFetch,
+  kStop,
+  kLastFetchHandled,
+  kIncompleteIdSent,
+  kResume,
+  kSearchRestarted,
+  kAttemptFailed,
+  kMarkerCopied,
+  kReloadBegan,
+  kReloaded,
+  kImpaired,
+  kRecovered,
+};
+
+// The states are values of the enumeration of the event's machine. They always differ.
+struct ReplicaChange {
+  ReplicaEvent event{};
+  uint8_t from = 0;
+  uint8_t to = 0;
+};
+
+// A test may set this before any shard runs. It is null in a broker.
+inline void (*replica_change_observer)(const ReplicaChange& change) = nullptr;
+
+struct ReplicaTransition {
+  template <typename State>
+  constexpr ReplicaTransition(std::string_view text, ReplicaEvent cause, std::initializer_list<State> from, State to)
+      : name(text), event(cause), target(std::to_underlying(to)) {
+    for (const State each : from) sources |= 1U << std::to_underlying(each);
+  }
+
+  std::string_view name;
+  ReplicaEvent event;
+  uint32_t sources = 0;  // It has one bit for each state.
+  uint8_t target;
+};
+
+inline constexpr auto kReplicaTransitions = [] {
+  using enum ReplicaEvent;
+  using T = Trust::State;
+  using N = RefillNeed::State;
+  using F = FetchFence::State;
+  using G = GapSearch::State;
+  using R = PlannedReload::State;
+  using H = ReplicaCondition::Health;
+  return std::to_array<ReplicaTransition>({
+      {"trust: found unverified", kFoundUnverified, {T::kVerified}, T::kUnverified},
+      {"trust: caught up", kCaughtUp, {T::kUnverified}, T::kCaughtUp},
+      {"trust: loaded again", kProgressForgotten, {T::kCaughtUp}, T::kUnverified},
+      {"trust: verified after catching up", kVerified, {T::kCaughtUp}, T::kVerified},
+      {"trust: verified otherwise", kVerified, {T::kUnverified}, T::kVerified},
+      {"trust: adopted", kAdopted, {T::kUnverified, T::kCaughtUp}, T::kVerified},
+      {"trust: withdrawn", kWithdrawn, {T::kVerified}, T::kUnverified},
+      {"refill: copies differ", kCopiesDiffer, {N::kNone}, N::kCopiesDiffer},
+      {"refill: missed deletions", kMissedDeletions, {N::kNone, N::kCopiesDiffer}, N::kMissedDeletions},
+      {"refill: repaired", kRepaired, {N::kCopiesDiffer}, N::kNone},
+      {"refill: leader changed", kLeaderChanged, {N::kCopiesDiffer, N::kMissedDeletions}, N::kNone},
+      {"fence: first fetch", kFetch, {F::kNeverFetched}, F::kFetching},
+      {"fence: stop", kStop, {F::kFetching}, F::kStopping},
+      {"fence: last fetch handled", kLastFetchHandled, {F::kStopping}, F::kStopped},
+      {"fence: incomplete id sent", kIncompleteIdSent, {F::kStopped}, F::kFenced},
+      {"fence: resume", kResume, {F::kStopping, F::kStopped, F::kFenced}, F::kFetching},
+      {"search: restarted", kSearchRestarted, {G::kNoCopy, G::kUnanswered, G::kBlocked}, G::kSearching},
+      {"search: no copy", kAttemptFailed, {G::kSearching, G::kUnanswered, G::kBlocked}, G::kNoCopy},
+      {"search: unanswered", kAttemptFailed, {G::kSearching, G::kBlocked}, G::kUnanswered},
+      {"search: blocked", kAttemptFailed, {G::kSearching, G::kUnanswered, G::kNoCopy}, G::kBlocked},
+      {"reload: marker copied", kMarkerCopied, {R::kNone}, R::kDue},
+      {"reload: began", kReloadBegan, {R::kNone, R::kDue}, R::kLoading},
+      {"reload: loaded", kReloaded, {R::kDue, R::kLoading}, R::kNone},
+      {"health: impaired", kImpaired, {H::kWorking}, H::kImpaired},
+      {"health: recovered", kRecovered, {H::kImpaired}, H::kWorking},
+  });
+}();
+
+// Returns the row of kReplicaTransitions that allows the change, if there is one.
+constexpr std::optional<size_t> find_transition(const ReplicaChange& change) {
+  for (size_t row = 0; row < kReplicaTransitions.size(); ++row) {
+    const ReplicaTransition& each = kReplicaTransitions[row];
+    if (each.event == change.event && each.target == change.to && (each.sources & (1U << change.from)) != 0) return row;
+  }
+  return std::nullopt;
+}
+
+}  // namespace pelton::broker
