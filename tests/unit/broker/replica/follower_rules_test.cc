@@ -1,0 +1,108 @@
+// Tests the rules for when a follower fetches and what a truncation keeps.
+#include "broker/replica/rules/follower_rules.h"
+
+#include <gtest/gtest.h>
+
+#include <cstdint>
+#include <optional>
+
+#include "tests/unit/broker/replica/enumeration.h"
+
+namespace pelton::broker::follower_rules_test {
+namespace {
+
+using namespace enumeration;
+
+TEST(FollowerRules, ACopyFetchesOnlyUnderTheRightId) {
+  using A = FollowerAssignment;
+  for (A facts : Combinations<A>({.home = kHomeId})
+                     .vary(&A::verified)
+                     .vary(&A::in_isr)
+                     .vary(&A::directory, {kHomeId, withdrawn_id(kHomeId), withdrawn_id(kSecondDirectoryId),
+                                           kUnmountedId, kIncompleteDirectoryId})) {
+    facts.withdrawn = is_online_id(withdrawn_id(facts.directory));
+    const FollowerMode mode = follower_mode(facts);
+    const bool may_fetch = facts.verified ? !facts.withdrawn : facts.directory == kIncompleteDirectoryId;
+    ASSERT_EQ(mode == FollowerMode::kFetching, may_fetch);
+    ASSERT_EQ(mode == FollowerMode::kWithdrawn,
+              facts.verified && !facts.in_isr && facts.directory == withdrawn_id(kHomeId));
+  }
+}
+
+TEST(FollowerRules, NoFetchPassesTheFence) {
+  using F = FollowerFacts;
+  using enum FetchFence::State;
+  using Need = RefillNeed::State;
+  for (const F& facts : Combinations<F>()
+                            .vary(&F::mode, {FollowerMode::kFetching, FollowerMode::kWaiting, FollowerMode::kWithdrawn})
+                            .vary(&F::fence, {kNeverFetched, kFetching, kStopping, kStopped, kFenced})
+                            .vary(&F::need, {Need::kNone, Need::kCopiesDiffer, Need::kMissedDeletions})
+                            .vary(&F::retired)
+                            .vary(&F::log_usable)) {
+    const FollowerStep step = next_follower_step(facts);
+    const bool works =
+        !facts.retired && facts.log_usable && facts.fence <= kFetching && facts.need != Need::kMissedDeletions;
+    ASSERT_EQ(step == FollowerStep::kFetch, works && facts.mode == FollowerMode::kFetching);
+    ASSERT_EQ(step == FollowerStep::kFollowLogStart, works && facts.mode == FollowerMode::kWithdrawn);
+    ASSERT_EQ(step == FollowerStep::kConfirmStop, facts.fence == kStopping && !facts.retired);
+  }
+}
+
+TEST(FollowerRules, AFetchCommitsOnlyStoredRecords) {
+  using L = FollowerLog;
+  for (const L& log : Combinations<L>({.end = 10})
+                          .vary(&L::written_end, {9, 10})
+                          .vary(&L::durable_end, {9, 10})
+                          .vary(&L::leader_high_watermark, {-1, 9, 10, 11})
+                          .vary(&L::synced_topic)
+                          .vary(&L::awaits_paced_sync)) {
+    const DiskWait wait = disk_wait_before_fetch(log);
+    ASSERT_EQ(wait == DiskWait::kWrite, log.written_end < 10);
+    if (log.written_end < 10) continue;
+    const bool needs_sync = log.awaits_paced_sync || (log.synced_topic && log.leader_high_watermark <= 10);
+    ASSERT_EQ(wait == DiskWait::kNone, log.durable_end == 10 || !needs_sync);
+  }
+}
+
+TEST(FollowerRules, ACopyCatchesUpWithBothTheLogEndAndTheHighWatermark) {
+  using C = CatchUpFacts;
+  for (const C& facts : Combinations<C>({.end = 10})
+                            .vary(&C::required_end, {-1, 10, 11})
+                            .vary(&C::leader_high_watermark, {-1, 10, 11})
+                            .vary(&C::log_bytes, {99, 100})) {
+    const CatchUp result = judge_catch_up({.max_bytes = 100}, facts);
+    ASSERT_EQ(result.caught_up, facts.required_end == 10 && facts.leader_high_watermark == 10);
+    ASSERT_EQ(result.behind,
+              facts.leader_high_watermark == 11 || (facts.leader_high_watermark < 0 && facts.required_end == 11));
+    ASSERT_EQ(result.lacks_room, result.behind && facts.log_bytes == 100);
+    ASSERT_FALSE(judge_catch_up({}, facts).lacks_room);
+  }
+}
+
+TEST(FollowerRules, OnlyACopyThatHasNotCaughtUpRequestsTheLeadersEnd) {
+  ReplicaCondition condition;
+  EXPECT_FALSE(needs_required_end(condition.trust(), -1));
+  condition.on_found_unverified(std::nullopt);
+  EXPECT_TRUE(needs_required_end(condition.trust(), -1));
+  EXPECT_FALSE(needs_required_end(condition.trust(), 0));
+  condition.trust().on_progress(/*behind=*/false, /*caught_up=*/true);
+  EXPECT_FALSE(needs_required_end(condition.trust(), -1));
+}
+
+TEST(FollowerRules, ATruncationKeepsWhatMayHaveBeenAcknowledged) {
+  using C = CutFacts;
+  for (const C& facts : Combinations<C>({.high_watermark = 10})
+                            .vary(&C::offset, {9, 10, 11})
+                            .vary(&C::confirmed)
+                            .vary(&C::damage_follows)) {
+    const storage::KeepCut keep = keep_for_cut(facts);
+    ASSERT_EQ(keep == storage::KeepCut::kCommitted, facts.offset == 9);
+    ASSERT_EQ(keep == storage::KeepCut::kNothing, facts.offset > 9 && facts.confirmed && !facts.damage_follows);
+  }
+  EXPECT_EQ(divergence_offset(-1, 7), 7);
+  EXPECT_EQ(divergence_offset(5, 7), 5);
+  EXPECT_EQ(divergence_offset(9, 7), 7);
+}
+
+}  // namespace
+}  // namespace pelton::broker::follower_rules_test

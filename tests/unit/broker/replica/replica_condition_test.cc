@@ -1,0 +1,117 @@
+// Tests the state machines of a replica, and that they agree with their table of transitions.
+#include "broker/replica/rules/replica_condition.h"
+
+#include <gtest/gtest.h>
+
+#include <cstddef>
+#include <functional>
+#include <optional>
+#include <set>
+#include <vector>
+
+#include "broker/replica/rules/transitions.h"
+
+namespace pelton::broker::replica_condition_test {
+namespace {
+
+using C = ReplicaCondition;
+using Event = std::function<void(C&)>;
+
+class ReplicaTransitions : public testing::Test {
+ protected:
+  ReplicaTransitions() {
+    replica_change_observer = [](const ReplicaChange& change) { rows.insert(find_transition(change)); };
+  }
+  ~ReplicaTransitions() override { replica_change_observer = nullptr; }
+
+  static void explore(const C& condition, const std::vector<Event>& events, int depth) {
+    for (const Event& event : events) {
+      C next = condition;
+      event(next);
+      if (depth > 1) explore(next, events, depth - 1);
+    }
+  }
+
+  static inline std::set<std::optional<size_t>> rows;
+};
+
+// Each event has the precondition that its caller checks.
+TEST_F(ReplicaTransitions, ShortHistoriesTakeAllListedTransitionsAndNoOther) {
+  using Fence = FetchFence::State;
+  using enum GapSearch::State;
+  const auto when = [](auto holds, auto event) -> Event {
+    return [=](C& c) {
+      if (holds(c)) event(c);
+    };
+  };
+  const auto verified = [](C& c) { return c.verified(); };
+  const auto stopped = [](C& c) { return c.fence().stops_fetching(); };
+  const auto fence_is = [](Fence state) { return [=](C& c) { return c.fence().state() == state; }; };
+  const Event load = [](C& c) { c.on_loaded(1, 1); };
+  const std::vector<std::vector<Event>> machines = {
+      {load, when(verified, [](C& c) { c.on_found_unverified(std::nullopt); }),
+       when(verified, [](C& c) { c.on_withdrawn(); }), [](C& c) { c.trust().on_progress(false, true); },
+       [](C& c) { c.on_verified(); }, [](C& c) { c.on_adopted(); }},
+      {[](C& c) { c.refill().on_copies_differ(); }, [](C& c) { c.refill().on_missed_deletions(); },
+       [](C& c) { c.refill().on_repaired(); }, [](C& c) { c.refill().on_leader_changed(); }},
+      {when(std::not_fn(stopped), [](C& c) { c.fence().on_fetch(); }),
+       when(stopped, [](C& c) { c.fence().on_resume(); }),
+       when(fence_is(Fence::kFetching), [](C& c) { c.fence().on_stop(); }),
+       when(fence_is(Fence::kStopping), [](C& c) { c.fence().on_last_fetch_handled(); }),
+       when(fence_is(Fence::kStopped), [](C& c) { c.fence().on_incomplete_id_sent(); })},
+      {load, [](C& c) { c.gaps().on_finding(false, 1); }, [](C& c) { c.gaps().on_attempt_failed(kNoCopy, {}); },
+       [](C& c) { c.gaps().on_attempt_failed(kBlocked, {}); },
+       when([](C& c) { return c.gaps().state() != kNoCopy; },
+            [](C& c) { c.gaps().on_attempt_failed(kUnanswered, {}); })},
+      {load, [](C& c) { c.reload().on_marker_copied(); }, [](C& c) { c.reload().on_began(1); }},
+      {[](C& c) { c.on_impaired(Impairment::kStalled); }, [](C& c) { c.on_recovered(); }}};
+  rows.clear();
+  for (const std::vector<Event>& events : machines) explore({}, events, 5);
+  EXPECT_FALSE(rows.contains(std::nullopt));
+  EXPECT_EQ(rows.size(), kReplicaTransitions.size());
+}
+
+TEST_F(ReplicaTransitions, AFetchBehindTheFenceIsNotListed) {
+  FetchFence fence;
+  fence.on_fetch();
+  fence.on_stop();
+  rows.clear();
+  fence.on_fetch();
+  EXPECT_TRUE(rows.contains(std::nullopt));
+}
+
+TEST(ReplicaState, AWithdrawnLeaderStartsWithoutEvidence) {
+  C condition;
+  condition.trust().on_progress(/*behind=*/false, /*caught_up=*/true);
+  condition.trust().on_compared(/*excluded=*/true);
+  condition.on_withdrawn();
+  const UnverifiedCopy& copy = *condition.trust().unverified();
+  EXPECT_TRUE(copy.behind && !copy.caught_up && !copy.excluded);
+}
+
+TEST(ReplicaState, OnlyTheFirstComparisonCanShowAMoveByHand) {
+  C condition;
+  condition.on_found_unverified(7);
+  condition.on_loaded(1, 1);
+  EXPECT_EQ(condition.trust().unverified()->moved_end, 7);
+  condition.trust().on_compared(/*excluded=*/false);
+  EXPECT_EQ(condition.trust().unverified()->moved_end, std::nullopt);
+}
+
+TEST(ReplicaState, AFindingCancelsAnAcceptedLoss) {
+  GapSearch search;
+  search.on_loss_accepted({3, 5});
+  search.on_finding(/*is_first=*/false, 1);
+  EXPECT_FALSE(search.accepted());
+}
+
+TEST(ReplicaState, APlannedReloadExplainsOneFailure) {
+  PlannedReload reload;
+  EXPECT_FALSE(reload.on_log_failed());
+  reload.on_began(1);
+  EXPECT_TRUE(reload.on_log_failed());
+  EXPECT_FALSE(reload.on_log_failed());
+}
+
+}  // namespace
+}  // namespace pelton::broker::replica_condition_test
