@@ -77,7 +77,6 @@ ElectionVerdict ElectionGuard::judge(Partition& partition, const PartitionInfo& 
   const ReplicaStanding standing = standing_of(info, partition.log().home());
   ReplicaCondition& condition = partition.replica()->condition();
   if (!standing.follows()) condition.refill().on_leader_changed();
-  if (partition.log().failed()) condition.trust().on_log_failed();
   const RefillStep step = refills_.advance(partition, info, standing);
   ElectionVerdict verdict;
   if (step.decides) {

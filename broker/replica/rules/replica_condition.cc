@@ -40,10 +40,6 @@ void Trust::on_compared(bool excluded) {
   unverified_->moved_end.reset();
 }
 
-void Trust::on_log_failed() {
-  if (unverified_) unverified_->excluded = false;
-}
-
 void Trust::on_leaderless(bool leaderless, uint64_t now_ns) {
   if (!unverified_) return;
   std::optional<uint64_t>& since_ns = unverified_->leaderless_ns;
@@ -130,7 +126,8 @@ void ReplicaCondition::on_found_unverified(std::optional<int64_t> moved_end) {
 void ReplicaCondition::on_loaded(int64_t modified_ms, uint64_t now_ns) {
   if (trust_.unverified_) {
     observe_change(ReplicaEvent::kProgressForgotten, trust_.state(), Trust::State::kUnverified);
-    trust_.unverified_->caught_up = false;
+    // The load may have lost records that a leader has admitted the copy for.
+    trust_.unverified_->caught_up = trust_.unverified_->excluded = false;
   }
   confirmed_ = false;
   if (caught_up_ms_ == 0) caught_up_ms_ = modified_ms;

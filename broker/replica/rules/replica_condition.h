@@ -29,7 +29,7 @@ struct Suspicion {
 // What is known about an unverified copy.
 struct UnverifiedCopy {
   bool caught_up = false;  // It has fetched everything that a leader had at some time after the copy was loaded.
-  bool excluded = false;   // The metadata has shown the incomplete id without this broker as a possible leader.
+  bool excluded = false;   // Since that load, the metadata has shown the incomplete id and no candidacy.
   bool behind = true;      // It is not known to have reached its leader's high watermark.
   bool budgeted = false;   // RefillBudget knows it.
   std::optional<int64_t> max_bytes;       // The follower pauses at this size, because its disk is short of space.
@@ -49,7 +49,6 @@ class Trust {
   void on_progress(bool behind, bool caught_up);
   // The copy has been compared with the metadata. Only the first comparison can show that it was moved by hand.
   void on_compared(bool excluded);
-  void on_log_failed();
   void on_leaderless(bool leaderless, uint64_t now_ns);
   void on_budgeted();
   void on_space_limit(std::optional<int64_t> max_bytes);

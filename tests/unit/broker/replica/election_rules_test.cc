@@ -81,6 +81,17 @@ TEST(ElectionRules, BeingACandidateAloneVerifiesNoCopy) {
   }
 }
 
+TEST(ElectionRules, AnAdmissionBeforeALoadVerifiesNoCopy) {
+  const ReplicaStanding admitted = assigned_to(kIncompleteDirectoryId, {.leader = Leader::kOther, .in_isr = true});
+  ReplicaCondition condition;
+  const auto proof = [&] { return find_proof(admitted, *condition.trust().unverified(), 10, false); };
+  condition.on_found_unverified(std::nullopt);
+  condition.trust().on_compared(/*excluded=*/true);
+  EXPECT_EQ(proof(), CopyProof::kRejoined);
+  condition.on_loaded(1, kSecondNs);
+  EXPECT_EQ(proof(), CopyProof::kNone);
+}
+
 TEST(ElectionRules, AWorkingCopyWithdrawsOnlyToASuccessor) {
   using enum HandoverStep;
   const auto copies = Combinations<WorkingCopy>({.directory = kHomeId})
