@@ -258,6 +258,8 @@ bool ClassicGroup::supports(std::string_view type, JoinProtocols protocols) cons
 
 std::string ClassicGroup::select_protocol() const {
   CHECK(!members_.empty());
+  auto is_common = [&](const auto& supported) { return supported.second == members_.size(); };
+  if (std::ranges::count_if(supporters_, is_common) == 1) return std::ranges::find_if(supporters_, is_common)->first;
   std::map<std::string_view, size_t> votes;
   for (const auto& [id, member] : members_) {
     auto favourite = std::ranges::find_if(member->protocols, [&](const MemberProtocol& protocol) {

@@ -86,8 +86,11 @@ void ClassicGroups::complete_join(Entry& group) {
   group.initial = false;
 
   std::vector<std::string> missing;
-  for (const auto& [id, member] : group.members()) {
-    if (!member->awaiting_join() && !member->is_static()) missing.push_back(id);
+  size_t absent = group.members().size() - group.awaiting_join();
+  for (auto at = group.members().begin(); absent > 0; ++at) {
+    if (at->second->awaiting_join()) continue;
+    --absent;
+    if (!at->second->is_static()) missing.push_back(at->first);
   }
   for (const std::string& id : missing) remove_timed_out(group, id, "rebalance_timeout");
 
@@ -110,6 +113,8 @@ void ClassicGroups::complete_join(Entry& group) {
 
 void ClassicGroups::answer_joins(Entry& group) {
   auto members = group.join_members();
+  const ClassicMember* leader = group.member(group.leader().value());
+  int32_t rebalance_timeout_ms = 0;
   for (const auto& [id, member] : group.members()) {
     JoinGroupResponse response;
     response.member_id = id;
@@ -117,14 +122,15 @@ void ClassicGroups::answer_joins(Entry& group) {
     response.protocol_type = group.protocol_type();
     response.protocol_name = group.protocol_name();
     response.leader = group.leader().value();
-    if (group.is_leader(id)) response.members = members;
+    if (member.get() == leader) response.members = members;
     group.answer_join(*member, response);
     start_session(*member);
     member->is_new = false;
     group.set_owes_sync(*member, true);
+    rebalance_timeout_ms = std::max(rebalance_timeout_ms, member->rebalance_timeout_ms);
   }
   group.sync_generation = group.generation();
-  start_timer(group.sync_timer, group.rebalance_timeout_ms());
+  start_timer(group.sync_timer, rebalance_timeout_ms);
 }
 
 void ClassicGroups::sync_due(Entry& group) {

@@ -51,9 +51,10 @@ SyncGroupResponse assignment_of(const ClassicGroup& group, const ClassicMember& 
 bool admits_assignments(MemoryGauge& memory, const ClassicGroup& group, const Assignments& assignments) {
   constexpr size_t kSmallAssignmentBytes = 512;
   size_t before = 0, after = 0;
-  for (const auto& [id, member] : group.members()) before += member->assignment.size();
   for (const auto& [id, assignment] : assignments) after += assignment.size();
-  if (after <= std::max(before, group.members().size() * kSmallAssignmentBytes)) return true;
+  if (after <= group.members().size() * kSmallAssignmentBytes) return true;
+  for (const auto& [id, member] : group.members()) before += member->assignment.size();
+  if (after <= before) return true;
   return (memory.used() + after - before) / 5 * 4 <= memory.limit() || memory.admits(after - before);
 }
 
