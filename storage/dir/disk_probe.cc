@@ -7,6 +7,7 @@
 
 #include "storage/file/open_file.h"
 #include "storage/format/meta_properties.h"
+#include "storage/format/own_files.h"
 
 namespace pelton::storage {
 namespace {
@@ -41,7 +42,7 @@ Status probe_write(FileSystem& files, const std::string& path) {
 
 bool has_disk_failed(FileSystem& files, const std::string& log_directory) {
   return shows_failed_disk(probe_read(files, log_directory + "/" + kMetaPropertiesFile)) &&
-         shows_failed_disk(probe_write(files, log_directory + "/.probe.tmp"));
+         shows_failed_disk(probe_write(files, log_directory + "/" + kProbePrefix + ".tmp"));
 }
 
 }  // namespace pelton::storage

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "storage/file/open_file.h"
+#include "storage/format/own_files.h"
 
 namespace pelton::storage {
 namespace {
@@ -25,11 +26,11 @@ constexpr int kProbeFiles = 6;
 
 // These names do not end in "-<number>", so no partition directory can have them.
 std::string reserve_path(const std::string& directory, int number) {
-  return fmt::format("{}/.reserve.{:02}", directory, number);
+  return fmt::format("{}/{}{:02}", directory, kReservePrefix, number);
 }
 
 std::string probe_path(const std::string& directory, int number) {
-  return fmt::format("{}/.reserve.probe{}", directory, number);
+  return fmt::format("{}/{}probe{}", directory, kReservePrefix, number);
 }
 
 uint64_t reserve_file_bytes(const Result<FileSystemSpace>& space) {

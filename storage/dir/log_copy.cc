@@ -6,6 +6,7 @@
 #include "storage/compaction/cleaned_segment.h"
 #include "storage/file/open_file.h"
 #include "storage/format/checkpoint.h"
+#include "storage/format/own_files.h"
 #include "storage/log/segment_splice.h"
 #include "storage/segment/segment.h"
 

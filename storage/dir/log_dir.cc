@@ -10,6 +10,7 @@
 #include "storage/file/lookup_files.h"
 #include "storage/file/open_file.h"
 #include "storage/format/checkpoint.h"
+#include "storage/format/own_files.h"
 #include "storage/log/log_creation.h"
 #include "storage/log/log_deletion.h"
 #include "storage/log/log_parts.h"

@@ -17,6 +17,7 @@
 
 #include "storage/dir/log_dir_state.h"
 #include "storage/format/checkpoint.h"
+#include "storage/format/own_files.h"
 
 namespace pelton::storage {
 namespace {

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "storage/format/checkpoint.h"
+#include "storage/format/own_files.h"
 #include "storage/format/tier_marker.h"
 
 namespace pelton::storage {

@@ -11,6 +11,7 @@
 #include "storage/dir/log_dir_survey.h"
 #include "storage/file/open_file.h"
 #include "storage/format/checkpoint.h"
+#include "storage/format/own_files.h"
 #include "storage/producer/producer_budget.h"
 #include "storage/segment/segment.h"
 

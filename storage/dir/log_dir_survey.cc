@@ -12,6 +12,7 @@
 #include "storage/format/checkpoint.h"
 #include "storage/format/durable_marks.h"
 #include "storage/format/journal_file.h"
+#include "storage/format/own_files.h"
 #include "storage/segment/segment.h"
 
 namespace pelton::storage {

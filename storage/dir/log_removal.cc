@@ -11,6 +11,7 @@
 #include "storage/dir/log_dir_state.h"
 #include "storage/dir/old_copies.h"
 #include "storage/file/lookup_files.h"
+#include "storage/format/own_files.h"
 #include "storage/journal/journal_replay.h"
 #include "storage/log/log_deletion.h"
 #include "storage/log/log_parts.h"

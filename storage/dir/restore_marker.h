@@ -5,8 +5,6 @@
 
 namespace pelton::storage {
 
-inline constexpr const char* kRestoreMarker = "restore-in-progress";
-
 inline std::string unfinished_restore(const std::string& directory) {
   return directory + " holds an unfinished restore; empty the log directories and run 'pelton-cli log restore' again";
 }

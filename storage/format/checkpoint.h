@@ -19,6 +19,7 @@
 #include "reactor/base/uuid.h"
 #include "reactor/core/file_system.h"
 #include "storage/format/leader_epochs.h"
+#include "storage/format/own_files.h"
 
 namespace pelton::storage {
 
@@ -26,17 +27,9 @@ inline constexpr const char* kRecoveryPointCheckpoint = "recovery-point-offset-c
 inline constexpr const char* kLogStartOffsetCheckpoint = "log-start-offset-checkpoint";
 inline constexpr const char* kHighWatermarkCheckpoint = "replication-offset-checkpoint";
 inline constexpr const char* kCleanerCheckpoint = "cleaner-offset-checkpoint";
-// Pelton only. Its "offsets" are the times in ms at which compacted replicas last had every committed record.
-inline constexpr const char* kCaughtUpCheckpoint = "caught-up-time-checkpoint";
-// Pelton only. It has Log::idle_offset() for the logs with many producers.
-inline constexpr const char* kIdleOffsetCheckpoint = "idle-offset-checkpoint";
 inline constexpr const char* kLeaderEpochCheckpoint = "leader-epoch-checkpoint";
 inline constexpr const char* kPartitionMetadata = "partition.metadata";
-inline constexpr const char* kAcceptLossMarker = "accept-data-loss";
-inline constexpr const char* kAdoptMarker = "adopt-replica";
 inline constexpr const char* kCleanShutdownMarker = ".kafka_cleanshutdown";
-// Pelton only. It has the marker's format, but vouches only for logs whose files are older than it (log_load.h).
-inline constexpr const char* kLastCleanShutdown = ".last-clean-shutdown";
 
 // More than any checkpoint of a directory with a million partitions needs.
 inline constexpr size_t kMaxCheckpointBytes = 256 << 20;

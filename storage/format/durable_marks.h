@@ -25,9 +25,6 @@
 
 namespace pelton::storage {
 
-// The files' names begin so; a number follows.
-inline constexpr const char* kDurableMarks = ".durable-offsets-";
-
 struct DurableMark {
   Uuid topic_id;
   int32_t partition = 0;

@@ -12,11 +12,11 @@
 #include "proto/records/batch.h"
 #include "proto/records/crc32c.h"
 #include "reactor/base/check.h"
+#include "storage/format/own_files.h"
 
 namespace pelton::storage {
 namespace {
 
-constexpr std::string_view kJournalPrefix = ".journal.";
 constexpr size_t kJournalNameDigits = 16;
 constexpr uint32_t kControlMagic = 0x504a4342;  // "PJCB"
 constexpr uint32_t kRoundMagic = 0x504a5244;    // "PJRD"
@@ -173,8 +173,9 @@ void parse_journal_rounds(Bytes file, JournalContents& found) {
 std::string journal_file_name(uint64_t unique) { return fmt::format("{}{:016x}", kJournalPrefix, unique); }
 
 bool is_journal_file(std::string_view name) {
-  return name.starts_with(kJournalPrefix) && name.size() == kJournalPrefix.size() + kJournalNameDigits &&
-         name.find_first_not_of("0123456789abcdef", kJournalPrefix.size()) == std::string_view::npos;
+  constexpr std::string_view kPrefix = kJournalPrefix;
+  return name.starts_with(kPrefix) && name.size() == kPrefix.size() + kJournalNameDigits &&
+         name.find_first_not_of("0123456789abcdef", kPrefix.size()) == std::string_view::npos;
 }
 
 // This is the 64-bit FNV-1a hash.

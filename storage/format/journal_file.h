@@ -42,7 +42,6 @@ inline constexpr uint64_t kMinJournalBytes = uint64_t{32} << 10;
 inline constexpr uint64_t kMaxJournalBytes = uint64_t{1} << 30;
 // The rest of the largest file is left to the kept lists.
 inline constexpr uint64_t kMaxJournalRingEnd = kMaxJournalBytes - (uint64_t{64} << 20);
-inline constexpr const char* kUnreplayedSuffix = ".unreplayed";
 
 // The name does not end in "-<number>", so no partition directory can have it.
 std::string journal_file_name(uint64_t unique);

@@ -7,6 +7,7 @@
 
 #include "storage/file/unsynced_files.h"
 #include "storage/format/checkpoint.h"
+#include "storage/format/own_files.h"
 
 namespace pelton::storage {
 

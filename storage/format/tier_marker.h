@@ -15,18 +15,6 @@
 
 namespace pelton::storage {
 
-inline constexpr const char* kTierMarker = "pelton-tiered";
-// A release without tiered storage raises the log start to the oldest segment. It also removes *.tmp files, which
-// Apache Kafka does not, so a marker without this empty file shows that the checkpointed log start may be wrong.
-inline constexpr const char* kTierGuard = "pelton-tiered.guard.tmp";
-// The log has lost records, and loads only once the reply describes its remote segments (log/remote_join.h).
-inline constexpr const char* kPrefixRequest = "pelton-tiered.request";
-inline constexpr const char* kPrefixReply = "pelton-tiered.reply";
-// With this file, the operator lets an elected replica lead although it cannot read its remote segments.
-inline constexpr const char* kIgnoreRemoteMarker = "ignore-remote-segments";
-// This file in a log directory means that a topic may be absent from the catalog although nobody has deleted it.
-inline constexpr const char* kKeepRemoteObjects = "keep-remote-objects";
-
 struct TierMarker {
   int64_t log_start_offset = 0;            // It is a lower bound.
   int64_t local_start_offset = INT64_MAX;  // Pelton has deleted no segment from here on.

@@ -15,6 +15,7 @@
 #include "storage/file/unsynced_files.h"
 #include "storage/format/checkpoint.h"
 #include "storage/format/durable_marks.h"
+#include "storage/format/own_files.h"
 #include "storage/segment/kept_files.h"
 
 namespace pelton::storage {

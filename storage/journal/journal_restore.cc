@@ -11,6 +11,7 @@
 #include "storage/file/batch_reader.h"
 #include "storage/file/open_file.h"
 #include "storage/format/checkpoint.h"
+#include "storage/format/own_files.h"
 #include "storage/segment/kept_files.h"
 #include "storage/segment/segment.h"
 

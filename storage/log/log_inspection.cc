@@ -9,6 +9,7 @@
 #include <unordered_map>
 
 #include "reactor/base/log.h"
+#include "storage/format/own_files.h"
 #include "storage/format/placeholders.h"
 #include "storage/log/log_events.h"
 #include "storage/log/segment_scan.h"

@@ -12,6 +12,7 @@
 #include "storage/file/batch_reader.h"
 #include "storage/file/open_file.h"
 #include "storage/format/checkpoint.h"
+#include "storage/format/own_files.h"
 #include "storage/format/placeholders.h"
 #include "storage/format/tier_marker.h"
 #include "storage/log/log.h"
@@ -192,10 +193,10 @@ class RemoteJoin {
 }  // namespace
 
 // Any disk but that of the catalog may have been replaced. A young node has neither a checkpoint nor an upload.
-// The two names are kMetadataLog and kStoreUsedFile, which belong to higher layers.
+// The first name is kMetadataLog, which belongs to a higher layer.
 bool remembers_its_records(FileSystem& files, const std::string& log_directory) {
   const auto has = [&](std::string_view name) { return files.exists(fmt::format("{}/{}", log_directory, name)); };
-  return has("__cluster_metadata-0") && (has(kRecoveryPointCheckpoint) || !has("pelton-store-used"));
+  return has("__cluster_metadata-0") && (has(kRecoveryPointCheckpoint) || !has(kStoreUsedFile));
 }
 
 Status request_remote_prefix(FileSystem& files, const std::string& directory) {

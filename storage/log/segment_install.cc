@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "storage/file/lookup_files.h"
+#include "storage/format/own_files.h"
 #include "storage/log/journal.h"
 #include "storage/log/log_parts.h"
 #include "storage/log/segment_renames.h"

@@ -8,6 +8,7 @@
 #include <tuple>
 #include <utility>
 
+#include "storage/format/own_files.h"
 #include "storage/format/placeholders.h"
 #include "storage/segment/kept_files.h"
 

@@ -18,8 +18,6 @@
 
 namespace pelton::storage {
 
-inline constexpr const char* kSplicedSuffix = ".repair.tmp";
-
 class SegmentSplice {
  public:
   struct Piece {

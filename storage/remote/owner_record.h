@@ -16,14 +16,6 @@ inline constexpr std::string_view kOwnerFolder = "pelton-owner/";
 inline constexpr size_t kMaxOwnerBytes = 1024;
 inline constexpr int64_t kMaxOwnerNumber = int64_t{1} << 62;
 
-// A broker does not change the store if one of its log directories has this file.
-inline constexpr const char* kStoreReadOnlyFile = "pelton-store-read-only";
-// This file in a log directory holds an OwnerRecord with the node's generation. The node may replace an owner of a
-// lower generation that has not written after the record's time. Without the file, the generation is 0.
-inline constexpr const char* kStoreClaimFile = "pelton-store-claim";
-// This file beside the catalog has the name of the owner record that the node has written to a store with its segments.
-inline constexpr const char* kStoreUsedFile = "pelton-store-used";
-
 struct OwnerRecord {
   int64_t generation = 0;   // A restore or an explicit takeover raises it.
   int64_t term = 0;         // Each process of an owner has a higher one. It is 0 if the writer is unknown.

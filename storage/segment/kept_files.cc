@@ -9,6 +9,7 @@
 
 #include "reactor/base/log.h"
 #include "storage/file/open_file.h"
+#include "storage/format/own_files.h"
 
 namespace pelton::storage {
 namespace {

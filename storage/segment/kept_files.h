@@ -13,14 +13,6 @@
 
 namespace pelton::storage {
 
-inline constexpr const char* kCutSuffix = ".cut";
-inline constexpr const char* kUnknownVersionSuffix = ".unknown-version";
-// An empty file with a segment's name and this suffix records that the operator accepted the gap before the segment.
-inline constexpr const char* kAcceptedGapSuffix = ".accepted-gap";
-// An empty file with a segment's name and this suffix makes loads recover from that segment on, because the producer
-// snapshots and the transaction indexes were built without some of its batches.
-inline constexpr const char* kReplaySuffix = ".replay";
-
 // A version number that is further than this above a known one is taken for damage, not for a future format.
 inline constexpr int kMaxVersionsAhead = 13;
 

@@ -76,6 +76,16 @@ def metric_names():
     assert exported == documented, f"undocumented: {exported - documented}; not exported: {documented - exported}"
 
 
+def file_names():
+    """The manual lists exactly the names that the header of Pelton's own files declares."""
+    declared = set(re.findall(r'= "(.+)";', (ROOT / "storage/format/own_files.h").read_text()))
+    section = (ROOT / "docs/design/recovery.md").read_text().partition("\n### Pelton's own files\n")[2]
+    first_cells = re.findall(r"^\| (.+?) \|", section.partition("\n#")[0], re.MULTILINE)
+    documented = {name.strip("*") for cell in first_cells for name in re.findall(r"`(.+?)`", cell)}
+    assert declared, "the header declares no names"
+    assert declared == documented, f"undocumented: {declared - documented}; not declared: {documented - declared}"
+
+
 CASES = [
     relative_links,
     api_table,
@@ -90,6 +100,7 @@ CASES = [
     low_latency,
     kafka_perf_tools,
     metric_names,
+    file_names,
 ]
 LONG_CASES = [kafka_perf_tools]
 

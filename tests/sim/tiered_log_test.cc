@@ -13,6 +13,7 @@
 
 #include "reactor/core/loop.h"
 #include "storage/dir/log_dir.h"
+#include "storage/format/own_files.h"
 #include "storage/format/tier_marker.h"
 #include "storage/log/loaded_log.h"
 #include "storage/log/remote_join.h"

@@ -12,11 +12,11 @@
 #include "reactor/base/bytes.h"
 #include "reactor/base/log.h"
 #include "storage/format/checkpoint.h"
+#include "storage/format/own_files.h"
 
 namespace pelton::broker {
 namespace {
 
-constexpr const char* kGenerationFile = "pelton-generation";
 // An incarnation id with this prefix continues with its generation and its start in Unix seconds. Any other one reveals
 // nothing.
 constexpr std::array<uint8_t, 4> kGenerationPrefix{'P', 'G', 'e', 'n'};
@@ -31,7 +31,7 @@ std::optional<int32_t> generation_of(const BrokerRegistration* registration) {
 
 // An unreadable file must not count as a missing one, because an old copy would then get the current generation.
 Result<std::optional<int32_t>, std::string> stored_generation(FileSystem& files, const storage::LogDir& directory) {
-  const std::string path = directory.path() + "/" + kGenerationFile;
+  const std::string path = directory.path() + "/" + storage::kGenerationFile;
   const auto text = read_file(files, path, storage::kMaxSmallFileBytes);
   if (!text && text.error().code != ENOENT) return std::unexpected(storage::sentence(path, text.error()));
   return text ? storage::parse_number<int32_t>(std::string_view(*text).substr(0, text->find('\n'))) : std::nullopt;
@@ -80,7 +80,7 @@ Result<Uuid, std::string> begin_generation(Io& io, const storage::LogDirs& direc
   Uuid incarnation = random_uuid(io);
   if (highest == INT32_MAX) return incarnation;
   for (const storage::LogDir* directory : directories.online()) {
-    const std::string path = directory->path() + "/" + kGenerationFile;
+    const std::string path = directory->path() + "/" + storage::kGenerationFile;
     // Without a generation in the registration, the next startup cannot take this directory for an old one.
     if (!write_file_atomically(io.files(), path, fmt::format("{}\n", highest + 1))) return incarnation;
   }

@@ -14,24 +14,25 @@
 #include "broker/core/metadata/unsupported_state.h"
 #include "storage/dir/log_dir_names.h"
 #include "storage/format/checkpoint.h"
+#include "storage/format/own_files.h"
 
 namespace pelton::broker {
 namespace {
 
 // The text is empty if the file is missing.
 Result<std::string> read_member_file(FileSystem& files, const std::string& directory) {
-  Result<std::string> text = read_file(files, directory + "/" + kMemberFile, storage::kMaxSmallFileBytes);
+  Result<std::string> text = read_file(files, directory + "/" + storage::kMemberFile, storage::kMaxSmallFileBytes);
   return !text && text.error().code == ENOENT ? std::string() : text;
 }
 
 }  // namespace
 
 Result<void, std::string> check_not_member(FileSystem& files, const std::string& directory) {
-  if (!files.exists(directory + "/" + kMemberFile)) return {};
+  if (!files.exists(directory + "/" + storage::kMemberFile)) return {};
   return std::unexpected(fmt::format(
       "{} belongs to a broker of a cluster (it has the file {}), but this process is a single node; no file was "
       "changed. Set process.roles=broker and controller.quorum.bootstrap.servers, or choose another log.dirs",
-      directory, kMemberFile));
+      directory, storage::kMemberFile));
 }
 
 Result<int64_t, std::string> inspect_local_metadata(FileSystem& files, const BrokerConfig& config,
@@ -71,7 +72,7 @@ MemberDirectories::Outcome MemberDirectories::inspect(FileSystem& files, const B
       kafka_epoch_ = std::max(kafka_epoch_, epoch_after(*text, kKafkaEpochKey));
       readable.emplace_back(directory, *text);
     } else {
-      directory.withheld = storage::sentence(directory.path + "/" + kMemberFile, text.error());
+      directory.withheld = storage::sentence(directory.path + "/" + storage::kMemberFile, text.error());
       directory.has_journals = false;  // A replay with the wrong epoch would set them aside.
     }
   }
@@ -114,7 +115,7 @@ MemberDirectories::Outcome MemberDirectories::claim(BrokerShard& here) const {
     directory->inherited = inherited_ || kafka_epoch_ >= 0;
     Status done = directory->remove_marker();
     if (done && read_member_file(files, directory->path()) != text) {
-      done = write_file_atomically(files, directory->path() + "/" + kMemberFile, text);
+      done = write_file_atomically(files, directory->path() + "/" + storage::kMemberFile, text);
     }
     if (done || here.disk_failures.report(here, *directory, done.error())) continue;
     return std::unexpected(storage::sentence(directory->path(), done.error()));

@@ -8,11 +8,11 @@
 #include "storage/dir/log_dirs.h"
 #include "storage/file/lookup_files.h"
 #include "storage/format/checkpoint.h"
+#include "storage/format/own_files.h"
 
 namespace pelton::broker {
 namespace {
 
-constexpr const char* kUnfinishedCopyFile = "pelton-metadata-copy.part";
 constexpr size_t kCopyPieceBytes = 64 << 10;
 constexpr size_t kMaxPendingCopyBytes = 16 << 20;
 // The file is rewritten when the changes in it are larger than both this and its snapshot.
@@ -24,8 +24,8 @@ constexpr uint64_t kMaxCopyBackoffNs = 60'000'000'000;
 
 MetadataCopy::MetadataCopy(BrokerShard& here) : here_(here), directory_(here.log_dirs.metadata().path()) {
   for (const storage::LogDir* directory : here.log_dirs.online()) {
-    load(directory->path(), kMetadataCopyFile);
-    if (load(directory->path(), kMetadataRefusalFile)) refused_ = true;
+    load(directory->path(), storage::kMetadataCopyFile);
+    if (load(directory->path(), storage::kMetadataRefusalFile)) refused_ = true;
   }
 }
 
@@ -52,7 +52,7 @@ void MetadataCopy::run(const std::string& directory, storage::DirectoryWork::Wor
     --jobs_;
     if (done) done(outcome);
   };
-  here_.storage.files->work().run(directory + "/" + kMetadataCopyFile, this, std::move(work),
+  here_.storage.files->work().run(directory + "/" + storage::kMetadataCopyFile, this, std::move(work),
                                   lifetime_.guard(std::move(on_done)));
 }
 
@@ -87,7 +87,7 @@ void MetadataCopy::append_pending() {
   if (file_bytes_ - snapshot_bytes_ > 2 * std::max(snapshot_bytes_, kMinCopyChangeBytes)) return require_rewrite();
   behind_since_ns_ = now_ns();
   const uint64_t position = std::exchange(file_bytes_, file_bytes_ + pending_.size());
-  auto work = [path = directory_ + "/" + kMetadataCopyFile, position, bytes = std::exchange(pending_, {})](
+  auto work = [path = directory_ + "/" + storage::kMetadataCopyFile, position, bytes = std::exchange(pending_, {})](
                   FileSystem& files) { return write_private_file(files, path, position, bytes, true); };
   write(std::move(work), &MetadataCopy::append_pending);
 }
@@ -121,9 +121,9 @@ void MetadataCopy::write_snapshot_piece() {
   if (last) add_metadata_copy_entry(bytes, {}, snapshot_position_);
   const uint64_t position = std::exchange(file_bytes_, file_bytes_ + bytes.size());
   auto work = [directory = directory_, position, bytes = std::move(bytes), last](FileSystem& files) {
-    const std::string path = directory + "/" + kUnfinishedCopyFile;
+    const std::string path = directory + "/" + storage::kUnfinishedCopyFile;
     Status done = write_private_file(files, path, position, bytes, last);
-    if (done && last) done = files.rename(path, directory + "/" + kMetadataCopyFile);
+    if (done && last) done = files.rename(path, directory + "/" + storage::kMetadataCopyFile);
     return done && last ? files.sync_directory(directory) : done;
   };
   write(std::move(work), last ? &MetadataCopy::on_rewritten : &MetadataCopy::write_snapshot_piece);
@@ -134,7 +134,8 @@ void MetadataCopy::on_rewritten() {
   snapshot_bytes_ = file_bytes_;
   if (std::exchange(backoff_ns_, 0) > 0) log_info("The copy of the metadata is current again, in {}", directory_);
   for (const storage::LogDir* other : here_.log_dirs.online()) {
-    if (other->path() != directory_ && holders_.erase(other->path()) > 0) remove(other->path(), kMetadataCopyFile);
+    if (other->path() != directory_ && holders_.erase(other->path()) > 0)
+      remove(other->path(), storage::kMetadataCopyFile);
   }
   append_pending();
 }
@@ -142,7 +143,7 @@ void MetadataCopy::on_rewritten() {
 void MetadataCopy::on_failed(SysError error) {
   log_warn("Cannot write the copy of the metadata in {}; retrying with a new file",
            storage::sentence(directory_, error));
-  if (std::exchange(snapshot_, nullptr)) remove(directory_, kUnfinishedCopyFile);
+  if (std::exchange(snapshot_, nullptr)) remove(directory_, storage::kUnfinishedCopyFile);
   require_rewrite();
   ++failures_;
   backoff_ns_ = next_backoff(backoff_ns_, kFirstCopyBackoffNs, kMaxCopyBackoffNs);
@@ -156,7 +157,7 @@ const std::set<std::string>& MetadataCopy::refuse() {
   add_metadata_copy_entry(bytes, {}, last_change_);
   for (const std::string& directory : holders_) {
     auto work = [directory, bytes](FileSystem& files) {
-      const Status written = write_private_file(files, directory + "/" + kMetadataRefusalFile, 0, bytes, true);
+      const Status written = write_private_file(files, directory + "/" + storage::kMetadataRefusalFile, 0, bytes, true);
       return written ? files.sync_directory(directory) : written;
     };
     run(directory, std::move(work), [directory](Status outcome) {
@@ -169,7 +170,7 @@ const std::set<std::string>& MetadataCopy::refuse() {
 void MetadataCopy::end_refusal() {
   if (!std::exchange(refused_, false)) return;
   log_info("The controllers have the metadata up to offset {} again", last_change_.end_offset);
-  for (const std::string& directory : holders_) remove(directory, kMetadataRefusalFile);
+  for (const std::string& directory : holders_) remove(directory, storage::kMetadataRefusalFile);
 }
 
 }  // namespace pelton::broker

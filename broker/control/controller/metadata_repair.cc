@@ -14,6 +14,7 @@
 #include "broker/replica/partition/partition_set.h"
 #include "storage/file/open_file.h"
 #include "storage/format/checkpoint.h"
+#include "storage/format/own_files.h"
 #include "storage/segment/kept_files.h"
 #include "storage/segment/segment.h"
 
@@ -70,7 +71,7 @@ Status restart_metadata_files(FileSystem& files, const std::string& directory, c
   add(batches.header(state));
   for (MetadataRecords records; source.next(records, kSnapshotBatchBytes); records.clear()) add(batches.data(records));
   add(batches.footer());
-  Status written = write_file_atomically(files, directory + "/" + name.file() + kRepairSuffix, bytes);
+  Status written = write_file_atomically(files, directory + "/" + name.file() + storage::kRepairSuffix, bytes);
   return written ? finish_metadata_repair(files, directory) : written;
 }
 
@@ -87,7 +88,7 @@ Status finish_metadata_repair(FileSystem& files, const std::string& directory) {
   std::string snapshot = directory + "/" + name->file();
   Status done = files.sync(file->fd());
   if (done) done = files.sync_directory(directory);
-  if (done) done = files.rename(snapshot + kRepairSuffix, snapshot);
+  if (done) done = files.rename(snapshot + storage::kRepairSuffix, snapshot);
   return done ? files.sync_directory(directory) : done;
 }
 

@@ -14,6 +14,7 @@
 #include "broker/replica/partition/partition_set.h"
 #include "proto/messages/metadata_records.h"
 #include "storage/format/durable_marks.h"
+#include "storage/format/own_files.h"
 
 namespace pelton::broker {
 namespace {

@@ -11,7 +11,6 @@
 
 namespace pelton::broker {
 
-inline constexpr const char* kMemberFile = "pelton-cluster-member";
 inline constexpr std::string_view kKafkaEpochKey = "kafka.broker.epoch=";
 inline constexpr std::string_view kInheritedLine = "inherited=true\n";
 

@@ -20,10 +20,6 @@
 
 namespace pelton::broker {
 
-inline constexpr const char* kMetadataCopyFile = "pelton-metadata-copy";
-// This file exists after the broker has refused the controllers. It has the same format, but holds only a position.
-inline constexpr const char* kMetadataRefusalFile = "pelton-metadata-refused";
-
 // The end of a batch or snapshot in the metadata log. Two histories can have the same offsets and epochs, so the CRC,
 // which covers a timestamp, identifies the batch.
 struct MetadataPosition {

@@ -13,6 +13,7 @@
 #include "storage/file/batch_reader.h"
 #include "storage/file/open_file.h"
 #include "storage/format/checkpoint.h"
+#include "storage/format/own_files.h"
 #include "storage/segment/kept_files.h"
 #include "storage/segment/segment.h"
 
@@ -69,7 +70,7 @@ class MetadataFilesReader {
     for (const DirectoryEntry& entry : *entries) {
       if (auto name = parse_repair_name(entry.name)) {
         snapshot_ = *name;
-        snapshot_suffix_ = kRepairSuffix;
+        snapshot_suffix_ = storage::kRepairSuffix;
         segments_.clear();
         break;
       }
@@ -195,7 +196,7 @@ class MetadataFilesReader {
 }  // namespace
 
 std::optional<SnapshotName> parse_repair_name(std::string_view file) {
-  if (!file.ends_with(kRepairSuffix)) return std::nullopt;
+  if (!file.ends_with(storage::kRepairSuffix)) return std::nullopt;
   return parse_snapshot_name(file.substr(0, file.rfind('.')));
 }
 

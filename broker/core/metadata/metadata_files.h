@@ -17,8 +17,6 @@
 
 namespace pelton::broker {
 
-// A snapshot with this suffix replaces all other files of the log (controller/metadata_repair.h).
-inline constexpr const char* kRepairSuffix = ".repair";
 std::optional<SnapshotName> parse_repair_name(std::string_view file);
 
 // Returns whether the operator has accepted the loss of the records that are missing directly before `offset`.

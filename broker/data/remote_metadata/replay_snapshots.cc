@@ -13,6 +13,7 @@
 #include "storage/file/directory_work.h"
 #include "storage/file/lookup_files.h"
 #include "storage/file/open_file.h"
+#include "storage/format/own_files.h"
 
 namespace pelton::broker {
 namespace {
@@ -45,7 +46,8 @@ const storage::LogDir* ReplaySnapshots::directory() const {
 
 std::string ReplaySnapshots::path_of(const Source& source) const {
   const storage::LogDir* home = directory();
-  return home == nullptr ? "" : fmt::format("{}/pelton-remote-metadata.{}", home->path(), source.partition->index);
+  if (home == nullptr) return "";
+  return fmt::format("{}/{}{}", home->path(), storage::kReplaySnapshotPrefix, source.partition->index);
 }
 
 // Another leader may have other records, which must not be mixed with those that were already read.

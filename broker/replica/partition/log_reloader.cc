@@ -16,6 +16,7 @@
 #include "storage/file/drain.h"
 #include "storage/file/lookup_files.h"
 #include "storage/format/checkpoint.h"
+#include "storage/format/own_files.h"
 
 namespace pelton::broker {
 namespace {

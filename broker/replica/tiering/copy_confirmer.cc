@@ -6,6 +6,7 @@
 #include "broker/replica/partition/partition.h"
 #include "reactor/base/log.h"
 #include "storage/file/lookup_files.h"
+#include "storage/format/own_files.h"
 #include "storage/remote/index_download.h"
 #include "storage/segment/kept_files.h"
 

@@ -8,6 +8,7 @@
 #include "reactor/base/log.h"
 #include "storage/file/lookup_files.h"
 #include "storage/format/checkpoint.h"
+#include "storage/format/own_files.h"
 #include "storage/segment/kept_files.h"
 
 namespace pelton::broker {

@@ -8,6 +8,7 @@
 #include "broker/replica/remote/store_identity.h"
 #include "broker/replica/tiering/tiered_partition.h"
 #include "reactor/base/log.h"
+#include "storage/format/own_files.h"
 #include "storage/format/tier_marker.h"
 
 namespace pelton::broker {

@@ -9,11 +9,11 @@
 #include "reactor/base/backoff.h"
 #include "reactor/base/duration.h"
 #include "storage/file/lookup_files.h"
+#include "storage/format/own_files.h"
 
 namespace pelton::broker {
 namespace {
 
-constexpr const char* kVerifierCheckpoint = "/verifier-checkpoint";
 constexpr const char* kBetweenPasses = ".";
 constexpr size_t kMaxRememberedFindings = 1000;
 // After a startup, the disk first serves recovery and the replicas that catch up.
@@ -58,7 +58,7 @@ void VerifierPass::advance() {
 }
 
 void VerifierPass::load() {
-  const std::string path = directory_.path() + kVerifierCheckpoint;
+  const std::string path = directory_.path() + "/" + storage::kVerifierCheckpoint;
   auto text = std::make_shared<std::string>();
   auto read = [path, text](FileSystem& files) {
     *text = read_file(files, path, storage::kMaxSmallFileBytes).value_or("");
@@ -102,7 +102,7 @@ void VerifierPass::save() {
   std::vector<Place> places{position_.value_or(Place{kBetweenPasses})};
   places.insert(places.end(), findings_.begin(), findings_.end());
   places.insert(places.end(), rechecks_.begin(), rechecks_.end());
-  const std::string path = directory_.path() + kVerifierCheckpoint;
+  const std::string path = directory_.path() + "/" + storage::kVerifierCheckpoint;
   auto write = [path, text = fmt::format("{}\n{}", finished_ms_, storage::format_offset_checkpoint(places))](
                    FileSystem& files) { return storage::replace_file_unsynced(files, path, text); };
   auto written = [this, path](Status outcome) {

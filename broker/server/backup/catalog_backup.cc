@@ -22,6 +22,7 @@
 #include "reactor/base/printable.h"
 #include "storage/dir/log_dirs.h"
 #include "storage/file/lookup_files.h"
+#include "storage/format/own_files.h"
 #include "storage/format/tier_marker.h"
 #include "storage/object/object_store.h"
 #include "storage/remote/backup_format.h"

@@ -18,6 +18,7 @@
 #include "reactor/base/log.h"
 #include "storage/dir/log_dirs.h"
 #include "storage/file/lookup_files.h"
+#include "storage/format/own_files.h"
 
 namespace pelton::broker {
 namespace {

@@ -23,6 +23,7 @@
 #include "storage/dir/log_dir_names.h"
 #include "storage/file/batch_reader.h"
 #include "storage/file/open_file.h"
+#include "storage/format/own_files.h"
 #include "storage/object/open_store.h"
 #include "storage/remote/object_names.h"
 #include "storage/remote/owner_record.h"

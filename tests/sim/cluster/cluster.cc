@@ -11,6 +11,7 @@
 #include "broker/replica/partition/partition_set.h"
 #include "broker/replica/partition/replica.h"
 #include "storage/format/checkpoint.h"
+#include "storage/format/own_files.h"
 #include "tests/sim/cluster/transition_checks.h"
 #include "tests/sim/share_workload.h"
 #include "tests/sim/tiered/tiered_settings.h"

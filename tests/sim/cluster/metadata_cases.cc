@@ -6,13 +6,14 @@
 #include "broker/core/metadata/metadata_copy_file.h"
 #include "broker/replica/partition/partition_set.h"
 #include "broker/replica/partition/replica.h"
+#include "storage/format/own_files.h"
 #include "tests/sim/cluster/directed_cases.h"
 
 namespace pelton::sim {
 namespace {
 
 std::string metadata_copy_path(Script& s) {
-  const std::string name = broker::kMetadataCopyFile;
+  const std::string name = storage::kMetadataCopyFile;
   return (s.machine(1).disk.exists("/data/" + name) ? "/data/" : "/more/") + name;
 }
 

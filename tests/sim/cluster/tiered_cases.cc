@@ -10,6 +10,7 @@
 
 #include "broker/replica/partition/partition.h"
 #include "storage/format/checkpoint.h"
+#include "storage/format/own_files.h"
 #include "storage/format/tier_marker.h"
 #include "tests/sim/cluster/directed_cases.h"
 #include "tests/sim/cluster/replica_checks.h"

@@ -24,6 +24,7 @@
 #include "reactor/linux/posix_files.h"
 #include "storage/dir/log_dir.h"
 #include "storage/format/durable_marks.h"
+#include "storage/format/own_files.h"
 #include "storage/log/append_queue.h"
 #include "storage/log/shard_storage.h"
 #include "storage/log/sync_queue.h"

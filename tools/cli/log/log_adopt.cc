@@ -11,6 +11,7 @@
 #include "broker/core/metadata/member_file.h"
 #include "storage/dir/log_dir_names.h"
 #include "storage/format/checkpoint.h"
+#include "storage/format/own_files.h"
 #include "tools/cli/base/confirm.h"
 #include "tools/cli/base/results.h"
 #include "tools/cli/base/terminal.h"
@@ -46,7 +47,7 @@ std::set<std::string> await_adoptions(const Target& target, std::set<std::string
 }
 
 Outcome<std::set<std::string>> mark_for_adoption(const Target& target) {
-  if (!files().exists(target.directory + "/" + broker::kMemberFile)) {
+  if (!files().exists(target.directory + "/" + storage::kMemberFile)) {
     return std::unexpected(target.directory +
                            " does not belong to a broker of a cluster, so there is nothing to adopt");
   }

@@ -12,6 +12,7 @@
 
 #include "storage/format/checkpoint.h"
 #include "storage/format/meta_properties.h"
+#include "storage/format/own_files.h"
 #include "storage/segment/kept_files.h"
 
 namespace pelton::cli::logs {

@@ -15,6 +15,7 @@
 #include "storage/format/durable_marks.h"
 #include "storage/format/journal_file.h"
 #include "storage/format/meta_properties.h"
+#include "storage/format/own_files.h"
 #include "tools/cli/log/log_backup.h"
 
 namespace pelton::cli::logs {
@@ -64,7 +65,7 @@ class DirectoryReader {
       if (entry.is_directory && entry.name.ends_with("-stray")) directory_.strays.insert(entry.name);
       if (done && !entry.is_directory && entry.name.starts_with(storage::kDurableMarks)) done = read_marks(entry.name);
     }
-    directory_.of_member = files().exists(path_of(broker::kMemberFile));
+    directory_.of_member = files().exists(path_of(storage::kMemberFile));
     if (done) done = read_metadata(metadata_directory);
     if (done && directory_.of_member) done = read_member_file();
     for (const DirectoryEntry& entry : *entries) {
@@ -164,8 +165,8 @@ class DirectoryReader {
   }
 
   Outcome<> read_member_file() {
-    const Result<std::string> text = read_file(files(), path_of(broker::kMemberFile), storage::kMaxSmallFileBytes);
-    if (!text) return file_error(path_of(broker::kMemberFile), text.error());
+    const Result<std::string> text = read_file(files(), path_of(storage::kMemberFile), storage::kMaxSmallFileBytes);
+    if (!text) return file_error(path_of(storage::kMemberFile), text.error());
     if (!directory_.kafka_epoch) return {};
     if (const int64_t stored = broker::epoch_after(*text, broker::kKafkaEpochKey); *directory_.kafka_epoch > stored) {
       // Apache Kafka ran last, and may have truncated logs below their durable marks.

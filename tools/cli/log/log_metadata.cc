@@ -17,6 +17,7 @@
 #include "storage/dir/log_dir_names.h"
 #include "storage/format/checkpoint.h"
 #include "storage/format/meta_properties.h"
+#include "storage/format/own_files.h"
 #include "storage/format/tier_marker.h"
 #include "tools/cli/base/confirm.h"
 #include "tools/cli/base/results.h"
@@ -90,7 +91,7 @@ Outcome<MetadataSource> read_kafka_copy(const std::string& directory, const std:
 std::vector<Outcome<MetadataSource>> read_copies(const std::string& path, const std::string& cluster_id) {
   std::vector<Outcome<MetadataSource>> copies;
   if (files().exists(path + "/" + storage::kMetadataLog)) copies.push_back(read_kafka_copy(path, cluster_id));
-  const std::string file = files().list(path) ? path + "/" + broker::kMetadataCopyFile : path;
+  const std::string file = files().list(path) ? path + "/" + storage::kMetadataCopyFile : path;
   if (copies.empty() || files().exists(file)) copies.push_back(read_pelton_copy(file, cluster_id));
   return copies;
 }
@@ -219,10 +220,10 @@ Outcome<> forget_history(const std::string& directory) {
   const Result<FileFd> locked = files().lock(directory + "/.lock");
   if (!locked && locked.error().code == EWOULDBLOCK) return std::unexpected("stop the broker that uses " + directory);
   const storage::OpenFile lock(files(), locked.value_or(-1));
-  const std::string copy = directory + "/" + broker::kMetadataCopyFile;
+  const std::string copy = directory + "/" + storage::kMetadataCopyFile;
   Status done = write_file_atomically(files(), directory + "/" + storage::kKeepRemoteObjects, "");
-  if (done) done = files().rename(copy, copy + ".before-loss");
-  if (done || done.error().code == ENOENT) done = files().unlink(directory + "/" + broker::kMetadataRefusalFile);
+  if (done) done = files().rename(copy, directory + "/" + storage::kFormerCopyFile);
+  if (done || done.error().code == ENOENT) done = files().unlink(directory + "/" + storage::kMetadataRefusalFile);
   if (done || done.error().code == ENOENT) done = files().sync_directory(directory);
   if (!done) return file_error(directory, done.error());
   return {};

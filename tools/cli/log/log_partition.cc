@@ -12,6 +12,7 @@
 #include "storage/compaction/cleaned_segment.h"
 #include "storage/dir/log_dir_names.h"
 #include "storage/format/checkpoint.h"
+#include "storage/format/own_files.h"
 #include "storage/format/tier_marker.h"
 #include "storage/producer/producer_snapshot.h"
 #include "storage/segment/kept_files.h"

@@ -13,6 +13,7 @@
 #include "storage/dir/log_dir_names.h"
 #include "storage/format/checkpoint.h"
 #include "storage/format/durable_marks.h"
+#include "storage/format/own_files.h"
 #include "storage/journal/journal_replay.h"
 #include "tools/cli/log/log_backup.h"
 #include "tools/cli/log/log_indexes.h"
@@ -79,7 +80,8 @@ Outcome<> settle_replay_files(const std::string& directory) {
   const Result<std::vector<DirectoryEntry>> entries = files().list(directory);
   if (!entries) return file_error(directory, entries.error());
   for (const DirectoryEntry& entry : *entries) {
-    if (!entry.name.starts_with(storage::kDurableMarks) && !entry.name.ends_with(".journal.cut")) continue;
+    const bool is_journal_cut = entry.name.ends_with(std::string(".journal") + storage::kCutSuffix);
+    if (!entry.name.starts_with(storage::kDurableMarks) && !is_journal_cut) continue;
     const std::string path = directory + "/" + entry.name;
     if (Outcome<> owned = give_to_owner(path); !owned) return owned;
     if (const Status synced = sync_path(files(), {path}); !synced) return file_error(path, synced.error());

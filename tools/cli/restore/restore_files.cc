@@ -22,6 +22,7 @@
 #include "storage/file/open_file.h"
 #include "storage/format/checkpoint.h"
 #include "storage/format/meta_properties.h"
+#include "storage/format/own_files.h"
 #include "storage/remote/remote_record.h"
 #include "storage/segment/segment.h"
 #include "tools/cli/log/log_backup.h"

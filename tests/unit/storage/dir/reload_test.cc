@@ -6,6 +6,7 @@
 
 #include "storage/dir/partition_repair.h"
 #include "storage/format/checkpoint.h"
+#include "storage/format/own_files.h"
 #include "storage/segment/segment.h"
 #include "tests/unit/storage/harness.h"
 

@@ -7,6 +7,7 @@
 
 #include "storage/format/checkpoint.h"
 #include "storage/format/durable_marks.h"
+#include "storage/format/own_files.h"
 #include "tests/unit/storage/harness.h"
 
 namespace pelton::storage::damage_test {

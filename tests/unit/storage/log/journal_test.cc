@@ -12,6 +12,7 @@
 
 #include "proto/records/crc32c.h"
 #include "storage/format/checkpoint.h"
+#include "storage/format/own_files.h"
 #include "storage/journal/journal_replay.h"
 #include "storage/log/append_queue.h"
 #include "storage/segment/descriptor_cache.h"

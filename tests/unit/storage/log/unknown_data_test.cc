@@ -8,6 +8,7 @@
 
 #include "proto/records/crc32c.h"
 #include "storage/format/checkpoint.h"
+#include "storage/format/own_files.h"
 #include "storage/log/recovery.h"
 #include "tests/unit/storage/log/damaged_logs.h"
 
