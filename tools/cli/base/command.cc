@@ -11,7 +11,8 @@ namespace pelton::cli {
 namespace {
 
 constexpr Option kSharedOptions[] = {
-    {"--bootstrap-server", "HOST:PORT", "The brokers to connect to, separated by commas (default: 127.0.0.1:9092)."},
+    {"--bootstrap-server", "HOST:PORT",
+     "The brokers, separated by commas; SSL:// selects TLS (default: 127.0.0.1:9092)."},
     {"--profile", "NAME", "Use a saved address and login (default: $PELTON_PROFILE)."},
     {"--command-config", "FILE", "Read client properties from this file."},
     {"--command-property", "NAME=VALUE", "Set a client property. It overrides the file.", true},

@@ -17,6 +17,7 @@
 #include "client/config/properties_file.h"
 #include "reactor/base/nearest_name.h"
 #include "tools/cli/base/terminal.h"
+#include "tools/cli/connection/address_prefix.h"
 
 namespace pelton::cli {
 namespace {
@@ -132,16 +133,12 @@ std::string_view trimmed_value(const Arguments::Pairs& properties, const std::st
   return properties.contains(name) ? broker::trimmed(properties.at(name)) : std::string_view();
 }
 
-bool uses_tls(const Arguments::Pairs& properties) {
-  return plain_spelling(trimmed_value(properties, "security.protocol")).ends_with("ssl");
-}
-
 // No message contains a value, which may be a secret.
 void check_ignored_property(Arguments& arguments, const std::string& name, const std::string& value,
                             const PropertyNames& known, const Arguments::Pairs& used) {
   const std::string file = arguments.text("--command-config");
   const std::string plain = plain_spelling(name);
-  if (name == "ssl.crl.location" && uses_tls(used) && !value.empty()) {
+  if (name == "ssl.crl.location" && requested_protection(used).tls && !value.empty()) {
     return arguments.fail(
         fmt::format("{}: {} is not supported: this tool cannot check certificate revocation lists", file, name));
   }

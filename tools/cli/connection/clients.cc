@@ -9,9 +9,11 @@
 #include <memory>
 #include <mutex>
 #include <set>
+#include <utility>
 
 #include "tools/cli/base/password.h"
 #include "tools/cli/base/terminal.h"
+#include "tools/cli/connection/address_prefix.h"
 #include "tools/cli/connection/client_properties.h"
 #include "tools/cli/connection/first_contact.h"
 #include "tools/cli/connection/java_kerberos.h"
@@ -34,12 +36,14 @@ void warn_once(std::string_view message) {
 }
 
 // Prints each warning about the properties once. Of later warnings, such as a lost connection, it prints one in 5 s.
-client::LogSink warning_printer() {
+client::LogSink warning_printer(client::LogSink observer) {
   struct State {
     std::mutex mutex;
     std::chrono::steady_clock::time_point quiet_until;
   };
-  return [state = std::make_shared<State>()](client::LogLevel level, std::string_view message) {
+  return [state = std::make_shared<State>(), observer = std::move(observer)](client::LogLevel level,
+                                                                             std::string_view message) {
+    if (observer) observer(level, message);
     if (level < client::LogLevel::kWarn) return;
     if (is_creating_client) return warn_once(message);
     std::lock_guard lock(state->mutex);
@@ -56,6 +60,7 @@ Clients::Clients(Arguments& arguments)
     : arguments_(arguments), properties_(with_canonical_names(arguments, arguments.pairs("--command-property"))) {
   set_from_option("bootstrap.servers", "--bootstrap-server");
   notes_ = add_stored_properties(arguments, properties_);
+  apply_address_prefixes(arguments, properties_);
   add_java_kerberos(arguments, properties_);
   if (arguments.has("--sasl-password-file")) {
     std::string line = read_password_file(arguments, "--sasl-password-file");
@@ -83,7 +88,8 @@ Expected<Client> Clients::create(ClientKind kind) {
   if (arguments_.error()) return arguments_.error();
   auto build = [&] {
     is_creating_client = true;
-    Expected<Client> result = Client::create(properties_for(kind, properties_), Options{.log = warning_printer()});
+    Expected<Client> result =
+        Client::create(properties_for(kind, properties_), Options{.log = warning_printer(log_observer_)});
     is_creating_client = false;
     return result;
   };

@@ -5,6 +5,7 @@
 #include <initializer_list>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "pelton/admin.h"
@@ -27,6 +28,8 @@ class Clients {
   // Sets the property to the value of the option, if the option is present.
   void set_from_option(const std::string& name, std::string_view option);
   [[nodiscard]] std::string get(const std::string& name) const;
+  // The observer receives all log messages of the clients that are created afterwards, on their threads.
+  void observe_log(client::LogSink observer) { log_observer_ = std::move(observer); }
 
   Expected<client::Producer> producer();
   Expected<client::Consumer> consumer();
@@ -51,6 +54,7 @@ class Clients {
   Arguments& arguments_;
   Arguments::Pairs properties_;
   FileNotes notes_;
+  client::LogSink log_observer_;
   std::vector<int32_t> down_brokers_;
   bool reachable_ = false;
 };

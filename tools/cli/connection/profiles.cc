@@ -20,6 +20,7 @@
 #include "tools/cli/base/password.h"
 #include "tools/cli/base/results.h"
 #include "tools/cli/base/terminal.h"
+#include "tools/cli/connection/address_prefix.h"
 #include "tools/cli/connection/client_properties.h"
 
 namespace pelton::cli {
@@ -214,9 +215,11 @@ FileNotes add_stored_properties(Arguments& arguments, Arguments::Pairs& properti
                     profile));
   }
   FileNotes notes = profile.empty() ? FileNotes() : add_profile(arguments, profile, properties);
-  if (!environment_value("PELTON_SASL_USERNAME").empty() && !properties.contains("security.protocol")) {
+  if (properties.contains("security.protocol")) return notes;
+  const Protection prefixed = requested_protection(properties);
+  if (!environment_value("PELTON_SASL_USERNAME").empty() && !prefixed.sasl) {
     arguments.fail("PELTON_SASL_USERNAME needs PELTON_SECURITY_PROTOCOL=SASL_SSL or SASL_PLAINTEXT");
-  } else if (std::getenv("PELTON_SECURITY_PROTOCOL") != nullptr && !properties.contains("security.protocol")) {
+  } else if (std::getenv("PELTON_SECURITY_PROTOCOL") != nullptr && prefixed == Protection()) {
     report("warning: PELTON_SECURITY_PROTOCOL is empty, so the connection uses PLAINTEXT");
   }
   return notes;

@@ -3,7 +3,7 @@
 from tests.e2e.case import case, expect, expect_equal
 from tests.e2e.cases.library.cli import _DEADLINE_S, _PELTON, _Tool, _Topic
 from tests.e2e.cases.library.cli_admin import _SecuredSite
-from tests.support import cache, processes
+from tests.support import cache, certificates, processes
 
 
 def _kcat(*words):
@@ -52,7 +52,37 @@ def no_silent_plaintext(context):
         file.write_text(text)
         _Tool("-b", address).fails(f"topic list -F {file}", "security.protocol", code=2)
     _Tool("-b", address, PELTON_SECURITY_PROTOCOL="").fails("topic list", "uses PLAINTEXT", code=0)
-    _Tool("-b", f"SSL://{address}").fails("topic list", "not encrypted", code=0)
+    _Tool("-b", f"TLS://{address}").fails("topic list", "not encrypted", code=0)
+
+
+@case(brokers=_PELTON)
+def address_prefixes(context):
+    """A prefix is honoured or refused, wherever the address comes from."""
+    folder, port = context.folder("prefixes"), processes.free_port()
+    authority, broker = certificates.Authority(folder), context.own_unstarted()
+    broker.start(certificates.tls_settings(broker, port, authority.issue("broker")))
+    plain, tls, file = broker.bootstrap, f"127.0.0.1:{port}", folder / "client.properties"
+    tool, trusting = _Tool(), f"topic list -X ssl.ca.location={authority.certificate}"
+    file.write_text(f"bootstrap.servers=ssl://{tls}\n")
+    for options in (f"-b SSL://{tls},{tls}", f"-F {file}", f"-b CLIENTS://{tls} -X security.protocol=SSL"):
+        expect_equal(tool.run(f"{trusting} {options}")[1], "", f"warnings with {options}")
+    _Tool(PELTON_BOOTSTRAP_SERVER=f"SSL://{tls}").run(trusting)
+    expect_equal(tool.run(f"topic list -b PLAINTEXT://{plain}")[1], "", "warnings")
+    tool.fails(f"{trusting} -b PLAINTEXT://{tls} -X security.protocol=SSL", "instead of the prefix", code=0)
+    # Neither listener has SASL, so a login that is attempted fails.
+    login = _Tool(PELTON_SASL_MECHANISM="PLAIN", PELTON_SASL_USERNAME="alice", PELTON_SASL_PASSWORD="secret")
+    login.run(f"{trusting} -b SASL_SSL://{tls} -X default.api.timeout.ms=500", code=1)
+    login.run(f"topic list -b SASL_PLAINTEXT://{plain} -X default.api.timeout.ms=500", code=1)
+    file.write_text("ssl.crl.location=revoked.pem\n")
+    for options, message in {
+        f"-b SSL://{plain} -X security.protocol=PLAINTEXT": "asks for TLS",
+        f"-b SASL_SSL://{plain} -X security.protocol=sasl_plaintext": "asks for TLS",
+        f"-b SASL_SSL://{tls} -X security.protocol=SSL": "asks for SASL",
+        f"-b SASL_PLAINTEXT://{plain} -X security.protocol=PLAINTEXT": "asks for SASL",
+        f"-b PLAINTEXT://{plain},SSL://{tls}": "different protocols",
+        f"-b SSL://{tls} -F {file}": "ssl.crl.location is not supported",
+    }.items():
+        tool.fails(f"topic list {options}", message, code=2)
 
 
 @case(brokers=_PELTON)
