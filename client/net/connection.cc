@@ -1,6 +1,7 @@
 #include "client/net/connection.h"
 
 #include <fmt/format.h>
+#include <openssl/ssl.h>
 
 #include <algorithm>
 #include <array>
@@ -8,6 +9,7 @@
 #include <string_view>
 
 #include "client/config/errors.h"
+#include "client/config/tls_report.h"
 #include "client/net/api_versions.h"
 #include "client/net/buffers.h"
 #include "client/net/request_queue.h"
@@ -18,6 +20,7 @@
 #include "reactor/net/byte_stream.h"
 #include "reactor/net/send_queue.h"
 #include "reactor/tls/dialer.h"
+#include "reactor/tls/tls_stream.h"
 
 namespace pelton::client::detail {
 namespace {
@@ -93,6 +96,10 @@ struct Connection::State {
     if (result != 0) {
       phase = Phase::kNegotiating;  // The dialer has ended, so there is nothing to cancel.
       return disconnect({result == -EPROTO ? ErrorCode::kAuthentication : ErrorCode::kNetwork, dialer.failure()});
+    }
+    if (config.tls) {
+      const SSL* ssl = static_cast<const TlsStream&>(*stream).session().ssl();
+      config.log(LogLevel::kDebug, TlsReport{SSL_get_version(ssl), SSL_get_cipher_name(ssl)}.message(peer));
     }
     phase = Phase::kNegotiating;
     setup_deadline_ns = loop.now_ns() + ns_of_ms(config.request_timeout_ms);

@@ -2,7 +2,7 @@ unit_programs += {
   'name' : 'cli',
   'folder' : 'cli',
   'files' : ['cached_test.cc', 'cluster_state_test.cc', 'group_lag_test.cc', 'loss_plan_test.cc',
-             'move_pace_test.cc', 'recovery_plan_test.cc',
+             'move_pace_test.cc', 'perf_rounds_test.cc', 'recovery_plan_test.cc',
              'replica_planner_test.cc', 'replica_removal_test.cc'],
   'uses' : declare_dependency(link_with : cli_rules_lib, dependencies : client_uses),
 }

@@ -2,23 +2,27 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <filesystem>
 #include <fstream>
 #include <list>
+#include <memory>
 #include <system_error>
 #include <utility>
 
 #include "tools/cli/base/terminal.h"
 #include "tools/cli/perf/render.h"
 #include "tools/cli/perf/target.h"
+#include "tools/cli/perf/tls_observer.h"
+#include "tools/cli/rules/perf_rounds.h"
 
 namespace pelton::cli::perf {
 namespace {
 
 class Comparison {
  public:
-  explicit Comparison(Arguments& arguments) : arguments_(arguments), load_(arguments) {}
+  Comparison(Arguments& arguments, size_t sides) : arguments_(arguments), load_(arguments, sides) {}
 
   // Checks the side's properties and its connection, so that a mistake shows before any load. `options` must stay
   // valid until run() returns.
@@ -27,6 +31,8 @@ class Comparison {
     Clients& clients = clients_.emplace_back(options);
     clients.set("auto.offset.reset", "earliest");
     clients.set_default("security.protocol", "PLAINTEXT");
+    const auto& tls = tls_.emplace_back(std::make_shared<TlsObserver>());
+    clients.observe_log([tls](client::LogLevel, std::string_view message) { tls->on_log_message(message); });
     if (clients.get("acks") == "0") options.fail("this measurement needs acknowledgements, so acks must be 1 or all");
     const std::string address = clients.get("bootstrap.servers");
     if (auto producer = clients.producer(); !producer) return producer.error();
@@ -42,12 +48,17 @@ class Comparison {
     if (Error error = check_page_writable()) return error;
     catch_interrupts();
     PerfClock::calibrate();
+    const Origin origin = Origin::now();
     Error failure = run_rounds();
-    const size_t complete = sides_.back().rounds.size();
+    const size_t complete = std::min(sides_.front().rounds.size(), sides_.back().rounds.size());
     if (interrupted()) report(fmt::format("interrupted after {} of {} rounds", complete, load_.rounds));
     if (complete == 0) return failure;
-    for (Side& side : sides_) side.rounds.resize(complete);
-    Summary summary = summarize(load_, sides_);
+    for (size_t i = 0; i < sides_.size(); ++i) {
+      sides_[i].rounds.resize(complete);
+      sides_[i].tls_version = tls_[i]->versions();
+      sides_[i].tls_cipher = tls_[i]->ciphers();
+    }
+    Summary summary = summarize(origin, load_, sides_);
     if (failure) summary.notes.push_back("The run failed in " + failure.message());
     Error written = write_page(render_html(summary), std::ios::trunc);
     Error printed = print(arguments_.has("--json") ? render_json(summary, load_, sides_) : render_text(summary));
@@ -57,7 +68,8 @@ class Comparison {
  private:
   Error run_rounds() {
     for (int64_t number = 1; number <= load_.rounds; ++number) {
-      for (size_t i = 0; i < sides_.size(); ++i) {
+      for (size_t position = 0; position < sides_.size(); ++position) {
+        const size_t i = side_at(sides_.size(), number - 1, position);
         const std::string title = fmt::format("round {} of {}, {}", number, load_.rounds, sides_[i].label);
         auto round = run_round(clients_[i], admins_[i], load_, title);
         if (!round) return {round.error().code(), fmt::format("{}: {}", title, round.error().message())};
@@ -86,13 +98,14 @@ class Comparison {
 
   Arguments& arguments_;
   Load load_;
-  std::vector<Side> sides_;  // The next two members have one element for each side.
+  std::vector<Side> sides_;  // The next three members have one element for each side.
+  std::vector<std::shared_ptr<TlsObserver>> tls_;
   std::vector<Clients> clients_;
   std::vector<client::Admin> admins_;
 };
 
 Error run_single(Arguments& arguments) {
-  Comparison comparison(arguments);
+  Comparison comparison(arguments, 1);
   if (Error error = comparison.add_side("", arguments)) return error;
   return comparison.run();
 }
@@ -103,9 +116,13 @@ Error run_compare(Arguments& arguments) {
   if (arguments.error()) return arguments.error();
   std::list<Target> targets;
   std::list<Arguments> options;
-  Comparison comparison(arguments);
+  Comparison comparison(arguments, arguments.texts("--target").size());
   for (const std::string& text : arguments.texts("--target")) {
     const Target& target = targets.emplace_back(parse_target(arguments, text));
+    if (!target.protocol.empty()) {
+      report(fmt::format("{}: using {}, because a target's prefix overrides security.protocol", target.label,
+                         target.protocol));
+    }
     const std::vector<std::string_view> words(target.options.begin(), target.options.end());
     if (Error error = comparison.add_side(target.label, options.emplace_back(Command{}, words))) {
       const std::string message = fmt::format("{}: {}", target.label, error.message());

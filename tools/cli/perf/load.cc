@@ -4,6 +4,8 @@
 
 #include <charconv>
 
+#include "tools/cli/rules/perf_rounds.h"
+
 namespace pelton::cli::perf {
 namespace {
 
@@ -20,7 +22,8 @@ Duration read_seconds(Arguments& arguments, std::string_view name, std::string_v
 
 std::vector<Option> Load::options() {
   return {
-      {"--rounds", "N", "Repeat the measurement this many times (default: 3)."},
+      {"--rounds", "N", "Repeat the measurement this many times (default: 3, or 6 to compare up to 5 targets)."},
+      {"--latency-only", "", "Skip the produce and consume phases, which load the cluster fully."},
       {"--warmup", "SECONDS", "The unmeasured start of each phase (default: 2)."},
       {"--duration", "SECONDS", "The measured part of each phase (default: 5)."},
       {"--producers", "N", "The number of producers, each with its own threads (default: 1)."},
@@ -39,8 +42,9 @@ std::vector<Option> Load::options() {
   };
 }
 
-Load::Load(Arguments& arguments)
-    : rounds(arguments.number("--rounds", 1, 1000).value_or(3)),
+Load::Load(Arguments& arguments, size_t sides)
+    : rounds(arguments.number("--rounds", 1, 1000).value_or(default_rounds(sides))),
+      latency_only(arguments.has("--latency-only")),
       warmup(read_seconds(arguments, "--warmup", "2", 0)),
       duration(read_seconds(arguments, "--duration", "5", 0.01)),
       producers(arguments.number("--producers", 1, 256).value_or(1)),
@@ -59,6 +63,9 @@ Load::Load(Arguments& arguments)
             arguments.pairs("--config")} {
   // The broker's defaults must not remove records during a run. The records of a killed run expire after 6 hours.
   topic.configs.insert({{"cleanup.policy", "delete"}, {"retention.bytes", "-1"}, {"retention.ms", "21600000"}});
+  if (latency_only && arguments.has("--throughput")) {
+    arguments.fail("--latency-only skips the phase that --throughput limits; use --rate");
+  }
   if (consumers > topic.partitions) arguments.fail("--consumers must not exceed --partitions");
   for (int64_t per_second : {rate, throughput}) {
     if (per_second > 0 && to_seconds(duration) * static_cast<double>(per_second) < 1) {

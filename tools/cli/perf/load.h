@@ -2,6 +2,7 @@
 #pragma once
 
 #include <chrono>
+#include <cstddef>
 #include <cstdint>
 #include <vector>
 
@@ -19,12 +20,13 @@ inline Duration from_seconds(double seconds) { return Duration(static_cast<int64
 
 struct Load {
   static std::vector<Option> options();
-  explicit Load(Arguments& arguments);
+  Load(Arguments& arguments, size_t sides);
 
   // Returns the number of records that fit into one topic.
   [[nodiscard]] int64_t max_records() const;
 
   int64_t rounds;
+  bool latency_only;
   Duration warmup;
   Duration duration;
   int64_t producers;

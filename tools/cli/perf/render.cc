@@ -32,6 +32,10 @@ std::string escape_html(std::string_view text) {
   return html;
 }
 
+std::string origin_text(const Origin& origin) {
+  return fmt::format("Date: {}, client host: {}.", origin.date, origin.host);
+}
+
 std::string html_row(const std::vector<std::string>& cells, std::string_view tag) {
   std::string html = "<tr>";
   for (const std::string& cell : cells) html += fmt::format("<{0}>{1}</{0}>", tag, escape_html(cell));
@@ -59,27 +63,25 @@ std::string phase_json(const PhaseResult& phase) {
       .text();
 }
 
-std::string round_json(const Round& round) {
-  return JsonObject()
-      .raw("produce", phase_json(round.produce))
-      .raw("consume", phase_json(round.consume))
-      .raw("latency", phase_json(round.latency))
-      .raw("latency_ms", round.end_to_end.json())
-      .text();
+std::string round_json(const Load& load, const Round& round) {
+  JsonObject json;
+  if (!load.latency_only) json.raw("produce", phase_json(round.produce)).raw("consume", phase_json(round.consume));
+  return json.raw("latency", phase_json(round.latency)).raw("latency_ms", round.end_to_end.json()).text();
 }
 
-std::string side_json(const Summary& summary, const Side& side, size_t index) {
+std::string side_json(const Summary& summary, const Load& load, const Side& side, size_t index) {
   JsonObject settings;
   for (const auto& [name, value] : side.rounds[0].settings) settings.bytes(name, value);
   JsonObject json;
   json.bytes("label", side.label).bytes("address", side.address).bytes("protocol", side.protocol);
+  if (!side.tls_version.empty()) json.bytes("tls_version", side.tls_version).bytes("tls_cipher", side.tls_cipher);
   for (const Figure& figure : summary.figures) {
     const Spread& spread = figure.sides[index];
     JsonObject range = JsonObject().real("median", spread.median).real("min", spread.min).real("max", spread.max);
     json.raw(figure.field, range.real("ratio", spread.ratio).boolean("equal", spread.equal).text());
   }
   std::vector<std::string> rounds(side.rounds.size());
-  std::ranges::transform(side.rounds, rounds.begin(), round_json);
+  std::ranges::transform(side.rounds, rounds.begin(), [&](const Round& round) { return round_json(load, round); });
   return json.raw("settings", settings.text()).raw("rounds", json_array(rounds)).text();
 }
 
@@ -91,17 +93,20 @@ std::string render_text(const Summary& summary) {
     auto& row = rows.emplace_back(1, std::string(figure.title));
     for (const Spread& spread : figure.sides) row.push_back(spread.text);
   }
-  std::string text = fmt::format("{}\n\n{}{}", summary.load, table(rows), summary.notes.empty() ? "" : "\n");
+  std::string text = fmt::format("{}\n{}\n\n{}{}", printable(origin_text(summary.origin)), summary.load, table(rows),
+                                 summary.notes.empty() ? "" : "\n");
   for (const std::string& note : summary.notes) text += printable(note) + '\n';
   return text;
 }
 
 std::string render_json(const Summary& summary, const Load& load, const std::vector<Side>& sides) {
   std::vector<std::string> objects(sides.size());
-  for (size_t i = 0; i < sides.size(); ++i) objects[i] = side_json(summary, sides[i], i);
+  for (size_t i = 0; i < sides.size(); ++i) objects[i] = side_json(summary, load, sides[i], i);
   std::vector<std::string> notes(summary.notes.size());
   std::ranges::transform(summary.notes, notes.begin(), json_bytes);
   return JsonObject()
+      .bytes("date", summary.origin.date)
+      .bytes("client_host", summary.origin.host)
       .real("warmup_seconds", to_seconds(load.warmup))
       .real("duration_seconds", to_seconds(load.duration))
       .integer("producers", load.producers)
@@ -118,7 +123,8 @@ std::string render_json(const Summary& summary, const Load& load, const std::vec
 
 std::string render_html(const Summary& summary) {
   const std::string header = "<table>" + html_row(summary.settings[0], "th");
-  std::string html = fmt::format("{}<p>{}</p>\n{}", kPageStart, summary.load, header);
+  std::string html = fmt::format("{}<p>{}</p>\n<p>{}</p>\n{}", kPageStart, escape_html(origin_text(summary.origin)),
+                                 summary.load, header);
   for (const Figure& figure : summary.figures) html += html_bars(figure);
   html += "</table>\n<ul>";
   for (const std::string& note : summary.notes) html += fmt::format("<li>{}</li>\n", escape_html(note));

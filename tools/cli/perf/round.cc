@@ -145,20 +145,25 @@ Expected<Round> run_round(const Clients& clients, client::Admin& admin, const Lo
   auto progress = [&](const std::string& text) {
     if (!interrupted()) report(fmt::format("{}: {}", title, text));
   };
-  progress("producing");
+  if (load.latency_only) {
+    progress("measuring latency");
+  } else {
+    progress("producing");
+    Error failure = with_scratch_topic(admin, load, [&](const client::TopicDescription& topic) {
+      Ledger ledger;
+      if (Error error = PhaseRun(clients, load, topic.name, ledger).produce(round.produce)) return error;
+      if (interrupted()) return Error();
+      progress(fmt::format("produced {:.1f} MiB/s; consuming", round.produce.mib_per_second));
+      return PhaseRun(clients, load, topic.name, ledger).consume(round.consume);
+    });
+    if (failure) return failure;
+    progress(fmt::format("consumed {:.1f} MiB/s; measuring latency", round.consume.mib_per_second));
+  }
   Error failure = with_scratch_topic(admin, load, [&](const client::TopicDescription& topic) {
     Ledger ledger;
-    if (Error error = PhaseRun(clients, load, topic.name, ledger).produce(round.produce)) return error;
-    if (interrupted()) return Error();
-    round.settings = read_settings(clients, admin, topic);
-    progress(fmt::format("produced {:.1f} MiB/s; consuming", round.produce.mib_per_second));
-    return PhaseRun(clients, load, topic.name, ledger).consume(round.consume);
-  });
-  if (failure) return failure;
-  progress(fmt::format("consumed {:.1f} MiB/s; measuring latency", round.consume.mib_per_second));
-  failure = with_scratch_topic(admin, load, [&](const client::TopicDescription& topic) {
-    Ledger ledger;
-    return PhaseRun(clients, load, topic.name, ledger).latency(round.latency, round.end_to_end);
+    Error error = PhaseRun(clients, load, topic.name, ledger).latency(round.latency, round.end_to_end);
+    if (!error && !interrupted()) round.settings = read_settings(clients, admin, topic);
+    return error;
   });
   if (failure) return failure;
   return round;

@@ -1,4 +1,4 @@
-// Runs the produce, consume and latency phases of one round against one side.
+// Runs the phases of one round against one side: produce and consume, unless the load omits them, and latency.
 #pragma once
 
 #include <map>

@@ -32,6 +32,16 @@ Expected<ReadyTopic> await_leaders(client::Admin& admin, const client::NewTopic&
   }
 }
 
+// Without the delay, the files of earlier rounds do not add up on the brokers' disks.
+Error create_without_delete_delay(client::Admin& admin, const client::NewTopic& topic) {
+  client::NewTopic preferred = topic;
+  const bool added = preferred.configs.emplace("file.delete.delay.ms", "0").second;
+  Error error = admin.create_topic(preferred);
+  // A managed service may forbid the setting.
+  const bool refused = error.code() == ErrorCode::kPolicyViolation || error.code() == ErrorCode::kInvalidConfig;
+  return added && refused ? admin.create_topic(topic) : error;
+}
+
 void warn_of_remaining(const std::string& topic) {
   report(fmt::format("warning: topic '{}' may remain; remove it with 'pelton-cli topic delete'", topic));
 }
@@ -44,7 +54,8 @@ Error with_scratch_topic(client::Admin& admin, const Load& load,
   client::NewTopic topic = load.topic;
   std::random_device random;
   topic.name += fmt::format("{:08x}{:08x}", random(), random());
-  Error failure = explain_denial(admin.create_topic(topic), "Create, Write, Read and Delete on its topics");
+  Error failure =
+      explain_denial(create_without_delete_delay(admin, topic), "Create, Write, Read and Delete on its topics");
   if (failure.code() == ErrorCode::kTopicAlreadyExists) {
     // The client or a forwarding broker may repeat a request whose response was lost. The name has 64 random bits,
     // so a new topic with that name is the result of the first attempt.

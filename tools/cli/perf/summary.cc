@@ -1,10 +1,15 @@
 #include "tools/cli/perf/summary.h"
 
+#include <fmt/chrono.h>
 #include <fmt/format.h>
+#include <sys/utsname.h>
 
 #include <algorithm>
+#include <ctime>
 #include <set>
 #include <utility>
+
+#include "tools/cli/rules/perf_rounds.h"
 
 namespace pelton::cli::perf {
 namespace {
@@ -16,11 +21,13 @@ struct Metric {
   double (*read)(const Round&);
 };
 
-constexpr Metric kMetrics[] = {
+constexpr Metric kThroughputMetrics[] = {
     {"produce_mib_per_second", "Produce MiB/s", 1, [](const Round& r) { return r.produce.mib_per_second; }},
     {"produce_records_per_second", "Produce records/s", 0, [](const Round& r) { return r.produce.records_per_second; }},
     {"consume_mib_per_second", "Consume MiB/s", 1, [](const Round& r) { return r.consume.mib_per_second; }},
     {"consume_records_per_second", "Consume records/s", 0, [](const Round& r) { return r.consume.records_per_second; }},
+};
+constexpr Metric kLatencyMetrics[] = {
     {"latency_p50_ms", "Latency p50 ms", 3, [](const Round& r) { return r.end_to_end.percentile_ms(500); }},
     {"latency_p99_ms", "Latency p99 ms", 3, [](const Round& r) { return r.end_to_end.percentile_ms(990); }},
     {"latency_p999_ms", "Latency p99.9 ms", 3, [](const Round& r) { return r.end_to_end.percentile_ms(999); }},
@@ -28,6 +35,7 @@ constexpr Metric kMetrics[] = {
 
 Figure figure_of(const Metric& metric, const std::vector<Side>& sides) {
   Figure figure{metric.field, metric.title};
+  std::vector<double> first_values;
   for (const Side& side : sides) {
     std::vector<double> values(side.rounds.size());
     std::ranges::transform(side.rounds, values.begin(), metric.read);
@@ -35,15 +43,40 @@ Figure figure_of(const Metric& metric, const std::vector<Side>& sides) {
     Spread spread{(values[(values.size() - 1) / 2] + values[values.size() / 2]) / 2, values.front(), values.back()};
     spread.text =
         fmt::format("{1:.{0}f} ({2:.{0}f}-{3:.{0}f})", metric.decimals, spread.median, spread.min, spread.max);
-    if (!figure.sides.empty()) {
-      const Spread& first = figure.sides[0];
-      spread.ratio = spread.median / first.median;
-      spread.equal = spread.min <= first.max && first.min <= spread.max;
+    if (figure.sides.empty()) {
+      first_values = values;
+    } else {
+      spread.ratio = spread.median / figure.sides[0].median;
+      spread.equal = ranges_overlap(first_values, values);
       spread.text += spread.equal ? " equal" : fmt::format(" {:.2f}x", spread.ratio);
     }
     figure.sides.push_back(std::move(spread));
   }
   return figure;
+}
+
+void add_tls(Summary& summary, const std::vector<Side>& sides) {
+  if (std::ranges::all_of(sides, [](const Side& side) { return side.tls_version.empty(); })) return;
+  std::vector<std::string> versions = {"TLS version"};
+  std::vector<std::string> ciphers = {"TLS cipher"};
+  for (const Side& side : sides) {
+    versions.push_back(side.tls_version);
+    ciphers.push_back(side.tls_cipher);
+  }
+  summary.settings.push_back(std::move(versions));
+  summary.settings.push_back(std::move(ciphers));
+  summary.notes.emplace_back(
+      "The kernel encrypts for a Pelton broker if its metric pelton_tls_handshakes_total has transmit=\"kernel\".");
+}
+
+void add_noise(Summary& summary, size_t sides, int64_t rounds) {
+  if (const double chance = false_difference_chance(sides, rounds); chance >= kMaxFalseDifferenceChance) {
+    summary.notes.push_back(
+        fmt::format("With so few rounds, up to {:.3g}% of the rows show a ratio by chance; use --rounds {}.",
+                    100 * chance, default_rounds(sides)));
+  } else if (rounds < 3) {
+    summary.notes.emplace_back("With fewer than 3 rounds, the ranges understate the noise.");
+  }
 }
 
 void add_settings(Summary& summary, const std::vector<Side>& sides) {
@@ -55,6 +88,7 @@ void add_settings(Summary& summary, const std::vector<Side>& sides) {
     summary.settings[2].push_back(side.protocol);
     for (const auto& setting : side.rounds[0].settings) names.insert(setting.first);
   }
+  add_tls(summary, sides);
   for (const std::string& name : names) {
     auto& row = summary.settings.emplace_back(1, name);
     for (const Side& side : sides) {
@@ -86,8 +120,15 @@ void add_limits(Summary& summary, const Load& load, const Side& side) {
 
 }  // namespace
 
-Summary summarize(const Load& load, const std::vector<Side>& sides) {
+Origin Origin::now() {
+  utsname names{};
+  (void)::uname(&names);
+  return {fmt::format("{:%FT%TZ}", fmt::gmtime(std::time(nullptr))), names.nodename};
+}
+
+Summary summarize(const Origin& origin, const Load& load, const std::vector<Side>& sides) {
   Summary summary;
+  summary.origin = origin;
   const size_t rounds = sides[0].rounds.size();
   summary.load = fmt::format(
       "Producers: {}, consumers: {}, partitions: {}, keys: {}, values: {} bytes with {}% repeated.\n"
@@ -97,11 +138,14 @@ Summary summarize(const Load& load, const std::vector<Side>& sides) {
       to_seconds(load.warmup), to_seconds(load.duration), load.rate,
       sides.size() > 1 ? " A range that overlaps the first side's is equal." : "");
   add_settings(summary, sides);
-  for (const Metric& metric : kMetrics) summary.figures.push_back(figure_of(metric, sides));
+  if (!load.latency_only) {
+    for (const Metric& metric : kThroughputMetrics) summary.figures.push_back(figure_of(metric, sides));
+  }
+  for (const Metric& metric : kLatencyMetrics) summary.figures.push_back(figure_of(metric, sides));
   for (const Side& side : sides) add_limits(summary, load, side);
   if (load.throughput > 0)
     summary.notes.push_back(fmt::format("The producers were set to at most {} records/s.", load.throughput));
-  if (rounds < 3) summary.notes.emplace_back("With fewer than 3 rounds, the ranges understate the noise.");
+  add_noise(summary, sides.size(), static_cast<int64_t>(rounds));
   return summary;
 }
 

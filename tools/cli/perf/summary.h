@@ -14,6 +14,8 @@ struct Side {
   std::string label;
   std::string address;
   std::string protocol;
+  std::string tls_version{};  // This and the cipher are empty without TLS.
+  std::string tls_cipher{};
   std::vector<Round> rounds{};
 };
 
@@ -32,7 +34,16 @@ struct Figure {
   std::vector<Spread> sides{};
 };
 
+// Says when and where the client ran.
+struct Origin {
+  static Origin now();
+
+  std::string date;  // It has the form 2025-01-31T12:00:00Z.
+  std::string host;
+};
+
 struct Summary {
+  Origin origin;
   std::string load;
   TableRows settings;  // The first row holds the labels.
   std::vector<Figure> figures;
@@ -40,6 +51,6 @@ struct Summary {
 };
 
 // All sides must have the same number of rounds, and at least one.
-Summary summarize(const Load& load, const std::vector<Side>& sides);
+Summary summarize(const Origin& origin, const Load& load, const std::vector<Side>& sides);
 
 }  // namespace pelton::cli::perf

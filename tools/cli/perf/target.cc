@@ -12,7 +12,8 @@ Target parse_target(const Arguments& arguments, const std::string& text) {
   };
   inherit("--command-property");
   if (const size_t scheme = place.find("://"); scheme != std::string::npos) {
-    add("--command-property", "security.protocol=" + place.substr(0, scheme));
+    target.protocol = place.substr(0, scheme);
+    add("--command-property", "security.protocol=" + target.protocol);
     place.erase(0, scheme + 3);
   } else if (place.contains('/') || !place.contains(':')) {
     add(place.contains('/') ? "--command-config" : "--profile", place);

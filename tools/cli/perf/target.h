@@ -11,6 +11,7 @@ namespace pelton::cli::perf {
 struct Target {
   std::string label;
   std::vector<std::string> options;
+  std::string protocol{};  // It is empty unless the address has a prefix.
 };
 
 // `text` is [LABEL=] followed by [PROTOCOL://]HOST:PORT, a path that contains a slash, or a profile.

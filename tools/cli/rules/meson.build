@@ -5,6 +5,7 @@ cli_rules_sources = files(
   'loss_plan.cc',
   'recovery_plan.cc',
   'move_pace.cc',
+  'perf_rounds.cc',
   'replica_planner.cc',
   'replica_removal.cc',
 )

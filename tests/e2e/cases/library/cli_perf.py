@@ -4,6 +4,7 @@ import html
 import json
 import re
 import signal
+import socket
 import statistics
 import struct
 
@@ -41,11 +42,18 @@ def compare_listeners(context):
     options = f"{_SHORT} --throughput -1 --producers 3 --consumers 2 -X ssl.ca.location={authority.certificate}"
     out, progress = tool.run(f"perf compare {targets} {options} --rounds 2 --json --html {folder}/page.html")
     started = [line.split(": ")[1] for line in progress.splitlines() if line.endswith(": producing")]
-    expect_equal(started, [f"round {n} of 2, {side}" for n in (1, 2) for side in (label, "tls", "saved")], "order")
+    order = ((1, label), (1, "tls"), (1, "saved"), (2, "saved"), (2, "tls"), (2, label))
+    expect_equal(started, [f"round {n} of 2, {side}" for n, side in order], "order")
+    expect("tls: using SSL, because a target's prefix overrides" in progress, progress)
     result = json.loads(out)
     sides = result["sides"]
     expect_equal([side["protocol"] for side in sides], ["PLAINTEXT", "SSL", "PLAINTEXT"], "protocols")
-    expect(any("differ in acks" in note for note in result["notes"]), f"{result['notes']}")
+    expect_equal([side.get("tls_version") for side in sides], [None, "TLSv1.3", None], "TLS versions")
+    expect(re.fullmatch(r"TLS_\w+_SHA\d+", sides[1]["tls_cipher"]), f"the cipher in {sides[1]}")
+    expect(re.fullmatch(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ", result["date"]), f"the date {result['date']}")
+    expect_equal(result["client_host"], socket.gethostname(), "client host")
+    for text in ("differ in acks", 'transmit="kernel"', "up to 66.7% of the rows show a ratio by chance"):
+        expect(any(text in note for note in result["notes"]), f"{result['notes']} lack {text!r}")
     for side in sides:
         expect_equal([each["latency_ms"]["count"] for each in side["rounds"]], [20, 20], "latency samples")
         expect(all(0 < each["produce"]["records"] < 1024 for each in side["rounds"]), f"the size limit in {side}")
@@ -57,10 +65,18 @@ def compare_listeners(context):
             expect_equal(own["equal"], max(first["min"], own["min"]) <= min(first["max"], own["max"]), name)
     page = (folder / "page.html").read_text()
     expect("<script" not in page and label in html.unescape(page) and "http" not in page, page)
+    expect(all(text in page for text in (result["date"], "TLSv1.3", sides[1]["tls_cipher"])), page)
     expect_equal(tool.text("topic list --profile saved"), "", "remaining topics")
     file = folder / "pelton/profiles/saved.properties"
-    table = " ".join(tool.text(f"perf compare a={broker.bootstrap} b={file} {_SHORT} --rounds 1").split())
+    latency_only = f"{_SHORT} --rounds 1 --latency-only"
+    table = " ".join(tool.text(f"perf compare a={broker.bootstrap} b={file} {latency_only}").split())
     expect("Side a b" in table and "acks all 1" in table and "replication.factor 1 1" in table, table)
+    expect("client host" in table and "Latency p99 ms" in table and "MiB/s" not in table, table)
+    command = f"perf run -b SSL://127.0.0.1:{port} -X ssl.ca.location={authority.certificate}"
+    (result,) = tool.json(f"{command} {latency_only}")
+    (side,) = result["sides"]
+    expect_equal((side["protocol"], side["tls_version"]), ("SSL", "TLSv1.3"), "the protocol of a prefixed address")
+    expect_equal(sorted(side["rounds"][0]), ["latency", "latency_ms"], "phases")
 
 
 @case(long=True, brokers=("pelton",))
@@ -88,10 +104,12 @@ def interrupt(context):
     load = f"{_SLOW} --duration 600 --keys 2 --record-size 12 --compressible 100 --html {page}"
     with foreign.tool.started(f"perf run {load} --topic-prefix {foreign.name}") as child:
         records = list(struct.iter_unpack("=cq4s", _await_records(foreign, 3)[1]))
+        settings = foreign.tool.text(f"topic describe {_scratch_topics(foreign)[0]}")
         child.send_signal(signal.SIGINT)
         _, errors = child.communicate(timeout=60)
     wanted = [(b"%d" % (n % 2), records[0][1] + n * 10_000_000, b"AAAA") for n in range(3)]
     expect_equal(records, wanted, "records")
+    expect("file.delete.delay.ms=0" in settings, settings)
     expect(child.returncode == 0 and b"interrupted after 0 of 3 rounds" in errors, f"{child.returncode}: {errors}")
     await_equal(lambda: _scratch_topics(foreign), [], "remaining topics")
     expect_equal(foreign.values(), [b"kept"], "the other topic")
@@ -157,6 +175,7 @@ def mistakes(context):
         f"{run} --duration nan": "--duration must be",
         f"{run} --consumers 7": "must not exceed --partitions",
         f"{run} --max-size 1": "would exceed --max-size",
+        f"{run} --latency-only --throughput 10": "use --rate",
         f"{run} -X acks=0": "acks must be 1 or all",
     }.items():
         tool.fails(command, message, code=2)
