@@ -18,7 +18,7 @@ from bench.load.report import (
 from bench.load.report.manual import Document, paragraph, version
 from bench.load.report.metrics import EQUAL, METRICS, MORE, times_text
 from bench.load.suite import sections
-from bench.load.suite.results import short, value
+from bench.load.suite.results import false_difference_chance, short, value
 
 _BROKERS = ("pelton", "kafka")
 _HEAD = ["Measurement", "Pelton", "Apache Kafka", "Pelton to Kafka"]
@@ -152,13 +152,18 @@ def _transports(document: Document) -> str:
 
 
 def _tls(document: Document) -> str:
-    summary, rows = document["summary"], []
+    summary, rows, chance = document["summary"], [], 0.0
     for row, cpu, label in charts.TLS_CASES:
         cells = [_tls_label(document, row, label)]
         for metric in (cpu, "mb_per_s"):
             cells.append(times_text(summary, metric, (f"{row}-tls", "pelton"), (row, "pelton")) or _NOT_MEASURED)
+            sides = [summary.get(case, {}).get("pelton", {}).get(metric) for case in (row, f"{row}-tls")]
+            if all(sides):
+                chance = max(chance, false_difference_chance(*(len(side["values"]) for side in sides)))
         rows.append(cells)
-    return _table(["Pelton, TLS to plaintext", "Broker CPU", "Throughput"], rows)
+    table = _table(["Pelton, TLS to plaintext", "Broker CPU", "Throughput"], rows)
+    caveat = f"With the rounds of this run, up to {100 * chance:.3g}% of equal figures show a ratio by chance."
+    return f"{table}\n{caveat}\n" if chance >= 0.01 else table
 
 
 def _behind(figures: list[_Figure]) -> str:

@@ -2,7 +2,7 @@
 
 from bench.load.report import charts
 from bench.load.report.manual import Document
-from bench.load.suite.results import NAMES, overlap, short, value
+from bench.load.suite.results import NAMES, false_difference_chance, overlap, short, value
 from bench.load.suite.transport_rows import TRANSPORTS, row_name
 
 _LINES = [
@@ -40,6 +40,8 @@ def table(document: Document) -> str:
     lines = [text, _LEGEND]
     if "*" in text:
         lines.append("* The client used a whole core, so the broker may be able to do more.")
+    if (chance := _false_difference_chance(document)) >= 0.01:
+        lines.append(f"With so few rounds, up to {100 * chance:.3g}% of the rows show a ratio by chance.")
     if document["machine"]["kernel_tls"] != "yes":
         lines.append(_NO_KERNEL_TLS)
     if document["settings"]["quick"]:
@@ -60,6 +62,19 @@ def _measured_series(document: Document) -> tuple[charts.Series, ...]:
         for series in _SERIES
         if any(series.kind in document["summary"].get(row_name(load, series.row_suffix), {}) for load, _, _ in _LINES)
     )
+
+
+def _false_difference_chance(document: Document) -> float:
+    """Returns the chance for the worst row. It counts the rounds that have a result, because samples may fail."""
+    worst = 0.0
+    for kind in NAMES:
+        for load, metric, _ in _LINES:
+            plain, *others = (
+                document["summary"].get(row_name(load, each), {}).get(kind, {}).get(metric) for each in TRANSPORTS
+            )
+            pairs = [(len(plain["values"]), len(other["values"])) for other in others if plain and other]
+            worst = max(worst, sum(false_difference_chance(*pair) for pair in pairs))
+    return min(worst, 1.0)
 
 
 def _cell(document: Document, kind: str, load: str, transport: str, metric: str) -> str:

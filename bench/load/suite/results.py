@@ -2,6 +2,7 @@
 be made again from it, and two of them compared."""
 
 import json
+import math
 import pathlib
 import statistics
 
@@ -42,6 +43,12 @@ def value(summaries, row, kind, metric):
 def overlap(first, second):
     """Returns whether the ranges of two summaries overlap, in which case the pages show them as equal."""
     return first["min"] <= second["max"] and second["min"] <= first["max"]
+
+
+def false_difference_chance(first_rounds, second_rounds):
+    """Returns the probability that the ranges of two sides that perform alike do not overlap. Their values can be
+    divided between them in equally likely ways, and two of these separate the ranges."""
+    return 2 / math.comb(first_rounds + second_rounds, first_rounds)
 
 
 def short(number):

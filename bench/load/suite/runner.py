@@ -88,9 +88,10 @@ class Runner:
             self.failures.append(f"stopping: {problem}")
 
     def _turns(self, rows):
-        """(row, round, kind). Who comes first alternates: neither always finds what the other left behind."""
+        """(row, round, kind). Who comes first alternates: neither always finds what the other left behind.
+        With the setting alternate_rows, for rows that are compared with each other, their order alternates too."""
         for number in range(self.settings["rounds"]):
-            for row in rows:
+            for row in rows[::-1] if number % 2 and self.settings.get("alternate_rows") else rows:
                 kinds = self._kinds_of(row, number)
                 for kind in kinds if number % 2 == 0 else kinds[::-1]:
                     yield row, number, kind

@@ -154,8 +154,8 @@ class FakeRow:
 
 
 class Order(unittest.TestCase):
-    def run_rows(self, *rows, minutes=1.0, earlier=None):
-        settings = {"rounds": 2, "minutes": minutes, "warm_up_gb": 0}
+    def run_rows(self, *rows, minutes=1.0, earlier=None, **more):
+        settings = {"rounds": 2, "minutes": minutes, "warm_up_gb": 0} | more
         with contextlib.redirect_stdout(io.StringIO()):
             run = runner.Runner(settings, ["kafka", "pelton"], context.Context(None, False), rows, earlier or {})
             run.run()
@@ -165,6 +165,14 @@ class Order(unittest.TestCase):
         row = FakeRow("one")
         self.run_rows(row)
         self.assertEqual(row.order, ["kafka", "pelton", "raw", "pelton", "kafka", "raw"])
+
+    def test_rows_that_are_compared_change_their_order(self):
+        taken, rows = [], [FakeRow("plain"), FakeRow("tls")]
+        for row in rows:
+            row.has_kafka = row.has_raw = False
+            row.sample = lambda *_, name=row.name: taken.append(name) or {"mb_per_s": 1.0}
+        self.run_rows(*rows, alternate_rows=True)
+        self.assertEqual(taken, ["plain", "tls", "tls", "plain"])
 
     def test_a_load_is_measured_only_after_the_clients_compiler_has_settled(self):
         row, shares = FakeRow("one"), iter([0.9, 0.4, 0.05, 0.02, 0.01])

@@ -4,6 +4,7 @@ import contextlib
 import importlib.machinery
 import importlib.util
 import io
+import itertools
 import pathlib
 import re
 import sys
@@ -119,12 +120,29 @@ class Publish(unittest.TestCase):
         self.assertRegex(table, r"MB/s +100 \(100–100\) +50 \(50–50\) +0.50× +unavailable\n")
         self.assertRegex(table, r"s/GB +1 \(1–3\) +2 \(2–4\) +equal ")
         self.assertIn("modprobe tls", table)
+        self.assertIn("up to 33.3% of the rows show a ratio by chance", table)
+
+    def test_a_false_difference_is_rarer_than_one_percent_by_default(self):
+        script = load_script()
+        for words, ratios_per_row in ((["tls"], 2), (["--quick", "tls"], 2), (["--publish"], 1)):
+            with unittest.mock.patch.object(sys, "argv", ["run", *words]):
+                settings = script.settings_of(script.parse_arguments())
+            self.assertEqual(settings["alternate_rows"], "tls" in words)
+            rounds = settings["rounds"]
+            ranks = set(range(2 * rounds))
+            differs = [
+                not results.overlap(results.summary(first), results.summary(ranks - set(first)))
+                for first in itertools.combinations(ranks, rounds)
+            ]
+            self.assertLess(100 * ratios_per_row * sum(differs), len(differs), words)
+            self.assertEqual(results.false_difference_chance(rounds, rounds), sum(differs) / len(differs))
 
     def test_compares_tls_with_plaintext(self):
         self.samples["produce-tls"] = {"pelton": [{"cpu_s_per_gb": 222}], "kafka": [{"cpu_s_per_gb": 666}]}
         self.run_script("--publish", *ROWS)
         self.assertRegex(self.page.read_text(), r"`produce-tls`.*\| 3.0× less \| 2.0× more \|\n")
         self.assertIn("| Produce, 16 KiB batches | 2.0× more | not measured |", self.section("tls"))
+        self.assertIn("up to 66.7% of equal figures show a ratio by chance", self.section("tls"))
         self.assertIn("batches: broker CPU | 111 s/GB | 222 s/GB | 444 s/GB | 666 s/GB |", self.section("transports"))
         self.assertIn("responses: throughput | 111 MB/s | not measured | 444 MB/s |", self.section("transports"))
         chart = xml.etree.ElementTree.parse(self.plot.with_stem("performance-tls")).getroot()
