@@ -149,9 +149,10 @@ class Log {
   // an incomplete batch or one with a leader epoch above `max_leader_epoch`. The bytes must stay as for append().
   // Errors: kCorruptMessage, kOffsetOutOfRange (a batch begins below next_offset()), kKafkaStorageError and
   // kUnsupportedForMessageFormat (a message in format v0 or v1).
-  // The batches below `leader_high_watermark` may have been written long ago, so their producers may be idle.
+  // The batches below `leader_high_watermark` may have been written long ago, so their producers may be idle. The
+  // leader has reported that for those below `leader_idle_offset`, and idle_offset() follows them.
   ReplicatedAppend append_replicated(Bytes batches, int32_t max_leader_epoch, int64_t now_ms,
-                                     int64_t leader_high_watermark = 0);
+                                     int64_t leader_high_watermark = 0, int64_t leader_idle_offset = 0);
   // Removes every batch with an offset at or above `offset`, and the leader epochs that begin there or later. If no
   // batch is affected, that is done on return. Otherwise truncating() is true until the change is durable and
   // on_truncated is called, or until the log fails. The new end may be below `offset`.
@@ -253,6 +254,8 @@ class Log {
   bool expire_producers(int64_t now_ms, int64_t& cursor, WorkStep& step);
   // See ProducerTable::evict(). The times are those of the monotonic clock.
   int64_t evict_producers(int64_t cutoff_ms, size_t& quota);
+  // Clients cannot repeat their batches while the partition has no leader, so that time makes no producer idle.
+  void set_leaderless(bool leaderless);
   // Notes the current end and time for idle_offset(). Every checkpoint round calls it.
   void sample_idle_offset();
   // Returns an offset below which no batch was written in the last five minutes of the broker's activity, or 0.

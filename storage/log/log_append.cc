@@ -108,6 +108,7 @@ void Log::Parts::take_back(SysError error) {
   offsets.roll_back();
   sync.journal().gathered_until = 0;  // Other requests get these offsets.
   producers.state().go_back(offsets.next());
+  producers.lower_idle_offset(offsets.next());
   epochs.roll_back(offsets.next());
   segments.forget_batches_from(offsets.next());
   // A directory that is in the way of a new log says nothing about the disk.

@@ -126,6 +126,7 @@ struct Log::Parts : ListHook<DirtyTag>,
   uint32_t truncations = 0;
   // Damage has kept a check from rebuilding an empty transaction index. Log moves this to its findings.
   bool may_lack_aborts = false;
+  bool leaderless = false;     // See Log::set_leaderless().
   bool dirty_in_bulk = false;  // AppendQueue has last linked the log into its bulk queue.
 
   int64_t remote_end = -1;

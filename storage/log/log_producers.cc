@@ -73,7 +73,9 @@ ProducerTable& ProducerLog::table_at(const Log::Parts& log, int64_t wall_ms, boo
   state_->table().set_clock({.now_ms = now_ms,
                              .wall_ms = wall_ms,
                              .expiration_ms = log.config.producer_id_expiration_ms,
-                             .source = historic ? BatchSource::kCatchUp : BatchSource::kLive});
+                             .paused = log.leaderless,
+                             .source = historic ? BatchSource::kCatchUp : BatchSource::kLive,
+                             .idle_offset = idle_.offset() > log.offsets.next() ? idle_.offset() : 0});
   return state_->table();
 }
 

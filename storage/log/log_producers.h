@@ -41,6 +41,10 @@ class ProducerLog {
   void set_idle_offset(int64_t offset) { idle_ = IdleOffset(offset); }
   // Call it when the offsets from `end` on may be assigned again.
   void limit_idle_offset(int64_t end) { set_idle_offset(std::min(idle_offset(), end)); }
+  // These two follow the leader's offset while its batches are queued, and return when batches leave the queue
+  // unwritten.
+  void raise_idle_offset(int64_t offset) { idle_.set(std::max(idle_.offset(), offset)); }
+  void lower_idle_offset(int64_t end) { idle_.set(std::min(idle_.offset(), end)); }
   void sample_idle_offset(const Log::Parts& log);
 
   const std::vector<int64_t>& snapshots() const { return snapshots_; }

@@ -12,8 +12,8 @@ namespace {
 // The CRC does not cover the base offset. This limit keeps all arithmetic on offsets from overflowing.
 constexpr int64_t kMaxReplicatedOffset = std::numeric_limits<int64_t>::max() - (int64_t{1} << 32);
 
-proto::ErrorCode append_replicated_batch(Log::Parts& log, const proto::BatchView& batch, int64_t now_ms,
-                                         bool historic) {
+proto::ErrorCode append_replicated_batch(Log::Parts& log, const proto::BatchView& batch, int64_t now_ms, bool historic,
+                                         int64_t leader_idle_offset) {
   if (!proto::validate(batch.bytes(), {.origin = proto::BatchOrigin::kLog}) || batch.base_offset() < 0 ||
       batch.base_offset() > kMaxReplicatedOffset) {
     return proto::ErrorCode::kCorruptMessage;
@@ -42,7 +42,9 @@ proto::ErrorCode append_replicated_batch(Log::Parts& log, const proto::BatchView
     // A journal entry has consecutive offsets that continue the segment.
     log.sync.journal().direct_until = batch.next_offset();
   }
+  if (historic) log.producers.raise_idle_offset(std::min(batch.next_offset(), leader_idle_offset));
   const proto::ErrorCode error = log.queue_batch(batch, AppendOrigin::kClient, now_ms, historic);
+  if (error != proto::ErrorCode::kNone) log.producers.lower_idle_offset(log.offsets.next());
   if (is_marker && error == proto::ErrorCode::kNone) log.start_roll();
   return error;
 }
@@ -50,7 +52,7 @@ proto::ErrorCode append_replicated_batch(Log::Parts& log, const proto::BatchView
 }  // namespace
 
 ReplicatedAppend Log::append_replicated(Bytes batches, int32_t max_leader_epoch, int64_t now_ms,
-                                        int64_t leader_high_watermark) {
+                                        int64_t leader_high_watermark, int64_t leader_idle_offset) {
   ReplicatedAppend result;
   if (!parts_->begin_append()) return {.error = proto::ErrorCode::kKafkaStorageError};
   parts_->epochs.follow();
@@ -59,7 +61,8 @@ ReplicatedAppend Log::append_replicated(Bytes batches, int32_t max_leader_epoch,
     if (batch->partition_leader_epoch() > max_leader_epoch) return result;
     const bool is_marker = is_gap_marker(*batch);
     if (result.ends_in_gap && !is_marker) return result;
-    result.error = append_replicated_batch(*parts_, *batch, now_ms, batch->base_offset() < leader_high_watermark);
+    const bool historic = batch->base_offset() < leader_high_watermark;
+    result.error = append_replicated_batch(*parts_, *batch, now_ms, historic, leader_idle_offset);
     if (result.error != proto::ErrorCode::kNone) return result;
     result.bytes = each.position();
     result.ends_in_gap = is_marker;

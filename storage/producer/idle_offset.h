@@ -25,6 +25,9 @@ class IdleOffset {
   // The batches below this offset are older than the retry window.
   [[nodiscard]] int64_t offset() const { return offset_; }
 
+  // Takes another replica's word for the offset. The samples stay.
+  void set(int64_t offset) { offset_ = offset; }
+
   // Notes that the batches below `offset` had been written at `time_ms`. A time that is less than one step after that
   // of the last sample is ignored.
   void sample(int64_t offset, int64_t time_ms) {

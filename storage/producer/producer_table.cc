@@ -6,6 +6,7 @@
 namespace pelton::storage {
 
 void ProducerTable::set_clock(const ProducerClock& clock) {
+  if (clock_.paused) paused_ms_ += clock.now_ms - clock_.now_ms;
   clock_ = clock;
   batch_age_ms_ = 0;
 }
@@ -61,7 +62,7 @@ void ProducerTable::erase(int64_t id) {
 void ProducerTable::expire_at(Position position, int64_t wall_ms, int64_t expiration_ms) {
   const StoredProducer& producer = map_[position];
   const int64_t written_by_ms = clock_.now_ms - std::min(expiration_ms, ProducerBudget::kRetryWindowMs);
-  if (producer.entry.transaction_first_offset >= 0 || (charge_ && producer.written_ms > written_by_ms)) return;
+  if (producer.entry.transaction_first_offset >= 0 || (charge_ && last_write_ms(producer) > written_by_ms)) return;
   // A client's timestamp can have any value, so subtracting it could overflow.
   if (producer.entry.last_timestamp <= wall_ms - expiration_ms) map_.erase(position);
 }
@@ -94,7 +95,7 @@ int64_t ProducerTable::evict(int64_t cutoff_ms, size_t& quota) {
 ProducerEntry& ProducerTable::touch(Position position) {
   map_.make_newest(position);
   StoredProducer& producer = map_.edit(position);
-  producer.written_ms = clock_.now_ms - batch_age_ms_;
+  producer.written_ms = clock_.now_ms - batch_age_ms_ - paused_ms_;
   return producer.entry;
 }
 
@@ -109,8 +110,8 @@ int64_t ProducerTable::oldest_write_ms() {
     const StoredProducer& oldest = map_[map_.oldest()];
     if (oldest.entry.transaction_first_offset >= 0) continue;
     if (!charge_) return INT64_MIN;
-    if (!is_idle_by_estimate(oldest.entry)) return oldest.written_ms;
-    return std::min(oldest.written_ms, clock_.now_ms - ProducerBudget::kRetryWindowMs);
+    if (!is_idle_by_estimate(oldest.entry)) return last_write_ms(oldest);
+    return std::min(last_write_ms(oldest), clock_.now_ms - ProducerBudget::kRetryWindowMs);
   }
   return INT64_MAX;
 }
@@ -121,7 +122,7 @@ bool ProducerTable::evict_oldest(bool needs_room) {
   if (oldest_write_ms() > idle_by_ms) return false;
   const StoredProducer& oldest = map_[map_.oldest()];
   // A backfill looks like history, so the estimate never removes a producer for which there is room.
-  const bool only_estimated = charge_ && oldest.written_ms > idle_by_ms;
+  const bool only_estimated = charge_ && last_write_ms(oldest) > idle_by_ms;
   if (only_estimated && !needs_room && size() < ProducerBudget::kMaxPerLog) return false;
   const bool expired = oldest.entry.last_timestamp <= clock_.wall_ms - clock_.expiration_ms;
   if (!needs_room && !expired && size() <= kMaxIdle) return false;

@@ -31,6 +31,7 @@ struct ProducerClock {
   int64_t now_ms = 0;  // This is the broker's monotonic clock.
   int64_t wall_ms = 0;
   int64_t expiration_ms = INT64_MAX;  // This is producer.id.expiration.ms.
+  bool paused = false;                // The time until the next clock makes no producer idle.
   // The remaining members describe the next batches.
   BatchSource source = BatchSource::kLive;
   int64_t min_age_ms = 0;   // They were written at least this long before `wall_ms`, which may include an outage.
@@ -83,6 +84,7 @@ class ProducerTable {
   using Position = ProducerMap::Position;
 
   void expire_at(Position position, int64_t wall_ms, int64_t expiration_ms);
+  [[nodiscard]] int64_t last_write_ms(const StoredProducer& producer) const { return producer.written_ms + paused_ms_; }
   ProducerEntry& touch(Position position);
   [[nodiscard]] bool is_idle_by_estimate(const ProducerEntry& entry) const;
   int64_t oldest_write_ms();
@@ -95,6 +97,7 @@ class ProducerTable {
   std::unique_ptr<ProducerCharge> charge_;
   ProducerClock clock_;
   int64_t batch_age_ms_ = 0;
+  int64_t paused_ms_ = 0;  // The sum of all pauses. Adding it to the stored times moves all writes past those pauses.
   size_t added_ = 0;
   std::optional<IdleOffset> estimate_;  // It is set from the first batch that is replayed without an idle offset.
 };

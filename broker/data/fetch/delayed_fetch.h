@@ -86,6 +86,7 @@ struct FetchSlot {
   int64_t high_watermark = -1;
   int64_t last_stable_offset = -1;
   int64_t log_start_offset = -1;
+  int64_t idle_offset = 0;      // The log's idle offset, if a follower fetches from below it.
   storage::FileSlice slice;
   std::vector<storage::AbortedTransaction> aborted;  // for readers of committed records
   RemoteWait remote_wait;       // It is set if the last read could not get its records from the object store.

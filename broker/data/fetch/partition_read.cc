@@ -109,6 +109,7 @@ bool PartitionRead::apply_cluster_rules(const Request& request, bool first_read)
     return slot_.preferred_replica < 0;
   }
   slot_.throttle = FetchSlot::Throttle::kNone;
+  slot_.idle_offset = slot_.fetch_offset < log().idle_offset() ? log().idle_offset() : 0;
   if (!partition_->is_leader()) return true;  // The reader is a leader that recovers.
   if (first_read) note_follower(owner_.isr, *partition_, slot_, limits_);
   slot_.has_news = has_news_for_follower(*partition_, slot_);

@@ -208,8 +208,7 @@ bool Background::collect() {
   };
   WorkStep step(here_.shard.loop().budget());
   checkpoint_walk_.step(here_, step, 1, [&](Partition& partition) {
-    // Time without a leader is an outage, in which clients cannot repeat their batches.
-    if (partition.is_leader() || partition.leader_id() >= 0) partition.log().sample_idle_offset();
+    partition.log().sample_idle_offset();
     lines.push_back(checkpoint_of(partition));
     if (lines.size() == kCheckpointsPerBatch) pass_on();
   });

@@ -76,6 +76,27 @@ TEST_F(ProducerBudgetTest, AnOldTimestampDoesNotMakeAProducerIdle) {
   EXPECT_EQ(budget->used(), 0U);
 }
 
+TEST_F(ProducerBudgetTest, TimeWithoutALeaderMakesNoProducerIdle) {
+  EXPECT_EQ(produce(0, 70), 70);
+  pass_ms(kWindowMs - 1);
+  h.log->set_leaderless(true);
+  size_t quota = SIZE_MAX;
+  for (int round = 0; round < 10; ++round) {
+    pass_ms(kWindowMs);
+    h.log->sample_idle_offset();
+    h.log->evict_producers(INT64_MAX, quota);
+    expire();
+  }
+  pass_ms(kWindowMs);
+  h.log->set_leaderless(false);
+  expire();
+  EXPECT_EQ(budget->used(), 70U);
+  EXPECT_EQ(h.log->idle_offset(), 0);
+  pass_ms(1);
+  expire();
+  EXPECT_EQ(budget->used(), 0U);
+}
+
 TEST_F(ProducerBudgetTest, ALargeTableExpiresInSteps) {
   constexpr int64_t kProducers = WorkBudget::kMaxUnits + 100;
   replicate(0, kProducers, /*timestamp=*/0, /*high_watermark=*/0);

@@ -210,6 +210,28 @@ TEST(ProducerReplay, LogsThatReplayAtOnceShareTheBudgetAndSpareASmallOne) {
   EXPECT_EQ(budget->used(), 150 + (budget->limit() * 7 / 8) - 1) << "the newest producers stay while they fit";
 }
 
+TEST_F(ProducerReplayTest, ANewReplicaAdoptsItsLeadersIdleOffset) {
+  constexpr int64_t kIdle = kHistory - 600;
+  restart(/*clean=*/true);
+  size_t peak = 0;
+  for (int64_t id = 0; id < kHistory; ++id) {
+    // The history has one timestamp, and a backfill follows it.
+    const int64_t timestamp = h.io.wall_ms() - ((kHistory - std::max(id, kIdle)) * kMinuteMs);
+    auto& batch = h.batches.emplace_back(test::make_batch(first_batch(id, timestamp)));
+    proto::set_base_offset(batch, id);
+    proto::set_partition_leader_epoch(batch, 0);
+    const int64_t idle_offset = id < kIdle ? kIdle : 0;
+    ASSERT_EQ(h.log->append_replicated(batch, 0, h.io.wall_ms(), kHistory, idle_offset).error, ErrorCode::kNone);
+    peak = std::max(peak, budget->used());
+    ASSERT_LE(h.log->idle_offset(), id + 1);
+    if (id % 500 == 0) h.settle();
+  }
+  h.settle();
+  EXPECT_LE(peak, kLimit * 7 / 8);
+  EXPECT_EQ(recognized(kIdle, kHistory), 600);
+  EXPECT_EQ(h.log->producer_count(), 600U);
+}
+
 TEST(IdleOffset, AnOutageCountsAsOneStep) {
   IdleOffset idle;
   int64_t second = 1;
