@@ -212,6 +212,7 @@ void FollowedPartition::on_fetched(const proto::FetchResponse::PartitionData& ro
     return on_stored(proto::ErrorCode::kNone);
   }
   records_ = records;
+  leader_idle_offset_ = row.idle_offset;
   response_ = response;
   ++response_->users;
   append();
@@ -228,8 +229,9 @@ void FollowedPartition::append() {
   cold_.reset();
   // A released disk reserve is not for records.
   if (log.home()->short_of_space() && !partition_.may_use_reserve()) log.suspend({ENOSPC});
-  const storage::ReplicatedAppend appended = log.append_replicated(std::exchange(records_, {}), role_.leader_epoch,
-                                                                   here.shard.loop().wall_ms(), leader_high_watermark_);
+  const storage::ReplicatedAppend appended =
+      log.append_replicated(std::exchange(records_, {}), role_.leader_epoch, here.shard.loop().wall_ms(),
+                            leader_high_watermark_, leader_idle_offset_);
   if (appended.bytes == 0) {
     // Without an error, the first batch is from a later epoch than this broker knows.
     return on_stored(appended.error != proto::ErrorCode::kNone ? appended.error : proto::ErrorCode::kFencedLeaderEpoch);
