@@ -39,6 +39,10 @@ constexpr BrokerKey kPeltonTable[] = {
          "prefetch data that is not in the page cache. sendfile: always use sendfile, which may block the shard on "
          "disk reads. splice: splice through a pipe. copy: read into a buffer and send.",
          text<&B::send_path>),
+    in_cluster(acts("pelton.follower.stall.ms", at_least(kInt, 0), "0", kMedium, kClusterWide,
+                    "Time for which one follower alone may hold back the commit of a record before its leader removes "
+                    "it from the ISR, if at least 2 intact replicas and min.insync.replicas remain; 0 = off.",
+                    cluster_number<&ClusterConfig::follower_stall_ms>)),
     acts("pelton.format.features", checked(kString, kFeatureLevelsForm, check_feature_levels), "", kLow, kReadOnly,
          "Feature levels of a new directory, such as transaction.version=1,group.version=0. The default is the highest "
          "level. Use pelton-cli feature to change them later.",

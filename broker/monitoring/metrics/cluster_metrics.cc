@@ -119,6 +119,9 @@ void write_cluster_metrics(MetricText& out, std::span<const ShardSample* const> 
   write_sum(&ShardSample::isr, &IsrCounters::expands);
   out.counter("kafka_isr_shrinks_total", "ISR shrinks that the controller accepted from this broker.");
   write_sum(&ShardSample::isr, &IsrCounters::shrinks);
+  out.counter("pelton_follower_stall_removals_total",
+              "Removals of a follower from an ISR after it alone held back a commit for pelton.follower.stall.ms.");
+  write_sum(&ShardSample::isr, &IsrCounters::stall_removals);
   out.counter("kafka_isr_failed_updates_total", "ISR changes of this broker that the controller rejected.");
   write_sum(&ShardSample::isr, &IsrCounters::failed_updates);
   out.gauge("pelton_isolated_partitions", "Partitions that this broker leads and that no running follower fetches.");

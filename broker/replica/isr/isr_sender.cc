@@ -9,6 +9,7 @@
 #include "broker/replica/isr/isr_shard.h"
 #include "broker/replica/partition/partition_set.h"
 #include "reactor/base/backoff.h"
+#include "reactor/base/duration.h"
 #include "reactor/base/event_log.h"
 
 namespace pelton::broker {
@@ -24,6 +25,15 @@ constexpr uint64_t kMaxBackoffNs = 1'000'000'000;
 
 constinit EventKind isr_expanded("isr_expanded", "Added a replica to the ISR");
 constinit EventKind isr_shrunk("isr_shrunk", "Removed lagging replicas from the ISR");
+constinit EventKind follower_stalled("follower_stalled", "Removed a follower that held back a commit from the ISR");
+
+void log_stall_removal(const Partition& partition, const StallRemoval& removal) {
+  if (!follower_stalled.admit()) return;
+  follower_stalled.log({{"topic", partition.id().topic},
+                        {"partition", partition.id().partition},
+                        {"follower", removal.follower},
+                        {"delay_ms", removal.delay_ns / ns_of_ms(1)}});
+}
 
 void log_isr_change(EventKind& kind, const Partition& partition, const std::vector<int32_t>& isr) {
   if (!kind.admit()) return;
@@ -77,7 +87,8 @@ void IsrSender::build(AlterPartitionRequest& request, proto::Arena& arena) {
     of_topic = {of_topic.data(), of_topic.size() + 1};
     of_topic.back().partition_index = key.second;
     fill(state, of_topic.back(), arena);
-    sent_.emplace(key, Sent{state.version(), std::ssize(state.proposal()) - std::ssize(state.isr())});
+    sent_.emplace(
+        key, Sent{state.version(), std::ssize(state.proposal()) - std::ssize(state.isr()), state.pending_removal()});
   }
   request.topics = topics.first(topic_count);
 }
@@ -121,6 +132,10 @@ bool IsrSender::settle(const Key& key, const Sent& sent, const AlterPartitionRes
   if (error == proto::ErrorCode::kNone && sent.growth != 0) {
     ++(sent.growth > 0 ? counters_.expands : counters_.shrinks);
     log_isr_change(sent.growth > 0 ? isr_expanded : isr_shrunk, *partition, isr);
+    if (sent.removal) {
+      ++counters_.stall_removals;
+      log_stall_removal(*partition, *sent.removal);
+    }
   } else if (error != proto::ErrorCode::kNone && error != proto::ErrorCode::kNewLeaderElected) {
     ++counters_.failed_updates;
     rejected_.tell("The controller did not accept the ISR change of {}: {}", partition->id().directory_name(),

@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <set>
 #include <utility>
 
@@ -28,6 +29,7 @@ class IsrSender {
   struct Sent {
     IsrVersion version;
     int64_t growth = 0;  // The number of members that the proposal adds to the ISR.
+    std::optional<StallRemoval> removal;
   };
 
   // Returns null unless this broker leads the partition and has a pending proposal.

@@ -24,14 +24,17 @@ bool goes_back(const IsrState& state, const FollowerFetch& fetch) {
 
 }  // namespace
 
-IsrShard::IsrShard(BrokerShard& here, PeerShard& peers, ReplicationThrottle throttle, FollowerContacts& contacts)
+IsrShard::IsrShard(BrokerShard& here, PeerShard& peers, ReplicationThrottle throttle, FollowerContacts& contacts,
+                   IntactQuery query)
     : here_(here),
       peers_(peers),
       throttle_(throttle),
       contacts_(contacts),
       isolated_(here.shard.loop(), LogLevel::kWarn, "partitions get no fetches from their followers on this shard"),
       changes_(here.shard.loop().budget(), ChangeWalk::Scope::kTopics,
-               std::bind_front(&IsrShard::check_if_recovering, this)) {}
+               std::bind_front(&IsrShard::check_if_recovering, this)),
+      laggards_(here, std::move(query), std::bind_front(&IsrShard::submit, this)),
+      stall_limit_ns_(laggards_.limit_ns()) {}
 
 IsrShard::~IsrShard() = default;
 
@@ -42,6 +45,8 @@ void IsrShard::on_fetch(Partition& partition, const FollowerFetch& fetch) {
   const IsrContext context = isr_context(here_);
   const bool maybe_late = goes_back(state, fetch);
   state.on_fetch(fetch, context.now_ns);
+  const uint64_t limit_ns = laggards_.limit_ns();
+  if (limit_ns > 0) state.advance_probation(fetch.id, partition.high_watermark().offset, limit_ns, context.now_ns);
   // The fetch may come from an abandoned connection. The live session must then visit the partition to correct it.
   if (maybe_late) partition.end_waits();
   if (state.propose_recovery(context) ||
@@ -49,6 +54,15 @@ void IsrShard::on_fetch(Partition& partition, const FollowerFetch& fetch) {
     submit(partition);
   }
   partition.replica()->update();
+  if (limit_ns > 0) laggards_.watch(partition);
+}
+
+// A follower may hold back a partition already, and then no fetch starts the watch.
+void IsrShard::on_config_changed() {
+  if (std::exchange(stall_limit_ns_, laggards_.limit_ns()) == laggards_.limit_ns() || stopped_) return;
+  laggards_.on_limit_changed();
+  // The first catalog starts the checks anyway.
+  if (brokers_) check_after(0);
 }
 
 void IsrShard::on_catalog_applied(BrokerShard& here) {
@@ -68,6 +82,7 @@ void IsrShard::stop() {
   stopped_ = true;
   here_.shard.loop().timers().cancel(timer_);
   rest_.cancel();
+  laggards_.stop();
   sender_.reset();
   here_.partitions->for_each([](Partition& partition) { partition.replica()->stop(); });
 }
@@ -94,9 +109,11 @@ void IsrShard::check(Partition& partition) {
   if (!partition.is_leader() || partition.log().failed()) return;
   IsrState& state = *partition.replica()->isr_state();
   const IsrContext context = isr_context(here_);
+  if (laggards_.limit_ns() == 0) state.forget_probations();
   if (state.propose_recovery(context) || (!check_isolation(partition) && state.propose_shrink(context)))
     submit(partition);
   partition.replica()->update();
+  laggards_.watch(partition);
 }
 
 bool IsrShard::check_isolation(Partition& partition) {

@@ -7,6 +7,7 @@
 #include "broker/core/common/notices.h"
 #include "broker/core/metadata/change_walk.h"
 #include "broker/core/shard/cluster_service.h"
+#include "broker/replica/isr/laggard_watch.h"
 #include "broker/replica/isr/leader_isolation.h"
 #include "broker/replica/isr/replication_throttle.h"
 #include "broker/replica/partition/partition_walk.h"
@@ -21,6 +22,7 @@ struct FollowerFetch;
 struct IsrCounters {
   uint64_t expands = 0;
   uint64_t shrinks = 0;
+  uint64_t stall_removals = 0;  // They also count as shrinks.
   uint64_t failed_updates = 0;
   uint64_t replication_bytes_out = 0;
   uint64_t handovers = 0;
@@ -29,7 +31,8 @@ struct IsrCounters {
 
 class IsrShard final : public ClusterService {
  public:
-  IsrShard(BrokerShard& here, PeerShard& peers, ReplicationThrottle throttle, FollowerContacts& contacts);
+  IsrShard(BrokerShard& here, PeerShard& peers, ReplicationThrottle throttle, FollowerContacts& contacts,
+           IntactQuery query);
   ~IsrShard() override;
 
   // Records that a Fetch request of this broker has arrived, whichever partitions it names.
@@ -38,6 +41,7 @@ class IsrShard final : public ClusterService {
   void on_fetch(Partition& partition, const FollowerFetch& fetch);
   // Proposes the change that a partition needs, if this broker leads it.
   void check(Partition& partition);
+  void on_config_changed() override;
   void on_catalog_applied(BrokerShard& here) override;
   void stop() override;
 
@@ -61,6 +65,8 @@ class IsrShard final : public ClusterService {
   std::shared_ptr<const BrokersById> brokers_;
   ChangeWalk changes_;
   std::unique_ptr<IsrSender> sender_;  // It is created for the first proposal.
+  LaggardWatch laggards_;
+  uint64_t stall_limit_ns_ = 0;  // This is the setting at the last change of the configuration.
   PartitionWalk walk_;
   Timer timer_ = Timer::bind<&IsrShard::check_some>(this);
   DeferredWork rest_ = DeferredWork::bind<&IsrShard::check_some>(this);

@@ -27,7 +27,7 @@ void IsrState::apply(const PartitionInfo& info, int32_t min_insync_replicas, uin
   min_insync_replicas_ = std::max(min_insync_replicas, 1);
   if (info.leader_epoch == version_.leader_epoch && info.partition_epoch < version_.partition_epoch) return;
   const IsrVersion newest{info.leader_epoch, info.partition_epoch};
-  if (newest != version_) proposal_.clear();
+  const bool changed = newest != version_;
   if (newest.leader_epoch != version_.leader_epoch) handover_ = Handover::kNone;
   version_ = newest;
   recovering_ = info.extra && info.extra->leader_recovery_state != 0;
@@ -39,6 +39,7 @@ void IsrState::apply(const PartitionInfo& info, int32_t min_insync_replicas, uin
   directories_.clear();
   for (const FollowerState& follower : followers_) directories_.push_back(directory_of(info, follower.id));
   set_isr(info.isr, now_ns);
+  if (changed) end_proposal();
 }
 
 // A new member has reached the high watermark, but perhaps never the log end. It gets one lag time to do so.
@@ -46,7 +47,12 @@ void IsrState::set_isr(std::span<const int32_t> members, uint64_t now_ns) {
   for (FollowerState& follower : followers_) {
     const bool member = lists_broker(members, follower.id);
     if (member == in_isr(follower.id)) continue;
-    if (member) follower.copying_ns.reset();
+    if (member) {
+      follower.copying_ns.reset();
+      follower.probation.end(now_ns);
+    } else if (removal_ && removal_->follower == follower.id) {
+      follower.probation.begin(removal_->limit_ns, now_ns);
+    }
     follower.caught_up_ns = member ? std::optional(now_ns) : std::nullopt;
   }
   isr_.assign(members.begin(), members.end());
@@ -61,6 +67,7 @@ void IsrState::start(int64_t epoch_start, int64_t leader_end, uint64_t now_ns) {
     // A log that is loaded again keeps its leader epoch, so the copy goes on.
     const FollowerState before = std::exchange(follower, {{.id = follower.id}});
     follower.copying_ns = before.copying_ns;
+    follower.probation = before.probation;
     if (in_isr(follower.id)) follower.caught_up_ns = now_ns;
   }
 }
@@ -119,11 +126,7 @@ int64_t IsrState::committed_end(int64_t own_end, const IsrContext& context) cons
   if (under_min_isr()) return -1;
   int64_t end = own_end;
   for (const FollowerState& follower : followers_) {
-    if (follower.end_offset >= end) continue;
-    // Without the second condition, a follower of a busy partition might never reach the high watermark.
-    if (maybe_in_isr(follower.id) || (keeps_up(follower, context) && is_isr_eligible(follower, context.brokers))) {
-      end = follower.end_offset;
-    }
+    if (follower.end_offset < end && holds_high_watermark(follower, context)) end = follower.end_offset;
   }
   return end;
 }
@@ -144,6 +147,7 @@ bool IsrState::propose_expansion(int32_t id, int64_t high_watermark, const IsrCo
   // The previous leader may have committed records up to the start of this epoch.
   if (follower == nullptr || follower->end_offset < std::max(high_watermark, epoch_start_)) return false;
   if (!is_isr_eligible(*follower, context.brokers)) return false;
+  if (!follower->probation.may_return(under_min_isr(), context.now_ns)) return false;
   for (const int32_t member : isr_) add_to_proposal(member);
   add_to_proposal(id);
   return true;
@@ -178,12 +182,12 @@ IsrState::Outcome IsrState::on_response(ErrorCode error, std::span<const int32_t
       set_isr(new_isr, now_ns);
       version_.partition_epoch = partition_epoch;
       recovering_ = false;
-      proposal_.clear();
+      end_proposal();
       return Outcome::kAccepted;
     }
     case ErrorCode::kIneligibleReplica:
     case ErrorCode::kOperationNotAttempted:
-      proposal_.clear();
+      end_proposal();
       next_proposal_ns_ = now_ns + kRejectionBackoffNs;
       return Outcome::kRejected;
     // An earlier attempt may have succeeded, so only the metadata can show which ISR is committed.
@@ -197,6 +201,62 @@ IsrState::Outcome IsrState::on_response(ErrorCode error, std::span<const int32_t
     default:
       return Outcome::kRetry;
   }
+}
+
+StallFacts IsrState::stall_facts(int64_t own_end, int64_t high_watermark, const IsrContext& context) const {
+  StallFacts facts{.follower_end = own_end,
+                   .others_end = own_end,
+                   .leader_end = leader_end_,
+                   .min_isr = min_isr(),
+                   .changing = recovering_ || handing_over() || !may_propose(context)};
+  for (const FollowerState& follower : followers_) {
+    if (!holds_high_watermark(follower, context)) continue;
+    // A follower that has not fetched in this leader epoch lacks no committed record.
+    const int64_t end = std::max(follower.end_offset, high_watermark);
+    facts.others_end = std::min(facts.others_end, std::max(end, facts.follower_end));
+    if (end >= facts.follower_end) continue;
+    facts.follower = follower.id;
+    facts.follower_end = end;
+  }
+  facts.remaining = isr_.size() - (in_isr(facts.follower) ? 1 : 0);
+  facts.remaining_work = std::ranges::all_of(
+      isr_, [&](int32_t id) { return id == leader_ || id == facts.follower || is_available(id, context.brokers); });
+  return facts;
+}
+
+bool IsrState::propose_removal(const StallRemoval& removal, const IsrContext& context) {
+  const auto follower = std::ranges::find(followers_, removal.follower, &FollowerState::id);
+  if (follower == followers_.end() || !may_propose(context)) return false;
+  if (!in_isr(removal.follower)) {
+    follower->probation.begin(removal.limit_ns, context.now_ns);
+    return false;
+  }
+  for (const int32_t member : isr_) {
+    if (member != removal.follower) add_to_proposal(member);
+  }
+  removal_ = removal;
+  return true;
+}
+
+void IsrState::advance_probation(int32_t id, int64_t high_watermark, uint64_t limit_ns, uint64_t now_ns) {
+  const auto follower = std::ranges::find(followers_, id, &FollowerState::id);
+  if (follower != followers_.end())
+    follower->probation.on_fetch(follower->end_offset, high_watermark, limit_ns, now_ns);
+}
+
+bool IsrState::has_probation_to_check(int64_t high_watermark) const {
+  return std::ranges::any_of(followers_, [&](const FollowerState& each) {
+    return each.probation.needs_checks(each.end_offset, high_watermark);
+  });
+}
+
+void IsrState::check_probations(int64_t high_watermark) {
+  for (FollowerState& follower : followers_) follower.probation.on_check(follower.end_offset, high_watermark);
+}
+
+void IsrState::forget_probations() {
+  removal_.reset();
+  for (FollowerState& follower : followers_) follower.probation = {};
 }
 
 bool IsrState::in_isr(int32_t id) const { return lists_broker(isr_, id); }
@@ -231,6 +291,12 @@ bool IsrState::keeps_up(const FollowerState& follower, const IsrContext& context
   return follower.caught_up_ns && context.now_ns - *follower.caught_up_ns <= context.max_lag_ns;
 }
 
+bool IsrState::holds_high_watermark(const FollowerState& follower, const IsrContext& context) const {
+  if (maybe_in_isr(follower.id)) return true;
+  // Otherwise, a follower of a busy partition might never reach the high watermark.
+  return !follower.probation.is_ignored() && keeps_up(follower, context) && is_isr_eligible(follower, context.brokers);
+}
+
 bool IsrState::may_propose(const IsrContext& context) const {
   return proposal_.empty() && context.now_ns >= next_proposal_ns_;
 }
@@ -238,6 +304,11 @@ bool IsrState::may_propose(const IsrContext& context) const {
 void IsrState::add_to_proposal(int32_t id) {
   const FollowerState* follower = find(id);
   proposal_.push_back({id, follower == nullptr ? -1 : follower->broker_epoch});
+}
+
+void IsrState::end_proposal() {
+  proposal_.clear();
+  removal_.reset();
 }
 
 }  // namespace pelton::broker

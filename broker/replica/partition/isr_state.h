@@ -11,6 +11,8 @@
 #include <vector>
 
 #include "broker/core/metadata/snapshot.h"
+#include "broker/replica/partition/laggard_entry.h"
+#include "broker/replica/rules/follower_stall.h"
 #include "proto/messages/error_code.h"
 
 namespace pelton::broker {
@@ -31,6 +33,14 @@ struct FollowerState : FollowerFetch {
   int64_t leader_end_at_fetch = -1;
   // This is the time of the last fetch, from a fetch with an empty log until the follower is in sync.
   std::optional<uint64_t> copying_ns;
+  Probation probation;
+};
+
+// The removal of a follower that alone has held back a commit.
+struct StallRemoval {
+  int32_t follower = -1;
+  uint64_t delay_ns = 0;  // A record has waited this long for the follower.
+  uint64_t limit_ns = 0;
 };
 
 struct IsrMember {
@@ -101,6 +111,21 @@ class IsrState {
   Outcome on_response(proto::ErrorCode error, std::span<const int32_t> new_isr, int32_t partition_epoch,
                       uint64_t now_ns);
 
+  // The following functions serve pelton.follower.stall.ms (broker/replica/rules/follower_stall.h).
+
+  // Returns the facts that this class knows. The caller adds those of the logs and of other partitions.
+  [[nodiscard]] StallFacts stall_facts(int64_t own_end, int64_t high_watermark, const IsrContext& context) const;
+  // Returns whether it has created a proposal. A follower outside the ISR needs none, and is ignored at once.
+  bool propose_removal(const StallRemoval& removal, const IsrContext& context);
+  // Returns nothing unless propose_removal() has created the pending proposal.
+  [[nodiscard]] std::optional<StallRemoval> pending_removal() const { return removal_; }
+  // Call it after on_fetch() while the setting is on.
+  void advance_probation(int32_t id, int64_t high_watermark, uint64_t limit_ns, uint64_t now_ns);
+  [[nodiscard]] bool has_probation_to_check(int64_t high_watermark) const;
+  void check_probations(int64_t high_watermark);
+  void forget_probations();
+  LaggardEntry& laggard_entry() { return laggard_entry_; }
+
   [[nodiscard]] IsrVersion version() const { return version_; }
   [[nodiscard]] int64_t epoch_start() const { return epoch_start_; }
   [[nodiscard]] uint64_t started_ns() const { return started_ns_; }
@@ -129,9 +154,11 @@ class IsrState {
  private:
   [[nodiscard]] const FollowerState* find(int32_t id) const;
   [[nodiscard]] bool keeps_up(const FollowerState& follower, const IsrContext& context) const;
+  [[nodiscard]] bool holds_high_watermark(const FollowerState& follower, const IsrContext& context) const;
   [[nodiscard]] bool may_propose(const IsrContext& context) const;
   void set_isr(std::span<const int32_t> members, uint64_t now_ns);
   void add_to_proposal(int32_t id);
+  void end_proposal();
 
   int32_t leader_;
   IsrVersion version_;
@@ -147,7 +174,9 @@ class IsrState {
   std::vector<int32_t> isr_;
   std::vector<Uuid> directories_;  // It is parallel to `followers_`.
   std::vector<IsrMember> proposal_;
+  std::optional<StallRemoval> removal_;
   std::vector<FollowerState> followers_;
+  LaggardEntry laggard_entry_;
 };
 
 }  // namespace pelton::broker

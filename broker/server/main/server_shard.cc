@@ -27,6 +27,7 @@
 #include "broker/replica/follower/follower_shard.h"
 #include "broker/replica/isr/isr_shard.h"
 #include "broker/replica/partition/partition_set.h"
+#include "broker/replica/recovery/intact_query.h"
 #include "broker/replica/recovery/recovery_shard.h"
 #include "broker/security/auth/audit_log.h"
 #include "broker/security/auth/authorizer.h"
@@ -119,7 +120,7 @@ void ServerShard::create_replication(ShardLinks& links) {
   local_leader_ = std::make_unique<LocalLeader>(*this);
   links.leaders.add(*local_leader_);
   isr_ = std::make_unique<IsrShard>(*this, *peer_shard_, ReplicationThrottle(*this, Kind::kLeader, links.leader_clock),
-                                    links.follower_contacts);
+                                    links.follower_contacts, make_intact_query(*this, *peer_shard_));
   followers_ = std::make_unique<FollowerShard>(*this, *peer_shard_,
                                                ReplicationThrottle(*this, Kind::kFollower, links.follower_clock));
   if (links.tiered) {

@@ -4,6 +4,8 @@
 
 #include <gtest/gtest.h>
 
+#include <algorithm>
+#include <array>
 #include <memory>
 #include <vector>
 
@@ -209,6 +211,81 @@ TEST_F(IsrStateTest, TheLowWatermarkCoversEveryLiveReplica) {
   EXPECT_EQ(state_.low_watermark(7, brokers_), 2);
   brokers_[3].fenced = true;
   EXPECT_EQ(state_.low_watermark(7, brokers_), 5);
+}
+
+TEST_F(IsrStateTest, FindsTheFollowerThatAloneHoldsBackARecord) {
+  info_.replicas = {1, 2, 3, 4};
+  lead({1, 2, 3, 4});
+  write(13);
+  for (int64_t ends = 0; ends < 256; ++ends) {
+    const std::array<int64_t, 4> end = {10 + (ends % 4), 10 + (ends / 4 % 4), 10 + (ends / 16 % 4), 10 + (ends / 64)};
+    for (const int32_t id : {2, 3, 4}) fetch(id, end[static_cast<size_t>(id - 1)]);
+    std::array<int64_t, 4> sorted = end;
+    std::ranges::sort(sorted);
+    const StallFacts facts = state_.stall_facts(end[0], 10, context());
+    const bool alone = sorted[0] < sorted[1] && sorted[0] != end[0];
+    ASSERT_EQ(may_continue_without(facts), alone) << ends;
+    if (!alone) continue;
+    EXPECT_EQ(end[static_cast<size_t>(facts.follower - 1)], sorted[0]);
+    EXPECT_EQ(facts.others_end, sorted[1]);
+    EXPECT_EQ(facts.remaining, 3U);
+  }
+}
+
+TEST_F(IsrStateTest, AStalledFollowerHoldsBackCommitsUntilItsRemovalAndFromItsNextProposal) {
+  lead({1, 2, 3});
+  for (const bool by_metadata : {false, true}) {
+    const int64_t before = end_;
+    fetch(3, before);
+    write(before + 10);
+    fetch(2, end_);
+    ASSERT_TRUE(state_.propose_removal({.follower = 3, .limit_ns = 1}, context()));
+    EXPECT_EQ(proposal(), (Members{{1, -1}, {2, 102}}));
+    EXPECT_EQ(committed(), before);
+    if (by_metadata) {
+      info_.partition_epoch = state_.version().partition_epoch;
+      publish({1, 2});
+    } else {
+      EXPECT_EQ(respond(ErrorCode::kNone, {1, 2}), kAccepted);
+    }
+    fetch(3, end_);
+    state_.advance_probation(3, end_, 1, now_ns_);
+    write(end_ + 10);
+    fetch(2, end_);
+    EXPECT_EQ(committed(), end_) << "the follower has caught up, but is ignored";
+    now_ns_ += Probation::kFirstWaitNs;
+    EXPECT_FALSE(state_.propose_expansion(3, end_, context())) << "it is below the high watermark";
+    fetch(3, end_);
+    ASSERT_TRUE(state_.propose_expansion(3, end_, context()));
+    write(end_ + 10);
+    fetch(2, end_);
+    EXPECT_EQ(committed(), end_ - 10);
+    EXPECT_EQ(respond(ErrorCode::kNone, {1, 2, 3}), kAccepted);
+  }
+}
+
+TEST_F(IsrStateTest, ARejectedRemovalChangesNothing) {
+  lead({1, 2, 3});
+  fetch(3, 10);
+  write(20);
+  fetch(2, 20);
+  ASSERT_TRUE(state_.propose_removal({.follower = 3}, context()));
+  EXPECT_EQ(respond(ErrorCode::kIneligibleReplica), kRejected);
+  EXPECT_FALSE(state_.pending_removal());
+  EXPECT_EQ(committed(), 10);
+}
+
+TEST_F(IsrStateTest, AStalledFollowerOutsideTheIsrIsIgnoredWithoutAProposal) {
+  lead({1, 2});
+  fetch(3, 10);
+  write(20);
+  fetch(2, 20);
+  const StallFacts facts = state_.stall_facts(20, 10, context());
+  EXPECT_TRUE(may_continue_without(facts));
+  EXPECT_FALSE(state_.propose_removal({.follower = facts.follower}, context()));
+  EXPECT_EQ(committed(), 20);
+  state_.forget_probations();
+  EXPECT_EQ(committed(), 10);
 }
 
 class IsolationTest : public IsrStateTest {
