@@ -207,7 +207,7 @@ class Io {
   virtual void send(SocketFd socket, SendOp& op) = 0;
   // Inline attempts: bytes taken by the kernel, or -EAGAIN, or a negative errno. try_sendfile may block
   // for the disk when the range is not cached: ask cached() first. A short count from try_sendfile
-  // with the range past the end of the file is 0.
+  // with the range past the end of the file is 0. It returns -EBUSY instead of waiting for a worker's lock on the file.
   virtual int64_t try_send(SocketFd socket, const iovec* pieces, int count, bool more) = 0;
   virtual int64_t try_sendfile(SocketFd socket, FileFd file, uint64_t position, size_t length) = 0;
   // A pipe through which a file's bytes go to a socket without passing through the process; nullopt when all of

@@ -10,6 +10,7 @@
 
 #include "reactor/base/check.h"
 #include "reactor/linux/disk_id.h"
+#include "reactor/linux/file_gates.h"
 #include "reactor/linux/page_cache.h"
 #include "reactor/linux/page_loading.h"
 #include "reactor/linux/pipe_pool.h"
@@ -69,11 +70,14 @@ int64_t perform(const FileJob& job) {
     // fdatasync is not enough: ext4 may skip the journal commit if the directory has not grown.
     case JobKind::kSyncDirectory:
       return negated_errno(::fsync(range.file));
-    case JobKind::kUnlink:
+    case JobKind::kUnlink: {
+      const posix::ClosedGate gate(job.path);
       return negated_errno(::unlink(job.path));
+    }
     case JobKind::kRemoveDirectory:
       return negated_errno(::rmdir(job.path));
     case JobKind::kTask:
+      posix::mark_file_thread();
       return job.task->work(job.task->owner, *job.files);
   }
   std::unreachable();

@@ -3,9 +3,11 @@
 #include <sys/socket.h>
 
 #include <algorithm>
+#include <cerrno>
 #include <chrono>
 #include <thread>
 
+#include "reactor/linux/file_gates.h"
 #include "reactor/linux/posix_sockets.h"
 
 namespace pelton {
@@ -42,7 +44,13 @@ int64_t LinuxIo::try_send(SocketFd socket, const iovec* pieces, int count, bool 
 }
 
 int64_t LinuxIo::try_sendfile(SocketFd socket, FileFd file, uint64_t position, size_t length) {
-  return posix::try_sendfile(socket, file, position, length);
+  const posix::GatePass pass(file);
+  return pass.admitted() ? posix::try_sendfile(socket, file, position, length) : -EBUSY;
+}
+
+int64_t LinuxIo::try_fill(const Pipe& pipe, const FileRange& range) {
+  const posix::GatePass pass(range.file);
+  return pass.admitted() ? posix::fill_pipe(pipe, range.file, range.position, range.length) : -EBUSY;
 }
 
 int64_t LinuxIo::try_drain(SocketFd socket, const Pipe& pipe, size_t length, bool more) {

@@ -37,9 +37,7 @@ class LinuxIo : public Io {
   int64_t try_sendfile(SocketFd socket, FileFd file, uint64_t position, size_t length) override;
   std::optional<Pipe> borrow_pipe() override { return pipes_.borrow(); }
   void give_back(const Pipe& pipe, bool empty) override { pipes_.give_back(pipe, empty); }
-  int64_t try_fill(const Pipe& pipe, const FileRange& range) override {
-    return posix::fill_pipe(pipe, range.file, range.position, range.length);
-  }
+  int64_t try_fill(const Pipe& pipe, const FileRange& range) override;
   int64_t try_drain(SocketFd socket, const Pipe& pipe, size_t length, bool more) override;
   void finish_sending(SocketFd socket) override;
   void shutdown(SocketFd socket) override;

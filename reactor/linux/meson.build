@@ -4,6 +4,7 @@ sources = files(
   'direct_read.cc',
   'disk_id.cc',
   'doorbell.cc',
+  'file_gates.cc',
   'file_lock.cc',
   'file_shrinking.cc',
   'file_workers.cc',

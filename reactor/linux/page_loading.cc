@@ -20,6 +20,7 @@
 
 #include "reactor/linux/direct_read.h"
 #include "reactor/linux/disk_id.h"
+#include "reactor/linux/file_gates.h"
 #include "reactor/linux/page_cache.h"
 
 namespace pelton::posix {
@@ -143,6 +144,7 @@ bool buffered_reads_lock(int file) {
   if (const auto known = is_xfs.find(device); known != is_xfs.end()) return known->second;
   struct statfs kind{};
   if (::fstatfs(file, &kind) != 0) return false;
+  if (kind.f_type == XFS_SUPER_MAGIC) enable_file_gates();
   return is_xfs.emplace(device, kind.f_type == XFS_SUPER_MAGIC).first->second;
 }
 

@@ -29,7 +29,8 @@ std::vector<PageRun> missing_pages(int file, uint64_t position, uint64_t length)
 // Evicts the clean pages of a run that are not in use.
 void evict_pages(int file, PageRun run);
 
-// Returns whether the file is on XFS. It does not ask the server of a FUSE or network file system.
+// Returns whether the file is on XFS, and then turns the file gates on. It does not ask the server of a FUSE or network
+// file system.
 bool buffered_reads_lock(int file);
 
 // Blocks until the range is in the page cache, or returns the disk's error. Success is no promise: where the kernel

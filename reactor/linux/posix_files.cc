@@ -4,6 +4,7 @@
 #include <climits>
 #include <cstdlib>
 #include <memory>
+#include <optional>
 #include <utility>
 
 #include <dirent.h>
@@ -17,6 +18,7 @@
 #include "reactor/base/check.h"
 #include "reactor/linux/bulk_sync.h"
 #include "reactor/linux/direct_read.h"
+#include "reactor/linux/file_gates.h"
 #include "reactor/linux/file_lock.h"
 #include "reactor/linux/file_shrinking.h"
 #include "reactor/linux/page_cache.h"
@@ -176,6 +178,8 @@ Result<size_t> PosixFiles::pread_uncached(FileFd fd, MutableBytes into, uint64_t
 }
 
 Status PosixFiles::pwritev(FileFd fd, const iovec* pieces, int count, uint64_t position) {
+  std::optional<posix::ClosedGate> gate;
+  if (posix::is_file_thread() && posix::buffered_reads_lock(fd)) gate.emplace(fd);
   size_t left = total_bytes(pieces, count);
   std::vector<iovec> rest;
   while (left > 0) {
@@ -204,6 +208,7 @@ Result<uint64_t> PosixFiles::size(FileFd fd) {
 // it to the disk, behind all else that is on its way there (auto_da_alloc).
 Status PosixFiles::truncate(FileFd fd, uint64_t to) {
   if (size(fd) == to) return {};
+  const posix::ClosedGate gate(fd);
   return status_of(retrying([&] { return ::ftruncate(fd, static_cast<off_t>(to)); }));
 }
 
@@ -218,13 +223,21 @@ Status PosixFiles::write_back(FileFd fd, uint64_t position, uint64_t length) {
   return result != 0 && (errno == ENOSYS || errno == EPERM) ? Status() : status_of(result);
 }
 
-uint64_t PosixFiles::shrink_unlinked(FileFd fd, uint64_t bytes) { return posix::shrink_unlinked(fd, bytes); }
+uint64_t PosixFiles::shrink_unlinked(FileFd fd, uint64_t bytes) {
+  const posix::ClosedGate gate(fd);
+  return posix::shrink_unlinked(fd, bytes);
+}
 
 Status PosixFiles::rename(const std::string& from, const std::string& to) {
+  const posix::ClosedGate source(from.c_str());
+  const posix::ClosedGate replaced(to.c_str());
   return status_of(::rename(from.c_str(), to.c_str()));
 }
 
-Status PosixFiles::unlink(const std::string& path) { return status_of(::unlink(path.c_str())); }
+Status PosixFiles::unlink(const std::string& path) {
+  const posix::ClosedGate gate(path.c_str());
+  return status_of(::unlink(path.c_str()));
+}
 
 Status PosixFiles::make_directory(const std::string& path) {
   if (::mkdir(path.c_str(), kDirectoryMode) == 0 || errno == EEXIST) return {};

@@ -153,6 +153,7 @@ bool DirectSender::shares_record(const SendPiece& piece) const {
 
 bool DirectSender::sent_by_file(int64_t result, uint64_t asked) {
   if (result == -EAGAIN) return wait_writable();
+  if (result == -EBUSY) return read_file();
   if (result <= 0) return tell_apart();
   auto sent = static_cast<uint64_t>(result);
   counters_.sendfile_bytes += sent;

@@ -19,6 +19,7 @@ unit_programs += {
     'epoll/epoll_io_test.cc',
     'linux/cgroup_test.cc',
     'linux/file_calls_test.cc',
+    'linux/file_gates_test.cc',
     'linux/file_shrinking_test.cc',
     'linux/page_cache_test.cc',
     'linux/posix_files_test.cc',

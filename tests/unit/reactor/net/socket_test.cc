@@ -679,6 +679,13 @@ TEST_F(ScriptedSocketTest, ASendfileErrorIsThePeersWhenTheRangeCanBeRead) {
   EXPECT_EQ(here.pool().used_bytes(), 0u);
 }
 
+TEST_F(ScriptedSocketTest, AFileThatAWorkerHasLockedIsReadOffTheShard) {
+  script->sendfile_error = -EBUSY;
+  send_one(SendPath::kAuto);
+  EXPECT_EQ(here.collect(300'004), "head" + data);
+  EXPECT_GT(script->reads, 0);
+}
+
 TEST_F(ScriptedSocketTest, ShortSendfilesGoOn) {
   script->sendfile_most = 7'777;
   send_one(SendPath::kAuto);
