@@ -7,6 +7,7 @@
 #include "broker/coordinator/runtime/coordinator_lookup.h"
 #include "broker/coordinator/runtime/partition_log.h"
 #include "broker/core/shard/broker_shard.h"
+#include "broker/replica/partition/lacking_replicas.h"
 #include "broker/replica/partition/partition_set.h"
 #include "broker/replica/partition/replica.h"
 #include "reactor/base/backoff.h"
@@ -100,6 +101,16 @@ void CoordinatorShard::resigned(int32_t index) {
 void CoordinatorShard::on_replica_removed(Partition& partition) {
   auto found = coordinators_.find(partition.id().partition);
   if (found != coordinators_.end() && found->second.topic_id == partition.topic_id()) resigned(found->first);
+}
+
+// A repair or an accepted loss ends the backoff of a load that has failed on those records.
+void CoordinatorShard::on_condition_changed(Partition& partition) {
+  load_more();
+  const auto found = coordinators_.find(partition.id().partition);
+  if (found == coordinators_.end() || found->second.topic_id != partition.topic_id()) return;
+  if (has_open_repair(partition) || !std::exchange(found->second.failed_on_lack, false)) return;
+  retry_delay_ns_ = 0;
+  environment_.timers().start(retry_, environment_.now_ns());
 }
 
 void CoordinatorShard::drop(int32_t index) {
@@ -257,6 +268,7 @@ void CoordinatorShard::report_load(const CoordinatorPartition& partition) {
   int32_t index = partition.partition_index();
   bool failed = partition.state() == CoordinatorPartition::State::kFailed;
   if (Partition* source = here_.partitions->find(coordinators_.at(index).topic_id, index)) {
+    coordinators_.at(index).failed_on_lack = failed && has_open_repair(*source);
     here_.partitions->set_unusable(*source, failed || source->log().failed());
   }
   if (failed) {

@@ -100,11 +100,12 @@ class CoordinatorShard final : public CoordinatorHost, public ReplicaListener {
     // These two identify the log that the state was read from.
     const Uuid topic_id;
     const uint32_t log_generation;
+    bool failed_on_lack = false;  // The load has failed while the log had missing or damaged records.
     CoordinatorPartition runtime;
   };
 
   void on_replica_removed(Partition& partition) override;
-  void on_condition_changed(Partition& /*partition*/) override { load_more(); }
+  void on_condition_changed(Partition& partition) override;
   void wants_flush(CoordinatorPartition& partition) override;
   void wants_reload(CoordinatorPartition& partition) override;
 

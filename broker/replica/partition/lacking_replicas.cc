@@ -49,7 +49,9 @@ std::string describe_silent_holders(const std::vector<int32_t>& holders) {
 }
 
 std::string describe_blocked_repair(const Partition& partition) {
-  std::string text = "the repair is blocked: the disk lacks room for 2 more segments, or the other copies do not fit";
+  std::string text =
+      "the repair is blocked: the disk lacks room for 2 more segments, or the other copies do not fit. Accepting the "
+      "loss needs that room too, so enlarge a full disk or delete other records first";
   if (partition.is_leader()) {
     text += fmt::format(". Move the leadership without loss with {}", partition_command("hand-over", partition));
   }

@@ -125,7 +125,10 @@ Error accept_losses(client::Admin& admin, const Losses& losses, client::Partitio
     for (const auto& [id, range] : ranges) {
       errors[id] =
           Error(ErrorCode::kTimedOut,
-                fmt::format("broker {} has not confirmed the loss; see its log and repeat the command", broker));
+                fmt::format("broker {} has not confirmed the loss, and its log has the cause. If its disk lacks room "
+                            "for 2 more segments, which the rewrite needs, enlarge the disk or free space with "
+                            "'pelton-cli topic delete-records' or 'topic delete'. Then repeat the command",
+                            broker));
     }
   }
   return {};
