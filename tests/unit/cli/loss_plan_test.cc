@@ -4,6 +4,8 @@
 
 #include <cstdint>
 
+#include "tools/cli/rules/cluster_state.h"
+
 namespace pelton::cli::loss_plan_test {
 namespace {
 
@@ -33,6 +35,9 @@ TEST(LossPlan, ATieredHoleIsALackAlthoughTheLocalLogIsIntact) {
   CopyIntegrity leader = lacking(5, 9);
   leader.intact = true;
   EXPECT_EQ(holding_of({{1, leader}}, 1), Holding::kLacksRecords);
+  EXPECT_TRUE(has_complete_local_log(leader)) << "the hole must not block a rolling restart";
+  EXPECT_FALSE(has_complete_local_log(lacking(5, 9)));
+  EXPECT_FALSE(has_complete_local_log({.state = kUnverified, .intact = true}));
 }
 
 TEST(LossPlan, WaitsUntilAnOpenLogReportsNoRange) {

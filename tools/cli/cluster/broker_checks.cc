@@ -112,6 +112,10 @@ Error run_broker_check(Arguments& arguments, BrokerCheck check) {
     const Error unread = counts_copies ? read_copies(admin, *cluster, is_hosted) : Error();
     // The copies do not decide whether a broker is empty. They only complete its table.
     if (unread && check != find_is_empty) return unread;
+    // All replicas share the object store, so no restart changes a hole in it. The brokers' probes ignore it too.
+    for (PartitionState& partition : cluster->partitions) {
+      std::erase_if(partition.incomplete, [](const auto& entry) { return has_complete_local_log(entry.second); });
+    }
     auto found = check(admin, *cluster, id);
     if (!found) return found.error();
     if (Error error = found->yes ? check_all_visible(admin, *cluster, id) : Error()) return error;

@@ -30,6 +30,10 @@ bool counts_as_copy(const client::CopyIntegrity& copy) {
                                  .has_damage = copy.has_damage || copy.lack_offsets > 0});
 }
 
+bool has_complete_local_log(const client::CopyIntegrity& copy) {
+  return copy.intact && broker::counts_as_copy({.copy_state = std::to_underlying(copy.state), .intact = true});
+}
+
 bool BrokerState::has_severe_problem() const { return std::ranges::any_of(problems, &client::BrokerProblem::severe); }
 
 bool BrokerState::cordoned() const {

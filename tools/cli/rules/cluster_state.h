@@ -21,6 +21,8 @@ BrokerIds without_ids(BrokerIds ids, const BrokerIds& removed);
 
 // Applies the rule of broker/core/common/copy_rule.h to a broker's report.
 bool counts_as_copy(const client::CopyIntegrity& copy);
+// Returns whether a replica of a cluster would count without a hole in tiered storage, which only a leader reports.
+bool has_complete_local_log(const client::CopyIntegrity& copy);
 
 struct BrokerState {
   std::string address;
