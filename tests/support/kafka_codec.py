@@ -345,12 +345,16 @@ def _isal_crc32c():
     return function
 
 
+def fast_crc32c(data):
+    return _isal_crc32c()(bytes(data), len(data), 0xFFFFFFFF) ^ 0xFFFFFFFF
+
+
 def crc32c(data):
     """Large inputs go to ISA-L, because the loop below is slow. The broker uses ISA-L too, so small inputs keep the
     loop as an independent implementation."""
-    crc = 0xFFFFFFFF
     if len(data) > 4096:
-        return _isal_crc32c()(bytes(data), len(data), crc) ^ 0xFFFFFFFF
+        return fast_crc32c(data)
+    crc = 0xFFFFFFFF
     for byte in data:
         crc = crc >> 8 ^ _CRC32C[(crc ^ byte) & 0xFF]
     return crc ^ 0xFFFFFFFF
