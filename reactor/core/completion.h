@@ -11,6 +11,7 @@
 
 #include "reactor/base/check.h"
 #include "reactor/base/intrusive_list.h"
+#include "reactor/core/work_name.h"
 
 namespace pelton {
 
@@ -24,6 +25,7 @@ class Completion : public ListHook<ReadyTag> {
   static Completion bind(Owner* owner) {
     return Completion(owner, [](void* self, int32_t result) {
       (static_cast<Owner*>(self)->*Method)(result);
+      return work_name<Method>();
     });
   }
 
@@ -54,7 +56,8 @@ class Completion : public ListHook<ReadyTag> {
   }
 
  private:
-  using Run = void (*)(void* owner, int32_t result);
+  friend class Loop;
+  using Run = WorkName (*)(void* owner, int32_t result);
   Completion(void* owner, Run function) : owner_(owner), run_(function) {}
 
   void* owner_;

@@ -63,7 +63,7 @@ bool Loop::run_work() {
 
 bool Loop::fire_timers() {
   WorkStep step(budget_);
-  const bool fired = timers_.advance(now_ns_, &step) > 0;
+  const bool fired = timers_.advance(now_ns_, &step, &monitor_) > 0;
   if (timers_.has_overdue()) budget_.defer(overdue_timers_);
   return fired;
 }
@@ -72,8 +72,8 @@ bool Loop::fire_timers() {
 bool Loop::run_deferred() {
   if (!budget_.has_deferred()) return false;
   // A stopped loop would never run the completions that it reaps, and destructors wait for them.
-  if (!stopped_) io_.poll(reaped_early_, kDoNotWait);
-  budget_.run_deferred();
+  if (!stopped_) poll_without_waiting(reaped_early_);
+  budget_.run_deferred(&monitor_);
   run_turn_ends();
   return true;
 }
@@ -84,6 +84,7 @@ void Loop::count_turn() {
   counters_.last_turn_ns = took;
   if (took > kStallNs) ++counters_.stalled_turns;
   counters_.longest_turn_ns = std::max(counters_.longest_turn_ns, took);
+  monitor_.end_iteration(now_ns_, now_ns_ + took);
 }
 
 void Loop::run() {
@@ -102,9 +103,15 @@ void Loop::run_polling() {
     bool sleeps = std::max(now_ns_, idle_since) - idle_since >= polling.window_ns();
     io_.poll(ready_, wait_deadline(sleeps));
     bool ran = run_work();
-    if (polled && !sleeps) counters_.busy_poll_ns += now_ns_ - previous;
+    if (polled && !sleeps) {
+      counters_.busy_poll_ns += now_ns_ - previous;
+      monitor_.add_busy_time(now_ns_ - previous);
+    }
     polled = !ran && !sleeps;
-    if (!ran) continue;
+    if (!ran) {
+      monitor_.sample_if_due(now_ns_);
+      continue;
+    }
     polling.note_pause(now_ns_ - idle_since);
     count_turn();
     idle_since = io_.now_ns();
@@ -122,6 +129,19 @@ std::optional<uint64_t> Loop::wait_deadline(bool wait) {
   return timers_.next_ns();
 }
 
+void Loop::complete(Completion& completion) {
+  completion.pending_ = false;
+  monitor_.run(completion.run_, completion.owner_, completion.result_);
+}
+
+void Loop::poll_without_waiting(ReadyList& reaped) {
+  const auto poll = [](Io& io, ReadyList& list) -> WorkName {
+    io.poll(list, kDoNotWait);
+    return "Io::poll";
+  };
+  monitor_.run(+poll, io_, reaped);
+}
+
 bool Loop::run_ready() {
   ReadyList turn;
   turn.swap(ready_);
@@ -132,7 +152,7 @@ bool Loop::run_ready() {
     ++ran;
     Completion& completion = turn.front();
     turn.pop_front();
-    completion.run();
+    complete(completion);
     if (turn.empty() || !flush_is_due(flushed_ns)) continue;
     if (queue_time_is_over(now_ns_)) break;
     flush_early();
@@ -156,7 +176,7 @@ void Loop::flush_early() {
   flushes_early_ = true;
   for (int phase : {kPhaseWrite, kPhaseAnswer, kPhaseSend}) run_phase(phase);
   flushes_early_ = false;
-  io_.poll(reaped_early_, kDoNotWait);
+  poll_without_waiting(reaped_early_);
 }
 
 // Other completions that the polls reap wait for the next iteration.
@@ -164,7 +184,7 @@ void Loop::run_expected() {
   while (!expected_.empty() && io_.now_ns() - now_ns_ < flush_interval_ns_) {
     ReadyList reaped;
     ReadyList arrived;
-    io_.poll(reaped, kDoNotWait);
+    poll_without_waiting(reaped);
     while (!reaped.empty()) {
       Completion& completion = reaped.front();
       reaped.pop_front();
@@ -175,7 +195,7 @@ void Loop::run_expected() {
     while (!arrived.empty()) {
       Completion& completion = arrived.front();
       arrived.pop_front();
-      completion.run();
+      complete(completion);
     }
   }
 }
@@ -199,7 +219,7 @@ bool Loop::run_phase(int phase) {
   while (!now.empty()) {
     TurnEnd& end = now.front();
     now.pop_front();
-    end.run_(end.owner_);
+    monitor_.run(end.run_, end.owner_);
   }
   return true;
 }

@@ -12,6 +12,7 @@
 // With `shuffle` the order of ready completions is drawn from Io::random, to find hidden order.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <optional>
 #include <vector>
@@ -19,8 +20,10 @@
 #include "reactor/base/intrusive_list.h"
 #include "reactor/core/completion.h"
 #include "reactor/core/io.h"
+#include "reactor/core/stall_monitor.h"
 #include "reactor/core/timer_wheel.h"
 #include "reactor/core/work_budget.h"
+#include "reactor/core/work_name.h"
 
 namespace pelton {
 
@@ -31,14 +34,18 @@ class TurnEnd : public ListHook<TurnEndTag> {
  public:
   template <auto Method, class Owner>
   static TurnEnd bind(Owner* owner, int phase) {
-    return TurnEnd(owner, [](void* self) { (static_cast<Owner*>(self)->*Method)(); }, phase);
+    const Run run = [](void* self) {
+      (static_cast<Owner*>(self)->*Method)();
+      return work_name<Method>();
+    };
+    return TurnEnd(owner, run, phase);
   }
   // Lower phases run first: see the constants below.
   int phase() const { return phase_; }
 
  private:
   friend class Loop;
-  using Run = void (*)(void* owner);
+  using Run = WorkName (*)(void* owner);
   TurnEnd(void* owner, Run run, int phase) : owner_(owner), run_(run), phase_(phase) {}
 
   void* owner_;
@@ -65,7 +72,7 @@ struct LoopCounters {
 
 class Loop {
  public:
-  static constexpr uint64_t kStallNs = 10'000'000;
+  static constexpr uint64_t kStallNs = StallMonitor::kStallNs;
   // An iteration runs completions for about this long, and then messages for as long. The rest stays queued in order.
   static constexpr uint64_t kQueueTimeNs = 1'000'000;
 
@@ -76,6 +83,11 @@ class Loop {
   WorkBudget& budget() { return budget_; }
   // The time of this turn (read once after poll).
   uint64_t now_ns() const { return now_ns_; }
+  // In a long iteration with a StallObserver, these two times advance with the kernel's ticks. The first is that of the
+  // start of the running work and reads no clock. Use them only to report durations.
+  uint64_t recent_ns() const { return std::max(now_ns_, monitor_.last_tick_ns()); }
+  uint64_t coarse_now_ns() const { return std::max(now_ns_, monitor_.read_tick_ns()); }
+  StallMonitor& monitor() { return monitor_; }
   int64_t wall_ms() { return io_.wall_ms(); }
   const LoopCounters& counters() const { return counters_; }
 
@@ -118,6 +130,8 @@ class Loop {
   bool run_work();
   void run_polling();
   bool run_ready();
+  void complete(Completion& completion);
+  void poll_without_waiting(ReadyList& reaped);
   bool fire_timers();
   void fire_overdue_timers() { fire_timers(); }
   bool run_deferred();
@@ -147,6 +161,7 @@ class Loop {
   uint64_t busy_poll_ns_ = 0;
   uint64_t flush_interval_ns_ = 0;
   LoopCounters counters_;
+  StallMonitor monitor_;
   bool shuffle_;
   bool stopped_ = false;
   bool flushes_early_ = false;

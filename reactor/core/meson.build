@@ -4,8 +4,10 @@ sources = files(
   'file_system.cc',
   'loop.cc',
   'shard.cc',
+  'stall_monitor.cc',
   'time_slice.cc',
   'timer_wheel.cc',
   'turn_line.cc',
   'work_budget.cc',
+  'work_name.cc',
 )

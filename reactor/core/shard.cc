@@ -85,7 +85,7 @@ bool Shard::deliver_some(Messages& messages) {
   for (int delivered = 0; !due.empty() && !must_pause(delivered); ++delivered) {
     Message& message = due.front();
     due.pop_front();
-    message.deliver(*this);  // from here on it may be sent again, or be gone
+    deliver(message);  // from here on it may be sent again, or be gone
   }
   messages.splice(messages.begin(), due);
   return true;
@@ -106,7 +106,7 @@ bool Shard::deliver_mail() {
       }
       Message* message = mailboxes_.pop(from, id_);
       if (message == nullptr) break;
-      message->deliver(*this);
+      deliver(*message);
     }
     if (taken == 0) return;
     delivered = true;

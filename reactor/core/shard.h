@@ -12,6 +12,7 @@
 
 #include "reactor/base/intrusive_list.h"
 #include "reactor/core/loop.h"
+#include "reactor/core/work_name.h"
 
 namespace pelton {
 
@@ -25,7 +26,10 @@ class Message : public ListHook<OverflowTag> {
   // Calls (owner->*Method)(Shard& here) on the receiving shard.
   template <auto Method, class Owner>
   static Message bind(Owner* owner) {
-    return Message(owner, [](void* self, Shard& here) { (static_cast<Owner*>(self)->*Method)(here); });
+    return Message(owner, [](void* self, Shard& here) {
+      (static_cast<Owner*>(self)->*Method)(here);
+      return work_name<Method>();
+    });
   }
   Message(const Message& other) : owner_(other.owner_), deliver_(other.deliver_) {}
   Message& operator=(const Message&) = delete;
@@ -34,7 +38,7 @@ class Message : public ListHook<OverflowTag> {
 
  private:
   friend class Shard;
-  using Deliver = void (*)(void* owner, Shard& here);
+  using Deliver = WorkName (*)(void* owner, Shard& here);
   Message(void* owner, Deliver function) : owner_(owner), deliver_(function) {}
   void* owner_;
   Deliver deliver_;
@@ -74,6 +78,7 @@ class Shard {
  private:
   using Messages = IntrusiveList<Message, OverflowTag>;
 
+  void deliver(Message& message) { loop_.monitor().run(message.deliver_, message.owner_, *this); }
   bool deliver_mail();
   void collect_from_outside();
   bool deliver_some(Messages& messages);

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <bit>
 
+#include "reactor/core/stall_monitor.h"
 #include "reactor/core/work_budget.h"
 
 namespace pelton {
@@ -52,21 +53,25 @@ void TimerWheel::cascade(int level) {
   }
 }
 
-int TimerWheel::fire_due(WorkStep* step) {
+int TimerWheel::fire_due(WorkStep* step, StallMonitor* monitor) {
   constexpr size_t kTimerCost = 8;
   int fired = 0;
   while (!due_.empty() && (step == nullptr || !step->must_yield(kTimerCost))) {
     Timer& timer = due_.front();
     due_.pop_front();
     ++fired;
-    timer.fire_(timer.owner_);
+    if (monitor != nullptr) {
+      monitor->run(timer.fire_, timer.owner_);
+    } else {
+      timer.fire_(timer.owner_);
+    }
   }
   return fired;
 }
 
-int TimerWheel::advance(uint64_t now_ns, WorkStep* step) {
+int TimerWheel::advance(uint64_t now_ns, WorkStep* step, StallMonitor* monitor) {
   uint64_t target = now_ns / kTickNs;
-  int fired = fire_due(step);
+  int fired = fire_due(step, monitor);
   while (tick_ < target && due_.empty()) {
     std::optional<uint64_t> next = next_tick();
     if (!next || *next > target) {
@@ -82,7 +87,7 @@ int TimerWheel::advance(uint64_t now_ns, WorkStep* step) {
     size_t index = tick_ & (kSlots - 1);
     due_.swap(slots_[0][index]);
     occupied_[0] &= ~(uint64_t{1} << index);
-    fired += fire_due(step);
+    fired += fire_due(step, monitor);
   }
   return fired;
 }

@@ -13,9 +13,11 @@
 #include <optional>
 
 #include "reactor/base/intrusive_list.h"
+#include "reactor/core/work_name.h"
 
 namespace pelton {
 
+class StallMonitor;
 class WorkStep;
 struct TimerTag;
 
@@ -24,7 +26,10 @@ class Timer : public ListHook<TimerTag> {
   // Calls (owner->*Method)() when it fires.
   template <auto Method, class Owner>
   static Timer bind(Owner* owner) {
-    return Timer(owner, [](void* self) { (static_cast<Owner*>(self)->*Method)(); });
+    return Timer(owner, [](void* self) {
+      (static_cast<Owner*>(self)->*Method)();
+      return work_name<Method>();
+    });
   }
   Timer(const Timer& other) : owner_(other.owner_), fire_(other.fire_) {}
   Timer& operator=(const Timer&) = delete;
@@ -34,7 +39,7 @@ class Timer : public ListHook<TimerTag> {
 
  private:
   friend class TimerWheel;
-  using Fire = void (*)(void* owner);
+  using Fire = WorkName (*)(void* owner);
   Timer(void* owner, Fire fire) : owner_(owner), fire_(fire) {}
 
   void* owner_;
@@ -53,7 +58,7 @@ class TimerWheel {
   void cancel(Timer& timer);
   // Fires what is due at `now_ns`. A timer may start or cancel any timer, itself included.
   // Returns how many fired. If `step` must yield, the other timers stay active and fire first in the next call.
-  int advance(uint64_t now_ns, WorkStep* step = nullptr);
+  int advance(uint64_t now_ns, WorkStep* step = nullptr, StallMonitor* monitor = nullptr);
   bool has_overdue() const { return !due_.empty(); }
   // A time at or before the next deadline, nullopt when no timer runs. Never later than the next
   // deadline; may be earlier when only coarse levels are occupied.
@@ -67,7 +72,7 @@ class TimerWheel {
 
   void place(Timer& timer, uint64_t earliest);
   void cascade(int level);
-  int fire_due(WorkStep* step);
+  int fire_due(WorkStep* step, StallMonitor* monitor);
   std::optional<uint64_t> next_tick() const;
   std::optional<uint64_t> next_tick_on(int level) const;
 

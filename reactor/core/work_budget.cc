@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "reactor/core/io.h"
+#include "reactor/core/stall_monitor.h"
 
 namespace pelton {
 
@@ -25,7 +26,7 @@ uint64_t WorkBudget::charge(uint64_t since_ns, size_t units) {
 }
 
 // The first one runs even if the budget is spent, so that a stream of new work cannot starve the queue.
-void WorkBudget::run_deferred() {
+void WorkBudget::run_deferred(StallMonitor* monitor) {
   IntrusiveList<DeferredWork, DeferredWork> due;
   due.swap(queue_);
   running_deferred_ = true;
@@ -33,7 +34,11 @@ void WorkBudget::run_deferred() {
   while (!due.empty()) {
     DeferredWork& work = due.front();
     due.pop_front();
-    work.run_(work.owner_);
+    if (monitor != nullptr) {
+      monitor->run(work.run_, work.owner_);
+    } else {
+      work.run_(work.owner_);
+    }
     charge(charged_until_ns_, 1);
     if (spent_) break;
   }

@@ -16,17 +16,22 @@
 #include <cstdint>
 
 #include "reactor/base/intrusive_list.h"
+#include "reactor/core/work_name.h"
 
 namespace pelton {
 
 class Io;
+class StallMonitor;
 
 // The rest of some long work, embedded in its owner. Destroying it cancels it.
 class DeferredWork : public ListHook<DeferredWork> {
  public:
   template <auto Method, class Owner>
   static DeferredWork bind(Owner* owner) {
-    return {owner, [](void* self) { (static_cast<Owner*>(self)->*Method)(); }};
+    return {owner, [](void* self) {
+              (static_cast<Owner*>(self)->*Method)();
+              return work_name<Method>();
+            }};
   }
   DeferredWork(const DeferredWork&) = delete;
   DeferredWork& operator=(const DeferredWork&) = delete;
@@ -37,7 +42,7 @@ class DeferredWork : public ListHook<DeferredWork> {
 
  private:
   friend class WorkBudget;
-  using Run = void (*)(void* owner);
+  using Run = WorkName (*)(void* owner);
   DeferredWork(void* owner, Run run) : owner_(owner), run_(run) {}
 
   void* owner_;
@@ -72,7 +77,7 @@ class WorkBudget {
   void renew();
   [[nodiscard]] bool has_deferred() const { return !queue_.empty(); }
   // Runs deferred work in order, each at most once, until the budget is spent.
-  void run_deferred();
+  void run_deferred(StallMonitor* monitor = nullptr);
 
  private:
   friend class WorkStep;

@@ -18,5 +18,6 @@ sources = files(
   'probe_mappings.cc',
   'resolver.cc',
   'task_threads.cc',
+  'thread_clocks.cc',
   'writeback_pressure.cc',
 )

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "reactor/base/check.h"
+#include "reactor/base/duration.h"
 
 namespace pelton {
 namespace {
@@ -169,12 +170,14 @@ bool SendQueue::load(uint64_t length) {
 void SendQueue::warm(uint64_t length) {
   const SendPiece& piece = pieces_.front();
   warming_ = true;
+  wait_began_ns_ = loop_.recent_ns();
   read_.into = {&warmed_byte_, 1};
   loop_.io().read_with({piece.file, piece.position, length}, piece.position + length - 1, read_);
   ahead_.begin(piece.file, piece.position, length);
 }
 
 bool SendQueue::read_file() {
+  wait_began_ns_ = loop_.recent_ns();
   if (!buffer_) {
     if (auto buffer = buffers_.acquire(kReadChunk))
       buffer_ = std::move(*buffer);
@@ -200,6 +203,7 @@ void SendQueue::on_writable(int32_t result) {
 }
 
 void SendQueue::on_read(int32_t result) {
+  counters_.file_wait_ns += time_between(wait_began_ns_, loop_.recent_ns());
   if (end_if_aborted()) return;
   if (result <= 0) return fail_disk(result);
   if (std::exchange(warming_, false)) {
@@ -212,7 +216,10 @@ void SendQueue::on_read(int32_t result) {
   drive();
 }
 
-void SendQueue::on_buffer(int32_t) { go_on(); }
+void SendQueue::on_buffer(int32_t) {
+  counters_.buffer_wait_ns += time_between(wait_began_ns_, loop_.recent_ns());
+  go_on();
+}
 
 void SendQueue::go_on() {
   if (!end_if_aborted()) drive();

@@ -51,6 +51,9 @@ struct SendCounters {
   uint64_t sendfile_bytes = 0;
   uint64_t splice_bytes = 0;
   uint64_t read_bytes = 0;      // read from files, off the shard's path, to be sent
+  // The queue has waited this long for reads of files, and for buffers to read them into.
+  uint64_t file_wait_ns = 0;
+  uint64_t buffer_wait_ns = 0;
   uint64_t sent_bytes() const { return memory_bytes + sendfile_bytes + splice_bytes; }
 };
 
@@ -157,6 +160,7 @@ class SendQueue {
   bool telling_apart_ = false;  // the read under way says whose fault it is
   size_t turn_quota_;
   uint64_t queued_bytes_ = 0;
+  uint64_t wait_began_ns_ = 0;  // The last wait for a read or a buffer began at this time.
   Buffer buffer_;               // of buffered_
   ReadAhead ahead_;
   UnsentLimit unsent_limit_;

@@ -1,0 +1,108 @@
+// StallMonitor explains the long iterations of one event loop: which work ran, and how the thread spent the time.
+//
+// It does nothing without an observer, so simulations and clients do not depend on the machine. With one, it reads the
+// coarse clock when the kind of work changes, and the thread's times between some iterations.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string_view>
+#include <utility>
+
+#include "reactor/core/work_name.h"
+
+namespace pelton {
+
+// The kernel's totals for one thread.
+struct ThreadTimes {
+  uint64_t cpu_ns = 0;
+  std::optional<uint64_t> run_queue_ns;  // The thread was runnable without a core. Not every kernel reports that.
+};
+
+struct LoopStall {
+  uint64_t began_ns = 0;
+  uint64_t duration_ns = 0;
+  std::string_view work;  // The work that ran longest. The text is static.
+  uint64_t cpu_ns = 0;
+  // The rest of the duration is divided between these two, if the kernel reports the time in the run queue.
+  std::optional<uint64_t> no_core_ns;
+  std::optional<uint64_t> asleep_ns;
+};
+
+// The loop's thread calls these methods.
+class StallObserver {
+ public:
+  // Returns the loop's clock as of the kernel's last tick. It must be much cheaper than Io::now_ns().
+  virtual uint64_t coarse_now_ns() = 0;
+  virtual ThreadTimes thread_times() = 0;
+  virtual void on_stall(const LoopStall& stall) = 0;
+
+ protected:
+  ~StallObserver() = default;
+};
+
+class StallMonitor {
+ public:
+  static constexpr uint64_t kStallNs = 10'000'000;
+  // The thread's times are sampled after this much work, or this much time. Both bound the error of a report, because
+  // the sample before a stall is older than its start.
+  static constexpr uint64_t kSampleAfterWorkNs = 2'000'000;
+  static constexpr uint64_t kSampleAfterNs = 50'000'000;
+
+  // The observer must stay until it is replaced. Null turns the monitor off.
+  void set_observer(StallObserver* observer) { observer_ = observer; }
+
+  // Calls a function that returns its name. Consecutive calls of one function count as one piece of work.
+  template <class... Parameters, class... Arguments>
+  void run(WorkName (*function)(Parameters...), Arguments&&... arguments) {
+    const auto kind = reinterpret_cast<uintptr_t>(function);
+    if (kind != kind_) switch_to(kind);
+    name_ = function(std::forward<Arguments>(arguments)...);
+  }
+
+  // Returns the last reading of the coarse clock, or 0 without an observer.
+  [[nodiscard]] uint64_t last_tick_ns() const { return tick_ns_; }
+  // Returns a new reading, or 0 without an observer.
+  [[nodiscard]] uint64_t read_tick_ns() const { return observer_ != nullptr ? observer_->coarse_now_ns() : 0; }
+
+  void end_iteration(uint64_t began_ns, uint64_t ended_ns) {
+    add_busy_time(ended_ns - began_ns);
+    if (ended_ns - began_ns > kStallNs) {
+      report(began_ns, ended_ns);
+    } else {
+      sample_if_due(ended_ns);
+    }
+    kind_ = 0;
+    longest_ns_ = 0;
+  }
+  // A loop that polls without finding work calls these two instead.
+  void add_busy_time(uint64_t busy_ns) { busy_ns_ += busy_ns; }
+  void sample_if_due(uint64_t now_ns) {
+    if (busy_ns_ >= kSampleAfterWorkNs || now_ns - sampled_ns_ >= kSampleAfterNs) sample(now_ns);
+  }
+
+ private:
+  void switch_to(uintptr_t kind) {
+    const uint64_t tick_ns = read_tick_ns();
+    if (kind_ != 0 && tick_ns - tick_ns_ > longest_ns_) {
+      longest_ns_ = tick_ns - tick_ns_;
+      longest_ = name_;
+    }
+    tick_ns_ = tick_ns;
+    kind_ = kind;
+  }
+  void sample(uint64_t now_ns);
+  void report(uint64_t began_ns, uint64_t ended_ns);
+
+  StallObserver* observer_ = nullptr;
+  uintptr_t kind_ = 0;  // It identifies the function that ran last in this iteration, and is 0 before the first.
+  WorkName name_ = "";
+  uint64_t tick_ns_ = 0;
+  WorkName longest_ = "";
+  uint64_t longest_ns_ = 0;
+  ThreadTimes sample_;
+  uint64_t sampled_ns_ = 0;
+  uint64_t busy_ns_ = 0;  // The loop has been busy for this long since the sample.
+};
+
+}  // namespace pelton
