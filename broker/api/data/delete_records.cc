@@ -53,7 +53,12 @@ struct RecordsSlot : FanOut<RecordsSlot>::SlotBase {
   int64_t low_watermark = -1;
   uint64_t deadline_ns = 0;
   uint64_t poll_ns = kFirstPollNs;
+  int32_t lagging_follower = -1;  // At the last unsuccessful poll, it still had the records.
   static size_t cost() { return 4; }
+  void explain_wait(BrokerShard& /*owner*/, Wait& wait, uint64_t /*since_ns*/) const {
+    wait.cause = WaitCause::kFollower;
+    wait.id = lagging_follower;
+  }
   void on_poll();
   Timer poll = Timer::bind<&RecordsSlot::on_poll>(this);
 };
@@ -116,6 +121,8 @@ bool poll_replicas(BrokerShard& here, RecordsSlot& slot) {
   const IsrState& state = *partition->replica()->isr_state();
   slot.low_watermark = state.low_watermark(partition->log().log_start_offset(), *here.catalog->brokers());
   if (slot.low_watermark >= slot.offset) return true;
+  const auto lagging = std::ranges::find(state.followers(), slot.low_watermark, &FollowerState::log_start_offset);
+  if (lagging != state.followers().end()) slot.lagging_follower = lagging->id;
   Loop& loop = here.shard.loop();
   if (loop.now_ns() >= slot.deadline_ns || here.stopping) {
     slot.error = ErrorCode::kRequestTimedOut;
@@ -208,6 +215,7 @@ void raised(BrokerShard& here, Request& request) {
   });
   if (!passes.finish()) return request.continue_later(&raised);
   if (!state.has_log_start) return respond(here, request);
+  request.begin_wait({WaitCause::kDisk});
   request.hop(kCatalogShard, &make_durable);
 }
 

@@ -533,6 +533,7 @@ void admit(BrokerShard& here, Request& request) {
   TopicFinder topics(here, request);
   Passes passes(request, fetch.position, fetch.slots.size());
   passes.each(fetch.slots, [&](FetchSlot* slot) {
+    if (fetch.shared_bytes == 0) request.set_subject({slot->topic_id, slot->index});
     slot->send_bytes = fetch.delayed->share_of(*slot, fetch.shared_bytes);
     fetch.shared_bytes += slot->send_bytes;
     if (fetch.authorizes_again) authorize_again(topics, *slot);

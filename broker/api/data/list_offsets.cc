@@ -57,6 +57,9 @@ struct OffsetSlot : FanOut<OffsetSlot>::SlotBase {
 
   // A lookup by time reads the index and the segment.
   size_t cost() const { return timestamp >= 0 || timestamp == kMaxTimestamp ? WorkBudget::kExpensive : 1; }
+  void explain_wait(BrokerShard& /*owner*/, Wait& wait, uint64_t /*since_ns*/) const {
+    if (lookup && lookup->has_waited_for_store()) wait.cause = WaitCause::kObjectStore;
+  }
 };
 
 struct OffsetsState {

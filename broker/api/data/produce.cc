@@ -251,6 +251,7 @@ void pause_near_quota(ProduceState& state) {
 
 void submit_jobs(BrokerShard& here, Request& request) {
   ProduceState& state = state_of(request);
+  request.begin_wait({WaitCause::kWorker});
   if (request.quota != nullptr) pause_near_quota(state);
   for (ProduceSlot& slot : state.slots)
     if (slot.job != nullptr) slot.job->submit();
@@ -268,6 +269,7 @@ void refuse_jobs(BrokerShard& here, Request& request) {
 void append_in_order(ProduceState& state) {
   ProduceOrder& order = state.produce.order();
   if (!state.has_jobs && order.free(state.connection)) return append_all(state);
+  state.request.begin_wait({WaitCause::kEarlierRequest});
   order.enter(state);
   if (!state.has_jobs) return order.ready(state);
   if (!postpone(state, Postponement::Quota::kWorkerTime, &submit_jobs, &refuse_jobs))

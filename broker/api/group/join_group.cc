@@ -55,6 +55,7 @@ void join(BrokerShard& here, Request& request) {
   group::JoinContext context{.version = request.version(),
                              .client_id = request.client_id(),
                              .client_host = group::client_host(request)};
+  request.begin_wait({WaitCause::kIntended});
   found.coordinator->join(context, joining.asked, joining);
 }
 

@@ -44,6 +44,8 @@ void sync(BrokerShard& here, Request& request) {
   // Java consumers end when they hear here that it loads; told to rejoin they hear it from JoinGroup, and wait.
   if (found.error == ErrorCode::kCoordinatorLoadInProgress) found.error = ErrorCode::kRebalanceInProgress;
   if (found.error != ErrorCode::kNone) return request.respond_error<SyncGroupResponse>(found.error);
+  // Members wait for the leader, whose own request only waits until the assignments are stored.
+  if (syncing.asked.assignments.empty()) request.begin_wait({WaitCause::kIntended});
   found.coordinator->sync(syncing.asked, syncing);
 }
 

@@ -40,6 +40,7 @@ class DelayedRefusal {
  public:
   DelayedRefusal(BrokerShard& here, Request& request, int32_t wait_ms) : request_(request) {
     constexpr int32_t kMaxDelayMs = 1'000;  // Shutdown waits for the response.
+    request.begin_wait({WaitCause::kIntended});
     here.start_timer(timer_, ns_of_ms(std::min(wait_ms, kMaxDelayMs)));
   }
 
@@ -148,6 +149,7 @@ void add_records(BrokerShard& here, Request& request, const ShareSlot& slot, Sha
   std::ranges::transform(slot.acquired, data.acquired_records.begin(), [](const share::AcquiredRange& range) {
     return ShareFetchResponse::AcquiredRecords{range.first_offset, range.last_offset, range.delivery_count};
   });
+  request.set_subject({slot.id.topic_id, slot.id.index});
   const storage::FileSlice& slice = slot.slice;
   auto& ranges = request.reply().ranges();
   data.records = proto::Records::external(slice.length, static_cast<uint32_t>(ranges.size()));

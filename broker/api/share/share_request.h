@@ -24,6 +24,9 @@ struct ShareRequest;
 
 struct AcknowledgeSlot : FanOut<AcknowledgeSlot>::SlotBase {
   [[nodiscard]] PartitionId id() const { return {topic_id, index}; }
+  static void explain_wait(BrokerShard& /*owner*/, Wait& wait, uint64_t /*since_ns*/) {
+    wait.cause = WaitCause::kCoordinator;
+  }
 
   Uuid topic_id;
   int32_t index = 0;

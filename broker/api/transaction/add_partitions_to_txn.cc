@@ -36,6 +36,11 @@ constexpr int16_t kBrokerVersionsFrom = 4;
 
 // One transaction, and the partition of __transaction_state that coordinates it.
 struct Slot : FanOut<Slot>::SlotBase {
+  static void explain_wait(BrokerShard& owner, Wait& wait, uint64_t since_ns) {
+    wait.cause = WaitCause::kCoordinator;
+    coordinator::explain_wait(owner, wait, since_ns);
+  }
+
   Uuid topic_id;
   int32_t index = 0;
   Request* request = nullptr;

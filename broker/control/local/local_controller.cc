@@ -126,6 +126,7 @@ class OwnTopicChange final : public CatalogChange {
 }  // namespace
 
 void LocalController::submit(Request& request) {
+  request.begin_wait({WaitCause::kDisk});  // A change waits for the metadata log and for the directories of its logs.
   using enum proto::ApiKey;
   switch (request.api_key()) {
     case kAlterConfigs:

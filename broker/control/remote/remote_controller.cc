@@ -71,7 +71,10 @@ RemoteController::RemoteController(BrokerShard& here, PeerShard& peers)
   if (here.shard.id() == kCatalogShard) producer_ids_.emplace(here, peers);
 }
 
-void RemoteController::submit(Request& request) { forwarded_api::submit(forwarder_, request); }
+void RemoteController::submit(Request& request) {
+  request.begin_wait({WaitCause::kController});
+  forwarded_api::submit(forwarder_, request);
+}
 
 void RemoteController::keep_order(Request& request) { hold_connection(request); }
 

@@ -24,6 +24,9 @@ std::optional<Place> place_of(const CatalogSnapshot& catalog, std::string_view t
 // running it if the internal topic does not exist.
 bool route(BrokerShard& here, Request& request, std::string_view topic, std::string_view key, Request::Continue next);
 
+// Replaces a wait for a coordinator's partition by the disk or the follower that has delayed its commits, if one has.
+void explain_wait(BrokerShard& here, Wait& wait, uint64_t since_ns);
+
 // Runs `next` on the shard `to`, as deferred work if that shard holds the request.
 void continue_on(Request& request, ShardId to, Request::Continue next);
 

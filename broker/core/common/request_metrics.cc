@@ -1,14 +1,6 @@
 #include "broker/core/common/request_metrics.h"
 
-#include <algorithm>
-
 namespace pelton::broker {
-namespace {
-
-// The clock is one for all shards; still, no difference may wrap round.
-uint64_t between(uint64_t from, uint64_t to) { return to > from ? to - from : 0; }
-
-}  // namespace
 
 const char* name(Stage stage) {
   switch (stage) {
@@ -27,15 +19,8 @@ void RequestMetrics::record(proto::ApiKey api, const RequestTimes& times, uint64
   if (key >= by_key_.size()) return;
   auto& metrics = by_key_[key];
   if (!metrics) metrics = std::make_unique<ApiMetrics>();
-  auto add = [&](Stage stage, uint64_t ns) { metrics->stages[static_cast<size_t>(stage)].add(ns); };
-  // Answered inside the handler's call: nothing was waited for.
-  uint64_t local_end = std::min(times.returned, times.answered);
-  add(Stage::kQueue, between(times.received, times.begun));
-  add(Stage::kLocal, between(times.begun, local_end));
-  add(Stage::kRemote, between(local_end, times.answered));
-  add(Stage::kResponseQueue, between(times.answered, times.queued));
-  add(Stage::kResponseSend, between(times.queued, sent_ns));
-  add(Stage::kTotal, between(times.received, sent_ns));
+  const auto durations = stage_durations(times, sent_ns);
+  for (size_t stage = 0; stage < kStages; ++stage) metrics->stages[stage].add(durations[stage]);
 }
 
 void RequestMetrics::count_error(proto::ApiKey api, int16_t error, uint64_t count) {

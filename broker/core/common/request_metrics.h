@@ -4,14 +4,17 @@
 // its first request on, and 1 KiB more from its first error on.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <cstddef>
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <string_view>
 #include <vector>
 
 #include "proto/messages/api.h"
+#include "reactor/base/duration.h"
 #include "reactor/base/latency.h"
 
 namespace pelton::broker {
@@ -27,6 +30,9 @@ enum class Stage : uint8_t {
 };
 inline constexpr size_t kStages = 6;
 const char* name(Stage stage);
+// The log and the status page give the stages of a slow request these names.
+inline constexpr std::array<std::string_view, kStages> kStageFields = {
+    "queue_us", "local_us", "remote_us", "response_queue_us", "response_send_us", "total_us"};
 
 // Moments of one request, in nanoseconds of the monotonic clock.
 struct RequestTimes {
@@ -35,7 +41,23 @@ struct RequestTimes {
   uint64_t returned = 0;  // its handler gave the shard back
   uint64_t answered = 0;
   uint64_t queued = 0;    // handed to the socket's queue
+
+  // These durations explain a slow request.
+  uint64_t unread_ns = 0;         // Before `received`, a shortage of memory kept the connection from being read.
+  uint64_t behind_others_ns = 0;  // The response waited for earlier ones that were late.
+  uint64_t excused_ns = 0;        // It waited behind an intended wait, or its connection was closed.
+  uint64_t send_file_ns = 0;      // The sender waited for reads of files.
+  uint64_t send_buffer_ns = 0;    // The sender waited for buffers.
 };
+
+// Returns the duration of each Stage.
+inline std::array<uint64_t, kStages> stage_durations(const RequestTimes& times, uint64_t sent_ns) {
+  // A request that is answered inside its handler's call has waited for nothing.
+  const uint64_t local_end = std::min(times.returned, times.answered);
+  return {time_between(times.received, times.begun),  time_between(times.begun, local_end),
+          time_between(local_end, times.answered),    time_between(times.answered, times.queued),
+          time_between(times.queued, sent_ns),        time_between(times.received, sent_ns)};
+}
 
 struct ApiMetrics {
   std::array<LatencyHistogram, kStages> stages;

@@ -110,6 +110,10 @@ constexpr BrokerKey kPeltonTable[] = {
          "Number of shards (event loop threads); 0 = one per core that the cpuset and the CPU quota allow, but at most "
          "one per 64 MiB of a memory limit.",
          number<&B::shards>),
+    acts("pelton.slow.request.ms", at_least(kInt, 0), "500", kLow, kClusterWide,
+         "A request that takes longer is logged, and listed on the status page. Intended waits, such as a long poll or "
+         "a rebalance, do not count; 0 = every request.",
+         number<&B::slow_request_ms>),
     acts("pelton.ssl.crl.location", any(kString), kNull, kLow, kReadOnly,
          "PEM or DER file with certificate revocation lists. If it is set, the certificates of clients and of other "
          "nodes need a current list of their CA. Reloaded when it changes."),

@@ -7,4 +7,5 @@ sources = files(
   'request_log.cc',
   'request_memory.cc',
   'request_pool.cc',
+  'slow_requests.cc',
 )

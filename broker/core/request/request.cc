@@ -8,6 +8,7 @@
 #include "broker/core/metadata/snapshot.h"
 #include "broker/core/request/request_memory.h"
 #include "broker/core/shard/broker_shard.h"
+#include "broker/core/shard/delay_history.h"
 
 namespace pelton::broker {
 namespace {
@@ -55,6 +56,9 @@ void Request::begin(RequestOrigin& connection, FrameHold hold, MutableBytes fram
   connection_ = &connection;
   info_ = &connection.info();
   here_ = &connection.broker_shard();
+  waits_ = Waits({}, here_->shard.loop().recent_ns());
+  explain_wait_ = nullptr;
+  subject_.index = -1;
   api_key_ = static_cast<proto::ApiKey>(head.api_key);
   version_ = head.api_version;
   correlation_id_ = head.correlation_id;
@@ -124,8 +128,8 @@ bool Request::free_some_memory(WorkStep& step) {
 }
 
 void Request::release_frame() {
-  // After the response, only the request log uses the client id.
-  if (hold_) client_id_ = answered() && !logged_ ? std::string_view() : arena_.copy(client_id_);
+  // After the response, only the request log needs the whole client id.
+  if (hold_) client_id_ = arena_.copy(answered() && !logged_ ? client_id_.substr(0, kKeptClientIdBytes) : client_id_);
   hold_.reset();
   body_ = {};
   frame_released_ = true;
@@ -185,11 +189,29 @@ void Request::works_on(ShardId shard, Work work) { connection_->note_target(shar
 
 void Request::uses_session(int32_t session_id) { connection_->note_session(session_id); }
 
+void Request::begin_wait(const Wait& wait) { begin_wait(wait, nullptr); }
+
+void Request::begin_wait(const Wait& wait, ExplainWait explain) {
+  const uint64_t now_ns = here_->shard.loop().recent_ns();
+  count_wait(now_ns);
+  waits_.begin(wait, now_ns);
+  explain_wait_ = explain;
+}
+
+void Request::count_wait(uint64_t now_ns) {
+  if (explain_wait_ == nullptr || !here_->is_worth_explaining(time_between(waits_.since_ns(), now_ns)))
+    return waits_.count_as(waits_.current(), now_ns);
+  Wait wait = waits_.current();
+  explain_wait_(*here_, wait, waits_.since_ns());
+  waits_.count_as(wait, now_ns);
+}
+
 void Request::hop(ShardId to, Continue next) {
   CHECK(phase_ == Phase::kRunning && next_ == nullptr);
   next_ = next;
   if (here_->shard.id() == home_ && to != home_) away_ = true;
   if (to != here_->shard.id()) ++here_->counters.requests_hopped;
+  count_wait(here_->shard.loop().recent_ns());
   here_->shard.send(to, message_);
 }
 
@@ -197,6 +219,8 @@ void Request::continue_later(Continue next) {
   CHECK(phase_ == Phase::kRunning && next_ == nullptr);
   next_ = next;
   if (here_->shard.id() == home_) charge();
+  const WaitCause cause = waits_.current().cause;
+  if (cause == WaitCause::kOther || cause == WaitCause::kIntended) begin_wait({WaitCause::kShard, here_->shard.id()});
   here_->shard.loop().budget().defer(deferred_);
 }
 
@@ -212,6 +236,7 @@ void Request::finish() {
   if (when_encoded_ != nullptr) std::exchange(when_encoded_, nullptr)(*here_, *this);
   phase_ = Phase::kAnswered;
   times_.answered = here_->shard.io().now_ns();
+  count_wait(times_.answered);
   if (here_->shard.id() == home_) {
     home_with_answer_ = true;
     connection_->on_answered(*this);
@@ -229,6 +254,7 @@ void Request::arrived(Shard& shard) {
     home_with_answer_ = true;
     return connection_->on_answered(*this);
   }
+  waits_.count_as({WaitCause::kShard, shard.id()}, shard.loop().recent_ns());
   run_next();
 }
 

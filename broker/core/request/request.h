@@ -23,6 +23,7 @@
 #include "broker/core/common/request_logging.h"
 #include "broker/core/common/request_metrics.h"
 #include "broker/core/common/response_errors.h"
+#include "broker/core/common/waits.h"
 #include "broker/core/request/reply.h"
 #include "broker/core/request/request_log.h"
 #include "broker/core/request/request_origin.h"
@@ -218,6 +219,19 @@ class Request : public InFlight {
   // handler then take effect in the order of the requests.
   void continue_in_order(Continue next);
 
+  // These explain a slow request. Only the holder of the request may call them.
+  // Announces what the request waits for from now on. The wait lasts across hops, until the next one or the response.
+  void begin_wait(const Wait& wait);
+  // Does the same for a wait that only this shard, or the next one, can explain. `explain` may refine a long wait when
+  // the request is answered or leaves the shard.
+  using ExplainWait = void (*)(BrokerShard& here, Wait& wait, uint64_t since_ns);
+  void begin_wait(const Wait& wait, ExplainWait explain);
+  Waits& waits() { return waits_; }
+  const Waits& waits() const { return waits_; }
+  // The log names this partition, unless the longest wait concerns another one.
+  void set_subject(const PartitionRef& partition) { subject_ = partition; }
+  const PartitionRef& subject() const { return subject_; }
+
   // Turns a callable into a continuation. `state` is borrowed until that runs, and is restored before the call.
   template <class Then>
   Continue continuation(Then then) {
@@ -319,6 +333,7 @@ class Request : public InFlight {
   bool decoded(proto::DecodeError error);
   void count_error(int16_t error);
   void finish();
+  void count_wait(uint64_t now_ns);
   void arrived(Shard& here);  // message delivery: runs next_ or goes home
   void run_next();
   void on_sent(SendEnd end);
@@ -344,6 +359,9 @@ class Request : public InFlight {
   DeferredWork deferred_ = DeferredWork::bind<&Request::run_next>(this);
   SendReply sending_;
   RequestTimes times_;
+  Waits waits_;
+  ExplainWait explain_wait_ = nullptr;
+  PartitionRef subject_;
   std::unique_ptr<LoggedRequest> logged_;
   const char* close_reason_ = nullptr;
   CloseReason close_category_ = CloseReason::kBadRequest;

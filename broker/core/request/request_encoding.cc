@@ -61,6 +61,7 @@ void Request::encode_on_worker(const void* response, Encode how) {
   CHECK(phase_ == Phase::kRunning && encoding_ == nullptr, "a request is answered once");
   if (here_->helpers != nullptr && !here_->stopping) {
     encoding_ = &make_state<WorkerEncoding>(*this, response, how);
+    begin_wait({WaitCause::kWorker});
     if (here_->shard.id() == home_) charge();
     if (encoding_->submit(*here_)) return;
     encoding_ = nullptr;

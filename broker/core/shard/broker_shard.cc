@@ -4,6 +4,8 @@
 
 #include "broker/core/common/descriptors.h"
 #include "broker/core/config/shared_budgets.h"
+#include "broker/core/shard/delay_history.h"
+#include "broker/core/shard/stall_reporter.h"
 #include "storage/producer/producer_budget.h"
 
 namespace pelton::broker {
@@ -20,6 +22,8 @@ BrokerShard::BrokerShard(Shard& its_shard, const BrokerConfig& its_config,
                   : peers.front()->budgets),
       storage(its_shard, share_descriptors(its_shard.count()).segments),
       notices(its_shard.loop()),
+      delays(std::make_unique<DelayHistory>()),
+      stall_reporter(std::make_unique<StallReporter>(its_shard, *delays)),
       config_(its_config),
       peers_(peers) {
   shard.set_context(this);

@@ -21,6 +21,7 @@
 #include "broker/core/shard/disk_failure_listener.h"
 #include "broker/core/shard/metadata_listener.h"
 #include "broker/core/shard/shard_calls.h"
+#include "reactor/base/duration.h"
 #include "reactor/core/shard.h"
 #include "storage/dir/log_dirs.h"
 #include "storage/log/shard_storage.h"
@@ -38,6 +39,8 @@ class Authorizer;        // security/auth/authorizer.h
 class PartitionSet;      // replica/partition/partition_set.h
 
 struct SharedBudgets;
+struct DelayHistory;  // delay_history.h
+class StallReporter;  // stall_reporter.h
 
 struct ShardCounters {
   uint64_t requests = 0;
@@ -82,6 +85,8 @@ struct BrokerShard {
 
   ShardCounters counters;
   RequestMetrics request_metrics;
+  const std::unique_ptr<DelayHistory> delays;
+  const std::unique_ptr<StallReporter> stall_reporter;
   uint64_t requests_in_flight = 0;          // of its connections: begun, and their answers have not left
   // What waits for something else than its shard (in Apache Kafka: in a purgatory): fetches for data, produces with
   // acks=all until their batches are committed; and the partitions that they watch, each by itself.
@@ -101,6 +106,9 @@ struct BrokerShard {
   virtual ~BrokerShard();
 
   const BrokerShard& peer(ShardId id) const { return *peers_[id]; }
+  uint64_t slow_request_ns() const { return ns_of_ms(config_.slow_request_ms); }
+  // Returns whether a wait of this length could be the main one of a slow request.
+  bool is_worth_explaining(uint64_t waited_ns) const { return waited_ns >= slow_request_ns() / 4; }
   // Starts the timer on this shard's event loop, or moves it if it is running.
   void start_timer(Timer& timer, uint64_t delay_ns) const {
     shard.loop().timers().start(timer, shard.loop().now_ns() + delay_ns);

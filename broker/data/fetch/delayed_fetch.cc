@@ -26,6 +26,7 @@ void DelayedFetch::start(const Limits& limits, std::span<FetchSlot*> slots, Sess
   if (part_count_ == 0) return finish();
   request_.works_on(part_count_ == 1 ? parts_->shard() : kNoShard);
   request_.set_on_end_wait(this, [](void* self) { static_cast<DelayedFetch*>(self)->expire(); });
+  request_.begin_wait({WaitCause::kShard});
   expected_ = part_count_;
   watching_ = alone();  // the part may wait from now on
   commanding_ = true;
@@ -144,6 +145,13 @@ uint64_t DelayedFetch::sendable_bytes(uint64_t enough) const {
 void DelayedFetch::finish() {
   home_.shard.loop().timers().cancel(timer_);
   if (delayed_) --home_.delayed_fetches;
+  // The fetch has waited on purpose only for as long as each of its parts has.
+  uint64_t intended_ns = parts_ != nullptr ? longest_poll_ns(limits_.max_wait_ms) : 0;
+  for (const FetchPart* part = parts_; part != nullptr; part = part->next) {
+    intended_ns = std::min(intended_ns, part->waits().intended_ns());
+    request_.waits().join(part->waits());
+  }
+  request_.waits().add_intended(intended_ns);
   if (waits_for_store()) {
     for (FetchSlot* slot : slots_)
       if (slot->remote_wait) slot->error = slot->remote_wait->error;

@@ -23,6 +23,7 @@ FetchPart::FetchPart(DelayedFetch& fetch, ShardId shard)
     : fetch_(fetch),
       owner_(fetch.shards_[shard]),
       shard_(shard),
+      waits_({WaitCause::kShard, shard}, 0),
       timer_(Timer::bind<&FetchPart::expire>(this)),
       read_after_appends_(TurnEnd::bind<&FetchPart::read_all>(this, kPhaseAnswer)),
       command_message_(Message::bind<&FetchPart::commanded>(this)),
@@ -51,6 +52,7 @@ void FetchPart::command(Command next_command) {
   command_ = next_command;
   reported_ = false;
   BrokerShard& home = fetch_.home_;
+  waits_.skip_to(home.shard.loop().recent_ns());
   if (shard_ == home.shard.id()) {
     here_ = &home;
     return carry_out();
@@ -68,6 +70,11 @@ void FetchPart::commanded(Shard& at) {
 void FetchPart::defer(Step step) {
   next_step_ = step;
   here_->shard.loop().budget().defer(deferred_);
+}
+
+void FetchPart::begin_wait(WaitCause cause, const FetchSlot* slot) {
+  const PartitionRef partition = slot != nullptr ? PartitionRef{slot->topic_id, slot->index} : PartitionRef{};
+  waits_.begin({cause, shard_, partition}, here_->shard.loop().recent_ns());
 }
 
 void FetchPart::run_deferred() {
@@ -127,6 +134,7 @@ void FetchPart::end_wait() {
 }
 
 void FetchPart::report() {
+  waits_.count_as(waits_.current(), here_->shard.loop().recent_ns());
   if (here_ != &fetch_.home_) return here_->shard.send(fetch_.home_.shard.id(), report_message_);
   reported_ = true;
   fetch_.reported();
@@ -172,13 +180,17 @@ void FetchPart::read_all() {
 }
 
 void FetchPart::read_more() {
+  if (waits_.current().cause == WaitCause::kDisk) begin_wait(WaitCause::kShard);
   for (WorkStep step(here_->shard.loop().budget()); reading_ != nullptr; reading_ = reading_->next) {
     if (step.must_yield()) return defer(&FetchPart::read_more);
     unwatch(*reading_);
-    if (!read_slot(*reading_)) return;
+    if (!read_slot(*reading_)) return begin_wait(WaitCause::kDisk, reading_);
     if (reading_->slice.length > 0) step.add_cost(kCostOfRecords);
     bytes_ += reading_->slice.length;
-    if (reading_->remote_wait) waits_for_store_ = true;
+    if (reading_->remote_wait) {
+      waits_for_store_ = true;
+      remote_slot_ = reading_;
+    }
     if (reading_->is_urgent()) urgent_ = true;
   }
   cold_.reset();
@@ -251,6 +263,11 @@ bool FetchPart::measure(FetchSlot& slot) {
 }
 
 void FetchPart::start_watching() {
+  if (waits_for_store_) {
+    begin_wait(WaitCause::kObjectStore, remote_slot_);
+  } else {
+    begin_wait(WaitCause::kIntended);
+  }
   available_ = 0;
   watches_ = Watches::kLinking;
   keeps_waiting_ = true;
@@ -341,6 +358,7 @@ void FetchPart::on_changed() {
 }
 
 void FetchPart::stop_watching() {
+  begin_wait(WaitCause::kShard);
   watches_ = Watches::kNone;
   if (standing_ != nullptr) {
     standing_->waiter().unlink();

@@ -6,6 +6,7 @@
 
 #include <memory>
 
+#include "broker/core/common/waits.h"
 #include "broker/data/fetch/delayed_fetch.h"
 #include "storage/log/cold_read.h"
 
@@ -29,6 +30,7 @@ class FetchPart {
   bool waits_for_store() const { return waits_for_store_; }
   // Returns whether the last read has found a slot that is urgent.
   bool is_urgent() const { return urgent_; }
+  const Waits& waits() const { return waits_; }
   FetchPart* next = nullptr;
   ShardIndexLink<FetchPart> index_link;
 
@@ -52,6 +54,7 @@ class FetchPart {
   using Step = void (FetchPart::*)();
 
   void defer(Step step);
+  void begin_wait(WaitCause cause, const FetchSlot* slot = nullptr);
   void run_deferred();
   void command(Command next);
   void commanded(Shard& at);    // command_message_, on the owner
@@ -111,6 +114,8 @@ class FetchPart {
   uint64_t trigger_ = 0;
   uint64_t available_ = 0;
   uint64_t bytes_ = 0;
+  Waits waits_;
+  const FetchSlot* remote_slot_ = nullptr;  // It is the last slot with a remote wait, if waits_for_store_ is set.
   Timer timer_;                   // of a part that is alone, on the owner
   TurnEnd read_after_appends_;
   Step next_step_ = nullptr;

@@ -10,6 +10,7 @@
 #include "broker/network/net/connection.h"
 #include "broker/network/net/connection_set.h"
 #include "broker/replica/partition/partition_set.h"
+#include "reactor/base/duration.h"
 
 namespace pelton::broker {
 
@@ -80,6 +81,9 @@ void ShelvedFetch::unshelve() {
   request.times().received = begun_ns_ - queue_ns_;
   request.times().begun = begun_ns_;
   request.times().returned = returned_ns_;
+  const uint64_t due_ns = std::min(here_.shard.loop().recent_ns(), timer_.deadline_ns() + TimerWheel::kTickNs);
+  request.waits().add_intended(time_between(returned_ns_, due_ns));
+  request.waits().offer({WaitCause::kShard}, time_between(due_ns, here_.shard.loop().recent_ns()));
   BrokerShard& here = here_;
   Resume resume = resume_;
   bool incremental = incremental_;

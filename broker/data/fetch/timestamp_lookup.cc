@@ -205,6 +205,7 @@ TimestampLookup::Next TimestampLookup::wait_for_store(Partition& partition, Remo
   } else if (here_.stopping || here_.shard.loop().now_ns() >= remote_deadline_ns_) {
     found_ = std::unexpected(here_.stopping ? ErrorCode::kNotLeaderOrFollower : ErrorCode::kRequestTimedOut);
   } else {
+    has_waited_for_store_ = true;
     remote_waiter_ = std::make_unique<RemoteWaiter>(here_, partition, std::move(wait), remote_deadline_ns_, [this] {
       remote_waiter_.reset();
       resume();

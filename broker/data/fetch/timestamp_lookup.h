@@ -45,6 +45,7 @@ class TimestampLookup {
   bool start(int64_t timestamp, const storage::LogPosition& upper);
   // Offset -1: there is none.
   const Found& found() const { return found_; }
+  bool has_waited_for_store() const { return has_waited_for_store_; }
 
  private:
   using Step = Result<std::optional<storage::TimestampOffset>>;
@@ -97,6 +98,7 @@ class TimestampLookup {
   std::optional<Largest> largest_;
   RemoteReader* remote_ = nullptr;
   uint64_t remote_deadline_ns_ = 0;
+  bool has_waited_for_store_ = false;
   std::unique_ptr<RemoteWaiter> remote_waiter_;
   std::shared_ptr<const void> cache_pin_;  // It is set while search_ reads a cache file.
   Step step_;

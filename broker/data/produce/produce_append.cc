@@ -222,6 +222,17 @@ bool ProduceSlot::declines_to_wait(BrokerShard& owner) {
   return true;
 }
 
+void ProduceSlot::explain_wait(BrokerShard& owner, Wait& wait, uint64_t since_ns) const {
+  const uint64_t now_ns = owner.shard.loop().recent_ns();
+  const uint64_t admitted_ns = appended_ns != 0 ? appended_ns : now_ns;
+  // A transactional batch is appended when its coordinator has verified the partition.
+  if (!transactional_id.empty() && time_between(since_ns, admitted_ns) > time_between(admitted_ns, now_ns)) {
+    wait.cause = WaitCause::kCoordinator;
+  } else if (const Partition* its = owner.partitions->find(topic_id, index); its != nullptr && appended_ns != 0) {
+    wait = its->commit_delay_since(since_ns).value_or(wait);
+  }
+}
+
 bool append_slot(BrokerShard& here, ProduceSlot& slot) {
   if (const OriginRefusals* refusals = slot.refusals) {
     for (const SequencedBatch& batch : refusals->batches) {

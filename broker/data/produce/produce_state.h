@@ -96,6 +96,8 @@ struct ProduceSlot : FanOut<ProduceSlot>::SlotBase {
   void on_timeout();
   // FanOut calls it for a log that has not been opened yet.
   bool declines_to_wait(BrokerShard& owner);
+  // FanOut calls it after a long wait.
+  void explain_wait(BrokerShard& owner, Wait& wait, uint64_t since_ns) const;
 
   // `shard` is kNoShard from then on: there is nothing to do.
   void refuse(proto::ErrorCode its_error, std::string_view its_message = {}) {

@@ -15,6 +15,7 @@
 #include <string_view>
 #include <vector>
 
+#include "broker/core/common/waits.h"
 #include "broker/core/request/request.h"
 #include "broker/data/share/share_partition.h"
 #include "broker/data/share/share_shard.h"
@@ -73,6 +74,7 @@ class DelayedShareFetch {
   void end_wait();
   void collect();
   void on_collected();
+  void finish();
 
   ShareShard& home_;
   Request& request_;
@@ -87,6 +89,8 @@ class DelayedShareFetch {
   int64_t records_ = 0;
   uint64_t bytes_ = 0;
   bool must_respond_ = false;
+  Waits waits_;
+  Wait wait_for_records_{WaitCause::kIntended};  // It names the object store if a partition needs that.
 
   Stage stage_ = Stage::kFirstVisit;
   bool wait_ended_ = false;

@@ -13,6 +13,14 @@ namespace pelton::broker::share {
 
 using proto::ErrorCode;
 
+namespace {
+
+Wait wait_of(WaitCause cause, const ShareSlot& slot) {
+  return {.cause = cause, .partition = {slot.id.topic_id, slot.id.index}};
+}
+
+}  // namespace
+
 void ShareSlot::wake() { part->wake(); }
 
 ShareFetchPart::ShareFetchPart(DelayedShareFetch& fetch, ShardId shard)
@@ -50,6 +58,7 @@ void ShareFetchPart::wake() {
   unlink_slots();
   if (fetch_.claimed_.exchange(true)) return;
   fetch_.claimant_ = this;
+  fetch_.waits_.begin({WaitCause::kShard, shard_}, owner_.here().shard.loop().recent_ns());
   on_visit(owner_.here().shard);
 }
 
@@ -74,6 +83,8 @@ void ShareFetchPart::on_visit(Shard&) {
 
 void ShareFetchPart::read_slots() {
   Shard& at = owner_.here().shard;
+  if (fetch_.waits_.current().cause == WaitCause::kDisk)
+    fetch_.waits_.begin({WaitCause::kShard, shard_}, at.loop().recent_ns());
   {
     // The origin shard already measures the handler, which includes the first visit of its own part.
     static const std::shared_ptr<const TimeMeter> kUnmetered;
@@ -86,7 +97,7 @@ void ShareFetchPart::read_slots() {
       if (fetch_.claimant_ != this && step.must_yield()) return at.loop().budget().defer(read_rest_);
       const bool finished = read_slot(*reading_);
       owner_.scan().clear();
-      if (!finished) return;
+      if (!finished) return fetch_.waits_.begin(wait_of(WaitCause::kDisk, *reading_), at.loop().recent_ns());
       if (reading_->error != ErrorCode::kNone) fetch_.must_respond_ = true;
     }
   }
@@ -117,6 +128,7 @@ bool ShareFetchPart::read_slot(ShareSlot& slot) {
     if (!acquire(slot, *partition, shared, attempt)) return false;
     if (owner_.scan().batches().empty()) break;
   }
+  if (shared.waits_for_store()) fetch_.wait_for_records_ = wait_of(WaitCause::kObjectStore, slot);
   return true;
 }
 

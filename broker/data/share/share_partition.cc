@@ -128,7 +128,7 @@ ErrorCode SharePartition::prepare(bool new_session) {
 
 bool SharePartition::has_records(Partition& partition, uint64_t min_bytes) {
   const std::optional<int64_t> next = is_ready() ? window_->next_offset() : std::nullopt;
-  if (!next || (remote_wait_ && !remote_wait_->ended)) return false;
+  if (!next || waits_for_store()) return false;
   const storage::LogPosition& upper = limit(partition);
   if (*next == upper.offset) undelivered_ = upper;
   if (*next >= upper.offset) return false;

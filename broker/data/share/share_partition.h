@@ -68,6 +68,7 @@ class SharePartition {
   void wait(ShareWaiter& waiter);
   // has_records() is false until the wait has ended.
   void wait_for_store(RemoteWait wait) { remote_wait_ = std::move(wait); }
+  [[nodiscard]] bool waits_for_store() const { return remote_wait_ && !remote_wait_->ended; }
 
   // Returns the result, or nullopt if `done` gets it later. After an error from `done`, the acknowledgements may still
   // take effect.

@@ -249,6 +249,7 @@ void Authenticator::fail(std::string_view user, std::string_view reason, Respond
   Loop& loop = here_.shard.loop();
   loop.timers().cancel(deadline_);
   loop.timers().start(failure_delay_, loop.now_ns() + ns_of_ms(here_.config.sasl_failure_delay_ms));
+  if (pending_ != nullptr) pending_->begin_wait({WaitCause::kIntended});
 }
 
 void Authenticator::record_failure(std::string_view user, std::string_view reason) {

@@ -11,6 +11,13 @@
 
 namespace pelton::broker {
 
+// The bytes are those of whole requests and responses with their size fields, without TLS.
+struct ClientTraffic {
+  uint64_t requests = 0;
+  uint64_t bytes_in = 0;
+  uint64_t bytes_out = 0;
+};
+
 class ClientDetails {
  public:
   // Each text is cut to this length, so that a client cannot make its connection expensive.
@@ -31,6 +38,8 @@ class ClientDetails {
   std::string_view software_name() const { return texts().substr(name_start_, version_start_ - name_start_); }
   std::string_view software_version() const { return texts().substr(version_start_); }
   uint64_t connected_ns() const { return connected_ns_; }
+  ClientTraffic& traffic() { return traffic_; }
+  const ClientTraffic& traffic() const { return traffic_; }
 
  private:
   static_assert(2 * kMaxTextBytes <= UINT8_MAX);
@@ -39,6 +48,7 @@ class ClientDetails {
 
   std::string texts_;  // The three texts share one allocation.
   uint64_t connected_ns_;
+  ClientTraffic traffic_;
   uint8_t name_start_ = 0;
   uint8_t version_start_ = 0;
 };

@@ -6,6 +6,7 @@
 #include "broker/core/request/rejection_reason.h"
 #include "broker/core/request/request_events.h"
 #include "broker/core/shard/broker_shard.h"
+#include "broker/core/shard/stall_reporter.h"
 #include "broker/network/net/connection_set.h"
 #include "broker/network/net/socket_growth.h"
 #include "proto/messages/frame.h"
@@ -89,6 +90,8 @@ void Connection::on_frame(const FrameHold& hold, MutableBytes frame) {
   handler->handle(here_, request);
   request.times().returned = here_.shard.io().now_ns();
   const uint64_t took_ns = request.times().returned - request.times().begun;
+  if (took_ns >= StallReporter::kLongHandlerNs)
+    here_.stall_reporter->note_long_handler(request.api_key(), head->client_id.value_or(""), took_ns);
   quota_.after_handler(here_, took_ns);
   if (is_muted()) mute();
   count_load(*head, frame.size(), took_ns);
@@ -117,6 +120,8 @@ void Connection::count_frame(size_t frame_bytes) {
   report_buffer_progress();
   buffer_wait_.reset();
   here_.counters.bytes_in += proto::kFrameSizeBytes + frame_bytes;
+  ++details_.traffic().requests;
+  details_.traffic().bytes_in += proto::kFrameSizeBytes + frame_bytes;
 }
 
 // Ends the connection and returns null if the listener does not serve the request.
@@ -137,6 +142,7 @@ Request& Connection::begin_request(const FrameHold& hold, MutableBytes frame, co
   request.begin(*this, hold, frame, head);
   responses_.add(request);
   update_reading();
+  if (rare_) request.times().unread_ns = std::exchange(rare_->unread_ns, 0);
   request.times().received = here_.shard.loop().now_ns();
   request.times().begun = here_.shard.io().now_ns();
   return request;
@@ -260,7 +266,9 @@ void Connection::on_sent(Request& request, SendEnd end) {
   deadlines_.on_activity();
   // A response that leaves is no progress of the request that the client is still sending.
   if (!reader_.mid_frame() || reader_.paused()) progress_.reset();
-  affinity_.meter().count_response(request.reply().total_bytes());
+  const size_t response_bytes = request.reply().total_bytes();
+  affinity_.meter().count_response(response_bytes);
+  details_.traffic().bytes_out += response_bytes;
   responses_.on_sent(request, end);
   if (closed()) return end_if_done();
   if (end == SendEnd::kDiskFailed && here_.config.cluster.has_other_brokers() &&
@@ -284,6 +292,9 @@ void Connection::update_reading() {
     set_.memory_shedding().on_shortage();
     BufferWaiter& waiter = rare().memory_waiter;
     if (!waiter.is_linked() && !waiter.retry.pending()) set_.memory().wait(waiter);
+    begin_memory_pause();
+  } else if (rare_ && !waits_for_buffer()) {
+    end_memory_pause(reader_.mid_frame());
   }
   if (full && !reader_.paused()) reader_.pause();
   if (full || !reader_.paused()) return;

@@ -147,6 +147,8 @@ class Connection final : public FrameSink,
     Timer move_timer;  // While it runs, a migration waits for the requests in flight.
     Timer mute_timer;
     BufferWaiter memory_waiter;
+    std::optional<uint64_t> memory_pause_began_ns;  // It is set while a shortage of memory delays reading.
+    uint64_t unread_ns = 0;                         // Such shortages have delayed the next request for this long.
   };
 
   // Requests and responses (connection.cc).
@@ -170,6 +172,8 @@ class Connection final : public FrameSink,
 
   // Stalls (connection_stall.cc).
   void report_buffer_progress();
+  void begin_memory_pause();
+  void end_memory_pause(bool has_delayed_request);
 
   // Migration and the ways to end (connection_end.cc).
   void begin_move();

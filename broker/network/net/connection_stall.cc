@@ -10,16 +10,29 @@
 #include "broker/network/net/receive_pool.h"
 #include "broker/network/net/socket_queues.h"
 #include "broker/network/net/stall.h"
+#include "reactor/base/duration.h"
 
 namespace pelton::broker {
 
 void Connection::on_wait_for_buffer() {
+  begin_memory_pause();
   progress_.reset();
   const auto received = static_cast<int64_t>(reader_.bytes_received());
   if (!buffer_wait_ || buffer_wait_->bytes != received) {
     buffer_wait_ = {.bytes = received, .time_ns = here_.shard.loop().now_ns()};
   }
   set_.memory_shedding().on_shortage();
+}
+
+void Connection::begin_memory_pause() {
+  std::optional<uint64_t>& began_ns = rare().memory_pause_began_ns;
+  if (!began_ns) began_ns = here_.shard.loop().now_ns();
+}
+
+void Connection::end_memory_pause(bool has_delayed_request) {
+  if (!rare_ || !rare_->memory_pause_began_ns) return;
+  if (has_delayed_request) rare_->unread_ns += time_between(*rare_->memory_pause_began_ns, here_.shard.loop().now_ns());
+  rare_->memory_pause_began_ns.reset();
 }
 
 std::optional<uint64_t> Connection::buffer_wait_start_ns() const {
@@ -29,6 +42,7 @@ std::optional<uint64_t> Connection::buffer_wait_start_ns() const {
 
 // Small requests have a reserved part of the pool, so they can flow while the queue for buffers stands still.
 void Connection::report_buffer_progress() {
+  end_memory_pause(/*has_delayed_request=*/true);
   const uint64_t bytes = reader_.bytes_received() - reported_bytes_;
   reported_bytes_ += bytes;
   if (buffer_wait_ || reader_.pooled_bytes() > ReceivePool::kSmallFrame) {

@@ -66,6 +66,7 @@ void LargeAnswer::stand_in_line(BrokerShard&, Request& request) {
   if (Connection::of(request).closed()) return request.respond_nothing();
   request.charge();
   request.set_on_end_wait(&answer, &on_end_wait);
+  request.begin_wait({WaitCause::kMemory});
   line_of(request).wait(answer);
 }
 
@@ -118,6 +119,7 @@ void LargeAnswers::look() {
     next.scale_ = static_cast<double>(std::min(account_.used(), account_.limit())) / kUnscaledBytes;
     begun_.push_back(next);
     making_ = &next.request_;
+    next.request_.begin_wait({});
     next.request_.hop(next.request_.home(), next.next_);
   }
   if (!waiting_.empty() && !patience_.active()) loop_.timers().start(patience_, loop_.now_ns() + kPatienceNs);

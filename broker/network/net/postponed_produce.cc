@@ -29,6 +29,7 @@ class PostponedProduce {
   PostponedProduce(BrokerShard& here, Request& request, const Postponement& postponement)
       : here_(here), request_(request), postponement_(postponement) {
     Connection::of(request).wait_for(request);
+    request.begin_wait({WaitCause::kQuota});
     request.set_on_end_wait(this, [](void* self) { static_cast<PostponedProduce*>(self)->connection_ends_ = true; });
   }
 

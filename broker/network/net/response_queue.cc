@@ -2,9 +2,11 @@
 
 #include <algorithm>
 
+#include "broker/core/request/slow_requests.h"
 #include "broker/core/shard/broker_shard.h"
 #include "broker/core/shard/disk_failure_listener.h"
 #include "broker/network/net/connection_set.h"
+#include "reactor/base/duration.h"
 #include "storage/log/append_queue.h"
 
 namespace pelton::broker {
@@ -79,6 +81,7 @@ std::optional<ResponseQueue::Cut> ResponseQueue::send_ready() {
   while (!in_flight_.empty() && in_flight_.front().answered()) {
     auto& request = static_cast<Request&>(in_flight_.front());
     remove_in_flight(request);
+    count_wait_behind_others(request);
     if (!is_cut_ && request.close_reason() != nullptr) {
       is_cut_ = true;
       cut = Cut{.reason = request.close_category(), .why = request.close_reason()};
@@ -98,8 +101,22 @@ void ResponseQueue::drop_ready() {
     if (!next.answered()) continue;
     auto& request = static_cast<Request&>(next);
     remove_in_flight(request);
+    // The response may have waited behind a request of any kind, and no client waits for it any more.
+    request.times().excused_ns = time_between(request.times().answered, here_.shard.loop().now_ns());
+    request.waits().add_intended(request.times().excused_ns);
     release(request);
   }
+}
+
+// A response that waits behind a long poll or a rebalance is late on purpose too.
+void ResponseQueue::count_wait_behind_others(Request& request) {
+  RequestTimes& times = request.times();
+  const uint64_t own_intended_ns = request.waits().intended_ns();
+  times.excused_ns = time_between(times.answered, intended_until_ns_);
+  times.behind_others_ns = time_between(times.answered + times.excused_ns, answered_until_ns_);
+  request.waits().add_intended(times.excused_ns);
+  if (own_intended_ns > 0) intended_until_ns_ = std::max(intended_until_ns_, times.begun + own_intended_ns);
+  answered_until_ns_ = std::max(answered_until_ns_, times.answered);
 }
 
 void ResponseQueue::remove_in_flight(Request& request) {
@@ -116,6 +133,9 @@ void ResponseQueue::send(Request& request) {
   here_.counters.bytes_out += reply.total_bytes();
   const Bytes bytes = reply.bytes();
   SendQueue& sender = sender_.use(set_.recent_senders());
+  // on_sent() subtracts these from the counters.
+  request.times().send_file_ns = sender.counters().file_wait_ns;
+  request.times().send_buffer_ns = sender.counters().buffer_wait_ns;
   size_t at = 0;
   for (const auto& hole : reply.holes()) {
     sender.push(bytes.subspan(at, hole.at - at));
@@ -134,6 +154,9 @@ void ResponseQueue::send(Request& request) {
 
 void ResponseQueue::on_sent(Request& request, SendEnd end) {
   if (end == SendEnd::kDiskFailed) report_disk_failure(request.reply());
+  const SendCounters& counters = sender_.get().counters();
+  request.times().send_file_ns = counters.file_wait_ns - request.times().send_file_ns;
+  request.times().send_buffer_ns = counters.buffer_wait_ns - request.times().send_buffer_ns;
   request.unlink();
   --sending_count_;
   release(request);
@@ -148,6 +171,7 @@ void ResponseQueue::release(Request& request) {
   if (request.times().queued == 0) request.times().queued = now_ns;
   here_.request_metrics.record(request.api_key(), request.times(), now_ns);
   if (request.logged() != nullptr) log_request(request, *request.logged(), now_ns);
+  if (counted_time_ns(request, now_ns) > here_.slow_request_ns()) report_slow_request(here_, request, now_ns);
   set_.give_back(request);
 }
 

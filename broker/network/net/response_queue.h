@@ -71,6 +71,7 @@ class ResponseQueue {
   void remove_in_flight(Request& request);
   void count_produce(const Request& request, bool added);
   void send(Request& request);
+  void count_wait_behind_others(Request& request);
   void release(Request& request);
   void report_disk_failure(Reply& reply);
   [[nodiscard]] uint64_t max_unsent_bytes() const;
@@ -86,6 +87,9 @@ class ResponseQueue {
   int produce_count_ = 0;      // The number of Produce requests in flight.
   int late_count_ = 0;         // The number of Produce requests in flight that have released their frames.
   size_t produce_bytes_ = 0;   // The size of the Produce requests in flight that have not.
+  // The requests that are no longer in flight had intended waits until the first time, and responses by the second.
+  uint64_t intended_until_ns_ = 0;
+  uint64_t answered_until_ns_ = 0;
   bool is_cut_ = false;
 };
 

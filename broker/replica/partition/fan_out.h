@@ -4,6 +4,8 @@
 // the home shard runs in place. When every slot has finished, `done` runs on the home shard.
 // A slot has the members topic_id and index, and runs only after the log of that partition has been opened.
 // If it has a method declines_to_wait(BrokerShard&) that returns true, it is finished instead of waiting for that.
+// If it has a method explain_wait(BrokerShard&, Wait&, uint64_t since_ns), that may correct the assumption that a slot
+// which finishes later has waited for the disk.
 //
 // A part starts its slots in steps of the shard's WorkBudget. A slot costs 1 unit, or what its method cost() returns.
 // On each shard, the parts of one connection start all their slots in the order in which the parts have arrived.
@@ -11,13 +13,16 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <optional>
 #include <span>
 
+#include "broker/core/common/waits.h"
 #include "broker/core/request/request.h"
 #include "broker/core/shard/broker_shard.h"
 #include "broker/replica/partition/log_opener.h"
 #include "broker/replica/partition/partition_set.h"
+#include "reactor/base/duration.h"
 #include "reactor/core/shard.h"
 #include "reactor/core/shard_index.h"
 #include "storage/log/append_queue.h"
@@ -45,6 +50,7 @@ class FanOut {
         : all(its_all),
           shard(its_shard),
           place{.work = DeferredWork::bind<&Part::resume>(this), .connection = its_all->request_.connection().id},
+          waits({WaitCause::kShard, its_shard}, its_all->home_.shard.loop().recent_ns()),
           message(Message::bind<&Part::arrived>(this)),
           release_message(Message::bind<&Part::release_arrived>(this)) {}
 
@@ -61,6 +67,7 @@ class FanOut {
     void start_slots() {
       if (!start_some_slots()) return here->connection_order.defer(place);
       here->connection_order.leave(place);
+      waits.count_as(waits.current(), here->shard.loop().recent_ns());
       finish_one();
     }
     // Returns whether all slots have been started.
@@ -85,10 +92,25 @@ class FanOut {
       if constexpr (requires { slot.declines_to_wait(*here); }) {
         if (slot.declines_to_wait(*here)) return finish_one();
       }
-      here->partitions->opener().when_open(slot.topic_id, slot.index, [this, &slot] { run_slot(slot); });
+      here->partitions->opener().when_open(slot.topic_id, slot.index, [this, &slot] {
+        waits.count_as({.cause = WaitCause::kDisk, .partition = {slot.topic_id, slot.index}},
+                       here->shard.loop().recent_ns());
+        run_slot(slot);
+      });
     }
     void run_slot(Slot& slot) {
       if (all->run_(*here, slot)) finish_one();
+    }
+    // The part has waited for this slot since it has started all of them. A write may have blocked the shard since the
+    // loop has read the time.
+    void count_wait_for(Slot& slot) {
+      const uint64_t now_ns = here->shard.loop().coarse_now_ns();
+      Wait wait{.cause = WaitCause::kDisk, .partition = {slot.topic_id, slot.index}};
+      if constexpr (requires { slot.explain_wait(*here, wait, now_ns); }) {
+        if (here->is_worth_explaining(time_between(waits.since_ns(), now_ns)))
+          slot.explain_wait(*here, wait, waits.since_ns());
+      }
+      waits.count_as(wait, now_ns);
     }
     void finish_one() {
       if (--pending > 0) return report_if_released();
@@ -113,6 +135,7 @@ class FanOut {
     FanOut* all;
     ShardId shard;
     ConnectionOrder::Place place;
+    Waits waits;
     Slot* first = nullptr;  // It is the next slot to start.
     Slot* last = nullptr;
     size_t slot_count = 0;
@@ -148,7 +171,11 @@ class FanOut {
 
   void start(std::span<Slot> slots = {}) {
     for (Slot& slot : slots) add(slot);
-    if (parts_ != nullptr) request_.works_on(parts_->next_part == nullptr ? parts_->shard : kNoShard);
+    if (parts_ != nullptr) {
+      request_.works_on(parts_->next_part == nullptr ? parts_->shard : kNoShard);
+      request_.set_subject({parts_->first->topic_id, parts_->first->index});
+      request_.begin_wait({WaitCause::kShard, home_.shard.id()});
+    }
     parts_pending_ = 1;  // held until every part has been sent
     Part* local = nullptr;
     for (Part* part = parts_; part != nullptr; part = part->next_part) {
@@ -166,6 +193,7 @@ class FanOut {
 
   static void finish(Slot& slot) {
     if (slot.released) --slot.part->released;
+    if (slot.part->pending == 1) slot.part->count_wait_for(slot);
     slot.part->finish_one();
   }
   // Declares that a slot goes on waiting, but no longer reads the request's frame. Call it at most once.
@@ -185,6 +213,7 @@ class FanOut {
   }
 
   void part_done(const Part& part) {
+    request_.waits().join(part.waits);
     if (!part.reported) return count_done();
     --parts_released_;
     if (--parts_pending_ == 0) done_(home_, request_);

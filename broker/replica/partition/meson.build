@@ -1,5 +1,6 @@
 sources = files(
   'checkpoints.cc',
+  'commit_probe.cc',
   'directory_choice.cc',
   'isr_state.cc',
   'lacking_replicas.cc',

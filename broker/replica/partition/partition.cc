@@ -165,10 +165,34 @@ void Partition::wait_committed(CommitWaiter& waiter) {
     if (unwritten && !log_->failed()) return wait_in(resigned_waiters_, waiter);
     return waiter.done(waiter.owner, proto::ErrorCode::kNotLeaderOrFollower);
   }
-  if (waiter.offset > high_watermark_.offset) return wait_in(committed_waiters_, waiter);
+  if (waiter.offset > high_watermark_.offset) {
+    // Without waiters, the probe may be left with an offset that will never be committed.
+    if ((replica_ || always_synced_) && (!commit_probe_.active() || committed_waiters_.empty()))
+      probe_commit(waiter.offset);
+    return wait_in(committed_waiters_, waiter);
+  }
   // A repeated batch may have been committed from the page cache, before the topic became synced.
   if (synced_policy()) return wait_synced(waiter);
   waiter.done(waiter.owner, proto::ErrorCode::kNone);
+}
+
+const IsrState* Partition::isr_state() const { return replica_ ? replica_->isr_state() : nullptr; }
+
+void Partition::probe_commit(int64_t offset) {
+  commit_probe_.start(offset, isr_state(), watch_turns_.loop().recent_ns());
+  probe_stored();
+}
+
+// A write that blocks the shard does not advance the loop's time, so this reads the coarse clock.
+void Partition::probe_stored() {
+  if (replica_ && commit_probe_.is_stored_by((synced_policy() ? log_->durable_end() : log_->written_end()).offset))
+    commit_probe_.on_stored(watch_turns_.loop().coarse_now_ns());
+}
+
+std::optional<Wait> Partition::commit_delay_since(uint64_t since_ns) const {
+  std::optional<Wait> wait = commit_probe_.delay_since(since_ns, isr_state(), watch_turns_.loop().coarse_now_ns());
+  if (wait) wait->partition = {topic_id_, id_.partition};
+  return wait;
 }
 
 void Partition::wait_written(CommitWaiter& waiter) {
@@ -214,6 +238,7 @@ void Partition::end_all(Waiters& waiters, proto::ErrorCode error) {
 }
 
 void Partition::advance_high_watermark() {
+  probe_stored();
   if (replica_) return replica_->update();
   const storage::LogPosition& to = synced_policy() ? log_->durable_end() : log_->written_end();
   if (to.offset <= high_watermark_.offset) return;
@@ -223,6 +248,11 @@ void Partition::advance_high_watermark() {
 }
 
 void Partition::announce_high_watermark() {
+  if (commit_probe_.is_committed_by(high_watermark_.offset)) {
+    commit_probe_.on_committed(isr_state(), watch_turns_.loop().recent_ns());
+    if (!committed_waiters_.empty() && committed_waiters_.back().offset > high_watermark_.offset)
+      probe_commit(committed_waiters_.back().offset);
+  }
   // Responses leave in this order. The records reach their consumers sooner, while a pipelined producer hardly waits.
   tell_watches();
   wake_up_to(committed_waiters_, high_watermark_.offset);

@@ -12,6 +12,7 @@
 #include <memory>
 #include <optional>
 
+#include "broker/replica/partition/commit_probe.h"
 #include "broker/replica/partition/partial_reads.h"
 #include "broker/replica/partition/repeated_reads.h"
 #include "broker/replica/partition/topic_traffic.h"
@@ -124,6 +125,9 @@ class Partition final : public storage::LogObserver {
   void wait_synced(CommitWaiter& waiter);
   // Waits for the journal write or sync that follows every write on a synced topic.
   void wait_durable(CommitWaiter& waiter);
+  // Returns the disk or the follower that has delayed commits since this time. It is only known in a cluster, and for
+  // internal topics.
+  std::optional<Wait> commit_delay_since(uint64_t since_ns) const;
   // Told once, when readers can see more or other things: the high watermark (and with it the last stable offset) or
   // the log start moved, or the partition is going away.
   void watch(PartitionWatch& watch) { watches_.push_back(watch); }
@@ -194,6 +198,9 @@ class Partition final : public storage::LogObserver {
   void count(const TopicTraffic& traffic);
   void tell_watches();
   void advance_high_watermark();
+  const IsrState* isr_state() const;
+  void probe_commit(int64_t offset);
+  void probe_stored();
   void announce_high_watermark();
   void resign();
   void find_last_stable();
@@ -225,6 +232,7 @@ class Partition final : public storage::LogObserver {
   TopicTraffic* shard_traffic_ = nullptr;
   PartialReads partial_reads_;
   RepeatedReads repeated_reads_;
+  CommitProbe commit_probe_;
   uint32_t log_generation_ = 0;
   Waiters committed_waiters_;
   Waiters written_waiters_;

@@ -31,6 +31,8 @@ class WatchTurns {
   // One that is linked, wherever.
   void tell(PartitionWatch& watch);
 
+  [[nodiscard]] const Loop& loop() const { return loop_; }
+
  private:
   void tell_some();
 

@@ -11,6 +11,7 @@
 #include "broker/core/common/helper_context.h"
 #include "broker/core/config/resources.h"
 #include "broker/core/shard/disk_threads.h"
+#include "broker/core/shard/stall_reporter.h"
 #include "broker/monitoring/status/http_listener.h"
 #include "broker/network/listener/listening.h"
 #include "broker/network/listener/tls_watch.h"
@@ -80,6 +81,9 @@ Result<void, std::string> Server::start_up(const Options& options) {
   for (auto& shard : shards_)
     broker_shards_.push_back(std::make_unique<ServerShard>(*shard, config_, *log_dirs_, *log_dir_failures_,
                                                            broker_shards_, links_, options.transaction_channel));
+  if (options.has_threads) {
+    for (const auto& shard : broker_shards_) shard->stall_reporter->start();
+  }
   use_journals(opened->journals.options, options.max_journal_groups.value_or(journal_groups_for(shards_.size())));
   use_disk_schedulers(options.min_disk_step_bytes);
   create_shared_services(options);

@@ -1,0 +1,95 @@
+// Waits records what a request, or a part of it, spends its time on, so that a slow request can be explained.
+//
+// The holder of the request announces each new wait, which ends the previous one. Only the longest wait and the sum of
+// the intended ones are kept. The times come from Loop::recent_ns(), so recording reads no clock.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+
+#include "reactor/base/duration.h"
+#include "reactor/base/uuid.h"
+
+namespace pelton::broker {
+
+enum class WaitCause : uint8_t {
+  kOther,
+  kIntended,  // The client or the protocol asks for the wait, as in a long poll or a rebalance.
+  kShard,
+  kDisk,
+  kFollower,
+  kQuota,
+  kMemory,
+  kObjectStore,
+  kWorker,
+  kCoordinator,
+  kController,
+  kEarlierRequest,
+  kClient,
+};
+
+struct PartitionRef {
+  Uuid topic_id;
+  int32_t index = -1;  // It is negative if there is no partition.
+};
+
+struct Wait {
+  WaitCause cause = WaitCause::kOther;
+  int32_t id = -1;  // It names the follower or the shard. A shard without an id is that of the connection.
+  PartitionRef partition;
+};
+
+class Waits {
+ public:
+  Waits() = default;
+  Waits(const Wait& first, uint64_t now_ns) : current_(first), since_ns_(now_ns) {}
+
+  void begin(const Wait& next, uint64_t now_ns) {
+    count_as(current_, now_ns);
+    current_ = next;
+  }
+  // Counts the time since the last call for `wait` instead of the current wait, which then goes on.
+  void count_as(const Wait& wait, uint64_t now_ns) {
+    if (now_ns <= since_ns_) return;
+    if (wait.cause == WaitCause::kIntended) {
+      intended_ns_ += now_ns - since_ns_;
+    } else {
+      offer(wait, now_ns - since_ns_);
+    }
+    since_ns_ = now_ns;
+  }
+  // Adds a part that has run in parallel and has ended. The caller decides how much of its time was intended.
+  void join(const Waits& part) {
+    offer(part.longest_, part.longest_ns_);
+    since_ns_ = std::max(since_ns_, part.since_ns_);
+  }
+  // Adds a wait that was measured elsewhere.
+  void offer(const Wait& wait, uint64_t duration_ns) {
+    if (duration_ns <= longest_ns_) return;
+    longest_ = wait;
+    longest_ns_ = duration_ns;
+  }
+  void add_intended(uint64_t duration_ns) { intended_ns_ += duration_ns; }
+  // Leaves the time until now to the parts.
+  void skip_to(uint64_t now_ns) { since_ns_ = std::max(since_ns_, now_ns); }
+
+  [[nodiscard]] const Wait& current() const { return current_; }
+  [[nodiscard]] uint64_t since_ns() const { return since_ns_; }
+  [[nodiscard]] const Wait& longest() const { return longest_; }
+  [[nodiscard]] uint64_t longest_ns() const { return longest_ns_; }
+  [[nodiscard]] uint64_t intended_ns() const { return intended_ns_; }
+
+ private:
+  Wait current_;
+  Wait longest_;
+  uint64_t since_ns_ = 0;
+  uint64_t longest_ns_ = 0;
+  uint64_t intended_ns_ = 0;
+};
+
+// Returns the longest time that a long poll takes on a healthy shard. See shared_deadline_ns().
+constexpr uint64_t longest_poll_ns(int32_t max_wait_ms) {
+  return ns_of_ms(max_wait_ms) + (ns_of_ms(max_wait_ms) / 32) + ns_of_ms(2);
+}
+
+}  // namespace pelton::broker

@@ -1,0 +1,47 @@
+// StallReporter logs the stalls of one shard's event loop, and adds them to the shard's history.
+#pragma once
+
+#include <cstdint>
+#include <string_view>
+
+#include "broker/core/shard/delay_history.h"
+#include "proto/messages/api.h"
+#include "reactor/core/shard.h"
+#include "reactor/core/stall_monitor.h"
+#include "reactor/linux/thread_clocks.h"
+
+namespace pelton::broker {
+
+class StallReporter final : public StallObserver {
+ public:
+  // A handler that takes less cannot account for most of a stall.
+  static constexpr uint64_t kLongHandlerNs = StallMonitor::kStallNs / 2;
+
+  StallReporter(Shard& shard, DelayHistory& history) : shard_(shard), history_(history) {}
+  StallReporter(const StallReporter&) = delete;
+  StallReporter& operator=(const StallReporter&) = delete;
+  ~StallReporter() { shard_.loop().monitor().set_observer(nullptr); }
+
+  // Call it only for a shard with a thread of its own and the machine's clock, before that thread starts.
+  void start() { shard_.loop().monitor().set_observer(this); }
+  void note_long_handler(proto::ApiKey api, std::string_view client_id, uint64_t took_ns);
+
+  uint64_t coarse_now_ns() override { return coarse_monotonic_ns(); }
+  ThreadTimes thread_times() override { return clocks_.read(); }
+  void on_stall(const LoopStall& stall) override;
+
+ private:
+  struct Handler {
+    uint64_t iteration_ns = 0;  // The iteration in which it ran began at this time.
+    uint64_t took_ns = 0;
+    proto::ApiKey api{};
+    CutText<kKeptClientIdBytes> client_id;
+  };
+
+  Shard& shard_;
+  DelayHistory& history_;
+  ThreadClocks clocks_;
+  Handler longest_;
+};
+
+}  // namespace pelton::broker
