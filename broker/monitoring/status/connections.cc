@@ -1,6 +1,10 @@
-// The route /api/connections. It merges the shards' connections into one page that is sorted by id.
+// The route /api/connections. It merges the shards' connections into one page that is sorted by id, or by a counter.
+#include <cstdint>
 #include <iterator>
 #include <map>
+#include <optional>
+#include <string>
+#include <string_view>
 #include <utility>
 
 #include "broker/api/services/services.h"
@@ -16,12 +20,48 @@ const char* send_path_of(const ConnectionInfo& info) {
   return info.tls->path == TlsPath::kKernel ? "kernel_tls" : "user_space_tls";
 }
 
-Json text_or_null(std::string_view text) { return text.empty() ? Json() : Json(shortened(text)); }
+using TrafficCounter = uint64_t ClientTraffic::*;
+
+// Returns null for the order of the ids.
+TrafficCounter read_connection_order(Parameters& parameters) {
+  const std::string sort = parameters.text("sort").value_or("id");
+  if (sort == "requests") return &ClientTraffic::requests;
+  if (sort == "bytes_in") return &ClientTraffic::bytes_in;
+  if (sort == "bytes_out") return &ClientTraffic::bytes_out;
+  if (sort != "id") parameters.reject("sort must be id, requests, bytes_in or bytes_out");
+  return nullptr;
+}
+
+// The place of a connection in the listing. Higher counts come first.
+struct ConnectionRank {
+  uint64_t count = 0;
+  uint64_t id = 0;
+
+  bool operator<(const ConnectionRank& other) const {
+    return count != other.count ? count > other.count : id < other.id;
+  }
+};
+
+// The cursor is an id, or COUNT:ID in a listing that is sorted by a counter.
+ConnectionRank read_connection_cursor(Parameters& parameters, bool has_count) {
+  if (!has_count) return {.id = parameters.numeric_cursor()};
+  const std::optional<std::string> cursor = parameters.text("cursor");
+  if (!cursor) return {.count = UINT64_MAX};
+  const size_t colon = cursor->find(':');
+  const auto count = parse_unsigned(cursor->substr(0, colon));
+  const auto id = colon == std::string::npos ? std::nullopt : parse_unsigned(cursor->substr(colon + 1));
+  if (!count || !id) parameters.reject("cursor must be a value from an earlier response");
+  return {count.value_or(0), id.value_or(0)};
+}
 
 class ConnectionsQuery final : public Query {
  public:
   explicit ConnectionsQuery(Parameters& parameters)
-      : limit_(parameters.limit()), filter_(parameters), first_id_(parameters.numeric_cursor()), next_id_(first_id_) {}
+      : limit_(parameters.limit()),
+        filter_(parameters),
+        counter_(read_connection_order(parameters)),
+        first_(read_connection_cursor(parameters, counter_ != nullptr)),
+        next_id_(first_id()) {}
 
   // `rows_` keeps one connection more than the page, which is the cursor of the next page.
   bool visit(BrokerShard& here, WorkStep& step) override {
@@ -29,27 +69,30 @@ class ConnectionsQuery final : public Query {
     const uint64_t now_ns = here.shard.loop().now_ns();
     for (auto each = connections.lower_bound(next_id_); each != connections.end(); ++each) {
       next_id_ = each->info().id;
-      if (rows_.size() > limit_ && next_id_ > rows_.rbegin()->first) break;
+      const ConnectionRank rank{counter_ != nullptr ? each->details().traffic().*counter_ : 0, next_id_};
+      const bool is_beyond_page = rows_.size() > limit_ && rows_.rbegin()->first < rank;
+      if (is_beyond_page && counter_ == nullptr) break;
       if (step.must_yield(4)) return false;
+      if (is_beyond_page || rank < first_) continue;
       step.add_cost(text_cost(each->info().principal.size()));
       if (each->closed() || !matches(*each)) continue;
       Row row{each->info(), each->details(), here.shard.id()};
       row.age_ns = now_ns - std::min(now_ns, each->details().connected_ns());
       row.idle_ns = now_ns - std::min(now_ns, each->last_active_ns());
-      rows_.emplace(next_id_, std::move(row));
+      rows_.emplace(rank, std::move(row));
       if (rows_.size() > limit_ + 1) rows_.erase(std::prev(rows_.end()));
     }
-    next_id_ = first_id_;
+    next_id_ = first_id();
     return true;
   }
 
   JsonResponse render() const override {
     Json::array_t items;
-    for (const auto& [id, row] : rows_) {
-      if (items.size() == limit_) return page_response(std::move(items), std::to_string(id));
+    for (const auto& [rank, row] : rows_) {
+      if (items.size() == limit_) return page_response(std::move(items), cursor_of(rank));
       const ConnectionInfo& info = row.info;
       Json& item = items.emplace_back();
-      item["id"] = std::to_string(id);  // JavaScript's numbers cannot hold it.
+      item["id"] = std::to_string(rank.id);  // JavaScript's numbers cannot hold it.
       item["address"] = info.client.to_string();
       item["listener"] = info.listener;
       item["shard"] = row.shard;
@@ -63,6 +106,9 @@ class ConnectionsQuery final : public Query {
       item["tls_cipher"] = info.tls != nullptr ? Json(info.tls->cipher) : Json();
       item["age_ms"] = row.age_ns / 1'000'000;
       item["idle_ms"] = row.idle_ns / 1'000'000;
+      item["requests"] = row.details.traffic().requests;
+      item["bytes_in"] = row.details.traffic().bytes_in;
+      item["bytes_out"] = row.details.traffic().bytes_out;
     }
     return page_response(std::move(items), std::nullopt);
   }
@@ -76,6 +122,12 @@ class ConnectionsQuery final : public Query {
     uint64_t idle_ns = 0;
   };
 
+  uint64_t first_id() const { return counter_ != nullptr ? 0 : first_.id; }
+
+  std::string cursor_of(const ConnectionRank& rank) const {
+    return (counter_ != nullptr ? std::to_string(rank.count) + ":" : "") + std::to_string(rank.id);
+  }
+
   bool matches(const Connection& connection) const {
     const ConnectionInfo& info = connection.info();
     const ClientDetails& details = connection.details();
@@ -86,9 +138,10 @@ class ConnectionsQuery final : public Query {
 
   size_t limit_;
   Filter filter_;
-  uint64_t first_id_;
+  TrafficCounter counter_;
+  ConnectionRank first_;
   uint64_t next_id_;
-  std::map<uint64_t, Row> rows_;
+  std::map<ConnectionRank, Row> rows_;
 };
 
 }  // namespace

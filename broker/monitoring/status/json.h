@@ -15,6 +15,8 @@ using Json = nlohmann::json;
 // Returns a copy that is cut to 256 bytes and an ellipsis, so that clients cannot inflate a response.
 std::string shortened(std::string_view name);
 
+inline Json text_or_null(std::string_view text) { return text.empty() ? Json() : Json(shortened(text)); }
+
 template <class T>
 Json or_null(const std::optional<T>& value) {
   return value ? Json(*value) : Json();

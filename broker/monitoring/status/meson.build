@@ -2,6 +2,7 @@ sources = files(
   'brokers.cc',
   'connections.cc',
   'copy_check.cc',
+  'delays.cc',
   'disks.cc',
   'group_details.cc',
   'group_reading.cc',

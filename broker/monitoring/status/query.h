@@ -74,6 +74,8 @@ std::unique_ptr<Query> groups_query(Parameters& parameters, const Context& conte
 std::unique_ptr<Query> members_query(Parameters& parameters, const Context& context);
 std::unique_ptr<Query> offsets_query(Parameters& parameters, const Context& context);
 std::unique_ptr<Query> connections_query(Parameters& parameters, const Context& context);
+std::unique_ptr<Query> slow_requests_query(Parameters& parameters, const Context& context);
+std::unique_ptr<Query> loop_stalls_query(Parameters& parameters, const Context& context);
 std::unique_ptr<Query> disks_query(Parameters& parameters, const Context& context);
 std::unique_ptr<Query> config_query(Parameters& parameters, const Context& context);
 // Fills `totals`, which belongs to the query until it has finished. Its response is empty.

@@ -32,7 +32,7 @@ struct Route {
   std::unique_ptr<Query> (*make)(Parameters& parameters, const Context& context);
   bool indexed;  // The route needs no parameter, so the text index lists it.
 };
-constexpr std::array<Route, 11> kRoutes{{
+constexpr std::array<Route, 13> kRoutes{{
     {"/api/overview", overview_query, true},
     {"/api/topics", topics_query, true},
     {"/api/partitions", partitions_query, false},
@@ -44,6 +44,8 @@ constexpr std::array<Route, 11> kRoutes{{
     {"/api/config", config_query, true},
     {"/api/brokers", brokers_query, true},
     {"/api/under_replicated", under_replicated_query, true},
+    {"/api/slow_requests", slow_requests_query, true},
+    {"/api/loop_stalls", loop_stalls_query, true},
 }};
 
 const Asset* find_asset(std::string_view name) {

@@ -236,19 +236,72 @@ function groupParts(key, type) {
 function connectionsTable() {
   const principal = (item) => (item.principal === null ? muted("not authenticated yet") : visible(item.principal));
   const sendPath = (item) => badge(SEND_PATHS[item.send_path], item.tls_protocol ? "ok" : "");
+  const software = (item) => item.software_name && visible(`${item.software_name} ${item.software_version ?? ""}`);
+  const age = (item) => withDetail(format.duration(item.age_ms), `idle ${format.duration(item.idle_ms)}`);
+  const counter = (title, field, showTotal, showRate) => ({
+    ...column(title, (item, rateOf) => withDetail(showTotal(item[field]), showRate(rateOf(field))), "number"),
+    sort: field,
+  });
   return new Table({
     title: "Connections",
     route: "connections",
+    parameters: { sort: "requests" },
     filter: "Filter by client, principal or address",
     empty: "No client is connected.",
     columns: [
-      column("Client", (item) => withDetail(text(item.client_id), item.address), "name"),
-      column("Software", (item) => withDetail(text(item.software_name), item.software_version), "wraps"),
+      column("Client", (item) => withDetail(withDetail(text(item.client_id), item.address), software(item)), "name"),
       column("Principal", (item) => withDetail(principal(item), item.sasl_mechanism), "wraps"),
       column("Listener", (item) => withDetail(item.listener, `shard ${item.shard}`)),
       column("Send path", (item) => withDetail(sendPath(item), item.tls_protocol)),
-      number("Age", "age_ms", format.duration),
-      number("Idle", "idle_ms", format.duration),
+      counter("Requests", "requests", format.count, format.rate),
+      counter("Received", "bytes_in", format.bytes, format.byteRate),
+      counter("Sent", "bytes_out", format.bytes, format.byteRate),
+      column("Age", age, "number"),
+    ],
+  });
+}
+
+const micros = (us) => format.latency(us * 1000);
+const words = (name) => name.replaceAll("_", " ");
+const timeAndShard = (item) => withDetail(new Date(item.time_ms).toLocaleString(), `shard ${item.shard}`);
+
+// Lists the durations that are not zero. Each name is that of a field without its unit.
+function durations(item, names) {
+  const shown = names.filter((name) => item[`${name}_us`] > 0);
+  return shown.map((name) => `${words(name)} ${micros(item[`${name}_us`])}`).join(", ");
+}
+
+function slowRequestsTable() {
+  const stages = ["unread", "queue", "local", "remote", "response_queue", "response_send", "intended"];
+  const client = (item) => withDetail(withDetail(text(item.client_id), item.client_address), text(item.principal));
+  const partition = (item) => item.topic && visible(`${item.topic}-${item.partition}`);
+  const cause = (item) => `${words(item.waited_for)} ${item.follower ?? item.other_shard ?? ""}`.trim();
+  return new Table({
+    title: "Slow requests",
+    route: "slow_requests",
+    empty: "No request has taken longer than pelton.slow.request.ms.",
+    columns: [
+      column("Request", (item) => withDetail(item.api, partition(item)), "name"),
+      column("Time", timeAndShard),
+      column("Client", client, "wraps"),
+      number("Counted", "counted_us", micros),
+      column("Waited for", (item) => withDetail(cause(item), micros(item.waited_us))),
+      column("Stages", (item) => durations(item, stages), "wide"),
+    ],
+  });
+}
+
+function loopStallsTable() {
+  const request = (item) => item.api && visible(`${item.api} from ${item.client_id ?? "a client without an id"}`);
+  return new Table({
+    title: "Event loop stalls",
+    route: "loop_stalls",
+    empty: "No iteration of an event loop has taken longer than 10 ms.",
+    columns: [
+      column("Work", (item) => withDetail(item.work, request(item)), "name"),
+      column("Time", timeAndShard),
+      number("Duration", "duration_us", micros),
+      column("Cause", (item) => withDetail(words(item.cause), durations(item, ["cpu", "asleep", "no_core"])), "wide"),
     ],
   });
 }
@@ -311,6 +364,7 @@ export const views = new Map(
     groups: (parameters, inCluster) =>
       parameters.has("key") ? groupParts(parameters.get("key"), parameters.get("type")) : [groupsTable(inCluster)],
     connections: () => [connectionsTable()],
+    delays: () => [slowRequestsTable(), loopStallsTable()],
     disks: () => [disksTable()],
     config: () => [configTable()],
   }),

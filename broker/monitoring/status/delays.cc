@@ -1,0 +1,109 @@
+// The routes /api/slow_requests and /api/loop_stalls. Each merges the shards' histories, with the newest entry first.
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <iterator>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "broker/core/shard/delay_history.h"
+#include "broker/monitoring/status/json.h"
+#include "broker/monitoring/status/query.h"
+
+namespace pelton::broker::status {
+namespace {
+
+Json id_or_null(int32_t id) { return id >= 0 ? Json(id) : Json(); }
+
+Json micros_or_null(std::optional<uint64_t> ns) { return ns ? Json(*ns / 1000) : Json(); }
+
+void add_delay_fields(const SlowRequest& request, Json& item) {
+  item["api"] = request.api;
+  item["api_version"] = request.api_version;
+  item["client_id"] = text_or_null(request.client_id.view());
+  item["principal"] = text_or_null(request.principal.view());
+  item["client_address"] = SocketAddress{std::string(request.host.view()), request.port}.to_string();
+  item["topic"] = text_or_null(request.topic.view());
+  item["partition"] = id_or_null(request.partition);
+  item["waited_for"] = request.waited_for;
+  item["follower"] = id_or_null(request.follower);
+  item["other_shard"] = id_or_null(request.other_shard);
+  item["waited_us"] = request.waited_ns / 1000;
+  item["counted_us"] = request.counted_ns / 1000;
+  item["intended_us"] = request.intended_ns / 1000;
+  item["unread_us"] = request.unread_ns / 1000;
+  item["throttle_ms"] = request.throttle_ms;
+  for (size_t i = 0; i < kStages; ++i) item[std::string(kStageFields[i])] = request.stage_ns[i] / 1000;
+}
+
+void add_delay_fields(const StalledIteration& iteration, Json& item) {
+  item["duration_us"] = iteration.stall.duration_ns / 1000;
+  item["cause"] = iteration.cause;
+  item["work"] = iteration.stall.work;
+  item["api"] = text_or_null(iteration.api);
+  item["client_id"] = text_or_null(iteration.client_id.view());
+  item["cpu_us"] = iteration.stall.cpu_ns / 1000;
+  item["asleep_us"] = micros_or_null(iteration.stall.asleep_ns);
+  item["no_core_us"] = micros_or_null(iteration.stall.no_core_ns);
+}
+
+template <class Event>
+class DelaysQuery final : public Query {
+ public:
+  using History = RecentEvents<Event> DelayHistory::*;
+
+  DelaysQuery(Parameters& parameters, History history)
+      : history_(history), limit_(parameters.limit()), first_id_(parameters.numeric_cursor()) {}
+
+  // `rows_` keeps one entry more than the page, which is the cursor of the next page. A history is short enough for one
+  // step.
+  bool visit(BrokerShard& here, WorkStep& step) override {
+    const auto& entries = ((*here.delays).*history_).entries();
+    step.add_cost(entries.size());
+    for (const Entry& entry : entries) {
+      const uint64_t id = (entry.monotonic_us * kIdsPerMicrosecond) + here.shard.id();
+      if (first_id_ != 0 && id > first_id_) break;
+      rows_.emplace(id, entry);
+      if (rows_.size() > limit_ + 1) rows_.erase(std::prev(rows_.end()));
+    }
+    return true;
+  }
+
+  [[nodiscard]] JsonResponse render() const override {
+    Json::array_t items;
+    for (const auto& [id, entry] : rows_) {
+      if (items.size() == limit_) return page_response(std::move(items), std::to_string(id));
+      Json& item = items.emplace_back();
+      item["id"] = std::to_string(id);
+      item["time_ms"] = entry.time_ms;
+      item["shard"] = id % kIdsPerMicrosecond;
+      add_delay_fields(entry.event, item);
+    }
+    return page_response(std::move(items), std::nullopt);
+  }
+
+ private:
+  using Entry = typename RecentEvents<Event>::Entry;
+  static constexpr uint64_t kIdsPerMicrosecond = 1024;  // This is the limit of pelton.shards.
+
+  History history_;
+  size_t limit_;
+  uint64_t first_id_;
+  std::map<uint64_t, Entry, std::greater<>> rows_;
+};
+
+}  // namespace
+
+std::unique_ptr<Query> slow_requests_query(Parameters& parameters, const Context& /*context*/) {
+  return std::make_unique<DelaysQuery<SlowRequest>>(parameters, &DelayHistory::requests);
+}
+
+std::unique_ptr<Query> loop_stalls_query(Parameters& parameters, const Context& /*context*/) {
+  return std::make_unique<DelaysQuery<StalledIteration>>(parameters, &DelayHistory::stalls);
+}
+
+}  // namespace pelton::broker::status
