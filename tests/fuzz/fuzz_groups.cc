@@ -20,10 +20,6 @@ namespace {
 using coordinator::Continuation;
 using coordinator::ReplayedRecord;
 
-struct StoppedClock final : pelton::test::TestIo {
-  uint64_t now_ns() override { return 0; }
-};
-
 struct Surroundings final : coordinator::Environment, coordinator::RecordWriter, TopicDirectory,
                             share::ShareStateChannel {
   TimerWheel& timers() override { return wheel; }
@@ -67,7 +63,7 @@ struct Surroundings final : coordinator::Environment, coordinator::RecordWriter,
 
   static constexpr uint64_t kNow = 1'000'000'000;
   TimerWheel wheel{kNow};
-  static inline StoppedClock clock;
+  static inline pelton::test::StoppedClock clock;
   WorkBudget work_budget{clock, false};
   std::vector<Continuation*> waiting;
 };

@@ -27,4 +27,9 @@ class TestIo : public EpollIo {
   }
 };
 
+// No time passes, so a budget of time never ends.
+struct StoppedClock final : TestIo {
+  uint64_t now_ns() override { return 0; }
+};
+
 }  // namespace pelton::test

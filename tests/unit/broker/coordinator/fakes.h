@@ -163,11 +163,7 @@ class ManualEnvironment final : public Environment {
   std::vector<std::pair<std::move_only_function<void()>, std::move_only_function<void()>>> jobs;
 
  private:
-  struct StoppedClock final : pelton::test::TestIo {
-    uint64_t now_ns() override { return 0; }
-  };
-
-  StoppedClock clock_;
+  pelton::test::StoppedClock clock_;
   WorkBudget budget_{clock_, false};
   bool in_iteration_ = false;
   uint64_t now_ns_ = 1'000'000'000;
