@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <string>
+#include <tuple>
 
 #include "tools/cli/base/confirm.h"
 #include "tools/cli/base/terminal.h"
@@ -24,7 +25,26 @@ struct Finding {
   PartitionList obstacles;
 };
 
-using BrokerCheck = Expected<Finding> (*)(client::Admin& admin, ClusterState& cluster, int32_t id);
+using BrokerCheck = Expected<Finding> (*)(const Arguments& arguments, client::Admin& admin, ClusterState& cluster,
+                                          int32_t id);
+
+PartitionTest hosted_by(int32_t id) {
+  return [id](const PartitionState& partition) { return has_id(partition.replicas, id); };
+}
+
+Error read_hosted_copies(client::Admin& admin, ClusterState& cluster, int32_t id) {
+  Error error = read_copies(admin, cluster, hosted_by(id));
+  // All replicas share the object store, so no restart changes a hole in it. The brokers' probes ignore it too.
+  for (PartitionState& partition : cluster.partitions) {
+    std::erase_if(partition.incomplete, [](const auto& entry) { return has_complete_local_log(entry.second); });
+  }
+  return error;
+}
+
+// Without the reports, every member of the ISR counts as a copy.
+Error read_copies_unless_allowed(const Arguments& arguments, client::Admin& admin, ClusterState& cluster, int32_t id) {
+  return arguments.has(kAllowIncompleteOption.name) ? Error() : read_hosted_copies(admin, cluster, id);
+}
 
 PartitionList partitions_where(const ClusterState& cluster, const PartitionTest& test) {
   PartitionList list;
@@ -51,11 +71,12 @@ std::string repair_advice(const ClusterState& cluster, const PartitionList& obst
   return {};
 }
 
-Expected<Finding> find_caught_up(client::Admin& admin, ClusterState& cluster, int32_t id) {
+Expected<Finding> find_caught_up(const Arguments& arguments, client::Admin& admin, ClusterState& cluster, int32_t id) {
   if (!cluster.is_up(id)) {
     const char* state = cluster.brokers.contains(id) ? "down" : "not registered";
     return Finding{false, fmt::format("Broker {} has not caught up: it is {}.", id, state)};
   }
+  if (Error error = read_copies_unless_allowed(arguments, admin, cluster, id)) return error;
   auto lags = [&](const PartitionState& partition) { return replica_lags(partition, id); };
   if (Error error = read_min_isr(admin, cluster, lags)) return error;
   PartitionList lagging = partitions_where(cluster, lags);
@@ -67,10 +88,10 @@ Expected<Finding> find_caught_up(client::Admin& admin, ClusterState& cluster, in
                  lagging};
 }
 
-Expected<Finding> find_can_stop(client::Admin& admin, ClusterState& cluster, int32_t id) {
+Expected<Finding> find_can_stop(const Arguments& arguments, client::Admin& admin, ClusterState& cluster, int32_t id) {
   if (Error error = check_known(cluster, id)) return error;
-  auto is_hosted = [&](const PartitionState& partition) { return has_id(partition.replicas, id); };
-  if (Error error = read_min_isr(admin, cluster, is_hosted)) return error;
+  if (Error error = read_copies_unless_allowed(arguments, admin, cluster, id)) return error;
+  if (Error error = read_min_isr(admin, cluster, hosted_by(id))) return error;
   // Without a controller, no other replica could take over.
   if (Error error = read_reassignments(admin, cluster)) {
     if (!error.retriable()) return error;
@@ -93,10 +114,12 @@ Expected<Finding> find_can_stop(client::Admin& admin, ClusterState& cluster, int
   return Finding{true, reason};
 }
 
-Expected<Finding> find_is_empty(client::Admin& admin, ClusterState& cluster, int32_t id) {
-  auto is_hosted = [&](const PartitionState& partition) { return has_id(partition.replicas, id); };
-  if (Error error = read_min_isr(admin, cluster, is_hosted)) return error;
-  const PartitionList hosted = partitions_where(cluster, is_hosted);
+Expected<Finding> find_is_empty(const Arguments& /*arguments*/, client::Admin& admin, ClusterState& cluster,
+                                int32_t id) {
+  // The copies do not decide whether a broker is empty. They only complete its table.
+  std::ignore = read_hosted_copies(admin, cluster, id);
+  if (Error error = read_min_isr(admin, cluster, hosted_by(id))) return error;
+  const PartitionList hosted = partitions_where(cluster, hosted_by(id));
   if (hosted.empty()) return Finding{true, fmt::format("Broker {} has no replicas.", id)};
   const std::string count = count_text(hosted.size(), "replica");
   return Finding{false, fmt::format("Broker {0} has {1}; see 'pelton-cli broker drain {0}'.", id, count), hosted};
@@ -107,16 +130,7 @@ Error run_broker_check(Arguments& arguments, BrokerCheck check) {
   return run_check(arguments, [&](client::Admin& admin) -> Expected<Verdict> {
     auto cluster = read_cluster(admin, kNoReplicas);
     if (!cluster) return cluster.error();
-    const bool counts_copies = check == find_is_empty || !arguments.has(kAllowIncompleteOption.name);
-    auto is_hosted = [&](const PartitionState& partition) { return has_id(partition.replicas, id); };
-    const Error unread = counts_copies ? read_copies(admin, *cluster, is_hosted) : Error();
-    // The copies do not decide whether a broker is empty. They only complete its table.
-    if (unread && check != find_is_empty) return unread;
-    // All replicas share the object store, so no restart changes a hole in it. The brokers' probes ignore it too.
-    for (PartitionState& partition : cluster->partitions) {
-      std::erase_if(partition.incomplete, [](const auto& entry) { return has_complete_local_log(entry.second); });
-    }
-    auto found = check(admin, *cluster, id);
+    auto found = check(arguments, admin, *cluster, id);
     if (!found) return found.error();
     if (Error error = found->yes ? check_all_visible(admin, *cluster, id) : Error()) return error;
     if (!arguments.has("--json")) {
@@ -139,8 +153,7 @@ Error run_broker_check(Arguments& arguments, BrokerCheck check) {
 
 // An unregistered broker is not expected back, so it must not hold records that the running replicas wait for.
 Error check_dispensable(client::Admin& admin, ClusterState& cluster, int32_t id) {
-  auto is_hosted = [&](const PartitionState& partition) { return has_id(partition.replicas, id); };
-  if (Error error = read_copies(admin, cluster, is_hosted)) return error;
+  if (Error error = read_copies(admin, cluster, hosted_by(id))) return error;
   const PartitionList needed = partitions_where(cluster, [&](const PartitionState& partition) {
     return removal_risks_records(cluster, partition, without_ids(partition.replicas, {id}));
   });
@@ -158,7 +171,7 @@ Error run_broker_unregister(Arguments& arguments) {
   auto cluster = read_cluster(*admin, kNoReplicas);
   if (!cluster) return cluster.error();
   if (cluster->is_up(id)) return {ErrorCode::kInvalidArgument, fmt::format("broker {} is running; stop it first", id)};
-  const size_t count = partitions_where(*cluster, [&](const auto& each) { return has_id(each.replicas, id); }).size();
+  const size_t count = partitions_where(*cluster, hosted_by(id)).size();
   const std::string replicas = count_text(count, "replica");
   if (count > 0 && !arguments.has("--force")) {
     return {ErrorCode::kInvalidArgument,
