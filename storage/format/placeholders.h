@@ -1,5 +1,5 @@
 // A placeholder is a batch without records, producer or timestamp that represents lost offsets. `pelton-cli log repair`
-// writes placeholders into segments, and a leader sends them to followers for offsets that have no batch.
+// writes placeholders into segments, and a leader sends them to readers for offsets that have no batch.
 //
 // A gap marker is a placeholder for offsets that another replica may still have. Its base timestamp, which has no
 // meaning without records, is -2. A follower stores it alone in a segment, so that it can repair the gap later.

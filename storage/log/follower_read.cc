@@ -88,14 +88,14 @@ FileSlice slice_in_memory(const std::vector<uint8_t>& batches, const LogPosition
   return slice;
 }
 
-// A follower advances only by batches, so it would never reach the end of a log whose last offsets are lost.
-Result<FileSlice> fill_gap_at_end(Log::Parts& log, int64_t offset) {
+// A reader advances only by batches, so it would never reach the end of a log whose last offsets are lost.
+Result<FileSlice> fill_gap_at_end(Log::Parts& log, int64_t offset, int64_t end) {
   const Result<LogReader::Found> found = LogReader(log).find_batch(offset);
   if (!found) return std::unexpected(found.error());
   if (found->segment != nullptr) return FileSlice();
   std::vector<uint8_t> placeholders;
-  append_placeholders(offset, offset + std::min(log.offsets.written_end().offset - offset, kMaxPlaceholderOffsets),
-                      log.epochs.history(), placeholders);
+  append_placeholders(offset, offset + std::min(end - offset, kMaxPlaceholderOffsets), log.epochs.history(),
+                      placeholders);
   return slice_in_memory(placeholders, log.offsets.written_end());
 }
 
@@ -136,6 +136,16 @@ std::optional<FileSlice> Log::mark_lacking(int64_t offset, uint32_t max_bytes) {
   return mark_gap(*parts_, {offset, gap->end}, max_bytes);
 }
 
+std::optional<FileSlice> Log::cover_gap_at_end(int64_t offset, const LogPosition& upper) {
+  const int64_t end = std::min(upper.offset, written_end().offset);
+  if (offset >= end || missing_from(offset) || damage_from(offset) || parts_->segments.holding(offset).removed()) {
+    return std::nullopt;
+  }
+  Result<FileSlice> slice = fill_gap_at_end(*parts_, offset, end);
+  if (!slice || slice->length == 0) return std::nullopt;
+  return std::move(*slice);
+}
+
 Result<FileSlice, proto::ErrorCode> Log::read_for_follower(int64_t offset, uint32_t max_bytes, bool first_batch_whole,
                                                            bool needed) {
   Parts& log = *parts_;
@@ -158,7 +168,8 @@ Result<FileSlice, proto::ErrorCode> Log::read_for_follower(int64_t offset, uint3
     if (const Status order = check_order_around(log, offset); !order) return LogReader(log).unreadable(order.error());
   }
   if (!may_be_gap && (read->length == 0 || !unchecked)) return read;
-  Result<FileSlice> slice = may_be_gap ? fill_gap_at_end(log, offset) : correct_slice(log, std::move(*read), offset);
+  Result<FileSlice> slice = may_be_gap ? fill_gap_at_end(log, offset, log.offsets.written_end().offset)
+                                       : correct_slice(log, std::move(*read), offset);
   if (!slice) return LogReader(log).unreadable(log.segments.holding(offset), slice.error());
   return std::move(*slice);
 }

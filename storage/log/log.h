@@ -185,6 +185,8 @@ class Log {
   // differ from the stored ones, the slice has only its `copy`, and may be slightly longer than max_bytes.
   Result<FileSlice, proto::ErrorCode> read_for_follower(int64_t offset, uint32_t max_bytes, bool first_batch_whole,
                                                         bool needed);
+  // Returns placeholders up to `upper` if the log has no batch from `offset` on, and no repair is looking for one.
+  std::optional<FileSlice> cover_gap_at_end(int64_t offset, const LogPosition& upper);
   // Returns gap markers for the rest of the missing or damaged range that holds `offset`, if there is one. They tell
   // the repair of another replica where this log has records again.
   std::optional<FileSlice> mark_lacking(int64_t offset, uint32_t max_bytes);

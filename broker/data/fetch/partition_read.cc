@@ -14,6 +14,17 @@ namespace pelton::broker {
 
 using proto::ErrorCode;
 
+namespace {
+
+// The slice has no place in a segment, and waiting for min_bytes would not make it longer.
+void respond_with_placeholders(FetchSlot& slot, storage::FileSlice slice) {
+  slot.slice = std::move(slice);
+  slot.start = {.offset = slot.fetch_offset, .segment_base = -1};
+  slot.has_news = true;
+}
+
+}  // namespace
+
 PartitionRead::PartitionRead(BrokerShard& here, const FetchShard& owner, const DelayedFetch::Limits& limits,
                              FetchSlot& slot)
     : here_(here), owner_(owner), limits_(limits), slot_(slot) {
@@ -143,14 +154,15 @@ void PartitionRead::read_records(uint64_t bytes_before) {
   bool follower = limits_.follower >= 0;
   const bool for_repair = !follower && limits_.reads_to == ReadsTo::kLogEnd && partition_->is_replicated();
   if (auto markers = for_repair ? log().mark_lacking(slot_.fetch_offset, static_cast<uint32_t>(most)) : std::nullopt) {
-    slot_.slice = std::move(*markers);
-    slot_.start = {.offset = slot_.fetch_offset, .segment_base = -1};
-    slot_.has_news = true;
-    return;
+    return respond_with_placeholders(slot_, std::move(*markers));
   }
   auto slice = follower ? log().read_for_follower(slot_.fetch_offset, static_cast<uint32_t>(most), first, needed)
                         : log().read(slot_.fetch_offset, static_cast<uint32_t>(most), *limit_, first, needed);
   if (!slice) return set_error(slice.error());
+  if (slice->length == 0 && first && !follower && !for_repair) {
+    auto placeholders = log().cover_gap_at_end(slot_.fetch_offset, *limit_);
+    if (placeholders) return respond_with_placeholders(slot_, std::move(*placeholders));
+  }
   if (follower && ends_inside_batch(slot_, *slice)) {
     slot_.diverging = {slot_.last_fetched_epoch, slice->first_batch_offset};
     *slice = {};
