@@ -21,6 +21,27 @@ TopicDescription description_of(const detail::TopicReply& topic) {
           detail::partitions_of(topic)};
 }
 
+// A single node whose disk is full can store a topic's metadata, fail to create its logs, and report a storage error.
+// The retry then conflicts with the caller's own change, so its error would mislead.
+class CreationErrors {
+ public:
+  explicit CreationErrors(ErrorCode conflict) : conflict_(conflict) {}
+
+  void handle(detail::Call& call, const Error& error) {
+    if (error.code() == conflict_ && storage_error_) {
+      return call.finish({ErrorCode::kKafkaStorageError,
+                          storage_error_.message() + "; the partitions exist now, but stay offline until the broker "
+                                                     "can create their files; see its log"});
+    }
+    if (error.code() == ErrorCode::kKafkaStorageError) storage_error_ = error;
+    if (error) call.fail(error);
+  }
+
+ private:
+  ErrorCode conflict_;
+  Error storage_error_;
+};
+
 // Every broker of a KRaft cluster forwards CreateTopics and DeleteTopics to the controller.
 Error send_create_topic(detail::AdminCore& core, const NewTopic& topic, bool validate_only) {
   using Request = proto::CreateTopicsRequest;
@@ -31,15 +52,14 @@ Error send_create_topic(detail::AdminCore& core, const NewTopic& topic, bool val
     if (value.size() > INT16_MAX) return {ErrorCode::kInvalidArgument, "the value of " + name + " is too long"};
     configs.push_back({name, value});
   }
+  CreationErrors errors(ErrorCode::kTopicAlreadyExists);
   return core.change_or_validate(validate_only, [&](detail::Call& call) {
     auto write = [&](int16_t, auto send) {
       Request::CreatableTopic entry{topic.name, topic.partitions, topic.replication_factor, {}, configs};
       send(Request{.topics = {&entry, 1}, .timeout_ms = call.remaining_ms(), .validate_only = validate_only});
     };
     auto read = [&](const proto::CreateTopicsResponse& reply, int16_t) {
-      if (Error error = detail::only_result_error(reply.topics, "CreateTopics", "creating topic " + topic.name)) {
-        call.fail(error);
-      }
+      errors.handle(call, detail::only_result_error(reply.topics, "CreateTopics", "creating topic " + topic.name));
     };
     call.request<Request, proto::CreateTopicsResponse>(detail::kAnyBroker, Request::kMaxVersion, write, read);
   });
@@ -48,15 +68,15 @@ Error send_create_topic(detail::AdminCore& core, const NewTopic& topic, bool val
 Error send_create_partitions(detail::AdminCore& core, const std::string& topic, int32_t total, bool validate_only) {
   using Request = proto::CreatePartitionsRequest;
   if (Error error = detail::check_name("topic name", topic)) return error;
+  CreationErrors errors(ErrorCode::kInvalidPartitions);
   return core.change_or_validate(validate_only, [&](detail::Call& call) {
     auto write = [&](int16_t, auto send) {
       Request::CreatePartitionsTopic entry{topic, total, std::nullopt};
       send(Request{.topics = {&entry, 1}, .timeout_ms = call.remaining_ms(), .validate_only = validate_only});
     };
     auto read = [&](const proto::CreatePartitionsResponse& reply, int16_t) {
-      if (Error error = detail::only_result_error(reply.results, "CreatePartitions", "adding partitions to " + topic)) {
-        call.fail(error);
-      }
+      errors.handle(call,
+                    detail::only_result_error(reply.results, "CreatePartitions", "adding partitions to " + topic));
     };
     call.request<Request, proto::CreatePartitionsResponse>(detail::kAnyBroker, Request::kMaxVersion, write, read);
   });
