@@ -27,6 +27,13 @@ namespace {
 
 using Loaded = Result<void, std::string>;
 
+// Returns "t:0" for the directory "/data/t-0".
+std::string partition_argument(const std::string& directory) {
+  std::string name = directory.substr(directory.rfind('/') + 1);
+  if (const size_t dash = name.rfind('-'); dash != std::string::npos) name[dash] = ':';
+  return name;
+}
+
 class Loader {
  public:
   Loader(Log::Parts& parts, const LoadOptions& options) : parts_(parts), options_(options) {}
@@ -492,10 +499,10 @@ class Loader {
     log_error(
         "{}: segments with offsets {} to {} are missing{}. They are copied from another replica if it has them, and "
         "consumers wait while one may have them. Otherwise put the files back and restart the broker, or accept the "
-        "loss with 'pelton-cli partition accept-loss', or by creating the empty file {} before a restart",
+        "loss with 'pelton-cli partition accept-loss {}', or by creating the empty file {} before a restart",
         *parts_.directory, gaps.front().begin, gaps.front().end - 1,
         gaps.size() > 1 ? fmt::format(", and so are {} later ranges", gaps.size() - 1) : "",
-        parts_.path(segment_file_name(gaps.front().end, kAcceptedGapSuffix)));
+        partition_argument(*parts_.directory), parts_.path(segment_file_name(gaps.front().end, kAcceptedGapSuffix)));
     return {};
   }
 

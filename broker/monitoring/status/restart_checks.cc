@@ -19,7 +19,7 @@ constexpr std::string_view kRepairAdvice =
     "A repair normally ends by itself. If it is blocked, 'pelton-cli cluster status' names the cause and the remedy. "
     "To continue a rolling restart anyway, check only the ISR with --allow-incomplete of 'pelton-cli broker can-stop' "
     "and 'broker caught-up', and on Kubernetes delete the next pod by hand. If no replica has the records, give them "
-    "up with 'pelton-cli partition accept-loss'.\n";
+    "up with 'pelton-cli partition accept-loss TOPIC:PARTITION'.\n";
 
 // Counts partitions and names the first few.
 class PartitionNames {
