@@ -109,13 +109,17 @@ Error suspend_cordon(client::Admin& admin, int32_t id, FormerCordons& former) {
   return error;
 }
 
-void restore_cordons(client::Admin& admin, const FormerCordons& former) {
+Error restore_cordons(client::Admin& admin, const FormerCordons& former) {
+  std::vector<std::string> failures;
   for (const auto& [id, value] : former) {
     if (const Error error = change_cordon(admin, id, {{kCordonKey, value}}, true)) {
-      report(fmt::format("warning: the cordon of broker {} may still be lifted ({}); run '{}'", id, error.message(),
-                         restoring_command(id, value)));
+      failures.push_back(fmt::format("the cordon of broker {} may still be lifted ({}); restore it with '{}'", id,
+                                     error.message(), restoring_command(id, value)));
     }
   }
+  if (failures.empty()) return {};
+  // A retry would find the cordon lifted, and succeed without restoring it.
+  return {ErrorCode::kAborted, fmt::format("{}", fmt::join(failures, "; "))};
 }
 
 bool is_cordon_refusal(const Error& error) { return error.message().contains("are cordoned"); }
@@ -213,7 +217,7 @@ Expected<client::PartitionErrors> reassign_despite_cordons(client::Admin& admin,
     if (error) report(fmt::format("warning: cannot lift the cordon of broker {}: {}", id, error.message()));
   }
   const Error error = repeat_while_cordoned(admin, std::move(repeated), *errors);
-  restore_cordons(admin, former);
+  if (Error unrestored = restore_cordons(admin, former)) return unrestored;
   if (error) return error;
   return errors;
 }

@@ -17,7 +17,8 @@ client::Error cancel_drain_cordons(client::Admin& admin, const ClusterState& clu
 
 // Works like Admin::alter_reassignments(). Controllers from Apache Kafka 4.4.0 on refuse a list with a cordoned broker
 // even if that broker has the replica already (KAFKA-20832). Such a cordon is lifted for the request and then restored,
-// even after Ctrl-C. A cordon still keeps new replicas off its broker.
+// even after Ctrl-C. A cordon still keeps new replicas off its broker. If a cordon cannot be restored, the result is a
+// kAborted error that names the remedy, although the changes may have been applied.
 client::Expected<client::PartitionErrors> reassign_despite_cordons(client::Admin& admin, const ClusterState& cluster,
                                                                    const client::ReassignmentChanges& changes);
 

@@ -173,7 +173,10 @@ Error UncleanElection::elect(std::span<Candidate* const> batch) {
   if (Error error = keep_reorderings(orders)) return error;
   Error error = elect_reordered(batch, orders);
   // A request that has failed in another way may still have taken effect.
-  if (error.code() != ErrorCode::kClusterAuthorizationFailed) restore(std::move(orders));
+  if (error.code() == ErrorCode::kClusterAuthorizationFailed) return error;
+  const Error unrestored = restore(std::move(orders));
+  if (!error) return unrestored;
+  if (unrestored) report(unrestored.message());
   return error;
 }
 
@@ -217,7 +220,7 @@ Error UncleanElection::keep_reorderings(client::ReassignmentChanges& orders) {
   return {};
 }
 
-void UncleanElection::restore(client::ReassignmentChanges orders) {
+Error UncleanElection::restore(client::ReassignmentChanges orders) {
   for (auto& [id, replicas] : orders) replicas = candidates_.at(id).partition->replicas;
   const auto rejected = reassign_despite_cordons(admin_, cluster_, orders);
   for (const auto& [id, replicas] : orders) {
@@ -226,6 +229,8 @@ void UncleanElection::restore(client::ReassignmentChanges orders) {
         "{} may have another preferred leader now; run 'pelton-cli partition reassign {}:{} --replicas {} --execute'",
         partition_label(id), id.topic, id.partition, ids_text(*replicas)));
   }
+  // Another preferred leader is harmless, but a cordon that stays lifted is not.
+  return rejected.error().code() == ErrorCode::kAborted ? rejected.error() : Error();
 }
 
 }  // namespace pelton::cli

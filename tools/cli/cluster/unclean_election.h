@@ -46,7 +46,7 @@ class UncleanElection {
   client::Error elect_reordered(std::span<Candidate* const> batch, client::ReassignmentChanges& orders);
   // Drops the changes that would do more than reorder the present replicas.
   client::Error keep_reorderings(client::ReassignmentChanges& orders);
-  void restore(client::ReassignmentChanges orders);
+  client::Error restore(client::ReassignmentChanges orders);
 
   client::Admin& admin_;
   const ClusterState& cluster_;
