@@ -64,12 +64,17 @@ TEST(ReplicaRemoval, ACancellationKeepsANewReplicaThatMayHaveMore) {
   EXPECT_TRUE(cancellation_risks_records(with_up({1}), adding_2(partition({2, 1}, {1}, {1}))));
 }
 
-TEST(ReplicaRemoval, AMoveWithoutASecondCopyTakesTwoSteps) {
-  const ClusterState cluster = with_up({1, 2, 3});
+TEST(ReplicaRemoval, AMoveTakesTwoStepsUnlessTwoCopiesStay) {
+  const ClusterState cluster = with_up({1, 2, 3, 5, 6});
   EXPECT_TRUE(needs_two_steps(cluster, partition({1}, {1}), {2}));
   EXPECT_TRUE(needs_two_steps(cluster, partition({1, 4}, {1}), {1, 2}));
   EXPECT_TRUE(needs_two_steps(cluster, partition({1, 2}, {1, 2}, {2}), {2, 3}));
-  EXPECT_FALSE(needs_two_steps(cluster, partition({1, 2}, {1, 2}), {2, 3}));
+  EXPECT_TRUE(needs_two_steps(cluster, partition({1, 2}, {1, 2}), {2, 3}));
+  EXPECT_TRUE(needs_two_steps(cluster, partition({1, 2, 3}, {1, 2, 3}), {3, 5, 6}));
+  EXPECT_TRUE(needs_two_steps(cluster, partition({1, 2, 3}, {1, 2, 3}, {2}), {2, 3, 5}));
+  EXPECT_FALSE(needs_two_steps(cluster, partition({1, 2, 3}, {1, 2, 3}), {2, 3, 5}));
+  EXPECT_FALSE(needs_two_steps(cluster, partition({1, 2, 3}, {1, 2, 3}, {1}), {2, 3, 5}));
+  EXPECT_FALSE(needs_two_steps(cluster, partition({1, 4}, {1}), {2, 4}));
   EXPECT_FALSE(needs_two_steps(cluster, partition({1}, {1}), {1, 2}));
   PartitionState on_kafka = partition({1}, {1});
   on_kafka.copies_reported = false;
@@ -90,6 +95,27 @@ TEST(ReplicaRemoval, AMarkerRestoresTheWholeMove) {
   EXPECT_FALSE(marked({1, 2}).reassigning());
   cluster.topic_ids["t"] = "another";
   EXPECT_FALSE(marked({13, 2, 1}).reassigning());
+}
+
+TEST(ReplicaRemoval, ANewTargetKeepsTheOriginalReplicas) {
+  ClusterState cluster = with_up({1, 3});
+  const auto start_move = [&](PartitionState state, const BrokerIds& to) {
+    const MoveMarkers markers = {marker_of_move(cluster, state, to)};
+    cluster.partitions = {partition(intermediate_replicas(state, to), state.isr)};
+    cluster.partitions.front().adding = without_ids(to, state.replicas);
+    apply_move_markers(cluster, markers);
+    return cluster.partitions.front();
+  };
+  const PartitionState first = start_move(partition({1}, {1}), {2});
+  EXPECT_EQ(awaited_replicas(first), BrokerIds{2});
+  for (const BrokerIds& to : {BrokerIds{3}, BrokerIds{1, 2, 3}}) {
+    EXPECT_TRUE(needs_two_steps(cluster, first, to));
+    const PartitionState second = start_move(first, to);
+    EXPECT_EQ(second.original(), BrokerIds{1});
+    EXPECT_EQ(second.target(), to);
+    EXPECT_EQ(second.controller_adding, BrokerIds{3});
+    EXPECT_EQ(awaited_replicas(second), without_ids(to, {1}));
+  }
 }
 
 }  // namespace

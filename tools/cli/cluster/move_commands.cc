@@ -253,9 +253,16 @@ Error run_moves(Arguments& arguments, MoveRequest request) {
   if (!execute) return {};
   if (Error error = lift_drain_cordons(*admin, plan->lifted)) return error;
   cordon_drained(*admin, *cluster, emptied);
-  if (Error error = execute_moves(*admin, moves, limits)) return explain_denial(error, kMovePermissions);
+  const auto deleted = execute_moves(*admin, moves, limits);
+  if (!deleted) return explain_denial(deleted.error(), kMovePermissions);
+  // A command for all topics has no task left in a deleted one.
+  if (!deleted->empty() && arguments.has("--topic")) {
+    return {ErrorCode::kUnknownTopicOrPartition,
+            fmt::format("topic '{}' was deleted during its move", deleted->begin()->topic)};
+  }
   if (Error error = check_drained(*admin, goal, selection)) return error;
-  return json || moves.empty() ? Error() : print(fmt::format("Moved {}.\n", count_text(moves.size(), "partition")));
+  if (json || moves.empty()) return {};
+  return print(fmt::format("Moved {}.\n", count_text(moves.size() - deleted->size(), "partition")));
 }
 
 Error run_broker_drain(Arguments& arguments) {

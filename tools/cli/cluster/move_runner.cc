@@ -122,6 +122,8 @@ class MoveRunner {
     return {};
   }
 
+  [[nodiscard]] const std::set<client::TopicPartition>& deleted() const { return deleted_; }
+
  private:
   // Repeats a step until it returns true, or has failed for too long.
   Error repeat(Expected<bool> (MoveRunner::*step)()) {
@@ -175,7 +177,10 @@ class MoveRunner {
     Error obstacle;
     for (const Move& move : pending_) {
       const PartitionState* now = cluster->find(move.partition->id);
-      if (now == nullptr) continue;
+      if (now == nullptr) {
+        deleted_.insert(move.partition->id);
+        continue;
+      }
       bool running = now->reassigning(), arrived = now->replicas == move.to;
       for (const auto& [broker, path] : move.log_dirs) {
         const ReplicaLocations::Location location = locations.of(now->id, broker);
@@ -226,6 +231,7 @@ class MoveRunner {
   const uint64_t total_bytes_;
   std::vector<Move> pending_;  // These moves of the present batch have not finished.
   std::map<client::TopicPartition, MoveClock::time_point> idle_since_;  // These are neither running nor finished.
+  std::set<client::TopicPartition> deleted_;
   MovePace pace_;
   size_t finished_ = 0;
   uint64_t finished_bytes_ = 0;
@@ -235,14 +241,16 @@ class MoveRunner {
 
 }  // namespace
 
-Error execute_moves(client::Admin& admin, std::vector<Move> moves, MoveLimits limits) {
+Expected<std::set<client::TopicPartition>> execute_moves(client::Admin& admin, std::vector<Move> moves,
+                                                         MoveLimits limits) {
   // Moves that are running come first. Partitions without a leader are skipped, so that they block no others.
   std::ranges::stable_partition(moves, [](const Move& move) { return move.partition->reassigning(); });
   auto blocked = std::ranges::stable_partition(
       moves, [](const Move& move) { return move.partition->leader >= 0 || move.added().empty(); });
   catch_interrupts();
   MoveSteps steps(admin, moves);
-  const Error error = MoveRunner(admin, steps, {moves.begin(), blocked.begin()}, limits).run();
+  MoveRunner runner(admin, steps, {moves.begin(), blocked.begin()}, limits);
+  const Error error = runner.run();
   Error cleanup = remove_idle_throttles(admin);
   if (!cleanup) cleanup = remove_stale_markers(admin);
   if (error || cleanup) {
@@ -251,17 +259,18 @@ Error execute_moves(client::Admin& admin, std::vector<Move> moves, MoveLimits li
   }
   if (!steps.stopped().empty()) {
     const client::TopicPartition& first = *steps.stopped().begin();
-    return {ErrorCode::kInvalidArgument,
-            fmt::format("kept the old replicas of {}, such as {}, because they may hold the only copy of missing or "
-                        "damaged records; 'pelton-cli cluster status' shows whether a repair is possible. Otherwise "
-                        "give the records up with 'pelton-cli partition accept-loss {}', and then repeat the command",
-                        count_text(steps.stopped().size(), "partition"), partition_label(first),
-                        partition_argument(first))};
+    return Error{
+        ErrorCode::kInvalidArgument,
+        fmt::format("kept the old replicas of {}, such as {}, because they may hold the only copy of missing or "
+                    "damaged records; 'pelton-cli cluster status' shows whether a repair is possible. Otherwise "
+                    "give the records up with 'pelton-cli partition accept-loss {}', and then repeat the command",
+                    count_text(steps.stopped().size(), "partition"), partition_label(first),
+                    partition_argument(first))};
   }
-  if (blocked.empty()) return {};
-  return {ErrorCode::kLeaderNotAvailable,
-          fmt::format("{} without a leader could not be moved, such as {}", count_text(blocked.size(), "partition"),
-                      partition_label(blocked.front().partition->id))};
+  if (blocked.empty()) return runner.deleted();
+  return Error{ErrorCode::kLeaderNotAvailable,
+               fmt::format("{} without a leader could not be moved, such as {}",
+                           count_text(blocked.size(), "partition"), partition_label(blocked.front().partition->id))};
 }
 
 Error cancel_moves(client::Admin& admin, const ClusterState& cluster, std::span<const Move> moves) {
@@ -269,7 +278,11 @@ Error cancel_moves(client::Admin& admin, const ClusterState& cluster, std::span<
   DirectoryRequests directories;
   PartitionList batch;
   Error failure;
-  auto note = [&](const Error& error) { failure = failure ? failure : error; };
+  // The last error ends the command, and the earlier ones may name remedies too.
+  auto note = [&](const Error& error) {
+    if (error && failure) report(failure.message());
+    if (error) failure = error;
+  };
   for (const Move& move : moves) {
     const client::TopicPartition& id = move.partition->id;
     for (const auto& [broker, path] : move.log_dirs) directories[broker][id] = locations.of(id, broker).path;

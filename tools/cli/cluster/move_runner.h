@@ -3,6 +3,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <set>
 #include <span>
 #include <vector>
 
@@ -21,7 +22,9 @@ struct MoveLimits {
 
 // Reports progress on standard error. After an interrupt or a failure, the moves that have started continue throttled.
 // If old replicas have to stay because they may hold the only copy of records, it fails after the other moves.
-client::Error execute_moves(client::Admin& admin, std::vector<Move> moves, MoveLimits limits);
+// Returns the partitions that were deleted before their moves had finished.
+client::Expected<std::set<client::TopicPartition>> execute_moves(client::Admin& admin, std::vector<Move> moves,
+                                                                 MoveLimits limits);
 // The moves come from running_moves().
 client::Error cancel_moves(client::Admin& admin, const ClusterState& cluster, std::span<const Move> moves);
 

@@ -99,7 +99,7 @@ Error MoveSteps::advance(const ClusterState& cluster, std::span<const Move> move
     const PartitionState* partition = cluster.find(move.partition->id);
     if (partition == nullptr || partition->target() != move.to) continue;
     const bool risky = removal_risks_records(cluster, *partition, move.to);
-    const BrokerIds copying = without_ids(partition->adding, partition->isr);
+    const BrokerIds copying = awaited_replicas(*partition);
     if (partition->move_marker.empty()) {
       // The partition has lost its last copy since the move began, and the controller would complete the move anyway.
       if (risky && copying == partition->adding && cluster.copies(*partition).empty()) endangered.push_back(partition);
@@ -127,7 +127,9 @@ Error revert_moves(client::Admin& admin, const ClusterState& cluster, const Part
     const auto found = refused->find(partition->id);
     const bool between_steps = found != refused->end() && has_code(found->second, kNotRunning);
     if (partition->move_marker.empty() || (found != refused->end() && !between_steps)) continue;
-    if (between_steps) removals[partition->id] = partition->original();
+    // The controller drops only the replicas that it is still adding, and not those of a finished or replaced request.
+    const BrokerIds left = without_ids(partition->replicas, between_steps ? BrokerIds() : partition->controller_adding);
+    if (left != partition->original()) removals[partition->id] = partition->original();
     ended.insert(partition->move_marker);
   }
   if (Error error = first_failure(reassign_despite_cordons(admin, cluster, removals))) return error;

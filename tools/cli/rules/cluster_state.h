@@ -53,6 +53,7 @@ struct PartitionState {
   std::map<int32_t, client::CopyIntegrity> incomplete;  // These replicas have responded, and do not count as copies.
   // If it is not empty, `adding` and `removing` come from this marker, and not from the controller (replica_removal.h).
   std::string move_marker;
+  BrokerIds controller_adding;  // With a marker, the controller knows only these replicas as new ones.
 
   [[nodiscard]] bool reassigning() const { return !adding.empty() || !removing.empty(); }
   // Metadata responses do not mark all internal topics, so the name decides.

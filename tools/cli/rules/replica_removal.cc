@@ -59,20 +59,27 @@ bool cancellation_risks_records(const ClusterState& cluster, const PartitionStat
 }
 
 bool needs_two_steps(const ClusterState& cluster, const PartitionState& partition, const BrokerIds& to) {
-  const bool replaces = !without_ids(to, partition.original()).empty() && !without_ids(partition.replicas, to).empty();
+  if (without_ids(to, partition.original()).empty()) return false;
+  // Only a marker remembers the original replicas when a move gets another target.
+  if (!partition.move_marker.empty()) return true;
+  const BrokerIds leaving = without_ids(partition.replicas, to);
   // The controller does not forget the replicas that a running reassignment removes, unless another removes some too.
-  const bool controller_removes = !partition.removing.empty() && partition.move_marker.empty();
-  if (!replaces || controller_removes || !partition.copies_reported) return false;
-  if (!partition.incomplete.empty()) return true;
-  // Two copies repair each other. The controller completes a second step only when all remaining replicas are in sync.
-  return without_ids(cluster.copies(partition), partition.adding).size() < 2 &&
-         std::ranges::all_of(to, [&](int32_t id) { return cluster.is_up(id); });
+  if (leaving.empty() || !partition.removing.empty() || !partition.copies_reported) return false;
+  if (without_ids(without_ids(cluster.copies(partition), partition.adding), leaving).size() >= 2) return false;
+  // The controller completes a second step only when all remaining replicas are in sync.
+  return !partition.incomplete.empty() || std::ranges::all_of(to, [&](int32_t id) { return cluster.is_up(id); });
 }
 
 BrokerIds intermediate_replicas(const PartitionState& partition, const BrokerIds& to) {
   BrokerIds replicas = to;
   for (const int32_t id : without_ids(partition.replicas, to)) replicas.push_back(id);
   return replicas;
+}
+
+// A replica that only an earlier target has added may never catch up, which can be the reason for the new target.
+BrokerIds awaited_replicas(const PartitionState& partition) {
+  const BrokerIds abandoned = without_ids(partition.removing, partition.controller_adding);
+  return without_ids(without_ids(partition.adding, abandoned), partition.isr);
 }
 
 // After the prefix, the parts are the topic id, the partition, and the intermediate, added and removed replicas.
@@ -96,7 +103,7 @@ void apply_move_markers(ClusterState& cluster, const MoveMarkers& markers) {
     BrokerIds adding = replicas_named(partition.replicas, lists.substr(0, dot));
     BrokerIds removing = replicas_named(partition.replicas, lists.substr(dot + 1));
     if (without_ids(partition.replicas, adding).empty() || without_ids(partition.replicas, removing).empty()) continue;
-    partition.adding = std::move(adding);
+    partition.controller_adding = std::exchange(partition.adding, std::move(adding));
     partition.removing = std::move(removing);
     partition.move_marker = *marker;
   }

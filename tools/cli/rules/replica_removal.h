@@ -1,9 +1,9 @@
 // Decides when a command may remove replicas. Nothing here performs I/O.
 //
-// The controller removes the old replicas as soon as the new ones are in the ISR, which they also join with a gap. If
-// the copying could reveal damage that no other replica can repair, a move therefore takes two steps: the command adds
-// the new replicas, checks the copies, and then removes the old ones. The controller knows only the present step, so a
-// marker describes the whole move for a command that resumes, lists or cancels it.
+// The controller removes the old replicas as soon as the new ones are in the ISR, which they also join with a gap, and
+// the copying can reveal damage. Unless two complete replicas stay in place to repair each other, a move therefore
+// takes two steps: the command adds the new replicas, checks the copies, and then removes the old ones. The controller
+// knows only the present step, so a marker describes the whole move for a command that resumes, lists or cancels it.
 #pragma once
 
 #include <set>
@@ -21,6 +21,8 @@ bool cancellation_risks_records(const ClusterState& cluster, const PartitionStat
 bool needs_two_steps(const ClusterState& cluster, const PartitionState& partition, const BrokerIds& to);
 // Returns the replicas between the two steps.
 BrokerIds intermediate_replicas(const PartitionState& partition, const BrokerIds& to);
+// Returns the new replicas that have to join the ISR before the old ones can be removed.
+BrokerIds awaited_replicas(const PartitionState& partition);
 
 // A marker is the name of a setting in the broker defaults. Brokers store and list a setting that they do not know, but
 // hide its value, so the name has all the data.
