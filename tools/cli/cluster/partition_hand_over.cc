@@ -4,6 +4,7 @@
 #include <chrono>
 #include <cstdint>
 #include <map>
+#include <set>
 #include <string>
 #include <thread>
 #include <utility>
@@ -34,6 +35,22 @@ std::string handover_table(const ClusterState& cluster, const PartitionList& par
                     ids_text(without_ids(cluster.live_isr(*each), {each->leader}))});
   }
   return table(std::move(rows));
+}
+
+// The controller chooses the successor. An incomplete one may still be the way out, because it can lack other records.
+void warn_of_incomplete_successors(client::Admin& admin, ClusterState& cluster, const PartitionList& partitions) {
+  const std::set<const PartitionState*> wanted(partitions.begin(), partitions.end());
+  if (const Error error = read_copies(admin, cluster, [&](const auto& each) { return wanted.contains(&each); })) {
+    report("warning: cannot check whether the successors are complete: " + error.message());
+  }
+  for (const PartitionState* partition : partitions) {
+    for (const int32_t id : without_ids(cluster.lacking(*partition), {partition->leader})) {
+      report(
+          fmt::format("warning: the replica of {} on broker {} has missing or damaged records; if it becomes the "
+                      "leader, their readers may wait until its repair",
+                      partition_label(partition->id), id));
+    }
+  }
 }
 
 // A request is not repeated, because the broker may have become the leader again.
@@ -102,6 +119,7 @@ Error run_partition_hand_over(Arguments& arguments) {
     }
   }
   if (!possible.empty()) {
+    warn_of_incomplete_successors(*admin, *cluster, possible);
     const std::string plan = fmt::format(
         "This lets other in-sync replicas lead {}. At the minimum ISR, acks=all fails until the former leader rejoins.",
         count_text(possible.size(), "partition"));

@@ -34,7 +34,7 @@ class PartitionSelection {
 
   [[nodiscard]] Error check_exists(ClusterState& cluster) const {
     for (const client::TopicPartition& id : selected_) {
-      if (cluster.find({id.topic, 0}) == nullptr) return no_such_topic(id.topic);
+      if (cluster.find({id.topic, 0}) == nullptr) return no_such_selected_topic(id.topic);
       if (id.partition == kWholeTopic || cluster.find(id) != nullptr) continue;
       return {ErrorCode::kUnknownTopicOrPartition, "partition " + partition_label(id) + " does not exist"};
     }

@@ -30,12 +30,22 @@ std::vector<SelectedTopic> read_selected_topics(Arguments& arguments) {
   return topics;
 }
 
+Error no_such_selected_topic(const std::string& name) {
+  Error error = no_such_topic(name);
+  const size_t dash = name.rfind('-');
+  if (dash == std::string::npos || dash == 0) return error;
+  const auto index = parse_integer(std::string_view(name).substr(dash + 1));
+  if (!index) return error;
+  return {error.code(), fmt::format("{0}; to select partition {2} of topic '{1}', write '{1}:{2}'", error.message(),
+                                    name.substr(0, dash), *index)};
+}
+
 Expected<std::vector<TopicPartition>> selected_partitions(client::Admin& admin,
                                                           const std::vector<SelectedTopic>& topics) {
   std::set<TopicPartition> selected;
   for (const auto& [name, numbers] : topics) {
     auto topic = admin.describe_topic(name);
-    if (topic.error().code() == ErrorCode::kUnknownTopicOrPartition) return no_such_topic(name);
+    if (topic.error().code() == ErrorCode::kUnknownTopicOrPartition) return no_such_selected_topic(name);
     if (!topic) return topic.error();
     for (int32_t number : numbers) {
       if (!std::ranges::binary_search(topic->partitions, number, {}, &client::PartitionInfo::partition)) {

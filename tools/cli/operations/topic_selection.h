@@ -16,6 +16,8 @@ struct SelectedTopic {
 };
 
 std::vector<SelectedTopic> read_selected_topics(Arguments& arguments);
+// Works like no_such_topic(), but explains the syntax if the name looks like the label of a partition, such as "t-0".
+Error no_such_selected_topic(const std::string& name);
 // Returns the partitions in sorted order. It is an error if one does not exist.
 Expected<std::vector<client::TopicPartition>> selected_partitions(client::Admin& admin,
                                                                   const std::vector<SelectedTopic>& topics);
