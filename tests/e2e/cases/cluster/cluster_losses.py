@@ -7,6 +7,7 @@ from tests.e2e.case import await_that, case, expect, expect_equal
 from tests.e2e.cases.cluster.cluster_recovery import _kill_with_broker_1_last
 from tests.e2e.cases.cluster.cluster_repair import _FIRST_RECORD_POSITION, _VALUES, _fill
 from tests.e2e.cases.library.cli import _Tool
+from tests.support import metrics
 from tests.support.cluster import own_cluster
 from tests.support.log_tool import flip, positions, segment
 
@@ -36,6 +37,10 @@ def _cordon(cluster, tool, node_id):
     await_that(refused, "the controller does not know of the cordon")
 
 
+def _await_refusal(node, path, text):
+    node.cluster.until(lambda: metrics.get(node, path), lambda seen: seen[0] == 503 and text in seen[1], path)
+
+
 @case(long=True, brokers=_PELTON)
 def missing_segments_are_no_copy(context):
     """Broker 1 lacks two segments that only broker 2 has, and broker 2 is down."""
@@ -57,6 +62,7 @@ def missing_segments_are_no_copy(context):
     reason = _result(tool, "broker caught-up 1", _NO)["reason"]
     expect("accept-loss t:0" in reason and "--allow-incomplete" in reason, reason)
     tool.run("broker caught-up 1 --allow-incomplete")
+    _await_refusal(first, "/caught-up", "records are missing or damaged: t-0\n")
     tool.fails("partition reassign t --replicas 1 --execute", "accept-loss t:0")
     tool.fails("broker unregister 2 --force --yes", "accept-loss t:0")
     tool.fails("partition accept-loss t", "These brokers may still have them: 2.")
@@ -67,6 +73,7 @@ def missing_segments_are_no_copy(context):
     expect_equal(shown, [(1, "lacks records", 3, 4), (2, "down", -1, -1)], "the plan")
     expect_equal(cluster.read("t"), _VALUES[:3] + _VALUES[5:], "the values")
     tool.run("broker caught-up 1 --wait 50")
+    cluster.until(lambda: metrics.get(first, "/caught-up"), lambda seen: seen[0] == 200, "/caught-up")
     expect_equal(_result(tool, "partition accept-loss t")["accepted"], [], "a second acceptance")
     tool.run("partition reassign t --replicas 1 --execute")
     cluster.await_replicas("t", [1])
@@ -99,6 +106,8 @@ def a_drain_keeps_a_damaged_sole_replica(context):
     reason = _result(tool, "broker can-stop 1", _NO)["reason"]
     expect("--allow-incomplete" in reason, reason)
     tool.run("broker can-stop 1 --allow-incomplete")
+    _await_refusal(node, "/can-stop", "complete copies: damaged-0\nbrokers that lack records or do not respond: 2\n")
+    tool.fails("partition hand-over damaged:0", "has missing or damaged records; if it becomes the leader")
     moves = _result(tool, "partition reassign --list")["moves"]
     expect_equal([(move["from"], move["to"]) for move in moves], [([1], [2])], "the unfinished moves")
 

@@ -195,8 +195,9 @@ def the_controller_authorizes_the_client(context):
     markers = {"Markers": [{"ProducerId": 1, "Topics": [{"Name": "alice-0", "PartitionIndexes": [0]}]}]}
     expect_equal(error_codes(as_alice("WriteTxnMarkers", 1, markers)), {_CLUSTER_DENIED}, "errors of a marker")
     expect_equal(error_codes(as_alice("AddPartitionsToTxn", 5, {})), {_CLUSTER_DENIED}, "errors of a verification")
-    accept = {"DescribeCopies": True, "Topics": [{"Topic": "alice-0", "Partitions": [{"AcceptCopy": 4}]}]}
-    expect_equal(error_codes(as_alice("OffsetForLeaderEpoch", 4, accept)), {_CLUSTER_DENIED}, "errors of AcceptCopy")
+    for fields in ({"AcceptCopy": 4}, {"AcceptLoss": True, "LossBegin": 0, "LossEnd": 1}, {"HandOver": True}):
+        change = {"DescribeCopies": True, "Topics": [{"Topic": "alice-0", "Partitions": [fields]}]}
+        expect_equal(error_codes(as_alice("OffsetForLeaderEpoch", 4, change)), {_CLUSTER_DENIED}, f"errors of {fields}")
 
     with broker.connect() as admin:
         secured.set_quotas(admin, {"user": "alice"}, {"controller_mutation_rate": 0.01})

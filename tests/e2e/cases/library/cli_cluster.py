@@ -81,6 +81,7 @@ def single_node(context):
         ("broker drain 1 --execute", "too few brokers", 1),
         ("partition elect missing-topic", "does not exist", 1),
         ("partition accept-loss missing-topic", "does not exist", 1),
+        (f"partition accept-loss {name}-0", f"write '{name}:0'", 1),
         ("partition accept-loss", "--topic is required", 2),
         (f"partition hand-over {name}:0 --yes", "1 handover failed", 1),
         (f"{reassign} --replicas 7", "broker 7 is not registered", 1),
@@ -112,6 +113,22 @@ def failed_status_query(context):
         tap.losses = 1
         tool.run("cluster status --wait 50")
         expect_equal(tap.losses, 0, "the remaining losses")
+
+
+@case(brokers=("pelton",))
+def after_disk_faults(context):
+    """A reader reaches the end behind an accepted gap. A topic whose files are missing is not somebody else's."""
+    broker = context.own()
+    topic = _Topic(context, broker=broker)
+    topic.write([(None, b"kept")])
+    (broker.data_dir / "blocked-0").touch()
+    topic.tool.fails("topic create blocked", "the partitions exist now")
+    (broker.data_dir / "blocked-0").unlink()
+    broker.stop()
+    for suffix in ("log", "accepted-gap"):
+        (broker.data_dir / f"{topic.name}-0" / f"{5:020}.{suffix}").touch()
+    broker.start()
+    expect_equal(topic.tool.text(f"consume {topic.name} --exit-at-end"), "kept\n", "the records")
 
 
 @case()
@@ -166,6 +183,29 @@ def resume_and_cancel(context):
         await_equal(lambda: _throttles(cluster.brokers, topic), set(), "throttles")
     expect(cluster.read(topic) == _LARGE, "the records differ")
     cluster.delete_topic(topic)
+
+
+@case(long=True, brokers=("pelton",))
+def changes_during_a_move(context):
+    """A cancellation also drops the replica of an earlier target. A move of a deleted topic does not succeed."""
+    cluster, topic = shared_cluster(context), context.topic("changing")
+    tool = _Tool("--bootstrap-server", cluster.bootstrap)
+    cluster.create_topic(topic, [[1]], {"min.insync.replicas": 1})
+    for value in _LARGE:
+        cluster.produce(topic, [value])
+    reassign = f"partition reassign {topic}"
+    for target, replicas in ((2, [2, 1]), (3, [3, 2, 1])):
+        _start_and_interrupt(tool, f"{reassign} --replicas {target}")
+        cluster.await_replicas(topic, replicas)
+        await_equal(lambda: _moves(tool, f"{reassign} --list"), [(0, [1], [target])], "running moves")
+    expect_equal(_moves(tool, f"{reassign} --cancel"), [(0, [1], [3])], "cancelled moves")
+    cluster.await_replicas(topic, [1])
+
+    with tool.started(f"{reassign} --replicas 2 --execute --throttle 1024") as child:
+        expect(b"moved 0 of 1" in _error_line(child), "the move has not started")
+        cluster.delete_topic(topic)
+        errors = child.communicate(timeout=60)[1].decode()
+    expect(child.returncode == 1 and "was deleted during its move" in errors, f"the move printed {errors!r}")
 
 
 @case(long=True)
