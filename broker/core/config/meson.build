@@ -19,6 +19,7 @@ sources = files(
   'file_text.cc',
   'group_keys.cc',
   'initial_scram_users.cc',
+  'java_expansion.cc',
   'java_option_rules.cc',
   'java_options.cc',
   'java_pattern.cc',

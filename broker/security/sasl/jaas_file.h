@@ -30,9 +30,7 @@ class JaasFile {
   [[nodiscard]] Result<std::optional<JaasSource>, std::string> find(std::string_view listener) const;
 
  private:
-  [[nodiscard]] bool expand_properties(std::string& value) const;
-
-  ConfigTexts properties_;  // The Java system properties that -D defines.
+  ConfigTexts properties_;  // The Java system properties, from -D or predefined.
   std::string path_;
   Result<std::map<std::string, std::vector<proto::sasl::JaasEntry>, std::less<>>, std::string> sections_;
 };

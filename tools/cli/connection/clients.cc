@@ -16,7 +16,7 @@
 #include "tools/cli/connection/address_prefix.h"
 #include "tools/cli/connection/client_properties.h"
 #include "tools/cli/connection/first_contact.h"
-#include "tools/cli/connection/java_kerberos.h"
+#include "tools/cli/connection/java_login.h"
 #include "tools/cli/connection/profiles.h"
 
 namespace pelton::cli {
@@ -61,7 +61,7 @@ Clients::Clients(Arguments& arguments)
   set_from_option("bootstrap.servers", "--bootstrap-server");
   notes_ = add_stored_properties(arguments, properties_);
   apply_address_prefixes(arguments, properties_);
-  add_java_kerberos(arguments, properties_);
+  add_java_login(arguments, properties_);
   if (arguments.has("--sasl-password-file")) {
     std::string line = read_password_file(arguments, "--sasl-password-file");
     set("sasl.password", line.substr(0, line.find('\0')));

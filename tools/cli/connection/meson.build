@@ -3,6 +3,6 @@ cli_connection_sources = files(
   'client_properties.cc',
   'clients.cc',
   'first_contact.cc',
-  'java_kerberos.cc',
+  'java_login.cc',
   'profiles.cc',
 )

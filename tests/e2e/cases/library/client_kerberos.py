@@ -109,7 +109,11 @@ def logins_and_their_failures(context):
         site.fails(_GSSAPI, "krb5.conf.typo", 2, KAFKA_OPTS=f"{kdc.java_option}.typo", KRB5CCNAME="MEMORY:empty")
         jaas.write_text("// A comment\nKafkaClient {};", encoding="utf-8-sig")
         site.fails(_GSSAPI, "byte order mark", 2, KAFKA_OPTS=options)
-        jaas.write_text(f"KafkaClient {{ {kdc.jaas('alice')} }};")
+        entry = kdc.jaas("alice").replace(f"{kdc.directory}/", "${keytabs}${/}")
+        expect("${keytabs}" in entry, f"the keytab of {entry} is in another folder")
+        jaas.write_text(f"KafkaClient {{ {entry} }};")
+        site.fails(_GSSAPI, "does not define", 2, KAFKA_OPTS=options)
+        options += f" -Dkeytabs={kdc.directory}"
         closed = str(kdc.write_config("closed.conf", port=processes.free_port()))
         expect("orders" in site.succeeds({}, KAFKA_OPTS=options, KRB5_CONFIG=closed), "the JAAS file was not used")
 

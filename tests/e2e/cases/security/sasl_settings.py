@@ -48,8 +48,9 @@ def sources_of_users(context):
     broker = context.own_unstarted()
     ports = {name: processes.free_port() for name in ("OWN_KEY", "SECTION", "GENERAL")}
     file = broker.work_dir / "jaas.conf"
+    general = _plain("general", "${secret}").replace(" required", ' required path="${user.dir}${/}k"')
     file.write_text(
-        f"KafkaServer {{ {_plain('general', '${secret}')} }};\nsection.KafkaServer {{ {_plain('section')} }};\n"
+        f"KafkaServer {{ {general} }};\nsection.KafkaServer {{ {_plain('section')} }};\n"
         "Client { com.example.Unused required; };\n"
     )
     broker.start(

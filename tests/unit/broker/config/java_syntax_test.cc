@@ -3,12 +3,14 @@
 
 #include <gtest/gtest.h>
 
+#include <filesystem>
 #include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "broker/core/config/client_metrics_keys.h"
+#include "broker/core/config/java_expansion.h"
 #include "broker/core/config/load_config.h"
 #include "broker/security/tls/java_regex.h"
 #include "reactor/base/java_values.h"
@@ -84,6 +86,31 @@ TEST(JavaSyntax, UnlikeJavaMetaPropertiesOfPeltonKeepTheirClusterId) {
   auto meta = storage::parse_meta_properties("#\ncluster.id=a\\u\\t\\\nnode.id=1\nversion=1\n");
   ASSERT_TRUE(meta);
   EXPECT_EQ(meta->cluster_id, "aut\\");
+}
+
+// These values follow the source of the JDK's PropertyExpander and ConfigFile.
+TEST(JavaSyntax, PropertiesInJaasFiles) {
+  ConfigTexts properties{{"a", "${b}"}, {"user.home", "/own"}};
+  java::add_predefined_properties(properties);
+  ConfigTexts options{{"path", "${user.dir}${/}k${file.separator}"},
+                      {"home", "${user.home}"},
+                      {"once", "$${a}}"},
+                      {"literal", "${{a}}${a}${{a}"},
+                      {"open", "${a}${a"}};
+  ASSERT_TRUE(java::expand_options(options, properties));
+  const ConfigTexts expanded{{"path", std::filesystem::current_path().string() + "/k/"},
+                             {"home", "/own"},
+                             {"once", "$${b}}"},
+                             {"literal", "${{a}}${b}${{a}"},
+                             {"open", "${b}${a"}};
+  EXPECT_EQ(options, expanded);
+
+  options = {{"password", "${hunter2}"}};
+  const auto refused = java::expand_options(options, properties);
+  ASSERT_FALSE(refused);
+  EXPECT_TRUE(refused.error().contains("password") && !refused.error().contains("hunter2")) << refused.error();
+  properties["java.security.auth.login.config"] = "=file://${user.home}${/}jaas.conf";
+  EXPECT_EQ(java::jaas_file_path(properties), "/own/jaas.conf");
 }
 
 }  // namespace
