@@ -164,9 +164,13 @@ def declared_topics_exist_when_the_container_is_ready(context):
         expect(container.is_healthy(), "the health check fails")
         expect_equal(container.stop(), 0, "the exit code after SIGTERM")
 
-    path.write_text("topics: [{name: c, config: {retention.ms: soon}}]")
+    path.write_text("topics: [{name: c, config: {retention.ms: 600.000}}]")
     container = context.runtime.start(Options(**options))
     await_log(container, "was not applied")
+    expect_logged(container, "write 600000")
+    with Connection(9192) as connection:
+        rows = connection.call("Metadata", 12, {"Topics": None})["Topics"]
+    expect_equal({row["Name"] for row in rows}, {"a", "b"}, "the topics after a refused number")
     expect(not container.is_healthy() and READY not in container.log(), "the container is ready without its topics")
     expect_equal(container.stop(), 0, "the exit code after SIGTERM")
     path.write_text("topics:\n- nmae: c")

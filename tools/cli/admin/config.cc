@@ -2,6 +2,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <map>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -12,6 +13,7 @@
 #include "tools/cli/base/results.h"
 #include "tools/cli/base/terminal.h"
 #include "tools/cli/connection/clients.h"
+#include "tools/cli/rules/whole_number.h"
 
 namespace pelton::cli {
 namespace {
@@ -196,7 +198,9 @@ Error run_config_set(Arguments& arguments) {
                                     : printable(line) + '\n';
   }
   if (Error error = admin->alter_configs(target.resource, changes)) {
-    return explain_config_error(*admin, error, target, "AlterConfigs");
+    std::map<std::string, std::string> values;
+    for (const auto& [name, value] : changes) values[name] = value.value_or("");
+    return explain_config_error(*admin, with_number_advice(error, values), target, "AlterConfigs");
   }
   for (const std::string& name : unknown) {
     report(fmt::format("warning: the broker did not list a setting '{}' before; check the spelling", name));

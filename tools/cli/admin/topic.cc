@@ -15,6 +15,7 @@
 #include "tools/cli/base/terminal.h"
 #include "tools/cli/connection/clients.h"
 #include "tools/cli/operations/cluster_format.h"
+#include "tools/cli/rules/whole_number.h"
 
 namespace pelton::cli {
 namespace {
@@ -201,7 +202,7 @@ Error run_topic_create(Arguments& arguments) {
   };
   auto admin = Clients(arguments).admin();
   if (!admin) return admin.error();
-  Error error = admin->create_topic(topic);
+  Error error = with_number_advice(admin->create_topic(topic), topic.configs);
   if (error && !(error.code() == ErrorCode::kTopicAlreadyExists && arguments.has("--if-not-exists"))) return error;
   return print_outcome(arguments, JsonObject().bytes("topic", topic.name).boolean("created", !error),
                        error ? "" : fmt::format("Created topic {}.", topic.name));

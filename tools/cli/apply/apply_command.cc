@@ -64,11 +64,17 @@ class ApplyRun {
 
   Error run() {
     arguments_.exclusive({"--check", "--dry-run"});
+    const bool form_only = arguments_.has("--form-only");
+    if (form_only && !arguments_.has("--check")) arguments_.fail("--form-only needs --check");
     if (arguments_.error()) return arguments_.error();
     const auto text = read_declaration_file(path_);
     if (!text) return text.error();
-    LineMessages errors;
-    const Declarations declared = parse_declarations(*text, errors);
+    FileFindings findings;
+    const Declarations declared = parse_declarations(*text, findings);
+    LineMessages& errors = findings.errors;
+    if (form_only && errors.empty()) return {};
+    errors.merge(findings.invalid_numbers);
+    report_warnings(findings.warnings);
     if (!errors.empty()) return report_errors(errors, kBadFile);
     if (arguments_.has("--check")) return {};
 
@@ -95,7 +101,7 @@ class ApplyRun {
 
   // Adds a step that fails to the plan's rejections.
   Error execute(client::Admin& admin, ApplyPlan& plan) {
-    for (const auto& [line, message] : plan.warnings) report(fmt::format("{}:{}: warning: {}", path_, line, message));
+    report_warnings(plan.warnings);
     const std::string count = count_text(plan.change_count, "change");
     if (plan.steps.empty()) return plan.changes.print_done(arguments_, "There are no changes to apply.");
     if (arguments_.has("--dry-run")) return plan.changes.print(arguments_, fmt::format("Would apply {}.", count));
@@ -127,6 +133,10 @@ class ApplyRun {
     return true;
   }
 
+  void report_warnings(const LineMessages& warnings) const {
+    for (const auto& [line, message] : warnings) report(fmt::format("{}:{}: warning: {}", path_, line, message));
+  }
+
   [[nodiscard]] Error report_errors(const LineMessages& errors, ErrorCode code) const {
     constexpr int kMaxShown = 50;
     for (const auto& [line, message] : errors | std::views::take(kMaxShown)) {
@@ -155,10 +165,11 @@ Command apply_command() {
       .positional = "--file",
       .options =
           {
-              {"--file", "FILE", "A YAML or JSON file. /dev/stdin reads standard input."},
+              {"--file", "FILE", "A YAML or JSON file, or Strimzi's KafkaTopics. /dev/stdin reads standard input."},
               kYesOption,
               {"--dry-run", "", "Only validate the changes and show the plan."},
-              {"--check", "", "Only check the form of the file, without a broker."},
+              {"--check", "", "Only check the form of the file and its numbers, without a broker."},
+              {"--form-only", "", "With --check, tolerate invalid numbers in settings, and omit warnings."},
               {"--create-only", "", "Leave existing topics, and values that are set, as they are."},
               {"--wait", "SECONDS", "Keep trying for this long while the cluster is down or has too few brokers."},
               {"--json", "", "Print each change as a JSON object on one line."},

@@ -1,26 +1,15 @@
 // The content of a file for `apply`, and the checks that need no broker. docs/apply.md describes the format.
 #pragma once
 
-#include <cstddef>
 #include <map>
 #include <string>
 
 #include "pelton/admin.h"
 #include "tools/cli/apply/declared_acls.h"
+#include "tools/cli/apply/declared_topic.h"
 #include "tools/cli/apply/yaml_fields.h"
 
 namespace pelton::cli {
-
-struct DeclaredResource {
-  size_t line = 0;
-  DeclaredSettings settings;
-};
-
-struct DeclaredTopic : DeclaredResource {
-  client::NewTopic request;
-  size_t partitions_line = 0;
-  size_t replication_factor_line = 0;
-};
 
 struct Declarations {
   DeclaredResource broker_defaults;
@@ -30,7 +19,7 @@ struct Declarations {
   DeclaredAcls acls;
 };
 
-// The result is valid only if no error was added.
-Declarations parse_declarations(const std::string& text, LineMessages& errors);
+// The result is valid only if no error and no invalid number was added.
+Declarations parse_declarations(const std::string& text, FileFindings& findings);
 
 }  // namespace pelton::cli

@@ -10,6 +10,7 @@
 
 #include "broker/core/acl/acl_binding.h"
 #include "broker/core/acl/host_key.h"
+#include "tools/cli/rules/name_warnings.h"
 #include "tools/cli/security/acl_options.h"
 
 namespace pelton::cli {
@@ -90,6 +91,7 @@ void read_acl_entry(YamlFields fields, DeclaredAcls& acls) {
   if (arguments.error()) return fail_with_acl_keys(fields, arguments.error().message());
   for (const client::Acl& acl : expanded) {
     check_declared_acl(fields, acl);
+    for (std::string& warning : acl_warnings(acl)) fields.warn({}, std::move(warning));
     acls.emplace(acl, fields.line({}));
   }
 }

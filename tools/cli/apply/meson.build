@@ -3,6 +3,8 @@ cli_apply_sources = files(
   'apply_plan.cc',
   'declarations.cc',
   'declared_acls.cc',
+  'declared_topic.cc',
+  'strimzi_topics.cc',
   'yaml_fields.cc',
   'yaml_tree.cc',
 )

@@ -9,20 +9,12 @@
 
 #include "reactor/base/java_values.h"
 #include "tools/cli/base/help.h"
+#include "tools/cli/rules/whole_number.h"
 
 namespace pelton::cli {
 namespace {
 
 using YamlKind = YamlNode::Kind;
-
-// Helm and other programs that keep numbers as doubles write 604800000 as 6.048e+08 or 604800000.0.
-std::string in_integer_notation(const std::string& text) {
-  constexpr double kFirstInexactInteger = 0x1p53;
-  const bool is_real = text.find_first_not_of("0123456789+-.eE") == std::string::npos && !parse_java_long(text);
-  const std::optional<double> value = is_real ? parse_java_double(text) : std::nullopt;
-  if (!value || *value != std::floor(*value) || std::abs(*value) >= kFirstInexactInteger) return text;
-  return std::to_string(static_cast<int64_t>(*value));
-}
 
 std::span<const YamlNode> one_or_many(const YamlNode& node) {
   return node.kind == YamlKind::kList ? std::span(node.children) : std::span(&node, 1);
@@ -40,14 +32,14 @@ bool YamlFields::check_scalar(const YamlNode& value, std::string_view key) {
   const char* problem = value.kind == YamlKind::kNull   ? "has no value; give it one, or omit the key"
                         : value.kind == YamlKind::kList ? "needs a single value, not a list"
                                                         : "needs a value, not a mapping";
-  errors_.emplace(value.line, fmt::format("'{}' {}", key, problem));
+  findings_.errors.emplace(value.line, fmt::format("'{}' {}", key, problem));
   return false;
 }
 
 std::string YamlFields::checked_text(const YamlNode& value, std::string_view key) {
   if (!check_scalar(value, key)) return {};
   if (!value.text.empty() && java_trim(value.text) == value.text) return value.text;
-  errors_.emplace(value.line, fmt::format("'{}' must not be empty, or start or end with white space", key));
+  findings_.errors.emplace(value.line, fmt::format("'{}' must not be empty, or start or end with white space", key));
   return {};
 }
 
@@ -74,11 +66,15 @@ bool YamlFields::flag(std::string_view key) {
 
 std::optional<int64_t> YamlFields::count(std::string_view key, int64_t max) {
   const std::string written = text(key);
-  const int64_t value = parse_java_long(in_integer_notation(written)).value_or(0);
+  const int64_t value = parse_whole_number(written).value_or(0);
   if (value >= 1 && value <= max) return value;
-  if (!written.empty() && value != -1) {
-    fail(key, fmt::format("'{}' must be an integer from 1 to {}, not '{}'", key, max, written));
-  }
+  if (written.empty() || value == -1) return std::nullopt;
+  // A count such as 1.000 is well-formed, but ambiguous.
+  const double real = parse_java_double(written).value_or(0);
+  const bool is_ambiguous = real == std::floor(real) && (real == -1 || (real >= 1 && real <= static_cast<double>(max)));
+  (is_ambiguous ? findings_.invalid_numbers : findings_.errors)
+      .emplace(line(key), fmt::format("'{}' must be an integer from 1 to {}, not '{}'{}", key, max, written,
+                                      parse_java_long(written) ? "" : number_advice(key, written)));
   return std::nullopt;
 }
 
@@ -90,23 +86,42 @@ std::span<const YamlNode> YamlFields::list(std::string_view key) {
   return {};
 }
 
-DeclaredSettings YamlFields::settings(std::string_view key) {
-  const YamlNode* mapping = take(key);
-  if (mapping == nullptr || mapping->kind == YamlKind::kNull) return {};
-  if (mapping->kind != YamlKind::kMapping) {
+YamlNode YamlFields::mapping(std::string_view key) {
+  const YamlNode* value = take(key);
+  if (value != nullptr && value->kind == YamlKind::kMapping) return *value;
+  if (value != nullptr && value->kind != YamlKind::kNull) {
     fail(key, fmt::format("'{}' must be a mapping, with entries of the form 'NAME: VALUE'", key));
-    return {};
   }
+  return {.kind = YamlKind::kMapping, .line = line(key)};
+}
+
+std::string YamlFields::setting_text(const YamlNode& member, std::string text, broker::ConfigType type) {
+  using enum broker::ConfigType;
+  const std::string& name = member.key;
+  const bool is_integer = type == kShort || type == kInt || type == kLong;
+  // Another broker may know more settings. A version such as 3.0 and a name such as 1e3 are not numbers.
+  const bool may_be_integer = type == kUnknown && !name.ends_with(".version") && !name.ends_with(".name");
+  if (const auto number = parse_whole_number(text); number && (is_integer || may_be_integer)) {
+    return parse_java_long(text) ? text : std::to_string(*number);
+  }
+  if (is_integer) findings_.invalid_numbers.emplace(member.line, whole_number_refusal(name, text));
+  if (type == kDouble && !parse_java_double(text)) {
+    findings_.invalid_numbers.emplace(member.line, fmt::format("{} must be a number like 0.5, not '{}'", name, text));
+  }
+  return text;
+}
+
+DeclaredSettings YamlFields::settings(std::string_view key, SettingType type_of) {
+  const YamlNode members = mapping(key);
   DeclaredSettings result;
-  for (const YamlNode& member : mapping->children) {
+  for (const YamlNode& member : members.children) {
     std::vector<std::string_view> elements;
     for (const YamlNode& element : one_or_many(member)) {
       if (check_scalar(element, member.key)) elements.push_back(java_trim(element.text));
     }
-    const std::string value = fmt::format("{}", fmt::join(elements, ","));
-    // A version such as 3.0 and a name such as 1e3 are not numbers.
-    const bool is_text = member.key.ends_with(".version") || member.key.ends_with(".name");
-    result[member.key] = {member.line, is_text ? value : in_integer_notation(value)};
+    if (elements.size() < one_or_many(member).size()) continue;
+    result[member.key] = {member.line,
+                          setting_text(member, fmt::to_string(fmt::join(elements, ",")), type_of(member.key))};
   }
   return result;
 }
@@ -116,20 +131,26 @@ size_t YamlFields::line(std::string_view key) const {
   return value == nullptr ? node_.line : value->line;
 }
 
-void YamlFields::fail(std::string_view key, std::string message) { errors_.emplace(line(key), std::move(message)); }
+void YamlFields::fail(std::string_view key, std::string message) {
+  findings_.errors.emplace(line(key), std::move(message));
+}
+
+void YamlFields::warn(std::string_view key, std::string message) {
+  if (!message.empty()) findings_.warnings.emplace(line(key), std::move(message));
+}
 
 bool YamlFields::finish() {
   if (node_.kind != YamlKind::kMapping) {
-    errors_.emplace(node_.line, fmt::format("expected a mapping with the keys {}", fmt::join(keys_, ", ")));
+    findings_.errors.emplace(node_.line, fmt::format("expected a mapping with the keys {}", fmt::join(keys_, ", ")));
     return false;
   }
   for (const YamlNode& member : node_.children) {
-    if (std::ranges::count(keys_, member.key) > 0) continue;
+    if (std::ranges::count(keys_, member.key) > 0 || (ignores_extensions_ && member.key.starts_with("x-"))) continue;
     std::string hint = suggestion(member.key, keys_);
     if (hint.empty()) hint = fmt::format("; the keys here are {}", fmt::join(keys_, ", "));
-    errors_.emplace(member.line, fmt::format("unknown key '{}'{}", member.key, hint));
+    findings_.errors.emplace(member.line, fmt::format("unknown key '{}'{}", member.key, hint));
   }
-  return errors_.size() == errors_before_;
+  return findings_.errors.size() == errors_before_;
 }
 
 }  // namespace pelton::cli

@@ -4,6 +4,8 @@
 #include <yaml.h>
 
 #include <algorithm>
+#include <charconv>
+#include <cstdint>
 #include <map>
 #include <ranges>
 #include <span>
@@ -37,11 +39,58 @@ std::string copied_text_hint(std::string_view text, size_t error_line) {
   return hint;
 }
 
+// Returns the code of the escape \uXXXX at the start of the text, or 0.
+uint32_t leading_utf16_escape(std::string_view text) {
+  if (text.size() < 6 || !text.starts_with("\\u")) return 0;
+  uint32_t code = 0;
+  return std::from_chars(text.data() + 2, text.data() + 6, code, 16).ptr == text.data() + 6 ? code : 0;
+}
+
+// JSON escapes a character above U+FFFF as two surrogates, which libyaml rejects. This class replaces each pair with
+// YAML's \UXXXXXXXX before parsing, and restores it in the scalars in which a backslash is an ordinary character.
+class SurrogatePairs {
+ public:
+  std::string replace(std::string_view text) {
+    constexpr size_t kPairLength = 12;
+    std::string result;
+    while (!text.empty()) {
+      const uint32_t high = leading_utf16_escape(text);
+      const uint32_t low = high >> 10 == 0xd800 >> 10 ? leading_utf16_escape(text.substr(6)) : 0;
+      const bool is_pair = low >> 10 == 0xdc00 >> 10;
+      const std::string_view part = text.substr(0, is_pair ? kPairLength : text.starts_with("\\\\") ? 2 : 1);
+      text.remove_prefix(part.size());
+      if (is_pair) {
+        const std::string escape = fmt::format("\\U{:08X}", 0x10000 + ((high & 0x3ff) << 10) + (low & 0x3ff));
+        pairs_.emplace(escape, part);
+        result += escape;
+      } else {
+        result += part;
+      }
+    }
+    return result;
+  }
+
+  [[nodiscard]] std::string restore(std::string_view text) const {
+    constexpr size_t kEscapeLength = 10;
+    std::string result;
+    while (!text.empty()) {
+      const auto pair =
+          text.starts_with("\\U") ? pairs_.find(std::string(text.substr(0, kEscapeLength))) : pairs_.end();
+      result += pair == pairs_.end() ? text.substr(0, 1) : pair->second;
+      text.remove_prefix(pair == pairs_.end() ? 1 : kEscapeLength);
+    }
+    return result;
+  }
+
+ private:
+  std::map<std::string, std::string> pairs_;  // It maps each replacement to the original text.
+};
+
 class YamlParser {
  public:
-  YamlParser(const std::string& text, LineMessages& errors) : text_(text), errors_(errors) {
+  YamlParser(const std::string& text, LineMessages& errors) : text_(surrogates_.replace(text)), errors_(errors) {
     if (yaml_parser_initialize(&parser_) == 0) fail(1, "there is not enough memory");
-    yaml_parser_set_input_string(&parser_, reinterpret_cast<const yaml_char_t*>(text.data()), text.size());
+    yaml_parser_set_input_string(&parser_, reinterpret_cast<const yaml_char_t*>(text_.data()), text_.size());
   }
   YamlParser(const YamlParser&) = delete;
   YamlParser& operator=(const YamlParser&) = delete;
@@ -115,6 +164,7 @@ class YamlParser {
       const auto& scalar = event_.data.scalar;
       anchor = read_properties(scalar);
       node.text.assign(reinterpret_cast<const char*>(scalar.value), scalar.length);
+      if (scalar.style != YAML_DOUBLE_QUOTED_SCALAR_STYLE) node.text = surrogates_.restore(node.text);
       const std::string& text = node.text;
       const bool is_null = text.empty() || text == "~" || text == "null" || text == "Null" || text == "NULL";
       node.kind = is_null && scalar.plain_implicit != 0 ? Kind::kNull : Kind::kScalar;
@@ -169,7 +219,8 @@ class YamlParser {
     return members;
   }
 
-  const std::string& text_;
+  SurrogatePairs surrogates_;
+  std::string text_;
   LineMessages& errors_;
   yaml_parser_t parser_{};
   yaml_event_t event_{};

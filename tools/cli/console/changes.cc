@@ -12,6 +12,7 @@
 #include "tools/cli/operations/group_reader.h"
 #include "tools/cli/operations/offset_reset.h"
 #include "tools/cli/operations/topic_selection.h"
+#include "tools/cli/rules/whole_number.h"
 
 namespace pelton::cli::console {
 namespace {
@@ -65,7 +66,7 @@ Body create_topic_route(Backend& backend, Query& query) {
   const std::string config = query.text("config").value_or("");
   for (const auto& [name, value] : named_values(query, config)) topic.configs[std::string(name)] = *value;
   if (Error error = query.check()) return error;
-  if (Error error = backend.admin.create_topic(topic)) return error;
+  if (Error error = backend.admin.create_topic(topic)) return with_number_advice(error, topic.configs);
   backend.cluster.invalidate();
   return JsonObject().line();
 }

@@ -5,7 +5,10 @@ cli_rules_sources = files(
   'loss_plan.cc',
   'recovery_plan.cc',
   'move_pace.cc',
+  'name_warnings.cc',
   'perf_rounds.cc',
   'replica_planner.cc',
   'replica_removal.cc',
+  'retention_change.cc',
+  'whole_number.cc',
 )

@@ -8,12 +8,14 @@
 #include <set>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "tools/cli/base/confirm.h"
 #include "tools/cli/base/format.h"
 #include "tools/cli/base/terminal.h"
 #include "tools/cli/connection/clients.h"
+#include "tools/cli/rules/name_warnings.h"
 #include "tools/cli/security/acl_options.h"
 #include "tools/cli/security/security_commands.h"
 
@@ -83,6 +85,14 @@ void warn_of_ineffective_hosts(const Arguments& arguments) {
   }
 }
 
+void warn_of_ineffective_names(const AclSet& acls) {
+  std::set<std::string> warnings;
+  for (const client::Acl& acl : acls) {
+    for (std::string& warning : acl_warnings(acl)) warnings.insert(std::move(warning));
+  }
+  for (const std::string& warning : warnings) report("warning: " + warning);
+}
+
 Error run_acl_list(Arguments& arguments) {
   std::vector<client::AclFilter> filters = read_acl_options(arguments, AclUse::kFilter);
   auto admin = Clients(arguments).admin();
@@ -100,6 +110,7 @@ Error run_acl_add(Arguments& arguments) {
     return explain_acl_error(error, kAclChangePermission);
   }
   warn_of_ineffective_hosts(arguments);
+  warn_of_ineffective_names(acls);
   return print_acls(arguments, acls, fmt::format("Added {}.", acl_count(acls)));
 }
 

@@ -9,7 +9,10 @@
 #include "reactor/base/java_values.h"
 #include "tools/cli/base/confirm.h"
 #include "tools/cli/base/results.h"
+#include "tools/cli/base/terminal.h"
 #include "tools/cli/connection/clients.h"
+#include "tools/cli/rules/name_warnings.h"
+#include "tools/cli/rules/whole_number.h"
 #include "tools/cli/security/quota_entity.h"
 #include "tools/cli/security/security_commands.h"
 
@@ -60,15 +63,17 @@ Error run_quota_set(Arguments& arguments) {
   auto& values = quotas[entity];
   for (const auto& [name, text] : arguments.pairs("--quota")) {
     values[name] = parse_java_double(text).value_or(0);
-    if (values[name] <= 0) {
-      arguments.fail(fmt::format("{} must be a positive number, not '{}'", name, text));
-    }
+    if (const std::string refusal = quota_refusal(name, text); !refusal.empty()) arguments.fail(refusal);
   }
   if (values.empty()) arguments.fail("a NAME=VALUE is required");
   auto admin = Clients(arguments).admin();
   if (!admin) return admin.error();
   if (Error error = admin->alter_quotas(entity, {values.begin(), values.end()})) {
     return explain_denial(error, "AlterConfigs on the cluster");
+  }
+  for (const auto& [type, name] : entity) {
+    const std::string warning = name_warning(type, name.value_or(""));
+    if (!warning.empty()) report("warning: " + warning);
   }
   return quota_table(quotas).print(arguments, "Set the quotas.");
 }

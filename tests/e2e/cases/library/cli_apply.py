@@ -7,13 +7,14 @@ import re
 from tests.e2e.case import await_equal, case, expect, expect_equal
 from tests.e2e.cases.library.cli import _error_line, _Tool
 from tests.e2e.cases.library.cli_admin import _SecuredSite, _stored_acls
-from tests.support import processes
+from tests.support import processes, secured
 from tests.support.connection import Connection
 
 _TOPIC, _BROKER, _GROUP = 2, 4, 32
 _OWN_SOURCE = {_TOPIC: 1, _BROKER: 3, _GROUP: 8}
 _APPLY = "apply /dev/stdin"
 _ACL = "acls:\n- principal: User:a\n  topic: t\n"
+_STRIMZI = "apiVersion: kafka.strimzi.io/v1beta2\nkind: KafkaTopic\n"
 _ALIAS_BOMB = "- &a0 " + "x" * 100_000 + "".join(f"\n- &a{n + 1} [{f'*a{n},' * 50}]" for n in range(5))
 
 _MALFORMED = [
@@ -43,7 +44,60 @@ _MALFORMED = [
     (_ACL + "  operations: Read\n  host: 10.0.0.0/33", 5, "matches no client"),
     ("quotas:\n- user: '*'", 2, "userDefaults"),
     ("quotas:\n- user: a\n  config: {producer_byte_rate: 1MB}", 3, "positive number"),
+    ("topics:\n- name: a\n  x-partitions: 3", 3, "unknown key"),
+    ('{"groups": [{"name": "\\ud83d"}]}', 1, "syntax error"),
+    (_STRIMZI + "metadata: {name: a}\nspec: {replica: 3}", 4, "did you mean 'replicas'"),
+    (_STRIMZI + "spec: {replicas: 3}", 1, "needs metadata.name"),
+    (_STRIMZI.replace("Topic", "User"), 2, "must be KafkaTopic"),
 ]
+
+_INVALID_NUMBERS = [
+    ("topics: [{name: a, config: {retention.ms: 600.000}}]", "write 600000"),
+    ("topics: [{name: a, config: {retention.ms: 7d}}]", "write 604800000"),
+    ("topics: [{name: a, config: {retention.bytes: 1Gi}}]", "write 1073741824"),
+    ("topics: [{name: a, config: {min.cleanable.dirty.ratio: 50%}}]", "must be a number"),
+    ("topics: [{name: a, partitions: 1.000}]", "write 1000"),
+    ("groups: [{name: a, config: {consumer.session.timeout.ms: 50s}}]", "write 50000"),
+    ("brokerDefaults: {log.retention.ms: 604_800_000}", "write 604800000"),
+    ("quotas: [{user: a, config: {producer_byte_rate: 10.000}}]", "write 10000"),
+    (_STRIMZI + "metadata: {name: a}\nspec: {config: {retention.bytes: 500.000}}", "write 500000"),
+]
+
+_DOUBTFUL_NAMES = """\
+acls:
+- {principal: "User:CN=Alice Smith,OU=Sales", topic: t, operations: Read}
+- {denyPrincipal: "User:alice, User:bob", topic: t, operations: All}
+- {denyPrincipal: "user:alice", topic: t, operations: All}
+- {denyPrincipal: \u201cUser:alice\u201d, topic: t, operations: All}
+- {principal: "User:a", topic: "${ENV}.orders", operations: Read}
+- {principal: "User:a", group: "g1, g2", operations: Read}
+quotas:
+- {user: "${APP}", config: {producer_byte_rate: 1000}}
+"""
+
+_ORDINARY = rf"""
+x-defaults: &defaults {{partitions: 3}}
+topics: [{{name: anchored, <<: *defaults}}]
+---
+{_STRIMZI}
+metadata: {{name: plain, labels: {{strimzi.io/cluster: main}}}}
+spec: {{partitions: 2, replicas: 1, config: {{retention.ms: 7200000.0}}}}
+---
+apiVersion: v1
+kind: List
+items:
+- apiVersion: kafka.strimzi.io/v1
+  kind: KafkaTopic
+  metadata: {{name: resource}}
+  spec: {{topicName: Own_Name}}
+  status: {{observedGeneration: 1}}
+- apiVersion: kafka.strimzi.io/v1
+  kind: KafkaTopic
+  metadata: {{name: unmanaged, annotations: {{strimzi.io/managed: "false"}}}}
+---
+{{"groups": [{{"name": "g\ud83d\ude00", "config": &session {{"consumer.session.timeout.ms": 50000}}}},
+             {{"name": 'literal\ud83d\ude00', "config": *session}}]}}
+"""
 
 _REJECTED = """\
 topics:
@@ -56,7 +110,7 @@ topics:
   partitions: 9
   config:
     retention.ms: 5
-    delete.retention.ms: soon
+    delete.retention.ms: -5
 groups:
 - {name: billing, config: {consumer.session.timeout.ms: 51000}}
 brokerDefaults: {message.max.bytes: 3000000}
@@ -123,6 +177,56 @@ def malformed_files(context):
     for content in (b"", b"{}", b"topics:\nacls: []\n---\n"):
         expect_equal(tool.run(f"{_APPLY} --check", given=content), (b"", ""), f"the output for {content!r}")
     tool.fails("apply --check", "Is a directory", context.folder("empty"))
+
+
+@case(brokers=("pelton",))
+def doubtful_numbers_and_names(context):
+    """--check refuses numbers that are not plain, and warns of names that match nothing."""
+    tool = _Tool()
+    for content, message in _INVALID_NUMBERS:
+        tool.fails(f"{_APPLY} --check", message, given=content.encode(), code=2)
+        expect_equal(tool.run(f"{_APPLY} --check --form-only", given=content.encode()), (b"", ""), content)
+    tool.fails(f"{_APPLY} --check --form-only", "unknown key", given=b"topic: []", code=2)
+    errors = tool.run(f"{_APPLY} --check", given=_DOUBTFUL_NAMES.encode())[1]
+    expect_equal(re.findall(r"stdin:(\d+): warning", errors), list("345679"), f"the lines in {errors!r}")
+
+
+@case(brokers=("pelton",))
+def ordinary_files_and_commands(context):
+    """Files of other tools are read, a shorter retention is announced, and the commands follow the rules of files."""
+    site = _SecuredSite(context)
+    tool = site.tool("admin")
+    planned = {(row["name"], row["setting"]): row["new"] for row in _plan(tool, _ORDINARY.encode())}
+    wanted = {(name, None): None for name in ("anchored", "plain", "Own_Name")}
+    wanted |= {("anchored", "partitions"): "3", ("plain", "partitions"): "2", ("plain", "replicationFactor"): "1"}
+    wanted |= {("plain", "retention.ms"): "7200000"}
+    wanted |= {(name, "consumer.session.timeout.ms"): "50000" for name in ("g\U0001f600", r"literal\ud83d\ude00")}
+    expect_equal(planned, wanted, "the plan")
+
+    tool.run("topic create audit")
+    limits = "topics: [{{name: audit, config: {{retention.ms: {0}}}}}]\nbrokerDefaults: {{log.retention.ms: {0}}}"
+    for limit, count in ((604_799_999, 2), (604_800_000, 0), (-1, 0)):
+        errors = tool.run(f"{_APPLY} --dry-run", given=limits.format(limit).encode())[1]
+        expect_equal(errors.count("records will be deleted"), count, f"the warnings in {errors!r}")
+
+    tool.fails("config set --topic audit retention.ms=7d", "write 604800000")
+    tool.fails("topic create other --config retention.bytes=1Gi", "write 1073741824")
+    tool.fails("quota set --user a producer_byte_rate=10.000", "write 10000", code=2)
+    for principal in ("User:alice, User:bob", "user:alice"):
+        errors = tool.run("acl add --topic audit --operation All --deny-principal", principal)[1]
+        expect(f"'{principal}' probably matches nothing" in errors, errors)
+        expect("Deleted 1 ACL" in tool.text("acl delete --principal", principal), "the ACL was not deleted")
+
+    jaas = context.folder("jaas") / "jaas.conf"
+    modules = "org.apache.kafka.common.security"
+    jaas.write_text(f'KafkaClient {{ {modules}.plain.PlainLoginModule required username=admin password="${{pw}}"; }};')
+    options = f"-Djava.security.auth.login.config={jaas} -Dpw={secured.password('admin')}"
+    connection = ("--bootstrap-server", site.bootstrap, "-X", "security.protocol=SASL_PLAINTEXT")
+    for mechanism in ("PLAIN", "SCRAM-SHA-512"):
+        from_file = _Tool(*connection, "-X", f"sasl.mechanism={mechanism}", KAFKA_OPTS=options)
+        expect("audit" in from_file.text("topic list"), f"{mechanism} did not use the JAAS file")
+    alice = ("-X", "sasl.username=alice", "-X", f"sasl.password={secured.password('alice')}")
+    expect("audit" not in from_file.text("topic list", *alice), "the JAAS file overrides the command's own login")
 
 
 @case()

@@ -1,0 +1,18 @@
+// Finds names in ACLs and quotas that brokers accept, but that probably match no client or resource.
+#pragma once
+
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "pelton/acl.h"
+
+namespace pelton::cli {
+
+// Returns a warning, or an empty text. `kind` describes the name, such as "group" or "user".
+std::string name_warning(std::string_view kind, std::string_view name);
+
+// Returns at most one warning for the principal and one for the resource.
+std::vector<std::string> acl_warnings(const client::Acl& acl);
+
+}  // namespace pelton::cli
