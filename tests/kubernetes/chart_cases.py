@@ -148,6 +148,39 @@ def declared_values_restart_no_pod():
         expect("check-settings" not in text, "a declared setting would be refused")
 
 
+def misread_scalars_are_refused():
+    def render(values):
+        with tempfile.NamedTemporaryFile("w") as file:
+            print(values, file=file, flush=True)
+            return _helm("template", "pelton", CHART, "--values", file.name, check=False)
+
+    longest = 2**63 - 1
+    topic = "declared: {{topics: [{{name: a, config: {{{}}}}}]}}".format
+    for values, message in {
+        topic(f"flush.messages: {longest}"): "rounded declared.topics[0].config.flush.messages",
+        topic("retention.ms: 600.000"): "a dot between the thousands",
+        f"broker: {{config: {{log.retention.bytes: {2**53 + 1}}}}}": "rounded broker.config.log.retention.bytes",
+        f"controller: {{config: {{log.retention.ms: -{longest}}}}}": "rounded controller.config",
+        "declared: {topics: [{name: no}]}": "declared.topics[0].name is a name",
+        "declared: {groups: [{name: 1.10}]}": "declared.groups[0].name is a name",
+        "declared: {acls: [{topic: [a, on]}]}": "declared.acls[0].topic[1] is a name",
+        "broker: {config: {broker.rack: no}}": "broker.rack is a name",
+    }.items():
+        done = render(values)
+        expect(done.returncode != 0 and message in done.stderr and "uote" in done.stderr, f"{values}: {done.stderr}")
+
+    done = render("declared: {topics: [{name: 007}], quotas: [{user: 1, config: {producer_byte_rate: 10.000}}]}")
+    warned = ["declared.quotas[0].config.producer_byte_rate", "declared.quotas[0].user", "declared.topics[0].name"]
+    expect_equal(re.findall(r'# WARNING: .*"(.*)"', done.stdout), warned, f"the warnings, after {done.stderr!r}")
+    config = f'flush.messages: "{longest}", retention.ms: "600", retention.bytes: {2**53 - 1}, preallocate: true'
+    text = render(f'declared: {{topics: [{{name: "007", config: {{{config}}}}}]}}').stdout
+    content = base64.b64decode(re.search(r'declared.yaml: "(.*)"', text)[1]).decode()
+    _expect_lines(content, 'name: "007"', *config.split(", "))
+    expect("WARNING" not in text, "a quoted value causes a warning")
+    text = _render(rf"--set=broker.config.log\.flush\.interval\.messages={longest}")
+    _expect_lines(text, f"log.flush.interval.messages={longest}")
+
+
 def released_defaults_suffice():
     """With --reuse-values, Helm renders the new templates with the former chart's defaults."""
     with tempfile.TemporaryDirectory() as folder:
@@ -170,5 +203,6 @@ CASES = [
     early_hooks_need_no_new_account,
     network_policy_opens_only_client_ports,
     declared_values_restart_no_pod,
+    misread_scalars_are_refused,
     released_defaults_suffice,
 ]

@@ -1,6 +1,7 @@
 {{/*
 A hook that runs a script in the broker's image. It takes a dictionary with root, name and hooks, and optionally with
-script (by default the name), arguments, env, weight, and a volume that is mounted below /etc/pelton.
+script (by default the name), arguments, env, weight, and a volume that is mounted below /etc/pelton. With showsLog, Helm
+also prints the log of a job that has succeeded.
 */}}
 {{- define "pelton.job" }}
 {{- $pods := .root.Values.jobs | default dict }}
@@ -12,7 +13,7 @@ metadata: {{- include "pelton.metadata" (list .root "job" (print "-" .name)) | n
     helm.sh/hook: {{ .hooks }}
     helm.sh/hook-weight: {{ .weight | default 0 | quote }}
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
-    helm.sh/hook-output-log-policy: hook-failed
+    helm.sh/hook-output-log-policy: hook-failed{{ if .showsLog }},hook-succeeded{{ end }}
 spec:
   backoffLimit: 0
   template:

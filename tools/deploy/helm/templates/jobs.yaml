@@ -25,7 +25,8 @@
   {{- include "pelton.job" (dict "root" . "name" "check-declared" "hooks" "pre-install,pre-upgrade" "volume" $volume
     "script" "apply-declared" "arguments" (list "--check")) }}
   {{- include "pelton.job" (dict "root" . "name" "apply-declared" "hooks" "post-install,post-upgrade" "volume" $volume
-    "weight" 1 "arguments" (list "--yes" "--wait" "600" "--command-config" "/etc/pelton/config/client.properties")) }}
+    "weight" 1 "showsLog" true
+    "arguments" (list "--yes" "--wait" "600" "--command-config" "/etc/pelton/config/client.properties")) }}
 ---
 apiVersion: v1
 kind: Secret

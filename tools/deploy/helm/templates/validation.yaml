@@ -38,3 +38,7 @@
     {{- fail "external.sourceRanges needs external.type=LoadBalancer." }}
   {{- end }}
 {{- end }}
+{{- /* "helm template" does not show NOTES.txt, so the warnings are also comments. */}}
+{{- range include "pelton.scalarWarnings" . | splitList "\n" | compact }}
+# WARNING: {{ . }}
+{{- end }}
