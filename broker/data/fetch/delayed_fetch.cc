@@ -4,6 +4,7 @@
 
 #include "broker/data/fetch/fetch_part.h"
 #include "broker/data/fetch/session_watches.h"
+#include "reactor/base/duration.h"
 
 namespace pelton::broker {
 
@@ -146,10 +147,13 @@ void DelayedFetch::finish() {
   home_.shard.loop().timers().cancel(timer_);
   if (delayed_) --home_.delayed_fetches;
   // The fetch has waited on purpose only for as long as each of its parts has.
-  uint64_t intended_ns = parts_ != nullptr ? longest_poll_ns(limits_.max_wait_ms) : 0;
+  const uint64_t longest_ns = longest_poll_ns(limits_.max_wait_ms);
+  uint64_t intended_ns = parts_ != nullptr ? longest_ns : 0;
   for (const FetchPart* part = parts_; part != nullptr; part = part->next) {
     intended_ns = std::min(intended_ns, part->waits().intended_ns());
     request_.waits().join(part->waits());
+    request_.waits().offer({WaitCause::kShard, alone() ? part->shard() : home_.shard.id()},
+                           time_between(longest_ns, part->waits().intended_ns()));
   }
   request_.waits().add_intended(intended_ns);
   if (waits_for_store()) {

@@ -114,6 +114,7 @@ void DelayedShareFetch::finish() {
   waits_.count_as(waits_.current(), home_.here().shard.loop().recent_ns());
   const uint64_t intended_ns = std::min(waits_.intended_ns(), longest_poll_ns(limits_.max_wait_ms));
   request_.waits().join(waits_);
+  request_.waits().offer({WaitCause::kShard}, waits_.intended_ns() - intended_ns);
   request_.waits().add_intended(intended_ns);
   done_(home_.here(), request_);
 }
