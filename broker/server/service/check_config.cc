@@ -154,7 +154,7 @@ int check_config(const CommandLine& command) {
   check_sasl_settings(*config, report);
   for (const std::string& line : describe_resources(*config)) report.ok("limits", line);
   for (const std::string& warning : resource_warnings) report.warn("limits", warning);
-  check_machine(*config, report);
+  check_machine(*config, command.test_disk, report);
   check_store(*config, command.test_store, report);
   advise_on_host(report);
   return report.finish();

@@ -1,6 +1,7 @@
 // `pelton --check-config`: prints the effective settings, and runs the checks of startup that change nothing.
 //
-// It writes no file, takes no lock and binds no port, so a broker may be running with the same configuration.
+// Without --test-disk, it writes no file, takes no lock and binds no port, so a broker may be running with the same
+// configuration.
 #pragma once
 
 #include "broker/server/service/command_line.h"

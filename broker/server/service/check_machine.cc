@@ -20,11 +20,14 @@
 #include <string>
 #include <string_view>
 #include <system_error>
+#include <vector>
 
 #include "broker/control/cluster/member_directories.h"
 #include "broker/core/common/descriptors.h"
 #include "broker/core/config/ssl_texts.h"
+#include "broker/server/service/check_disk.h"
 #include "broker/server/service/command_line.h"
+#include "broker/server/service/directory_owners.h"
 #include "broker/server/service/host_advice.h"
 #include "broker/server/service/io_backend.h"
 #include "reactor/linux/posix_files.h"
@@ -115,21 +118,21 @@ void check_kernel_tls(const BrokerConfig& config, CheckReport& report) {
   report.warn(kSubject, "not available, so TLS listeners encrypt in user space; load the module with modprobe tls");
 }
 
-// Returns the directory itself, or the ancestor in which startup would create it.
-std::filesystem::path nearest_existing(std::filesystem::path path) {
-  std::error_code ignored;
-  auto is_missing = [&] { return symlink_status(path, ignored).type() == std::filesystem::file_type::not_found; };
-  while (path.has_relative_path() && is_missing()) path = path.parent_path();
-  return path.empty() ? "." : path;
-}
-
 Result<void, std::string> check_writable(const std::filesystem::path& path, bool is_ancestor) {
   std::error_code error;
   std::string where = is_ancestor ? fmt::format("cannot be created in {}: ", path.string()) : "";
   if (!is_directory(path, error)) return std::unexpected(where + (error ? error.message() : "not a directory"));
   if (faccessat(AT_FDCWD, path.c_str(), W_OK | X_OK, AT_EACCESS) == 0) return {};
   SysError why{errno};
-  return std::unexpected(fmt::format("{}not writable for user {}: {}", where, geteuid(), to_string(why)));
+  std::string remedy = why.code == EACCES && !is_ancestor ? "; " + ownership_remedy(path) : "";
+  return std::unexpected(fmt::format("{}not writable for user {}: {}{}", where, geteuid(), to_string(why), remedy));
+}
+
+void check_file_owners(const std::string& subject, const std::string& directory, CheckReport& report) {
+  auto foreign = find_foreign_files(directory);
+  if (!foreign) return;
+  if (foreign->blocks_broker) return report.error(kExitStart, subject, foreign->message);
+  report.warn(subject, foreign->message);
 }
 
 // Describes the contents of the directory. The first formatted directory sets `owner.cluster_id` if it is empty.
@@ -158,6 +161,7 @@ void check_log_directory(const std::string& directory, storage::LogDirOptions& o
   std::filesystem::path existing = nearest_existing(directory);
   if (auto writable = check_writable(existing, existing != directory); !writable)
     return report.error(kExitStart, subject, writable.error());
+  check_file_owners(subject, directory, report);
   auto contents = check_directory_owner(directory, owner);
   if (!contents) return report.error(kExitStart, subject, contents.error());
   struct statfs facts{};
@@ -196,14 +200,20 @@ void check_role(const BrokerConfig& config, const std::string& cluster_id, Check
 
 }  // namespace
 
-void check_machine(const BrokerConfig& config, CheckReport& report) {
+void check_machine(const BrokerConfig& config, bool test_disk, CheckReport& report) {
   if (check_descriptor_limit(config, report)) check_io_backend(config, report);
   check_kernel_tls(config, report);
   storage::LogDirOptions owner{.path = {}, .node_id = config.node_id, .cluster_id = config.cluster_id};
-  if (!config.metadata_log_dir.empty()) check_log_directory(config.metadata_log_dir, owner, report);
-  for (const std::string& directory : config.log_dirs)
-    if (directory != config.metadata_log_dir) check_log_directory(directory, owner, report);
+  std::vector<std::string> usable;
+  for (const std::string& directory : all_log_directories(config)) {
+    const int earlier_errors = report.errors();
+    check_log_directory(directory, owner, report);
+    if (report.errors() == earlier_errors) usable.push_back(directory);
+  }
+  if (config.remote.enabled) check_file_owners("pelton.remote.cache.dir", config.remote.cache_dir, report);
+  for (const std::string& warning : warn_about_running_as_root(config)) report.warn("user", warning);
   check_role(config, owner.cluster_id, report);
+  if (test_disk) test_disks(usable, config.journal_bytes > 0, report);
 }
 
 }  // namespace pelton::broker

@@ -6,7 +6,7 @@
 
 namespace pelton::broker {
 
-// `config.shards` must be the actual number of shards.
-void check_machine(const BrokerConfig& config, CheckReport& report);
+// `config.shards` must be the actual number of shards. With `test_disk`, it also measures each usable directory.
+void check_machine(const BrokerConfig& config, bool test_disk, CheckReport& report);
 
 }  // namespace pelton::broker

@@ -24,6 +24,10 @@ class CheckReport {
     if (brief_) print("advice", subject, text);
   }
 
+  // The outcome of a test that the operator has requested appears in both kinds of report.
+  static void result(std::string_view subject, std::string_view text) { print("result", subject, text); }
+  static void advise_always(std::string_view subject, std::string_view text) { print("advice", subject, text); }
+
   void warn(std::string_view subject, std::string_view text) {
     ++warnings_;
     print("warning", subject, text);
@@ -35,6 +39,8 @@ class CheckReport {
     exit_code_ = std::max(exit_code_, exit_code);
     print("error", subject, text);
   }
+
+  [[nodiscard]] int errors() const { return errors_; }
 
   // Prints the summary and returns the exit code.
   [[nodiscard]] int finish() const {

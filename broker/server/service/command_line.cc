@@ -67,6 +67,9 @@ std::expected<CommandLine, int> read_command_line(int argc, char** argv, const s
   app.add_flag("--test-store", command.test_store,
                "Also write, read and delete one object in the store of tiered storage; exit with 1 if that fails")
       ->needs("--check-config");
+  app.add_flag("--test-disk", command.test_disk,
+               "Also measure durable writes in each log directory, within 30 s; the broker must be stopped")
+      ->needs("--check-config");
   app.footer(
       "Configuration is read from the file, then from KAFKA_* environment variables\n"
       "(KAFKA_LOG_DIRS or KAFKA_CFG_LOG_DIRS sets log.dirs), then from --override.\n"
@@ -86,7 +89,8 @@ std::expected<CommandLine, int> read_command_line(int argc, char** argv, const s
       "  1  startup failed, for example because a port or the data directory cannot be used\n"
       "  2  invalid configuration or command line\n"
       "  3  unclean shutdown; the next startup will run recovery\n"
-      "--check-config exits with 1 or 2 if it finds that startup would.");
+      "--check-config exits with 1 or 2 if it finds that startup would, and with 1 if a test\n"
+      "fails or the files of a partition belong to another user.");
   app.failure_message([&](const CLI::App* failed, const CLI::Error& error) {
     return without_secrets(CLI::FailureMessage::simple(failed, error), argc, argv);
   });

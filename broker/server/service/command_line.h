@@ -20,6 +20,7 @@ struct CommandLine {
   bool check_config = false;
   bool brief = false;
   bool test_store = false;
+  bool test_disk = false;
 };
 
 // What there is to configure the broker with. Otherwise the process is to end with the exit code given: after
