@@ -77,6 +77,19 @@ else
   broker_allocator = []
 endif
 
+# This library replaces functions of glibc, which the sanitizers replace too.
+subdir('server/crash')
+crash_dep = []
+if not sanitized
+  crash_lib = static_library(
+    'crash',
+    folder_units ? custom_target(input : sources, output : 'server_crash.cc', kwargs : unit_of) : sources,
+    dependencies : [base_dep, threads_dep],
+    override_options : cold,
+  )
+  crash_dep = [declare_dependency(link_with : crash_lib, dependencies : [base_dep, threads_dep])]
+endif
+
 # Read once, at the start: optimising it would take longer than any other file does.
 command_line_lib = static_library(
   'command_line',
@@ -104,8 +117,14 @@ version_lib = static_library(
 broker_program = executable(
   'pelton',
   'server/main/main.cc',
+  cpp_args : sanitized ? ['-DPELTON_SANITIZED'] : [],
   link_args : broker_link_args,
   # The linker keeps the first copy of a template, so the unoptimized library comes last.
-  dependencies : broker_allocator + [broker_dep, declare_dependency(link_with : [command_line_lib, version_lib])],
+  dependencies : [
+    broker_allocator,
+    broker_dep,
+    crash_dep,
+    declare_dependency(link_with : [command_line_lib, version_lib]),
+  ],
   install : true,
 )

@@ -31,9 +31,11 @@
 #include "broker/security/kerberos/provider.h"
 #include "broker/security/oauth/oauthbearer.h"
 #include "broker/security/sasl/sasl_shard.h"
+#include "broker/server/crash/crash_handler.h"
 #include "broker/server/main/server.h"
 #include "broker/server/service/check_config.h"
 #include "broker/server/service/command_line.h"
+#include "broker/server/service/directory_owners.h"
 #include "broker/server/service/io_backend.h"
 #include "broker/server/service/own_addresses.h"
 #include "broker/server/service/start_signals.h"
@@ -143,6 +145,7 @@ int serve(BrokerConfig config, const std::vector<std::string>& notices) {
     _exit(kExitStart);
   });
 
+  for (const std::string& warning : warn_about_running_as_root(config)) log_warn("{}", warning);
   for (const std::string& warning : fit_to_limits(config)) log_warn("{}", warning);
   if (auto enough = raise_descriptor_limit(static_cast<size_t>(config.shards), config.remote.enabled); !enough) {
     log_fatal("pelton: " + enough.error());
@@ -218,6 +221,9 @@ int serve(BrokerConfig config, const std::vector<std::string>& notices) {
 }
 
 int run(int argc, char** argv) {
+#ifndef PELTON_SANITIZED  // The sanitizers write their own reports.
+  install_crash_handler(version_with_commit());
+#endif
   posix::ignore_sigpipe();  // sendfile and splice cannot suppress it.
   auto command = read_command_line(argc, argv, version_with_commit());
   if (!command) return command.error();

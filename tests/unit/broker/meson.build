@@ -59,6 +59,7 @@ unit_programs += {
     'server/server_stop_test.cc',
     'server/transaction_recovery_test.cc',
     'server/unclean_start_test.cc',
+    'service/disk_trial_test.cc',
     'service/liveness_test.cc',
     'common/shutdown_progress_test.cc',
     'service/systemd_notify_test.cc',
@@ -139,6 +140,12 @@ unit_programs += {
 if not sanitized
   steady_state = ['server/steady_state_test.cc']
   unit_programs += {'name' : 'steady_state', 'folder' : 'broker', 'uses' : [broker_dep], 'files' : steady_state}
+endif
+
+# The crash handler replaces functions of glibc, so it needs a program of its own too.
+if not sanitized
+  crash = ['service/crash_handler_test.cc']
+  unit_programs += {'name' : 'crash', 'folder' : 'broker', 'uses' : crash_dep, 'files' : crash}
 endif
 
 unit_programs += {
