@@ -64,6 +64,18 @@ def settings_keep_their_values():
     expect_equal(text.count(" remote.log.storage.system.enable=true"), 2, "files that enable tiered storage")
 
 
+def example_gets_exclusive_cores():
+    """The kubelet reserves cores only for a whole number of them, with limits that equal the requests."""
+    example = f"--values={CHART}/examples/exclusive-cores.yaml"
+    for mode in ("single", "cluster"):
+        text = _render(example, f"--set=mode={mode}", "--show-only=templates/broker.yaml")
+        amounts = {"cpu": 4, "memory": "8Gi"}
+        resources = [json.loads(each) for each in re.findall(r"^ +resources: (\{\".*)", text, re.M)]
+        expect_equal(resources, [{"requests": amounts, "limits": amounts}], "the resources of the containers")
+        _expect_lines(text, "pelton.pin.shards=true", "pelton.busy.poll.us=200")
+        _expect_lines(text, 'nodeSelector: {"cpu-manager-policy":"static"}')
+
+
 def rendering_is_repeatable():
     values = f"--set={_SECURED},auth.secretName=passwords"
     expect(_render(values) == _render(values), "tools that only render the chart would see a change")
@@ -196,6 +208,7 @@ CASES = [
     default_is_one_broker_without_a_jvm,
     all_features_render,
     settings_keep_their_values,
+    example_gets_exclusive_cores,
     rendering_is_repeatable,
     a_map_without_entries_is_empty,
     invalid_values_are_refused,
