@@ -36,8 +36,8 @@ def _run_suite(runner, *arguments, **variables):
 def every_file_has_a_checksum(_work):
     sums = release_files.find("SHA256SUMS")
     version = re.search(r"version : '(.*)'", (processes.ROOT / "meson.build").read_text())[1]
-    wanted = {f"pelton-{version}.tgz", "seccomp.json"}
-    for kind in ("tar.gz", "docker.tar", "oci.tar"):
+    wanted = {f"pelton-{version}.tgz", "seccomp.json", "resolve_trace"}
+    for kind in ("tar.gz", "docker.tar", "oci.tar", "symbols"):
         wanted |= {f"pelton-{version}-linux-{machine}.{kind}" for machine in ("x86_64", "aarch64")}
     for package in ("pelton", "libpelton0", "libpelton-dev"):
         wanted |= {f"{package}_{version}+deb{debian}_amd64.deb" for debian in (12, 13)}
@@ -53,6 +53,17 @@ def images_have_openssl_3_5(work):
         library = image.root / f"usr/lib/{machine}-linux-gnu/libcrypto.so.3"
         expect(b"OpenSSL 3.5." in library.read_bytes(), f"{library} is not OpenSSL 3.5")
         expect("\nVersion: 3.5." in (image.root / "var/lib/dpkg/status.d/libssl3t64").read_text(), "the package list")
+
+
+def symbols_belong_to_the_images(work):
+    for machine in ("x86_64", "aarch64"):
+        program = runtimes.Image(work / machine, machine).root / "usr/bin/pelton"
+        header = processes.run(["readelf", "--file-header", "--notes", program], timeout=60).stdout
+        build_id, entry = (re.search(rf"{name}: +(\w+)", header)[1] for name in ("Build ID", "Entry point address"))
+        report = f"Crash: SIGSEGV in thread pelton (1) of pelton, build ID {build_id}\n  #0 pelton+{entry}\n"
+        command = ["bash", release_files.find("resolve_trace"), release_files.find(f"*-{machine}.symbols")]
+        resolved = processes.run(command, timeout=60, input=report).stdout
+        expect(f"{entry} _start" in resolved, f"the symbols of {machine} gave: {resolved}")
 
 
 def packages_on_debian_12(_work):
@@ -114,6 +125,7 @@ def arm64_image(work):
 CASES = [
     every_file_has_a_checksum,
     images_have_openssl_3_5,
+    symbols_belong_to_the_images,
     packages_on_debian_12,
     packages_on_debian_13,
     x86_64_image_and_tarball,

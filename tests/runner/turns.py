@@ -20,7 +20,8 @@ _EVERY_STEP = ("tools/test", "tools/install_packages", "tests/runner/")
 _GUEST = ("tests/ktls_vm/", "reactor/linux/", "reactor/uring/")
 _TLS = ("reactor/tls/", "reactor/net/", "reactor/epoll/", "broker/security/tls/", "broker/network/net/")
 _DURABILITY = ("storage/file/", "storage/segment/", "storage/journal/", "storage/log/", "storage/dir/")
-_DISTRIBUTION = ("meson.build", "tools/package/", "tools/tarball", "broker/server/startup/", "broker/server/service/")
+_PACKAGED = ("meson.build", "tools/package/", "tools/tarball", "tools/resolve_trace")
+_DISTRIBUTION = (*_PACKAGED, "broker/server/crash/", "broker/server/startup/", "broker/server/service/")
 _LIBRARY = ("client/include/", "client/meson.build", "docs/client.md", "docs/consumer.md")
 STEPS = {
     "guest tls": (*_GUEST, *_TLS),

@@ -25,14 +25,16 @@ query_packages() { dpkg-query --admindir "$sysroot/var/lib/dpkg" "$@"; }
 install_stripped() { install --strip --strip-program "$triplet-strip" "$@"; }
 loader_path() { readelf --program-headers "$sysroot/bin/dash" | sed -nE 's|.*: (/.*)]$|\1|p'; }
 
-# install_programs FOLDER: copies the broker and pelton-cli without symbols. It builds them unless PELTON_BIN is set.
+# install_programs FOLDER: copies the broker with the symbols that resolve its stack traces, and pelton-cli without
+# symbols. It builds them unless PELTON_BIN is set.
 install_programs() {
   local build=${PELTON_BUILD_DIR:-build/release}
   local broker=${PELTON_BIN:-$build/broker/pelton} cli=${PELTON_CLI:-$build/tools/pelton-cli}
   if [ -z "${PELTON_BIN:-}" ] || [ ! -e "$cli" ]; then
     tools/build release broker/pelton tools/pelton-cli >&2
   fi
-  install_stripped -D "$broker" "$1/pelton"
+  install -D "$broker" "$1/pelton"
+  "$triplet-strip" --strip-debug "$1/pelton"
   install_stripped -D "$cli" "$1/pelton-cli"
 }
 
