@@ -422,6 +422,7 @@ void fill(Request& request, const FetchState& fetch, const FetchSlot& slot, Fetc
     data.records = proto::Records::of({});
     return;
   }
+  data.idle_offset = slot.idle_offset;
   auto& ranges = request.reply().ranges();
   data.records =
       proto::Records::external(slot.send_bytes, static_cast<uint32_t>(ranges.size()));

@@ -38,6 +38,7 @@ void Partition::join_cluster(ReplicaShard& shard, int64_t checkpointed_high_wate
 
 void Partition::apply_metadata(const TopicInfo& topic, const PartitionInfo& info) {
   leader_id_ = info.leader;
+  if (replica_ && log_) log_->set_leaderless(leader_id_ < 0);
   if (replica_ && !retired_) replica_->apply(topic, info);
 }
 
@@ -57,6 +58,7 @@ void Partition::attach(std::unique_ptr<storage::Log> log, const storage::LogConf
   log_->set_config(config_);
   retention_overdue_ = false;
   if (replica_) {
+    log_->set_leaderless(leader_id_ < 0);
     replica_->note_findings();
     replica_->on_log_replaced();
     return replica_->update();
