@@ -284,7 +284,7 @@ Result<void, std::string> LogDir::State::read_checkpoints() {
   const int64_t watermarks_ms = files.modified_ms(path(kHighWatermarkCheckpoint)).value_or(0);
   if (idle_ms && *idle_ms >= watermarks_ms - ProducerBudget::kRetryWindowMs) {
     read = read_checkpoint(
-        kIdleOffsetCheckpoint, "all replayed producers count as recent while they fit into their budget",
+        kIdleOffsetCheckpoint, "all replayed producers count as recent",
         [](PartitionCheckpoint& line, int64_t offset) { line.idle_offset = std::min(offset, line.high_watermark); });
     if (!read) return Failure(read.error());
   }

@@ -75,7 +75,7 @@ ProducerTable& ProducerLog::table_at(const Log::Parts& log, int64_t wall_ms, boo
                              .expiration_ms = log.config.producer_id_expiration_ms,
                              .paused = log.leaderless,
                              .source = historic ? BatchSource::kCatchUp : BatchSource::kLive,
-                             .idle_offset = idle_.offset() > log.offsets.next() ? idle_.offset() : 0});
+                             .idle_offset = idle_.offset()});
   return state_->table();
 }
 
@@ -87,11 +87,6 @@ void ProducerLog::expire(const Log::Parts& log, int64_t wall_ms) {
   constexpr size_t kMaxSmallTable = 2048;
   ProducerTable& table = table_at(log, wall_ms);
   if (table.size() <= kMaxSmallTable) table.expire(wall_ms, log.config.producer_id_expiration_ms);
-}
-
-// While the replica holds history that it has copied above the offset, a replay needs the timestamps instead.
-int64_t ProducerLog::idle_offset() const {
-  return state_ && state_->table().estimated_idle_offset() > idle_.offset() ? 0 : idle_.offset();
 }
 
 // A log that has seen few producers has little to replay, and gets no checkpoint entry.

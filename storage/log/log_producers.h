@@ -37,7 +37,7 @@ class ProducerLog {
   std::shared_ptr<ProducerBudget> hand_over_budget(const ShardStorage& storage);
 
   // See Log::idle_offset(). A load needs the offset of the previous run, or of the log that it replaces.
-  int64_t idle_offset() const;
+  int64_t idle_offset() const { return idle_.offset(); }
   void set_idle_offset(int64_t offset) { idle_ = IdleOffset(offset); }
   // Call it when the offsets from `end` on may be assigned again.
   void limit_idle_offset(int64_t end) { set_idle_offset(std::min(idle_offset(), end)); }

@@ -5,24 +5,14 @@
 
 namespace pelton::storage {
 
-size_t ProducerBudget::typical_count() const { return squares_.load() / std::max<size_t>(used(), 1); }
+size_t ProducerBudget::typical_count() const { return squares_.load() / std::max<size_t>(admitted_.load(), 1); }
 
 // Over the last 1/8 of the budget, the count that a log may reach falls from the typical count to 0.
 bool ProducerBudget::admits(size_t count) const {
   if (count < kGuaranteedPerLog) return true;
-  const size_t total = std::max(used(), count);
+  const size_t total = std::max(admitted_.load(), count);
   if (count >= kMaxPerLog || total >= limit_) return false;
-  return !nearly_full() || count < typical_count() * 8 * (limit_ - total) / limit_;
-}
-
-// A load that began long ago may pass an earlier time than another has noted.
-void ProducerBudget::note_overflow(int64_t now_ms) {
-  if (now_ms > overflow_ms_.load()) overflow_ms_ = now_ms;
-  if (paused_.load()) paused_ = false;
-}
-
-size_t ProducerBudget::protected_count() const {
-  return std::clamp(limit_ / 8 / std::max<size_t>(large_logs_.load(), 1), kGuaranteedPerLog, kMaxPerLog / 8);
+  return total < limit_ * 7 / 8 || count < typical_count() * 8 * (limit_ - total) / limit_;
 }
 
 bool ProducerBudget::begin_eviction() {
@@ -33,16 +23,15 @@ ProducerCharge::ProducerCharge(std::shared_ptr<ProducerBudget> budget) : budget_
 
 ProducerCharge::~ProducerCharge() { set(0); }
 
-// A decrease wraps around in both sums.
-void ProducerCharge::set(size_t count) {
-  if (count == count_) return;
-  budget_->used_ += count - count_;
-  budget_->squares_ += count * count - count_ * count_;
-  const bool was_large = count_ > ProducerBudget::kGuaranteedPerLog;
-  const bool is_large = count > ProducerBudget::kGuaranteedPerLog;
-  if (is_large && !was_large) ++budget_->large_logs_;
-  if (was_large && !is_large) --budget_->large_logs_;
-  count_ = count;
+// A decrease wraps around in the sums.
+void ProducerCharge::set(size_t count, bool replays) {
+  if (count == admitted_ + replayed_) return;
+  const size_t admitted = replays || count < admitted_ + replayed_ ? std::min(admitted_, count) : count - replayed_;
+  budget_->admitted_ += admitted - admitted_;
+  budget_->squares_ += (admitted * admitted) - (admitted_ * admitted_);
+  budget_->replayed_ += count - admitted - replayed_;
+  admitted_ = admitted;
+  replayed_ = count - admitted;
 }
 
 }  // namespace pelton::storage

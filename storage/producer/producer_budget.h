@@ -18,7 +18,7 @@ class ProducerBudget {
   static constexpr size_t kBytesPerProducer = 208;
   // A log can always have this many producers, even if replication or loading has exceeded the budget.
   static constexpr size_t kGuaranteedPerLog = 16;
-  // This bounds the size of a snapshot.
+  // A log admits no more producers than this, which bounds the size of a snapshot.
   static constexpr size_t kMaxPerLog = size_t{1} << 18;
   // A producer may repeat a batch for this long after its last write, so it is not idle before.
   static constexpr int64_t kRetryWindowMs = 300'000;
@@ -26,21 +26,15 @@ class ProducerBudget {
   explicit ProducerBudget(size_t bytes = SIZE_MAX) : limit_(bytes / kBytesPerProducer) {}
 
   // These three count producers.
-  [[nodiscard]] size_t used() const { return used_.load(); }
+  [[nodiscard]] size_t used() const { return admitted_.load() + replayed_.load(); }
   [[nodiscard]] size_t limit() const { return limit_; }
-  // Returns the mean count of the logs. It weights each log by its producers, so quiet logs hardly lower it.
+  // Returns the mean of the admitted counts. It weights each log by its producers, so quiet logs hardly lower it.
   [[nodiscard]] size_t typical_count() const;
 
   [[nodiscard]] bool nearly_full() const { return used() >= limit_ * 7 / 8; }
-  // Returns whether a log that has `count` producers may add one.
+  // Returns whether a log that has admitted `count` of its producers may add one. Replayed producers may be history, so
+  // they do not count.
   [[nodiscard]] bool admits(size_t count) const;
-
-  // A replay calls this when it holds more producers than a running broker admits. It ends a pause of the eviction.
-  void note_overflow(int64_t now_ms);
-  // Returns whether that has happened within the retry window.
-  [[nodiscard]] bool overflowed(int64_t now_ms) const { return overflow_ms_.load() > now_ms - kRetryWindowMs; }
-  // Returns the number of producers that a log keeps whatever their timestamps are. The logs share 1/8 of the budget.
-  [[nodiscard]] size_t protected_count() const;
 
   // Returns true for one caller when idle producers have to be evicted. That caller must call end_eviction().
   bool begin_eviction();
@@ -53,10 +47,9 @@ class ProducerBudget {
   friend class ProducerCharge;
 
   const size_t limit_;
-  std::atomic<size_t> used_ = 0;
-  std::atomic<size_t> squares_ = 0;     // This is the sum of the squared counts of all logs.
-  std::atomic<size_t> large_logs_ = 0;  // These logs have more than kGuaranteedPerLog producers.
-  std::atomic<int64_t> overflow_ms_ = INT64_MIN;
+  std::atomic<size_t> admitted_ = 0;
+  std::atomic<size_t> replayed_ = 0;
+  std::atomic<size_t> squares_ = 0;  // This is the sum of the squares of all logs' admitted counts.
   std::atomic<bool> evicting_ = false;
   std::atomic<bool> paused_ = false;
 };
@@ -70,11 +63,14 @@ class ProducerCharge {
   ~ProducerCharge();
 
   [[nodiscard]] ProducerBudget& budget() const { return *budget_; }
-  void set(size_t count);
+  [[nodiscard]] size_t admitted() const { return admitted_; }
+  // With `replays`, an increase counts as replayed. A decrease takes the replayed producers first, as the oldest.
+  void set(size_t count, bool replays = false);
 
  private:
   std::shared_ptr<ProducerBudget> budget_;
-  size_t count_ = 0;
+  size_t admitted_ = 0;
+  size_t replayed_ = 0;
 };
 
 }  // namespace pelton::storage

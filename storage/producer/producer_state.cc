@@ -109,7 +109,7 @@ std::optional<CompletedTransaction> ProducerState::apply(const proto::BatchView&
                                                          const LogPosition& place) {
   end_offset_ = batch.next_offset();
   if (!batch.has_producer_id()) return std::nullopt;
-  producers_.begin_batch(batch.base_offset(), batch.max_timestamp());
+  producers_.begin_batch(batch.base_offset());
   if (remembering_) {
     const ProducerEntry* known = find(batch.producer_id());
     before_.push_back({batch.base_offset(), batch.producer_id(), known ? std::optional(*known) : std::nullopt});
@@ -190,8 +190,8 @@ void ProducerState::put(int64_t producer_id, const ProducerEntry& entry) {
 }
 
 void ProducerState::restore(int64_t producer_id, const ProducerEntry& entry) {
-  // The time of a marker does not belong to offset 0, where an entry without batches is placed.
-  producers_.begin_batch(entry.empty() ? 0 : entry.last().last_offset, entry.empty() ? -1 : entry.last_timestamp);
+  // An entry without batches has no offset, and no retry to recognize.
+  producers_.begin_batch(entry.empty() ? 0 : entry.last().last_offset);
   producers_.write(producer_id) = entry;
   note_transaction(entry);
 }

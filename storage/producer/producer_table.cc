@@ -11,16 +11,10 @@ void ProducerTable::set_clock(const ProducerClock& clock) {
   batch_age_ms_ = 0;
 }
 
-void ProducerTable::begin_batch(int64_t offset, int64_t timestamp) {
-  if (clock_.source == BatchSource::kLive) return;
-  if (clock_.idle_offset > 0) {
-    // The file's age only orders the idle producers of different logs.
-    batch_age_ms_ = offset < clock_.idle_offset ? std::max(clock_.min_age_ms, ProducerBudget::kRetryWindowMs) : 0;
-    return;
-  }
-  if (!estimate_) estimate_.emplace();
-  // A timestamp after the write is wrong, and would hide all later ones.
-  if (timestamp <= clock_.wall_ms - clock_.min_age_ms) estimate_->sample(offset, timestamp);
+// The file's age only orders the idle producers of different logs.
+void ProducerTable::begin_batch(int64_t offset) {
+  const bool idle = clock_.source != BatchSource::kLive && offset < clock_.idle_offset;
+  batch_age_ms_ = idle ? std::max(clock_.min_age_ms, ProducerBudget::kRetryWindowMs) : 0;
 }
 
 void ProducerTable::join(std::shared_ptr<ProducerBudget> budget) {
@@ -32,7 +26,8 @@ void ProducerTable::release_charge() {
 }
 
 bool ProducerTable::admit(int64_t id) {
-  return !charge_ || find(id) != nullptr || charge_->budget().admits(size()) || evict_oldest(/*needs_room=*/true);
+  return !charge_ || find(id) != nullptr || charge_->budget().admits(charge_->admitted()) ||
+         evict_oldest(/*needs_room=*/true);
 }
 
 ProducerEntry& ProducerTable::write(int64_t id) {
@@ -40,10 +35,6 @@ ProducerEntry& ProducerTable::write(int64_t id) {
   map_.add(id);
   ++added_;
   on_resized();
-  if (charge_ && clock_.source != BatchSource::kLive) {
-    ProducerBudget& budget = charge_->budget();
-    if (size() > ProducerBudget::kMaxPerLog || budget.used() > budget.limit()) budget.note_overflow(clock_.now_ms);
-  }
   make_room();  // The new producer is not in the list yet.
   return touch(map_.position_of(id));
 }
@@ -99,45 +90,38 @@ ProducerEntry& ProducerTable::touch(Position position) {
   return producer.entry;
 }
 
-// An entry without batches has no offset, and no retry to recognize.
-bool ProducerTable::is_idle_by_estimate(const ProducerEntry& entry) const {
-  if (!estimate_ || (!entry.empty() && entry.last().last_offset >= estimate_->offset())) return false;
-  return charge_->budget().overflowed(clock_.now_ms) && size() > charge_->budget().protected_count();
-}
-
 int64_t ProducerTable::oldest_write_ms() {
   for (; map_.oldest() != ProducerMap::kNone; map_.unlist(map_.oldest())) {
     const StoredProducer& oldest = map_[map_.oldest()];
     if (oldest.entry.transaction_first_offset >= 0) continue;
-    if (!charge_) return INT64_MIN;
-    if (!is_idle_by_estimate(oldest.entry)) return last_write_ms(oldest);
-    return std::min(last_write_ms(oldest), clock_.now_ms - ProducerBudget::kRetryWindowMs);
+    // All producers are at least as old as the current batch, even those that an earlier replay took for recent.
+    return charge_ ? std::min(last_write_ms(oldest), clock_.now_ms - batch_age_ms_) : INT64_MIN;
   }
   return INT64_MAX;
 }
 
 // This is the one rule by which running logs and replays drop their oldest producer.
 bool ProducerTable::evict_oldest(bool needs_room) {
-  const int64_t idle_by_ms = clock_.now_ms - ProducerBudget::kRetryWindowMs;
-  if (oldest_write_ms() > idle_by_ms) return false;
+  if (oldest_write_ms() > clock_.now_ms - ProducerBudget::kRetryWindowMs) return false;
   const StoredProducer& oldest = map_[map_.oldest()];
-  // A backfill looks like history, so the estimate never removes a producer for which there is room.
-  const bool only_estimated = charge_ && last_write_ms(oldest) > idle_by_ms;
-  if (only_estimated && !needs_room && size() < ProducerBudget::kMaxPerLog) return false;
   const bool expired = oldest.entry.last_timestamp <= clock_.wall_ms - clock_.expiration_ms;
   if (!needs_room && !expired && size() <= kMaxIdle) return false;
   erase(oldest.id);
   return true;
 }
 
-// This bounds a replay whose timestamps do not rise. A leader admits a producer beyond kMaxPerLog only by evicting an
-// idle one, so the excess was idle already then. Apache Kafka has no such limit, so a recent timestamp overrules this.
+// This bounds a replay without an idle offset. A leader admits a producer beyond kMaxPerLog only by evicting an idle
+// one, so the excess was idle already then. Apache Kafka has no such limit, so a recent timestamp spares a producer.
 bool ProducerTable::repeat_eviction() {
-  if (clock_.source == BatchSource::kLive || size() <= ProducerBudget::kMaxPerLog) return false;
+  if (clock_.source == BatchSource::kLive || size() <= ProducerBudget::kMaxPerLog + spared_) return false;
   if (map_.oldest() == ProducerMap::kNone) return false;
   const StoredProducer& oldest = map_[map_.oldest()];
-  if (oldest.entry.last_timestamp > clock_.wall_ms - clock_.min_age_ms - ProducerBudget::kRetryWindowMs) return false;
-  erase(oldest.id);
+  if (oldest.entry.last_timestamp > clock_.wall_ms - clock_.min_age_ms - ProducerBudget::kRetryWindowMs) {
+    map_.make_newest(map_.oldest());
+    ++spared_;
+  } else {
+    erase(oldest.id);
+  }
   return true;
 }
 
@@ -151,7 +135,8 @@ void ProducerTable::make_room() {
 }
 
 void ProducerTable::on_resized() {
-  if (charge_) charge_->set(size());
+  spared_ = std::min(spared_, size());
+  if (charge_) charge_->set(size(), /*replays=*/clock_.source != BatchSource::kLive);
 }
 
 }  // namespace pelton::storage

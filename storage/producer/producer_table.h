@@ -3,18 +3,15 @@
 // It evicts only idle producers without an open transaction. A table without a budget belongs to a temporary replay
 // that recognizes no retry, so all its producers count as idle. One thread at a time may use a table.
 //
-// A replayed batch counts as written now, unless it is below the log's idle offset. Without that offset, the table
-// estimates it from the timestamps, and uses the estimate only after a replay has exceeded the budget. See "Replayed
-// producers" in docs/design/produce.md.
+// A replayed batch counts as written now, unless it is below the log's idle offset. See "Replayed producers" in
+// docs/design/produce.md.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
 #include <memory>
-#include <optional>
 
 #include "reactor/core/work_budget.h"
-#include "storage/producer/idle_offset.h"
 #include "storage/producer/producer_budget.h"
 #include "storage/producer/producer_entry.h"
 #include "storage/producer/producer_map.h"
@@ -45,8 +42,8 @@ class ProducerTable {
 
   // All other methods use the latest clock.
   void set_clock(const ProducerClock& clock);
-  // Describes the batch that the next write() is for. The offsets must ascend.
-  void begin_batch(int64_t offset, int64_t timestamp);
+  // Describes the batch that the next write() is for.
+  void begin_batch(int64_t offset);
   // Starts to charge the table, which must be empty.
   void join(std::shared_ptr<ProducerBudget> budget);
   // Returns the table's part of the budget until its next change, for a table that is about to be replaced.
@@ -62,7 +59,6 @@ class ProducerTable {
   [[nodiscard]] const ProducerMap& map() const { return map_; }
   // Counts the producers that write() has added, including those that are gone.
   [[nodiscard]] size_t added() const { return added_; }
-  [[nodiscard]] int64_t estimated_idle_offset() const { return estimate_ ? estimate_->offset() : 0; }
 
   // Returns whether the producer is known or the budget has room for it, if necessary after an eviction.
   bool admit(int64_t id);
@@ -86,7 +82,6 @@ class ProducerTable {
   void expire_at(Position position, int64_t wall_ms, int64_t expiration_ms);
   [[nodiscard]] int64_t last_write_ms(const StoredProducer& producer) const { return producer.written_ms + paused_ms_; }
   ProducerEntry& touch(Position position);
-  [[nodiscard]] bool is_idle_by_estimate(const ProducerEntry& entry) const;
   int64_t oldest_write_ms();
   bool evict_oldest(bool needs_room);
   bool repeat_eviction();
@@ -99,7 +94,7 @@ class ProducerTable {
   int64_t batch_age_ms_ = 0;
   int64_t paused_ms_ = 0;  // The sum of all pauses. Adding it to the stored times moves all writes past those pauses.
   size_t added_ = 0;
-  std::optional<IdleOffset> estimate_;  // It is set from the first batch that is replayed without an idle offset.
+  size_t spared_ = 0;  // repeat_eviction() has moved at most this many producers to the end of the list.
 };
 
 }  // namespace pelton::storage

@@ -87,7 +87,6 @@ void ProducerEviction::end_pass(int64_t oldest_write_ms) {
   const int64_t idle_by_ms = now_ms - storage::ProducerBudget::kRetryWindowMs;
   // Under a steady load, a few producers become idle during every pass. They do not justify another one at once.
   if (oldest_write_ms > idle_by_ms || cutoff_ms_ >= idle_by_ms) {
-    // A replay that exceeds the budget ends the pause early, and its shard then leads the eviction.
     budget.set_eviction_paused(true);
     budget.end_eviction();
     return here_.start_timer(pause_, kPauseNs);

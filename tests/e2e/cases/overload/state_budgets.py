@@ -33,7 +33,7 @@ def _rejected(broker):
 @case(brokers=_PELTON)
 def recent_producers(context):
     """One partition on 64 shards can use the budget, and leaves room for another. Its producers are kept through
-    restarts and long outages, although their timestamps are from 1970."""
+    restarts and long outages, although their timestamps are from 1970, and then refuse nobody."""
     broker = context.measured(_800_PRODUCERS | {"pelton.shards": 64})
     with Connection(broker.port) as connection:
         hot = connection.create_topic("hot")
@@ -42,15 +42,15 @@ def recent_producers(context):
     expect_equal(flood(broker.port, "quiet", range(50)), {0: 50}, "quiet")
     expect_equal((_charged(broker), _rejected(broker)), (750, 300), "the metrics")
     await_log(broker, "raise pelton.producers.max.bytes")
-    for end in (broker.kill9, broker.stop):
+    for restarts, end in enumerate((broker.kill9, broker.stop), 1):
         end()
         backdate(broker, "hot", 7 * 24 * 60)
         broker.start({"pelton.shards": 2})
         with Connection(broker.port) as connection:
             expect_equal(connection.produce(hot, 0, first_batch(0, 0))["BaseOffset"], 0, "the offset of a retry")
-        expect_equal(flood(broker.port, "hot", [1000]), {_NOT_ENOUGH_REPLICAS: 1}, "a new producer")
+        expect_equal(flood(broker.port, "hot", [1000 + restarts]), {0: 1}, "a new producer")
         expect_equal(len(_producers(broker, "quiet")), 50, "quiet producers")
-        expect_equal(_charged(broker), 750, "charged producers")
+        expect_equal(_charged(broker), 750 + restarts, "charged producers")
 
 
 @case(brokers=_PELTON)

@@ -148,7 +148,7 @@ TEST_F(ProducerBudgetTest, AReplayKeepsBackdatedProducersBeyondTheBudget) {
   size_t quota = SIZE_MAX;
   h.log->evict_producers(INT64_MAX, quota);
   for (int64_t id = 0; id < 500; ++id) ASSERT_TRUE(h.append(spec(id)).duplicate) << id;
-  EXPECT_EQ(h.append(spec(1'000)).error, ErrorCode::kNotEnoughReplicas);
+  EXPECT_EQ(produce(1'000, 1'100, h.io.wall_ms()), 70) << "only new producers count for the admission";
   pass_ms(kWindowMs);
   h.log->evict_producers(INT64_MAX, quota);
   EXPECT_EQ(budget->used(), 55U);
@@ -187,8 +187,12 @@ TEST(ProducerBudget, AReplayDropsOnlyProducersThatTheLeaderMustHaveEvicted) {
   int64_t id = 0;
   for (; std::cmp_less(id, ProducerBudget::kMaxPerLog + 10); ++id) table.write(id).last_timestamp = id == 10 ? 1 : 0;
   EXPECT_EQ(table.size(), ProducerBudget::kMaxPerLog);
+  table.write(id++).last_timestamp = 0;
   table.write(id);
   EXPECT_NE(table.find(10), nullptr);
+  EXPECT_EQ(table.find(11), nullptr) << "one recent timestamp must not protect the producers after it";
+  EXPECT_EQ(table.size(), ProducerBudget::kMaxPerLog + 1);
+  EXPECT_TRUE(table.admit(-2));
 }
 
 TEST(ProducerBudget, TheLimitOfIdleProducersSparesRecentOnes) {

@@ -43,6 +43,13 @@ struct ProducerReplayTest : testing::Test {
     h.io.time_ns += static_cast<uint64_t>(ms) * 1'000'000;
     h.turn();
   }
+  // Lets the broker run until all that it has written is below the idle offset.
+  void pass_retry_window() {
+    for (size_t step = 0; step <= IdleOffset::kSteps; ++step) {
+      h.log->sample_idle_offset();
+      pass_ms(kMinuteMs);
+    }
+  }
   void restart(bool clean, int64_t outage_ms = 0) {
     if (clean) h.log->close().value();
     const PartitionCheckpoint line{.id = h.id,
@@ -88,7 +95,9 @@ struct ProducerRestartTest : ProducerReplayTest, testing::WithParamInterface<boo
 INSTANTIATE_TEST_SUITE_P(CleanOrNot, ProducerRestartTest, testing::Bool());
 
 TEST_P(ProducerRestartTest, FiveDaysOfProducersFitAndRefuseNobody) {
-  produce(0, kHistory, h.io.wall_ms(), kMinuteMs);
+  produce(0, kHistory - 6, h.io.wall_ms(), kMinuteMs);
+  pass_retry_window();
+  produce(kHistory - 6, kHistory, h.io.wall_ms(), 0);
   restart(GetParam());
   EXPECT_LT(used_bytes(), kBudgetBytes * 7 / 8);
   EXPECT_TRUE(budget->admits(ProducerBudget::kGuaranteedPerLog));
@@ -97,19 +106,15 @@ TEST_P(ProducerRestartTest, FiveDaysOfProducersFitAndRefuseNobody) {
   EXPECT_EQ(h.log->producer_count(), 550U);
 }
 
-TEST_P(ProducerRestartTest, TimestampsDoNotCountWhileTheProducersFit) {
-  produce(0, 700, h.io.wall_ms(), 10 * kMinuteMs);
+TEST_P(ProducerRestartTest, WithoutAnIdleOffsetAllProducersStayAndRefuseNobody) {
+  produce(0, 2'000, h.io.wall_ms(), kMinuteMs);
   restart(GetParam(), 30 * kDayMs);
-  EXPECT_EQ(recognized(0, 700), 700);
-}
-
-TEST_P(ProducerRestartTest, ABackfillAfterHistoryStaysWhileItFits) {
-  const int64_t last_week_ms = h.io.wall_ms() - (7 * kDayMs);
-  produce(0, 2'000, last_week_ms - kDayMs, kMinuteMs);
-  produce(2'000, 2'500, last_week_ms, kMinuteMs);
-  restart(GetParam());
-  EXPECT_LT(used_bytes(), kBudgetBytes * 7 / 8);
-  EXPECT_EQ(recognized(2'000, 2'500), 500);
+  produce(2'000, 2'300, h.io.wall_ms(), 0);
+  EXPECT_EQ(recognized(0, 2'300), 2'300);
+  pass_ms(ProducerBudget::kRetryWindowMs);
+  size_t quota = SIZE_MAX;
+  h.log->evict_producers(INT64_MAX, quota);
+  EXPECT_LT(used_bytes(), kBudgetBytes * 3 / 4);
 }
 
 TEST_P(ProducerRestartTest, HostileTimestampsAndOpenTransactionsSurviveHistoryAndLongOutages) {
@@ -118,6 +123,7 @@ TEST_P(ProducerRestartTest, HostileTimestampsAndOpenTransactionsSurviveHistoryAn
   h.append({.timestamp = 0, .producer_id = kOpen, .producer_epoch = 0, .sequence = 0, .transactional = true});
   produce(kOpen + 1, kOpen + 2, now_ms + (10 * kDayMs), 0);
   produce(0, kHistory, now_ms - (60 * kMinuteMs), kMinuteMs);
+  pass_retry_window();
   produce(kHistory, kHistory + 100, 0, 0);
   produce(kHistory + 100, kHistory + 200, now_ms + kDayMs, kMinuteMs);
   produce(kHistory + 200, kHistory + 300, now_ms - kDayMs, kMinuteMs);
@@ -155,10 +161,7 @@ TEST_P(ProducerRestartTest, TheIdleOffsetOverrulesAllTimestamps) {
 
 TEST_F(ProducerReplayTest, AnIdleOffsetFromBeforeADowngradeIsIgnored) {
   produce(0, 100, 0, 0);
-  for (size_t step = 0; step <= IdleOffset::kSteps; ++step) {
-    h.log->sample_idle_offset();
-    pass_ms(kMinuteMs);
-  }
+  pass_retry_window();
   restart(/*clean=*/true);
   ASSERT_EQ(h.log->idle_offset(), 100);
   h.crash();
@@ -168,26 +171,7 @@ TEST_F(ProducerReplayTest, AnIdleOffsetFromBeforeADowngradeIsIgnored) {
   EXPECT_EQ(h.log->idle_offset(), 0);
 }
 
-TEST_F(ProducerReplayTest, ANewReplicaNeverHoldsMoreThanTheBudget) {
-  restart(/*clean=*/true);
-  size_t peak = 0;
-  for (int64_t id = 0; id < kHistory; ++id) {
-    // The leader had its last write a day ago.
-    const int64_t timestamp = h.io.wall_ms() - kDayMs - ((kHistory - id) * kMinuteMs);
-    auto& batch = h.batches.emplace_back(test::make_batch(first_batch(id, timestamp)));
-    proto::set_base_offset(batch, id);
-    proto::set_partition_leader_epoch(batch, 0);
-    ASSERT_EQ(h.log->append_replicated(batch, 0, h.io.wall_ms(), kHistory).error, ErrorCode::kNone);
-    peak = std::max(peak, budget->used());
-    if (id % 500 == 0) h.settle();
-  }
-  h.settle();
-  EXPECT_LE(peak, kLimit);
-  EXPECT_EQ(budget->used(), (kLimit * 7 / 8) - 1);
-  EXPECT_EQ(recognized(kHistory - 6, kHistory), 6);
-}
-
-TEST(ProducerReplay, LogsThatReplayAtOnceShareTheBudgetAndSpareASmallOne) {
+TEST(ProducerReplay, LogsThatReplayAtOnceShareTheBudget) {
   const auto budget = std::make_shared<ProducerBudget>(10 * kBudgetBytes);
   std::vector<ProducerState> logs(5);
   const auto replay = [](ProducerState& log, int64_t id) {
@@ -197,7 +181,8 @@ TEST(ProducerReplay, LogsThatReplayAtOnceShareTheBudgetAndSpareASmallOne) {
   };
   for (ProducerState& log : logs) {
     log.table().join(budget);
-    log.table().set_clock({.wall_ms = 5 * kDayMs, .expiration_ms = kDayMs, .source = BatchSource::kDisk});
+    const int64_t idle_offset = &log == logs.data() ? 0 : kHistory - 6;
+    log.table().set_clock({.source = BatchSource::kDisk, .idle_offset = idle_offset});
   }
   size_t peak = 0;
   for (int64_t id = 0; id < kHistory; ++id) {
@@ -220,7 +205,7 @@ TEST_F(ProducerReplayTest, ANewReplicaAdoptsItsLeadersIdleOffset) {
     auto& batch = h.batches.emplace_back(test::make_batch(first_batch(id, timestamp)));
     proto::set_base_offset(batch, id);
     proto::set_partition_leader_epoch(batch, 0);
-    const int64_t idle_offset = id < kIdle ? kIdle : 0;
+    const int64_t idle_offset = id >= 100 && id < kIdle ? kIdle : 0;  // The first leader has none.
     ASSERT_EQ(h.log->append_replicated(batch, 0, h.io.wall_ms(), kHistory, idle_offset).error, ErrorCode::kNone);
     peak = std::max(peak, budget->used());
     ASSERT_LE(h.log->idle_offset(), id + 1);
