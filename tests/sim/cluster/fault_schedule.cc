@@ -4,12 +4,12 @@
 
 #include <algorithm>
 #include <array>
-#include <memory>
 #include <optional>
 #include <string>
 #include <utility>
 
 #include "broker/replica/partition/replica.h"
+#include "tests/sim/cluster/stall_cases.h"
 
 namespace pelton::sim {
 namespace {
@@ -47,6 +47,11 @@ storage::OffsetRange offsets_in_pages_of(const StoredBatch& batch, const std::ve
 
 }  // namespace
 
+void FaultSchedule::remove_stalled_followers() {
+  removes_stalled_ = true;
+  set_stall_limit(cluster_, world_.between(100, 400) * kMilli);
+}
+
 void FaultSchedule::run(uint64_t duration_ns) {
   using Self = FaultSchedule;
   std::vector kinds = {&Self::move_leaders};
@@ -58,6 +63,10 @@ void FaultSchedule::run(uint64_t duration_ns) {
     if (world_.chance(0.5)) kinds.push_back(kind);
   }
   if (cluster_.fast_failover) kinds.insert(kinds.end(), 3, &Self::reject_connections);
+  if (removes_stalled_) {
+    kinds.insert(kinds.end(), {&Self::pause, &Self::slow_disk, &Self::delay_link, &Self::change_stall_limit});
+    after(world_.below(kSecond), [this] { delay_link(cluster_.any_broker()); });
+  }
   if (cluster_.tiered) {
     const size_t share = kinds.size() / 2 + 1;
     kinds.insert(kinds.end(), share, &Self::aim_at_store_request);
@@ -72,7 +81,7 @@ void FaultSchedule::run(uint64_t duration_ns) {
     after(world_.between(kSecond, duration_ns), [this, kind] { (this->*kind)(cluster_.any_broker()); });
   }
   // These faults need a healthy cluster, which is rare among the others, so they wait for one.
-  for (auto kind : {&Self::corrupt, &Self::corrupt, &Self::lose_disk_in_blackout, &Self::restore_backup}) {
+  for (auto kind : {&Self::corrupt, &Self::corrupt, &Self::lose_disk_in_blackout, &Self::take_backup}) {
     if (!world_.chance(0.2)) continue;
     after(world_.between(kSecond, duration_ns), [this, kind] { waiting_.push_back(kind); });
   }
@@ -80,10 +89,24 @@ void FaultSchedule::run(uint64_t duration_ns) {
   for (uint64_t at_ns = kSecond; at_ns < duration_ns; at_ns += world_.below(max_gap_ns)) {
     after(at_ns, [this, kind = kinds[world_.below(kinds.size())]] { (this->*kind)(cluster_.any_broker()); });
   }
+  run_actions();
+  // The other faults often leave no healthy moment for both steps of a restore.
+  const auto is_restore = [](auto kind) { return kind == &Self::take_backup || kind == &Self::restore_backup; };
+  while (std::ranges::any_of(waiting_, is_restore)) {
+    step();
+    run_actions();
+  }
+}
+
+void FaultSchedule::run_actions() {
   auto is_down = [this](int32_t id) {
     return !cluster_.machine(id).process.running() || cluster_.machine(id).process.stopping();
   };
   while (!actions_.empty() || std::ranges::any_of(kBrokerIds, is_down)) step();
+  await_recovery();
+}
+
+void FaultSchedule::await_recovery() {
   cluster_.bucket.on_step = nullptr;
   cluster_.bucket.end_faults();
   cluster_.report.note("the faults have ended");
@@ -190,6 +213,9 @@ void FaultSchedule::step() {
   cluster_.run_for(world_.between(kMilli, 30 * kMilli));
   while (!actions_.empty() && actions_.begin()->first <= world_.now_ns()) actions_.extract(actions_.begin()).mapped()();
   for (int32_t id : kBrokerIds) supervise(id);
+  if (removes_stalled_) {
+    for (int32_t id : kBrokerIds) note_stall_removals(id);
+  }
   if (!waiting_.empty() && may_lose_files()) {
     (this->*waiting_.back())(cluster_.any_broker());
     waiting_.pop_back();
@@ -197,6 +223,14 @@ void FaultSchedule::step() {
   if (!refilling_) return;
   act_as_operator();
   refilling_ = !defect().empty();
+}
+
+// Some leaders are lost right after they have removed a follower.
+void FaultSchedule::note_stall_removals(int32_t id) {
+  const uint64_t removals = stall_removals(cluster_, id);
+  if (std::exchange(brokers_[id].stall_removals, removals) >= removals) return;
+  world_.count(Fault::kStallRemoval);
+  if (!actions_.empty() && world_.chance(0.05)) crash(id);
 }
 
 void FaultSchedule::supervise(int32_t id) {
@@ -299,6 +333,19 @@ void FaultSchedule::cut_off_from_peers(int32_t id) {
   const uint64_t duration_ns = world_.between(kReplicaLagNs, 3 * kReplicaLagNs);
   for (int32_t peer : kBrokerIds) {
     if (peer != id) block(world_.chance(0.5) ? std::pair(id, peer) : std::pair(peer, id), duration_ns);
+  }
+}
+
+// The broker's packets to the other brokers arrive only at intervals, so it keeps following, but late.
+void FaultSchedule::delay_link(int32_t id) {
+  const uint64_t delay_ns = world_.between(50 * kMilli, kSecond);
+  const uint64_t duration_ns = draw_duration();
+  for (uint64_t at_ns = 0; at_ns < duration_ns; at_ns += delay_ns + (40 * kMilli)) {
+    after(at_ns, [this, id, delay_ns] {
+      for (int32_t peer : kBrokerIds) {
+        if (peer != id) block({id, peer}, delay_ns);
+      }
+    });
   }
 }
 
@@ -509,27 +556,18 @@ void FaultSchedule::remount(int32_t id, const SimDisk::FilePtr& contents, uint64
   if (world_.now_ns() < deadline_ns) after(200 * kMilli, [=, this] { remount(id, contents, deadline_ns); });
 }
 
-// A process that could not write to its disk has not recorded its generation there.
-void FaultSchedule::restore_backup(int32_t id) {
-  if (!brokers_[id].backup) {
-    if (!may_lose_files()) return;
-    take_down(id, CrashKind::kProcessKill);
-    brokers_[id].backup = cluster_.machine(id).disk.back_up();
-    // The cluster is rarely healthy at a given moment.
-    const uint64_t first_ns = world_.between(4 * kSecond, 8 * kSecond);
-    const auto restored = std::make_shared<bool>(false);
-    for (uint64_t later_ns = 0; later_ns < 4 * kSecond; later_ns += kSecond / 2) {
-      after(first_ns + later_ns, [this, id, restored] {
-        if (*restored || !may_lose_files() || brokers_[id].may_give_up) return;
-        *restored = true;
-        restore_backup(id);
-      });
-    }
-    return;
-  }
-  if (!may_lose_files() || brokers_[id].may_give_up) return;
+void FaultSchedule::take_backup(int32_t id) {
+  take_down(id, CrashKind::kProcessKill);
+  backup_ = cluster_.machine(id).disk.back_up();
+  backed_up_broker_ = id;
+  after(world_.between(4 * kSecond, 8 * kSecond), [this] { waiting_.push_back(&FaultSchedule::restore_backup); });
+}
+
+void FaultSchedule::restore_backup(int32_t /*id*/) {
+  // A process that could not write to its disk has not recorded its generation there.
+  if (brokers_[backed_up_broker_].may_give_up) return;
   world_.count(Fault::kRestoredDisk);
-  swap_disk(id, brokers_[id].backup);
+  swap_disk(backed_up_broker_, backup_);
 }
 
 void FaultSchedule::remove_segments(int32_t id) {
@@ -603,6 +641,11 @@ void FaultSchedule::change_configs(int32_t id) {
     if (!topic.always_synced()) configs["flush.messages"] = world_.chance(0.6) ? "1" : "1000000";
     controller.configure(ConfigOwner::kTopic, name, configs);
   }
+}
+
+void FaultSchedule::change_stall_limit(int32_t /*id*/) {
+  if (cluster_.quorum.available())
+    set_stall_limit(cluster_, world_.chance(0.2) ? 0 : world_.between(100, 400) * kMilli);
 }
 
 void FaultSchedule::move_leaders(int32_t id) {

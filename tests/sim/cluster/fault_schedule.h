@@ -22,6 +22,8 @@ class FaultSchedule {
  public:
   FaultSchedule(Cluster& cluster, Workload& workload) : cluster_(cluster), world_(cluster.world), workload_(workload) {}
 
+  // Turns pelton.follower.stall.ms on, and adds the faults that it is meant for. Call it before run().
+  void remove_stalled_followers();
   // Returns when all faults have ended and all brokers run.
   void run(uint64_t duration_ns);
 
@@ -32,10 +34,13 @@ class FaultSchedule {
     bool disk_is_bad = false;
     bool may_give_up = false;      // The disk has failed during the life of this process.
     bool has_late_errors = false;  // A writeback that failed earlier can still take a directory offline.
-    SimDisk::FilePtr backup;       // It was taken before an earlier startup.
+    uint64_t stall_removals = 0;   // The broker had counted this many at the last step.
   };
 
   void step();
+  void run_actions();
+  void await_recovery();
+  void note_stall_removals(int32_t id);
   void restart_after_late_error(int32_t id);
   void act_as_operator();
   void add_replicas_for_refills();
@@ -59,6 +64,8 @@ class FaultSchedule {
   void pause(int32_t id);
   void partition_network(int32_t id);
   void cut_off_from_peers(int32_t id);
+  void delay_link(int32_t id);
+  void change_stall_limit(int32_t /*id*/);
   void reject_connections(int32_t id);
   void break_connections(int32_t);
   void disturb_controller_requests(int32_t);
@@ -72,7 +79,8 @@ class FaultSchedule {
   storage::OffsetRange damage_batch(int32_t id, const Route& route, storage::OffsetRange spared = {});
   void unmount(int32_t id);
   void remount(int32_t id, const SimDisk::FilePtr& contents, uint64_t deadline_ns);
-  void restore_backup(int32_t id);
+  void take_backup(int32_t id);
+  void restore_backup(int32_t /*id*/);
   void remove_segments(int32_t id);
   void stay_away(int32_t id);
   void jump_clock(int32_t id);
@@ -97,6 +105,9 @@ class FaultSchedule {
   std::multimap<uint64_t, std::function<void()>> actions_;
   std::set<Fault> aims_;  // One of the next brokers to reach such a step of tiered storage is interrupted.
   std::vector<void (FaultSchedule::*)(int32_t)> waiting_;  // These begin when files may be lost.
+  SimDisk::FilePtr backup_;
+  int32_t backed_up_broker_ = 0;
+  bool removes_stalled_ = false;
   bool refilling_ = false;
   uint64_t next_handover_ns_ = 0;
   int32_t damaged_broker_ = 0;  // This broker was the last to lose files.

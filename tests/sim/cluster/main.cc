@@ -22,6 +22,7 @@ int run_random_faults(uint64_t seed, bool verbose) {
   Workload workload(cluster);
   if (has_share_groups(seed, kShareFault)) workload.add_share_groups(kShareFault);
   FaultSchedule faults(cluster, workload);
+  if (seed % 3 == 2) faults.remove_stalled_followers();
   faults.run(10 * kSecond);
   cluster.report.pass(workload.finish());
 }
@@ -34,6 +35,7 @@ int run_tiered(uint64_t seed, bool verbose) {
   // The faults begin when some records are only in the store.
   cluster.run_for(3 * kSecond);
   FaultSchedule faults(cluster, workload);
+  if (seed % 3 == 2) faults.remove_stalled_followers();
   faults.run(12 * kSecond);
   cluster.report.pass(workload.finish());
 }

@@ -110,6 +110,7 @@ enum class Fault : size_t {
   kBadSector,
   kUnreachableBroker,
   kDiskLostInBlackout,
+  kStallRemoval,
   // Only tiered runs have the remaining kinds.
   kFailedStoreRequest,
   kStalledStoreRequest,
@@ -179,7 +180,7 @@ inline constexpr std::array<std::string_view, static_cast<size_t>(Fault::kCount)
     "unclean elections", "reassignments", "cancelled reassignments", "moves between log directories",
     "full disks", "hung disks", "unmounted disks", "restored disks", "missing segments", "long absences",
     "rejecting firewalls", "reports of peers", "flipped bits", "bad sectors", "brokers that no peer reaches",
-    "disks lost in a power loss",
+    "disks lost in a power loss", "removals of stalled followers",
     "failed store requests", "stalled store requests", "lost store responses", "late store writes", "damaged downloads",
     "uploads", "remote deletions", "downloads", "downloads of later ranges", "downloads of transaction indexes",
     "remote expiries by time", "remote expiries by size", "tiered DeleteRecords requests", "tiered searches by time",

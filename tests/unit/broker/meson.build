@@ -120,6 +120,7 @@ unit_programs += {
     'cluster/metadata_copy_test.cc',
     'cluster/observed_log_test.cc',
     'config/cluster_member_test.cc',
+    'isr/follower_stall_test.cc',
     'isr/replication_throttle_test.cc',
     'partition/isr_state_test.cc',
     'partition/repeated_reads_test.cc',
