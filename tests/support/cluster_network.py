@@ -1,20 +1,27 @@
-"""Gives each node of a cluster its own network namespace, and drops packets between them.
+"""Gives each node of a cluster its own network namespace, and drops or delays packets between them.
 
 The test process moves into a further namespace, which routes between the nodes. The test and its clients therefore
 reach every node at all times. None of the namespaces has a link to the machine's network or a name, so they disappear
 with their processes.
 """
 
+import collections
 import contextlib
 import ctypes
+import fcntl
 import ipaddress
 import os
 import pathlib
+import select
+import struct
+import threading
+import time
 
 from tests.e2e.case import Impossible
 from tests.support import cache, java_clients, processes
 
 _CLONE_NEWNET = 0x40000000
+_TUNSETIFF, _IFF_TUN, _IFF_NO_PI = 0x400454CA, 0x1, 0x1000
 _libc = ctypes.CDLL(None, use_errno=True)
 
 
@@ -25,6 +32,15 @@ def _check(result):
 
 def _ip(*commands):
     processes.run(["ip", "-batch", "-"], timeout=60, input="".join(f"{command}\n" for command in commands))
+
+
+def _return_packets_late(device, seconds, ended):
+    held = collections.deque()
+    while not ended.is_set() or held:
+        if select.select([device], [], [], 0.005)[0]:
+            held.append((time.monotonic() + seconds, device.read(65536)))
+        while held and (ended.is_set() or held[0][0] <= time.monotonic()):
+            device.write(held.popleft()[1])
 
 
 class Network:
@@ -71,6 +87,26 @@ class Network:
                 if other not in nodes:
                     self._drop(f"from {node.host} to {other.host}")
                     self._drop(f"from {other.host} to {node.host}")
+
+    @contextlib.contextmanager
+    def delayed(self, node, seconds):
+        """Delays the packets from `node` to all other nodes. They pass through a TUN device, because not every kernel
+        has netem."""
+        with open("/dev/net/tun", "r+b", buffering=0) as device:
+            fcntl.ioctl(device, _TUNSETIFF, struct.pack("16sH22x", b"delay", _IFF_TUN | _IFF_NO_PI))
+            for name in ("all", "delay"):
+                pathlib.Path(f"/proc/sys/net/ipv4/conf/{name}/rp_filter").write_text("0")
+            ended = threading.Event()
+            thread = threading.Thread(target=_return_packets_late, args=(device, seconds, ended))
+            rule = f"priority 200 iif node{node.id} lookup 200"
+            _ip("link set delay txqueuelen 10000 up", "route add default dev delay table 200", f"rule add {rule}")
+            thread.start()
+            try:
+                yield
+            finally:
+                _ip(f"rule del {rule}")
+                ended.set()
+                thread.join()
 
     def move(self, node):
         """Gives the node the next address. Its port at the former one drops all packets."""

@@ -85,11 +85,14 @@ class Client:
 
 
 @contextlib.contextmanager
-def running(load: Load, port: int, topic: str, limit_s: float, consume: bool = True) -> Iterator[Client]:
+def running(
+    load: Load, port: int, topic: str, limit_s: float, consume: bool = True, host: str = processes.LOOPBACK
+) -> Iterator[Client]:
     """The program fails if end() has not been called after `limit_s`."""
     command = [measure.PROGRAMS / "paced_load", "--port", port, "--topic", topic, "--partitions", load.partitions]
     command += ["--records", load.records_per_s * load.interval_ms // 1000, "--interval-us", load.interval_ms * 1000]
     command += ["--value-bytes", load.value_bytes, "--consume", int(consume), "--limit-s", int(limit_s)]
+    command += ["--host", host]
     pipe = subprocess.PIPE
     with processes.spawn(command, stdin=pipe, stdout=pipe, stderr=pipe, text=True) as child:
         try:
