@@ -60,10 +60,13 @@ def _json_route(broker, route, required):
     body = status.get(broker, route, **required)
     # Which warnings exist depends on the machine, and "incomplete" exists only while a coordinator is loading.
     fields = [name for name in json_fields(body) if not name.startswith(("warnings.", "incomplete"))]
+    # Whether a request was slow, or a loop has stalled, depends on the machine too.
+    lists_delays = route in ("slow_requests", "loop_stalls")
+    fields = [name for name in fields if not (lists_delays and name.startswith("items."))]
     yield f"http /api/{route} fields", fields
-    candidates = {"limit": 1, "filter": "o", "internal": "false", "defaults": "false"}
+    candidates = {"limit": 1, "filter": "o", "internal": "false", "defaults": "false", "sort": "requests"}
     # The number of connections varies, and with it the existence of a second page.
-    if "next" in body and route != "connections":
+    if "next" in body and route != "connections" and not lists_delays:
         candidates["cursor"] = status.get(broker, route, limit=1, **required)["next"]
     accepted = list(required)
     for name, value in candidates.items():

@@ -13,6 +13,7 @@ unit_programs += {
     'core/mailbox_test.cc',
     'core/shard_test.cc',
     'core/shared_budget_test.cc',
+    'core/stall_monitor_test.cc',
     'core/time_slice_test.cc',
     'core/timer_wheel_test.cc',
     'core/work_budget_test.cc',

@@ -13,6 +13,8 @@ from tests.support.connection import Connection
 _PELTON = ("pelton",)
 _JSON = {"pelton.log.format": "json"}
 _BURST = 500
+# A busy machine can add these events to any log.
+_DELAYS = {"slow_request", "loop_stall"}
 _CLIENT = {"principal": "User:ANONYMOUS", "client_id": "script"}
 _SHORT_SESSIONS = {
     "group.min.session.timeout.ms": 1,
@@ -267,7 +269,7 @@ def restart_logs_recovery_and_no_old_events(context):
     _await_event(broker, "segment_recovery", topic="orders", partition=0, bytes=17 * len(batch), segments_left=0)
     _await_event(broker, "recovery_progress", offline=0)
     broker.stop()
-    events = {line["event"] for line in _lines(broker) if "event" in line}
+    events = {line["event"] for line in _lines(broker) if "event" in line} - _DELAYS
     expect_equal(events, {"segment_recovery", "recovery_progress"}, "the events after a restart")
 
 
@@ -373,4 +375,5 @@ def level_warn_has_no_events(context):
         _alter(transactional.checked_calls(connection), 8, "1", {"root": "INFO"})
         connection.create_topic("logged")
     broker.stop()
-    expect_equal([line["topic"] for line in _lines(broker) if "event" in line], ["logged"], "the events")
+    events = [line for line in _lines(broker) if "event" in line and line["event"] not in _DELAYS]
+    expect_equal([line["topic"] for line in events], ["logged"], "the events")

@@ -108,6 +108,8 @@ def _check_views(page):
     page.check("share-group", "Share partitions", "Start offset", "jobs")
     page.click("Connections")
     page.check("connections", "orders-producer", "Plaintext", "apache-kafka-java", "User:alice", " TLS")
+    page.click("Delays")
+    page.check("delays", "Slow requests", "Event loop stalls")
     page.click("Disks")
     page.check("disks", "metadata", "online", "%")
     page.click("Configuration")

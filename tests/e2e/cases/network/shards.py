@@ -152,7 +152,8 @@ def no_locks_under_load(context):
     directories, which new segments need, nor for batches that it hands to the helper threads."""
     if not shutil.which("strace"):
         raise Skip("strace is not installed")
-    broker = context.own({"pelton.shards": 2})
+    # Tracing stalls the shards, and the event for a stall would wake the thread that writes the log.
+    broker = context.own({"pelton.shards": 2, "pelton.log.level": "warn"})
     topic, folder = context.topic("strace"), context.folder("strace")
     kafka_tools.run("kafka-topics", "--bootstrap-server", broker.bootstrap, "--create", "--topic", topic,
                     "--partitions", 4, "--config", "segment.bytes=1048576")

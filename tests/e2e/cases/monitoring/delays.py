@@ -1,0 +1,189 @@
+"""Slow requests, loop stalls and the busiest clients, in the log and on the status page."""
+
+import contextlib
+import json
+import pathlib
+import time
+
+from tests.e2e.case import await_equal, await_that, case, expect, expect_equal
+from tests.e2e.cases.disk.bad_disk import mounted_disk
+from tests.support import kafka_codec, metrics, secured, status, transactional, wire
+from tests.support.cluster import own_cluster
+from tests.support.connection import Connection
+
+_PELTON = ("pelton",)
+_HOLD_SECONDS = 0.2
+_SETTINGS = {"pelton.log.format": "json", "pelton.slow.request.ms": 150}
+_STAGES = ("queue_us", "local_us", "remote_us", "response_queue_us", "response_send_us", "total_us")
+_RECORDS = kafka_codec.batch([(None, bytes(20_000))])
+_EVENTS = {"slow_requests": "slow_request", "loop_stalls": "loop_stall"}
+
+
+def _matching(items, fields):
+    return [item for item in items if fields.items() <= item.items()]
+
+
+def _provoke(broker, action, route="slow_requests", **fields):
+    """Returns an item of the route with these fields. The action is repeated, because a busy machine can add a longer
+    wait of another kind."""
+    found = []
+
+    def listed():
+        action()
+        found.extend(_matching(status.items(broker, route), fields))
+        return found
+
+    await_that(listed, f"/api/{route} has no item with {fields}")
+    return found[0]
+
+
+def _await_logged(broker, route, item):
+    wanted = {name: value for name, value in item.items() if value is not None and name not in ("id", "time_ms")}
+
+    def logged():
+        lines = [json.loads(line) for line in broker.log_file.read_bytes().split(b"\n")[:-1]]
+        return _matching(lines, wanted | {"event": _EVENTS[route]})
+
+    await_that(logged, f"the log has no event with {wanted}")
+
+
+def _produce_request(topic_id, acks=-1):
+    topic = {"TopicId": topic_id, "PartitionData": [{"Index": 0, "Records": _RECORDS}]}
+    return "Produce", 13, {"Acks": acks, "TimeoutMs": 60_000, "TopicData": [topic]}
+
+
+def _fetch_request(topic_id, max_wait_ms):
+    topic = {"TopicId": topic_id, "Partitions": [{"Partition": 0, "FetchOffset": 0, "PartitionMaxBytes": 1 << 20}]}
+    return "Fetch", 17, {"MaxWaitMs": max_wait_ms, "MinBytes": 1, "SessionEpoch": -1, "Topics": [topic]}
+
+
+@case(brokers=_PELTON)
+def held_disk(context):
+    """Appends, offset commits and cold reads wait for the disk, and a write that blocks the shard is a stall."""
+    with mounted_disk(context) as disk, contextlib.closing(context.own_unstarted()) as broker:
+        settings = {"pelton.shards": 2, "offsets.topic.num.partitions": 1, "log.retention.hours": -1}
+        broker.start(context.overrides | metrics.listener() | _SETTINGS | settings, data_dir=disk.path / "data")
+        with Connection(broker.port) as connection:
+            topic_id = connection.create_topic("t")
+            status.commit(connection, "g", "t", {0: 0})
+
+            def held(order, request):
+                def action():
+                    if order == "held-read":
+                        disk.drop_cache("data/t-0/*.log")
+                    disk.order(order)
+                    connection.send(*request)
+                    time.sleep(_HOLD_SECONDS)
+                    disk.order()
+                    connection.receive()
+
+                return action
+
+            disk_wait = {"waited_for": "disk", "client_id": "script", "principal": "User:ANONYMOUS", "partition": 0}
+            item = _provoke(
+                broker, held("held-sync", _produce_request(topic_id)), api="Produce", topic="t", **disk_wait
+            )
+            expect(all(stage in item for stage in _STAGES), f"a stage is missing: {item}")
+            _await_logged(broker, "slow_requests", item)
+            _provoke(broker, held("held-read", _fetch_request(topic_id, 500)), api="Fetch", topic="t", **disk_wait)
+            commit = "OffsetCommit", 9, status.commit_request("t", {0: 1}) | {"GroupId": "g"}
+            _provoke(broker, held("held-sync", commit), api="OffsetCommit", topic="__consumer_offsets", **disk_wait)
+
+            cause = "asleep_in_kernel" if pathlib.Path("/proc/self/schedstat").exists() else "off_cpu"
+            item = _provoke(broker, held("held-write", _produce_request(topic_id, 1)), "loop_stalls", cause=cause)
+            expect("::" in item["work"] and item["duration_us"] >= 10_000, item)
+            _await_logged(broker, "loop_stalls", item)
+
+
+def _set_threshold(connection, ms):
+    configs = [{"Name": "pelton.slow.request.ms", "ConfigOperation": 0, "Value": str(ms)}]
+    resource = {"ResourceType": 4, "ResourceName": "", "Configs": configs}
+    transactional.checked_calls(connection)("IncrementalAlterConfigs", 1, {"Resources": [resource]})
+
+
+@case(smoke=True, brokers=_PELTON)
+def quotas_and_rebalances(context):
+    """The threshold is dynamic, a rebalance does not count, and a throttle time does."""
+    settings = {"pelton.slow.request.ms": 2**31 - 1, "group.initial.rebalance.delay.ms": 200}
+    broker = context.measured(_SETTINGS | settings | {"offsets.topic.num.partitions": 1})
+    with Connection(broker.port) as admin:
+        topic_id = admin.create_topic("t")
+        status.commit(admin, "first", "t", {0: 0})
+        expect_equal(status.items(broker, "slow_requests"), [], "slow requests below the threshold")
+        _set_threshold(admin, 0)
+        _provoke(broker, lambda: admin.call("Metadata", 12, {"Topics": []}), api="Metadata", intended_us=0)
+
+        def joins_on_purpose():
+            status.join_classic_group(admin, context.topic("group"), "t", [0])
+            joins = _matching(status.items(broker, "slow_requests"), {"api": "JoinGroup"})
+            return any(item["intended_us"] >= 150_000 > item["counted_us"] for item in joins)
+
+        await_that(joins_on_purpose, "the initial delay of a rebalance counts")
+
+        secured.set_quotas(admin, {"client-id": "greedy"}, {"producer_byte_rate": 1000})
+
+        def produce():
+            with Connection(broker.port, client_id="greedy") as greedy:
+                greedy.call(*_produce_request(topic_id))
+
+        item = _provoke(broker, produce, api="Produce", client_id="greedy", topic="t", waited_for="quota")
+        expect(item["counted_us"] >= item["throttle_ms"] * 1000, item)
+
+        newest_first = [int(item["id"]) for item in status.items(broker, "slow_requests", 2)]
+        expect_equal(newest_first, sorted(set(newest_first), reverse=True), "the order of the pages")
+        expect(len(newest_first) > 2, "the listing has only one page")
+
+
+@case(smoke=True, brokers=_PELTON)
+def busiest_clients(context):
+    broker = context.measured({"pelton.shards": 2})
+    with contextlib.ExitStack() as stack:
+        clients = {name: stack.enter_context(Connection(broker.port, client_id=name)) for name in ("c-1", "c-2", "c-3")}
+        for connection in clients.values():
+            status.introduce(connection, "script", "1")
+        topic_id = clients["c-2"].create_topic("t")
+        clients["c-2"].call(*_produce_request(topic_id))
+        clients["c-3"].call(*_fetch_request(topic_id, 0))
+
+        def listed(sort="id"):
+            return status.items(broker, "connections", 1, filter="c-", sort=sort)
+
+        def counters():
+            (item,) = _matching(listed(), {"client_id": "c-1"})
+            return [item[name] for name in ("requests", "bytes_in", "bytes_out")]
+
+        await_that(lambda: counters()[2] > 0, "the first response is not counted")
+        before = counters()
+        request = kafka_codec.encode_request("Metadata", 12, 1, {"Topics": []}, "c-1")
+        count = max(item["requests"] for item in listed()) + 1
+        received = 0
+        for _ in range(count):
+            clients["c-1"].socket.sendall(request)
+            received += 4 + len(wire.receive(clients["c-1"].socket))
+        wanted = [before[0] + count, before[1] + count * len(request), before[2] + received]
+        await_equal(counters, wanted, "requests and bytes")
+
+        for sort, busiest in (("requests", "c-1"), ("bytes_in", "c-2"), ("bytes_out", "c-3")):
+            await_equal(lambda sort=sort: listed(sort)[0]["client_id"], busiest, f"the first client by {sort}")
+            values = [item[sort] for item in listed(sort)]
+            expect_equal((len(values), values), (3, sorted(values, reverse=True)), f"the order by {sort}")
+    for parameters in ({"sort": "age"}, {"sort": "requests", "cursor": "1"}, {"cursor": "1:1"}):
+        expect_equal(status.call(broker, "connections", **parameters)[0], 400, f"the status for {parameters}")
+
+
+@case(long=True, brokers=_PELTON)
+def stopped_follower(context):
+    settings = {"replica.lag.time.max.ms": 600_000}
+    cluster = own_cluster(context, 3, settings, session_ms=60_000)
+    leader = cluster.brokers[1]
+    cluster.create_topic("t", [[1, 2, 3]])
+    cluster.produce("t", [b"first"])
+
+    def produce():
+        cluster.brokers[3].pause()
+        try:
+            cluster.try_produce("t", [b"waits"], node=leader, timeout_ms=1000)
+        finally:
+            cluster.brokers[3].resume()
+
+    _provoke(leader, produce, api="Produce", topic="t", waited_for="follower", follower=3)
