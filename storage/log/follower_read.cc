@@ -138,11 +138,10 @@ std::optional<FileSlice> Log::mark_lacking(int64_t offset, uint32_t max_bytes) {
 
 std::optional<FileSlice> Log::cover_gap_at_end(int64_t offset, const LogPosition& upper) {
   const int64_t end = std::min(upper.offset, written_end().offset);
-  if (offset >= end || missing_from(offset) || damage_from(offset) || parts_->segments.holding(offset).removed()) {
-    return std::nullopt;
-  }
+  if (offset >= end || missing_from(offset) || damage_from(offset)) return std::nullopt;
   Result<FileSlice> slice = fill_gap_at_end(*parts_, offset, end);
-  if (!slice || slice->length == 0) return std::nullopt;
+  // A removed file or a batch with damaged offsets looks like a gap, but its records can still be restored.
+  if (!slice || slice->length == 0 || !check_order_around(*parts_, offset)) return std::nullopt;
   return std::move(*slice);
 }
 

@@ -20,6 +20,7 @@ namespace {
 void respond_with_placeholders(FetchSlot& slot, storage::FileSlice slice) {
   slot.slice = std::move(slice);
   slot.start = {.offset = slot.fetch_offset, .segment_base = -1};
+  slot.records = 0;
   slot.has_news = true;
 }
 

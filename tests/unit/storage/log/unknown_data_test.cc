@@ -224,6 +224,28 @@ TEST(AcceptedLoss, OpensALogAfterEveryKindOfRefusal) {
   }
 }
 
+TEST(AcceptedLoss, GivesReadersPlaceholdersUntilABatchFollows) {
+  Harness h(test::ten_batches_per_segment());
+  fill_and_stop(h, Stop::kClean);
+  fs::remove(file_of(h, 30, ".log"));
+  write_all(h.partition(kAcceptLossMarker), "");
+  h.start();
+  ASSERT_EQ(h.load_error, "");
+  // A last batch whose base offset is damaged is no part of the gap.
+  const std::string intact = read_all(file_of(h, 20, ".log"));
+  std::string damaged = intact;
+  damaged[(intact.size() / 10 * 9) + sizeof(int64_t) - 1] = 20;
+  write_all(file_of(h, 20, ".log"), damaged);
+  EXPECT_FALSE(h.log->cover_gap_at_end(29, h.log->written_end()));
+  write_all(file_of(h, 20, ".log"), intact);
+  const FileSlice slice = h.log->cover_gap_at_end(30, h.log->written_end()).value_or(FileSlice());
+  ASSERT_EQ(slice.length, proto::kBatchHeaderSize);
+  EXPECT_EQ(proto::BatchView({slice.copy.get(), slice.length}).next_offset(), kLogEnd);
+  h.append({});
+  h.settle();
+  EXPECT_FALSE(h.log->cover_gap_at_end(30, h.log->written_end()));
+}
+
 TEST(AcceptedLoss, ChangesNothingInAnIntactLog) {
   Harness h(test::ten_batches_per_segment());
   fill_and_stop(h, Stop::kClean);
