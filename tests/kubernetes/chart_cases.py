@@ -184,6 +184,8 @@ def misread_scalars_are_refused():
     done = render("declared: {topics: [{name: 007}], quotas: [{user: 1, config: {producer_byte_rate: 10.000}}]}")
     warned = ["declared.quotas[0].config.producer_byte_rate", "declared.quotas[0].user", "declared.topics[0].name"]
     expect_equal(re.findall(r'# WARNING: .*"(.*)"', done.stdout), warned, f"the warnings, after {done.stderr!r}")
+    done = render(topic("retention.ms: 1"))
+    expect('# WARNING: "declared.topics[0].config.retention.ms" is 1,' in done.stdout, f"no warning: {done.stderr}")
     config = f'flush.messages: "{longest}", retention.ms: "600", retention.bytes: {2**53 - 1}, preallocate: true'
     text = render(f'declared: {{topics: [{{name: "007", config: {{{config}}}}}]}}').stdout
     content = base64.b64decode(re.search(r'declared.yaml: "(.*)"', text)[1]).decode()

@@ -30,9 +30,11 @@ write a line with a warning for each that may be right.
   {{- printf "Helm has read the name %q as the number %s, which may differ from what you wrote. %s\n" $path (toJson $value) $advice }}
 {{- else if and $double (gt $value 0.0) (lt $value 1000.0) }}
   {{- $doubt := printf "%q is %s, which is also how Helm reads a number with a dot between the thousands." $path (toJson $value) }}
-  {{- if regexMatch "^(log[.])?retention[.](ms|bytes)$" $key }}
+  {{- $retention := regexMatch "^(log[.])?retention[.](ms|bytes)$" $key }}
+  {{- /* A warning would appear after the deletion. A retention of 1 is a common way to keep nothing, as is 1000. */}}
+  {{- if and $retention (ne $value 1.0) }}
     {{- fail (print $doubt " It would delete almost all records. Remove the dot, or quote the number if you mean it.") }}
-  {{- else if hasSuffix "_byte_rate" $key }}
+  {{- else if or $retention (hasSuffix "_byte_rate" $key) }}
     {{- print $doubt " Remove the dot, or quote the number if you mean it.\n" }}
   {{- end }}
 {{- end }}
