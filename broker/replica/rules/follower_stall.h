@@ -88,7 +88,7 @@ class Probation {
   static constexpr uint64_t kMaxWaitNs = 30'000'000'000;
   // A follower that has stayed in the ISR for this time starts without a wait again.
   static constexpr uint64_t kForgetNs = 300'000'000'000;
-  // A follower that keeps up for this many limits after its wait, but always fetches just too late, is waited for.
+  // A follower that keeps up after its wait, but fetches just too late for this many limits, is waited for once.
   static constexpr uint64_t kLimitsUntilAwaited = 4;
 
   constexpr void begin(uint64_t limit_ns, uint64_t now_ns) {
@@ -110,7 +110,12 @@ class Probation {
       if (!keeps_up_since_ns_) keeps_up_since_ns_ = now_ns;
       aim_at(high_watermark);
     }
-    if (end < high_watermark && has_kept_up(wait_ns_ + (kLimitsUntilAwaited * limit_ns), now_ns)) awaited_ = true;
+    if (end >= high_watermark || !has_kept_up(wait_ns_, now_ns)) {
+      too_late_since_ns_.reset();
+    } else if (!too_late_since_ns_) {
+      too_late_since_ns_ = now_ns;
+    }
+    awaited_ = too_late_since_ns_ && now_ns - *too_late_since_ns_ >= kLimitsUntilAwaited * limit_ns;
   }
   // A follower stops keeping up when it has lacked a committed record for the limit.
   constexpr void on_check(int64_t end, int64_t high_watermark) {
@@ -119,6 +124,7 @@ class Probation {
       aim_at(high_watermark);
     } else if (++checks_ >= kChecksPerStall) {
       keeps_up_since_ns_.reset();
+      too_late_since_ns_.reset();
       awaited_ = false;
     }
   }
@@ -149,6 +155,8 @@ class Probation {
   int64_t offset_ = 0;
   uint64_t wait_ns_ = 0;
   std::optional<uint64_t> keeps_up_since_ns_;
+  // From this time on, the follower could have returned, but each fetch was below the high watermark.
+  std::optional<uint64_t> too_late_since_ns_;
   std::optional<uint64_t> returned_ns_;
 };
 

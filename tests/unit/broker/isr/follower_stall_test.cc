@@ -174,6 +174,16 @@ TEST(Probation, AFollowerThatKeepsUpButIsAlwaysJustTooLateIsAwaitedInTheEnd) {
     probation.on_fetch(round, round + 1, kLimitNs, round * kSecondNs / 10);
     EXPECT_EQ(probation.is_ignored(), round < 10) << round;
   }
+  probation.on_fetch(11, 11, kLimitNs, 2 * kSecondNs);
+  EXPECT_TRUE(probation.is_ignored()) << "only a proposal prolongs the wait";
+}
+
+TEST(Probation, OneLateFetchAfterAnIdleTimeHoldsNothingBack) {
+  Probation probation;
+  for (int i = 0; i < 2; ++i) probation.begin(kLimitNs, 0);
+  probation.on_fetch(10, 10, kLimitNs, 0);
+  probation.on_fetch(10, 11, kLimitNs, 10 * kSecondNs);
+  EXPECT_TRUE(probation.is_ignored());
 }
 
 }  // namespace
