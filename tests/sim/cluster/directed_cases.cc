@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "broker/replica/partition/partition.h"
 #include "tests/sim/cluster/replica_checks.h"
 #include "tests/sim/cluster/scripted_transactions.h"
 
@@ -209,6 +210,24 @@ void idempotent_retries(Script& s) {
   s.require(s.caller.call_leader(s.route, numbered("b", 1)).offset == 1, "a batch below the cut is still known");
   s.require(s.caller.call_leader(s.route, numbered("c", 2)).offset == 3, "a batch above the cut is written again");
   s.require_log("abxc");
+}
+
+// Broker 3 has not run for the retry window, so it can only have its idle offset from the leader's Fetch response.
+void follower_adopts_the_idle_offset(Script& s) {
+  constexpr int64_t kProducers = 20;
+  s.create();
+  s.shut_down(3);
+  s.await_isr({1, 2});
+  for (int64_t id = 0; id < kProducers; ++id) {
+    const proto::BatchOptions first{.producer_id = id, .producer_epoch = 0, .base_sequence = 0};
+    s.caller.call_leader(s.route, append_request(s.route, s.batch("a", first), -1));
+  }
+  s.run_for(480 * kSecond);
+  s.commit("b");
+  s.start(3);
+  s.require_log(std::string(kProducers, 'a') + "b");
+  broker::Partition* const follower = s.replica(3, s.route);
+  s.require(follower != nullptr && follower->log().idle_offset() == kProducers, "the follower has the idle offset");
 }
 
 void metadata_rollback(Script& s) {
@@ -447,6 +466,7 @@ constexpr DirectedCase kDirectedCases[] = {
     {"last_replica_loses_page_cache", last_replica_loses_page_cache},
     {"power_loss_while_a_new_log_moves", power_loss_while_a_new_log_moves},
     {"idempotent_retries", idempotent_retries},
+    {"follower_adopts_the_idle_offset", follower_adopts_the_idle_offset},
     {"metadata_rollback", metadata_rollback},
     {"topic_recreated_while_away", topic_recreated_while_away},
     {"follower_behind_log_start", follower_behind_log_start},

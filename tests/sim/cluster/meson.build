@@ -217,6 +217,15 @@ foreach name : [
   test('cluster ' + name, cluster_sim_test, args : ['--case', name] + seeds, suite : slow_suite, timeout : 300)
 endforeach
 
+# This case runs for 8 simulated minutes, so it gets only one seed.
+test(
+  'cluster follower_adopts_the_idle_offset',
+  cluster_sim_test,
+  args : ['--case', 'follower_adopts_the_idle_offset', '--seeds', '1'],
+  suite : slow_suite,
+  timeout : 300,
+)
+
 foreach name, program : {'tiered simulation' : sim_test, 'tiered cluster simulation' : cluster_sim_test}
   test(name, program, args : ['--tiered', '--seeds', sanitized ? '1' : '1-8'], suite : 'sim', timeout : 600)
   seeds = sanitized ? '2-8' : '1-50'
