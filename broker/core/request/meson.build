@@ -1,4 +1,5 @@
 sources = files(
+  'first_topic.cc',
   'reply.cc',
   'rejection_reason.cc',
   'request.cc',

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "broker/core/common/waits.h"
+#include "broker/core/request/first_topic.h"
 #include "broker/core/shard/broker_shard.h"
 #include "broker/core/shard/delay_history.h"
 #include "reactor/base/event_log.h"
@@ -76,6 +77,9 @@ SlowRequest describe_slow_request(BrokerShard& home, const Request& request, uin
   const bool on_other_shard = wait.cause == WaitCause::kShard && wait.id >= 0 && wait.id != home.shard.id();
   const PartitionRef& partition = wait.partition.index >= 0 ? wait.partition : request.subject();
   const TopicInfo* topic = partition.index >= 0 ? home.catalog->find(partition.topic_id) : nullptr;
+  const std::string_view topic_name = topic != nullptr
+                                          ? std::string_view(topic->name)
+                                          : first_topic_name(request.api_key(), request.version(), request.body());
   const ConnectionInfo& connection = request.connection();
   return {.api = proto::find_api(static_cast<int16_t>(request.api_key()))->name,
           .waited_for = name_of_wait(wait.cause, on_other_shard),
@@ -84,7 +88,7 @@ SlowRequest describe_slow_request(BrokerShard& home, const Request& request, uin
           .principal = decltype(SlowRequest::principal)(connection.principal),
           .host = decltype(SlowRequest::host)(connection.client.host),
           .port = connection.client.port,
-          .topic = decltype(SlowRequest::topic)(topic != nullptr ? std::string_view(topic->name) : ""),
+          .topic = decltype(SlowRequest::topic)(topic_name),
           .partition = topic != nullptr ? partition.index : -1,
           .follower = wait.cause == WaitCause::kFollower ? wait.id : -1,
           .other_shard = on_other_shard ? wait.id : -1,

@@ -25,6 +25,7 @@ unit_programs += {
     'group/transactional_offsets_test.cc',
     'handlers/auto_creation_test.cc',
     'handlers/describe_configs_test.cc',
+    'handlers/first_topic_test.cc',
     'handlers/large_requests_test.cc',
     'maintenance/compaction_scheduler_test.cc',
     'maintenance/compactor_test.cc',

@@ -274,7 +274,7 @@ function durations(item, names) {
 function slowRequestsTable() {
   const stages = ["unread", "queue", "local", "remote", "response_queue", "response_send", "intended"];
   const client = (item) => withDetail(withDetail(text(item.client_id), item.client_address), text(item.principal));
-  const partition = (item) => item.topic && visible(`${item.topic}-${item.partition}`);
+  const partition = (item) => item.topic && visible(item.topic + (item.partition === null ? "" : `-${item.partition}`));
   const cause = (item) => `${words(item.waited_for)} ${item.follower ?? item.other_shard ?? ""}`.trim();
   return new Table({
     title: "Slow requests",

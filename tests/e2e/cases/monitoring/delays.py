@@ -112,6 +112,8 @@ def quotas_and_rebalances(context):
         expect_equal(status.items(broker, "slow_requests"), [], "slow requests below the threshold")
         _set_threshold(admin, 0)
         _provoke(broker, lambda: admin.call("Metadata", 12, {"Topics": []}), api="Metadata", intended_us=0)
+        described = "Metadata", 12, {"Topics": [{"Name": "t"}]}
+        _provoke(broker, lambda: admin.call(*described), api="Metadata", topic="t", partition=None)
 
         def joins_on_purpose():
             status.join_classic_group(admin, context.topic("group"), "t", [0])
