@@ -10,6 +10,7 @@
 #include "broker/replica/partition/replica.h"
 #include "storage/file/lookup_files.h"
 #include "storage/format/checkpoint.h"
+#include "storage/format/own_files.h"
 
 namespace pelton::broker {
 namespace {

@@ -16,6 +16,7 @@
 #include "reactor/base/duration.h"
 #include "storage/file/lookup_files.h"
 #include "storage/file/open_file.h"
+#include "storage/format/own_files.h"
 
 namespace pelton::broker {
 namespace {
@@ -57,7 +58,7 @@ bool can_write(FileSystem& files, const std::string& path, Bytes contents) {
 }
 
 // DirectoryWork runs the jobs of one key in order, and a probe that hangs must not delay other jobs.
-std::string probe_key(const storage::LogDir& home) { return home.path() + "/.probe"; }
+std::string probe_key(const storage::LogDir& home) { return home.path() + "/" + storage::kProbePrefix; }
 
 }  // namespace
 
@@ -162,7 +163,8 @@ void ReplicaHealth::probe(storage::LogDir& home, std::vector<ReplicaKey> keys) {
   std::vector<std::string> paths;
   for (const ReplicaKey& key : keys) {
     const storage::Log& log = here_.partitions->find(key.topic_id, key.index)->log();
-    paths.push_back(fmt::format("{}/.probe{}.tmp", log.has_files() ? log.directory() : home.path(), here_.shard.id()));
+    paths.push_back(fmt::format("{}/{}{}.tmp", log.has_files() ? log.directory() : home.path(), storage::kProbePrefix,
+                                here_.shard.id()));
   }
   const auto works = std::make_shared<std::vector<bool>>();
   probing_.insert(&home);

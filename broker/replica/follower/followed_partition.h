@@ -110,7 +110,7 @@ class FollowedPartition final : public SessionMember, public ListHook<Fetcher> {
 
   std::shared_ptr<HeldResponse> response_;
   int64_t leader_idle_offset_ = 0;  // The leader has sent it with `records_`.
-  Bytes records_;  // They lie in `response_` or `clipped_marker_`, and have not been appended yet.
+  Bytes records_;                   // They lie in `response_` or `clipped_marker_`, and have not been appended yet.
   std::vector<uint8_t> clipped_marker_;
   CommitWaiter waiter_;
   Timer retry_ = Timer::bind<&FollowedPartition::advance>(this);

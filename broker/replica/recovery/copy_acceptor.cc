@@ -13,6 +13,7 @@
 #include "storage/dir/log_dir_names.h"
 #include "storage/file/lookup_files.h"
 #include "storage/format/checkpoint.h"
+#include "storage/format/own_files.h"
 #include "storage/format/tier_marker.h"
 
 namespace pelton::broker {
