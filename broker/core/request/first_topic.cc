@@ -7,7 +7,7 @@
 namespace pelton::broker {
 
 std::string_view first_topic_name(proto::ApiKey api, int16_t version, Bytes body) {
-  proto::Arena unused(0);
+  proto::Arena unused(proto::Arena::limit_for(body.size()));  // Counts are checked against its limit.
   proto::WireReader in(body, unused);
   const bool flexible = version >= proto::find_api(static_cast<int16_t>(api))->flexible_from;
   const auto enter_array = [&] { return in.read_count(flexible, /*nullable=*/true, 1) > 0; };
