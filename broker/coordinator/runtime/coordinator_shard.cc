@@ -32,10 +32,11 @@ CoordinatorShard::Found found_unless(CoordinatorPartition* runtime,
 }
 
 // A load past missing or damaged batches would bring back old state, so it waits while another replica may have them.
-bool waits_for_repair(Partition& source) {
-  if (!source.is_replicated() || !source.replica()->awaits_repair()) return false;
+// A refused load counts as a waiting reader, which can make the leader hand over.
+bool admit_load(Partition& source) {
+  if (!source.is_replicated() || !source.replica()->awaits_repair()) return true;
   source.replica()->condition().gaps().on_reader_refused();
-  return true;
+  return false;
 }
 
 }  // namespace
@@ -243,7 +244,7 @@ bool CoordinatorShard::prefetch_slice(const CoordinatorPartition& partition, siz
   Partition* source = here_.partitions->find(coordinators_.at(index).topic_id, index);
   if (source == nullptr) return true;
   storage::Log& log = source->log();
-  if (waits_for_repair(*source) || prefetches_.reading(log.home())) return false;
+  if (!admit_load(*source) || prefetches_.reading(log.home())) return false;
   const bool cached = prefetches_.run(log.home(), [&] {
     if (!log.ready_for_append()) log.look_at_end();
     size_t bytes = 0;
@@ -253,7 +254,7 @@ bool CoordinatorShard::prefetch_slice(const CoordinatorPartition& partition, siz
       return bytes < max_bytes;
     });
   });
-  return cached && !waits_for_repair(*source);
+  return cached && admit_load(*source);
 }
 
 bool CoordinatorShard::load_slice(CoordinatorPartition& partition, size_t max_bytes, WorkStep& step) {

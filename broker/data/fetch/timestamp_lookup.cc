@@ -25,17 +25,18 @@ constexpr TimestampSearch::Limits kInline{
 // What a search at once is counted as, of what a shard may decompress in one turn.
 constexpr size_t kInlineCost = ProduceShard::kInlinePerTurn / 16;
 
-// Returns whether the result may lie in a range that consumers wait for. The time indexes have ruled out the segments
-// before `searched`, so their damage delays a lookup only for the first attempt of its repair.
-bool may_miss_open_range(Partition& partition, storage::OffsetRange searched) {
-  if (!partition.is_replicated()) return false;
+// Returns false if the result may lie in a range that consumers wait for, and then counts as a waiting reader. The time
+// indexes have ruled out the segments before `searched`, so their damage delays a lookup only for the first attempt of
+// its repair.
+bool admit_lookup(Partition& partition, storage::OffsetRange searched) {
+  if (!partition.is_replicated()) return true;
   const storage::Log& log = partition.log();
   const bool first_attempt = partition.replica()->condition().gaps().state() == GapSearch::State::kSearching;
   for (auto gap = log.gap_from(0); gap && gap->begin < searched.end; gap = log.gap_from(gap->end)) {
     const bool matters = first_attempt || gap->end > searched.begin || log.missing_from(gap->begin) == gap;
-    if (matters && !partition.replica()->admit_reader(gap->begin, -1)) return true;
+    if (matters && !partition.replica()->admit_reader(gap->begin, -1)) return false;
   }
-  return false;
+  return true;
 }
 
 }  // namespace
@@ -145,7 +146,7 @@ TimestampLookup::Next TimestampLookup::find_segment() {
     const std::optional<storage::OffsetRange> missing = log.missing_from(searched.begin);
     searched.end = std::min((*next)->segment_end, missing ? missing->begin : INT64_MAX);
   }
-  if (may_miss_open_range(*partition, searched)) next = std::unexpected(ErrorCode::kKafkaStorageError);
+  if (!admit_lookup(*partition, searched)) next = std::unexpected(ErrorCode::kKafkaStorageError);
   if (!next || !*next || (timestamp_ == kLargest && searched_to_ >= 0)) {
     found_ = next ? Found(TimestampOffset{}) : std::unexpected(next.error());
     return Next::kEnd;
