@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <cmath>
+#include <iterator>
 #include <utility>
 
 #include "reactor/base/java_values.h"
@@ -18,6 +19,17 @@ using YamlKind = YamlNode::Kind;
 
 std::span<const YamlNode> one_or_many(const YamlNode& node) {
   return node.kind == YamlKind::kList ? std::span(node.children) : std::span(&node, 1);
+}
+
+// YAML reads {retention.ms: 600,000} as 600 and a key '000' without a value. The usual advice, to omit that key, would
+// leave the 600. Returns the error for such a member of `mapping`, or an empty string for any other member.
+std::string split_value_error(const YamlNode& mapping, const YamlNode& member) {
+  if (member.kind != YamlKind::kNull || member.key.contains('.') || &member == mapping.children.data()) return {};
+  if (std::prev(&member)->line != member.line) return {};
+  return fmt::format(
+      "'{}' is read as a key, because a comma ends a value between braces; write a number without commas, "
+      "and a list in [brackets]",
+      member.key);
 }
 
 }  // namespace
@@ -115,6 +127,10 @@ DeclaredSettings YamlFields::settings(std::string_view key, SettingType type_of)
   const YamlNode members = mapping(key);
   DeclaredSettings result;
   for (const YamlNode& member : members.children) {
+    if (std::string error = split_value_error(members, member); !error.empty()) {
+      findings_.errors.emplace(member.line, std::move(error));
+      continue;
+    }
     std::vector<std::string_view> elements;
     for (const YamlNode& element : one_or_many(member)) {
       if (check_scalar(element, member.key)) elements.push_back(java_trim(element.text));
@@ -148,7 +164,9 @@ bool YamlFields::finish() {
     if (std::ranges::count(keys_, member.key) > 0 || (ignores_extensions_ && member.key.starts_with("x-"))) continue;
     std::string hint = suggestion(member.key, keys_);
     if (hint.empty()) hint = fmt::format("; the keys here are {}", fmt::join(keys_, ", "));
-    findings_.errors.emplace(member.line, fmt::format("unknown key '{}'{}", member.key, hint));
+    std::string error = split_value_error(node_, member);
+    if (error.empty()) error = fmt::format("unknown key '{}'{}", member.key, hint);
+    findings_.errors.emplace(member.line, std::move(error));
   }
   return findings_.errors.size() == errors_before_;
 }
