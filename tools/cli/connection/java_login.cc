@@ -57,6 +57,10 @@ Result<proto::sasl::JaasEntry, std::string> read_client_entry(const std::string&
       if (entry.login_module.ends_with(fmt::format(".{}", module))) return entry;
     }
   }
+  // As in Java, a byte order mark becomes part of the name of the first section.
+  if (sections->contains("\xEF\xBB\xBFKafkaClient")) {
+    return std::unexpected("it starts with a byte order mark; remove that");
+  }
   return std::unexpected(
       fmt::format("it has no KafkaClient section with a {}; add one, or check sasl.mechanism", modules.front()));
 }

@@ -107,8 +107,9 @@ def logins_and_their_failures(context):
         options = f"{kdc.java_option} -Djava.security.auth.login.config={jaas}"
         site.fails(_GSSAPI, "cannot use the JAAS file", 2, KAFKA_OPTS=options)
         site.fails(_GSSAPI, "krb5.conf.typo", 2, KAFKA_OPTS=f"{kdc.java_option}.typo", KRB5CCNAME="MEMORY:empty")
-        jaas.write_text("// A comment\nKafkaClient {};", encoding="utf-8-sig")
-        site.fails(_GSSAPI, "byte order mark", 2, KAFKA_OPTS=options)
+        for text in ("// A comment\nKafkaClient {};", "KafkaClient {};"):
+            jaas.write_text(text, encoding="utf-8-sig")
+            site.fails(_GSSAPI, "byte order mark", 2, KAFKA_OPTS=options)
         entry = kdc.jaas("alice").replace(f"{kdc.directory}/", "${keytabs}${/}")
         expect("${keytabs}" in entry, f"the keytab of {entry} is in another folder")
         jaas.write_text(f"KafkaClient {{ {entry} }};")
