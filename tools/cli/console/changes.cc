@@ -7,6 +7,7 @@
 #include <string_view>
 #include <vector>
 
+#include "reactor/base/java_values.h"
 #include "tools/cli/console/routes.h"
 #include "tools/cli/operations/cluster_format.h"
 #include "tools/cli/operations/group_reader.h"
@@ -64,7 +65,9 @@ Body create_topic_route(Backend& backend, Query& query) {
   topic.partitions = static_cast<int32_t>(query.number("partitions", INT32_MAX).value_or(-1));
   topic.replication_factor = static_cast<int16_t>(query.number("replicas", INT16_MAX).value_or(-1));
   const std::string config = query.text("config").value_or("");
-  for (const auto& [name, value] : named_values(query, config)) topic.configs[std::string(name)] = *value;
+  for (const auto& [name, value] : named_values(query, config)) {
+    topic.configs[std::string(java_trim(name))] = java_trim(*value);
+  }
   if (Error error = query.check()) return error;
   if (Error error = backend.admin.create_topic(topic)) return with_number_advice(error, topic.configs);
   backend.cluster.invalidate();

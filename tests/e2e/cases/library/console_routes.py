@@ -175,7 +175,7 @@ def changes(context):
         expect_equal(site.request("GET", f"/api/create_topic?topic={name}")[0], 400, "a change with GET")
         site.fails(name, "produce", topic=name)
         site.fails("NAME=VALUE", "create_topic", topic=name, config="oops")
-        site.get("create_topic", topic=name, partitions=2, config="retention.ms=-1\n")
+        site.get("create_topic", topic=name, partitions=2, config="retention.ms=-1\nretention.bytes = -1\n")
         await_equal(lambda: site.rows("topics", "name partitions", filter=name)[:1], [(name, 2)], "the new topic")
         value = bytes(range(256)) * 3000
         written = site.get("produce", topic=name, partition=1, value=value, headers="a=1=2\na=")
