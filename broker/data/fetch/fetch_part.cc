@@ -114,12 +114,20 @@ void FetchPart::expire() {
 }
 
 void FetchPart::collect() {
+  collect_sent_ns_ = fetch_.home_.shard.loop().recent_ns();
   if (shard_ != fetch_.home_.shard.id()) return fetch_.home_.shard.send(shard_, collect_message_);
   end_wait();
   fetch_.reported();  // and this is acknowledged
 }
 
 void FetchPart::collected(Shard& at) {
+  // The fetch was ready to respond while this message waited for the part's shard.
+  const uint64_t now_ns = at.loop().recent_ns();
+  waits_.offer({WaitCause::kShard, shard_}, time_between(collect_sent_ns_, now_ns));
+  if (watches_ == Watches::kLinked) {  // That time is no part of the long poll.
+    waits_.count_as(waits_.current(), collect_sent_ns_);
+    waits_.skip_to(now_ns);
+  }
   end_wait();
   at.send(fetch_.home_.shard.id(), ack_message_);
 }
@@ -141,6 +149,8 @@ void FetchPart::report() {
 }
 
 void FetchPart::reported_home(Shard& home) {
+  // The report has waited for the origin shard. The part's shard may still write waits_ in collected().
+  fetch_.request().waits().offer({WaitCause::kShard}, time_between(waits_.since_ns(), home.loop().recent_ns()));
   reported_ = true;
   acknowledged(home);
 }

@@ -115,6 +115,7 @@ class FetchPart {
   uint64_t available_ = 0;
   uint64_t bytes_ = 0;
   Waits waits_;
+  uint64_t collect_sent_ns_ = 0;  // The origin shard sets it before it sends collect_message_.
   const FetchSlot* remote_slot_ = nullptr;  // It is the last slot with a remote wait, if waits_for_store_ is set.
   Timer timer_;                   // of a part that is alone, on the owner
   TurnEnd read_after_appends_;

@@ -40,8 +40,8 @@ class IntendedWaitsTest : public ::testing::TestWithParam<Layout> {
     return total;
   }
 
-  // Sends a fetch that waits for 4 s, and a Metadata request. Returns the slow ones after `ms` have passed.
-  std::vector<std::string> slow_after(int ms) {
+  // Sends a fetch that waits for 4 s.
+  void start_long_poll() {
     std::vector<proto::FetchRequest::FetchPartition> partitions;
     partitions.reserve(GetParam().partitions);
     for (int32_t index = 0; index < GetParam().partitions; ++index)
@@ -54,6 +54,11 @@ class IntendedWaitsTest : public ::testing::TestWithParam<Layout> {
     fetch.topics = {&topic, 1};
     broker_.send(fetch, 12);
     broker_.turn_until([&] { return sum(&BrokerShard::fetch_watches) == partitions.size(); });
+  }
+
+  // Sends a long poll and a Metadata request. Returns the slow ones after `ms` have passed.
+  std::vector<std::string> slow_after(int ms) {
+    start_long_poll();
     broker_.send(proto::MetadataRequest{}, 12);
     broker_.turn_until([&] { return sum(&BrokerShard::unsent_bytes) > 0; });
     broker_.skip(ns_of_ms(ms));
@@ -77,6 +82,25 @@ TEST_P(IntendedWaitsTest, ALongPollAndTheRequestBehindItAreNotSlow) { EXPECT_THA
 
 TEST_P(IntendedWaitsTest, BothAreSlowIfThePollEndsLate) {
   EXPECT_THAT(slow_after(5000), ElementsAre("Fetch", "Metadata"));
+}
+
+class LateShardTest : public IntendedWaitsTest {};
+
+INSTANTIATE_TEST_SUITE_P(With, LateShardTest, ::testing::Values(Layout{.shards = 2, .partitions = 2}));
+
+TEST_P(LateShardTest, AFetchNamesTheShardThatDelaysItsEnd) {
+  start_long_poll();
+  const bool on_first = broker_.server->shard(0).requests_in_flight > 0;
+  BrokerShard& origin = on_first ? broker_.server->shard(0) : broker_.server->shard(1);
+  broker_.skip(ns_of_ms(4200));
+  for (int turn = 0; turn < 100; ++turn) origin.shard.loop().run_turn(false);
+  broker_.skip(ns_of_ms(2000));
+  broker_.turn_until([&] { return sum(&BrokerShard::requests_in_flight) == 0; });
+
+  std::vector<int32_t> late_shards;
+  for (const auto& entry : origin.delays->requests.entries())
+    if (entry.event.api == "Fetch") late_shards.push_back(entry.event.other_shard);
+  EXPECT_THAT(late_shards, ElementsAre(on_first ? 1 : 0));
 }
 
 }  // namespace
