@@ -15,7 +15,7 @@
 namespace pelton::broker::disk_trial_test {
 namespace {
 
-using test::TempDir;
+using pelton::test::TempDir;
 using testing::ElementsAre;
 using testing::HasSubstr;
 
