@@ -55,7 +55,7 @@ RefillStep Refills::advance(Partition& partition, const PartitionInfo& info, con
   }
   const RefillReason reason = refill_reason(standing, facts);
   if (reason == RefillReason::kNone) condition.refill().on_indispensable();
-  facts.dispensable = reason == RefillReason::kCopiesDiffer && is_dispensable(partition, info);
+  facts.dispensable = reason == RefillReason::kCopiesDiffer && advance_departure(partition, info);
   std::optional<storage::LogRemoval::Files> files;
   if (wants_room(standing, facts)) {
     files = budget_.request(partition, /*temporary=*/reason == RefillReason::kMissedDeletions);
@@ -80,7 +80,7 @@ RefillStep Refills::advance(Partition& partition, const PartitionInfo& info, con
   return step;
 }
 
-bool Refills::is_dispensable(Partition& partition, const PartitionInfo& info) {
+bool Refills::advance_departure(Partition& partition, const PartitionInfo& info) {
   RefillNeed& need = partition.replica()->condition().refill();
   std::optional<size_t> copies = 0;
   if (can_spare(here_, partition, info)) copies = others_.count_copies(partition, info);

@@ -26,7 +26,8 @@ class Refills {
 
  private:
   [[nodiscard]] RefillFacts facts_of(Partition& partition) const;
-  bool is_dispensable(Partition& partition, const PartitionInfo& info);
+  // Schedules or postpones the time at which the replica leaves the ISR, and returns whether that time has come.
+  bool advance_departure(Partition& partition, const PartitionInfo& info);
   // Returns false if the partition cannot be removed at present.
   bool discard(Partition& partition, int32_t leader, RefillReason reason, storage::LogRemoval::Files files);
 
