@@ -28,6 +28,7 @@ class IntendedWaitsTest : public ::testing::TestWithParam<Layout> {
  protected:
   void SetUp() override {
     if (GetParam().parked) broker_.config.shelve_fetches_above = 0;
+    broker_.shuffle = false;  // A response that a worker encodes at random would wait for the stopped clock.
     broker_.start();
     broker_.create_topic("t", GetParam().partitions);
     broker_.set_clock_stopped(true);
