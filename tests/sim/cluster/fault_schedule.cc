@@ -74,14 +74,14 @@ void FaultSchedule::run(uint64_t duration_ns) {
     cluster_.bucket.on_step = std::bind_front(&Self::on_store_step, this);
   }
   // These faults last long, so fewer seeds have them.
-  for (auto kind :
-       {&Self::hang_disk, &Self::unmount, &Self::remove_segments, &Self::stay_away, &Self::cut_off_from_peers}) {
+  for (auto kind : {&Self::hang_disk, &Self::unmount, &Self::stay_away, &Self::cut_off_from_peers}) {
     if (!world_.chance(0.2)) continue;
     kinds.push_back(kind);
     after(world_.between(kSecond, duration_ns), [this, kind] { (this->*kind)(cluster_.any_broker()); });
   }
   // These faults need a healthy cluster, which is rare among the others, so they wait for one.
-  for (auto kind : {&Self::corrupt, &Self::corrupt, &Self::lose_disk_in_blackout, &Self::take_backup}) {
+  for (auto kind :
+       {&Self::corrupt, &Self::corrupt, &Self::remove_segments, &Self::lose_disk_in_blackout, &Self::take_backup}) {
     if (!world_.chance(0.2)) continue;
     after(world_.between(kSecond, duration_ns), [this, kind] { waiting_.push_back(kind); });
   }
