@@ -46,6 +46,20 @@ class CompactorTest : public ::testing::Test {
     }
   }
 
+  // A round ends at the last stable offset, so compaction may start only when all three batches are stable.
+  void start_with_three_batches(int32_t partitions) {
+    broker_.config.log_cleaner_enable = false;
+    broker_.start();
+    broker_.create_topic("t", partitions);
+    for (int32_t partition = 0; partition < partitions; ++partition) {
+      append(partition, 3);
+      eventually([&] { return broker_.partition("t", partition).last_stable().offset == 6'000; });
+    }
+    ASSERT_TRUE(broker_.stop());
+    broker_.config.log_cleaner_enable = true;
+    broker_.start();
+  }
+
   std::deque<std::vector<uint8_t>> batches_;  // outlive the logs, which write them
   test::FaultyDiskBroker broker_;
 };
@@ -67,9 +81,7 @@ TEST_F(CompactorTest, ALogThatCannotBeReadKeepsNoOtherBack) {
 TEST_F(CompactorTest, EachRoundHasTheWholeBuffer) {
   broker_.config.shards = 2;
   broker_.config.log_cleaner_dedupe_bytes = 300'000;  // 6,144 keys; half of it: 3,072
-  broker_.start();
-  broker_.create_topic("t", 4);
-  for (int32_t partition = 0; partition < 4; ++partition) append(partition, 3);
+  start_with_three_batches(4);
   // The shards take turns.
   for (int32_t partition = 0; partition < 4; ++partition) {
     eventually([&] { return clean_end(partition) > 0; });
@@ -80,9 +92,7 @@ TEST_F(CompactorTest, EachRoundHasTheWholeBuffer) {
 TEST_F(CompactorTest, ALoneRoundHasTheWholeBufferWithManyThreads) {
   broker_.config.log_cleaner_threads = 4;
   broker_.config.log_cleaner_dedupe_bytes = 300'000;
-  broker_.start();
-  broker_.create_topic("t", 1);
-  append(0, 3);
+  start_with_three_batches(1);
   eventually([&] { return clean_end(0) > 0; });
   EXPECT_EQ(clean_end(0), 4'000);
 }
