@@ -183,6 +183,11 @@ TEST_F(FullDiskTest, TheListOfProblemsFollowsTheDisk) {
   EXPECT_EQ(produce("t"), ErrorCode::kKafkaStorageError);
   EXPECT_EQ(severe_problems(), "disk_full ");
   broker_.disk.room.reset();
+  // A refill of the reserve may have failed meanwhile. The directory is then full until a timer starts the next one.
+  eventually([&] {
+    broker_.turn_until([turns = 0]() mutable { return ++turns > 100; });
+    return !broker_.server->log_dirs().metadata().short_of_space();
+  });
   EXPECT_EQ(severe_problems(), "") << "without a further write";
   broker_.disk.reported_space = FileSystemSpace{.total_bytes = 1 << 30, .usable_bytes = 500'000};
   EXPECT_EQ(severe_problems(), "disk_full ") << "a small write would still fit";
