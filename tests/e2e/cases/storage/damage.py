@@ -24,16 +24,8 @@ def _write(connection, topic_id, partition, count, size=200):
 
 
 def _count(connection, topic_id, partition):
-    """How many batches a reader gets from offset 0 on."""
-    offset, found = 0, 0
-    while True:
-        answer = connection.fetch(topic_id, partition, offset, max_wait=0)
-        expect_equal(answer["ErrorCode"], 0, f"fetch at {offset}")
-        got = batches(answer["Records"] or b"")
-        if not got:
-            return found
-        found += len(got)
-        offset = got[-1][0] + got[-1][1]
+    """How many batches with records a reader gets from offset 0 on. An empty batch covers a gap at the end."""
+    return sum(1 for each in connection.read_log(topic_id, partition) if each["records"])
 
 
 def _error_of(connection, topic_id, partition):
