@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "broker/replica/partition/laggard_entry.h"
+#include "broker/replica/partition/partition.h"
 #include "reactor/base/intrusive_list.h"
 #include "reactor/core/timer_wheel.h"
 #include "reactor/core/work_budget.h"
