@@ -99,10 +99,11 @@ TEST(ReplicaRemoval, AMarkerRestoresTheWholeMove) {
 
 TEST(ReplicaRemoval, ANewTargetKeepsTheOriginalReplicas) {
   ClusterState cluster = with_up({1, 3});
-  const auto start_move = [&](PartitionState state, const BrokerIds& to) {
+  const auto start_move = [&](const PartitionState& state, const BrokerIds& to) {
     const MoveMarkers markers = {marker_of_move(cluster, state, to)};
-    cluster.partitions = {partition(intermediate_replicas(state, to), state.isr)};
-    cluster.partitions.front().adding = without_ids(to, state.replicas);
+    PartitionState moving = partition(intermediate_replicas(state, to), state.isr);
+    moving.adding = without_ids(to, state.replicas);
+    cluster.partitions = {moving};
     apply_move_markers(cluster, markers);
     return cluster.partitions.front();
   };

@@ -174,7 +174,7 @@ Error UncleanElection::elect(std::span<Candidate* const> batch) {
   Error error = elect_reordered(batch, orders);
   // A request that has failed in another way may still have taken effect.
   if (error.code() == ErrorCode::kClusterAuthorizationFailed) return error;
-  const Error unrestored = restore(std::move(orders));
+  Error unrestored = restore(std::move(orders));
   if (!error) return unrestored;
   if (unrestored) report(unrestored.message());
   return error;

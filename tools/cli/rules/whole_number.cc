@@ -88,7 +88,7 @@ std::string size_advice(std::string_view text) {
   if (text.ends_with("/s")) text.remove_suffix(2);
   const auto size = take_quantity(text, kByteUnits);
   if (!size || !text.empty()) return {};
-  const std::string advice = advice_to_write(size->amount * size->unit->factor);
+  std::string advice = advice_to_write(size->amount * size->unit->factor);
   const long double binary = size->amount * size->unit->binary_factor;
   if (binary == 0 || binary > kLargestLong) return advice;
   return fmt::format("{}, or {} for multiples of 1024", advice, std::llround(binary));
@@ -130,7 +130,7 @@ std::string number_advice(std::string_view name, std::string_view text) {
   const auto decimal = parse_decimal(text);
   const bool is_whole = decimal && *decimal == std::floor(*decimal);
   if (const auto grouped = parse_grouped_digits(text)) {
-    const std::string advice = advice_to_write(*grouped);
+    std::string advice = advice_to_write(*grouped);
     if (!is_whole || *decimal == *grouped) return advice;
     return fmt::format("{}, or {:.0f} if the dot is a decimal point", advice, *decimal);
   }
