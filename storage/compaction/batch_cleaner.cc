@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <limits>
+#include <optional>
 #include <utility>
 
 #include "proto/records/batch_builder.h"
@@ -150,8 +151,8 @@ Result<bool> BatchCleaner::clean_marker(const proto::BatchView& marker, bool las
 }
 
 bool BatchCleaner::is_newest_of_producer(const proto::BatchView& batch) const {
-  const ProducerEntry* producer = plan_.producers.find(batch.producer_id());
-  return producer != nullptr && !producer->empty() && producer->last().last_offset == batch.last_offset();
+  const std::optional<ProducerEntry> producer = plan_.producers.find(batch.producer_id());
+  return producer && !producer->empty() && producer->last().last_offset == batch.last_offset();
 }
 
 Result<bool> BatchCleaner::leave_header(const proto::BatchView& batch, bool last, std::vector<uint8_t>& out) const {

@@ -201,14 +201,14 @@ std::vector<ActiveProducer> Log::producers_in_transaction() const {
 }
 
 std::optional<ActiveProducer> Log::find_producer(int64_t producer_id) const {
-  const ProducerEntry* entry = parts_->producers.state().find(producer_id);
-  if (entry == nullptr) return std::nullopt;
+  const std::optional<ProducerEntry> entry = parts_->producers.state().find(producer_id);
+  if (!entry) return std::nullopt;
   return describe_producer(producer_id, *entry);
 }
 
 TransactionStanding Log::transaction_standing(int64_t producer_id, int16_t epoch) const {
-  const ProducerEntry* entry = parts_->producers.state().find(producer_id);
-  if (entry == nullptr) return TransactionStanding::kUnknown;
+  const std::optional<ProducerEntry> entry = parts_->producers.state().find(producer_id);
+  if (!entry) return TransactionStanding::kUnknown;
   if (epoch < entry->epoch) return TransactionStanding::kStaleEpoch;
   bool ongoing = entry->transaction_first_offset >= 0 && epoch == entry->epoch;
   return ongoing ? TransactionStanding::kOngoing : TransactionStanding::kUnknown;

@@ -24,22 +24,6 @@ ProducerClock clock_of_segment(const Log::Parts& log, const Segment& segment) {
           .idle_offset = log.producers.idle_offset()};
 }
 
-// Derives an idle offset for a log that has none, or returns 0. The time between the last writes of two segments may
-// have been an outage, so it takes a chain of such intervals, each as long as the retry window.
-int64_t idle_offset_from_file_times(const SegmentList& segments) {
-  constexpr size_t kIntervals = 7;
-  if (segments.size() <= kIntervals) return 0;
-  int64_t later_ms = segments.active().modified_ms().value_or(0);
-  size_t intervals = 0;
-  for (size_t next = segments.size() - 1; next > 0; --next) {
-    const int64_t written_ms = segments[next - 1].modified_ms().value_or(later_ms);
-    if (later_ms - written_ms < ProducerBudget::kRetryWindowMs) continue;
-    later_ms = written_ms;
-    if (++intervals == kIntervals) return segments[next].base_offset();
-  }
-  return 0;
-}
-
 // A batch that the disk cannot read is not intact.
 Result<bool> has_intact_batches(Log::Parts& log, size_t index) {
   Segment& segment = log.segments[index];
@@ -122,9 +106,6 @@ Status ProducerLog::load(Log::Parts& log) {
   if (!choice) return std::unexpected(choice.error());
   auto rebuilt = std::make_unique<ProducerState>();
   last_snapshot_ = choice->offset;
-  const bool has_history = choice->bytes.size() > ProducerBudget::kGuaranteedPerLog * kSnapshotEntryBytes ||
-                           choice->offset < log.segments.active().base_offset();
-  if (idle_offset() == 0 && has_history) set_idle_offset(idle_offset_from_file_times(log.segments));
   ProducerTable& table = rebuilt->table();
   table.join(log.storage.producer_budget);
   if (const std::string bytes = std::move(choice->bytes); bytes.size() > kSnapshotEntryBytes) {

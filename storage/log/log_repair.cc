@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cerrno>
 #include <cstdint>
+#include <optional>
 
 #include "storage/file/lookup_files.h"
 #include "storage/log/log_parts.h"
@@ -388,8 +389,8 @@ bool LogRepair::needs_replay() const {
   // Batches that have become readable again were skipped too, but are not among the restored ones.
   if (!gap_ && segment().was_unreadable) return true;
   return restored.needs_replay || std::ranges::any_of(restored.last_offsets, [&](const auto& producer) {
-           const ProducerEntry* known = parts_.producers.state().find(producer.first);
-           return known == nullptr || (!known->empty() && known->last().last_offset < producer.second);
+           const std::optional<ProducerEntry> known = parts_.producers.state().find(producer.first);
+           return !known || (!known->empty() && known->last().last_offset < producer.second);
          });
 }
 

@@ -11,7 +11,7 @@
 namespace pelton::storage {
 
 bool has_transactional_producer(const ProducerState& state) {
-  bool found = false;
+  bool found = state.map().packed().has_markers();
   state.for_each([&](int64_t, const ProducerEntry& entry) {
     found = found || entry.coordinator_epoch >= 0 || entry.transaction_first_offset >= 0;
   });

@@ -1,4 +1,5 @@
 sources = files(
+  'packed_producers.cc',
   'producer_budget.cc',
   'producer_entry.cc',
   'producer_map.cc',

@@ -44,4 +44,10 @@ class ProducerEntry {
   std::array<ProducerBatch, kBatches> batches_;
 };
 
+struct StoredProducer {
+  int64_t id = -1;
+  int64_t written_ms = 0;
+  ProducerEntry entry;
+};
+
 }  // namespace pelton::storage

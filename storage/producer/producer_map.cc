@@ -6,19 +6,19 @@
 namespace pelton::storage {
 
 ProducerMap::Position ProducerMap::position_of(int64_t id) const {
-  Position position = size() == 0 ? kNone : nodes_[bucket_of(id)].bucket;
+  Position position = node_count() == 0 ? kNone : nodes_[bucket_of(id)].bucket;
   while (position != kNone && nodes_[position].producer.id != id) position = nodes_[position].next;
   return position;
 }
 
-const ProducerEntry* ProducerMap::find(int64_t id) const {
+std::optional<ProducerEntry> ProducerMap::find(int64_t id) const {
   const Position position = position_of(id);
-  return position == kNone ? nullptr : &nodes_[position].producer.entry;
+  return position == kNone ? packed_.find(id) : nodes_[position].producer.entry;
 }
 
 ProducerMap::Position ProducerMap::add(int64_t id) {
-  const auto position = static_cast<Position>(size());
-  nodes_.emplace_back().producer.id = id;
+  const auto position = static_cast<Position>(node_count());
+  nodes_.emplace_back().producer = {.id = id, .entry = packed_.take(id).value_or(ProducerEntry())};
   // The new bucket takes over a part of the bucket whose number lacks the highest bit.
   distribute(std::exchange(nodes_.edit(position - std::bit_floor(position)).bucket, kNone));
   distribute(position);
@@ -29,7 +29,7 @@ void ProducerMap::erase(Position position) {
   unlist(position);
   const Position next = nodes_[position].next;
   link_to(position) = next;
-  const auto last = static_cast<Position>(size() - 1);
+  const auto last = static_cast<Position>(node_count() - 1);
   if (position != last) {
     link_to(last) = position;
     Node moved = nodes_[last];
@@ -40,6 +40,11 @@ void ProducerMap::erase(Position position) {
   const Position displaced = nodes_[last].bucket;
   nodes_.pop_back();
   distribute(displaced);
+}
+
+void ProducerMap::pack(Position position) {
+  packed_.add(nodes_[position].producer);
+  erase(position);
 }
 
 void ProducerMap::make_newest(Position position) {
@@ -63,9 +68,9 @@ ProducerMap::Position ProducerMap::bucket_of(int64_t id) const {
   const auto value = static_cast<uint64_t>(id);
   uint64_t run = (value / 64) * 0x9e37'79b9'7f4a'7c15;
   run = (run ^ (run >> 32)) * 0x9e37'79b9'7f4a'7c15;
-  const size_t range = std::bit_ceil(size());
+  const size_t range = std::bit_ceil(node_count());
   const size_t bucket = (value + (run >> 32)) & (range - 1);
-  return static_cast<Position>(bucket < size() ? bucket : bucket - (range / 2));
+  return static_cast<Position>(bucket < node_count() ? bucket : bucket - (range / 2));
 }
 
 void ProducerMap::distribute(Position first) {

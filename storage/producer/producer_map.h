@@ -3,26 +3,24 @@
 // No operation visits all producers. The nodes lie in a SharedArray, so a copy is cheap, never changes with the
 // original, and may go to another thread. The index uses linear hashing with one bucket for each node: adding a
 // producer splits one bucket, and erasing one merges two, so the map never rehashes.
+//
+// A producer can be packed instead of having a node. It then has no position, and counts as older than the list.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <utility>
 
+#include "storage/producer/packed_producers.h"
 #include "storage/producer/producer_entry.h"
 #include "storage/producer/shared_array.h"
 
 namespace pelton::storage {
 
-struct StoredProducer {
-  int64_t id = -1;
-  int64_t written_ms = 0;
-  ProducerEntry entry;
-};
-
 class ProducerMap {
  public:
-  // The producers have the positions below size(). Only erase() changes a position.
+  // The nodes have the positions below node_count(). Only erase() and pack() change a position.
   using Position = uint32_t;
   static constexpr Position kNone = UINT32_MAX;
 
@@ -33,23 +31,29 @@ class ProducerMap {
   ProducerMap(ProducerMap&& other) noexcept { *this = std::move(other); }
   ProducerMap& operator=(ProducerMap&& other) noexcept {
     nodes_ = std::move(other.nodes_);
+    packed_ = std::exchange(other.packed_, {});
     oldest_ = std::exchange(other.oldest_, kNone);
     newest_ = std::exchange(other.newest_, kNone);
     return *this;
   }
   ~ProducerMap() = default;
 
-  [[nodiscard]] size_t size() const { return nodes_.size(); }
+  [[nodiscard]] size_t size() const { return node_count() + packed_.size(); }
+  [[nodiscard]] size_t node_count() const { return nodes_.size(); }
+  [[nodiscard]] const PackedProducers& packed() const { return packed_; }
+  PackedProducers& packed() { return packed_; }
+
+  [[nodiscard]] std::optional<ProducerEntry> find(int64_t id) const;
   [[nodiscard]] Position position_of(int64_t id) const;
-  // Any change of the map invalidates the results of these three. The caller of edit() must not change the id.
-  [[nodiscard]] const ProducerEntry* find(int64_t id) const;
+  // Any change of the map invalidates the results of these two. The caller of edit() must not change the id.
   const StoredProducer& operator[](size_t position) const { return nodes_[position].producer; }
   StoredProducer& edit(Position position) { return nodes_.edit(position).producer; }
 
-  // The id must be new. The producer is not in the list yet.
+  // The id must have no node. A packed producer keeps its entry. The producer is not in the list yet.
   Position add(int64_t id);
   // Moves the last producer to the free position.
   void erase(Position position);
+  void pack(Position position);
 
   // These two return kNone at the end of the list.
   [[nodiscard]] Position oldest() const { return oldest_; }
@@ -77,6 +81,7 @@ class ProducerMap {
   Position& link_before(Position newer);
 
   SharedArray<Node> nodes_;
+  PackedProducers packed_;
   Position oldest_ = kNone;
   Position newest_ = kNone;
 };

@@ -26,8 +26,8 @@ void encode_entry(int64_t id, const ProducerEntry& entry, const ProducerBatch& l
 }
 
 // An entry without batches has no last offset (its producer was fenced by a marker).
-ProducerEntry decode_entry(const uint8_t* from, const ProducerEntry* earlier) {
-  ProducerEntry entry = earlier != nullptr ? *earlier : ProducerEntry();
+ProducerEntry decode_entry(const uint8_t* from, const std::optional<ProducerEntry>& earlier) {
+  ProducerEntry entry = earlier.value_or(ProducerEntry());
   entry.set_epoch(load_be<int16_t>(from + 8));
   ProducerBatch last{load_be<int32_t>(from + 10), load_be<int32_t>(from + 22),
                      load_be<int64_t>(from + 14), load_be<int64_t>(from + 26)};
@@ -42,14 +42,17 @@ ProducerEntry decode_entry(const uint8_t* from, const ProducerEntry* earlier) {
 
 std::vector<uint8_t> encode_producer_snapshot(const ProducerMap& producers, bool all_batches) {
   std::vector<std::pair<int64_t, const ProducerEntry*>> by_id;
-  by_id.reserve(producers.size());
-  size_t count = producers.size();
-  for (size_t position = 0; position < producers.size(); ++position) {
-    const StoredProducer& producer = producers[position];
-    by_id.emplace_back(producer.id, &producer.entry);
-    if (all_batches) count += producer.entry.earlier().size();
+  by_id.reserve(producers.node_count());
+  for (size_t position = 0; position < producers.node_count(); ++position) {
+    by_id.emplace_back(producers[position].id, &producers[position].entry);
   }
   std::ranges::sort(by_id);
+  const auto for_each = [&](const auto& visit) {
+    producers.packed().for_each(visit);
+    for (const auto& [id, entry] : by_id) visit(id, *entry);
+  };
+  size_t count = producers.size();
+  if (all_batches) for_each([&](int64_t, const ProducerEntry& entry) { count += entry.earlier().size(); });
   std::vector<uint8_t> bytes(kHeaderSize + kCountSize + (count * kSnapshotEntryBytes));
   store_be<int16_t>(bytes.data(), kSnapshotVersion);
   store_be<int32_t>(bytes.data() + kHeaderSize, static_cast<int32_t>(count));
@@ -59,13 +62,13 @@ std::vector<uint8_t> encode_producer_snapshot(const ProducerMap& producers, bool
     encode_entry(id, entry, batch, to);
     to += kSnapshotEntryBytes;
   };
-  for (const auto& [id, entry] : by_id) {
-    for (size_t i = 0; all_batches && i < entry->earlier().size(); ++i) {
+  for_each([&](int64_t id, const ProducerEntry& entry) {
+    for (size_t i = 0; all_batches && i < entry.earlier().size(); ++i) {
       // A batch's timestamp may be later than the producer's, and a reader must not let it outlive the last entry.
-      add(id, *entry, entry->earlier()[i], std::min(entry->earlier()[i].timestamp, entry->last_timestamp));
+      add(id, entry, entry.earlier()[i], std::min(entry.earlier()[i].timestamp, entry.last_timestamp));
     }
-    add(id, *entry, entry->empty() ? ProducerBatch() : entry->last(), entry->last_timestamp);
-  }
+    add(id, entry, entry.empty() ? ProducerBatch() : entry.last(), entry.last_timestamp);
+  });
   store_be<uint32_t>(bytes.data() + 2, proto::crc32c(Bytes(bytes).subspan(kHeaderSize)));
   return bytes;
 }

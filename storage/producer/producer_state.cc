@@ -77,9 +77,7 @@ ErrorCode check_sequence(const ProducerEntry& entry, const proto::BatchView& bat
 
 ProducerVerdict ProducerState::check(const proto::BatchView& batch, AppendOrigin origin,
                                      int16_t transaction_version) const {
-  static constexpr ProducerEntry kUnknown;
-  const ProducerEntry* known = find(batch.producer_id());
-  const ProducerEntry& entry = known != nullptr ? *known : kUnknown;
+  const ProducerEntry entry = find(batch.producer_id()).value_or(ProducerEntry());
   ProducerVerdict verdict;
   if (batch.control()) {
     verdict.error = check_marker(entry, batch, transaction_version);
@@ -110,10 +108,7 @@ std::optional<CompletedTransaction> ProducerState::apply(const proto::BatchView&
   end_offset_ = batch.next_offset();
   if (!batch.has_producer_id()) return std::nullopt;
   producers_.begin_batch(batch.base_offset());
-  if (remembering_) {
-    const ProducerEntry* known = find(batch.producer_id());
-    before_.push_back({batch.base_offset(), batch.producer_id(), known ? std::optional(*known) : std::nullopt});
-  }
+  if (remembering_) before_.push_back({batch.base_offset(), batch.producer_id(), find(batch.producer_id())});
   if (!batch.control()) {
     ProducerEntry& entry = producers_.write(batch.producer_id());
     entry.set_epoch(batch.producer_epoch());

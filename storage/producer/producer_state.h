@@ -69,7 +69,7 @@ class ProducerState {
   ProducerTable& table() { return producers_; }
   const ProducerMap& map() const { return producers_.map(); }
   size_t size() const { return producers_.size(); }
-  const ProducerEntry* find(int64_t producer_id) const { return producers_.find(producer_id); }
+  std::optional<ProducerEntry> find(int64_t producer_id) const { return producers_.find(producer_id); }
   void put(int64_t producer_id, const ProducerEntry& entry);
   // Unlike put(), it replays the entry's last batch, and so may evict others. Call it in the order of those batches.
   void restore(int64_t producer_id, const ProducerEntry& entry);

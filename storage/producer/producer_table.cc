@@ -26,8 +26,8 @@ void ProducerTable::release_charge() {
 }
 
 bool ProducerTable::admit(int64_t id) {
-  return !charge_ || find(id) != nullptr || charge_->budget().admits(charge_->admitted()) ||
-         evict_oldest(/*needs_room=*/true);
+  return !charge_ || map_.position_of(id) != ProducerMap::kNone || charge_->budget().admits(charge_->admitted()) ||
+         map_.packed().find(id) || evict_oldest(/*needs_room=*/true);
 }
 
 ProducerEntry& ProducerTable::write(int64_t id) {
@@ -47,6 +47,7 @@ void ProducerTable::put(int64_t id, const ProducerEntry& entry) {
 
 void ProducerTable::erase(int64_t id) {
   if (const Position known = map_.position_of(id); known != ProducerMap::kNone) map_.erase(known);
+  map_.packed().take(id);
   on_resized();
 }
 
@@ -59,13 +60,19 @@ void ProducerTable::expire_at(Position position, int64_t wall_ms, int64_t expira
 }
 
 void ProducerTable::expire(int64_t wall_ms, int64_t expiration_ms) {
-  for (auto left = static_cast<Position>(size()); left > 0;) expire_at(--left, wall_ms, expiration_ms);
+  while (drop_idle_packed()) {
+  }
+  for (auto left = static_cast<Position>(map_.node_count()); left > 0;) expire_at(--left, wall_ms, expiration_ms);
   on_resized();
 }
 
 // A producer only ever moves to a lower position, so a pass from the end misses none.
 bool ProducerTable::expire_some(int64_t wall_ms, int64_t expiration_ms, int64_t& cursor, WorkStep& step) {
-  auto left = static_cast<Position>(cursor < 0 ? size() : std::min(size(), static_cast<size_t>(cursor)));
+  while (drop_idle_packed()) {
+    if (step.must_yield(PackedProducers::kMaxBlockSize)) return false;
+  }
+  const size_t nodes = map_.node_count();
+  auto left = static_cast<Position>(cursor < 0 ? nodes : std::min(nodes, static_cast<size_t>(cursor)));
   while (left > 0) {
     expire_at(--left, wall_ms, expiration_ms);
     if (left > 0 && step.must_yield()) break;
@@ -90,38 +97,48 @@ ProducerEntry& ProducerTable::touch(Position position) {
   return producer.entry;
 }
 
-int64_t ProducerTable::oldest_write_ms() {
-  for (; map_.oldest() != ProducerMap::kNone; map_.unlist(map_.oldest())) {
-    const StoredProducer& oldest = map_[map_.oldest()];
-    if (oldest.entry.transaction_first_offset >= 0) continue;
-    // All producers are at least as old as the current batch, even those that an earlier replay took for recent.
-    return charge_ ? std::min(last_write_ms(oldest), clock_.now_ms - batch_age_ms_) : INT64_MIN;
+ProducerTable::Position ProducerTable::oldest_node() {
+  while (map_.oldest() != ProducerMap::kNone && map_[map_.oldest()].entry.transaction_first_offset >= 0) {
+    map_.unlist(map_.oldest());
   }
-  return INT64_MAX;
+  return map_.oldest();
+}
+
+int64_t ProducerTable::oldest_write_ms() {
+  const PackedProducers& packed = map_.packed();
+  if (packed.empty() && oldest_node() == ProducerMap::kNone) return INT64_MAX;
+  if (!charge_) return INT64_MIN;
+  const int64_t written_ms = packed.empty() ? map_[map_.oldest()].written_ms : packed.oldest_written_ms();
+  // All producers are at least as old as the current batch, even those that an earlier replay took for recent.
+  return std::min(written_ms + paused_ms_, clock_.now_ms - batch_age_ms_);
+}
+
+// Packed producers were in the way already, so they leave as soon as they are idle.
+bool ProducerTable::drop_idle_packed() {
+  if (map_.packed().empty() || !oldest_is_idle()) return false;
+  map_.packed().drop_oldest();
+  on_resized();
+  return true;
 }
 
 // This is the one rule by which running logs and replays drop their oldest producer.
 bool ProducerTable::evict_oldest(bool needs_room) {
-  if (oldest_write_ms() > clock_.now_ms - ProducerBudget::kRetryWindowMs) return false;
+  if (!map_.packed().empty()) return drop_idle_packed();
+  if (!oldest_is_idle()) return false;
   const StoredProducer& oldest = map_[map_.oldest()];
   const bool expired = oldest.entry.last_timestamp <= clock_.wall_ms - clock_.expiration_ms;
-  if (!needs_room && !expired && size() <= kMaxIdle) return false;
+  if (!is_crowded(needs_room) && !expired) return false;
   erase(oldest.id);
   return true;
 }
 
-// This bounds a replay without an idle offset. A leader admits a producer beyond kMaxPerLog only by evicting an idle
-// one, so the excess was idle already then. Apache Kafka has no such limit, so a recent timestamp spares a producer.
-bool ProducerTable::repeat_eviction() {
-  if (clock_.source == BatchSource::kLive || size() <= ProducerBudget::kMaxPerLog + spared_) return false;
-  if (map_.oldest() == ProducerMap::kNone) return false;
-  const StoredProducer& oldest = map_[map_.oldest()];
-  if (oldest.entry.last_timestamp > clock_.wall_ms - clock_.min_age_ms - ProducerBudget::kRetryWindowMs) {
-    map_.make_newest(map_.oldest());
-    ++spared_;
-  } else {
-    erase(oldest.id);
+// A replay cannot refuse a producer, and without an idle offset it cannot tell history from the last five minutes.
+bool ProducerTable::pack_oldest(bool needs_room) {
+  if (clock_.source == BatchSource::kLive || !is_crowded(needs_room) || oldest_node() == ProducerMap::kNone) {
+    return false;
   }
+  map_.pack(map_.oldest());
+  on_resized();
   return true;
 }
 
@@ -129,14 +146,16 @@ bool ProducerTable::repeat_eviction() {
 // On a shard, evicting two lets a table that is too large shrink.
 void ProducerTable::make_room() {
   size_t left = clock_.source == BatchSource::kDisk ? SIZE_MAX : 2;
-  for (; left > 0 && size() > ProducerBudget::kGuaranteedPerLog; --left) {
-    if (!evict_oldest(charge_ && charge_->budget().nearly_full()) && !repeat_eviction()) return;
+  for (; left > 0 && map_.node_count() > ProducerBudget::kGuaranteedPerLog; --left) {
+    const bool needs_room = charge_ && charge_->budget().nearly_full();
+    if (!evict_oldest(needs_room) && !pack_oldest(needs_room)) return;
   }
 }
 
 void ProducerTable::on_resized() {
-  spared_ = std::min(spared_, size());
-  if (charge_) charge_->set(size(), /*replays=*/clock_.source != BatchSource::kLive);
+  if (!charge_) return;
+  const size_t count = map_.node_count() + (map_.packed().bytes() / ProducerBudget::kBytesPerProducer);
+  charge_->set(count, /*replays=*/clock_.source != BatchSource::kLive);
 }
 
 }  // namespace pelton::storage

@@ -3,13 +3,14 @@
 // It evicts only idle producers without an open transaction. A table without a budget belongs to a temporary replay
 // that recognizes no retry, so all its producers count as idle. One thread at a time may use a table.
 //
-// A replayed batch counts as written now, unless it is below the log's idle offset. See "Replayed producers" in
-// docs/design/produce.md.
+// A replayed batch counts as written now, unless it is below the log's idle offset. A replay packs the producers that
+// are in the way but not idle. See "Replayed producers" in docs/design/produce.md.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <optional>
 
 #include "reactor/core/work_budget.h"
 #include "storage/producer/producer_budget.h"
@@ -50,11 +51,11 @@ class ProducerTable {
   void release_charge();
 
   [[nodiscard]] size_t size() const { return map_.size(); }
-  // Any change of the table invalidates the result.
-  [[nodiscard]] const ProducerEntry* find(int64_t id) const { return map_.find(id); }
+  [[nodiscard]] std::optional<ProducerEntry> find(int64_t id) const { return map_.find(id); }
+  // Visits the producers that are not packed, which include all with an open transaction.
   template <class Visit>
   void for_each(const Visit& visit) const {
-    for (size_t position = 0; position < size(); ++position) visit(map_[position].id, map_[position].entry);
+    for (size_t node = 0; node < map_.node_count(); ++node) visit(map_[node].id, map_[node].entry);
   }
   [[nodiscard]] const ProducerMap& map() const { return map_; }
   // Counts the producers that write() has added, including those that are gone.
@@ -82,9 +83,13 @@ class ProducerTable {
   void expire_at(Position position, int64_t wall_ms, int64_t expiration_ms);
   [[nodiscard]] int64_t last_write_ms(const StoredProducer& producer) const { return producer.written_ms + paused_ms_; }
   ProducerEntry& touch(Position position);
+  Position oldest_node();
   int64_t oldest_write_ms();
+  bool oldest_is_idle() { return oldest_write_ms() <= clock_.now_ms - ProducerBudget::kRetryWindowMs; }
+  bool drop_idle_packed();
+  [[nodiscard]] bool is_crowded(bool needs_room) const { return needs_room || map_.node_count() > kMaxIdle; }
   bool evict_oldest(bool needs_room);
-  bool repeat_eviction();
+  bool pack_oldest(bool needs_room);
   void make_room();
   void on_resized();
 
@@ -94,7 +99,6 @@ class ProducerTable {
   int64_t batch_age_ms_ = 0;
   int64_t paused_ms_ = 0;  // The sum of all pauses. Adding it to the stored times moves all writes past those pauses.
   size_t added_ = 0;
-  size_t spared_ = 0;  // repeat_eviction() has moved at most this many producers to the end of the list.
 };
 
 }  // namespace pelton::storage

@@ -124,9 +124,11 @@ void respond(BrokerShard&, Request& request) {
   };
   passes.nested(state.count, add_row, [&](size_t index, size_t producer, size_t) {
     storage::ProducerMap& producers = state.slots[index].producers;
-    std::construct_at(&state.rows[index].active_producers[producer], describe(producers[producer]));
+    const auto listed = state.rows[index].active_producers;
+    const bool packed = producer >= producers.node_count();
+    std::construct_at(&listed[producer], describe(packed ? producers.packed().take_any() : producers[producer]));
     // The copy would otherwise keep outdated chunks until the client has read the response.
-    if (producer + 1 == producers.size()) producers = {};
+    if (producer + 1 == listed.size()) producers = {};
   });
   if (!passes.finish()) return request.continue_later(&respond);
   DescribeProducersResponse response;

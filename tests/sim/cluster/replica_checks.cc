@@ -140,7 +140,7 @@ void compare_producers(Cluster& cluster, const Route& route) {
   const auto producers_on = [&](int32_t id) {
     std::set<std::string> found;
     const storage::Log& log = cluster.replica(id, route)->log();
-    for (size_t position = 0; position < log.producer_count(); ++position) {
+    for (size_t position = 0; position < log.producers().node_count(); ++position) {
       const storage::ActiveProducer each =
           log.find_producer(log.producers()[position].id).value_or(storage::ActiveProducer());
       found.insert(fmt::format("{}/{} at sequence {}", each.producer_id, each.epoch, each.last_sequence));

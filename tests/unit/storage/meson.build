@@ -45,6 +45,7 @@ unit_programs += {
     'log/verification_test.cc',
     'object/directory_store_test.cc',
     'object/s3_test.cc',
+    'producer/packed_producers_test.cc',
     'producer/producer_budget_test.cc',
     'producer/producer_map_test.cc',
     'producer/producer_replay_test.cc',

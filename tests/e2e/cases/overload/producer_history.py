@@ -53,18 +53,27 @@ def _replay(context, partitions, has_idle_offsets):
         idle_offset = 1 + (_PRODUCERS - _RECENT) // partitions
         _checkpoint(broker, "replication-offset-checkpoint", partitions, idle_offset)
         _checkpoint(broker, "idle-offset-checkpoint", partitions, idle_offset)
+    recent = range(_PRODUCERS - _RECENT, _PRODUCERS)
+    # Without an idle offset, any producer of the history may have written just now, with an old timestamp.
+    retried = recent if has_idle_offsets else [*range(0, _PRODUCERS, 997), *recent]
+    _restart(context, broker, topic_id, partitions, retried, max_peak=_LIMIT // 2)
+    broker.stop()  # The next start reads the producers from snapshots, which it holds in memory meanwhile.
+    _restart(context, broker, topic_id, partitions, retried, max_peak=_LIMIT * 3 // 4)
+
+
+def _restart(context, broker, topic_id, partitions, retried, max_peak):
     broker.start()
     with Connection(broker.port) as connection:
         for index in range(partitions):
             connection.wait_for_leader(topic_id, index)
-        for number in range(_PRODUCERS - _RECENT, _PRODUCERS):
+        for number in retried:
             retry = connection.produce(topic_id, number % partitions, first_batch(_FIRST_ID + number))
             expect_equal(retry["BaseOffset"], 1 + number // partitions, "the offset of a retry")
     for topic in ("history", "other"):
         expect_equal(flood(broker.port, topic, range(1, 1001)), {0: 1000}, f"new producers of {topic}")
     peak = broker.peak_rss_bytes()
     context.note(f"the restarted broker has peaked at {peak >> 20} MiB")
-    expect(peak < _LIMIT // 2, f"the restarted broker has taken {peak >> 20} MiB")
+    expect(peak < max_peak, f"the restarted broker has taken {peak >> 20} MiB")
 
 
 @case(brokers=_PELTON, only_with_all=_REASON)
@@ -75,5 +84,11 @@ def with_idle_offsets(context):
 
 @case(brokers=_PELTON, only_with_all=_REASON)
 def without_idle_offsets(context):
-    """The files are those of release 0.3.0, so only the limit of one log bounds the replay."""
+    """The files are those of release 0.3.0, so the replay packs the producers."""
     _replay(context, partitions=1, has_idle_offsets=False)
+
+
+@case(brokers=_PELTON, only_with_all=_REASON)
+def without_idle_offsets_in_many_partitions(context):
+    """Each partition has few enough producers for the budget, but their sum does not."""
+    _replay(context, partitions=100, has_idle_offsets=False)

@@ -61,14 +61,14 @@ class FakeLog final : public CoordinatorLog {
   }
   storage::TransactionStanding transaction_standing(int64_t producer_id, int16_t producer_epoch) const override {
     using storage::TransactionStanding;
-    const storage::ProducerEntry* entry = producers_.find(producer_id);
-    if (entry != nullptr && producer_epoch < entry->epoch) return TransactionStanding::kStaleEpoch;
-    bool ongoing = entry != nullptr && entry->epoch == producer_epoch && entry->transaction_first_offset >= 0;
+    const std::optional<storage::ProducerEntry> entry = producers_.find(producer_id);
+    if (entry && producer_epoch < entry->epoch) return TransactionStanding::kStaleEpoch;
+    bool ongoing = entry && entry->epoch == producer_epoch && entry->transaction_first_offset >= 0;
     return ongoing ? TransactionStanding::kOngoing : TransactionStanding::kUnknown;
   }
   std::optional<storage::ActiveProducer> find_producer(int64_t producer_id) const override {
-    const storage::ProducerEntry* entry = producers_.find(producer_id);
-    if (entry == nullptr) return std::nullopt;
+    const std::optional<storage::ProducerEntry> entry = producers_.find(producer_id);
+    if (!entry) return std::nullopt;
     return storage::ActiveProducer{.producer_id = producer_id,
                                    .epoch = entry->epoch,
                                    .coordinator_epoch = entry->coordinator_epoch,

@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <cstdint>
 #include <memory>
 #include <utility>
@@ -140,9 +141,10 @@ TEST_F(ProducerBudgetTest, AFollowerKeepsRecentProducersBeyondItsBudget) {
   EXPECT_TRUE(h.log->find_producer(145));
 }
 
-TEST_F(ProducerBudgetTest, AReplayKeepsBackdatedProducersBeyondTheBudget) {
+TEST_F(ProducerBudgetTest, AReplayKeepsMoreBackdatedProducersThanALeaderAdmits) {
   replicate(0, 501, h.io.wall_ms() - kWindowMs, INT64_MAX);
-  EXPECT_EQ(budget->used(), 501U);
+  EXPECT_EQ(h.log->producer_count(), 501U);
+  EXPECT_LE(budget->used(), 70U);
   h.log->truncate(500);  // It scans the segment again.
   h.run_truncation();
   size_t quota = SIZE_MAX;
@@ -180,19 +182,66 @@ TEST(ProducerBudget, TheFullestLogsAreRefusedFirst) {
   EXPECT_FALSE(ProducerBudget().admits(ProducerBudget::kMaxPerLog));
 }
 
-TEST(ProducerBudget, AReplayDropsOnlyProducersThatTheLeaderMustHaveEvicted) {
+TEST_F(ProducerBudgetTest, APackedProducerContinuesItsSequenceAlthoughTheBudgetIsFull) {
+  replicate(0, 500, /*timestamp=*/0, INT64_MAX);
+  ASSERT_TRUE(h.log->producers().packed().find(0));
+  EXPECT_EQ(produce(1'000, 1'100), 70);
+  pass_ms(kWindowMs - 1);
+  EXPECT_EQ(h.append({.producer_id = 0, .producer_epoch = 0, .sequence = 2}).error,
+            ErrorCode::kOutOfOrderSequenceNumber);
+  EXPECT_EQ(h.append({.producer_id = 0, .producer_epoch = 0, .sequence = 1}).error, ErrorCode::kNone);
+  expire();
+  EXPECT_EQ(h.log->producer_count(), 570U);
+  pass_ms(1);
+  expire();
+  EXPECT_EQ(h.log->producer_count(), 1U);
+  EXPECT_TRUE(h.append(spec(0)).duplicate);
+}
+
+TEST_F(ProducerBudgetTest, AReplayNeverPacksAnOpenTransaction) {
+  h.append({.producer_id = 0, .producer_epoch = 0, .sequence = 0, .transactional = true});
+  replicate(1, 500, /*timestamp=*/0, INT64_MAX);
+  EXPECT_EQ(h.log->producers_in_transaction().size(), 1U);
+  pass_ms(kWindowMs);
+  expire();
+  EXPECT_EQ(h.log->producer_count(), 1U);
+}
+
+TEST(ProducerBudget, AReplayForgetsNobodyHoweverManyProducersFollow) {
+  const auto budget = std::make_shared<ProducerBudget>();
+  ProducerTable table;
+  table.join(budget);
+  table.set_clock({.wall_ms = 1'000 * kWindowMs, .expiration_ms = kWindowMs, .source = BatchSource::kCatchUp});
+  int64_t id = 0;
+  for (; std::cmp_less(id, ProducerBudget::kMaxPerLog + 10); ++id) table.write(id).last_timestamp = 0;
+  EXPECT_EQ(table.size(), ProducerBudget::kMaxPerLog + 10);
+  EXPECT_TRUE(table.find(0));
+  EXPECT_EQ(table.map().node_count(), ProducerTable::kMaxIdle);
+  EXPECT_TRUE(table.admit(id));
+}
+
+TEST(ProducerBudget, AFollowerThatNeverCatchesUpKeepsTwoRetryWindowsAtMost) {
   ProducerTable table;
   table.join(budget_for(80));
-  table.set_clock({.wall_ms = kWindowMs, .source = BatchSource::kCatchUp});
-  int64_t id = 0;
-  for (; std::cmp_less(id, ProducerBudget::kMaxPerLog + 10); ++id) table.write(id).last_timestamp = id == 10 ? 1 : 0;
-  EXPECT_EQ(table.size(), ProducerBudget::kMaxPerLog);
-  table.write(id++).last_timestamp = 0;
-  table.write(id);
-  EXPECT_NE(table.find(10), nullptr);
-  EXPECT_EQ(table.find(11), nullptr) << "one recent timestamp must not protect the producers after it";
-  EXPECT_EQ(table.size(), ProducerBudget::kMaxPerLog + 1);
-  EXPECT_TRUE(table.admit(-2));
+  for (int64_t second = 0; second < 3'000; ++second) {
+    table.set_clock({.now_ms = second * 1'000, .source = BatchSource::kCatchUp});
+    table.write(second);
+    ASSERT_LE(table.size(), 600U);
+    ASSERT_TRUE(table.find(std::max<int64_t>(second - 299, 0)));
+  }
+}
+
+TEST(ProducerBudget, ARollbackReachesPackedProducers) {
+  ProducerTable table;
+  table.join(budget_for(80));
+  table.set_clock({.source = BatchSource::kCatchUp});
+  for (int64_t id = 0; id < 200; ++id) table.write(id).last_timestamp = 5;
+  ASSERT_TRUE(table.map().packed().find(1));
+  table.erase(0);
+  table.put(1, ProducerEntry());
+  EXPECT_FALSE(table.find(0));
+  EXPECT_EQ(table.find(1).value_or(ProducerEntry()).last_timestamp, -1);
+  EXPECT_EQ(table.size(), 199U);
 }
 
 TEST(ProducerBudget, TheLimitOfIdleProducersSparesRecentOnes) {
@@ -200,7 +249,7 @@ TEST(ProducerBudget, TheLimitOfIdleProducersSparesRecentOnes) {
   table.join(std::make_shared<ProducerBudget>());
   int64_t id = 0;
   while (std::cmp_less(id, ProducerTable::kMaxIdle + 10)) table.write(id++);
-  EXPECT_NE(table.find(0), nullptr);
+  EXPECT_TRUE(table.find(0));
   table.set_clock({.now_ms = kWindowMs});
   for (int i = 0; i < 20; ++i) table.write(id++);
   EXPECT_EQ(table.size(), ProducerTable::kMaxIdle);

@@ -30,12 +30,12 @@ struct Modeled {
     std::erase(by_age, id);
     timestamps.erase(id);
     map.erase(position);
-    EXPECT_EQ(map.find(id), nullptr);
+    EXPECT_FALSE(map.find(id));
   }
   void check() const {
     ASSERT_EQ(map.size(), timestamps.size());
     for (const auto& [id, timestamp] : timestamps) {
-      ASSERT_NE(map.find(id), nullptr) << id;
+      ASSERT_TRUE(map.find(id)) << id;
       ASSERT_EQ(map.find(id)->last_timestamp, timestamp) << id;
     }
     std::vector<int64_t> listed;

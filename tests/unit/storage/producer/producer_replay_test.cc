@@ -11,7 +11,6 @@
 #include "storage/producer/idle_offset.h"
 #include "storage/producer/producer_budget.h"
 #include "storage/producer/producer_state.h"
-#include "storage/segment/segment.h"
 #include "tests/unit/storage/harness.h"
 
 namespace pelton::storage::producer_replay_test {
@@ -109,34 +108,16 @@ TEST_P(ProducerRestartTest, FiveDaysOfProducersFitAndRefuseNobody) {
 
 TEST_P(ProducerRestartTest, WithoutAnIdleOffsetAllProducersStayAndRefuseNobody) {
   produce(0, 2'000, h.io.wall_ms(), kMinuteMs);
-  restart(GetParam(), 30 * kDayMs);
+  for (int restarts = 0; restarts < 2; ++restarts) {
+    restart(GetParam(), 30 * kDayMs);
+    EXPECT_LE(used_bytes(), kBudgetBytes * 7 / 8);
+  }
   produce(2'000, 2'300, h.io.wall_ms(), 0);
   EXPECT_EQ(recognized(0, 2'300), 2'300);
   pass_ms(ProducerBudget::kRetryWindowMs);
   size_t quota = SIZE_MAX;
   h.log->evict_producers(INT64_MAX, quota);
   EXPECT_LT(used_bytes(), kBudgetBytes * 3 / 4);
-}
-
-TEST_P(ProducerRestartTest, SegmentTimesStandInForAMissingIdleOffset) {
-  h.config.segment_bytes = static_cast<int32_t>(100 * test::make_batch(first_batch(0)).size());
-  h.log->set_config(h.config);
-  for (int64_t id = 0; id < 2'000; id += 100) produce(id, id + 100, 0, 0);
-  const auto set_age = [&](int64_t base_offset, int64_t minutes) {
-    const std::chrono::sys_time<std::chrono::milliseconds> written{std::chrono::milliseconds(written_ms)};
-    std::filesystem::last_write_time(h.partition(segment_file_name(base_offset, kLogSuffix)),
-                                     std::chrono::file_clock::from_sys(written) - std::chrono::minutes(minutes));
-  };
-  // Each of the last 6 segments follows an outage.
-  for (int64_t base = 0; base < 2'000; base += 100) set_age(base, std::min<int64_t>(1'900 - base, 600));
-  restart(GetParam());
-  EXPECT_EQ(recognized(0, 2'000), 2'000);
-
-  for (int64_t base = 0; base < 2'000; base += 100) set_age(base, 1'900 - base);
-  restart(GetParam(), 30 * kDayMs);
-  EXPECT_EQ(h.log->idle_offset(), 1'300);
-  EXPECT_LE(budget->used(), 700U);
-  EXPECT_EQ(recognized(1'300, 2'000), 700);
 }
 
 TEST_P(ProducerRestartTest, HostileTimestampsAndOpenTransactionsSurviveHistoryAndLongOutages) {
@@ -170,7 +151,7 @@ TEST_P(ProducerRestartTest, TheIdleOffsetOverrulesAllTimestamps) {
   for (int restarts = 0; restarts < 2; ++restarts) {
     restart(GetParam(), 30 * kDayMs);
     EXPECT_EQ(h.log->idle_offset(), 2'000);
-    EXPECT_EQ(budget->used(), 1'000U);
+    EXPECT_EQ(h.log->producer_count(), 1'000U);
     EXPECT_EQ(recognized(2'000, 3'000), 1'000);
   }
   h.log->truncate(2'100);
@@ -214,7 +195,9 @@ TEST(ProducerReplay, LogsThatReplayAtOnceShareTheBudget) {
   for (int64_t id = 0; id < 150; ++id) replay(logs[0], id);
   EXPECT_LE(peak, budget->limit());
   EXPECT_EQ(logs[0].size(), 150U);
-  EXPECT_EQ(budget->used(), 150 + (budget->limit() * 7 / 8) - 1) << "the newest producers stay while they fit";
+  const size_t charged =
+      logs[0].map().node_count() + (logs[0].map().packed().bytes() / ProducerBudget::kBytesPerProducer);
+  EXPECT_EQ(budget->used(), charged + (budget->limit() * 7 / 8) - 1) << "the newest producers stay while they fit";
 }
 
 TEST_F(ProducerReplayTest, ANewReplicaAdoptsItsLeadersIdleOffset) {

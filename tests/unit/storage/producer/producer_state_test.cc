@@ -61,8 +61,8 @@ TEST_F(ProducerStateTest, OfTooManyThoseThatWroteLongestAgoAreForgotten) {
   EXPECT_EQ(state_.size(), ProducerTable::kMaxIdle);
   write(kLast);
   EXPECT_EQ(state_.size(), ProducerTable::kMaxIdle);
-  for (int64_t kept : {kProducer, kFirst, kLast - 1, kLast}) EXPECT_NE(state_.find(kept), nullptr) << kept;
-  EXPECT_EQ(state_.find(kFirst + 1), nullptr);
+  for (int64_t kept : {kProducer, kFirst, kLast - 1, kLast}) EXPECT_TRUE(state_.find(kept)) << kept;
+  EXPECT_FALSE(state_.find(kFirst + 1));
 }
 
 TEST_F(ProducerStateTest, MarkersCountTowardsTheLimit) {
@@ -202,8 +202,8 @@ TEST_F(ProducerStateTest, ExpiryWithTheTimestampsOfAHostileClient) {
     state_.put(timestamp, entry);
   }
   state_.expire(1'700'000'000'000, 1000);
-  EXPECT_EQ(state_.find(INT64_MIN), nullptr);
-  EXPECT_NE(state_.find(INT64_MAX), nullptr);
+  EXPECT_FALSE(state_.find(INT64_MIN));
+  EXPECT_TRUE(state_.find(INT64_MAX));
 }
 
 TEST_F(ProducerStateTest, SnapshotBytes) {
