@@ -126,8 +126,8 @@ bool LostMarkers::ended_by_snapshot(int64_t producer, const Open& open, int64_t 
   for (auto each = snapshots_.lower_bound(offset); each != snapshots_.end(); ++each) {
     const ProducerState* state = snapshot_at(*each);
     if (state == nullptr) continue;
-    const ProducerEntry* entry = state->find(producer);
-    const int64_t first = entry != nullptr ? entry->transaction_first_offset : -1;
+    const std::optional<ProducerEntry> entry = state->find(producer);
+    const int64_t first = entry ? entry->transaction_first_offset : -1;
     return first < 0 ? *each <= limit : first > open.last_offset && first <= limit;
   }
   return false;
