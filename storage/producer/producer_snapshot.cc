@@ -1,6 +1,7 @@
 #include "storage/producer/producer_snapshot.h"
 
 #include <algorithm>
+#include <memory>
 #include <numeric>
 #include <tuple>
 #include <utility>
@@ -105,9 +106,12 @@ std::optional<ProducerState> decode_producer_snapshot(Bytes bytes) {
   if (!is_producer_snapshot(bytes)) return std::nullopt;
   Bytes entries = bytes.subspan(kHeaderSize + kCountSize);
   ProducerState state;
+  // With a budget of its own and a clock that stands still, a large table packs its producers and forgets none.
+  state.table().join(std::make_shared<ProducerBudget>());
+  state.table().set_clock({.source = BatchSource::kDisk});
   for (; !entries.empty(); entries = entries.subspan(kSnapshotEntryBytes)) {
     const int64_t id = load_be<int64_t>(entries.data());
-    state.put(id, decode_entry(entries.data(), state.find(id)));
+    state.restore(id, decode_entry(entries.data(), state.find(id)));
   }
   return state;
 }

@@ -10,6 +10,7 @@
 
 #include "storage/producer/idle_offset.h"
 #include "storage/producer/producer_budget.h"
+#include "storage/producer/producer_snapshot.h"
 #include "storage/producer/producer_state.h"
 #include "tests/unit/storage/harness.h"
 
@@ -198,6 +199,26 @@ TEST(ProducerReplay, LogsThatReplayAtOnceShareTheBudget) {
   const size_t charged =
       logs[0].map().node_count() + (logs[0].map().packed().bytes() / ProducerBudget::kBytesPerProducer);
   EXPECT_EQ(budget->used(), charged + (budget->limit() * 7 / 8) - 1) << "the newest producers stay while they fit";
+}
+
+TEST(ProducerReplay, ALargeSnapshotIsDecodedInPackedFormAndLosesNobody) {
+  constexpr int64_t kCount = ProducerTable::kMaxIdle + 1'000;
+  ProducerState written;
+  for (int64_t id = 0; id < kCount; ++id) {
+    ProducerEntry entry;
+    entry.add({.last_sequence = 0, .last_offset = id, .timestamp = 0});
+    if (id == 0) entry.transaction_first_offset = 0;
+    written.put(id, entry);
+  }
+  ProducerState state = decode_producer_snapshot(encode_producer_snapshot(written)).value_or(ProducerState());
+  // An upload continues from such a state.
+  std::vector<uint8_t> batch = test::make_batch(first_batch(kCount));
+  proto::set_base_offset(batch, kCount);
+  state.apply(proto::BatchView(batch), {});
+  EXPECT_EQ(state.size(), size_t{kCount + 1});
+  EXPECT_EQ(state.map().node_count(), ProducerTable::kMaxIdle);
+  EXPECT_TRUE(state.first_open_transaction());
+  EXPECT_FALSE(state.map().packed().find(0));
 }
 
 TEST_F(ProducerReplayTest, ANewReplicaAdoptsItsLeadersIdleOffset) {
