@@ -3,4 +3,3 @@
 
 def pytest_addoption(parser):
     parser.addoption("--rounds", type=int)
-    parser.addoption("--deadline", type=int)

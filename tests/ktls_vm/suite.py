@@ -1,7 +1,5 @@
 """Gives the guest cases to pytest."""
 
-import signal
-
 import pytest
 
 from tests.ktls_vm.cases import bench, plain, power, tls
@@ -27,10 +25,7 @@ def machine(pytestconfig, lane_dir):
 
 
 @cases.each(_CASES, long=_LONG)
-def test_case(case, machine, pytestconfig):
-    seconds = pytestconfig.option.deadline or (3600 if machine.long else 1200)
-    signal.signal(signal.SIGALRM, lambda *_: pytest.fail(f"the case still ran after {seconds} s"))
-    signal.alarm(seconds)
+def test_case(case, machine):
     try:
         case(machine)
     except BaseException:
@@ -38,5 +33,4 @@ def test_case(case, machine, pytestconfig):
         machine.power_off()
         raise
     finally:
-        signal.alarm(0)
         print(*machine.take_notes(), sep="\n")

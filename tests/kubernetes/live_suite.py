@@ -3,7 +3,9 @@
 import pytest
 
 from tests.kubernetes import cluster_cases, compose_case, sandbox, second_day_case, values_case
-from tests.runner import cases
+from tests.runner import cases, deadline
+
+pytestmark = pytest.mark.deadline(deadline.LONG_SECONDS)
 
 
 @pytest.fixture(scope="session", autouse=True)

@@ -8,8 +8,10 @@ import pytest
 
 from tests.platforms import release_cases
 from tests.platforms.cases import BUILD_SECONDS, CASES
-from tests.runner import cases
+from tests.runner import cases, deadline
 from tests.support import processes, release_files
+
+pytestmark = pytest.mark.deadline(BUILD_SECONDS + deadline.LONG_SECONDS)
 
 
 @pytest.fixture(scope="session")

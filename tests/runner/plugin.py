@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from tests.e2e.case import Skip
-from tests.runner import cases
+from tests.runner import cases, deadline
 from tests.runner.record import Record
 from tests.runner.report import Report
 from tests.support import processes, quick_run
@@ -35,6 +35,7 @@ def pytest_addoption(parser):
     add("--repeat", type=count, default=1, metavar="N", help="run each case N times")
     add("--continue", action="store_true", dest="resume", help="run only the cases that failed or have not run")
     add("--record", type=Path, metavar="FOLDER", help="where the results for --continue are kept")
+    add("--deadline", type=count, metavar="SECONDS", help="fail a case that takes longer")
     add("--lanes", type=count, default=1, metavar="N", help="run cases in N processes")
 
 
@@ -120,7 +121,8 @@ def pytest_runtest_setup(item):
 
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_call(item):
-    return (yield from _translate_skips(item))
+    with deadline.enforced(item):
+        return (yield from _translate_skips(item))
 
 
 @pytest.hookimpl(wrapper=True)

@@ -11,6 +11,7 @@ Options of every suite:
   -x, --exitfirst    stop at the first failure
   --repeat N         run each selected case N times
   --continue         run only the cases that failed or have not run
+  --deadline SECONDS fail a case that takes longer (default 1200, and more for long cases and with --all)
   --quick            leave out the cases that need a JVM, a browser or another large installation
 
 Other options go to pytest. The output has one line per case, and ends in "N passed, N failed, N skipped"."""

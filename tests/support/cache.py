@@ -5,6 +5,7 @@ import fcntl
 import hashlib
 import pathlib
 import shutil
+import signal
 import sys
 import time
 
@@ -34,9 +35,20 @@ def entry(name, sources, build, small=False):
 
 
 @contextlib.contextmanager
+def _outside_deadline():
+    """Pauses the timer of tests/runner/deadline.py. Downloads and builds have timeouts of their own."""
+    remaining, interval = signal.setitimer(signal.ITIMER_REAL, 0)
+    try:
+        yield
+    finally:
+        if remaining:
+            signal.setitimer(signal.ITIMER_REAL, remaining, interval)
+
+
+@contextlib.contextmanager
 def locked(path):
     path.parent.mkdir(parents=True, exist_ok=True)
-    with open(path, "w") as file:
+    with _outside_deadline(), open(path, "w") as file:
         fcntl.flock(file, fcntl.LOCK_EX)
         yield
 
@@ -55,5 +67,6 @@ def fetch(command, folder, timeout, **options):
 def program(name, package):
     """A program of the machine; when it is missing, its Debian package is installed."""
     if shutil.which(name) is None:
-        processes.run([processes.ROOT / "tools/install_packages", "--packages", package], timeout=3600)
+        with _outside_deadline():
+            processes.run([processes.ROOT / "tools/install_packages", "--packages", package], timeout=3600)
     return shutil.which(name)

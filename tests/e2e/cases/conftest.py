@@ -8,8 +8,8 @@ import pytest
 
 from tests.e2e import shares
 from tests.e2e.case import Context
-from tests.runner import cases, plugin
-from tests.support import brokers, cluster, resident_tools, sanitizer_reports
+from tests.runner import cases, deadline, plugin
+from tests.support import brokers, cluster, kafka_tools, resident_tools, sanitizer_reports
 
 # The cases that call this function form one job, so that the shared cluster starts once.
 _CLUSTER = cluster.shared_cluster.__name__
@@ -62,6 +62,9 @@ def pytest_pycollect_makeitem(collector, name, obj):
         assert not context.shared_died(), "the shared broker died"
 
     run.case, run.job = obj, job
+    # The long cases of a share keep the default, so that CI ends in time.
+    if obj.only_with_all or (obj.long and collector.config.option.share is None):
+        pytest.mark.deadline(deadline.LONG_SECONDS)(run)
     if job in _ONE_LANE:
         pytest.mark.xdist_group(job)(run)
     names = [name] if repeat == 1 else [f"{name}[{number}]" for number in range(repeat)]
@@ -114,5 +117,7 @@ def context(request, lane):
     yield lane
     failed = plugin.failed(request.node)
     logs = lane.end_case(failed)
+    if failed and kafka_tools.resident:
+        kafka_tools.resident.close()  # The deadline may have killed the JVM, or interrupted a call.
     print(*lane.take_notes(), *([logs, f"The files are in {lane.work_dir}."] if failed else []), sep="\n")
     sanitizer_reports.expect_none(lane.work_dir)

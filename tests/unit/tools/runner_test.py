@@ -10,10 +10,10 @@ from tests.runner import wrapper
 from tests.support import processes
 
 SUITE = """
-import os, pathlib, pytest
+import concurrent.futures, os, pathlib, pytest, signal, subprocess, time
 from tests.e2e.case import Skip
 from tests.runner import cases
-from tests.support import quick_run
+from tests.support import cache, quick_run
 
 def first(): pass
 def second(): assert pathlib.Path("repaired").exists()
@@ -22,7 +22,21 @@ def skips(): raise Skip("the reason")
 def dies(): os._exit(1)
 def fails_once(): pathlib.Path("made").exists() or pathlib.Path("made").touch() or pytest.fail("once")
 def fails_late(): pass
-LONG = [skips, dies, fails_once, fails_late]
+def spin():
+    while True: time.sleep(0.01)
+def loops():
+    with cache.locked(pathlib.Path("lock")):
+        assert signal.getitimer(signal.ITIMER_REAL)[0] == 0, "a build counts"
+    assert 0 < signal.getitimer(signal.ITIMER_REAL)[0] <= 500
+    shell = subprocess.Popen("sleep 900 & echo; wait", shell=True, stdout=subprocess.PIPE)
+    shell.stdout.readline()
+    # The pool waits for the thread, and the pipe stays open until the grandchild has ended.
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        pool.submit(shell.stdout.read)
+        pool.submit(spin)
+        signal.setitimer(signal.ITIMER_REAL, 0.01)  # A short --deadline could expire before this point.
+        spin()
+LONG = [loops, skips, dies, fails_once, fails_late]
 
 @cases.each_function("s", [first, second, third, *LONG], long=LONG)
 def test_case(case, request):
@@ -68,6 +82,12 @@ class SuiteTest(FolderTest):
         self.expect("fails_late", "fails_late", 0, 1)
         self.expect("dies --lanes=2", "dies", 0, 1)
         self.assertIn("there is no case fourth", self.expect("first fourth", "", 0, 1))
+
+    def test_a_case_that_loops_fails_with_its_stack_and_the_run_continues(self):
+        for lanes in (1, 2):
+            output = self.expect(f"loops skips --deadline=500 --lanes={lanes}", "loops skips", 0, 1, 1)
+            self.assertIn("the case still ran after 500 s", output)
+            self.assertIn(", in loops\n", output)
 
 
 class ShareTest(FolderTest):
