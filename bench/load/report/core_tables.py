@@ -8,7 +8,7 @@ _METRICS = [
     {"mb_per_s": "MB/s", "logins_per_s": "logins per second"},
     {"cpu_s_per_gb": "broker CPU, s/GB", "cpu_us_per_login": "broker CPU per login, µs"},
 ]
-_TABLES: list[Table] = [
+TABLES: list[Table] = [
     (
         {"kafka": "Apache Kafka", "pelton": "Pelton"},
         [(case.name, name, f"`{case.name}`: {label}") for case in core_rows.CASES for name, label in metrics.items()],
@@ -20,4 +20,4 @@ _TABLES: list[Table] = [
 def markdown(document: Document) -> str:
     machine = document["machine"]
     versions = f"Pelton {machine['pelton']} and Apache Kafka {machine['apache_kafka']} on Java {machine['java']}."
-    return render(document, versions, _TABLES)
+    return render(document, versions, TABLES)

@@ -13,7 +13,7 @@ from bench.load.suite.results import KINDS, short, value
 Document = dict[str, Any]
 
 # A published run must have these figures of docs/performance.md: row, metric and label.
-HEADLINES = [
+REQUIRED = [
     ("produce", "cpu_s_per_gb", "Broker CPU to produce 1 GB (Kafka's perf tool, page cache)"),
     ("produce-synced", "mb_per_s", "Synced produce throughput (Kafka's perf tool, 1 producer)"),
     ("flat-fetch-1m", "mb_per_s", "Fetch throughput (1 MiB responses, page cache)"),
@@ -34,11 +34,11 @@ SHOWN_METRICS = [metric for metric in METRICS if metric not in _DETAILS]
 _COLUMNS = {"kafka": "Apache Kafka", "pelton": "Pelton", "raw": "Raw"}
 
 
-def missing_headlines(document: Document) -> list[str]:
-    """Returns the rows of the headline figures that were not measured on both brokers."""
+def missing_rows(document: Document) -> list[str]:
+    """Returns the rows of the required figures that were not measured on both brokers."""
     return [
         row
-        for row, metric, _ in HEADLINES
+        for row, metric, _ in REQUIRED
         if any(value(document["summary"], row, kind, metric) is None for kind in ("pelton", "kafka"))
     ]
 

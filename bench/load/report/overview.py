@@ -7,6 +7,8 @@ from bench.load.report import (
     charts,
     cluster_tables,
     coordinator_tables,
+    core_tables,
+    introductions,
     manual,
     security_tables,
     share_tables,
@@ -23,7 +25,8 @@ from bench.load.suite.results import false_difference_chance, short, value
 _BROKERS = ("pelton", "kafka")
 _HEAD = ["Measurement", "Pelton", "Apache Kafka", "Pelton to Kafka"]
 _NOT_MEASURED = "not measured"
-# Unlike manual.HEADLINES, these rows may be absent from a published run.
+_REPORT = "performance-report.md"
+# Unlike manual.REQUIRED, these rows may be absent from a published run.
 _DEFAULTS = [
     ("defaults-produce", "cpu_s_per_gb", "Broker CPU to produce 1 GB (each broker's own defaults)"),
     ("defaults-produce", "mb_per_s", "Produce throughput (each broker's own defaults)"),
@@ -42,8 +45,10 @@ _COMPARISONS = {
     "share_groups": ("Share groups", share_tables.TABLES, ("produce-to-consumer", "p50_us")),
     "security": ("Logins", security_tables.TABLES, None),
     "latency": ("Fixed rates with each broker's defaults", [tail_tables.LATENCY_TABLE], None),
+    "cores": ("Configured for 16 cores", core_tables.TABLES, None),
 }
-_MORE_IS_BETTER = {"transactions_per_s", *(name for name, about in METRICS.items() if about.better == MORE)}
+_MORE_IS_BETTER = {"transactions_per_s", "logins_per_s", "usable_cores", "follower_usable_cores"}
+_MORE_IS_BETTER |= {name for name, about in METRICS.items() if about.better == MORE}
 _DESCRIBE_THE_LOAD = {"commits", "records_per_fetch", *(name for name, about in METRICS.items() if not about.better)}
 
 
@@ -89,10 +94,13 @@ class _Figure:
         return [self.label, *ranges, self.times()]
 
 
-def showcase_table(shown: showcase.Showcase) -> str:
-    """Returns the README's figures and their source. docs/performance.md has the same text."""
-    document, machine = shown.document, shown.document["machine"]
-    figures = [(_Figure(document, row, metric, label), unit) for row, metric, label, unit in shown.figures]
+def headlines(comparisons: dict[str, Document], docs: str = "") -> str:
+    """Returns the chart, figures and source for the README and docs/performance.md. `docs` is the path to docs/."""
+    if "latency" not in comparisons:
+        return f"{introductions.link('latency', f'{docs}benchmarking.md', '`compare_latency`')} measures the latency.\n"
+    document = comparisons["latency"]
+    machine = document["machine"]
+    figures = [(_Figure(document, row, metric, label), unit) for row, metric, label, unit in showcase.FIGURES]
     rounds = sorted({count for figure, _ in figures for count in figure.rounds()})
     source = (
         "Each broker has its default durability: Pelton syncs before it acknowledges, and Apache Kafka does not. "
@@ -100,8 +108,9 @@ def showcase_table(shown: showcase.Showcase) -> str:
         f"({machine['processor']}) with their clients. Rounds for each figure: {' or '.join(map(str, rounds))}. "
         '"equal" means that the ranges of the rounds overlap.'
     )
-    table = _table([shown.heading, *_HEAD[1:]], [figure.cells(unit) for figure, unit in figures])
-    return f"{table}\n{paragraph(source)}\n"
+    table = _table([showcase.HEADING, *_HEAD[1:]], [figure.cells(unit) for figure, unit in figures])
+    chart = f"![Latency from producer to consumer with each broker's defaults]({docs}{showcase.CHART_FILE})"
+    return f"{chart}\n\n{table}\n{paragraph(source)}\n"
 
 
 def page_sections(document: Document, comparisons: dict[str, Document]) -> dict[str, str]:
@@ -109,12 +118,13 @@ def page_sections(document: Document, comparisons: dict[str, Document]) -> dict[
     separate = list(_comparison_figures(comparisons))
     features = [[*figure.cells(), version(figure.document)] for figure, shown in separate if shown]
     return {
-        "defaults": showcase_table(showcase.choose(document, comparisons)),
+        "defaults": headlines(comparisons),
         "source": paragraph(_source(document)) + "\n",
-        "gains": _headlines(document),
-        "features": _table([*_HEAD, "Version"], features),
+        "gains": _gains(document),
+        "features": _features(features, comparisons),
         "transports": _transports(document),
         "tls": _tls(document),
+        "kernel-tls": _kernel_tls(document),
         "behind": _behind([*_main_figures(document), *(figure for figure, _ in separate)]),
         "method": _method(document),
     }
@@ -129,9 +139,27 @@ def _source(document: Document) -> str:
     )
 
 
-def _headlines(document: Document) -> str:
-    figures = (_Figure(document, *line) for line in (*manual.HEADLINES, *_GAINS, *_DEFAULTS))
+def _gains(document: Document) -> str:
+    figures = (_Figure(document, *line) for line in (*manual.REQUIRED, *_GAINS, *_DEFAULTS))
     return _table(_HEAD, [figure.cells(manual.unit(figure.metric)) for figure in figures])
+
+
+def _features(rows: list[list[str]], comparisons: dict[str, Document]) -> str:
+    """Shows and links only the comparisons that have been published."""
+    links = [
+        f"- {introductions.link(name, _REPORT, title)}\n"
+        for name, (title, _) in introductions.SECTIONS.items()
+        if name in comparisons
+    ]
+    text = "The report has these separate comparisons:\n\n" + "".join(links) if links else ""
+    return text + "\n" + _table([*_HEAD, "Version"], rows) if rows else text
+
+
+def _kernel_tls(document: Document) -> str:
+    if not document.get("guest"):
+        return ""
+    link = f"[counts its work in a virtual machine]({_REPORT}#kernel-tls-counted-in-a-virtual-machine)"
+    return f"Kernel TLS has not been timed on hardware. The report\n{link}.\n"
 
 
 def _tls_label(document: Document, row: str, label: str) -> str:

@@ -43,7 +43,8 @@ class Limit:
 
 @dataclasses.dataclass
 class AgainstBest:
-    """One kind's figure divided by the lowest of several others, all of which must have been measured."""
+    """One kind's figure divided by the lowest of several others, all of which must have been measured. The verdict
+    also has the raw program's ratio, which explains a miss but never changes the target."""
     row: str
     metric: str
     relation: str
@@ -57,7 +58,11 @@ class AgainstBest:
         if ours is None or not all(theirs):
             return None
         ratio = ours / min(theirs)
-        return Verdict(self.row, self.text, f"{ratio:.3g} times", COMPARE[self.relation](ratio, self.factor))
+        measured, raw = f"{ratio:.3g} times", value(results, self.row, "raw", self.metric)
+        if raw is not None and "raw" not in self.others:
+            bound = "ceiling" if self.relation == ">=" else "floor"
+            measured += f"; the raw {bound} is {raw / min(theirs):.3g} times"
+        return Verdict(self.row, self.text, measured, COMPARE[self.relation](ratio, self.factor))
 
 
 @dataclasses.dataclass
@@ -88,26 +93,6 @@ class Target:
 
     def judge(self, results):
         return AgainstBest(self.row, self.metric, self.relation, self.factor, self.text, (self.other,)).judge(results)
-
-
-@dataclasses.dataclass
-class OrNearRaw:
-    """An upper bound against Apache Kafka. If the raw program misses it too, 1.2 times raw takes its place."""
-    row: str
-    metric: str
-    factor: float
-    text: str
-
-    def judge(self, results):
-        ours, raw = (value(results, self.row, kind, self.metric) for kind in ("pelton", "raw"))
-        kafka = value(results, self.row, "kafka", self.metric)
-        if ours is None or not kafka:
-            return None
-        measured, limit = f"{ours / kafka:.3g} times", self.factor * kafka
-        if raw is not None and raw > limit:
-            measured += f"; raw needs {raw / kafka:.3g}, so the target is 1.2 times raw: {ours / raw:.3g} times"
-            limit = 1.2 * raw
-        return Verdict(self.row, self.text, measured, ours <= limit)
 
 
 PEERS = ("librdkafka", "franz-go", "java")
@@ -195,10 +180,10 @@ SECURITY_GOALS = [
 
 # These are the targets of bench/load/run. docs/performance-report.md shows the verdict on each.
 GOALS: list[Any] = [
-    OrNearRaw("defaults-produce", "cpu_s_per_gb", 0.4, "CPU at most 0.4 of Apache Kafka's"),
-    OrNearRaw("defaults-latency", "end_to_end_us", 0.6, "mean latency at most 0.6 of Apache Kafka's"),
-    OrNearRaw("produce", "cpu_s_per_gb", 1 / 4, "CPU at most 1/4 of Apache Kafka's"),
-    OrNearRaw("keyed", "cpu_us_per_record", 1 / 5, "CPU at most 1/5 of Apache Kafka's"),
+    Target("defaults-produce", "cpu_s_per_gb", 0.4, "kafka", "CPU at most 0.4 of Apache Kafka's"),
+    Target("defaults-latency", "end_to_end_us", 0.6, "kafka", "mean latency at most 0.6 of Apache Kafka's"),
+    Target("produce", "cpu_s_per_gb", 1 / 4, "kafka", "CPU at most 1/4 of Apache Kafka's"),
+    Target("keyed", "cpu_us_per_record", 1 / 5, "kafka", "CPU at most 1/5 of Apache Kafka's"),
     *(Target(row, "cpu_s_per_gb", 1 / part, "kafka", f"CPU at most 1/{part} of Apache Kafka's")
       for row, part in (("consume", 4), ("produce-tls", 3), ("consume-tls", 2))),
     Target("flat-fetch-1m-tls", "cpu_s_per_gb", 1.15, "raw", "CPU at most 1.15 times raw"),

@@ -7,7 +7,7 @@ import subprocess
 import time
 
 from bench.load.suite import kernel_tls
-from tests.support import brokers, kafka_tools, processes
+from tests.support import brokers, kafka_tools
 
 
 def facts(work_dir, with_kafka=True):
@@ -39,9 +39,8 @@ def file_system(path):
 
 def _pelton():
     version = _output([brokers.pelton_binary(), "--version"], r"(\d+\.\d+\S*)")
+    # The binary names its own commit. The checkout may have changed since the build, as it does by publishing.
     commit = _output([brokers.pelton_binary(), "--version"], r"\(commit (\S+)\)")
-    if commit == "?":
-        commit = _output(["git", "-C", processes.ROOT, "describe", "--always", "--dirty"], r"(\S+)")
     return f"{version}, commit {commit}"
 
 

@@ -15,7 +15,7 @@ ALSO_BY_DEFAULT = {
 # These samples are slow and no target needs them. --all takes them in every round.
 _OMITTED = {
     *((row, "kafka") for row in ("cold-catch-up", "idle-connections-tls", "start-3gb")),
-    *((row, "raw") for row in ("produce-128k", "produce-synced", "consume-tls")),
+    ("produce-128k", "raw"),
 }
 # These samples are slow, and they hardly vary or no target needs them. --all takes them in every round too.
 _FIRST_ROUND_ONLY = {
@@ -26,6 +26,7 @@ _FIRST_ROUND_ONLY = {
     ),
     *((row, kind) for row in ("waiting-10000", "rebalance-200-java", "overload") for kind in ("kafka", "pelton")),
     *((row, "raw") for row in ("keyed", "latency", "latency-same", "latency-pinned", "latency-polling")),
+    *((row, "raw") for row in ("produce-synced", "consume-tls")),
     ("keyed-synced", "kafka"),
     ("idle-connections-tls", "pelton"),
 }

@@ -29,10 +29,12 @@ class Ratio:
             return None
         unit = " µs" if self.metric.endswith("_us") else ""
         measured = f"{ours / theirs:.3g} times: {short(ours)} against {short(theirs)}{unit}"
-        floor = value(results, self.row, "raw", self.metric) or value(results, _LIGHT, "raw", self.metric)
-        has_floor = self.row.startswith("beside-") or "raw" in results[self.row]
-        if unit and floor and has_floor and self.other != "raw":
+        # The raw broker has no background work, so the load alone is the floor of the latency beside that work.
+        floor = value(results, _LIGHT if unit and self.row.startswith("beside-") else self.row, "raw", self.metric)
+        if floor and self.other != "raw":
             measured += f"; the raw floor is {short(floor)}{unit}"
+        if floor and floor > ours:
+            measured += "; the raw broker did worse than Pelton, so its figure is no true floor"
         # A broker must not reach a target by postponing the work.
         unfinished = results[self.row]["pelton"].get("work_finished", {}).get("min") == 0
         if unfinished:

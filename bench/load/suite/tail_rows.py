@@ -30,6 +30,9 @@ from tests.e2e.case import expect
 
 # These kinds run by default. "baseline" is a second Pelton binary.
 KINDS = ("kafka", "pelton", "raw")
+# The README shows these cases, so they have more rounds than the others.
+HEADLINE_LOADS = {"light": LIGHT, "steady": STEADY, "heavy": HEAVY, "wide": WIDE}
+HEADLINE_ROUNDS = 5
 _BROKERS = ("kafka", "pelton", "baseline")
 _WARM_UP_S = 1
 # A new Pelton broker first grows its journals.
@@ -235,7 +238,8 @@ def _saturated(context: Context, kind: str) -> Sample:
 
 
 def _alone(name: str, load: Load, disk: str = OWN) -> Case:
-    return Case(name, (*_BROKERS, "raw"), _Latency(load, Needs(disk)))
+    case = Case(name, (*_BROKERS, "raw"), _Latency(load, Needs(disk)))
+    return dataclasses.replace(case, rounds=HEADLINE_ROUNDS) if name in HEADLINE_LOADS else case
 
 
 def _beside(name: str, work: type[tail_work.Work]) -> Case:

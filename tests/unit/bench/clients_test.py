@@ -2,6 +2,7 @@
 
 import pathlib
 import shutil
+import subprocess
 import sys
 import tempfile
 import unittest
@@ -10,9 +11,10 @@ from typing import Any
 ROOT = pathlib.Path(__file__).resolve().parents[3]
 sys.path.insert(0, str(ROOT))
 
-from bench.load.report import published  # noqa: E402
+from bench.load.report import introductions, published, showcase  # noqa: E402
 from bench.load.suite import goals, results, usable_cores  # noqa: E402
 from bench.load.suite.comparisons import Comparison  # noqa: E402
+from tests.docs import links  # noqa: E402
 
 FACTS = ["cores", "processor", "kernel", "pelton", "librdkafka", "franz_go", "apache_kafka", "java"]
 METRICS = ["cpu_ns_per_record", "allocations_per_record", "ack_p50_us", "ack_p99_us", "cpu_s_per_gb"]
@@ -20,7 +22,6 @@ METRICS += ["transactions_per_s", "p50_us", "p99_us", "cpu_ms_to_target", "cpu_m
 METRICS += ["cpu_us_per_request", "cpu_us_per_login", "quota_error_percent", "during_of_before"]
 METRICS += ["stall_ms", "cpu_ms_per_s", "in_sync_ms", "leader_ms", "follower_ms", "mb_per_s", "usable_cores"]
 METRICS += ["p99.9_us", "broker_cpu_s_per_gb", "longest_iteration_ms", "longest_stall_ms", "duration_ms"]
-CLIENT_BEGIN = published.marker_of(published.CLIENTS)
 
 
 def verdicts(case: str, metric: str, figures: dict[str, float]) -> list[bool]:
@@ -29,7 +30,8 @@ def verdicts(case: str, metric: str, figures: dict[str, float]) -> list[bool]:
 
 
 def all_samples(figure: float, comparison: Comparison = published.CLIENTS) -> dict[str, Any]:
-    return {case.name: {kind: [dict.fromkeys(METRICS, figure)] for kind in case.kinds} for case in comparison.cases}
+    sample = dict.fromkeys(METRICS, figure)
+    return {case.name: {kind: [sample] * case.rounds for kind in case.kinds} for case in comparison.cases}
 
 
 class Targets(unittest.TestCase):
@@ -55,6 +57,12 @@ class Targets(unittest.TestCase):
             samples = {"light": {"pelton": [{"p99_us": 1}]}, "beside-move": {"pelton": beside}}
             [verdict] = goals.judge(results.summarise(samples), published.LATENCY.goals)
             self.assertEqual(verdict.reached, finished)
+
+    def test_a_raw_figure_above_peltons_is_marked(self) -> None:
+        for raw, marked in ((90, False), (9000, True)):
+            samples = {"steady": {"pelton": [{"p99_us": 100}], "raw": [{"p99_us": raw}]}}
+            [verdict] = goals.judge(results.summarise(samples), published.LATENCY.goals)
+            self.assertEqual("no true floor" in verdict.measured, marked)
 
     def test_growth_is_judged_against_the_smaller_group(self) -> None:
         for large, reached in ((30, True), (31, False)):
@@ -94,35 +102,98 @@ class Publishing(unittest.TestCase):
             shutil.copy(ROOT / name, self.root / name)
         self.page = self.root / published.REPORT
         self.comparison = published.CLIENTS
+        published.publish(self.root, {})
 
-    def publish(self, samples: dict[str, Any], quick: bool = False, failures: tuple[str, ...] = ()) -> None:
-        settings = {"quick": quick, "rounds": 1, "command": "compare_clients"}
-        judged = goals.judge(results.summarise(samples), self.comparison.goals)
-        results.write(self.root / "run.json", dict.fromkeys(FACTS, "1"), settings, samples, judged, failures)
-        published.publish_comparison(self.root, self.comparison, self.root / "run.json")
+    def write_run(self, samples: dict[str, Any], failures: tuple[str, ...] = (), **settings: Any) -> pathlib.Path:
+        name = self.comparison.name
+        settings = {"quick": False, "rounds": 1, "command": f"bench/load/compare_{name}"} | settings
+        results.write(self.root / f"run-{name}.json", dict.fromkeys(FACTS, "1"), settings, samples, [], failures)
+        return self.root / f"run-{name}.json"
 
-    def test_replaces_only_the_client_figures(self) -> None:
-        before = self.page.read_text().partition(CLIENT_BEGIN)[0]
+    def publish(self, samples: dict[str, Any], **options: Any) -> None:
+        published.publish(self.root, {self.comparison.name: self.write_run(samples, **options)})
+
+    def write_all_runs(self) -> dict[str, pathlib.Path]:
+        runs = {}
+        for self.comparison in published.COMPARISONS:
+            runs[self.comparison.name] = self.write_run(all_samples(777, self.comparison))
+        return runs
+
+    def files(self) -> dict[pathlib.Path, str]:
+        return {path: path.read_text() for path in (self.root / "README.md", *self.page.parent.iterdir())}
+
+    def test_adds_only_the_client_figures(self) -> None:
+        before = self.page.read_text().partition(published.END)[0]
         self.publish(all_samples(777))
-        head, _, clients = self.page.read_text().partition(CLIENT_BEGIN)
+        head, _, clients = self.page.read_text().partition(introductions.markdown("clients"))
         self.assertEqual(head, before)
         self.assertIn("| Producer CPU per record, ns | 777 | 777 | 777 | 777 | 777 |", clients)
-        self.assertIn("**missed**", clients)
+        self.assertIn("| 1 times; the raw floor is 1 times | **missed** |", clients)
         self.assertNotIn(self.page, published.stale_files(self.root))
-        self.page.write_text(head + CLIENT_BEGIN + clients.replace("777", "7"))
+        self.page.write_text(head + introductions.markdown("clients") + clients.replace("777", "7"))
         self.assertIn(self.page, published.stale_files(self.root))
 
     def test_replaces_only_the_coordinator_figures(self) -> None:
+        published.publish(self.root, self.write_all_runs())
+        before = self.page.read_text().split("\n## ")
         self.comparison = published.COORDINATORS
-        marker = published.marker_of(self.comparison)
-        head, _, rest = self.page.read_text().partition(marker)
-        self.publish(all_samples(777, self.comparison))
-        text = self.page.read_text()
-        self.assertTrue(text.startswith(head + marker) and text.endswith(rest[rest.index(published.END) :]))
-        self.assertIn("| Transactions per second, 1 producer | 777 | 777 | 777 | 777 |", text)
-        self.assertNotIn(self.page, published.stale_files(self.root))
-        self.page.write_text(text.replace("| 777 | 777 |", "| 777 | 7 |"))
-        self.assertIn(self.page, published.stale_files(self.root))
+        self.publish(all_samples(888, self.comparison))
+        [changed] = [section for section in self.page.read_text().split("\n## ") if section not in before]
+        self.assertIn("| Transactions per second, 1 producer | 888 | 888 | 888 | 888 |", changed)
+
+    def test_the_command_publishes_all_finished_runs_or_none(self) -> None:
+        shutil.copy(ROOT / "bench/load/publish", (script := self.root / "bench/results/publish"))
+        runs = [*self.write_all_runs().values(), shutil.copy(ROOT / published.RESULT_SET, self.root)]
+
+        def run(*files: Any) -> subprocess.CompletedProcess[str]:
+            command = [sys.executable, script, *files]
+            return subprocess.run(command, env={"PYTHONPATH": str(ROOT)}, capture_output=True, text=True)
+
+        before = self.files()
+        self.write_run(all_samples(777, self.comparison), quick=True)
+        self.assertIn("only a complete run of compare_stalls", run(*runs).stderr)
+        self.assertEqual(self.files(), before)
+        self.write_run(all_samples(777, self.comparison))
+        done = run(*runs)
+        self.assertEqual(done.returncode, 0, done.stderr)
+        for comparison in published.COMPARISONS:
+            self.assertIn(introductions.markdown(comparison.name), self.page.read_text())
+            self.assertIn(f"warning: bench/results/{comparison.name}.json comes from 1;", done.stderr)
+        self.assertIn("| `produce`: usable cores (upper bound) | 777 | 777 |", self.page.read_text())
+        self.assertIn("| `idle` | no stall above 20 ms | 777 ms | **missed** |", self.page.read_text())
+
+    def test_a_deleted_result_file_leaves_no_figure_chart_or_link(self) -> None:
+        before, runs = self.files(), self.write_all_runs()
+        published.publish(self.root, runs)
+        self.assertIn(self.page.with_name(showcase.CHART_FILE), self.files())
+        for name in runs:
+            (self.root / published.RESULT_SET.with_stem(name)).unlink()
+        self.assertIn(self.page.with_name(showcase.CHART_FILE), published.stale_files(self.root))
+        published.publish(self.root, {})
+        self.assertEqual(self.files(), before)
+        self.assertNotIn(showcase.CHART_FILE, "".join(before.values()))
+
+    def test_only_generated_text_links_to_the_section_of_a_comparison(self) -> None:
+        others = [path for path in (ROOT / "docs").rglob("*.md") if path != ROOT / published.OVERVIEW]
+        for path in (*others, self.root / "README.md", self.root / published.OVERVIEW):
+            for link in links.relative_links(path):
+                if anchor := link.partition(f"{self.page.name}#")[2]:
+                    self.assertIn(anchor, links.anchors(self.page), path)
+
+    def test_the_links_of_every_comparison_have_a_heading(self) -> None:
+        published.publish(self.root, self.write_all_runs())
+        for comparison in published.COMPARISONS:
+            anchor = introductions.link(comparison.name, "", "").removeprefix("[](#").removesuffix(")")
+            self.assertIn(anchor, links.anchors(self.page) & links.anchors(ROOT / "docs/benchmarking.md"))
+
+    def test_fewer_usable_cores_are_listed_as_behind(self) -> None:
+        self.comparison = published.CORES
+        samples = all_samples(8, self.comparison)
+        for case, cores in (("produce", 4), ("compaction", 12)):
+            samples[case]["pelton"] = [{"usable_cores": cores}]
+        self.publish(samples)
+        [line] = [line for line in (self.root / published.OVERVIEW).read_text().splitlines() if "16 cores" in line]
+        self.assertIn("`produce`: usable cores (upper bound) | 4 ", line)
 
     def test_publishes_the_security_figures(self) -> None:
         self.comparison = published.SECURITY
@@ -133,7 +204,7 @@ class Publishing(unittest.TestCase):
     def test_publishes_the_share_group_figures_with_their_durability(self) -> None:
         self.comparison = published.SHARE_GROUPS
         self.publish(all_samples(777, self.comparison))
-        section = self.page.read_text().partition(published.marker_of(self.comparison))[2].partition(published.END)[0]
+        section = self.page.read_text().partition(introductions.markdown("share_groups"))[2]
         self.assertIn("accepted (synced), ns: 16 members | 777 | 777 |", section)
         self.assertIn("`flush.messages=1`", section)
         self.assertNotIn(self.page, published.stale_files(self.root))
@@ -161,7 +232,7 @@ class Publishing(unittest.TestCase):
         gains, _, behind = (self.root / published.OVERVIEW).read_text().partition(published.overview_marker("behind"))
         self.assertIn("s per GB produced | 50 | 100 | 2.0× less | 1 |", gains)
         [line] = [line for line in behind.splitlines() if "Three brokers" in line]
-        self.assertIn("throughput, MB/s | 50 (1 round) | 100 (1 round) | 2.0× less | 1 |", line)
+        self.assertIn("throughput, MB/s | 50 (1 round) | 100 (100–100) | 2.0× less | 1 |", line)
         self.assertEqual(published.stale_files(self.root), [])
 
     def test_a_few_allocations_are_not_shown_as_none(self) -> None:
@@ -171,6 +242,7 @@ class Publishing(unittest.TestCase):
     def test_refuses_an_incomplete_or_quick_run(self) -> None:
         before, complete = self.page.read_text(), all_samples(1)
         self.assertRaises(ValueError, self.publish, complete, quick=True)
+        self.assertRaises(ValueError, self.publish, complete, command="compare_clients --override pelton.shards=1")
         self.assertRaises(ValueError, self.publish, complete, failures=("client-produce java: failed",))
         self.assertRaises(ValueError, self.publish, {"client-produce": complete["client-produce"]})
         self.assertRaises(ValueError, self.publish, complete | {"client-produce": {"pelton": [{"p50_us": 1}]}})

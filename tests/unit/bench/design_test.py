@@ -29,10 +29,13 @@ class Targets(unittest.TestCase):
             rows: Any = {"latency-synced": {"pelton": [ours], "raw": [100]}}
             self.assertEqual(reached("consumed_p50_us", rows), [expected])
 
-    def test_a_target_below_the_raw_floor_becomes_a_ratio_to_raw(self) -> None:
-        for ours, raw, expected in ((30, 29, True), (31, 29, False), (60, 50, True), (61, 50, False)):
-            rows: Any = {"keyed": {"pelton": [ours], "raw": [raw], "kafka": [150]}}
-            self.assertEqual(reached("cpu_us_per_record", rows), [expected], (ours, raw))
+    def test_the_raw_floor_is_shown_and_does_not_replace_the_target(self) -> None:
+        for ours, raw, expected in ((60, 50, True), (61, 50, False), (92, 83, False), (70, 83, False)):
+            figures = {"pelton": ours, "raw": raw, "kafka": 100}
+            samples = {"defaults-latency": {kind: [{"end_to_end_us": each}] for kind, each in figures.items()}}
+            [verdict] = goals.judge(results.summarise(samples))
+            self.assertEqual(verdict.reached, expected)
+            self.assertEqual(verdict.measured, f"{ours / 100} times; the raw floor is {raw / 100} times")
 
     def test_a_lower_bound(self) -> None:
         for ours, expected in ((100, True), (99, False)):
@@ -52,6 +55,10 @@ class Plan(unittest.TestCase):
             for row, kind in sides:
                 self.assertIn(ROWS[row], sections.choose([]))
                 self.assertGreater(plan.rounds_of(ROWS[row], kind, 3), 0, (row, kind))
+
+    def test_the_default_run_measures_the_raw_floor_of_every_target_that_has_one(self) -> None:
+        for row in goals.split(ROWS.values())[0]:
+            self.assertEqual(plan.rounds_of(row, "raw", 3) > 0, row.has_raw, row.name)
 
     def test_the_raw_broker_gets_peltons_rate_whichever_broker_ran_last(self) -> None:
         run = context.Context(None, quick=True, pair=unittest.mock.MagicMock(), kinds=("kafka", "pelton"))

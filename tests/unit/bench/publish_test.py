@@ -19,7 +19,7 @@ sys.path.insert(0, str(ROOT))
 from bench.load.report import manual, published, showcase, transports  # noqa: E402
 from bench.load.suite import progress, results  # noqa: E402
 
-ROWS = [row for row, _, _ in manual.HEADLINES]
+ROWS = [row for row, _, _ in manual.REQUIRED]
 TEXT_FACTS = ["date", "processor", "virtual", "kernel", "system", "file_system", "pelton", "apache_kafka", "java"]
 MACHINE = dict.fromkeys([*TEXT_FACTS, "openssl", "kernel_tls"], "yes") | {"cores": 2, "memory_gib": 8}
 MACHINE["pelton"] = "9.9.9, commit abc1234"
@@ -48,7 +48,7 @@ class Publish(unittest.TestCase):
         self.overview.write_text(OVERVIEW)
         self.samples = {
             row: {"pelton": [{metric: 111}, {metric: 111}], "kafka": [{metric: 444}, {metric: 444}]}
-            for row, metric, _ in manual.HEADLINES
+            for row, metric, _ in manual.REQUIRED
         }
         self.samples["sustained"] = {"pelton": [{"consumed_p99_us": 111}], "kafka": [{"consumed_p99_us": 444}]}
         self.runner = unittest.mock.Mock(samples=self.samples, failures=[], guest=None)
@@ -77,8 +77,9 @@ class Publish(unittest.TestCase):
         self.run_script("--publish", *ROWS)
         self.assertEqual(list(self.result_set.parent.iterdir()), [self.result_set])
         self.assertEqual(results.read(self.result_set)["samples"], self.samples)
+        self.assertIn("111", self.page.read_text())
         for path in (self.readme, self.page):
-            self.assertRegex(path.read_text(), r"(?s)\ABefore\.\n.*111.*\nAfter\.\n\Z")
+            self.assertRegex(path.read_text(), r"(?s)\ABefore\.\n.*\nAfter\.\n\Z")
             self.assertNotIn("Old figures", path.read_text())
         self.assertIn(f"bench/load/run --publish {' '.join(ROWS)}", self.page.read_text())
         self.assertLessEqual({"111", "444"}, set(xml.etree.ElementTree.parse(self.plot).getroot().itertext()))
@@ -151,22 +152,20 @@ class Publish(unittest.TestCase):
     def test_shows_the_defaults_only_as_measured(self):
         self.run_script("--publish", *ROWS)
         self.assertIn("own defaults) | not measured | not measured |", self.section("gains"))
-        self.assertIn("perf tool | not measured | not measured |", self.readme.read_text())
         self.samples["defaults-produce"] = {
             "pelton": [{"cpu_s_per_gb": 2, "mb_per_s": 10}],
             "kafka": [{"cpu_s_per_gb": 6, "mb_per_s": 20}],
         }
         self.run_script("--publish", *ROWS)
-        self.assertIn("perf tool | 2 s/GB | 6 s/GB | 3.0× less |", self.readme.read_text())
         self.assertIn("own defaults) | 2 s/GB | 6 s/GB | 3.0× less |", self.section("gains"))
         self.assertIn("own defaults) | 10 MB/s | 20 MB/s | **2.0× less (worse)** |", self.section("gains"))
 
-    def publish_latency(self):
+    def publish_latency(self, few_rounds=()):
         """Publishes a run in which Pelton has the higher median and the lower p99, which differs between the cases."""
-        self.page.write_text(self.page.read_text() + published.marker_of(published.LATENCY) + published.END)
         samples = {
             case.name: {
-                kind: [{"p50_us": p50, "p99_us": p99 + index, "broker_cpu_s_per_gb": 5}] * 5
+                kind: [{"p50_us": p50, "p99_us": p99 + index, "broker_cpu_s_per_gb": 5}]
+                * (4 if (case.name, kind) in few_rounds else case.rounds)
                 for kind, p50, p99 in (("pelton", 60, 200), ("kafka", 30, 800), ("raw", 10, 100))
                 if kind in case.kinds
             }
@@ -174,16 +173,19 @@ class Publish(unittest.TestCase):
         }
         settings = {"quick": False, "rounds": 5, "command": "compare_latency"}
         results.write(self.root / "run.json", MACHINE | {"pelton": "10.0.0, commit def5678"}, settings, samples, [], [])
-        published.publish_comparison(self.root, published.LATENCY, self.root / "run.json")
+        published.publish(self.root, {"latency": self.root / "run.json"})
 
     def readme_chart(self):
-        return list(xml.etree.ElementTree.parse(self.page.parent / showcase.CHART).getroot().itertext())
+        return list(xml.etree.ElementTree.parse(self.page.parent / showcase.CHART_FILE).getroot().itertext())
 
-    def test_the_readme_shows_the_main_run_until_a_latency_run_is_published(self):
+    def test_refuses_a_headline_figure_with_fewer_than_five_rounds(self):
         self.run_script("--publish", *ROWS)
-        self.assertIn("with retention | 111 µs | 444 µs | 4.0× less |", self.readme.read_text())
-        self.assertRegex(self.readme.read_text(), r"each\sfigure:\s1\.")
-        self.assertEqual([text for text in self.readme_chart() if text.isdigit()], ["111", "444"])
+        before = self.readme.read_text()
+        for row, kind in itertools.product(("light", "steady", "heavy", "wide"), ("pelton", "kafka")):
+            with self.assertRaisesRegex(ValueError, f"5 rounds of {row};"):
+                self.publish_latency(few_rounds=[(row, kind)])
+        self.assertEqual(self.readme.read_text(), before)
+        self.assertEqual(list(self.result_set.parent.iterdir()), [self.result_set])
 
     def test_a_latency_run_replaces_the_figures_and_the_chart_of_the_readme(self):
         self.run_script("--publish", *ROWS)
@@ -194,7 +196,8 @@ class Publish(unittest.TestCase):
         self.assertIn("| 200 µs | 800 µs | 4.0× less |", readme)
         self.assertIn("| 5 s/GB | 5 s/GB | equal |", readme)
         self.assertRegex(readme, r"each\sfigure:\s5\.")
-        self.assertEqual(readme, f"Before.\n{published.BEGIN}{self.section('defaults')}{published.END}After.\n")
+        shared = self.section("defaults").replace("](", "](docs/")
+        self.assertEqual(readme, f"Before.\n{published.BEGIN}{shared}{published.END}After.\n")
         names = [case.name for case in published.LATENCY.cases]
         bars = [str(p99 + names.index(row)) for row in ("light", "steady", "heavy", "wide") for p99 in (200, 800)]
         self.assertEqual([text for text in self.readme_chart() if text.isdigit()], bars)
@@ -219,7 +222,7 @@ class Publish(unittest.TestCase):
     def test_the_readme_is_short_and_shows_the_generated_chart(self):
         readme = (ROOT / "README.md").read_text()
         self.assertLessEqual(len(readme.splitlines()), 130)
-        self.assertIn(f"](docs/{showcase.CHART})", readme.partition(published.BEGIN)[0])
+        self.assertIn(f"](docs/{showcase.CHART_FILE})", readme.partition("\n## ")[0])
 
     def test_lists_exactly_the_figures_in_which_pelton_is_behind(self):
         self.samples["slow-consumers"] = {
@@ -232,7 +235,7 @@ class Publish(unittest.TestCase):
 
     def test_every_page_and_chart_names_the_measured_commit(self):
         self.run_script("--publish", *ROWS)
-        for path in (self.readme, *self.page.parent.iterdir()):
+        for path in self.page.parent.iterdir():
             self.assertIn("commit abc1234", path.read_text())
 
     def test_the_overview_has_no_hand_written_figure(self):
@@ -246,9 +249,10 @@ class Publish(unittest.TestCase):
 
     def test_finds_every_edited_file(self):
         self.run_script("--publish", *ROWS)
+        self.publish_latency()
         self.assertEqual(published.stale_files(self.root), [])
         for path in (self.readme, self.overview, self.page, self.plot):
-            path.write_text(path.read_text().replace("111", "99"))
+            path.write_text(path.read_text().replace("111", "99").replace("200 µs", "99 µs"))
         self.assertEqual(published.stale_files(self.root), [self.readme, self.overview, self.page, self.plot])
 
     def test_publishes_only_on_request(self):
@@ -269,7 +273,7 @@ class Publish(unittest.TestCase):
                 self.run_script("--publish", *arguments)
         self.runner.run.assert_not_called()
 
-    def test_refuses_a_run_that_lost_a_headline_figure(self):
+    def test_refuses_a_run_that_lost_a_required_figure(self):
         self.samples["latency"]["kafka"] = []
         with self.assertRaisesRegex(SystemExit, "not published: .* latency"):
             self.run_script("--publish", *ROWS)

@@ -1,0 +1,40 @@
+"""The heading and the first paragraph of each comparison's section in docs/performance-report.md."""
+
+from bench.load.report.manual import paragraph
+
+# The sections appear in this order. docs/benchmarking.md has a section with the same title for each.
+SECTIONS = {
+    "latency": ("Latency beside background work", "Pelton syncs before it acknowledges, and Apache Kafka does not."),
+    "stalls": ("Stalls beside long work", "A small producer writes to an unrelated topic during each activity."),
+    "cores": ("Usable cores", "Usable cores are upper bounds, not measured speedups."),
+    "cluster": (
+        "A cluster of three brokers",
+        "Fast failover is off. Synced throughput measures the disk as much as the brokers, and can vary severalfold "
+        "between runs.",
+    ),
+    "failover": ("Failover", "One of three Pelton brokers fails, with and without [fast failover](failover.md)."),
+    "tiered": ("Tiered storage", "A local store delays every request. Apache Kafka has Aiven's plug-in."),
+    "coordinators": (
+        "Transactions and consumer groups",
+        'Both brokers sync every write. "Raw" is two sequential syncs of the same disk.',
+    ),
+    "share_groups": ("Share groups", "Share consumers read a backlog, or wait for single records."),
+    "security": ("Authorization, quotas and logins", "No connection uses TLS."),
+    "clients": (
+        "Client library and I/O backends",
+        'All clients use a Pelton broker on the same machine. In the first table, the column "Pelton" is the client '
+        "library.",
+    ),
+}
+
+
+def link(name: str, page: str, text: str) -> str:
+    """Returns a link to the comparison's section on a page."""
+    anchor = SECTIONS[name][0].lower().replace(",", "").replace("/", "").replace(" ", "-")
+    return f"[{text}]({page}#{anchor})"
+
+
+def markdown(name: str) -> str:
+    title, text = SECTIONS[name]
+    method = link(name, "benchmarking.md", "Benchmarking")
+    return f"\n## {title}\n\n{paragraph(f'{text} {method} describes this comparison.')}\n\n"
