@@ -47,7 +47,8 @@ def _replay(context, partitions, has_idle_offsets):
     broker.stop()
     broker.start().kill9()
     end_ms = int(time.time() * 1000)
-    for index, segment in enumerate(broker.segments("history")):
+    for segment in broker.segments("history"):
+        index = int(segment.parent.name.removeprefix("history-"))
         _append_history(segment, range(index, _PRODUCERS, partitions), end_ms)
     if has_idle_offsets:
         idle_offset = 1 + (_PRODUCERS - _RECENT) // partitions
