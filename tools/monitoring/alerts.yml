@@ -113,10 +113,12 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} rejects group or transaction requests because of their memory limit."
 
+      # Replayed producers can exceed the budget for about 10 minutes, and they refuse nobody.
       - alert: PeltonProducerMemoryFull
         expr: |
           sum without (shard) (increase(pelton_producer_batches_rejected_total[5m])) > 0
-          or pelton_producer_memory_bytes > pelton_producer_memory_limit_bytes
+          or (pelton_producer_memory_bytes > pelton_producer_memory_limit_bytes
+            and pelton_producer_memory_bytes offset 15m > pelton_producer_memory_limit_bytes)
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has no room for producers. Reuse them, or raise pelton.producers.max.bytes."

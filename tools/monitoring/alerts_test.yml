@@ -210,18 +210,20 @@ tests:
           - exp_labels: {consumergroup: stuck, topic: t, severity: warning}
             exp_annotations: {summary: "Group stuck lags in t and commits no progress."}
 
-  - name: Producer state alerts when a leader refuses producers or a follower exceeds its budget.
+  - name: Producer state alerts when a leader refuses producers or a follower stays above its budget.
     interval: 1m
     input_series:
-      - {series: 'pelton_producer_batches_rejected_total{instance="a",shard="0"}', values: 0x9 5x30}
-      - {series: 'pelton_producer_memory_bytes{instance="a"}', values: 75x29 120x10}
-      - {series: 'pelton_producer_memory_limit_bytes{instance="a"}', values: 100x40}
+      - {series: 'pelton_producer_batches_rejected_total{instance="a",shard="0"}', values: 0x9 5x70}
+      - {series: 'pelton_producer_memory_bytes{instance="a"}', values: 75x29 120x10 75x18 120x20}
+      - {series: 'pelton_producer_memory_limit_bytes{instance="a"}', values: 100x80}
     promql_expr_test:
       - expr: *firing
         eval_time: 11m
         exp_samples: &producers [{labels: '{alertname="PeltonProducerMemoryFull"}', value: 1}]
       - {expr: *firing, eval_time: 25m, exp_samples: []}
-      - {expr: *firing, eval_time: 35m, exp_samples: *producers}
+      - {expr: *firing, eval_time: 40m, exp_samples: []}
+      - {expr: *firing, eval_time: 50m, exp_samples: []}
+      - {expr: *firing, eval_time: 76m, exp_samples: *producers}
 
   - name: A short outage of the object store is tolerated, and missing data is not.
     interval: 1m
