@@ -43,7 +43,11 @@ void take_results(Call& call, const Topics& topics, std::set<TopicPartition>& pe
         pending.erase(partition);
         take(partition, entry);
       } else if (!error || is_transient(error)) {
-        error = broker_error(entry.error_code, action + partition_name(partition));
+        if constexpr (requires { entry.error_message; }) {
+          error = result_error(entry, action + partition_name(partition));
+        } else {
+          error = broker_error(entry.error_code, action + partition_name(partition));
+        }
       }
     }
   }

@@ -4,6 +4,7 @@ import struct
 import time
 
 from tests.e2e.case import case, expect, expect_equal
+from tests.e2e.cases.library.cli import _Tool
 from tests.support import kafka_codec
 from tests.support.connection import Connection
 from tests.support.producer_flood import first_batch, flood
@@ -93,3 +94,19 @@ def without_idle_offsets(context):
 def without_idle_offsets_in_many_partitions(context):
     """Each partition has few enough producers for the budget, but their sum does not."""
     _replay(context, partitions=100, has_idle_offsets=False)
+
+
+@case(brokers=_PELTON)
+def too_many_to_describe(context):
+    """The tool prints the broker's reason if the producers of a partition do not fit into a response."""
+    broker = context.own({"pelton.memory.bytes": _LIMIT})
+    with Connection(broker.port) as connection:
+        topic_id = connection.create_topic("history")
+    expect_equal(flood(broker.port, "history", [0]), {0: 1}, "the first batch")
+    broker.stop()
+    broker.start().kill9()
+    _append_history(broker.segments("history")[0], range(400_000), int(time.time() * 1000))
+    broker.start()
+    with Connection(broker.port) as connection:
+        connection.wait_for_leader(topic_id)
+    _Tool("--bootstrap-server", broker.bootstrap).fails("transaction find-hanging", "the response would be too large")
