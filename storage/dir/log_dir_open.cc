@@ -44,6 +44,12 @@ bool never_written(std::string_view text) {
   return text.empty() || text.find('\0') != std::string_view::npos;
 }
 
+// Returns the lines of a meta.properties that an operator writes by hand. Startup adds a directory.id.
+std::string required_properties(const LogDirOptions& options) {
+  return fmt::format("the lines version=1, node.id={} and cluster.id={}", options.node_id,
+                     options.cluster_id.empty() ? "<the id that earlier startups logged>" : options.cluster_id);
+}
+
 // What the file holds is not known: it must not count as missing or damaged, which has its own remedies.
 bool is_unreadable(const Result<std::string>& text) {
   return !text && text.error().code != ENOENT && text.error().code != EFBIG;
@@ -151,7 +157,11 @@ Result<void, std::string> LogDir::State::load_properties() {
   // Formatting ends with a sync before anything else is made here: nobody was told of this cluster.
   if (never_written(*text) && partitions.empty()) return format();
   Result<MetaProperties, std::string> parsed = parse_meta_properties(*text);
-  if (!parsed) return Failure(fmt::format("{}: {}", file, parsed.error()));
+  if (!parsed) {
+    return Failure(fmt::format("{}: {}; restore the file, or correct it so that it has {}", file,
+                               text->empty() ? "the file is empty, but the directory holds partitions" : parsed.error(),
+                               required_properties(options)));
+  }
   properties = *parsed;
   if (auto owned = check_owner(file, properties, options); !owned) return refuse(owned.error());
   if (!properties.directory_id.is_zero()) return {};
@@ -165,10 +175,9 @@ Result<void, std::string> LogDir::State::format() {
   std::string file = path(kMetaPropertiesFile);
   if (!partitions.empty()) {
     return refuse(fmt::format("{}: {} is missing, but the directory holds partitions such as {}; restore "
-                              "the file, or create it with the lines version=1, node.id={} and cluster.id=<the id "
-                              "that earlier startups logged>",
+                              "the file, or create it with {}",
                               options.path, kMetaPropertiesFile,
-                              partitions.front().id.directory_name(), options.node_id));
+                              partitions.front().id.directory_name(), required_properties(options)));
   }
   properties.node_id = options.node_id;
   properties.cluster_id =

@@ -79,7 +79,9 @@ TEST(LogDir, FormatsAgainWhatAPowerLossLeftOfTheFormatting) {
     // With partitions it was formatted once: nothing is made up.
     fs::create_directory(path + "/t-0");
     write_all(path + "/meta.properties", left);
-    EXPECT_NE(open(io, path).error, "");
+    const std::string error = open(io, path, 1, "one").error;
+    EXPECT_TRUE(error.ends_with("so that it has the lines version=1, node.id=1 and cluster.id=one")) << error;
+    EXPECT_EQ(error.contains("the file is empty, but the directory holds partitions"), std::string_view(left).empty());
     fs::remove(path + "/t-0");
   }
 }
