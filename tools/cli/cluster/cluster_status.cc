@@ -16,6 +16,22 @@
 namespace pelton::cli {
 namespace {
 
+bool is_leaderless(const PartitionState* partition) { return partition->leader < 0 && !partition->log_failed; }
+
+std::string leaderless_remedy(const ClusterState& cluster) {
+  // A single node is its own controller, and holds no elections.
+  if (cluster.brokers.size() == 1 && cluster.brokers.contains(cluster.quorum.leader)) {
+    return "Repair or mount their log directory, and restart the broker. If its disk is lost, replace it as "
+           "docs/log-directories.md describes.";
+  }
+  const bool replicated = std::ranges::any_of(
+      cluster.partitions, [](const PartitionState& each) { return is_leaderless(&each) && each.replicas.size() > 1; });
+  return fmt::format(
+      "Start their brokers, and check those for offline log directories. {}, run 'pelton-cli partition elect "
+      "--unclean'.",
+      replicated ? "To let another replica lead" : "If the only replica has lost its data");
+}
+
 // Collects the text and the JSON of the report side by side.
 class StatusReport {
  public:
@@ -80,11 +96,8 @@ class StatusReport {
                               counts[Health::kOffline], counts[Health::kBelowMinIsr],
                               counts[Health::kUnderReplicated]));
     }
-    if (std::ranges::any_of(unhealthy,
-                            [](const PartitionState* each) { return each->leader < 0 && !each->log_failed; })) {
-      add_problem(
-          "Some partitions have no leader. Start their brokers, and check those for offline log directories. To let "
-          "another replica lead, run 'pelton-cli partition elect --unclean'.");
+    if (std::ranges::any_of(unhealthy, is_leaderless)) {
+      add_problem("Some partitions have no leader. " + leaderless_remedy(cluster_));
     }
     const int64_t reassigning = std::ranges::count_if(cluster_.partitions, &PartitionState::reassigning);
     add_table(health_table(cluster_, unhealthy));

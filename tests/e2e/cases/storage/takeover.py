@@ -4,7 +4,7 @@ import shutil
 import time
 
 from tests.e2e.case import await_log, await_that, case, expect, expect_equal
-from tests.support import brokers, kafka_tools, metrics, processes
+from tests.support import brokers, kafka_tools, log_tool, metrics, processes
 from tests.support.connection import Connection
 from tests.support.kafka_codec import batch
 from tests.support.kafka_directory import (
@@ -338,6 +338,9 @@ def unmounted_disk(context):
     def expect_startup(offline, errors):
         broker.start()
         expect_equal(metrics.value(broker, "kafka_offline_log_directories"), offline, "offline directories")
+        if offline:
+            report = log_tool.cluster_status(broker.bootstrap)
+            expect("Repair or mount their log directory" in report and "--unclean" not in report, report)
         with Connection(broker.port) as connection:
             expect_equal(sorted(_produce(connection, topic_id, number) for number in (0, 1)), errors, "produce")
             expect_equal(_produce(connection, connection.create_topic(context.topic(), 2), 1), 0, "a new topic")
