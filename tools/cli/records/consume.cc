@@ -210,10 +210,6 @@ class ConsumeRun {
     while (remaining_ > 0 && !(at_end() && offline_.empty()) && !interrupted() && !output_closed()) {
       if (Error error = check_offline_partitions(consumer)) return error;
       auto records = poll(consumer, guard);
-      if (records.error().code() == ErrorCode::kCorruptMessage) {
-        return {ErrorCode::kCorruptMessage,
-                records.error().message() + "; 'pelton-cli log verify' checks the files of a stopped broker"};
-      }
       if (!records) return records.error();
       if (!records->empty()) {
         if (Error error = print_some(consumer, *records)) return error;
@@ -328,7 +324,7 @@ Error consume_in_group(Arguments& arguments, ConsumeRun& run, Clients& clients) 
   return run.run(*consumer);
 }
 
-Error run_consume(Arguments& arguments) {
+Error consume_topic(Arguments& arguments) {
   if (arguments.has("--share-group")) return consume_in_share_group(arguments);
   ConsumeRun run(arguments);
   Clients clients(arguments);
@@ -341,6 +337,15 @@ Error run_consume(Arguments& arguments) {
   auto consumer = clients.consumer();
   if (!consumer) return consumer.error();
   return run.run(*consumer);
+}
+
+Error run_consume(Arguments& arguments) {
+  Error error = consume_topic(arguments);
+  if (error.code() != ErrorCode::kCorruptMessage) return error;
+  return {ErrorCode::kCorruptMessage,
+          error.message() +
+              "; consume this offset again in a second, which makes the broker check it and repair it from another "
+              "replica. If there is none, stop the broker and run 'pelton-cli log verify'"};
 }
 
 }  // namespace

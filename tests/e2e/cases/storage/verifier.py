@@ -4,7 +4,8 @@ import subprocess
 import time
 
 from tests.e2e.case import Impossible, await_equal, await_log, await_that, case, expect, expect_equal
-from tests.support import log_tool, metrics, page_cache, status
+from tests.support import log_tool, metrics, page_cache, processes, status
+from tests.support.built import built
 from tests.support.connection import Connection
 from tests.support.kafka_codec import batch
 from tests.support.log_tool import fill, flip, positions, segment
@@ -89,6 +90,9 @@ def readers_and_jobs_give_cause(context):
 
     await_that(lambda: fetch(0, 0)["Records"] and _damaged(broker) == 1, "the repeated fetch has caused no finding")
     expect(fetch(0, 0)["Records"] == segment(broker, "read-0").read_bytes(), "a read has changed after the finding")
+    consume = [built("tools/pelton-cli"), "-b", broker.bootstrap, "consume", "read", "--partition", "0"]
+    errors = processes.run([*consume, "--exit-at-end"], timeout=60, check=False).stderr
+    expect("consume this offset again" in errors and "pelton-cli log verify" in errors, errors)
     expect_equal(log_tool.append(broker, topic_id), 20, "the next offset")
     expect_equal(fetch(1, 1)["ErrorCode"], 56, "the error of a lookup")
     _await_damaged(broker, 2)
