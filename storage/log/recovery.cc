@@ -83,12 +83,19 @@ class Loader {
 
   std::unexpected<std::string> refused(const std::string& reason) const {
     parts_.state.note_load_error({EBADMSG});
+    const char* changes = files_.finished_swap ? "Only an interrupted compaction was finished" : "No file was modified";
+    // `pelton-cli log repair` does not repair the metadata log.
+    if (parts_.directory->ends_with("/__cluster_metadata-0")) {
+      return std::unexpected(fmt::format(
+          "{}. {}. Restore the metadata log from a copy. To continue without all metadata changes from the damage on, "
+          "create the empty file {}; the removed bytes are then kept in files named *{}",
+          reason, changes, parts_.path(kAcceptLossMarker), kCutSuffix));
+    }
     return std::unexpected(fmt::format(
         "{}. {}. Put readable files in place, for example from a copy, or stop the broker and run 'pelton-cli log "
         "repair {}' to see what a repair would drop. To continue without these records and all later ones of this "
         "partition, create the empty file {}; the removed bytes are then kept in files named *{}{}",
-        reason, files_.finished_swap ? "Only an interrupted compaction was finished" : "No file was modified",
-        *parts_.directory, parts_.path(kAcceptLossMarker), kCutSuffix,
+        reason, changes, *parts_.directory, parts_.path(kAcceptLossMarker), kCutSuffix,
         parts_.config.remote_storage ? ". Both ways keep the records in the object store" : ""));
   }
 

@@ -123,6 +123,12 @@ class Reader {
         return false;
       }
       outcome = replay_.apply_batch(batch);
+      // The marker removes only invalid batches, so it does not help with a record that the replay rejects.
+      if (!outcome && !proto::validate(batch, {.origin = proto::BatchOrigin::kLog, .check_crc = true})) {
+        outcome.error() += fmt::format("; restore the metadata log from a copy, or create the empty file {}/{} to "
+                                       "continue without all metadata changes from the damage on",
+                                       log_.directory(), storage::kAcceptLossMarker);
+      }
       return outcome.has_value();
     });
     if (!read) return cannot_read(log_.directory(), read.error());

@@ -5,6 +5,7 @@ import json
 from tests.e2e.case import await_log, case, expect, expect_equal
 from tests.support.connection import Connection, batches
 from tests.support.kafka_codec import batch
+from tests.support.log_tool import flip
 
 _NOTICED = "Another process has written to the metadata log"
 
@@ -47,6 +48,7 @@ def _refuse_then_accept(broker, message):
         broker.start()
     except AssertionError as refusal:
         expect(message in str(refusal), str(refusal))
+        expect("accept-data-loss" in str(refusal) and "log repair" not in str(refusal), str(refusal))
         expect_equal(broker.wait(), 1, "exit code")
     else:
         raise AssertionError("the broker starts on a damaged metadata log")
@@ -78,6 +80,16 @@ def accepted_loss_survives_restarts(context):
     with Connection(kafka.port) as connection:
         connection.wait_for_leader(ids[0])
     _expect_topics(kafka, ids[:2])
+
+
+@case(brokers=("pelton",))
+def wrong_crc(context):
+    """After a clean shutdown, only the replay notices damage in an early batch."""
+    broker = context.own()
+    _create(broker, "a", "b", "c")
+    broker.stop()
+    flip(_segments(broker)[0], 80)
+    _refuse_then_accept(broker, "CRC mismatch")
 
 
 @case(brokers=("pelton",))
