@@ -17,7 +17,8 @@ std::string_view explanation_of(Limit limit) {
   switch (limit) {
     case Limit::kResponseSize:
       return "the response would be too large; request fewer resources, groups or partitions at a time, or raise "
-             "queued.max.request.bytes";
+             "queued.max.request.bytes to more than 144 MiB for each shard; each further 144 MiB raises the limit "
+             "again, up to 8 times that size";
     case Limit::kDecompressedBatch:
       return "a batch decompresses to more than the limit; send smaller batches, or raise socket.request.max.bytes if "
              "the codec is not snappy";

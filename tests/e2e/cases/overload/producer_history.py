@@ -3,9 +3,9 @@
 import struct
 import time
 
-from tests.e2e.case import case, expect, expect_equal
-from tests.e2e.cases.library.cli import _Tool
-from tests.support import kafka_codec
+from tests.e2e.case import await_log, case, expect, expect_equal
+from tests.support import kafka_codec, processes
+from tests.support.built import built
 from tests.support.connection import Connection
 from tests.support.producer_flood import first_batch, flood
 
@@ -109,4 +109,7 @@ def too_many_to_describe(context):
     broker.start()
     with Connection(broker.port) as connection:
         connection.wait_for_leader(topic_id)
-    _Tool("--bootstrap-server", broker.bootstrap).fails("transaction find-hanging", "the response would be too large")
+    command = [built("tools/pelton-cli"), "-b", broker.bootstrap, "transaction", "find-hanging"]
+    done = processes.run(command, timeout=60, check=False)
+    expect(done.returncode == 1 and "the response would be too large" in done.stderr, f"{done}")
+    await_log(broker, "raise queued.max.request.bytes to more than 144 MiB for each shard")
