@@ -1,6 +1,7 @@
 #include "broker/core/request/slow_requests.h"
 
 #include <algorithm>
+#include <array>
 #include <cstddef>
 #include <string>
 #include <string_view>
@@ -49,9 +50,9 @@ std::string_view name_of_wait(WaitCause cause, bool on_other_shard) {
 }
 
 // Compares the handler's longest wait with the waits before the handler and after its response.
-Waits all_waits(const Loop& loop, const Request& request, uint64_t sent_ns) {
+Waits all_waits(const Loop& loop, const Request& request, const std::array<uint64_t, kStages>& stages,
+                uint64_t sent_ns) {
   const RequestTimes& times = request.times();
-  const auto stages = stage_durations(times, sent_ns);
   const auto stage = [&](Stage which) { return stages[static_cast<size_t>(which)]; };
   Waits all;
   all.offer({WaitCause::kMemory}, times.unread_ns);
@@ -72,7 +73,8 @@ Waits all_waits(const Loop& loop, const Request& request, uint64_t sent_ns) {
 }
 
 SlowRequest describe_slow_request(BrokerShard& home, const Request& request, uint64_t sent_ns) {
-  const Waits waits = all_waits(home.shard.loop(), request, sent_ns);
+  const auto stages = stage_durations(request.times(), sent_ns);
+  const Waits waits = all_waits(home.shard.loop(), request, stages, sent_ns);
   const Wait& wait = waits.longest();
   const bool on_other_shard = wait.cause == WaitCause::kShard && wait.id >= 0 && wait.id != home.shard.id();
   const PartitionRef& partition = wait.partition.index >= 0 ? wait.partition : request.subject();
@@ -97,7 +99,7 @@ SlowRequest describe_slow_request(BrokerShard& home, const Request& request, uin
           .intended_ns = request.waits().intended_ns(),
           .unread_ns = request.times().unread_ns,
           .throttle_ms = request.throttle_ms(),
-          .stage_ns = stage_durations(request.times(), sent_ns)};
+          .stage_ns = stages};
 }
 
 void log_slow_request(const Request& request, const SlowRequest& slow) {
