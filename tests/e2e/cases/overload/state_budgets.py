@@ -50,7 +50,9 @@ def recent_producers(context):
             expect_equal(connection.produce(hot, 0, first_batch(0, 0))["BaseOffset"], 0, "the offset of a retry")
         expect_equal(flood(broker.port, "hot", [1000 + restarts]), {0: 1}, "a new producer")
         expect_equal(len(_producers(broker, "quiet")), 50, "quiet producers")
-        expect_equal(_charged(broker), 750 + restarts, "charged producers")
+        expect_equal(len(_producers(broker, "hot")), 700 + restarts, "hot producers")
+        # A replay packs producers from 7/8 of the budget on, so the charge depends on the order of the loads.
+        expect(690 <= _charged(broker) <= 750 + restarts, f"{_charged(broker)} producers are charged")
 
 
 @case(brokers=_PELTON)
