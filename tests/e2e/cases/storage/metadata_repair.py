@@ -86,10 +86,16 @@ def accepted_loss_survives_restarts(context):
 def wrong_crc(context):
     """After a clean shutdown, only the replay notices damage in an early batch."""
     broker = context.own()
-    _create(broker, "a", "b", "c")
+    ids = _create(broker, "a", "b")
+    intact_bytes = _segments(broker)[0].stat().st_size
+    # Records of a topic that the damage hides would cause another refusal.
+    with Connection(broker.port) as connection:
+        for number in range(60):
+            connection.create_topic(f"empty-{number}")
     broker.stop()
-    flip(_segments(broker)[0], 80)
+    flip(_segments(broker)[0], intact_bytes + 80)
     _refuse_then_accept(broker, "CRC mismatch")
+    _expect_restarts(broker, ids)
 
 
 @case(brokers=("pelton",))
