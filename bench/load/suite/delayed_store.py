@@ -11,6 +11,7 @@ import http.server
 import multiprocessing
 import os
 import pathlib
+import threading
 import time
 import urllib.parse
 from typing import Any
@@ -60,8 +61,10 @@ class _Handler(http.server.BaseHTTPRequestHandler):
     def do_PUT(self) -> None:
         path, left = self._file(), int(self.headers["Content-Length"])
         path.parent.mkdir(parents=True, exist_ok=True)
+        # As in S3, a reader gets the whole old object or the whole new one.
+        partial = self.server.bucket.with_name(f"upload-{threading.get_ident()}")
         source, sink = os.pipe()
-        with path.open("wb", buffering=0) as file, open(source, "rb"), open(sink, "wb"):
+        with partial.open("wb", buffering=0) as file, open(source, "rb"), open(sink, "wb"):
             fcntl.fcntl(sink, fcntl.F_SETPIPE_SZ, _BUFFER_BYTES)
             left -= file.write(self.rfile.read1(min(left, _BUFFER_BYTES)))  # This empties the read buffer.
             while left:
@@ -71,6 +74,7 @@ class _Handler(http.server.BaseHTTPRequestHandler):
                 left -= piped
                 while piped:
                     piped -= os.splice(source, file.fileno(), piped)
+        partial.replace(path)
         self._respond(200, headers={"ETag": '"0"'})
 
     def do_DELETE(self) -> None:

@@ -4,6 +4,7 @@ test(
   args : [
     '-m', 'unittest',
     'tests/unit/bench/clients_test.py',
+    'tests/unit/bench/delayed_store_test.py',
     'tests/unit/bench/design_test.py',
     'tests/unit/bench/load_test.py',
     'tests/unit/bench/page_test.py',
