@@ -23,6 +23,12 @@ class Verdict:
     reached: bool
 
 
+def beside_limit(figure: float, limit: float) -> str:
+    """Returns the figure with 3 significant digits, or with more if it would otherwise read as the limit."""
+    texts = [f"{figure:.{digits}g}" for digits in range(3, 7)]
+    return next((text for text in texts if float(text) != limit), texts[-1])
+
+
 @dataclasses.dataclass
 class Limit:
     """Pelton's own figure against a number."""
@@ -38,7 +44,7 @@ class Limit:
         if got is None:
             return None
         return Verdict(self.row, self.text or f"{self.metric} {self.relation} {self.limit:g} {self.unit}",
-                       f"{got:.3g} {self.unit}", COMPARE[self.relation](got, self.limit))
+                       f"{beside_limit(got, self.limit)} {self.unit}", COMPARE[self.relation](got, self.limit))
 
 
 @dataclasses.dataclass
@@ -58,7 +64,7 @@ class AgainstBest:
         if ours is None or not all(theirs):
             return None
         ratio = ours / min(theirs)
-        measured, raw = f"{ratio:.3g} times", value(results, self.row, "raw", self.metric)
+        measured, raw = f"{beside_limit(ratio, self.factor)} times", value(results, self.row, "raw", self.metric)
         if raw is not None and "raw" not in self.others:
             bound = "ceiling" if self.relation == ">=" else "floor"
             measured += f"; the raw {bound} is {raw / min(theirs):.3g} times"
@@ -78,7 +84,8 @@ class Growth:
         large, small = (value(results, row, "pelton", self.metric) for row in (self.row, self.smaller_row))
         if large is None or not small:
             return None
-        return Verdict(self.row, self.text, f"{large / small:.3g} times", large / small <= self.factor)
+        ratio = large / small
+        return Verdict(self.row, self.text, f"{beside_limit(ratio, self.factor)} times", ratio <= self.factor)
 
 
 @dataclasses.dataclass

@@ -4,7 +4,7 @@ import dataclasses
 from typing import Any
 
 from bench.load.suite import tail_rows
-from bench.load.suite.goals import COMPARE, Verdict
+from bench.load.suite.goals import COMPARE, Verdict, beside_limit
 from bench.load.suite.results import short, value
 
 _LIGHT = "light"
@@ -28,7 +28,7 @@ class Ratio:
         if ours is None or not theirs:
             return None
         unit = " µs" if self.metric.endswith("_us") else ""
-        measured = f"{ours / theirs:.3g} times: {short(ours)} against {short(theirs)}{unit}"
+        measured = f"{beside_limit(ours / theirs, self.factor)} times: {short(ours)} against {short(theirs)}{unit}"
         # The raw broker has no background work, so the load alone is the floor of the latency beside that work.
         floor = value(results, _LIGHT if unit and self.row.startswith("beside-") else self.row, "raw", self.metric)
         if floor and self.other != "raw":

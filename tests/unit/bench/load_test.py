@@ -80,6 +80,10 @@ class Verdicts(unittest.TestCase):
         for ours, expected in ((2.0, True), (2.1, False)):
             self.assertEqual([verdict.reached for verdict in goals.judge(summaries(cpu(ours), cpu(8.0)))], [expected])
 
+    def test_a_figure_near_its_limit_is_not_rounded_to_it(self):
+        for ours, expected in ((2.0, "0.25 times"), (2.001, "0.2501 times"), (1.999, "0.2499 times")):
+            self.assertEqual([verdict.measured for verdict in goals.judge(summaries(cpu(ours), cpu(8.0)))], [expected])
+
     def test_what_was_not_measured_gets_no_verdict(self):
         self.assertEqual(goals.judge(summaries(cpu(1), [])), [])
         self.assertEqual(goals.judge({}), [])
