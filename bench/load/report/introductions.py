@@ -4,9 +4,17 @@ from bench.load.report.manual import paragraph
 
 # The sections appear in this order. docs/benchmarking.md has a section with the same title for each.
 SECTIONS = {
-    "latency": ("Latency beside background work", "Pelton syncs before it acknowledges, and Apache Kafka does not."),
+    "latency": (
+        "Latency beside background work",
+        "Pelton syncs before it acknowledges, and Apache Kafka does not. A native client sends every millisecond, with "
+        "the load of each [case](design/benchmarks.md#latency-beside-background-work).",
+    ),
     "stalls": ("Stalls beside long work", "A small producer writes to an unrelated topic during each activity."),
-    "cores": ("Usable cores", "Usable cores are upper bounds, not measured speedups."),
+    "cores": (
+        "Usable cores",
+        "The brokers are configured for 16 cores, whatever the machine has. Usable cores are a broker's CPU time "
+        "divided by that of its busiest thread. They are upper bounds, not measured speedups, and can exceed 16.",
+    ),
     "cluster": (
         "A cluster of three brokers",
         "Fast failover is off. Synced throughput measures the disk as much as the brokers, and can vary severalfold "

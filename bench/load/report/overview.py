@@ -31,7 +31,7 @@ _DEFAULTS = [
     ("defaults-produce", "cpu_s_per_gb", "Broker CPU to produce 1 GB (each broker's own defaults)"),
     ("defaults-produce", "mb_per_s", "Produce throughput (each broker's own defaults)"),
     ("defaults-latency", "end_to_end_us", "Mean latency of single records (each broker's own defaults)"),
-    ("sustained", "consumed_p99_us", "p99 latency at 20 MB/s with retention (each broker's own defaults)"),
+    ("sustained", "consumed_p99_us", "p99 latency of Java clients at 20 MB/s (each broker's own defaults, 1 round)"),
 ]
 _GAINS = [
     ("flat-synced-16x16", "mb_per_s", "Synced produce throughput (16 producers, 16 partitions)"),
@@ -44,7 +44,11 @@ _COMPARISONS = {
     "coordinators": ("Coordinators", coordinator_tables.TABLES, ("transactions-16", "transactions_per_s")),
     "share_groups": ("Share groups", share_tables.TABLES, ("produce-to-consumer", "p50_us")),
     "security": ("Logins", security_tables.TABLES, None),
-    "latency": ("Fixed rates with each broker's defaults", [tail_tables.LATENCY_TABLE], None),
+    "latency": (
+        "Fixed rates with each broker's defaults",
+        [tail_tables.LATENCY_TABLE, tail_tables.DURATION_TABLE],
+        None,
+    ),
     "cores": ("Configured for 16 cores", core_tables.TABLES, None),
 }
 _MORE_IS_BETTER = {"transactions_per_s", "logins_per_s", "usable_cores", "follower_usable_cores"}
@@ -84,14 +88,17 @@ class _Figure:
         text = self.times()
         return f"**{text} (worse)**" if self.is_behind() else text
 
-    def cells(self, unit: str = "") -> list[str]:
+    def cells(self, unit: str = "", *, ranges: bool = False) -> list[str]:
         if not self.values():
             return [self.label, _NOT_MEASURED, _NOT_MEASURED, ""]
-        return [self.label, *(f"{short(each)} {unit}".strip() for each in self.values()), self.ratio()]
+        texts = self._ranges() if ranges else [short(each) for each in self.values()]
+        return [self.label, *(f"{text} {unit}".strip() for text in texts), self.ratio()]
 
     def cells_with_ranges(self) -> list[str]:
-        ranges = (manual.cell(self.document, self.row, kind, self.metric) for kind in _BROKERS)
-        return [self.label, *ranges, self.times()]
+        return [self.label, *self._ranges(), self.times()]
+
+    def _ranges(self) -> list[str]:
+        return [manual.cell(self.document, self.row, kind, self.metric) for kind in _BROKERS]
 
 
 def headlines(comparisons: dict[str, Document], docs: str = "") -> str:
@@ -106,9 +113,9 @@ def headlines(comparisons: dict[str, Document], docs: str = "") -> str:
         "Each broker has its default durability: Pelton syncs before it acknowledges, and Apache Kafka does not. "
         f"Pelton {version(document)}, and Apache Kafka {machine['apache_kafka']} shared {machine['cores']} cores "
         f"({machine['processor']}) with their clients. Rounds for each figure: {' or '.join(map(str, rounds))}. "
-        '"equal" means that the ranges of the rounds overlap.'
+        'Their range is in parentheses, and "equal" means that the ranges overlap.'
     )
-    table = _table([showcase.HEADING, *_HEAD[1:]], [figure.cells(unit) for figure, unit in figures])
+    table = _table([showcase.HEADING, *_HEAD[1:]], [figure.cells(unit, ranges=True) for figure, unit in figures])
     chart = f"![Latency from producer to consumer with each broker's defaults]({docs}{showcase.CHART_FILE})"
     return f"{chart}\n\n{table}\n{paragraph(source)}\n"
 

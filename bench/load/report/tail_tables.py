@@ -24,6 +24,7 @@ def _lines(metrics: dict[str, str]) -> list[tuple[str, str, str]]:
 
 
 LATENCY_TABLE: Table = (_BROKERS | {"raw": "Raw floor"}, _lines(_LATENCY))
+DURATION_TABLE: Table = (_BROKERS, _lines({"work_s": _WORK["work_s"]}))
 _WORK_TABLE: Table = (_BROKERS, _lines(_WORK))
 
 

@@ -125,10 +125,10 @@ class OpenLatency:
 
     def sample(self, context, kind):
         broker = context.access(kind, self.tls)
-        most = self._saturation(context, context.kinds[-1] if kind == "raw" else kind)
+        most = own = self._saturation(context, context.kinds[-1] if kind == "raw" else kind)
         if self.same_load:
             most = min(self._saturation(context, each) for each in context.kinds)
-        return {**({} if kind == "raw" else {"saturation_per_s": most}), **self._at_share(context, broker, most)}
+        return {**({} if kind == "raw" else {"saturation_per_s": own}), **self._at_share(context, broker, most)}
 
     def _at_share(self, context, broker, most):
         rate = max(int(most * self.share), 1)

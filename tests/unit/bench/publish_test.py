@@ -192,9 +192,9 @@ class Publish(unittest.TestCase):
         self.publish_latency()
         readme = self.readme.read_text()
         self.assertIn("| 20 MB/s, 8 partitions, with retention | Pelton |", readme)
-        self.assertIn("| 60 µs | 30 µs | **2.0× more (worse)** |", readme)
-        self.assertIn("| 200 µs | 800 µs | 4.0× less |", readme)
-        self.assertIn("| 5 s/GB | 5 s/GB | equal |", readme)
+        self.assertIn("| 60 (60–60) µs | 30 (30–30) µs | **2.0× more (worse)** |", readme)
+        self.assertIn("| 200 (200–200) µs | 800 (800–800) µs | 4.0× less |", readme)
+        self.assertIn("| 5 (5–5) s/GB | 5 (5–5) s/GB | equal |", readme)
         self.assertRegex(readme, r"each\sfigure:\s5\.")
         shared = self.section("defaults").replace("](", "](docs/")
         self.assertEqual(readme, f"Before.\n{published.BEGIN}{shared}{published.END}After.\n")
@@ -252,7 +252,7 @@ class Publish(unittest.TestCase):
         self.publish_latency()
         self.assertEqual(published.stale_files(self.root), [])
         for path in (self.readme, self.overview, self.page, self.plot):
-            path.write_text(path.read_text().replace("111", "99").replace("200 µs", "99 µs"))
+            path.write_text(path.read_text().replace("111", "99").replace("200) µs", "99) µs"))
         self.assertEqual(published.stale_files(self.root), [self.readme, self.overview, self.page, self.plot])
 
     def test_publishes_only_on_request(self):
