@@ -55,7 +55,7 @@ def render(document: Document, versions: str, tables: list[Table]) -> str:
     """Returns the setup, the tables, the targets and the failed samples of any comparison."""
     machine, settings = document["machine"], document["settings"]
     setup = (
-        f"These figures come from one run of `{settings['command']}` with {rounds(settings)}, on "
+        f"These figures come from `{settings['command']}` with {rounds(settings)}, on "
         f"{machine['cores']} cores of {machine['processor']} and Linux {machine['kernel']}. The versions are {versions}"
     )
     lines = [textwrap.fill(setup, 120, break_on_hyphens=False)]

@@ -29,7 +29,6 @@ _DETAILS = {
     "ack_p99_us",
     "start_us_per_partition",
     "other_max_us",
-    "saturation_per_s",
 }
 SHOWN_METRICS = [metric for metric in METRICS if metric not in _DETAILS]
 _COLUMNS = {"kafka": "Apache Kafka", "pelton": "Pelton", "raw": "Raw"}

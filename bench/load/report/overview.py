@@ -31,7 +31,7 @@ _DEFAULTS = [
     ("defaults-produce", "cpu_s_per_gb", "Broker CPU to produce 1 GB (each broker's own defaults)"),
     ("defaults-produce", "mb_per_s", "Produce throughput (each broker's own defaults)"),
     ("defaults-latency", "end_to_end_us", "Mean latency of single records (each broker's own defaults)"),
-    ("sustained", "consumed_p99_us", "p99 latency of Java clients at 20 MB/s (each broker's own defaults, 1 round)"),
+    ("sustained", "consumed_p99_us", "p99 latency of Java clients at 20 MB/s (each broker's own defaults)"),
 ]
 _GAINS = [
     ("flat-synced-16x16", "mb_per_s", "Synced produce throughput (16 producers, 16 partitions)"),
@@ -113,7 +113,7 @@ def headlines(comparisons: dict[str, Document], docs: str = "") -> str:
         "Each broker has its default durability: Pelton syncs before it acknowledges, and Apache Kafka does not. "
         f"Pelton {version(document)}, and Apache Kafka {machine['apache_kafka']} shared {machine['cores']} cores "
         f"({machine['processor']}) with their clients. Rounds for each figure: {' or '.join(map(str, rounds))}. "
-        'Their range is in parentheses, and "equal" means that the ranges overlap.'
+        'Parentheses show the lowest and highest round, and "equal" means that these ranges overlap.'
     )
     table = _table([showcase.HEADING, *_HEAD[1:]], [figure.cells(unit, ranges=True) for figure, unit in figures])
     chart = f"![Latency from producer to consumer with each broker's defaults]({docs}{showcase.CHART_FILE})"

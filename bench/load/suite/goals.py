@@ -24,9 +24,9 @@ class Verdict:
 
 
 def beside_limit(figure: float, limit: float) -> str:
-    """Returns the figure with 3 significant digits, or with more if it would otherwise read as the limit."""
+    """Returns the figure with 3 significant digits, or with more if rounding would take it to or past the limit."""
     texts = [f"{figure:.{digits}g}" for digits in range(3, 7)]
-    return next((text for text in texts if float(text) != limit), texts[-1])
+    return next((text for text in texts if (float(text) - limit) * (figure - limit) > 0), texts[-1])
 
 
 @dataclasses.dataclass

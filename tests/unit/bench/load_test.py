@@ -83,6 +83,7 @@ class Verdicts(unittest.TestCase):
     def test_a_figure_near_its_limit_is_not_rounded_to_it(self):
         for ours, expected in ((2.0, "0.25 times"), (2.001, "0.2501 times"), (1.999, "0.2499 times")):
             self.assertEqual([verdict.measured for verdict in goals.judge(summaries(cpu(ours), cpu(8.0)))], [expected])
+        self.assertEqual(goals.beside_limit(0.3334, 1 / 3), "0.3334")
 
     def test_what_was_not_measured_gets_no_verdict(self):
         self.assertEqual(goals.judge(summaries(cpu(1), [])), [])
