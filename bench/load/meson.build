@@ -59,6 +59,7 @@ load_names = [
   'latency_probe',
   'load_generator',
   'long_poll',
+  'modelled_disk',
   'overload',
   'paced_load',
   'raw_broker',

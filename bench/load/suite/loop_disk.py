@@ -42,9 +42,11 @@ def attach(stack: contextlib.ExitStack, image: pathlib.Path) -> pathlib.Path:
     return device
 
 
-def mount(stack: contextlib.ExitStack, file_system: str, device: pathlib.Path, root: pathlib.Path) -> None:
+def mount(
+    stack: contextlib.ExitStack, file_system: str, device: pathlib.Path, root: pathlib.Path, options: str = "defaults"
+) -> None:
     root.mkdir()
-    run("mount", "-t", file_system, device, root)
+    run("mount", "-t", file_system, "-o", options, device, root)
     stack.callback(run, "umount", root)
 
 
