@@ -7,8 +7,10 @@
 // input and ends with the end of that input, so the caller can fit it to other work. One JSON object follows.
 //
 // usage: paced_load --port n --topic name [--partitions 8] [--records 20] [--value-bytes 1000] [--interval-us 1000]
-//                   [--consume 1] [--limit-s 600]
-// With --consume 0 there is no consumer, and the acknowledgement counts as the delivery.
+//                   [--consume 1] [--limit-s 600] [--trace 0]
+// With --consume 0 there is no consumer, and the acknowledgement counts as the delivery. With --trace 1, the
+// report also lists the due time on CLOCK_MONOTONIC and the latency of each interval's last record, from the start of
+// the load, so that the caller can choose any window afterwards.
 #include <fmt/core.h>
 #include <poll.h>
 #include <unistd.h>
@@ -17,9 +19,11 @@
 #include <cstdint>
 #include <cstdio>
 #include <deque>
+#include <iterator>
 #include <limits>
 #include <map>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "bench/load/client/broker_errors.h"
@@ -36,6 +40,8 @@ constexpr int64_t kNever = std::numeric_limits<int64_t>::max();
 constexpr size_t kMaxInFlight = 5;
 constexpr int64_t kMaxRequestBytes = 900'000;
 constexpr int64_t kDrainS = 20;
+// A load with a longer interval still checks its standard input this often.
+constexpr int64_t kInputIntervalNs = 20'000'000;
 
 struct PacedLoad {
   int64_t partitions;
@@ -43,6 +49,7 @@ struct PacedLoad {
   int64_t value_bytes;
   int64_t interval_ns;
   bool consumes;
+  bool traces;
 };
 
 // Records are numbered from 0 in the order of their due times. Record n belongs to partition n % partitions.
@@ -69,10 +76,11 @@ class PacedLoop final : public PipelinedConnection::Reader {
     producer_.end();
     consumer_.end();
     generator_.run([&] { return producer_.ended() && consumer_.ended(); }, [] { return kNever; }, kDrainS);
-    fmt::print(R"({{"seconds": {:.3f}, "due_bytes": {}, "delivered_bytes": {}, "latency_us": {}, "generator": {}}})"
+    fmt::print(R"({{"seconds": {:.3f}, "due_bytes": {}, "delivered_bytes": {}, "latency_us": {}, "generator": {}{}}})"
                "\n",
                generator_.seconds(), (window_end_ - window_begin_) * load_.value_bytes,
-               delivered_in_window_ * load_.value_bytes, latency_.json_us(), generator_.json(late_, latency_));
+               delivered_in_window_ * load_.value_bytes, latency_.json_us(), generator_.json(late_, latency_),
+               trace_json());
   }
 
   void on_answer(PipelinedConnection& from, Bytes frame) override {
@@ -112,7 +120,7 @@ class PacedLoop final : public PipelinedConnection::Reader {
 
   int64_t due_ns(int64_t record) const { return begin_ns_ + record / load_.records * load_.interval_ns; }
 
-  // Sends the due records, and returns the time at which the next ones are due.
+  // Sends the due records, and returns the time of the next call.
   uint64_t tick() {
     const int64_t now = monotonic_ns();
     if (due_ns(due_) <= now) {
@@ -120,9 +128,20 @@ class PacedLoop final : public PipelinedConnection::Reader {
       if (due_ >= window_begin_ && in_flight_.size() < kMaxInFlight) late_.add_ns(now - due_ns(due_));
       while (due_ns(due_) <= now) due_ += load_.records;
       produce();
-      read_input();
     }
-    return static_cast<uint64_t>(due_ns(due_));
+    if (next_tick_ns_ <= now) {
+      read_input();
+      next_tick_ns_ = std::min(now + kInputIntervalNs, due_ns(due_));
+    }
+    return static_cast<uint64_t>(window_end_ == kNever ? next_tick_ns_ : now);
+  }
+
+  std::string trace_json() const {
+    if (!load_.traces) return "";
+    std::string pairs;
+    for (const auto& [due, latency] : trace_ns_)
+      fmt::format_to(std::back_inserter(pairs), "{}[{}, {}]", pairs.empty() ? "" : ", ", due / 1000, latency / 1000);
+    return fmt::format(R"(, "trace_us": [{}])", pairs);
   }
 
   void read_input() {
@@ -204,6 +223,7 @@ class PacedLoop final : public PipelinedConnection::Reader {
   void deliver(int64_t record, int64_t now) {
     require(record < sent_, "the topic has records of another producer");
     ++delivered_;
+    if (load_.traces && (record + 1) % load_.records == 0) trace_ns_.emplace_back(due_ns(record), now - due_ns(record));
     if (record < window_begin_) return;
     latency_.add_ns(now - due_ns(record));
     if (window_end_ == kNever) ++delivered_in_window_;
@@ -220,6 +240,8 @@ class PacedLoop final : public PipelinedConnection::Reader {
   int32_t session_ = 0;
   int32_t epoch_ = 0;
   int64_t begin_ns_ = 0;
+  int64_t next_tick_ns_ = 0;
+  std::deque<std::pair<int64_t, int64_t>> trace_ns_;  // Each entry has a due time and a latency.
   // The following members count records.
   int64_t due_ = 0;
   int64_t sent_ = 0;
@@ -243,7 +265,8 @@ int main(int argc, char** argv) {
                        .records = options.number("--records", 20),
                        .value_bytes = options.number("--value-bytes", 1000),
                        .interval_ns = options.number("--interval-us", 1000) * 1000,
-                       .consumes = options.number("--consume", 1) != 0};
+                       .consumes = options.number("--consume", 1) != 0,
+                       .traces = options.number("--trace", 0) != 0};
   const int64_t limit_s = options.number("--limit-s", 600);
   options.done();
   require(std::min({load.partitions, load.records, load.value_bytes, load.interval_ns, limit_s}) > 0,

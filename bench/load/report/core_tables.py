@@ -15,9 +15,14 @@ TABLES: list[Table] = [
     )
     for metrics in _METRICS
 ]
+_PACING_TABLE: Table = (
+    {"pelton": "Pelton", "unpaced": "Pacing off"},
+    [("tiered-uploads", "mb_per_s", "`tiered-uploads`: MB/s")],
+)
 
 
 def markdown(document: Document) -> str:
     machine = document["machine"]
     versions = f"Pelton {machine['pelton']} and Apache Kafka {machine['apache_kafka']} on Java {machine['java']}."
-    return render(document, versions, TABLES)
+    has_unpaced = "unpaced" in document["summary"].get("tiered-uploads", {})
+    return render(document, versions, [*TABLES, _PACING_TABLE] if has_unpaced else TABLES)

@@ -9,6 +9,11 @@ SECTIONS = {
         "Pelton syncs before it acknowledges, and Apache Kafka does not. A native client sends every millisecond, with "
         "the load of each [case](design/benchmarks.md#latency-beside-background-work).",
     ),
+    "background": (
+        "Speed of background work",
+        "Each kind of work runs beside small synced writes, and is timed until it is durable. The "
+        "[cases](design/benchmarks.md#speed-of-background-work) use three disks.",
+    ),
     "stalls": ("Stalls beside long work", "A small producer writes to an unrelated topic during each activity."),
     "cores": (
         "Usable cores",

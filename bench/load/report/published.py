@@ -4,6 +4,7 @@ import pathlib
 from collections.abc import Container, Mapping
 
 from bench.load.report import (
+    background_tables,
     charts,
     client_tables,
     cluster_tables,
@@ -22,6 +23,8 @@ from bench.load.report import (
     timeline,
 )
 from bench.load.suite import (
+    background_goals,
+    background_rows,
     client_rows,
     cluster_rows,
     coordinator_rows,
@@ -65,7 +68,14 @@ FAILOVER = Comparison(
     "failover", failover_rows.CASES, cluster_rows.take_sample, goals.FAILOVER_GOALS, failover_tables.markdown
 )
 TIERED = Comparison("tiered", tiered_rows.CASES, cluster_rows.take_sample, goals.TIERED_GOALS, tiered_tables.markdown)
-CORES = Comparison("cores", core_rows.CASES, cluster_rows.take_sample, goals.CORE_GOALS, core_tables.markdown)
+CORES = Comparison(
+    "cores",
+    core_rows.CASES,
+    cluster_rows.take_sample,
+    goals.CORE_GOALS,
+    core_tables.markdown,
+    optional_kinds=("unpaced",),
+)
 LATENCY = Comparison(
     "latency",
     tail_rows.CASES,
@@ -74,6 +84,15 @@ LATENCY = Comparison(
     tail_tables.markdown,
     optional_kinds=("baseline",),
     add_options=tail_rows.add_options,
+)
+BACKGROUND = Comparison(
+    "background",
+    background_rows.CASES,
+    cluster_rows.take_sample,
+    background_goals.GOALS,
+    background_tables.markdown,
+    optional_kinds=("baseline",),
+    add_options=background_rows.add_options,
 )
 STALLS = Comparison(
     "stalls",
@@ -84,7 +103,19 @@ STALLS = Comparison(
     optional_kinds=("baseline",),
     add_options=stall_rows.add_options,
 )
-COMPARISONS = (CLIENTS, COORDINATORS, SHARE_GROUPS, SECURITY, CLUSTER, FAILOVER, TIERED, CORES, LATENCY, STALLS)
+COMPARISONS = (
+    CLIENTS,
+    COORDINATORS,
+    SHARE_GROUPS,
+    SECURITY,
+    CLUSTER,
+    FAILOVER,
+    TIERED,
+    CORES,
+    LATENCY,
+    BACKGROUND,
+    STALLS,
+)
 _BY_NAME = {comparison.name: comparison for comparison in COMPARISONS}
 
 

@@ -1,4 +1,4 @@
-"""The options with which a comparison measures a second Pelton binary, as the kind "baseline"."""
+"""The variants of Pelton in a comparison: "baseline" is a second binary, and "unpaced" has pacing turned off."""
 
 import argparse
 import pathlib
@@ -6,6 +6,8 @@ import sys
 from collections.abc import Sequence
 
 from tests.support import brokers
+
+UNPACED = {"pelton.disk.step.us": "-1"}
 
 
 def add_options(parser: argparse.ArgumentParser) -> None:
@@ -36,4 +38,6 @@ def binary(arguments: argparse.Namespace, kind: str) -> pathlib.Path:
 
 
 def overrides(arguments: argparse.Namespace, kind: str) -> dict[str, str]:
-    return dict(arguments.baseline_override if kind == "baseline" else arguments.override)
+    if kind == "baseline":
+        return dict(arguments.baseline_override)
+    return dict(arguments.override) | (UNPACED if kind == "unpaced" else {})

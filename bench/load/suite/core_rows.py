@@ -10,7 +10,7 @@ import time
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from bench.load.suite import application_rows, cluster_rows, measure, pair, security_rows, usable_cores
+from bench.load.suite import application_rows, baseline, cluster_rows, measure, pair, security_rows, usable_cores
 from bench.load.suite.client_rows import Case, Sample
 from bench.load.suite.context import MIB, Context
 from bench.load.suite.delayed_store import DelayedStore
@@ -21,6 +21,7 @@ from tests.support.connection import Connection
 
 _CORES = _CLIENTS = 16
 _IN_FLIGHT = 5
+_WITH_UNPACED = (*cluster_rows.KINDS, "unpaced")
 _LARGE_BATCH = 1_000_000  # This is librdkafka's default batch.size.
 _POOLS = ["num.network.threads", "num.io.threads", "num.replica.fetchers", "num.recovery.threads.per.data.dir"]
 _POOLS += ["log.cleaner.threads", "remote.log.manager.copier.thread.pool.size"]
@@ -38,7 +39,7 @@ class Brokers:
 
     def __init__(self, work_dir: pathlib.Path, cleanup: contextlib.ExitStack, _quick: bool) -> None:
         self._work_dir = work_dir
-        self._cleanups = {kind: cleanup.enter_context(contextlib.ExitStack()) for kind in cluster_rows.KINDS}
+        self._cleanups = {kind: cleanup.enter_context(contextlib.ExitStack()) for kind in _WITH_UNPACED}
         self._running: dict[str, dict[object, Any]] = {}
 
     def get(self, setup: Callable[[str, pathlib.Path], Any], kind: str) -> Any:
@@ -84,9 +85,10 @@ def _two_shards(kind: str, folder: pathlib.Path) -> Iterator[Any]:
 def _tiered_node(kind: str, folder: pathlib.Path) -> Iterator[Any]:
     with (
         contextlib.closing(DelayedStore(folder / "bucket")) as store,
-        contextlib.closing(pair.make(kind, folder)) as broker,
+        contextlib.closing(pair.make("pelton" if kind == "unpaced" else kind, folder)) as broker,
     ):
         settings = tiered_plugin.settings(store.bucket) if kind == "kafka" else tiered.settings() | store.settings()
+        settings |= baseline.UNPACED if kind == "unpaced" else {}
         broker.bucket = store.bucket
         broker.start(_SETTINGS | settings, environment=_environment(kind))
         yield broker
@@ -287,7 +289,7 @@ def _case(name: str, load: Callable[..., Sample], *arguments: object, setup: Any
             load(context, server, *arguments)  # This warms up the JVM.
         return load(context, server, *arguments)
 
-    return Case(name, cluster_rows.KINDS, sample)
+    return Case(name, _WITH_UNPACED if load is _uploads else cluster_rows.KINDS, sample)
 
 
 # Recovery restarts the broker, which loses its warm-up, so it is the last case of its setup.

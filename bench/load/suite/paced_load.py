@@ -1,4 +1,4 @@
-"""The fixed-rate loads of bench/load/compare_latency, and the process of programs/paced_load.cc that sends one."""
+"""The fixed-rate loads of the latency comparisons, and the process of programs/paced_load.cc that sends one."""
 
 import contextlib
 import dataclasses
@@ -86,13 +86,19 @@ class Client:
 
 @contextlib.contextmanager
 def running(
-    load: Load, port: int, topic: str, limit_s: float, consume: bool = True, host: str = processes.LOOPBACK
+    load: Load,
+    port: int,
+    topic: str,
+    limit_s: float,
+    consume: bool = True,
+    host: str = processes.LOOPBACK,
+    trace: bool = False,
 ) -> Iterator[Client]:
     """The program fails if end() has not been called after `limit_s`."""
     command = [measure.PROGRAMS / "paced_load", "--port", port, "--topic", topic, "--partitions", load.partitions]
     command += ["--records", load.records_per_s * load.interval_ms // 1000, "--interval-us", load.interval_ms * 1000]
     command += ["--value-bytes", load.value_bytes, "--consume", int(consume), "--limit-s", int(limit_s)]
-    command += ["--host", host]
+    command += ["--host", host, *(["--trace", 1] if trace else [])]
     pipe = subprocess.PIPE
     with processes.spawn(command, stdin=pipe, stdout=pipe, stderr=pipe, text=True) as child:
         try:

@@ -13,19 +13,9 @@ from typing import Any
 from bench.load.suite import baseline, measure, paced_load, pair, tail_work
 from bench.load.suite.client_rows import Case, Sample
 from bench.load.suite.context import Context, touch_memory
+from bench.load.suite.disks import EXT4, IOPS, OWN, XFS
 from bench.load.suite.paced_load import HEAVY, LIGHT, STEADY, WIDE, Load
-from bench.load.suite.tail_subjects import (
-    CHECK_INTERVAL_S,
-    EXT4,
-    IOPS,
-    OWN,
-    XFS,
-    Needs,
-    Subject,
-    Subjects,
-    segment_sizes,
-    wait_until,
-)
+from bench.load.suite.tail_subjects import CHECK_INTERVAL_S, Needs, Subject, Subjects, segment_sizes, wait_until
 from tests.e2e.case import expect
 
 # These kinds run by default. "baseline" is a second Pelton binary.
@@ -80,7 +70,8 @@ class Bench:
             self._started[kind] = self.subjects.start(kind, needs, self._held)
         with self.subjects.awake(kind):
             if kind == "kafka" and self._jvm_warm_up_s:
-                self._warm_up_jvm(self._started[kind])
+                warm_up_jvm(self._started[kind], self._jvm_warm_up_s)
+                self._jvm_warm_up_s = 0
             yield self._started[kind]
 
     @contextlib.contextmanager
@@ -88,30 +79,29 @@ class Bench:
         """The raw broker has no retention, so it gets a new topic for each sample."""
         subject = self._started[kind]
         if kind == "raw":
-            name = _new_topic(subject, dataclasses.replace(load, has_retention=False))
+            name = new_topic(subject, dataclasses.replace(load, has_retention=False))
             try:
                 yield name
             finally:
                 subject.delete_topic(name)
             return
         if kind not in self._topics:
-            self._topics[kind] = _new_topic(subject, load)
+            self._topics[kind] = new_topic(subject, load)
         yield self._topics[kind]
 
-    def _warm_up_jvm(self, subject: Subject) -> None:
-        seconds = self._jvm_warm_up_s
-        print(f"Warming up Apache Kafka for {seconds:g} s", flush=True)
-        for load, share in _JVM_WARM_UP:
-            topic = _new_topic(subject, dataclasses.replace(load, has_retention=load is STEADY))
-            with paced_load.running(load, subject.broker.port, topic, seconds + 60) as client:
-                client.begin()
-                time.sleep(seconds * share)
-                client.end()
-            subject.delete_topic(topic)
-        self._jvm_warm_up_s = 0
+
+def warm_up_jvm(subject: Subject, seconds: float) -> None:
+    print(f"Warming up Apache Kafka for {seconds:g} s", flush=True)
+    for load, share in _JVM_WARM_UP:
+        topic = new_topic(subject, dataclasses.replace(load, has_retention=load is STEADY))
+        with paced_load.running(load, subject.broker.port, topic, seconds + 60) as client:
+            client.begin()
+            time.sleep(seconds * share)
+            client.end()
+        subject.delete_topic(topic)
 
 
-def _new_topic(subject: Subject, load: Load) -> str:
+def new_topic(subject: Subject, load: Load) -> str:
     name = f"load{time.monotonic_ns()}"
     topic_id = subject.create_topic(name, load.partitions, load.configs())
     if load.has_retention:
@@ -145,13 +135,13 @@ class _Latency:
             retains = self.load.has_retention and kind != "raw"
             limit_s = bench.seconds + tail_work.LIMIT_S + 60
             with (
-                bench.subjects.limited(self.needs.disk),
+                bench.subjects.disks.limited(self.needs.disk),
                 paced_load.running(self.load, subject.broker.port, topic, limit_s) as client,
             ):
                 is_new = context.round == 0 and kind in ("pelton", "baseline")
                 usual_s = _AFTER_FREEING_S if _returns_free_memory() else _WARM_UP_S
                 usual_s = _FIRST_WARM_UP_S if is_new else usual_s
-                time.sleep(_PACED_DELETION_WARM_UP_S if retains and kind == "pelton" else usual_s)
+                time.sleep(_PACED_DELETION_WARM_UP_S if retains and kind != "kafka" else usual_s)
                 segments = segment_sizes(subject.log_dirs[0], topic) if retains else {}
                 sample = _measure(subject, client, work, bench.seconds)
                 if retains:

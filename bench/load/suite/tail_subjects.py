@@ -1,4 +1,4 @@
-"""The servers of bench/load/compare_latency, and the disks that they use."""
+"""The servers of bench/load/compare_latency."""
 
 import argparse
 import contextlib
@@ -8,21 +8,19 @@ import os
 import pathlib
 import tempfile
 import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any
 
-from bench.load.suite import baseline, loop_disk, pair, throttled_disk
+from bench.load.suite import baseline, pair
+from bench.load.suite.disks import OWN, Disks
 from bench.load.suite.raw_broker import RawBroker
 from tests.e2e.case import expect
 from tests.support import brokers, kraft, metrics
 from tests.support.cluster import Cluster
 from tests.support.connection import Connection
 
-# The disk OWN is the file system of the work directory.
-OWN, EXT4, XFS, IOPS = "own", "ext4", "xfs", "iops"
-WRITES_PER_S = 3000
 CHECK_INTERVAL_S = 0.25
-_PROMPT_WORK = dict.fromkeys(
+PROMPT_WORK = dict.fromkeys(
     [
         "log.retention.check.interval.ms",
         "log.initial.task.delay.ms",
@@ -35,6 +33,7 @@ _PROMPT_WORK = dict.fromkeys(
 _MEMBER_DEFAULTS = dict.fromkeys(
     ["broker.heartbeat.interval.ms", "replica.fetch.backoff.ms", "log.cleaner.dedupe.buffer.size", *kraft.FEW_THREADS]
 )
+KAFKA_HEAP, KAFKA_FLAGS = "1g", ["-Xms1g", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20"]
 _NO_SUCH_REPLICA = (3, 9)  # These are UNKNOWN_TOPIC_OR_PARTITION and REPLICA_NOT_AVAILABLE.
 
 
@@ -55,7 +54,7 @@ class Subject:
     log_dirs: list[pathlib.Path]
     cluster: Any = None
 
-    def create_topic(self, name: str, partitions: int, configs: dict[str, int]) -> bytes:
+    def create_topic(self, name: str, partitions: int, configs: Mapping[str, object]) -> bytes:
         """Returns the topic's id when all its partitions accept requests."""
         self.prefer_first_directory(name, partitions)
         if self.cluster:
@@ -132,24 +131,8 @@ class Subjects:
 
     def __init__(self, work_dir: pathlib.Path, cleanup: contextlib.ExitStack, arguments: argparse.Namespace) -> None:
         self._work_dir, self._cleanup, self._arguments = work_dir, cleanup, arguments
-        self._roots = {OWN: work_dir}
-        self._throttled: throttled_disk.ThrottledDisk | None = None
-
-    def add_disk(self, disk: str) -> None:
-        """Call this before the first server starts. It raises UnsupportedError if the disk cannot be mounted."""
-        if disk in self._roots:
-            return
-        if disk == IOPS:
-            self._throttled = self._cleanup.enter_context(throttled_disk.mounted())
-            self._roots[disk] = self._throttled.path
-        else:
-            self._roots[disk] = self._cleanup.enter_context(loop_disk.mounted(disk, self._work_dir))
-
-    def limited(self, disk: str) -> contextlib.AbstractContextManager[None]:
-        """Outside this context, the disk IOPS runs at full speed."""
-        if disk == IOPS and self._throttled:
-            return self._throttled.limited(writes_per_s=WRITES_PER_S)
-        return contextlib.nullcontext()
+        self.disks = Disks(work_dir, cleanup)
+        self._roots = self.disks.roots
 
     def start(self, kind: str, needs: Needs, held: contextlib.ExitStack) -> Subject:
         """Returns a server that lasts at least until `held` closes."""
@@ -174,14 +157,14 @@ class Subjects:
         log_dirs = [on_disk / name for name in ("first", "second")[: 1 + needs.second_directory]]
         own = {"log.dirs": ",".join(map(str, log_dirs))}
         if needs.second_broker:
-            cluster = held.enter_context(contextlib.closing(_cluster(work_dir, ["pelton"] * 2, overrides)))
+            cluster = held.enter_context(contextlib.closing(quiet_cluster(work_dir, ["pelton"] * 2, overrides)))
             for node in cluster.brokers.values():
                 node.binary = binary
             cluster.brokers[1].overrides |= own
             return Subject(cluster.start().brokers[1], log_dirs, cluster)
         broker = held.enter_context(contextlib.closing(brokers.Pelton(work_dir)))
         broker.binary = binary
-        return Subject(broker.start(_PROMPT_WORK | metrics.listener() | own | overrides), log_dirs)
+        return Subject(broker.start(PROMPT_WORK | metrics.listener() | own | overrides), log_dirs)
 
     def _kafka_subject(self, needs: Needs) -> Subject:
         cluster = self._kafka
@@ -193,11 +176,12 @@ class Subjects:
 
     @functools.cached_property
     def _kafka(self) -> Any:
-        cluster = self._cleanup.enter_context(contextlib.closing(_cluster(self._work_dir / "cluster", ["kafka"], {})))
+        cluster = quiet_cluster(self._work_dir / "cluster", ["kafka"], {})
+        self._cleanup.callback(cluster.close)
         log_dirs = [*(root / "kafka" for root in self._roots.values()), self._work_dir / "kafka-2"]
         node = cluster.brokers[1]
         node.overrides["log.dirs"] = ",".join(map(str, log_dirs))
-        node.heap, node.jvm_flags = "1g", ["-Xms1g", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20"]
+        node.heap, node.jvm_flags = KAFKA_HEAP, KAFKA_FLAGS
         cluster.start()
         node.pause()
         return cluster
@@ -216,8 +200,8 @@ class Subjects:
                     node.pause()
 
 
-def _cluster(work_dir: pathlib.Path, kinds: list[str], overrides: dict[str, str]) -> Any:
+def quiet_cluster(work_dir: pathlib.Path, kinds: list[str], overrides: dict[str, str]) -> Any:
     """The session outlasts any pause of a broker, and the idle controller does not write to the disk."""
-    settings = _MEMBER_DEFAULTS | _PROMPT_WORK | overrides
+    settings = _MEMBER_DEFAULTS | PROMPT_WORK | overrides
     controller = {"metadata.max.idle.interval.ms": 0}
     return Cluster(work_dir, kinds, settings, controller_overrides=controller, session_ms=3_600_000)

@@ -1,4 +1,4 @@
-"""The background work that runs beside the light load of bench/load/compare_latency."""
+"""The background work that runs beside the measured loads of bench/load/compare_latency and compare_background."""
 
 import contextlib
 import functools
@@ -17,10 +17,18 @@ from tests.support.connection import Connection
 # A measurement is extended until its work has finished, but not beyond this time.
 LIMIT_S = 30
 _PARTITIONS = 4
-_SEGMENTS = {"segment.bytes": 32 * MIB}
+SEGMENTS = {"segment.bytes": 32 * MIB}
 _BACKLOG_BYTES = 400_000_000
 _BULK = paced_load.Load(_PARTITIONS, 40_000, 1000, 1024 * MIB, has_retention=False, interval_ms=4)
-_COMPACTED_PARTITIONS, _KEYED_BATCHES = 16, 8
+_KEYED_BATCHES = 8
+
+
+def fill(port: int, topic: str, partitions: int, size: int, records_per_batch: int = 500) -> int:
+    """Produces about `size` bytes to an existing topic, and returns their exact number."""
+    options = ["--port", port, "--topic", topic, "--existing", 1, "--partitions", partitions]
+    options += ["--connections", partitions, "--in-flight", 5, "--records", records_per_batch]
+    options += ["--requests", size // (records_per_batch * pair.RECORD)]
+    return int(measure.program("load_generator", "produce", *options)["bytes"])
 
 
 class Work:
@@ -28,18 +36,24 @@ class Work:
 
     needs = Needs()
     is_continuous = False  # Continuous work lasts as long as the measurement.
-    size = 0
+    size = _BACKLOG_BYTES
 
-    def __init__(self, subject: Subject) -> None:
+    def __init__(self, subject: Subject, size: int | None = None, configs: dict[str, int] | None = None) -> None:
+        """prepare() approximates `size`, and adds `configs` to those of the topic."""
         self.subject, self.topic = subject, f"work{time.monotonic_ns()}"
+        self.size, self._configs = size or self.size, configs or {}
 
     def prepare(self, held: contextlib.ExitStack, _seconds: float) -> None:
         """Creates the topic before the measurement. `held` closes after it."""
-        self._create(held, _PARTITIONS, _SEGMENTS)
+        self._create(held, _PARTITIONS, SEGMENTS)
         self._fill(self.subject.broker.port, self.subject.log_dirs[0])
 
     def start(self) -> None:
         raise NotImplementedError
+
+    def has_begun(self) -> bool:
+        """The clock of compare_background starts when this holds."""
+        return True
 
     def finished(self) -> bool:
         """This is polled during the measurement, so it must be cheap."""
@@ -49,16 +63,14 @@ class Work:
         raise NotImplementedError
 
     def _create(self, held: contextlib.ExitStack, partitions: int, configs: dict[str, int]) -> bytes:
-        topic_id = self.subject.create_topic(self.topic, partitions, configs)
+        topic_id = self.subject.create_topic(self.topic, partitions, configs | self._configs)
         held.callback(self.subject.delete_topic, self.topic)
         return topic_id
 
     def _fill(self, port: int, log_dir: pathlib.Path) -> None:
-        options = ["--port", port, "--topic", self.topic, "--existing", 1, "--partitions", _PARTITIONS]
-        options += ["--connections", _PARTITIONS, "--in-flight", 5, "--records", 500]
-        measure.program("load_generator", "produce", *options, "--requests", _BACKLOG_BYTES // (500 * pair.RECORD))
+        sent = fill(port, self.topic, _PARTITIONS, self.size)
         self.size = self._stored_bytes(log_dir)
-        expect(self.size > 0.99 * _BACKLOG_BYTES, f"{log_dir} has only {self.size} bytes of {self.topic}")
+        expect(self.size >= sent, f"{log_dir} has only {self.size} bytes of {self.topic}")
 
     def _stored_bytes(self, log_dir: pathlib.Path) -> int:
         return sum(segment_sizes(log_dir, self.topic).values())
@@ -89,13 +101,16 @@ class Bulk(Work):
 class Compaction(Work):
     """Each log has one closed segment, in which every key appears twice."""
 
+    size = 250_000_000
+
     def prepare(self, held: contextlib.ExitStack, _seconds: float) -> None:
         batches = _keyed_batches()
         self._segment_bytes = 2 * sum(map(len, batches))
-        self.size = _COMPACTED_PARTITIONS * self._segment_bytes
-        topic_id = self._create(held, _COMPACTED_PARTITIONS, {"segment.bytes": self._segment_bytes})
+        self._partitions = max(round(self.size / self._segment_bytes), 1)
+        self.size = self._partitions * self._segment_bytes
+        topic_id = self._create(held, self._partitions, {"segment.bytes": self._segment_bytes})
         with Connection(self.subject.broker.port, timeout=60) as connection:
-            for partition in range(_COMPACTED_PARTITIONS):
+            for partition in range(self._partitions):
                 for batch in (*batches, *batches, batches[0]):
                     expect_equal(connection.produce(topic_id, partition, batch)["ErrorCode"], 0, "the error of Produce")
         expect_equal(self.done_bytes(), 0, "the compacted bytes before the measurement")
@@ -109,7 +124,7 @@ class Compaction(Work):
 
     def done_bytes(self) -> int:
         done = 0
-        for partition in range(_COMPACTED_PARTITIONS):
+        for partition in range(self._partitions):
             with contextlib.suppress(FileNotFoundError):  # Compaction is replacing the segment.
                 first = self.subject.log_dirs[0] / f"{self.topic}-{partition}" / f"{0:020}.log"
                 done += self._segment_bytes * (first.stat().st_size < 0.51 * self._segment_bytes)
@@ -139,7 +154,7 @@ class Deletion(Work):
 
     def _create(self, held: contextlib.ExitStack, partitions: int, configs: dict[str, int]) -> bytes:
         self._deleted = False
-        topic_id = self.subject.create_topic(self.topic, partitions, configs)
+        topic_id = self.subject.create_topic(self.topic, partitions, configs | self._configs)
         held.callback(lambda: (self.subject.await_deletion if self._deleted else self.subject.delete_topic)(self.topic))
         return topic_id
 
@@ -178,7 +193,7 @@ class CatchUp(Work):
     def prepare(self, held: contextlib.ExitStack, _seconds: float) -> None:
         self._leader = self.subject.cluster.brokers[2]
         self.subject.prefer_first_directory(self.topic, _PARTITIONS)
-        self.subject.cluster.create_topic(self.topic, [[self._leader.id]] * _PARTITIONS, _SEGMENTS)
+        self.subject.cluster.create_topic(self.topic, [[self._leader.id]] * _PARTITIONS, SEGMENTS)
         held.callback(self.subject.delete_topic, self.topic)
         self._fill(self._leader.port, self._leader.data_dir)
 

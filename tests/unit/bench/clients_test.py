@@ -22,6 +22,7 @@ METRICS += ["transactions_per_s", "p50_us", "p99_us", "cpu_ms_to_target", "cpu_m
 METRICS += ["cpu_us_per_request", "cpu_us_per_login", "quota_error_percent", "during_of_before"]
 METRICS += ["stall_ms", "cpu_ms_per_s", "in_sync_ms", "leader_ms", "follower_ms", "mb_per_s", "usable_cores"]
 METRICS += ["p99.9_us", "broker_cpu_s_per_gb", "longest_iteration_ms", "longest_stall_ms", "duration_ms"]
+METRICS += ["alone_p99_us", "growth_mb_per_s", "produced_mb_per_s", "joined", "join_s"]
 
 
 def verdicts(case: str, metric: str, figures: dict[str, float]) -> list[bool]:
@@ -54,13 +55,13 @@ class Targets(unittest.TestCase):
     def test_unfinished_background_work_misses_the_latency_target(self) -> None:
         for finished in (True, False):
             beside = [{"p99_us": 1, "work_finished": each} for each in (1, 1, int(finished))]
-            samples = {"light": {"pelton": [{"p99_us": 1}]}, "beside-move": {"pelton": beside}}
+            samples = {"light": {"pelton": [{"p99_us": 1}]}, "beside-bulk": {"pelton": beside}}
             [verdict] = goals.judge(results.summarise(samples), published.LATENCY.goals)
             self.assertEqual(verdict.reached, finished)
 
     def test_a_raw_figure_above_peltons_is_marked(self) -> None:
         for raw, marked in ((90, False), (9000, True)):
-            samples = {"steady": {"pelton": [{"p99_us": 100}], "raw": [{"p99_us": raw}]}}
+            samples = {"heavy": {"pelton": [{"p99_us": 100}], "kafka": [{"p99_us": 900}], "raw": [{"p99_us": raw}]}}
             [verdict] = goals.judge(results.summarise(samples), published.LATENCY.goals)
             self.assertEqual("no true floor" in verdict.measured, marked)
 

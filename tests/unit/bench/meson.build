@@ -3,6 +3,7 @@ test(
   python,
   args : [
     '-m', 'unittest',
+    'tests/unit/bench/background_test.py',
     'tests/unit/bench/clients_test.py',
     'tests/unit/bench/delayed_store_test.py',
     'tests/unit/bench/design_test.py',
