@@ -10,9 +10,19 @@ from tests.compatibility import (
     stored_backup,
     stored_cluster,
     stored_data,
+    stored_idle,
+    stored_losses,
     stored_profiles,
     stored_restored,
 )
+
+# Each of these archives has a module that writes and checks it.
+_MODULES = {
+    "cluster_losses.tar.xz": stored_losses,
+    "idle.tar.xz": stored_idle,
+    "profiles.tar.xz": stored_profiles,
+    "restored.tar.xz": stored_restored,
+}
 
 
 def check_interface(kind, work_dir):
@@ -35,11 +45,8 @@ def all_cases():
             if state.format_version >= 4:
                 cases[f"{name}.restore"] = functools.partial(cases[name], restore_controller=True)
             continue
-        if archive.name == "profiles.tar.xz":
-            cases[name] = functools.partial(stored_profiles.check_archive, archive)
-            continue
-        if archive.name == "restored.tar.xz":
-            cases[name] = functools.partial(stored_restored.check_archive, archive)
+        if archive.name in _MODULES:
+            cases[name] = functools.partial(_MODULES[archive.name].check_archive, archive)
             continue
         cases[name] = functools.partial(stored_data.check_archive, archive)
         # The backup of a killed broker lacks an unknown part of the last writes.

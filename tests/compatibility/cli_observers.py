@@ -5,7 +5,7 @@ import json
 import re
 import shlex
 
-from tests.compatibility import monitoring_observers, stored_security, stored_tiering
+from tests.compatibility import monitoring_observers, stored_losses, stored_security, stored_tiering
 from tests.compatibility.interface import json_fields
 from tests.support import brokers, log_tool, processes, secured, tiered, transactional
 from tests.support.built import built
@@ -70,6 +70,7 @@ _COMMAND_LINES = (
     "topic delete orders",
 )
 _INPUT = "header-text;key/value\n"  # It is a record, and also a password.
+HANDED_OVER = "handed-over"
 
 
 def _run(*words):
@@ -119,6 +120,23 @@ def observe(work_dir):
 def _fields(command, *words, **options):
     done = processes.run([built("tools/pelton-cli"), *command.split(), *words, "--json"], timeout=60, **options)
     return f"cli {command} fields", json_fields([json.loads(row) for row in done.stdout.splitlines()])
+
+
+def cluster_fields(cluster):
+    """Yields the fields for a damaged partition, and for a handover that succeeds and one that fails.
+
+    The brokers need a short interval of the verifier, which finds the damage."""
+    first, second = cluster.brokers.values()
+    stored_losses.fill(cluster, "incomplete", [second.id])
+    stored_losses.damage(second, "incomplete")
+    cluster.create_topic(HANDED_OVER, [[first.id, second.id]], {"min.insync.replicas": 2})
+    cluster.await_in_sync()
+    log_tool.await_status(first.bootstrap, 4, "accept-loss incomplete:0")
+    server = ["-b", first.bootstrap]
+    yield _fields("cluster status", *server, check=False)
+    yield _fields("broker is-empty", str(second.id), *server, check=False)
+    yield _fields("partition accept-loss", "incomplete", "--yes", *server)
+    yield _fields("partition hand-over", f"{HANDED_OVER}:0", "incomplete:0", "--yes", *server, check=False)
 
 
 def _profile_fields(home):

@@ -165,8 +165,10 @@ def metric_families(work_dir):
 
 
 def cluster_member(work_dir):
-    """Yields the APIs, metrics and routes of a broker that leads a partition with a follower."""
-    settings = {"pelton.shards": 2} | kraft.internal_replication(1)
+    """Yields the APIs, metrics and routes of a broker that leads a partition with a follower.
+
+    It also yields the JSON fields that pelton-cli prints only for a cluster."""
+    settings = {"pelton.shards": 2, "pelton.log.verifier.interval.ms": 500} | kraft.internal_replication(1)
     with contextlib.closing(Cluster(work_dir, ["pelton", "pelton"], settings, session_ms=60_000)) as cluster:
         leader, follower = cluster.brokers.values()
         cluster.controllers[0].launch()
@@ -182,8 +184,10 @@ def cluster_member(work_dir):
             )
             entries = [*_api_versions("broker", connection), *families]
             entries += monitoring_observers.routes(leader, topic="replicated")
+            entries += cli_observers.cluster_fields(cluster)
             follower.stop()
-            cluster.await_isr("replicated", {leader.id})
+            for topic in ("replicated", cli_observers.HANDED_OVER):  # Two partitions give the list a second page.
+                cluster.await_isr(topic, {leader.id})
             entries += monitoring_observers.routes(leader, topic="replicated")
     for subject, items in entries:
         yield f"cluster {subject}", items

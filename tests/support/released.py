@@ -7,7 +7,7 @@ import shutil
 from tests.e2e.case import Impossible
 from tests.support import cache, processes
 
-_COMMIT = "74d753e2"
+_COMMIT = "64717f11"
 
 
 def source(folder, path="."):
