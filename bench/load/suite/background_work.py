@@ -17,6 +17,7 @@ from tests.e2e.case import expect
 _MIN_POLL_S, _MAX_POLL_S = 0.002, 0.02
 # Work that is cut off gets this long to make its next visible progress.
 _NEXT_PROGRESS_S = 10
+_NO_REASSIGNMENT_IN_PROGRESS = 85
 
 
 @dataclasses.dataclass(frozen=True)
@@ -78,16 +79,24 @@ class Source:
     def stored_bytes(self) -> int:
         return sum(segment_sizes(self.leader.data_dir, self.topic).values())
 
-    def assign(self, *followers: int) -> None:
-        rows = [{"PartitionIndex": index, "Replicas": [self.leader.id, *followers]} for index in range(self.partitions)]
-        request = {"TimeoutMs": 60_000, "Topics": [{"Name": self.topic, "Partitions": rows}]}
-        self._cluster.change("AlterPartitionReassignments", 0, request)
+    def add_follower(self, follower: int) -> None:
+        self._reassign([self.leader.id, follower])
+
+    def remove_follower(self) -> None:
+        """An unfinished reassignment is cancelled first, because the controller would keep waiting for its replica."""
+        self._reassign(None)
+        self._reassign([self.leader.id])
 
     def is_in_sync(self, follower: int) -> bool:
         return all(follower in row["IsrNodes"] for row in self._cluster.partitions(self.topic, self.leader))
 
     def close(self) -> None:
         self._cluster.delete_topic(self.topic)
+
+    def _reassign(self, replicas: list[int] | None) -> None:
+        rows = [{"PartitionIndex": index, "Replicas": replicas} for index in range(self.partitions)]
+        request = {"TimeoutMs": 60_000, "Topics": [{"Name": self.topic, "Partitions": rows}]}
+        self._cluster.change("AlterPartitionReassignments", 0, request, [_NO_REASSIGNMENT_IN_PROGRESS])
 
 
 class CatchUp(tail_work.Work):
@@ -104,7 +113,7 @@ class CatchUp(tail_work.Work):
         held.callback(self._remove_replicas)
 
     def start(self) -> None:
-        self._source.assign(self.subject.broker.id)
+        self._source.add_follower(self.subject.broker.id)
 
     def has_begun(self) -> bool:
         """The time that the controller and the metadata take is no part of the copying."""
@@ -117,6 +126,6 @@ class CatchUp(tail_work.Work):
         return self._stored_bytes(self.subject.log_dirs[0])
 
     def _remove_replicas(self) -> None:
-        self._source.assign()
+        self._source.remove_follower()
         if self.subject.broker.kind == "kafka":
             wait_until(lambda: self.done_bytes() == 0, f"the replicas of {self.topic} remain")
