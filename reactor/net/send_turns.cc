@@ -9,7 +9,9 @@ void SendTurns::set_budget() {
   const LoopCounters& counters = loop_.counters();
   if (std::exchange(budget_turn_, counters.turns) == counters.turns) return;
   const uint64_t other_ns = counters.last_turn_ns - std::min(counters.last_turn_ns, std::exchange(bulk_ns_, 0));
-  const uint64_t budget = std::max<uint64_t>(kSharedTurnBytes, other_ns * kBytesPerOtherNs);
+  const uint64_t lasting_ns = std::min(other_ns, other_ns_);
+  other_ns_ = other_ns;
+  const uint64_t budget = std::max<uint64_t>(kSharedTurnBytes, lasting_ns * kBytesPerOtherNs);
   if (loop_.now_ns() < shared_until_ns_ && budget < line_.each_turn()) line_.take(line_.each_turn() - budget);
 }
 

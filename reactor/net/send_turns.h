@@ -28,9 +28,10 @@ class SendTurns {
   static constexpr size_t kLeastShare = size_t{128} << 10;
   static constexpr size_t kLittle = size_t{32} << 10;
 
-  // While the shard also sends small responses, an iteration sends only this much. If its other work takes long, the
-  // budget grows with that time, or else consumers would fall behind the producers of a saturated shard.
-  static constexpr size_t kSharedTurnBytes = size_t{512} << 10;
+  // While the shard also sends small responses, an iteration sends only this much. If its other work takes long twice
+  // in a row, the budget grows with that time, or else consumers would fall behind the producers of a saturated shard.
+  // One long iteration mostly means that the shard has lost its core, and a larger budget would prolong the next one.
+  static constexpr size_t kSharedTurnBytes = size_t{256} << 10;
   static constexpr uint64_t kBytesPerOtherNs = 8;
   static constexpr uint64_t kSharedForNs = 100'000'000;
 
@@ -61,6 +62,7 @@ class SendTurns {
   uint64_t shared_until_ns_ = 0;
   uint64_t budget_turn_ = UINT64_MAX;  // The last iteration that sent a part of a large response.
   uint64_t bulk_ns_ = 0;               // The time that it spent on that.
+  uint64_t other_ns_ = 0;              // The iteration before it spent this time on other work.
   TurnLine line_;     // of plain bytes
   TurnLine at_once_;  // of sends; nobody stands in it
   UnlimitedPlaces unlimited_places_;

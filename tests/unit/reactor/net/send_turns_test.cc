@@ -99,6 +99,7 @@ TEST(SendBudget, ShrinksBesideSmallResponsesUnlessOtherWorkTakesLong) {
   turns.note_small_response();
   EXPECT_EQ(next_share(), SendTurns::kSharedTurnBytes);
   io.step_ns = 200'000;
+  EXPECT_EQ(next_share(), SendTurns::kSharedTurnBytes) << "the shard may only have lost its core";
   EXPECT_EQ(next_share(), io.step_ns * SendTurns::kBytesPerOtherNs);
   turns.note_bulk_time(io.step_ns);
   EXPECT_EQ(next_share(), SendTurns::kSharedTurnBytes);
