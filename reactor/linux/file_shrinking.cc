@@ -10,6 +10,7 @@
 #include <csignal>
 #include <optional>
 
+#include "reactor/linux/deferred_discards.h"
 #include "reactor/linux/page_cache.h"
 
 namespace pelton::posix {
@@ -17,6 +18,9 @@ namespace {
 
 // A cut inside a page or a block would zero the rest of it. Neither is larger than this.
 constexpr uint64_t kCutAlignment = uint64_t{64} << 10;
+
+// A file system with a journal would collect the discards of many steps, and issue them at once after its next commit.
+constexpr uint64_t kDiscardCommitBytes = uint64_t{2} << 20;
 
 // A folio is aligned to its size, and covers at most as many pages as one page table has entries.
 uint64_t largest_folio_bytes() {
@@ -57,6 +61,13 @@ bool is_mostly_dirty(int file, uint64_t size) {
   return pages && pages->dirty * static_cast<uint64_t>(::sysconf(_SC_PAGESIZE)) > size / 2;
 }
 
+// The second sync only flushes, and waits behind the discards, so a step's time includes them. Neither may write the
+// pages of a deleted file, and their results do not matter.
+void commit_discards(int file, uint64_t size) {
+  const std::optional<CachedPages> pages = count_cached_pages(file, 0, size);
+  if (pages && pages->dirty == 0 && ::fdatasync(file) == 0) (void)::fdatasync(file);
+}
+
 }  // namespace
 
 uint64_t shrink_unlinked(int file, uint64_t bytes, bool avoid_cachestat) {
@@ -69,7 +80,10 @@ uint64_t shrink_unlinked(int file, uint64_t bytes, bool avoid_cachestat) {
     cut -= cut % largest_folio_bytes();
     if (cut == 0 || (!avoid_cachestat && is_mostly_dirty(file, size))) return 0;
   }
-  return ::ftruncate(file, static_cast<off_t>(cut)) == 0 ? size - cut : 0;
+  if (::ftruncate(file, static_cast<off_t>(cut)) != 0) return 0;
+  const bool commit_is_due = size / kDiscardCommitBytes != cut / kDiscardCommitBytes;
+  if (commit_is_due && defers_discards(info.st_dev)) commit_discards(file, cut);
+  return size - cut;
 }
 
 }  // namespace pelton::posix

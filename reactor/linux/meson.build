@@ -1,6 +1,7 @@
 sources = files(
   'bulk_sync.cc',
   'cgroup.cc',
+  'deferred_discards.cc',
   'direct_read.cc',
   'disk_id.cc',
   'doorbell.cc',

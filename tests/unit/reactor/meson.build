@@ -18,6 +18,7 @@ unit_programs += {
     'core/timer_wheel_test.cc',
     'core/work_budget_test.cc',
     'epoll/epoll_io_test.cc',
+    'linux/deferred_discards_test.cc',
     'linux/cgroup_test.cc',
     'linux/file_calls_test.cc',
     'linux/file_gates_test.cc',
