@@ -99,6 +99,10 @@ class FileSystem {
   virtual Result<size_t> pread_uncached(FileFd fd, MutableBytes into, uint64_t position) {
     return pread(fd, into, position);
   }
+  // Returns how many bytes at the beginning of the range are in the page cache, or are already being read into it.
+  virtual uint64_t cached_prefix(FileFd /*fd*/, uint64_t /*position*/, uint64_t /*length*/) { return 0; }
+  // Brings the range into the page cache, without the kernel's readahead. It blocks.
+  virtual Status load(FileFd /*fd*/, uint64_t /*position*/, uint64_t /*length*/) { return {}; }
   // Writes everything or returns an error (a short write is continued inside). Bytes may be in the
   // page cache only; durable after sync.
   virtual Status pwritev(FileFd fd, const iovec* pieces, int count, uint64_t position) = 0;

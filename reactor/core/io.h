@@ -10,6 +10,7 @@
 
 #include <cerrno>
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -131,6 +132,7 @@ struct FileTask {
   void* owner;
   int32_t (*work)(void* owner, FileSystem& files);
   uint64_t disk = 0;
+  bool paced = false;  // It mostly waits for its turn on that disk, so such tasks get only a few threads together.
 };
 
 // Bytes of a file.
@@ -144,6 +146,16 @@ struct FileRange {
 struct Pipe {
   int out = -1;  // the end that is read
   int in = -1;   // the end that is written
+};
+
+// Lets the cold reads of one disk take turns with other work. Any thread may call it.
+class ReadPacer {
+ public:
+  virtual ~ReadPacer() = default;
+  // Returns whether a read of this size has to call load() first.
+  [[nodiscard]] virtual bool paces(uint64_t bytes) const = 0;
+  // Brings the range into the page cache, as far as the disk is still paced. It blocks.
+  virtual void load(FileSystem& files, const FileRange& range) = 0;
 };
 
 struct StalledReads {
@@ -161,8 +173,8 @@ class Io {
   virtual uint64_t now_ns() = 0;  // monotonic; cheap: read once a turn by the loop
   virtual int64_t wall_ms() = 0;  // since the epoch
   virtual uint64_t random() = 0;
-  // Blocks a worker thread until now_ns() has reached this time. In a simulation, a task runs in one piece instead.
-  virtual void sleep_until(uint64_t /*deadline_ns*/) {}
+  // Returns whether now_ns() is the kernel's monotonic clock. If not, time stands still in a task, so none may wait.
+  virtual bool has_real_time() const { return false; }
 
   virtual FileSystem& files() = 0;
 
@@ -251,6 +263,8 @@ class Io {
     read_ahead(around.file, around.position, around.length);
     read(around.file, position, op);
   }
+  // The reads of files on this device, which is that of FileSystemSpace, go through `pacer` from now on.
+  virtual void pace_reads(uint64_t /*device*/, const std::shared_ptr<ReadPacer>& /*pacer*/) {}
   // Returns the unfinished reads and lookups of each disk that has completed none during the last `calls` calls.
   virtual StalledReads stalled_reads(uint32_t /*calls*/) { return {}; }
   // Returns whether the kernel is writing back so much, or is about to, that a buffered write may block. The call costs

@@ -10,6 +10,7 @@
 #include <deque>
 #include <map>
 #include <memory>
+#include <utility>
 
 #include "reactor/base/intrusive_list.h"
 #include "reactor/core/io.h"
@@ -56,6 +57,8 @@ class FileWorkers {
 
     FileJob job;
     Disk* disk = nullptr;  // It is set only for reads that have not ended.
+    // It is set if the read takes turns. A hint then has a descriptor of its own, because it waits for its pages.
+    ReadPacer* pacer = nullptr;
     int32_t result = 0;
   };
 
@@ -64,12 +67,13 @@ class FileWorkers {
   FileWorkers(const FileWorkers&) = delete;
   FileWorkers& operator=(const FileWorkers&) = delete;
   // Waits for the running jobs and drops the queued ones.
-  ~FileWorkers() { threads_->remove(client_); }
+  ~FileWorkers();
 
   // Returns false if the job was a hint and has been dropped.
   bool submit(const FileJob& job);
   void collect();
   StalledReads stalled_reads(uint32_t calls);
+  void pace_reads(uint64_t device, const std::shared_ptr<ReadPacer>& pacer) { pacers_[device] = pacer; }
   [[nodiscard]] size_t capacity() const { return threads_->capacity(); }
 
   // A caller that first attempts a job by itself calls prepare(), and later either start() or finish().
@@ -82,10 +86,12 @@ class FileWorkers {
     IntrusiveList<TaskThreads::Job> reads;
     IntrusiveList<TaskThreads::Job> hints;
     size_t in_pool = 0;
+    size_t paced_hints = 0;
     size_t awaited = 0;       // It counts the unfinished reads that are no hints.
     uint32_t idle_calls = 0;  // These calls of stalled_reads() have found such a read since the last one ended.
   };
 
+  bool begin_paced(Entry& entry, Disk& disk, ReadPacer& pacer);
   void start_reads(Disk& disk);
 
   const std::shared_ptr<TaskThreads> threads_;
@@ -94,7 +100,9 @@ class FileWorkers {
   TaskThreads::Client client_;
   std::deque<Entry> entries_;
   IntrusiveList<TaskThreads::Job> unused_;
-  std::map<uint64_t, Disk> disks_;  // The key comes from disk_id.h.
+  // The ids come from disk_id.h. The paced reads of a disk have a queue of their own, so no other read waits for them.
+  std::map<uint64_t, std::shared_ptr<ReadPacer>> pacers_;
+  std::map<std::pair<uint64_t, bool>, Disk> disks_;
   size_t unfinished_reads_ = 0;
 };
 

@@ -2,10 +2,7 @@
 
 #include <sys/socket.h>
 
-#include <algorithm>
 #include <cerrno>
-#include <chrono>
-#include <thread>
 
 #include "reactor/linux/file_gates.h"
 #include "reactor/linux/posix_sockets.h"
@@ -16,10 +13,6 @@ LinuxIo::LinuxIo(bool force_cache_probe) : page_cache_(force_cache_probe) {}
 
 uint64_t LinuxIo::now_ns() { return posix::monotonic_ns(); }
 int64_t LinuxIo::wall_ms() { return posix::wall_ms(); }
-
-void LinuxIo::sleep_until(uint64_t deadline_ns) {
-  std::this_thread::sleep_for(std::chrono::nanoseconds(deadline_ns - std::min(deadline_ns, now_ns())));
-}
 
 // Clients see some of these values (topic, member and session IDs), and others are secrets, such as a journal's ID. One
 // must not reveal the other, so each value comes from the kernel.

@@ -1,10 +1,11 @@
 // LinuxIo implements the calls of Io that are the same for every backend on a real kernel: those that return at once,
 // and those that run on file threads. UringIo and EpollIo add the operations that wait for sockets.
 //
-// now_ns(), wall_ms() and sleep_until() are safe on any thread.
+// now_ns() and wall_ms() are safe on any thread.
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 
@@ -22,7 +23,7 @@ class LinuxIo : public Io {
   uint64_t now_ns() override;
   int64_t wall_ms() override;
   uint64_t random() override;
-  void sleep_until(uint64_t deadline_ns) override;
+  bool has_real_time() const override { return true; }
   FileSystem& files() override { return files_; }
 
   Result<SocketFd> start_connect(const SocketAddress& address) override;
@@ -52,6 +53,9 @@ class LinuxIo : public Io {
   void look_up(const char* path, Op& op) override;
   void read(FileFd file, uint64_t position, ReadOp& op) override;
   void read_ahead(FileFd file, uint64_t position, uint64_t length) override;
+  void pace_reads(uint64_t device, const std::shared_ptr<ReadPacer>& pacer) override {
+    workers().pace_reads(device, pacer);
+  }
   StalledReads stalled_reads(uint32_t calls) override { return workers().stalled_reads(calls); }
   void read_with(FileRange around, uint64_t position, ReadOp& op) override;
   void write(FileFd file, uint64_t position, WriteOp& op) override;

@@ -130,6 +130,39 @@ std::vector<PageRun> missing_pages(int file, uint64_t position, uint64_t length)
   return runs;
 }
 
+// cachestat only counts pages, so a binary search finds the first one that is missing. It finds none on overlayfs.
+uint64_t cached_prefix(int file, uint64_t position, uint64_t length) {
+  const uint64_t page = load_page_bytes();
+  const uint64_t begin = position / page * page;
+  const uint64_t pages = (position + length - begin + page - 1) / page;
+  const auto count = [&](uint64_t first_pages) {
+    return count_cached_pages(file, begin, first_pages * page).value_or(CachedPages()).cached;
+  };
+  uint64_t most = count(pages);
+  if (most >= pages) return length;
+  if (most == 0) {
+    const std::optional<PageRun> gap = LoadWindow(file, position).first_gap({position, position + 1});
+    if (gap) return 0;
+    const std::vector<PageRun> missing = missing_pages(file, position, length);
+    return missing.empty() ? length : std::max(missing.front().begin, position) - position;
+  }
+  uint64_t known = 0;
+  while (known < most) {
+    const uint64_t middle = (known + most + 1) / 2;
+    count(middle) >= middle ? known = middle : most = middle - 1;
+  }
+  return std::max(begin + (known * page), position) - position;
+}
+
+// The kernel cuts a request at the device's largest read, so each one continues where the last has ended.
+void request_pages(int file, uint64_t position, uint64_t length) {
+  constexpr uint64_t kMinRequestBytes = uint64_t{128} << 10;
+  for (const uint64_t end = position + length; position < end;) {
+    (void)::posix_fadvise(file, static_cast<off_t>(position), static_cast<off_t>(end - position), POSIX_FADV_WILLNEED);
+    position += std::max(cached_prefix(file, position, end - position), kMinRequestBytes);
+  }
+}
+
 void evict_pages(int file, PageRun run) {
   (void)::posix_fadvise(file, static_cast<off_t>(run.begin), static_cast<off_t>(run.length()), POSIX_FADV_DONTNEED);
 }

@@ -26,6 +26,10 @@ struct PageRun {
 // Returns the whole pages around a range that are not in the page cache. It omits the page that the next append would
 // have to read.
 std::vector<PageRun> missing_pages(int file, uint64_t position, uint64_t length);
+// Implements FileSystem::cached_prefix. Before Linux 6.5, pages that are being read count as missing.
+uint64_t cached_prefix(int file, uint64_t position, uint64_t length);
+// Starts to read the missing pages of a range, and does not wait for them.
+void request_pages(int file, uint64_t position, uint64_t length);
 // Evicts the clean pages of a run that are not in use.
 void evict_pages(int file, PageRun run);
 

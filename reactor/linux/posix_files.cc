@@ -177,6 +177,19 @@ Result<size_t> PosixFiles::pread_uncached(FileFd fd, MutableBytes into, uint64_t
   return incomplete ? pread_once(fd, into, position) : got;
 }
 
+uint64_t PosixFiles::cached_prefix(FileFd fd, uint64_t position, uint64_t length) {
+  return posix::cached_prefix(fd, position, length);
+}
+
+// Pages are filled in their order, so it waits for the last one.
+Status PosixFiles::load(FileFd fd, uint64_t position, uint64_t length) {
+  posix::request_pages(fd, position, length);
+  if (posix::buffered_reads_lock(fd)) return posix::load_pages(fd, position, length);
+  uint8_t last = 0;
+  const Result<size_t> got = pread(fd, {&last, 1}, position + length - 1);
+  return got ? Status() : std::unexpected(got.error());
+}
+
 Status PosixFiles::pwritev(FileFd fd, const iovec* pieces, int count, uint64_t position) {
   std::optional<posix::ClosedGate> gate;
   if (posix::is_file_thread() && posix::buffered_reads_lock(fd)) gate.emplace(fd);

@@ -18,6 +18,8 @@ class PosixFiles final : public FileSystem {
   Result<size_t> pread(FileFd fd, MutableBytes into, uint64_t position) override;
   Result<size_t> pread_once(FileFd fd, MutableBytes into, uint64_t position) override;
   Result<size_t> pread_uncached(FileFd fd, MutableBytes into, uint64_t position) override;
+  uint64_t cached_prefix(FileFd fd, uint64_t position, uint64_t length) override;
+  Status load(FileFd fd, uint64_t position, uint64_t length) override;
   Status pwritev(FileFd fd, const iovec* pieces, int count, uint64_t position) override;
   Result<uint64_t> size(FileFd fd) override;
   Status truncate(FileFd fd, uint64_t size) override;

@@ -147,8 +147,10 @@ bool TaskThreads::has_thread_for(const Lane& lane) {
 std::list<TaskThreads::Lane>::iterator TaskThreads::next_lane() {
   const size_t guaranteed = std::max<size_t>(capacity_ / 16, 2);
   const size_t limit = std::max(guaranteed, capacity_ - std::min(running_, capacity_));
-  return std::ranges::find_if(
-      lanes_, [&](const Lane& lane) { return !lane.waiting.empty() && lane.running < limit && has_thread_for(lane); });
+  const size_t paced_limit = std::min(limit, 2 * guaranteed);
+  return std::ranges::find_if(lanes_, [&](const Lane& lane) {
+    return !lane.waiting.empty() && lane.running < (lane.id.paced ? paced_limit : limit) && has_thread_for(lane);
+  });
 }
 
 // Returns whether there was a job to run.

@@ -34,6 +34,7 @@ class TaskThreads {
   struct LaneId {
     uint64_t disk = 0;
     uintptr_t kind = 0;
+    bool paced = false;  // Its jobs use the disk one after the other, so it occupies at most 1/8 of the threads.
     bool operator==(const LaneId&) const = default;
   };
 

@@ -70,7 +70,8 @@ Result<std::unique_ptr<LogDir>, LogDirFault> LogDir::open(Io& io, const LogDirOp
                                                     io.files().open_file_system_sync(state->path(kMetaPropertiesFile)));
   std::unique_ptr<LogDir> directory(new LogDir(std::move(state)));
   const uint64_t device = io.files().space(directory->path()).value_or(FileSystemSpace{}).device;
-  directory->scheduler = std::make_shared<DiskScheduler>(directory->path(), device);
+  directory->scheduler = std::make_shared<DiskScheduler>(directory->path(), device, io.has_real_time() ? nullptr : &io);
+  directory->scheduler->set_flush_file(directory->state_->path(kMetaPropertiesFile));
   return directory;
 }
 

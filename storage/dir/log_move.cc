@@ -10,6 +10,7 @@
 #include "storage/log/log_deletion.h"
 #include "storage/log/log_parts.h"
 #include "storage/log/pending_appends.h"
+#include "storage/log/writeback.h"
 
 namespace pelton::storage {
 namespace {
@@ -31,6 +32,9 @@ LogMove::LogMove(Log& log, TopicPartition id, LogDir& target)
       paced_(
           std::make_shared<PacedFiles>(log_.storage.loop.io(), DiskWork::kMove, source_.scheduler, target.scheduler)),
       truncations_(log.truncations()) {
+  backlogs_.emplace_back(source_.scheduler, DiskWork::kMove);
+  if (target.scheduler != source_.scheduler) backlogs_.emplace_back(target.scheduler, DiskWork::kMove);
+  report_backlog();
   // The first pass reports an error.
   log_.storage.files->work().run(
       pass_queue(), this, [copier = copy_](FileSystem& files) { return copier->create(files); }, nullptr);
@@ -48,7 +52,7 @@ LogMove::~LogMove() {
     return;
   }
   // The rename must follow the pass in flight. A startup deletes the renamed copy if this process no longer can.
-  paced_->set_pressure(1);
+  paced_->hurry();
   const std::string to = target_.path() + "/" + deleted_directory_name(id_, random_uuid(log_.storage.loop.io()));
   jobs.run(
       pass_queue(), nullptr, [from = future_path_, to](FileSystem& files) { return files.rename(from, to); },
@@ -92,19 +96,22 @@ void LogMove::copy(uint64_t max_bytes, Done done) {
   next.start_over = std::exchange(truncations_, log_.truncations) != log_.truncations;
   log_.storage.files->work().run(
       pass_queue(), this,
-      [copier = copy_, files = paced_, pass = std::move(next), size = log_.segments.size_bytes()](FileSystem&) {
-        const Status copied = copier->run(*files, pass);
-        files->set_backlog(size - std::min(size, copier->progress().segment_bytes));
-        return copied;
-      },
+      [copier = copy_, files = paced_, pass = std::move(next)](FileSystem&) { return copier->run(*files, pass); },
       [this, planned = log_.offsets.written_end(), max_bytes, then = std::move(done)](Status outcome) {
         const bool outdated = truncations_ != log_.truncations || log_.truncation;
         progress_ = outdated ? LogCopy::Progress{} : copy_->progress();
+        for (DiskBacklog& backlog : backlogs_) backlog.reduce(progress_.bytes_in_pass);
+        report_backlog();
         // Much may have been appended during a paced pass. Passes continue for as long as they get shorter.
         const uint64_t rest = outdated ? 0 : log_.segments.bytes_between(planned, log_.offsets.written_end());
         if (rest > kSmallRestBytes && (rest < progress_.bytes_in_pass || rest > max_bytes)) progress_.caught_up = false;
         then(outdated && !outcome && outcome.error().code == EBADMSG ? Status() : outcome);
       });
+}
+
+void LogMove::report_backlog() {
+  const uint64_t size = log_.segments.size_bytes();
+  for (DiskBacklog& backlog : backlogs_) backlog.set(size - std::min(size, progress_.segment_bytes));
 }
 
 bool LogMove::freeze() {
@@ -118,6 +125,7 @@ bool LogMove::drained() {
   // A write or a sync that is still in flight must not add a journal entry.
   JournalState& journal = log_.sync.journal();
   if (journal.direct_until != INT64_MAX) direct_until_ = std::exchange(journal.direct_until, INT64_MAX);
+  Writeback::make_way(log_);
   if (log_.pending && (log_.pending->blocked() || log_.pending->has_job())) return false;
   return log_.storage.syncs->may_change_below(log_, INT64_MAX) && !log_.sync.in_flight() &&
          !log_.ListHook<SyncTag>::is_linked();

@@ -9,12 +9,14 @@
 
 #include <cstdint>
 #include <functional>
+#include <list>
 #include <memory>
 #include <string>
 #include <vector>
 
 #include "storage/dir/log_copy.h"
 #include "storage/dir/log_dir.h"
+#include "storage/file/disk_scheduler.h"
 
 namespace pelton::storage {
 
@@ -45,6 +47,8 @@ class LogMove {
   // its source as evidence of lost records.
   [[nodiscard]] bool source_is_durable() const;
   void copy(uint64_t max_bytes, Done done);
+  // Reports what is left to the schedulers of both disks. Call it regularly, because the log may grow while it waits.
+  void report_backlog();
   // Starts to freeze the log. Returns false if the copy is out of date or retention is renaming segments.
   bool freeze();
   // Returns whether nothing of the frozen log is in flight or in the journal. Poll it, and then call finish() at once.
@@ -83,8 +87,9 @@ class LogMove {
   std::shared_ptr<LogCopy> copy_;      // A pass may outlive the move.
   std::shared_ptr<PacedFiles> paced_;  // All passes except the last use it.
   LogCopy::Progress progress_;
-  uint32_t truncations_;      // The copy is from the log as it was after this many truncations.
-  int64_t direct_until_ = 0;  // JournalState::direct_until gets this value back when the log thaws.
+  std::list<DiskBacklog> backlogs_;  // There is one for each disk.
+  uint32_t truncations_;             // The copy is from the log as it was after this many truncations.
+  int64_t direct_until_ = 0;         // JournalState::direct_until gets this value back when the log thaws.
   bool holds_syncs_ = false;
   bool keep_copy_ = false;
   Reached reached_ = Reached::kNothing;

@@ -1,67 +1,53 @@
-// DiskJob paces one piece of background work on one disk (docs/design/disk-scheduler.md). It decides when the next step
-// starts and how large it is. The owner waits, performs the operations, and reports how long each one took.
+// DiskJob performs the operations of one piece of background work on one disk, in the steps that the disk's scheduler
+// grants (docs/design/disk-scheduler.md).
 //
-// One thread at a time uses the object. No call blocks.
+// Any thread may call paced(), set_hurried() and step_bytes(). The other calls block, so a shard must not make them.
 #pragma once
 
-#include <array>
+#include <atomic>
 #include <cstdint>
+#include <functional>
 #include <memory>
+#include <utility>
 
+#include "reactor/core/io.h"
 #include "storage/file/disk_scheduler.h"
 
 namespace pelton::storage {
 
-// The speed of each operation is measured separately.
-enum class DiskOperation : uint8_t { kRead, kWrite, kFree, kSync };
-
 class DiskJob {
  public:
-  DiskJob(std::shared_ptr<DiskScheduler> disk, DiskWork kind);
-  ~DiskJob();
-  DiskJob(const DiskJob&) = delete;
-  DiskJob& operator=(const DiskJob&) = delete;
+  // It gets the bytes and the time that the step may use, and returns the bytes that it has processed.
+  using Step = std::move_only_function<uint64_t(uint64_t bytes, uint64_t until_ns)>;
+
+  DiskJob(std::shared_ptr<DiskScheduler> disk, DiskWork kind) : disk_(std::move(disk)), kind_(kind) {}
 
   [[nodiscard]] DiskScheduler& disk() const { return *disk_; }
-  // Reports the work that is left. The job gets more urgent for as long as its backlog hardly shrinks.
-  void set_backlog(uint64_t bytes, uint64_t now_ns);
-  // Sets a lower limit for the urgency, because of a deadline that only the owner knows.
-  void set_pressure(double urgency) { pressure_ = urgency; }
-  // At 0, the job takes small steps with long pauses. At 1, it takes large steps without pauses.
-  [[nodiscard]] double urgency() const;
+  // If this returns false, the owner performs its operations whole and without this object.
+  [[nodiscard]] bool paced() const { return !hurried() && disk_->pacing(disk_->now_ns()) && disk_->urgency(kind_) < 1; }
+  // A job is hurried while a client or another job waits for its end. That also ends its wait for a step.
+  void set_hurried(bool hurried) { hurried_.store(hurried, std::memory_order_relaxed); }
+  [[nodiscard]] bool hurried() const { return hurried_.load(std::memory_order_relaxed); }
+  [[nodiscard]] uint64_t step_bytes(DiskOperation operation) const { return disk_->step_bytes(kind_, operation); }
 
-  // Returns when the next operation may start. The call reserves a slot if the current step is complete.
-  uint64_t next_start_ns(uint64_t now_ns);
-  // Returns how many bytes one operation should cover.
-  [[nodiscard]] uint64_t step_bytes(DiskOperation operation) const;
-  void record(DiskOperation operation, uint64_t bytes, uint64_t began_ns, uint64_t ended_ns);
-  [[nodiscard]] bool step_complete() const;
-  // Returns the expected time from the start of one step to that of the next.
-  [[nodiscard]] uint64_t slot_ns() const;
+  // Runs one step of at most `wanted_bytes`, and returns its result.
+  uint64_t run_step(FileSystem& files, DiskOperation operation, uint64_t wanted_bytes, Step step);
+  // Writes the beginning of the range back in one step, and returns how many bytes it has covered. See
+  // FileSystem::write_back for the meaning of an error. If `confirm` returns false when the turn has come, the result
+  // is 0.
+  Result<uint64_t> write_back_step(FileSystem& files, const FileRange& range,
+                                   std::move_only_function<bool()> confirm = nullptr);
+  // Brings the range into the page cache for as long as the job is paced. The last step continues for at most
+  // `ahead_bytes` after it. Pages that are cached take no step, and the caller's read finds any error.
+  void load(FileSystem& files, const FileRange& range, uint64_t ahead_bytes = 0);
 
  private:
-  [[nodiscard]] double step_scale() const;
-  [[nodiscard]] double target_step_ns() const;
-  [[nodiscard]] double pause_factor() const;
-  [[nodiscard]] DiskScheduler::Account& account() const;
-
   std::shared_ptr<DiskScheduler> disk_;
   DiskWork kind_;
-  double pressure_ = 0;
-
-  // These members compare the backlog with the work that is done, once in each interval.
-  double lag_urgency_ = 0;
-  uint64_t backlog_bytes_ = 0;
-  uint64_t interval_began_ns_ = 0;
-  uint64_t backlog_before_interval_ = 0;
-  uint64_t bytes_in_interval_ = 0;
-  bool drained_in_interval_ = true;
-
-  std::array<double, 4> ns_per_byte_{};  // The index is a DiskOperation. An entry is 0 until it has been measured.
-  double mean_step_ns_ = 0;
-  double step_progress_ = 1;  // It is the used part of the current step. The first operation needs a slot.
-  uint64_t step_ns_ = 0;
-  uint64_t step_ended_ns_ = 0;
+  std::atomic<bool> hurried_{false};
 };
+
+// Makes the cold reads of an Io on this disk take their turns as DiskWork::kFetch.
+std::shared_ptr<ReadPacer> make_read_pacer(std::shared_ptr<DiskScheduler> disk);
 
 }  // namespace pelton::storage

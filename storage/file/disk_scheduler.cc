@@ -1,19 +1,135 @@
 #include "storage/file/disk_scheduler.h"
 
 #include <algorithm>
+#include <array>
+#include <chrono>
+#include <cmath>
+#include <mutex>
+#include <utility>
+
+#include "storage/file/backlog_trend.h"
+#include "storage/file/step_queue.h"
 
 namespace pelton::storage {
 namespace {
 
 constexpr uint64_t kPacedForNs = 10'000'000'000;
-// This bounds the wait for a slot. Beyond it, slots overlap.
+// This bounds the wait for a checkpoint's slot. Beyond it, slots overlap.
 constexpr uint64_t kMaxReservedNs = 1'000'000'000;
 constexpr uint64_t kSpaceSampleNs = 250'000'000;
 // Work gets more urgent when the free space falls below 1/8 of the disk and below this size.
 constexpr uint64_t kAmpleSpaceBytes = uint64_t{16} << 30;
 constexpr uint64_t kMinTypicalSyncNs = 10'000;
+// The typical sync starts as the shortest of this many.
+constexpr uint32_t kFirstSyncs = 8;
+
+// A step may take this part of the time since the last sync of a client, between the two limits below.
+constexpr uint64_t kSilencePerStep = 4;
+// The shortest step takes this part of pelton.disk.step.us, or 3/4 of a client's own sync if that is longer.
+constexpr uint64_t kLongestPerShortestStep = 32;
+// Cached and clean ranges make the disk look fast, so a step has at most its smallest size for each of these times.
+constexpr uint64_t kFastestStepNs = 32'000;
+// A flush is due when the bytes in the disk's cache would take this part of a step, and as long as a whole sync.
+constexpr uint64_t kStepPerFlush = 4;
+// A thread whose turn is not next looks this often whether it has to hurry. The sync of a log waits for its writeback.
+constexpr uint64_t kHurryPollNs = 20'000'000;
+constexpr uint64_t kWritebackHurryPollNs = 1'000'000;
+
+// Retention waits for checkpoints and uploads.
+bool frees_space(DiskWork kind) {
+  using enum DiskWork;
+  return kind == kDeletion || kind == kCompaction || kind == kCheckpoint || kind == kTiering;
+}
 
 }  // namespace
+
+// The mean time for each byte of the last few steps, in which large steps weigh more. Any thread may read it.
+class StepSpeed {
+ public:
+  explicit StepSpeed(double ns_per_byte = 0) : ns_per_byte_(ns_per_byte) {}
+
+  // It is 0 until a step has taken any time.
+  [[nodiscard]] double ns_per_byte() const { return ns_per_byte_.load(std::memory_order_relaxed); }
+  void add(uint64_t bytes, uint64_t took_ns) {
+    bytes_ = (bytes_ * 0.75) + static_cast<double>(bytes);
+    ns_ = (ns_ * 0.75) + static_cast<double>(took_ns);
+    ns_per_byte_.store(ns_ / bytes_, std::memory_order_relaxed);
+  }
+
+ private:
+  double bytes_ = 0;
+  double ns_ = 0;
+  std::atomic<double> ns_per_byte_;
+};
+
+struct alignas(64) WorkAccount {
+  std::atomic<uint64_t> added_bytes{0};
+  std::atomic<uint64_t> backlog_bytes{0};
+  std::atomic<uint64_t> lowest_bytes{0};
+  std::atomic<uint64_t> done_bytes{0};
+  std::atomic<uint64_t> busy_ns{0};
+  std::atomic<uint64_t> waited_ns{0};
+
+  // The thread that has set `judging` uses the trend, and publishes its results.
+  std::atomic<bool> judging{false};
+  BacklogTrend trend;
+  std::atomic<uint64_t> judged_ns{0};
+  std::atomic<int> level{0};
+  std::atomic<uint64_t> growing_ns{0};
+};
+
+struct DiskScheduler::Shared {
+  [[nodiscard]] WorkAccount& account(DiskWork kind) { return accounts[std::to_underlying(kind)]; }
+  [[nodiscard]] int level(DiskWork kind) {
+    const int for_space = frees_space(kind) ? space_level.load(std::memory_order_relaxed) : 0;
+    return std::max(account(kind).level.load(std::memory_order_relaxed), for_space);
+  }
+  // The next flush has to write what a step leaves in the disk's cache.
+  [[nodiscard]] double ns_per_byte(DiskOperation operation) const {
+    if (operation == DiskOperation::kSync) return 0;
+    const double own = speeds[std::to_underlying(operation)].ns_per_byte();
+    return operation == DiskOperation::kWrite && own > 0 ? own + flush_speed.ns_per_byte() : own;
+  }
+
+  // Shards change these with every sync.
+  alignas(64) std::atomic<uint32_t> syncs_in_flight{0};
+  std::atomic<uint32_t> measured_syncs{0};
+  std::atomic<uint64_t> typical_sync_ns{500'000};
+  std::atomic<uint64_t> last_sync_ns{0};
+  std::atomic<uint64_t> unflushed_bytes{0};
+
+  alignas(64) std::atomic<uint64_t> reserved_until_ns{0};
+  std::atomic<uint64_t> next_space_sample_ns{0};
+  std::atomic<int> space_level{0};
+  std::array<WorkAccount, kDiskWorkNames.size()> accounts;
+
+  std::mutex mutex;  // It guards the queue, and the changes of the speeds.
+  StepQueue queue;
+  std::array<StepSpeed, 3> speeds{StepSpeed(), StepSpeed(), StepSpeed()};  // The index is a DiskOperation.
+  StepSpeed flush_speed{0.5};
+};
+
+void DiskScheduler::Sync::begin(DiskScheduler& disk) {
+  if (disk_ != nullptr) return;
+  disk_ = &disk;
+  disk.shared_->syncs_in_flight.fetch_add(1, std::memory_order_relaxed);
+}
+
+void DiskScheduler::Sync::end() {
+  if (disk_ == nullptr) return;
+  std::exchange(disk_, nullptr)->shared_->syncs_in_flight.fetch_sub(1, std::memory_order_relaxed);
+}
+
+DiskScheduler::DiskScheduler(std::string directory, uint64_t device, Io* simulated)
+    : directory_(std::move(directory)), device_(device), simulated_(simulated), shared_(std::make_unique<Shared>()) {}
+
+DiskScheduler::~DiskScheduler() = default;
+
+// This is the clock of a real Io, which a thread that hangs may outlive.
+uint64_t DiskScheduler::now_ns() const {
+  if (simulated_ != nullptr) return simulated_->now_ns();
+  return static_cast<uint64_t>(std::chrono::nanoseconds(std::chrono::steady_clock::now().time_since_epoch()).count());
+}
 
 // The store is skipped most of the time, so that shards do not take the cache line from each other.
 void DiskScheduler::note_waiting_clients(uint64_t now_ns) {
@@ -22,35 +138,191 @@ void DiskScheduler::note_waiting_clients(uint64_t now_ns) {
 }
 
 // The estimate falls three times as fast as it rises, so it settles at the lower quartile. A lost update is harmless.
-void DiskScheduler::note_client_sync(uint64_t took_ns) {
-  const uint64_t typical = typical_sync_ns();
-  const uint64_t step = typical / 128;
-  typical_sync_ns_.store(took_ns > typical ? typical + step : std::max(typical - (3 * step), kMinTypicalSyncNs),
-                         std::memory_order_relaxed);
+void DiskScheduler::note_client_sync(uint64_t took_ns, uint64_t now_ns) {
+  Shared& shared = *shared_;
+  uint64_t typical = typical_sync_ns();
+  if (const uint32_t count = shared.measured_syncs.load(std::memory_order_relaxed); count < kFirstSyncs) {
+    shared.measured_syncs.store(count + 1, std::memory_order_relaxed);
+    typical = count == 0 ? took_ns : std::min(typical, took_ns);
+  } else {
+    typical = took_ns > typical ? typical + (typical / 64) : typical - (3 * typical / 64);
+  }
+  shared.typical_sync_ns.store(std::max(typical, kMinTypicalSyncNs), std::memory_order_relaxed);
+  shared.last_sync_ns.store(now_ns, std::memory_order_relaxed);
+  shared.unflushed_bytes.store(0, std::memory_order_relaxed);
 }
 
-void DiskScheduler::sample_space(FileSystem& files, uint64_t now_ns) {
-  uint64_t due_ns = next_space_sample_ns_.load(std::memory_order_relaxed);
-  if (now_ns < due_ns || !next_space_sample_ns_.compare_exchange_strong(due_ns, now_ns + kSpaceSampleNs)) return;
+uint64_t DiskScheduler::typical_sync_ns() const { return shared_->typical_sync_ns.load(std::memory_order_relaxed); }
+
+uint64_t DiskScheduler::reserve_checkpoint_slot(uint64_t now_ns, uint64_t slot_ns) {
+  std::atomic<uint64_t>& reserved_ns = shared_->reserved_until_ns;
+  uint64_t until_ns = reserved_ns.load(std::memory_order_relaxed);
+  uint64_t start_ns = 0;
+  do start_ns = std::clamp(until_ns, now_ns, now_ns + kMaxReservedNs);
+  while (!reserved_ns.compare_exchange_weak(until_ns, start_ns + slot_ns, std::memory_order_relaxed));
+  return start_ns;
+}
+
+void DiskScheduler::note_busy(DiskWork kind, uint64_t took_ns) {
+  shared_->account(kind).busy_ns.fetch_add(took_ns, std::memory_order_relaxed);
+}
+
+void DiskScheduler::change_backlog(DiskWork kind, uint64_t from_bytes, uint64_t to_bytes) {
+  // A window that begins now has seen the earlier backlog, so one lump of work on several shards counts as one.
+  judge_backlog(kind, now_ns());
+  WorkAccount& account = shared_->account(kind);
+  const uint64_t change = to_bytes - from_bytes;
+  const uint64_t total = account.backlog_bytes.fetch_add(change, std::memory_order_relaxed) + change;
+  if (to_bytes > from_bytes) {
+    account.added_bytes.fetch_add(change, std::memory_order_relaxed);
+  } else {
+    account.done_bytes.fetch_add(from_bytes - to_bytes, std::memory_order_relaxed);
+    if (total < account.lowest_bytes.load(std::memory_order_relaxed)) {
+      account.lowest_bytes.store(total, std::memory_order_relaxed);
+    }
+  }
+}
+
+void DiskScheduler::judge_backlog(DiskWork kind, uint64_t now_ns) const {
+  WorkAccount& account = shared_->account(kind);
+  const auto is_due = [&] { return now_ns >= account.judged_ns.load() + BacklogTrend::kWindowNs; };
+  if (!is_due() || account.judging.exchange(true)) return;
+  if (is_due()) {
+    account.judged_ns = now_ns;
+    account.trend.observe({.now_ns = now_ns,
+                           .lowest_bytes = account.lowest_bytes.exchange(account.backlog_bytes),
+                           .added_bytes = account.added_bytes,
+                           .done_bytes = account.done_bytes,
+                           .busy_ns = account.busy_ns,
+                           .waited_ns = account.waited_ns});
+    account.level = account.trend.level();
+    account.growing_ns = account.trend.growing_ns();
+  }
+  account.judging = false;
+}
+
+// Work that is not paced may report nothing that would lower its level.
+double DiskScheduler::urgency(DiskWork kind) const {
+  if (shared_->level(kind) > 0) judge_backlog(kind, now_ns());
+  return static_cast<double>(shared_->level(kind)) / BacklogTrend::kMaxLevel;
+}
+
+DiskScheduler::Totals DiskScheduler::totals(DiskWork kind) const {
+  judge_backlog(kind, now_ns());
+  const WorkAccount& account = shared_->account(kind);
+  const uint64_t backlog_bytes = account.backlog_bytes;
+  return {backlog_bytes, backlog_bytes > 0 ? account.growing_ns.load() : 0, account.busy_ns};
+}
+
+void DiskScheduler::sample_space(FileSystem& files) {
+  const uint64_t now = now_ns();
+  uint64_t due_ns = shared_->next_space_sample_ns.load(std::memory_order_relaxed);
+  if (now < due_ns || !shared_->next_space_sample_ns.compare_exchange_strong(due_ns, now + kSpaceSampleNs)) return;
   const Result<FileSystemSpace> space = files.space(directory_);
   if (!space || space->total_bytes == 0) return;
   const double ample = std::min(static_cast<double>(space->total_bytes) / 8, static_cast<double>(kAmpleSpaceBytes));
   const double missing = 1 - (static_cast<double>(space->usable_bytes) / ample);
-  // The full pace is reached while 1/4 of that space is left.
-  space_urgency_.store(std::clamp(missing / 0.75, 0.0, 1.0), std::memory_order_relaxed);
+  // The highest level is reached while 1/4 of that space is left.
+  const double level = std::clamp(missing / 0.75, 0.0, 1.0) * BacklogTrend::kMaxLevel;
+  shared_->space_level.store(static_cast<int>(std::ceil(level)), std::memory_order_relaxed);
 }
 
-DiskScheduler::Totals DiskScheduler::totals(DiskWork kind) const {
-  const Account& account = accounts_[std::to_underlying(kind)];
-  return {account.backlog_bytes.load(std::memory_order_relaxed), account.busy_ns.load(std::memory_order_relaxed)};
+uint64_t DiskScheduler::step_ns(DiskWork kind, uint64_t now_ns) const {
+  const uint64_t key_ns = uint64_t{1000} * std::max(step_us_.load(std::memory_order_relaxed), 0);
+  const uint64_t longest_ns = key_ns / 4 * 3;  // The times of steps vary.
+  const uint64_t shortest_ns =
+      std::min(std::max(key_ns / kLongestPerShortestStep, typical_sync_ns() / 4 * 3), longest_ns);
+  // A client waits for these reads too.
+  const uint64_t own_ns = kind == DiskWork::kFetch ? longest_ns / 2 : 0;
+  const uint64_t last_sync_ns = shared_->last_sync_ns.load(std::memory_order_relaxed);
+  const uint64_t silence_ns = now_ns - std::min(now_ns, last_sync_ns);
+  const uint64_t usual_ns = std::clamp(std::max(silence_ns / kSilencePerStep, own_ns), shortest_ns, longest_ns);
+  return std::max(usual_ns, std::max(shortest_ns, kFastestStepNs) << shared_->level(kind));
 }
 
-uint64_t DiskScheduler::reserve(uint64_t now_ns, uint64_t slot_ns) {
-  uint64_t until_ns = reserved_until_ns_.load(std::memory_order_relaxed);
-  uint64_t start_ns = 0;
-  do start_ns = std::clamp(until_ns, now_ns, now_ns + kMaxReservedNs);
-  while (!reserved_until_ns_.compare_exchange_weak(until_ns, start_ns + slot_ns, std::memory_order_relaxed));
-  return start_ns;
+uint64_t DiskScheduler::step_bytes(DiskWork kind, DiskOperation operation) const {
+  const uint64_t limit_ns = step_ns(kind, now_ns());
+  const double ns_per_byte = shared_->ns_per_byte(operation);
+  const uint64_t largest = min_step_bytes_ * (limit_ns / kFastestStepNs);
+  const double wanted = ns_per_byte > 0 ? static_cast<double>(limit_ns) / ns_per_byte : 0;
+  const auto bytes = static_cast<uint64_t>(std::min(wanted, static_cast<double>(largest)));
+  const uint64_t unit = min_step_bytes_ / 2;
+  // Rounding down would keep a step at its smallest size on a disk whose requests have a high fixed cost.
+  return std::max((bytes + unit - 1) / unit * unit, min_step_bytes_);
+}
+
+void DiskScheduler::enqueue_step(DiskStep& step) {
+  const std::scoped_lock lock(shared_->mutex);
+  shared_->queue.add(step, now_ns());
+}
+
+uint64_t DiskScheduler::try_begin_step(DiskStep& step) {
+  const std::scoped_lock lock(shared_->mutex);
+  return try_begin_locked(step, /*at_once=*/false);
+}
+
+uint64_t DiskScheduler::try_begin_locked(DiskStep& step, bool at_once) {
+  StepQueue& queue = shared_->queue;
+  const uint64_t now = now_ns();
+  at_once = at_once || !pacing(now);
+  if (!at_once && queue.next() != &step) return UINT64_MAX;
+  const StepQueue::Clients clients{shared_->syncs_in_flight.load(std::memory_order_relaxed) > 0, typical_sync_ns()};
+  const double ns_per_byte = shared_->ns_per_byte(step.operation);
+  step.limit_ns = step_ns(step.kind, now);
+  step.bytes = std::min(step.wanted_bytes, step_bytes(step.kind, step.operation));
+  step.expected_ns =
+      ns_per_byte > 0 ? static_cast<uint64_t>(ns_per_byte * static_cast<double>(step.bytes)) : step.limit_ns;
+  if (const uint64_t retry_ns = queue.blocked_until(step, clients, now); retry_ns > 0 && !at_once) return retry_ns;
+  queue.begin(step, clients, now);
+  if (DiskStep* next = queue.next()) next->turn.notify_one();
+  return 0;
+}
+
+void DiskScheduler::begin_step(DiskStep& step, const std::atomic<bool>& hurried) {
+  const uint64_t poll_ns = step.kind == DiskWork::kWriteback ? kWritebackHurryPollNs : kHurryPollNs;
+  std::unique_lock lock(shared_->mutex);
+  shared_->queue.add(step, now_ns());
+  while (const uint64_t retry_ns = try_begin_locked(step, simulated_ != nullptr || hurried)) {
+    const uint64_t now = now_ns();
+    step.turn.wait_for(lock, std::chrono::nanoseconds(std::min(retry_ns - std::min(retry_ns, now), poll_ns)));
+  }
+}
+
+// A sync in flight is about to flush the cache, and would have to wait for a second flush.
+uint64_t DiskScheduler::note_unflushed(const DiskStep& step, uint64_t bytes) {
+  Shared& shared = *shared_;
+  const uint64_t unflushed = shared.unflushed_bytes.fetch_add(bytes, std::memory_order_relaxed) + bytes;
+  const auto cost_ns = static_cast<uint64_t>(static_cast<double>(unflushed) * shared.flush_speed.ns_per_byte());
+  const bool pays = cost_ns >= std::max(step.limit_ns / kStepPerFlush, typical_sync_ns());
+  // The first condition repeats the measurement of a flush that has seemed to cost nothing.
+  const bool is_due = unflushed >= 1024 * min_step_bytes_ || (unflushed >= 4 * min_step_bytes_ && pays);
+  if (!is_due || flush_file_.empty() || shared.syncs_in_flight.load(std::memory_order_relaxed) > 0) return 0;
+  return shared.unflushed_bytes.exchange(0, std::memory_order_relaxed);
+}
+
+void DiskScheduler::end_step(DiskStep& step, uint64_t bytes, uint64_t flushed_bytes, uint64_t flush_ns) {
+  Shared& shared = *shared_;
+  std::unique_lock lock(shared.mutex);
+  const uint64_t now = now_ns();
+  const uint64_t served_ns = shared.queue.end(step, now);
+  if (DiskStep* next = shared.queue.next()) next->turn.notify_one();
+  // One slow operation, such as the read of a bad sector, changes a speed only a little.
+  const uint64_t longest_ns = 4 * step.limit_ns;
+  // The time of a small operation says little about a large one.
+  if (step.operation != DiskOperation::kSync && bytes >= min_step_bytes_ / 2) {
+    // A step that began during a sync has probably waited for a part of it.
+    const uint64_t waited_ns = step.began_in_sync ? std::min(typical_sync_ns() / 3, served_ns / 2) : 0;
+    const uint64_t took_ns = served_ns - std::min(served_ns, flush_ns + waited_ns);
+    shared.speeds[std::to_underlying(step.operation)].add(bytes, std::min(took_ns, longest_ns));
+  }
+  if (flushed_bytes > 0) {
+    // A client's own sync pays the fixed cost of a flush anyway.
+    shared.flush_speed.add(flushed_bytes, std::min(flush_ns - std::min(flush_ns, typical_sync_ns()), longest_ns));
+  }
+  lock.unlock();
+  note_busy(step.kind, served_ns);
+  shared.account(step.kind).waited_ns.fetch_add(step.began_ns - step.queued_ns, std::memory_order_relaxed);
+  judge_backlog(step.kind, now);
 }
 
 }  // namespace pelton::storage

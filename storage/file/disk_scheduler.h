@@ -1,91 +1,147 @@
-// DiskScheduler divides the time of one disk among the work that no client waits for, across all shards
-// (docs/design/disk-scheduler.md). Each piece of such work uses it through a DiskJob.
+// DiskScheduler divides the time of one disk between the syncs that clients wait for and all other work, across all
+// shards (docs/design/disk-scheduler.md). The disk never idles while work waits, and a client's sync waits for at most
+// about one step of that work.
 //
-// It hands out start times, not permits. A step that takes longer than expected therefore delays no other step.
-//
-// Any thread may call it, and no call blocks except sample_space().
+// Shards report their syncs and backlogs, which takes no lock. Other threads perform the steps through a DiskJob.
 #pragma once
 
-#include <array>
 #include <atomic>
-#include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <string>
-#include <string_view>
 #include <utility>
 
 #include "reactor/core/file_system.h"
+#include "reactor/core/io.h"
+#include "storage/file/disk_work.h"
 
 namespace pelton::storage {
 
-enum class DiskWork : uint8_t {
-  kWriteback,
-  kCheckpoint,
-  kDeletion,
-  kCompaction,
-  kMove,
-  kCatchUp,
-  kVerification,
-  kTiering,
-};
-// These are label values of metrics, in the order of DiskWork.
-inline constexpr std::array<std::string_view, 8> kDiskWorkNames = {
-    "writeback", "checkpoint", "deletion", "compaction", "move", "catch_up", "verification", "tiering"};
+struct DiskStep;
 
 class DiskScheduler {
  public:
   struct Totals {
     uint64_t backlog_bytes = 0;
-    uint64_t busy_ns = 0;  // Steps have taken this long while the disk was paced.
+    uint64_t growing_ns = 0;  // The backlog has kept growing for this long, or does not if it is 0.
+    uint64_t busy_ns = 0;     // Steps have taken this long while the disk was paced.
   };
 
-  // `directory` is a log directory on the disk.
-  DiskScheduler(std::string directory, uint64_t device) : directory_(std::move(directory)), device_(device) {}
+  // Marks a sync or a journal round as being in flight. Steps give way to it.
+  class Sync {
+   public:
+    Sync() = default;
+    ~Sync() { end(); }
+    Sync(const Sync&) = delete;
+    Sync& operator=(const Sync&) = delete;
+
+    // Both calls may be repeated. The scheduler must live until end().
+    void begin(DiskScheduler& disk);
+    void end();
+
+   private:
+    DiskScheduler* disk_ = nullptr;
+  };
+
+  // `directory` is a log directory on the disk. With `simulated`, its clock is used and no thread ever waits.
+  DiskScheduler(std::string directory, uint64_t device, Io* simulated = nullptr);
+  ~DiskScheduler();
+  DiskScheduler(const DiskScheduler&) = delete;
+  DiskScheduler& operator=(const DiskScheduler&) = delete;
 
   [[nodiscard]] const std::string& directory() const { return directory_; }
   [[nodiscard]] uint64_t device() const { return device_; }
+  [[nodiscard]] uint64_t now_ns() const;
   // A simulation lowers the smallest step, so that its small files need several. Call it before the first job.
   void set_min_step_bytes(uint64_t bytes) { min_step_bytes_ = bytes; }
   [[nodiscard]] uint64_t min_step_bytes() const { return min_step_bytes_; }
+  // Names a file on the disk that never changes, so that its sync only flushes the disk's cache. Call it before the
+  // first job.
+  void set_flush_file(std::string path) { flush_file_ = std::move(path); }
+  [[nodiscard]] const std::string& flush_file() const { return flush_file_; }
+  // Applies pelton.disk.step.us. A negative value turns the pacing off.
+  void set_step_us(int32_t step_us) { step_us_.store(step_us, std::memory_order_relaxed); }
+  // Ends the pacing for good, because a shutdown waits for all work.
+  void stop_pacing() { stopped_.store(true, std::memory_order_relaxed); }
 
   // Reports that clients wait for syncs on this disk steadily. Work is paced for some seconds after each call.
   void note_waiting_clients(uint64_t now_ns);
-  // Reports how long a journal round or a sync has made clients wait.
-  void note_client_sync(uint64_t took_ns);
-  // Ends the pacing for good, because a shutdown waits for all work.
-  void stop_pacing() { stopped_.store(true, std::memory_order_relaxed); }
-  // Measures the free space unless that has been done recently. Only a worker thread may call it.
-  void sample_space(FileSystem& files, uint64_t now_ns);
-
+  // Reports that a journal round or a sync has ended now, after it made clients wait this long.
+  void note_client_sync(uint64_t took_ns, uint64_t now_ns);
   [[nodiscard]] bool pacing(uint64_t now_ns) const {
-    return now_ns < pacing_until_ns_.load(std::memory_order_relaxed) && !stopped_.load(std::memory_order_relaxed);
+    return now_ns < pacing_until_ns_.load(std::memory_order_relaxed) && step_us_.load(std::memory_order_relaxed) >= 0 &&
+           !stopped_.load(std::memory_order_relaxed);
   }
   // Returns the time of a round or a sync that nothing has delayed.
-  [[nodiscard]] uint64_t typical_sync_ns() const { return typical_sync_ns_.load(std::memory_order_relaxed); }
+  [[nodiscard]] uint64_t typical_sync_ns() const;
+  // Takes the next `slot_ns` for a checkpoint's sync, so that the shards spread theirs together. Returns their start.
+  uint64_t reserve_checkpoint_slot(uint64_t now_ns, uint64_t slot_ns);
+  // Adds the time of such a sync to the totals.
+  void note_busy(DiskWork kind, uint64_t took_ns);
+
+  // A DiskBacklog calls this.
+  void change_backlog(DiskWork kind, uint64_t from_bytes, uint64_t to_bytes);
+  // Returns a value from 0 to 1, which rises while the backlog grows, and while the work frees space that is scarce.
+  // Steps grow with it, and at 1 the work is not paced.
+  [[nodiscard]] double urgency(DiskWork kind) const;
+  [[nodiscard]] uint64_t step_bytes(DiskWork kind, DiskOperation operation) const;
   [[nodiscard]] Totals totals(DiskWork kind) const;
 
+  // The remaining calls block or take a lock, so a shard must not make them.
+
+  // Measures the free space unless that has been done recently.
+  void sample_space(FileSystem& files);
+  // Waits for the step's turn, and sets its size. The wait ends early when `hurried` is set.
+  void begin_step(DiskStep& step, const std::atomic<bool>& hurried);
+  // These two are the parts of begin_step() that do not wait. The second one returns 0 if the step has begun, and
+  // otherwise a time at which to try again. The beginning or end of another step is a reason to try earlier.
+  void enqueue_step(DiskStep& step);
+  uint64_t try_begin_step(DiskStep& step);
+  // Reports that a step has written these bytes. Returns how many the step has to flush, or 0 if it need not.
+  uint64_t note_unflushed(const DiskStep& step, uint64_t bytes);
+  // The step has processed `bytes`, and then spent `flush_ns` on a flush of `flushed_bytes`.
+  void end_step(DiskStep& step, uint64_t bytes, uint64_t flushed_bytes = 0, uint64_t flush_ns = 0);
+
  private:
-  friend class DiskJob;
-  struct Account {
-    std::atomic<uint64_t> backlog_bytes{0};
-    std::atomic<uint64_t> busy_ns{0};
-  };
+  struct Shared;
 
-  // Takes the next `slot_ns` of the disk's time, and returns their start.
-  uint64_t reserve(uint64_t now_ns, uint64_t slot_ns);
+  [[nodiscard]] uint64_t step_ns(DiskWork kind, uint64_t now_ns) const;
+  uint64_t try_begin_locked(DiskStep& step, bool at_once);
+  void judge_backlog(DiskWork kind, uint64_t now_ns) const;
 
+  // Every append reads the members of this class, so those that change often are in `shared_`.
   const std::string directory_;
   const uint64_t device_;
+  Io* const simulated_;
   uint64_t min_step_bytes_ = uint64_t{128} << 10;
-  // Every append reads these two, so they share no cache line with members that change often.
+  std::string flush_file_;
   std::atomic<uint64_t> pacing_until_ns_{0};
+  std::atomic<int32_t> step_us_{8000};
   std::atomic<bool> stopped_{false};
+  const std::unique_ptr<Shared> shared_;
+};
 
-  alignas(64) std::atomic<uint64_t> typical_sync_ns_{500'000};
-  alignas(64) std::atomic<uint64_t> reserved_until_ns_{0};
-  std::atomic<uint64_t> next_space_sample_ns_{0};
-  std::atomic<double> space_urgency_{0};
-  std::array<Account, kDiskWorkNames.size()> accounts_;
+// One owner's part of the work of one kind that is due on a disk. The scheduler judges the sum of all parts.
+//
+// A rise counts as new work, and a fall as work that is done. An owner that has seen both reports them separately.
+class DiskBacklog {
+ public:
+  DiskBacklog(std::shared_ptr<DiskScheduler> disk, DiskWork kind) : disk_(std::move(disk)), kind_(kind) {}
+  ~DiskBacklog() { set(0); }
+  DiskBacklog(const DiskBacklog&) = delete;
+  DiskBacklog& operator=(const DiskBacklog&) = delete;
+
+  [[nodiscard]] DiskScheduler& disk() const { return *disk_; }
+  [[nodiscard]] uint64_t bytes() const { return bytes_; }
+  void set(uint64_t bytes) {
+    if (bytes != bytes_) disk_->change_backlog(kind_, std::exchange(bytes_, bytes), bytes);
+  }
+  void reduce(uint64_t bytes) { set(bytes < bytes_ ? bytes_ - bytes : 0); }
+
+ private:
+  std::shared_ptr<DiskScheduler> disk_;
+  DiskWork kind_;
+  uint64_t bytes_ = 0;
 };
 
 }  // namespace pelton::storage

@@ -1,32 +1,47 @@
 #include "storage/file/file_removal.h"
 
 #include <algorithm>
-#include <tuple>
+#include <string>
 
 namespace pelton::storage {
 namespace {
 
 constexpr int kMaxOperationsPerStep = 64;
+// The disk idles while the shard starts the next task, so a task runs several steps.
+constexpr int kMaxStepsPerRun = 16;
+constexpr uint64_t kMaxRunNs = 20'000'000;
 
 }  // namespace
 
-uint64_t FileRemoval::run_step(Io& io, FileSystem& files, DiskJob& job, bool whole) {
-  if (whole) {
+uint64_t FileRemoval::run(FileSystem& files, DiskJob& job) {
+  if (!job.paced()) {
     if (shrinking_) return close();
-    std::ignore = files.unlink(paths_.back());
+    const std::string path = std::move(paths_.back());
     paths_.pop_back();
-    return 0;
+    // The size shows the scheduler whether unpaced deletions keep up.
+    const Result<OpenFile> file = OpenFile::open(files, path, OpenMode::kReadWrite);
+    return files.unlink(path) && file ? files.size(file->fd()).value_or(0) : 0;
   }
-  job.disk().sample_space(files, io.now_ns());
+  const uint64_t until_ns = job.disk().now_ns() + kMaxRunNs;
   uint64_t total = 0;
-  for (int count = 0; count < kMaxOperationsPerStep && !done() && (count == 0 || !job.step_complete()); ++count) {
-    const uint64_t began_ns = io.now_ns();
-    const uint64_t step_bytes = job.step_bytes(DiskOperation::kFree);
-    const uint64_t freed = shrinking_ ? shrink(files, step_bytes) : unlink_next(files, step_bytes);
-    job.record(DiskOperation::kFree, freed, began_ns, io.now_ns());
-    total += freed;
+  for (int steps = 0; steps < kMaxStepsPerRun && !done(); ++steps) {
+    total += run_step(files, job);
+    if (!job.paced() || job.disk().now_ns() >= until_ns) break;
   }
   return total;
+}
+
+// Half of a step counts as a whole, because operations rarely have exactly the size of a step.
+uint64_t FileRemoval::run_step(FileSystem& files, DiskJob& job) {
+  return job.run_step(files, DiskOperation::kFree, UINT64_MAX, [&](uint64_t step_bytes, uint64_t until_ns) {
+    const uint64_t half_ns = until_ns - ((until_ns - std::min(until_ns, job.disk().now_ns())) / 2);
+    uint64_t freed = 0;
+    for (int count = 0; count < kMaxOperationsPerStep && !done(); ++count) {
+      freed += shrinking_ ? shrink(files, step_bytes) : unlink_next(files, step_bytes);
+      if (freed >= step_bytes / 2 || job.disk().now_ns() >= half_ns) break;
+    }
+    return freed;
+  });
 }
 
 uint64_t FileRemoval::unlink_next(FileSystem& files, uint64_t step_bytes) {

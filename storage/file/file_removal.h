@@ -12,7 +12,7 @@
 #include <utility>
 #include <vector>
 
-#include "reactor/core/io.h"
+#include "reactor/core/file_system.h"
 #include "storage/file/disk_job.h"
 #include "storage/file/open_file.h"
 
@@ -23,10 +23,11 @@ class FileRemoval {
   // The last path is unlinked first. The previous list must be done.
   void assign(std::vector<std::string> paths) { paths_ = std::move(paths); }
   [[nodiscard]] bool done() const { return paths_.empty() && !shrinking_; }
-  // Returns the bytes that the step has freed, as far as they are known. With `whole`, it shrinks no file. It blocks.
-  uint64_t run_step(Io& io, FileSystem& files, DiskJob& job, bool whole);
+  // Removes a part of the list, and returns the bytes that it has freed, as far as they are known. It blocks.
+  uint64_t run(FileSystem& files, DiskJob& job);
 
  private:
+  uint64_t run_step(FileSystem& files, DiskJob& job);
   uint64_t unlink_next(FileSystem& files, uint64_t step_bytes);
   uint64_t shrink(FileSystem& files, uint64_t step_bytes);
   uint64_t close();

@@ -1,4 +1,5 @@
 sources = files(
+  'backlog_trend.cc',
   'batch_reader.cc',
   'directory_work.cc',
   'disk_job.cc',
@@ -7,5 +8,6 @@ sources = files(
   'lookup_files.cc',
   'paced_files.cc',
   'shared_sync.cc',
+  'step_queue.cc',
   'unsynced_files.cc',
 )

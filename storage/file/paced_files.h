@@ -1,15 +1,14 @@
 // PacedFiles is the file system as background work sees it on a worker thread. While the disk is paced, it divides
-// reads, writes and shrinking into the steps of a DiskJob, and sleeps between them.
+// cold reads, writeback and shrinking into the steps of a DiskJob, and waits for their turns.
 //
-// A paced write also writes its bytes back, and fails if that fails. A later sync would not report that error, so the
-// caller must not use a file again after a failed write.
+// A paced write also writes back what the file has collected, and fails if that fails. A later sync would not report
+// that error, so the caller must not use a file again after a failed write.
 //
 // An object serves one job, whose writes fail with ENOSPC at its SpaceLimit, whether or not the disk is paced.
 //
 // One thread at a time uses the object. A shard must not call it.
 #pragma once
 
-#include <atomic>
 #include <cstdint>
 #include <memory>
 #include <string>
@@ -24,7 +23,8 @@
 
 namespace pelton::storage {
 
-// DirectoryWork runs the queues below this name in a lane of their own, so that no roll waits for a job that sleeps.
+// DirectoryWork runs the queues below this name in a lane of their own, so that no roll waits for a job that waits its
+// turn.
 inline constexpr std::string_view kPacedLane = "/.paced";
 inline std::string paced_queue(const std::string& log_directory, const std::string& name) {
   return log_directory + std::string(kPacedLane) + "/" + name;
@@ -37,10 +37,10 @@ class PacedFiles final : public FileSystem {
              const std::shared_ptr<DiskScheduler>& target);
   PacedFiles(Io& io, DiskWork kind, const std::shared_ptr<DiskScheduler>& disk) : PacedFiles(io, kind, disk, disk) {}
 
-  // See DiskJob::set_backlog.
-  void set_backlog(uint64_t bytes);
-  // See DiskJob::set_pressure. Any thread may call it at any time.
-  void set_pressure(double urgency) { pressure_.store(urgency, std::memory_order_relaxed); }
+  // Reports the work that is left to the source disk.
+  void set_backlog(uint64_t bytes) { backlog_.set(bytes); }
+  // Ends the pacing, because other work waits for the job's end. Any thread may call it at any time.
+  void hurry();
 
   Result<size_t> pread(FileFd fd, MutableBytes into, uint64_t position) override;
   Result<size_t> pread_once(FileFd fd, MutableBytes into, uint64_t position) override;
@@ -52,9 +52,9 @@ class PacedFiles final : public FileSystem {
   Status sync(FileFd fd) override;
   Status sync_directory(const std::string& path) override;
   Status unlink(const std::string& path) override;
+  void close(FileFd fd) override;
 
   Result<FileFd> open(const std::string& path, OpenMode mode) override { return files_.open(path, mode); }
-  void close(FileFd fd) override { files_.close(fd); }
   Result<uint64_t> size(FileFd fd) override { return files_.size(fd); }
   Status truncate(FileFd fd, uint64_t size) override { return files_.truncate(fd, size); }
   Status rename(const std::string& from, const std::string& to) override { return files_.rename(from, to); }
@@ -69,18 +69,16 @@ class PacedFiles final : public FileSystem {
  private:
   using Read = Result<size_t> (FileSystem::*)(FileFd, MutableBytes, uint64_t);
 
-  bool paced(const DiskJob& job) { return job.disk().pacing(io_.now_ns()); }
-  // Waits for the job's next step, and returns the time after that.
-  uint64_t await_step(DiskJob& job);
   template <class Act>
-  Status run_whole(DiskOperation operation, Act act);
+  Status run_whole(Act act);
   Result<size_t> read_in_steps(Read read, FileFd fd, MutableBytes into, uint64_t position);
+  Status write_piece(FileFd fd, const iovec& piece, uint64_t position);
 
-  Io& io_;
   FileSystem& files_;
-  std::shared_ptr<DiskJob> reads_;
-  std::shared_ptr<DiskJob> changes_;  // It is the same job as `reads_` if there is only one disk.
-  std::atomic<double> pressure_{0};
+  DiskJob reads_;
+  DiskJob changes_;
+  DiskBacklog backlog_;
+  FileRange dirty_;  // These are the last bytes that were written, as far as they have not been written back.
   SpaceLimit space_limit_;
 };
 

@@ -43,7 +43,7 @@ class SharedJournal final : JournalRing::Listener {
   size_t room() const { return room_; }
   // Somebody waits for the checkpoint in progress, or for the one that has been requested. Any shard may call it.
   void hurry() { hurried_ = true; }
-  // See DiskJob::urgency.
+  // Returns a value from 0 to 1. At 1, the syncs of the checkpoint are not spread.
   double checkpoint_urgency() const { return hurried_ ? 1 : ring_urgency_.load(); }
   // Returns the number of rounds so far.
   uint64_t rounds() const { return rounds_; }

@@ -8,6 +8,7 @@
 #include "storage/file/directory_work.h"
 #include "storage/file/lookup_files.h"
 #include "storage/log/append_jobs.h"
+#include "storage/log/catch_up.h"
 #include "storage/log/log_parts.h"
 #include "storage/segment/read_windows.h"
 
@@ -133,7 +134,8 @@ void AppendQueue::write_oldest(Log::Parts& log, bool may_block) {
     // Producers have had the end of the log read before their append, but coordinators have not.
     const bool prefetched = std::exchange(pending.prefetched, false);
     if (!active.is_open() && !prefetched && !end_is_in_memory(log)) return start_prefetch_job(log);
-    if (workers_.must_defer(log.sync.directory()->congestion, batches.bytes)) return workers_.add(pending);
+    const bool congested = workers_.must_defer(log.sync.directory()->congestion, batches.bytes);
+    if (congested || is_bulk_catch_up(log, batches.end_offset, batches.bytes)) return workers_.add(pending);
   }
   const Result<FileFd> file = active.file();
   if (!file) return log.take_back(file.error());
@@ -178,7 +180,7 @@ void AppendQueue::after_write(Log::Parts& log) {
   // The first sync of a new log covers its leader epochs, so it waits for on_saved().
   if (!log.sync.directory_durable() && log.pending && log.pending->saving) return;
   if (log.state.closed() || log.offsets.written_end().offset <= log.sync.end().offset) return;
-  if (SyncQueue::sync_catch_up_later(log)) return;
+  if (is_catching_up(log)) return after_catch_up_write(log);
   if (log.sync.flush_due(config.flush_messages)) {
     syncs_.want_durable(log);
   } else if (config.flush_ms != kFlushNever && !log.sync.flush_timer().active()) {

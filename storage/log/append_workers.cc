@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "storage/file/drain.h"
+#include "storage/log/catch_up.h"
 #include "storage/log/log_parts.h"
 
 namespace pelton::storage {
@@ -39,12 +40,29 @@ void copy_internal_pieces(DeferredWrite& write) {
   }
 }
 
+// No result crosses a multiple of `bytes` in the file.
+std::vector<iovec> split_pieces(std::span<const iovec> pieces, uint64_t position, uint64_t bytes) {
+  std::vector<iovec> parts;
+  for (const iovec& piece : pieces) {
+    for (uint64_t done = 0; done < piece.iov_len;) {
+      const uint64_t length = std::min(piece.iov_len - done, bytes - ((position + done) % bytes));
+      parts.push_back({static_cast<uint8_t*>(piece.iov_base) + done, length});
+      done += length;
+    }
+    position += piece.iov_len;
+  }
+  return parts;
+}
+
 }  // namespace
 
-WriteOutcome write_batches(FileSystem& files, FileFd file, uint64_t position, std::span<const iovec> pieces) {
+WriteOutcome write_batches(FileSystem& files, FileFd file, uint64_t position, std::span<const iovec> pieces,
+                           uint64_t call_bytes) {
   WriteOutcome outcome;
+  const std::vector<iovec> parts = call_bytes > 0 ? split_pieces(pieces, position, call_bytes) : std::vector<iovec>();
+  if (call_bytes > 0) pieces = parts;
   for (uint64_t end = position; !pieces.empty(); ++outcome.calls) {
-    const std::span<const iovec> some = pieces.first(std::min(pieces.size(), kMaxPieces));
+    const std::span<const iovec> some = pieces.first(call_bytes > 0 ? 1 : std::min(pieces.size(), kMaxPieces));
     outcome.wrote = files.pwritev(file, some.data(), static_cast<int>(some.size()), end);
     if (!outcome.wrote) {
       outcome.cut = files.truncate(file, position);
@@ -58,7 +76,7 @@ WriteOutcome write_batches(FileSystem& files, FileFd file, uint64_t position, st
 
 void DeferredWrite::perform(FileSystem& files) {
   const std::scoped_lock lock(mutex);
-  if (!claimed.exchange(true)) outcome = write_batches(files, file, position, batches.pieces);
+  if (!claimed.exchange(true)) outcome = write_batches(files, file, position, batches.pieces, call_bytes);
 }
 
 AppendWorkers::~AppendWorkers() {
@@ -140,6 +158,7 @@ void AppendWorkers::fill(Worker& worker, Lane& lane) {
     write.pin = SegmentPin(&log.active());
     write.file = *file;
     write.position = log.active().written();
+    write.call_bytes = catch_up_call_bytes(log, write.batches.end_offset);
     worker.bytes += write.batches.bytes;
     pending.in_flight = &write;
     ++log.storage.counters.deferred_writes;

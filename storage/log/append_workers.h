@@ -33,8 +33,10 @@ struct WriteOutcome {
   uint32_t calls = 0;
 };
 
-// Appends the pieces to a file whose size is `position`, and removes them again after an error. It blocks.
-WriteOutcome write_batches(FileSystem& files, FileFd file, uint64_t position, std::span<const iovec> pieces);
+// Appends the pieces to a file whose size is `position`, and removes them again after an error. It blocks. Unless
+// `call_bytes` is 0, a system call writes at most that much.
+WriteOutcome write_batches(FileSystem& files, FileFd file, uint64_t position, std::span<const iovec> pieces,
+                           uint64_t call_bytes = 0);
 
 struct DeferredWrite {
   // Does nothing if the write has been performed or cancelled, and waits if another thread is performing it.
@@ -49,6 +51,7 @@ struct DeferredWrite {
   SegmentPin pin;
   FileFd file = -1;
   uint64_t position = 0;
+  uint64_t call_bytes = 0;
 
   std::atomic<bool> claimed = false;
   std::mutex mutex;  // It is held while `outcome` is produced.

@@ -9,7 +9,7 @@
 #include <optional>
 #include <utility>
 
-#include "storage/file/disk_job.h"
+#include "storage/file/disk_scheduler.h"
 
 namespace pelton::storage {
 
@@ -22,9 +22,9 @@ class CheckpointPace {
     bool spreads = false;      // Nothing waits for it, so it may use a part of the next interval.
   };
 
-  explicit CheckpointPace(std::shared_ptr<DiskScheduler> disk) : job_(std::move(disk), DiskWork::kCheckpoint) {}
+  explicit CheckpointPace(std::shared_ptr<DiskScheduler> disk) : backlog_(std::move(disk), DiskWork::kCheckpoint) {}
 
-  [[nodiscard]] DiskScheduler& disk() const { return job_.disk(); }
+  [[nodiscard]] DiskScheduler& disk() const { return backlog_.disk(); }
   void begin(const Checkpoint& checkpoint);
   // `logs` are left to sync. Returns whether their syncs have to wait for next_sync_ns(), one at a time.
   bool update(size_t logs, double urgency, uint64_t now_ns);
@@ -38,7 +38,11 @@ class CheckpointPace {
   [[nodiscard]] bool needs_shared_sync() const;
 
  private:
-  DiskJob job_;
+  [[nodiscard]] uint64_t slot_ns() const;
+
+  DiskBacklog backlog_;
+  double urgency_ = 0;  // At 1, the syncs are not spread.
+  uint64_t mean_sync_ns_ = 0;
   Checkpoint checkpoint_;
   size_t remaining_ = 0;
   uint64_t next_sync_ns_ = 0;

@@ -22,8 +22,9 @@ constexpr size_t kMaxCheckpointSyncs = 3;
 constexpr size_t kOfferedLogs = 2048;
 // Another shard can make the checkpoint urgent without a message.
 constexpr uint64_t kCheckpointPollNs = 20'000'000;
-// A round that takes this many times as long as usual is overdue.
+// A round is overdue if it takes this many times as long as usual, or on a slow disk this much longer than two rounds.
 constexpr uint64_t kOverdueRoundFactor = 8;
+constexpr uint64_t kOverdueRoundNs = 5'000'000;
 constexpr uint64_t kJournalTickNs = 1'000'000'000;
 constexpr uint64_t kMaxEntryAgeNs = 30'000'000'000;
 // The metadata log decides which topics exist and whether a journal is replayed, so it cannot depend on one.
@@ -111,7 +112,10 @@ void Journal::end_entry(Log::Parts& log, uint64_t bytes) {
   member.lane_end = lane_.publish(journal_entry_header_size(directory_name_of(log)) + bytes);
   log.sync.journal().staged = log.offsets.written_end();
   if (entries_.empty()) directory_.congestion.track(oldest_entry_, loop_.io().now_ns());
-  if (loop_.now_ns() > oldest_entry_.started_ns + (kOverdueRoundFactor * pace_.disk().typical_sync_ns())) {
+  in_flight_.begin(pace_.disk());
+  const uint64_t usual_ns = pace_.disk().typical_sync_ns();
+  const uint64_t overdue_ns = std::min(kOverdueRoundFactor * usual_ns, (2 * usual_ns) + kOverdueRoundNs);
+  if (loop_.now_ns() > oldest_entry_.started_ns + overdue_ns) {
     log.sync.journal().stalled = log.offsets.written_end();
   }
   entries_.push_back({&log, start_offset, log.offsets.written_end(), member.lane_end});
@@ -202,7 +206,7 @@ void Journal::on_lane_changed() {
 
 void Journal::confirm_entries(uint64_t durable) {
   if (entries_.empty() || entries_.front().lane_end > durable) return;
-  pace_.disk().note_client_sync(loop_.now_ns() - std::min(loop_.now_ns(), oldest_entry_.started_ns));
+  pace_.disk().note_client_sync(loop_.now_ns() - std::min(loop_.now_ns(), oldest_entry_.started_ns), loop_.now_ns());
   const auto first_open = std::ranges::upper_bound(entries_, durable, {}, &Entry::lane_end);
   for (const Entry& entry : std::span(entries_.begin(), first_open)) {
     if (entry.log == nullptr || !entry.log->state.running()) continue;
@@ -212,6 +216,7 @@ void Journal::confirm_entries(uint64_t durable) {
   entries_.erase(entries_.begin(), first_open);
   if (entries_.empty()) {
     oldest_entry_.unlink();
+    in_flight_.end();
     loop_.timers().cancel(gather_limit_);
   } else {
     directory_.congestion.track(oldest_entry_, loop_.now_ns());
@@ -230,6 +235,7 @@ void Journal::sync_directly() {
   }
   entries_.clear();
   oldest_entry_.unlink();
+  in_flight_.end();
   lane_.discard();
   directory_.queue.start();
 }
@@ -270,6 +276,7 @@ void Journal::abandon() {
   abandoned_ = true;
   shared_->abandon(lane_);
   entries_.clear();
+  in_flight_.end();
 }
 
 void Journal::want_checkpoint() {

@@ -126,6 +126,7 @@ class Journal final : JournalClient {
   size_t offered_until_ = 0;     // The members before this one have been offered to a shared sync, or are synced.
   std::vector<size_t> syncing_;  // These members have a checkpoint sync in flight.
   CheckpointPace pace_;
+  DiskScheduler::Sync in_flight_;  // It lasts for as long as there are entries.
 
   bool running_ = false;   // run() is on the stack.
   uint32_t requests_ = 0;  // run() passes them to the lane.

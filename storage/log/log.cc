@@ -280,23 +280,6 @@ void Log::request_syncs(std::span<Log* const> logs) {
   if (!logs.empty()) logs.front()->parts_->storage.syncs->start();
 }
 
-// The records in the active segment stand for those that are missing.
-void Log::note_catching_up(int64_t leader_offset) {
-  constexpr uint64_t kMaxLagBytes = uint64_t{1} << 44;  // The sum over all replicas cannot overflow.
-  const Segment& tail = parts_->tail();
-  const int64_t records = next_offset() - tail.base_offset();
-  if (leader_offset <= next_offset() || records <= 0) return;
-  const uint64_t record_bytes = (tail.size() / static_cast<uint64_t>(records)) + 1;
-  const uint64_t missing = std::min(static_cast<uint64_t>(leader_offset - next_offset()), kMaxLagBytes / record_bytes);
-  parts_->writeback.catch_up_end = next_offset();
-  parts_->writeback.catch_up_bytes = missing * record_bytes;
-}
-
-bool Log::awaits_paced_sync() const {
-  const WritebackState& state = parts_->writeback;
-  return state.goal > 0 && written_end().offset <= std::min(state.goal, state.catch_up_end);
-}
-
 void Log::keep_open() { parts_->segments.keep_open(); }
 
 Status Log::write_queued() { return parts_->storage.appends->write(*parts_); }

@@ -321,6 +321,9 @@ class Log {
   Status put_in_place(int64_t base_offset, uint64_t size);
   // Up to where each key is there once; kept over clean stops.
   int64_t clean_end() const;
+  // Estimates, without reading a file, the size of the closed segments that a round would clean. With `round_end`, it
+  // counts those that follow a round in progress.
+  uint64_t compaction_bytes(std::optional<int64_t> round_end, int64_t stable_offset) const;
   void set_clean_end(int64_t offset);
   // Performs the next stage of replacing several segments with their merged copy. The directory must have been synced
   // since the previous stage. After an error the log stays readable, and the next plan resumes the swap.
@@ -340,11 +343,13 @@ class Log {
   void request_sync();
   // The same for what many logs of one shard have written: few syncs cover it all.
   static void request_syncs(std::span<Log* const> logs);
-  // Reports that no client waits for the batches that have just been appended, because this replica is outside the ISR
-  // and its leader has committed up to `leader_offset`. They may then be synced at the pace of background work.
-  void note_catching_up(int64_t leader_offset);
-  // Returns whether such a sync is pending. on_synced follows it.
-  bool awaits_paced_sync() const;
+  // Reports that no commit waits for the batches that have just been appended, because this replica is outside the ISR.
+  // Their syncs are postponed (catch_up.h) until one of the next two calls. With `paced`, they also take turns.
+  void note_catching_up(bool paced);
+  void request_catch_up_sync();
+  void end_catch_up();
+  // Returns whether such a replica has to wait for its disk before it fetches more. on_synced is a reason to ask again.
+  bool catch_up_is_ahead() const;
   // Lets the journal entry of the batch that has just been appended wait for the rest of its request on other shards.
   // The caller must arrange a call of JournalGroups::end_gathering() after the batch has been written.
   void gather_commit(const AppendResult& batch);

@@ -5,6 +5,7 @@
 #include "storage/file/disk_scheduler.h"
 #include "storage/file/lookup_files.h"
 #include "storage/format/checkpoint.h"
+#include "storage/log/catch_up.h"
 #include "storage/log/log_parts.h"
 #include "storage/log/log_truncation.h"
 #include "storage/producer/producer_snapshot.h"
@@ -345,7 +346,7 @@ void Log::abandon_writes(std::function<void()> released) {
 }
 
 void Log::Parts::on_flush_due() {
-  storage.syncs->want(*this, offsets.written_end().offset);
+  is_catching_up(*this) ? want_catch_up_sync(*this) : storage.syncs->want(*this, offsets.written_end().offset);
   storage.syncs->start();
 }
 

@@ -110,6 +110,19 @@ std::optional<CompactionPlan> Log::plan_compaction(int64_t now_ms, const LogPosi
   return plan;
 }
 
+uint64_t Log::compaction_bytes(std::optional<int64_t> round_end, int64_t stable_offset) const {
+  const SegmentList& segments = parts_->segments;
+  if (!parts_->state.running()) return 0;
+  uint64_t clean = 0;
+  uint64_t dirty = 0;
+  for (size_t i = 0; i + 1 < segments.size() && segments[i + 1].base_offset() <= stable_offset; ++i) {
+    (segments[i + 1].base_offset() > round_end.value_or(clean_end()) ? dirty : clean) += segments[i].size();
+  }
+  if (round_end) return dirty;
+  const double min_dirty = parts_->config.min_cleanable_dirty_ratio * static_cast<double>(clean + dirty);
+  return static_cast<double>(dirty) > min_dirty ? clean + dirty : 0;
+}
+
 void Log::set_merge_done() { parts_->compaction.note_merge_done(); }
 
 std::optional<CompactionPlan> LogCompaction::next_plan(Log::Parts& log, int64_t now_ms, const LogPosition& stable,

@@ -44,8 +44,8 @@ LogDeletion::~LogDeletion() {
   for (auto& [path, queue] : unlinks_) queue.stop();
 }
 
-void LogDeletion::use_scheduler(const std::string& log_directory, std::shared_ptr<DiskScheduler> disk) {
-  queue_of(log_directory).use_scheduler(std::move(disk));
+void LogDeletion::use_scheduler(const std::string& log_directory, const std::shared_ptr<DiskScheduler>& disk) {
+  queue_of(log_directory).use_scheduler(disk);
 }
 
 void LogDeletion::delete_files(std::vector<std::string> paths, int64_t delay_ms, DirectorySync* renamed_in,

@@ -35,7 +35,7 @@ class LogDeletion {
   LogDeletion& operator=(const LogDeletion&) = delete;
 
   // Paces the deletions in this log directory. Call it before the first of them.
-  void use_scheduler(const std::string& log_directory, std::shared_ptr<DiskScheduler> disk);
+  void use_scheduler(const std::string& log_directory, const std::shared_ptr<DiskScheduler>& disk);
 
   // The files belong to one partition directory. `bytes` is their size, as far as the caller knows it.
   // `renamed_in`: the data directory whose names have to be on stable storage first; null when they need not.

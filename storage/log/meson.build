@@ -2,6 +2,7 @@ sources = files(
   'append_jobs.cc',
   'append_queue.cc',
   'append_workers.cc',
+  'catch_up.cc',
   'checkpoint_pace.cc',
   'cold_read.cc',
   'follower_read.cc',

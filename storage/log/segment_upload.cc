@@ -8,6 +8,7 @@
 
 #include "proto/records/crc32c.h"
 #include "storage/file/lookup_files.h"
+#include "storage/file/paced_files.h"
 #include "storage/log/log_parts.h"
 #include "storage/log/transaction_replay.h"
 #include "storage/producer/producer_snapshot.h"
@@ -232,9 +233,10 @@ void Log::prepare_upload(const ClosedSegment& segment, std::move_only_function<v
   if (!log.derived_snapshot) log.derived_snapshot = std::make_shared<DerivedSnapshot>();
   auto builder = std::make_shared<UploadBuilder>(log, segment);
   // The queue of the partition directory would make rolls wait for the scan.
+  auto files = std::make_shared<PacedFiles>(log.storage.loop.io(), DiskWork::kTiering, log.home->scheduler);
   log.storage.files->work().run(
-      directory_part(*log.directory) + "/.uploads", nullptr,
-      [builder, incomplete](FileSystem& files) { return incomplete ? sys_error(EBADMSG) : builder->run(files); },
+      paced_queue(directory_part(*log.directory), "upload-scans"), nullptr,
+      [builder, incomplete, files](FileSystem&) { return incomplete ? sys_error(EBADMSG) : builder->run(*files); },
       [builder, cache = log.derived_snapshot, then = std::move(done)](Status outcome) mutable {
         if (!outcome) return then(std::unexpected(outcome.error()));
         *cache = std::move(builder->derived());

@@ -69,6 +69,7 @@ void SyncBatch::start() {
   if (plans_.empty()) return;
   queued_ = within_.wanted.size();
   within_.congestion.track(operation_, queue_.io_.now_ns());
+  in_flight_.begin(*within_.disk);
   queue_.io_.run_task(task_.on_disk(within_.path));
 }
 
@@ -114,6 +115,10 @@ void SyncBatch::requeue_unsynced() {
 
 void SyncBatch::on_done(int32_t result) {
   operation_.unlink();
+  in_flight_.end();
+  if (std::ranges::any_of(plans_, &SyncQueue::is_awaited)) {
+    within_.disk->note_client_sync(queue_.io_.now_ns() - operation_.started_ns, queue_.io_.now_ns());
+  }
   if (result == 0) {
     ++queue_.counters_.file_system_syncs;
     queue_.counters_.file_system_sync_times.add(queue_.io_.now_ns() - operation_.started_ns);

@@ -54,6 +54,7 @@ class SyncBatch {
   bool gathered_ = false;  // The timer has been started for the logs that are queued now.
   Timer gather_timer_ = Timer::bind<&SyncBatch::on_gathered>(this);
   DiskCongestion::Operation operation_;
+  DiskScheduler::Sync in_flight_;
 
   // The worker thread uses these two while the task is in flight.
   std::vector<std::vector<SyncPath>> unsynced_;  // There is one list for each plan.

@@ -7,6 +7,7 @@
 #include "storage/file/drain.h"
 #include "storage/format/checkpoint.h"
 #include "storage/journal/shared_journal.h"
+#include "storage/log/catch_up.h"
 #include "storage/log/cut_barrier.h"
 #include "storage/log/log_parts.h"
 #include "storage/log/sync_batch.h"
@@ -33,17 +34,6 @@ OpenMode open_mode_of(const SyncPath& path) { return path.is_directory ? OpenMod
 
 Journal* journal_of(const Log::Parts& log) {
   return log.sync.directory() != nullptr ? log.sync.directory()->journal.get() : nullptr;
-}
-
-bool is_catching_up(const Log::Parts& log) { return log.offsets.written_end().offset <= log.writeback.catch_up_end; }
-
-// Returns null unless the log's disk is paced.
-Writeback* writeback_of(const Log::Parts& log, DiskWork kind) {
-  DirectorySync* within = log.sync.directory();
-  if (within == nullptr || !log.home->scheduler->pacing(log.storage.loop.now_ns())) return nullptr;
-  std::unique_ptr<Writeback>& queue = kind == DiskWork::kCatchUp ? within->catch_up : within->writeback;
-  if (!queue) queue = std::make_unique<Writeback>(*within, log.home->scheduler, kind);
-  return queue.get();
 }
 
 // Returns whether the log has to become durable beyond what is synced or in the journal.
@@ -122,6 +112,7 @@ void SyncQueue::want(Log::Parts& log, int64_t offset) {
   if (!log.state.running() || log.unmade) return;
   log.sync.raise_goal(offset);
   log.writeback.sync_requested = true;
+  Writeback::make_way(log);
   if (!log.sync.in_flight() && !log.ListHook<SyncTag>::is_linked()) log.sync.directory()->wanted.push_back(log);
 }
 
@@ -139,20 +130,18 @@ void SyncQueue::want_durable(Log::Parts& log) {
   if (journal_of(log) == nullptr || !log.config.synced()) return want(log, log.offsets.written_end().offset);
   log.sync.journal().goal = log.offsets.written_end().offset;
   if (has_new_files(log)) want(log, log.sync.goal());
+  if (lacks_durability(log)) Writeback::make_way(log);
   if (!log.sync.in_flight()) pursue_goal(log);
 }
 
 void SyncQueue::want_after_roll(Log::Parts& log) {
   const int64_t base_offset = log.active().base_offset();
   // If the previous roll is still waiting, further ones could postpone its sync for ever.
-  const bool may_wait = !log.config.synced() && log.writeback.goal == 0;
-  Writeback* writeback = may_wait ? writeback_of(log, DiskWork::kWriteback) : nullptr;
-  if (writeback == nullptr || !writeback->sync_later(log, base_offset)) want(log, base_offset);
-}
-
-bool SyncQueue::sync_catch_up_later(Log::Parts& log) {
-  Writeback* writeback = is_catching_up(log) ? writeback_of(log, DiskWork::kCatchUp) : nullptr;
-  return writeback != nullptr && writeback->sync_later(log, log.offsets.written_end().offset);
+  const bool may_wait = (!log.config.synced() && log.writeback.goal == 0) || is_catching_up(log);
+  Writeback* writeback = may_wait ? Writeback::of(log) : nullptr;
+  // The sync of a synced topic covers the new segment too.
+  const int64_t offset = log.config.synced() ? std::max(log.offsets.next(), base_offset) : base_offset;
+  if (writeback == nullptr || !writeback->sync_later(log, offset)) want(log, base_offset);
 }
 
 // Creating a topic or a producer id writes to the metadata log twice, but no steady stream of syncs follows.
@@ -163,7 +152,7 @@ void SyncQueue::pace_writes(Log::Parts& log) {
     const bool steady = before_ns != 0 && before_ns != now_ns && now_ns - before_ns < kSteadyWritesNs;
     if (steady) log.home->scheduler->note_waiting_clients(now_ns);
   }
-  if (Writeback* writeback = writeback_of(log, DiskWork::kWriteback)) writeback->note_written(log);
+  if (Writeback* writeback = Writeback::of(log)) writeback->note_written(log);
 }
 
 // No sync of the log is in flight. If one is, its end calls this.
@@ -183,6 +172,7 @@ void SyncQueue::note_written(Log::Parts& log, std::span<const iovec> batches, ui
   if (!log.config.synced() || journal_options_.max_bytes == 0) return;
   DirectorySync& within = *log.sync.directory();
   if (!within.journal) {
+    if (is_catching_up(log)) return;  // The journal would grow for a shard on which no client waits yet.
     auto shared = journal_groups_ ? journal_groups_->journal(shard_->id(), within.path)
                                   : std::make_shared<SharedJournal>(within.path, journal_options_, 1);
     within.journal = std::make_unique<Journal>(loop_, unsynced_, within, counters_, std::move(shared), shard_,
@@ -280,6 +270,7 @@ void SyncQueue::release_slot(FileSync& sync) {
   sync.next_path = 0;
   sync.inode_loaded = false;
   sync.operation.unlink();
+  sync.in_flight.end();
   --sync.within->file_syncs;
   auto slot = std::ranges::find(running_file_syncs_, &sync, &std::unique_ptr<FileSync>::get);
   idle_file_syncs_.push_back(std::move(*slot));
@@ -298,15 +289,24 @@ bool SyncQueue::is_due(Log::Parts& log) {
   return log.state.running() && (!goal_reached || has_new_files(log));
 }
 
+// Returns whether the sync covers records that a client waits for, unlike that of a checkpoint or a catch-up.
+bool SyncQueue::is_awaited(const SyncPlan& sync) {
+  const Log::Parts* log = sync.log;
+  return log != nullptr && log->config.synced() && !is_catching_up(*log) &&
+         sync.covers.offset > log->sync.journal().staged.offset;
+}
+
 void SyncQueue::start_log(Log::Parts& log) {
   if (!is_due(log)) return;
   FileSync& sync = take_slot(*log.sync.directory());
   plan(log, sync, /*due=*/true);
+  sync.in_flight.begin(*sync.within->disk);
   step(sync);
 }
 
 // A sync that is not due is dropped if it is withdrawn, so its records still count for flush.messages.
 void SyncQueue::plan(Log::Parts& log, SyncPlan& sync, bool due) {
+  if (!log.sync.directory()->disk) log.sync.directory()->disk = log.home->scheduler;
   if (has_new_files(log)) {
     unsynced_.add({.path = *log.directory, .is_directory = true});
     sync.paths = take_unsynced_paths(log);
@@ -417,8 +417,7 @@ void FileSync::on_done(int32_t result) {
     pin.reset();
     const uint64_t took_ns = queue.io_.now_ns() - operation.started_ns;
     queue.counters_.sync_times.add(took_ns);
-    const bool awaited = log != nullptr && log->config.synced() && log->sync.journal().member < 0;
-    if (awaited && !is_catching_up(*log)) log->home->scheduler->note_client_sync(took_ns);
+    if (SyncQueue::is_awaited(*this)) within->disk->note_client_sync(took_ns, queue.io_.now_ns());
   }
   if (result < 0) {
     if (within->marks) within->marks->note_failed_sync();

@@ -82,6 +82,7 @@ struct FileSync : SyncPlan {
   SegmentPin pin;                // Set while a segment is being synced.
   std::optional<OpenFile> file;  // Set while a path is being synced.
   DiskCongestion::Operation operation;
+  DiskScheduler::Sync in_flight;
   Op op;
 
   SyncPath cold;  // The task brings this path into memory, so that the shard can open it without the disk.
@@ -115,7 +116,8 @@ struct DirectorySync {
   std::unique_ptr<SyncBatch> batch;
   std::unique_ptr<CutBarrier> cuts;  // It is null until a log is truncated.
 
-  // These two are null until they are needed.
+  // These three are null until they are needed.
+  std::shared_ptr<DiskScheduler> disk;
   std::unique_ptr<Writeback> writeback;
   std::unique_ptr<Writeback> catch_up;
   uint64_t awaited_write_ns = 0;  // A client last had to wait for the sync of a write at this time.
@@ -152,10 +154,8 @@ class SyncQueue {
   void want(DirectorySync& within, std::vector<SyncPath> paths, SyncWaiter& waiter);
   // Asks that everything written to `log` becomes durable, through the journal or a sync; start() begins that.
   void want_durable(Log::Parts& log);
-  // Asks for the sync of the segment that has just been closed. That of a page-cache topic may wait for its writeback.
+  // Asks for the sync of the segment that has just been closed. Unless a client waits, it may follow the writeback.
   void want_after_roll(Log::Parts& log);
-  // Returns whether the log is catching up and will be synced at the pace of background work.
-  static bool sync_catch_up_later(Log::Parts& log);
   // Offers the journal the batches that have just been written, which end at the log's written end.
   void note_written(Log::Parts& log, std::span<const iovec> batches, uint64_t bytes);
   // Call when a failed write has been cut from the active segment. Only a sync makes that cut durable.
@@ -190,6 +190,7 @@ class SyncQueue {
   void pursue_goal(Log::Parts& log);
   void start_next(DirectorySync& within);
   static bool is_due(Log::Parts& log);
+  static bool is_awaited(const SyncPlan& sync);
   void plan(Log::Parts& log, SyncPlan& sync, bool due);
   void withdraw(const SyncPlan& sync);
   static bool note_synced(Log::Parts& log, const LogPosition& covers, bool new_files);

@@ -28,10 +28,14 @@ UnlinkQueue::~UnlinkQueue() {
   drain(loop_.io(), [this] { return in_flight(); });
 }
 
+void UnlinkQueue::use_scheduler(const std::shared_ptr<DiskScheduler>& disk) {
+  job_.emplace(disk, DiskWork::kDeletion);
+  backlog_.emplace(disk, DiskWork::kDeletion);
+}
+
 void UnlinkQueue::stop() {
   stopped_ = true;
   loop_.timers().cancel(timer_);
-  loop_.timers().cancel(step_due_);
   if (std::exchange(listing_, false)) work_.detach(current_.directories.back().path, this);
   current_ = {};
   waiting_.clear();
@@ -61,8 +65,7 @@ void UnlinkQueue::expedite() {
     node.key() = now_ns;
     waiting_.insert(std::move(node));
   }
-  expedited_ = !idle();
-  if (step_due_.active()) loop_.timers().start(step_due_, now_ns);
+  job_->set_hurried(!idle());
   start_timer();
 }
 
@@ -88,9 +91,7 @@ void UnlinkQueue::on_due() {
 
 void UnlinkQueue::collect_due() {
   while (!waiting_.empty() && waiting_.begin()->first <= loop_.now_ns()) {
-    Doomed& doomed = due_.emplace_back(std::move(waiting_.begin()->second));
-    doomed.due_ns = waiting_.begin()->first;
-    due_bytes_ += doomed.bytes;
+    backlog_->set(backlog_->bytes() + due_.emplace_back(std::move(waiting_.begin()->second)).bytes);
     waiting_.erase(waiting_.begin());
   }
 }
@@ -117,7 +118,8 @@ void UnlinkQueue::on_synced(int32_t result) {
 void UnlinkQueue::step() {
   if (stopped_) return;
   if (removal_.done()) removal_.assign(std::exchange(current_.files, {}));
-  if (!removal_.done()) return schedule_removal();
+  task_.paced = job_->paced();
+  if (!removal_.done()) return loop_.io().run_task(task_.on_disk(log_directory_));
   if (current_.directories.empty()) return end();
   if (!current_.directories.back().listed) return list_innermost();
   unlinking_ = std::move(current_.directories.back().path);
@@ -126,34 +128,16 @@ void UnlinkQueue::step() {
   loop_.io().remove_directory(unlinking_.c_str(), remove_);
 }
 
-// Retention adds its segments minutes apart, so the backlog shrinks most of the time even while the queue falls behind.
-// One large deletion is no reason to hurry, unless later ones wait for it.
-void UnlinkQueue::schedule_removal() {
-  constexpr double kUrgentLagNs = 600e9;
-  const uint64_t now_ns = loop_.now_ns();
-  collect_due();
-  const uint64_t newest_ns = due_.empty() ? 0 : due_.back().due_ns;
-  job_->set_pressure(static_cast<double>(newest_ns - std::min(newest_ns, current_.due_ns)) / kUrgentLagNs);
-  job_->set_backlog(due_bytes_, now_ns);
-  const uint64_t start_ns = expedited_ ? now_ns : job_->next_start_ns(now_ns);
-  start_ns > now_ns ? loop_.timers().start(step_due_, start_ns) : start_removal();
-}
-
-void UnlinkQueue::start_removal() {
-  paced_ = !expedited_ && job_->disk().pacing(loop_.now_ns());
-  freed_bytes_ = 0;
-  loop_.io().run_task(task_.on_disk(log_directory_));
-}
-
 int32_t UnlinkQueue::remove_files(FileSystem& files) {
-  freed_bytes_ = removal_.run_step(loop_.io(), files, *job_, /*whole=*/!paced_);
+  freed_bytes_ = removal_.run(files, *job_);
   return 0;
 }
 
 void UnlinkQueue::on_files_removed(int32_t /*result*/) {
-  const uint64_t freed = std::min(freed_bytes_, current_.bytes);
+  const uint64_t freed = std::min(std::exchange(freed_bytes_, 0), current_.bytes);
   current_.bytes -= freed;
-  due_bytes_ -= freed;
+  backlog_->reduce(freed);
+  collect_due();
   step();
 }
 
@@ -205,17 +189,16 @@ void UnlinkQueue::on_removed(int32_t result) {
 
 void UnlinkQueue::end() {
   const Doomed ended = std::exchange(current_, {});
-  due_bytes_ -= ended.bytes;
-  job_->set_backlog(due_bytes_, loop_.now_ns());
+  backlog_->reduce(ended.bytes);
   if (ended.leftover) next_leftover();
   collect_due();
-  if (due_.empty()) expedited_ = false;
+  if (due_.empty()) job_->set_hurried(false);
   start_timer();
 }
 
 void UnlinkQueue::next_leftover() {
   if (!leftovers_.empty()) {
-    due_.push_back({.directories = {{std::move(leftovers_.back())}}, .leftover = true, .due_ns = loop_.now_ns()});
+    due_.push_back({.directories = {{std::move(leftovers_.back())}}, .leftover = true});
     leftovers_.pop_back();
     return;
   }

@@ -12,7 +12,6 @@
 #include <memory>
 #include <optional>
 #include <string>
-#include <utility>
 #include <vector>
 
 #include "reactor/core/io.h"
@@ -32,7 +31,7 @@ class UnlinkQueue {
   UnlinkQueue& operator=(const UnlinkQueue&) = delete;
 
   // Without this call, nothing is paced.
-  void use_scheduler(std::shared_ptr<DiskScheduler> disk) { job_.emplace(std::move(disk), DiskWork::kDeletion); }
+  void use_scheduler(const std::shared_ptr<DiskScheduler>& disk);
   // If `renamed_in` is set, the names of the files are synced there before the files are unlinked.
   void add_files(std::vector<std::string> paths, int64_t delay_ms, DirectorySync* renamed_in, uint64_t bytes);
   void add_directory(std::string path, int64_t delay_ms, uint64_t bytes);
@@ -56,10 +55,9 @@ class UnlinkQueue {
     DirectorySync* renamed_in = nullptr;
     uint64_t bytes = 0;  // This much of it is known to be left.
     bool leftover = false;
-    uint64_t due_ns = 0;
   };
 
-  [[nodiscard]] bool busy() const { return listing_ || synced_.is_linked() || step_due_.active() || in_flight(); }
+  [[nodiscard]] bool busy() const { return listing_ || synced_.is_linked() || in_flight(); }
   [[nodiscard]] bool in_flight() const {
     return task_.done.pending() || unlink_.done.pending() || remove_.done.pending();
   }
@@ -69,8 +67,6 @@ class UnlinkQueue {
   void take_due();
   void on_synced(int32_t result);
   void step();
-  void schedule_removal();
-  void start_removal();
   int32_t remove_files(FileSystem& files);
   void on_files_removed(int32_t result);
   void list_innermost();
@@ -88,8 +84,7 @@ class UnlinkQueue {
   std::multimap<uint64_t, Doomed> waiting_;  // The key is the due time.
   std::deque<Doomed> due_;
   Doomed current_;
-  uint64_t due_bytes_ = 0;  // It includes those of current_.
-  bool expedited_ = false;
+  std::optional<DiskBacklog> backlog_;  // It holds the bytes of due_ and current_.
   bool stopped_ = false;
   std::vector<std::string> leftovers_;
   size_t leftovers_that_stay_ = 0;
@@ -98,13 +93,11 @@ class UnlinkQueue {
   bool may_be_link_ = false;      // It describes `unlinking_`, if that is a directory.
   bool listing_ = false;
   Timer timer_ = Timer::bind<&UnlinkQueue::on_due>(this);
-  Timer step_due_ = Timer::bind<&UnlinkQueue::start_removal>(this);
   SyncWaiter synced_;
 
   // The worker thread uses these members while the task is in flight.
   std::optional<DiskJob> job_;
   FileRemoval removal_;
-  bool paced_ = false;
   uint64_t freed_bytes_ = 0;
   FileTask task_ = FileTask::bind<&UnlinkQueue::remove_files, &UnlinkQueue::on_files_removed>(this);
 

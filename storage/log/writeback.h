@@ -7,8 +7,10 @@
 // A shard has one object for each log directory and kind of work. It must not be destroyed while running() is true.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <memory>
+#include <optional>
 
 #include "storage/file/disk_job.h"
 #include "storage/log/sync_queue.h"
@@ -19,16 +21,22 @@ struct WritebackTag;
 
 class Writeback {
  public:
-  Writeback(DirectorySync& within, std::shared_ptr<DiskScheduler> disk, DiskWork kind);
+  Writeback(DirectorySync& within, const std::shared_ptr<DiskScheduler>& disk, DiskWork kind);
   ~Writeback() = default;
   Writeback(const Writeback&) = delete;
   Writeback& operator=(const Writeback&) = delete;
 
+  // Returns the queue for the log's writes, or null if they are not paced.
+  static Writeback* of(const Log::Parts& log);
   // Queues the log if it has enough for a step.
   void note_written(Log::Parts& log);
   // Syncs the log up to `offset` when less than a step is left to write. Returns false, and does nothing, if that is
   // already the case.
   bool sync_later(Log::Parts& log, int64_t offset);
+  // Returns whether the log, or the whole queue, has more dirty bytes than are needed to keep the disk busy.
+  [[nodiscard]] bool is_behind(const Log::Parts& log) const;
+  // Ends the log's task, so that a sync can start. That takes effect at once unless a step is in progress.
+  static void make_way(Log::Parts& log);
   // Takes the log out of its queue, if it is in one, and drops the sync that it waits for.
   static void forget(Log::Parts& log);
   [[nodiscard]] bool running() const { return task_.done.pending(); }
@@ -44,33 +52,34 @@ class Writeback {
   };
 
   [[nodiscard]] Dirty find_dirty(const Log::Parts& log) const;
+  [[nodiscard]] uint64_t worthwhile_bytes() const;
+  static bool is_in_step(const Log::Parts& log);
   void enqueue(Log::Parts& log, uint64_t dirty_bytes);
   static void dequeue(Log::Parts& log);
-  void schedule();
-  void on_due();
+  void count_dirty(Log::Parts& log, uint64_t dirty_bytes);
+  void start_next();
   bool begin_step(Log::Parts& log);
   int32_t work(FileSystem& files);
+  void watch_step();
   void on_done(int32_t result);
   void continue_with(Log::Parts& log);
-  void on_idle() { job_.set_backlog(0, queue_.loop_.now_ns()); }
 
   DirectorySync& within_;
   SyncQueue& queue_;
-  const DiskWork kind_;
-  DiskJob job_;  // The worker thread uses only its scheduler.
-  uint64_t step_bytes_;
-  IntrusiveList<Log::Parts, WritebackTag> logs_;
+  DiskJob job_;
+  IntrusiveList<Log::Parts, WritebackTag> logs_;  // The log of the task is not among them.
   uint64_t dirty_bytes_ = 0;
-  uint64_t lag_bytes_ = 0;  // The queued replicas still have to fetch this much.
-  Timer due_ = Timer::bind<&Writeback::on_due>(this);
-  Timer idle_ = Timer::bind<&Writeback::on_idle>(this);
+  std::optional<DiskBacklog> backlog_;  // The followers report the backlog of a catch-up.
+  Timer due_ = Timer::bind<&Writeback::start_next>(this);
 
-  // These members describe the step in flight.
+  // These members describe the task in flight.
+  // While a step is in progress, this is its start. It is 0 between steps, and kCancelled if none may follow.
+  std::atomic<uint64_t> step_began_ns_{0};
+  Timer watch_ = Timer::bind<&Writeback::watch_step>(this);
   SyncPlan step_;
   SegmentPin pin_;
   FileRange range_;
-  uint64_t began_ns_ = 0;
-  uint64_t ended_ns_ = 0;
+  uint64_t written_bytes_ = 0;
   DiskCongestion::Operation operation_;
   FileTask task_ = FileTask::bind<&Writeback::work, &Writeback::on_done>(this);
 };

@@ -1,4 +1,4 @@
-// What a log keeps for the paced writeback of its segments (writeback.h).
+// What a log keeps for the paced writeback of its segments (writeback.h), and for its catch-up (catch_up.h).
 #pragma once
 
 #include <cstdint>
@@ -12,17 +12,15 @@ struct WritebackState {
   int64_t segment_base = 0;
   uint64_t position = 0;
 
-  // These three are set while the log waits for a step. The sizes are its part of the queue's backlog.
+  // These two are set while the log waits for a step or is in one. The size is its part of the queue's backlog.
   Writeback* queue = nullptr;
   uint64_t queued_bytes = 0;
-  uint64_t queued_lag_bytes = 0;
 
   int64_t goal = 0;             // A sync up to this offset follows the writeback. It is 0 if none does.
   bool sync_requested = false;  // A sync has been requested since the last step began.
 
-  // No client waits for the batches below this offset, because the replica is this many bytes behind its leader.
-  int64_t catch_up_end = -1;
-  uint64_t catch_up_bytes = 0;
+  bool catch_up_paced = false;
+  int64_t catch_up_end = -1;  // No commit waits for the batches below this offset.
 };
 
 }  // namespace pelton::storage

@@ -44,7 +44,6 @@ struct UploadSource {
   uint64_t position = 0;
   uint64_t length = 0;
   std::shared_ptr<DiskScheduler> disk = nullptr;  // If it is set, it paces the reads.
-  double urgency = 0;                             // See DiskJob.
 };
 
 struct ObjectInfo {

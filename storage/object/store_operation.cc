@@ -7,28 +7,15 @@
 #include <thread>
 
 #include "reactor/base/printable.h"
+#include "reactor/linux/posix_files.h"
 
 namespace pelton::storage {
 namespace {
 
-// This is the clock of Io::now_ns(), which a thread that hangs may outlive.
-uint64_t store_now_ns() {
-  return static_cast<uint64_t>(std::chrono::nanoseconds(StoreClock::now().time_since_epoch()).count());
-}
-
-// A read has at most kStoreBufferBytes, so it is not divided further.
 Status read_upload(StoreOperation& upload, uint64_t position, MutableBytes into) {
-  const auto read = [&] { return pread_all(upload.file.get(), into, upload.range.position + position); };
-  if (!upload.reads) return read();
-  DiskJob& job = *upload.reads;
-  const uint64_t now_ns = store_now_ns();
-  job.set_backlog(upload.range.length - position - into.size(), now_ns);
-  if (!job.disk().pacing(now_ns)) return read();
-  std::this_thread::sleep_for(std::chrono::nanoseconds(std::max(job.next_start_ns(now_ns), now_ns) - now_ns));
-  const uint64_t began_ns = store_now_ns();
-  const Status outcome = read();
-  job.record(DiskOperation::kRead, into.size(), began_ns, store_now_ns());
-  return outcome;
+  const FileRange range{upload.file.get(), upload.range.position + position, into.size()};
+  if (PosixFiles files; upload.reads) upload.reads->load(files, range, upload.range.length - position - into.size());
+  return pread_all(range.file, into, range.position);
 }
 
 }  // namespace

@@ -19,6 +19,7 @@
 #include "broker/network/net/connection_limits.h"
 #include "broker/network/net/connection_set.h"
 #include "storage/dir/disk_reserve.h"
+#include "storage/file/disk_scheduler.h"
 #include "storage/producer/producer_budget.h"
 
 namespace pelton::broker {
@@ -105,6 +106,21 @@ void check_coordinators(const BrokerShard& here, const Coordinators& host, const
                            exhausted ? "all" : "over 90%", terms.memory, terms.rejected, terms.setting));
 }
 
+// Log directories on one file system share their backlogs, which are listed for the first of them.
+void check_backlogs(const storage::LogDir& directory, const std::string& path, ProblemList& problems) {
+  constexpr uint64_t kReportedGrowthSeconds = 30;
+  const storage::DiskScheduler& disk = *directory.scheduler;
+  for (size_t kind = 0; kind < storage::kDiskWorkNames.size() && disk.directory() == directory.path(); ++kind) {
+    const storage::DiskScheduler::Totals totals = disk.totals(static_cast<storage::DiskWork>(kind));
+    const uint64_t seconds = totals.growing_ns / 1'000'000'000;
+    if (seconds < kReportedGrowthSeconds) continue;
+    problems.add({"backlog_growing", false},
+                 fmt::format("On the disk of {}, the backlog of {} work has kept growing for {} s, to {} MiB. Raise a "
+                             "throttle that limits this work, write less, or spread the partitions over more disks.",
+                             path, storage::kDiskWorkNames[kind], seconds, totals.backlog_bytes >> 20));
+  }
+}
+
 }  // namespace
 
 void check_log_directory(const BrokerShard& here, size_t index, const DiskProbe& probe, ProblemList& problems) {
@@ -136,6 +152,7 @@ void check_log_directory(const BrokerShard& here, size_t index, const DiskProbe&
   } else if (probe.space && probe.space->usable_bytes < probe.space->total_bytes / 10) {
     problems.add({"disk_low", false}, fmt::format("The disk of {} has less than 10% free space.", path));
   }
+  if (place.online()) check_backlogs(*place.directory, path, problems);
 }
 
 void check_process(const BrokerShard& here, ProblemList& problems) {

@@ -118,6 +118,7 @@ struct BrokerConfig {
   int32_t connections_max_idle_ms = 600'000;
   int32_t connection_setup_timeout_ms = 0;       // pelton.connection.setup.timeout.ms; 0 = none
   int32_t request_receive_timeout_ms = 0;        // pelton.request.receive.timeout.ms; 0 = none
+  int32_t disk_step_us = 8000;                   // pelton.disk.step.us
   int32_t slow_request_ms = 500;                 // pelton.slow.request.ms
   ConnectionLimitsConfig connection_limits;
   std::string inter_broker_listener = "PLAINTEXT";  // not held to max.connections when there are others

@@ -34,6 +34,11 @@ constexpr BrokerKey kPeltonTable[] = {
                     "Whether this broker asks the controller to fence another broker whose process has died, without "
                     "waiting for broker.session.timeout.ms.",
                     part<&B::cluster, &ClusterConfig::fast_failover>)),
+    acts("pelton.disk.step.us", between(kInt, -1, 1'000'000), "8000", kMedium, kClusterWide,
+         "Longest delay that a step of background work may add to a client's sync. While clients sync often, steps "
+         "take 1/32 of it. A step has at least 128 KiB, and grows while a backlog grows or the disk is almost full. "
+         "-1 turns the pacing off.",
+         number<&B::disk_step_us>),
     acts("pelton.fetch.send.path", one_of(kString, "auto,sendfile,splice,copy"), "auto", kLow, kReadOnly,
          "How record data is sent from file to socket. auto: copy small ranges, use sendfile for larger ones, and "
          "prefetch data that is not in the page cache. sendfile: always use sendfile, which may block the shard on "

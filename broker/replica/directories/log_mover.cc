@@ -174,6 +174,7 @@ void LogMover::check_progress() {
   }
   if (moves_.empty()) return;
   here_.start_timer(check_, kProgressCheckNs);
+  for (const auto& [key, pending] : moves_) pending->report_backlog();
   if (!current_ || stage_ == Stage::kDraining || stage_ == Stage::kSwitching) return;
   const bool throttled = here_.config.cluster.log_move_rate != ClusterConfig::kUnthrottled &&
                          clock_.delay_ns(here_.shard.loop().now_ns()) > kProgressCheckNs;

@@ -82,6 +82,8 @@ bool Fetcher::failing() const { return failures_ >= kFailuresToReport; }
 
 void Fetcher::expect_partition() { expecting_since_ns_ = loop_.now_ns(); }
 
+bool Fetcher::has_spare_buffers() const { return std::ranges::count(responses_, size_t{0}, &HeldResponse::users) >= 2; }
+
 void Fetcher::offer(FollowedPartition& partition) {
   session_.offer(partition);
   update_throttle(partition);
@@ -97,6 +99,13 @@ void Fetcher::update_throttle(FollowedPartition& partition) {
 void Fetcher::withdraw(FollowedPartition& partition) {
   session_.withdraw(partition);
   partition.ListHook<Fetcher>::unlink();
+  loop_.at_turn_end(advance_);
+}
+
+void Fetcher::set_aside(FollowedPartition& partition) {
+  session_.set_aside(partition);
+  partition.ListHook<Fetcher>::unlink();
+  expect_partition();
   loop_.at_turn_end(advance_);
 }
 

@@ -32,6 +32,8 @@ class Fetcher {
   // The partition takes part in the fetches from the next request on.
   void offer(FollowedPartition& partition);
   void withdraw(FollowedPartition& partition);
+  // Withdraws a partition that has applied the last response and only waits for its disk.
+  void set_aside(FollowedPartition& partition);
   // Call it when FollowedPartition::obeys_throttle() may have changed.
   void update_throttle(FollowedPartition& partition);
   // Withdraws the partition and requests the leader's offsets for it.
@@ -49,6 +51,9 @@ class Fetcher {
   [[nodiscard]] int64_t confirmed_ms() const { return confirmed_ms_; }
   // A partition is likely to be offered soon, so the next requests must not wait long at the leader.
   void expect_partition();
+  // Returns whether a receive buffer stays free even if a slow disk holds the next response too.
+  [[nodiscard]] bool has_spare_buffers() const;
+  void on_buffer_released() { loop_.at_turn_end(advance_); }
 
  private:
   using Queue = IntrusiveList<FollowedPartition, Fetcher>;

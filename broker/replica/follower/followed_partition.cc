@@ -27,6 +27,8 @@ constexpr int64_t kFirstPartitionBackoffMs = 4;
 constexpr int64_t kRefuseEpochsMs = 5'000;
 constexpr int64_t kReportFailureAfterMs = 10'000;
 constexpr int64_t kSpacePollMs = 100;
+// A sync that turns out to be unnecessary ends without a notification.
+constexpr int64_t kWritebackPollMs = 100;
 constexpr int64_t kLogStartPollMs = 1'000;
 constexpr size_t kMaxRebuildDownloads = 32;
 
@@ -43,6 +45,17 @@ FollowedPartition::FollowedPartition(FollowerShard& shard, Partition& partition)
     : SessionMember(partition.topic_id(), partition.id().partition), shard_(shard), partition_(partition) {
   waiter_.owner = this;
   waiter_.done = [](void* self, proto::ErrorCode error) { static_cast<FollowedPartition*>(self)->on_stored(error); };
+  writeback_waiter_.owner = this;
+  writeback_waiter_.done = [](void* self, proto::ErrorCode) {
+    static_cast<FollowedPartition*>(self)->on_written_back();
+  };
+  for (Unwritten& batches : unwritten_) {
+    batches.partition = this;
+    batches.waiter.owner = &batches;
+    batches.waiter.done = [](void* self, proto::ErrorCode error) {
+      static_cast<Unwritten*>(self)->partition->on_written(*static_cast<Unwritten*>(self), error);
+    };
+  }
 }
 
 ReplicaCondition& FollowedPartition::condition() const { return partition_.replica()->condition(); }
@@ -50,9 +63,13 @@ ReplicaCondition& FollowedPartition::condition() const { return partition_.repli
 void FollowedPartition::follow(Fetcher& fetcher, const Role& role) {
   const Role before = std::exchange(role_, role);
   const bool same = before.leader_epoch == role.leader_epoch && before.mode == role.mode;
-  if (same && fetcher_ == &fetcher) return fetcher.update_throttle(*this);
+  if (same && fetcher_ == &fetcher) {
+    if (role.awaited && (!before.awaited || role.in_isr != before.in_isr)) end_catch_up();
+    return fetcher.update_throttle(*this);
+  }
   if (before.leader_epoch != role.leader_epoch) condition().refill().on_leader_changed();
   unfollow();
+  if (role.awaited) end_catch_up();
   fetcher_ = &fetcher;
   fetcher.join();
   advance();
@@ -63,6 +80,9 @@ void FollowedPartition::unfollow() {
   if (fetcher_ == nullptr) return;
   if (offered()) note_idle_fetches();
   std::exchange(fetcher_, nullptr)->leave(*this);
+  if (partition_.is_leader()) end_catch_up();
+  backlog_.clear();
+  writeback_waiter_.unlink();
   shard_.here_.shard.loop().timers().cancel(retry_);
   records_ = {};
   rebuild_wanted_.reset();
@@ -72,21 +92,38 @@ void FollowedPartition::unfollow() {
   failure_logged_ = false;
 }
 
+// Clients may wait for the log from now on.
+void FollowedPartition::end_catch_up() {
+  backlog_.clear();
+  if (!partition_.retired()) partition_.log().end_catch_up();
+  if (writeback_waiter_.is_linked()) on_written_back();
+}
+
+void FollowedPartition::on_written_back() {
+  shard_.here_.shard.loop().timers().cancel(retry_);
+  writeback_waiter_.unlink();
+  advance();
+}
+
 void FollowedPartition::advance() {
-  if (fetcher_ == nullptr || waits_for_disk() || retry_.active()) return;
+  if (fetcher_ == nullptr || warming_ || waiter_.is_linked() || retry_.active()) return;
+  writeback_waiter_.unlink();
   // FollowerShard applies a large change in steps, and has yet to assign the new role.
   if (partition_.leader_epoch() > role_.leader_epoch) return fetcher_->withdraw(*this);
   stopped_ = condition().fence().stops_fetching();
   const bool retired = partition_.retired();
-  switch (
+  const FollowerStep step =
       next_follower_step({.mode = role_.mode,
                           .fence = condition().fence().state(),
                           .need = condition().refill().state(),
                           .retired = retired,
-                          .log_usable = !retired && !partition_.log().failed() && !partition_.log().truncating()})) {
+                          .log_usable = !retired && !partition_.log().failed() && !partition_.log().truncating()});
+  if (step != FollowerStep::kFetch && has_unwritten()) return fetcher_->withdraw(*this);
+  switch (step) {
     case FollowerStep::kFetch:
       return offer_when_stored();
     case FollowerStep::kIdle:
+      backlog_.clear();
       return fetcher_->withdraw(*this);
     case FollowerStep::kConfirmStop:
       // The leader serves a connection in order, so its response follows the last fetch.
@@ -96,27 +133,44 @@ void FollowedPartition::advance() {
   }
 }
 
-void FollowedPartition::offer_when_stored() {
-  const storage::Log& log = partition_.log();
-  const int64_t end = waiter_.offset = log.next_offset();
-  switch (disk_wait_before_fetch({.end = end,
-                                  .written_end = log.written_end().offset,
-                                  .durable_end = log.durable_end().offset,
-                                  .leader_high_watermark = leader_high_watermark_,
-                                  .synced_topic = partition_.config().synced(),
-                                  .awaits_paced_sync = log.awaits_paced_sync()})) {
-    case DiskWait::kWrite:
-      return partition_.wait_written(waiter_);
-    case DiskWait::kPacedSync:
-      // The fetcher's other partitions do not wait.
-      fetcher_->withdraw(*this);
-      fetcher_->expect_partition();
-      return partition_.wait_durable(waiter_);
-    case DiskWait::kSync:
-      return partition_.wait_durable(waiter_);
-    case DiskWait::kNone:
-      break;
+// Returns whether it waits. The end of that wait calls advance().
+bool FollowedPartition::wait_for_disk() {
+  storage::Log& log = partition_.log();
+  waiter_.offset = log.next_offset();
+  // A gap marker may lie in `clipped_marker_`, and the log is loaded again after it.
+  const bool can_queue = fetcher_->has_spare_buffers() && !condition().reload().has_new_marker() && backoff_ms_ == 0;
+  const DiskWait wait = disk_wait_before_fetch({.end = log.next_offset(),
+                                                .written_end = log.written_end().offset,
+                                                .durable_end = log.durable_end().offset,
+                                                .leader_high_watermark = leader_high_watermark_,
+                                                .synced_topic = partition_.config().synced(),
+                                                .in_isr = role_.in_isr,
+                                                .can_queue_write = can_queue,
+                                                .disk_is_behind = log.catch_up_is_ahead()});
+  if (wait == DiskWait::kNone && !(unwritten_[0].response && unwritten_[1].response)) return false;
+  if (offered()) fetcher_->withdraw(*this);
+  if (wait == DiskWait::kWriteback) {
+    fetcher_->set_aside(*this);
+    shard_.here_.start_timer(retry_, ns_of_ms(kWritebackPollMs));
+    partition_.wait_for_writeback(writeback_waiter_);
+  } else if (has_unwritten()) {
+    return true;
+  } else if (wait == DiskWait::kWrite) {
+    partition_.wait_written(waiter_);
+  } else {
+    partition_.wait_durable(waiter_);
+    if (!waiter_.is_linked()) return true;
+    log.request_catch_up_sync();
+    // The fetcher's other partitions do not wait for paced work.
+    if (fetcher_ != nullptr && waiter_.is_linked() && log.catch_up_is_ahead()) fetcher_->set_aside(*this);
   }
+  return true;
+}
+
+void FollowedPartition::offer_when_stored() {
+  if (wait_for_disk()) return;
+  const storage::Log& log = partition_.log();
+  const int64_t end = log.next_offset();
   offered_end_ = end;
   offered_epoch_ = log.latest_epoch();
   if (Trust& trust = condition().trust(); trust.unverified()) {
@@ -239,13 +293,34 @@ void FollowedPartition::append() {
   // If an error followed these batches, the next response begins with its cause.
   shard_.counters_.bytes_in += appended.bytes;
   if (role_.throttled) shard_.throttle_.record(appended.bytes);
-  if (!role_.awaited) log.note_catching_up(leader_high_watermark_);
+  if (!role_.in_isr) {
+    log.note_catching_up(/*paced=*/!role_.awaited);
+    backlog_.update(log, leader_high_watermark_);
+  }
   min_fetch_offset_ = 0;
   if (appended.ends_in_gap) condition().reload().on_marker_copied();
   partition_.replica()->watch_disk();
-  waiter_.offset = log.next_offset();
-  partition_.wait_written(waiter_);
-  if (appended.ends_in_gap) here.partitions->announce_condition(partition_);
+  Unwritten& batches = unwritten_[unwritten_[0].response ? 1 : 0];
+  CHECK(!batches.response, "a partition fetches only with room for the response");
+  batches.response = std::move(response_);
+  batches.waiter.offset = log.next_offset();
+  partition_.wait_written(batches.waiter);
+  if (appended.ends_in_gap) return here.partitions->announce_condition(partition_);
+  if (!role_.in_isr) advance();
+}
+
+// If a write fails, the log drops the later batches too, and a response in flight no longer continues it.
+void FollowedPartition::on_written(Unwritten& batches, proto::ErrorCode error) {
+  const std::shared_ptr<HeldResponse> response = std::move(batches.response);
+  if (--response->users == 0) {
+    response->buffer.reset();
+    if (fetcher_ != nullptr) fetcher_->on_buffer_released();
+  }
+  // The next response may have been requested, or may be waiting for its append.
+  const bool ran_ahead = offered() || warming_;
+  if (error == proto::ErrorCode::kNone && ran_ahead) return;
+  if (!warming_) return on_stored(error);
+  if (fetcher_ != nullptr) back_off(error);
 }
 
 void FollowedPartition::on_warmed() {
@@ -258,6 +333,7 @@ void FollowedPartition::on_warmed() {
 
 void FollowedPartition::on_stored(proto::ErrorCode error) {
   release_response();
+  if (error == proto::ErrorCode::kNone && has_unwritten()) return advance();
   if (error == proto::ErrorCode::kNone && condition().reload().has_new_marker()) {
     return partition_.replica()->reload_log();  // Only a load finds the new gap.
   }
@@ -351,7 +427,7 @@ void FollowedPartition::on_remote_offset(int64_t offset, int32_t max_epoch) {
     --shard.rebuild_downloads_;
     if (wanted.expired()) return;
     rebuild_missed_object_ = rebuild_missed_object_ || missing;
-    if (!prefix || !is_current()) return back_off(proto::ErrorCode::kOffsetMovedToTieredStorage);
+    if (!prefix || !may_replace_log()) return back_off(proto::ErrorCode::kOffsetMovedToTieredStorage);
     rebuild(std::move(*prefix));
   };
   download_prefix(*shard_.remote_, partition_, *segment, rebuild_missed_object_, std::move(done));
@@ -373,7 +449,7 @@ void FollowedPartition::rebuild(storage::RemotePrefix prefix) {
 }
 
 void FollowedPartition::cut(int64_t offset, bool restart, std::string_view reason) {
-  if (!is_current()) return back_off(proto::ErrorCode::kFencedLeaderEpoch);
+  if (!may_replace_log()) return back_off(proto::ErrorCode::kFencedLeaderEpoch);
   // The source of a recovering leader has no authority over its log, and may have lost records since the comparison.
   if (partition_.replica()->recovering() && !restart) return back_off(proto::ErrorCode::kOffsetOutOfRange);
   storage::Log& log = partition_.log();
@@ -452,6 +528,7 @@ void FollowedPartition::back_off(proto::ErrorCode error) {
 void FollowedPartition::pause(uint64_t delay_ns) {
   Loop& loop = shard_.here_.shard.loop();
   fetcher_->withdraw(*this);
+  writeback_waiter_.unlink();
   loop.timers().start(retry_, shared_deadline_ns(loop.now_ns(), delay_ns));
 }
 

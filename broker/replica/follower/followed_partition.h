@@ -2,18 +2,21 @@
 // rules allow it (broker/replica/rules/follower_rules.h).
 //
 // A fetch offset acknowledges everything below it. The partition therefore offers itself to its fetcher only when its
-// log has nothing left to write, to truncate or, on a synced topic, to make durable.
+// log has nothing left to write, to truncate or, on a synced topic, to make durable. Only a replica that is outside the
+// ISR and below the leader's high watermark runs ahead of its disk.
 //
 // FollowerShard owns it. It uses its Partition only while it has a fetcher, and must not be destroyed while
 // waits_for_disk() is true.
 #pragma once
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
 #include <string_view>
 #include <vector>
 
+#include "broker/replica/follower/catch_up_backlog.h"
 #include "broker/replica/follower/follower_session.h"
 #include "broker/replica/follower/follower_shard.h"
 #include "broker/replica/follower/missed_deletions.h"
@@ -34,6 +37,7 @@ class FollowedPartition final : public SessionMember, public ListHook<Fetcher> {
   struct Role {
     int32_t leader_epoch = -1;
     bool throttled = false;
+    bool in_isr = true;
     bool awaited = true;  // The replica is in the ISR, or writes wait for it to join.
     ThrottlePriority priority = ThrottlePriority::kExisting;
     FollowerMode mode = FollowerMode::kFetching;
@@ -68,15 +72,27 @@ class FollowedPartition final : public SessionMember, public ListHook<Fetcher> {
   [[nodiscard]] int64_t lag() const;
   [[nodiscard]] bool failing() const;
   [[nodiscard]] bool warming() const { return warming_; }
-  [[nodiscard]] bool waits_for_disk() const { return warming_ || waiter_.is_linked(); }
+  [[nodiscard]] bool waits_for_disk() const { return warming_ || waiter_.is_linked() || has_unwritten(); }
 
  private:
+  // The batches of one response, which the log has accepted and not yet written.
+  struct Unwritten {
+    FollowedPartition* partition = nullptr;
+    std::shared_ptr<HeldResponse> response;
+    CommitWaiter waiter;
+  };
+
+  [[nodiscard]] bool has_unwritten() const { return unwritten_[0].response || unwritten_[1].response; }
   [[nodiscard]] ReplicaCondition& condition() const;
   void advance();
+  bool wait_for_disk();
   void offer_when_stored();
+  void on_written_back();
+  void end_catch_up();
   void note_idle_fetches();
   void stand_by();
   [[nodiscard]] bool is_current() const;
+  [[nodiscard]] bool may_replace_log() const { return is_current() && !has_unwritten(); }
   void on_diverged(const proto::FetchResponse::EpochEndOffset& leader);
   void on_moved_to_remote();
   void rebuild(storage::RemotePrefix prefix);
@@ -84,6 +100,7 @@ class FollowedPartition final : public SessionMember, public ListHook<Fetcher> {
   bool resolve_overlap(Bytes records);
   void append();
   void on_warmed();
+  void on_written(Unwritten& batches, proto::ErrorCode error);
   void on_stored(proto::ErrorCode error);
   void release_response();
   void cut(int64_t offset, bool restart, std::string_view reason);
@@ -112,7 +129,10 @@ class FollowedPartition final : public SessionMember, public ListHook<Fetcher> {
   int64_t leader_idle_offset_ = 0;  // The leader has sent it with `records_`.
   Bytes records_;                   // They lie in `response_` or `clipped_marker_`, and have not been appended yet.
   std::vector<uint8_t> clipped_marker_;
+  std::array<Unwritten, 2> unwritten_;
   CommitWaiter waiter_;
+  CommitWaiter writeback_waiter_;  // While it is linked, `retry_` runs too.
+  CatchUpBacklog backlog_;
   Timer retry_ = Timer::bind<&FollowedPartition::advance>(this);
   std::unique_ptr<storage::ColdRead> cold_;
   MissedDeletions missed_deletions_;

@@ -6,6 +6,9 @@
 namespace pelton::broker {
 
 void FollowerSession::offer(SessionMember& member) {
+  if (std::exchange(member.set_aside_, false) && forgotten_.erase({member.topic_id_, member.index_}) > 0) {
+    member.in_session_ = true;
+  }
   // One request cannot both remove and add a partition. A mere update would not make the leader repeat a high watermark
   // that it has sent in a discarded row.
   if (!member.in_session_ && forgotten_.contains({member.topic_id_, member.index_})) needs_full_ = true;
@@ -14,9 +17,16 @@ void FollowerSession::offer(SessionMember& member) {
 }
 
 void FollowerSession::withdraw(SessionMember& member) {
+  member.set_aside_ = false;
   member.ListHook<OfferedMemberTag>::unlink();
   member.ListHook<ChangedMemberTag>::unlink();
   if (std::exchange(member.in_session_, false)) forgotten_.emplace(member.topic_id_, member.index_);
+}
+
+void FollowerSession::set_aside(SessionMember& member) {
+  const bool has_taken_row = member.in_session_ && !member.offered();
+  withdraw(member);
+  member.set_aside_ = has_taken_row;
 }
 
 bool FollowerSession::take(SessionMember& member) {

@@ -35,6 +35,7 @@ class SessionMember : public ListHook<OfferedMemberTag>, public ListHook<Changed
   Uuid topic_id_;
   int32_t index_;
   bool in_session_ = false;
+  bool set_aside_ = false;  // It has left the session without missing a row.
 };
 
 class FollowerSession {
@@ -43,6 +44,8 @@ class FollowerSession {
   void offer(SessionMember& member);
   // The next request removes the member, and responses to earlier ones no longer apply to it.
   void withdraw(SessionMember& member);
+  // Withdraws a member that has applied its last row. If it is offered before the next request, it has never left.
+  void set_aside(SessionMember& member);
   // Returns whether a row of the response applies to the member. If it does, the member must be offered or withdrawn
   // before the next request is built.
   static bool take(SessionMember& member);

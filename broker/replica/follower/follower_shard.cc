@@ -93,6 +93,7 @@ void FollowerShard::assign(Partition& partition) {
   const bool in_isr = std::ranges::count(info->isr, self) > 0;
   followed->follow(*fetcher, {.leader_epoch = info->leader_epoch,
                               .throttled = !in_isr && topic->replication.follower_throttled.contains(info->index),
+                              .in_isr = in_isr || info->leader == self,
                               .awaited = in_isr || info->leader == self ||
                                          std::cmp_less(info->isr.size(), topic->replication.min_insync_replicas),
                               .priority = throttle_priority(*info, self),

@@ -1,4 +1,5 @@
 sources = files(
+  'catch_up_backlog.cc',
   'fetcher.cc',
   'followed_partition.cc',
   'follower_session.cc',

@@ -26,18 +26,20 @@ bool must_keep_deletions(Partition& partition) {
 
 CompactionRound::CompactionRound(BrokerShard& here, Partition& partition, storage::CompactionPlan plan,
                                  CompactionScheduler& scheduler, CompactionScheduler::Permit permit,
-                                 CompactionFailures& failures, std::function<void()> on_end)
+                                 CompactionFailures& failures, CompactionBacklog& backlog,
+                                 std::function<void(bool advanced)> on_end)
     : here_(here),
       directory_(*partition.log().home()),
       scheduler_(scheduler),
       permit_(permit),
       failures_(failures),
+      backlog_(backlog),
       on_end_(std::move(on_end)),
       key_{partition.topic_id(), partition.id().partition},
       log_generation_(partition.log_generation()),
       truncations_(partition.log().truncations()),
       keeps_deletions_(must_keep_deletions(partition)),
-      log_bytes_(partition.log().size_bytes()) {
+      planned_end_(plan.end) {
   auto files =
       std::make_shared<storage::PacedFiles>(here.shard.io(), storage::DiskWork::kCompaction, directory_.scheduler);
   plan.files = files_ = files.get();
@@ -48,17 +50,14 @@ CompactionRound::CompactionRound(BrokerShard& here, Partition& partition, storag
   totals_.began_ns = here.shard.loop().now_ns();
   for (const auto& segment : plan.segments) totals_.planned_bytes += segment.size;
   round_ = std::make_unique<storage::Compaction>(std::move(plan));
+  report_backlog();
   submit();
-}
-
-void CompactionRound::set_pressure(double urgency) {
-  if (!ended()) files_->set_pressure(urgency);
 }
 
 // The removal waits for the step in flight.
 void CompactionRound::note_replica_removed() {
   replica_removed_ = true;
-  set_pressure(1);
+  if (!ended()) files_->hurry();
 }
 
 Partition* CompactionRound::find_partition() const { return here_.partitions->find(key_.topic_id, key_.index); }
@@ -119,17 +118,17 @@ void CompactionRound::apply_step() {
   const uint64_t took_ns = here_.shard.loop().now_ns() - began_ns_;
   if (step_pending_) return wait(std::min(took_ns / 8, kMaxRenamePollNs));
   scheduler_.set_io_began(permit_, std::nullopt);
-  files_->set_backlog(backlog_bytes(*partition));
-  // A single thread leaves its core to the shards for as long as the step has used it.
-  const bool parallel = compaction_limits(here_.config, here_.shard.count()).threads > 1;
-  wait(std::max(parallel ? 0 : std::min(cpu_ns_, kLongestPauseNs), throttle_delay_ns()));
+  report_backlog();
+  // A single thread leaves its core to the shards for as long as the step has used it, unless it falls behind.
+  const bool rests = compaction_limits(here_.config, here_.shard.count()).threads == 1 &&
+                     directory_.scheduler->urgency(storage::DiskWork::kCompaction) == 0;
+  wait(std::max(rests ? std::min(cpu_ns_, kLongestPauseNs) : 0, throttle_delay_ns()));
 }
 
-// A byte is read at most twice and written once. What has been appended meanwhile is work for the next round.
-uint64_t CompactionRound::backlog_bytes(Partition& partition) const {
-  const int64_t appended = static_cast<int64_t>(partition.log().size_bytes() - log_bytes_) + totals_.freed_bytes;
-  const uint64_t work = 3 * (totals_.planned_bytes + static_cast<uint64_t>(std::max<int64_t>(appended, 0)));
-  return work - std::min(work, round_->bytes_moved());
+// A byte is read at most twice and written once.
+void CompactionRound::report_backlog() {
+  const uint64_t planned = totals_.planned_bytes;
+  backlog_.note_round(key_, planned_end_, planned - std::min(planned, round_->bytes_moved() / 3));
 }
 
 // The directory of a deleted partition may belong to a new topic of the same name by now, and a reload deletes the
@@ -146,7 +145,8 @@ void CompactionRound::end_round() {
   here_.storage.files->work().run(
       directory_.path() + "/", nullptr, [round = std::move(round_)](FileSystem&) { return Status(); }, nullptr);
   scheduler_.release(permit_);
-  on_end_();
+  backlog_.end_round(key_);
+  on_end_(advanced_);
 }
 
 bool CompactionRound::report_unreadable(Partition& partition) {
@@ -194,6 +194,7 @@ bool CompactionRound::take_step(Partition& partition) {
       return placed.has_value();
     case Step::kDone:
     case Step::kFailed:
+      advanced_ = step_ == Step::kDone && round_->clean_end() > partition.log().clean_end();
       partition.log().set_clean_end(round_->clean_end());
       failures_.warnings.log_new(partition.topic_id(), partition.id(), round_->unreadable());
       if (step_ == Step::kFailed) take_failure(partition, round_->error());

@@ -12,6 +12,7 @@
 
 #include "broker/core/metadata/replica_key.h"
 #include "broker/core/shard/broker_shard.h"
+#include "broker/replica/maintenance/compaction_backlog.h"
 #include "broker/replica/maintenance/compaction_scheduler.h"
 #include "broker/replica/maintenance/compaction_warnings.h"
 #include "reactor/core/timer_wheel.h"
@@ -37,13 +38,13 @@ struct CompactionFailures {
 
 class CompactionRound {
  public:
-  // Starts the round, which takes over the granted permit. `on_end` must not destroy the round.
+  // Starts the round, which takes over the granted permit. `on_end` must not destroy the round, and
+  // learns whether it has cleaned further records.
   CompactionRound(BrokerShard& here, Partition& partition, storage::CompactionPlan plan, CompactionScheduler& scheduler,
-                  CompactionScheduler::Permit permit, CompactionFailures& failures, std::function<void()> on_end);
+                  CompactionScheduler::Permit permit, CompactionFailures& failures, CompactionBacklog& backlog,
+                  std::function<void(bool advanced)> on_end);
 
   [[nodiscard]] bool ended() const { return round_ == nullptr; }
-  // See storage::DiskJob::set_pressure.
-  void set_pressure(double urgency);
   void note_replica_removed();
 
  private:
@@ -66,7 +67,7 @@ class CompactionRound {
   void work(HelperContext& context);  // It runs on the permit's thread.
   void worked(Shard& shard);
   void apply_step();
-  [[nodiscard]] uint64_t backlog_bytes(Partition& partition) const;
+  void report_backlog();
   bool round_is_valid(Partition* partition) const;
   // These two return false if the round is over.
   bool report_unreadable(Partition& partition);
@@ -82,14 +83,16 @@ class CompactionRound {
   CompactionScheduler& scheduler_;
   const CompactionScheduler::Permit permit_;
   CompactionFailures& failures_;
-  const std::function<void()> on_end_;
+  CompactionBacklog& backlog_;
+  const std::function<void(bool advanced)> on_end_;
   const ReplicaKey key_;
   const uint32_t log_generation_;  // It identifies the log that the round was planned for.
   const uint32_t truncations_;
   const bool keeps_deletions_;
   bool replica_removed_ = false;  // Another log may have taken its place under the same topic id.
-  const uint64_t log_bytes_;      // The log had this size when the round began.
-  storage::PacedFiles* files_;    // The round owns it.
+  bool advanced_ = false;
+  const int64_t planned_end_;
+  storage::PacedFiles* files_;  // The round owns it.
   std::unique_ptr<storage::Compaction> round_;
   RoundTotals totals_;
   size_t reported_ = 0;  // This many of the round's unreadable places have been reported.

@@ -10,8 +10,6 @@
 namespace pelton::broker {
 namespace {
 
-// A log that has waited this long behind others is compacted at full speed, because compaction is falling behind.
-constexpr double kUrgentWaitNs = 600e9;
 constexpr uint64_t kPermitPollNs = 20'000'000;
 constexpr uint64_t kIdleCleanerCheckNs = 5'000'000'000;
 
@@ -36,6 +34,7 @@ Compactor::Compactor(BrokerShard& here, const storage::LogDir& directory, size_t
 void Compactor::on_replica_removed(Partition& partition) {
   const auto found = rounds_.find({partition.topic_id(), partition.id().partition});
   if (found != rounds_.end()) found->second.note_replica_removed();
+  backlog_.forget({partition.topic_id(), partition.id().partition});
 }
 
 void Compactor::start() {
@@ -57,12 +56,20 @@ void Compactor::on_due() {
     // A plan that has work opens every segment of its log.
     if (step.must_yield(WorkBudget::kExpensive)) return budget.defer(rest_);
     if (!start_round(candidates_.back())) return;
+    if (!rounds_.contains(candidates_.back())) backlog_.excuse(candidates_.back());
     release_permit();
   }
-  wait(ns_of_ms(here_.config.log_cleaner_backoff_ms));
+  wait(walks_again_ ? 0 : ns_of_ms(here_.config.log_cleaner_backoff_ms));
 }
 
 void Compactor::on_cold_read(void* self) { static_cast<Compactor*>(self)->on_due(); }
+
+// A round that has made no progress would be repeated without end.
+void Compactor::on_round_ended(bool advanced) {
+  walks_again_ = walks_again_ || (advanced && !backlog_.empty());
+  if (walks_again_ && candidates_.empty() && walk_.finished()) wait(0);
+  on_permit_released();
+}
 
 void Compactor::on_permit_released() {
   if (polling_) wait(0);
@@ -86,7 +93,7 @@ bool Compactor::collect_candidates(WorkStep& step) {
     if (!candidates_.empty()) return true;
     const uint64_t now_ns = here_.shard.loop().now_ns();
     std::erase_if(failures_.retries, [&](const auto& retry) { return retry.second.at_ns <= now_ns; });
-    walk_began_ns_ = now_ns;
+    walks_again_ = false;
     walk_.start(here_);
     if (walk_.finished()) return true;
   }
@@ -94,6 +101,7 @@ bool Compactor::collect_candidates(WorkStep& step) {
     const bool has_work = partition.config().compact_policy || partition.log().has_unfinished_swap();
     if (has_work && partition.log().home() == &directory_) {
       candidates_.push_back({partition.topic_id(), partition.id().partition});
+      backlog_.measure(candidates_.back());
     }
   });
   return walk_.finished();
@@ -126,10 +134,8 @@ bool Compactor::start_round(ReplicaKey key) {
   if (here_.partitions->file_users().is_moving(key)) return true;
   if (!permit_) permit_ = scheduler_.request(disk_, largest_copy_bytes(*plan));
   if (!poll_permit()) return false;
-  const auto started =
-      rounds_.try_emplace(key, here_, *partition, std::move(*plan), scheduler_, *std::exchange(permit_, std::nullopt),
-                          failures_, [this] { on_permit_released(); });
-  started.first->second.set_pressure(static_cast<double>(here_.shard.loop().now_ns() - walk_began_ns_) / kUrgentWaitNs);
+  rounds_.try_emplace(key, here_, *partition, std::move(*plan), scheduler_, *std::exchange(permit_, std::nullopt),
+                      failures_, backlog_, [this](bool advanced) { on_round_ended(advanced); });
   return true;
 }
 

@@ -1,5 +1,6 @@
-// Compactor finds the logs of one shard in one log directory that need compaction, every log.cleaner.backoff.ms. It
-// starts a round for each of them as soon as the CompactionScheduler permits, so several of its rounds may run at once.
+// Compactor finds the logs of one shard in one log directory that need compaction, every log.cleaner.backoff.ms, and
+// at once if a round leaves further work. It starts a round for each of them as soon as the CompactionScheduler
+// permits, so several of its rounds may run at once.
 //
 // It belongs to its shard, and outlives the scheduler's threads.
 #pragma once
@@ -30,6 +31,7 @@ class Compactor final : private ReplicaListener {
   void on_replica_removed(Partition& partition) override;
   void on_due();
   static void on_cold_read(void* self);
+  void on_round_ended(bool advanced);
   void on_permit_released();
   void end_idle_threads();
   bool collect_candidates(WorkStep& step);
@@ -44,11 +46,12 @@ class Compactor final : private ReplicaListener {
   CompactionScheduler& scheduler_;
   std::vector<ReplicaKey> candidates_;  // The last one is next.
   PartitionWalk walk_;                  // It fills candidates_.
-  uint64_t walk_began_ns_ = 0;
+  bool walks_again_ = false;            // A round has ended during which logs have become due.
   std::unique_ptr<storage::ColdRead> cold_;
   std::optional<CompactionScheduler::Permit> permit_;  // It is for the next candidate.
   bool polling_ = false;                               // due_ is running in order to poll permit_.
   CompactionFailures failures_;
+  CompactionBacklog backlog_{here_, directory_};
   std::map<ReplicaKey, CompactionRound> rounds_;
   Timer due_ = Timer::bind<&Compactor::on_due>(this);
   DeferredWork rest_ = DeferredWork::bind<&Compactor::on_due>(this);

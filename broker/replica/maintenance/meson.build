@@ -1,5 +1,6 @@
 sources = files(
   'background.cc',
+  'compaction_backlog.cc',
   'compaction_round.cc',
   'compaction_scheduler.cc',
   'compaction_warnings.cc',

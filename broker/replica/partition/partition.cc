@@ -298,6 +298,7 @@ void Partition::on_written() {
 void Partition::on_synced() {
   if (synced_policy()) advance_high_watermark();
   wake_up_to(synced_waiters_, log_->durable_end().offset);
+  if (!writeback_waiters_.empty() && !log_->catch_up_is_ahead()) end_all(writeback_waiters_, proto::ErrorCode::kNone);
 }
 
 void Partition::on_suspended(SysError error) {

@@ -125,6 +125,8 @@ class Partition final : public storage::LogObserver {
   void wait_synced(CommitWaiter& waiter);
   // Waits for the journal write or sync that follows every write on a synced topic.
   void wait_durable(CommitWaiter& waiter);
+  // Waits until the disk has made progress and Log::catch_up_is_ahead() is false. A failure does not end the wait.
+  void wait_for_writeback(CommitWaiter& waiter) { writeback_waiters_.push_back(waiter); }
   // Returns the disk or the follower that has delayed commits since this time. It is only known in a cluster, and for
   // internal topics.
   std::optional<Wait> commit_delay_since(uint64_t since_ns) const;
@@ -237,6 +239,7 @@ class Partition final : public storage::LogObserver {
   Waiters committed_waiters_;
   Waiters written_waiters_;
   Waiters synced_waiters_;
+  Waiters writeback_waiters_;
   Waiters resigned_waiters_;  // They fail with kNotLeaderOrFollower as soon as their bytes are written.
   Waiters warming_waiters_;  // to append
   PartitionWatches watches_;

@@ -27,12 +27,11 @@ FollowerStep next_follower_step(const FollowerFacts& facts) {
 
 DiskWait disk_wait_before_fetch(const FollowerLog& log) {
   using enum DiskWait;
-  if (log.written_end < log.end) return kWrite;
-  if (log.durable_end >= log.end) return kNone;
-  // A replica that catches up fetches only as fast as its disk is paced.
-  if (log.awaits_paced_sync) return kPacedSync;
   // An offset below the leader's high watermark neither commits a record nor admits this replica to the ISR.
-  return log.synced_topic && log.end >= log.leader_high_watermark ? kSync : kNone;
+  const bool may_run_ahead = !log.in_isr && log.end < log.leader_high_watermark;
+  if (log.written_end < log.end && !(may_run_ahead && log.can_queue_write)) return kWrite;
+  if (may_run_ahead) return log.disk_is_behind ? kWriteback : kNone;
+  return log.synced_topic && log.durable_end < log.end ? kSync : kNone;
 }
 
 // The high watermark alone proves too little: it may be stale, and an earlier copy may have acknowledged more.

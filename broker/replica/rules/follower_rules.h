@@ -44,9 +44,11 @@ struct FollowerLog {
   int64_t durable_end = 0;
   int64_t leader_high_watermark = -1;
   bool synced_topic = true;
-  bool awaits_paced_sync = false;
+  bool in_isr = true;
+  bool can_queue_write = false;  // A further response may wait behind the unwritten ones.
+  bool disk_is_behind = false;   // The replica has reached a limit of its dirty or unsynced bytes.
 };
-enum class DiskWait : uint8_t { kNone, kWrite, kPacedSync, kSync };
+enum class DiskWait : uint8_t { kNone, kWrite, kWriteback, kSync };
 
 // Returns what has to end before the next fetch, whose offset acknowledges everything below it.
 DiskWait disk_wait_before_fetch(const FollowerLog& log);

@@ -18,20 +18,12 @@ constexpr int kMaxCopyFailures = 8;
 
 constinit EventKind segment_copied("remote_segment_copied", "Copied a segment to the object store");
 
-// An upload gets its full pace when about 4 further closed segments wait behind it.
-double upload_urgency(const storage::Log& log, const storage::ClosedSegment& source) {
-  const auto later = static_cast<double>(log.written_end().offset - source.end_offset);
-  const auto own = static_cast<double>(std::max<int64_t>(source.end_offset - source.base_offset, 1));
-  return std::clamp(((later / own) - 1) / 4, 0.0, 1.0);
-}
-
 }  // namespace
 
 SegmentCopy::SegmentCopy(TieringTarget& target, storage::Log& log, const storage::ClosedSegment& source,
                          const storage::RemoteSegment* lost)
     : target_(target),
       disk_(log.home()->scheduler),
-      urgency_(upload_urgency(log, source)),
       work_queue_(storage::paced_queue(log.home()->path(), "uploads")),
       rewrites_(lost != nullptr) {
   TieringContext& context = target.context;
@@ -72,7 +64,6 @@ void SegmentCopy::on_prepared(Result<storage::SegmentUpload> upload) {
 void SegmentCopy::check_file() {
   const TieringContext& context = target_.context;
   auto files = std::make_unique<storage::PacedFiles>(context.here.shard.io(), storage::DiskWork::kTiering, disk_);
-  files->set_pressure(urgency_);
   auto check = [paced = std::move(files), file = file_, size = segment().size_bytes, crc = file_crc_](FileSystem&) {
     return storage::check_uploaded_file(*paced, file->fd(), size, crc);
   };
@@ -123,8 +114,8 @@ void SegmentCopy::run_step() {
     case Step::kStart:
       return publish(storage::RemoteState::kCopyStarted);
     case Step::kLog:
-      return tier.store.put_file(key(storage::ObjectKind::kLog),
-                                 {file_->fd(), 0, segment().size_bytes, disk_, urgency_}, written);
+      return tier.store.put_file(key(storage::ObjectKind::kLog), {file_->fd(), 0, segment().size_bytes, disk_},
+                                 written);
     case Step::kCheckFile:
       return check_file();
     case Step::kIndexes:

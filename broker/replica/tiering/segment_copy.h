@@ -76,7 +76,6 @@ class SegmentCopy {
   std::shared_ptr<storage::OpenFile> file_;
   uint32_t file_crc_ = 0;
   std::shared_ptr<storage::DiskScheduler> disk_;
-  double urgency_;  // See storage::DiskJob.
   std::string work_queue_;
   std::vector<uint8_t> indexes_;
   Step step_ = Step::kPrepare;

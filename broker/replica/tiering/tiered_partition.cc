@@ -217,7 +217,17 @@ void TieredPartition::measure_lag(Partition& partition) {
     term_->lag_bytes += segment->size;
     ++term_->lag_segments;
   }
-  if (term_->lag_segments == 0) target_.clear_error(RemoteActivity::kCopy);
+  if (term_->lag_segments == 0) {
+    term_->backlog.reset();
+    return target_.clear_error(RemoteActivity::kCopy);
+  }
+  const std::shared_ptr<storage::DiskScheduler>& disk = log.home()->scheduler;
+  if (!term_->backlog || &term_->backlog->disk() != disk.get()) {
+    term_->backlog = std::make_unique<storage::DiskBacklog>(disk, storage::DiskWork::kTiering);
+  }
+  // A topic may postpone its uploads. Only the segments that have to wait behind an upload are then known to be due.
+  const bool postpones = partition.config().remote_copy_lag_ms != 0;
+  term_->backlog->set(postpones && copier_.idle() ? 0 : term_->lag_bytes);
 }
 
 bool TieredPartition::can_check_store() const {

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <tuple>
 
@@ -45,6 +46,7 @@ class TieredPartition {
     int64_t durable_start = 0;
     uint64_t lag_bytes = 0;
     uint64_t lag_segments = 0;
+    std::unique_ptr<storage::DiskBacklog> backlog{};
     std::optional<storage::OffsetRange> hole{};  // This round has found it, and has not tried to repair it.
   };
 

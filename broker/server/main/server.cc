@@ -27,12 +27,12 @@
 #include "broker/server/backup/store_ownership.h"
 #include "broker/server/main/member_startup.h"
 #include "broker/server/main/server_shard.h"
+#include "broker/server/startup/disk_pacing.h"
 #include "broker/server/startup/lockout_warnings.h"
 #include "broker/server/startup/log_startup.h"
 #include "broker/server/startup/override_warnings.h"
 #include "reactor/base/log.h"
 #include "storage/dir/log_starts.h"
-#include "storage/file/disk_scheduler.h"
 #include "storage/log/log_deletion.h"
 #include "storage/log/sync_queue.h"
 
@@ -85,7 +85,8 @@ Result<void, std::string> Server::start_up(const Options& options) {
     for (const auto& shard : broker_shards_) shard->stall_reporter->start();
   }
   use_journals(opened->journals.options, options.max_journal_groups.value_or(journal_groups_for(shards_.size())));
-  use_disk_schedulers(options.min_disk_step_bytes);
+  disk_pacing_ = std::make_unique<DiskPacing>(broker_shards_, options.min_disk_step_bytes);
+  shard(kCatalogShard).metadata_listeners.push_back(disk_pacing_.get());
   create_shared_services(options);
   if (config_.cluster.enabled) {
     member_ = std::make_unique<MemberStartup>(*this, std::move(opened->member), options.has_threads, options.give_up);
@@ -108,13 +109,6 @@ void Server::use_journals(storage::JournalOptions journals, size_t max_groups) {
   for (auto& here : broker_shards_) {
     here->storage.syncs->use_journals(journals);
     here->storage.syncs->share_journals(groups, here->shard);
-  }
-}
-
-void Server::use_disk_schedulers(std::optional<uint64_t> min_step_bytes) {
-  for (const storage::LogDir* directory : log_dirs_->online()) {
-    if (min_step_bytes) directory->scheduler->set_min_step_bytes(*min_step_bytes);
-    for (auto& here : broker_shards_) here->storage.deletions->use_scheduler(directory->path(), directory->scheduler);
   }
 }
 

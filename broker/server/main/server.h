@@ -39,6 +39,7 @@ class CatalogWriter;
 class ChangePlanner;
 class ProducerIdAllocator;
 class TokenSweeper;
+class DiskPacing;
 class OverrideWarnings;
 class MemberStartup;   // member_startup.h
 
@@ -94,7 +95,6 @@ class Server {
   Server(const BrokerConfig& config, const std::vector<Io*>& ios, const Options& options);
   Result<void, std::string> start_up(const Options& options);
   void use_journals(storage::JournalOptions journals, size_t max_groups);
-  void use_disk_schedulers(std::optional<uint64_t> min_step_bytes);
   void create_shared_services(const Options& options);
   Result<void, std::string> load_single_node(std::unique_ptr<CatalogReplay> replayed, const Options& options);
   void create_network_services();
@@ -132,6 +132,7 @@ class Server {
   std::unique_ptr<MemberStartup> member_;  // Only a member of a cluster creates it.
   std::unique_ptr<ConnectionLimits> connection_limits_;  // on the catalog's shard
   std::unique_ptr<OverrideWarnings> override_warnings_;
+  std::unique_ptr<DiskPacing> disk_pacing_;
   std::optional<CatalogShardServices> catalog_shard_;
   std::unique_ptr<HttpListener> metrics_;  // on the catalog's shard
   std::vector<ListenerTlsAtStart> tls_at_start_;

@@ -19,6 +19,7 @@
 #include <vector>
 
 #include "reactor/linux/posix_files.h"
+#include "storage/file/disk_job.h"
 #include "storage/file/open_file.h"
 
 namespace pelton::broker {
@@ -29,7 +30,7 @@ using TrialClock = std::chrono::steady_clock;
 using BackgroundWork = std::function<Status(TrialClock::time_point)>;
 
 constexpr size_t kTrialWriteBytes = 4096;
-constexpr size_t kTrialStepBytes = 1 << 20;  // This is the disk scheduler's largest ordinary step.
+constexpr size_t kTrialStepBytes = 1 << 20;
 constexpr uint64_t kTrialRingBytes = 4 << 20;
 constexpr uint64_t kMaxTrialBulkBytes = 256 << 20;
 // The rate stays below the limit of operations per second that common cloud volumes have.
@@ -40,13 +41,6 @@ struct alignas(kTrialWriteBytes) TrialData {
   TrialData() { std::ranges::generate(words, std::mt19937_64()); }
   std::array<uint64_t, kTrialStepBytes / sizeof(uint64_t)> words;
 };
-
-// Like the disk scheduler, it leaves 5/6 of the time to the durable writes.
-void pause_after_step(TrialClock::time_point started, TrialClock::time_point not_before, TrialClock::time_point end) {
-  const auto now = TrialClock::now();
-  const auto pause = std::min<TrialClock::duration>(5 * (now - started), std::chrono::milliseconds(250));
-  std::this_thread::sleep_until(std::min(std::max(now + pause, not_before), end));
-}
 
 class TrialRun {
  public:
@@ -123,10 +117,16 @@ class TrialRun {
         if (Status cut = journal_ ? Status() : files_.truncate(file, 0); !cut) return std::unexpected(cut.error());
       }
       const auto started = TrialClock::now();
+      storage::DiskScheduler::Sync in_flight;
+      in_flight.begin(job_.disk());
       Status done = write(file, kTrialWriteBytes, position_);
       if (done && !journal_) done = files_.sync(file);
+      in_flight.end();
       if (!done) return std::unexpected(done.error());
-      times.push_back(std::chrono::duration<double, std::milli>(TrialClock::now() - started).count());
+      const std::chrono::nanoseconds took = TrialClock::now() - started;
+      job_.disk().note_client_sync(static_cast<uint64_t>(took.count()), job_.disk().now_ns());
+      job_.disk().note_waiting_clients(job_.disk().now_ns());
+      times.push_back(std::chrono::duration<double, std::milli>(took).count());
       position_ += kTrialWriteBytes;
       std::this_thread::sleep_until(started + kTrialWriteInterval);
     } while (TrialClock::now() < end);
@@ -149,34 +149,45 @@ class TrialRun {
     return latency;
   }
 
+  [[nodiscard]] uint64_t step_bytes(storage::DiskOperation operation) const {
+    return std::min<uint64_t>(job_.step_bytes(operation), kTrialStepBytes);
+  }
+
   Status write_bulk(FileFd file, TrialClock::time_point end) {
-    for (uint64_t step = 0; TrialClock::now() < end; ++step) {
-      const auto started = TrialClock::now();
-      const uint64_t position = step % bulk_steps_ * kTrialStepBytes;
-      if (Status wrote = write(file, kTrialStepBytes, position); !wrote) return wrote;
-      if (Status flushed = files_.write_back(file, position, kTrialStepBytes); !flushed) return flushed;
-      pause_after_step(started, started, end);
+    for (uint64_t position = 0; TrialClock::now() < end;) {
+      const uint64_t bytes = step_bytes(storage::DiskOperation::kWrite);
+      if (position + bytes > bulk_steps_ * kTrialStepBytes) position = 0;
+      if (Status wrote = write(file, bytes, position); !wrote) return wrote;
+      const Result<uint64_t> flushed = job_.write_back_step(files_, {file, position, bytes});
+      if (!flushed) return std::unexpected(flushed.error());
+      position += *flushed;
     }
     return {};
   }
 
-  // The steps are spread over the phase. Each is synced, or its discard would wait for a later commit.
+  // The file is small, so its steps are spread over the phase. Each is synced, or its discard would wait for a later
+  // commit.
   Status shrink_bulk(FileFd file, TrialClock::time_point end) {
     const auto size = files_.size(file);
     if (!size) return std::unexpected(size.error());
-    for (uint64_t steps = *size / kTrialStepBytes; steps > 0 && TrialClock::now() < end; --steps) {
-      const auto started = TrialClock::now();
-      if (Status cut = files_.truncate(file, (steps - 1) * kTrialStepBytes); !cut) return cut;
-      if (Status synced = files_.sync(file); !synced) return synced;
-      pause_after_step(started, started + (end - started) / static_cast<int64_t>(steps), end);
+    const auto began = TrialClock::now();
+    Status cut;
+    for (uint64_t left = *size; left > 0 && cut && TrialClock::now() < end;) {
+      left -= job_.run_step(files_, storage::DiskOperation::kFree, left, [&](uint64_t bytes, uint64_t /*until_ns*/) {
+        cut = files_.truncate(file, left - bytes);
+        if (cut) cut = files_.sync(file);
+        return bytes;
+      });
+      std::this_thread::sleep_until(end - ((end - began) * static_cast<double>(left) / static_cast<double>(*size)));
     }
-    return {};
+    return cut;
   }
 
   PosixFiles files_;
   std::string path_;
   std::chrono::nanoseconds phase_;
   std::unique_ptr<TrialData> data_ = std::make_unique<TrialData>();
+  storage::DiskJob job_{std::make_shared<storage::DiskScheduler>(path_, 0), storage::DiskWork::kWriteback};
   bool journal_ = false;
   uint64_t ring_bytes_ = kTrialRingBytes;
   uint64_t position_ = 0;

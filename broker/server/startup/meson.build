@@ -1,4 +1,5 @@
 sources = files(
+  'disk_pacing.cc',
   'journal_startup.cc',
   'lockout_warnings.cc',
   'log_startup.cc',

@@ -66,6 +66,15 @@ class FaultyFiles final : public FileSystem {
     return pread(fd, into, position);
   }
   std::vector<std::string> read_directly;
+  uint64_t cached_prefix(FileFd /*fd*/, uint64_t position, uint64_t length) override {
+    return std::min(length, cached_end - std::min(cached_end, position));
+  }
+  Status load(FileFd fd, uint64_t position, uint64_t length) override {
+    loads.push_back({fd, position, length});
+    return {};
+  }
+  uint64_t cached_end = 0;  // Every file is cached up to this position.
+  std::vector<FileRange> loads;
   // Fails with write_error after write_budget bytes, as a full disk does: what fits is written.
   Status pwritev(FileFd fd, const iovec* pieces, int count, uint64_t position) override {
     ++calls;
@@ -208,7 +217,6 @@ class TestIo final : public Io {
     ended_.clear();
   }
   void wake() override {}
-  void sleep_until(uint64_t deadline_ns) override { time_ns = std::max(time_ns, deadline_ns); }
   bool writeback_pressure() override { return under_pressure; }
 
   void sync(FileFd file, Op& op) override { start({&op, file, false}); }

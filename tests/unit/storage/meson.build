@@ -14,7 +14,7 @@ unit_programs += {
     'dir/log_start_checkpoint_test.cc',
     'dir/log_load_test.cc',
     'dir/reload_test.cc',
-    'file/disk_job_test.cc',
+    'file/disk_scheduler_test.cc',
     'format/formats_test.cc',
     'format/leader_epochs_test.cc',
     'log/cold_read_test.cc',

@@ -6,8 +6,8 @@ import pathlib
 import threading
 import time
 
-from tests.e2e.case import await_that, case, expect, expect_equal
-from tests.support import kafka_codec, metrics
+from tests.e2e.case import await_equal, await_that, case, expect, expect_equal
+from tests.support import kafka_codec, log_tool, metrics
 from tests.support.connection import Connection
 
 _SETTINGS = {"log.retention.check.interval.ms": 200, "log.initial.task.delay.ms": 100, "log.cleaner.backoff.ms": 100}
@@ -50,6 +50,12 @@ def _fill(connection, name, configs, keys):
     for key, value in zip(keys, values, strict=True):
         expect_equal(connection.produce(topic_id, 0, _batch(key, value))["ErrorCode"], 0, "the error of Produce")
     return topic_id, values
+
+
+def _set_broker_key(connection, key, value):
+    """Returns the error code."""
+    resource = {"ResourceType": 4, "ResourceName": "", "Configs": [{"Name": key, "Value": str(value)}]}
+    return connection.call("IncrementalAlterConfigs", 1, {"Resources": [resource]})["Responses"][0]["ErrorCode"]
 
 
 def _paced_seconds(broker, work):
@@ -123,3 +129,55 @@ def nothing_is_paced_without_waiting_clients(context):
         _fill(connection, "cached", {}, [None] * (2 * _BATCHES_IN_SEGMENT))
     expect_equal(metrics.value(broker, "pelton_disk_paced"), 0, "pelton_disk_paced")
     expect_equal(metrics.value(broker, "pelton_disk_paced_work_seconds_total"), 0, "the time of paced work")
+
+
+@case(smoke=True, brokers=("pelton",))
+def the_key_turns_pacing_off_and_on(context):
+    broker = context.own(_SETTINGS | metrics.listener())
+    with _waiting_client(broker), Connection(broker.port) as connection:
+        for value, paced in ((-1, 0), (500, 1)):
+            expect_equal(_set_broker_key(connection, "pelton.disk.step.us", value), 0, f"the error for {value}")
+            await_equal(lambda: metrics.value(broker, "pelton_disk_paced"), paced, f"pelton_disk_paced with {value}")
+        for value in (-2, 1_000_001, "1ms"):
+            expect(_set_broker_key(connection, "pelton.disk.step.us", value) != 0, f"{value} is accepted")
+
+
+@case(smoke=True, brokers=("pelton",))
+def cold_reads_take_turns(context):
+    """A consumer of a backlog takes steps only for what is not in the page cache."""
+    broker = context.own(_SETTINGS | metrics.listener())
+
+    def stored():
+        return [record[4] for batch in connection.read_log(topic_id) for record in batch["records"]]
+
+    with _waiting_client(broker), Connection(broker.port) as connection:
+        topic_id, values = _fill(connection, "backlog", {}, [None] * (3 * _BATCHES_IN_SEGMENT))
+        (folder,) = broker.partition_dirs("backlog")
+        for path in folder.glob("*.log"):
+            with path.open("rb") as segment:
+                os.fsync(segment.fileno())
+                os.posix_fadvise(segment.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+        expect(stored() == values, "the records differ when they are read from the disk")
+        expect(_paced_seconds(broker, "fetch") > 0, "the reads were not paced")
+
+
+@case(long=True, brokers=("pelton",))
+def a_growing_backlog_is_reported(context):
+    """A throttle holds compaction back. Its backlog includes the logs that wait, and the warning ends with it."""
+    broker = context.own(_SETTINGS | metrics.listener() | {"log.cleaner.io.max.bytes.per.second": 1000})
+
+    def backlog(name):
+        return metrics.value(broker, f"pelton_disk_backlog_{name}", work="compaction")
+
+    with Connection(broker.port) as connection:
+        configs = _PAGE_CACHE | {"cleanup.policy": "compact", "segment.bytes": 1 << 20}
+        topic_id, written, end = connection.create_topic("keyed", 4, configs), 0, time.monotonic() + 120
+        while backlog("growing_seconds") < 30:
+            expect(time.monotonic() < end, "the growth is not reported")
+            connection.produce(topic_id, written % 4, _batch(b"key", bytes(_VALUE_BYTES)))
+            written += 1
+            time.sleep(0.1)
+        expect(backlog("bytes") > 0.8 * written * _VALUE_BYTES, f"the backlog is {backlog('bytes')} bytes")
+        log_tool.await_status(broker.bootstrap, 0, "the backlog of compaction work has kept growing")
+        expect_equal(_set_broker_key(connection, "log.cleaner.io.max.bytes.per.second", 1e12), 0, "the error")
+        await_equal(lambda: (backlog("bytes"), backlog("growing_seconds")), (0, 0), "the backlog and its growth")

@@ -55,12 +55,20 @@ TEST(FollowerRules, AFetchCommitsOnlyStoredRecords) {
                           .vary(&L::durable_end, {9, 10})
                           .vary(&L::leader_high_watermark, {-1, 9, 10, 11})
                           .vary(&L::synced_topic)
-                          .vary(&L::awaits_paced_sync)) {
+                          .vary(&L::in_isr)
+                          .vary(&L::can_queue_write)
+                          .vary(&L::disk_is_behind)) {
     const DiskWait wait = disk_wait_before_fetch(log);
-    ASSERT_EQ(wait == DiskWait::kWrite, log.written_end < 10);
-    if (log.written_end < 10) continue;
-    const bool needs_sync = log.awaits_paced_sync || (log.synced_topic && log.leader_high_watermark <= 10);
-    ASSERT_EQ(wait == DiskWait::kNone, log.durable_end == 10 || !needs_sync);
+    const bool stored = log.written_end == 10 && (log.durable_end == 10 || !log.synced_topic);
+    if (log.in_isr || log.leader_high_watermark <= 10) {
+      ASSERT_EQ(wait == DiskWait::kNone, stored) << "this offset may commit a record, or admit the replica";
+      ASSERT_EQ(wait == DiskWait::kWrite, log.written_end < 10);
+      ASSERT_NE(wait, DiskWait::kWriteback);
+      continue;
+    }
+    ASSERT_NE(wait, DiskWait::kSync);
+    ASSERT_EQ(wait == DiskWait::kWrite, log.written_end < 10 && !log.can_queue_write);
+    ASSERT_EQ(wait == DiskWait::kNone, wait != DiskWait::kWrite && !log.disk_is_behind);
   }
 }
 

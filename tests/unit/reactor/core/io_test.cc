@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <atomic>
 #include <deque>
+#include <memory>
 #include <string>
 #include <thread>
 #include <vector>
@@ -11,6 +12,8 @@
 #include <fcntl.h>
 #include <gtest/gtest.h>
 #include <sys/resource.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 #include "reactor/linux/pipe_pool.h"
 #include "tests/unit/reactor/backends.h"
@@ -689,6 +692,36 @@ TEST_P(IoTest, ReadAheadBringsAFileIntoTheCache) {
   turn();
   io_->read_ahead(file, 0, 1'000'000);
   turn_until([&] { return io_->cached(file, 0, 1'000'000); });
+}
+
+TEST_P(IoTest, LargeReadsGoThroughThePacerOfTheirDisk) {
+  struct Pacer final : ReadPacer {
+    bool paces(uint64_t bytes) const override { return bytes >= 100'000; }
+    void load(FileSystem& files, const FileRange& range) override {
+      const uint64_t cached = files.cached_prefix(range.file, range.position, range.length);
+      if (files.load(range.file, range.position + cached, range.length - cached)) loaded += range.length - cached;
+    }
+    std::atomic<uint64_t> loaded = 0;
+  };
+  constexpr uint64_t kMiB = 1 << 20;
+  FileFd file = make_file("f", std::string(8 * kMiB, 'x'));
+  ASSERT_EQ(::fsync(file), 0);
+  ASSERT_EQ(::posix_fadvise(file, 0, 0, POSIX_FADV_DONTNEED), 0);
+  if (io_->cached(file, 0, kMiB)) GTEST_SKIP() << "impossible here: this file system keeps files in memory";
+  struct stat info{};
+  ASSERT_EQ(::fstat(file, &info), 0);
+  const auto pacer = std::make_shared<Pacer>();
+  io_->pace_reads(info.st_dev, pacer);
+  io_->read_ahead(file, 0, 65'536);
+  turn_until([&] { return io_->cached(file, 0, 65'536); });
+  EXPECT_EQ(pacer->loaded, 0U);
+  // A hint outlives the descriptor that it was given.
+  const int copy = ::dup(file);
+  io_->read_ahead(copy, 0, 6 * kMiB);
+  ::close(copy);
+  turn_until([&] { return pacer->loaded > 0; });
+  EXPECT_EQ(pacer->loaded, (6 * kMiB) - 65'536);
+  EXPECT_EQ(io_->files().cached_prefix(file, 4096, 7 * kMiB), (6 * kMiB) - 4096) << "nothing else has been read";
 }
 
 TEST_P(IoTest, CachedAfterAWrite) {

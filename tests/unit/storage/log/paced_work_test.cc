@@ -1,9 +1,9 @@
 #include <gtest/gtest.h>
 
-#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <filesystem>
+#include <functional>
 #include <memory>
 #include <string>
 #include <vector>
@@ -77,6 +77,17 @@ class PacedWork : public ::testing::Test {
     h.storage->deletions->delete_files({path}, 0, nullptr, bytes);
     return path;
   }
+  // Appends what a follower outside the ISR has fetched.
+  void fetch_into(Log& replica, bool paced = true) {
+    replica.append(h.batches.emplace_back(make_batch({.value_bytes = kMiB})), 0, AppendOrigin::kClient, 0);
+    replica.note_catching_up(paced);
+    h.turn();
+  }
+  [[nodiscard]] uint64_t written_back_bytes() const {
+    uint64_t bytes = 0;
+    for (const FileRange& range : h.io.fs.writebacks) bytes += range.length;
+    return bytes;
+  }
   [[nodiscard]] DiskScheduler& disk() const { return *h.log_dir->scheduler; }
 
   Harness h{page_cache_config()};
@@ -126,8 +137,9 @@ TEST_F(PacedWork, AFailedWritebackFailsTheLogBeforeASyncCanSucceed) {
   pass_ms(2);
   ASSERT_EQ(h.io.tasks.size(), 1U);
   const uint64_t syncs = h.storage->counters.syncs;
-  h.log->request_sync();
   h.io.fs.writeback_error = EIO;
+  h.io.end_task();
+  h.log->request_sync();
   pass_ms(2);
   h.io.holds_tasks = false;
   pass_ms(20);
@@ -138,16 +150,18 @@ TEST_F(PacedWork, AFailedWritebackFailsTheLogBeforeASyncCanSucceed) {
   EXPECT_FALSE(synced->failed());
 }
 
-TEST_F(PacedWork, ASyncThatIsRequestedDuringAStepFollowsIt) {
+TEST_F(PacedWork, AStepThatHasNotBegunGivesWayToASyncOfItsLog) {
   let_clients_wait();
   append_to(*h.log, kMiB);
   h.io.holds_tasks = true;
   pass_ms(2);
+  const uint64_t syncs = h.storage->counters.syncs;
   h.log->request_sync();
+  EXPECT_GT(h.storage->counters.syncs, syncs) << "the sync does not wait for a thread";
   h.io.holds_tasks = false;
   h.settle();
   EXPECT_EQ(h.log->synced_end().offset, 1);
-  EXPECT_EQ(h.io.fs.writebacks.size(), 1U);
+  EXPECT_TRUE(h.io.fs.writebacks.empty());
 }
 
 TEST_F(PacedWork, ALogMayBeDestroyedDuringAStep) {
@@ -155,10 +169,11 @@ TEST_F(PacedWork, ALogMayBeDestroyedDuringAStep) {
   append_to(*h.log, kMiB);
   h.io.holds_tasks = true;
   pass_ms(2);
+  h.io.end_task();
   h.log.reset();
   h.io.holds_tasks = false;
   pass_ms(5);
-  EXPECT_EQ(h.io.fs.writebacks.size(), 1U);
+  EXPECT_EQ(written_back_bytes(), kMiB);
   EXPECT_TRUE(h.storage->syncs->idle());
   EXPECT_EQ(disk().totals(DiskWork::kWriteback).backlog_bytes, 0U);
 }
@@ -167,37 +182,90 @@ TEST_F(PacedWork, TheSyncOfARolledSegmentWaitsForItsWriteback) {
   for (int i = 0; i < 3; ++i) append_to(*h.log, kMiB);
   let_clients_wait();
   append_to(*h.log, kMiB);
-  pass_ms(3);
-  EXPECT_EQ(h.log->recovery_point(), 0);
-  pass_ms(100);
+  const uint64_t syncs = h.storage->counters.syncs;
+  for (int i = 0; i < 100 && h.storage->counters.syncs == syncs; ++i) {
+    h.io.time_ns += kMs;
+    h.turn();
+  }
+  EXPECT_GE(written_back_bytes(), 3 * kMiB);
+  pass_ms(10);
   EXPECT_EQ(h.log->recovery_point(), 3);
-  uint64_t bytes = 0;
-  for (const FileRange& range : h.io.fs.writebacks) bytes += range.length;
-  EXPECT_GE(bytes, 3 * kMiB);
 }
 
-TEST_F(PacedWork, AReplicaThatCatchesUpIsWrittenBackBeforeItsSync) {
+TEST_F(PacedWork, AReplicaThatCatchesUpIsWrittenBackAndRarelySynced) {
   let_clients_wait();
   Log& replica = add_synced_log(1);
-  const auto fetch = [&](int64_t leader_offset) {
-    replica.append(h.batches.emplace_back(make_batch({.value_bytes = kMiB})), 0, AppendOrigin::kClient, 0);
-    replica.note_catching_up(leader_offset);
-    h.turn();
-  };
-  fetch(100);
-  EXPECT_TRUE(replica.awaits_paced_sync());
-  pass_ms(2);
-  EXPECT_GT(disk().totals(DiskWork::kCatchUp).backlog_bytes, 99 * kMiB);
-  EXPECT_EQ(replica.durable_end().offset, 0);
-  pass_ms(50);
+  fetch_into(replica);
+  pass_ms(10);
+  ASSERT_EQ(replica.durable_end().offset, 1) << "a new log is synced at once";
+  const uint64_t syncs = h.storage->counters.syncs;
+  const uint64_t deferred_writes = h.storage->counters.deferred_writes;
+  h.io.fs.writebacks.clear();
+  h.io.fs.log_writes.clear();
+  for (int i = 0; i < 15; ++i) {
+    fetch_into(replica);
+    pass_ms(3);
+    EXPECT_FALSE(replica.catch_up_is_ahead());
+  }
+  EXPECT_EQ(h.storage->counters.syncs, syncs);
+  EXPECT_EQ(h.storage->counters.deferred_writes, deferred_writes + 15) << "the shard does not write them";
+  EXPECT_GE(h.io.fs.log_writes.size(), 15 * kMiB / kStepBytes) << "no write creates a folio larger than a step";
+  EXPECT_GT(written_back_bytes(), (15 * kMiB) - (2 * kStepBytes));
+  fetch_into(replica);
+  pass_ms(5);
+  EXPECT_EQ(replica.durable_end().offset, 17);
+  EXPECT_EQ(h.storage->counters.syncs, syncs + 1);
+}
+
+TEST_F(PacedWork, AReplicaWaitsWhileItsWritebackIsBehind) {
+  let_clients_wait();
+  Log& replica = add_synced_log(1);
+  fetch_into(replica);
+  pass_ms(10);
+  // The writeback begins at the next tick of the clock.
+  for (int i = 0; i < 3; ++i) {
+    EXPECT_FALSE(replica.catch_up_is_ahead());
+    fetch_into(replica);
+    for (int turn = 0; turn < 3; ++turn) h.turn();
+    if (replica.catch_up_is_ahead()) break;
+  }
+  EXPECT_TRUE(replica.catch_up_is_ahead());
+  const int notified = observer.synced;
+  pass_ms(5);
+  EXPECT_FALSE(replica.catch_up_is_ahead());
+  EXPECT_GT(observer.synced, notified);
   EXPECT_EQ(replica.durable_end().offset, 1);
-  EXPECT_EQ(h.io.fs.writebacks.size(), kMiB / kStepBytes);
-  fetch(2);
-  EXPECT_FALSE(replica.awaits_paced_sync()) << "it has caught up";
-  h.settle();
-  EXPECT_EQ(replica.durable_end().offset, 2);
-  pass_ms(1100);
-  EXPECT_EQ(disk().totals(DiskWork::kCatchUp).backlog_bytes, 0U);
+}
+
+TEST_F(PacedWork, AReplicaWaitsWhileTooMuchIsUnsynced) {
+  Log& replica = add_synced_log(1);
+  h.io.auto_complete = false;
+  int fetches = 0;
+  for (; fetches < 100 && !replica.catch_up_is_ahead(); ++fetches) {
+    fetch_into(replica, /*paced=*/false);
+    pass_ms(1);
+  }
+  EXPECT_EQ(fetches, 64);
+  h.io.auto_complete = true;
+  pass_ms(5);
+  EXPECT_FALSE(replica.catch_up_is_ahead());
+}
+
+TEST_F(PacedWork, APostponedSyncFollowsARequestTheEndOfTheCatchUpOrATimer) {
+  let_clients_wait();
+  Log& replica = add_synced_log(1);
+  fetch_into(replica);
+  pass_ms(10);
+  const std::vector<std::function<void()>> causes{[&] { replica.request_catch_up_sync(); },
+                                                  [&] { replica.end_catch_up(); }, [&] { pass_ms(2000); }};
+  for (const auto& cause : causes) {
+    fetch_into(replica);
+    pass_ms(10);
+    EXPECT_EQ(replica.durable_end().offset, replica.next_offset() - 1);
+    cause();
+    pass_ms(5);
+    EXPECT_EQ(replica.durable_end().offset, replica.next_offset());
+  }
 }
 
 TEST_F(PacedWork, ADeletedFileShrinksInStepsOnlyWhileClientsWait) {
@@ -215,30 +283,16 @@ TEST_F(PacedWork, ADeletedFileShrinksInStepsOnlyWhileClientsWait) {
   EXPECT_EQ(disk().totals(DiskWork::kDeletion).backlog_bytes, 0U);
 }
 
-TEST_F(PacedWork, ADeletionHurriesOnlyWhenMuchLaterOnesWaitForIt) {
-  let_clients_wait();
-  add_deleted_file(16 * kMiB);
-  pass_ms(1);
-  h.io.time_ns += 600'000 * kMs;
-  disk().note_waiting_clients(h.io.time_ns);
-  pass_ms(1);
-  ASSERT_FALSE(h.io.fs.shrinks.empty());
-  EXPECT_EQ(std::ranges::max(h.io.fs.shrinks), kStepBytes);
-  h.storage->deletions->delete_files({h.partition("absent")}, 0, nullptr, 0);
-  pass_ms(3);
-  EXPECT_EQ(std::ranges::max(h.io.fs.shrinks), 16 * kStepBytes);
-}
-
 TEST_F(PacedWork, AFullDiskEndsThePacingOfADeletion) {
   let_clients_wait();
-  add_deleted_file(4 * kMiB);
+  add_deleted_file(64 * kMiB);
   pass_ms(1);
   const size_t steps = h.io.fs.shrinks.size();
-  EXPECT_GT(disk().totals(DiskWork::kDeletion).backlog_bytes, 3 * kMiB);
+  EXPECT_GT(disk().totals(DiskWork::kDeletion).backlog_bytes, 48 * kMiB);
   h.storage->deletions->expedite(h.log_dir->path());
   pass_ms(2);
   EXPECT_TRUE(h.storage->deletions->idle());
-  EXPECT_LE(h.io.fs.shrinks.size(), steps + 1);
+  EXPECT_EQ(h.io.fs.shrinks.size(), steps);
 }
 
 TEST_F(PacedWork, ACheckpointSpreadsItsSyncsUnlessATruncationWaits) {
@@ -302,6 +356,43 @@ TEST_F(PacedWork, ACopyIsWrittenBackInStepsAndReportsTheirErrors) {
   EXPECT_TRUE(std::string(read.begin(), read.begin() + (2 * kMiB)) == bytes.substr(0, kMiB) + bytes.substr(0, kMiB));
   h.io.fs.writeback_error = EIO;
   EXPECT_EQ(files.pwritev(copy, &piece, 1, 0).error().code, EIO);
+  files.close(copy);
+}
+
+TEST_F(PacedWork, OnlyColdReadsTakeSteps) {
+  write_all(h.dir / "source", std::string(4 * kMiB, 'x'));
+  PacedFiles files(h.io, DiskWork::kCompaction, h.log_dir->scheduler);
+  const FileFd source = *files.open(h.dir / "source", OpenMode::kRead);
+  let_clients_wait();
+  std::vector<uint8_t> read(kMiB);
+  h.io.fs.cached_end = kMiB + kStepBytes;
+  EXPECT_EQ(files.pread(source, read, 0), kMiB);
+  EXPECT_TRUE(h.io.fs.loads.empty());
+  EXPECT_EQ(files.pread(source, read, kMiB), kMiB);
+  ASSERT_EQ(h.io.fs.loads.size(), (kMiB / kStepBytes) - 1);
+  EXPECT_EQ(h.io.fs.loads.front().position, kMiB + kStepBytes);
+  files.close(source);
+}
+
+TEST_F(PacedWork, StepsFlushWhatNoSyncOfAClientHas) {
+  PacedFiles files(h.io, DiskWork::kMove, h.log_dir->scheduler);
+  const FileFd copy = *files.open(h.dir / "copy", OpenMode::kCreateNew);
+  std::string bytes(kStepBytes, 'x');
+  const iovec piece{bytes.data(), bytes.size()};
+  let_clients_wait();
+  const int flushes = h.io.fs.syncs;
+  uint64_t position = 0;
+  for (; position < 4 * kMiB; position += kStepBytes) {
+    ASSERT_TRUE(files.pwritev(copy, &piece, 1, position));
+    disk().note_client_sync(kMs, h.io.time_ns);
+  }
+  EXPECT_EQ(h.io.fs.syncs, flushes);
+  h.io.fs.sync_error = EIO;
+  Status wrote;
+  for (; position < 8 * kMiB && wrote; position += kStepBytes) wrote = files.pwritev(copy, &piece, 1, position);
+  EXPECT_FALSE(wrote) << "a failed flush may have lost the bytes";
+  EXPECT_EQ(h.io.fs.syncs, flushes + 1);
+  h.io.fs.sync_error = 0;
   files.close(copy);
 }
 

@@ -1,0 +1,89 @@
+#include "storage/file/step_queue.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace pelton::storage {
+namespace {
+
+// If syncs follow each other without a gap, they have the disk for the time of this many between two steps.
+constexpr uint64_t kSyncsBetweenSteps = 2;
+// The next step polls for the end of the syncs, so that a shard needs no system call to wake it.
+constexpr uint64_t kPollsPerSync = 4;
+constexpr uint64_t kMinSyncPollNs = 40'000;
+// A step is overdue when it has taken this many times as long as it and a sync should.
+constexpr uint64_t kOverdueStepFactor = 8;
+constexpr uint64_t kMaxOverdueWaitNs = 100'000'000;
+
+}  // namespace
+
+void StepQueue::add(DiskStep& step, uint64_t now_ns) {
+  step.queued_ns = now_ns;
+  waiting_[std::to_underlying(step.kind)].push_back(step);
+}
+
+DiskStep* StepQueue::next() {
+  for (size_t i = 0; i < waiting_.size(); ++i) {
+    IntrusiveList<DiskStep>& steps = waiting_[(next_kind_ + i) % waiting_.size()];
+    if (!steps.empty()) return &steps.front();
+  }
+  return nullptr;
+}
+
+uint64_t StepQueue::blocked_until(const DiskStep& step, const Clients& clients, uint64_t now_ns) {
+  uint64_t first_overdue_ns = UINT64_MAX;
+  for (auto at = running_.begin(); at != running_.end();) {
+    DiskStep& other = *at++;
+    if (other.overdue_ns <= now_ns) {
+      leave(other, now_ns);
+    } else {
+      first_overdue_ns = std::min(first_overdue_ns, other.overdue_ns);
+    }
+  }
+  if (!running_.empty()) {
+    const uint64_t used_ns = clients.syncing ? admitted_ns_ : running_ns_;
+    return used_ns + step.expected_ns <= step.limit_ns ? 0 : first_overdue_ns;
+  }
+  // Reads have long steps at any level, so they wait longer for a sync that a busy core has slowed down.
+  const uint64_t patience_ns =
+      std::max(kSyncsBetweenSteps * clients.typical_sync_ns, step.kind == DiskWork::kFetch ? step.limit_ns / 2 : 0);
+  const uint64_t turn_ns = std::max(idle_since_ns_, step.queued_ns) + patience_ns;
+  if (!clients.syncing || turn_ns <= now_ns) return 0;
+  return std::min(turn_ns, now_ns + std::max(clients.typical_sync_ns / kPollsPerSync, kMinSyncPollNs));
+}
+
+void StepQueue::begin(DiskStep& step, const Clients& clients, uint64_t now_ns) {
+  advance(now_ns);
+  if (running_.empty() || !clients.syncing) admitted_ns_ = running_ns_;
+  admitted_ns_ += step.expected_ns;
+  running_ns_ += step.expected_ns;
+  ++running_count_;
+  step.unlink();
+  running_.push_back(step);
+  step.began_ns = now_ns;
+  step.began_in_sync = clients.syncing;
+  const uint64_t usual_ns = step.limit_ns + clients.typical_sync_ns;
+  step.overdue_ns = now_ns + std::min(kOverdueStepFactor * usual_ns, usual_ns + kMaxOverdueWaitNs);
+  step.served_before_ns = served_ns_;
+  next_kind_ = (std::to_underlying(step.kind) + 1) % waiting_.size();
+}
+
+uint64_t StepQueue::end(DiskStep& step, uint64_t now_ns) {
+  if (!step.is_linked()) return now_ns - step.began_ns;
+  leave(step, now_ns);
+  return served_ns_ - step.served_before_ns;
+}
+
+void StepQueue::advance(uint64_t now_ns) {
+  const uint64_t passed_ns = now_ns - std::exchange(advanced_ns_, now_ns);
+  if (running_count_ > 0) served_ns_ += passed_ns / running_count_;
+}
+
+void StepQueue::leave(DiskStep& step, uint64_t now_ns) {
+  advance(now_ns);
+  step.unlink();
+  running_ns_ -= step.expected_ns;
+  if (--running_count_ == 0) idle_since_ns_ = now_ns;
+}
+
+}  // namespace pelton::storage
