@@ -44,7 +44,7 @@ def add_options(parser: argparse.ArgumentParser) -> None:
         ("--seconds", 3, "SECONDS", "cut off catch-up, compaction, moves and deletion after this time"),
         ("--alone", 1, "SECONDS", "run the writes without the work for at least this time"),
         ("--scale", 1, "FACTOR", "multiply the size of the work and of the backlogs"),
-        ("--join-seconds", 10, "SECONDS", "wait this long for the replica of join-*"),
+        ("--join-seconds", 30, "SECONDS", "wait this long for the replica of join-*"),
         ("--warm-up", 12, "SECONDS", "warm up Apache Kafka for this time"),
     ):
         parser.add_argument(option, type=_positive, default=default, metavar=metavar, help=f"{text} ({default})")
