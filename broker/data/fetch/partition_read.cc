@@ -70,6 +70,9 @@ bool PartitionRead::is_idle() const {
 
 bool PartitionRead::read(uint64_t bytes_before, std::unique_ptr<storage::ColdRead>& cold, void* waiter,
                          void (*resume)(void*)) {
+  if (owner_.remote != nullptr && limits_.follower < 0 && log().log_start_offset() < log().local_log_start_offset()) {
+    owner_.remote->note_fetch_offset(*partition_, limits_.reader, slot_.fetch_offset);
+  }
   // Most partitions of a large session have nothing new.
   if (const storage::LogPosition& end = log().written_end(); slot_.fetch_offset == end.offset) {
     slot_.start = end;
@@ -204,7 +207,8 @@ void PartitionRead::read_remote(uint32_t max_bytes, bool first_batch_whole, bool
                                         .first_batch_whole = first_batch_whole,
                                         .needed = needed,
                                         .read_committed = limits_.reads_to == ReadsTo::kLastStable,
-                                        .for_client = true});
+                                        .for_client = true,
+                                        .reader = limits_.reader});
   if (!found) {
     slot_.remote_wait = std::move(found.error());
     return;

@@ -34,7 +34,7 @@ struct RemoteBudgets {
   // Each of these is a sum of one Contribution per shard.
   std::atomic<uint64_t> active_bytes{0};
   std::atomic<uint64_t> pinned_bytes{0};
-  std::atomic<uint64_t> reading_shards{0};
+  std::atomic<uint64_t> claimed_bytes{0};
   std::atomic<uint64_t> index_bytes{0};
 
   // A shard that holds chunks stores a message here. A shard that lacks space takes the message and sends it back.

@@ -4,6 +4,8 @@
 
 #include <algorithm>
 #include <array>
+#include <iterator>
+#include <utility>
 
 #include "broker/replica/remote/remote_health.h"
 #include "broker/replica/remote_cache/pin_limit.h"
@@ -50,27 +52,59 @@ ChunkCache::~ChunkCache() {
   for (const char* queue : kVerifyQueues) here_.storage.files->work().cancel(queue, this);
 }
 
-Chunk* ChunkCache::request(const Partition& partition, const storage::RemoteSegment& segment, const ChunkBounds& bounds,
-                           bool read_ahead) {
-  const std::pair key(segment.id, bounds.range.position);
-  auto found = chunks_.find(key);
-  if (found == chunks_.end()) {
-    if (chunks_.size() - used_.files >= (read_ahead ? kMaxQueuedChunks / 2 : kMaxQueuedChunks)) return nullptr;
-    found = chunks_.try_emplace(key, partition, segment).first;
-    found->second.bounds = bounds;
-    move_to(ahead_, found->second);
+ReaderShares::Cursor& ChunkCache::seek(uint64_t reader, ReplicaKey partition, int64_t offset) {
+  if (!sweep_timer_.active() && !here_.stopping) here_.start_timer(sweep_timer_, kChunkSweepNs);
+  return shares_.seek(reader, partition, offset, now_ns());
+}
+
+Chunk* ChunkCache::request(const Request& request) {
+  const bool ahead = request.ahead_bytes.has_value();
+  const ChunkKey key{request.segment.id, request.layout.pieces(), request.piece};
+  const auto same_layout = [&key](const ChunkKey& other) {
+    return other.segment == key.segment && other.layout_pieces == key.layout_pieces;
+  };
+  const auto after = chunks_.upper_bound(key);
+  Chunk* chunk = after != chunks_.begin() ? &std::prev(after)->second : nullptr;
+  if (chunk == nullptr || !same_layout(chunk->key) || chunk->end_piece <= request.piece) {
+    const bool has_successor = after != chunks_.end() && same_layout(after->first);
+    chunk = add(request, has_successor ? after->first.first_piece : key.layout_pieces);
+    if (chunk == nullptr) return nullptr;
+  } else if (ahead && chunk->size.bytes > *request.ahead_bytes) {
+    return nullptr;
   }
-  Chunk& chunk = found->second;
-  chunk.used_ns = now_ns();
-  if (chunk.state == Download::State::kReady) move_to(chunk.active ? active_ : finished_, chunk);
-  if (chunk.state == Download::State::kQueued && !read_ahead && !chunk.wait) move_to(missed_, chunk);
+  chunk->used_ns = now_ns();
+  if (request.cursor != nullptr && chunk->state != Download::State::kFailed &&
+      request.cursor->offset < chunk->end_offset) {
+    shares_.claim(*request.cursor, *chunk, ahead);
+  }
+  if (chunk->state == Download::State::kReady) file_by_need(*chunk);
+  if (chunk->state == Download::State::kQueued && !ahead && !chunk->wait) move_to(missed_, *chunk);
   schedule();
+  return chunk;
+}
+
+Chunk* ChunkCache::add(const Request& request, uint32_t max_end_piece) {
+  const bool ahead = request.ahead_bytes.has_value();
+  if (chunks_.size() - used_.files >= (ahead ? kMaxQueuedChunks / 2 : kMaxQueuedChunks)) return nullptr;
+  const uint32_t end_piece = std::min(request.layout.end_of_run(request.piece, request.max_bytes), max_end_piece);
+  const ChunkBounds bounds = request.layout.bounds(request.piece, end_piece);
+  const uint64_t bytes = bounds.range.length;
+  if (ahead && (bytes > *request.ahead_bytes || !shares_.admit_ahead(*request.cursor, bytes))) return nullptr;
+  if (!ahead && request.cursor != nullptr && !shares_.admit(*request.cursor, bytes)) return nullptr;
+  const ChunkKey key{request.segment.id, request.layout.pieces(), request.piece};
+  Chunk& chunk = chunks_.try_emplace(key, request.partition, request.segment).first->second;
+  chunk.key = key;
+  chunk.end_piece = end_piece;
+  chunk.bounds = bounds;
+  chunk.size = {bytes, 1};
+  chunk.end_offset = bounds.max_offset + 1;
+  move_to(ahead_, chunk);
   return &chunk;
 }
 
 bool ChunkCache::may_pin(Chunk& chunk) {
   if (std::ranges::count(pinned_, &chunk) > 0) return true;
-  const Usage pinned = count_pins() + chunk;
+  const Usage pinned = count_pins() + chunk.size;
   const PinnedChunks wanted{
       .shard_chunks = pinned.files, .shard_bytes = pinned.bytes, .broker_bytes = pinned_bytes_.others() + pinned.bytes};
   if (!within_half(pinned) || !within_pin_limit(wanted, broker_capacity(), here_.shard.count())) return false;
@@ -79,12 +113,27 @@ bool ChunkCache::may_pin(Chunk& chunk) {
   return true;
 }
 
+// A response may leave out the slice, so only the next fetch offset ends a claim.
 void ChunkCache::note_read(Chunk& chunk, bool to_end) {
-  chunk.protected_until_ns = to_end ? 0 : std::min(chunk.protected_until_ns, now_ns() + kProtectedNs);
-  move_to(to_end ? finished_ : active_, chunk);
+  const bool finished = to_end && !chunk.is_needed();
+  chunk.protected_until_ns = finished ? 0 : std::min(chunk.protected_until_ns, now_ns() + kProtectedNs);
 }
 
 void ChunkCache::discard(Chunk& chunk, SysError error) { waits_.finish(chunk, file_error(error)); }
+
+ReaderShares::Capacity ChunkCache::capacity_for_claims() {
+  borrow_files();
+  return {capacity(), broker_capacity()};
+}
+
+void ChunkCache::on_claim_changed(ReaderShares::Claim& claim) {
+  auto& chunk = static_cast<Chunk&>(claim);
+  if (chunk.state == Download::State::kQueued && !chunk.is_needed() && !chunk.wait) return erase(chunk);
+  if (chunk.state != Download::State::kReady) return;
+  if (!chunk.is_needed()) chunk.protected_until_ns = 0;
+  file_by_need(chunk);
+  schedule();
+}
 
 // ---------------------------------------------------------------- space
 
@@ -107,16 +156,10 @@ bool ChunkCache::within_half(Usage usage) const {
 
 bool ChunkCache::fits(const Chunk& chunk) const {
   const Usage limit = capacity();
-  return within_half(used_) || ((used_ + chunk).bytes <= limit.bytes && used_.files < limit.files);
+  return within_half(used_) || (used_.bytes + chunk.size.bytes <= limit.bytes && used_.files < limit.files);
 }
 
-// The shards that read divide half of the cache. A shard may exceed its part while the others use little of theirs.
-bool ChunkCache::may_read_ahead(const Chunk& chunk) const {
-  const Usage active = active_usage_ + chunk;
-  const uint64_t quarter = broker_capacity() / 4;
-  const bool within_part = active.bytes <= 2 * quarter / (reading_shards_.others() + 1);
-  return within_half(active) && active_bytes_.others() + active.bytes <= (within_part ? 3 * quarter : quarter);
-}
+size_t ChunkCache::needed_files() const { return std::max(active_usage_.files, shares_.claimed().files); }
 
 // A chunk can be both active and pinned, so false is not certain.
 bool ChunkCache::broker_has_finished_chunks() const {
@@ -129,9 +172,11 @@ bool ChunkCache::broker_exceeds(uint64_t limit, uint64_t added) const {
 
 void ChunkCache::move_to(Chunks& list, Chunk& chunk) {
   set_active(chunk, &list == &active_);
-  chunk.unlink();
+  chunk.Download::unlink();
   list.push_back(chunk);
 }
+
+void ChunkCache::file_by_need(Chunk& chunk) { move_to(chunk.is_needed() ? active_ : finished_, chunk); }
 
 void ChunkCache::set_used(Usage used) {
   used_ = used;
@@ -142,30 +187,29 @@ void ChunkCache::set_used(Usage used) {
 
 void ChunkCache::set_active(Chunk& chunk, bool active) {
   if (std::exchange(chunk.active, active) == active) return;
-  active_usage_ = active ? active_usage_ + chunk : active_usage_ - chunk;
+  active_usage_ = active ? active_usage_ + chunk.size : active_usage_ - chunk.size;
   active_bytes_.set(active_usage_.bytes);
-  reading_shards_.set(active_usage_.files > 0 ? 1 : 0);
 }
 
 ChunkCache::Usage ChunkCache::count_pins() {
   std::erase_if(pinned_, [](const Chunk* each) { return !is_pinned(*each); });
   Usage pinned;
-  for (const Chunk* each : pinned_) pinned = pinned + *each;
+  for (const Chunk* each : pinned_) pinned = pinned + each->size;
   pinned_bytes_.set(pinned.bytes);
   return pinned;
 }
 
-// Active chunks may take only half of the files, so another one needs two descriptors.
+// A reader may claim only half of the files, so another one needs two descriptors.
 void ChunkCache::borrow_files() {
   const size_t limit = budgets_.max_borrowed_files;
-  if (active_usage_.files < capacity().files / 2 || borrowed_files_ >= limit / 4) return;
+  if (needed_files() < capacity().files / 2 || borrowed_files_ >= limit / 4) return;
   if (budgets_.borrowed_files.try_reserve(2, limit)) borrowed_files_ += 2;
 }
 
 // Finished chunks keep borrowed descriptors only while half of those are free.
 bool ChunkCache::return_files(WorkStep& step) {
   if (borrowed_files_ == 0) return true;
-  const size_t needed = std::max(2 * active_usage_.files, own_files());
+  const size_t needed = std::max(2 * needed_files(), own_files());
   const bool scarce = budgets_.borrowed_files.used() > budgets_.max_borrowed_files / 2;
   bool yields = false;
   while (!yields && scarce && used_.files > needed && evict_from(finished_)) {
@@ -195,7 +239,7 @@ bool ChunkCache::admit_queued() {
     const bool missed = !missed_.empty();
     Chunk& chunk = missed ? missed_.front() : ahead_.front();
     borrow_files();
-    if ((!missed && !may_read_ahead(chunk)) || !make_shard_room(chunk, missed)) return false;
+    if (!make_shard_room(chunk, missed)) return false;
     if (!reserve_space(chunk, missed)) return missed;
     start(chunk);
   }
@@ -260,14 +304,15 @@ bool ChunkCache::evict_from(Chunks& list) {
 }
 
 void ChunkCache::release_file(Chunk& chunk) {
+  shares_.drop(chunk);
   if (!chunk.file) return;
   released_.push_back(std::move(chunk.file));
   close_released();
   set_active(chunk, false);
-  chunk.unlink();
+  chunk.Download::unlink();
   std::erase(pinned_, &chunk);
   count_pins();
-  set_used(used_ - chunk);
+  set_used(used_ - chunk.size);
   const uint64_t bytes = chunk.bounds.range.length;
   closing_bytes_ += bytes;
   auto closed = [this, bytes](Status /*outcome*/) {
@@ -290,7 +335,14 @@ void ChunkCache::close_released() {
 
 void ChunkCache::erase(Chunk& chunk) {
   release_file(chunk);
-  chunks_.erase({chunk.segment.id, chunk.bounds.range.position});
+  chunks_.erase(chunks_.find(chunk.key));
+}
+
+bool ChunkCache::expire_readers(WorkStep& step) {
+  while (shares_.expire_one(now_ns())) {
+    if (step.must_yield(WorkBudget::kExpensive)) return false;
+  }
+  return true;
 }
 
 bool ChunkCache::expire_chunks(WorkStep& step) {
@@ -299,7 +351,6 @@ bool ChunkCache::expire_chunks(WorkStep& step) {
     if (step.must_yield()) return false;
     Chunk& chunk = (at++)->second;
     const uint64_t idle_ns = now_ns() - chunk.used_ns;
-    if (chunk.state == Download::State::kReady && chunk.active && idle_ns > kChunkAbandonedNs) note_read(chunk, true);
     const bool is_due = (chunk.state == Download::State::kQueued && idle_ns > kChunkAbandonedNs) ||
                         (chunk.state == Download::State::kReady && idle_ns > kChunkExpiresNs && !disk_work_.paced()) ||
                         (chunk.state == Download::State::kFailed && now_ns() >= chunk.retry_ns);
@@ -329,11 +380,13 @@ void ChunkCache::sweep() {
   sweeping_.cancel();
   WorkBudget& budget = here_.shard.loop().budget();
   WorkStep step(budget);
-  if (!expire_chunks(step) || !evict_excess(step) || !return_files(step)) return budget.defer(sweeping_);
-  sweep_from_ = Key();
+  if (!expire_readers(step) || !expire_chunks(step) || !evict_excess(step) || !return_files(step)) {
+    return budget.defer(sweeping_);
+  }
+  sweep_from_ = ChunkKey();
   count_pins();
   tend_files();
-  if (!released_.empty()) here_.start_timer(sweep_timer_, kChunkSweepNs);
+  if (!released_.empty() || !shares_.empty()) here_.start_timer(sweep_timer_, kChunkSweepNs);
   if (chunks_.empty()) return disk_.directory.clear();
   measure_disk();
   schedule();
@@ -363,14 +416,13 @@ void ChunkCache::tend_files() {
     return erase(*next);
   }
   next->written_back = true;
-  disk_work_.write_back(next->file,
-                        [this, key = std::pair(next->segment.id, next->bounds.range.position)](Status wrote) {
-                          const auto found = chunks_.find(key);
-                          if (!wrote && found != chunks_.end() && found->second.state == Download::State::kReady) {
-                            discard(found->second, wrote.error());
-                          }
-                          tend_files();
-                        });
+  disk_work_.write_back(next->file, [this, key = next->key](Status wrote) {
+    const auto found = chunks_.find(key);
+    if (!wrote && found != chunks_.end() && found->second.state == Download::State::kReady) {
+      discard(found->second, wrote.error());
+    }
+    tend_files();
+  });
 }
 
 // Without pelton.remote.cache.dir, an empty cache moves to the log directory with the most free space.
@@ -411,7 +463,7 @@ void ChunkCache::start(Chunk& chunk) {
   chunk.file = std::make_shared<ChunkFile>();
   move_to(active_, chunk);
   ++downloading_;
-  set_used(used_ + chunk);
+  set_used(used_ + chunk.size);
   offer_reclaim();
   const bool has_space = chunk.bounds.range.length <= disk_.free_bytes / 2;
   auto create = [file = chunk.file, directory = disk_.directory, has_space](FileSystem& files) -> Status {
@@ -455,7 +507,13 @@ void ChunkCache::verify(Chunk& chunk) {
 }
 
 void ChunkCache::finish(Chunk& chunk, const storage::StoreResult<void>& outcome) {
-  if (!outcome) release_file(chunk);
+  if (outcome) {
+    chunk.end_offset = chunk.file->next_offset();
+    if (chunk.cursor != nullptr && chunk.cursor->offset >= chunk.end_offset) shares_.drop(chunk);
+    file_by_need(chunk);
+  } else {
+    release_file(chunk);
+  }
   chunk.used_ns = now_ns();
   // Only a reader whose fetch has ended without this chunk needs time to return. If other unread chunks were protected
   // for that long, clients that do not read could keep a small cache full.

@@ -4,11 +4,12 @@
 // than half of that size can exceed it. One of several shards may take half, so that it cannot stop the others if it
 // hangs. A shard uses 1/8 of its segment descriptors, and borrows more for its active chunks.
 //
-// Every reader makes progress in a cache of any size. Missed chunks are admitted in order, each is protected from
-// eviction for a bounded time, and neither read-ahead nor responses can fill the cache. A shard that lacks space sends
-// the others a message to evict chunks, so the object must live until all event loops have stopped.
+// ReaderShares decides which chunks may be requested, and leaves room for them. Every reader makes progress even if
+// that room is lacking: missed chunks are admitted in order, each is protected from eviction for a bounded time, and
+// responses cannot fill the cache. A shard that lacks space sends the others a message to evict chunks, so the object
+// must live until all event loops have stopped.
 //
-// No public method removes an entry, so a pointer stays valid during a read.
+// No public method removes a chunk that is ready or that a read waits for, so a pointer stays valid during a read.
 #pragma once
 
 #include <cstddef>
@@ -17,40 +18,66 @@
 #include <memory>
 #include <optional>
 #include <string>
-#include <utility>
 #include <vector>
 
 #include "broker/replica/remote/remote_budgets.h"
 #include "broker/replica/remote_cache/chunk_disk_work.h"
 #include "broker/replica/remote_cache/chunk_file.h"
+#include "broker/replica/remote_cache/chunk_layout.h"
 #include "broker/replica/remote_cache/download_waits.h"
+#include "broker/replica/remote_cache/reader_shares.h"
 #include "reactor/core/work_budget.h"
 
 namespace pelton::broker {
 
-struct Chunk : Download {
+struct ChunkKey {
+  Uuid segment;
+  uint32_t layout_pieces = 0;  // A small segment may have been cached both uncut and in pieces.
+  uint32_t first_piece = 0;
+
+  friend auto operator<=>(const ChunkKey&, const ChunkKey&) = default;
+};
+
+struct Chunk : Download, ReaderShares::Claim {
   using Download::Download;
 
+  ChunkKey key;
+  uint32_t end_piece = 0;
   ChunkBounds bounds;
   std::shared_ptr<ChunkFile> file;  // It is set while the chunk takes space. Every other reference is a pin.
   uint32_t window = 1;              // A reader of this chunk reads this many chunks ahead.
   uint64_t protected_until_ns = 0;
-  bool active = false;  // It takes space, and a reader has yet to finish it.
+  bool active = false;  // It takes space, and is loading or needed by a reader.
   bool written_back = false;
 };
 
-class ChunkCache {
+class ChunkCache final : private ReaderShares::Cache {
  public:
+  struct Request {
+    const Partition& partition;
+    const storage::RemoteSegment& segment;
+    const ChunkLayout& layout;
+    uint32_t piece = 0;
+    uint64_t max_bytes = 0;                  // It limits the size of a new chunk.
+    ReaderShares::Cursor* cursor = nullptr;  // It is null for a single lookup, which claims nothing.
+    // A request with this value is read-ahead. It fails if the chunk is larger.
+    std::optional<uint64_t> ahead_bytes;
+  };
+
   ChunkCache(BrokerShard& here, RemoteTier& tier, DownloadWaits& waits);
   ChunkCache(const ChunkCache&) = delete;
   ChunkCache& operator=(const ChunkCache&) = delete;
   ~ChunkCache();
 
-  // Returns the size at which segments should be cut.
+  // Returns the size of a chunk whose reader has enough room.
   [[nodiscard]] uint32_t chunk_bytes() const { return chunk_bytes_; }
-  // Returns the chunk in any state and queues it if it is new. Returns null if too many are queued.
-  Chunk* request(const Partition& partition, const storage::RemoteSegment& segment, const ChunkBounds& bounds,
-                 bool read_ahead);
+  // These three are the functions of ReaderShares.
+  ReaderShares::Cursor& seek(uint64_t reader, ReplicaKey partition, int64_t offset);
+  void leave(uint64_t reader, ReplicaKey partition) { shares_.leave(reader, partition); }
+  ReaderShares::Allowance allowance(const ReaderShares::Cursor& cursor) { return shares_.allowance(cursor); }
+  // Returns the chunk with the piece in any state, and queues it if it is new. Returns null if the reader's share or
+  // the queue has no room for it.
+  Chunk* request(const Request& request);
   // Returns whether a response, which a client may never read, may pin this ready chunk.
   bool may_pin(Chunk& chunk);
   void note_read(Chunk& chunk, bool to_end);
@@ -58,20 +85,19 @@ class ChunkCache {
   void discard(Chunk& chunk, SysError error);
 
  private:
-  using Key = std::pair<Uuid, uint64_t>;  // It holds the segment id and the position.
   using Chunks = IntrusiveList<Chunk, Download>;
-  struct Usage {
-    uint64_t bytes = 0;
-    size_t files = 0;
-
-    Usage operator+(const Chunk& chunk) const { return {bytes + chunk.bounds.range.length, files + 1}; }
-    Usage operator-(const Chunk& chunk) const { return {bytes - chunk.bounds.range.length, files - 1}; }
-  };
+  using Usage = CacheUsage;
   struct Disk {
     std::string directory;
     uint64_t free_bytes = UINT64_MAX / 2;
     uint64_t device = 0;
   };
+
+  ReaderShares::Capacity capacity_for_claims() override;
+  void on_claim_changed(ReaderShares::Claim& claim) override;
+  void on_turn() override { waits_.shorten_pauses(0); }
+
+  Chunk* add(const Request& request, uint32_t max_end_piece);
 
   [[nodiscard]] uint64_t now_ns() const { return here_.shard.loop().now_ns(); }
   [[nodiscard]] uint64_t broker_capacity() const;
@@ -79,10 +105,11 @@ class ChunkCache {
   [[nodiscard]] Usage capacity() const;
   [[nodiscard]] bool within_half(Usage usage) const;
   [[nodiscard]] bool fits(const Chunk& chunk) const;
-  [[nodiscard]] bool may_read_ahead(const Chunk& chunk) const;
+  [[nodiscard]] size_t needed_files() const;
   [[nodiscard]] bool broker_has_finished_chunks() const;
   [[nodiscard]] bool broker_exceeds(uint64_t limit, uint64_t added) const;
   void move_to(Chunks& list, Chunk& chunk);
+  void file_by_need(Chunk& chunk);
   void set_used(Usage used);
   void set_active(Chunk& chunk, bool active);
   Usage count_pins();
@@ -102,7 +129,8 @@ class ChunkCache {
   void close_released();
   void erase(Chunk& chunk);
   void sweep();
-  // These two and return_files() return false if the step must yield.
+  // These three and return_files() return false if the step must yield.
+  bool expire_readers(WorkStep& step);
   bool expire_chunks(WorkStep& step);
   bool evict_excess(WorkStep& step);
   void tend_files();
@@ -126,7 +154,6 @@ class ChunkCache {
   Usage active_usage_;
   Contribution active_bytes_{budgets_.active_bytes};
   Contribution pinned_bytes_{budgets_.pinned_bytes};
-  Contribution reading_shards_{budgets_.reading_shards};
   uint64_t closing_bytes_ = 0;  // Evicted chunks stay reserved until their files are closed.
   size_t borrowed_files_ = 0;
   uint64_t next_reclaim_ns_ = 0;
@@ -135,8 +162,9 @@ class ChunkCache {
   int32_t downloading_ = 0;
   size_t next_verifier_ = 0;
 
-  std::map<Key, Chunk> chunks_;
-  std::optional<Key> sweep_from_ = Key();  // It is empty while a sweep that has passed all chunks evicts some.
+  ReaderShares shares_{*this, budgets_.claimed_bytes};
+  std::map<ChunkKey, Chunk> chunks_;
+  std::optional<ChunkKey> sweep_from_ = ChunkKey();  // It is empty while a sweep that has passed all chunks evicts.
   // These two are queues. In the others, the least recently used chunk comes first.
   Chunks missed_;
   Chunks ahead_;

@@ -11,35 +11,13 @@ namespace {
 constexpr size_t kMaxQueuedIndexes = 4096;
 constexpr size_t kMaxPrefetchedIndexes = 32;
 constexpr size_t kMaxTimeSamples = 1024;
-// Above either size, only the indexes that were used since the last sweep stay.
+// Above either size, only the indexes stay that are pinned or were used since the last sweep.
 constexpr size_t kShardIndexBytes = 4 << 20;
 constexpr size_t kBrokerIndexBytes = 16 << 20;
 constexpr uint64_t kIndexSweepNs = ns_of_ms(1'000);
 constexpr uint64_t kIndexExpiresNs = ns_of_ms(120'000);
 
-// The three parsers return false for a damaged index.
-bool parse_cuts(Bytes bytes, uint32_t chunk_bytes, CachedIndex& index) {
-  constexpr size_t kEntryBytes = 8;
-  const storage::RemoteSegment& segment = index.segment;
-  ChunkBounds rest{{0, segment.size_bytes}, segment.start_offset, segment.end_offset, segment.end_offset};
-  int64_t previous = segment.start_offset;
-  for (; bytes.size() >= kEntryBytes; bytes = bytes.subspan(kEntryBytes)) {
-    const uint64_t position = load_be<uint32_t>(bytes.data() + 4);
-    if (position < rest.range.position + chunk_bytes) continue;
-    const int64_t relative = load_be<int32_t>(bytes.data());
-    if (position >= segment.size_bytes || relative > segment.end_offset - segment.start_offset) return false;
-    const int64_t offset = segment.start_offset + relative;
-    if (offset <= std::exchange(previous, offset)) return false;
-    const storage::ObjectRange range{rest.range.position, position - rest.range.position};
-    index.cuts.push_back(
-        {{range, rest.min_offset, offset - 1, std::min(rest.max_offset_of_first, offset - 1)}, offset});
-    rest.range = {position, segment.size_bytes - position};
-    rest.max_offset_of_first = offset;
-  }
-  if (rest.range.length > 0) index.cuts.push_back({rest, segment.end_offset + 1});
-  return bytes.empty();
-}
-
+// Both parsers return false for a damaged index.
 bool parse_times(Bytes bytes, CachedIndex& index) {
   constexpr size_t kEntryBytes = 12;
   const size_t step = (bytes.size() / kEntryBytes / kMaxTimeSamples + 1) * kEntryBytes;
@@ -70,29 +48,29 @@ bool parse_aborted(Bytes bytes, CachedIndex& index) {
 }
 
 size_t memory_of(const CachedIndex& index) {
-  return sizeof(index) + std::span(index.cuts).size_bytes() + std::span(index.times).size_bytes() +
+  return sizeof(index) + index.layout.memory_bytes() + std::span(index.times).size_bytes() +
          std::span(index.aborted).size_bytes();
 }
 
 }  // namespace
 
 RemoteResult<CachedIndex*> IndexCache::get(const Partition& partition, const storage::RemoteSegment& segment,
-                                           storage::RemoteIndex kind) {
-  CachedIndex* index = request(partition, segment, kind, kMaxQueuedIndexes);
+                                           storage::RemoteIndex kind, uint64_t uncut_bytes) {
+  CachedIndex* index = request(partition, segment, kind, uncut_bytes, kMaxQueuedIndexes);
   if (index == nullptr) return waits_.pause(partition);
   if (index->state != Download::State::kReady) return waits_.wait_for(*index);
   return index;
 }
 
 CachedIndex* IndexCache::prefetch(const Partition& partition, const storage::RemoteSegment& segment,
-                                  storage::RemoteIndex kind) {
-  CachedIndex* index = request(partition, segment, kind, kMaxPrefetchedIndexes);
+                                  storage::RemoteIndex kind, uint64_t uncut_bytes) {
+  CachedIndex* index = request(partition, segment, kind, uncut_bytes, kMaxPrefetchedIndexes);
   return index != nullptr && index->state == Download::State::kReady ? index : nullptr;
 }
 
 CachedIndex* IndexCache::request(const Partition& partition, const storage::RemoteSegment& segment,
-                                 storage::RemoteIndex kind, size_t max_queued) {
-  const bool is_one_chunk = kind == storage::RemoteIndex::kOffset && segment.size_bytes <= 2 * chunk_bytes_;
+                                 storage::RemoteIndex kind, uint64_t uncut_bytes, size_t max_queued) {
+  const bool is_one_chunk = kind == storage::RemoteIndex::kOffset && segment.size_bytes <= uncut_bytes;
   if (!is_one_chunk && queued_ >= max_queued && !indexes_.contains({segment.id, kind})) return nullptr;
   const auto [found, added] = indexes_.try_emplace({segment.id, kind}, partition, segment);
   CachedIndex& index = found->second;
@@ -102,7 +80,7 @@ CachedIndex* IndexCache::request(const Partition& partition, const storage::Remo
   index.kind = kind;
   if (is_one_chunk) {
     // A small segment then takes one request instead of three.
-    parse_cuts({}, chunk_bytes_, index);
+    index.layout.parse(segment, {}, piece_bytes_);
     index.state = Download::State::kReady;
   } else {
     queue_.push_back(index);
@@ -132,7 +110,8 @@ void IndexCache::on_downloaded(CachedIndex& index, const storage::StoreResult<st
   index.used_ns = here_.shard.loop().now_ns();
   if (!bytes) return waits_.finish(index, std::unexpected(bytes.error()));
   used_bytes_ -= memory_of(index);
-  const bool valid = index.kind == storage::RemoteIndex::kOffset      ? parse_cuts(*bytes, chunk_bytes_, index)
+  const bool valid = index.kind == storage::RemoteIndex::kOffset
+                         ? index.layout.parse(index.segment, *bytes, piece_bytes_)
                      : index.kind == storage::RemoteIndex::kTimestamp ? parse_times(*bytes, index)
                                                                       : parse_aborted(*bytes, index);
   used_bytes_ += memory_of(index);
@@ -151,7 +130,7 @@ void IndexCache::sweep() {
     if (step.must_yield()) return budget.defer(sweeping_);
     const CachedIndex& index = at->second;
     const bool is_full = used_bytes_ > kShardIndexBytes || bytes_.others() + used_bytes_ > kBrokerIndexBytes;
-    const uint64_t max_idle_ns = is_full ? kIndexSweepNs : kIndexExpiresNs;
+    const uint64_t max_idle_ns = is_full && index.pin.use_count() == 1 ? kIndexSweepNs : kIndexExpiresNs;
     const bool is_due = (index.state == Download::State::kFailed && now_ns >= index.retry_ns) ||
                         (index.state == Download::State::kReady && now_ns - index.used_ns > max_idle_ns);
     if (is_due) used_bytes_ -= memory_of(index);

@@ -1,17 +1,18 @@
 // IndexCache keeps the parts of remote indexes that the readers of one shard need, in memory.
 //
-// Of an offset index it keeps one entry per chunk, and of a time index a sample. No public method removes an entry, so
-// a pointer stays valid during a read.
+// Of an offset index it keeps the places where chunks can be cut, and of a time index a sample. No public method
+// removes an entry, so a pointer stays valid during a read.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <utility>
 #include <vector>
 
 #include "broker/replica/remote/remote_budgets.h"
-#include "broker/replica/remote_cache/chunk_file.h"
+#include "broker/replica/remote_cache/chunk_layout.h"
 #include "broker/replica/remote_cache/download_waits.h"
 #include "reactor/core/work_budget.h"
 #include "storage/format/time_index.h"
@@ -21,36 +22,33 @@
 namespace pelton::broker {
 
 struct CachedIndex : Download {
-  struct Cut {
-    ChunkBounds bounds;
-    // The chunk holds no offset from this one on. An offset index gives only an upper bound, which the first read of
-    // the chunk corrects.
-    int64_t end_offset = 0;
-  };
-
   using Download::Download;
 
-  storage::RemoteIndex kind = storage::RemoteIndex::kOffset;  // It selects one of the vectors.
-  std::vector<Cut> cuts;
+  storage::RemoteIndex kind = storage::RemoteIndex::kOffset;  // It selects one of the next three.
+  ChunkLayout layout;
   std::vector<storage::TimeIndexEntry> times;
   std::vector<storage::AbortedTransaction> aborted;
+  // A copy of this pointer keeps the index in a full cache, for a reader that is inside the segment.
+  std::shared_ptr<const void> pin = std::make_shared<char>();
 };
 
 class IndexCache {
  public:
-  IndexCache(BrokerShard& here, RemoteTier& tier, DownloadWaits& waits, uint32_t chunk_bytes)
-      : here_(here), tier_(tier), waits_(waits), chunk_bytes_(chunk_bytes) {}
+  IndexCache(BrokerShard& here, RemoteTier& tier, DownloadWaits& waits, uint32_t piece_bytes)
+      : here_(here), tier_(tier), waits_(waits), piece_bytes_(piece_bytes) {}
 
-  // Both start a download if one is needed. prefetch() returns null until the index is ready.
+  // Both start a download if one is needed. prefetch() returns null until the index is ready. A segment of at most
+  // `uncut_bytes` becomes one piece, unless its offset index is known already.
   RemoteResult<CachedIndex*> get(const Partition& partition, const storage::RemoteSegment& segment,
-                                 storage::RemoteIndex kind);
-  CachedIndex* prefetch(const Partition& partition, const storage::RemoteSegment& segment, storage::RemoteIndex kind);
+                                 storage::RemoteIndex kind, uint64_t uncut_bytes = 0);
+  CachedIndex* prefetch(const Partition& partition, const storage::RemoteSegment& segment, storage::RemoteIndex kind,
+                        uint64_t uncut_bytes = 0);
 
  private:
   using Key = std::pair<Uuid, storage::RemoteIndex>;
 
   CachedIndex* request(const Partition& partition, const storage::RemoteSegment& segment, storage::RemoteIndex kind,
-                       size_t max_queued);
+                       uint64_t uncut_bytes, size_t max_queued);
   void start_downloads();
   void on_downloaded(CachedIndex& index, const storage::StoreResult<std::vector<uint8_t>>& bytes);
   void sweep();
@@ -58,7 +56,7 @@ class IndexCache {
   BrokerShard& here_;
   RemoteTier& tier_;
   DownloadWaits& waits_;
-  uint32_t chunk_bytes_;
+  uint32_t piece_bytes_;
   std::map<Key, CachedIndex> indexes_;
   size_t used_bytes_ = 0;
   Key sweep_from_{};

@@ -16,14 +16,16 @@ namespace pelton::broker {
 namespace {
 
 constexpr uint32_t kMaxCopiedRemoteBytes = 128 << 10;
+constexpr uint32_t kMaxPieceBytes = 256 << 10;
 constexpr size_t kMaxSegmentsPerSkip = 1024;
 constexpr uint32_t kWindowGrowth = 4;
 constexpr int64_t kWindowPerDownload = 3;
 constexpr int64_t kMaxWindowChunks = 256;
 
-auto cut_holding(CachedIndex& index, int64_t offset) {
-  return std::ranges::upper_bound(index.cuts, offset, {}, &CachedIndex::Cut::end_offset);
-}
+ReplicaKey replica_key_of(const Partition& partition) { return {partition.topic_id(), partition.id().partition}; }
+
+// A segment that is not much larger than a chunk is not worth the requests for its index.
+uint64_t max_uncut_bytes(const ChunkCache& chunks) { return 2 * uint64_t{chunks.chunk_bytes()}; }
 
 }  // namespace
 
@@ -31,7 +33,9 @@ using proto::ErrorCode;
 
 struct RemoteReader::Caches {
   Caches(BrokerShard& here, RemoteTier& tier)
-      : waits(here, tier), chunks(here, tier, waits), indexes(here, tier, waits, chunks.chunk_bytes()) {}
+      : waits(here, tier),
+        chunks(here, tier, waits),
+        indexes(here, tier, waits, std::min(chunks.chunk_bytes(), kMaxPieceBytes)) {}
 
   DownloadWaits waits;
   ChunkCache chunks;
@@ -56,6 +60,7 @@ class RemoteReader::Attempt {
   RemoteResult<RemoteSlice> run();
 
  private:
+  void fit_to_share();
   RemoteResult<Chunk*> find_chunk(const storage::RemoteSegment& segment, int64_t offset);
   void read_ahead(const Chunk& current, int64_t offset);
   RemoteResult<RemoteSlice> slice_of(Chunk& chunk, const ChunkFile::Batch& first, int64_t upper);
@@ -72,10 +77,24 @@ class RemoteReader::Attempt {
   const RemoteRead& request_;
   storage::EpochHistory history_;
   int64_t end_;
+  ReaderShares::Cursor* cursor_ = nullptr;  // It is null unless a client reads.
+  uint64_t allowance_ = 0;
+  uint64_t chunk_bytes_ = caches_.chunks.chunk_bytes();
+  uint64_t uncut_bytes_ = max_uncut_bytes(caches_.chunks);
 };
+
+// A chunk need not be smaller than the fetch, which takes all of it at once.
+void RemoteReader::Attempt::fit_to_share() {
+  cursor_ = &caches_.chunks.seek(request_.reader, replica_key_of(partition_), request_.offset);
+  const ReaderShares::Allowance allowance = caches_.chunks.allowance(*cursor_);
+  allowance_ = allowance.bytes;
+  chunk_bytes_ = std::min(chunk_bytes_, std::max<uint64_t>(allowance.chunk_bytes, request_.max_bytes));
+  uncut_bytes_ = std::min(uncut_bytes_, std::max<uint64_t>(2 * allowance.chunk_bytes, request_.max_bytes));
+}
 
 // A topic that was once compacted has offsets without batches, so the next batch may be in a later segment.
 RemoteResult<RemoteSlice> RemoteReader::Attempt::run() {
+  if (request_.for_client) fit_to_share();
   for (int64_t offset = request_.offset; offset < end_;) {
     const storage::RemoteSegment* segment = segments_.find(history_, offset);
     if (segment == nullptr) return caches_.waits.missing_segment(partition_, offset);
@@ -96,10 +115,13 @@ RemoteResult<RemoteSlice> RemoteReader::Attempt::run() {
 // Returns the ready chunk with the first batch that reaches the offset, or null if the segment has none.
 RemoteResult<Chunk*> RemoteReader::Attempt::find_chunk(const storage::RemoteSegment& segment, int64_t offset) {
   if (segment.size_bytes == 0) return nullptr;  // It stands for an accepted gap, and may have no objects.
-  const RemoteResult<CachedIndex*> index = caches_.indexes.get(partition_, segment, storage::RemoteIndex::kOffset);
+  const RemoteResult<CachedIndex*> index =
+      caches_.indexes.get(partition_, segment, storage::RemoteIndex::kOffset, uncut_bytes_);
   if (!index) return std::unexpected(index.error());
-  for (auto cut = cut_holding(**index, offset); cut != (*index)->cuts.end(); ++cut) {
-    Chunk* chunk = caches_.chunks.request(partition_, segment, cut->bounds, false);
+  if (cursor_ != nullptr) cursor_->index_pin = (*index)->pin;
+  ChunkLayout& layout = (*index)->layout;
+  for (uint32_t piece = layout.piece_of(offset); piece < layout.pieces();) {
+    Chunk* chunk = caches_.chunks.request({partition_, segment, layout, piece, chunk_bytes_, cursor_, std::nullopt});
     if (chunk == nullptr) return caches_.waits.pause(partition_);
     if (chunk->state == Download::State::kFailed) return caches_.waits.wait_for(*chunk);
     if (chunk->state != Download::State::kReady && !chunk->wait) {
@@ -108,11 +130,12 @@ RemoteResult<Chunk*> RemoteReader::Attempt::find_chunk(const storage::RemoteSegm
       const int64_t max_window = std::min(kWindowPerDownload * here_.config.remote.max_downloads, kMaxWindowChunks);
       chunk->window = std::min(chunk->window * kWindowGrowth, static_cast<uint32_t>(max_window));
     }
-    if (request_.for_client) read_ahead(*chunk, cut->bounds.max_offset + 1);
+    if (cursor_ != nullptr) read_ahead(*chunk, chunk->bounds.max_offset + 1);
     if (chunk->state != Download::State::kReady) return caches_.waits.wait_for(*chunk);
-    cut->end_offset = chunk->file->next_offset();
-    if (offset < cut->end_offset) return chunk;
+    layout.correct_end_offset(chunk->end_piece, chunk->end_offset);
+    if (offset < chunk->end_offset) return chunk;
     caches_.chunks.note_read(*chunk, true);
+    piece = chunk->end_piece;
   }
   return nullptr;
 }
@@ -121,6 +144,7 @@ RemoteResult<Chunk*> RemoteReader::Attempt::find_chunk(const storage::RemoteSegm
 void RemoteReader::Attempt::read_ahead(const Chunk& current, int64_t offset) {
   const bool needs_aborted =
       request_.read_committed && current.state == Download::State::kReady && current.file->has_transactions();
+  uint64_t room = allowance_ - std::min(allowance_, current.size.bytes);
   for (int64_t left = current.window; left > 0 && offset < end_;) {
     const storage::RemoteSegment* segment = segments_.find(history_, offset);
     if (segment == nullptr || segment->size_bytes == 0) return;
@@ -128,15 +152,21 @@ void RemoteReader::Attempt::read_ahead(const Chunk& current, int64_t offset) {
       caches_.indexes.prefetch(partition_, *segment, storage::RemoteIndex::kTransaction);
     }
     const int64_t shared_end = segment->shared_end(history_);
-    if (CachedIndex* index = caches_.indexes.prefetch(partition_, *segment, storage::RemoteIndex::kOffset)) {
-      auto cut = cut_holding(*index, offset);
-      for (; cut != index->cuts.end() && left > 0 && offset < std::min(shared_end, end_); ++cut, --left) {
-        Chunk* chunk = caches_.chunks.request(partition_, *segment, cut->bounds, true);
+    if (const auto* index =
+            caches_.indexes.prefetch(partition_, *segment, storage::RemoteIndex::kOffset, uncut_bytes_)) {
+      const ChunkLayout& layout = index->layout;
+      uint32_t piece = layout.piece_of(offset);
+      for (; piece < layout.pieces() && left > 0 && offset < std::min(shared_end, end_); --left) {
+        Chunk* chunk = caches_.chunks.request({partition_, *segment, layout, piece, chunk_bytes_, cursor_, room});
         if (chunk == nullptr) return;
         chunk->window = std::max(chunk->window, current.window);
-        offset = cut->end_offset;
+        room -= chunk->size.bytes;
+        piece = chunk->end_piece;
+        offset = layout.end_offset(piece);
       }
     } else {
+      if (segment->size_bytes >= room) return;
+      room -= segment->size_bytes;
       left -= segment->size_bytes / caches_.chunks.chunk_bytes();
     }
     offset = shared_end;
@@ -234,6 +264,14 @@ RemoteResult<RemoteSlice> RemoteReader::read(Partition& partition, const RemoteR
   return found;
 }
 
+void RemoteReader::note_fetch_offset(Partition& partition, uint64_t reader, int64_t offset) {
+  if (is_only_remote(partition.log(), offset)) {
+    caches_->chunks.seek(reader, replica_key_of(partition), offset);
+  } else {
+    caches_->chunks.leave(reader, replica_key_of(partition));
+  }
+}
+
 RemoteResult<void> RemoteReader::skip_older(Partition& partition, int64_t timestamp, int64_t& offset) {
   const storage::RemoteSegments* segments = tier_.metadata.segments({partition.topic_id(), partition.id().partition});
   if (segments == nullptr) return caches_->waits.pause(partition, ErrorCode::kReplicaNotAvailable);
@@ -247,8 +285,9 @@ RemoteResult<void> RemoteReader::skip_older(Partition& partition, int64_t timest
       offset = shared_end;
       continue;
     }
-    const CachedIndex* layout = caches_->indexes.prefetch(partition, *segment, storage::RemoteIndex::kOffset);
-    if (layout != nullptr && layout->cuts.size() <= 1) return {};
+    const CachedIndex* offsets =
+        caches_->indexes.prefetch(partition, *segment, storage::RemoteIndex::kOffset, max_uncut_bytes(caches_->chunks));
+    if (offsets != nullptr && offsets->layout.pieces() == 1) return {};
     const RemoteResult<CachedIndex*> index =
         caches_->indexes.get(partition, *segment, storage::RemoteIndex::kTimestamp);
     if (!index) return std::unexpected(index.error());

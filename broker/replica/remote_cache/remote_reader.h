@@ -35,6 +35,7 @@ struct RemoteRead {
   // The slice goes to a client, so the fetch quota and read-ahead apply. While many files are pinned, the slice has a
   // copy instead of a pin, and its file is valid only until the caller returns to the event loop.
   bool for_client = false;
+  uint64_t reader = 0;  // Client reads with the same value have one share of the cache. Share groups all use 0.
 };
 
 struct RemoteSlice {
@@ -50,6 +51,9 @@ class RemoteReader {
 
   // This is a lookup (storage/log/cold_read.h). If no remote batch follows the offset, the slice is a local one.
   RemoteResult<RemoteSlice> read(Partition& partition, const RemoteRead& request);
+  // A fetch calls this for each partition with remote records, even if it will not read it. The cache keeps the chunks
+  // that the reader has yet to pass, and releases the others.
+  void note_fetch_offset(Partition& partition, uint64_t reader, int64_t offset);
   // Raises `offset` past remote records that are known to be older than the timestamp. After a wait, call it again.
   RemoteResult<void> skip_older(Partition& partition, int64_t timestamp, int64_t& offset);
   // Raises `timestamp` to the largest that the metadata lists for the remote segments from `offset` on. After a wait,

@@ -134,6 +134,8 @@ unit_programs += {
     'replica/refill_rules_test.cc',
     'replica/replica_condition_test.cc',
     'shard/shard_calls_test.cc',
+    'tiering/chunk_layout_test.cc',
+    'tiering/reader_shares_test.cc',
     'tiering/remote_budgets_test.cc',
     'tiering/remote_retention_test.cc',
     'transaction/remote_queue_test.cc',

@@ -74,7 +74,7 @@ TEST(RemoteBudgets, ThreadsKeepTheLimitAndAllFinish) {
   for (size_t shard = 0; shard < kShards; ++shard) {
     threads.emplace_back([&budgets, shard] {
       JobSlots slots(budgets.copies, shard, kShards);
-      Contribution running(budgets.reading_shards);
+      Contribution running(budgets.claimed_bytes);
       for (int job = 0; job < 100; ++job) {
         while (!slots.reserve(2)) std::this_thread::yield();
         slots.start_job();
