@@ -12,6 +12,10 @@ _TABLE: Table = (
         ("tail", "mb_per_s", "Remote read beside the tail consumer, MB/s"),
         ("replica-1x", "in_sync_ms", "New replica in sync, 16 remote segments, ms"),
         ("replica-10x", "in_sync_ms", "New replica in sync, 160 remote segments, ms"),
+        ("partitions-100", "downloads_per_byte", "One consumer of 100 partitions, downloads of each byte"),
+        ("partitions-100", "mb_per_s", "One consumer of 100 partitions, MB/s"),
+        ("partitions-1000", "downloads_per_byte", "One consumer of 1,000 partitions, downloads of each byte"),
+        ("partitions-1000", "mb_per_s", "One consumer of 1,000 partitions, MB/s"),
     ],
 )
 _SHARDS: Table = (

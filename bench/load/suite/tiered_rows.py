@@ -17,7 +17,7 @@ from bench.load.suite.client_rows import Case, Sample
 from bench.load.suite.context import MIB, Context
 from bench.load.suite.delayed_store import DELAY_MS, PARALLEL, RANGE_BYTES, DelayedStore
 from tests.e2e.case import await_equal
-from tests.support import page_cache, tiered, tiered_plugin
+from tests.support import page_cache, remote_backlog, tiered, tiered_plugin
 from tests.support.cluster import Cluster
 
 _HISTORY = "history"
@@ -33,6 +33,7 @@ class _Setup:
     store: DelayedStore
     server: Any  # This is a broker or a cluster.
     remote_records: int = 0
+    backlog: Any = None
 
 
 def _plugin_settings(store: DelayedStore, cache: pathlib.Path, cache_bytes: int) -> dict[str, Any]:
@@ -109,10 +110,20 @@ def _default_cache(store: DelayedStore, context: Context) -> Iterator[None]:
 
 
 @contextlib.contextmanager
+def _small_cache(store: DelayedStore, context: Context) -> Iterator[None]:
+    cache = {"pelton.remote.cache.bytes": context.size(256, 64) * MIB}
+    with contextlib.closing(pair.make("pelton", context.work_dir / "pelton")) as broker:
+        broker.start(tiered.settings() | store.settings() | _INTERVALS | cache)
+        context.pair = _Setup(store, broker)
+        yield
+
+
+@contextlib.contextmanager
 def running(setup: str, work_dir: pathlib.Path, quick: bool) -> Iterator[Context]:
     context = Context(work_dir, quick)
     delay_ms = _SHARDS_DELAY_MS if setup == "shards" else DELAY_MS
-    start = {"cluster": _cluster, "shards": _default_cache}.get(setup) or functools.partial(_single_node, setup)
+    special = {"cluster": _cluster, "shards": _default_cache, "partitions": _small_cache}
+    start = special.get(setup) or functools.partial(_single_node, setup)
     with contextlib.closing(DelayedStore(work_dir / "bucket", delay_ms)) as store, start(store, context):
         yield context
 
@@ -123,7 +134,8 @@ def _read_history(setup: Any, kind: str) -> tuple[int, float]:
     size, sent, started = sum(path.stat().st_size for path in objects), setup.store.sent_bytes(), time.monotonic()
     if kind == "raw":
         return setup.store.download(objects), time.monotonic() - started
-    options = ["--port", setup.server.port, "--topic", _HISTORY, "--records", setup.remote_records]
+    # The fetch of a local record releases the last chunk, which the cache would otherwise keep for this reader.
+    options = ["--port", setup.server.port, "--topic", _HISTORY, "--records", setup.remote_records + 1]
     result = measure.program("raw_client", "consume", *options, timeout=300)
     assert kind == "kafka" or setup.store.sent_bytes() - sent >= size, "a part of the topic was already in the cache"
     return size, result["wall_ns"] / 1e9
@@ -148,6 +160,22 @@ def _read_on_shards(context: Context, kind: str) -> Sample:
     setup.server.stop()
     setup.server.start(dict.fromkeys(_INTERVALS, 30_000) | {"pelton.shards": kind.removesuffix("-shards")})
     return _read(context, "pelton")
+
+
+def _read_partitions(partitions: int, segment_mib: int, context: Context, _kind: str) -> Sample:
+    """One consumer with a session and the default sizes reads them all. The store's bytes include the indexes."""
+    setup: Any = context.pair
+    if context.round == 0:
+        sizes = {"segment_bytes": context.size(segment_mib, max(segment_mib // 4, 1)) * MIB}
+        setup.backlog = remote_backlog.Backlog(setup.server, f"partitions-{partitions}", partitions, **sizes)
+    setup.server.stop()  # The restart empties the cache.
+    setup.server.start()
+    os.sync()
+    sent, started = setup.store.sent_bytes(), time.monotonic()
+    with remote_backlog.Consumer(setup.backlog, session=True) as consumer:
+        consumer.read_all()
+    size, seconds = setup.backlog.remote_bytes, time.monotonic() - started
+    return {"downloads_per_byte": (setup.store.sent_bytes() - sent) / size, "mb_per_s": size / 1e6 / seconds}
 
 
 def _tail(context: Context, kind: str) -> Sample:
@@ -199,11 +227,16 @@ _READS = [Case(name, ("kafka", "pelton", "raw"), sample) for name, sample in (("
 # The small topic is measured before the metadata of the large one exists.
 _REPLICAS = [Case(f"replica-{factor}x", ("pelton",), functools.partial(_new_replica, factor)) for factor in (1, 10)]
 _SHARDS = Case("shards", ("8-shards", "64-shards", "192-shards"), _read_on_shards)
-CASES = [*_READS, *_REPLICAS, _SHARDS]
+_PARTITIONS = [
+    Case(f"partitions-{count}", ("pelton",), functools.partial(_read_partitions, count, segment_mib))
+    for count, segment_mib in ((100, 16), (1000, 3))
+]
+CASES = [*_READS, *_REPLICAS, _SHARDS, *_PARTITIONS]
 # Each setup has its cases and kinds. One runs at a time, so that an idle JVM does not disturb Pelton's latency.
 SETUPS = {
     "kafka": (_READS, ("kafka",)),
     "pelton": (_READS, ("pelton", "raw")),
     "cluster": (_REPLICAS, ("pelton",)),
     "shards": ([_SHARDS], _SHARDS.kinds),
+    "partitions": (_PARTITIONS, ("pelton",)),
 }
