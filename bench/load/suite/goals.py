@@ -157,6 +157,7 @@ FAILOVER_GOALS = [Limit("kill", f"{role}_ms", 500, "ms", text=f"a write within 5
 
 # These are the targets of bench/load/compare_tiered.
 TIERED_GOALS = [
+    Limit("partitions-100", "downloads_per_byte", 1.3, "times", text="each byte downloaded at most 1.3 times"),
     Target("read", "mb_per_s", 0.8, "raw", "at least 0.8 of the raw download", ">="),
     Target("tail", "p99_us", 2, "raw", "p99 at most 2 times that beside the raw download"),
     Growth("replica-10x", "replica-1x", "in_sync_ms", 1.5, "at most 1.5 times that with 1/10 of the remote data"),
