@@ -43,7 +43,8 @@ RemoteResult<ErrorCode> BatchScan::run_remote(FileSystem& files, RemoteReader& r
                                                             .first_batch_whole = bounds.first_batch_whole,
                                                             .needed = bounds.needed,
                                                             .read_committed = bounds.marks_aborted,
-                                                            .for_client = true});
+                                                            .for_client = true,
+                                                            .reader = bounds.reader});
   if (!found) return std::unexpected(found.error());
   slice_ = std::move(found->slice);
   if (slice_.length == 0) return ErrorCode::kNone;

@@ -24,6 +24,7 @@ class BatchScan {
     bool first_batch_whole = false;  // This field and the next are those of Log::read.
     bool needed = false;
     bool marks_aborted = false;
+    uint64_t reader = 0;  // See RemoteRead.
   };
 
   // This is a lookup (storage/log/cold_read.h), so it can be repeated.

@@ -1,6 +1,8 @@
 #include "broker/data/share/share_fetch_part.h"
 
 #include <algorithm>
+#include <functional>
+#include <string_view>
 #include <bit>
 #include <utility>
 
@@ -151,6 +153,8 @@ bool ShareFetchPart::acquire(ShareSlot& slot, Partition& partition, SharePartiti
   auto resume = [](void* self) { static_cast<ShareFetchPart*>(self)->read_slots(); };
   auto lookup = [&] {
     const bool remote = owner_.remote() != nullptr && is_only_remote(partition.log(), bounds.first_offset);
+    // A group is one reader of the remote cache. The top bit sets it apart from the ids of connections.
+    if (remote) bounds.reader = std::hash<std::string_view>{}(shared.key().group_id) | (uint64_t{1} << 63);
     outcome = remote ? scan.run_remote(*here.storage.files, *owner_.remote(), partition, bounds)
                      : scan.run(*here.storage.files, partition.log(), bounds);
   };

@@ -75,7 +75,11 @@ Chunk* ChunkCache::request(const Request& request) {
   chunk->used_ns = now_ns();
   if (request.cursor != nullptr && chunk->state != Download::State::kFailed &&
       request.cursor->offset < chunk->end_offset) {
-    shares_.claim(*request.cursor, *chunk, ahead);
+    if (chunk->state != Download::State::kReady) {
+      shares_.claim(*request.cursor, *chunk, ahead);
+    } else if (!shares_.claim_if_room(*request.cursor, *chunk, ahead) && ahead) {
+      return nullptr;
+    }
   }
   if (chunk->state == Download::State::kReady) file_by_need(*chunk);
   if (chunk->state == Download::State::kQueued && !ahead && !chunk->wait) move_to(missed_, *chunk);

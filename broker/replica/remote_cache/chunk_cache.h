@@ -95,7 +95,7 @@ class ChunkCache final : private ReaderShares::Cache {
 
   ReaderShares::Capacity capacity_for_claims() override;
   void on_claim_changed(ReaderShares::Claim& claim) override;
-  void on_turn() override { waits_.shorten_pauses(0); }
+  void on_turn(ReplicaKey partition) override { waits_.end_pause_soon(partition); }
 
   Chunk* add(const Request& request, uint32_t max_end_piece);
 

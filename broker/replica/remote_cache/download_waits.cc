@@ -35,14 +35,17 @@ std::unexpected<RemoteWait> DownloadWaits::pause(const Partition& partition, Err
 std::unexpected<RemoteWait> DownloadWaits::pause(ReplicaKey key, ErrorCode error, uint64_t delay_ns) {
   std::shared_ptr<RemoteWaitState>& wait = pauses_[{key, error}];
   if (!wait) wait = std::make_shared<RemoteWaitState>(RemoteWaitState{.error = error});
-  shorten_pauses(delay_ns);
-  return std::unexpected<RemoteWait>(wait);
-}
-
-void DownloadWaits::shorten_pauses(uint64_t delay_ns) {
   if (!timer_.active() || timer_.deadline_ns() > here_.shard.loop().now_ns() + delay_ns) {
     here_.start_timer(timer_, delay_ns);
   }
+  return std::unexpected<RemoteWait>(wait);
+}
+
+void DownloadWaits::end_pause_soon(ReplicaKey key) {
+  const auto pause = pauses_.find({key, ErrorCode::kNone});
+  if (pause == pauses_.end() || expired_.contains(pause->first)) return;
+  expired_.insert(pauses_.extract(pause));
+  here_.shard.loop().budget().defer(ending_);
 }
 
 std::unexpected<RemoteWait> DownloadWaits::missing_segment(const Partition& partition, int64_t offset) {

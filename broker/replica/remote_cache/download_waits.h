@@ -45,8 +45,8 @@ class DownloadWaits {
   // Returns a wait that ends after at most the delay.
   std::unexpected<RemoteWait> pause(const Partition& partition, proto::ErrorCode error = proto::ErrorCode::kNone,
                                     uint64_t delay_ns = kRetryNs);
-  // Ends all pauses early, but not inside the call.
-  void shorten_pauses(uint64_t delay_ns);
+  // Ends the partition's pause without an error early, but not inside the call.
+  void end_pause_soon(ReplicaKey key);
   // Returns the wait for an offset that no known segment holds. It raises an alert unless the metadata may be behind.
   std::unexpected<RemoteWait> missing_segment(const Partition& partition, int64_t offset);
   // Sets the state of the download and ends its wait. Readers may run inside the call.

@@ -14,6 +14,8 @@ constexpr size_t kMaxTimeSamples = 1024;
 // Above either size, only the indexes stay that are pinned or were used since the last sweep.
 constexpr size_t kShardIndexBytes = 4 << 20;
 constexpr size_t kBrokerIndexBytes = 16 << 20;
+// Above this size, pins do not count.
+constexpr size_t kMaxShardIndexBytes = 64 << 20;
 constexpr uint64_t kIndexSweepNs = ns_of_ms(1'000);
 constexpr uint64_t kIndexExpiresNs = ns_of_ms(120'000);
 
@@ -130,7 +132,8 @@ void IndexCache::sweep() {
     if (step.must_yield()) return budget.defer(sweeping_);
     const CachedIndex& index = at->second;
     const bool is_full = used_bytes_ > kShardIndexBytes || bytes_.others() + used_bytes_ > kBrokerIndexBytes;
-    const uint64_t max_idle_ns = is_full && index.pin.use_count() == 1 ? kIndexSweepNs : kIndexExpiresNs;
+    const bool is_pinned = index.pin.use_count() > 1 && used_bytes_ <= kMaxShardIndexBytes;
+    const uint64_t max_idle_ns = is_full && !is_pinned ? kIndexSweepNs : kIndexExpiresNs;
     const bool is_due = (index.state == Download::State::kFailed && now_ns >= index.retry_ns) ||
                         (index.state == Download::State::kReady && now_ns - index.used_ns > max_idle_ns);
     if (is_due) used_bytes_ -= memory_of(index);

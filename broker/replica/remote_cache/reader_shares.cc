@@ -13,6 +13,7 @@ constexpr uint64_t kChunksPerSecond = 32;
 constexpr uint64_t kMinChunksInShare = 16;
 constexpr uint64_t kRatePeriodNs = ns_of_ms(1'000);
 constexpr uint64_t kReaderStuckNs = ns_of_ms(1'000);
+constexpr uint64_t kNewReaderIdleNs = ns_of_ms(1'000);
 constexpr uint64_t kReaderIdleNs = ns_of_ms(10'000);
 constexpr uint64_t kReaderGoneNs = ns_of_ms(120'000);
 
@@ -26,16 +27,20 @@ uint64_t share_beside(uint64_t others, uint64_t capacity) {
 bool ReaderShares::Claim::is_needed() const { return cursor != nullptr && !cursor->reader.idle; }
 
 ReaderShares::Cursor& ReaderShares::seek(uint64_t reader_id, ReplicaKey partition, int64_t offset, uint64_t now_ns) {
-  if (cursors_ > kMaxCursors) forget((idle_.empty() ? active_ : idle_).front().by_use.front());
+  if (cursors_ > kMaxCursors) {
+    auto& busy = new_.empty() ? active_ : new_;
+    forget((idle_.empty() ? busy : idle_).front().by_use.front());
+  }
   Reader& reader = readers_[reader_id];
   reader.id = reader_id;
   reader.asked_ns = now_ns;
-  set_idle(reader, false);
   update_rate(reader);
 
   const auto [found, added] = reader.cursors.try_emplace(partition, reader, partition);
   Cursor& cursor = found->second;
   cursors_ += added ? 1 : 0;
+  reader.seeks_ahead = reader.seeks_ahead || (!added && offset > cursor.offset);
+  set_idle(reader, false);
   if (offset != cursor.offset) release_before(cursor, offset < cursor.offset ? INT64_MAX : offset);
   cursor.offset = offset;
   cursor.asked_ns = now_ns;
@@ -100,6 +105,13 @@ void ReaderShares::claim(Cursor& cursor, Claim& claim, bool ahead) {
   set_held(reader, reader.held + claim.size);
 }
 
+bool ReaderShares::claim_if_room(Cursor& cursor, Claim& wanted, bool ahead) {
+  const bool has_room = wanted.cursor == &cursor || (cursor.has_turn && !ahead) || fits(cursor.reader, wanted.size);
+  if (has_room) claim(cursor, wanted, ahead);
+  if (!ahead) cursor.ListHook<QueueTag>::unlink();
+  return has_room;
+}
+
 void ReaderShares::drop(Claim& claim) {
   Cursor* cursor = std::exchange(claim.cursor, nullptr);
   if (cursor == nullptr) return;
@@ -108,8 +120,9 @@ void ReaderShares::drop(Claim& claim) {
 }
 
 bool ReaderShares::expire_one(uint64_t now_ns) {
-  if (!active_.empty() && now_ns - active_.front().asked_ns > kReaderIdleNs) {
-    set_idle(active_.front(), true);
+  for (const auto& [readers, idle_ns] : {std::pair(&new_, kNewReaderIdleNs), std::pair(&active_, kReaderIdleNs)}) {
+    if (readers->empty() || now_ns - readers->front().asked_ns <= idle_ns) continue;
+    set_idle(readers->front(), true);
     return true;
   }
   if (idle_.empty() || now_ns - idle_.front().asked_ns <= kReaderGoneNs) return false;
@@ -146,7 +159,7 @@ void ReaderShares::give_turns(Reader& reader) {
     reader.queue.pop_front();
     cursor.has_turn = true;
     set_held(reader, reader.held + cursor.wanted);
-    cache_.on_turn();
+    cache_.on_turn(cursor.partition);
   }
 }
 
@@ -196,7 +209,8 @@ void ReaderShares::set_held(Reader& reader, CacheUsage held) {
 // An idle reader keeps its claims and its queue, so a slow consumer continues with the chunks that have survived.
 void ReaderShares::set_idle(Reader& reader, bool idle) {
   reader.unlink();
-  (idle ? idle_ : active_).push_back(reader);
+  auto& busy = reader.seeks_ahead ? active_ : new_;
+  (idle ? idle_ : busy).push_back(reader);
   if (std::exchange(reader.idle, idle) == idle) return;
   claimed_ = idle ? claimed_ - reader.held : claimed_ + reader.held;
   claimed_bytes_.set(claimed_.bytes);

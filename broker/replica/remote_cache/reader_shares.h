@@ -77,7 +77,7 @@ class ReaderShares {
     // The result of is_needed() may have changed. The cache may drop and destroy this claim inside the call.
     virtual void on_claim_changed(Claim& claim) = 0;
     // A cursor that admit() has refused will now be admitted.
-    virtual void on_turn() = 0;
+    virtual void on_turn(ReplicaKey partition) = 0;
 
    protected:
     ~Cache() = default;
@@ -98,6 +98,8 @@ class ReaderShares {
   bool admit_ahead(const Cursor& cursor, uint64_t bytes);
   // Takes the claim from any other cursor. `ahead` is false for the chunk at the cursor's offset.
   void claim(Cursor& cursor, Claim& claim, bool ahead);
+  // Claims a chunk that is in the cache already, and returns false if the share has no room. It can be read anyway.
+  bool claim_if_room(Cursor& cursor, Claim& wanted, bool ahead);
   // Ends the claim, if a cursor has it, and does not notify the cache.
   void drop(Claim& claim);
 
@@ -115,6 +117,7 @@ class ReaderShares {
     IntrusiveList<Cursor, QueueTag> queue;
     CacheUsage held;    // It covers claims and turns.
     bool idle = false;  // `held` does not count, and the cache may evict those chunks.
+    bool seeks_ahead = false;
     uint64_t asked_ns = 0;
     uint64_t passed_bytes = 0;
     // The rate is that of passed_bytes in the last period, which ended at that time and count.
@@ -138,7 +141,8 @@ class ReaderShares {
 
   Cache& cache_;
   std::map<uint64_t, Reader> readers_;
-  // In both lists, the reader whose last request is the oldest comes first.
+  // In these lists, the reader whose last request is the oldest comes first.
+  IntrusiveList<Reader, Reader> new_;  // They have not advanced yet, and may have fetched only once.
   IntrusiveList<Reader, Reader> active_;
   IntrusiveList<Reader, Reader> idle_;
   size_t cursors_ = 0;

@@ -261,6 +261,9 @@ RemoteResult<RemoteSlice> RemoteReader::read(Partition& partition, const RemoteR
   }
   RemoteResult<RemoteSlice> found = Attempt(*this, partition, *segments, request).run();
   if (found) tier_.quotas.fetch.record(found->slice.length, rate, now_ns);
+  // A partition that fails may never pass its chunks, so it must not keep the reader's other partitions waiting.
+  if (!found && found.error()->error != ErrorCode::kNone)
+    caches_->chunks.leave(request.reader, replica_key_of(partition));
   return found;
 }
 

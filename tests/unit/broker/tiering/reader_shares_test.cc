@@ -17,7 +17,7 @@ class ReaderSharesTest : public testing::Test, public ReaderShares::Cache {
  protected:
   ReaderShares::Capacity capacity_for_claims() override { return {{120, max_files_}, 120}; }
   void on_claim_changed(ReaderShares::Claim& /*claim*/) override {}
-  void on_turn() override { ++turns_; }
+  void on_turn(ReplicaKey /*partition*/) override { ++turns_; }
 
   ReaderShares::Cursor& seek(uint64_t reader, int32_t partition, int64_t offset) {
     return shares_.seek(reader, {Uuid(), partition}, offset, now_ns_);
@@ -99,6 +99,25 @@ TEST_F(ReaderSharesTest, AReaderThatStopsLosesItsShare) {
   pass_time(121);
   EXPECT_TRUE(shares_.empty());
   EXPECT_EQ(broker_claimed_bytes_, 0U);
+}
+
+TEST_F(ReaderSharesTest, AReaderThatFetchesOnlyOnceLosesItsShareSooner) {
+  fetch(1, 0, 1);
+  fetch(1, 0, 1, 1);
+  fetch(2, 0, 8);
+  pass_time(2);
+  EXPECT_EQ(shares_.claimed().files, 1U);
+}
+
+TEST_F(ReaderSharesTest, CachedChunksAreClaimedOnlyWithinTheShare) {
+  int claimed = 0;
+  for (int32_t partition = 0; partition < 12; ++partition) {
+    ReaderShares::Claim& cached = claims_.emplace_back();
+    cached.size = {kChunkBytes, 1};
+    claimed += shares_.claim_if_room(seek(1, partition, 0), cached, false) ? 1 : 0;
+  }
+  EXPECT_EQ(claimed, 6);
+  EXPECT_EQ(fetch(2, 0, 8).size(), 2U);
 }
 
 TEST_F(ReaderSharesTest, PausedPartitionsGiveWayToTheOthers) {
