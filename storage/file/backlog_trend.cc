@@ -8,6 +8,8 @@ namespace {
 
 // One lump of work raises the lowest backlog of up to two windows.
 constexpr int kRisesOfGrowth = 3;
+// The growth has ended when no work has been added for this time, and for twice as long as ever before.
+constexpr uint64_t kGrowthEndsNs = 10'000'000'000;
 
 }  // namespace
 
@@ -17,6 +19,11 @@ void BacklogTrend::observe(const Sample& sample) {
   // work.
   const bool emptied = sample.lowest_bytes <= (sample.done_bytes - before.done_bytes) / 16;
   const auto windows = static_cast<int>(std::min<uint64_t>((sample.now_ns - before.now_ns) / kWindowNs, kMaxLevel));
+  if (emptied) longest_pause_ns_ = 0;
+  if (emptied || sample.added_bytes > before.added_bytes) {
+    if (!emptied) longest_pause_ns_ = std::max(longest_pause_ns_, sample.now_ns - added_ns_);
+    added_ns_ = sample.now_ns;
+  }
   for (Window& window : windows_) {
     window.lowest_bytes = std::min(window.lowest_bytes, sample.lowest_bytes);
     if (emptied) {
@@ -57,6 +64,7 @@ void BacklogTrend::judge(Window& window) const {
 int BacklogTrend::level() const { return std::ranges::max(windows_, {}, &Window::level).level; }
 
 uint64_t BacklogTrend::growing_ns() const {
+  if (last_.now_ns - added_ns_ > std::max(kGrowthEndsNs, 2 * longest_pause_ns_)) return 0;
   uint64_t longest_ns = 0;
   for (const Window& window : windows_) {
     if (window.rises < kRisesOfGrowth || window.lowest_bytes < window.previous_lowest_bytes) continue;

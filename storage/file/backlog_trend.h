@@ -46,6 +46,9 @@ class BacklogTrend {
   void judge(Window& window) const;
 
   Sample last_;
+  // Work has last been added at this time, and has paused at most this long since the backlog was empty.
+  uint64_t added_ns_ = 0;
+  uint64_t longest_pause_ns_ = 0;
   std::array<Window, 4> windows_{{{kWindowNs}, {8 * kWindowNs}, {64 * kWindowNs}, {512 * kWindowNs}}};
 };
 

@@ -106,6 +106,22 @@ void check_coordinators(const BrokerShard& here, const Coordinators& host, const
                            exhausted ? "all" : "over 90%", terms.memory, terms.rejected, terms.setting));
 }
 
+std::string_view backlog_remedy(storage::DiskWork kind) {
+  switch (kind) {
+    case storage::DiskWork::kCompaction:
+      return "Raise log.cleaner.io.max.bytes.per.second or log.cleaner.threads, write less";
+    case storage::DiskWork::kMove:
+      return "Raise replica.alter.log.dirs.io.max.bytes.per.second if it is set, write less";
+    case storage::DiskWork::kCatchUp:
+      return "Raise leader.replication.throttled.rate and follower.replication.throttled.rate if they are set, check "
+             "the network, write less";
+    case storage::DiskWork::kTiering:
+      return "Raise remote.log.manager.copy.max.bytes.per.second if it is set, check the object store, write less";
+    default:
+      return "Write less";
+  }
+}
+
 // Log directories on one file system share their backlogs, which are listed for the first of them.
 void check_backlogs(const storage::LogDir& directory, const std::string& path, ProblemList& problems) {
   constexpr uint64_t kReportedGrowthSeconds = 30;
@@ -115,9 +131,10 @@ void check_backlogs(const storage::LogDir& directory, const std::string& path, P
     const uint64_t seconds = totals.growing_ns / 1'000'000'000;
     if (seconds < kReportedGrowthSeconds) continue;
     problems.add({"backlog_growing", false},
-                 fmt::format("On the disk of {}, the backlog of {} work has kept growing for {} s, to {} MiB. Raise a "
-                             "throttle that limits this work, write less, or spread the partitions over more disks.",
-                             path, storage::kDiskWorkNames[kind], seconds, totals.backlog_bytes >> 20));
+                 fmt::format("On the disk of {}, the {} backlog has kept growing for {} s, to {} MiB. {}, or spread the "
+                             "partitions over more disks.",
+                             path, storage::kDiskWorkNames[kind], seconds, totals.backlog_bytes >> 20,
+                             backlog_remedy(static_cast<storage::DiskWork>(kind))));
   }
 }
 

@@ -126,6 +126,7 @@ bool VerifierPass::find_partition() {
 }
 
 void VerifierPass::end_pass() {
+  files_->set_backlog(0);  // The last segment may have been deleted or moved before its end.
   position_.reset();
   partitions_passed_ = 0;
   finished_ms_ = here_.shard.loop().wall_ms();

@@ -178,6 +178,6 @@ def a_growing_backlog_is_reported(context):
             written += 1
             time.sleep(0.1)
         expect(backlog("bytes") > 0.8 * written * _VALUE_BYTES, f"the backlog is {backlog('bytes')} bytes")
-        log_tool.await_status(broker.bootstrap, 0, "the backlog of compaction work has kept growing")
+        log_tool.await_status(broker.bootstrap, 0, "the compaction backlog has kept growing")
         expect_equal(_set_broker_key(connection, "log.cleaner.io.max.bytes.per.second", 1e12), 0, "the error")
         await_equal(lambda: (backlog("bytes"), backlog("growing_seconds")), (0, 0), "the backlog and its growth")

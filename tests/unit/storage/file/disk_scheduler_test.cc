@@ -192,12 +192,16 @@ TEST(DiskScheduler, AThrottledBacklogIsReportedButCostsNoLatency) {
   model.run(5);
   EXPECT_EQ(model.disk().totals(DiskWork::kMove).growing_ns, 0U);
   job.inflow_per_second = 30 * kMB;
-  model.run(60);
+  model.run(70);
   EXPECT_EQ(model.disk().urgency(DiskWork::kMove), 0);
-  EXPECT_NEAR(static_cast<double>(model.disk().totals(DiskWork::kMove).growing_ns) / 1e9, 60, 5);
+  EXPECT_NEAR(static_cast<double>(model.disk().totals(DiskWork::kMove).growing_ns) / 1e9, 70, 5);
   job.inflow_per_second = 0;
-  model.run(40);
-  EXPECT_EQ(model.disk().totals(DiskWork::kMove).growing_ns, 0U);
+  job.throttle_per_second = 1;
+  model.run(11);
+  for (int second = 0; second < 200; ++second) {
+    ASSERT_EQ(model.disk().totals(DiskWork::kMove).growing_ns, 0U) << "a backlog that stands still does not grow";
+    model.run(1);
+  }
 }
 
 TEST(DiskScheduler, TheUrgencyRisesAsFreeSpaceFalls) {
