@@ -197,7 +197,10 @@ TEST(DiskScheduler, AThrottledBacklogIsReportedButCostsNoLatency) {
   EXPECT_NEAR(static_cast<double>(model.disk().totals(DiskWork::kMove).growing_ns) / 1e9, 70, 5);
   job.inflow_per_second = 0;
   job.throttle_per_second = 1;
-  model.run(11);
+  // Work that stands still takes no samples, so only the reads of the totals tell when the last work was added.
+  model.run(1);
+  EXPECT_GT(model.disk().totals(DiskWork::kMove).growing_ns, 0U);
+  model.run(12);
   for (int second = 0; second < 200; ++second) {
     ASSERT_EQ(model.disk().totals(DiskWork::kMove).growing_ns, 0U) << "a backlog that stands still does not grow";
     model.run(1);
