@@ -130,11 +130,12 @@ void check_backlogs(const storage::LogDir& directory, const std::string& path, P
     const storage::DiskScheduler::Totals totals = disk.totals(static_cast<storage::DiskWork>(kind));
     const uint64_t seconds = totals.growing_ns / 1'000'000'000;
     if (seconds < kReportedGrowthSeconds) continue;
-    problems.add({"backlog_growing", false},
-                 fmt::format("On the disk of {}, the {} backlog has kept growing for {} s, to {} MiB. {}, or spread the "
-                             "partitions over more disks.",
-                             path, storage::kDiskWorkNames[kind], seconds, totals.backlog_bytes >> 20,
-                             backlog_remedy(static_cast<storage::DiskWork>(kind))));
+    problems.add(
+        {"backlog_growing", false},
+        fmt::format("On the disk of {}, the {} backlog has kept growing for {} s, to {} MiB. {}, or spread the "
+                    "partitions over more disks.",
+                    path, storage::kDiskWorkNames[kind], seconds, totals.backlog_bytes >> 20,
+                    backlog_remedy(static_cast<storage::DiskWork>(kind))));
   }
 }
 

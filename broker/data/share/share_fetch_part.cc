@@ -1,9 +1,9 @@
 #include "broker/data/share/share_fetch_part.h"
 
 #include <algorithm>
+#include <bit>
 #include <functional>
 #include <string_view>
-#include <bit>
 #include <utility>
 
 #include "broker/replica/partition/log_opener.h"

@@ -59,7 +59,8 @@ TEST(DiskScheduler, TheDiskNeverIdlesAndASyncWaitsForAboutOneStep) {
       model.run(5);
       EXPECT_GT(model.busy_share(), 0.93);
       const uint64_t smallest_ns = device.request_ns + ((128 << 10) * 1000 * kMs / device.bytes_per_second);
-      const uint64_t step_ns = std::max({std::min(6 * kMs, 1000 * kMs / rate / 4), smallest_ns, sync_ns(device) * 3 / 4});
+      const uint64_t step_ns =
+          std::max({std::min(6 * kMs, 1000 * kMs / rate / 4), smallest_ns, sync_ns(device) * 3 / 4});
       // Now and then, a step includes a flush.
       EXPECT_LT(model.longest_sync_ns(), sync_ns(device) + (step_ns * 3 / 2) + (rate == 2 ? device.flush_ns : 0));
       EXPECT_LT(model.longest_wait_ns(), (2 * sync_ns(device)) + (2 * step_ns));
