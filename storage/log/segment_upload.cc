@@ -48,7 +48,8 @@ class UploadBuilder {
     upload_.epochs = epochs.entries();
   }
 
-  Status run(FileSystem& files) {
+  // `files` serves this call alone. The upload keeps its segment open, so segments are opened with `lasting`.
+  Status run(FileSystem& files, FileSystem& lasting) {
     if (upload_.epochs.empty()) return sys_error(EBADMSG);
     upload_.epochs.front().start_offset = upload_.segment.base_offset;
     size_t next = bases_.size();
@@ -60,7 +61,7 @@ class UploadBuilder {
     }
     if (known) producers_ = std::move(*known);
     for (; next < bases_.size(); ++next) {
-      if (const Status scanned = scan(files, bases_[next]); !scanned) return scanned;
+      if (const Status scanned = scan(files, lasting, bases_[next]); !scanned) return scanned;
     }
     const Result<int64_t> time =
         largest_.timestamp >= 0 ? largest_.timestamp : files.modified_ms(path(bases_.back(), kLogSuffix));
@@ -91,9 +92,9 @@ class UploadBuilder {
   }
 
   // An earlier segment only contributes to the producer state.
-  Status scan(FileSystem& files, int64_t base) {
+  Status scan(FileSystem& files, FileSystem& lasting, int64_t base) {
     const bool uploaded = base == upload_.segment.base_offset;
-    Result<OpenFile> file = OpenFile::open(files, path(base, kLogSuffix), OpenMode::kRead);
+    Result<OpenFile> file = OpenFile::open(lasting, path(base, kLogSuffix), OpenMode::kRead);
     const Result<uint64_t> size = file ? files.size(file->fd()) : std::unexpected(file.error());
     if (!size) return std::unexpected(size.error());
     if (uploaded && *size != upload_.segment.size) return sys_error(EBADMSG);
@@ -233,10 +234,12 @@ void Log::prepare_upload(const ClosedSegment& segment, std::move_only_function<v
   if (!log.derived_snapshot) log.derived_snapshot = std::make_shared<DerivedSnapshot>();
   auto builder = std::make_shared<UploadBuilder>(log, segment);
   // The queue of the partition directory would make rolls wait for the scan.
-  auto files = std::make_shared<PacedFiles>(log.storage.loop.io(), DiskWork::kTiering, log.home->scheduler);
+  auto paced = std::make_shared<PacedFiles>(log.storage.loop.io(), DiskWork::kTiering, log.home->scheduler);
   log.storage.files->work().run(
       paced_queue(directory_part(*log.directory), "upload-scans"), nullptr,
-      [builder, incomplete, files](FileSystem&) { return incomplete ? sys_error(EBADMSG) : builder->run(*files); },
+      [builder, incomplete, paced](FileSystem& files) {
+        return incomplete ? sys_error(EBADMSG) : builder->run(*paced, files);
+      },
       [builder, cache = log.derived_snapshot, then = std::move(done)](Status outcome) mutable {
         if (!outcome) return then(std::unexpected(outcome.error()));
         *cache = std::move(builder->derived());
