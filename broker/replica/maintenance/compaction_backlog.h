@@ -8,6 +8,7 @@
 #include <map>
 #include <optional>
 
+#include "broker/core/metadata/replica_key.h"
 #include "broker/core/shard/broker_shard.h"
 #include "broker/replica/partition/partition.h"
 #include "reactor/core/timer_wheel.h"
