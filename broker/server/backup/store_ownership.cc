@@ -189,7 +189,10 @@ void StoreOwnership::claim(const storage::OwnerRecord& previous) {
 
 // The file keeps this node from claiming the store at a later startup, while the owner happens to be down.
 void StoreOwnership::yield(std::string_view reason) {
-  log_error("{}. This node no longer changes the store, so its disk keeps filling", reason);
+  log_error(
+      "{}. This node no longer changes the store, so its disk keeps filling. If it should own the store, stop it and "
+      "run 'pelton-cli log take-over'",
+      reason);
   set_state(State::kReadOnly);
   const std::string path = home_.log_dirs.metadata().path() + "/" + storage::kStoreReadOnlyFile;
   home_.storage.files->work().run(
