@@ -671,6 +671,7 @@ class Loader {
       }
       if (!options_.sync_failed) continue;
       Status wrote = write_again(parts_.files, segment, options_.durable_offset);
+      if (wrote && i + 1 == parts_.segments.size()) wrote = set_size_again(segment);
       if (!wrote) return failed(wrote.error());
     }
     return {};

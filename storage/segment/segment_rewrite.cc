@@ -38,4 +38,11 @@ Status write_again(FileSystem& files, Segment& segment, int64_t offset) {
   return {};
 }
 
+// Setting the same size may change nothing. After a crash between the two calls, recovery cuts the further byte off.
+Status set_size_again(Segment& segment) {
+  const uint64_t size = segment.size();
+  if (const Status grown = segment.truncate(size + 1); !grown) return grown;
+  return segment.truncate(size);
+}
+
 }  // namespace pelton::storage

@@ -14,6 +14,7 @@
 
 #include "reactor/core/loop.h"
 #include "storage/dir/log_dir.h"
+#include "storage/file/open_file.h"
 #include "storage/journal/journal_replay.h"
 #include "storage/log/sync_queue.h"
 #include "tests/sim/world/sim_io.h"
@@ -103,6 +104,32 @@ class Replica final : public storage::LogObserver {
     if (!has_old(kTransactionStart)) return;
     const auto slice = log_->read(kTransactionStart, 1000, log_->written_end(), true);
     EXPECT_EQ(log_->aborted_transactions(kTransactionStart, slice.value())->size(), has_old(kAbortMarker) ? 1U : 0U);
+  }
+
+  // Recovery cuts a torn tail off, and its sync fails. The next recovery finds the file short in the page cache.
+  void expect_durable_cut_after_failed_sync() {
+    const auto restart = [&](CrashKind kind) {
+      end_process();
+      disk_.crash(kind);
+      start();
+    };
+    const auto open_active = [&] {
+      return storage::OpenFile::open(disk_, "/data/t-0/00000000000000000009.log", OpenMode::kReadWrite).value();
+    };
+    restart(CrashKind::kProcessKill);
+    ASSERT_TRUE(directory_->settle());
+    const uint64_t size = disk_.size(open_active().fd()).value();
+    ASSERT_TRUE(disk_.truncate(open_active().fd(), size + 1'000));
+    ASSERT_TRUE(disk_.sync(open_active().fd()));
+    restart(CrashKind::kProcessKill);
+    disk_.faults.sync_error = 1;
+    ASSERT_FALSE(directory_->settle());
+    disk_.faults.sync_error = 0;
+    restart(CrashKind::kProcessKill);
+    ASSERT_TRUE(directory_->settle());
+    end_process();
+    disk_.crash(CrashKind::kPowerLoss);
+    EXPECT_EQ(disk_.size(open_active().fd()).value(), size);
   }
 
   void on_written() override {}
@@ -242,6 +269,8 @@ TEST(TruncationCrash, ACutAtOrInsideASegmentLeavesAPrefix) {
 TEST(TruncationCrash, ACutBelowTheLogStartLowersIt) { crash_at_every_change({.offset = 0}, 3); }
 
 TEST(TruncationCrash, ARestartKeepsNothingOfTheOldLog) { crash_at_every_change({.offset = 100, .restart = true}, 3); }
+
+TEST(TruncationCrash, ATornTailStaysCutAfterAFailedSync) { Replica(1, {}).expect_durable_cut_after_failed_sync(); }
 
 TEST(TruncationCrash, ACutInsideAMergeSurvivesEachOfItsStages) {
   for (int steps = 1; steps <= 5; ++steps) crash_at_every_change({.offset = 5, .compaction_steps = steps}, 1);
