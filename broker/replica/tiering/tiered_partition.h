@@ -16,6 +16,7 @@
 #include "broker/replica/tiering/prefix_supplier.h"
 #include "broker/replica/tiering/remote_chain.h"
 #include "broker/replica/tiering/tiering_status.h"
+#include "storage/file/disk_scheduler.h"
 
 namespace pelton::broker {
 
