@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <climits>
+#include <cstdio>
 #include <set>
 #include <utility>
 
@@ -84,6 +85,11 @@ SimDisk::FilePtr SimDisk::make_file(bool is_directory) {
   return file;
 }
 
+// The trace identifies files by number. This line is only printed, and does not change the trace's hash.
+void SimDisk::print_name(const SimFile& file, const std::string& path) const {
+  if (world_.prints_trace()) std::printf("%12s file %llu is %s\n", "", static_cast<unsigned long long>(file.id()), path.c_str());
+}
+
 Result<SimDisk::Place> SimDisk::find(const std::string& path) const {
   std::vector<std::string> parts = parts_of(path);
   Place place{root_, "", root_};
@@ -141,6 +147,7 @@ Result<FileFd> SimDisk::open(const std::string& path, OpenMode mode) {
   FilePtr file = make_file(false);
   file->is_segment = path.ends_with(".log") && !path.contains("/__cluster_metadata-0/");
   change(file, nullptr, "", place->directory, place->name);
+  print_name(*file, path);
   return open_file(file);
 }
 
@@ -360,6 +367,7 @@ Status SimDisk::rename(const std::string& from, const std::string& to) {
   change(source->file, source->directory, source->name, target->directory, target->name);
   if (to.ends_with(".log.swap")) world_.count(Fault::kSegmentMerge);
   world_.trace("rename", source->file->id());
+  print_name(*source->file, to);
   return {};
 }
 
@@ -381,7 +389,9 @@ Status SimDisk::make_directory(const std::string& path) {
   if (!place) return std::unexpected(place.error());
   if (place->file != nullptr) return {};
   if (Status begun = begin_file(); !begun) return begun;
-  change(make_file(true), nullptr, "", place->directory, place->name);
+  const FilePtr directory = make_file(true);
+  change(directory, nullptr, "", place->directory, place->name);
+  print_name(*directory, path);
   return {};
 }
 

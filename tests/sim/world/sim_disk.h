@@ -214,6 +214,7 @@ class SimDisk : public FileSystem {
   Status begin_file();  // a change that makes a file or directory
   Status finish_blocking(const Sync& sync);
   FilePtr make_file(bool is_directory);
+  void print_name(const SimFile& file, const std::string& path) const;
   FilePtr copy_tree(const SimFile& original);
   FileFd open_file(const FilePtr& file);
   void change(FilePtr file, FilePtr from, std::string from_name, FilePtr to, std::string to_name);
