@@ -59,10 +59,7 @@ class Replica final : public storage::LogObserver {
     EXPECT_LT(log_->synced_end().offset, kOldEnd - 1) << "the journal should hold the last batches";
     log_->set_log_start_offset(kLogStart);
     log_->set_clean_end(9);
-    directory_->note_checkpoints({{id_, log_->recovery_point(), kLogStart, kOldEnd, topic_id_, nullptr, 9}});
-    EXPECT_TRUE(directory_->save_checkpoints());
-    EXPECT_TRUE(write_file_atomically(disk_, "/data/log-start-offset-checkpoint", directory_->format_log_starts()));
-    EXPECT_TRUE(disk_.sync_paths(directory_->checkpoint_paths()));
+    save_checkpoints(log_->recovery_point());
     begin_compaction();
   }
   ~Replica() override { end_process(); }
@@ -108,11 +105,6 @@ class Replica final : public storage::LogObserver {
 
   // Recovery cuts a torn tail off, and its sync fails. The next recovery finds the file short in the page cache.
   void expect_durable_cut_after_failed_sync() {
-    const auto restart = [&](CrashKind kind) {
-      end_process();
-      disk_.crash(kind);
-      start();
-    };
     const auto open_active = [&] {
       return storage::OpenFile::open(disk_, "/data/t-0/00000000000000000009.log", OpenMode::kReadWrite).value();
     };
@@ -130,6 +122,20 @@ class Replica final : public storage::LogObserver {
     end_process();
     disk_.crash(CrashKind::kPowerLoss);
     EXPECT_EQ(disk_.size(open_active().fd()).value(), size);
+  }
+
+  // Retention rolls the log and deletes all its segments. The power fails before the directory is synced again.
+  void expect_same_end_after_retention() {
+    restart(CrashKind::kProcessKill);
+    ASSERT_TRUE(directory_->settle());
+    save_checkpoints(kOldEnd);
+    storage::LogConfig config = keyed::rolling_compacted_config();
+    config.replicated = config.delete_policy = true;
+    config.retention_bytes = 0;
+    log_->set_config(config);
+    ASSERT_TRUE(run_until([&] { return log_->apply_retention(time_, kOldEnd) >= 0 && log_->size_bytes() == 0; }));
+    ASSERT_NO_FATAL_FAILURE(restart(CrashKind::kPowerLoss));
+    EXPECT_EQ(log_->next_offset(), kOldEnd);
   }
 
   void on_written() override {}
@@ -162,6 +168,12 @@ class Replica final : public storage::LogObserver {
     log_ = std::move(*loaded);
   }
 
+  void restart(CrashKind kind) {
+    end_process();
+    disk_.crash(kind);
+    start();
+  }
+
   template <class Done>
   bool run_until(Done done) {
     for (int turn = 0; turn < 100'000 && !done() && !disk_.lost_power(); ++turn) {
@@ -176,6 +188,13 @@ class Replica final : public storage::LogObserver {
     proto::set_partition_leader_epoch(batch, epoch);
     log_->append_replicated(batches[offset] = std::move(batch), epoch, time_);
     return run_until([&] { return log_->durable_end().offset > offset; });
+  }
+
+  void save_checkpoints(int64_t recovery_point) {
+    directory_->note_checkpoints({{id_, recovery_point, kLogStart, kOldEnd, topic_id_, nullptr, 9}});
+    EXPECT_TRUE(directory_->save_checkpoints());
+    EXPECT_TRUE(write_file_atomically(disk_, "/data/log-start-offset-checkpoint", directory_->format_log_starts()));
+    EXPECT_TRUE(disk_.sync_paths(directory_->checkpoint_paths()));
   }
 
   // A plan starts the checkpoint that releases the closed segments.
@@ -271,6 +290,13 @@ TEST(TruncationCrash, ACutBelowTheLogStartLowersIt) { crash_at_every_change({.of
 TEST(TruncationCrash, ARestartKeepsNothingOfTheOldLog) { crash_at_every_change({.offset = 100, .restart = true}, 3); }
 
 TEST(TruncationCrash, ATornTailStaysCutAfterAFailedSync) { Replica(1, {}).expect_durable_cut_after_failed_sync(); }
+
+TEST(RetentionCrash, DeletingEverySegmentKeepsTheLogEnd) {
+  for (uint64_t seed = 1; seed <= 100 && !HasFailure(); ++seed) {
+    SCOPED_TRACE(testing::Message() << "seed " << seed);
+    Replica(seed, {}).expect_same_end_after_retention();
+  }
+}
 
 TEST(TruncationCrash, ACutInsideAMergeSurvivesEachOfItsStages) {
   for (int steps = 1; steps <= 5; ++steps) crash_at_every_change({.offset = 5, .compaction_steps = steps}, 1);
