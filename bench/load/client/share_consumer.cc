@@ -61,26 +61,25 @@ void ShareConsumer::heartbeat() {
   }
 }
 
-void ShareConsumer::send_fetch() {
+std::vector<uint8_t> ShareConsumer::next_fetch() {
   using Request = proto::ShareFetchRequest;
   Acceptance<Request::FetchPartition, Request::AcknowledgementBatch> acceptance(acquired_);
   if (session_epoch_ == 0) {
     for (const int32_t partition : partitions_) acceptance.partitions.push_back({.partition_index = partition});
   }
   Request::FetchTopic topic{topic_.id, acceptance.partitions};
-  client_.send(Request{.group_id = group_,
-                       .member_id = id_,
-                       .share_session_epoch = session_epoch_++,
-                       .max_wait_ms = kShareMaxWaitMs,
-                       .min_bytes = 1,
-                       .max_bytes = kShareMaxBytes,
-                       .max_records = kShareMaxRecords,
-                       .batch_size = kShareMaxRecords,
-                       .topics = std::span(&topic, topic.partitions.empty() ? 0 : 1)});
+  return client_.encode(Request{.group_id = group_,
+                                .member_id = id_,
+                                .share_session_epoch = session_epoch_++,
+                                .max_wait_ms = kShareMaxWaitMs,
+                                .min_bytes = 1,
+                                .max_bytes = kShareMaxBytes,
+                                .max_records = kShareMaxRecords,
+                                .batch_size = kShareMaxRecords,
+                                .topics = std::span(&topic, topic.partitions.empty() ? 0 : 1)});
 }
 
-const std::vector<ShareConsumer::Range>& ShareConsumer::receive_fetch() {
-  const auto response = client_.receive<proto::ShareFetchResponse>();
+const std::vector<ShareConsumer::Range>& ShareConsumer::on_fetched(const proto::ShareFetchResponse& response) {
   require_no_error("ShareFetch", response.error_code);
   std::vector<Range> unconfirmed = std::exchange(acquired_, {});
   for (const auto& topic : response.responses) {

@@ -30,9 +30,15 @@ class ShareConsumer {
   // The first call joins the group. The assignment must not change after the first fetch.
   void heartbeat();
   // The request also accepts the records of the previous response.
-  void send_fetch();
+  void send_fetch() {
+    std::vector<uint8_t> frame = next_fetch();
+    client_.send_frame(frame);
+  }
   // Returns the acquired ranges. Each must be a first delivery, and the response must contain its records.
-  const std::vector<Range>& receive_fetch();
+  const std::vector<Range>& receive_fetch() { return on_fetched(client_.receive<proto::ShareFetchResponse>()); }
+  // A load that fetches on a connection of its own calls these two instead of send_fetch() and receive_fetch().
+  std::vector<uint8_t> next_fetch();
+  const std::vector<Range>& on_fetched(const proto::ShareFetchResponse& response);
   // Accepts the records of the previous response with ShareAcknowledge, and waits for the confirmation.
   void acknowledge();
 

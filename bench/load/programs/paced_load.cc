@@ -1,13 +1,16 @@
 // An open loop with one producer and one consumer for all partitions of an existing topic, as an application has.
 // After each interval, --records records are due, each for the next partition in turn. One Produce request with
 // acks=all carries all due records. While 5 requests are in flight, records wait and then share a request. The consumer
-// waits in a fetch session, and a record's latency runs from its due time to its delivery.
+// waits on all partitions, and a record's latency runs from its due time to its delivery.
 //
 // The program prints an empty line when the load has started. The measurement starts with the first byte on standard
 // input and ends with the end of that input, so the caller can fit it to other work. One JSON object follows.
 //
 // usage: paced_load --port n --topic name [--partitions 8] [--records 20] [--value-bytes 1000] [--interval-us 1000]
-//                   [--consume 1] [--limit-s 600] [--trace 0]
+//                   [--consume 1] [--limit-s 600] [--trace 0] [--session 1] [--share-group id]
+// The consumer has a fetch session, unless --session is 0. With --share-group, it is the only member of that share
+// group and accepts each record with its next ShareFetch. The topic must then be empty, and the group must be new, have
+// share.auto.offset.reset=earliest and be coordinated by this broker. The member sends no heartbeats after it joins.
 // With --consume 0 there is no consumer, and the acknowledgement counts as the delivery. With --trace 1, the
 // report also lists the due time on CLOCK_MONOTONIC and the latency of each interval's last record, from the start of
 // the load, so that the caller can choose any window afterwards.
@@ -22,6 +25,7 @@
 #include <iterator>
 #include <limits>
 #include <map>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -29,6 +33,7 @@
 #include "bench/load/client/broker_errors.h"
 #include "bench/load/client/partition_requests.h"
 #include "bench/load/client/pipelined_connection.h"
+#include "bench/load/client/share_consumer.h"
 #include "bench/load/client/topics.h"
 #include "bench/load/programs/generator.h"
 #include "proto/messages/list_offsets.h"
@@ -40,6 +45,9 @@ constexpr int64_t kNever = std::numeric_limits<int64_t>::max();
 constexpr size_t kMaxInFlight = 5;
 constexpr int64_t kMaxRequestBytes = 900'000;
 constexpr int64_t kDrainS = 20;
+constexpr int64_t kJoinLimitNs = 60'000'000'000;
+constexpr useconds_t kJoinPauseUs = 10'000;
+constexpr int32_t kNoSessionEpoch = -1;
 // A load with a longer interval still checks its standard input this often.
 constexpr int64_t kInputIntervalNs = 20'000'000;
 
@@ -50,6 +58,8 @@ struct PacedLoad {
   int64_t interval_ns;
   bool consumes;
   bool traces;
+  bool has_session;
+  std::string share_group;  // An empty id selects Fetch instead of ShareFetch.
 };
 
 // Records are numbered from 0 in the order of their due times. Record n belongs to partition n % partitions.
@@ -62,6 +72,7 @@ class PacedLoop final : public PipelinedConnection::Reader {
         producer_(generator.io(), endpoint, *this),
         consumer_(generator.io(), endpoint, *this) {
     find_log_ends();
+    if (!load.share_group.empty()) join_share_group(endpoint);
   }
 
   void run(int64_t limit_s) {
@@ -84,6 +95,7 @@ class PacedLoop final : public PipelinedConnection::Reader {
   }
 
   void on_answer(PipelinedConnection& from, Bytes frame) override {
+    if (&from == &consumer_ && member_) return on_acquired(from.client().decode<proto::ShareFetchResponse>(frame));
     if (&from == &consumer_) return on_fetched(from.client().decode<proto::FetchResponse>(frame));
     for (const auto& topic : from.client().decode<proto::ProduceResponse>(frame).responses) {
       for (const auto& partition : topic.partition_responses) require_no_error("Produce", partition.error_code);
@@ -115,6 +127,15 @@ class PacedLoop final : public PipelinedConnection::Reader {
         require_no_error("ListOffsets", end.error_code);
         partitions_.at(static_cast<size_t>(end.partition_index)) = {.first_offset = end.offset, .offset = end.offset};
       }
+    }
+  }
+
+  void join_share_group(const Endpoint& endpoint) {
+    member_.emplace(endpoint, load_.share_group, topic_, 0);
+    const int64_t deadline_ns = monotonic_ns() + kJoinLimitNs;
+    for (member_->heartbeat(); std::ssize(member_->partitions()) < load_.partitions; member_->heartbeat()) {
+      require(monotonic_ns() < deadline_ns, "the share group did not assign all partitions");
+      ::usleep(kJoinPauseUs);
     }
   }
 
@@ -184,12 +205,17 @@ class PacedLoop final : public PipelinedConnection::Reader {
     return batch;
   }
 
-  // The request names only the partitions whose offsets have changed.
   void fetch() {
+    std::vector<uint8_t> frame = member_ ? member_->next_fetch() : next_fetch();
+    consumer_.send(frame);
+  }
+
+  // In a session, the request names only the partitions whose offsets have changed.
+  std::vector<uint8_t> next_fetch() {
     PartitionFetch fetch(topic_, 0, 0, {});
     std::vector<proto::FetchRequest::FetchPartition> changed;
     for (Partition& partition : partitions_) {
-      if (partition.session_offset != partition.offset) {
+      if (!load_.has_session || partition.session_offset != partition.offset) {
         fetch.wanted.fetch_offset = partition.session_offset = partition.offset;
         changed.push_back(fetch.wanted);
       }
@@ -198,26 +224,38 @@ class PacedLoop final : public PipelinedConnection::Reader {
     fetch.of_topic.partitions = changed;
     if (changed.empty()) fetch.request.topics = {};
     fetch.request.session_id = session_;
-    fetch.request.session_epoch = epoch_++;
-    std::vector<uint8_t> frame = consumer_.client().encode(fetch.request);
-    consumer_.send(frame);
+    fetch.request.session_epoch = load_.has_session ? epoch_++ : kNoSessionEpoch;
+    return consumer_.client().encode(fetch.request);
   }
 
   void on_fetched(const proto::FetchResponse& response) {
     const int64_t now = monotonic_ns();
     require_no_error("Fetch", response.error_code);
     session_ = response.session_id;
-    require(session_ != 0, "the broker did not create a fetch session");
+    require(session_ != 0 || !load_.has_session, "the broker did not create a fetch session");
     for (const auto& topic : response.responses) {
       for (const auto& fetched : topic.partitions) {
         require_no_error("Fetch of a partition", fetched.error_code);
-        Partition& partition = partitions_.at(static_cast<size_t>(fetched.partition_index));
-        const int64_t end = offset_after(fetched.records.bytes, partition.offset);
-        for (; partition.offset < end; ++partition.offset)
-          deliver((partition.offset - partition.first_offset) * load_.partitions + fetched.partition_index, now);
+        deliver_until(fetched.partition_index, offset_after(fetched.records.bytes, 0), now);
       }
     }
     fetch();
+  }
+
+  void on_acquired(const proto::ShareFetchResponse& response) {
+    const int64_t now = monotonic_ns();
+    for (const ShareConsumer::Range& range : member_->on_fetched(response)) {
+      require(range.first_offset == partitions_.at(static_cast<size_t>(range.partition)).offset,
+              "the share group skipped or repeated a record");
+      deliver_until(range.partition, range.last_offset + 1, now);
+    }
+    fetch();
+  }
+
+  void deliver_until(int32_t index, int64_t end_offset, int64_t now) {
+    Partition& partition = partitions_.at(static_cast<size_t>(index));
+    for (; partition.offset < end_offset; ++partition.offset)
+      deliver((partition.offset - partition.first_offset) * load_.partitions + index, now);
   }
 
   void deliver(int64_t record, int64_t now) {
@@ -234,6 +272,7 @@ class PacedLoop final : public PipelinedConnection::Reader {
   const PacedLoad load_;
   PipelinedConnection producer_;
   PipelinedConnection consumer_;
+  std::optional<ShareConsumer> member_;
   std::vector<Partition> partitions_;
   std::map<int64_t, std::vector<uint8_t>> batches_;  // The key is the number of records.
   std::deque<int64_t> in_flight_;                    // Each entry is the record that follows a request's last one.
@@ -266,7 +305,9 @@ int main(int argc, char** argv) {
                        .value_bytes = options.number("--value-bytes", 1000),
                        .interval_ns = options.number("--interval-us", 1000) * 1000,
                        .consumes = options.number("--consume", 1) != 0,
-                       .traces = options.number("--trace", 0) != 0};
+                       .traces = options.number("--trace", 0) != 0,
+                       .has_session = options.number("--session", 1) != 0,
+                       .share_group = options.text("--share-group", "")};
   const int64_t limit_s = options.number("--limit-s", 600);
   options.done();
   require(std::min({load.partitions, load.records, load.value_bytes, load.interval_ns, limit_s}) > 0,

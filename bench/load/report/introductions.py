@@ -20,6 +20,11 @@ SECTIONS = {
         "The brokers are configured for 16 cores, whatever the machine has. Usable cores are a broker's CPU time "
         "divided by that of its busiest thread. They are upper bounds, not measured speedups, and can exceed 16.",
     ),
+    "shards": (
+        "Light loads on many shards",
+        "Both brokers sync only their internal topics. Pelton has the number of shards of each "
+        "[case](design/benchmarks.md#light-loads-on-many-shards), whatever the machine has.",
+    ),
     "cluster": (
         "A cluster of three brokers",
         "Fast failover is off. Synced throughput measures the disk as much as the brokers, and can vary severalfold "

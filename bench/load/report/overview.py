@@ -11,6 +11,7 @@ from bench.load.report import (
     introductions,
     manual,
     security_tables,
+    shard_tables,
     share_tables,
     showcase,
     tables,
@@ -50,6 +51,7 @@ _COMPARISONS = {
         None,
     ),
     "cores": ("Configured for 16 cores", core_tables.TABLES, None),
+    "shards": ("Light loads on many shards", shard_tables.TABLES, None),
 }
 _MORE_IS_BETTER = {"transactions_per_s", "logins_per_s", "usable_cores", "follower_usable_cores"}
 _MORE_IS_BETTER |= {name for name, about in METRICS.items() if about.better == MORE}

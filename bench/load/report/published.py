@@ -15,6 +15,7 @@ from bench.load.report import (
     manual,
     overview,
     security_tables,
+    shard_tables,
     share_tables,
     showcase,
     stall_tables,
@@ -33,6 +34,7 @@ from bench.load.suite import (
     goals,
     results,
     security_rows,
+    shard_rows,
     share_rows,
     stall_rows,
     tail_goals,
@@ -76,6 +78,15 @@ CORES = Comparison(
     core_tables.markdown,
     optional_kinds=("unpaced",),
 )
+SHARDS = Comparison(
+    "shards",
+    shard_rows.CASES,
+    cluster_rows.take_sample,
+    goals.SHARD_GOALS,
+    shard_tables.markdown,
+    optional_kinds=("baseline",),
+    add_options=shard_rows.add_options,
+)
 LATENCY = Comparison(
     "latency",
     tail_rows.CASES,
@@ -112,6 +123,7 @@ COMPARISONS = (
     FAILOVER,
     TIERED,
     CORES,
+    SHARDS,
     LATENCY,
     BACKGROUND,
     STALLS,

@@ -72,7 +72,7 @@ class Run:
                     continue
                 self._samples.setdefault(case.name, {}).setdefault(kind, []).append(sample)
                 figures = "  ".join(f"{name}={figure:.4g}" for name, figure in sample.items())
-                print(f"{case.name:22}{kind:12}{figures}", flush=True)
+                print(f"{case.name:21} {kind:12}{figures}", flush=True)
                 self._write([*self.failures, "the run did not finish"])
 
     def fail(self, failure: str) -> None:

@@ -25,10 +25,10 @@ _WITH_UNPACED = (*cluster_rows.KINDS, "unpaced")
 _LARGE_BATCH = 1_000_000  # This is librdkafka's default batch.size.
 _POOLS = ["num.network.threads", "num.io.threads", "num.replica.fetchers", "num.recovery.threads.per.data.dir"]
 _POOLS += ["log.cleaner.threads", "remote.log.manager.copier.thread.pool.size"]
-_SETTINGS = dict.fromkeys(["pelton.shards", *_POOLS], _CORES) | {"log.cleaner.backoff.ms": 500}
+SETTINGS = dict.fromkeys(["pelton.shards", *_POOLS], _CORES) | {"log.cleaner.backoff.ms": 500}
 
 
-def _environment(kind: str) -> dict[str, str]:
+def environment(kind: str) -> dict[str, str]:
     if kind == "kafka":
         return {"JAVA_TOOL_OPTIONS": f"-XX:ActiveProcessorCount={_CORES}"}
     return usable_cores.environment_with(_CORES)
@@ -39,7 +39,7 @@ class Brokers:
 
     def __init__(self, work_dir: pathlib.Path, cleanup: contextlib.ExitStack, _quick: bool) -> None:
         self._work_dir = work_dir
-        self._cleanups = {kind: cleanup.enter_context(contextlib.ExitStack()) for kind in _WITH_UNPACED}
+        self._cleanups = {kind: cleanup.enter_context(contextlib.ExitStack()) for kind in (*_WITH_UNPACED, "baseline")}
         self._running: dict[str, dict[object, Any]] = {}
 
     def get(self, setup: Callable[[str, pathlib.Path], Any], kind: str) -> Any:
@@ -66,11 +66,11 @@ def _single_node(kind: str, folder: pathlib.Path) -> Iterator[Any]:
     """The broker's attributes `tls` and `site` lead to its SSL and SASL_PLAINTEXT listeners."""
     with contextlib.closing(pair.make(kind, folder)) as broker:
         broker.site = secured.Secured(broker)
-        settings = _SETTINGS | broker.site.settings | _tls_settings(folder)
+        settings = SETTINGS | broker.site.settings | _tls_settings(folder)
         broker.tls = pair.Access(broker, processes.free_port(), settings["ssl.truststore.location"])
         for key in {"listeners", "advertised.listeners"} & settings.keys():
             settings[key] += f",SSL://{broker.tls.bootstrap}"
-        broker.start(settings, environment=_environment(kind))
+        broker.start(settings, environment=environment(kind))
         yield broker
 
 
@@ -90,19 +90,19 @@ def _tiered_node(kind: str, folder: pathlib.Path) -> Iterator[Any]:
         settings = tiered_plugin.settings(store.bucket) if kind == "kafka" else tiered.settings() | store.settings()
         settings |= baseline.UNPACED if kind == "unpaced" else {}
         broker.bucket = store.bucket
-        broker.start(_SETTINGS | settings, environment=_environment(kind))
+        broker.start(SETTINGS | settings, environment=environment(kind))
         yield broker
 
 
 @contextlib.contextmanager
 def _tls_cluster(kind: str, folder: pathlib.Path) -> Iterator[Any]:
-    settings = _SETTINGS | _tls_settings(folder) | {"inter.broker.listener.name": "SSL"}
+    settings = SETTINGS | _tls_settings(folder) | {"inter.broker.listener.name": "SSL"}
     settings["listener.security.protocol.map"] = "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SSL:SSL"
     settings["log.cleaner.dedupe.buffer.size"] = None  # The fixture's value is too small for 16 threads.
     with contextlib.closing(Cluster(folder, [kind] * 2, settings, session_ms=60_000)) as cluster:
         for node in cluster.brokers.values():
             node.overrides["listeners"] = f"PLAINTEXT://{node.bootstrap},SSL://127.0.0.1:{processes.free_port()}"
-            node.environment |= _environment(kind)
+            node.environment |= environment(kind)
             node.heap, node.jvm_flags = "1g", ["-Xms1g", "-XX:+UseG1GC"]
         yield cluster.start()
 
@@ -252,7 +252,7 @@ def _recovery(context: Context, broker: Any) -> Sample:
         with usable_cores.measured(broker) as sample:
             # Apache Kafka cannot register again until its previous session has expired.
             session = {"broker.session.timeout.ms": 6000} if broker.name == "kafka" else {}
-            broker.start(session, environment=_environment(broker.name))
+            broker.start(session, environment=environment(broker.name))
             with Connection(broker.port) as connection:
                 for partition in range(_CLIENTS):
                     connection.wait_for_leader(topic_id, partition)

@@ -175,6 +175,20 @@ CORE_GOALS = [
     Target("tiered-uploads", "mb_per_s", 0.7, "unpaced", "rate at least 0.7 of that with pacing off", ">="),
 ]
 
+CONSUMERS = ("session", "no-session", "share")
+# These are the targets of bench/load/compare_shards.
+SHARD_GOALS = [
+    *(Growth(f"{consumer}-64", f"{consumer}-2", metric, 1.5, f"{text} at most 1.5 times that on 2 shards")
+      for consumer in CONSUMERS
+      for metric, text in (("cpu_us_per_operation", "CPU"), ("switches_per_operation", "number of thread switches"))),
+    *(Limit(row, "switches_per_operation", 12, "switches", text="at most 12 thread switches per record")
+      for row in ("session-64", "no-session-64")),
+    *(Growth(f"replicas-{load}-unequal", f"replicas-{load}-equal", "cpu_us_per_operation", 1.3,
+             "CPU at most 1.3 times that with equal numbers of shards") for load in (*CONSUMERS, "produce")),
+    Limit("fan-out-600", "usable_cores", 8, "cores", ">=", "at least 8 usable cores"),
+    Target("fan-out-600", "cpu_ms_per_s", 1.3, "baseline", "CPU at most 1.3 times the baseline's"),
+]
+
 WITH_ACLS, WITHOUT_ACLS = "acls", "no-acls"
 QUOTA_MB_PER_S = 10
 # These are the targets of bench/load/compare_security.

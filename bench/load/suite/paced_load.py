@@ -6,7 +6,7 @@ import functools
 import json
 import subprocess
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from typing import Any
 
 from bench.load.suite import measure
@@ -25,7 +25,7 @@ class Load:
     value_bytes: int
     segment_bytes: int
     has_retention: bool = True
-    interval_ms: int = 1
+    interval_ms: float = 1
 
     @property
     def bytes_per_s(self) -> int:
@@ -93,10 +93,12 @@ def running(
     consume: bool = True,
     host: str = processes.LOOPBACK,
     trace: bool = False,
+    options: Sequence[object] = (),
 ) -> Iterator[Client]:
-    """The program fails if end() has not been called after `limit_s`."""
+    """The program fails if end() has not been called after `limit_s`. `options` go to its command line."""
     command = [measure.PROGRAMS / "paced_load", "--port", port, "--topic", topic, "--partitions", load.partitions]
-    command += ["--records", load.records_per_s * load.interval_ms // 1000, "--interval-us", load.interval_ms * 1000]
+    command += ["--records", round(load.records_per_s * load.interval_ms / 1000)]
+    command += ["--interval-us", round(load.interval_ms * 1000), *options]
     command += ["--value-bytes", load.value_bytes, "--consume", int(consume), "--limit-s", int(limit_s)]
     command += ["--host", host, *(["--trace", 1] if trace else [])]
     pipe = subprocess.PIPE

@@ -18,8 +18,11 @@ RECORD = 1024
 RSA, USER_SPACE = "RSA", "USERSPACE"
 
 
-def make(kind, work_dir):
+def make(kind, work_dir, binary=None):
+    """`binary` replaces Pelton's default binary."""
     broker = brokers.make(kind, work_dir)
+    if binary:
+        broker.binary = binary
     broker.stop_limit = 120.0
     broker.fast_jit = False  # a broker that runs for long: the optimising compiler
     broker.start_limit = 180.0  # a machine that others load is no reason to give up

@@ -70,15 +70,17 @@ def _read_threads(broker: Any, compilers: dict[int, float]) -> dict[int, float]:
 
 
 @contextlib.contextmanager
-def measured(broker: Any) -> Iterator[dict[str, float]]:
-    """Yields a sample, which is filled in when the block ends. The block may start the broker."""
+def measured(broker: Any, interval_s: float | None = _INTERVAL_S) -> Iterator[dict[str, float]]:
+    """Yields a sample, which is filled in when the block ends. The block may start the broker.
+
+    Without an interval, the threads are read only before and after the block, which disturbs no latency."""
     compilers: dict[int, float] = {}
     sample: dict[str, float] = {}
     times, stop = ThreadTimes(_read_threads(broker, compilers)), threading.Event()
     before = broker.cpu_seconds() - sum(compilers.values()) if broker.alive() else 0
 
     def watch() -> None:
-        while not stop.wait(_INTERVAL_S):
+        while not stop.wait(interval_s):
             times.add(_read_threads(broker, compilers))
 
     watcher, started = threading.Thread(target=watch), time.monotonic()
