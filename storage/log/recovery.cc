@@ -228,6 +228,9 @@ class Loader {
   void delete_leftovers() {
     std::vector<std::string> doomed;
     for (int64_t base : files_.deleted) {
+      // This load may have skipped the gap, but a later one can start from an older recovery point.
+      const bool may_explain_gap = base > oldest_base() && base < parts_.active().base_offset();
+      if (may_explain_gap && !parts_.config.compact_policy) continue;
       doomed.push_back(parts_.path(segment_file_name(base, kLogSuffix)) + kDeletedSuffix);
     }
     if (options_.leftovers != nullptr) {

@@ -263,6 +263,24 @@ TEST(Recovery, AGapThatDeletionMadeLosesNothingBehindIt) {
   }
 }
 
+TEST(Recovery, AGapStaysExplainedAfterALoadThatHasSkippedIt) {
+  Harness h(small_segments());
+  fill(h, 60);
+  h.save_checkpoints();
+  const std::string first = h.partition("00000000000000000000.log");
+  delete_oldest(h, 3);
+  h.lose_power();
+  fs::rename(first + ".deleted", first);
+  h.start();
+  ASSERT_EQ(h.load_error, "");
+  h.settle();
+  h.crash();
+  fs::remove(h.dir / "data/recovery-point-offset-checkpoint");
+  h.start();
+  ASSERT_EQ(h.load_error, "");
+  EXPECT_EQ(h.log->next_offset(), 120);
+}
+
 TEST(Recovery, ALogOfWhichEverythingWasDeletedEndsWhereItDid) {
   Harness h(small_segments());
   fill(h, 60);
