@@ -23,6 +23,10 @@ uint32_t averaged_load(uint32_t previous, uint64_t cost_ns, uint64_t duration_ns
   return static_cast<uint32_t>(previous == 0 ? load : (3 * uint64_t{previous} + load) / 4);
 }
 
+// Readers at the end of a log cost the owner one message for each shard, and not for each reader. A crowd of them
+// therefore spreads long before its shard is the bottleneck, but a few stay with their partition.
+uint64_t crowd_of(const ConnectionLoad& own) { return std::max<uint64_t>(own.forwarding, kMinHeavyLoad); }
+
 }  // namespace
 
 void TrafficMeter::count_produce(size_t bytes, uint64_t handler_ns) {
@@ -36,7 +40,8 @@ Traffic TrafficMeter::read(uint64_t now_ns) const {
           .sent_bytes = sent_bytes_,
           .validation_ns = validation_ns_per_kib_ == UINT32_MAX ? 0 : received_bytes_ * validation_ns_per_kib_ / 1024,
           .requests = requests_,
-          .receives = receives_};
+          .receives = receives_,
+          .fetches = fetches_};
 }
 
 void ConnectionLoad::add(const Traffic& traffic, bool encrypted) {
@@ -46,26 +51,33 @@ void ConnectionLoad::add(const Traffic& traffic, bool encrypted) {
   work = averaged_load(work, bytes_ns + traffic.validation_ns + traffic.receives * kReceiveCostNs, traffic.duration_ns);
   forwarding = averaged_load(forwarding, traffic.requests * kForwardCostNs, traffic.duration_ns);
   const uint64_t threshold = std::max<uint64_t>(forwarding, kMinHeavyLoad);
+  reader = traffic.fetches;
   heavy = work > (heavy ? threshold / 2 : threshold);
 }
 
 LoadEntry::LoadEntry(LoadEntry&& other) noexcept
-    : shard_(std::exchange(other.shard_, nullptr)), total_(other.total_), local_(other.local_) {}
+    : shard_(std::exchange(other.shard_, nullptr)),
+      total_(other.total_),
+      local_(other.local_),
+      reader_(other.reader_) {}
 
 // The new value is added first, so that other shards never take a busy shard for an idle one.
-void LoadEntry::set(ShardLoad& shard, uint32_t work, bool local) {
+void LoadEntry::set(ShardLoad& shard, uint32_t work, bool local, bool reader) {
   shard.total.fetch_add(work, std::memory_order_relaxed);
   if (local) shard.local.fetch_add(work, std::memory_order_relaxed);
+  if (reader) shard.readers.fetch_add(work, std::memory_order_relaxed);
   clear();
   shard_ = &shard;
   total_ = work;
-  local_ = local ? work : 0;
+  local_ = local;
+  reader_ = reader;
 }
 
 void LoadEntry::clear() {
   if (shard_ == nullptr) return;
   shard_->total.fetch_sub(total_, std::memory_order_relaxed);
-  shard_->local.fetch_sub(local_, std::memory_order_relaxed);
+  if (local_) shard_->local.fetch_sub(total_, std::memory_order_relaxed);
+  if (reader_) shard_->readers.fetch_sub(total_, std::memory_order_relaxed);
   shard_ = nullptr;
 }
 
@@ -74,7 +86,11 @@ uint64_t LoadEntry::other_total(const ShardLoad& shard) const {
 }
 
 uint64_t LoadEntry::other_local(const ShardLoad& shard) const {
-  return shard.local.load(std::memory_order_relaxed) - (&shard == shard_ ? local_ : 0);
+  return shard.local.load(std::memory_order_relaxed) - (&shard == shard_ && local_ ? total_ : 0);
+}
+
+uint64_t LoadEntry::other_readers(const ShardLoad& shard) const {
+  return shard.readers.load(std::memory_order_relaxed) - (&shard == shard_ && reader_ ? total_ : 0);
 }
 
 // Forwarding the requests of a light connection pays only when the shard becomes the bottleneck. Even then it does not
@@ -82,12 +98,14 @@ uint64_t LoadEntry::other_local(const ShardLoad& shard) const {
 bool should_join(const ConnectionLoad& own, Neighbours neighbours, uint64_t alternative) {
   const uint64_t limit = alternative + alternative / 8 + own.work / 8;
   if (own.heavy) return neighbours.load <= limit + kMinHeavyLoad / 4;
+  if (own.reader && neighbours.readers > alternative + crowd_of(own)) return false;
   return neighbours.load <= limit + kCoreLoad / 4 || 16 * neighbours.connections * own.work < neighbours.load;
 }
 
 bool should_leave(const ConnectionLoad& own, Neighbours neighbours, uint64_t alternative) {
   const uint64_t limit = alternative + alternative / 2 + own.work / 2;
   if (own.heavy) return neighbours.load > limit + kMinHeavyLoad / 4;
+  if (own.reader && neighbours.readers > alternative + alternative / 4 + 2 * crowd_of(own)) return true;
   return neighbours.load > limit + kCoreLoad / 3 && 4 * neighbours.connections * own.work >= neighbours.load;
 }
 

@@ -18,6 +18,7 @@ struct Traffic {
   uint64_t validation_ns = 0;  // The time for the checksums and the decompression of produced batches.
   uint32_t requests = 0;
   uint32_t receives = 0;
+  bool fetches = false;
 };
 
 class TrafficMeter {
@@ -30,6 +31,7 @@ class TrafficMeter {
     received_bytes_ += bytes;
   }
   void count_produce(size_t bytes, uint64_t handler_ns);
+  void count_fetch() { fetches_ = true; }
   void count_response(uint64_t bytes) { sent_bytes_ += bytes; }
   [[nodiscard]] uint64_t began_ns() const { return began_ns_; }
   [[nodiscard]] Traffic read(uint64_t now_ns) const;
@@ -40,6 +42,7 @@ class TrafficMeter {
   uint64_t sent_bytes_ = 0;
   uint32_t requests_ = 0;
   uint32_t receives_ = 0;
+  bool fetches_ = false;
   uint32_t validation_ns_per_kib_ = UINT32_MAX;  // The minimum ignores requests during which the shard was preempted.
 };
 
@@ -48,6 +51,7 @@ struct ConnectionLoad {
   uint32_t work = 0;
   uint32_t forwarding = 0;  // The load that forwarding all its requests to another shard adds.
   bool heavy = false;       // The work costs more than the forwarding.
+  bool reader = false;      // It fetches, and can share the forwarding with other readers of its shard.
 
   void add(const Traffic& traffic, bool encrypted);
 };
@@ -56,6 +60,7 @@ struct ConnectionLoad {
 struct alignas(64) ShardLoad {
   std::atomic<uint64_t> total{0};
   std::atomic<uint64_t> local{0};  // This part comes from connections that use only the partitions of this shard.
+  std::atomic<uint64_t> readers{0};
 };
 
 // Keeps one connection's work added to a ShardLoad, which must outlive it.
@@ -65,22 +70,25 @@ class LoadEntry {
   ~LoadEntry() { clear(); }
   LoadEntry(LoadEntry&& other) noexcept;
 
-  void set(ShardLoad& shard, uint32_t work, bool local);
+  void set(ShardLoad& shard, uint32_t work, bool local, bool reader = false);
   void clear();
   // These return the sums of `shard` without this entry.
   [[nodiscard]] uint64_t other_total(const ShardLoad& shard) const;
   [[nodiscard]] uint64_t other_local(const ShardLoad& shard) const;
+  [[nodiscard]] uint64_t other_readers(const ShardLoad& shard) const;
 
  private:
   ShardLoad* shard_ = nullptr;
   uint32_t total_ = 0;
-  uint32_t local_ = 0;
+  bool local_ = false;
+  bool reader_ = false;
 };
 
 // Describes the shard that a connection would join or leave, without that connection's work.
 struct Neighbours {
   uint64_t load = 0;
   size_t connections = 0;
+  uint64_t readers = 0;  // The load of all readers there, whichever partitions they use.
 };
 
 // `alternative` is the load of the least loaded other shard. There is a gap between the two conditions, so that a

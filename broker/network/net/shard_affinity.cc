@@ -40,7 +40,7 @@ void ShardAffinity::count_on(ShardId shard, bool local) {
   destination_ = shard;
   local_ = local;
   if (load_.work < kMinCountedLoad) return forget_load();
-  entry_.set(set_.load_of(shard), load_.work, local);
+  entry_.set(set_.load_of(shard), load_.work, local, load_.reader);
   set_.load_expiry().renew(*this);
 }
 
@@ -93,7 +93,8 @@ bool ShardAffinity::try_leave() {
 // by leaving. Two connections that are each on the other's shard could otherwise never swap.
 Neighbours ShardAffinity::neighbours_on(ShardId shard, bool local) const {
   return {.load = local ? entry_.other_local(set_.load_of(shard)) : load_on(shard),
-          .connections = here_.peer(shard).open_connections.load(std::memory_order_relaxed)};
+          .connections = here_.peer(shard).open_connections.load(std::memory_order_relaxed),
+          .readers = entry_.other_readers(set_.load_of(shard))};
 }
 
 uint64_t ShardAffinity::load_on(ShardId shard) const { return entry_.other_total(set_.load_of(shard)); }

@@ -72,6 +72,7 @@ class Placement : public testing::Test, public test::ServedBroker {
     ShardAffinity& affinity = *consumer.affinity;
     affinity.meter().count_receive();
     affinity.meter().count_request(100);
+    affinity.meter().count_fetch();
     affinity.meter().count_response(bytes);
     if (affinity.note_target(consumer.target, RequestWork::kPartitions) && affinity.try_join(Pace::kBusy)) {
       migrate(consumer);
@@ -152,6 +153,15 @@ TEST_F(Placement, LightConsumersLeaveABottleneck) {
   run(10, 2400, kSmall);
   EXPECT_LE(counts()[2], 5);
   EXPECT_EQ(migrations_, 8 - counts()[2]);
+}
+
+TEST_F(Placement, ACrowdOfLightConsumersSpreadsAndSettles) {
+  add(200, 2, 2);
+  run(50, 4, kSmall);
+  migrations_ = 0;
+  run(200, 4, kSmall);
+  EXPECT_LE(std::ranges::max(counts()), 200 * 2 / kShards);
+  EXPECT_LE(migrations_, 10);
 }
 
 TEST_F(Placement, TheLoadOfIdleConnectionsExpires) {
