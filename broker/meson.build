@@ -9,7 +9,7 @@ broker_units = {
     ['replica/follower', 'replica/directories', 'replica/maintenance', 'replica/rules'],
     ['replica/recovery'],
     ['control/publication', 'control/forward', 'control/controller'],
-    ['data/produce', 'data/fetch'],
+    ['data/produce', 'data/subscription', 'data/fetch'],
     ['data/share', 'data/dead_letter', 'data/partition_client'],
     ['coordinator/runtime', 'coordinator/transaction', 'coordinator/assignor'],
     ['coordinator/group_type', 'coordinator/classic', 'coordinator/group'],

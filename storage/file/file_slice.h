@@ -45,6 +45,15 @@ struct ReleaseCopy {
 using SliceCopy = std::unique_ptr<const uint8_t, ReleaseCopy>;
 
 struct FileSlice {
+  // Returns whether share() may be called.
+  bool is_shareable() const { return pin && (!copy || copy.get_deleter().pins != nullptr); }
+  // Returns the same range with pins of its own. Any shard may call it, because this slice keeps the counts above zero.
+  FileSlice share() const {
+    if (copy) copy.get_deleter().pins->fetch_add(1, std::memory_order_relaxed);
+    return {file, home, segment_base, position, length, first_batch_bytes, first_batch_offset,
+            SegmentPin(&pin.segment()), nullptr, SliceCopy(copy.get(), copy.get_deleter())};
+  }
+
   FileFd file = -1;
   LogDir* home = nullptr;  // the data directory that the file lies in
   int64_t segment_base = 0;

@@ -13,8 +13,7 @@
 #include "broker/core/shard/broker_shard.h"
 #include "proto/messages/create_topics.h"
 #include "proto/messages/fetch.h"
-#include "tests/sim/broker_process.h"
-#include "tests/sim/client/link.h"
+#include "tests/sim/machine.h"
 
 namespace pelton::sim {
 namespace {
@@ -25,65 +24,13 @@ constexpr int16_t kVersion = 12;
 constexpr int32_t kWaitMs = 3'600'000;
 constexpr size_t kMostBytes = 512;
 
-// Never destroyed: what waits in it never ends.
-class Machine {
- public:
-  Machine() : disk_(world_), network_(world_), broker_(world_, disk_, network_, config(world_), {}) {}
-
-  template <class Done>
-  void until(Done done) {
-    // Looked at now and then: `done` may ask every connection.
-    for (int steps = 0; steps % 256 != 0 || !done(); ++steps) {
-      ASSERT_LT(steps, 50'000'000) << "nothing more happens";
-      step();
-    }
-  }
-  void step() {
-    if (world_.fire_due()) broker_.wake_all();
-    if (broker_.turn_one()) {
-      ++turns_;
-      return;
-    }
-    world_.advance_to(std::min(world_.next_event_ns(), broker_.next_wake_ns()));
-  }
-
-  Link& connect() {
-    auto lost = [] { ADD_FAILURE() << "a connection was lost"; };
-    links_.push_back(std::make_unique<Link>(world_, network_, BrokerProcess::kPort, "c", lost,
-                                            [](const std::string& bug) { ADD_FAILURE() << bug; }));
-    links_.back()->connect();
-    return *links_.back();
-  }
-
-  // Asks and waits for the answer.
-  template <class Request>
-  void ask(Link& link, const Request& request, int16_t version) {
-    bool answered = false;
-    link.call(request, version, [&](proto::WireReader&) { answered = true; });
-    until([&] { return answered; });
-  }
-
-  World& world() { return world_; }
-  SimNetwork& network() { return network_; }
-  BrokerProcess& broker() { return broker_; }
-  uint64_t turns() const { return turns_; }
-
- private:
-  static broker::BrokerConfig config(World& world) {
-    broker::BrokerConfig config = sim_config(world, 1);
-    config.shelve_fetches_above = broker::BrokerConfig().shelve_fetches_above;
-    // A hundred thousand requests take a while on simulated sockets.
-    config.request_receive_timeout_ms = config.connection_setup_timeout_ms = config.connections_max_idle_ms = 0;
-    return config;
-  }
-
-  World world_{1};
-  SimDisk disk_;
-  SimNetwork network_;
-  BrokerProcess broker_;
-  std::vector<std::unique_ptr<Link>> links_;
-  uint64_t turns_ = 0;
-};
+broker::BrokerConfig waiting_config(World& world) {
+  broker::BrokerConfig config = sim_config(world, 1);
+  config.shelve_fetches_above = broker::BrokerConfig().shelve_fetches_above;
+  // A hundred thousand requests take a while on simulated sockets.
+  config.request_receive_timeout_ms = config.connection_setup_timeout_ms = config.connections_max_idle_ms = 0;
+  return config;
+}
 
 size_t bytes_in_use() {
   struct mallinfo2 heap = ::mallinfo2();
@@ -131,7 +78,7 @@ void send(Machine& run, const std::vector<SimNetwork::ConnectionPtr>& connection
 }
 
 TEST(WaitingFetches, TakeLittleAndCostNothing) {
-  static Machine& run = *new Machine;
+  Machine& run = Machine::create(waiting_config);
   auto started = run.broker().start();
   ASSERT_TRUE(started.has_value()) << started.error();
   proto::CreateTopicsRequest::CreatableTopic topic{.name = "t", .num_partitions = 1, .replication_factor = 1};

@@ -353,14 +353,9 @@ void make_slots(BrokerShard& here, Request& request, FetchState& fetch, Passes& 
   const auto locate_slot = [&](FetchSlot& slot) {
     locate(here, fetch, topics.of(slot), slot);
     fetch.has_lost = fetch.has_lost || was_lost(&slot);
-    fetch.delayed->add(slot);
   };
   if (fetch.watches != nullptr) {
-    passes.repeat(fetch.count, [&](size_t) {
-      FetchSlot& slot = fetch.watches->add_slot();
-      locate_slot(slot);
-      fetch.watches->assign_watch(slot);
-    });
+    passes.repeat(fetch.count, [&](size_t) { locate_slot(fetch.watches->add_slot()); });
     return passes.once([&] { fetch.slots = fetch.watches->slots(); });
   }
   if (fetch.session != nullptr) {
@@ -585,7 +580,7 @@ void read_and_wait(BrokerShard& here, Request& request) {
   make_slots(here, request, fetch, passes);
   if (!passes.finish()) return yield(request, fetch, &read_and_wait);
   const FetchRequest* asked = fetch.asked;
-  DelayedFetch::Limits limits;
+  FetchLimits limits;
   // A client that has gone is not always noticed (its pipeline may be full): nobody waits longer than an
   // idle connection lives.
   limits.max_wait_ms = std::min(asked->max_wait_ms, fetch.most_wait_ms);
@@ -603,6 +598,7 @@ void read_and_wait(BrokerShard& here, Request& request) {
   limits.follower = fetch.replica;
   limits.follower_epoch = asked->replica_state.replica_epoch;
   if (here.config.cluster.rack_aware_reads) limits.rack = asked->rack_id;
+  limits.listener = request.connection().listener;
   fetch.delayed->start(limits, fetch.slots, fetch.watches);
 }
 

@@ -24,6 +24,7 @@ struct SharedBudgets {
   SharedBudget session_slots;
   SharedBudget session_bytes;
   SharedBudget session_and_watch_bytes;
+  SharedBudget subscriptions;
   FramePermits frame_permits;
 };
 

@@ -291,6 +291,7 @@ std::shared_ptr<FetchSession> FetchSessions::take(int32_t id) {
   if (found == sessions_.end()) return nullptr;
   // A fetch of another connection is at work on it: it must not be on two shards at once.
   if (found->second.session.use_count() > 1) return nullptr;
+  drop_watches(found->second);  // They are linked on this shard.
   std::shared_ptr<FetchSession> session = found->second.session;
   erase(found);
   return session;
@@ -353,7 +354,7 @@ SessionWatches* FetchSessions::watches_of(const std::shared_ptr<FetchSession>& s
   // The table and the caller hold one reference each. Any other belongs to a fetch that may still change the session.
   if (session.use_count() > 2) return nullptr;
   if (bytes() + SessionWatches::bytes_for(session->size(), shards) > all_bytes_.limit()) return nullptr;
-  session->watches_ = std::make_unique<SessionWatches>(session->partitions_);
+  session->watches_ = std::make_unique<SessionWatches>(session->partitions_, shards);
   count_watches(found->second);
   return session->watches_.get();
 }
@@ -364,11 +365,6 @@ void FetchSessions::end_fetch(SessionWatches& watches) {
   detached_bytes_ -= found->second.bytes;
   detached_.erase(found);
   all_bytes_.set_used(bytes());
-}
-
-WatchRegistry& FetchSessions::registry() {
-  if (registry_ == nullptr) registry_ = std::make_unique<WatchRegistry>();
-  return *registry_;
 }
 
 }  // namespace pelton::broker

@@ -31,7 +31,6 @@
 namespace pelton::broker {
 
 class SessionWatches;
-class WatchRegistry;
 struct SharedBudgets;
 
 inline constexpr int32_t kNoSession = 0;
@@ -163,9 +162,7 @@ class FetchSessions final : public MigratingSessions {
   void end_fetch(SessionWatches& watches);
   // Sets the number of partitions from which a session gets standing watches.
   void set_min_watched(size_t partitions) { min_watched_ = partitions; }
-  // Returns the owner of the watches that sessions of any shard have on this shard's partitions.
-  WatchRegistry& registry();
-  // Counts the partitions that fetches have visited on this shard, with or without a session.
+  // Counts the partitions that fetches have read on this shard, from their logs or their subscriptions.
   void count_visit() { ++visits_; }
   uint64_t visits() const { return visits_; }
 
@@ -230,7 +227,6 @@ class FetchSessions final : public MigratingSessions {
   size_t min_watched_ = 32;
   uint64_t visits_ = 0;
   boost::unordered_flat_map<const SessionWatches*, Detached> detached_;
-  std::unique_ptr<WatchRegistry> registry_;
   uint64_t evictions_ = 0;
   Entries sessions_;
   ByUse by_use_;              // the one used last is at the end

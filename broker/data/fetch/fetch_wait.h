@@ -1,9 +1,9 @@
-// FetchWait: what a fetch waits for in one partition, and how far that has come.
-//
-// Owner shard: the partition's.
+// What a fetch waits for in one partition, and how far that has come. These functions run on the fetch's origin shard.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
+#include <optional>
 
 #include "reactor/base/uuid.h"
 #include "storage/log/log.h"
@@ -11,27 +11,57 @@
 namespace pelton::broker {
 
 struct BrokerShard;
+class FetchSubscription;
 class Partition;
 struct PartitionWatch;
 
 // How far a reader may see.
 enum class ReadsTo : uint8_t { kHighWatermark, kLastStable, kLogEnd };
 const storage::LogPosition& read_limit(Partition& partition, ReadsTo reader);
-// Told when that moves.
-void watch_limit(Partition& partition, ReadsTo reader, PartitionWatch& watch);
 // Returns whether the replica's role allows a read.
 bool serves_reads(const Partition& partition, bool leader_only);
 
-struct FetchWait {
+// Everything that decides what a read of a partition returns, apart from its offset and its size.
+struct PartitionReader {
   Uuid topic_id;
   int32_t index = 0;
+  int32_t current_leader_epoch = -1;
+  int32_t last_fetched_epoch = -1;
+  int32_t follower = -1;
+  int64_t follower_epoch = -1;
+  ReadsTo reads_to = ReadsTo::kHighWatermark;
+  bool leader_only = false;
+
+  friend bool operator==(const PartitionReader&, const PartitionReader&) = default;
+};
+size_t hash_value(const PartitionReader& reader);
+
+// What such a reader sees of the partition at one time.
+struct PartitionView {
+  bool serves = false;  // The other members are meaningless without it, and a read will tell why.
+  storage::LogPosition limit;
+  int64_t high_watermark = -1;
+  int64_t last_stable_offset = -1;
+  int64_t log_start_offset = -1;
+};
+// The partition belongs to `here`, and may be null.
+PartitionView view_of(const BrokerShard& here, Partition* partition, const PartitionReader& reader);
+
+struct FetchWait {
+  PartitionReader reader;
   int32_t max_bytes = 0;
   int64_t fetch_offset = 0;
   storage::LogPosition start;  // of the first unread batch
-  ReadsTo reads_to = ReadsTo::kHighWatermark;
-  bool leader_only = false;
-  int32_t current_leader_epoch = -1;
+  // These two are set if another shard owns the partition. Older views than this version may predate the read.
+  FetchSubscription* subscription = nullptr;
+  uint64_t version = 0;
 };
+
+// Returns the newest view that the origin has, or nothing if none is as new as the read.
+std::optional<PartitionView> view_for(const BrokerShard& here, const FetchWait& wait);
+// Links a watch that is told when there may be a newer view. The view must serve, if there is one.
+// `wants_records` says that any record will end the wait.
+void watch_for(const BrokerShard& here, const FetchWait& wait, PartitionWatch& watch, bool wants_records);
 
 struct FetchProgress {
   uint64_t bytes = 0;          // between the start and the limit
@@ -40,6 +70,6 @@ struct FetchProgress {
 };
 
 // Positions are subtracted; nothing is read.
-FetchProgress progress_of(const BrokerShard& here, const FetchWait& wait);
+FetchProgress progress_of(const PartitionView& view, const FetchWait& wait);
 
 }  // namespace pelton::broker

@@ -26,15 +26,9 @@ void respond_with_placeholders(FetchSlot& slot, storage::FileSlice slice) {
 
 }  // namespace
 
-PartitionRead::PartitionRead(BrokerShard& here, const FetchShard& owner, const DelayedFetch::Limits& limits,
-                             FetchSlot& slot)
+PartitionRead::PartitionRead(BrokerShard& here, const FetchShard& owner, const FetchLimits& limits, FetchSlot& slot)
     : here_(here), owner_(owner), limits_(limits), slot_(slot) {
-  slot.slice = {};
-  slot.aborted.clear();
-  slot.remote_wait.reset();
-  slot.caught_up = slot.has_news = false;
-  slot.diverging = {};
-  slot.preferred_replica = -1;
+  slot.clear_results();
 }
 
 Partition* PartitionRead::find() {
@@ -43,7 +37,7 @@ Partition* PartitionRead::find() {
   return slot_.error == ErrorCode::kNone ? partition_ : nullptr;
 }
 
-bool PartitionRead::prepare(const Request& request, bool first_read) {
+bool PartitionRead::prepare(bool first_read) {
   first_read_ = first_read;
   if (log().failed()) {
     slot_.error = ErrorCode::kKafkaStorageError;
@@ -51,9 +45,10 @@ bool PartitionRead::prepare(const Request& request, bool first_read) {
   }
   bool reads = check_divergence();
   if (slot_.error != ErrorCode::kNone) return false;
-  if (reads && partition_->is_replicated()) reads = apply_cluster_rules(request, first_read);
+  if (reads && partition_->is_replicated()) reads = apply_cluster_rules(first_read);
   // The limit and the offsets are taken together, so a response has no record above its high watermark.
   limit_ = &read_limit(*partition_, limits_.reads_to);
+  slot_.has_unread = slot_.fetch_offset < limit_->offset;
   slot_.high_watermark = partition_->high_watermark().offset;
   slot_.last_stable_offset = partition_->last_stable().offset;
   slot_.log_start_offset = log().log_start_offset();
@@ -82,6 +77,18 @@ bool PartitionRead::read(uint64_t bytes_before, std::unique_ptr<storage::ColdRea
   if (finished && slot_.slice.length > 0 && limits_.follower < 0 && slot_.start.segment_base >= 0) count_records();
   if (finished) watch_for_damage();
   return finished;
+}
+
+bool PartitionRead::read_to_limit_at_once() {
+  if (slot_.fetch_offset < log().local_log_start_offset()) return false;
+  storage::LookupFiles& files = *here_.storage.files;
+  const storage::ReadsAtOnce scope(files, nullptr);
+  read_records(0);
+  if (const auto& missing = scope.missing()) {
+    if (missing->path.empty()) files.give_back(missing->file);
+    return false;
+  }
+  return slot_.slice.length > 0 && !slot_.is_urgent() && reaches_limit();
 }
 
 void PartitionRead::watch_for_damage() {
@@ -118,24 +125,28 @@ bool PartitionRead::check_divergence() {
   return !slot_.is_urgent();
 }
 
-bool PartitionRead::apply_cluster_rules(const Request& request, bool first_read) {
+bool PartitionRead::apply_cluster_rules(bool first_read) {
   if (limits_.follower < 0) {
-    slot_.preferred_replica = preferred_read_replica(here_, *partition_, slot_, limits_.rack, request);
+    slot_.preferred_replica = preferred_read_replica(here_, *partition_, slot_, limits_);
     return slot_.preferred_replica < 0;
   }
   slot_.throttle = FetchSlot::Throttle::kNone;
   slot_.idle_offset = slot_.fetch_offset < log().idle_offset() ? log().idle_offset() : 0;
   if (!partition_->is_leader()) return true;  // The reader is a leader that recovers.
   if (first_read) note_follower(owner_.isr, *partition_, slot_, limits_);
-  slot_.has_news = has_news_for_follower(*partition_, slot_);
+  slot_.has_news = has_news_for_follower(partition_->high_watermark().offset, log().log_start_offset(), slot_);
   slot_.throttle = throttle_for(here_, owner_.isr, *partition_, limits_.follower);
   return true;
 }
 
+// The first test avoids a walk over the segments for a consumer that lags.
+bool PartitionRead::reaches_limit() const {
+  return (limit_->segment_base == slot_.start.segment_base || limit_->position == 0) &&
+         log().bytes_between(slot_.start, *limit_) <= slot_.slice.length;
+}
+
 void PartitionRead::count_records() {
-  // The first test avoids a walk over the segments for a consumer that lags.
-  bool complete = (limit_->segment_base == slot_.start.segment_base || limit_->position == 0) &&
-                  log().bytes_between(slot_.start, *limit_) <= slot_.slice.length;
+  const bool complete = reaches_limit();
   slot_.records = complete ? static_cast<uint64_t>(limit_->offset - slot_.fetch_offset) : 0;
   partition_->note_read(
       {.reader = limits_.reader, .start = slot_.start, .bytes = slot_.slice.length, .partial = !complete});

@@ -7,7 +7,9 @@
 #include <cstdint>
 #include <memory>
 
-#include "broker/data/fetch/delayed_fetch.h"
+#include "broker/core/shard/broker_shard.h"
+#include "broker/data/fetch/fetch_slot.h"
+#include "broker/replica/partition/partition.h"
 #include "storage/log/cold_read.h"
 
 namespace pelton::broker {
@@ -15,26 +17,29 @@ namespace pelton::broker {
 class PartitionRead {
  public:
   // Clears the results of an earlier attempt from the slot.
-  PartitionRead(BrokerShard& here, const FetchShard& owner, const DelayedFetch::Limits& limits, FetchSlot& slot);
+  PartitionRead(BrokerShard& here, const FetchShard& owner, const FetchLimits& limits, FetchSlot& slot);
 
   // Returns null, and sets the slot's error, unless this broker serves the partition to the reader.
   Partition* find();
   // Sets the slot's offsets, and returns whether it may get records. The log must have been opened. Only a request's
   // first read shows a follower's progress.
-  bool prepare(const Request& request, bool first_read);
+  bool prepare(bool first_read);
   // After prepare(), this returns whether nothing is to be done for the reader until the partition changes.
   [[nodiscard]] bool is_idle() const;
   // Looks up the records that fit into a response that has `bytes_before` already. Returns false if that needs the
   // disk, and then calls resume(waiter) later.
   bool read(uint64_t bytes_before, std::unique_ptr<storage::ColdRead>& cold, void* waiter, void (*resume)(void*));
+  // Returns whether it has found all records up to the limit without the disk. It counts as no client's read.
+  bool read_to_limit_at_once();
 
  private:
   [[nodiscard]] proto::ErrorCode check_role() const;
   // Both return false if the slot gets no records.
   bool check_divergence();
-  bool apply_cluster_rules(const Request& request, bool first_read);
+  bool apply_cluster_rules(bool first_read);
   void read_records(uint64_t bytes_before);
   void read_remote(uint32_t max_bytes, bool first_batch_whole, bool needed);
+  [[nodiscard]] bool reaches_limit() const;
   void count_records();
   void watch_for_damage();
   void set_error(proto::ErrorCode error);
@@ -42,7 +47,7 @@ class PartitionRead {
 
   BrokerShard& here_;
   const FetchShard& owner_;
-  const DelayedFetch::Limits& limits_;
+  const FetchLimits& limits_;
   FetchSlot& slot_;
   Partition* partition_ = nullptr;
   bool first_read_ = false;

@@ -22,7 +22,7 @@ static ErrorCode check_repair_read(Partition& partition, int64_t offset) {
 }
 
 ErrorCode check_reader(const BrokerShard& here, Partition& partition, const FetchSlot& slot,
-                       const DelayedFetch::Limits& limits) {
+                       const FetchLimits& limits) {
   if (limits.follower < 0 && limits.reads_to == ReadsTo::kLogEnd) {
     return check_repair_read(partition, slot.fetch_offset);
   }
@@ -36,7 +36,7 @@ ErrorCode check_reader(const BrokerShard& here, Partition& partition, const Fetc
   return error != ErrorCode::kNone && slot.current_leader_epoch < 0 ? ErrorCode::kNotLeaderOrFollower : error;
 }
 
-void note_follower(IsrShard& isr, Partition& partition, const FetchSlot& slot, const DelayedFetch::Limits& limits) {
+void note_follower(IsrShard& isr, Partition& partition, const FetchSlot& slot, const FetchLimits& limits) {
   const storage::Log& log = partition.log();
   if (slot.fetch_offset < log.local_log_start_offset() || slot.fetch_offset > log.written_end().offset) return;
   isr.on_fetch(partition, {.id = limits.follower,
@@ -66,18 +66,18 @@ FetchSlot::Throttle throttle_for(const BrokerShard& here, const IsrShard& isr, c
 }
 
 // An offset that the session has already reported is no news, even if the follower could not adopt it.
-bool has_news_for_follower(Partition& partition, const FetchSlot& slot) {
-  if (slot.told_log_start_offset >= 0 && partition.log().log_start_offset() > slot.told_log_start_offset) return true;
-  const int64_t usable = std::min(partition.high_watermark().offset, slot.fetch_offset);
+bool has_news_for_follower(int64_t high_watermark, int64_t log_start_offset, const FetchSlot& slot) {
+  if (slot.told_log_start_offset >= 0 && log_start_offset > slot.told_log_start_offset) return true;
+  const int64_t usable = std::min(high_watermark, slot.fetch_offset);
   return usable > std::max(slot.follower_high_watermark, slot.told_high_watermark);
 }
 
 int32_t preferred_read_replica(const BrokerShard& here, const Partition& partition, const FetchSlot& slot,
-                               std::string_view rack, const Request& request) {
+                               const FetchLimits& limits) {
+  const std::string_view rack = limits.rack;
   auto in_rack = [&](int32_t id) {
     const BrokerInfo* broker = here.catalog->find_broker(id);
-    return broker != nullptr && !broker->fenced && broker->rack == rack &&
-           broker->listener(request.connection().listener) != nullptr;
+    return broker != nullptr && !broker->fenced && broker->rack == rack && broker->listener(limits.listener) != nullptr;
   };
   if (rack.empty() || !partition.is_leader() || in_rack(here.config.node_id)) return -1;
   const IsrState& state = *partition.replica()->isr_state();
@@ -90,6 +90,17 @@ int32_t preferred_read_replica(const BrokerShard& here, const Partition& partiti
     }
   }
   return best.id;
+}
+
+bool may_redirect(const BrokerShard& here, const FetchSlot& slot, std::string_view rack) {
+  const TopicInfo* topic = rack.empty() ? nullptr : here.catalog->find(slot.topic_id);
+  const PartitionInfo* info = topic != nullptr ? topic->partition(slot.index) : nullptr;
+  if (info == nullptr || info->leader != here.config.node_id) return false;
+  const auto in_rack = [&](int32_t id) {
+    const BrokerInfo* broker = here.catalog->find_broker(id);
+    return broker != nullptr && broker->rack == rack;
+  };
+  return !in_rack(info->leader) && std::ranges::any_of(info->isr, in_rack);
 }
 
 }  // namespace pelton::broker

@@ -4,17 +4,20 @@
 #pragma once
 
 #include <cstdint>
+#include <string_view>
 
-#include "broker/data/fetch/delayed_fetch.h"
+#include "broker/core/shard/broker_shard.h"
+#include "broker/data/fetch/fetch_slot.h"
+#include "broker/replica/partition/partition.h"
 
 namespace pelton::broker {
 
 // Returns the error if this replica must not serve the reader.
 proto::ErrorCode check_reader(const BrokerShard& here, Partition& partition, const FetchSlot& slot,
-                              const DelayedFetch::Limits& limits);
+                              const FetchLimits& limits);
 
 // Takes the slot's offset as the follower's progress. The slot must have passed all checks.
-void note_follower(IsrShard& isr, Partition& partition, const FetchSlot& slot, const DelayedFetch::Limits& limits);
+void note_follower(IsrShard& isr, Partition& partition, const FetchSlot& slot, const FetchLimits& limits);
 
 // Returns whether the follower's log ends inside the first batch that was read for it, for example because it holds a
 // part of the records that a repair has replaced. Apache Kafka's followers give up unless they are told to truncate.
@@ -24,10 +27,12 @@ FetchSlot::Throttle throttle_for(const BrokerShard& here, const IsrShard& isr, c
                                  int32_t follower);
 
 // Returns whether a follower should get a response without records, to learn of a new high watermark or log start.
-bool has_news_for_follower(Partition& partition, const FetchSlot& slot);
+bool has_news_for_follower(int64_t high_watermark, int64_t log_start_offset, const FetchSlot& slot);
 
 // Returns the follower that a consumer should read from instead, or -1 (KIP-392).
 int32_t preferred_read_replica(const BrokerShard& here, const Partition& partition, const FetchSlot& slot,
-                               std::string_view rack, const Request& request);
+                               const FetchLimits& limits);
+// Returns whether that can be any follower, to judge by the catalog. Any shard may call it.
+bool may_redirect(const BrokerShard& here, const FetchSlot& slot, std::string_view rack);
 
 }  // namespace pelton::broker

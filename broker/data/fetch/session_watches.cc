@@ -4,16 +4,16 @@
 #include <memory>
 #include <utility>
 
+#include "broker/core/shard/broker_shard.h"
 #include "broker/security/auth/authorize.h"
-#include "reactor/base/check.h"
 
 namespace pelton::broker {
 namespace {
 
 // A member also has entries in up to three vectors of pointers or indexes, each of which may be half empty.
-constexpr size_t kMemberBytes = sizeof(SessionMember) + 2 * (2 * sizeof(FetchSlot*) + sizeof(uint32_t));
+constexpr size_t kEntryBytes = 2 * (sizeof(FetchSlot*) + (2 * sizeof(uint32_t)));
 // An empty std::deque allocates its map and one block.
-constexpr size_t kShardWatchesBytes = sizeof(ShardWatches) + 640;
+constexpr size_t kDequeBytes = 640;
 
 bool may_read_topic(const Request& request, Uuid topic_id) {
   const TopicInfo* topic = request.here().catalog->find(topic_id);
@@ -27,28 +27,39 @@ bool becomes_idle(const FetchSlot& slot, const SessionPartition& partition) {
 
 }  // namespace
 
-SessionWatches::SessionWatches(std::list<SessionPartition>& partitions) {
-  members_.reserve(partitions.size());
+void copy_to_slot(const SessionPartition& partition, FetchSlot& slot) {
+  slot.topic = partition.topic;
+  slot.topic_id = partition.topic_id;
+  slot.index = partition.index;
+  slot.fetch_offset = partition.fetch_offset;
+  slot.max_bytes = partition.max_bytes;
+  slot.current_leader_epoch = partition.current_leader_epoch;
+  slot.last_fetched_epoch = partition.last_fetched_epoch;
+  slot.follower_log_start = partition.follower_log_start;
+  slot.follower_high_watermark = partition.follower_high_watermark;
+  slot.told_high_watermark = partition.high_watermark;
+  slot.told_log_start_offset = partition.log_start_offset;
+  slot.member = partition.member;
+}
+
+SessionWatches::SessionWatches(std::list<SessionPartition>& partitions, size_t shards) : idle_by_shard_(shards) {
   active_.reserve(partitions.size());
   for (SessionPartition& partition : partitions) add(partition);
 }
 
 size_t SessionWatches::bytes_for(size_t partitions, size_t shards) {
-  return sizeof(SessionWatches) + partitions * (kMemberBytes + sizeof(SessionWatch)) +
-         std::min(partitions, shards) * kShardWatchesBytes;
+  return sizeof(SessionWatches) + kDequeBytes + (shards * sizeof(uint32_t)) +
+         (partitions * (sizeof(Member) + kEntryBytes));
 }
 
-size_t SessionWatches::bytes() const {
-  size_t watches = 0;
-  for (const auto& shard : shards_) watches += shard->watches_.size();
-  return sizeof(SessionWatches) + members_.capacity() * kMemberBytes +
-         std::max(watches, members_.size()) * sizeof(SessionWatch) + shards_.size() * kShardWatchesBytes;
-}
+size_t SessionWatches::bytes() const { return bytes_for(members_.size(), idle_by_shard_.size()); }
 
 void SessionWatches::add(SessionPartition& partition) {
   if (unused_.empty()) {
     unused_.push_back(static_cast<uint32_t>(members_.size()));
-    members_.emplace_back();
+    Member& member = members_.emplace_back();
+    member.owner = this;
+    member.changed = &SessionWatches::on_changed;
   }
   partition.member = unused_.back();
   unused_.pop_back();
@@ -58,44 +69,49 @@ void SessionWatches::add(SessionPartition& partition) {
 }
 
 void SessionWatches::forget(const SessionPartition& partition) {
-  activate(partition);  // This removes it from its shard's count of idle partitions.
-  SessionMember& member = members_[partition.member];
-  if (member.watch != nullptr) watches_on(member.shard).release(*member.watch);
-  member = {.active = true};
+  activate(partition);  // This removes it from the counts of idle partitions.
+  members_[partition.member].partition = nullptr;
   unused_.push_back(partition.member);
 }
 
-ShardWatches& SessionWatches::watches_on(ShardId shard) {
-  auto place = std::ranges::lower_bound(shards_, shard, {}, &ShardWatches::shard);
-  if (place != shards_.end() && (*place)->shard() == shard) return **place;
-  return **shards_.insert(place, std::make_shared<ShardWatches>(shard, members_));
+// Returns false if the member was active already.
+bool SessionWatches::make_active(Member& member) {
+  if (std::exchange(member.active, true)) return false;
+  member.unlink();
+  if (member.shard != kNoShard) {
+    --idle_;
+    --idle_by_shard_[member.shard];
+  }
+  return true;
 }
 
 void SessionWatches::activate(uint32_t index) {
-  SessionMember& member = members_[index];
-  if (std::exchange(member.active, true)) return;
-  if (member.watch != nullptr) --watches_on(member.shard).idle_;
+  Member& member = members_[index];
+  if (!make_active(member)) return;
+  member.subscription = {};
+  member.shard = kNoShard;
   active_.push_back(index);
 }
 
 void SessionWatches::activate_all() {
-  for (const SessionMember& member : members_)
+  for (const Member& member : members_)
     if (member.partition != nullptr) activate(*member.partition);
 }
 
 // The members of a topic are mostly adjacent, so this takes about one catalog lookup per topic.
-void SessionWatches::activate_unauthorized(const Request& request) {
+template <class Visit>
+void SessionWatches::for_each_unauthorized(const Request& request, Visit visit) {
   // A replica's permission is part of its Reader, and a partition whose replicas change notifies its watches.
   if (reader_.replica >= 0) return;
   Uuid checked;
   bool allowed = false;
-  for (const SessionMember& member : members_) {
+  for (Member& member : members_) {
     if (member.active || member.partition == nullptr) continue;
-    if (member.watch->topic_id != checked) {
-      checked = member.watch->topic_id;
+    if (member.topic_id != checked) {
+      checked = member.topic_id;
       allowed = may_read_topic(request, checked);
     }
-    if (!allowed) activate(*member.partition);
+    if (!allowed) visit(member);
   }
 }
 
@@ -105,7 +121,7 @@ size_t SessionWatches::begin_fetch(Request& request, const Reader& reader) {
   if (reader != reader_) {
     activate_all();
   } else if (catalog_offset != catalog_offset_ || request.connection().id != connection_id_) {
-    activate_unauthorized(request);
+    for_each_unauthorized(request, [this](const Member& member) { activate(*member.partition); });
   }
   reader_ = reader;
   catalog_offset_ = catalog_offset;
@@ -127,64 +143,85 @@ FetchSlot& SessionWatches::add_slot() {
   return slot;
 }
 
-void SessionWatches::assign_watch(const FetchSlot& slot) {
-  if (slot.shard == kNoShard) return;
-  SessionMember& member = members_[slot.member];
-  if (member.watch == nullptr) {
-    member.shard = slot.shard;
-    member.watch = &watches_on(slot.shard).allocate(slot.member);
-  }
-  CHECK(member.shard == slot.shard, "a partition's shard depends only on its topic name and index");
-  member.watch->topic_id = slot.topic_id;
+void SessionWatches::sort_slots() {
+  if (std::exchange(sorted_, true)) return;
+  std::ranges::sort(slots_, {}, [&](const FetchSlot* slot) { return members_[slot->member].order; });
 }
 
-std::span<FetchSlot*> SessionWatches::collect_changed() {
-  if (std::ranges::all_of(shards_, [](const auto& shard) { return shard->changed_slots_.empty(); })) return slots_;
-  slots_.clear();
-  for (FetchSlot& slot : request_slots_) slots_.push_back(&slot);
-  for (const auto& shard : shards_)
-    for (FetchSlot& slot : shard->changed_slots_) slots_.push_back(&slot);
-  sort_in_session_order(slots_, members_);
-  return slots_;
+std::optional<ShardId> SessionWatches::only_idle_shard() const {
+  if (idle_ == 0) return std::nullopt;
+  const auto found = std::ranges::find(idle_by_shard_, idle_);
+  return found != idle_by_shard_.end() ? static_cast<ShardId>(found - idle_by_shard_.begin()) : kNoShard;
 }
 
-void SessionWatches::move_changed_into(Request& request) {
-  auto moved = request.make_states<FetchSlot>(slots_.size() - request_slots_.size());
-  // Both sequences are in session order.
-  size_t kept = 0;
-  for (size_t i = 0; i < slots_.size(); ++i) {
-    if (kept < request_slots_.size() && slots_[i] == &request_slots_[kept]) {
-      ++kept;
-      continue;
-    }
-    moved[i - kept] = std::move(*slots_[i]);
-    slots_[i] = &moved[i - kept];
+void SessionWatches::arm(FetchSlot& slot, Partition& partition) {
+  Member& member = members_[slot.member];
+  member.unlink();
+  partition.watch_standing(member, reader_.reads_to == ReadsTo::kLogEnd);
+  slot.caught_up = true;
+}
+
+void SessionWatches::arm(FetchSlot& slot, bool wants_records) {
+  Member& member = members_[slot.member];
+  member.unlink();
+  slot.caught_up = slot.subscription->watch_standing(member, wants_records);
+}
+
+void SessionWatches::on_changed(StandingWatch& watch, PartitionWatches& line) {
+  auto& watches = *static_cast<SessionWatches*>(watch.owner);
+  watches.changed_.push_back(watch);
+  line.splice(line.end(), watches.waiters_);
+}
+
+FetchSlot* SessionWatches::add_changed(Request& request) {
+  while (!changed_.empty()) {
+    auto& member = static_cast<Member&>(changed_.front());
+    changed_.pop_front();
+    // An active partition is read again before the fetch ends, or it stays active.
+    if (make_active(member)) return &add_idle_slot(request, member);
   }
-  for (const auto& shard : shards_) shard->changed_slots_.clear();
+  return nullptr;
+}
+
+// The member knows what a lookup in the catalog and the last read have found.
+FetchSlot& SessionWatches::add_idle_slot(Request& request, Member& member) {
+  auto& slot = request.make_state<FetchSlot>();
+  copy_to_slot(*member.partition, slot);
+  slot.subscription = std::move(member.subscription);
+  slot.topic_id = member.topic_id;
+  slot.shard = std::exchange(member.shard, kNoShard);
+  slot.start = member.start;
+  slot.high_watermark = slot.told_high_watermark;
+  slot.log_start_offset = slot.told_log_start_offset;
+  sorted_ = slots_.empty();
+  slots_.push_back(&slot);
+  return slot;
 }
 
 std::span<FetchSlot*> SessionWatches::add_unauthorized(Request& request) {
-  activate_unauthorized(request);
-  auto added = request.make_states<FetchSlot>(active_.size());
-  for (size_t i = 0; i < added.size(); ++i) {
-    copy_to_slot(members_[active_[i]], added[i]);
-    slots_.push_back(&added[i]);
-  }
-  active_.clear();
-  sort_in_session_order(slots_, members_);
+  for_each_unauthorized(request, [&](Member& member) {
+    make_active(member);
+    add_idle_slot(request, member);
+  });
+  sort_slots();
   return slots_;
 }
 
 void SessionWatches::end_fetch() {
-  for (const FetchSlot* slot : slots_) {
-    SessionMember& member = members_[slot->member];
+  for (FetchSlot* slot : slots_) {
+    Member& member = members_[slot->member];
     if (!becomes_idle(*slot, *member.partition)) {
+      member.unlink();
       active_.push_back(slot->member);
       continue;
     }
     member.active = false;
-    member.watch->start = slot->start;
-    ++watches_on(member.shard).idle_;
+    member.subscription = std::move(slot->subscription);
+    member.topic_id = slot->topic_id;
+    member.shard = slot->shard;
+    member.start = slot->start;
+    ++idle_;
+    ++idle_by_shard_[member.shard];
   }
   slots_.clear();
   request_slots_ = {};

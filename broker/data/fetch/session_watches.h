@@ -1,26 +1,32 @@
 // Lets a fetch in a large session visit only the partitions that can appear in its response.
 //
 // Each partition of the session is active or idle. A fetch has a slot for every active partition. A partition becomes
-// idle when a read finds no error and no unread data, and the client has received the offsets that the read found. That
-// read links a standing watch on the owning shard (shard_watches.h). An idle partition becomes active again when a
-// request names it, when its watch reports a change, or when its topic is deleted or no longer authorized.
+// idle when a read finds no error and no unread data, and the client has received the offsets that the read found. It
+// then has a standing watch on the partition, or on its subscription if another shard owns it. An idle partition
+// becomes active again when a request names it, when its watch reports a change, or when its topic is deleted or no
+// longer authorized.
 //
-// The object belongs to its session's shard. Only one fetch uses it at a time, from begin_fetch() to end_fetch(). While
-// that fetch runs, the owning shards read the members and the session's partitions, so neither may change.
+// The object belongs to its session's shard, and ends when the session leaves that shard. Only one fetch uses it at a
+// time, from begin_fetch() to end_fetch(). The session's partitions must not change meanwhile.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
+#include <deque>
 #include <list>
-#include <memory>
+#include <optional>
 #include <span>
 #include <utility>
 #include <vector>
 
 #include "broker/data/fetch/fetch_session.h"
-#include "broker/data/fetch/shard_watches.h"
+#include "broker/data/fetch/fetch_slot.h"
+#include "broker/replica/partition/partition.h"
 
 namespace pelton::broker {
+
+// Copies the request parameters and the offsets that were last sent. The slot's topic refers to the partition's.
+void copy_to_slot(const SessionPartition& partition, FetchSlot& slot);
 
 class SessionWatches {
  public:
@@ -34,7 +40,7 @@ class SessionWatches {
   };
 
   // All partitions start active.
-  explicit SessionWatches(std::list<SessionPartition>& partitions);
+  SessionWatches(std::list<SessionPartition>& partitions, size_t shards);
 
   // Returns the memory that watches need for a session of this size.
   static size_t bytes_for(size_t partitions, size_t shards);
@@ -49,38 +55,62 @@ class SessionWatches {
   void activate(const SessionPartition& partition) { activate(partition.member); }
   void move_to_end(const SessionPartition& partition) { members_[partition.member].order = next_order_++; }
 
-  // Returns the number of active partitions. For each of them, the caller takes a slot from add_slot(), looks it up in
-  // the catalog and passes it to assign_watch(). The session must not change meanwhile.
+  // Returns the number of active partitions. For each of them, the caller takes a slot from add_slot() and finds it in
+  // the catalog. The session must not change meanwhile.
   size_t begin_fetch(Request& request, const Reader& reader);
   FetchSlot& add_slot();
-  void assign_watch(const FetchSlot& slot);
-  // Returns the slots of the running fetch in session order.
+  // Returns the slots of the running fetch. They are in session order, except for those added since sort_slots().
   std::span<FetchSlot*> slots() { return slots_; }
-  std::span<const std::shared_ptr<ShardWatches>> shards() const { return shards_; }
-  ShardWatches& watches_on(ShardId shard);
-  // Adds the slots that the owning shards have created to slots(), and returns slots(). Every part of the fetch must
-  // have reported.
-  std::span<FetchSlot*> collect_changed();
-  // Moves those slots into the request, where they pin their segments until the response has been sent.
-  void move_changed_into(Request& request);
+  void sort_slots();
+  // Returns how many partitions have no slot.
+  size_t idle() const { return idle_; }
+  // Returns nothing if there are none, and kNoShard if several shards own them.
+  std::optional<ShardId> only_idle_shard() const;
+  // These link the standing watch of a slot whose read has found nothing to do. The second uses its subscription.
+  void arm(FetchSlot& slot, Partition& partition);
+  void arm(FetchSlot& slot, bool wants_records);
+  // Adds the slot of one idle partition that has changed, and returns it. Returns null if there is none.
+  FetchSlot* add_changed(Request& request);
+  // Links a watch that is told once, when an idle partition changes. add_changed() must have returned null.
+  void wait(PartitionWatch& waiter) { waiters_.push_back(waiter); }
   // Adds slots for the idle partitions that the client may have lost access to during the wait. Returns slots().
   std::span<FetchSlot*> add_unauthorized(Request& request);
   // Decides which partitions stay active. The session must already contain the offsets that the response reports.
   void end_fetch();
 
  private:
+  // The state of one partition of the session.
+  struct Member : StandingWatch {
+    SessionPartition* partition = nullptr;  // It is null while the entry is unused.
+    uint64_t order = 0;                     // Partitions are read in ascending order of this number.
+    // These three and `shard` are set while the partition is idle.
+    SubscriptionRef<FetchSubscription> subscription;
+    Uuid topic_id;
+    storage::LogPosition start;  // The position of the fetch offset.
+    ShardId shard = kNoShard;
+    bool active = false;  // The running fetch, or else the next one, has a slot for the partition.
+  };
+
+  static void on_changed(StandingWatch& watch, PartitionWatches& line);
+  bool make_active(Member& member);
+  FetchSlot& add_idle_slot(Request& request, Member& member);
   void activate(uint32_t index);
   void activate_all();
-  void activate_unauthorized(const Request& request);
+  template <class Visit>
+  void for_each_unauthorized(const Request& request, Visit visit);
 
-  SessionMembers members_;
+  std::deque<Member> members_;
+  PartitionWatches changed_;
+  PartitionWatches waiters_;
+  size_t idle_ = 0;
+  std::vector<uint32_t> idle_by_shard_;
   std::vector<uint32_t> unused_;  // Indexes of members without a partition.
   std::vector<uint32_t> active_;  // Indexes of active members that have no slot yet. It may contain unused members.
-  std::vector<std::shared_ptr<ShardWatches>> shards_;
   std::vector<FetchSlot*> slots_;
   std::span<FetchSlot> request_slots_;  // add_slot() creates these slots.
   uint64_t next_order_ = 0;
   bool in_use_ = false;
+  bool sorted_ = true;
   // The idle partitions were last checked for this reader, connection and catalog.
   Reader reader_;
   uint64_t connection_id_ = 0;

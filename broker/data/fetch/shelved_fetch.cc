@@ -21,6 +21,7 @@ ShelvedFetch::ShelvedFetch(BrokerShard& here, Request& request, const Wait& wait
       resume_(resume),
       session_(std::move(session)),
       wait_(wait.what),
+      subscription_(wait.what.subscription),
       enough_bytes_(wait.enough_bytes),
       timer_(Timer::bind<&ShelvedFetch::expire>(this)),
       begun_ns_(request.times().begun),
@@ -49,16 +50,18 @@ void ShelvedFetch::shelve(BrokerShard& here, Request& request, const Wait& wait,
   fetch->connection_.put_in_place_of(request, *fetch);
   ++here.delayed_fetches;
   ++here.fetch_watches;
-  watch_limit(*here.partitions->find(wait.what.topic_id, wait.what.index), wait.what.reads_to, fetch->watch_);
   here.shard.loop().timers().start(fetch->timer_, wait.deadline_ns);
+  fetch->watch();
 }
+
+void ShelvedFetch::watch() { watch_for(here_, wait_, watch_, /*wants_records=*/enough_bytes_ <= 1); }
 
 void ShelvedFetch::on_moved(void* self) {
   auto* fetch = static_cast<ShelvedFetch*>(self);
-  FetchProgress progress = progress_of(fetch->here_, fetch->wait_);
+  const std::optional<PartitionView> view = view_for(fetch->here_, fetch->wait_);
+  const FetchProgress progress = view ? progress_of(*view, fetch->wait_) : FetchProgress();
   if (progress.answer_now || progress.bytes >= fetch->enough_bytes_) return fetch->unshelve();
-  Partition& partition = *fetch->here_.partitions->find(fetch->wait_.topic_id, fetch->wait_.index);
-  watch_limit(partition, fetch->wait_.reads_to, fetch->watch_);
+  fetch->watch();
 }
 
 // Many may be due at the same time.

@@ -1,8 +1,8 @@
-// ShelvedFetch: a fetch that waits for one partition of its home shard, when many wait: in place of the request stands
+// ShelvedFetch: a fetch that waits for one partition, when many wait: in place of the request stands
 // what the wait needs and the request's bytes, a few hundred in all. When the wait ends the request is there again and
 // is read as if it had just come, but waits no more.
 //
-// Owner shard: the connection's, which is the partition's. Lifetime: in the connection's line, until the wait ends.
+// Owner shard: the connection's. Lifetime: in the connection's line, until the wait ends.
 // Invariant: the request that it becomes again has its place in the line.
 #pragma once
 
@@ -10,6 +10,7 @@
 #include <memory>
 
 #include "broker/core/request/request.h"
+#include "broker/data/fetch/fetch_subscription.h"
 #include "broker/data/fetch/fetch_wait.h"
 #include "broker/replica/partition/partition.h"
 #include "reactor/core/timer_wheel.h"
@@ -42,6 +43,7 @@ class ShelvedFetch final : public InFlight {
   ~ShelvedFetch() = default;
 
   uint8_t* bytes() { return reinterpret_cast<uint8_t*>(this + 1); }
+  void watch();
   static void on_moved(void* self);
   void expire();
   void unshelve();
@@ -51,6 +53,7 @@ class ShelvedFetch final : public InFlight {
   Resume resume_;
   std::shared_ptr<FetchSession> session_;
   FetchWait wait_;
+  SubscriptionRef<FetchSubscription> subscription_;
   uint64_t enough_bytes_;
   PartitionWatch watch_;
   Timer timer_;

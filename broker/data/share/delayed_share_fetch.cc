@@ -16,6 +16,7 @@ DelayedShareFetch::DelayedShareFetch(ShareShard& home, Request& request, const L
       returned_(Message::bind<&DelayedShareFetch::on_returned>(this)) {}
 
 void DelayedShareFetch::start(std::span<ShareSlot> slots, size_t first) {
+  slots_ = slots;
   uint64_t count = 0;
   ShardIndex<ShareFetchPart> parts_by_shard;
   ShareFetchPart** tail = &parts_;
@@ -40,7 +41,22 @@ void DelayedShareFetch::start(std::span<ShareSlot> slots, size_t first) {
   request_.set_subject({subject.topic_id, subject.index});
   request_.begin_wait({WaitCause::kShard});
   waits_ = Waits({WaitCause::kShard}, home_.here().shard.loop().recent_ns());
+  choose_slots();
   visit(home_.here().shard, parts_);
+}
+
+ShareSubscription::Key DelayedShareFetch::key_of(const ShareSlot& slot) const {
+  return {.group_id = limits_.group_id, .id = slot.id, .min_bytes = std::max<uint64_t>(min_bytes_, 1)};
+}
+
+void DelayedShareFetch::choose_slots() {
+  for (ShareSlot& slot : slots_) {
+    if (slot.shard == kNoShard) continue;
+    if (is_remote(slot) && !slot.subscription) slot.subscription = home_.subscriptions().find(key_of(slot));
+    const bool idle = slot.subscription && slot.subscription->is_idle() && (!slot.is_new || slot.announced);
+    if (idle && min_bytes_ == 0) must_respond_ = true;
+    if (!idle) slot.part->make_due(slot);
+  }
 }
 
 bool DelayedShareFetch::has_room() const {
@@ -48,7 +64,7 @@ bool DelayedShareFetch::has_room() const {
 }
 
 void DelayedShareFetch::visit(Shard& at, ShareFetchPart* part) {
-  while (part != nullptr && !has_room() && !part->has_new_slots()) part = part->next;
+  while (part != nullptr && !(part->is_due() && (has_room() || part->has_new_slots()))) part = part->next;
   waits_.begin({WaitCause::kShard, part != nullptr ? part->shard() : request_.home()}, at.loop().recent_ns());
   if (part == nullptr) return return_home(at);
   part->visit(at);
@@ -59,20 +75,63 @@ void DelayedShareFetch::return_home(Shard& at) {
   at.send(request_.home(), returned_);
 }
 
+// A fetch that was woken for records that it cannot take responds, because they would wake it again at once.
 void DelayedShareFetch::on_returned(Shard&) {
-  if (stage_ == Stage::kWaiting) return collect();
-  const bool may_wait = stage_ == Stage::kFirstVisit && limits_.max_wait_ms > 0 && !wait_ended_;
-  if (may_wait && records_ == 0 && !must_respond_ && !home_.here().stopping) return start_waiting();
-  finish();
+  if (stage_ == Stage::kLastVisit || records_ > 0 || must_respond_ || (woken_by_ != nullptr && scanned_))
+    return finish();
+  woken_by_ = nullptr;
+  if (limits_.max_wait_ms > 0 && !wait_ended_ && !home_.here().stopping) return start_waiting();
+  subscribe();
+  // After a timeout, there may be records that did not reach min_bytes.
+  if (!timed_out_ || min_bytes_ <= 1) return finish();
+  stage_ = Stage::kLastVisit;
+  choose_slots();
+  min_bytes_ = 1;
+  visit(home_.here().shard, parts_);
+}
+
+void DelayedShareFetch::subscribe() {
+  for (ShareSlot& slot : slots_) {
+    if (slot.shard == kNoShard || !is_remote(slot) || slot.subscription) continue;
+    slot.subscription = home_.subscriptions().find_or_add(key_of(slot), home_, slot.shard);
+    slot.subscription->renew();
+  }
 }
 
 // No waiter is woken inside wait(), so the fetch cannot finish during the loop.
 void DelayedShareFetch::start_waiting() {
+  subscribe();
+  const auto is_idle = [](const ShareSlot& slot) { return slot.subscription && slot.subscription->is_idle(); };
+  if (min_bytes_ == 0 && std::ranges::any_of(slots_, is_idle)) return finish();
   stage_ = Stage::kWaiting;
-  Shard& at = home_.here().shard;
-  waits_.begin(wait_for_records_, at.loop().recent_ns());
-  at.loop().timers().start(timer_, shared_deadline_ns(at.loop().now_ns(), ns_of_ms(limits_.max_wait_ms)));
-  for (ShareFetchPart* part = parts_; part != nullptr; part = part->next) part->wait(at);
+  Loop& loop = home_.here().shard.loop();
+  waits_.begin(wait_for_records_, loop.recent_ns());
+  if (!timer_.active()) loop.timers().start(timer_, shared_deadline_ns(loop.now_ns(), ns_of_ms(limits_.max_wait_ms)));
+  for (ShareSlot& slot : slots_) {
+    if (slot.shard == kNoShard) continue;
+    slot.min_bytes = min_bytes_;
+    is_remote(slot) ? slot.subscription->wait(slot) : home_.find_or_add(limits_.group_id, slot.id).wait(slot);
+  }
+}
+
+void DelayedShareFetch::stop_waiting() {
+  stage_ = Stage::kVisiting;
+  for (ShareSlot& slot : slots_) slot.unlink();
+  waits_.begin({WaitCause::kShard}, home_.here().shard.loop().recent_ns());
+}
+
+bool ShareSlot::wake() {
+  part->fetch().on_woken(*this);
+  return false;
+}
+
+// The visit also takes what the other partitions of that shard have.
+void DelayedShareFetch::on_woken(ShareSlot& slot) {
+  stop_waiting();
+  woken_by_ = slot.part;
+  scanned_ = false;
+  woken_by_->make_all_due();
+  visit(home_.here().shard, woken_by_);
 }
 
 void DelayedShareFetch::on_timeout() {
@@ -80,37 +139,15 @@ void DelayedShareFetch::on_timeout() {
   end_wait();
 }
 
-// If a shard has claimed the fetch, its result is on the way.
 void DelayedShareFetch::end_wait() {
   wait_ended_ = true;
-  if (stage_ != Stage::kWaiting || claimed_.exchange(true)) return;
-  waits_.begin({WaitCause::kShard}, home_.here().shard.loop().recent_ns());
-  collect();
-}
-
-void DelayedShareFetch::collect() {
-  stage_ = Stage::kCollecting;
-  Shard& at = home_.here().shard;
-  at.loop().timers().cancel(timer_);
-  collecting_ = 1;
-  for (ShareFetchPart* part = parts_; part != nullptr; part = part->next) {
-    if (part == claimant_) continue;
-    ++collecting_;
-    part->collect(at);
-  }
-  on_collected();
-}
-
-void DelayedShareFetch::on_collected() {
-  if (--collecting_ > 0) return;
-  // After a timeout, there may be records that did not reach min_bytes.
-  if (claimant_ != nullptr || !timed_out_ || min_bytes_ <= 1) return finish();
-  stage_ = Stage::kLastVisit;
-  min_bytes_ = 1;
-  visit(home_.here().shard, parts_);
+  if (stage_ != Stage::kWaiting) return;
+  stop_waiting();
+  on_returned(home_.here().shard);
 }
 
 void DelayedShareFetch::finish() {
+  home_.here().shard.loop().timers().cancel(timer_);
   waits_.count_as(waits_.current(), home_.here().shard.loop().recent_ns());
   const uint64_t intended_ns = std::min(waits_.intended_ns(), longest_poll_ns(limits_.max_wait_ms));
   request_.waits().join(waits_);

@@ -7,4 +7,5 @@ sources = files(
   'share_partition.cc',
   'share_sessions.cc',
   'share_shard.cc',
+  'share_subscription.cc',
 )

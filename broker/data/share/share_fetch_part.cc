@@ -23,16 +23,11 @@ Wait wait_of(WaitCause cause, const ShareSlot& slot) {
 
 }  // namespace
 
-void ShareSlot::wake() { part->wake(); }
-
 ShareFetchPart::ShareFetchPart(DelayedShareFetch& fetch, ShardId shard)
     : fetch_(fetch),
       shard_(shard),
       owner_(fetch.home_.all()[shard]),
-      visit_(Message::bind<&ShareFetchPart::on_visit>(this)),
-      wait_(Message::bind<&ShareFetchPart::on_wait>(this)),
-      collect_(Message::bind<&ShareFetchPart::on_collect>(this)),
-      collected_(Message::bind<&ShareFetchPart::on_collected>(this)) {}
+      visit_(Message::bind<&ShareFetchPart::on_visit>(this)) {}
 
 void ShareFetchPart::add(ShareSlot& slot) {
   slot.part = this;
@@ -41,42 +36,16 @@ void ShareFetchPart::add(ShareSlot& slot) {
   has_new_slots_ = has_new_slots_ || slot.is_new;
 }
 
-void ShareFetchPart::deliver(Shard& from, Message& message) const {
-  if (from.id() == shard_) return message.deliver(from);
+void ShareFetchPart::make_all_due() {
+  for (ShareSlot* slot = first_; slot != nullptr; slot = slot->next) make_due(*slot);
+}
+
+void ShareFetchPart::visit(Shard& from) {
+  due_ = false;
+  if (from.id() == shard_) return on_visit(from);
   ++from.context<BrokerShard>().counters.requests_hopped;
-  from.send(shard_, message);
+  from.send(shard_, visit_);
 }
-
-// ---------------------------------------------------------------- waiting
-
-void ShareFetchPart::on_wait(Shard&) {
-  for (ShareSlot* slot = first_; slot != nullptr; slot = slot->next) {
-    slot->min_bytes = fetch_.min_bytes_;
-    owner_.find_or_add(fetch_.limits_.group_id, slot->id).wait(*slot);
-  }
-}
-
-void ShareFetchPart::wake() {
-  unlink_slots();
-  if (fetch_.claimed_.exchange(true)) return;
-  fetch_.claimant_ = this;
-  fetch_.waits_.begin({WaitCause::kShard, shard_}, owner_.here().shard.loop().recent_ns());
-  on_visit(owner_.here().shard);
-}
-
-void ShareFetchPart::on_collect(Shard& at) {
-  unlink_slots();
-  if (at.id() == fetch_.request_.home()) return on_collected(at);
-  at.send(fetch_.request_.home(), collected_);
-}
-
-void ShareFetchPart::on_collected(Shard&) { fetch_.on_collected(); }
-
-void ShareFetchPart::unlink_slots() {
-  for (ShareSlot* slot = first_; slot != nullptr; slot = slot->next) slot->unlink();
-}
-
-// ---------------------------------------------------------------- acquiring
 
 void ShareFetchPart::on_visit(Shard&) {
   reading_ = first_;
@@ -90,21 +59,24 @@ void ShareFetchPart::read_slots() {
   {
     // The origin shard already measures the handler, which includes the first visit of its own part.
     static const std::shared_ptr<const TimeMeter> kUnmetered;
-    const bool in_handler = at.id() == fetch_.request_.home() && fetch_.claimant_ != this;
+    const bool in_handler = at.id() == fetch_.request_.home() && fetch_.woken_by_ != this;
     const MeteredScope metered(at.io(), in_handler ? kUnmetered : fetch_.request_.time_meter);
     WorkStep step(at.loop().budget());
     for (; reading_ != nullptr; reading_ = reading_->next) {
-      if (!fetch_.has_room() && !reading_->is_new) continue;
+      if (!reading_->due) continue;
       // A woken fetch takes its records now, or the same records would wake the next waiter too.
-      if (fetch_.claimant_ != this && step.must_yield()) return at.loop().budget().defer(read_rest_);
-      const bool finished = read_slot(*reading_);
+      if (fetch_.woken_by_ != this && step.must_yield()) return at.loop().budget().defer(read_rest_);
+      const bool finished = (!fetch_.has_room() && !reading_->is_new) || read_slot(*reading_);
       owner_.scan().clear();
       if (!finished) return fetch_.waits_.begin(wait_of(WaitCause::kDisk, *reading_), at.loop().recent_ns());
       if (reading_->error != ErrorCode::kNone) fetch_.must_respond_ = true;
+      reading_->due = false;
+      // This also ends an offer, so that the next waiter gets the records that are left.
+      if (reading_->subscription) reading_->subscription->refresh(owner_.here());
     }
   }
   cold_.reset();
-  fetch_.visit(at, fetch_.claimant_ == this ? nullptr : next);
+  fetch_.visit(at, fetch_.woken_by_ == this ? nullptr : next);
 }
 
 bool ShareFetchPart::read_slot(ShareSlot& slot) {
@@ -127,6 +99,7 @@ bool ShareFetchPart::read_slot(ShareSlot& slot) {
   for (int attempt = 0; attempt < kMaxScans && slot.error == ErrorCode::kNone && slot.records == 0; ++attempt) {
     // When the response is certain, it takes whatever there is.
     if (!fetch_.has_room() || !shared.has_records(*partition, fetch_.records_ > 0 ? 1 : fetch_.min_bytes_)) break;
+    fetch_.scanned_ = true;
     if (!acquire(slot, *partition, shared, attempt)) return false;
     if (owner_.scan().batches().empty()) break;
   }

@@ -1,7 +1,6 @@
-// ShareFetchPart is the partitions of one DelayedShareFetch that one shard owns. It reads and acquires their records,
-// and links them into the wait queues.
+// ShareFetchPart is the partitions of one DelayedShareFetch that one shard owns. It reads and acquires their records.
 //
-// It is state of the request. The origin shard adds the slots, and everything else runs on the owning shard.
+// It is state of the request. The origin shard adds the slots and makes them due. A visit runs on the owning shard.
 #pragma once
 
 #include <memory>
@@ -20,11 +19,13 @@ class ShareFetchPart {
   [[nodiscard]] ShardId shard() const { return shard_; }
   [[nodiscard]] bool has_new_slots() const { return has_new_slots_; }
 
-  // These three continue on the owning shard, at once if that is `from`.
-  void visit(Shard& from) { deliver(from, visit_); }
-  void wait(Shard& from) { deliver(from, wait_); }
-  void collect(Shard& from) { deliver(from, collect_); }
-  void wake();
+  [[nodiscard]] DelayedShareFetch& fetch() const { return fetch_; }
+  [[nodiscard]] bool is_due() const { return due_; }
+  void make_due(ShareSlot& slot) { due_ = slot.due = true; }
+  void make_all_due();
+
+  // Reads the slots that are due. It continues on the owning shard, at once if that is `from`.
+  void visit(Shard& from);
 
   ShareFetchPart* next = nullptr;
   ShardIndexLink<ShareFetchPart> index_link;
@@ -33,12 +34,7 @@ class ShareFetchPart {
   // A scan can find only aborted records. It is then repeated, up to this number of scans.
   static constexpr int kMaxScans = 4;
 
-  void deliver(Shard& from, Message& message) const;
   void on_visit(Shard& at);
-  void on_wait(Shard& at);
-  void on_collect(Shard& at);
-  void on_collected(Shard& home);
-  void unlink_slots();
   void read_slots();
   // These return false if they wait for the disk. read_slots() then continues later.
   bool read_slot(ShareSlot& slot);
@@ -51,11 +47,9 @@ class ShareFetchPart {
   ShareSlot* last_ = nullptr;
   ShareSlot* reading_ = nullptr;
   bool has_new_slots_ = false;
+  bool due_ = false;
   std::unique_ptr<storage::ColdRead> cold_;
   Message visit_;
-  Message wait_;
-  Message collect_;
-  Message collected_;
   DeferredWork read_rest_ = DeferredWork::bind<&ShareFetchPart::read_slots>(this);
 };
 

@@ -23,6 +23,8 @@ constexpr size_t kMaxLetterRanges = 32;
 // Requests can name any group, so this bounds the memory of their loads while the coordinator is unavailable.
 constexpr size_t kMaxLoadsInFlight = 1'024;
 constexpr uint64_t kLoadDelayNs = 10'000'000;
+// A shard that does not take up an offer, for example because it stalls, holds the other waiters back for this long.
+constexpr uint64_t kOfferTimeoutNs = 2'000'000;
 
 // Returns the error for clients if the coordinator's error means that the cached state is obsolete.
 std::optional<ErrorCode> obsolete_state_error(ErrorCode error) {
@@ -55,8 +57,14 @@ SharePartition::SharePartition(ShareShard& shard, ShareKey key)
       used_ns_(now_ns()),
       settle_(TurnEnd::bind<&SharePartition::settle>(this, kPhaseAnswer)),
       timer_(Timer::bind<&SharePartition::on_timer>(this)) {
-  watch_.owner = this;
-  watch_.moved = [](void* self) { static_cast<SharePartition*>(self)->schedule(); };
+  for (PartitionWatch* watch : {&watch_, &catalog_watch_}) {
+    watch->owner = this;
+    watch->moved = [](void* self) { static_cast<SharePartition*>(self)->schedule(); };
+  }
+  partition_changed_.owner = this;
+  partition_changed_.changed = [](StandingWatch& watch, PartitionWatches&) {
+    static_cast<SharePartition*>(watch.owner)->end_idle();
+  };
   sync_.owner = this;
   sync_.done = [](void* self, ErrorCode error) {
     std::exchange(static_cast<SharePartition*>(self)->after_sync_, nullptr)(error);
@@ -92,6 +100,7 @@ Partition* SharePartition::refresh() {
 
 void SharePartition::forget_state(ErrorCode error) {
   ++generation_;
+  end_idle();
   window_.reset();
   remote_wait_.reset();
   stored_version_ = 0;
@@ -169,6 +178,38 @@ void SharePartition::wait(ShareWaiter& waiter) {
   schedule();
 }
 
+void SharePartition::end_offer(const ShareWaiter& waiter) {
+  if (offered_to_ != &waiter) return;
+  here_.shard.loop().timers().cancel(offer_timer_);
+  on_offer_timeout();
+}
+
+void SharePartition::on_offer_timeout() {
+  offered_to_ = nullptr;
+  schedule();
+}
+
+bool SharePartition::is_idle(Partition* partition) {
+  return partition != nullptr && !partition->log().offline() && !here_.stopping && load_error_ == ErrorCode::kNone &&
+         is_ready() && !waits_for_store() && !has_records(*partition, 1);
+}
+
+bool SharePartition::watch_if_idle(StandingWatch& watch) {
+  Partition* partition = refresh();
+  if (!is_idle(partition)) return false;
+  if (!watch.is_linked()) idle_watches_.push_back(watch);
+  if (!partition_changed_.is_linked()) partition->watch_standing(partition_changed_, /*log_end=*/false);
+  return true;
+}
+
+void SharePartition::end_idle() { here_.partitions->watch_turns().tell_standing(idle_watches_); }
+
+// Records may have become available again, or the window may have room for more.
+void SharePartition::after_release() {
+  schedule();
+  if (!idle_watches_.empty() && !is_idle(here_.partitions->find(key_.topic_id, key_.partition))) end_idle();
+}
+
 std::optional<ErrorCode> SharePartition::acknowledge(LockOwner owner, std::span<const Acknowledgement> acknowledgements,
                                                      Acknowledged done) {
   used_ns_ = now_ns();
@@ -177,6 +218,7 @@ std::optional<ErrorCode> SharePartition::acknowledge(LockOwner owner, std::span<
   if (!window_) return ErrorCode::kInvalidRecordState;
   const ErrorCode error =
       window_->acknowledge(owner, acknowledgements, now_ns() + ns_of_ms(settings_.lock_duration_ms));
+  after_release();
   // A repeated acknowledgement may change nothing because the first is applied but not stored, so it waits too.
   if (error != ErrorCode::kNone || !is_dirty()) return error;
   pending_.push_back({window_->version(), std::move(done)});
@@ -186,14 +228,14 @@ std::optional<ErrorCode> SharePartition::acknowledge(LockOwner owner, std::span<
 void SharePartition::undo(LockOwner owner, std::span<const AcquiredRange> ranges) {
   if (!window_) return;
   for (const AcquiredRange& range : ranges) window_->undo(owner, range);
-  schedule();
+  after_release();
 }
 
 void SharePartition::release_all(LockOwner owner) {
   // The end of every session visits all partitions of its group, and most of them have no lock.
   if (!window_ || !window_->has_locks() || refresh() == nullptr || !window_) return;
   window_->release_all(owner);
-  schedule();
+  after_release();
 }
 
 // ---------------------------------------------------------------- the end of an iteration, and the timer
@@ -201,9 +243,12 @@ void SharePartition::release_all(LockOwner owner) {
 void SharePartition::settle() {
   Partition* partition = refresh();
   if (!call_in_flight_) lookup_.reset();
+  if (!idle_watches_.empty() && !is_idle(partition)) end_idle();
   wake_waiters(partition);
   if (partition == nullptr) return;
   if (!waiters_.empty() && !watch_.is_linked()) partition->watch(watch_);
+  // The settings of the group can make records available.
+  if (!waiters_.empty() && !catalog_watch_.is_linked()) shard_.watch_catalog(catalog_watch_);
   if (!call_in_flight_) start_call(*partition);
   if (!window_) return;
   send_dead_letters();
@@ -220,12 +265,14 @@ void SharePartition::wake_waiters(Partition* partition) {
   for (auto at = waiters_.begin(); at != waiters_.end();) {
     ShareWaiter& waiter = *at++;
     if (!ends_all && !(waiter.min_bytes == 0 && is_ready())) {
-      if (!has_records(*partition, 1)) return;
+      if (offered_to_ != nullptr || !has_records(*partition, 1)) return;
       if (!has_records(*partition, waiter.min_bytes)) continue;
     }
     if (step.must_yield(kWakeCost)) return budget.defer(wake_rest_);
     waiter.unlink();
-    waiter.wake();
+    if (!waiter.wake()) continue;
+    offered_to_ = &waiter;
+    here_.start_timer(offer_timer_, kOfferTimeoutNs);
   }
 }
 
@@ -255,7 +302,7 @@ void SharePartition::on_timer() {
     // This also ends the retries of a write. Its changes were not confirmed to any member.
     return shard_.drop(*this);
   }
-  schedule();
+  after_release();
 }
 
 // ---------------------------------------------------------------- the share coordinator

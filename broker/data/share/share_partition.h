@@ -22,6 +22,7 @@
 #include "broker/data/fetch/timestamp_lookup.h"
 #include "broker/data/share/batch_scan.h"
 #include "broker/data/share/delivery_window.h"
+#include "broker/data/share/share_waiter.h"
 #include "broker/replica/partition/partition.h"
 
 namespace pelton::broker::share {
@@ -30,17 +31,6 @@ class ShareShard;
 
 // Returns the error unless this broker leads the partition and its log works. `partition` may be null.
 proto::ErrorCode check_share_leader(const BrokerShard& here, Partition* partition, Uuid topic_id);
-
-// A fetch in the wait queue of a share partition. It is unlinked before wake() is called.
-class ShareWaiter : public ListHook<ShareWaiter> {
- public:
-  virtual void wake() = 0;
-
-  uint64_t min_bytes = 1;  // With 0, the waiter is woken as soon as the share partition is ready.
-
- protected:
-  ~ShareWaiter() = default;
-};
 
 class SharePartition {
  public:
@@ -66,6 +56,11 @@ class SharePartition {
   // Notes where the undelivered records begin, for min_bytes.
   void note_sent(const storage::FileSlice& slice, int64_t last_offset);
   void wait(ShareWaiter& waiter);
+  // Lets the other waiters go on, if they are held back by an offer to this one.
+  void end_offer(const ShareWaiter& waiter);
+  // Returns false if a fetch would find records, an error or a state that is not ready. Otherwise it links the watch,
+  // which is told before any change of that is acknowledged.
+  bool watch_if_idle(StandingWatch& watch);
   // has_records() is false until the wait has ended.
   void wait_for_store(RemoteWait wait) { remote_wait_ = std::move(wait); }
   [[nodiscard]] bool waits_for_store() const { return remote_wait_ && !remote_wait_->ended; }
@@ -92,8 +87,12 @@ class SharePartition {
   void finish_acknowledgements(uint64_t version, proto::ErrorCode error);
 
   void schedule() { here_.shard.loop().at_turn_end(settle_); }
+  bool is_idle(Partition* partition);
+  void end_idle();
+  void after_release();
   void settle();
   void wake_waiters(Partition* partition);
+  void on_offer_timeout();
   void start_timer(uint64_t deadline_ns);
   [[nodiscard]] bool has_unfinished_work() const;
   void on_timer();
@@ -147,7 +146,12 @@ class SharePartition {
   RemoteWait remote_wait_;
 
   IntrusiveList<ShareWaiter, ShareWaiter> waiters_;
+  const ShareWaiter* offered_to_ = nullptr;  // It is only compared.
+  Timer offer_timer_ = Timer::bind<&SharePartition::on_offer_timeout>(this);
+  PartitionWatches idle_watches_;
+  StandingWatch partition_changed_;  // It tells the idle watches.
   PartitionWatch watch_;
+  PartitionWatch catalog_watch_;
   uint64_t used_ns_;
   TurnEnd settle_;
   DeferredWork wake_rest_ = DeferredWork::bind<&SharePartition::settle>(this);

@@ -6,6 +6,7 @@
 #include "broker/core/common/limit_log.h"
 #include "broker/core/config/resources.h"
 #include "broker/data/share/share_partition.h"
+#include "broker/replica/partition/partition_set.h"
 #include "reactor/base/printable.h"
 
 namespace pelton::broker::share {
@@ -20,18 +21,21 @@ size_t share_partition_bytes(std::string_view group_id) {
 }  // namespace
 
 ShareShard::ShareShard(BrokerShard& here, const Sharded<ShareShard>& all, ShareStateChannel& channel,
-                       DeadLetterSink& dead_letters, ProduceShard& produce, const SendOptions& send_options,
-                       RemoteReader* remote)
+                       DeadLetterSink& dead_letters, ProduceShard& produce, ShareSubscriptions& subscriptions,
+                       const SendOptions& send_options, RemoteReader* remote)
     : here_(here),
       all_(all),
       channel_(channel),
       dead_letters_(dead_letters),
       produce_(produce),
+      subscriptions_(subscriptions),
       send_options_(send_options),
       remote_(remote),
       max_partition_bytes_(memory_budgets(here.config, here.shard.count()).share_partitions) {}
 
 ShareShard::~ShareShard() = default;
+
+void ShareShard::on_catalog_applied(BrokerShard&) { here_.partitions->watch_turns().tell(catalog_watches_); }
 
 SharePartition* ShareShard::find(std::string_view group_id, const PartitionId& id) {
   auto found = partitions_.find({group_id, id});

@@ -15,11 +15,13 @@
 #include <vector>
 
 #include "broker/core/shard/broker_shard.h"
+#include "broker/core/shard/metadata_listener.h"
 #include "broker/core/shard/sharded.h"
 #include "broker/data/dead_letter/dead_letter_sink.h"
 #include "broker/data/share/batch_scan.h"
 #include "broker/data/share/share_counters.h"
 #include "broker/data/share/share_sessions.h"
+#include "broker/data/share/share_subscription.h"
 #include "reactor/base/log.h"
 #include "reactor/net/send_queue.h"
 
@@ -32,11 +34,11 @@ namespace pelton::broker::share {
 
 class SharePartition;
 
-class ShareShard {
+class ShareShard final : public MetadataListener {
  public:
   ShareShard(BrokerShard& here, const Sharded<ShareShard>& all, ShareStateChannel& channel,
-             DeadLetterSink& dead_letters, ProduceShard& produce, const SendOptions& send_options,
-             RemoteReader* remote = nullptr);
+             DeadLetterSink& dead_letters, ProduceShard& produce, ShareSubscriptions& subscriptions,
+             const SendOptions& send_options, RemoteReader* remote = nullptr);
   ShareShard(const ShareShard&) = delete;
   ShareShard& operator=(const ShareShard&) = delete;
   ~ShareShard();
@@ -44,6 +46,7 @@ class ShareShard {
   ShareCounters& counters() { return counters_; }
   [[nodiscard]] const ShareCounters& counters() const { return counters_; }
   ShareSessions& sessions() { return sessions_; }
+  void on_catalog_applied(BrokerShard& here) override;
 
   // Returns null if the share partition is not in memory.
   SharePartition* find(std::string_view group_id, const PartitionId& id);
@@ -69,6 +72,9 @@ class ShareShard {
   // Returns null without tiered storage.
   [[nodiscard]] RemoteReader* remote() const { return remote_; }
   [[nodiscard]] SessionUsage& session_usage() const { return all_[0].session_usage_; }
+  [[nodiscard]] ShareSubscriptions& subscriptions() const { return subscriptions_; }
+  // The watch is told once, when the next catalog has been applied.
+  void watch_catalog(PartitionWatch& watch) { catalog_watches_.push_back(watch); }
   BatchScan& scan() { return scan_; }
   size_t& loads_in_flight() { return loads_in_flight_; }
   // Logs a problem with the state of a share partition, at a limited rate.
@@ -85,6 +91,7 @@ class ShareShard {
   ShareStateChannel& channel_;
   DeadLetterSink& dead_letters_;
   ProduceShard& produce_;
+  ShareSubscriptions& subscriptions_;
   const SendOptions& send_options_;
   RemoteReader* remote_;
   ShareCounters counters_;
@@ -93,6 +100,7 @@ class ShareShard {
   std::atomic<size_t> partition_bytes_ = 0;  // That of shard 0 counts the share partitions of all shards.
   ShareSessions sessions_{*this};
   std::map<Key, std::unique_ptr<SharePartition>> partitions_;
+  PartitionWatches catalog_watches_;
   size_t loads_in_flight_ = 0;
   BatchScan scan_;
   LogLimiter warnings_;

@@ -271,6 +271,11 @@ void Partition::tell_watches() {
   watch_turns_.tell(log_end_watches_);
 }
 
+void Partition::tell_standing_watches() {
+  watch_turns_.tell_standing(watches_);
+  watch_turns_.tell_standing(log_end_watches_);
+}
+
 // Waiters for what is behind the log's end.
 void Partition::fail_behind(Waiters& waiters, int64_t end_offset, proto::ErrorCode error) {
   Waiters failed;
@@ -285,8 +290,9 @@ void Partition::on_written() {
     notices_.resumed.tell("{} accepts writes again", id_.directory_name());
     suspended_at_.reset();
   }
-  wake_up_to(written_waiters_, log_->written_end().offset);
+  // Other shards must learn of the change before a producer does.
   if (replica_ || !synced_policy()) advance_high_watermark();
+  wake_up_to(written_waiters_, log_->written_end().offset);
   if (!replica_ && !synced_policy()) return;
   wake_up_to(resigned_waiters_, log_->written_end().offset, proto::ErrorCode::kNotLeaderOrFollower);
   // The topic may have stopped being synced since wait_durable() was called.
@@ -358,6 +364,7 @@ void Partition::report_damage(storage::OffsetRange range) {
   const bool is_first = !log_->gap_from(0);
   if (!log_->note_damage(range)) return;
   if (replica_) replica_->note_damage(is_first);
+  tell_standing_watches();
   owner_->on_damaged(*this, range);
 }
 

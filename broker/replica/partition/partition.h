@@ -135,8 +135,7 @@ class Partition final : public storage::LogObserver {
   void watch(PartitionWatch& watch) { watches_.push_back(watch); }
   // As well when the log's end moved.
   void watch_log_end(PartitionWatch& watch) { log_end_watches_.push_back(watch); }
-  // Links a standing watch (standing_watch.h). WatchTurns expects standing watches at the front of a list.
-  void watch_standing(PartitionWatch& watch, bool log_end) {
+  void watch_standing(StandingWatch& watch, bool log_end) {
     (log_end ? log_end_watches_ : watches_).push_front(watch);
   }
 
@@ -199,6 +198,8 @@ class Partition final : public storage::LogObserver {
   bool synced_policy() const { return config_.synced(); }
   void count(const TopicTraffic& traffic);
   void tell_watches();
+  // This suits a change that ends no wait, and a caller that must not be entered again.
+  void tell_standing_watches();
   void advance_high_watermark();
   const IsrState* isr_state() const;
   void probe_commit(int64_t offset);

@@ -2,21 +2,25 @@
 
 #include <utility>
 
-#include "broker/replica/partition/standing_watch.h"
-
 namespace pelton::broker {
 
-void WatchTurns::tell(PartitionWatches& watches) {
-  while (!watches.empty()) {
-    PartitionWatch& first = watches.front();
-    ChangedPartitions* changed = changed_list_of(first);
-    if (changed == nullptr) break;
+void WatchTurns::note_standing(PartitionWatches& watches) {
+  while (!watches.empty() && watches.front().moved == nullptr) {
+    auto& first = static_cast<StandingWatch&>(watches.front());
     watches.pop_front();
-    changed->watches.push_back(first);
-    line_.splice(line_.end(), changed->waiters);
+    first.changed(first, line_);
   }
+}
+
+void WatchTurns::tell(PartitionWatches& watches) {
+  note_standing(watches);
   line_.splice(line_.end(), watches);
   tell_some();
+}
+
+void WatchTurns::tell_standing(PartitionWatches& watches) {
+  note_standing(watches);
+  if (!line_.empty()) loop_.budget().defer(rest_);
 }
 
 void WatchTurns::tell(PartitionWatch& watch) {

@@ -20,6 +20,13 @@ struct PartitionWatch : ListHook<WatchTag> {
 };
 using PartitionWatches = IntrusiveList<PartitionWatch, WatchTag>;
 
+// A standing watch stays linked between requests, at the front of its list. It is unlinked and told inside the change
+// and outside the work budget, so that a fetch sees every change that has been acknowledged. `changed` may therefore
+// only note the change, and append ordinary watches to `line` for all further work.
+struct StandingWatch : PartitionWatch {
+  void (*changed)(StandingWatch& watch, PartitionWatches& line) = nullptr;
+};
+
 class WatchTurns {
  public:
   explicit WatchTurns(Loop& loop) : loop_(loop) {}
@@ -28,12 +35,15 @@ class WatchTurns {
 
   // Takes all of them.
   void tell(PartitionWatches& watches);
-  // One that is linked, wherever.
+  // Takes one, whether it is linked or not.
   void tell(PartitionWatch& watch);
+  // Takes only the standing watches. No ordinary watch is told inside the call.
+  void tell_standing(PartitionWatches& watches);
 
   [[nodiscard]] const Loop& loop() const { return loop_; }
 
  private:
+  void note_standing(PartitionWatches& watches);
   void tell_some();
 
   Loop& loop_;

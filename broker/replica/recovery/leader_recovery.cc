@@ -236,6 +236,7 @@ bool LeaderRecovery::lead(Partition& partition, Attempt& attempt) {
 bool LeaderRecovery::withdraw(Partition& partition, int32_t ahead, RecoveryStep::Obstacle obstacle) {
   copy_from(partition, -1);
   partition.replica()->condition().on_withdrawn();
+  partition.end_waits();
   withdrawn_.tell(
       "{} withdraws as leader: broker {} has records that it lacks, and {}. Run 'pelton-cli partition elect "
       "--unclean' to elect the most complete replica",

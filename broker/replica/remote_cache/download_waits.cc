@@ -34,7 +34,7 @@ std::unexpected<RemoteWait> DownloadWaits::pause(const Partition& partition, Err
 
 std::unexpected<RemoteWait> DownloadWaits::pause(ReplicaKey key, ErrorCode error, uint64_t delay_ns) {
   std::shared_ptr<RemoteWaitState>& wait = pauses_[{key, error}];
-  if (!wait) wait = std::make_shared<RemoteWaitState>(RemoteWaitState{.error = error});
+  if (!wait) wait = std::make_shared<RemoteWaitState>(error);
   if (!timer_.active() || timer_.deadline_ns() > here_.shard.loop().now_ns() + delay_ns) {
     here_.start_timer(timer_, delay_ns);
   }

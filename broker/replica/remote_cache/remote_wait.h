@@ -1,9 +1,10 @@
 // A RemoteWait is the result of a remote read that cannot be served yet.
 //
 // When it is worth reading again, the partition's shard sets `ended` and notifies the watches of the partition. Any
-// shard may read `error` and drop the reference, which cancels no download.
+// shard may read it and drop the reference, which cancels no download.
 #pragma once
 
+#include <atomic>
 #include <memory>
 
 #include "proto/messages/error_code.h"
@@ -13,7 +14,7 @@ namespace pelton::broker {
 
 struct RemoteWaitState {
   proto::ErrorCode error = proto::ErrorCode::kNone;  // A reader that gives up reports it. It is always retriable.
-  bool ended = false;
+  std::atomic<bool> ended = false;
 };
 
 using RemoteWait = std::shared_ptr<const RemoteWaitState>;

@@ -56,7 +56,9 @@ Server::Server(const BrokerConfig& config, const std::vector<Io*>& ios, const Op
                                               options.shuffle));
 }
 
-Server::~Server() = default;
+Server::~Server() {
+  for (const auto& each : broker_shards_) shard(each->shard.id()).drop_pins();
+}
 
 Result<std::unique_ptr<Server>, std::string> Server::open(const BrokerConfig& config,
                                                           const std::vector<Io*>& ios,

@@ -18,6 +18,7 @@
 #include "broker/data/dead_letter/dead_letter_queue.h"
 #include "broker/data/fetch/delayed_fetch.h"
 #include "broker/data/fetch/fetch_session.h"
+#include "broker/data/fetch/fetch_slot.h"
 #include "broker/data/partition_client/local_leader.h"
 #include "broker/data/produce/produce_shard.h"
 #include "broker/data/share/share_shard.h"
@@ -146,13 +147,15 @@ void ServerShard::create_replication(ShardLinks& links) {
 }
 
 void ServerShard::create_request_path(ShardLinks& links, coordinator::TransactionChannel& channel) {
+  fetch_subscriptions_ = std::make_unique<FetchSubscriptions>(*this, budgets->subscriptions, links.fetch);
   sessions_ = std::make_unique<FetchSessions>(*budgets, static_cast<size_t>(config.max_fetch_sessions), shard.count());
   produce_ = std::make_unique<ProduceShard>(*this, channel, &find_transaction_coordinator);
   links.produce.add(*produce_);
   connections_ = std::make_unique<ConnectionSet>(*this, links.connections, *sasl_, *quotas_, &find_handler, *sessions_);
   connect_budgets(*connections_, *budgets, shard.loop());
   links.connections.add(*connections_);
-  fetch_ = std::make_unique<FetchShard>(*sessions_, *isr_, connections_->send_options(), remote_reader());
+  fetch_ = std::make_unique<FetchShard>(*sessions_, *fetch_subscriptions_, *isr_, connections_->send_options(),
+                                        remote_reader());
   links.fetch.add(*fetch_);
   create_share_services(links);
   groups_ = std::make_unique<group::GroupShard>(*this, *share_router_);
@@ -177,9 +180,11 @@ void ServerShard::create_share_services(ShardLinks& links) {
   share_lag_ = std::make_unique<share_group::LagReader>(*this, *share_router_, *peer_shard_, links.leaders);
   dead_letters_ =
       std::make_unique<share::DeadLetterQueue>(*this, *controller_, *peer_shard_, links.leaders, remote_reader());
+  share_subscriptions_ = std::make_unique<share::ShareSubscriptions>(*this, budgets->subscriptions);
   shares_ = std::make_unique<share::ShareShard>(*this, links.shares, *share_router_, *dead_letters_, *produce_,
-                                                connections_->send_options(), remote_reader());
+                                                *share_subscriptions_, connections_->send_options(), remote_reader());
   links.shares.add(*shares_);
+  metadata_listeners.push_back(shares_.get());
 }
 
 void ServerShard::start(ClusterService& service) {
@@ -197,6 +202,8 @@ void ServerShard::start_tiering(const CatalogShardServices& shared) {
 void ServerShard::stop_tiering() {
   if (tiered_) tiered_->stop();
 }
+
+void ServerShard::drop_pins() { fetch_subscriptions_->drop_pins(); }
 
 ServerShard::~ServerShard() { calls.close(); }
 

@@ -15,6 +15,7 @@
 namespace pelton::broker {
 
 class ClusterService;
+class FetchSubscriptions;
 class LocalLeader;
 class LocalTransactionChannel;
 class PeerShard;
@@ -22,6 +23,7 @@ class ShareStateRouter;
 class TransactionRecovery;
 namespace share {
 class DeadLetterQueue;
+class ShareSubscriptions;
 }  // namespace share
 
 // The links between the shards of a server. Each ServerShard adds its subsystems, and passes on the parts they need.
@@ -53,6 +55,8 @@ class ServerShard final : public BrokerShard {
   // These two do nothing unless the broker enables tiering.
   void start_tiering(const CatalogShardServices& shared);
   void stop_tiering();
+  // Releases what this shard pins on others. Call it on all shards before any is destroyed.
+  void drop_pins();
   // Returns the services that shutdown has to stop, in the order in which they were started.
   [[nodiscard]] const std::vector<ClusterService*>& cluster_services() const { return cluster_services_; }
 
@@ -85,6 +89,8 @@ class ServerShard final : public BrokerShard {
   std::unique_ptr<RecoveryShard> replica_recovery_;
   std::unique_ptr<ControllerClient> controller_;
   std::unique_ptr<DirectoryShard> directories_;
+  std::unique_ptr<FetchSubscriptions> fetch_subscriptions_;
+  std::unique_ptr<share::ShareSubscriptions> share_subscriptions_;
   std::unique_ptr<FetchSessions> sessions_;
   std::unique_ptr<ProduceShard> produce_;
   std::unique_ptr<group::GroupShard> groups_;

@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "broker/core/shard/delay_history.h"
@@ -41,8 +42,13 @@ class IntendedWaitsTest : public ::testing::TestWithParam<Layout> {
     return total;
   }
 
-  // Sends a fetch that waits for 4 s.
   void start_long_poll() {
+    send_long_poll();
+    broker_.turn_until([&] { return std::cmp_equal(sum(&BrokerShard::fetch_watches), GetParam().partitions); });
+  }
+
+  // Sends a fetch that waits for 4 s.
+  void send_long_poll(int8_t isolation_level = 0) {
     std::vector<proto::FetchRequest::FetchPartition> partitions;
     partitions.reserve(GetParam().partitions);
     for (int32_t index = 0; index < GetParam().partitions; ++index)
@@ -51,10 +57,10 @@ class IntendedWaitsTest : public ::testing::TestWithParam<Layout> {
     proto::FetchRequest fetch;
     fetch.max_wait_ms = 4000;
     fetch.min_bytes = 1;
+    fetch.isolation_level = isolation_level;
     fetch.session_epoch = -1;
     fetch.topics = {&topic, 1};
     broker_.send(fetch, 12);
-    broker_.turn_until([&] { return sum(&BrokerShard::fetch_watches) == partitions.size(); });
   }
 
   // Sends a long poll and a Metadata request. Returns the slow ones after `ms` have passed.
@@ -85,23 +91,47 @@ TEST_P(IntendedWaitsTest, BothAreSlowIfThePollEndsLate) {
   EXPECT_THAT(slow_after(5000), ElementsAre("Fetch", "Metadata"));
 }
 
-class LateShardTest : public IntendedWaitsTest {};
+class LateShardTest : public IntendedWaitsTest {
+ protected:
+  BrokerShard& shard_with_request() {
+    return broker_.server->shard(broker_.server->shard(0).requests_in_flight > 0 ? 0 : 1);
+  }
+  static void run_alone(BrokerShard& shard) {
+    for (int turn = 0; turn < 100; ++turn) shard.shard.loop().run_turn(false);
+  }
+  static std::vector<int32_t> late_shards(const BrokerShard& origin) {
+    std::vector<int32_t> late;
+    for (const auto& entry : origin.delays->requests.entries())
+      if (entry.event.api == "Fetch") late.push_back(entry.event.other_shard);
+    return late;
+  }
+};
 
 INSTANTIATE_TEST_SUITE_P(With, LateShardTest, ::testing::Values(Layout{.shards = 2, .partitions = 2}));
 
-TEST_P(LateShardTest, AFetchNamesTheShardThatDelaysItsEnd) {
+TEST_P(LateShardTest, AShardWithoutRecordsCannotDelayTheEndOfAPoll) {
   start_long_poll();
-  const bool on_first = broker_.server->shard(0).requests_in_flight > 0;
-  BrokerShard& origin = on_first ? broker_.server->shard(0) : broker_.server->shard(1);
+  BrokerShard& origin = shard_with_request();
   broker_.skip(ns_of_ms(4200));
-  for (int turn = 0; turn < 100; ++turn) origin.shard.loop().run_turn(false);
-  broker_.skip(ns_of_ms(2000));
-  broker_.turn_until([&] { return sum(&BrokerShard::requests_in_flight) == 0; });
+  run_alone(origin);
+  EXPECT_EQ(origin.requests_in_flight, 0U);
+  EXPECT_THAT(late_shards(origin), IsEmpty());
+}
 
-  std::vector<int32_t> late_shards;
-  for (const auto& entry : origin.delays->requests.entries())
-    if (entry.event.api == "Fetch") late_shards.push_back(entry.event.other_shard);
-  EXPECT_THAT(late_shards, ElementsAre(on_first ? 1 : 0));
+TEST_P(LateShardTest, AFetchNamesTheShardThatDelaysItsRead) {
+  start_long_poll();
+  BrokerShard& origin = shard_with_request();
+  broker_.skip(ns_of_ms(4200));
+  broker_.turn_until([&] { return origin.requests_in_flight == 0; });
+  const ShardId other = origin.shard.id() == 0 ? 1 : 0;
+  send_long_poll(/*isolation_level=*/1);  // No subscription serves this reader yet.
+  run_alone(origin);
+  ASSERT_EQ(origin.requests_in_flight, 1U);
+  broker_.skip(ns_of_ms(2000));
+  broker_.turn_until([&] { return sum(&BrokerShard::fetch_watches) == 2; });
+  broker_.skip(ns_of_ms(4200));
+  broker_.turn_until([&] { return origin.requests_in_flight == 0; });
+  EXPECT_THAT(late_shards(origin), ElementsAre(other));
 }
 
 }  // namespace

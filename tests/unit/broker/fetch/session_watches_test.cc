@@ -183,12 +183,21 @@ TEST_P(SessionWatchesTest, AnotherTopicOrConnectionCausesNoVisits) {
   SessionClient client(broker_, 13);
   open_session(client);
   create("other", 1);
+  const auto home = [&] { return sum([](BrokerShard& at) { return at.shard.id() * at.services->sessions.size(); }); };
   for (int i = 0; i < 4; ++i) {
+    const uint64_t before = home();
     EXPECT_EQ(texts(client.fetch()), Texts());
     settle();
+    // A session that has moved to another shard subscribes there, and then builds its watches again.
+    if (home() != before) {
+      EXPECT_EQ(visits(), uint64_t{kPartitions});
+      client.fetch();
+      EXPECT_LE(visits(), uint64_t{kPartitions});
+      client.fetch();
+    }
+    EXPECT_EQ(visits(), 0u);
     client.reconnect();
   }
-  EXPECT_EQ(visits(), 0u);
   append("t", 1);
   EXPECT_EQ(with_records(client.fetch()), std::vector{1});
 }
@@ -230,12 +239,16 @@ TEST_P(SessionWatchesTest, PartitionsRotateUnderMaxBytes) {
 
 TEST_P(SessionWatchesTest, ChangesBeyondTheBudgetOfAnIterationAreVisibleAtOnce) {
   WatchTurns& turns = broker_.server->shard(0).partitions->watch_turns();
-  ChangedPartitions changed;
-  std::deque<StandingWatch> watches;
+  size_t changed = 0;
+  std::deque<StandingWatch> watches(2 * WorkBudget::kMaxUnits);
   PartitionWatches list;
-  for (size_t i = 0; i < 2 * WorkBudget::kMaxUnits; ++i) list.push_front(watches.emplace_back(changed));
+  for (StandingWatch& watch : watches) {
+    watch.owner = &changed;
+    watch.changed = [](StandingWatch& told, PartitionWatches&) { ++*static_cast<size_t*>(told.owner); };
+    list.push_front(watch);
+  }
   turns.tell(list);
-  EXPECT_EQ(changed.watches.size(), watches.size());
+  EXPECT_EQ(changed, watches.size());
   EXPECT_TRUE(list.empty()) << "the next append finds no watch";
 }
 
@@ -302,11 +315,11 @@ TEST_P(SessionWatchesTest, ClosingTheSessionDuringAWaitReleasesItsMemory) {
   client.receive();
   settle();
   EXPECT_EQ(session_bytes(), 0u);
-  auto registered = [](BrokerShard& shard) {
-    shard.services->sessions.registry().destroy_released();
-    return shard.services->sessions.registry().size();
-  };
-  EXPECT_EQ(sum(registered), 0u);
+  for (int interval = 0; interval < 2; ++interval) {
+    broker_.skip(31'000'000'000);
+    settle();
+  }
+  EXPECT_EQ(sum([](BrokerShard& at) { return at.services->fetch_shards[at.shard.id()].subscriptions.bytes(); }), 0u);
   append("t", 0);
 }
 
@@ -315,7 +328,6 @@ TEST_P(SessionWatchesTest, ASmallSessionHasNoWatches) {
   open_session(client, 8);
   client.fetch();
   EXPECT_EQ(visits(), 8u);
-  EXPECT_EQ(sum([](BrokerShard& shard) { return shard.services->sessions.registry().size(); }), 0u);
 }
 
 std::shared_ptr<FetchSession> add_session(FetchSessions& sessions, int32_t id) {

@@ -1,0 +1,4 @@
+sources = files(
+  'subscription.cc',
+  'subscription_set.cc',
+)
