@@ -26,11 +26,17 @@ class alignas(64) SharedBudget {
 
   explicit SharedBudget(const Terms& terms) : terms_(terms), free_(terms.pool) {}
 
+  // Returns whether loans have lowered the limit of any shard at some time since the previous call.
+  bool poll_scarcity() { return scarce_.exchange(false) || is_scarce(); }
+
  private:
   friend class BudgetAccount;
 
+  [[nodiscard]] bool is_scarce() const { return free_.load(std::memory_order_relaxed) < terms_.max_loan; }
+
   const Terms terms_;
   std::atomic<size_t> free_;
+  std::atomic<bool> scarce_ = false;  // A loan was returned while the pool was scarce.
   std::atomic<uint64_t> shortages_ = 0;
 };
 
@@ -88,6 +94,7 @@ class BudgetAccount {
   void adjust_loan() {
     const size_t wanted = wanted_loan();
     if (wanted < loan_) {
+      if (budget_->is_scarce()) budget_->scarce_.store(true, std::memory_order_relaxed);
       budget_->free_.fetch_add(loan_ - wanted, std::memory_order_relaxed);
       loan_ = wanted;
     }

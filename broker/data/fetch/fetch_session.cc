@@ -13,6 +13,9 @@ namespace {
 // Apache Kafka's min.incremental.fetch.session.eviction.ms: a session idle for less is not evicted.
 constexpr uint64_t kMinEvictionNs = 120'000'000'000;
 
+// The watches of a session that no fetch uses end after one to two of these, and release their subscriptions.
+constexpr uint64_t kStaleWatchesNs = 30'000'000'000;
+
 // The most that one new session evicts: each goes in one turn, and all of them need not be gone for it.
 constexpr int kMostEvictions = 16;
 
@@ -112,13 +115,14 @@ std::list<SessionPartition> FetchSession::replace_with_copies() {
 FetchSessions::FetchSessions(Bounds share, Bounds total)
     : slots_(share.sessions), session_bytes_(share.bytes), all_bytes_(share.bytes), total_(total) {}
 
-FetchSessions::FetchSessions(SharedBudgets& budgets, size_t slots, size_t shards)
+FetchSessions::FetchSessions(SharedBudgets& budgets, size_t slots, size_t shards, Loop* loop)
     : slots_(budgets.session_slots),
       session_bytes_(budgets.session_bytes),
       all_bytes_(budgets.session_and_watch_bytes),
       total_{slots, 2 * session_bytes_.max_limit()},
       replica_share_{slots == 0 ? 0 : std::max<size_t>(slots / shards, 1),
-                     session_bytes_.max_limit() * std::min(shards, kMaxEqualShares) / shards} {}
+                     session_bytes_.max_limit() * std::min(shards, kMaxEqualShares) / shards},
+      loop_(loop) {}
 
 FetchSessions::~FetchSessions() = default;
 
@@ -320,6 +324,21 @@ void FetchSessions::enforce_watch_memory() {
   }
 }
 
+void FetchSessions::drop_stale_watches() {
+  constexpr uint64_t kPauseNs = 1'000'000;
+  const uint64_t now_ns = loop_->now_ns();
+  size_t dropped = 0;
+  for (const int32_t id : by_use_) {
+    Entry& entry = sessions_.find(id)->second;
+    if (now_ns - entry.session->last_used_ns < kStaleWatchesNs) break;
+    if (entry.session->watches_ == nullptr || entry.session->watches_->in_use()) continue;
+    if (dropped > WorkBudget::kMaxUnits) return loop_->timers().start(stale_watches_, now_ns + kPauseNs);
+    dropped += entry.partitions;
+    drop_watches(entry);
+  }
+  if (watch_bytes_ > 0) loop_->timers().start(stale_watches_, now_ns + kStaleWatchesNs);
+}
+
 void FetchSessions::drop_watches(Entry& entry) {
   FetchSession& session = *entry.session;
   if (session.watches_ == nullptr) return;
@@ -356,6 +375,8 @@ SessionWatches* FetchSessions::watches_of(const std::shared_ptr<FetchSession>& s
   if (bytes() + SessionWatches::bytes_for(session->size(), shards) > all_bytes_.limit()) return nullptr;
   session->watches_ = std::make_unique<SessionWatches>(session->partitions_, shards);
   count_watches(found->second);
+  if (loop_ != nullptr && !stale_watches_.active())
+    loop_->timers().start(stale_watches_, loop_->now_ns() + kStaleWatchesNs);
   return session->watches_.get();
 }
 

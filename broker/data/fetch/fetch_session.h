@@ -26,6 +26,7 @@
 #include "broker/network/net/migrating_sessions.h"
 #include "proto/messages/error_code.h"
 #include "reactor/base/uuid.h"
+#include "reactor/core/loop.h"
 #include "reactor/core/shared_budget.h"
 
 namespace pelton::broker {
@@ -133,7 +134,7 @@ class FetchSessions final : public MigratingSessions {
   // moved in, since those are in use and their clients would have to begin again.
   FetchSessions(Bounds share, Bounds total);
   // The broker has `slots` sessions and `shards` shards.
-  FetchSessions(SharedBudgets& budgets, size_t slots, size_t shards);
+  FetchSessions(SharedBudgets& budgets, size_t slots, size_t shards, Loop* loop = nullptr);
   ~FetchSessions();
 
   // Evicts stale sessions if another shard lacks slots or memory that this shard has borrowed.
@@ -213,6 +214,7 @@ class FetchSessions final : public MigratingSessions {
   void drop_watches(Entry& entry);
   void detach_watches(Entry& entry);
   void enforce_watch_memory();
+  void drop_stale_watches();
 
   BudgetAccount slots_;
   BudgetAccount session_bytes_;
@@ -227,6 +229,8 @@ class FetchSessions final : public MigratingSessions {
   size_t min_watched_ = 32;
   uint64_t visits_ = 0;
   boost::unordered_flat_map<const SessionWatches*, Detached> detached_;
+  Loop* loop_ = nullptr;  // Watches do not expire without it.
+  Timer stale_watches_ = Timer::bind<&FetchSessions::drop_stale_watches>(this);
   uint64_t evictions_ = 0;
   Entries sessions_;
   ByUse by_use_;              // the one used last is at the end

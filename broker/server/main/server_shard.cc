@@ -52,6 +52,15 @@ void connect_budgets(ConnectionSet& connections, SharedBudgets& budgets, Loop& l
   connections.large_answers().draw_from(budgets.large_responses);
 }
 
+bool poll_scarcity(SharedBudgets& budgets, uint64_t now_ns) {
+  bool scarce = budgets.frame_permits.is_contended(now_ns);
+  for (SharedBudget* budget : {&budgets.read_buffers, &budgets.request_memory, &budgets.groups, &budgets.session_slots,
+                               &budgets.session_bytes}) {
+    scarce = budget->poll_scarcity() || scarce;
+  }
+  return scarce;
+}
+
 // A shard that returns a loan wakes nobody, and this shard's own memory may be held by clients that do not read.
 void wake_budget_waiters(ConnectionSet& connections) {
   connections.send_options().buffers->wake_if_limit_grew();
@@ -88,17 +97,29 @@ ServerShard::ServerShard(Shard& its_shard, const BrokerConfig& its_config, const
     recovery_ = std::make_unique<TransactionRecovery>(*this);
     metadata_listeners.push_back(recovery_.get());
   }
-  if (shard.count() > kMaxEqualShares) start_timer(shortage_poll_, kShortagePollNs);
+  if (shard.count() > kMaxEqualShares && shard.id() == kCatalogShard) start_timer(shortage_poll_, kShortagePollNs);
+}
+
+// One shard polls for all, so that the others sleep while the budgets are ample.
+void ServerShard::poll_shortages() {
+  if (stopping) return;
+  start_timer(shortage_poll_, kShortagePollNs);
+  if (!poll_scarcity(*budgets, shard.loop().now_ns())) return;
+  for (ShardId id = 0; id < shard.count(); ++id) {
+    if (!relieving_.insert(id).second) continue;
+    calls.post(
+        id, [](BrokerShard& there) { static_cast<ServerShard&>(there).relieve_shortages(); },
+        [this, id] { relieving_.erase(id); });
+  }
 }
 
 // Unused groups and stale fetch sessions stay until their memory is needed, which may happen on another shard.
-void ServerShard::poll_shortages() {
+void ServerShard::relieve_shortages() {
   if (stopping) return;
   wake_budget_waiters(*connections_);
   if (connections_->receive_pool().holds_contended_permit()) connections_->memory_shedding().on_shortage();
   groups_->return_borrowed_memory();
   sessions_->return_borrowed(shard.loop().now_ns());
-  start_timer(shortage_poll_, kShortagePollNs);
 }
 
 void ServerShard::create_security(ShardLinks& links) {
@@ -148,7 +169,8 @@ void ServerShard::create_replication(ShardLinks& links) {
 
 void ServerShard::create_request_path(ShardLinks& links, coordinator::TransactionChannel& channel) {
   fetch_subscriptions_ = std::make_unique<FetchSubscriptions>(*this, budgets->subscriptions, links.fetch);
-  sessions_ = std::make_unique<FetchSessions>(*budgets, static_cast<size_t>(config.max_fetch_sessions), shard.count());
+  sessions_ = std::make_unique<FetchSessions>(*budgets, static_cast<size_t>(config.max_fetch_sessions), shard.count(),
+                                              &shard.loop());
   produce_ = std::make_unique<ProduceShard>(*this, channel, &find_transaction_coordinator);
   links.produce.add(*produce_);
   connections_ = std::make_unique<ConnectionSet>(*this, links.connections, *sasl_, *quotas_, &find_handler, *sessions_);

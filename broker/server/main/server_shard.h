@@ -4,6 +4,7 @@
 #pragma once
 
 #include <memory>
+#include <set>
 #include <vector>
 
 #include "broker/api/services/services.h"
@@ -67,6 +68,7 @@ class ServerShard final : public BrokerShard {
   void create_share_services(ShardLinks& links);
   void start(ClusterService& service);
   void poll_shortages();
+  void relieve_shortages();
   RemoteReader* remote_reader() { return tiered_ ? &tiered_->reader() : nullptr; }
 
   std::vector<ClusterService*> cluster_services_;
@@ -103,6 +105,7 @@ class ServerShard final : public BrokerShard {
   std::unique_ptr<share::ShareShard> shares_;
   std::unique_ptr<TroubledReplicas> troubled_replicas_;
   std::unique_ptr<ProblemFinder> problem_finder_;
+  std::set<ShardId> relieving_;  // A call to these shards is in flight.
   Timer shortage_poll_ = Timer::bind<&ServerShard::poll_shortages>(this);
 };
 
