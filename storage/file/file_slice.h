@@ -22,13 +22,13 @@ class Segment;
 class SegmentPin {
  public:
   SegmentPin() = default;
-  explicit SegmentPin(Segment* segment);  // counts one up; owner shard only
+  explicit SegmentPin(Segment* segment);  // counts one up; only the owner shard takes the first pin
   SegmentPin(SegmentPin&& other) noexcept : segment_(std::exchange(other.segment_, nullptr)) {}
   SegmentPin& operator=(SegmentPin&& other) noexcept;
   ~SegmentPin() { reset(); }
   void reset();  // counts one down; any shard
   explicit operator bool() const { return segment_ != nullptr; }
-  Segment& segment() const { return *segment_; }  // owner shard only
+  Segment& segment() const { return *segment_; }  // Other shards may only pin it again.
 
  private:
   Segment* segment_ = nullptr;

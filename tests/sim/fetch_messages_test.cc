@@ -15,9 +15,11 @@
 
 #include "broker/api/services/services.h"
 #include "broker/core/config/load_config.h"
+#include "broker/core/config/shared_budgets.h"
 #include "broker/core/shard/broker_shard.h"
 #include "broker/data/fetch/fetch_session.h"
 #include "broker/data/fetch/fetch_slot.h"
+#include "broker/data/share/share_shard.h"
 #include "broker/replica/partition/partition_set.h"
 #include "proto/messages/create_topics.h"
 #include "proto/messages/fetch.h"
@@ -120,7 +122,10 @@ class Reader {
   void send(int32_t max_wait_ms, int32_t min_bytes = 1) {
     std::vector<proto::FetchRequest::FetchPartition> named;
     for (const auto& [index, offset] : kind_.session ? changed_ : offsets_)
-      named.push_back({.partition = index, .fetch_offset = offset, .partition_max_bytes = 1 << 20});
+      named.push_back({.partition = index,
+                       .current_leader_epoch = leader_epoch,
+                       .fetch_offset = offset,
+                       .partition_max_bytes = 1 << 20});
     changed_.clear();
     proto::FetchRequest::FetchTopic topic{.topic = "t", .partitions = named};
     const proto::FetchRequest request{.replica_id = proto::BrokerId(kind_.replica),
@@ -142,6 +147,8 @@ class Reader {
     send(max_wait_ms);
     return receive();
   }
+
+  int32_t leader_epoch = -1;
 
  private:
   static constexpr int16_t kVersion = 12;
@@ -257,15 +264,25 @@ TEST(Subscriptions, ExpireWhenUnusedAndAreCreatedAgain) {
     return rig.sum(
         [](broker::BrokerShard& at) { return at.services->fetch_shards[at.shard.id()].subscriptions.size(); });
   };
-  Reader reader(rig, {}, kPartitions);
-  reader.fetch(0);
+  Reader reader(rig, {.session = true}, kPartitions);
+  for (int i = 0; i < 3; ++i) reader.fetch(10);
   EXPECT_EQ(count(), kPartitions * 3U / 4);
-  rig.machine.run_for(61 * kSecond);
+  rig.machine.run_for(121 * kSecond);
   EXPECT_EQ(count(), 0U);
   reader.send(kLongWaitMs);
   rig.messages();
   for (const int32_t index : {0, 1, 2, 3}) rig.append(index);
   EXPECT_GT(reader.receive(), 0U);
+}
+
+TEST(Subscriptions, AllNegativeEpochsShareOne) {
+  Rig rig(2);
+  Reader reader(rig, {}, kPartitions);
+  for (; reader.leader_epoch > -5; --reader.leader_epoch) {
+    rig.messages();
+    reader.fetch(0);
+  }
+  EXPECT_EQ(rig.messages(), 0U);
 }
 
 TEST(Subscriptions, ReadersOfOneShardShareAMessageAndALookup) {
@@ -276,7 +293,7 @@ TEST(Subscriptions, ReadersOfOneShardShareAMessageAndALookup) {
     for (int i = 0; i < 10 * kShards; ++i) readers.emplace_back(rig, Kind{.session = i % 2 == 0}, 1).fetch(0);
     for (int round = 0; round < 3; ++round) {
       rig.messages();
-      for (Reader& reader : readers) reader.send(kLongWaitMs);
+      for (Reader& reader : readers) reader.send(kLongWaitMs, /*min_bytes=*/1 + (10 * round));
       EXPECT_EQ(rig.messages(), 0U);
       ASSERT_LT(rig.owner_of(0).delayed_fetches, readers.size() / 2);
       const size_t bytes = rig.append(0);
@@ -284,6 +301,23 @@ TEST(Subscriptions, ReadersOfOneShardShareAMessageAndALookup) {
       EXPECT_EQ(rig.messages(), kShards - 1U);
     }
   }
+}
+
+TEST(IdleShards, AreWokenForTheBudgetsOnlyAfterAShortage) {
+  constexpr int kShards = 8;
+  Rig rig(kShards);
+  const auto messages_of_a_poll = [&] {
+    rig.machine.run_for(2 * kSecond);
+    return rig.messages();
+  };
+  messages_of_a_poll();
+  EXPECT_EQ(messages_of_a_poll(), 0U);
+  {
+    std::deque<BudgetAccount> borrowers;
+    for (int i = 0; i < 4; ++i) borrowers.emplace_back(rig.owner_of(0).budgets->session_slots).set_used(1000);
+  }
+  EXPECT_EQ(messages_of_a_poll(), 2U * (kShards - 1)) << "the shortage has ended before the poll";
+  EXPECT_EQ(messages_of_a_poll(), 0U);
 }
 
 // It fetches from all partitions, whatever its assignment.
@@ -315,7 +349,7 @@ class ShareReader {
                           .member_id = id_,
                           .share_session_epoch = epoch_++,
                           .max_wait_ms = max_wait_ms,
-                          .min_bytes = 1,
+                          .min_bytes = min_bytes,
                           .max_records = released ? 0 : 1,
                           .batch_size = 1,
                           .topics = {&topic, named.empty() ? 0U : 1U}};
@@ -338,6 +372,7 @@ class ShareReader {
     return receive();
   }
 
+  int32_t min_bytes = 1;
   std::optional<size_t> records;
 
  private:
@@ -390,6 +425,39 @@ TEST_F(ShareMessages, AnOfferThatNobodyTakesPassesOn) {
   rig_.append(0);
   rig_.messages();
   EXPECT_EQ(served(), 1U);
+}
+
+TEST_F(ShareMessages, AnOfferMayCrossTheEndOfItsSubscription) {
+  rig_.machine.run_for(35 * kSecond);
+  for (ShardId id = 0; id < rig_.machine.broker().shard_count(); ++id) {
+    if (id != rig_.owner_of(0).shard.id()) rig_.machine.broker().pause(30 * kSecond, id);
+  }
+  rig_.append(0);
+  rig_.machine.run_for(31 * kSecond);
+  EXPECT_EQ(rig_.sum([](broker::BrokerShard& at) { return at.services->shares.subscriptions().size(); }), 0U);
+  EXPECT_EQ(members_[0].fetch(kLongWaitMs), 1U);
+}
+
+TEST(ShareSubscriptions, EachWaiterOfAShardKeepsItsMinBytes) {
+  Rig rig(2);
+  std::deque<ShareReader> members;
+  for (int i = 0; i < 10; ++i) members.emplace_back(rig, fmt::format("m{}", i)).min_bytes = 0;
+  members.front().join();
+  const uint64_t began_ns = rig.machine.world().now_ns();
+  for (ShareReader& member : members) member.send(kLongWaitMs);
+  for (ShareReader& member : members) member.receive();
+  EXPECT_LT(rig.machine.world().now_ns() - began_ns, kSecond) << "they wait only until a partition is ready";
+  for (size_t modest = 0; modest < 4; ++modest) {
+    rig.machine.run_for(kSecond);
+    for (size_t i = 0; i < members.size(); ++i) members[i].min_bytes = i == modest ? 1 : 1 << 20;
+    for (ShareReader& member : members) member.send(200);
+    rig.messages();
+    rig.append(0);
+    EXPECT_LE(rig.messages(), 8U);
+    EXPECT_EQ(std::ranges::count_if(members, [](const ShareReader& each) { return each.records.has_value(); }), 1);
+    EXPECT_EQ(members[modest].records, 1U);
+    for (ShareReader& member : members) member.receive();
+  }
 }
 
 TEST_F(ShareMessages, AnAppendAndAReleaseAreVisibleAtOnce) {

@@ -8,6 +8,7 @@
 #include "broker/data/fetch/replica_reads.h"
 #include "broker/data/fetch/session_watches.h"
 #include "broker/data/fetch/subscribed_reads.h"
+#include "broker/network/net/connection.h"
 #include "broker/replica/partition/partition_set.h"
 #include "reactor/base/duration.h"
 
@@ -108,10 +109,9 @@ void DelayedFetch::gather() {
     found_.sendable_bytes += share_of(slot, found_.sendable_bytes);
     found_.urgent = found_.urgent || slot.is_urgent();
     if (slot.remote_wait) found_.awaits_store = &slot;
-    if (!is_remote(slot) || slot.has_unread || slot.is_urgent()) continue;
+    if (!is_remote(slot) || slot.has_unread || slot.is_urgent() || subscriptions().is_over_budget()) continue;
     subscribe(slot);
-    if (watches_ != nullptr && is_idle_in_view(home_, limits_, slot) && !subscriptions().is_over_budget())
-      watches_->arm(slot, wants_records());
+    if (watches_ != nullptr && is_idle_in_view(home_, limits_, slot)) watches_->arm(slot);
   }
   // A remote read can need several downloads in a row, such as an index and then the records.
   const bool may_wait = !has_waited_ || (std::exchange(store_progressed_, false) && found_.awaits_store != nullptr);
@@ -148,7 +148,8 @@ void DelayedFetch::wait() {
   Loop& loop = home_.shard.loop();
   if (!std::exchange(has_waited_, true)) {
     // As in Apache Kafka, remote.fetch.max.wait.ms replaces the client's wait while a partition waits for the store.
-    const int32_t wait_ms = found_.awaits_store != nullptr ? home_.config.remote.fetch_max_wait_ms : limits_.max_wait_ms;
+    const int32_t wait_ms =
+        found_.awaits_store != nullptr ? home_.config.remote.fetch_max_wait_ms : limits_.max_wait_ms;
     loop.timers().start(timer_, shared_deadline_ns(loop.now_ns(), ns_of_ms(wait_ms)));
     ++home_.delayed_fetches;
   }
@@ -220,7 +221,8 @@ void DelayedFetch::measure_and_watch(FetchSlot& slot) {
   slot.fetch = this;
   slot.watch.owner = &slot;
   slot.watch.moved = &DelayedFetch::on_moved;
-  watch_for(home_, wait, slot.watch, wants_records());
+  if (watch_for(home_, wait, slot.watch) && limits_.follower < 0)
+    Connection::of(request_).affinity().meter().count_shared_wait();
   ++home_.fetch_watches;
 }
 

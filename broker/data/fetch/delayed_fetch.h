@@ -4,7 +4,7 @@
 // their subscriptions. Another shard gets a FetchPart only for the slots that their subscriptions cannot serve. Only
 // slices and numbers cross shards, never records. Each pass over the slots runs in steps of the WorkBudget.
 //
-// It is state of its request, and `done` runs exactly once. Slices keep their segments until the response has been sent.
+// It is state of its request, and `done` runs exactly once. Slices pin their segments until the response is sent.
 #pragma once
 
 #include <algorithm>
@@ -59,8 +59,6 @@ class DelayedFetch {
   bool is_remote(const FetchSlot& slot) const { return slot.shard != home_.shard.id(); }
   FetchSubscriptions& subscriptions() const { return shards_[home_.shard.id()].subscriptions; }
   uint64_t enough_bytes() const { return static_cast<uint64_t>(std::max(limits_.min_bytes, 1)); }
-  // The owners look records up in advance only for a fetch that any record satisfies.
-  bool wants_records() const { return limits_.min_bytes <= 1; }
   void defer(Step step);
   void run_deferred();
 

@@ -70,7 +70,8 @@ void FetchPart::read_more() {
     if (slot.slice.length > 0) step.add_cost(kCostOfRecords);
     bytes_ += slot.slice.length;
     // The view arrives before the report, and spares the origin its next visit.
-    if (slot.subscription && !slot.has_unread && slot.error == proto::ErrorCode::kNone) slot.subscription->refresh(*here_);
+    if (slot.subscription && !slot.has_unread && slot.error == proto::ErrorCode::kNone)
+      slot.subscription->refresh(*here_);
   }
   cold_.reset();
   report();

@@ -1,6 +1,7 @@
 // The inputs and the results of reading the partitions of one fetch.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <string_view>
 #include <vector>
@@ -117,13 +118,14 @@ struct FetchSlot {
   uint64_t available = 0;  // bytes between start and the limit
 };
 
+// All negative values mean the same, and must not give a client a subscription each.
 inline PartitionReader reader_of(const FetchSlot& slot, const FetchLimits& limits) {
   return {.topic_id = slot.topic_id,
           .index = slot.index,
-          .current_leader_epoch = slot.current_leader_epoch,
-          .last_fetched_epoch = slot.last_fetched_epoch,
-          .follower = limits.follower,
-          .follower_epoch = limits.follower_epoch,
+          .current_leader_epoch = std::max(slot.current_leader_epoch, -1),
+          .last_fetched_epoch = std::max(slot.last_fetched_epoch, -1),
+          .follower = std::max(limits.follower, -1),
+          .follower_epoch = limits.follower >= 0 ? limits.follower_epoch : -1,
           .reads_to = limits.reads_to,
           .leader_only = limits.leader_only};
 }

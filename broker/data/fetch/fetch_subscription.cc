@@ -17,8 +17,6 @@ auto unannounced_part(const SubscribedView& view) {
   return std::tuple(view.serves, view.plain, view.follower_end, view.follower_log_start);
 }
 
-Subscription::Wants wants_of(bool records) { return records ? Subscription::kRecords : Subscription::kView; }
-
 }  // namespace
 
 FetchSubscription::FetchSubscription(const Key& key, FetchSubscriptions& set, ShardId owner)
@@ -48,13 +46,20 @@ void FetchSubscription::drop_lookup() {
   lookup_users_ = 0;
 }
 
-void FetchSubscription::watch(PartitionWatch& watch, bool wants_records) {
-  watches_.push_back(watch);
-  want(wants_of(wants_records));
+// The load keeps a poll of many idle partitions from writing to cache lines that their owners read.
+void FetchSubscription::want_offset(int64_t offset) {
+  if (wanted_offset_.load() != offset) wanted_offset_.store(offset);
 }
 
-bool FetchSubscription::watch_standing(StandingWatch& watch, bool wants_records) {
-  want(wants_of(wants_records) | kListing);
+void FetchSubscription::watch(PartitionWatch& watch, int64_t offset) {
+  watches_.push_back(watch);
+  want_offset(offset);
+  want(kView);
+}
+
+bool FetchSubscription::watch_standing(StandingWatch& watch, int64_t offset) {
+  want_offset(offset);
+  want(kView | kListing);
   if (!is_current()) return false;
   watches_.push_front(watch);
   return true;
@@ -85,26 +90,23 @@ void FetchSubscription::drop_pins() {
 
 void FetchSubscription::on_changed(PartitionWatches& line) {
   outdate();
-  const Wants wants = take_wants();
-  owes_records_ = owes_records_ || (wants & kRecords) != 0;
-  if (wants != 0 && !refresh_.is_linked()) line.push_back(refresh_);
+  if (take_wants() && !std::exchange(owes_view_, true)) line.push_back(refresh_);
 }
 
 void FetchSubscription::on_refresh() {
+  const bool awaited = std::exchange(owes_view_, false) || is_wanted();
   refresh_.unlink();
-  const bool with_records = std::exchange(owes_records_, false) || (wants() & kRecords) != 0;
   if (!may_publish()) return;
   BrokerShard& here = owner();
   const FetchShard& fetches = static_cast<FetchSubscriptions&>(set()).shards_[here.shard.id()];
   Partition* partition = here.partitions->find(key_.topic_id, key_.index);
   const SubscribedView view = take_view(here, fetches, partition, key_);
   if (armed.is_linked() && unannounced_part(view) == unannounced_part(published_)) return;
-  const SubscribedView previous = std::exchange(published_, view);
+  published_ = view;
   if (view.serves && !armed.is_linked()) partition->watch_standing(armed, key_.reads_to == ReadsTo::kLogEnd);
   if (!view.serves && armed.is_linked()) outdate();
-  // The readers that have waited are at the previous limit.
-  if (with_records && view.plain && previous.serves && previous.limit.offset < view.limit.offset)
-    published_lookup_ = look_up_shared(here, fetches, key_, previous.limit.offset);
+  if (const int64_t offset = wanted_offset_.load(); awaited && view.plain && offset < view.limit.offset)
+    published_lookup_ = look_up_shared(here, fetches, key_, offset);
   publish();
 }
 
@@ -116,22 +118,20 @@ void FetchSubscription::unsubscribe() {
 // ---------------------------------------------------------------- FetchSubscriptions
 
 void FetchSubscriptions::note_lookup(FetchSubscription& holder) {
-  recent_.push_back(holder);
-  if (!timer_.active()) here().start_timer(timer_, kLookupIntervalNs);
+  holders_.add(holder);
+  if (!lookup_timer_.active()) here().start_timer(lookup_timer_, kLookupIntervalNs);
 }
 
-void FetchSubscriptions::on_timer() {
-  expired_.splice(expired_.end(), aging_);
-  aging_.swap(recent_);
-  if (!aging_.empty()) here().start_timer(timer_, kLookupIntervalNs);
+void FetchSubscriptions::age_lookups() {
+  if (holders_.age()) here().start_timer(lookup_timer_, kLookupIntervalNs);
   drop_expired();
 }
 
 void FetchSubscriptions::drop_expired() {
   WorkBudget& budget = here().shard.loop().budget();
-  for (WorkStep step(budget); !expired_.empty();) {
+  for (WorkStep step(budget); FetchSubscription* holder = holders_.expired();) {
     if (step.must_yield()) return budget.defer(drop_expired_);
-    expired_.front().drop_lookup();
+    holder->drop_lookup();
   }
 }
 

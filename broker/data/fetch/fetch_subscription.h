@@ -1,7 +1,8 @@
-// A FetchSubscription gives the fetches of one shard the offsets of a partition on another. If they wait for records,
-// the owner also looks those up once for all of them.
+// A FetchSubscription gives the fetches of one shard the offsets of a partition on another. If they wait,
+// the owner also looks the records up once for all of them.
 #pragma once
 
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 
@@ -46,11 +47,13 @@ class FetchSubscription final : public Subscription, public ListHook<SharedLooku
   // A reader is at the limit. If it alone has used the lookup, no other is likely to come.
   void note_reader_at_limit();
   void drop_lookup();
-  void watch(PartitionWatch& watch, bool wants_records);
+  // The next view comes with the records from the `offset` of the latest of these calls.
+  void watch(PartitionWatch& watch, int64_t offset);
   // Returns false, and links nothing, unless the view is current.
-  bool watch_standing(StandingWatch& watch, bool wants_records);
+  bool watch_standing(StandingWatch& watch, int64_t offset);
 
  private:
+  void want_offset(int64_t offset);
   void on_delivery() override;
   void on_listed() override;
   void drop_pins() override;
@@ -60,6 +63,7 @@ class FetchSubscription final : public Subscription, public ListHook<SharedLooku
   void on_changed(PartitionWatches& line);
 
   const Key key_;
+  std::atomic<int64_t> wanted_offset_ = INT64_MAX;
 
   // These belong to the origin.
   SubscribedView view_;
@@ -68,7 +72,7 @@ class FetchSubscription final : public Subscription, public ListHook<SharedLooku
   PartitionWatches watches_;
 
   // These belong to the owner. The origin copies the view and takes the lookup while it finishes a delivery.
-  bool owes_records_ = false;
+  bool owes_view_ = false;  // `refresh_` is in the line of the WatchTurns, or is being told.
   PartitionWatch refresh_;
   SubscribedView published_;
   SharedLookup published_lookup_;
@@ -87,17 +91,14 @@ class FetchSubscriptions final : public SubscriptionTable<FetchSubscription> {
 
  private:
   friend class FetchSubscription;
-  using Holders = IntrusiveList<FetchSubscription, SharedLookup>;
 
   void note_lookup(FetchSubscription& holder);
-  void on_timer();
+  void age_lookups();
   void drop_expired();
 
   const Sharded<const FetchShard>& shards_;
-  Holders recent_;
-  Holders aging_;
-  Holders expired_;
-  Timer timer_ = Timer::bind<&FetchSubscriptions::on_timer>(this);
+  AgingList<FetchSubscription, SharedLookup> holders_;
+  Timer lookup_timer_ = Timer::bind<&FetchSubscriptions::age_lookups>(this);
   DeferredWork drop_expired_ = DeferredWork::bind<&FetchSubscriptions::drop_expired>(this);
 };
 

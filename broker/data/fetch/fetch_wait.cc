@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <functional>
+#include <iterator>
 
 #include <boost/container_hash/hash.hpp>
 
@@ -27,10 +28,10 @@ bool serves_reads(const Partition& partition, bool leader_only) {
   return partition.is_leader() || (!leader_only && !partition.replica()->truncating());
 }
 
-// The other members take only a few values for one partition.
 size_t hash_value(const PartitionReader& reader) {
   size_t hash = std::hash<Uuid>{}(reader.topic_id);
-  boost::hash_combine(hash, reader.index);
+  for (const int32_t number : {reader.index, reader.current_leader_epoch, reader.last_fetched_epoch, reader.follower})
+    boost::hash_combine(hash, number);
   boost::hash_combine(hash, reader.follower_epoch);
   return hash;
 }
@@ -53,11 +54,16 @@ std::optional<PartitionView> view_for(const BrokerShard& here, const FetchWait& 
   return wait.subscription->view();
 }
 
-void watch_for(const BrokerShard& here, const FetchWait& wait, PartitionWatch& watch, bool wants_records) {
-  if (wait.subscription != nullptr) return wait.subscription->watch(watch, wants_records);
-  Partition& partition = *here.partitions->find(wait.reader.topic_id, wait.reader.index);
-  if (wait.reader.reads_to == ReadsTo::kLogEnd) return partition.watch_log_end(watch);
-  partition.watch(watch);
+bool watch_for(const BrokerShard& here, const FetchWait& wait, PartitionWatch& watch) {
+  if (wait.subscription != nullptr) {
+    wait.subscription->watch(watch, wait.fetch_offset);
+  } else {
+    Partition& partition = *here.partitions->find(wait.reader.topic_id, wait.reader.index);
+    wait.reader.reads_to == ReadsTo::kLogEnd ? partition.watch_log_end(watch) : partition.watch(watch);
+  }
+  // The list is circular, so both neighbors of a sole watch are its head.
+  const auto linked = PartitionWatches::s_iterator_to(watch);
+  return std::prev(linked) != std::next(linked);
 }
 
 FetchProgress progress_of(const PartitionView& view, const FetchWait& wait) {

@@ -60,8 +60,8 @@ struct FetchWait {
 // Returns the newest view that the origin has, or nothing if none is as new as the read.
 std::optional<PartitionView> view_for(const BrokerShard& here, const FetchWait& wait);
 // Links a watch that is told when there may be a newer view. The view must serve, if there is one.
-// `wants_records` says that any record will end the wait.
-void watch_for(const BrokerShard& here, const FetchWait& wait, PartitionWatch& watch, bool wants_records);
+// Returns whether another reader watches the same partition.
+bool watch_for(const BrokerShard& here, const FetchWait& wait, PartitionWatch& watch);
 
 struct FetchProgress {
   uint64_t bytes = 0;          // between the start and the limit

@@ -161,10 +161,10 @@ void SessionWatches::arm(FetchSlot& slot, Partition& partition) {
   slot.caught_up = true;
 }
 
-void SessionWatches::arm(FetchSlot& slot, bool wants_records) {
+void SessionWatches::arm(FetchSlot& slot) {
   Member& member = members_[slot.member];
   member.unlink();
-  slot.caught_up = slot.subscription->watch_standing(member, wants_records);
+  slot.caught_up = slot.subscription->watch_standing(member, slot.fetch_offset);
 }
 
 void SessionWatches::on_changed(StandingWatch& watch, PartitionWatches& line) {

@@ -68,7 +68,7 @@ class SessionWatches {
   std::optional<ShardId> only_idle_shard() const;
   // These link the standing watch of a slot whose read has found nothing to do. The second uses its subscription.
   void arm(FetchSlot& slot, Partition& partition);
-  void arm(FetchSlot& slot, bool wants_records);
+  void arm(FetchSlot& slot);
   // Adds the slot of one idle partition that has changed, and returns it. Returns null if there is none.
   FetchSlot* add_changed(Request& request);
   // Links a watch that is told once, when an idle partition changes. add_changed() must have returned null.

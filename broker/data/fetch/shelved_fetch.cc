@@ -51,17 +51,15 @@ void ShelvedFetch::shelve(BrokerShard& here, Request& request, const Wait& wait,
   ++here.delayed_fetches;
   ++here.fetch_watches;
   here.shard.loop().timers().start(fetch->timer_, wait.deadline_ns);
-  fetch->watch();
+  watch_for(here, fetch->wait_, fetch->watch_);
 }
-
-void ShelvedFetch::watch() { watch_for(here_, wait_, watch_, /*wants_records=*/enough_bytes_ <= 1); }
 
 void ShelvedFetch::on_moved(void* self) {
   auto* fetch = static_cast<ShelvedFetch*>(self);
   const std::optional<PartitionView> view = view_for(fetch->here_, fetch->wait_);
   const FetchProgress progress = view ? progress_of(*view, fetch->wait_) : FetchProgress();
   if (progress.answer_now || progress.bytes >= fetch->enough_bytes_) return fetch->unshelve();
-  fetch->watch();
+  watch_for(fetch->here_, fetch->wait_, fetch->watch_);
 }
 
 // Many may be due at the same time.

@@ -43,7 +43,6 @@ class ShelvedFetch final : public InFlight {
   ~ShelvedFetch() = default;
 
   uint8_t* bytes() { return reinterpret_cast<uint8_t*>(this + 1); }
-  void watch();
   static void on_moved(void* self);
   void expire();
   void unshelve();

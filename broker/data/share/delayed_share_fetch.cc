@@ -45,10 +45,6 @@ void DelayedShareFetch::start(std::span<ShareSlot> slots, size_t first) {
   visit(home_.here().shard, parts_);
 }
 
-ShareSubscription::Key DelayedShareFetch::key_of(const ShareSlot& slot) const {
-  return {.group_id = limits_.group_id, .id = slot.id, .min_bytes = std::max<uint64_t>(min_bytes_, 1)};
-}
-
 void DelayedShareFetch::choose_slots() {
   for (ShareSlot& slot : slots_) {
     if (slot.shard == kNoShard) continue;

@@ -71,7 +71,7 @@ class DelayedShareFetch {
 
   // These run on the origin shard.
   [[nodiscard]] bool is_remote(const ShareSlot& slot) const { return slot.shard != request_.home(); }
-  [[nodiscard]] ShareSubscription::Key key_of(const ShareSlot& slot) const;
+  [[nodiscard]] ShareSubscription::Key key_of(const ShareSlot& slot) const { return {limits_.group_id, slot.id}; }
   void choose_slots();
   void on_returned(Shard& home);
   void subscribe();

@@ -1,7 +1,9 @@
 #include "broker/data/share/share_subscription.h"
 
+#include <algorithm>
 #include <boost/container_hash/hash.hpp>
 #include <functional>
+#include <utility>
 
 #include "broker/data/share/share_partition.h"
 #include "broker/data/share/share_shard.h"
@@ -11,14 +13,13 @@ namespace pelton::broker::share {
 size_t hash_value(const ShareSubscription::Key& key) {
   size_t hash = std::hash<std::string_view>{}(key.group_id) ^ std::hash<Uuid>{}(key.id.topic_id);
   boost::hash_combine(hash, key.id.index);
-  boost::hash_combine(hash, key.min_bytes);
   return hash;
 }
 
 ShareSubscription::ShareSubscription(const Key& key, ShareShard& origin, ShardId owner)
     : Subscription(origin.subscriptions(), owner),
       group_id_(key.group_id),
-      key_{.group_id = group_id_, .id = key.id, .min_bytes = key.min_bytes},
+      key_{.group_id = group_id_, .id = key.id},
       owner_shard_(origin.all()[owner]) {
   armed.owner = this;
   armed.changed = [](StandingWatch& watch, PartitionWatches&) {
@@ -29,23 +30,36 @@ ShareSubscription::ShareSubscription(const Key& key, ShareShard& origin, ShardId
 // ---------------------------------------------------------------- the origin
 
 void ShareSubscription::wait(ShareWaiter& waiter) {
+  const uint64_t bytes = std::max<uint64_t>(waiter.min_bytes, 1);
+  const bool lowers = bytes < least_bytes_.load();
+  if (lowers || waiters_.empty()) least_bytes_.store(bytes);
   waiter.min_bytes == 0 ? waiters_.push_front(waiter) : waiters_.push_back(waiter);
   want(kView);
+  if (lowers) renew();
 }
 
 void ShareSubscription::on_delivery() {
   const bool offered = offers_;
   finish_delivery();
-  const auto wake_first = [this] {
-    ShareWaiter& first = waiters_.front();
-    waiters_.pop_front();
-    if (!waiters_.empty()) expect(kView);  // The visit refreshes the subscription.
-    first.wake();
-  };
+  if (offered && waiters_.empty()) return renew();  // This declines the offer.
+  if (offered) return send_to_owner(least_demanding());
   // A fetch with a min_bytes of 0 only waits until the share partition is ready.
-  if (!waiters_.empty() && (offered || waiters_.front().min_bytes == 0)) return wake_first();
-  if (offered) return renew();  // This declines the offer.
+  while (!waiters_.empty() && waiters_.front().min_bytes == 0) send_to_owner(waiters_.front());
   if (!waiters_.empty()) want(kView);
+}
+
+ShareWaiter& ShareSubscription::least_demanding() {
+  ShareWaiter* least = &waiters_.front();
+  for (auto at = waiters_.begin(); at != waiters_.end() && least->min_bytes > least_bytes_.load(); ++at)
+    if (at->min_bytes < least->min_bytes) least = &*at;
+  least_bytes_.store(std::max<uint64_t>(least->min_bytes, 1));
+  return *least;
+}
+
+void ShareSubscription::send_to_owner(ShareWaiter& waiter) {
+  waiter.unlink();
+  if (!waiters_.empty()) expect(kView);  // The visit refreshes the subscription.
+  waiter.wake();
 }
 
 // ---------------------------------------------------------------- the owner
@@ -58,7 +72,8 @@ void ShareSubscription::on_refresh() {
     return;
   }
   shared->end_offer(*this);
-  min_bytes = shared->is_ready() ? key_.min_bytes : 0;
+  const uint64_t bytes = shared->is_ready() ? least_bytes_.load() : 0;
+  if (bytes < std::exchange(min_bytes, bytes)) ShareWaiter::unlink();
   if (!ShareWaiter::is_linked()) shared->wait(*this);
   if (armed.is_linked() || !may_publish() || !shared->watch_if_idle(armed)) return;
   offers_ = false;
@@ -67,7 +82,7 @@ void ShareSubscription::on_refresh() {
 
 bool ShareSubscription::wake() {
   outdate();
-  if (take_wants() == 0 || !may_publish()) return false;
+  if (!take_wants() || !may_publish()) return false;
   offers_ = true;
   publish();
   return true;

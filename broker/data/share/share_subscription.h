@@ -2,9 +2,11 @@
 //
 // Its view only says that there is nothing to acquire. It also has a place in the share partition's queue of waiters.
 // When its turn comes, the owner *offers* the records, and the origin wakes one fetch, which visits the owner. Until
-// then, or until the origin declines, the share partition wakes nobody else. One record therefore wakes one shard.
+// then, or until the origin declines, the share partition wakes nobody else. A record therefore wakes one shard, and
+// those before it in the queue whose fetches have ended meanwhile.
 #pragma once
 
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <string>
@@ -23,7 +25,6 @@ class ShareSubscription final : public Subscription, private ShareWaiter {
   struct Key {
     std::string_view group_id;
     PartitionId id;
-    uint64_t min_bytes = 1;
 
     friend bool operator==(const Key&, const Key&) = default;
   };
@@ -39,6 +40,8 @@ class ShareSubscription final : public Subscription, private ShareWaiter {
 
  private:
   void on_delivery() override;
+  ShareWaiter& least_demanding();
+  void send_to_owner(ShareWaiter& waiter);
 
   void on_refresh() override;
   bool wake() override;
@@ -47,6 +50,7 @@ class ShareSubscription final : public Subscription, private ShareWaiter {
   const std::string group_id_;
   const Key key_;
   ShareShard& owner_shard_;
+  std::atomic<uint64_t> least_bytes_ = 1;  // No waiter of the origin needs fewer bytes. Only the origin writes it.
   IntrusiveList<ShareWaiter, ShareWaiter> waiters_;  // They belong to the origin.
   bool offers_ = false;                              // It travels with the delivery.
 };

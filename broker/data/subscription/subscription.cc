@@ -26,6 +26,7 @@ void Subscription::expect(Wants wants) {
 }
 
 void Subscription::renew() {
+  if (ending_) return;
   if ((wants_.fetch_or(kRenewal) & kRenewal) == 0) set_.here().shard.send(owner_id_, renewal_);
 }
 
@@ -39,10 +40,10 @@ void Subscription::outdate() {
   version_.fetch_add(1);
 }
 
-Subscription::Wants Subscription::take_wants() {
-  const Wants taken = wants_.fetch_and(kRenewal) & ~kRenewal;
+bool Subscription::take_wants() {
+  const Wants taken = wants_.fetch_and(kRenewal);
   if ((taken & kListing) != 0) set_.list_as_changed(*this);
-  return taken;
+  return (taken & kView) != 0;
 }
 
 void Subscription::publish() {

@@ -25,8 +25,7 @@ class Subscription : public ListHook<SubscriptionSet> {
   // The origin asks for these until the next change.
   using Wants = uint8_t;
   static constexpr Wants kView = 1;
-  static constexpr Wants kRecords = 2;
-  static constexpr Wants kListing = 4;  // See SubscriptionSet::notice_changes().
+  static constexpr Wants kListing = 2;  // See SubscriptionSet::notice_changes().
 
   Subscription(SubscriptionSet& set, ShardId owner) : set_(set), owner_id_(owner) {}
   Subscription(const Subscription&) = delete;
@@ -67,9 +66,9 @@ class Subscription : public ListHook<SubscriptionSet> {
   virtual void unsubscribe() = 0;
   // Unlinks `armed`, so that further changes cost nothing.
   void outdate();
-  // Call it after outdate(). Unless it returns 0, the origin awaits a delivery, but one that is in flight will do.
-  Wants take_wants();
-  [[nodiscard]] Wants wants() const { return wants_.load() & ~kRenewal; }
+  // Call it after outdate(). If it returns true, the origin awaits a delivery, but one that is in flight will do.
+  bool take_wants();
+  [[nodiscard]] bool is_wanted() const { return (wants_.load() & kView) != 0; }
   // Returns false while the origin has not finished the previous delivery.
   [[nodiscard]] bool may_publish() const { return !delivering_.load(); }
   // Sends the view that the subclass has stored. It stays current only if `armed` is linked.
@@ -84,7 +83,7 @@ class Subscription : public ListHook<SubscriptionSet> {
   friend class SubscriptionSet;
   template <class T>
   friend class SubscriptionRef;
-  static constexpr Wants kRenewal = 8;  // `renewal_` is in flight.
+  static constexpr Wants kRenewal = 4;  // `renewal_` is in flight.
 
   void acquire();
   void release();
@@ -104,6 +103,7 @@ class Subscription : public ListHook<SubscriptionSet> {
 
   // These belong to the origin.
   bool expects_ = false;  // A delivery will follow the next change, or is already due.
+  bool ending_ = false;   // The owner has been asked to unsubscribe it, and must not get it again.
   uint32_t users_ = 0;
   uint64_t received_version_ = 0;
 

@@ -34,22 +34,14 @@ void SubscriptionSet::take_listed() {
 }
 
 void SubscriptionSet::note_unused(Subscription& subscription) {
-  recent_.push_back(subscription);
+  unused_.add(subscription);
   if (!timer_.active()) here_.start_timer(timer_, kExpiryIntervalNs);
   if (!end_unused_.pending() && is_over_budget()) here_.shard.loop().budget().defer(end_unused_);
 }
 
 void SubscriptionSet::on_timer() {
-  expired_.splice(expired_.end(), aging_);
-  aging_.swap(recent_);
-  if (!aging_.empty()) here_.start_timer(timer_, kExpiryIntervalNs);
+  if (unused_.age()) here_.start_timer(timer_, kExpiryIntervalNs);
   end_unused();
-}
-
-Subscription* SubscriptionSet::next_to_end() {
-  if (!expired_.empty()) return &expired_.front();
-  List& oldest = aging_.empty() ? recent_ : aging_;
-  return !oldest.empty() && is_over_budget() ? &oldest.front() : nullptr;
 }
 
 // The call follows a renewal that is in flight, and its reply follows the last delivery.
@@ -57,11 +49,12 @@ void SubscriptionSet::end_unused() {
   constexpr size_t kCost = 4;
   std::map<ShardId, std::vector<std::unique_ptr<Subscription>>> by_owner;
   WorkBudget& budget = here_.shard.loop().budget();
-  for (WorkStep step(budget); Subscription* subscription = next_to_end();) {
+  for (WorkStep step(budget); Subscription* subscription = is_over_budget() ? unused_.oldest() : unused_.expired();) {
     if (step.must_yield(kCost)) {
       budget.defer(end_unused_);
       break;
     }
+    subscription->ending_ = true;
     subscription->unlink();
     ending_.push_back(*subscription);
     by_owner[subscription->owner_id_].push_back(extract(*subscription));

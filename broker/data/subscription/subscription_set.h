@@ -2,6 +2,7 @@
 //
 // An unused subscription expires after 30 to 60 s, or at once if the set is over its budget. One that a fetch uses does
 // not expire. It is about as large as that fetch's own state for the partition, so request memory bounds those.
+// Sessions keep subscriptions between their fetches only within the budget.
 //
 // The set belongs to the origin shard, and outlives its requests and sessions.
 #pragma once
@@ -11,6 +12,7 @@
 #include <cstddef>
 #include <memory>
 
+#include "broker/data/subscription/aging_list.h"
 #include "broker/data/subscription/subscription.h"
 #include "reactor/core/shared_budget.h"
 #include "reactor/core/timer_wheel.h"
@@ -44,7 +46,6 @@ class SubscriptionSet {
 
  private:
   friend class Subscription;
-  using List = IntrusiveList<Subscription, SubscriptionSet>;
 
   virtual std::unique_ptr<Subscription> extract(Subscription& subscription) = 0;
 
@@ -52,16 +53,13 @@ class SubscriptionSet {
   void take_listed();
   void note_unused(Subscription& subscription);
   void on_timer();
-  Subscription* next_to_end();
   void end_unused();
 
   BrokerShard& here_;
   BudgetAccount bytes_;
-  // The timer moves the unused subscriptions from each of these lists to the next.
-  List recent_;
-  List aging_;
-  List expired_;
-  List ending_;  // They have left the table, and their owners are unlinking them.
+  AgingList<Subscription, SubscriptionSet> unused_;
+  IntrusiveList<Subscription, SubscriptionSet>
+      ending_;  // They have left the table, and their owners are unlinking them.
   Timer timer_ = Timer::bind<&SubscriptionSet::on_timer>(this);
   DeferredWork end_unused_ = DeferredWork::bind<&SubscriptionSet::end_unused>(this);
   alignas(64) std::atomic<Subscription*> listed_ = nullptr;  // It is the top of a stack that the owners push onto.

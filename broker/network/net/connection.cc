@@ -159,7 +159,6 @@ void Connection::count_load(const proto::RequestHead& head, size_t frame_bytes, 
   TrafficMeter& meter = affinity_.meter();
   meter.count_request(frame_bytes);
   if (proto::ApiKey{head.api_key} == proto::ApiKey::kProduce) meter.count_produce(frame_bytes, took_ns);
-  if (proto::ApiKey{head.api_key} == proto::ApiKey::kFetch) meter.count_fetch();
   if (here_.shard.loop().now_ns() - meter.began_ns() < ShardAffinity::kIntervalNs) return;
   if (waits_to_move() || ends() || awaits_login()) return;
   fit_socket_buffer(affinity_.end_interval());

@@ -41,7 +41,7 @@ Traffic TrafficMeter::read(uint64_t now_ns) const {
           .validation_ns = validation_ns_per_kib_ == UINT32_MAX ? 0 : received_bytes_ * validation_ns_per_kib_ / 1024,
           .requests = requests_,
           .receives = receives_,
-          .fetches = fetches_};
+          .shared_wait = shared_wait_};
 }
 
 void ConnectionLoad::add(const Traffic& traffic, bool encrypted) {
@@ -51,7 +51,7 @@ void ConnectionLoad::add(const Traffic& traffic, bool encrypted) {
   work = averaged_load(work, bytes_ns + traffic.validation_ns + traffic.receives * kReceiveCostNs, traffic.duration_ns);
   forwarding = averaged_load(forwarding, traffic.requests * kForwardCostNs, traffic.duration_ns);
   const uint64_t threshold = std::max<uint64_t>(forwarding, kMinHeavyLoad);
-  reader = traffic.fetches;
+  reader = reader || traffic.shared_wait;
   heavy = work > (heavy ? threshold / 2 : threshold);
 }
 

@@ -18,7 +18,7 @@ struct Traffic {
   uint64_t validation_ns = 0;  // The time for the checksums and the decompression of produced batches.
   uint32_t requests = 0;
   uint32_t receives = 0;
-  bool fetches = false;
+  bool shared_wait = false;  // A fetch has waited for the same partition as another reader.
 };
 
 class TrafficMeter {
@@ -31,7 +31,7 @@ class TrafficMeter {
     received_bytes_ += bytes;
   }
   void count_produce(size_t bytes, uint64_t handler_ns);
-  void count_fetch() { fetches_ = true; }
+  void count_shared_wait() { shared_wait_ = true; }
   void count_response(uint64_t bytes) { sent_bytes_ += bytes; }
   [[nodiscard]] uint64_t began_ns() const { return began_ns_; }
   [[nodiscard]] Traffic read(uint64_t now_ns) const;
@@ -42,7 +42,7 @@ class TrafficMeter {
   uint64_t sent_bytes_ = 0;
   uint32_t requests_ = 0;
   uint32_t receives_ = 0;
-  bool fetches_ = false;
+  bool shared_wait_ = false;
   uint32_t validation_ns_per_kib_ = UINT32_MAX;  // The minimum ignores requests during which the shard was preempted.
 };
 
@@ -51,7 +51,7 @@ struct ConnectionLoad {
   uint32_t work = 0;
   uint32_t forwarding = 0;  // The load that forwarding all its requests to another shard adds.
   bool heavy = false;       // The work costs more than the forwarding.
-  bool reader = false;      // It fetches, and can share the forwarding with other readers of its shard.
+  bool reader = false;  // It has waited beside other readers since it was last idle, so it can share the forwarding.
 
   void add(const Traffic& traffic, bool encrypted);
 };
@@ -88,7 +88,7 @@ class LoadEntry {
 struct Neighbours {
   uint64_t load = 0;
   size_t connections = 0;
-  uint64_t readers = 0;  // The load of all readers there, whichever partitions they use.
+  uint64_t readers = 0;  // The load of the connections there that have ConnectionLoad::reader set.
 };
 
 // `alternative` is the load of the least loaded other shard. There is a gap between the two conditions, so that a

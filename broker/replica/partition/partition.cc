@@ -292,13 +292,13 @@ void Partition::on_written() {
   }
   // Other shards must learn of the change before a producer does.
   if (replica_ || !synced_policy()) advance_high_watermark();
+  // Followers read the batches now, so that their syncs overlap with the leader's.
+  if (replica_ || synced_policy()) watch_turns_.tell(log_end_watches_);
   wake_up_to(written_waiters_, log_->written_end().offset);
   if (!replica_ && !synced_policy()) return;
   wake_up_to(resigned_waiters_, log_->written_end().offset, proto::ErrorCode::kNotLeaderOrFollower);
   // The topic may have stopped being synced since wait_durable() was called.
   if (!synced_policy() && !synced_waiters_.empty()) log_->request_sync();
-  // Followers read the batches now, so that their syncs overlap with the leader's.
-  watch_turns_.tell(log_end_watches_);
 }
 
 void Partition::on_synced() {

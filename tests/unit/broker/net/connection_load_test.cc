@@ -72,7 +72,7 @@ class Placement : public testing::Test, public test::ServedBroker {
     ShardAffinity& affinity = *consumer.affinity;
     affinity.meter().count_receive();
     affinity.meter().count_request(100);
-    affinity.meter().count_fetch();
+    if (share_a_partition_) affinity.meter().count_shared_wait();
     affinity.meter().count_response(bytes);
     if (affinity.note_target(consumer.target, RequestWork::kPartitions) && affinity.try_join(Pace::kBusy)) {
       migrate(consumer);
@@ -107,6 +107,7 @@ class Placement : public testing::Test, public test::ServedBroker {
   uint64_t frozen_ns_ = 0;
   uint64_t ahead_ns_ = 0;
   int migrations_ = 0;
+  bool share_a_partition_ = true;
 };
 
 TEST_F(Placement, ALoneHeavyConsumerJoinsItsPartition) {
@@ -162,6 +163,13 @@ TEST_F(Placement, ACrowdOfLightConsumersSpreadsAndSettles) {
   run(200, 4, kSmall);
   EXPECT_LE(std::ranges::max(counts()), 200 * 2 / kShards);
   EXPECT_LE(migrations_, 10);
+}
+
+TEST_F(Placement, LightConsumersOfDifferentPartitionsStayWithThem) {
+  share_a_partition_ = false;
+  add(200, 2, 2);
+  run(50, 4, kSmall);
+  EXPECT_EQ(migrations_, 0);
 }
 
 TEST_F(Placement, TheLoadOfIdleConnectionsExpires) {
