@@ -100,7 +100,7 @@ class SubscriptionTable : public SubscriptionSet {
 
   struct ByKey {
     using is_transparent = void;
-    static const Key& key(const Key& itself) { return itself; }
+    static Key key(const Key& itself) { return itself; }
     static const Key& key(const std::unique_ptr<T>& subscription) { return subscription->key(); }
     size_t operator()(const auto& one) const { return hash_value(key(one)); }
     bool operator()(const auto& one, const auto& other) const { return key(one) == key(other); }
