@@ -25,6 +25,7 @@ class SubscriptionSet {
   SubscriptionSet(BrokerShard& here, SharedBudget& budget) : here_(here), bytes_(budget) {}
   SubscriptionSet(const SubscriptionSet&) = delete;
   SubscriptionSet& operator=(const SubscriptionSet&) = delete;
+  virtual ~SubscriptionSet() = default;
 
   [[nodiscard]] BrokerShard& here() const { return here_; }
   [[nodiscard]] size_t bytes() const { return bytes_.used(); }
@@ -37,8 +38,6 @@ class SubscriptionSet {
   }
 
  protected:
-  ~SubscriptionSet() = default;
-
   void charge(size_t bytes) { bytes_.add(bytes); }
   void discharge(size_t bytes) { bytes_.subtract(bytes); }
   static void drop_pins_of(Subscription& subscription) { subscription.drop_pins(); }
@@ -71,7 +70,6 @@ class SubscriptionTable : public SubscriptionSet {
  public:
   using Key = T::Key;
   using SubscriptionSet::SubscriptionSet;
-  virtual ~SubscriptionTable() = default;
 
   [[nodiscard]] size_t size() const { return table_.size(); }
 
