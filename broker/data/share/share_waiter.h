@@ -1,3 +1,4 @@
+// ShareWaiter is an entry in the wait queue of a share partition.
 #pragma once
 
 #include <cstdint>

@@ -87,7 +87,8 @@ SimDisk::FilePtr SimDisk::make_file(bool is_directory) {
 
 // The trace identifies files by number. This line is only printed, and does not change the trace's hash.
 void SimDisk::print_name(const SimFile& file, const std::string& path) const {
-  if (world_.prints_trace()) std::printf("%12s file %llu is %s\n", "", static_cast<unsigned long long>(file.id()), path.c_str());
+  if (!world_.prints_trace()) return;
+  std::printf("%12s file %llu is %s\n", "", static_cast<unsigned long long>(file.id()), path.c_str());
 }
 
 Result<SimDisk::Place> SimDisk::find(const std::string& path) const {
