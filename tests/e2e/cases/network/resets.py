@@ -7,7 +7,8 @@ import random
 import threading
 import time
 
-from tests.e2e.case import case, expect, expect_equal
+from tests.e2e.case import case, expect, expect_equal, expect_growth_below
+from tests.support import brokers
 from tests.support.connection import Connection
 from tests.support.kafka_codec import batch
 from tests.support.known_log import KnownLog, SlowReader, read_whole
@@ -65,7 +66,10 @@ def _rounds(context, path, count):
     expect(min(verified) > 0, f"times the clients beside have read their log: {verified}")
     _wait_for_descriptors(broker, opened + 4)
     grown = (broker.rss_bytes() - resident) / _MIB
-    expect(grown < 24, f"resident memory grew by {grown:.0f} MiB")
+    if brokers.sanitized():
+        context.note("the memory is not checked, because the sanitizer keeps freed buffers")
+    else:
+        expect_growth_below(grown, 24)
     with Connection(broker.port) as connection:
         for partition in (0, 1):
             answer = connection.produce(topic_id, partition, batch([(b"k", b"v")]))
