@@ -178,6 +178,8 @@ std::optional<Uuid> DirectoryAssigner::check_in_cluster(const ReplicaKey& key, P
   const ElectionVerdict verdict =
       partition != nullptr ? guard_->judge(*partition, info, move_target) : guard_->judge_uncreated(key, info);
   if (verdict.check_again) to_watch_.insert(key);
+  // Until its refill begins, a lost log looks like one on a failed disk, for which /caught-up does not wait.
+  if (!ready_ && waits_for_logs_ && guard_->refills().is_undecided(key)) unopened_.insert(key);
   if (!verdict.electable) return verdict.assign;
   const Uuid wanted = own_directory(key, *partition);
   if (wanted != info.directory) {

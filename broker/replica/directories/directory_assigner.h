@@ -59,7 +59,8 @@ class DirectoryAssigner final : private ReplicaListener {
   bool has_catalog_ = false;
   std::set<ReplicaKey> to_check_;
   std::set<ReplicaKey> to_repeat_;
-  std::set<ReplicaKey> unopened_;
+  std::set<ReplicaKey>
+      unopened_;  // These delay readiness: their logs are not open, or their refills have yet to begin.
   std::set<ReplicaKey> to_watch_;  // These are checked every second too, but they do not delay readiness.
   std::set<ReplicaKey> to_elect_;  // These have become electable, and their partition may have no leader.
   std::optional<DirectoryAssignment> anticipated_;

@@ -26,6 +26,7 @@ class ElectionGuard {
   // Judges an assigned replica whose log has not been created.
   ElectionVerdict judge_uncreated(const ReplicaKey& key, const PartitionInfo& info);
   void forget_uncreated(const ReplicaKey& key) { uncreated_since_ns_.erase(key); }
+  [[nodiscard]] const Refills& refills() const { return refills_; }
   RemovedReplicas& removed() { return removed_; }
   // Returns whether the controller could elect this broker without an unclean election if its directory were online.
   [[nodiscard]] bool is_candidate(const PartitionInfo& info) const;

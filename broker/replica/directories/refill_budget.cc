@@ -111,6 +111,16 @@ void RefillBudget::cancel(Partition& partition) {
   if (!partition.replica()->condition().verified()) watch(partition);
 }
 
+bool RefillBudget::is_measuring(const ReplicaKey& key) const {
+  const auto found = entries_.find(key);
+  return found != entries_.end() && found->second.stage == Stage::kWaiting && found->second.log_bytes < 0;
+}
+
+void RefillBudget::on_old_copy_deleted(const ReplicaKey& key) {
+  const auto found = entries_.find(key);
+  if (found != entries_.end() && found->second.stage == Stage::kCopying) await_deletion(found->second);
+}
+
 void RefillBudget::on_discarded(const ReplicaKey& key) {
   Entry& entry = entries_.at(key);
   entry.stage = Stage::kCopying;
@@ -212,11 +222,7 @@ bool RefillBudget::update(const ReplicaKey& key, Entry& entry, const FileSystemS
     entry.measure_ns = UINT64_MAX;
   }
   if (entry.kept_bytes == 0) entry.temporary = false;
-  if (partition->replica()->condition().verified()) {
-    // The next refill waits for this space, instead of deleting its own old copy early.
-    if (entry.stage == Stage::kCopying) await_deletion(entry);
-    return entry.temporary;
-  }
+  if (partition->replica()->condition().verified()) return entry.temporary && entry.stage == Stage::kDeleting;
   if (entry.min_free < 0) entry.min_free = static_cast<int64_t>(storage::headroom_bytes(space));
   limit_copy(*partition, *info, entry, static_cast<int64_t>(space.usable_bytes) - entry.min_free, copies);
   return true;

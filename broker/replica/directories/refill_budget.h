@@ -27,7 +27,11 @@ class RefillBudget {
   std::optional<storage::LogRemoval::Files> request(Partition& partition, bool temporary);
   // Takes back a request, if there is one.
   void cancel(Partition& partition);
+  // Returns whether a request waits only for the first measurement of its disk.
+  [[nodiscard]] bool is_measuring(const ReplicaKey& key) const;
   void on_discarded(const ReplicaKey& key);
+  // The old copy is being deleted. The next refill waits for that space, instead of deleting its own old copy early.
+  void on_old_copy_deleted(const ReplicaKey& key);
   // Call it once for each unverified copy. It may continue the refill of an earlier process.
   void watch(Partition& partition);
 

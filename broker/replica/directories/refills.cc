@@ -127,6 +127,7 @@ void Refills::finish(Partition& partition) {
   for (storage::LogDir* directory : here_.log_dirs.online()) {
     here_.partitions->remover().removal().delete_refilled(*directory, partition.id(), partition.topic_id());
   }
+  budget_.on_old_copy_deleted({partition.topic_id(), partition.id().partition});
 }
 
 }  // namespace pelton::broker

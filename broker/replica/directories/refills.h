@@ -21,6 +21,8 @@ class Refills {
   RefillStep advance(Partition& partition, const PartitionInfo& info, const ReplicaStanding& standing);
   // Returns whether a late fetch of a replaced copy could claim records that this copy lacks.
   [[nodiscard]] bool is_behind_replaced_copy(Partition& partition) const;
+  // Returns whether it is still unknown if the replica's refill has room.
+  [[nodiscard]] bool is_undecided(const ReplicaKey& key) const { return budget_.is_measuring(key); }
   // Call it when an unverified copy has rejoined the ISR.
   void finish(Partition& partition);
 

@@ -221,14 +221,12 @@ proto::ErrorCode Cluster::hand_over(int32_t id, const Route& route) {
   broker::Partition* partition = replica(id, route);
   if (partition == nullptr) return proto::ErrorCode::kNotLeaderOrFollower;
   report.note(fmt::format("broker {} is asked to hand {}-{} over", id, route.topic, route.partition));
+  return broker::request_handover(shard_of(id, route), *partition);
+}
+
+broker::BrokerShard& Cluster::shard_of(int32_t id, const Route& route) {
   BrokerProcess& process = machine(id).process;
-  for (ShardId shard = 0; shard < process.shard_count(); ++shard) {
-    broker::BrokerShard& here = process.shard(shard);
-    if (here.partitions->find(partition->topic_id(), route.partition) == partition) {
-      return broker::request_handover(here, *partition);
-    }
-  }
-  return proto::ErrorCode::kNotLeaderOrFollower;
+  return process.shard(process.shard(0).catalog->find_partition(route.topic, route.partition)->shard);
 }
 
 void Cluster::run_for(uint64_t duration_ns) {

@@ -57,6 +57,8 @@ class Cluster {
   std::vector<BrokerProcess*> processes();
   // Returns null unless the broker runs and has an open, healthy log of the partition.
   broker::Partition* replica(int32_t id, const Route& route);
+  // The broker has to run, and to know the partition.
+  broker::BrokerShard& shard_of(int32_t id, const Route& route);
   // Describes a broker or partition that is not fully replicating, or returns an empty text.
   std::string degradation();
 

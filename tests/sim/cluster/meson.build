@@ -208,6 +208,8 @@ foreach name : [
   'reload_waits_for_a_spare_replica',
   'waiting_reader_causes_a_reload',
   'dead_disk_leaves_the_isr',
+  'new_disk_is_reported_before_unfencing',
+  'refill_follows_one_that_kept_its_old_copy',
   'removed_replica_waits_for_a_copy',
   'removed_replica_keeps_its_gap',
   'removed_replica_keeps_what_others_lack',

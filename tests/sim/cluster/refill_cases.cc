@@ -6,6 +6,8 @@
 #include <string>
 #include <vector>
 
+#include "broker/core/shard/broker_shard.h"
+#include "broker/replica/partition/partition_set.h"
 #include "broker/replica/partition/replica.h"
 #include "tests/sim/cluster/directed_cases.h"
 #include "tests/sim/cluster/replica_checks.h"
@@ -205,6 +207,47 @@ void refill_without_an_old_copy_leaves_space(Script& s) {
   compare_replicas(s);
 }
 
+// Otherwise /caught-up would take the replica for one on a failed disk, and let a rolling restart continue.
+void new_disk_is_reported_before_unfencing(Script& s) {
+  s.create();
+  s.commit("a");
+  s.shut_down(3);
+  SimDisk& disk = s.machine(3).disk;
+  disk.wipe();
+  s.cut(3, {1});
+  disk.faults.slow_work = 1;
+  s.start(3);
+  s.await("the unfencing", [&] { return s.controller.is_active(3); });
+  s.require(s.state().directories.at(3) == broker::kIncompleteDirectoryId, "the metadata shows the refill");
+  disk.faults = {};
+  s.mend(3, {1});
+  s.require_log("a");
+}
+
+// The first refill copies a gap, so it keeps the old copy. The second one must not wait for the deletion of that copy.
+void refill_follows_one_that_kept_its_old_copy(Script& s) {
+  s.create({{"cleanup.policy", "compact"},
+            {"internal.segment.bytes", "150"},
+            {"delete.retention.ms", "1000"},
+            {"min.cleanable.dirty.ratio", "0"}});
+  for (const char letter : std::string("abcdefgh")) s.commit({&letter, 1});
+  s.shut_down(3);
+  overwrite_key_for(s, 5 * kSecond);
+  for (const int32_t id : {2, 1}) s.shut_down(id);
+  s.remove_segment(1, s.route, s.segments(1, s.route).at(1));
+  s.cut(2, {1, 3});
+  start_and_await(s, 1);
+  start_and_await(s, 3);
+  s.await("the first refill", [&] { return old_copies(s, 3) == 1 && has(s.state().isr, 3); });
+  s.run_for(2 * kSecond);
+  s.require(s.replica(3, s.route)->replica()->awaits_repair(), "the new copy has the gap");
+  const uint64_t deadline_ns = s.world.now_ns() + (10 * kSecond);
+  s.replica(3, s.route)->replica()->condition().refill().on_missed_deletions();
+  s.shard_of(3, s.route).partitions->announce_condition(*s.replica(3, s.route));
+  s.await("the second refill", [&] { return old_copies(s, 3) == 2; });
+  s.require(s.world.now_ns() < deadline_ns, "the refill begins at once");
+}
+
 // Broker 3 is cut off from the other brokers, so neither side can repair from the other.
 void remove_broker_3(Script& s) {
   s.controller.reassign(s.route, {1, 2});
@@ -256,6 +299,8 @@ std::vector<DirectedCase> refill_cases() {
       {"old_copy_goes_only_when_others_suffice", old_copy_goes_only_when_others_suffice},
       {"idle_replica_is_not_overdue", idle_replica_is_not_overdue},
       {"refill_without_an_old_copy_leaves_space", refill_without_an_old_copy_leaves_space},
+      {"new_disk_is_reported_before_unfencing", new_disk_is_reported_before_unfencing},
+      {"refill_follows_one_that_kept_its_old_copy", refill_follows_one_that_kept_its_old_copy},
       {"removed_replica_waits_for_a_copy", removed_replica_waits_for_a_copy},
       {"removed_replica_keeps_its_gap", [](Script& s) { removed_replica_is_kept(s, {3}); }},
       {"removed_replica_keeps_what_others_lack", [](Script& s) { removed_replica_is_kept(s, {1, 2}); }},
