@@ -52,6 +52,7 @@ load_sockets_dep = declare_dependency(link_with : [load_libs['sockets'], load_op
 load_names = [
   'commit_probe',
   'consumer_group_join',
+  'delay_relay',
   'fan_out',
   'group_rebalance',
   'handshakes',

@@ -510,6 +510,7 @@ bool Connection::active() const {
 bool Connection::idle() const { return state_->phase == State::Phase::kDown && !state_->wanted; }
 bool Connection::was_established() const { return state_->established; }
 size_t Connection::in_flight() const { return state_->in_flight(); }
+uint64_t Connection::reauthentication_ns() const { return state_->reauthenticate_ns; }
 bool Connection::can_send() const { return state_->can_send(); }
 const Endpoint& Connection::endpoint() const { return state_->endpoint; }
 void Connection::set_endpoint(Endpoint endpoint) { state_->endpoint = std::move(endpoint); }

@@ -110,6 +110,8 @@ class Connection {
   // Makes the connection ready, or drops it if there is an error. It does nothing if the connection has been lost.
   // `session_lifetime_ms` is not positive if the session does not end.
   void finish_authentication(Error error, int64_t session_lifetime_ms = 0);
+  // From this time on, nothing can be sent until the requests in flight have ended and the login has been repeated.
+  [[nodiscard]] uint64_t reauthentication_ns() const;
   // Returns whether the authenticator ended the most recent attempt with kAuthentication.
   [[nodiscard]] bool login_failed() const;
 

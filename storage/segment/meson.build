@@ -9,4 +9,5 @@ sources = files(
   'segment_rewrite.cc',
   'segment_window.cc',
   'timestamp_search.cc',
+  'whole_batches.cc',
 )

@@ -23,7 +23,21 @@ _TABLE: Table = (
         ("truncation", "cpu_us_per_replica", "The former leader's CPU per replica, µs"),
     ],
 )
-TABLES = [_TABLE]
+_ZONE_BROKERS = {"kafka": "Apache Kafka", "pelton": "Pelton", "baseline": "Baseline", "raw": "Raw program"}
+_ZONE_ROWS = [
+    *(
+        (case, metric, f"{load}: {label}")
+        for case, load in (
+            ("zones-single", "2 ms apart, 50 records a second"),
+            ("zones-light", "2 ms apart, 1,000 requests and 2 MB a second"),
+            ("zones-heavy", "2 ms apart, 1,000 requests and 10 MB a second"),
+            ("zones-no-delay", "No delay, 1,000 requests and 2 MB a second"),
+        )
+        for metric, label in (("p50_us", "p50, µs"), ("p99_us", "p99, µs"), ("cores", "cores of all brokers"))
+    ),
+    ("zones-distant", "mb_per_s", "20 ms apart, one partition: throughput, MB/s"),
+]
+TABLES = [_TABLE, (_ZONE_BROKERS, _ZONE_ROWS)]
 
 
 def markdown(document: Document) -> str:
@@ -31,4 +45,6 @@ def markdown(document: Document) -> str:
     versions = f"Pelton {machine['pelton']} and Apache Kafka {machine['apache_kafka']} on Java {machine['java']}."
     if document["settings"]["quick"]:
         versions += " In this quick run, the idle cluster and the truncation have 1,000 partitions."
-    return render(document, versions, TABLES)
+    kinds = {kind for kinds in document["summary"].values() for kind in kinds}
+    zone_brokers = {kind: title for kind, title in _ZONE_BROKERS.items() if kind in kinds}
+    return render(document, versions, [_TABLE, (zone_brokers, _ZONE_ROWS)])

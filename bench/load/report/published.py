@@ -26,6 +26,7 @@ from bench.load.report import (
 from bench.load.suite import (
     background_goals,
     background_rows,
+    baseline,
     client_rows,
     cluster_rows,
     coordinator_rows,
@@ -40,6 +41,7 @@ from bench.load.suite import (
     tail_goals,
     tail_rows,
     tiered_rows,
+    zone_rows,
 )
 from bench.load.suite.comparisons import Comparison, Run
 
@@ -64,7 +66,13 @@ SECURITY = Comparison(
     "security", security_rows.CASES, security_rows.take_sample, goals.SECURITY_GOALS, security_tables.markdown
 )
 CLUSTER = Comparison(
-    "cluster", cluster_rows.CASES, cluster_rows.take_sample, goals.CLUSTER_GOALS, cluster_tables.markdown
+    "cluster",
+    [*cluster_rows.CASES, *zone_rows.CASES],
+    cluster_rows.take_sample,
+    goals.CLUSTER_GOALS,
+    cluster_tables.markdown,
+    optional_kinds=("baseline",),
+    add_options=baseline.add_options,
 )
 FAILOVER = Comparison(
     "failover", failover_rows.CASES, cluster_rows.take_sample, goals.FAILOVER_GOALS, failover_tables.markdown

@@ -50,14 +50,17 @@ class Run:
         return int(self.arguments.rounds or (1 if self.arguments.quick else case.rounds))
 
     def measure_all(
-        self, brokers: Callable[[pathlib.Path, contextlib.ExitStack, bool], object], parent: pathlib.Path = OUTPUT
+        self,
+        brokers: Callable[[pathlib.Path, contextlib.ExitStack, bool], object],
+        parent: pathlib.Path = OUTPUT,
+        cases: Sequence[Case] | None = None,
     ) -> None:
-        """Measures all selected cases on one set of brokers, which `brokers(folder, cleanup, quick)` creates."""
+        """Measures the cases, by default all selected ones, on what `brokers(folder, cleanup, quick)` creates."""
         with contextlib.ExitStack() as cleanup:
             folder = cleanup.enter_context(tempfile.TemporaryDirectory(prefix=f"{self._comparison.name}-", dir=parent))
             work, quick = pathlib.Path(folder), self.arguments.quick
             context = Context(work, quick, pair=brokers(work, cleanup, quick), held=cleanup)
-            for case in self.cases:
+            for case in self.cases if cases is None else cases:
                 self.measure(case, context)
 
     def measure(self, case: Case, context: Context) -> None:

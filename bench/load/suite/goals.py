@@ -149,6 +149,14 @@ CLUSTER_GOALS = [
         (("truncation",), "in_sync_ms", "<=", 1, "time until in sync no longer than"),
         (("idle",), "cpu_ms_per_s", "<=", 1 / 10, "CPU at most 1/10 of"))
     for row in rows
+] + [
+    *(Growth(row, "zones-single", "p50_us", 1.2, "p50 at most 1.2 times that of single records")
+      for row in ("zones-light", "zones-heavy")),
+    *(Target(row, "p99_us", 0.75, "baseline", "p99 at most 0.75 of the baseline's")
+      for row in ("zones-light", "zones-heavy")),
+    Target("zones-distant", "mb_per_s", 3, "baseline", "at least 3 times the baseline's throughput", ">="),
+    Target("zones-no-delay", "p50_us", 1.05, "baseline", "p50 at most 5% above the baseline's"),
+    Target("zones-no-delay", "cpu_us_per_record", 1.15, "baseline", "CPU at most 15% above the baseline's"),
 ]
 
 # These are the targets of bench/load/compare_failover.

@@ -21,6 +21,7 @@
 #include "broker/core/shard/broker_shard.h"
 #include "broker/data/fetch/delayed_fetch.h"
 #include "broker/data/fetch/fetch_session.h"
+#include "broker/data/fetch/pipelined_fetch.h"
 #include "broker/data/fetch/session_watches.h"
 #include "broker/network/net/connection_set.h"
 #include "broker/replica/isr/isr_shard.h"
@@ -93,6 +94,7 @@ struct FetchState {
   ShardId home = kNoShard;
   std::shared_ptr<FetchSession> taken;
   DelayedFetch* delayed = nullptr;
+  PipelinedFetch* pipelined = nullptr;
   SessionWatches* watches = nullptr;  // It is null if the fetch visits every partition.
   int32_t most_wait_ms = std::numeric_limits<int32_t>::max();
 
@@ -215,17 +217,27 @@ void ask(const FetchRequest::FetchPartition& partition, SlotOrSessionPartition& 
   cached.follower_high_watermark = partition.high_watermark;
 }
 
-void update_partition(FetchSession& session, const FetchRequest::FetchTopic& topic,
+void update_position(const FetchState& fetch, const FetchRequest::FetchPartition& partition, SessionPartition& cached) {
+  if (fetch.pipelined != nullptr && partition.response_limit > 0 && cached.stream.active())
+    return acknowledge(partition, cached);
+  ask(partition, cached);
+  cached.stream = fetch.pipelined != nullptr ? FetchStream::probe(partition.fetch_offset) : FetchStream();
+  // The follower may have discarded the responses that told it these.
+  if (fetch.pipelined != nullptr) cached.high_watermark = cached.log_start_offset = -1;
+}
+
+void update_partition(const FetchState& fetch, const FetchRequest::FetchTopic& topic,
                       const FetchRequest::FetchPartition& partition) {
+  FetchSession& session = *fetch.session;
   if (auto* cached = session.find({topic.topic, topic.topic_id, partition.partition})) {
-    ask(partition, *cached);
+    update_position(fetch, partition, *cached);
     return session.changed(*cached);
   }
   SessionPartition added;
   added.topic = topic.topic;
   added.topic_id = topic.topic_id;
   added.index = partition.partition;
-  ask(partition, added);
+  update_position(fetch, partition, added);
   session.add(std::move(added));
 }
 
@@ -385,6 +397,10 @@ void note_told(FetchState& fetch, const FetchSlot& slot) {
   bool adopted = slot.error == ErrorCode::kNone && (fetch.replica < 0 || slot.diverging.leader_epoch < 0);
   cached->high_watermark = adopted ? slot.high_watermark : -1;
   cached->log_start_offset = adopted ? slot.log_start_offset : -1;
+  if (slot.send_bytes > 0 && slot.stream.active()) {
+    cached->stream.on_sent(/*knows_end=*/slot.next_offset >= 0);
+    cached->fetch_offset = std::max(slot.fetch_offset, slot.next_offset);
+  }
   if (slot.send_bytes > 0 && fetch.incremental) fetch.session->move_to_end(key);
 }
 
@@ -412,6 +428,10 @@ void fill(Request& request, const FetchState& fetch, const FetchSlot& slot, Fetc
   bool looked_up = fetch.reads_to == ReadsTo::kLastStable && slot.error == ErrorCode::kNone;
   if (slot.shard != kNoShard && !looked_up) data.aborted_transactions = std::nullopt;
   if (looked_up) data.aborted_transactions = aborted_transactions(request, slot);
+  if (slot.stream.active()) {
+    data.read_offset = slot.fetch_offset;
+    data.next_offset = slot.send_bytes > 0 ? slot.next_offset : slot.fetch_offset;
+  }
   if (slot.send_bytes == 0) {
     // Zero bytes, not null: librdkafka sees no end of a partition otherwise.
     data.records = proto::Records::of({});
@@ -519,6 +539,8 @@ void build_response(BrokerShard& here, Request& request) {
   response.session_id = fetch.session != nullptr ? fetch.session->id : kNoSession;
   request.uses_session(response.session_id);
   response.node_endpoints = topics.endpoints();
+  if (fetch.pipelined != nullptr && fetch.session != nullptr)
+    fetch.pipelined->describe(response, fetch.delayed->has_waited());
   if (passes.in_steps()) return request.respond_large(response);
   request.respond(response);
 }
@@ -584,6 +606,7 @@ void read_and_wait(BrokerShard& here, Request& request) {
   // A client that has gone is not always noticed (its pipeline may be full): nobody waits longer than an
   // idle connection lives.
   limits.max_wait_ms = std::min(asked->max_wait_ms, fetch.most_wait_ms);
+  if (fetch.pipelined != nullptr) limits.max_wait_ms = fetch.pipelined->max_wait_ms();
   if (here.config.connections_max_idle_ms > 0)
     limits.max_wait_ms = std::min(limits.max_wait_ms, here.config.connections_max_idle_ms);
   // A connection that began to end between two steps could not end this wait.
@@ -633,7 +656,7 @@ void update_session(BrokerShard& here, Request& request) {
   passes.nested(
       named.size(), [&](size_t topic) { return named[topic].partitions.size(); },
       [&](size_t topic, size_t index, size_t) {
-        update_partition(*fetch.session, named[topic], named[topic].partitions[index]);
+        update_partition(fetch, named[topic], named[topic].partitions[index]);
       });
   passes.nested(
       forgotten.size(), [&](size_t topic) { return forgotten[topic].partitions.size(); },
@@ -690,6 +713,19 @@ void look_for_session(BrokerShard& here, Request& request) {
   request.hop(found ? fetch.home : next_of(here), &look_for_session);
 }
 
+void serve(BrokerShard& here, Request& request) {
+  const int32_t id = state_of(request).asked->session_id;
+  bool elsewhere = id != kNoSession && !here.services->sessions.contains(id);
+  if (elsewhere && here.shard.count() > 1) return request.hop(next_of(here), &look_for_session);
+  read(here, request);
+}
+
+bool pipelines(const BrokerShard& here, const FetchState& fetch) {
+  const ClusterConfig& cluster = here.config.cluster;
+  return fetch.asked->pipeline_depth > 0 && fetch.replica >= 0 && fetch.may_replicate && cluster.pipelines_fetches &&
+         cluster.has_other_brokers();
+}
+
 // Produce requests that wait for followers may hold all request memory. Only decoding shows whether a fetch comes from
 // a follower, so every fetch on their listener may overdraw the budget, up to twice its size.
 void allow_overdraft(BrokerShard& here, Request& request) {
@@ -706,12 +742,12 @@ void handle(BrokerShard& here, Request& request) {
   if (here.config.cluster.has_other_brokers()) allow_overdraft(here, request);
   auto* asked = request.decode<FetchRequest>();
   if (asked == nullptr) return;
-  begin(here, request, *asked);
+  FetchState& fetch = begin(here, request, *asked);
   // Who ends its session goes: a fetch of its own that still waits in front of this would only keep it.
   if (asked->session_id != kNoSession && asked->session_epoch == kFinalEpoch) Connection::of(request).end_waits();
-  bool elsewhere = asked->session_id != kNoSession && !here.services->sessions.contains(asked->session_id);
-  if (elsewhere && here.shard.count() > 1) return request.hop(next_of(here), &look_for_session);
-  read(here, request);
+  if (!pipelines(here, fetch)) return serve(here, request);
+  fetch.pipelined = &request.make_state<PipelinedFetch>(here, here.services->fetch_shards, request, *asked);
+  fetch.pipelined->start(&serve);
 }
 
 }  // namespace pelton::broker::fetch_api

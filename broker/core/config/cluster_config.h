@@ -58,6 +58,7 @@ struct ClusterConfig {
   int32_t replica_fetch_wait_max_ms = 500;                // replica.fetch.wait.max.ms
   int32_t replica_socket_timeout_ms = 30'000;             // replica.socket.timeout.ms
   int32_t follower_stall_ms = 0;                          // pelton.follower.stall.ms
+  bool pipelines_fetches = true;                          // pelton.replica.fetch.pipelining
   bool rack_aware_reads = false;                          // replica.selector.class
 
   int64_t leader_throttled_rate = kUnthrottled;    // leader.replication.throttled.rate

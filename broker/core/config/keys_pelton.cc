@@ -48,6 +48,10 @@ constexpr BrokerKey kPeltonTable[] = {
                     "Time for which one follower alone may hold back the commit of a record before its leader removes "
                     "it from the ISR, if at least 2 intact replicas and min.insync.replicas remain; 0 = off.",
                     cluster_number<&ClusterConfig::follower_stall_ms>)),
+    in_cluster(acts("pelton.replica.fetch.pipelining", any(kBoolean), "true", kLow, kClusterWide,
+                    "Whether a leader sends new records to a follower before that has acknowledged the earlier ones. "
+                    "It applies between two Pelton brokers that both have it on.",
+                    part<&B::cluster, &ClusterConfig::pipelines_fetches>)),
     acts("pelton.format.features", checked(kString, kFeatureLevelsForm, check_feature_levels), "", kLow, kReadOnly,
          "Feature levels of a new directory, such as transaction.version=1,group.version=0. The default is the highest "
          "level. Use pelton-cli feature to change them later.",

@@ -28,7 +28,8 @@ void DelayedFetch::start(const FetchLimits& limits, std::span<FetchSlot*> slots,
     subscriptions().notice_changes();
     only_shard_ = watches_->only_idle_shard();
   }
-  request_.set_on_end_wait(this, [](void* self) { static_cast<DelayedFetch*>(self)->end_wait(); });
+  if (!limits.only_acknowledges)
+    request_.set_on_end_wait(this, [](void* self) { static_cast<DelayedFetch*>(self)->end_wait(); });
   request_.begin_wait({WaitCause::kShard});
   read();
 }
@@ -139,6 +140,8 @@ uint32_t DelayedFetch::share_of(const FetchSlot& slot, uint64_t sent) const {
   // Each part has read its first batch whole; only the first of all is given beyond its limits.
   bool whole = std::min<int64_t>(take, slot.max_bytes) >= slot.slice.first_batch_bytes;
   if (!whole) take = sent > 0 ? 0 : slot.slice.first_batch_bytes;
+  // A stream can continue only after its whole slice.
+  if (slot.stream.active() && take < slot.slice.length) return sent > 0 ? 0 : slot.slice.length;
   return std::min(take, slot.slice.length);
 }
 

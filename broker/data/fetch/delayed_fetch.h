@@ -42,6 +42,7 @@ class DelayedFetch {
   std::optional<ShelvedFetch::Wait> take_wait();
 
   std::span<FetchSlot*> slots() const { return slots_; }
+  bool has_waited() const { return has_waited_; }
   Request& request() const { return request_; }
 
  private:

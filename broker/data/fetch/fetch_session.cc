@@ -283,6 +283,11 @@ void FetchSessions::erase(Entries::iterator at) {
   all_bytes_.set_used(bytes());
 }
 
+FetchSession* FetchSessions::find(int32_t id) const {
+  auto found = sessions_.find(id);
+  return found == sessions_.end() ? nullptr : found->second.session.get();
+}
+
 bool FetchSessions::close(int32_t id) {
   auto found = sessions_.find(id);
   if (found == sessions_.end()) return false;

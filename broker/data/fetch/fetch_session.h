@@ -23,6 +23,7 @@
 #include <boost/unordered/unordered_flat_map.hpp>
 #include <boost/unordered/unordered_flat_set.hpp>
 
+#include "broker/data/fetch/fetch_stream.h"
 #include "broker/network/net/migrating_sessions.h"
 #include "proto/messages/error_code.h"
 #include "reactor/base/uuid.h"
@@ -52,6 +53,7 @@ struct SessionPartition {
   int32_t last_fetched_epoch = -1;
   int64_t follower_log_start = -1;
   int64_t follower_high_watermark = INT64_MAX;
+  FetchStream stream;  // While it is active, `fetch_offset` is where the last response ended.
   // last told
   int64_t high_watermark = -1;
   int64_t log_start_offset = -1;
@@ -151,6 +153,8 @@ class FetchSessions final : public MigratingSessions {
   // been closed.
   bool resized(const FetchSession& session);
   bool contains(int32_t id) const { return sessions_.contains(id); }
+  // Returns null if it is not here. The caller must neither add nor remove partitions.
+  FetchSession* find(int32_t id) const;
   // False: it is not here.
   bool close(int32_t id);
   std::shared_ptr<FetchSession> take(int32_t id) override;

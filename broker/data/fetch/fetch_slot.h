@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "broker/core/request/request.h"
+#include "broker/data/fetch/fetch_stream.h"
 #include "broker/data/fetch/fetch_subscription.h"
 #include "broker/data/fetch/fetch_wait.h"
 #include "broker/replica/partition/watch_turns.h"
@@ -40,8 +41,9 @@ struct FetchLimits {
   // Answers before it have not been read by the client: this one need not bring it on.
   bool behind_others = false;
   bool leader_only = false;
-  uint64_t reader = 0;    // See PartialReads::Read.
-  int32_t follower = -1;  // The id of the broker that fetches.
+  bool only_acknowledges = false;  // The partitions take note of the follower's offsets, and are not read.
+  uint64_t reader = 0;             // See PartialReads::Read.
+  int32_t follower = -1;           // The id of the broker that fetches.
   int64_t follower_epoch = -1;
   std::string_view rack;  // It is empty unless a consumer may be sent to a follower in this rack.
   std::string_view listener;
@@ -54,13 +56,16 @@ struct FetchSlot {
     kNone,
     kCounted,  // The follower is exempt, so its bytes only count against the rate.
     kLimited,  // The response holds about one second of the rate.
-    kPaused,   // The follower gets no records.
+    kPaused,   // The follower gets no records. A stream at its limit has this value too.
   };
 
   // Returns whether the last read has found a reason to respond without waiting for records.
   bool is_urgent() const {
     return error != proto::ErrorCode::kNone || diverging.leader_epoch >= 0 || preferred_replica >= 0 || has_news;
   }
+
+  // Returns the offset up to which the reader has the log. Records beyond it may be on their way to a follower.
+  int64_t reader_end() const { return stream.active() ? stream.acknowledged() : fetch_offset; }
 
   // Removes what an earlier read has left, apart from the offsets.
   void clear_results() {
@@ -70,6 +75,7 @@ struct FetchSlot {
     caught_up = has_unread = has_news = false;
     diverging = {};
     preferred_replica = -1;
+    next_offset = -1;
   }
 
   // asked
@@ -82,6 +88,7 @@ struct FetchSlot {
   int32_t last_fetched_epoch = -1;
   int64_t follower_log_start = -1;
   int64_t follower_high_watermark = INT64_MAX;
+  FetchStream stream;
   ShardId shard = kNoShard;  // kNoShard: `error` is the answer
   uint32_t member = 0;       // The partition's index in its session's watches, if the session has any.
   // what its session was told last
@@ -94,6 +101,7 @@ struct FetchSlot {
   int64_t log_start_offset = -1;
   int64_t idle_offset = 0;  // The log's idle offset, if a follower fetches from below it.
   storage::FileSlice slice;
+  int64_t next_offset = -1;  // A stream continues here after the slice. It is -1 if that is unknown.
   std::vector<storage::AbortedTransaction> aborted;  // for readers of committed records
   RemoteWait remote_wait;       // It is set if the last read could not get its records from the object store.
   storage::EpochEnd diverging;  // leader_epoch >= 0: the client's log has diverged

@@ -5,6 +5,7 @@ sources = files(
   'fetch_subscription.cc',
   'fetch_wait.cc',
   'partition_read.cc',
+  'pipelined_fetch.cc',
   'replica_reads.cc',
   'subscribed_reads.cc',
   'session_watches.cc',

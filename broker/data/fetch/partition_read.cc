@@ -9,6 +9,7 @@
 #include "broker/replica/partition/replica.h"
 #include "broker/replica/remote_cache/remote_reader.h"
 #include "storage/segment/read_windows.h"
+#include "storage/segment/whole_batches.h"
 
 namespace pelton::broker {
 
@@ -52,7 +53,7 @@ bool PartitionRead::prepare(bool first_read) {
   slot_.high_watermark = partition_->high_watermark().offset;
   slot_.last_stable_offset = partition_->last_stable().offset;
   slot_.log_start_offset = log().log_start_offset();
-  return reads;
+  return reads && !limits_.only_acknowledges;
 }
 
 bool PartitionRead::is_idle() const {
@@ -119,7 +120,7 @@ bool PartitionRead::check_divergence() {
   storage::EpochEnd end = log().end_of_epoch(slot_.last_fetched_epoch);
   if (end.leader_epoch < 0 || slot_.fetch_offset < log().log_start_offset()) {
     slot_.error = ErrorCode::kOffsetOutOfRange;
-  } else if (end.leader_epoch < slot_.last_fetched_epoch || end.end_offset < slot_.fetch_offset) {
+  } else if (end.leader_epoch < slot_.last_fetched_epoch || end.end_offset < slot_.reader_end()) {
     slot_.diverging = end;
   }
   return !slot_.is_urgent();
@@ -130,12 +131,12 @@ bool PartitionRead::apply_cluster_rules(bool first_read) {
     slot_.preferred_replica = preferred_read_replica(here_, *partition_, slot_, limits_);
     return slot_.preferred_replica < 0;
   }
-  slot_.throttle = FetchSlot::Throttle::kNone;
+  slot_.throttle = slot_.stream.paused() ? FetchSlot::Throttle::kPaused : FetchSlot::Throttle::kNone;
   slot_.idle_offset = slot_.fetch_offset < log().idle_offset() ? log().idle_offset() : 0;
   if (!partition_->is_leader()) return true;  // The reader is a leader that recovers.
   if (first_read) note_follower(owner_.isr, *partition_, slot_, limits_);
   slot_.has_news = has_news_for_follower(partition_->high_watermark().offset, log().log_start_offset(), slot_);
-  slot_.throttle = throttle_for(here_, owner_.isr, *partition_, limits_.follower);
+  if (!slot_.stream.paused()) slot_.throttle = throttle_for(here_, owner_.isr, *partition_, limits_.follower);
   return true;
 }
 
@@ -143,6 +144,14 @@ bool PartitionRead::apply_cluster_rules(bool first_read) {
 bool PartitionRead::reaches_limit() const {
   return (limit_->segment_base == slot_.start.segment_base || limit_->position == 0) &&
          log().bytes_between(slot_.start, *limit_) <= slot_.slice.length;
+}
+
+int64_t PartitionRead::end_at_batch_boundary() {
+  storage::FileSlice& slice = slot_.slice;
+  if (slice.segment_base == limit_->segment_base && slice.position + slice.length == limit_->position)
+    return limit_->offset;
+  const int64_t next = storage::trim_to_whole_batches(*here_.storage.files, slice).value_or(-1);
+  return next > slot_.fetch_offset && next <= limit_->offset ? next : -1;  // No CRC covers a base offset.
 }
 
 void PartitionRead::count_records() {
@@ -183,6 +192,7 @@ void PartitionRead::read_records(uint64_t bytes_before) {
     *slice = {};
   }
   slot_.slice = std::move(*slice);
+  if (slot_.stream.active() && slot_.slice.pin) slot_.next_offset = end_at_batch_boundary();
   // A response that waits behind others would pin its read windows, and a large one is sent in several steps.
   if (!limits_.behind_others && !slot_.slice.copy && owner_.send_options.path == SendPath::kAuto) {
     if (bytes_before + slot_.slice.length <= kSmallRange) {

@@ -40,6 +40,8 @@ class PartitionRead {
   void read_records(uint64_t bytes_before);
   void read_remote(uint32_t max_bytes, bool first_batch_whole, bool needed);
   [[nodiscard]] bool reaches_limit() const;
+  // Shortens the slice to whole batches, and returns the offset after them, or -1.
+  int64_t end_at_batch_boundary();
   void count_records();
   void watch_for_damage();
   void set_error(proto::ErrorCode error);

@@ -38,11 +38,12 @@ ErrorCode check_reader(const BrokerShard& here, Partition& partition, const Fetc
 
 void note_follower(IsrShard& isr, Partition& partition, const FetchSlot& slot, const FetchLimits& limits) {
   const storage::Log& log = partition.log();
-  if (slot.fetch_offset < log.local_log_start_offset() || slot.fetch_offset > log.written_end().offset) return;
+  if (slot.reader_end() < log.local_log_start_offset() || slot.reader_end() > log.written_end().offset) return;
   isr.on_fetch(partition, {.id = limits.follower,
                            .broker_epoch = limits.follower_epoch,
-                           .end_offset = slot.fetch_offset,
-                           .log_start_offset = slot.follower_log_start});
+                           .end_offset = slot.reader_end(),
+                           .log_start_offset = slot.follower_log_start,
+                           .sent_offset = slot.fetch_offset});
 }
 
 // An empty follower goes back to the start of the batch by itself.

@@ -37,6 +37,7 @@ void copy_to_slot(const SessionPartition& partition, FetchSlot& slot) {
   slot.last_fetched_epoch = partition.last_fetched_epoch;
   slot.follower_log_start = partition.follower_log_start;
   slot.follower_high_watermark = partition.follower_high_watermark;
+  slot.stream = partition.stream;
   slot.told_high_watermark = partition.high_watermark;
   slot.told_log_start_offset = partition.log_start_offset;
   slot.member = partition.member;

@@ -58,7 +58,7 @@ bool owner_would_learn_nothing(const BrokerShard& here, const FetchLimits& limit
   const SubscribedView& view = slot.subscription->view();
   if (!view.plain || may_redirect(here, slot, limits.rack)) return false;
   return !view.tracks_follower ||
-         (view.follower_end == slot.fetch_offset && view.follower_log_start == slot.follower_log_start);
+         (view.follower_end == slot.reader_end() && view.follower_log_start == slot.follower_log_start);
 }
 
 }  // namespace
@@ -83,12 +83,12 @@ SharedLookup look_up_shared(BrokerShard& here, const FetchShard& fetches, const 
 
 bool is_idle_in_view(const BrokerShard& here, const FetchLimits& limits, const FetchSlot& slot) {
   const SubscribedView& view = slot.subscription->view();
-  return slot.fetch_offset == view.limit.offset && slot.high_watermark == view.high_watermark &&
+  return slot.reader_end() == view.limit.offset && slot.high_watermark == view.high_watermark &&
          slot.log_start_offset == view.log_start_offset && owner_would_learn_nothing(here, limits, slot);
 }
 
 bool read_from_view(const BrokerShard& here, const FetchLimits& limits, FetchSlot& slot) {
-  if (!owner_would_learn_nothing(here, limits, slot)) return false;
+  if (slot.stream.paused() || !owner_would_learn_nothing(here, limits, slot)) return false;
   const SubscribedView& view = slot.subscription->view();
   if (slot.fetch_offset == view.limit.offset) {
     slot.subscription->note_reader_at_limit();
@@ -104,6 +104,7 @@ bool read_from_view(const BrokerShard& here, const FetchLimits& limits, FetchSlo
     slot.start = {slot.fetch_offset, slot.slice.segment_base, slot.slice.position};
     slot.records = static_cast<uint64_t>(view.limit.offset - slot.fetch_offset);
     slot.idle_offset = lookup->idle_offset;
+    slot.next_offset = view.limit.offset;
     slot.has_unread = true;
   }
   slot.throttle = FetchSlot::Throttle::kNone;

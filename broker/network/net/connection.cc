@@ -243,6 +243,26 @@ void Connection::wait_for(const Request& request) {
   reader_.pause();
 }
 
+void Connection::set_pipeline_depth(uint8_t depth) {
+  pipeline_depth_ = depth;
+  if (!may_hold_fetch()) end_first_wait();
+}
+
+// A follower with a depth of 1 would only send the same fetch again.
+bool Connection::may_hold_fetch() const {
+  return responses_.in_flight() <= pipeline_depth_ && (pipeline_depth_ == 1 || !pauses_for_long());
+}
+
+// Reading may then resume only when a request in flight has ended.
+bool Connection::pauses_for_long() const {
+  return waits_to_move() || responses_.is_full() || set_.memory().is_short();
+}
+
+void Connection::postpone(PostponedRequest& place) {
+  responses_.postpone(place);
+  if (is_next(*place.request)) here_.shard.loop().at_turn_end(flush_);
+}
+
 bool Connection::peer_has_finished() const { return posix::peer_has_finished(socket_); }
 
 void Connection::flush() {
@@ -257,6 +277,10 @@ void Connection::flush() {
     if (auto cut = responses_.send_ready()) end_at_cut(*cut);
     responses_.sender().flush();
   }
+  if (pipeline_depth_ > 0) {
+    responses_.continue_postponed();
+    if (!may_hold_fetch()) end_first_wait();
+  }
   update_reading();
   move_if_ready();
   end_if_done();
@@ -270,6 +294,7 @@ void Connection::on_sent(Request& request, SendEnd end) {
   affinity_.meter().count_response(response_bytes);
   details_.traffic().bytes_out += response_bytes;
   responses_.on_sent(request, end);
+  if (responses_.has_postponed()) here_.shard.loop().at_turn_end(flush_);
   if (closed()) return end_if_done();
   if (end == SendEnd::kDiskFailed && here_.config.cluster.has_other_brokers() &&
       responses_.sender().get().read_fault().error == 0)

@@ -114,6 +114,12 @@ class Connection final : public FrameSink,
   void on_sent(Request& request, SendEnd end) override;
   // What waits for more is answered with what there is.
   void end_waits() { responses_.end_waits(); }
+  void end_first_wait() { responses_.end_first_wait(); }
+  // These serve a follower that keeps several fetches in flight. Its acknowledgements must never wait behind them, so
+  // the first fetch stops waiting if more than `depth` requests are in flight, or if the connection stops reading.
+  void set_pipeline_depth(uint8_t depth);
+  bool may_hold_fetch() const;
+  void postpone(PostponedRequest& place);
   // For LargeAnswer: no other request is begun until this one, the last that was, is answered.
   void wait_for(const Request& request);
   // Of a request without an answer yet: something else waits in its place, and the request is given back.
@@ -165,6 +171,7 @@ class Connection final : public FrameSink,
   void go_on_next_turn();
   void flush();
   void update_reading();
+  bool pauses_for_long() const;
   bool limit_for_login();
   void on_may_read(int32_t) { update_reading(); }
   void mute();
@@ -212,6 +219,7 @@ class Connection final : public FrameSink,
   // The reasons for which reading pauses, apart from a full response queue.
   const Request* waits_for_ = nullptr;  // No other request starts until this one has its response.
   uint16_t holds_ = 0;                  // This many handlers have yielded, and must go before the next request.
+  uint8_t pipeline_depth_ = 0;          // It is 0 unless a follower pipelines its fetches.
   bool had_its_turn_ = false;           // Its requests took long, so next_turn_ is posted when this iteration ends.
   Completion next_turn_;                // While it is pending, the requests of other connections go first.
   std::unique_ptr<RarePauses> rare_;

@@ -70,6 +70,19 @@ void ResponseQueue::end_waits() {
   for (auto at = in_flight_.begin(); at != in_flight_.end();) (at++)->end_wait();
 }
 
+void ResponseQueue::end_first_wait() {
+  if (!in_flight_.empty()) in_flight_.front().end_wait();
+}
+
+void ResponseQueue::continue_postponed() {
+  if (sending_count_ > 0) return;
+  for (PostponedRequest& place : postponed_) {
+    if (!is_first(*place.request)) continue;
+    place.unlink();
+    return place.next(here_, *place.request);
+  }
+}
+
 void ResponseQueue::on_answered(Request& request) {
   request.charge();
   unsent_bytes_ += request.reply().bytes().size();

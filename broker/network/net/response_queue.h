@@ -16,6 +16,12 @@ namespace pelton::broker {
 
 class ConnectionSet;
 
+// The place of a request that continues when every earlier response has been sent.
+struct PostponedRequest : ListHook<PostponedRequest> {
+  Request* request = nullptr;
+  Request::Continue next = nullptr;
+};
+
 class ResponseQueue {
  public:
   // Describes a request whose handler closed the connection.
@@ -36,6 +42,11 @@ class ResponseQueue {
   void restore(InFlight& place, Request& request);
   // Makes the requests that wait for more data respond with the data that exists.
   void end_waits();
+  void end_first_wait();
+  void postpone(PostponedRequest& place) { postponed_.push_back(place); }
+  [[nodiscard]] bool has_postponed() const { return !postponed_.empty(); }
+  // Continues the first request if it is postponed and nothing is being sent.
+  void continue_postponed();
 
   // The request must be in flight.
   void release_frame(Request& request);
@@ -81,6 +92,7 @@ class ResponseQueue {
   LazySender sender_;
   IntrusiveList<InFlight, InFlightTag> in_flight_;
   IntrusiveList<Request, InFlightTag> sending_;
+  IntrusiveList<PostponedRequest, PostponedRequest> postponed_;
   int in_flight_count_ = 0;
   int sending_count_ = 0;
   uint64_t unsent_bytes_ = 0;  // The memory of the responses that have not been sent. File ranges do not count.

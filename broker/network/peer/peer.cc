@@ -32,6 +32,10 @@ Peer::~Peer() { link_.abandon(); }
 
 size_t Peer::pending() const { return link_.pending(); }
 
+void Peer::set_max_in_flight(int32_t requests) { link_.set_max_in_flight(requests); }
+
+uint64_t Peer::reauthentication_ns() const { return link_.reauthentication_ns(); }
+
 bool Peer::enqueue(std::unique_ptr<PeerCall> call) { return link_.enqueue(std::move(call)); }
 
 void Peer::probe_if_unused() {

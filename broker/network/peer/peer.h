@@ -1,8 +1,8 @@
 // Peer: a connection from this broker to another broker or to a controller, with a queue of calls.
 //
-// It belongs to one shard. It connects on demand and sends one request at a time, because Apache Kafka serves the
-// requests of a connection one by one. It never repeats a request: when the connection or an attempt fails, every
-// queued call fails. A caller may call again at once, since the next attempt waits for a backoff.
+// It belongs to one shard. It connects on demand, and by default sends one request at a time, because Apache Kafka
+// serves the requests of a connection one by one. It never repeats a request: when the connection or an attempt fails,
+// every queued call fails. A caller may call again at once, since the next attempt waits for a backoff.
 //
 // A firewall or a failed host can drop an unused connection without notice. A call after a pause therefore follows an
 // ApiVersions request, and moves to a new connection if that probe gets no prompt response.
@@ -75,6 +75,10 @@ class Peer {
 
   // Returns the number of calls that are queued or in flight.
   [[nodiscard]] size_t pending() const;
+  // Lets several requests be in flight. Calls still end in their order.
+  void set_max_in_flight(int32_t requests);
+  // See client::detail::Connection::reauthentication_ns().
+  [[nodiscard]] uint64_t reauthentication_ns() const;
 
  private:
   template <class Request, class Response, class Build, class Done>

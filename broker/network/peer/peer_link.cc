@@ -101,14 +101,15 @@ void PeerLink::follow_target() {
 void PeerLink::abandon() {
   abandoned_ = true;
   queue_.clear();
-  in_flight_.reset();
+  in_flight_.clear();
   name_watch_.stop();
   connection_.disconnect({client::ErrorCode::kClosed, "The connection has been closed"});
   peers_.collect_soon();
 }
 
 void PeerLink::advance() {
-  if (queue_.empty() || in_flight_) return;
+  // The calls of a lost connection end before the next attempt begins.
+  if (queue_.empty() || (!in_flight_.empty() && !connection_.can_send())) return;
   Loop& loop = here_.shard.loop();
   auto stall = [&](PeerError cause) {
     stall_cause_ = std::move(cause);
@@ -141,13 +142,17 @@ void PeerLink::advance() {
   arena.reset(kMaxRequestArenaBytes);
   auto handler = [this](client::detail::Response& response) { on_response(response); };
   if (PeerError unsupported = queue_.front()->send(connection_, arena, handler)) return stall(std::move(unsupported));
-  in_flight_ = std::move(queue_.front());
+  in_flight_.push_back(std::move(queue_.front()));
   queue_.pop_front();
+  if (!queue_.empty()) loop.at_turn_end(advance_);
 }
 
 void PeerLink::on_response(client::detail::Response& response) {
   lost_response_ = static_cast<bool>(response.error());
-  if (std::unique_ptr<PeerCall> call = std::move(in_flight_)) call->complete(response);
+  if (in_flight_.empty()) return;
+  const std::unique_ptr<PeerCall> call = std::move(in_flight_.front());
+  in_flight_.erase(in_flight_.begin());
+  call->complete(response);
 }
 
 void PeerLink::on_stalled() {

@@ -8,6 +8,7 @@
 #include <deque>
 #include <memory>
 #include <optional>
+#include <vector>
 
 #include "broker/network/peer/name_watch.h"
 #include "broker/network/peer/peer.h"
@@ -22,11 +23,13 @@ class PeerLink final : private client::detail::ConnectionListener {
   ~PeerLink() override;
 
   bool enqueue(std::unique_ptr<PeerCall> call);
-  [[nodiscard]] size_t pending() const { return queue_.size() + (in_flight_ ? 1 : 0); }
+  [[nodiscard]] size_t pending() const { return queue_.size() + in_flight_.size(); }
+  void set_max_in_flight(int32_t requests) { config_.max_in_flight = requests; }
+  [[nodiscard]] uint64_t reauthentication_ns() const { return connection_.reauthentication_ns(); }
   // Drops the connection if the target has restarted, or has another address now, or none.
   void follow_target();
   [[nodiscard]] bool connected() const { return connection_.active() && !connecting_; }
-  // Drops the connection. The call in flight fails, and the queued calls use a new connection.
+  // Drops the connection. The calls in flight fail, and the queued calls use a new connection.
   void reconnect() { connection_.disconnect({client::ErrorCode::kClosed, "The connection does not respond"}); }
   // The Peer is gone.
   void abandon();
@@ -55,7 +58,7 @@ class PeerLink final : private client::detail::ConnectionListener {
   client::detail::Connection connection_;
   NameWatch name_watch_;
   std::deque<std::unique_ptr<PeerCall>> queue_;
-  std::unique_ptr<PeerCall> in_flight_;
+  std::vector<std::unique_ptr<PeerCall>> in_flight_;
   PeerError stall_cause_;      // The queued calls fail with it when stalled_ fires.
   int64_t dialed_epoch_ = -1;  // This was the broker's epoch at the start of the last attempt.
   bool connecting_ = false;

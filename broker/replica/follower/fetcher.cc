@@ -3,8 +3,7 @@
 #include <algorithm>
 #include <functional>
 #include <limits>
-#include <map>
-#include <string_view>
+#include <optional>
 #include <utility>
 
 #include "broker/core/shard/broker_shard.h"
@@ -15,10 +14,6 @@
 namespace pelton::broker {
 namespace {
 
-constexpr int64_t kListLatest = -1;
-constexpr int64_t kListEarliest = -2;
-constexpr int64_t kListEarliestLocal = -4;
-constexpr int64_t kListLastTiered = -5;
 constexpr int16_t kFirstVersionWithReplicaState = 15;
 
 // The other partitions wait this long for one that writes or syncs.
@@ -38,14 +33,15 @@ constexpr uint32_t kFailuresToReport = 20;
 constexpr size_t kMaxRowsAppliedInline = 64;
 constexpr size_t kRowCost = 2;
 constexpr size_t kRecordBytesPerUnit = 2048;
-// This is the size of a ListOffsets or OffsetForLeaderEpoch request, whose response is applied at once.
-constexpr size_t kMaxListedPartitions = 1000;
 
 }  // namespace
 
 Fetcher::Fetcher(FollowerShard& shard, int32_t leader)
-    : shard_(shard), here_(shard.here_), loop_(here_.shard.loop()), leader_(leader) {
-  for (auto& response : responses_) response = std::make_shared<HeldResponse>();
+    : shard_(shard),
+      here_(shard.here_),
+      loop_(here_.shard.loop()),
+      leader_(leader),
+      offsets_(here_.config.node_id, [this] { advance_soon(); }) {
   connect();
 }
 
@@ -54,6 +50,7 @@ void Fetcher::connect() {
   const int64_t timeout_ms = int64_t{config.replica_socket_timeout_ms} + config.replica_fetch_wait_max_ms;
   peer_ = std::make_unique<Peer>(shard_.peers_, leader_,
                                  std::min<int64_t>(timeout_ms, std::numeric_limits<int32_t>::max()));
+  peer_->set_max_in_flight(kMaxOutstandingFetches);
 }
 
 void Fetcher::join() {
@@ -67,10 +64,19 @@ void Fetcher::join() {
 
 // A leader serves the requests of a connection one by one, so only a new connection gets past a waiting fetch.
 void Fetcher::interrupt() {
-  connect();
-  in_flight_ = false;
-  poll_ends_ns_ = 0;
+  lose_session();
   advance();
+}
+
+// The responses in flight are dropped with their connection, and the next request is a full one.
+void Fetcher::lose_session() {
+  if (!calls_.empty()) connect();
+  calls_.clear();
+  built_calls_ = 0;
+  poll_ends_ns_ = 0;
+  loop_.timers().cancel(interrupt_);
+  session_.lose();
+  while (SessionMember* member = session_.any_stream()) static_cast<FollowedPartition*>(member)->end_stream();
 }
 
 void Fetcher::leave(FollowedPartition& partition) {
@@ -82,12 +88,12 @@ bool Fetcher::failing() const { return failures_ >= kFailuresToReport; }
 
 void Fetcher::expect_partition() { expecting_since_ns_ = loop_.now_ns(); }
 
-bool Fetcher::has_spare_buffers() const { return std::ranges::count(responses_, size_t{0}, &HeldResponse::users) >= 2; }
+bool Fetcher::has_spare_buffers() const { return std::cmp_less(held_.count() + 1, kResponsesInBudget); }
 
 void Fetcher::offer(FollowedPartition& partition) {
   session_.offer(partition);
   update_throttle(partition);
-  loop_.at_turn_end(advance_);
+  advance_soon();
 }
 
 void Fetcher::update_throttle(FollowedPartition& partition) {
@@ -99,49 +105,55 @@ void Fetcher::update_throttle(FollowedPartition& partition) {
 void Fetcher::withdraw(FollowedPartition& partition) {
   session_.withdraw(partition);
   partition.ListHook<Fetcher>::unlink();
-  loop_.at_turn_end(advance_);
+  advance_soon();
 }
 
 void Fetcher::set_aside(FollowedPartition& partition) {
-  session_.set_aside(partition);
+  if (!partition.streams()) session_.set_aside(partition);
   partition.ListHook<Fetcher>::unlink();
   expect_partition();
-  loop_.at_turn_end(advance_);
+  advance_soon();
 }
 
 void Fetcher::list_offsets(FollowedPartition& partition) {
   withdraw(partition);
-  need_end_.push_back(partition);
+  offsets_.need_end(partition);
 }
 
 void Fetcher::list_start(FollowedPartition& partition) {
   withdraw(partition);
-  need_start_.push_back(partition);
+  offsets_.need_start(partition);
 }
 
 void Fetcher::list_remote(FollowedPartition& partition, bool last_tiered) {
   withdraw(partition);
-  (last_tiered ? need_last_tiered_ : need_local_start_).push_back(partition);
+  last_tiered ? offsets_.need_last_tiered(partition) : offsets_.need_local_start(partition);
 }
 
 void Fetcher::request_epoch_end(FollowedPartition& partition) {
   withdraw(partition);
-  need_epoch_end_.push_back(partition);
+  offsets_.need_epoch_end(partition);
 }
 
 void Fetcher::advance() {
-  if (in_flight_ || pausing_.pending()) return;
-  const uint64_t now_ns = loop_.now_ns();
+  if (session_.is_pipelined() && !here_.config.cluster.pipelines_fetches) lose_session();
+  if (offsets_.in_flight() || !kept_rows_.empty() || pausing_.pending()) return;
+  if (!calls_.empty() && !session_.is_pipelined()) return;
   loop_.timers().cancel(wake_);
-  if (now_ns < retry_ns_) return loop_.timers().start(wake_, retry_ns_);
-  if (!need_epoch_end_.empty()) return send_epoch_request();
-  if (!need_end_.empty()) return send_list_offsets(need_end_, kListLatest);
-  if (!need_start_.empty()) return send_list_offsets(need_start_, kListEarliest);
-  if (!need_local_start_.empty()) return send_list_offsets(need_local_start_, kListEarliestLocal);
-  if (!need_last_tiered_.empty()) return send_list_offsets(need_last_tiered_, kListLastTiered);
+  if (loop_.now_ns() < retry_ns_) return loop_.timers().start(wake_, retry_ns_);
+  if (offsets_.has_queued()) return request_offsets();
   if (throttled_.empty() || shard_.throttle_.delay_ns(ThrottlePriority::kAdding) == 0) return fetch_when_ready();
   to_pause_.splice(to_pause_.end(), throttled_);
   pause_throttled();
+}
+
+// Their results must not overtake a fetch, so the pipeline is emptied first.
+void Fetcher::request_offsets() {
+  if (calls_.empty()) return offsets_.send(*peer_);
+  if (calls_.back().ends_waits) return;
+  PipelineFacts facts = pipeline_facts();
+  facts.has_news = true;
+  if (const std::optional<int32_t> max_bytes = next_pipelined_fetch(facts)) send_fetch({*max_bytes, true});
 }
 
 void Fetcher::pause_throttled() {
@@ -149,11 +161,13 @@ void Fetcher::pause_throttled() {
     if (step.must_yield()) return loop_.budget().defer(pausing_);
     FollowedPartition& partition = to_pause_.front();
     throttled_.splice(throttled_.end(), to_pause_, to_pause_.begin());
+    // Its one response may be on its way, and would be discarded.
+    if (!calls_.empty() && !partition.has_news()) continue;
     const uint64_t delay_ns = shard_.throttle_.delay_ns(partition.priority());
     if (delay_ns > 0) partition.pause(std::min(delay_ns, ns_of_ms(kMaxThrottlePauseMs)));
   }
   // Between the steps, partitions may have left the session to wait for another request, and advance() did nothing.
-  if (session_.empty() && throttled_.empty()) return loop_.at_turn_end(advance_);
+  if (session_.empty() && throttled_.empty()) return advance_soon();
   fetch_when_ready();
 }
 
@@ -161,85 +175,164 @@ void Fetcher::fetch_when_ready() {
   const uint64_t now_ns = loop_.now_ns();
   if (session_.empty()) return;
   const uint64_t slow_ns = fetched_ns_ + ns_of_ms(kSlowStoreMs);
-  if (!storing_.empty() && now_ns < slow_ns) return loop_.timers().start(wake_, slow_ns);
-  auto* const unused = std::ranges::find(responses_, size_t{0}, &HeldResponse::users);
-  if (unused == responses_.end()) return loop_.timers().start(wake_, now_ns + ns_of_ms(kSlowStoreMs));
-  std::swap(*unused, responses_.front());
-  send_fetch();
+  const bool awaits_disk = !storing_.empty() && now_ns < slow_ns;
+  if (awaits_disk) loop_.timers().start(wake_, slow_ns);
+  if (session_.is_pipelined()) return fill_pipeline(/*refills=*/!awaits_disk);
+  if (awaits_disk || !calls_.empty()) return;
+  if (std::cmp_greater_equal(held_.count(), kResponsesInBudget)) {
+    return loop_.timers().start(wake_, now_ns + ns_of_ms(kSlowStoreMs));
+  }
+  send_fetch({here_.config.cluster.replica_fetch_response_max_bytes});
 }
 
-void Fetcher::send_fetch() {
-  in_flight_ = peer_->call<proto::FetchRequest, proto::FetchResponse>(std::bind_front(&Fetcher::build_fetch, this),
-                                                                      std::bind_front(&Fetcher::on_fetched, this));
+// An acknowledgement replaces the fetch that brought its records, so a response costs one request.
+void Fetcher::fill_pipeline(bool refills) {
+  if (refills && !storing_.empty()) {
+    storing_.clear();
+    expecting_since_ns_ = std::max(expecting_since_ns_, fetched_ns_);
+  }
+  for (PipelineFacts facts = pipeline_facts();; facts = pipeline_facts()) {
+    facts.refills = refills = refills || facts.has_news;
+    const std::optional<int32_t> max_bytes = next_pipelined_fetch(facts);
+    if (!max_bytes) break;
+    send_fetch({*max_bytes});
+  }
+  // A partition that has left this fetcher releases its buffers without notice.
+  if (calls_.empty() && refills) loop_.timers().start(wake_, loop_.now_ns() + ns_of_ms(kSlowStoreMs));
+}
+
+PipelineFacts Fetcher::pipeline_facts() const {
+  PipelineFacts facts{.in_flight = calls_.size(),
+                      .held = held_.count(),
+                      .used_bytes = held_.record_bytes(),
+                      .max_response_bytes = here_.config.cluster.replica_fetch_response_max_bytes,
+                      .window = pipeline_depth(),
+                      .window_limit = window_.limit(),
+                      .has_news = built_calls_ == calls_.size() && session_.has_news()};
+  for (const Call& call : calls_) facts.used_bytes += call.max_bytes;
+  return facts;
+}
+
+// No acknowledgement can be sent between the end of a SASL session and the last response.
+int Fetcher::pipeline_depth() const {
+  const uint64_t drained_ns = loop_.now_ns() + ns_of_ms(here_.config.cluster.replica_fetch_wait_max_ms);
+  return drained_ns < peer_->reauthentication_ns() ? window_.size() : 1;
+}
+
+void Fetcher::send_fetch(const Call& call) {
+  calls_.push_back(call);
+  peer_->call<proto::FetchRequest, proto::FetchResponse>(std::bind_front(&Fetcher::build_fetch, this),
+                                                         std::bind_front(&Fetcher::on_fetched, this));
 }
 
 void Fetcher::build_fetch(proto::FetchRequest& request, proto::Arena& arena, int16_t version) {
+  const bool pipelined = session_.is_pipelined();
   // The leader would send the same batches again for a partition that stayed in the session.
   if (!storing_.empty()) expecting_since_ns_ = std::max(expecting_since_ns_, fetched_ns_);
-  while (!storing_.empty()) withdraw(storing_.front());
+  while (!pipelined && !storing_.empty()) withdraw(storing_.front());
 
   const ClusterConfig& config = here_.config.cluster;
   if (version >= kFirstVersionWithReplicaState) {
     request.replica_state = {proto::BrokerId{here_.config.node_id}, here_.broker_epoch};
+    if (pipelined || config.pipelines_fetches) request.pipeline_depth = static_cast<int8_t>(pipeline_depth());
   } else {
     request.replica_id = proto::BrokerId{here_.config.node_id};
   }
-  const uint64_t expected_ms = (loop_.now_ns() - expecting_since_ns_) / ns_of_ms(1);
-  request.max_wait_ms = config.replica_fetch_wait_max_ms;
-  if (expected_ms < kMaxExpectationMs) {
-    const auto short_ms = static_cast<int32_t>(std::max(expected_ms / kExpectedWaitDivisor, kMinFetchWaitMs));
-    request.max_wait_ms = std::min(request.max_wait_ms, short_ms);
-  }
+  Call& call = calls_[built_calls_];
+  const FollowerSession::Built built = session_.build(request, arena);
+  // A new position takes effect only when it is the request's turn.
+  call.ends_waits = call.ends_waits || (built.has_positions && built_calls_ > 0);
+  call.sequence = built.sequence;
+  call.sent_ns = loop_.now_ns();
+  call.sent_ms = loop_.wall_ms();
+  ++built_calls_;
+  request.max_wait_ms = call.ends_waits ? 0 : max_wait_ms();
   request.min_bytes = config.replica_fetch_min_bytes;
-  request.max_bytes = config.replica_fetch_response_max_bytes;
-  session_.build(request, arena);
-  poll_ends_ns_ = loop_.now_ns() + ns_of_ms(request.max_wait_ms);
-  requested_ms_ = loop_.wall_ms();
+  request.max_bytes = call.max_bytes;
+  poll_ends_ns_ = pipelined ? 0 : loop_.now_ns() + ns_of_ms(request.max_wait_ms);
   ++shard_.counters_.fetches;
 }
 
+int32_t Fetcher::max_wait_ms() const {
+  const int32_t longest_ms = here_.config.cluster.replica_fetch_wait_max_ms;
+  const uint64_t expected_ms = (loop_.now_ns() - expecting_since_ns_) / ns_of_ms(1);
+  if (expected_ms >= kMaxExpectationMs || (session_.is_pipelined() && pipeline_depth() > 1)) return longest_ms;
+  return std::min(longest_ms, static_cast<int32_t>(std::max(expected_ms / kExpectedWaitDivisor, kMinFetchWaitMs)));
+}
+
 void Fetcher::on_fetched(PeerResult<proto::FetchResponse>& result) {
+  const Call call = calls_.front();
+  calls_.erase(calls_.begin());
+  if (built_calls_ > 0) --built_calls_;
   poll_ends_ns_ = 0;
   loop_.timers().cancel(interrupt_);
-  end_fetch();
-  if (result.error) return back_off();
+  fetched_ns_ = loop_.now_ns();
+  advance_soon();
+  if (!confirm_session(result)) return lose_session();
+
+  const std::shared_ptr<HeldResponse> response = held_.take();
+  *response = {.sequence = call.sequence, .requested_ms = call.sent_ms};
+  size_t rows = 0;
+  for (const auto& topic : result.message.responses) {
+    rows += topic.partitions.size();
+    for (const auto& row : topic.partitions) response->record_bytes += std::ssize(row.records.bytes);
+  }
+  if (session_.is_pipelined()) adapt_window(call, result.message, *response);
+  const bool is_first = kept_rows_.empty();
+  const bool at_once = is_first && rows <= loop_.budget().inline_limit(kMaxRowsAppliedInline);
+  for (const auto& topic : result.message.responses) {
+    for (const auto& row : topic.partitions) {
+      if (at_once) {
+        apply_row(topic.topic_id, row, response);
+        continue;
+      }
+      kept_rows_.push_back({topic.topic_id, row, response});
+      ++response->users;
+    }
+  }
+  if (response->users > 0) response->buffer = result.response->retain();
+  if (at_once) confirmed_ms_ = call.sent_ms;
+  if (!at_once && is_first) apply_kept_rows();
+}
+
+// Returns whether the response continues the session.
+bool Fetcher::confirm_session(const PeerResult<proto::FetchResponse>& result) {
+  if (result.error) {
+    back_off();
+    return false;
+  }
   if (const auto error = static_cast<proto::ErrorCode>(result.message.error_code); error != proto::ErrorCode::kNone) {
     // The leader may have evicted the session, and a full request follows at once.
-    if (!session_.sent_full_request()) return;
+    if (!session_.sent_full_request()) return false;
     if (failures_ == 0) {
       shard_.failures_.tell("Broker {} rejects this broker's fetches: {}. Retrying", leader_, proto::name(error));
     }
-    return back_off();
+    back_off();
+    return false;
   }
   failures_ = 0;
-  session_.confirm(result.message.session_id);
-  HeldResponse& response = *responses_.front();
-  size_t rows = 0;
-  for (const auto& topic : result.message.responses) rows += topic.partitions.size();
-  if (rows <= loop_.budget().inline_limit(kMaxRowsAppliedInline)) {
-    for (const auto& topic : result.message.responses) {
-      for (const auto& row : topic.partitions) apply_row(topic.topic_id, row);
-    }
-    confirmed_ms_ = requested_ms_;
-    if (response.users > 0) response.buffer = result.response->retain();
-    return;
-  }
-  kept_rows_.reserve(rows);
-  for (const auto& topic : result.message.responses) {
-    for (const auto& row : topic.partitions) kept_rows_.push_back({topic.topic_id, row});
-  }
-  ++response.users;
-  response.buffer = result.response->retain();
-  in_flight_ = true;
-  apply_kept_rows();
+  return session_.confirm(result.message.session_id, /*pipelined=*/result.message.held_us >= 0);
 }
 
-void Fetcher::apply_row(Uuid topic_id, const proto::FetchResponse::PartitionData& row) {
+void Fetcher::adapt_window(const Call& call, const proto::FetchResponse& message, const HeldResponse& response) {
+  using enum FetchWindow::Use;
+  const bool was_ended = call.ends_waits || std::ranges::any_of(calls_, &Call::ends_waits);
+  FetchWindow::Use use = message.responses.empty() && !was_ended ? kUnused : kInTime;
+  if (message.arrived_late && response.record_bytes > 0) use = kLate;
+  const uint64_t took_ns = loop_.now_ns() - call.sent_ns;
+  window_.on_response(use, took_ns - std::min(took_ns, static_cast<uint64_t>(message.held_us) * 1000));
+}
+
+void Fetcher::apply_row(Uuid topic_id, const proto::FetchResponse::PartitionData& row,
+                        const std::shared_ptr<HeldResponse>& response) {
   FollowedPartition* partition = shard_.find(topic_id, row.partition_index);
-  if (partition == nullptr || partition->fetcher() != this || !FollowerSession::take(*partition)) return;
+  if (partition == nullptr || partition->fetcher() != this) return;
+  const bool streamed = partition->streams();
+  if (!FollowerSession::take(*partition, response->sequence)) return;
   partition->ListHook<Fetcher>::unlink();
   storing_.push_back(*partition);
-  partition->on_fetched(row, responses_.front());
+  partition->on_fetched(row, response, streamed);
+  FollowerSession::end_row(*partition);
 }
 
 // For each partition, this is the same as a response that arrives a little later.
@@ -250,113 +343,20 @@ void Fetcher::apply_kept_rows() {
     const FetchedRow& row = kept_rows_[next_row_];
     const size_t cost = kRowCost + (row.data.records.bytes.size() / kRecordBytesPerUnit);
     if (step.must_yield(cost)) return loop_.budget().defer(applying_);
-    apply_row(row.topic_id, row.data);
+    apply_row(row.topic_id, row.data, row.response);
+    const bool ends_response = next_row_ + 1 == kept_rows_.size() || kept_rows_[next_row_ + 1].response != row.response;
+    if (ends_response) confirmed_ms_ = row.response->requested_ms;
+    row.response->release();
   }
   kept_rows_.clear();
   next_row_ = 0;
-  confirmed_ms_ = requested_ms_;
-  HeldResponse& response = *responses_.front();
-  if (--response.users == 0) response.buffer.reset();
-  end_fetch();
-}
-
-void Fetcher::end_fetch() {
-  in_flight_ = false;
   fetched_ns_ = loop_.now_ns();
-  loop_.at_turn_end(advance_);
+  advance_soon();
 }
 
 void Fetcher::back_off() {
   const int64_t longest_ms = here_.config.cluster.replica_fetch_backoff_ms;
   retry_ns_ = loop_.now_ns() + ns_of_ms(std::min(failures_++ * kFetcherBackoffStepMs, longest_ms));
-}
-
-void Fetcher::begin_listing(Queue& partitions) {
-  for (size_t count = 0; count < kMaxListedPartitions && !partitions.empty(); ++count) {
-    listing_.splice(listing_.end(), partitions, partitions.begin());
-  }
-}
-
-void Fetcher::send_list_offsets(Queue& partitions, int64_t timestamp) {
-  using Listing = proto::ListOffsetsRequest;
-  begin_listing(partitions);
-  const auto build = [this, timestamp](Listing& request, proto::Arena& arena, int16_t /*version*/) {
-    request.replica_id = proto::BrokerId{here_.config.node_id};
-    request.topics = group_by_topic<Listing::ListOffsetsTopic>(
-        arena, listing_, std::mem_fn(&SessionMember::topic_id),
-        [&](FollowedPartition& partition, Listing::ListOffsetsTopic& topic, Listing::ListOffsetsPartition& row) {
-          topic.name = partition.topic();
-          row = {partition.index(), partition.leader_epoch(), timestamp};
-        });
-  };
-  in_flight_ = peer_->call<Listing, proto::ListOffsetsResponse>(
-      build, [this, timestamp](const auto& result) { on_listed(result.message, timestamp); });
-}
-
-// The response is empty if the request has failed.
-void Fetcher::on_listed(const proto::ListOffsetsResponse& response, int64_t timestamp) {
-  in_flight_ = false;
-  loop_.at_turn_end(advance_);
-  std::map<std::pair<std::string_view, int32_t>, storage::TimestampOffset> offsets;
-  for (const auto& topic : response.topics) {
-    for (const auto& row : topic.partitions) {
-      const bool valid = row.error_code == 0 && row.offset >= 0 && row.offset < (int64_t{1} << 62);
-      if (valid) offsets[{topic.name, row.partition_index}] = {timestamp, row.offset, row.leader_epoch};
-    }
-  }
-  while (!listing_.empty()) {
-    FollowedPartition& partition = listing_.front();
-    listing_.pop_front();
-    const auto found = offsets.find({partition.topic(), partition.index()});
-    if (found == offsets.end()) {
-      partition.back_off(proto::ErrorCode::kOffsetOutOfRange);
-    } else if (timestamp == kListEarliest) {
-      partition.on_leader_start(found->second.offset);
-    } else if (timestamp != kListLatest) {
-      const int64_t remote = found->second.offset - (timestamp == kListEarliestLocal ? 1 : 0);
-      partition.on_remote_offset(remote, found->second.leader_epoch);
-    } else if (partition.on_leader_end(found->second.offset)) {
-      need_start_.push_back(partition);
-    }
-  }
-}
-
-void Fetcher::send_epoch_request() {
-  using Query = proto::OffsetForLeaderEpochRequest;
-  begin_listing(need_epoch_end_);
-  const auto build = [this](Query& request, proto::Arena& arena, int16_t /*version*/) {
-    request.replica_id = proto::BrokerId{here_.config.node_id};
-    request.topics = group_by_topic<Query::OffsetForLeaderTopic>(
-        arena, listing_, std::mem_fn(&SessionMember::topic_id),
-        [](FollowedPartition& partition, Query::OffsetForLeaderTopic& topic, Query::OffsetForLeaderPartition& row) {
-          topic.topic = partition.topic();
-          row = {partition.index(), partition.leader_epoch(), partition.leader_epoch()};
-        });
-  };
-  in_flight_ = peer_->call<Query, proto::OffsetForLeaderEpochResponse>(
-      build, [this](const auto& result) { on_epoch_ends(result.message); });
-}
-
-// The response is empty if the request has failed.
-void Fetcher::on_epoch_ends(const proto::OffsetForLeaderEpochResponse& response) {
-  in_flight_ = false;
-  loop_.at_turn_end(advance_);
-  std::map<std::pair<std::string_view, int32_t>, proto::OffsetForLeaderEpochResponse::EpochEndOffset> rows;
-  for (const auto& topic : response.topics) {
-    for (const auto& row : topic.partitions) rows[{topic.topic, row.partition}] = row;
-  }
-  while (!listing_.empty()) {
-    FollowedPartition& partition = listing_.front();
-    listing_.pop_front();
-    const auto found = rows.find({partition.topic(), partition.index()});
-    if (found == rows.end()) {
-      partition.back_off(proto::ErrorCode::kNetworkException);
-    } else if (found->second.error_code != 0) {
-      partition.back_off(static_cast<proto::ErrorCode>(found->second.error_code));
-    } else {
-      partition.on_epoch_end(found->second.end_offset);
-    }
-  }
 }
 
 }  // namespace pelton::broker

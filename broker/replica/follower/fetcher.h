@@ -1,9 +1,9 @@
-// Fetcher runs the fetch loop of one shard against one leader, on one connection and with one request in flight.
+// Fetcher runs the fetch loop of one shard against one leader, on one connection.
 //
-// A round is: fetch, write, one group sync, fetch. FollowerShard owns the fetcher and destroys it when it is empty().
+// A round is: fetch, write, one group sync, fetch. If the leader accepts it, the rounds overlap
+// (broker/replica/rules/pipeline_rules.h). FollowerShard owns the fetcher and destroys it when it is empty().
 #pragma once
 
-#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
@@ -12,8 +12,9 @@
 #include "broker/network/peer/peer.h"
 #include "broker/replica/follower/followed_partition.h"
 #include "broker/replica/follower/follower_session.h"
-#include "proto/messages/list_offsets.h"
-#include "proto/messages/offset_for_leader_epoch.h"
+#include "broker/replica/follower/held_responses.h"
+#include "broker/replica/follower/offset_requests.h"
+#include "broker/replica/rules/pipeline_rules.h"
 #include "reactor/core/loop.h"
 #include "reactor/core/work_budget.h"
 
@@ -32,7 +33,10 @@ class Fetcher {
   // The partition takes part in the fetches from the next request on.
   void offer(FollowedPartition& partition);
   void withdraw(FollowedPartition& partition);
-  // Withdraws a partition that has applied the last response and only waits for its disk.
+  // Keeps a partition that has just taken a row in the session, so that it gets the next ones without being offered.
+  // Returns false if the leader does not pipeline.
+  bool continue_stream(FollowedPartition& partition) { return session_.continue_stream(partition); }
+  // The fetches continue without a partition that has applied the last response and only waits for its disk.
   void set_aside(FollowedPartition& partition);
   // Call it when FollowedPartition::obeys_throttle() may have changed.
   void update_throttle(FollowedPartition& partition);
@@ -45,45 +49,54 @@ class Fetcher {
   // Withdraws the partition and requests the end of the current leader epoch. Unlike ListOffsets, that request needs no
   // permission other than ClusterAction.
   void request_epoch_end(FollowedPartition& partition);
-  // Returns the wall clock time at which the last fetch was sent.
-  [[nodiscard]] int64_t requested_ms() const { return requested_ms_; }
-  // Returns that time for the last fetch whose response has been applied.
+  // Returns the number of responses that one partition may have in flight.
+  [[nodiscard]] int stream_window() const { return window_.limit(); }
+  // Returns the wall clock time at which the last fetch whose response has been applied was sent.
   [[nodiscard]] int64_t confirmed_ms() const { return confirmed_ms_; }
   // A partition is likely to be offered soon, so the next requests must not wait long at the leader.
   void expect_partition();
   // Returns whether a receive buffer stays free even if a slow disk holds the next response too.
   [[nodiscard]] bool has_spare_buffers() const;
-  void on_buffer_released() { loop_.at_turn_end(advance_); }
+  void on_buffer_released() { advance_soon(); }
 
  private:
-  using Queue = IntrusiveList<FollowedPartition, Fetcher>;
+  using Queue = OffsetRequests::Queue;
+  // A fetch that is queued or in flight. The last three fields are set when the request is built.
+  struct Call {
+    int32_t max_bytes = 0;
+    bool ends_waits = false;  // The leader responds at once to it, and to the fetches before it.
+    uint64_t sequence = 0;
+    uint64_t sent_ns = 0;
+    int64_t sent_ms = 0;
+  };
   // Only the records of `data` stay valid after the response's callback.
   struct FetchedRow {
     Uuid topic_id;
     proto::FetchResponse::PartitionData data;
+    std::shared_ptr<HeldResponse> response;
   };
 
-  // Logs on a slow disk may hold this many receive buffers before the fetcher waits for them.
-  static constexpr size_t kMaxHeldResponses = 3;
-
   void connect();
+  void interrupt();
+  void lose_session();
   void advance();
+  void advance_soon() { loop_.at_turn_end(advance_); }
+  void request_offsets();
   void pause_throttled();
   void fetch_when_ready();
-  void send_fetch();
+  void fill_pipeline(bool refills);
+  [[nodiscard]] PipelineFacts pipeline_facts() const;
+  [[nodiscard]] int pipeline_depth() const;
+  void send_fetch(const Call& call);
   void build_fetch(proto::FetchRequest& request, proto::Arena& arena, int16_t version);
+  [[nodiscard]] int32_t max_wait_ms() const;
   void on_fetched(PeerResult<proto::FetchResponse>& result);
-  void apply_row(Uuid topic_id, const proto::FetchResponse::PartitionData& row);
+  bool confirm_session(const PeerResult<proto::FetchResponse>& result);
+  void adapt_window(const Call& call, const proto::FetchResponse& message, const HeldResponse& response);
+  void apply_row(Uuid topic_id, const proto::FetchResponse::PartitionData& row,
+                 const std::shared_ptr<HeldResponse>& response);
   void apply_kept_rows();
-  void end_fetch();
   void back_off();
-  // Moves the partitions of the next request to `listing_`.
-  void begin_listing(Queue& partitions);
-  void interrupt();
-  void send_list_offsets(Queue& partitions, int64_t timestamp);
-  void on_listed(const proto::ListOffsetsResponse& response, int64_t timestamp);
-  void send_epoch_request();
-  void on_epoch_ends(const proto::OffsetForLeaderEpochResponse& response);
 
   FollowerShard& shard_;
   BrokerShard& here_;
@@ -92,30 +105,25 @@ class Fetcher {
   size_t members_ = 0;
   std::unique_ptr<Peer> peer_;
   FollowerSession session_;
-  // The first one receives the next response.
-  std::array<std::shared_ptr<HeldResponse>, kMaxHeldResponses> responses_;
+  FetchWindow window_;
+  HeldResponses held_;
+  std::vector<Call> calls_;
+  size_t built_calls_ = 0;
 
-  // A partition is in at most one of these queues.
-  Queue storing_;    // They write or sync the last response, and are still in the leader's session.
+  // A partition is in at most one of these queues, or of those of `offsets_`.
+  Queue storing_;    // They write or sync their last rows, and the next fetch waits for them.
   Queue throttled_;  // They are offered, but the throttle may withdraw them.
   Queue to_pause_;   // They are offered, and no request is sent until the throttle has been checked for them.
-  Queue need_end_;
-  Queue need_start_;
-  Queue need_local_start_;
-  Queue need_last_tiered_;
-  Queue need_epoch_end_;
-  Queue listing_;  // They are in the ListOffsets or OffsetForLeaderEpoch request in flight.
+  OffsetRequests offsets_;
 
-  std::vector<FetchedRow> kept_rows_;  // A large response is applied in steps, and is in flight until then.
+  std::vector<FetchedRow> kept_rows_;  // Large responses are applied in steps, and no request is sent until then.
   size_t next_row_ = 0;
-  bool in_flight_ = false;
   uint32_t failures_ = 0;
   uint64_t retry_ns_ = 0;
   uint64_t fetched_ns_ = 0;
-  int64_t requested_ms_ = 0;
   int64_t confirmed_ms_ = 0;
   uint64_t expecting_since_ns_ = 0;
-  uint64_t poll_ends_ns_ = 0;  // The leader may hold the fetch in flight until then. It is 0 if there is none.
+  uint64_t poll_ends_ns_ = 0;  // No request gets past the fetch in flight until then. It is 0 if there is none such.
   TurnEnd advance_ = TurnEnd::bind<&Fetcher::advance>(this, kPhaseAnswer);
   Timer wake_ = Timer::bind<&Fetcher::advance>(this);
   Timer interrupt_ = Timer::bind<&Fetcher::interrupt>(this);

@@ -35,6 +35,12 @@ constexpr size_t kMaxRebuildDownloads = 32;
 constinit EventKind truncation_event{"replica_truncated", "Truncating a replica"};
 constinit EventKind rebuild_event{"replica_rebuilt", "Continuing a replica after a remote segment"};
 
+bool extends_log(const proto::FetchResponse::PartitionData& row, int64_t log_end) {
+  const std::optional<proto::BatchView> first = proto::BatchIterator(row.records.bytes).next();
+  return row.error_code == 0 && row.diverging_epoch.epoch < 0 && row.read_offset == log_end &&
+         (!first || first->base_offset() >= log_end);
+}
+
 int64_t longest_partition_backoff_ms(const BrokerShard& here) {
   return std::max<int64_t>(here.config.cluster.replica_fetch_backoff_ms, kFirstPartitionBackoffMs);
 }
@@ -49,13 +55,6 @@ FollowedPartition::FollowedPartition(FollowerShard& shard, Partition& partition)
   writeback_waiter_.done = [](void* self, proto::ErrorCode) {
     static_cast<FollowedPartition*>(self)->on_written_back();
   };
-  for (Unwritten& batches : unwritten_) {
-    batches.partition = this;
-    batches.waiter.owner = &batches;
-    batches.waiter.done = [](void* self, proto::ErrorCode error) {
-      static_cast<Unwritten*>(self)->partition->on_written(*static_cast<Unwritten*>(self), error);
-    };
-  }
 }
 
 ReplicaCondition& FollowedPartition::condition() const { return partition_.replica()->condition(); }
@@ -133,58 +132,120 @@ void FollowedPartition::advance() {
   }
 }
 
-// Returns whether it waits. The end of that wait calls advance().
-bool FollowedPartition::wait_for_disk() {
-  storage::Log& log = partition_.log();
-  waiter_.offset = log.next_offset();
+FollowerLog FollowedPartition::log_facts() const {
+  const storage::Log& log = partition_.log();
   // A gap marker may lie in `clipped_marker_`, and the log is loaded again after it.
   const bool can_queue = fetcher_->has_spare_buffers() && !condition().reload().has_new_marker() && backoff_ms_ == 0;
-  const DiskWait wait = disk_wait_before_fetch({.end = log.next_offset(),
-                                                .written_end = log.written_end().offset,
-                                                .durable_end = log.durable_end().offset,
-                                                .leader_high_watermark = leader_high_watermark_,
-                                                .synced_topic = partition_.config().synced(),
-                                                .in_isr = role_.in_isr,
-                                                .can_queue_write = can_queue,
-                                                .disk_is_behind = log.catch_up_is_ahead()});
-  if (wait == DiskWait::kNone && !(unwritten_[0].response && unwritten_[1].response)) return false;
+  return {.end = log.next_offset(),
+          .written_end = log.written_end().offset,
+          .durable_end = log.durable_end().offset,
+          .leader_high_watermark = leader_high_watermark_,
+          .synced_topic = partition_.config().synced(),
+          .in_isr = role_.in_isr,
+          .can_queue_write = can_queue,
+          .disk_is_behind = log.catch_up_is_ahead()};
+}
+
+// Returns whether it waits. The end of that wait calls advance().
+bool FollowedPartition::wait_for_disk() {
+  const FollowerLog log = log_facts();
+  const DiskWait wait = disk_wait_before_fetch(log);
+  if (wait == DiskWait::kNone && unwritten_.size() < 2) return false;
   if (offered()) fetcher_->withdraw(*this);
   if (wait == DiskWait::kWriteback) {
-    fetcher_->set_aside(*this);
-    shard_.here_.start_timer(retry_, ns_of_ms(kWritebackPollMs));
-    partition_.wait_for_writeback(writeback_waiter_);
+    wait_for_writeback();
   } else if (has_unwritten()) {
     return true;
   } else if (wait == DiskWait::kWrite) {
+    waiter_.offset = log.end;
     partition_.wait_written(waiter_);
   } else {
-    partition_.wait_durable(waiter_);
-    if (!waiter_.is_linked()) return true;
-    log.request_catch_up_sync();
-    // The fetcher's other partitions do not wait for paced work.
-    if (fetcher_ != nullptr && waiter_.is_linked() && log.catch_up_is_ahead()) fetcher_->set_aside(*this);
+    wait_for_sync(log.end);
   }
   return true;
 }
 
+void FollowedPartition::wait_for_writeback() {
+  fetcher_->set_aside(*this);
+  shard_.here_.start_timer(retry_, ns_of_ms(kWritebackPollMs));
+  partition_.wait_for_writeback(writeback_waiter_);
+}
+
+void FollowedPartition::wait_for_sync(int64_t offset) {
+  waiter_.offset = offset;
+  partition_.wait_durable(waiter_);
+  if (!waiter_.is_linked()) return;
+  partition_.log().request_catch_up_sync();
+  // The fetcher's other partitions do not wait for paced work.
+  if (fetcher_ != nullptr && waiter_.is_linked() && partition_.log().catch_up_is_ahead()) fetcher_->set_aside(*this);
+}
+
 void FollowedPartition::offer_when_stored() {
+  if (streams()) return acknowledge();
   if (wait_for_disk()) return;
-  const storage::Log& log = partition_.log();
-  const int64_t end = log.next_offset();
-  offered_end_ = end;
-  offered_epoch_ = log.latest_epoch();
+  offered_end_ = partition_.log().next_offset();
+  offered_epoch_ = partition_.log().latest_epoch();
+  grant_ = {.acknowledged = offered_end_};
+  stream_responses_ = 0;
+  offer(offered_end_);
+}
+
+void FollowedPartition::acknowledge() {
+  // The log has dropped batches that it could not write.
+  if (partition_.log().next_offset() != offered_end_) return end_stream();
+  const FollowerLog log = log_facts();
+  const int64_t written = std::max<int64_t>(stream_responses_ - std::ssize(unwritten_), 0);
+  const StreamStep step = next_stream_step(grant_, {.log = log,
+                                                    .written_responses = written,
+                                                    .window = fetcher_->stream_window(),
+                                                    .verified = condition().verified(),
+                                                    .sparing = is_sparing()});
+  const bool changed = std::exchange(grant_, step.grant) != step.grant;
+  if (changed || (owes_row_ && grant_.acknowledged == log.end)) offer(grant_.acknowledged);
+  if (!streams()) return;
+  if (step.wait == DiskWait::kWriteback) wait_for_writeback();
+  if (step.wait == DiskWait::kSync) wait_for_sync(log.durable_end + 1);
+}
+
+bool FollowedPartition::is_sparing() const {
+  const std::optional<UnverifiedCopy>& copy = condition().trust().unverified();
+  const int64_t window_bytes = int64_t{fetcher_->stream_window()} * shard_.here_.config.cluster.replica_fetch_max_bytes;
+  return role_.throttled ||
+         (copy && copy->max_bytes && std::cmp_greater(partition_.log().size_bytes(), *copy->max_bytes - window_bytes));
+}
+
+void FollowedPartition::offer(int64_t stored_end) {
   if (Trust& trust = condition().trust(); trust.unverified()) {
     if (needs_required_end(trust, required_end_)) return fetcher_->request_epoch_end(*this);
-    const CatchUp progress = judge_catch_up(*trust.unverified(), {.end = end,
+    const CatchUp progress = judge_catch_up(*trust.unverified(), {.end = stored_end,
                                                                   .required_end = required_end_,
                                                                   .leader_high_watermark = leader_high_watermark_,
-                                                                  .log_bytes = log.size_bytes()});
+                                                                  .log_bytes = partition_.log().size_bytes()});
     trust.on_progress(progress.behind, progress.caught_up);
     if (progress.lacks_room) return pause(ns_of_ms(kSpacePollMs));
   }
   condition().fence().on_fetch();
   offered_ms_ = shard_.here_.shard.loop().wall_ms();
+  owes_row_ = false;
   fetcher_->offer(*this);
+}
+
+// The log has taken a row. Unless the stream continues, the partition names its position again when that is stored.
+void FollowedPartition::continue_stream(bool ends_in_gap) {
+  const storage::Log& log = partition_.log();
+  const StreamRow row{.next_offset = std::exchange(leader_next_offset_, -1),
+                      .log_end = log.next_offset(),
+                      .same_epoch = log.latest_epoch() == offered_epoch_,
+                      .ends_in_gap = ends_in_gap};
+  if (fetcher_ == nullptr || !continues_stream(row) || !fetcher_->continue_stream(*this)) return;
+  if (std::exchange(offered_end_, row.log_end) != row.log_end) ++stream_responses_;
+  offered_ms_ = shard_.here_.shard.loop().wall_ms();
+  owes_row_ = true;
+}
+
+void FollowedPartition::end_stream() {
+  fetcher_->withdraw(*this);
+  advance();
 }
 
 void FollowedPartition::apply_stop() {
@@ -217,7 +278,8 @@ void FollowedPartition::stand_by() {
 void FollowedPartition::describe(proto::FetchRequest::FetchPartition& row) const {
   const ClusterConfig& config = shard_.here_.config.cluster;
   row.current_leader_epoch = role_.leader_epoch;
-  row.fetch_offset = std::max(offered_end_, min_fetch_offset_);
+  row.fetch_offset = streams() ? grant_.acknowledged : std::max(offered_end_, min_fetch_offset_);
+  if (streams()) row.response_limit = grant_.response_limit;
   row.last_fetched_epoch = offered_epoch_;
   row.log_start_offset = partition_.log().log_start_offset();
   row.partition_max_bytes = config.replica_fetch_max_bytes;
@@ -232,10 +294,12 @@ bool FollowedPartition::is_current() const {
 }
 
 void FollowedPartition::on_fetched(const proto::FetchResponse::PartitionData& row,
-                                   const std::shared_ptr<HeldResponse>& response) {
+                                   const std::shared_ptr<HeldResponse>& response, bool streamed) {
   const auto error = static_cast<proto::ErrorCode>(row.error_code);
   note_idle_fetches();
   if (!is_current()) return back_off(proto::ErrorCode::kFencedLeaderEpoch);
+  // Only the response to a stored position may change the log in other ways than by an append.
+  if (streamed && !extends_log(row, offered_end_)) return end_stream();
   if (error == proto::ErrorCode::kOffsetOutOfRange) return fetcher_->list_offsets(*this);
   if (error == proto::ErrorCode::kOffsetMovedToTieredStorage && shard_.remote_ != nullptr) return on_moved_to_remote();
   if (error != proto::ErrorCode::kNone) return back_off(error);
@@ -253,7 +317,8 @@ void FollowedPartition::on_fetched(const proto::FetchResponse::PartitionData& ro
   records = *ordered;
   if (resolve_overlap(records)) return;
   rebuild_attempts_ = 0;
-  if (missed_deletions_.check(partition_, {records, row.high_watermark, fetcher_->requested_ms()},
+  const std::optional<int64_t> acknowledged = streamed ? std::optional(grant_.acknowledged) : std::nullopt;
+  if (missed_deletions_.check(partition_, {records, row.high_watermark, response->requested_ms, acknowledged},
                               shard_.here_.shard.loop().wall_ms())) {
     fetcher_->withdraw(*this);
     condition().refill().on_missed_deletions();
@@ -261,8 +326,10 @@ void FollowedPartition::on_fetched(const proto::FetchResponse::PartitionData& ro
   }
   leader_high_watermark_ = std::max<int64_t>(row.high_watermark, -1);
   partition_.replica()->follow(leader_high_watermark_, row.log_start_offset);
+  leader_next_offset_ = row.next_offset;
   // A leader that has little room left in its response may send only the beginning of a batch.
   if (proto::BatchIterator batches(records); !batches.next() && !batches.error()) {
+    if (row.records.bytes.empty()) continue_stream(/*ends_in_gap=*/false);
     return on_stored(proto::ErrorCode::kNone);
   }
   records_ = records;
@@ -278,7 +345,10 @@ void FollowedPartition::append() {
   if (!log.ready_for_append()) {
     const auto resume = [](void* self) { static_cast<FollowedPartition*>(self)->on_warmed(); };
     warming_ = !storage::run_lookup(here.storage, cold_, this, resume, [&] { log.look_at_end(); });
-    if (warming_) return;
+    if (warming_) {
+      leader_next_offset_ = -1;  // The rows that arrive meanwhile are discarded.
+      return;
+    }
   }
   cold_.reset();
   // A released disk reserve is not for records.
@@ -300,24 +370,34 @@ void FollowedPartition::append() {
   min_fetch_offset_ = 0;
   if (appended.ends_in_gap) condition().reload().on_marker_copied();
   partition_.replica()->watch_disk();
-  Unwritten& batches = unwritten_[unwritten_[0].response ? 1 : 0];
-  CHECK(!batches.response, "a partition fetches only with room for the response");
-  batches.response = std::move(response_);
-  batches.waiter.offset = log.next_offset();
-  partition_.wait_written(batches.waiter);
+  continue_stream(appended.ends_in_gap);
+  wait_written();
   if (appended.ends_in_gap) return here.partitions->announce_condition(partition_);
   if (!role_.in_isr) advance();
 }
 
+void FollowedPartition::wait_written() {
+  std::list<UnwrittenRow>& spare = shard_.spare_rows_;
+  if (spare.empty()) spare.emplace_back();
+  unwritten_.splice(unwritten_.end(), spare, spare.begin());
+  UnwrittenRow& row = unwritten_.back();
+  row.partition = this;
+  row.response = std::move(response_);
+  row.waiter.offset = partition_.log().next_offset();
+  row.waiter.owner = &row;
+  row.waiter.done = [](void* self, proto::ErrorCode error) {
+    static_cast<UnwrittenRow*>(self)->partition->on_written(*static_cast<UnwrittenRow*>(self), error);
+  };
+  partition_.wait_written(row.waiter);
+}
+
 // If a write fails, the log drops the later batches too, and a response in flight no longer continues it.
-void FollowedPartition::on_written(Unwritten& batches, proto::ErrorCode error) {
-  const std::shared_ptr<HeldResponse> response = std::move(batches.response);
-  if (--response->users == 0) {
-    response->buffer.reset();
-    if (fetcher_ != nullptr) fetcher_->on_buffer_released();
-  }
+void FollowedPartition::on_written(UnwrittenRow& row, proto::ErrorCode error) {
+  if (std::exchange(row.response, nullptr)->release() && fetcher_ != nullptr) fetcher_->on_buffer_released();
+  const auto place = std::ranges::find(unwritten_, &row, [](UnwrittenRow& each) { return &each; });
+  shard_.spare_rows_.splice(shard_.spare_rows_.begin(), unwritten_, place);
   // The next response may have been requested, or may be waiting for its append.
-  const bool ran_ahead = offered() || warming_;
+  const bool ran_ahead = (offered() && !streams()) || warming_;
   if (error == proto::ErrorCode::kNone && ran_ahead) return;
   if (!warming_) return on_stored(error);
   if (fetcher_ != nullptr) back_off(error);
@@ -347,7 +427,7 @@ void FollowedPartition::on_stored(proto::ErrorCode error) {
 
 void FollowedPartition::release_response() {
   records_ = {};
-  if (response_ && --response_->users == 0) response_->buffer.reset();
+  if (response_) response_->release();
   response_.reset();
 }
 

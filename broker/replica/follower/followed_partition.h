@@ -5,13 +5,16 @@
 // log has nothing left to write, to truncate or, on a synced topic, to make durable. Only a replica that is outside the
 // ISR and below the leader's high watermark runs ahead of its disk.
 //
+// In a stream, the partition stays offered and takes further rows meanwhile. It then acknowledges whatever part of its
+// log is stored, and limits the responses in flight (broker/replica/rules/pipeline_rules.h).
+//
 // FollowerShard owns it. It uses its Partition only while it has a fetcher, and must not be destroyed while
 // waits_for_disk() is true.
 #pragma once
 
-#include <array>
 #include <cstddef>
 #include <cstdint>
+#include <list>
 #include <memory>
 #include <string_view>
 #include <vector>
@@ -19,18 +22,14 @@
 #include "broker/replica/follower/catch_up_backlog.h"
 #include "broker/replica/follower/follower_session.h"
 #include "broker/replica/follower/follower_shard.h"
+#include "broker/replica/follower/held_responses.h"
 #include "broker/replica/follower/missed_deletions.h"
 #include "broker/replica/partition/partition.h"
 #include "broker/replica/rules/follower_rules.h"
+#include "broker/replica/rules/pipeline_rules.h"
 #include "storage/log/cold_read.h"
 
 namespace pelton::broker {
-
-// A receive buffer stays until all logs have written their batches from it.
-struct HeldResponse {
-  std::shared_ptr<const void> buffer;
-  size_t users = 0;
-};
 
 class FollowedPartition final : public SessionMember, public ListHook<Fetcher> {
  public:
@@ -53,7 +52,11 @@ class FollowedPartition final : public SessionMember, public ListHook<Fetcher> {
 
   // The fetcher calls these functions.
   void describe(proto::FetchRequest::FetchPartition& row) const override;
-  void on_fetched(const proto::FetchResponse::PartitionData& row, const std::shared_ptr<HeldResponse>& response);
+  // `streamed` says whether the row follows another one without a new position between them.
+  void on_fetched(const proto::FetchResponse::PartitionData& row, const std::shared_ptr<HeldResponse>& response,
+                  bool streamed);
+  // Discards the rows in flight, and names the log's end again when all of it is stored.
+  void end_stream();
   // These two take the results of ListOffsets. The first returns whether the start is needed.
   bool on_leader_end(int64_t offset);
   void on_leader_start(int64_t offset);
@@ -75,18 +78,18 @@ class FollowedPartition final : public SessionMember, public ListHook<Fetcher> {
   [[nodiscard]] bool waits_for_disk() const { return warming_ || waiter_.is_linked() || has_unwritten(); }
 
  private:
-  // The batches of one response, which the log has accepted and not yet written.
-  struct Unwritten {
-    FollowedPartition* partition = nullptr;
-    std::shared_ptr<HeldResponse> response;
-    CommitWaiter waiter;
-  };
-
-  [[nodiscard]] bool has_unwritten() const { return unwritten_[0].response || unwritten_[1].response; }
+  [[nodiscard]] bool has_unwritten() const { return !unwritten_.empty(); }
   [[nodiscard]] ReplicaCondition& condition() const;
   void advance();
+  [[nodiscard]] FollowerLog log_facts() const;
   bool wait_for_disk();
+  void wait_for_writeback();
+  void wait_for_sync(int64_t offset);
   void offer_when_stored();
+  void acknowledge();
+  [[nodiscard]] bool is_sparing() const;
+  void offer(int64_t stored_end);
+  void continue_stream(bool ends_in_gap);
   void on_written_back();
   void end_catch_up();
   void note_idle_fetches();
@@ -100,7 +103,8 @@ class FollowedPartition final : public SessionMember, public ListHook<Fetcher> {
   bool resolve_overlap(Bytes records);
   void append();
   void on_warmed();
-  void on_written(Unwritten& batches, proto::ErrorCode error);
+  void wait_written();
+  void on_written(UnwrittenRow& row, proto::ErrorCode error);
   void on_stored(proto::ErrorCode error);
   void release_response();
   void cut(int64_t offset, bool restart, std::string_view reason);
@@ -129,7 +133,12 @@ class FollowedPartition final : public SessionMember, public ListHook<Fetcher> {
   int64_t leader_idle_offset_ = 0;  // The leader has sent it with `records_`.
   Bytes records_;                   // They lie in `response_` or `clipped_marker_`, and have not been appended yet.
   std::vector<uint8_t> clipped_marker_;
-  std::array<Unwritten, 2> unwritten_;
+  std::list<UnwrittenRow> unwritten_;
+  // These belong to the stream, which begins anew with each position.
+  StreamGrant grant_;
+  int64_t stream_responses_ = 0;
+  int64_t leader_next_offset_ = -1;  // The leader continues here after the last row.
+  bool owes_row_ = false;            // The log start or the high watermark may have changed since the last grant.
   CommitWaiter waiter_;
   CommitWaiter writeback_waiter_;  // While it is linked, `retry_` runs too.
   CatchUpBacklog backlog_;

@@ -11,15 +11,20 @@ void FollowerSession::offer(SessionMember& member) {
   }
   // One request cannot both remove and add a partition. A mere update would not make the leader repeat a high watermark
   // that it has sent in a discarded row.
-  if (!member.in_session_ && forgotten_.contains({member.topic_id_, member.index_})) needs_full_ = true;
+  // A leader that pipelines repeats it after every new position.
+  if (!member.in_session_ && forgotten_.contains({member.topic_id_, member.index_})) {
+    member.in_session_ = pipelined_ && forgotten_.erase({member.topic_id_, member.index_}) > 0;
+    needs_full_ = needs_full_ || !pipelined_;
+  }
   if (!member.offered()) offered_.push_back(member);
-  if (!member.ListHook<ChangedMemberTag>::is_linked()) changed_.push_back(member);
+  if (!member.has_news()) changed_.push_back(member);
 }
 
 void FollowerSession::withdraw(SessionMember& member) {
   member.set_aside_ = false;
   member.ListHook<OfferedMemberTag>::unlink();
   member.ListHook<ChangedMemberTag>::unlink();
+  member.ListHook<StreamMemberTag>::unlink();
   if (std::exchange(member.in_session_, false)) forgotten_.emplace(member.topic_id_, member.index_);
 }
 
@@ -29,22 +34,39 @@ void FollowerSession::set_aside(SessionMember& member) {
   member.set_aside_ = has_taken_row;
 }
 
-bool FollowerSession::take(SessionMember& member) {
-  if (!member.offered() || member.ListHook<ChangedMemberTag>::is_linked()) return false;
+bool FollowerSession::take(SessionMember& member, uint64_t sequence) {
+  if (!member.offered() || sequence < member.positioned_in_ || (member.has_news() && !member.streams())) return false;
   member.ListHook<OfferedMemberTag>::unlink();
+  member.ListHook<StreamMemberTag>::unlink();
   return true;
 }
 
-void FollowerSession::build(proto::FetchRequest& request, proto::Arena& arena) {
+bool FollowerSession::continue_stream(SessionMember& member) {
+  if (!pipelined_ || !member.in_session_ || member.offered()) return false;
+  offered_.push_back(member);
+  streams_.push_back(member);
+  return true;
+}
+
+// The acknowledgement of a stream that has ended would be sent as a position.
+void FollowerSession::end_row(SessionMember& member) {
+  if (!member.offered()) member.ListHook<ChangedMemberTag>::unlink();
+}
+
+FollowerSession::Built FollowerSession::build(proto::FetchRequest& request, proto::Arena& arena) {
+  Built built{.sequence = ++sequence_};
   using Fetch = proto::FetchRequest;
   const auto topic_of = std::mem_fn(&SessionMember::topic_id);
-  const auto fill = [](SessionMember& member, Fetch::FetchTopic& topic, Fetch::FetchPartition& row) {
+  const auto fill = [&](SessionMember& member, Fetch::FetchTopic& topic, Fetch::FetchPartition& row) {
     topic.topic_id = member.topic_id_;
     row.partition = member.index_;
     member.describe(row);
     member.in_session_ = true;
+    if (member.streams()) return;
+    member.positioned_in_ = sequence_;
+    built.has_positions = true;
   };
-  if (needs_full_ || !confirmed_ || id_ == 0) {
+  if (!pipelined_ && (needs_full_ || !confirmed_ || id_ == 0)) {
     epoch_ = 0;  // With the old id, this epoch also closes the old session.
     request.topics = group_by_topic<Fetch::FetchTopic>(arena, offered_, topic_of, fill);
   } else {
@@ -62,11 +84,20 @@ void FollowerSession::build(proto::FetchRequest& request, proto::Arena& arena) {
   changed_.clear();
   forgotten_.clear();
   needs_full_ = confirmed_ = false;
+  return built;
 }
 
-void FollowerSession::confirm(int32_t session_id) {
+bool FollowerSession::confirm(int32_t session_id, bool pipelined) {
+  if (!sent_full_request() && pipelined != pipelined_) return false;
   id_ = session_id;
   confirmed_ = true;
+  pipelined_ = pipelined && session_id != 0;
+  // A member was withdrawn and offered again while the full request was in flight.
+  if (!pipelined_ || !std::exchange(needs_full_, false)) return true;
+  for (SessionMember& member : changed_) {
+    if (forgotten_.erase({member.topic_id_, member.index_}) > 0) member.in_session_ = true;
+  }
+  return true;
 }
 
 }  // namespace pelton::broker

@@ -18,8 +18,11 @@ namespace pelton::broker {
 
 struct OfferedMemberTag;
 struct ChangedMemberTag;
+struct StreamMemberTag;
 
-class SessionMember : public ListHook<OfferedMemberTag>, public ListHook<ChangedMemberTag> {
+class SessionMember : public ListHook<OfferedMemberTag>,
+                      public ListHook<ChangedMemberTag>,
+                      public ListHook<StreamMemberTag> {
  public:
   SessionMember(Uuid topic_id, int32_t index) : topic_id_(topic_id), index_(index) {}
   virtual ~SessionMember() = default;
@@ -27,6 +30,10 @@ class SessionMember : public ListHook<OfferedMemberTag>, public ListHook<Changed
   [[nodiscard]] Uuid topic_id() const { return topic_id_; }
   [[nodiscard]] int32_t index() const { return index_; }
   [[nodiscard]] bool offered() const { return ListHook<OfferedMemberTag>::is_linked(); }
+  // Returns whether the leader continues where its last response ended, so that the member's rows only acknowledge.
+  [[nodiscard]] bool streams() const { return ListHook<StreamMemberTag>::is_linked(); }
+  // Returns whether the next request has a row for the member.
+  [[nodiscard]] bool has_news() const { return ListHook<ChangedMemberTag>::is_linked(); }
   virtual void describe(proto::FetchRequest::FetchPartition& row) const = 0;
 
  private:
@@ -34,36 +41,57 @@ class SessionMember : public ListHook<OfferedMemberTag>, public ListHook<Changed
 
   Uuid topic_id_;
   int32_t index_;
+  uint64_t positioned_in_ = 0;  // The responses to earlier requests belong to an older position.
   bool in_session_ = false;
   bool set_aside_ = false;  // It has left the session without missing a row.
 };
 
 class FollowerSession {
  public:
+  struct Built {
+    uint64_t sequence = 0;       // It counts the requests.
+    bool has_positions = false;  // A row is more than an acknowledgement.
+  };
+
   // The next request has the member's current position.
   void offer(SessionMember& member);
   // The next request removes the member, and responses to earlier ones no longer apply to it.
   void withdraw(SessionMember& member);
   // Withdraws a member that has applied its last row. If it is offered before the next request, it has never left.
   void set_aside(SessionMember& member);
-  // Returns whether a row of the response applies to the member. If it does, the member must be offered or withdrawn
-  // before the next request is built.
-  static bool take(SessionMember& member);
+  // Returns whether a row of the response to that request applies to the member. If it does, the member gets no other
+  // row until it is offered or its stream continues. Without pipelining, it must be offered or withdrawn before the
+  // next request is built.
+  static bool take(SessionMember& member, uint64_t sequence);
+  // It may follow take(), and returns false if the session is not pipelined.
+  bool continue_stream(SessionMember& member);
+  // It must follow a successful take(), when the member has handled the row.
+  static void end_row(SessionMember& member);
   [[nodiscard]] bool empty() const { return offered_.empty(); }
+  [[nodiscard]] bool has_news() const { return !changed_.empty() || !forgotten_.empty(); }
+  SessionMember* any_stream() { return streams_.empty() ? nullptr : &streams_.front(); }
 
-  void build(proto::FetchRequest& request, proto::Arena& arena);
-  // Call it for each response without a top-level error. After any other outcome, the next request is a full one.
-  void confirm(int32_t session_id);
+  Built build(proto::FetchRequest& request, proto::Arena& arena);
+  // Call it for each response without a top-level error. It returns false if the leader has begun or ceased to pipeline
+  // in the middle of the session.
+  bool confirm(int32_t session_id, bool pipelined);
+  // Call it after any other outcome. The next request is then a full one, before which all streams must end.
+  void lose() { confirmed_ = pipelined_ = false; }
+  // Returns whether requests may be sent before the responses to earlier ones have arrived.
+  [[nodiscard]] bool is_pipelined() const { return pipelined_; }
   [[nodiscard]] bool sent_full_request() const { return epoch_ == 0; }
 
  private:
   // A served member moves to the back, so that full requests are fair even if the leader grants no session.
   IntrusiveList<SessionMember, OfferedMemberTag> offered_;
   IntrusiveList<SessionMember, ChangedMemberTag> changed_;
+  IntrusiveList<SessionMember, StreamMemberTag> streams_;
   std::set<std::pair<Uuid, int32_t>> forgotten_;
   int32_t id_ = 0;
   int32_t epoch_ = 0;  // This is the epoch of the last request.
+  uint64_t sequence_ = 0;
   bool confirmed_ = false;
+  bool pipelined_ = false;
   bool needs_full_ = false;
 };
 

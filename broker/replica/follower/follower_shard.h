@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <deque>
 #include <functional>
+#include <list>
 #include <map>
 #include <memory>
 #include <utility>
@@ -15,6 +16,7 @@
 #include "broker/core/common/notices.h"
 #include "broker/core/metadata/change_walk.h"
 #include "broker/core/shard/cluster_service.h"
+#include "broker/replica/follower/held_responses.h"
 #include "broker/replica/isr/replication_throttle.h"
 #include "broker/replica/partition/replica_listener.h"
 #include "reactor/base/uuid.h"
@@ -93,6 +95,7 @@ class FollowerShard final : public ClusterService, private ReplicaListener {
   ReplicationThrottle throttle_;
   RemoteTier* remote_ = nullptr;
   size_t rebuild_downloads_ = 0;
+  std::list<UnwrittenRow> spare_rows_;  // The partitions borrow these, so that an append allocates nothing.
   std::shared_ptr<const CatalogSnapshot> applied_;
   ChangeWalk changes_;
   FollowerCounters counters_;

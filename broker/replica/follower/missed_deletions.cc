@@ -40,9 +40,9 @@ bool MissedDeletions::check(Partition& partition, const Response& response, int6
   // A leader that has restarted reports the high watermark of its checkpoint, which may be very old, until it advances.
   const bool advanced = last_high_watermark_ >= 0 && response.high_watermark > last_high_watermark_;
   last_high_watermark_ = response.high_watermark;
-  const bool is_current = !overdue || advanced || response.records.empty();
+  const bool is_current = !overdue || advanced || (response.records.empty() && !response.acknowledged);
   // The batches of this response may still fail to be written, so only the log counts.
-  caught_up_ = is_current && log.next_offset() >= response.high_watermark;
+  caught_up_ = is_current && response.acknowledged.value_or(log.next_offset()) >= response.high_watermark;
   if (caught_up_) {
     condition.on_caught_up_at(std::max(condition.caught_up_ms(), response.requested_ms));
     copy_.reset();

@@ -18,6 +18,8 @@ class MissedDeletions {
     Bytes records;
     int64_t high_watermark = -1;
     int64_t requested_ms = 0;  // A response can be much older than its arrival, for example after a pause.
+    // It is set in a stream, whose log may not be stored beyond this offset, and whose empty rows do not show its end.
+    std::optional<int64_t> acknowledged;
   };
 
   // Call it for each response without an error, before its batches are appended. It returns true if the replica has to

@@ -44,7 +44,7 @@ void IsrShard::on_fetch(Partition& partition, const FollowerFetch& fetch) {
   IsrState& state = *partition.replica()->isr_state();
   const IsrContext context = isr_context(here_);
   const bool maybe_late = goes_back(state, fetch);
-  state.on_fetch(fetch, context.now_ns);
+  state.on_fetch(fetch, context);
   const uint64_t limit_ns = laggards_.limit_ns();
   if (limit_ns > 0) state.advance_probation(fetch.id, partition.high_watermark().offset, limit_ns, context.now_ns);
   // The fetch may come from an abandoned connection. The live session must then visit the partition to correct it.

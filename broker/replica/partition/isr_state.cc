@@ -54,6 +54,7 @@ void IsrState::set_isr(std::span<const int32_t> members, uint64_t now_ns) {
       follower.probation.begin(removal_->limit_ns, now_ns);
     }
     follower.caught_up_ns = member ? std::optional(now_ns) : std::nullopt;
+    follower.earlier_ends.clear();
   }
   isr_.assign(members.begin(), members.end());
   if (isr_.size() < 2) handover_ = Handover::kNone;
@@ -96,17 +97,23 @@ ErrorCode IsrState::check_follower(int32_t id, int64_t broker_epoch, const Broke
   return replaced ? ErrorCode::kNotLeaderOrFollower : ErrorCode::kNone;
 }
 
-void IsrState::on_fetch(const FollowerFetch& fetch, uint64_t now_ns) {
+void IsrState::on_fetch(const FollowerFetch& fetch, const IsrContext& context) {
+  const uint64_t now_ns = context.now_ns;
   auto follower = std::ranges::find(followers_, fetch.id, &FollowerState::id);
   if (follower == followers_.end()) return;
   // The broker may have lost its log in a restart, so its earlier progress proves nothing.
   if (fetch.broker_epoch != follower->broker_epoch && !in_isr(fetch.id)) {
     follower->caught_up_ns = follower->fetched_ns = std::nullopt;
+    follower->earlier_ends.clear();
   }
+  follower->caught_up_ns = std::max(follower->caught_up_ns, follower->earlier_ends.reach(fetch.end_offset));
   if (fetch.end_offset >= leader_end_) {
     follower->caught_up_ns = now_ns;
   } else if (fetch.end_offset >= follower->leader_end_at_fetch) {
     follower->caught_up_ns = std::max(follower->caught_up_ns, follower->fetched_ns);
+  } else if (follower->fetched_ns && (in_isr(fetch.id) || fetch.sent_offset >= follower->leader_end_at_fetch)) {
+    // Commits wait for a follower that was caught up recently. One that is still copying its backlog must not count.
+    follower->earlier_ends.add(follower->leader_end_at_fetch, *follower->fetched_ns, context.max_lag_ns);
   }
   static_cast<FollowerFetch&>(*follower) = fetch;
   // An emptied follower can fetch before this broker has seen it leave the ISR.

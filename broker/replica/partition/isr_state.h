@@ -13,6 +13,7 @@
 #include "broker/core/metadata/snapshot.h"
 #include "broker/replica/partition/laggard_entry.h"
 #include "broker/replica/rules/follower_stall.h"
+#include "broker/replica/rules/unreached_ends.h"
 #include "proto/messages/error_code.h"
 
 namespace pelton::broker {
@@ -23,6 +24,7 @@ struct FollowerFetch {
   int64_t broker_epoch = -1;  // Fetch versions below 15 have none.
   int64_t end_offset = -1;
   int64_t log_start_offset = -1;
+  int64_t sent_offset = -1;  // The records from `end_offset` up to here are on their way, and count for nothing yet.
 };
 
 // The offsets are -1 until the follower has fetched in the current leader epoch.
@@ -31,6 +33,7 @@ struct FollowerState : FollowerFetch {
   std::optional<uint64_t> caught_up_ns;
   std::optional<uint64_t> fetched_ns;
   int64_t leader_end_at_fetch = -1;
+  UnreachedEnds earlier_ends;
   // This is the time of the last fetch, from a fetch with an empty log until the follower is in sync.
   std::optional<uint64_t> copying_ns;
   Probation probation;
@@ -93,7 +96,7 @@ class IsrState {
   // Returns the error for a fetch by this incarnation of a broker.
   [[nodiscard]] proto::ErrorCode check_follower(int32_t id, int64_t broker_epoch, const BrokersById& brokers) const;
   // Records a fetch that has just arrived, whose offset is in the log and does not diverge.
-  void on_fetch(const FollowerFetch& fetch, uint64_t now_ns);
+  void on_fetch(const FollowerFetch& fetch, const IsrContext& context);
 
   // Returns how far the high watermark may advance if the leader holds `own_end`, or -1 if it must stand still.
   [[nodiscard]] int64_t committed_end(int64_t own_end, const IsrContext& context) const;

@@ -27,10 +27,8 @@ FollowerStep next_follower_step(const FollowerFacts& facts) {
 
 DiskWait disk_wait_before_fetch(const FollowerLog& log) {
   using enum DiskWait;
-  // An offset below the leader's high watermark neither commits a record nor admits this replica to the ISR.
-  const bool may_run_ahead = !log.in_isr && log.end < log.leader_high_watermark;
-  if (log.written_end < log.end && !(may_run_ahead && log.can_queue_write)) return kWrite;
-  if (may_run_ahead) return log.disk_is_behind ? kWriteback : kNone;
+  if (log.written_end < log.end && !(may_run_ahead(log) && log.can_queue_write)) return kWrite;
+  if (may_run_ahead(log)) return log.disk_is_behind ? kWriteback : kNone;
   return log.synced_topic && log.durable_end < log.end ? kSync : kNone;
 }
 

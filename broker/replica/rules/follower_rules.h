@@ -50,6 +50,8 @@ struct FollowerLog {
 };
 enum class DiskWait : uint8_t { kNone, kWrite, kWriteback, kSync };
 
+// An offset below the leader's high watermark neither commits a record nor admits this replica to the ISR.
+inline bool may_run_ahead(const FollowerLog& log) { return !log.in_isr && log.end < log.leader_high_watermark; }
 // Returns what has to end before the next fetch, whose offset acknowledges everything below it.
 DiskWait disk_wait_before_fetch(const FollowerLog& log);
 

@@ -2,6 +2,7 @@ sources = files(
   'election_rules.cc',
   'follower_rules.cc',
   'healing_rules.cc',
+  'pipeline_rules.cc',
   'recovery_rules.cc',
   'refill_rules.cc',
   'replica_condition.cc',

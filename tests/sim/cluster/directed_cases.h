@@ -35,6 +35,8 @@ std::vector<DirectedCase> metadata_cases();
 std::vector<DirectedCase> handover_cases();
 // Returns the part of them in which a leader is damaged at the minimum ISR.
 std::vector<DirectedCase> min_isr_cases();
+// Returns the part of them in which followers keep several fetches in flight.
+std::vector<DirectedCase> pipeline_cases();
 // Returns the part of them in which one follower holds back a commit.
 std::vector<DirectedCase> stall_cases();
 

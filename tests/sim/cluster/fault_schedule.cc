@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "broker/replica/partition/replica.h"
+#include "tests/sim/cluster/pipeline_cases.h"
 #include "tests/sim/cluster/stall_cases.h"
 
 namespace pelton::sim {
@@ -52,6 +53,17 @@ void FaultSchedule::remove_stalled_followers() {
   set_stall_limit(cluster_, world_.between(100, 400) * kMilli);
 }
 
+void FaultSchedule::spread_over_zones() {
+  has_zones_ = true;
+  for (const int32_t id : kBrokerIds) change_distance(id);
+}
+
+void FaultSchedule::change_distance(int32_t id) { set_round_trip(cluster_, id, world_.between(kMilli, 30 * kMilli)); }
+
+void FaultSchedule::toggle_pipelining(int32_t id) {
+  if (cluster_.quorum.available()) set_pipelining(cluster_, id, world_.chance(0.6));
+}
+
 void FaultSchedule::run(uint64_t duration_ns) {
   using Self = FaultSchedule;
   std::vector kinds = {&Self::move_leaders};
@@ -66,6 +78,10 @@ void FaultSchedule::run(uint64_t duration_ns) {
   if (removes_stalled_) {
     kinds.insert(kinds.end(), {&Self::pause, &Self::slow_disk, &Self::delay_link, &Self::change_stall_limit});
     after(world_.below(kSecond), [this] { delay_link(cluster_.any_broker()); });
+  }
+  if (has_zones_) {
+    kinds.insert(kinds.end(),
+                 {&Self::change_distance, &Self::toggle_pipelining, &Self::break_connections, &Self::move_leaders});
   }
   if (cluster_.tiered) {
     const size_t share = kinds.size() / 2 + 1;

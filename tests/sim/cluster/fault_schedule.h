@@ -24,6 +24,9 @@ class FaultSchedule {
 
   // Turns pelton.follower.stall.ms on, and adds the faults that it is meant for. Call it before run().
   void remove_stalled_followers();
+  // Delays the links between the brokers, so that the other faults meet several responses in flight. Call it before
+  // run().
+  void spread_over_zones();
   // Returns when all faults have ended and all brokers run.
   void run(uint64_t duration_ns);
 
@@ -66,6 +69,8 @@ class FaultSchedule {
   void cut_off_from_peers(int32_t id);
   void delay_link(int32_t id);
   void change_stall_limit(int32_t /*id*/);
+  void change_distance(int32_t id);
+  void toggle_pipelining(int32_t id);
   void reject_connections(int32_t id);
   void break_connections(int32_t);
   void disturb_controller_requests(int32_t);
@@ -108,6 +113,7 @@ class FaultSchedule {
   SimDisk::FilePtr backup_;
   int32_t backed_up_broker_ = 0;
   bool removes_stalled_ = false;
+  bool has_zones_ = false;
   bool refilling_ = false;
   uint64_t next_handover_ns_ = 0;
   int32_t damaged_broker_ = 0;  // This broker was the last to lose files.

@@ -23,6 +23,7 @@ int run_random_faults(uint64_t seed, bool verbose) {
   if (has_share_groups(seed, kShareFault)) workload.add_share_groups(kShareFault);
   FaultSchedule faults(cluster, workload);
   if (seed % 3 == 2) faults.remove_stalled_followers();
+  if (seed % 2 == 0) faults.spread_over_zones();
   faults.run(10 * kSecond);
   cluster.report.pass(workload.finish());
 }
@@ -36,6 +37,7 @@ int run_tiered(uint64_t seed, bool verbose) {
   cluster.run_for(3 * kSecond);
   FaultSchedule faults(cluster, workload);
   if (seed % 3 == 2) faults.remove_stalled_followers();
+  if (seed % 2 == 0) faults.spread_over_zones();
   faults.run(12 * kSecond);
   cluster.report.pass(workload.finish());
 }

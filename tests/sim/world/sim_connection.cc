@@ -69,10 +69,16 @@ int64_t SimConnection::send(Side from, const iovec* pieces, int count) {
 void SimConnection::deliver(Side to, std::function<void()> event) {
   End& at = end(to);
   at.last_arrival_ns = std::max(at.last_arrival_ns,
-                                world_.now_ns() + world_.latency(kLeastDelay, kMostDelay));
+                                world_.now_ns() + delay_ns_ + world_.latency(kLeastDelay, kMostDelay));
   world_.at(at.last_arrival_ns, [self = shared_from_this(), to, moved = std::move(event)] {
     if (!self->cut_ && !(to == Side::kClient && self->drops_responses_)) self->run_or_hold(to, moved);
   });
+}
+
+void SimConnection::set_delay(uint64_t delay_ns) {
+  delay_ns_ = delay_ns;
+  if (delay_ns == 0) return;
+  for (End& each : ends_) each.capacity = std::max(each.capacity, size_t{1} << 16);
 }
 
 void SimConnection::run_or_hold(Side to, const std::function<void()>& event) {

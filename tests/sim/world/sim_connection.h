@@ -64,6 +64,8 @@ class SimConnection : public std::enable_shared_from_this<SimConnection> {
   void drop_responses() { drops_responses_ = true; }
   // While it is set, everything that is sent to this side waits, as it does while TCP retransmits.
   void set_blocked(Side to, bool blocked);
+  // Adds this time to each direction. The buffers then grow, as TCP's do on a long link.
+  void set_delay(uint64_t delay_ns);
   bool unread(Side side) const { return !end(side).arrived.empty(); }
 
   // Called when an end may have become readable or writable.
@@ -98,6 +100,7 @@ class SimConnection : public std::enable_shared_from_this<SimConnection> {
 
   World& world_;
   uint64_t id_;
+  uint64_t delay_ns_ = 0;
   bool cut_ = false;
   bool drops_responses_ = false;
   bool connecting_ = false;

@@ -65,6 +65,11 @@ void SimNetwork::unblock(MachineId from, MachineId to) {
   apply_blocks();
 }
 
+void SimNetwork::set_delay(MachineId one, MachineId other, uint64_t delay_ns) {
+  delays_[std::minmax(one, other)] = delay_ns;
+  apply_blocks();
+}
+
 void SimNetwork::reject(MachineId from, MachineId to) {
   rejections_.emplace(from, to);
   for (const Path& path : std::vector(paths_)) {
@@ -87,6 +92,8 @@ void SimNetwork::apply_blocks(const Path& path) {
   if (!connection) return;
   connection->set_blocked(Side::kServer, blocks_.contains({path.client, path.server}));
   connection->set_blocked(Side::kClient, blocks_.contains({path.server, path.client}));
+  const auto delay = delays_.find(std::minmax(path.client, path.server));
+  if (delay != delays_.end()) connection->set_delay(delay->second);
 }
 
 SimNetwork::ConnectionPtr SimNetwork::connect(uint16_t port) {

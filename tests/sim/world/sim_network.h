@@ -88,6 +88,8 @@ class SimNetwork {
   // Delays all bytes in one direction, and dial() in both, until each block() has had its unblock().
   void block(MachineId from, MachineId to);
   void unblock(MachineId from, MachineId to);
+  // Sets the time that bytes need in each direction between two machines.
+  void set_delay(MachineId one, MachineId other, uint64_t delay_ns);
   // Resets the connections that `from` has opened to `to`, and refuses new ones until each call has been undone.
   void reject(MachineId from, MachineId to);
   void stop_rejecting(MachineId from, MachineId to);
@@ -124,6 +126,7 @@ class SimNetwork {
   std::map<uint16_t, MachineId> machines_;
   std::multiset<std::pair<MachineId, MachineId>> blocks_;
   std::multiset<std::pair<MachineId, MachineId>> rejections_;
+  std::map<std::pair<MachineId, MachineId>, uint64_t> delays_;  // The lower id comes first.
   std::vector<Path> paths_;  // It has the connections between different machines.
   uint64_t next_connection_ = 1;
   SocketFd next_fd_ = 1'000'000;  // far from the disk's descriptors: mixing them up shows

@@ -129,6 +129,7 @@ unit_programs += {
     'partition/repeated_reads_test.cc',
     'replica/election_rules_test.cc',
     'replica/follower_rules_test.cc',
+    'replica/pipeline_rules_test.cc',
     'replica/healing_rules_test.cc',
     'replica/recovery_rules_test.cc',
     'replica/refill_rules_test.cc',

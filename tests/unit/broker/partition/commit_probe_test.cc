@@ -34,7 +34,9 @@ class CommitProbeTest : public ::testing::Test {
     ++info_.partition_epoch;
     isr_.apply(info_, 1, 0);
   }
-  void fetch(int32_t id, int64_t offset, int ms) { isr_.on_fetch({id, 100 + id, offset, 0}, ns_of_ms(ms)); }
+  void fetch(int32_t id, int64_t offset, int ms) {
+    isr_.on_fetch({id, 100 + id, offset, 0}, {.brokers = BrokersById(), .now_ns = ns_of_ms(ms)});
+  }
   [[nodiscard]] Blame blame(int since_ms, int now_ms) const {
     const Wait wait = probe_.delay_since(ns_of_ms(since_ms), &isr_, ns_of_ms(now_ms)).value_or(Wait{});
     return {wait.cause, wait.id};

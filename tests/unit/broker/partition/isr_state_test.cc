@@ -35,7 +35,7 @@ class IsrStateTest : public ::testing::Test {
   }
   void write(int64_t end) { state_.on_written(end_ = end, now_ns_); }
   void fetch(int32_t id, int64_t offset, int64_t start = 0) {
-    state_.on_fetch({id, brokers_[id].epoch, offset, start}, now_ns_);
+    state_.on_fetch({id, brokers_[id].epoch, offset, start}, context());
   }
   IsrState::Outcome respond(ErrorCode error, const std::vector<int32_t>& isr = {}) {
     return state_.on_response(error, isr, state_.version().partition_epoch + 1, now_ns_);
@@ -122,6 +122,40 @@ TEST_F(IsrStateTest, KeepsAFollowerThatIsAlwaysOneFetchBehind) {
   EXPECT_EQ(committed(), 9) << "the removal is only pending";
   EXPECT_EQ(respond(ErrorCode::kNone, {1, 2}), kAccepted);
   EXPECT_EQ(committed(), end_ - 20);
+}
+
+TEST_F(IsrStateTest, AMemberIsAsCurrentAsTheEndThatItAcknowledges) {
+  constexpr uint64_t kStepNs = kLagNs / 100;
+  // Broker 2 is 90% of the lag time behind, and broker 3 110%.
+  lead({1, 2, 3});
+  bool removed = false;
+  for (int64_t step = 1; step <= 500; ++step) {
+    now_ns_ += kStepNs;
+    write(10 + step);
+    fetch(2, 10 + std::max<int64_t>(step - 90, 0));
+    fetch(3, 10 + std::max<int64_t>(step - 110, 0));
+    if (!state_.propose_shrink(context())) continue;
+    ASSERT_EQ(proposal(), (Members{{1, -1}, {2, 102}}));
+    ASSERT_EQ(respond(ErrorCode::kNone, {1, 2}), kAccepted);
+    removed = true;
+  }
+  EXPECT_TRUE(removed);
+}
+
+TEST_F(IsrStateTest, CommitsWaitForAJoiningFollowerOnlyOnceItAcknowledgesWhatWasAllSent) {
+  lead({1, 2});
+  const auto fetch_third = [&](int64_t offset, int64_t sent) {
+    now_ns_ += 1000;
+    write(end_ + 10);
+    fetch(2, end_);
+    state_.on_fetch({3, 103, offset, 0, sent}, context());
+    return committed();
+  };
+  // It copies a backlog, and passes the leader's earlier ends on the way.
+  for (const int64_t offset : {5, 15, 25}) EXPECT_EQ(fetch_third(offset, offset), end_);
+  EXPECT_EQ(fetch_third(26, 40), 50) << "what was sent does not count";
+  EXPECT_EQ(fetch_third(30, 50), 60);
+  EXPECT_EQ(fetch_third(40, 60), 40);
 }
 
 TEST_F(IsrStateTest, AdmitsOnlyACompleteAndEligibleReplica) {

@@ -12,6 +12,7 @@
 
 #include "proto/records/batch_header.h"
 #include "storage/format/placeholders.h"
+#include "storage/segment/whole_batches.h"
 #include "tests/unit/storage/compaction/compaction_round.h"
 #include "tests/unit/storage/harness.h"
 #include "tests/unit/storage/renaming_steps.h"
@@ -157,6 +158,18 @@ TEST_F(Replication, FollowersGetANormalLogFromItsFile) {
   EXPECT_EQ(h_.io.fs.reads, reads);
   h_.restart();
   EXPECT_EQ(h_.log->read_for_follower(0, 1000, true, true)->copy, nullptr);
+}
+
+TEST_F(Replication, ASliceIsTrimmedToItsLastWholeBatch) {
+  fill(400);
+  const auto size = static_cast<uint32_t>(test::make_batch({}).size());
+  for (const int64_t offset : {0, 7, 200}) {
+    for (uint32_t max_bytes = size; max_bytes < 190 * size; max_bytes += size - 1) {
+      FileSlice slice = std::move(*h_.log->read_for_follower(offset, max_bytes, true, true));
+      ASSERT_EQ(trim_to_whole_batches(h_.io.fs, slice), offset + (max_bytes / size));
+      ASSERT_EQ(slice.length, max_bytes / size * size);
+    }
+  }
 }
 
 TEST_F(Replication, FollowersGetAPlaceholderForEachLostEpoch) {

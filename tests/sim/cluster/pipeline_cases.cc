@@ -1,0 +1,180 @@
+// The directed cases in which followers keep several fetches in flight (docs/design/follower.md#pipelining).
+#include "tests/sim/cluster/pipeline_cases.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "broker/api/services/services.h"
+#include "broker/replica/follower/follower_shard.h"
+#include "broker/replica/partition/partition.h"
+#include "tests/sim/cluster/directed_cases.h"
+#include "tests/sim/cluster/replica_checks.h"
+
+namespace pelton::sim {
+namespace {
+
+// It is far above the times of the simulated disks, so the cases can count round trips.
+constexpr uint64_t kRoundTripNs = 100 * kMilli;
+constexpr uint64_t kWriteIntervalNs = kRoundTripNs / 5;
+
+void create_with_distant_followers(Script& s, Configs configs = {}) {
+  s.create(std::move(configs));
+  s.commit("a");
+  for (const int32_t id : kBrokerIds) set_round_trip(s, id, kRoundTripNs);
+}
+
+void keep_writing(Script& s, uint64_t duration_ns, const std::function<void()>& check = [] {}) {
+  for (const uint64_t end_ns = s.world.now_ns() + duration_ns; s.world.now_ns() < end_ns; s.run_for(kWriteIntervalNs)) {
+    if (s.state().leader >= 0) s.caller.send(s.state().leader, append_request(s.route, s.batch("x"), 1));
+    check();
+  }
+}
+
+// Returns the median time of a commit under steady writes, in percent of a round trip.
+uint64_t commit_time_percent(Script& s) {
+  keep_writing(s, 20 * kRoundTripNs);
+  const auto times = std::make_shared<std::vector<uint64_t>>();
+  for (; times->size() < 40; s.run_for(kWriteIntervalNs)) {
+    s.caller.send(1, append_request(s.route, s.batch("x"), -1), [&s, times, sent_ns = s.world.now_ns()](const auto&) {
+      times->push_back(s.world.now_ns() - sent_ns);
+    });
+  }
+  std::ranges::sort(*times);
+  return 100 * (*times)[times->size() / 2] / kRoundTripNs;
+}
+
+void require_pipelining(Script& s, bool expected) {
+  const uint64_t percent = commit_time_percent(s);
+  s.require(expected ? percent <= 120 : percent > 130,
+            fmt::format("a commit takes {} one round trip, but it takes {}%", expected ? "about" : "over", percent));
+}
+
+int64_t end_of(Script& s, int32_t id) { return s.replica(id, s.route)->log().next_offset(); }
+int64_t committed(Script& s) { return s.replica(1, s.route)->high_watermark().offset; }
+
+uint64_t fetches_in(Script& s, uint64_t duration_ns) {
+  const auto count = [&] {
+    BrokerProcess& process = s.machine(2).process;
+    uint64_t sum = 0;
+    for (ShardId shard = 0; shard < process.shard_count(); ++shard) {
+      sum += process.shard(shard).services->followers.counters().fetches;
+    }
+    return sum;
+  };
+  const uint64_t before = count();
+  s.run_for(duration_ns);
+  return count() - before;
+}
+
+void commit_takes_one_round_trip(Script& s) {
+  create_with_distant_followers(s, {{"flush.messages", s.world.chance(0.5) ? "1" : "1000000"}});
+  require_pipelining(s, true);
+  // No further record ends the waits of the fetches that the leader holds.
+  s.run_for(kRoundTripNs * 3 / 2);
+  s.require(committed(s) == end_of(s, 1), "the last record of a burst commits at once");
+  s.run_for(3 * kSecond);
+  s.require(fetches_in(s, 6 * kSecond) <= 12, "an idle follower sends one fetch for each replica.fetch.wait.max.ms");
+  compare_replicas(s);
+}
+
+void either_side_turns_pipelining_off(Script& s) {
+  create_with_distant_followers(s);
+  for (const int32_t id : {1, 2}) {
+    require_pipelining(s, true);
+    set_pipelining(s, id, false);
+    require_pipelining(s, false);
+    set_pipelining(s, id, true);
+  }
+  compare_replicas(s);
+}
+
+void sent_records_commit_nothing(Script& s) {
+  create_with_distant_followers(s);
+  keep_writing(s, 20 * kRoundTripNs);
+  s.machine(3).disk.faults.syncs_hang_until_ns = s.world.now_ns() + kSecond;
+  keep_writing(s, kSecond * 9 / 10, [&] {
+    s.require(committed(s) <= s.replica(3, s.route)->log().durable_end().offset, "only durable records are committed");
+  });
+  s.require(end_of(s, 3) > committed(s) + 1, "the follower has received records beyond its sync");
+  s.require(end_of(s, 3) < end_of(s, 1) - 10, "the leader stops at the follower's limit");
+  s.crash(3, CrashKind::kPowerLoss);
+  s.start(3);
+  s.await_healthy();
+  compare_replicas(s);
+}
+
+// Each acknowledgement is several responses behind the leader's end.
+void follower_joins_and_stays_under_writes(Script& s) {
+  create_with_distant_followers(s);
+  set_round_trip(s, 1, 0);
+  set_round_trip(s, 3, kRoundTripNs);
+  s.shut_down(3);
+  if (s.world.chance(0.5)) s.machine(3).disk.wipe();
+  keep_writing(s, kSecond);
+  s.start(3);
+  for (int seconds = 0; !has(s.state().isr, 3); ++seconds) {
+    s.require(seconds < 10, "the follower joins the ISR");
+    keep_writing(s, kSecond);
+  }
+  keep_writing(s, 4 * kReplicaLagNs, [&] { s.require(has(s.state().isr, 3), "the follower stays in the ISR"); });
+  compare_replicas(s);
+}
+
+// The fetches that the leader holds must not delay it.
+void new_partition_joins_a_pipeline(Script& s) {
+  create_with_distant_followers(s);
+  keep_writing(s, 20 * kRoundTripNs);
+  s.controller.create_topic("other", std::vector<BrokerIds>(3, {1, 2, 3}));
+  const uint64_t created_ns = s.world.now_ns();
+  s.caller.call_leader({"other", 0}, append_request({"other", 0}, s.batch("b"), -1));
+  s.require(s.world.now_ns() - created_ns < 6 * kRoundTripNs, "the first commit takes a few round trips");
+  require_pipelining(s, true);
+}
+
+void responses_in_flight_are_lost(Script& s) {
+  create_with_distant_followers(s);
+  for (int round = 0; round < 10; ++round) {
+    keep_writing(s, s.world.between(2, 12) * kRoundTripNs);
+    const int32_t id = s.any_broker();
+    if (s.world.chance(0.5)) {
+      s.controller.elect(s.route, {.preferred = id});
+      continue;
+    }
+    s.network.reject(id, s.state().leader);
+    s.network.stop_rejecting(id, s.state().leader);
+  }
+  s.commit("z");
+  compare_replicas(s);
+}
+
+}  // namespace
+
+void set_round_trip(Cluster& cluster, int32_t id, uint64_t round_trip_ns) {
+  cluster.report.note(fmt::format("broker {} is {} us away from the others", id, round_trip_ns / kMicro));
+  for (const int32_t other : kBrokerIds) cluster.network.set_delay(id, other, round_trip_ns / 2);
+}
+
+void set_pipelining(Cluster& cluster, int32_t id, bool enabled) {
+  cluster.report.note(fmt::format("pelton.replica.fetch.pipelining of broker {} becomes {}", id, enabled));
+  cluster.controller.configure(ConfigOwner::kBroker, std::to_string(id),
+                               {{"pelton.replica.fetch.pipelining", fmt::to_string(enabled)}});
+}
+
+std::vector<DirectedCase> pipeline_cases() {
+  return {
+      {"commit_takes_one_round_trip", commit_takes_one_round_trip},
+      {"either_side_turns_pipelining_off", either_side_turns_pipelining_off},
+      {"sent_records_commit_nothing", sent_records_commit_nothing},
+      {"follower_joins_and_stays_under_writes", follower_joins_and_stays_under_writes},
+      {"new_partition_joins_a_pipeline", new_partition_joins_a_pipeline},
+      {"responses_in_flight_are_lost", responses_in_flight_are_lost},
+  };
+}
+
+}  // namespace pelton::sim
