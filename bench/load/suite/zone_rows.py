@@ -12,7 +12,7 @@ import time
 from collections.abc import Iterator
 from typing import Any
 
-from bench.load.suite import baseline, cluster_rows, core_rows, measure, paced_load, pair, tail_subjects
+from bench.load.suite import baseline, cluster_rows, core_rows, measure, paced_load, pair, quiet_disk, tail_subjects
 from bench.load.suite.client_rows import Case, Sample
 from bench.load.suite.context import Context, touch_memory
 from tests.support import kraft, processes
@@ -140,7 +140,8 @@ def _latency(load: paced_load.Load, round_trip_us: int, context: Context, kind: 
         return _raw(context, round_trip_us)
     zones, seconds = _zones_of(context, kind), context.size(8, 3)
     touch_memory(context, 3 * load.bytes_per_s * (seconds + _WARM_UP_S))
-    return _paced(zones, load, round_trip_us, seconds)
+    waited_s = 0 if context.quick else quiet_disk.await_quiet(context.work_dir)
+    return _paced(zones, load, round_trip_us, seconds) | {"waited_s": waited_s}
 
 
 def _throughput(context: Context, kind: str) -> Sample:

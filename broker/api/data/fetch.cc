@@ -745,7 +745,11 @@ void handle(BrokerShard& here, Request& request) {
   FetchState& fetch = begin(here, request, *asked);
   // Who ends its session goes: a fetch of its own that still waits in front of this would only keep it.
   if (asked->session_id != kNoSession && asked->session_epoch == kFinalEpoch) Connection::of(request).end_waits();
-  if (!pipelines(here, fetch)) return serve(here, request);
+  if (!pipelines(here, fetch)) {
+    // Pipelining may just have been turned off, and this acknowledgement must not wait behind the earlier fetches.
+    if (asked->pipeline_depth > 0) Connection::of(request).end_waits();
+    return serve(here, request);
+  }
   fetch.pipelined = &request.make_state<PipelinedFetch>(here, here.services->fetch_shards, request, *asked);
   fetch.pipelined->start(&serve);
 }

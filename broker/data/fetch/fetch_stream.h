@@ -17,6 +17,8 @@ class FetchStream {
 
   [[nodiscard]] constexpr bool active() const { return acknowledged_ >= 0; }
   [[nodiscard]] constexpr int64_t acknowledged() const { return acknowledged_; }
+  // Returns whether the follower has left the probe behind, after which its offset only rises.
+  [[nodiscard]] constexpr bool continues() const { return active() && (responses_ > 0 || limit_ > 1); }
   [[nodiscard]] constexpr bool paused() const { return active() && responses_ >= limit_; }
 
   // Returns false, and changes nothing, if a later acknowledgement has been applied already.

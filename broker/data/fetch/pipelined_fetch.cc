@@ -52,6 +52,8 @@ void PipelinedFetch::collect_acknowledgements() {
   if (!passes.finish()) {
     return request_.continue_in_order([](BrokerShard&, Request& request) { of(request).collect_acknowledgements(); });
   }
+  // The session may have been evicted, and the follower must learn that at once.
+  if (session == nullptr) Connection::of(request_).end_waits();
   // The fetch that waits has a copy of the paused stream.
   if (resumes_stream_) Connection::of(request_).end_first_wait();
   if (used_slots_ == 0) return await_turn();
@@ -60,6 +62,7 @@ void PipelinedFetch::collect_acknowledgements() {
       .start({.reads_to = ReadsTo::kLogEnd,
               .leader_only = true,
               .only_acknowledges = true,
+              .reader = request_.connection().id,
               .follower = std::max(asked_.replica_id.value, asked_.replica_state.replica_id.value),
               .follower_epoch = asked_.replica_state.replica_epoch},
              slots_.first(used_slots_), nullptr);

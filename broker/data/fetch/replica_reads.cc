@@ -43,7 +43,9 @@ void note_follower(IsrShard& isr, Partition& partition, const FetchSlot& slot, c
                            .broker_epoch = limits.follower_epoch,
                            .end_offset = slot.reader_end(),
                            .log_start_offset = slot.follower_log_start,
-                           .sent_offset = slot.fetch_offset});
+                           .sent_offset = slot.fetch_offset,
+                           .connection = limits.reader,
+                           .continues_stream = slot.stream.continues()});
 }
 
 // An empty follower goes back to the start of the batch by itself.

@@ -50,7 +50,7 @@ void Fetcher::connect() {
   const int64_t timeout_ms = int64_t{config.replica_socket_timeout_ms} + config.replica_fetch_wait_max_ms;
   peer_ = std::make_unique<Peer>(shard_.peers_, leader_,
                                  std::min<int64_t>(timeout_ms, std::numeric_limits<int32_t>::max()));
-  peer_->set_max_in_flight(kMaxOutstandingFetches);
+  peer_->set_max_in_flight(kMaxFetchesInFlight);
 }
 
 void Fetcher::join() {
@@ -187,8 +187,11 @@ void Fetcher::fetch_when_ready() {
 
 // An acknowledgement replaces the fetch that brought its records, so a response costs one request.
 void Fetcher::fill_pipeline(bool refills) {
-  if (refills && !storing_.empty()) {
-    storing_.clear();
+  while (refills && !storing_.empty()) {
+    FollowedPartition& slow = storing_.front();
+    storing_.pop_front();
+    // It would discard its rows, and an error in them would end every fetch at once.
+    if (!slow.offered()) withdraw(slow);
     expecting_since_ns_ = std::max(expecting_since_ns_, fetched_ns_);
   }
   for (PipelineFacts facts = pipeline_facts();; facts = pipeline_facts()) {
@@ -207,7 +210,7 @@ PipelineFacts Fetcher::pipeline_facts() const {
                       .used_bytes = held_.record_bytes(),
                       .max_response_bytes = here_.config.cluster.replica_fetch_response_max_bytes,
                       .window = pipeline_depth(),
-                      .window_limit = window_.limit(),
+                      .partition_limit = window_.partition_limit(),
                       .has_news = built_calls_ == calls_.size() && session_.has_news()};
   for (const Call& call : calls_) facts.used_bytes += call.max_bytes;
   return facts;

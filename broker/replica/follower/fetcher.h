@@ -50,7 +50,7 @@ class Fetcher {
   // permission other than ClusterAction.
   void request_epoch_end(FollowedPartition& partition);
   // Returns the number of responses that one partition may have in flight.
-  [[nodiscard]] int stream_window() const { return window_.limit(); }
+  [[nodiscard]] int stream_window() const { return window_.partition_limit(); }
   // Returns the wall clock time at which the last fetch whose response has been applied was sent.
   [[nodiscard]] int64_t confirmed_ms() const { return confirmed_ms_; }
   // A partition is likely to be offered soon, so the next requests must not wait long at the leader.

@@ -203,6 +203,8 @@ void FollowedPartition::acknowledge() {
   const bool changed = std::exchange(grant_, step.grant) != step.grant;
   if (changed || (owes_row_ && grant_.acknowledged == log.end)) offer(grant_.acknowledged);
   if (!streams()) return;
+  // A leader that is short of memory reads no further acknowledgement while it holds a sole fetch.
+  if (changed && grant_.acknowledged < log.end) fetcher_->expect_partition();
   if (step.wait == DiskWait::kWriteback) wait_for_writeback();
   if (step.wait == DiskWait::kSync) wait_for_sync(log.durable_end + 1);
 }

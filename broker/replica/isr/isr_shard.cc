@@ -42,6 +42,7 @@ void IsrShard::on_contact(int32_t broker) { contacts_.record(broker, here_.shard
 
 void IsrShard::on_fetch(Partition& partition, const FollowerFetch& fetch) {
   IsrState& state = *partition.replica()->isr_state();
+  if (state.is_overtaken(fetch)) return;
   const IsrContext context = isr_context(here_);
   const bool maybe_late = goes_back(state, fetch);
   state.on_fetch(fetch, context);

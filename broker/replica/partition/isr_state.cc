@@ -97,6 +97,12 @@ ErrorCode IsrState::check_follower(int32_t id, int64_t broker_epoch, const Broke
   return replaced ? ErrorCode::kNotLeaderOrFollower : ErrorCode::kNone;
 }
 
+bool IsrState::is_overtaken(const FollowerFetch& fetch) const {
+  const FollowerState* known = fetch.continues_stream ? find(fetch.id) : nullptr;
+  return known != nullptr && known->connection == fetch.connection &&
+         (fetch.end_offset < known->end_offset || fetch.log_start_offset < known->log_start_offset);
+}
+
 void IsrState::on_fetch(const FollowerFetch& fetch, const IsrContext& context) {
   const uint64_t now_ns = context.now_ns;
   auto follower = std::ranges::find(followers_, fetch.id, &FollowerState::id);

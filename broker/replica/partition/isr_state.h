@@ -25,6 +25,8 @@ struct FollowerFetch {
   int64_t end_offset = -1;
   int64_t log_start_offset = -1;
   int64_t sent_offset = -1;  // The records from `end_offset` up to here are on their way, and count for nothing yet.
+  uint64_t connection = 0;
+  bool continues_stream = false;
 };
 
 // The offsets are -1 until the follower has fetched in the current leader epoch.
@@ -95,6 +97,8 @@ class IsrState {
 
   // Returns the error for a fetch by this incarnation of a broker.
   [[nodiscard]] proto::ErrorCode check_follower(int32_t id, int64_t broker_epoch, const BrokersById& brokers) const;
+  // Returns whether a later acknowledgement of the same stream has overtaken this one, which must then be ignored.
+  [[nodiscard]] bool is_overtaken(const FollowerFetch& fetch) const;
   // Records a fetch that has just arrived, whose offset is in the log and does not diverge.
   void on_fetch(const FollowerFetch& fetch, const IsrContext& context);
 

@@ -14,14 +14,16 @@ void FetchWindow::on_response(Use use, uint64_t round_trip_ns) {
 }
 
 int FetchWindow::limit() const {
-  return static_cast<int>(std::min<uint64_t>(2 + (round_trip_ns_.value_or(0) / kSpacingNs), kMaxSize));
+  return static_cast<int>(std::clamp<uint64_t>(round_trip_ns_.value_or(0) / kSpacingNs, 1, kMaxSize));
 }
 
+int FetchWindow::partition_limit() const { return std::max(limit(), 2); }
+
 std::optional<int32_t> next_pipelined_fetch(const PipelineFacts& facts) {
-  if (facts.in_flight + facts.held >= kMaxOutstandingFetches) return std::nullopt;
+  if (facts.in_flight >= kMaxFetchesInFlight || facts.held >= kMaxHeldResponses) return std::nullopt;
   const int64_t budget = kResponsesInBudget * facts.max_response_bytes;
   // A partition with a hung disk can hold all responses of its window, and one share remains for the others.
-  const int64_t share = std::min<int64_t>(budget / (facts.window_limit + 1), facts.max_response_bytes);
+  const int64_t share = std::min<int64_t>(budget / (facts.partition_limit + 1), facts.max_response_bytes);
   const bool has_room = facts.used_bytes + share <= budget;
   // An acknowledgement never waits for memory. Its response then has at most one batch.
   if (facts.has_news) return has_room ? static_cast<int32_t>(std::max<int64_t>(share, 1)) : 1;

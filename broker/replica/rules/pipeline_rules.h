@@ -28,17 +28,21 @@ class FetchWindow {
   void on_response(Use use, uint64_t round_trip_ns);
 
   [[nodiscard]] int size() const { return size_; }
-  // Returns the size that the window can reach on this link. One partition may use that many responses.
+  // Returns the size that the window can reach on this link.
   [[nodiscard]] int limit() const;
+  // Returns the responses that one partition may have unwritten or in flight. With two, a write overlaps the next
+  // fetch.
+  [[nodiscard]] int partition_limit() const;
 
  private:
   int size_ = 1;
   std::optional<uint64_t> round_trip_ns_;
 };
 
-// Fetches in flight and responses with unwritten batches, together. It leaves room for acknowledgements beside a full
-// window, and for the other partitions beside one whose disk hangs.
-inline constexpr size_t kMaxOutstandingFetches = FetchWindow::kMaxSize + 4;
+// It leaves room for acknowledgements beside a full window, to which the leader responds at once.
+inline constexpr size_t kMaxFetchesInFlight = FetchWindow::kMaxSize + 4;
+// A fetcher stops while so many responses have unwritten batches. That takes several partitions whose disk hangs.
+inline constexpr size_t kMaxHeldResponses = size_t{4} * FetchWindow::kMaxSize;
 // A fetcher's memory is this many times replica.fetch.response.max.bytes.
 inline constexpr int64_t kResponsesInBudget = 3;
 
@@ -48,7 +52,7 @@ struct PipelineFacts {
   int64_t used_bytes = 0;  // This is the size of those, plus the MaxBytes of the fetches in flight.
   int32_t max_response_bytes = 0;
   int window = 1;
-  int window_limit = 1;
+  int partition_limit = 2;
   bool has_news = false;  // The next fetch acknowledges records, or adds or removes a partition.
   bool refills = false;   // No acknowledgement is about to replace the fetches that have ended.
 };

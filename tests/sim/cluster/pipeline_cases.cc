@@ -19,15 +19,9 @@
 namespace pelton::sim {
 namespace {
 
-// It is far above the times of the simulated disks, so the cases can count round trips.
+// It is above the times of the simulated disks, so the cases can count round trips.
 constexpr uint64_t kRoundTripNs = 100 * kMilli;
 constexpr uint64_t kWriteIntervalNs = kRoundTripNs / 5;
-
-void create_with_distant_followers(Script& s, Configs configs = {}) {
-  s.create(std::move(configs));
-  s.commit("a");
-  for (const int32_t id : kBrokerIds) set_round_trip(s, id, kRoundTripNs);
-}
 
 void keep_writing(Script& s, uint64_t duration_ns, const std::function<void()>& check = [] {}) {
   for (const uint64_t end_ns = s.world.now_ns() + duration_ns; s.world.now_ns() < end_ns; s.run_for(kWriteIntervalNs)) {
@@ -36,8 +30,7 @@ void keep_writing(Script& s, uint64_t duration_ns, const std::function<void()>& 
   }
 }
 
-// Returns the median time of a commit under steady writes, in percent of a round trip.
-uint64_t commit_time_percent(Script& s) {
+uint64_t median_commit_ns(Script& s) {
   keep_writing(s, 20 * kRoundTripNs);
   const auto times = std::make_shared<std::vector<uint64_t>>();
   for (; times->size() < 40; s.run_for(kWriteIntervalNs)) {
@@ -46,12 +39,21 @@ uint64_t commit_time_percent(Script& s) {
     });
   }
   std::ranges::sort(*times);
-  return 100 * (*times)[times->size() / 2] / kRoundTripNs;
+  return (*times)[times->size() / 2];
 }
 
-void require_pipelining(Script& s, bool expected) {
-  const uint64_t percent = commit_time_percent(s);
-  s.require(expected ? percent <= 120 : percent > 130,
+// Returns the time that a commit took before the links were delayed, which is that of the disks.
+uint64_t create_with_distant_followers(Script& s, Configs configs = {}) {
+  s.create(std::move(configs));
+  const uint64_t disk_ns = median_commit_ns(s);
+  for (const int32_t id : kBrokerIds) set_round_trip(s, id, kRoundTripNs);
+  s.run_for(2 * kSecond);
+  return disk_ns;
+}
+
+void require_pipelining(Script& s, uint64_t disk_ns, bool expected) {
+  const uint64_t percent = 100 * (median_commit_ns(s) - disk_ns) / kRoundTripNs;
+  s.require(expected ? percent <= 115 : percent > 125,
             fmt::format("a commit takes {} one round trip, but it takes {}%", expected ? "about" : "over", percent));
 }
 
@@ -73,10 +75,11 @@ uint64_t fetches_in(Script& s, uint64_t duration_ns) {
 }
 
 void commit_takes_one_round_trip(Script& s) {
-  create_with_distant_followers(s, {{"flush.messages", s.world.chance(0.5) ? "1" : "1000000"}});
-  require_pipelining(s, true);
+  const uint64_t disk_ns =
+      create_with_distant_followers(s, {{"flush.messages", s.world.chance(0.5) ? "1" : "1000000"}});
+  require_pipelining(s, disk_ns, true);
   // No further record ends the waits of the fetches that the leader holds.
-  s.run_for(kRoundTripNs * 3 / 2);
+  s.run_for(2 * kRoundTripNs);
   s.require(committed(s) == end_of(s, 1), "the last record of a burst commits at once");
   s.run_for(3 * kSecond);
   s.require(fetches_in(s, 6 * kSecond) <= 12, "an idle follower sends one fetch for each replica.fetch.wait.max.ms");
@@ -84,11 +87,11 @@ void commit_takes_one_round_trip(Script& s) {
 }
 
 void either_side_turns_pipelining_off(Script& s) {
-  create_with_distant_followers(s);
+  const uint64_t disk_ns = create_with_distant_followers(s, {{"flush.messages", "1000000"}});
   for (const int32_t id : {1, 2}) {
-    require_pipelining(s, true);
+    require_pipelining(s, disk_ns, true);
     set_pipelining(s, id, false);
-    require_pipelining(s, false);
+    require_pipelining(s, disk_ns, false);
     set_pipelining(s, id, true);
   }
   compare_replicas(s);
@@ -128,13 +131,13 @@ void follower_joins_and_stays_under_writes(Script& s) {
 
 // The fetches that the leader holds must not delay it.
 void new_partition_joins_a_pipeline(Script& s) {
-  create_with_distant_followers(s);
+  const uint64_t disk_ns = create_with_distant_followers(s);
   keep_writing(s, 20 * kRoundTripNs);
   s.controller.create_topic("other", std::vector<BrokerIds>(3, {1, 2, 3}));
   const uint64_t created_ns = s.world.now_ns();
   s.caller.call_leader({"other", 0}, append_request({"other", 0}, s.batch("b"), -1));
   s.require(s.world.now_ns() - created_ns < 6 * kRoundTripNs, "the first commit takes a few round trips");
-  require_pipelining(s, true);
+  require_pipelining(s, disk_ns, true);
 }
 
 void responses_in_flight_are_lost(Script& s) {

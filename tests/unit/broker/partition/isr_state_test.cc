@@ -158,6 +158,15 @@ TEST_F(IsrStateTest, CommitsWaitForAJoiningFollowerOnlyOnceItAcknowledgesWhatWas
   EXPECT_EQ(fetch_third(40, 60), 40);
 }
 
+TEST_F(IsrStateTest, OnlyTheSameStreamCannotTakeAnAcknowledgementBack) {
+  lead({1, 2});
+  state_.on_fetch({.id = 2, .broker_epoch = 102, .end_offset = 10, .connection = 7}, context());
+  EXPECT_TRUE(state_.is_overtaken({.id = 2, .end_offset = 9, .connection = 7, .continues_stream = true}));
+  EXPECT_FALSE(state_.is_overtaken({.id = 2, .end_offset = 10, .connection = 7, .continues_stream = true}));
+  EXPECT_FALSE(state_.is_overtaken({.id = 2, .end_offset = 9, .connection = 8, .continues_stream = true}));
+  EXPECT_FALSE(state_.is_overtaken({.id = 2, .end_offset = 9, .connection = 7}));
+}
+
 TEST_F(IsrStateTest, AdmitsOnlyACompleteAndEligibleReplica) {
   lead({1});
   write(20);

@@ -104,14 +104,14 @@ TEST(PipelineRules, FetchesStayInsideTheirBounds) {
   using P = PipelineFacts;
   for (const P& facts : Combinations<P>({.max_response_bytes = 1300})
                             .vary(&P::in_flight, {0, 1, 2, 12, 15, 16})
-                            .vary(&P::held, {0, 1, 12})
+                            .vary(&P::held, {0, 12, 24, 48})
                             .vary(&P::used_bytes, {0, 2600, 3600, 3601, 5000})
                             .vary(&P::window, {1, 2})
-                            .vary(&P::window_limit, {2, 12})
+                            .vary(&P::partition_limit, {2, 12})
                             .vary(&P::has_news)
                             .vary(&P::refills)) {
     const std::optional<int32_t> bytes = next_pipelined_fetch(facts);
-    const bool has_place = facts.in_flight + facts.held < kMaxOutstandingFetches;
+    const bool has_place = facts.in_flight < kMaxFetchesInFlight && facts.held < kMaxHeldResponses;
     ASSERT_TRUE(bytes || !facts.has_news || !has_place) << "an acknowledgement waits";
     if (!bytes) continue;
     ASSERT_TRUE(has_place);
@@ -123,7 +123,7 @@ TEST(PipelineRules, FetchesStayInsideTheirBounds) {
 
 TEST(PipelineRules, APartitionWithAHungDiskLeavesRoomForTheOthers) {
   for (int limit = 2; limit <= FetchWindow::kMaxSize; ++limit) {
-    PipelineFacts facts{.max_response_bytes = 10 << 20, .window_limit = limit, .refills = true};
+    PipelineFacts facts{.max_response_bytes = 10 << 20, .partition_limit = limit, .refills = true};
     for (; std::cmp_less(facts.held, limit); ++facts.held) facts.used_bytes += next_pipelined_fetch(facts).value_or(0);
     EXPECT_GE(next_pipelined_fetch(facts).value_or(0), 1 << 20);
   }
@@ -131,7 +131,7 @@ TEST(PipelineRules, APartitionWithAHungDiskLeavesRoomForTheOthers) {
 
 TEST(PipelineRules, TheWindowFollowsTheLoadAndTheDistance) {
   using enum FetchWindow::Use;
-  for (const auto& [round_trip_ns, size] : {std::pair{100'000, 2}, {1'000'000, 6}, {20'000'000, 12}}) {
+  for (const auto& [round_trip_ns, size] : {std::pair{100'000, 1}, {1'000'000, 4}, {20'000'000, 12}}) {
     FetchWindow window;
     window.on_response(kInTime, round_trip_ns);
     EXPECT_EQ(window.size(), 1);
