@@ -42,8 +42,8 @@ class ScriptedFollower:
         body = {"BrokerId": self.id, "BrokerEpoch": self.epoch, "CurrentMetadataOffset": 1 << 40, "WantFence": fenced}
         self.cluster.change("BrokerHeartbeat", 1, body)
 
-    def send(self, topic_id, offsets, wait_ms=0, session=False, **fields):
-        """Sends a fetch for {partition: offset}. `fields` apply to every partition."""
+    def send(self, topic_id, offsets, wait_ms=0, session=False, depth=0, **fields):
+        """Sends a fetch for {partition: offset}. `fields` apply to every partition. A `depth` offers to pipeline."""
         common = {"CurrentLeaderEpoch": 0, "LogStartOffset": 0, "PartitionMaxBytes": 1 << 20} | fields
         rows = [{"Partition": index, "FetchOffset": offset} | common for index, offset in offsets.items()]
         body = {
@@ -54,6 +54,8 @@ class ScriptedFollower:
             "SessionEpoch": self._session_epoch if session else -1,
             "Topics": [{"TopicId": topic_id, "Partitions": rows}] if rows else [],
         }
+        if depth:
+            body["PipelineDepth"] = depth
         self._session_epoch += session
         self.connection.send("Fetch", 18, body)
 

@@ -80,6 +80,50 @@ def as_in_apache_kafka(context):
         scenario(stage)
 
 
+@case(brokers=("pelton",))
+def pipelined_fetches(context):
+    """What is sent commits nothing, and no acknowledgement waits behind a fetch."""
+    stage = _Stage(context)
+    stage.new_topic()
+    follower = stage.two
+
+    def send(offsets, wait_ms=_FOREVER_MS, **fields):
+        follower.send(stage.id, offsets, wait_ms, session=True, depth=4, **fields)
+
+    def expect_records(offset, end):
+        row = follower.receive()[0]
+        got = (row["ReadOffset"], row["NextOffset"], [base for base, _ in batches(row["Records"])])
+        expect_equal(got, (offset, end, list(range(offset, end))), "the offsets of a response")
+
+    send({0: 0}, wait_ms=0)
+    expect_records(0, 0)
+    send({0: 0}, ResponseLimit=2)
+    for _ in range(3):
+        send({})
+    for offset in range(2):
+        stage.append()
+        expect_records(offset, offset + 1)
+    stage.append()
+    expect_equal(stage.list_offset(), (0, 0), "high watermark before any acknowledgement")
+    # Two fetches wait, because the stream is at its limit.
+    send({0: 1}, ResponseLimit=2)
+    stage.await_offset(1)
+    send({0: 99}, ResponseLimit=-1, wait_ms=0)
+    for _ in range(3):
+        expect(not any(row["Records"] for row in follower.receive().values()), "records beyond the limit")
+    expect_equal(follower.receive()[0]["ErrorCode"], _OUT_OF_RANGE, "a probe beyond the end")
+
+    # A probe gets whole batches, and an acknowledgement beyond the log commits nothing.
+    size = len(kafka_codec.batch([(None, b"value")]))
+    send({0: 1}, PartitionMaxBytes=size + 70)
+    expect_records(1, 2)
+    send({})
+    send({0: 1 << 62}, ResponseLimit=1 << 62, wait_ms=0)
+    for _ in range(2):
+        follower.receive()
+    expect_equal(stage.list_offset(), (0, 1), "high watermark after an impossible acknowledgement")
+
+
 def _high_watermark(stage):
     stage.new_topic((1, 2, 3))
     timed_out = stage.cluster.try_produce(stage.topic, [b"first"], timeout_ms=1)
