@@ -41,13 +41,27 @@ int32_t stored_epoch_before(Log::Parts& parts, const Segment& next) {
   return epoch;
 }
 
+// The first batch of a log has no predecessor, so the next two both have to contradict its epoch.
+int32_t credible_first_epoch(Log::Parts& parts, Segment& segment, uint64_t size, const HeaderReader& headers) {
+  const int32_t stored = headers.header().partition_leader_epoch();
+  const Result<FileFd> file = segment.file();
+  if (!file) return stored;
+  HeaderReader next(parts.files, *file, headers.position() + headers.size(), size);
+  if (next.just_next() != ReadStep::kBatch) return stored;
+  const int32_t second = next.header().partition_leader_epoch();
+  if (second < 0 || stored <= second) return stored;
+  const int32_t third = stored_epoch_from(parts, segment, next.position() + next.size(), size);
+  return second <= third && third < stored ? likely_epoch(stored, 0, second) : stored;
+}
+
 // No CRC covers an epoch, and one that is out of order would remove the entries of intact batches from the history. A
 // survey misses it without the checkpoint, because it sees one segment. The verifier later corrects the batch.
 // The segment must be pinned. Its file has `size` bytes, which Segment::size() does not show during a scan.
-int32_t credible_epoch(Log::Parts& parts, const Segment& segment, uint64_t size, const HeaderReader& headers) {
+int32_t credible_epoch(Log::Parts& parts, Segment& segment, uint64_t size, const HeaderReader& headers) {
   const int32_t stored = headers.header().partition_leader_epoch();
   const int32_t before = parts.epochs.history().latest();
-  if (!parts.config.replicated || stored == before || stored < 0 || before < 0) return stored;
+  if (!parts.config.replicated || stored == before || stored < 0) return stored;
+  if (before < 0) return credible_first_epoch(parts, segment, size, headers);
   const int32_t after = stored_epoch_from(parts, segment, headers.position() + headers.size(), size);
   if (before > after || (before < stored && stored <= after)) return stored;
   // At the start of a segment, `before` can come from a torn checkpoint, which must not overrule a batch.

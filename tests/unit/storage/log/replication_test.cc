@@ -161,6 +161,8 @@ TEST_F(Replication, FollowersGetANormalLogFromItsFile) {
 }
 
 TEST_F(Replication, ASliceIsTrimmedToItsLastWholeBatch) {
+  h_.config.segment_bytes = 1 << 20;
+  h_.restart();
   fill(400);
   const auto size = static_cast<uint32_t>(test::make_batch({}).size());
   for (const int64_t offset : {0, 7, 200}) {
@@ -285,6 +287,23 @@ TEST_F(Replication, AWrongEpochBelowTheFirstSegmentDoesNotSurviveRecovery) {
   ASSERT_EQ(h_.load_error, "");
   EXPECT_EQ(h_.log->epoch_of(21), 1);
   EXPECT_EQ(h_.log->end_of_epoch(1).end_offset, 22);
+}
+
+TEST_F(Replication, ARaisedEpochInTheFirstBatchDoesNotSurviveRecovery) {
+  replicate(0, /*epoch=*/0);
+  replicate(1, /*epoch=*/3);
+  replicate(2, /*epoch=*/3);
+  h_.settle();
+  h_.crash();
+  const std::string path = h_.partition("00000000000000000000.log");
+  std::string bytes = test::read_all(path);
+  bytes[proto::kBatchLengthEnd] = 4;
+  test::write_all(path, bytes);
+  std::filesystem::remove(h_.partition("leader-epoch-checkpoint"));
+  h_.start();
+  ASSERT_EQ(h_.load_error, "");
+  EXPECT_EQ(h_.log->epoch_of(0), 0);
+  EXPECT_EQ(h_.log->epoch_of(1), 3);
 }
 
 TEST_F(Replication, ATornLastLineOfTheEpochFileIsNotTrusted) {
