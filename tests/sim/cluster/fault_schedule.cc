@@ -210,10 +210,17 @@ void FaultSchedule::replace_lost_leaders() {
   }
 }
 
-// These are the steps of `pelton-cli partition elect --unclean`.
+// These are the steps of `pelton-cli partition elect --unclean`, and of `log adopt` if that finds no copy. A late
+// assignment of the incomplete id can disown the only copy that a lost disk has left.
 void FaultSchedule::elect_most_complete(const Route& route) {
   ModelController& controller = cluster_.controller;
   const PartitionState before = controller.partition(route);
+  BrokerIds copies = before.replicas;
+  std::erase_if(copies, [&](int32_t id) { return cluster_.replica(id, route) == nullptr; });
+  if (copies.size() == 1 && copies[0] != damaged_broker_ &&
+      !cluster_.replica(copies[0], route)->replica()->condition().verified()) {
+    return cluster_.adopt(copies[0], route);
+  }
   const int32_t best = std::ranges::max(before.replicas, {}, [&](int32_t id) -> std::pair<int32_t, int64_t> {
     broker::Partition* replica = cluster_.replica(id, route);
     if (replica == nullptr || !replica->replica()->condition().verified()) return {-1, -1};
