@@ -11,6 +11,7 @@
 #include "proto/messages/error_code.h"
 #include "proto/messages/list_offsets.h"
 #include "proto/messages/produce.h"
+#include "proto/records/batch.h"
 #include "tests/sim/client/records.h"
 
 namespace pelton::sim {
@@ -177,6 +178,10 @@ void Trimmer::read_from(int64_t offset) {
 void Trimmer::check_records(const proto::FetchResponse::PartitionData& data, int64_t offset) {
   if (data.high_watermark < acknowledged_end())
     return bug(fmt::format("the log ends at {}, but {} was acknowledged", data.high_watermark, acknowledged_end() - 1));
+  // The gap that is described below gets a placeholder if it is at the log's end.
+  const auto first = proto::BatchIterator(data.records.bytes).next();
+  if (first && first->count() == 0 && first->base_offset() == offset && may_be_deleted_below(first->next_offset()))
+    return read_from(first->next_offset());
   auto batches = read_batches(data.records.bytes);
   if (!batches) return bug(batches.error());
   for (const FetchedBatch& batch : *batches) {
