@@ -22,8 +22,6 @@ _TRANSACTIONS_PER_S = 40
 _FAN_OUT_CONSUMERS, _FAN_OUT_PER_S = 600, 40
 # A low-rate connection migrates to its shard after 1 s. Connections that leave a busy shard need several attempts.
 _WARM_UP_S, _FAN_OUT_WARM_UP_S = 2, 4
-# A broker that is short of CPU reports the end of the warm-up late.
-_FAN_OUT_MARGIN_S = 5
 _SESSION_TIMEOUT_MS = 60_000
 
 Call = Callable[[str, int, dict[str, Any]], Any]
@@ -202,11 +200,11 @@ def _log_end(connection: Connection, topic: str) -> int:
 
 
 def fan_out(site: Site, seconds: float) -> Sample:
-    """The program runs longer than the measurement, which therefore excludes the closing of its connections."""
+    """The program runs 1 s longer than the measurement, which therefore excludes the closing of its connections."""
     [broker] = site.brokers
     options = ["--port", site.port, "--pid", broker.pid, "--consumers", _FAN_OUT_CONSUMERS]
     options += ["--batches-per-s", _FAN_OUT_PER_S, "--records", 1, "--value-bytes", _VALUE_BYTES]
-    options += ["--warm-up-s", _FAN_OUT_WARM_UP_S, "--seconds", math.ceil(seconds) + _FAN_OUT_MARGIN_S]
+    options += ["--warm-up-s", _FAN_OUT_WARM_UP_S, "--seconds", math.ceil(seconds) + 1]
     with site.topic(1) as topic, Connection(site.port) as connection, concurrent.futures.ThreadPoolExecutor() as pool:
         program = pool.submit(measure.program, "fan_out", *options, "--topic", topic, timeout=seconds + 180)
         warm = _FAN_OUT_WARM_UP_S * _FAN_OUT_PER_S
