@@ -18,12 +18,12 @@ from tests.support import kraft
 from tests.support.cluster import Cluster
 
 KINDS = ("kafka", "pelton")
-_SETTINGS = {
+# These keys return to the brokers' defaults from the values for tests.
+BROKER_DEFAULTS = dict.fromkeys(["broker.heartbeat.interval.ms", "replica.fetch.backoff.ms", *kraft.FEW_THREADS])
+_SETTINGS = BROKER_DEFAULTS | {
     # A short interval makes the time from a kill to the fencing nearly constant.
     "broker.heartbeat.interval.ms": 500,
     "log.segment.delete.delay.ms": 1000,
-    # These keys return to the brokers' defaults from the values for tests.
-    **dict.fromkeys(["replica.fetch.backoff.ms", *kraft.FEW_THREADS]),
 }
 _MIN_ISR = {"min.insync.replicas": 2}
 _BATCH_RECORDS = 120
@@ -49,7 +49,7 @@ def running(kind: str, work_dir: pathlib.Path, quick: bool) -> Iterator[Context]
         yield context
 
 
-def _cpu_seconds(cluster: Any) -> float:
+def cpu_seconds(cluster: Any) -> float:
     return float(sum(node.cpu_seconds() for node in cluster.brokers.values()))
 
 
@@ -75,9 +75,9 @@ def _produce(durability: dict[str, int], gigabytes: float, context: Context, _ki
         touch_memory(context, 3 * size)
         os.sync()
         options += _target(cluster, topic)
-        before = _cpu_seconds(cluster)
+        before = cpu_seconds(cluster)
         result = measure.program("load_generator", "produce", *options, timeout=300)
-        cpu = _cpu_seconds(cluster) - before
+        cpu = cpu_seconds(cluster) - before
     return {"cpu_s_per_gb": cpu * 1e9 / result["bytes"], "mb_per_s": result["bytes"] / 1e6 / result["seconds"]}
 
 
@@ -139,9 +139,9 @@ def _idle(context: Context, _kind: str) -> Sample:
                 cluster.produce(f"idle-{number}", [b"first"], partition)
         cluster.await_in_sync(interval=2)
         time.sleep(context.size(20, 3))
-    seconds, before = context.size(10, 3), _cpu_seconds(cluster)
+    seconds, before = context.size(10, 3), cpu_seconds(cluster)
     time.sleep(seconds)
-    return {"cpu_ms_per_s": (_cpu_seconds(cluster) - before) * 1e3 / seconds}
+    return {"cpu_ms_per_s": (cpu_seconds(cluster) - before) * 1e3 / seconds}
 
 
 def _truncation(context: Context, kind: str) -> Sample:

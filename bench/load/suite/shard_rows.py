@@ -9,11 +9,11 @@ import sys
 from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
-from bench.load.suite import baseline, core_rows, goals, pair, shard_loads, tail_subjects, usable_cores
+from bench.load.suite import baseline, cluster_rows, core_rows, goals, pair, shard_loads, tail_subjects, usable_cores
 from bench.load.suite.client_rows import Case, Sample
 from bench.load.suite.context import Context
 from bench.load.suite.shard_loads import Site
-from tests.support import brokers, kraft
+from tests.support import brokers
 from tests.support.cluster import Cluster
 
 Load = Callable[[Site, float], Sample]
@@ -44,8 +44,6 @@ _SETTINGS = brokers.NO_RETENTION | {
     "group.share.session.timeout.ms": 3_600_000,
     "group.share.max.session.timeout.ms": 3_600_000,
 }
-# These keys return to the brokers' defaults from the values for tests.
-_MEMBER_DEFAULTS = dict.fromkeys(["broker.heartbeat.interval.ms", "replica.fetch.backoff.ms", *kraft.FEW_THREADS])
 
 
 def _shard_counts(text: str) -> list[int]:
@@ -103,7 +101,7 @@ class _Setup:
 
     @contextlib.contextmanager
     def _cluster(self, kind: str, folder: pathlib.Path) -> Iterator[Site]:
-        with contextlib.closing(Cluster(folder, [], _MEMBER_DEFAULTS, session_ms=60_000)) as cluster:
+        with contextlib.closing(Cluster(folder, [], cluster_rows.BROKER_DEFAULTS, session_ms=60_000)) as cluster:
             for shards in self.shards:
                 node = cluster.add_broker("kafka" if kind == "kafka" else "pelton", self._settings(kind, shards))
                 node.binary = baseline.binary(self.arguments, kind)

@@ -15,7 +15,7 @@ from typing import Any
 from bench.load.suite import baseline, cluster_rows, core_rows, measure, paced_load, pair, quiet_disk, tail_subjects
 from bench.load.suite.client_rows import Case, Sample
 from bench.load.suite.context import Context, touch_memory
-from tests.support import kraft, processes
+from tests.support import processes
 from tests.support.cluster import Cluster
 
 _BROKERS = ("kafka", "pelton", "baseline")
@@ -25,8 +25,6 @@ _LIGHT = paced_load.Load(1, 2_000, 1000, 0)
 _HEAVY = paced_load.Load(1, 10_000, 1000, 0)
 _WARM_UP_S, _JVM_WARM_UP_S = 2, 30
 _BATCH_RECORDS = 120
-# These keys return to the brokers' defaults from the values for tests.
-_DEFAULTS = dict.fromkeys(["broker.heartbeat.interval.ms", "replica.fetch.backoff.ms", *kraft.FEW_THREADS])
 
 
 class Relay:
@@ -57,9 +55,6 @@ class _Zones:
             os.sync()
             yield name
 
-    def cpu_seconds(self) -> float:
-        return float(sum(node.cpu_seconds() for node in self.cluster.brokers.values()))
-
 
 class Bench:
     """The state of a run. Each kind of broker keeps one cluster for all cases."""
@@ -74,7 +69,9 @@ class Bench:
     @contextlib.contextmanager
     def _start(self, kind: str, folder: pathlib.Path) -> Iterator[_Zones]:
         with contextlib.ExitStack() as cleanup:
-            cluster = cleanup.enter_context(contextlib.closing(Cluster(folder, [], _DEFAULTS, session_ms=60_000)))
+            cluster = cleanup.enter_context(
+                contextlib.closing(Cluster(folder, [], cluster_rows.BROKER_DEFAULTS, session_ms=60_000))
+            )
             zones = _Zones(cluster, [self._add_broker(cluster, kind, cleanup) for _ in range(3)])
             cluster.start()
             if kind == "kafka" and not self._arguments.quick:
@@ -113,9 +110,9 @@ def _paced(zones: _Zones, load: paced_load.Load, round_trip_us: int, seconds: fl
     ):
         time.sleep(_WARM_UP_S)
         client.begin()
-        started, before = time.monotonic(), zones.cpu_seconds()
+        started, before = time.monotonic(), cluster_rows.cpu_seconds(zones.cluster)
         time.sleep(seconds)
-        cores = (zones.cpu_seconds() - before) / (time.monotonic() - started)
+        cores = (cluster_rows.cpu_seconds(zones.cluster) - before) / (time.monotonic() - started)
         report = client.end()
     latency = {f"{rank}_us": report["latency_us"][rank] for rank in ("p50", "p99")}
     return latency | {"cpu_us_per_record": 1e6 * cores / load.records_per_s, "cores": cores}
