@@ -103,15 +103,24 @@ class Node(brokers.Broker):
         self._should_run = False
         super().kill9()
 
+    def send_kill(self):
+        """Unlike kill9(), it does not wait, so the node may still be in a system call. Call kill9() afterwards."""
+        self._should_run = False
+        self._process.kill()
+
     def wait(self):
         """Waits for an exit that the test expects, and returns its code."""
         self._should_run = False
         return super().wait()
 
-    def pause(self):
+    def send_stop(self):
+        """Unlike pause(), it does not wait for the threads that are in a system call."""
         self._process.send_signal(signal.SIGSTOP)
-        os.waitid(os.P_PID, self.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
         self.paused = True
+
+    def pause(self):
+        self.send_stop()
+        os.waitid(os.P_PID, self.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
 
     def resume(self):
         self._process.send_signal(signal.SIGCONT)

@@ -3,7 +3,7 @@
 from bench.load.report.client_tables import Document, Table, render
 
 _TABLE: Table = (
-    {"off": "Default", "pelton": "Fast failover", "short": "Fast failover, session of 3 s"},
+    {"off": "Session timeout", "pelton": "Fast failover", "short": "Fast failover, session of 3 s"},
     [
         ("kill", "leader_ms", "Stall after `kill -9` of the leader, ms"),
         ("kill", "follower_ms", "Stall after `kill -9` of a follower, ms"),

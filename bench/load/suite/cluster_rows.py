@@ -24,6 +24,8 @@ _SETTINGS = BROKER_DEFAULTS | {
     # A short interval makes the time from a kill to the fencing nearly constant.
     "broker.heartbeat.interval.ms": 500,
     "log.segment.delete.delay.ms": 1000,
+    # The bench `failover` measures what this adds. Apache Kafka ignores the key.
+    "pelton.failover.fast": "false",
 }
 _MIN_ISR = {"min.insync.replicas": 2}
 _BATCH_RECORDS = 120

@@ -42,7 +42,7 @@ struct ClusterConfig {
   int32_t quorum_request_timeout_ms = 2'000;    // controller.quorum.request.timeout.ms
   int32_t controller_timeout_ms = 30'000;       // controller.socket.timeout.ms
   int32_t log_dir_failure_timeout_ms = 30'000;  // log.dir.failure.timeout.ms
-  bool fast_failover = false;                   // pelton.failover.fast
+  bool fast_failover = true;                    // pelton.failover.fast
 
   int32_t default_replication_factor = -1;     // default.replication.factor; -1 leaves it to the controller
   int32_t min_insync_replicas = 1;             // min.insync.replicas
@@ -57,7 +57,7 @@ struct ClusterConfig {
   int32_t replica_fetch_response_max_bytes = 10'485'760;  // replica.fetch.response.max.bytes
   int32_t replica_fetch_wait_max_ms = 500;                // replica.fetch.wait.max.ms
   int32_t replica_socket_timeout_ms = 30'000;             // replica.socket.timeout.ms
-  int32_t follower_stall_ms = 0;                          // pelton.follower.stall.ms
+  int32_t follower_stall_ms = 2000;                       // pelton.follower.stall.ms
   bool pipelines_fetches = true;                          // pelton.replica.fetch.pipelining
   bool rack_aware_reads = false;                          // replica.selector.class
 

@@ -30,7 +30,7 @@ constexpr BrokerKey kPeltonTable[] = {
          "Names of the listeners whose clients connect directly to the shard that owns a partition. Shard k is "
          "advertised as a separate broker on the listener's port + k.",
          text<&B::direct_listeners>),
-    in_cluster(acts("pelton.failover.fast", any(kBoolean), "false", kMedium, kReadOnly,
+    in_cluster(acts("pelton.failover.fast", any(kBoolean), "true", kMedium, kReadOnly,
                     "Whether this broker asks the controller to fence another broker whose process has died, without "
                     "waiting for broker.session.timeout.ms.",
                     part<&B::cluster, &ClusterConfig::fast_failover>)),
@@ -44,7 +44,7 @@ constexpr BrokerKey kPeltonTable[] = {
          "prefetch data that is not in the page cache. sendfile: always use sendfile, which may block the shard on "
          "disk reads. splice: splice through a pipe. copy: read into a buffer and send.",
          text<&B::send_path>),
-    in_cluster(acts("pelton.follower.stall.ms", at_least(kInt, 0), "0", kMedium, kClusterWide,
+    in_cluster(acts("pelton.follower.stall.ms", at_least(kInt, 0), "2000", kMedium, kClusterWide,
                     "Time for which one follower alone may hold back the commit of a record before its leader removes "
                     "it from the ISR, if at least 2 intact replicas and min.insync.replicas remain; 0 = off.",
                     cluster_number<&ClusterConfig::follower_stall_ms>)),

@@ -29,6 +29,7 @@ broker::BrokerConfig member_config(World& world, int32_t id, int shards, bool tw
       fmt::format("pelton.cluster.id={}", kClusterId),
       fmt::format("pelton.shards={}", shards),
       fmt::format("pelton.failover.fast={}", fast_failover),
+      "pelton.follower.stall.ms=0",  // The cases and seeds that test it set it at run time.
       fmt::format("listeners=PLAINTEXT://127.0.0.1:{}", broker_port(id)),
       two_directories ? "log.dirs=/data,/more" : "log.dirs=/data",
       "controller.listener.names=CONTROLLER",
@@ -67,6 +68,7 @@ broker::BrokerConfig member_config(World& world, int32_t id, int shards, bool tw
   auto config = broker::load_config(sources, notices);
   CHECK(config.has_value(), config.error().front().c_str());
   config->journal_bytes = world.chance(0.2) ? 0 : int64_t{1} << world.between(15, 17);
+  config->log_defaults.resume_point_bytes = uint64_t{1} << world.between(8, 14);
   if (world.chance(0.3)) config->shelve_fetches_above = world.between(0, 20);
   if (world.chance(0.5)) config->logs_made_at_once = 0;
   if (world.chance(0.5)) config->logs_opened_at_startup = 0;

@@ -1,12 +1,14 @@
 """Fast failover under Apache Kafka's controller. No session expires during a case, so only a report fences a broker."""
 
 import re
+import time
 
 from tests.e2e.case import await_log, case, expect, expect_equal
-from tests.support import metrics
+from tests.support import metrics, released
 from tests.support.cluster import own_cluster
+from tests.support.cluster_load import Load
+from tests.support.cluster_network import Network
 
-_FAST = {"pelton.failover.fast": "true"}
 _STALE_BROKER_EPOCH = 77
 _BROKER = 4
 _UNCLEAN = "unclean.leader.election.enable"
@@ -24,7 +26,7 @@ def _await_watches(cluster):
 @case(long=True, brokers=("pelton",))
 def killed_brokers_are_fenced(context):
     """The broker that dies first leads a partition, and the second only follows. The last ISR member is spared."""
-    cluster = own_cluster(context, 4, _FAST | {"pelton.shards": 1}, session_ms=3_600_000)
+    cluster = own_cluster(context, 4, {"pelton.shards": 1}, session_ms=3_600_000)
     cluster.create_topic("orders", [[1, 2, 3]], {"min.insync.replicas": 1})
     values = [b"first"]
     cluster.produce("orders", values)
@@ -61,13 +63,13 @@ def _expect_unclean_default_prevents_report(cluster):
 
 @case(long=True, brokers=("pelton",))
 def unclean_default_in_the_controllers_file(context):
-    cluster = own_cluster(context, 2, _FAST, session_ms=3_600_000, controller_overrides={_UNCLEAN: "true"})
+    cluster = own_cluster(context, 2, session_ms=3_600_000, controller_overrides={_UNCLEAN: "true"})
     _expect_unclean_default_prevents_report(cluster)
 
 
 @case(long=True, brokers=("pelton",))
 def unclean_default_in_the_metadata(context):
-    cluster = own_cluster(context, 2, _FAST, session_ms=3_600_000, controller_overrides={_UNCLEAN: "false"})
+    cluster = own_cluster(context, 2, session_ms=3_600_000, controller_overrides={_UNCLEAN: "false"})
     cluster.configure(_BROKER, "", {_UNCLEAN: "true"})
     _expect_unclean_default_prevents_report(cluster)
 
@@ -75,7 +77,7 @@ def unclean_default_in_the_metadata(context):
 @case(long=True, brokers=("pelton",))
 def live_brokers_stay_in_the_cluster(context):
     """Idle connections that a peer closes cause no report, and a broker returns from a wrong report."""
-    cluster = own_cluster(context, 2, _FAST | {"connections.max.idle.ms": 3000}, session_ms=3_600_000)
+    cluster = own_cluster(context, 2, {"connections.max.idle.ms": 3000}, session_ms=3_600_000)
     # Without a topic, only the watches connect the brokers.
     _await_metric(cluster, None, "pelton_connections_closed_total", lambda count: count >= 4, reason="idle")
     _await_watches(cluster)
@@ -97,3 +99,57 @@ def live_brokers_stay_in_the_cluster(context):
     cluster.await_isr("orders", {1, 2})
     cluster.produce("orders", [b"after"])
     expect_equal(cluster.read("orders"), [b"before", b"after"], "values")
+
+
+@case(long=True, brokers=("pelton",))
+def brokers_that_reject_each_other(context):
+    """Each may report the other once. The partition keeps its committed records, and both brokers return."""
+    cluster = own_cluster(context, 3, start=False, session_ms=3_600_000)
+    first, second, _ = cluster.brokers.values()
+    with Network(cluster) as network:
+        cluster.start().create_topic("orders", [[1, 2, 3]], {"min.insync.replicas": 2})
+        cluster.produce("orders", [b"before"])
+
+        def counts(name):
+            for node in (first, second):
+                with network.inside(node):
+                    yield metrics.value(node, name)
+
+        cluster.until(lambda: list(counts("pelton_failover_watched_peers")), [2, 2].__eq__, "the watches")
+        network.reject(first, second)
+        network.reject(second, first)
+        cluster.until(lambda: sum(counts("pelton_failover_reports_total")), bool, "a report")
+        cluster.until(lambda: cluster.try_produce("orders", [b"during"])["ErrorCode"], (0).__eq__, "a commit")
+        time.sleep(15)  # The other broker's next query ends its connection too.
+        cluster.await_brokers({1, 2, 3})
+        expect(max(counts("pelton_failover_reports_total")) == 1, "a broker has reported its peer twice")
+        network.heal()
+        cluster.await_in_sync()
+        cluster.produce("orders", [b"after"])
+        expect_equal(list(dict.fromkeys(cluster.read("orders"))), [b"before", b"during", b"after"], "values")
+
+
+def _expect_quiet_rolling_restart(context, cluster):
+    load = Load(context, cluster.start())
+    for node in cluster.brokers.values():
+        node.stop()
+        load.await_progress()
+        node.start()
+        cluster.await_in_sync()
+        cluster.elect()
+        load.await_progress()
+    load.verify()
+    for event in ("Reported a dead broker", "follower_stalled"):
+        expect(event not in cluster.brokers[1].log_file.read_text(), f"broker 1 has logged {event!r}")
+
+
+@case(long=True, brokers=("pelton",))
+def rolling_restart_beside_apache_kafka(context):
+    _expect_quiet_rolling_restart(context, own_cluster(context, ["pelton", "kafka", "kafka"], start=False))
+
+
+@case(brokers=("pelton",), only_with_all="it builds the last release")
+def rolling_restart_beside_the_last_release(context):
+    cluster = own_cluster(context, start=False)
+    cluster.brokers[2].binary = cluster.brokers[3].binary = released.broker_binary()
+    _expect_quiet_rolling_restart(context, cluster)

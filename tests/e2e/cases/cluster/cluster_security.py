@@ -149,7 +149,7 @@ def kerberos_in_a_mixed_cluster(context):
 @case(long=True, brokers=_PELTON)
 def fast_failover_with_tls_and_sasl(context):
     authority = certificates.Authority(context.folder("tls"))
-    settings = _stores(authority, authority.issue("server")) | _PLAIN_LOGINS | {"pelton.failover.fast": "true"}
+    settings = _stores(authority, authority.issue("server")) | _PLAIN_LOGINS
     cluster = _cluster(context, 3, "SASL_SSL", "SASL_SSL", settings, session_ms=3_600_000).start()
     cluster.until(
         lambda: [metrics.value(node, "pelton_failover_watched_peers") for node in cluster.running()],
@@ -159,6 +159,33 @@ def fast_failover_with_tls_and_sasl(context):
     cluster.brokers[1].kill9()
     cluster.await_brokers({2, 3})
     cluster.brokers[2].stop()
+
+
+@case(long=True, brokers=_PELTON)
+def fast_failover_needs_describe_configs(context):
+    """The brokers' principal has only ClusterAction at first. No session expires."""
+    settings = _PLAIN_LOGINS | {"super.users": "User:ANONYMOUS"}
+    cluster = _cluster(context, 3, "SASL_PLAINTEXT", "SASL_PLAINTEXT", settings, session_ms=3_600_000)
+    controller = cluster.controllers[0]
+    controller.overrides["early.start.listeners"] = "QUORUM,CONTROLLER"
+    controller.start()
+
+    def allow(operation):
+        cluster.change("CreateAcls", 3, {"Creations": [secured.acl("node", operation, "CLUSTER")]})
+
+    allow("CLUSTER_ACTION")
+    cluster.start().create_topic("orders", [[1, 2, 3]])
+    cluster.until(
+        lambda: [metrics.value(node, "pelton_failover_watched_peers") for node in cluster.running()],
+        lambda counts: counts == [2, 2, 2],
+        "the brokers to watch each other",
+    )
+    cluster.brokers[1].kill9()
+    for node in cluster.running():
+        await_log(node, 'reason="unclean_election"', "DescribeConfigs")
+    expect_equal(cluster.leaders("orders"), [1], "leaders")
+    for node in cluster.running():
+        node.kill9()
 
 
 @case(long=True)
