@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "reactor/base/log.h"
+#include "storage/dir/disk_probe.h"
 #include "storage/dir/future_logs.h"
 #include "storage/dir/log_dir_names.h"
 #include "storage/dir/log_dir_survey.h"
@@ -95,6 +96,10 @@ Result<void, std::string> LogDirs::survey(FileSystem& files, LogDirsOptions& opt
 }
 
 Result<void, std::string> LogDirs::open_metadata(Io& io, const LogDirsOptions& options, const std::string& path) {
+  // The page cache would let a member get as far as its registration, after which it is assigned partitions.
+  if (options.cluster_member && has_disk_failed(io.files(), path)) {
+    return Failure(fmt::format("the disk of {} can be neither read nor written; repair or remount it", path));
+  }
   auto place = std::ranges::find(places_, path, &Place::path);
   auto opened = LogDir::open(io, options_for(path, options));
   if (!opened) return Failure(opened.error().text);

@@ -29,7 +29,7 @@ constexpr int64_t kProbeIntervalMs = 1'000;
 constexpr int64_t kFirstAbsenceMs = 2'000;
 constexpr int64_t kMaxAbsenceMs = 16'000;
 constexpr int64_t kForgetTroubleMs = 120'000;
-constexpr int64_t kFullReportIntervalMs = 2'000;
+constexpr int64_t kDiskReportIntervalMs = 2'000;
 constexpr size_t kMaxProbesPerJob = 64;
 constexpr size_t kProbeBytes = size_t{256} << 10;
 
@@ -117,6 +117,7 @@ void ReplicaHealth::examine(const ReplicaKey& key, const Trouble& trouble) {
   const uint64_t now_ns = here_.shard.loop().now_ns();
   if (now_ns >= trouble.confirm_ns) confirm(*partition, trouble.cause);
   Findings& found = findings_[home];
+  found.has_failed_log = found.has_failed_log || partition->log().failed();
   if (trouble.cause == Impairment::kNoResources) {
     found.is_full = true;
     found.needs_reserve = found.needs_reserve || partition->may_use_reserve();
@@ -130,14 +131,16 @@ void ReplicaHealth::examine(const ReplicaKey& key, const Trouble& trouble) {
 
 void ReplicaHealth::act_on_findings() {
   const uint64_t now_ns = here_.shard.loop().now_ns();
-  const bool reports_full = now_ns >= next_full_report_ns_;
-  if (reports_full) next_full_report_ns_ = now_ns + ns_of_ms(kFullReportIntervalMs);
+  const bool reports = now_ns >= next_report_ns_;
+  if (reports) next_report_ns_ = now_ns + ns_of_ms(kDiskReportIntervalMs);
   for (storage::LogDir* home : here_.log_dirs.online()) {
     const Findings& found = findings_[home];
     // No append reports the full disk any more, but deletions must still take effect at once.
-    if (found.is_full && reports_full) {
+    if (found.is_full && reports) {
       here_.disk_failures.report_full(here_, *home, /*blocks_retention=*/found.needs_reserve);
     }
+    // The disk may fail as a whole only after its logs have.
+    if (found.has_failed_log && reports) here_.disk_failures.probe(here_, *home);
     std::vector<ReplicaKey> keys;
     for (const auto& [due_ns, key] : found.due) {
       // The replica may have been removed or probed since an earlier step.

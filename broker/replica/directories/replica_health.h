@@ -41,6 +41,7 @@ class ReplicaHealth final : private ReplicaListener {
   // What a check has found in one log directory.
   struct Findings {
     std::set<std::pair<uint64_t, ReplicaKey>> due;  // These probes have been due for the longest time.
+    bool has_failed_log = false;
     bool is_full = false;
     bool needs_reserve = false;
   };
@@ -60,7 +61,7 @@ class ReplicaHealth final : private ReplicaListener {
   ReplicaSweep sweep_;
   std::map<const storage::LogDir*, Findings> findings_;
   std::set<const storage::LogDir*> probing_;
-  uint64_t next_full_report_ns_ = 0;
+  uint64_t next_report_ns_ = 0;
   RepeatedNotice impaired_;
   RepeatedNotice recovered_;
   Timer timer_ = Timer::bind<&ReplicaHealth::check>(this);

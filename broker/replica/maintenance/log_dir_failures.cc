@@ -14,6 +14,8 @@ namespace pelton::broker {
 namespace {
 
 constexpr uint64_t kResubmitNs = 1'000'000'000;
+// Two probes that are closer together count as one.
+constexpr uint64_t kSecondProbeNs = 1'000'000'000;
 
 }  // namespace
 
@@ -29,15 +31,30 @@ LogDirFailures::LogDirFailures(Shard& first, const Sharded<ControllerClient>& co
   }
 }
 
-LogDirFailures::~LogDirFailures() { first_.loop().timers().cancel(again_); }
+LogDirFailures::~LogDirFailures() {
+  first_.loop().timers().cancel(again_);
+  first_.loop().timers().cancel(second_probe_);
+}
+
+// A member of a cluster has no metadata log, so it can do without any directory but its only one.
+bool LogDirFailures::is_needed(const BrokerShard& here, const storage::LogDir& directory) const {
+  const bool needed = here.config.cluster.owns_metadata_log() || !directories_.several();
+  return needed && &directory == &directories_.metadata() && !directory.offline();
+}
 
 bool LogDirFailures::report(BrokerShard& here, storage::LogDir& directory, SysError error) {
-  // A member of a cluster has no metadata log, so it can do without any directory but its only one.
-  bool needed = here.config.cluster.owns_metadata_log() || !directories_.several();
-  if (needed && &directory == &directories_.metadata()) return false;
+  if (is_needed(here, directory)) {
+    if (storage::says_disk_failed(error)) probe(here, directory);
+    return false;
+  }
   // A file that was removed says nothing about the disk, unless the whole log directory is gone.
   if (error.code == ENOENT && !directory.offline() && here.shard.io().files().exists(directory.path())) return false;
-  if (!directory.take_offline()) return true;
+  take_offline(here, directory, error);
+  return true;
+}
+
+void LogDirFailures::take_offline(BrokerShard& here, storage::LogDir& directory, SysError error) {
+  if (!directory.take_offline()) return;
   log_error("Log directory {} and its partitions are offline: {}. Repair or remount the disk, then restart the broker",
             directory.path(), to_string(error));
   ShardId shard = 0;
@@ -46,7 +63,6 @@ bool LogDirFailures::report(BrokerShard& here, storage::LogDir& directory, SysEr
     news->error = error;
     here.shard.send(shard++, news->message);
   }
-  return true;
 }
 
 void LogDirFailures::report_unreadable(BrokerShard& here, FileFd file) {
@@ -62,22 +78,29 @@ void LogDirFailures::probe(BrokerShard& here, storage::LogDir& directory) {
       [path = directory.path()](FileSystem& files) {
         return storage::has_disk_failed(files, path) ? sys_error(EIO) : Status();
       },
-      [this, &here, &directory, &state](Status works) {
-        const bool had_failed = std::exchange(state.failed, !works);
-        state.running = false;
-        if (!works && !here.stopping) on_disk_failed(here, directory, /*is_news=*/!had_failed);
-      });
+      [this, &here, &directory](Status works) { on_probed(here, directory, works.has_value()); });
 }
 
-void LogDirFailures::on_disk_failed(BrokerShard& here, storage::LogDir& directory, bool is_news) {
-  if (report(here, directory, {EIO})) return;
-  if (is_news) {
-    log_error(
-        "The disk of log directory {} has failed: it can be neither read nor written. Its replicas are offline and "
-        "leave "
-        "the ISR. Repair or remount the disk, then restart the broker",
-        directory.path());
+void LogDirFailures::probe_again() { probe(first_.context<BrokerShard>(), directories_.metadata()); }
+
+void LogDirFailures::on_probed(BrokerShard& here, storage::LogDir& directory, bool works) {
+  Probe& state = probes_.at(&directory);
+  const uint64_t now_ns = here.shard.loop().now_ns();
+  const std::optional<uint64_t> failed_ns = state.failed_ns;
+  state.failed_ns = works ? std::nullopt : std::optional(failed_ns.value_or(now_ns));
+  state.running = false;
+  if (works || here.stopping) return;
+  if (!is_needed(here, directory) || now_ns >= failed_ns.value_or(now_ns) + kSecondProbeNs) {
+    return take_offline(here, directory, {EIO});
   }
+  here.calls.post(kCatalogShard, [this](BrokerShard& first) {
+    if (!second_probe_.active()) first.start_timer(second_probe_, kSecondProbeNs);
+  });
+  if (failed_ns) return;
+  log_error(
+      "The disk of log directory {} has failed: it can be neither read nor written. Its replicas are offline, and the "
+      "broker exits unless the disk works again at once. Repair or remount the disk, then restart the broker",
+      directory.path());
   for (ShardId shard = 0; shard < here.shard.count(); ++shard) {
     here.calls.post(shard, [&directory](BrokerShard& there) {
       if (!there.stopping) there.partitions->fail_in(directory, {EIO});

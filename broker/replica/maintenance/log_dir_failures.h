@@ -3,7 +3,8 @@
 //
 // In the directory that has the metadata log a log fails alone. When the metadata log itself fails, or no directory is
 // left that takes partitions, the broker stops. In a cluster, a log fails alone if the broker has only one directory.
-// If a probe finds that its whole disk has failed, all logs fail, and are loaded again when the disk works.
+// If a probe finds that its whole disk has failed, all logs fail, and are loaded again when the disk works. If the next
+// probe agrees, the directory goes offline too, because the controller would keep assigning partitions to the broker.
 //
 // Lifetime: that of the server. Reports may be made on any shard; the rest belongs to the catalog's.
 #pragma once
@@ -12,6 +13,7 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <optional>
 #include <vector>
 
 #include "broker/core/shard/broker_shard.h"
@@ -57,10 +59,14 @@ class LogDirFailures final : public DiskFailureListener {
 
   struct Probe {
     std::atomic<bool> running{false};
-    bool failed = false;  // This is the last result. Only the shard that has set `running` uses it.
+    // Every probe since this time has failed. Only the shard that has set `running` uses it.
+    std::optional<uint64_t> failed_ns;
   };
 
-  void on_disk_failed(BrokerShard& here, storage::LogDir& directory, bool is_news);
+  [[nodiscard]] bool is_needed(const BrokerShard& here, const storage::LogDir& directory) const;
+  void take_offline(BrokerShard& here, storage::LogDir& directory, SysError error);
+  void on_probed(BrokerShard& here, storage::LogDir& directory, bool works);
+  void probe_again();
   void tell_catalog();
   void stop_broker();
 
@@ -72,6 +78,7 @@ class LogDirFailures final : public DiskFailureListener {
   bool gave_up_ = false;
   std::vector<std::unique_ptr<News>> news_;         // by directory and shard
   std::map<const storage::LogDir*, Probe> probes_;  // Its keys are fixed at construction.
+  Timer second_probe_ = Timer::bind<&LogDirFailures::probe_again>(this);
   Timer again_ = Timer::bind<&LogDirFailures::tell_catalog>(this);
 };
 
