@@ -123,6 +123,21 @@ Result<SocketFd> listen(const SocketAddress& address, int backlog, ListenerMode 
   return no_v6 ? listen_raw(any_v4(address.port), backlog, mode, use, false) : both;
 }
 
+void pause_listening(SocketFd listener) {
+  RawAddress raw{.length = sizeof(sockaddr_storage)};
+  const bool named = ::getsockname(listener, raw.get(), &raw.length) == 0;
+  (void)::shutdown(listener, SHUT_RD);
+  // The shutdown releases a port that the kernel has picked. For any other port, this call fails with EINVAL.
+  if (named) (void)::bind(listener, raw.get(), raw.length);
+  // With that option, another program could bind the port of a socket that does not listen.
+  set_option(listener, SOL_SOCKET, SO_REUSEADDR, 0);
+}
+
+Status resume_listening(SocketFd listener, int backlog) {
+  if (set_option(listener, SOL_SOCKET, SO_REUSEADDR, 1) && ::listen(listener, backlog) == 0) return {};
+  return last_sys_error();
+}
+
 Status check_free(const SocketAddress& address) {
   if (address.port == 0) return {};
   bool any = address.host.empty();

@@ -22,6 +22,10 @@ enum class PortUse { kOwn, kShared };
 // Sets TCP_NODELAY and SO_KEEPALIVE, which accepted sockets inherit. An empty host listens on every IPv4 and IPv6
 // address, or IPv4 alone where the kernel has no IPv6.
 Result<SocketFd> listen(const SocketAddress& address, int backlog, ListenerMode mode, PortUse use = PortUse::kOwn);
+// Makes a listener refuse connections and reset those that wait, while it keeps its port. accept() fails with EINVAL
+// until resume_listening(). Any thread may call these two.
+void pause_listening(SocketFd listener);
+Status resume_listening(SocketFd listener, int backlog);
 // Whether a listener could have the address for itself.
 Status check_free(const SocketAddress& address);
 // The same, asked again for as long as `patience` while another has it: the kernel closes the sockets of a

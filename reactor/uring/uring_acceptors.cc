@@ -12,11 +12,11 @@
 namespace pelton {
 namespace {
 
-// After an error that lasts (no descriptor, no memory) accepting starts again this much later.
+// After an error that lasts (no descriptor, no memory, a paused listener) accepting starts again this much later.
 constexpr uint64_t kPauseNs = 50'000'000;
 
 bool lasts(int32_t error) {
-  return error == -EMFILE || error == -ENFILE || error == -ENOBUFS || error == -ENOMEM;
+  return error == -EMFILE || error == -ENFILE || error == -ENOBUFS || error == -ENOMEM || error == -EINVAL;
 }
 
 }  // namespace

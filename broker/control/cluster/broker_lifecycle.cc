@@ -196,6 +196,7 @@ void BrokerLifecycle::send_heartbeat() {
   controller_->call<proto::BrokerHeartbeatRequest, proto::BrokerHeartbeatResponse>(
       [this](auto& request, proto::Arena&, int16_t) { build_heartbeat(request); },
       [this](auto& result) {
+        listener_.on_heartbeat_ended(!result.error && result.message.error_code == 0);
         result.error ? retry("The controller did not respond to a heartbeat") : on_heartbeat(result.message);
       });
 }

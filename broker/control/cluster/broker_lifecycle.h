@@ -29,6 +29,7 @@ class BrokerLifecycle {
   class Listener {
    public:
     virtual void on_registered(int64_t broker_epoch) = 0;
+    virtual void on_heartbeat_ended(bool accepted) = 0;
     // The controller allows the shutdown. No further heartbeat is sent.
     virtual void on_released() = 0;
     // The broker cannot continue. `reason` is one sentence for the operator.

@@ -219,6 +219,8 @@ class Member final : public Membership, MetadataObserver::Listener, BrokerLifecy
     if (std::ranges::any_of(*here_.catalog->brokers(), is_leaving)) lifecycle_.hurry();
   }
 
+  void on_heartbeat_ended(bool accepted) override { hooks_.heartbeat_ended(accepted); }
+
   void on_released() override {
     log_info("The controller has completed the controlled shutdown");
     released_ = true;

@@ -25,6 +25,8 @@ class Membership {
     std::function<bool()> directories_ready;
     // Every shard shows a new catalog.
     std::function<void()> published;
+    // A heartbeat has been accepted, or has failed.
+    std::function<void(bool accepted)> heartbeat_ended;
 
     // Each of the remaining functions runs at most once.
 

@@ -6,8 +6,10 @@
 #pragma once
 
 #include <atomic>
+#include <cstdint>
 #include <memory>
 #include <optional>
+#include <utility>
 #include <vector>
 
 #include "reactor/core/shard.h"
@@ -22,6 +24,9 @@ class Liveness {
   void begin_round();
   // The first shard that has not answered since the round began; none: all have.
   std::optional<ShardId> silent() const;
+  // Counts a completed round for every shard that has not responded. Returns the one that has missed the most rounds in
+  // a row, and their number, which is 0 if all have responded.
+  std::pair<ShardId, int64_t> end_round();
 
  private:
   struct Probe {
@@ -30,6 +35,7 @@ class Liveness {
     void arrived(Shard&) { away.store(false, std::memory_order_release); }
     Shard& shard;
     std::atomic<bool> away{false};
+    int64_t missed_rounds = 0;
     Message message;
   };
   std::vector<std::unique_ptr<Probe>> probes_;

@@ -3,6 +3,7 @@
 #include <cerrno>
 #include <utility>
 
+#include "broker/network/net/client_sockets.h"
 #include "broker/network/net/connection_set.h"
 
 namespace pelton::broker {
@@ -33,7 +34,8 @@ void Acceptors::Acceptor::on_accept(int32_t result) {
   if (closed || result == -ECANCELED) return;
   Loop& loop = all.shard_.loop();
   uint64_t passed_over = 0;
-  if (all.errors_.allow(loop.now_ns(), passed_over))
+  // EINVAL means that ClientSockets has paused the listener, and has logged that.
+  if (result != -EINVAL && all.errors_.allow(loop.now_ns(), passed_over))
     log_warn("Accepting a connection on {} failed: {} ({} similar messages suppressed)",
              listener.name, to_string(SysError{-result}), passed_over);
   // Out of descriptors, most likely: connections that wait are kept by the kernel meanwhile.
@@ -44,7 +46,7 @@ void Acceptors::Acceptor::close() {
   if (std::exchange(closed, true)) return;
   all.shard_.loop().timers().cancel(retry);
   if (op.done.pending()) all.shard_.io().stop_accept(op);
-  all.shard_.io().close(socket);
+  all.set_.close_socket(socket);
 }
 
 Acceptors::Acceptors(Shard& shard, ConnectionSet& set) : shard_(shard), set_(set) {}
@@ -58,6 +60,7 @@ Result<uint16_t> Acceptors::open(const ListenerConfig& listener, Opening opening
   auto socket = joins ? io.listen_too(listener.bind, backlog) : io.listen(listener.bind, backlog);
   if (!socket) return std::unexpected(socket.error());
   acceptors_.emplace_back(new Acceptor{*this, listener, opening, *socket});
+  if (ClientSockets* listed = set_.client_sockets()) listed->add_listener(*socket);
   if (started_) acceptors_.back()->accept();
   auto local = io.local_address(*socket);
   return local ? local->port : listener.bind.port;

@@ -160,7 +160,7 @@ void Arrival::on_end(int32_t) {
   here_.shard.loop().timers().cancel(deadline_);
   if (stream_) {
     stream_.reset();
-    here_.shard.io().close(socket_);
+    set_.close_socket(socket_);
     admission_.leave(here_.shard);
   }
   set_.remove(*this);

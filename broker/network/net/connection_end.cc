@@ -186,7 +186,7 @@ void Connection::on_end(int32_t) {
   grown_buffer_.reset();
   if (std::exchange(state_, State::kDetached) != State::kDetached) {
     ++here_.counters.connections_closed[static_cast<size_t>(reason_.value_or(CloseReason::kClient))];
-    here_.shard.io().close(socket_);
+    set_.close_socket(socket_);
     admission_.leave(here_.shard);
   }
   if (responses_.in_flight() == 0) set_.remove(*this);  // Otherwise the last response leads here again.

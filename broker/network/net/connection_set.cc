@@ -6,6 +6,7 @@
 #include "broker/core/config/resources.h"
 #include "broker/core/request/request.h"
 #include "broker/core/shard/broker_shard.h"
+#include "broker/network/net/client_sockets.h"
 #include "broker/network/net/socket_growth.h"
 #include "reactor/tls/make_stream.h"
 #include "reactor/tls/tls_session.h"
@@ -47,6 +48,9 @@ ConnectionSet::ConnectionSet(BrokerShard& here, const Sharded<ConnectionSet>& al
       load_expiry_(here.shard.loop()),
       requests_(here.shard, memory_) {
   if (here.shard.id() == kCatalogShard) socket_budget_ = std::make_unique<SocketBudget>(here.config);
+  if (here.shard.id() == kCatalogShard && here.config.cluster.has_other_brokers()) {
+    client_sockets_ = std::make_unique<ClientSockets>(here.config.socket_listen_backlog);
+  }
   send_options_.buffers = &read_buffers_;
   send_options_.turns = &send_turns_;
   if (here.config.send_path == "sendfile") send_options_.path = SendPath::kSendfile;
@@ -60,6 +64,13 @@ ConnectionSet::~ConnectionSet() {
 }
 
 SocketBudget& ConnectionSet::socket_budget() const { return *all_sets_[kCatalogShard].socket_budget_; }
+
+ClientSockets* ConnectionSet::client_sockets() const { return all_sets_[kCatalogShard].client_sockets_.get(); }
+
+void ConnectionSet::close_socket(SocketFd socket) {
+  if (ClientSockets* listed = client_sockets()) listed->remove(socket);
+  here_.shard.io().close(socket);
+}
 
 // ---------------------------------------------------------------- accepting
 
@@ -77,6 +88,7 @@ void ConnectionSet::adopt(SocketFd socket, const std::string& listener, Opening 
   Io& io = here_.shard.io();
   auto peer = io.peer_address(socket);
   if (here_.stopping || !peer) return io.close(socket);  // gone already
+  if (ClientSockets* listed = client_sockets()) listed->add_connection(socket);
   ++here_.counters.connections_accepted;
   auto* admission = new Admission(*this, here_.shard.id());
   admissions_.push_back(*admission);
@@ -94,7 +106,7 @@ void ConnectionSet::on_decided(Admission& admission) {
   if (admission.state == Admission::State::kRefused) {
     ++here_.counters.connections_closed[static_cast<size_t>(admission.reason)];
     log_refusal(admission);
-    io.close(socket);
+    close_socket(socket);
     return delete &admission;
   }
   auto client = io.peer_address(socket);
@@ -104,7 +116,7 @@ void ConnectionSet::on_decided(Admission& admission) {
     CloseReason gone = here_.stopping ? CloseReason::kStopping : CloseReason::kListenerClosed;
     CloseReason reason = listener == nullptr ? gone : CloseReason::kClient;
     ++here_.counters.connections_closed[static_cast<size_t>(reason)];
-    io.close(socket);
+    close_socket(socket);
     return admission.leave(here_.shard);
   }
   const BrokerConfig& config = here_.config;

@@ -35,6 +35,7 @@
 namespace pelton::broker {
 
 struct BrokerShard;
+class ClientSockets;
 class SocketBudget;
 namespace sasl {
 class SaslShard;
@@ -65,6 +66,10 @@ class ConnectionSet {
   void start();
   // Takes over a connected socket, if the limits let it in.
   void adopt(SocketFd socket, const std::string& listener, Opening opening);
+  // Closes a socket that this or another set has adopted, or a listener.
+  void close_socket(SocketFd socket);
+  // Returns null on a single node.
+  ClientSockets* client_sockets() const;
   // For Admission: what became of it.
   void on_decided(Admission& admission);
   // Returns the ranks of the `count` connections that should be closed first, in that order.
@@ -180,6 +185,7 @@ class ConnectionSet {
   const std::unique_ptr<ShardLoad> load_ = std::make_unique<ShardLoad>();
   LoadExpiry load_expiry_;
   std::unique_ptr<SocketBudget> socket_budget_;  // Only the set of kCatalogShard has one, which all shards use.
+  std::unique_ptr<ClientSockets> client_sockets_;  // That set has this one too, in a cluster.
   uint64_t next_id_ = 0;
   RequestPool requests_;
   DeferredWork ending_ = DeferredWork::bind<&ConnectionSet::end_orphans>(this);

@@ -3,6 +3,7 @@ sources = files(
   'admission.cc',
   'arrival.cc',
   'authenticator.cc',
+  'client_sockets.cc',
   'connection.cc',
   'connection_deadlines.cc',
   'connection_end.cc',

@@ -27,6 +27,7 @@
 #include "broker/core/config/resources.h"
 #include "broker/monitoring/metrics/liveness.h"
 #include "broker/network/listener/tls_watch.h"
+#include "broker/network/net/connection_set.h"
 #include "broker/network/peer/peer_shard.h"
 #include "broker/security/kerberos/provider.h"
 #include "broker/security/oauth/oauthbearer.h"
@@ -205,7 +206,12 @@ int serve(BrokerConfig config, const std::vector<std::string>& notices) {
     auto took = std::chrono::steady_clock::now() - started;
     log_start_up(**server, *ios, std::chrono::duration_cast<std::chrono::milliseconds>(took).count());
     manager.ready(fmt::format("Ready; cluster {}, {} shards", (*server)->log_dirs().cluster_id(), config.shards));
-    supervise(signals, manager, liveness);
+    std::optional<HangGuard> guard;
+    if (ClientSockets* sockets = (*server)->shard(kCatalogShard).services->connections.client_sockets()) {
+      guard.emplace(*sockets, std::chrono::milliseconds(config.cluster.session_timeout_ms),
+                    [&server] { return (*server)->has_controller(); });
+    }
+    supervise(signals, manager, liveness, guard ? &*guard : nullptr);
   }
   manager.stopping();
   (*server)->request_stop();

@@ -30,6 +30,7 @@ MemberStartup::MemberStartup(Server& server, MemberDirectories directories, bool
   hooks.published = [this] {
     if (server_.disk_space_) server_.disk_space_->note_metadata_change();
   };
+  hooks.heartbeat_ended = [this](bool accepted) { server_.has_controller_ = accepted; };
   hooks.prepare = [this](const BrokerRegistration* previous) {
     Result<Uuid, std::string> incarnation;
     pause_.during([&] { incarnation = begin_generation(first_.shard.io(), first_.log_dirs, previous); });

@@ -73,6 +73,8 @@ class Server {
   Result<void, std::string> listen();
   // Returns whether the broker has started to accept clients. Any thread may call it.
   bool ready() const { return ready_; }
+  // Returns whether a controller has accepted the last heartbeat. Any thread may call it.
+  bool has_controller() const { return has_controller_; }
   // Returns why the broker could not join its cluster or had to leave it, or an empty text. Call it on kCatalogShard or
   // after the loops have ended.
   const std::string& failure() const { return failure_; }
@@ -137,6 +139,7 @@ class Server {
   std::unique_ptr<HttpListener> metrics_;  // on the catalog's shard
   std::vector<ListenerTlsAtStart> tls_at_start_;
   std::atomic<bool> ready_{false};
+  std::atomic<bool> has_controller_{false};
   std::string failure_;
   ServerStop stop_;
   friend class MemberStartup;

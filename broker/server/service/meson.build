@@ -5,6 +5,7 @@ sources = files(
   'check_store.cc',
   'directory_owners.cc',
   'disk_trial.cc',
+  'hang_guard.cc',
   'host_advice.cc',
   'io_backend.cc',
   'own_addresses.cc',
