@@ -79,7 +79,7 @@ Status LogCopy::copy_other_files(FileSystem& files, const Pass& pass) {
   const std::string first_changing = segment_file_name(pass.segments.back().base_offset, "");
   for (const auto& [name, is_directory] : *entries) {
     const bool skipped = is_directory || name == kPartitionMetadata || name.ends_with(kLogSuffix) ||
-                         name.ends_with(kDeletedSuffix) || name.ends_with(kCleanedSuffix) ||
+                         (name.ends_with(kDeletedSuffix) && name != kResumePoint) || name.ends_with(kCleanedSuffix) ||
                          name.ends_with(kSplicedSuffix);
     if (skipped || (!pass.last && name >= first_changing)) continue;
     if (progress_.bytes_in_pass > pass.max_bytes) {

@@ -180,6 +180,7 @@ Result<std::unique_ptr<Log>, LoadError> LogDir::load_log(ShardStorage& storage, 
   load.clean_end = checkpoint.clean_end;
   parts->producers.set_idle_offset(checkpoint.idle_offset);
   load.max_leader_epoch = max_leader_epoch;
+  load.at_startup = replaced == nullptr;
   if (!clean) state_->unsettled = true;
   // Whose partition it is has to be on disk too: without that its records are a stray's.
   if (state_->sync_failed && !topic_id.is_zero()) {

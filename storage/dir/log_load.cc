@@ -91,7 +91,8 @@ LogLoad::LogLoad(const Log& old, TopicPartition id, const LogConfig& config, int
 
 LogLoad::~LogLoad() = default;
 
-void LogLoad::read(Workspace& workspace) {
+void LogLoad::read(Workspace& workspace, uint64_t max_scan_bytes) {
+  max_scan_bytes_ = max_scan_bytes;
   ShardStorage& scratch = workspace.storage_;
   scratch.producer_budget = producer_budget_;
   const uint64_t failed_syncs = scratch.files->failed_syncs();
@@ -135,7 +136,9 @@ Result<std::unique_ptr<Log::Parts>, LoadError> LogLoad::load_parts(ShardStorage&
                             .leftovers = &leftovers_,
                             .findings = &findings_,
                             .clean_end = home_.checkpoint_of(id_).value_or(PartitionCheckpoint{}).clean_end,
-                            .max_leader_epoch = max_leader_epoch_};
+                            .max_leader_epoch = max_leader_epoch_,
+                            .at_startup = first_load_,
+                            .max_scan_bytes = closed_cleanly_ ? UINT64_MAX : max_scan_bytes_};
   if (auto loaded = load_log_parts(*parts, options); !loaded) {
     return std::unexpected(LoadError{.text = std::move(loaded.error()), .cause = parts->state.failure()});
   }
@@ -179,7 +182,7 @@ void LogLoad::sync(FileSystem& files) {
 void LogLoad::fail(FileSystem& files, LoadError error) {
   loaded_.reset();
   error_ = std::move(error);
-  fingerprint_ = fingerprint_partition(files, directory_);
+  if (!too_long()) fingerprint_ = fingerprint_partition(files, directory_);
 }
 
 Result<std::unique_ptr<Log>, LoadError> LogLoad::finish(Log& old) {

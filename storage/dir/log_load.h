@@ -11,6 +11,7 @@
 // The shard creates and destroys the object. Between those two it may belong to one worker at a time.
 #pragma once
 
+#include <cerrno>
 #include <cstdint>
 #include <memory>
 #include <string>
@@ -68,9 +69,12 @@ class LogLoad {
 
   // These two block, and run on a worker in this order. Calling read() for several logs before the first sync() lets
   // them share a commit of the file system's journal.
-  void read(Workspace& workspace);
+  void read(Workspace& workspace, uint64_t max_scan_bytes = UINT64_MAX);
   void sync(FileSystem& files);
 
+  // Returns whether the recovery would have read more than `max_scan_bytes`, and so has not begun. The caller then
+  // starts another load instead of calling finish().
+  [[nodiscard]] bool too_long() const { return !loaded_ && error_.cause.code == E2BIG; }
   // Returns the log that replaces `old`, and moves the durable mark to it. It runs on the shard.
   Result<std::unique_ptr<Log>, LoadError> finish(Log& old);
   // Returns whether recovery was skipped because the log had not changed.
@@ -102,6 +106,7 @@ class LogLoad {
   int64_t durable_offset_;
   int64_t required_offset_;  // The log must reach this offset.
 
+  uint64_t max_scan_bytes_ = UINT64_MAX;
   bool unchanged_ = false;
   LoadFindings findings_;
   std::vector<std::string> leftovers_;

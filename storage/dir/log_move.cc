@@ -10,6 +10,7 @@
 #include "storage/log/log_deletion.h"
 #include "storage/log/log_parts.h"
 #include "storage/log/pending_appends.h"
+#include "storage/log/resume_points.h"
 #include "storage/log/writeback.h"
 
 namespace pelton::storage {
@@ -233,6 +234,7 @@ void LogMove::thaw() {
     log_.sync.finish();
     log_.storage.syncs->want(log_, log_.sync.goal());
   }
+  if (log_.resume_points) log_.resume_points->save_durable();
   log_.storage.appends->mark_dirty(log_);
 }
 

@@ -43,6 +43,7 @@ struct LogConfig {
   int32_t compression_zstd_level = 3;       // compression.zstd.level
   int32_t max_decompressed_message_bytes = 2'147'483'639;  // max.decompressed.message.bytes
   int64_t producer_id_expiration_ms = 86'400'000;
+  uint64_t resume_point_bytes = uint64_t{16} << 20;  // This is the distance between resume points. No key sets it.
   bool replicated = false;  // The broker is a member of a cluster, so other replicas may hold this log.
 
   bool remote_system = false;             // The broker has remote.log.storage.system.enable.

@@ -123,14 +123,15 @@ void IndexFile::rewritten(uint32_t entries) {
   entries_in_file_ = entries;
 }
 
-Status IndexFile::reset(const std::string& path) {
-  rewritten(0);
+Status IndexFile::cut(const std::string& path, uint64_t bytes, Bytes entries) {
+  rewritten(static_cast<uint32_t>(bytes / entry_size_));
+  for (; entries.size() >= entry_size_; entries = entries.subspan(entry_size_)) append(entries.data());
   Result<OpenFile> file = OpenFile::open(files_, path, OpenMode::kReadWrite);
   if (!file) {
     if (file.error().code == ENOENT) return {};
     return std::unexpected(file.error());
   }
-  return files_.truncate(file->fd(), 0);
+  return files_.truncate(file->fd(), bytes);
 }
 
 IndexFile::Reader::~Reader() {

@@ -101,7 +101,12 @@ class IndexFile {
   // Writes the tail behind what the file has. create: makes the file even when there is nothing to write.
   Status flush(const std::string& path, bool create = false);
   // Empties the file and the tail.
-  Status reset(const std::string& path);
+  Status reset(const std::string& path) { return cut(path, 0, {}); }
+  // Keeps the first `bytes` of the file, and takes `entries` as the tail.
+  Status cut(const std::string& path, uint64_t bytes, Bytes entries);
+  // These two describe all entries of an opened index.
+  uint64_t bytes_in_file() const { return uint64_t{entries_in_file_.value_or(0)} * entry_size_; }
+  const std::vector<uint8_t>& tail() const { return tail_; }
   // Forgets all entries without touching the file. The next flush() replaces the file's content.
   void start_over();
   // Somebody else has written the file again, with this many entries.

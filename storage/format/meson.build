@@ -9,6 +9,7 @@ sources = files(
   'meta_properties.cc',
   'offset_index.cc',
   'placeholders.cc',
+  'resume_point.cc',
   'tier_marker.cc',
   'time_index.cc',
   'transaction_index.cc',

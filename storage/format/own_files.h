@@ -59,6 +59,9 @@ inline constexpr const char* kAcceptedGapSuffix = ".accepted-gap";
 // An empty file with a segment's name and this suffix makes loads recover from that segment on, because the producer
 // snapshots and the transaction indexes were built without some of its batches.
 inline constexpr const char* kReplaySuffix = ".replay";
+// Recovery can continue from the place that this file describes (resume_point.h). Apache Kafka and earlier releases
+// would not keep it true, so it has a suffix that makes them delete it when they open the log.
+inline constexpr const char* kResumePoint = "pelton-resume-point.deleted";
 inline constexpr const char* kSplicedSuffix = ".repair.tmp";
 // A snapshot of the metadata log with this suffix replaces all other files of that log (controller/metadata_repair.h).
 inline constexpr const char* kRepairSuffix = ".repair";

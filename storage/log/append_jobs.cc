@@ -114,7 +114,6 @@ struct RollFiles {
         to_delete(roll.to_delete),
         directory(*log.directory),
         producers(std::exchange(roll.producers, {})),
-        replicated(log.config.replicated),
         replaced(log.producers.snapshots_replaced_by(log.segments, offset)) {}
 
   std::string path(int64_t base_offset, const char* suffix) const {
@@ -124,7 +123,7 @@ struct RollFiles {
   // A full disk may have room for the next segment's name alone, and a segment that is deleted next can do without the
   // rest. Its aborted transactions must be in their file anyway, because the segment stays if it cannot be renamed.
   Status write(FileSystem& files) {
-    const std::vector<uint8_t> snapshot = encode_producer_snapshot(std::exchange(producers, {}), replicated);
+    const std::vector<uint8_t> snapshot = encode_producer_snapshot(std::exchange(producers, {}));
     finished = side.write(files);
     if (finished) finished = write_producer_snapshot(files, path(offset, kSnapshotSuffix), snapshot);
     if (finished) {
@@ -141,7 +140,6 @@ struct RollFiles {
   bool to_delete;
   std::string directory;
   ProducerMap producers;
-  bool replicated;
   std::vector<int64_t> replaced;
   Status finished = sys_error(ECANCELED);  // This is the result for the old segment's files and the snapshot.
 };

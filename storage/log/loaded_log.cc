@@ -15,6 +15,7 @@ void LoadedLog::take_from(Log::Parts& log) {
   log_start_offset = log.offsets.start();
   end = log.offsets.written_end();
   unsynced_roll = log.sync.unsynced_roll();
+  bytes_after_resume_point = log.bytes_after_resume_point;
   unsynced = log.storage.files->unsynced().take(*log.directory);
 }
 
@@ -35,6 +36,7 @@ void LoadedLog::move_into(Log::Parts& log) {
   if (storage.on_producers_added) storage.on_producers_added();
   log.offsets.reset(log_start_offset, end);
   log.sync.restart_from(unsynced_roll, end);
+  log.bytes_after_resume_point = bytes_after_resume_point;
   log.draw_roll_jitter();
   for (const SyncPath& path : unsynced) storage.files->unsynced().add(path);
 }

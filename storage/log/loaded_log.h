@@ -37,6 +37,7 @@ struct LoadedLog {
   int64_t log_start_offset = 0;
   LogPosition end;
   int64_t unsynced_roll = -1;
+  uint64_t bytes_after_resume_point = 0;
   std::vector<SyncPath> unsynced;  // These files can wait for the next roll or the shutdown.
 };
 

@@ -169,16 +169,16 @@ int64_t Log::evict_producers(int64_t cutoff_ms, size_t& quota) {
   return parts_->producers.table_at(*parts_, parts_->storage.loop.wall_ms()).evict(cutoff_ms, quota);
 }
 
-void Log::set_leaderless(bool leaderless) {
+void Log::pause_producers(bool paused) {
   Parts& log = *parts_;
-  if (log.leaderless == leaderless) return;
-  log.leaderless = leaderless;
+  if (log.producers_paused == paused) return;
+  log.producers_paused = paused;
   if (log.producers.loaded() && !log.truncation) log.producers.table_at(log, log.storage.loop.wall_ms());
 }
 
 void Log::sample_idle_offset() {
   Parts& log = *parts_;
-  if (log.state.running() && !log.truncation && !log.leaderless) log.producers.sample_idle_offset(log);
+  if (log.state.running() && !log.truncation && !log.producers_paused) log.producers.sample_idle_offset(log);
 }
 
 int64_t Log::idle_offset() const { return parts_->producers.idle_offset(); }

@@ -181,6 +181,9 @@ class Log {
   // needed: the reader gets on only with this slice. Any other is empty too when slices pin many files already.
   Result<FileSlice, proto::ErrorCode> read(int64_t offset, uint32_t max_bytes, const LogPosition& upper,
                                            bool first_batch_whole, bool needed = true);
+  // Like read(), but it passes the placeholders of a loss if a batch below `skip_end` follows them (consumer_read.cc).
+  Result<FileSlice, proto::ErrorCode> read_for_consumer(int64_t offset, uint32_t max_bytes, const LogPosition& upper,
+                                                        bool first_batch_whole, bool needed, int64_t skip_end);
   // Like read() up to the written end, but with batches that every follower can append (follower_read.cc). If these
   // differ from the stored ones, the slice has only its `copy`, and may be slightly longer than max_bytes.
   Result<FileSlice, proto::ErrorCode> read_for_follower(int64_t offset, uint32_t max_bytes, bool first_batch_whole,
@@ -256,8 +259,8 @@ class Log {
   bool expire_producers(int64_t now_ms, int64_t& cursor, WorkStep& step);
   // See ProducerTable::evict(). The times are those of the monotonic clock.
   int64_t evict_producers(int64_t cutoff_ms, size_t& quota);
-  // Clients cannot repeat their batches while the partition has no leader, so that time makes no producer idle.
-  void set_leaderless(bool leaderless);
+  // While the partition can commit nothing, its clients are still retrying, so that time makes no producer idle.
+  void pause_producers(bool paused);
   // Notes the current end and time for idle_offset(). Every checkpoint round calls it.
   void sample_idle_offset();
   // Returns an offset below which no batch was written in the last five minutes of the broker's activity, or 0.

@@ -8,6 +8,7 @@
 #include "storage/log/catch_up.h"
 #include "storage/log/log_parts.h"
 #include "storage/log/log_truncation.h"
+#include "storage/log/resume_points.h"
 #include "storage/producer/producer_snapshot.h"
 
 namespace pelton::storage {
@@ -26,6 +27,7 @@ Log::Parts::Parts(ShardStorage& storage_, LogObserver& observer_, const std::str
 
 Log::Parts::~Parts() {
   truncation.reset();
+  resume_points.reset();
   storage.loop.timers().cancel(sync.flush_timer());
   storage.syncs->forget(*this);
   storage.appends->abandon(*this);
@@ -110,6 +112,7 @@ void Log::Parts::take_back(SysError error) {
   sync.journal().gathered_until = 0;  // Other requests get these offsets.
   producers.state().go_back(offsets.next());
   producers.lower_idle_offset(offsets.next());
+  if (resume_points) resume_points->roll_back();
   epochs.roll_back(offsets.next());
   segments.forget_batches_from(offsets.next());
   // A directory that is in the way of a new log says nothing about the disk.
@@ -131,6 +134,7 @@ AppendResult Log::Parts::append(MutableBytes batch, int32_t leader_epoch, Append
     ProducerVerdict verdict = producers.state().check(view, origin, transaction_version);
     if (verdict.error != ErrorCode::kNone) return refuse(verdict.error);
     if (verdict.duplicate) {
+      producers.renew(*this, now_ms, view.producer_id(), verdict.duplicate->first_offset());
       result.duplicate = true;
       result.base_offset = verdict.duplicate->first_offset();
       result.last_offset = verdict.duplicate->last_offset;
@@ -223,6 +227,8 @@ void Log::Parts::note_appended(const proto::BatchView& batch, uint64_t position)
   segments.remember_batch(tail().base_offset(),
                           {batch.base_offset(), last_offset, position, static_cast<uint32_t>(batch.size())});
   offsets.assign_below(last_offset + 1);
+  bytes_after_resume_point += batch.size();
+  if (bytes_after_resume_point >= config.resume_point_bytes) ResumePoints::take_if_due(*this, batch, position);
 }
 
 bool Log::Parts::rolling() const { return pending && !pending->rolls.empty(); }
@@ -289,6 +295,7 @@ Status Log::Parts::sync_all() {
 Status Log::Parts::close() {
   // This comes first even for a failed log, because the caller releases the bytes of the batches next.
   const Status written = storage.appends->write(*this);
+  resume_points.reset();
   storage.files->work().finish(*directory);
   while (truncation && truncation->in_flight()) {
     sync.directory()->cuts->finish_round();

@@ -205,13 +205,17 @@ Status LogCutter::take_step() {
   return {};
 }
 
-// Indexes and snapshots go first, because a later segment of the same name would inherit them.
+// Indexes, snapshots and the resume point go first, because a later segment of the same name would inherit them.
 Status LogCutter::remove_later_indexes() {
   const Result<std::vector<DirectoryEntry>> entries = files_.list(directory_);
   if (!entries) return std::unexpected(entries.error());
   later_segments_.clear();
   for (const DirectoryEntry& entry : *entries) {
     const std::string_view name = entry.name;
+    if (const Status removed = name == kResumePoint ? files_.unlink(directory_ + "/" + entry.name) : Status();
+        !removed) {
+      return removed;
+    }
     const size_t dot = std::min(name.find('.'), name.size());
     const std::optional<int64_t> offset = parse_number<int64_t>(name.substr(0, dot));
     if (!offset || name != segment_file_name(*offset, name.substr(dot))) continue;

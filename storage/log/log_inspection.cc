@@ -11,6 +11,7 @@
 #include "reactor/base/log.h"
 #include "storage/format/own_files.h"
 #include "storage/format/placeholders.h"
+#include "storage/format/resume_point.h"
 #include "storage/log/log_events.h"
 #include "storage/log/segment_scan.h"
 #include "storage/segment/batch_scanner.h"
@@ -117,6 +118,11 @@ class Inspector {
     Status done = request_.accept_loss ? check_from(0) : check_as_needed();
     if (done && log_.config.replicated && !found_.refusal) done = find_gaps();
     if (!done) return std::unexpected(done.error());
+    // A survey reads the whole segment, and may have found damage before the point.
+    if (found_.resumes) {
+      const bool cuts_point = found_.cut && found_.next_offset < request_.resume->offset;
+      found_.resumes = !cuts_point && log_.segments[*found_.recover_from].damage.empty();
+    }
     return std::move(found_);
   }
 
@@ -133,6 +139,7 @@ class Inspector {
     }
     size_t first = clean ? log_.segments.size() : log_.segments.index_of(load_.recovery_point);
     if (Status checked = check_indexes_before(first); !checked || found_.refusal || clean) return checked;
+    found_.resumes = request_.resume != nullptr && request_.resume->segment_base == log_.segments[first].base_offset();
     if (Status checked = check_from(first); !checked) return checked;
     if (damaged_end_ && !found_.refusal && !found_.cut) {
       log_warn("Rebuilding the indexes of {}, which do not lead to its end", log_.active().path(kLogSuffix));
@@ -156,7 +163,12 @@ class Inspector {
   Result<bool> looks_intact(size_t index, uint64_t size = UINT64_MAX) {
     Segment& segment = log_.segments[index];
     return headers_look_intact(log_.files, segment, std::min(size, segment.size()),
-                               log_.segments.end_of(index, INT64_MAX), log_.epochs.history());
+                               log_.segments.end_of(index, INT64_MAX), log_.epochs.history(),
+                               resumes_in(segment) ? request_.resume->position : 0);
+  }
+
+  bool resumes_in(const Segment& segment) const {
+    return found_.resumes && segment.base_offset() == request_.resume->segment_base;
   }
 
   Result<std::optional<int64_t>> indexed_end(Segment& segment) const {
@@ -235,7 +247,8 @@ class Inspector {
     for (size_t i = 0; i < end && i < files_.segments.size() && !found_.refusal; ++i) {
       Segment& segment = log_.segments[i];
       bool missing = !files_.segments[i].has_offset_index || !files_.segments[i].has_time_index;
-      if (segment.size() == 0 || (!missing && (load_.clean || indexes_sound(log_.files, segment)))) continue;
+      const bool trusted = load_.clean || request_.resume != nullptr;
+      if (segment.size() == 0 || (!missing && (trusted || indexes_sound(log_.files, segment)))) continue;
       Result<bool> whole = check_segment(i, segment.base_offset());
       if (!whole) return std::unexpected(whole.error());
       if (!*whole) refuse(segment, prefix_);
@@ -295,6 +308,9 @@ class Inspector {
 
   Result<ValidPrefix> valid_prefix(Segment& segment, int64_t first_offset) {
     const int64_t end = log_.segments.end_of(log_.segments.index_of(segment.base_offset()), load_.durable_offset);
+    if (resumes_in(segment)) {
+      return follow_batches(log_.files, segment, {request_.resume->position, request_.resume->offset, {}}, end);
+    }
     if (std::optional<RefusedPlace> known = RefusedPlaces::of_process().take(segment.path(kLogSuffix))) {
       const RefusedPlace& place = *known;
       // The result may only repeat a refusal. A cut always rests on a full check.

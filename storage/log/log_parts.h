@@ -26,6 +26,7 @@
 namespace pelton::storage {
 
 class LogTruncation;    // log_truncation.h
+class ResumePoints;     // resume_points.h
 class SegmentRenames;   // segment_renames.h
 struct DerivedSnapshot;  // segment_upload.cc
 struct DirtyTag;
@@ -126,8 +127,8 @@ struct Log::Parts : ListHook<DirtyTag>,
   uint32_t truncations = 0;
   // Damage has kept a check from rebuilding an empty transaction index. Log moves this to its findings.
   bool may_lack_aborts = false;
-  bool leaderless = false;     // See Log::set_leaderless().
-  bool dirty_in_bulk = false;  // AppendQueue has last linked the log into its bulk queue.
+  bool producers_paused = false;  // See Log::pause_producers().
+  bool dirty_in_bulk = false;     // AppendQueue has last linked the log into its bulk queue.
 
   int64_t remote_end = -1;
   int64_t expired_end = 0;
@@ -135,6 +136,9 @@ struct Log::Parts : ListHook<DirtyTag>,
   int64_t superseded_end = 0;
   // It saves the next upload a replay from the start if the segments have no producer snapshots.
   std::shared_ptr<DerivedSnapshot> derived_snapshot;
+
+  uint64_t bytes_after_resume_point = 0;       // These bytes follow the newest point, which may not be saved yet.
+  std::shared_ptr<ResumePoints> resume_points;  // It is null unless a point waits to be saved.
 
   // For AppendQueue.
   std::unique_ptr<PendingAppends> pending;

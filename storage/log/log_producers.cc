@@ -73,7 +73,7 @@ ProducerTable& ProducerLog::table_at(const Log::Parts& log, int64_t wall_ms, boo
   state_->table().set_clock({.now_ms = now_ms,
                              .wall_ms = wall_ms,
                              .expiration_ms = log.config.producer_id_expiration_ms,
-                             .paused = log.leaderless,
+                             .paused = log.producers_paused,
                              .source = historic ? BatchSource::kCatchUp : BatchSource::kLive,
                              .idle_offset = idle_.offset()});
   return state_->table();
@@ -81,6 +81,11 @@ ProducerTable& ProducerLog::table_at(const Log::Parts& log, int64_t wall_ms, boo
 
 void ProducerLog::begin_scan(const Log::Parts& log, const Segment& segment) {
   state_->table().set_clock(clock_of_segment(log, segment));
+}
+
+void ProducerLog::renew(const Log::Parts& log, int64_t wall_ms, int64_t producer_id, int64_t offset) {
+  table_at(log, wall_ms).write(producer_id);
+  idle_.hold_at(offset);
 }
 
 void ProducerLog::expire(const Log::Parts& log, int64_t wall_ms) {
@@ -98,6 +103,14 @@ void ProducerLog::sample_idle_offset(const Log::Parts& log) {
 std::shared_ptr<ProducerBudget> ProducerLog::hand_over_budget(const ShardStorage& storage) {
   if (state_) state_->table().release_charge();
   return storage.producer_budget;
+}
+
+void ProducerLog::restore(const Log::Parts& log, Bytes snapshot) {
+  begin_empty(log.storage);
+  begin_scan(log, log.segments.holding(log.offsets.next() - 1));
+  replay_producer_snapshot(snapshot, *state_);
+  state_->set_end_offset(log.offsets.next());
+  state_->expire(log.storage.loop.wall_ms(), log.config.producer_id_expiration_ms);
 }
 
 // Nothing is written before all batches have been read, so that a log that turns out damaged keeps its files.
@@ -146,7 +159,7 @@ Result<std::optional<CompletedTransaction>> ProducerLog::apply(
 }
 
 Status ProducerLog::write_snapshot(const Log::Parts& log, int64_t offset) {
-  const std::vector<uint8_t> bytes = encode_producer_snapshot(*state_, log.config.replicated);
+  const std::vector<uint8_t> bytes = encode_producer_snapshot(*state_);
   Status wrote = write_producer_snapshot(log.files, log.path(segment_file_name(offset, kSnapshotSuffix)), bytes);
   if (!wrote) return wrote;
   const std::vector<int64_t> replaced = snapshots_replaced_by(log.segments, offset);
@@ -158,7 +171,7 @@ Status ProducerLog::write_snapshot(const Log::Parts& log, int64_t offset) {
 bool ProducerLog::reuse_empty_snapshot(const Log::Parts& log, int64_t offset) {
   const std::vector<int64_t> replaced = snapshots_replaced_by(log.segments, offset);
   if (state_->size() > 0 || replaced.size() != 1) return false;
-  const std::vector<uint8_t> bytes = encode_producer_snapshot(*state_, log.config.replicated);
+  const std::vector<uint8_t> bytes = encode_producer_snapshot(*state_);
   const std::string previous = log.path(segment_file_name(replaced.front(), kSnapshotSuffix));
   if (read_file(log.files, previous, bytes.size()).value_or("") != as_text(bytes)) return false;
   if (!log.files.rename(previous, log.path(segment_file_name(offset, kSnapshotSuffix)))) return false;

@@ -22,6 +22,8 @@ class ProducerLog {
   void note_found_snapshots(const std::vector<int64_t>& offsets) { snapshots_ = offsets; }
   // Builds the state from the newest valid snapshot and the batches after it. The call blocks.
   Status load(Log::Parts& log);
+  // Takes the state from a valid snapshot at the log's written end instead.
+  void restore(const Log::Parts& log, Bytes snapshot);
   // It is false only during recovery.
   bool loaded() const { return state_ != nullptr; }
   ProducerState& state() const { return *state_; }
@@ -31,6 +33,8 @@ class ProducerLog {
   // These two set the clock of the table: for a running log, or for a scan of the segment, which blocks.
   ProducerTable& table_at(const Log::Parts& log, int64_t wall_ms, bool historic = false);
   void begin_scan(const Log::Parts& log, const Segment& segment);
+  // Call when a client has repeated the stored batch at `offset`. Its producer then counts as having just written it.
+  void renew(const Log::Parts& log, int64_t wall_ms, int64_t producer_id, int64_t offset);
   // Drops the expired producers of a small table. Those of a large one are left to Log::expire_producers().
   void expire(const Log::Parts& log, int64_t wall_ms);
   // Returns the budget for a load that replaces this log, so that its producers are not counted twice.

@@ -9,6 +9,7 @@
 #include "storage/log/log_deletion.h"
 #include "storage/log/log_parts.h"
 #include "storage/log/remote_prefix.h"
+#include "storage/log/resume_points.h"
 
 namespace pelton::storage {
 namespace {
@@ -41,6 +42,7 @@ void Log::start_truncation(int64_t offset, bool restart, KeepCut keep, std::shar
   log.remote_end = -1;
   log.expired_end = 0;
   log.derived_snapshot.reset();
+  ResumePoints::forget(log);
   log.producers.limit_idle_offset(restart ? 0 : offset);
   log.truncation = std::make_shared<LogTruncation>(log, CutRequest{offset, restart, keep, std::move(prefix)});
 }

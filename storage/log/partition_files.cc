@@ -108,7 +108,7 @@ class Clearing {
     std::optional<int64_t> first_cleaned;
     for (const std::string& name : names_) {
       bool cleaned = name.ends_with(kCleanedSuffix);
-      bool deleted = name.ends_with(kDeletedSuffix) && !is_deleted_log(name);
+      bool deleted = name.ends_with(kDeletedSuffix) && !is_deleted_log(name) && name != kResumePoint;
       if (cleaned || deleted || (name.ends_with(kTemporarySuffix) && name != kTierGuard)) {
         doomed.push_back(name);
       }
@@ -186,6 +186,7 @@ class Clearing {
     found.has_tier_marker = names_.contains(kTierMarker);
     found.has_tier_guard = names_.contains(kTierGuard);
     found.has_prefix_request = names_.contains(kPrefixRequest);
+    found.has_resume_point = names_.contains(kResumePoint);
     for (const std::string& name : names_) {
       std::optional<int64_t> offset = offset_of(name);
       if (!offset) continue;

@@ -29,6 +29,7 @@ struct PartitionFiles {
   bool has_tier_marker = false;
   bool has_tier_guard = false;
   bool has_prefix_request = false;
+  bool has_resume_point = false;
   // Says which .swap file is damaged, and where. If it is set, no segment was touched and the lists are empty.
   std::optional<std::string> damaged_swap;
 };

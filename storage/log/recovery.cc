@@ -15,6 +15,7 @@
 #include "storage/log/log_inspection.h"
 #include "storage/log/partition_files.h"
 #include "storage/log/remote_join.h"
+#include "storage/log/resume_point_file.h"
 #include "storage/log/segment_scan.h"
 #include "storage/log/transaction_check.h"
 #include "storage/producer/producer_snapshot.h"
@@ -51,12 +52,19 @@ class Loader {
     if (Loaded read = load_epochs(); !read) return read;
     if (Status read = load_tier_marker(); !read) return failed(read.error());
     include_replays();
-    InspectionRequest request{
-        .load = options_, .epochs_missing = epochs_missing_, .accept_loss = accept_loss_, .remote_end = remote_end_};
+    find_resume_point();
+    if (is_too_long()) return failed({E2BIG});
+    const InspectionRequest request{.load = options_,
+                                    .epochs_missing = epochs_missing_,
+                                    .accept_loss = accept_loss_,
+                                    .remote_end = remote_end_,
+                                    .resume = resume_ && !options_.clean ? &*resume_ : nullptr};
     Result<Inspection> found = inspect_log(parts_, files_, request);
     if (!found) return failed(found.error());
     if (found->refusal && !accept_loss_) return refused(*found->refusal);
-    if (Loaded known = found->recover_from == 0U ? check_start_snapshot() : Loaded(); !known) return known;
+    const bool replays_oldest = found->recover_from == 0U && !found->resumes;
+    if (Loaded known = replays_oldest ? check_start_snapshot() : Loaded(); !known) return known;
+    if (Status dropped = drop_unused_resume_point(*found); !dropped) return failed(dropped.error());
     parts_.offsets.note_found_end(found->next_offset);
     if (Status trimmed = remove_padding(*found); !trimmed) return failed(trimmed.error());
     Loaded repaired = found->recover_from ? recover(*found) : rebuild_indexes(*found);
@@ -67,6 +75,7 @@ class Loader {
     if (Status ended = end_replays(); !ended) return failed(ended.error());
     if (Status consumed = accept_loss_ ? consume_marker() : Status(); !consumed) return failed(consumed.error());
     if (Status removed = remove_request(); !removed) return failed(removed.error());
+    if (Status saved = renew_resume_point(*found); !saved) return failed(saved.error());
     if (Status noted = note_findings(*found); !noted) return failed(noted.error());
     delete_leftovers();
     for (auto& segment : parts_.segments) parts_.storage.descriptors->close(*segment);
@@ -152,6 +161,7 @@ class Loader {
   }
 
   Status join_remote() {
+    if (Status dropped = invalidate_resume_point(parts_.files, *parts_.directory); !dropped) return dropped;
     const int64_t start = std::max<int64_t>(options_.log_start_offset, 0);
     return join_remote_prefix(parts_.files, *parts_.directory, prefix_,
                               {start, offset_after_loss(start), parts_.config.replicated});
@@ -358,13 +368,19 @@ class Loader {
     size_t first = *found.recover_from;
     int64_t first_base = parts_.segments[first].base_offset();
     save_gap_epochs(found.gaps);
-    if (Loaded epochs = find_old_epochs(first); !epochs) return epochs;
-    parts_.epochs.rewrite().truncate_from_end(first_base);
-    // The state before the first segment that is scanned.
+    // The state before the first batch that is scanned.
     const int64_t start = std::min(std::max(options_.log_start_offset, oldest_base()), first_base);
-    parts_.offsets.reset(start, {first_base, first_base, 0});
-    // This reads batches that the inspection has not seen, so it comes before the other repairs.
-    if (Status loaded = parts_.producers.load(parts_); !loaded) return failed(loaded.error());
+    if (found.resumes) {
+      parts_.epochs.rewrite().load(resume_->epochs);
+      parts_.offsets.reset(start, {resume_->offset, first_base, resume_->position});
+      parts_.producers.restore(parts_, resume_->producer_snapshot);
+    } else {
+      if (Loaded epochs = find_old_epochs(first); !epochs) return epochs;
+      parts_.epochs.rewrite().truncate_from_end(first_base);
+      parts_.offsets.reset(start, {first_base, first_base, 0});
+      // This reads batches that the inspection has not seen, so it comes before the other repairs.
+      if (Status loaded = parts_.producers.load(parts_); !loaded) return failed(loaded.error());
+    }
     if (Loaded rebuilt = rebuild_indexes(found); !rebuilt) return rebuilt;
     if (Status kept = keep_newer_files(first); !kept) return failed(kept.error());
     if (Status done = found.cut ? cut_log(*found.cut, found.next_offset) : Status(); !done) {
@@ -375,7 +391,8 @@ class Loader {
       if (Loaded skipped = skip_lost_offsets(*found.refusal); !skipped) return skipped;
     }
     if (Loaded marked = mark_skipped_damage(first); !marked) return marked;
-    if (Status scanned = scan_from(first); !scanned) return failed(scanned.error());
+    const ResumePoint* from = found.resumes ? &*resume_ : nullptr;
+    if (Status scanned = scan_from(first, from); !scanned) return failed(scanned.error());
     note_aborts(first);
     return finish_from(first);
   }
@@ -386,6 +403,50 @@ class Loader {
     if (first == files_.replays.end()) return;
     options_.clean = false;
     options_.recovery_point = std::min(options_.recovery_point, *first);
+  }
+
+  // A clean load only needs to know where the point is.
+  void find_resume_point() {
+    const bool trusts_files = options_.at_startup && !options_.sync_failed && !accept_loss_ && files_.replays.empty();
+    if (files_.has_resume_point && trusts_files) resume_ = read_resume_point(parts_);
+    if (!resume_ || options_.clean) return;
+    if (!describes_files(*resume_, parts_)) return resume_.reset();
+    options_.recovery_point = std::max(options_.recovery_point, resume_->segment_base);
+    options_.durable_offset = std::max(options_.durable_offset, resume_->offset);
+  }
+
+  // Returns what a recovery from `recovery_point` has to read.
+  uint64_t bytes_to_scan(int64_t recovery_point) const {
+    LogPosition from{.segment_base = parts_.segments.holding(recovery_point).base_offset()};
+    if (resume_ && resume_->segment_base >= from.segment_base) from = {0, resume_->segment_base, resume_->position};
+    uint64_t bytes = 0;
+    for (size_t i = parts_.segments.index_of(from.segment_base); i < parts_.segments.size(); ++i) {
+      bytes += parts_.segments[i].size();
+    }
+    return bytes - std::min(bytes, from.position);
+  }
+
+  // A load that has used up a marker or a reply is not repeated.
+  bool is_too_long() const {
+    if (options_.max_scan_bytes == UINT64_MAX || options_.clean || accept_loss_ || has_reply_) return false;
+    return bytes_to_scan(options_.recovery_point) > options_.max_scan_bytes;
+  }
+
+  // A recovery may change the segments that it reads from their beginning.
+  Status drop_unused_resume_point(const Inspection& found) {
+    const bool precedes_scan =
+        resume_ && (!found.recover_from || resume_->segment_base < parts_.segments[*found.recover_from].base_offset());
+    if (!files_.has_resume_point || found.resumes || precedes_scan) return {};
+    resume_.reset();
+    return invalidate_resume_point(parts_.files, *parts_.directory);
+  }
+
+  // Without a new point, a second crash would repeat this recovery.
+  Status renew_resume_point(const Inspection& found) {
+    const int64_t unsynced = found.recover_from ? options_.recovery_point : parts_.offsets.next();
+    parts_.bytes_after_resume_point = bytes_to_scan(unsynced);
+    if (parts_.bytes_after_resume_point < parts_.config.resume_point_bytes || skipped_damage_) return {};
+    return save_resume_point(parts_, unsynced);
   }
 
   // The scan that follows builds the producer state without the damaged batches.
@@ -653,7 +714,7 @@ class Loader {
     return {};
   }
 
-  Status scan_from(size_t first) {
+  Status scan_from(size_t first, const ResumePoint* point) {
     for (size_t i = first; i < parts_.segments.size(); ++i) {
       Segment& segment = parts_.segments[i];
       if (i > first) {
@@ -661,7 +722,8 @@ class Loader {
         if (Status wrote = parts_.producers.write_snapshot(parts_, segment.base_offset()); !wrote) return wrote;
       }
       restore_gap_epochs_before(segment);
-      if (Status scanned = scan_segment(parts_, segment, ScanFor::kEverything); !scanned) return scanned;
+      Status scanned = scan_segment(parts_, segment, ScanFor::kEverything, std::exchange(point, nullptr));
+      if (!scanned) return scanned;
     }
     return {};
   }
@@ -749,6 +811,7 @@ class Loader {
   PartitionFiles files_;
   std::optional<TierMarker> tier_;  // It is set for a tiered log.
   std::optional<RemotePrefix> prefix_;
+  std::optional<ResumePoint> resume_;
   bool has_reply_ = false;  // The broker has reported `prefix_`, which may be empty.
   std::optional<int64_t> distrusted_start_;
   std::vector<LeaderEpochEntry> gap_epochs_;

@@ -9,7 +9,8 @@
 // A file named kAcceptLossMarker in the partition's directory lets one load go ahead despite such damage.
 //
 // Nothing is synced here: what was read may be in the page cache only. It counts as synced all the same, since
-// LogDir::settle() or LogLoad::sync() syncs it before the log is served.
+// LogDir::settle() or LogLoad::sync() syncs it before the log is served. The exception is a log that gets a new resume
+// point, which must not be durable before the data that it covers.
 //
 // It blocks, and may run on a worker thread (log_load.h), so it must not start an operation of Io.
 #pragma once
@@ -37,6 +38,10 @@ struct LoadOptions {
   LoadFindings* findings = nullptr;  // If set, the load of a replicated log fills it.
   int64_t clean_end = 0;             // The checkpoint shows that the log was compacted up to this offset.
   int32_t max_leader_epoch = INT32_MAX;  // The partition has had no later leader epoch.
+  // This is the log's first load in this process. Otherwise its files are in doubt, and its resume point is not used.
+  bool at_startup = false;
+  // A recovery that would read more than this fails with E2BIG before it begins.
+  uint64_t max_scan_bytes = UINT64_MAX;
 };
 
 // Fills `parts`, which has its directory and config and nothing else. After an error, which is a message for the

@@ -154,14 +154,13 @@ void start_deletion(Log::Parts& log, size_t count) {
     marker = TierMarker::of(keeps_start ? log.offsets.start() : bases.back(), bases.back(), log.epochs.history());
   }
   log.renames->start([directory = log.directory, bases, snapshots, marker, keeps_start, leaves_prefix,
-                      replicated = log.config.replicated,
                       successor_durable = log.segments[count].name_durable()](NameChanges& changes) {
     FileSystem& files = *changes.files;
     // A power loss could otherwise keep a rename and undo the roll, and the log would end before its durable end.
     // A deletion that lacks space or descriptors for the sync goes ahead, because it may be what frees them.
     const Status named = successor_durable ? Status() : sync_once(files, {.path = *directory, .is_directory = true});
     if (!named && !is_transient(named.error())) return named;
-    const Status secured = leaves_prefix ? secure_start_snapshots(files, *directory, bases, replicated) : Status();
+    const Status secured = leaves_prefix ? secure_start_snapshots(files, *directory, bases) : Status();
     if (!secured) return secured;
     const Status marked = marker ? save_tier_marker(files, *directory, *marker) : remove_tier_marker(files, *directory);
     return marked ? rename_expired(changes, *directory, bases, snapshots, keeps_start) : marked;

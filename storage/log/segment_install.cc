@@ -10,6 +10,7 @@
 #include "storage/format/own_files.h"
 #include "storage/log/journal.h"
 #include "storage/log/log_parts.h"
+#include "storage/log/resume_points.h"
 #include "storage/log/segment_renames.h"
 #include "storage/log/segment_splice.h"
 #include "storage/segment/kept_files.h"
@@ -31,7 +32,8 @@ Status rename_spliced(NameChanges& changes, const std::string& directory, const 
   using Replay = SegmentInstall::Replay;
   const std::string stem = directory + "/" + segment_file_name(install.base_offset, "");
   const auto sync = [&] { return sync_once(*changes.files, {.path = directory, .is_directory = true}); };
-  Status done = install.fills_gap ? unlink_if_present(changes, stem + kTransactionIndexSuffix) : Status();
+  Status done = invalidate_resume_point(*changes.files, directory);
+  if (done && install.fills_gap) done = unlink_if_present(changes, stem + kTransactionIndexSuffix);
   for (const char* suffix : kSplicedFiles) {
     if (!done || !install.obsolete) break;
     done = unlink_if_present(changes, directory + "/" + segment_file_name(*install.obsolete, suffix));
@@ -78,6 +80,7 @@ void install_segment(Log::Parts& log, const SegmentInstall& install, std::move_o
   segment->set_size(install.size);
   segment->set_index_interval(log.config.index_interval_bytes);
   segment->set_name_durable();
+  ResumePoints::forget(log);
   log.renames = std::make_shared<SegmentRenames>(log.storage, *log.directory, SegmentRenames::Purpose::kRepair);
   for (const char* suffix : kSplicedFiles) {
     const std::string path = segment->path(suffix);

@@ -106,15 +106,16 @@ std::optional<int64_t> batch_with_unlisted_epoch(Log::Parts& parts, int64_t offs
 
 }  // namespace
 
-Status scan_segment(Log::Parts& parts, Segment& segment, ScanFor what) {
+Status scan_segment(Log::Parts& parts, Segment& segment, ScanFor what, const ResumePoint* from) {
   Result<FileFd> fd = segment.file();
   if (!fd) return std::unexpected(fd.error());
   uint64_t size = segment.size();
-  if (Status reset = segment.reset_for_scan(what == ScanFor::kEverything); !reset) return reset;
+  const Status reset = from ? segment.resume_scan(*from) : segment.reset_for_scan(what == ScanFor::kEverything);
+  if (!reset) return reset;
   if (what == ScanFor::kEverything) parts.producers.begin_scan(parts, segment);
   SegmentPin pin(&segment);
   LeaderEpochs* epochs = what == ScanFor::kEverything ? &parts.epochs.rewrite() : nullptr;
-  IntactHeaders headers(parts.files, *fd, size, segment.damage, epochs);
+  IntactHeaders headers(parts.files, *fd, size, segment.damage, epochs, segment.size());
   std::vector<uint8_t> control;
   ReadStep step = headers.next();
   for (; step == ReadStep::kBatch; step = headers.next()) {

@@ -15,7 +15,8 @@ enum class ScanFor {
 };
 
 // Fills the segment's indexes again from its batches, without those that inspect_log() has found damaged.
-Status scan_segment(Log::Parts& parts, Segment& segment, ScanFor what);
+// With `from`, it reads only the batches after that point.
+Status scan_segment(Log::Parts& parts, Segment& segment, ScanFor what, const ResumePoint* from = nullptr);
 
 // Whether the last entries of both indexes point at what is there, and no batch is newer than the time index knows.
 bool indexes_sound(FileSystem& files, Segment& segment);

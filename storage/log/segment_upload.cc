@@ -167,12 +167,12 @@ class UploadBuilder {
     derived_ = DerivedSnapshot();
     const auto stored = state_at(files, upload_.segment.end_offset);
     if (!stored) return std::unexpected(stored.error());
-    upload_.indexes[kSnapshot] = encode_producer_snapshot(*stored ? **stored : producers_, config_.replicated);
+    upload_.indexes[kSnapshot] = encode_producer_snapshot(*stored ? **stored : producers_);
     // A larger index would make the manifest unreadable. This replay keeps open transactions and the newest producers.
     if (upload_.indexes[kSnapshot].size() > kMaxUploadedBytes) {
       ProducerState newest;
       replay_producer_snapshot(upload_.indexes[kSnapshot], newest);
-      upload_.indexes[kSnapshot] = encode_producer_snapshot(newest, config_.replicated);
+      upload_.indexes[kSnapshot] = encode_producer_snapshot(newest);
     }
     if (!*stored) derived_ = {upload_.segment.end_offset, upload_.indexes[kSnapshot]};
     return {};

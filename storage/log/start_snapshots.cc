@@ -44,8 +44,7 @@ Status renew_snapshot(FileSystem& files, const std::string& path, Bytes bytes) {
 
 }  // namespace
 
-Status secure_start_snapshots(FileSystem& files, const std::string& directory, std::span<const int64_t> bases,
-                              bool replicated) {
+Status secure_start_snapshots(FileSystem& files, const std::string& directory, std::span<const int64_t> bases) {
   const auto path = [&](size_t i, const char* suffix) { return directory + "/" + segment_file_name(bases[i], suffix); };
   ProducerState state;
   for (size_t i = 0; i < bases.size(); ++i) {
@@ -55,7 +54,7 @@ Status secure_start_snapshots(FileSystem& files, const std::string& directory, s
     if (stored) state = std::move(*stored);
     if (i == 0) continue;
     Status done = stored ? Status() : replay_producers(files, path(i - 1, kLogSuffix), bases[i - 1], state);
-    if (done) done = renew_snapshot(files, path(i, kSnapshotSuffix), encode_producer_snapshot(state, replicated));
+    if (done) done = renew_snapshot(files, path(i, kSnapshotSuffix), encode_producer_snapshot(state));
     if (!done) return done;
   }
   return {};

@@ -12,7 +12,6 @@ namespace pelton::storage {
 
 // Writes and syncs a valid snapshot at each of these consecutive segments after the first. The caller syncs the
 // directory. It blocks.
-Status secure_start_snapshots(FileSystem& files, const std::string& directory, std::span<const int64_t> bases,
-                              bool replicated);
+Status secure_start_snapshots(FileSystem& files, const std::string& directory, std::span<const int64_t> bases);
 
 }  // namespace pelton::storage

@@ -10,6 +10,7 @@
 #include "storage/log/catch_up.h"
 #include "storage/log/cut_barrier.h"
 #include "storage/log/log_parts.h"
+#include "storage/log/resume_points.h"
 #include "storage/log/sync_batch.h"
 #include "storage/log/writeback.h"
 
@@ -538,6 +539,7 @@ bool SyncQueue::end_sync(Log::Parts& log, int32_t result) {
   }
   if (log.sync.end().offset < log.sync.goal() || has_new_files(log)) want(log, log.sync.goal());
   pursue_goal(log);
+  if (log.resume_points) log.resume_points->save_durable();
   return true;
 }
 

@@ -38,12 +38,14 @@
 namespace pelton::storage {
 
 class CutBarrier;
+class ResumePoints;
 class SyncBatch;
 class SyncQueue;
 class Writeback;
 struct DirectorySync;
 struct StorageCounters;
 struct DurableTag;
+struct ResumePointsTag;
 struct SyncTag;
 using SyncList = IntrusiveList<Log::Parts, SyncTag>;
 
@@ -115,6 +117,8 @@ struct DirectorySync {
   std::shared_ptr<SharedSync> shared;  // The log directory sets it before the first log uses this object.
   std::unique_ptr<SyncBatch> batch;
   std::unique_ptr<CutBarrier> cuts;  // It is null until a log is truncated.
+
+  IntrusiveList<ResumePoints, ResumePointsTag> resume_points;  // Only the first one is saving its point.
 
   // These three are null until they are needed.
   std::shared_ptr<DiskScheduler> disk;

@@ -28,6 +28,12 @@ class IdleOffset {
   // Takes another replica's word for the offset. The samples stay.
   void set(int64_t offset) { offset_ = offset; }
 
+  // Keeps the offset at or below `offset` for another retry window.
+  void hold_at(int64_t offset) {
+    offset_ = std::min(offset_, offset);
+    for (int64_t& each : samples_) each = std::min(each, offset);
+  }
+
   // Notes that the batches below `offset` had been written at `time_ms`. A time that is less than one step after that
   // of the last sample is ignored.
   void sample(int64_t offset, int64_t time_ms) {

@@ -41,7 +41,7 @@ ProducerEntry decode_entry(const uint8_t* from, const std::optional<ProducerEntr
 
 }  // namespace
 
-std::vector<uint8_t> encode_producer_snapshot(const ProducerMap& producers, bool all_batches) {
+std::vector<uint8_t> encode_producer_snapshot(const ProducerMap& producers) {
   std::vector<std::pair<int64_t, const ProducerEntry*>> by_id;
   by_id.reserve(producers.node_count());
   for (size_t position = 0; position < producers.node_count(); ++position) {
@@ -53,7 +53,7 @@ std::vector<uint8_t> encode_producer_snapshot(const ProducerMap& producers, bool
     for (const auto& [id, entry] : by_id) visit(id, *entry);
   };
   size_t count = producers.size();
-  if (all_batches) for_each([&](int64_t, const ProducerEntry& entry) { count += entry.earlier().size(); });
+  for_each([&](int64_t, const ProducerEntry& entry) { count += entry.earlier().size(); });
   std::vector<uint8_t> bytes(kHeaderSize + kCountSize + (count * kSnapshotEntryBytes));
   store_be<int16_t>(bytes.data(), kSnapshotVersion);
   store_be<int32_t>(bytes.data() + kHeaderSize, static_cast<int32_t>(count));
@@ -64,9 +64,9 @@ std::vector<uint8_t> encode_producer_snapshot(const ProducerMap& producers, bool
     to += kSnapshotEntryBytes;
   };
   for_each([&](int64_t id, const ProducerEntry& entry) {
-    for (size_t i = 0; all_batches && i < entry.earlier().size(); ++i) {
+    for (const ProducerBatch& batch : entry.earlier()) {
       // A batch's timestamp may be later than the producer's, and a reader must not let it outlive the last entry.
-      add(id, entry, entry.earlier()[i], std::min(entry.earlier()[i].timestamp, entry.last_timestamp));
+      add(id, entry, batch, std::min(batch.timestamp, entry.last_timestamp));
     }
     add(id, entry, entry.empty() ? ProducerBatch() : entry.last(), entry.last_timestamp);
   });
@@ -74,8 +74,8 @@ std::vector<uint8_t> encode_producer_snapshot(const ProducerMap& producers, bool
   return bytes;
 }
 
-std::vector<uint8_t> encode_producer_snapshot(const ProducerState& state, bool all_batches) {
-  return encode_producer_snapshot(state.map(), all_batches);
+std::vector<uint8_t> encode_producer_snapshot(const ProducerState& state) {
+  return encode_producer_snapshot(state.map());
 }
 
 bool is_producer_snapshot(Bytes bytes) {

@@ -5,8 +5,8 @@
 // batch, int64 timestamp, int32 coordinator epoch, int64 first offset of the current transaction (-1).
 // Pure functions, any shard.
 //
-// With `all_batches`, a producer has an entry for each of its last five batches, oldest first, so that a retry of any
-// of them is still recognized. Apache Kafka and earlier releases load the entries into a map, and so keep the last one.
+// A producer has an entry for each of its last five batches, oldest first, so that a retry of any of them is still
+// recognized. Apache Kafka and the first release load the entries into a map, and so keep the last one.
 #pragma once
 
 #include <optional>
@@ -22,8 +22,8 @@ inline constexpr int16_t kSnapshotVersion = 1;
 inline constexpr size_t kSnapshotEntryBytes = 8 + 2 + 4 + 8 + 4 + 8 + 4 + 8;
 inline constexpr size_t kMaxSnapshotBytes = 1 << 30;
 
-std::vector<uint8_t> encode_producer_snapshot(const ProducerState& state, bool all_batches = false);
-std::vector<uint8_t> encode_producer_snapshot(const ProducerMap& producers, bool all_batches);
+std::vector<uint8_t> encode_producer_snapshot(const ProducerState& state);
+std::vector<uint8_t> encode_producer_snapshot(const ProducerMap& producers);
 // nullopt when the bytes are no sound snapshot: recovery then takes an older one.
 std::optional<ProducerState> decode_producer_snapshot(Bytes bytes);
 // Makes the same check without building a state.

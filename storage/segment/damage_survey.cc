@@ -142,10 +142,10 @@ int32_t stored_epoch_of(FileSystem& files, Segment& segment, int64_t offset) {
 }
 
 Result<bool> headers_look_intact(FileSystem& files, Segment& segment, uint64_t size, int64_t end_offset,
-                                 const LeaderEpochs& epochs) {
+                                 const LeaderEpochs& epochs, uint64_t from) {
   const Result<FileFd> file = segment.file();
   if (!file) return std::unexpected(file.error());
-  HeaderReader headers(files, *file, 0, size);
+  HeaderReader headers(files, *file, from, size);
   int64_t next = segment.base_offset();
   int32_t epoch = -1;
   ReadStep step = headers.next();
@@ -163,9 +163,9 @@ Result<bool> headers_look_intact(FileSystem& files, Segment& segment, uint64_t s
 }
 
 IntactHeaders::IntactHeaders(FileSystem& files, FileFd file, uint64_t end, std::span<const DamagedSpan> damage,
-                             LeaderEpochs* epochs)
+                             LeaderEpochs* epochs, uint64_t from)
     : files_(files), file_(file), end_(end), damage_(damage), epochs_(epochs) {
-  start_at(0);
+  start_at(from);
 }
 
 void IntactHeaders::start_at(uint64_t position) {

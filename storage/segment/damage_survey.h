@@ -70,15 +70,16 @@ int32_t likely_epoch(int32_t damaged, int32_t lowest, int32_t highest);
 // Returns the leader epoch of the batch that holds `offset`, or 0 if there is none or it cannot be read.
 int32_t stored_epoch_of(FileSystem& files, Segment& segment, int64_t offset);
 
-// Returns whether the headers in the first `size` bytes ascend, stay below `end_offset` and match the epochs.
+// Returns whether the headers from position `from` up to `size` ascend, stay below `end_offset` and match the epochs.
 Result<bool> headers_look_intact(FileSystem& files, Segment& segment, uint64_t size, int64_t end_offset,
-                                 const LeaderEpochs& epochs);
+                                 const LeaderEpochs& epochs, uint64_t from = 0);
 
 // A HeaderReader that skips damaged spans. If `epochs` is set, it receives the leader epochs of the skipped spans.
+// No span may begin before `from`.
 class IntactHeaders {
  public:
   IntactHeaders(FileSystem& files, FileFd file, uint64_t end, std::span<const DamagedSpan> damage,
-                LeaderEpochs* epochs = nullptr);
+                LeaderEpochs* epochs = nullptr, uint64_t from = 0);
 
   ReadStep next();
   const HeaderReader& operator*() const { return *reader_; }

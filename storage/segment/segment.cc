@@ -8,6 +8,7 @@
 
 #include "reactor/base/check.h"
 #include "reactor/base/log.h"
+#include "storage/format/resume_point.h"
 #include "storage/segment/read_windows.h"
 
 namespace pelton::storage {
@@ -284,6 +285,31 @@ Status Segment::reset_for_scan(bool transactions) {
   index_misled_ = false;
   bytes_since_index_entry_ = 0;
   return {};
+}
+
+ResumePoint Segment::resume_point() const {
+  const auto prefix = [](const IndexFile& index) { return IndexPrefix{{.end = index.bytes_in_file()}, index.tail()}; };
+  return {.segment_base = base_offset_,
+          .position = size_,
+          .bytes_since_index_entry = bytes_since_index_entry_,
+          .largest_timestamp = largest_,
+          .last_time_entry = last_time_entry_,
+          .indexes = {prefix(transaction_index_.file()), prefix(offset_index_.file()), prefix(time_index_.file())}};
+}
+
+Status Segment::resume_scan(const ResumePoint& point) {
+  const std::array indexes = {&transaction_index_.file(), &offset_index_.file(), &time_index_.file()};
+  for (size_t i = 0; i < indexes.size(); ++i) {
+    const IndexPrefix& kept = point.indexes[i];
+    if (Status cut = indexes[i]->cut(path(kIndexSuffixes[i]), kept.stored.end, kept.unwritten); !cut) return cut;
+  }
+  size_ = point.position;
+  bytes_since_index_entry_ = point.bytes_since_index_entry;
+  largest_ = point.largest_timestamp;
+  last_time_entry_ = point.last_time_entry;
+  timestamps_loaded_ = touched_ = true;
+  timestamps_confirmed_ = transactions_checked = index_misled_ = false;
+  return flush_indexes(false);
 }
 
 Status Segment::truncate(uint64_t size) {

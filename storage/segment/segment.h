@@ -64,6 +64,7 @@ struct DamagedSpan {
 enum class SurveyState : uint8_t { kNone, kRunning, kDone };
 
 class ReadWindow;         // read_windows.h
+struct ResumePoint;       // storage/format/resume_point.h
 struct TransactionCheck;  // storage/log/transaction_check.cc
 
 class Segment : public ListHook<DescriptorTag> {
@@ -81,6 +82,7 @@ class Segment : public ListHook<DescriptorTag> {
   // The writes for the transaction index, the offset index and the time index, in this order.
   using IndexWrites = std::array<std::optional<IndexWrite>, 3>;
   static constexpr size_t kTransactionIndexWrite = 0;
+  static constexpr std::array kIndexSuffixes = {kTransactionIndexSuffix, kOffsetIndexSuffix, kTimeIndexSuffix};
 
   Segment(DescriptorCache& descriptors, IndexBlockCache& blocks,
           std::shared_ptr<const std::string> directory, int64_t base_offset);
@@ -146,6 +148,10 @@ class Segment : public ListHook<DescriptorTag> {
   // Empties the indexes and counts from zero, for recovery to fill again. The transaction index too when
   // `transactions`.
   Status reset_for_scan(bool transactions);
+  // Describes the end of the segment, without the checksums. The segment must have been appended to, or looked at.
+  ResumePoint resume_point() const;
+  // Like reset_for_scan(), but keeps what the point covers. That part is checked later, like a closed segment.
+  Status resume_scan(const ResumePoint& point);
   // Cuts the file; the indexes are the caller's (reset_for_scan).
   Status truncate(uint64_t size);
 

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <array>
 #include <utility>
 
 #include "broker/core/common/shutdown_progress.h"
@@ -26,6 +27,8 @@ constexpr uint64_t kMaxBatchReadNs = 10'000'000;
 // one of either kind.
 constexpr size_t kMaxBackgroundBatches = 4;
 constexpr size_t kExtraBatchesForRequests = 2;
+// The recovery of a log is long if it reads more than this part of the distance between resume points.
+constexpr uint64_t kShortLoadDivisor = 4;
 constexpr uint64_t kProgressIntervalNs = 5'000'000'000;
 
 }  // namespace
@@ -35,6 +38,7 @@ struct LogOpener::Batch {
   struct Job {
     Partition* partition = nullptr;  // The worker does not use it.
     std::unique_ptr<storage::LogLoad> load;
+    uint64_t max_scan_bytes = 0;
     uint64_t took_ns = 0;
   };
 
@@ -47,7 +51,7 @@ struct LogOpener::Batch {
     do {
       Job& job = jobs[attempted++];
       const uint64_t began_ns = io.now_ns();
-      job.load->read(workspace);
+      job.load->read(workspace, job.max_scan_bytes);
       job.took_ns = io.now_ns() - began_ns;
     } while (attempted < jobs.size() && io.now_ns() < deadline_ns);
     for (size_t i = 0; i < attempted; ++i) jobs[i].load->sync(files);
@@ -65,6 +69,7 @@ struct LogOpener::Batch {
   size_t attempted = 0;
   Disk* disk = nullptr;
   bool in_background = false;
+  bool is_long = false;
   FileTask task = FileTask::bind<&Batch::work, &Batch::on_done>(this);
 };
 
@@ -86,7 +91,7 @@ LogOpener::Disk& LogOpener::disk_of(Partition& partition) {
 void LogOpener::add(Partition& partition) {
   const bool needs_recovery = storage::LogLoad::needs_recovery(*partition.log().home(), partition.id());
   entries_.emplace(&partition, Entry{.partition = &partition, .needs_recovery = needs_recovery});
-  disk_of(partition).background.push_back(&partition);
+  disk_of(partition).short_loads.background.push_back(&partition);
   if (needs_recovery) ++to_recover_;
 }
 
@@ -94,7 +99,7 @@ void LogOpener::start() {
   if (entries_.empty()) return;
   // The order of entries_ depends on addresses, and a simulated run must be repeatable.
   for (const Disk& disk : disks_) {
-    for (const Partition* partition : disk.background) {
+    for (const Partition* partition : disk.short_loads.background) {
       const auto found = entries_.find(partition);
       if (found != entries_.end()) storage::LogLoad::write_marks(found->second.partition->log());
     }
@@ -116,7 +121,7 @@ void LogOpener::when_open(Uuid topic_id, int32_t index, Resume resume) {
   entry.waiters.push_back(std::move(resume));
   if (entry.stage != Stage::kQueued || entry.waiters.size() > 2) return;
   // One request, such as DescribeLogDirs, can ask for every log. A log that a second one needs does not wait for those.
-  Queue& requested = disk_of(*entry.partition).requested;
+  Queue& requested = disk_of(*entry.partition).queues_of(entry).requested;
   requested.insert(entry.waiters.size() == 1 ? requested.end() : requested.begin(), entry.partition);
   schedule();
 }
@@ -170,15 +175,27 @@ void LogOpener::start_batches(Disk& disk) {
   const size_t share = (static_cast<size_t>(here_.config.recovery_threads) + shards - 1) / shards;
   const size_t limit = std::max<size_t>(std::min(share, kMaxBackgroundBatches / disks_.size()), 1);
   const size_t extra = std::max<size_t>(kExtraBatchesForRequests / disks_.size(), 1);
-  while (disk.running < limit + extra && !disk.requested.empty()) start_batch(disk, disk.requested);
+  const auto has_thread = [&](const Queues& queues) {
+    return &queues == &disk.short_loads || disk.running_long + 1 < limit + extra;
+  };
+  const std::array kinds = {&disk.short_loads, &disk.long_loads};
+  for (Queues* queues : kinds) {
+    while (disk.running < limit + extra && has_thread(*queues) && !queues->requested.empty()) {
+      start_batch(disk, *queues, /*in_background=*/false);
+    }
+  }
   // A shutdown gives recovery a moment to finish, because only then can it write the clean-shutdown marker.
   if (here_.stopping && to_recover_ == 0) return;
-  while (disk.requested.empty() && disk.running_in_background < limit && !disk.background.empty()) {
-    start_batch(disk, disk.background);
+  for (Queues* queues : kinds) {
+    if (!queues->requested.empty()) return;
+    while (disk.running_in_background < limit && has_thread(*queues) && !queues->background.empty()) {
+      start_batch(disk, *queues, /*in_background=*/true);
+    }
   }
 }
 
-void LogOpener::start_batch(Disk& disk, Queue& queue) {
+void LogOpener::start_batch(Disk& disk, Queues& queues, bool in_background) {
+  Queue& queue = in_background ? queues.background : queues.requested;
   auto free = std::ranges::find_if(batches_, [](const auto& each) { return each->jobs.empty(); });
   if (free == batches_.end()) free = batches_.insert(free, std::make_unique<Batch>(*this, here_.shard.io()));
   Batch& batch = **free;
@@ -187,6 +204,7 @@ void LogOpener::start_batch(Disk& disk, Queue& queue) {
     auto found = entries_.find(queue.front());
     queue.pop_front();
     if (found == entries_.end() || found->second.stage != Stage::kQueued) continue;
+    if (&disk.queues_of(found->second) != &queues) continue;
     Partition& partition = *found->second.partition;
     if (partition.log().home()->offline()) {
       storage::LogLoad::take_offline(partition.log(), partition.id());
@@ -197,14 +215,18 @@ void LogOpener::start_batch(Disk& disk, Queue& queue) {
       continue;
     }
     found->second.stage = Stage::kLoading;
+    const storage::LogConfig& config = partition.config();
     batch.jobs.push_back(
-        {&partition, std::make_unique<storage::LogLoad>(partition.log(), partition.id(), partition.config(),
-                                                        partition.leader_epoch())});
+        {&partition,
+         std::make_unique<storage::LogLoad>(partition.log(), partition.id(), config, partition.leader_epoch()),
+         found->second.is_long ? UINT64_MAX : config.resume_point_bytes / kShortLoadDivisor});
   }
   if (batch.jobs.empty()) return;
   batch.disk = &disk;
-  batch.in_background = &queue == &disk.background;
+  batch.in_background = in_background;
+  batch.is_long = &queues == &disk.long_loads;
   ++disk.running;
+  if (batch.is_long) ++disk.running_long;
   if (batch.in_background) ++disk.running_in_background;
   const std::string& directory = batch.jobs.front().partition->log().directory();
   batch.task.on_disk(directory.substr(0, directory.rfind('/')));
@@ -215,18 +237,21 @@ void LogOpener::start_batch(Disk& disk, Queue& queue) {
 void LogOpener::on_batch_done(Batch& batch) {
   Disk& disk = *batch.disk;
   --disk.running;
+  if (batch.is_long) --disk.running_long;
   if (batch.in_background) --disk.running_in_background;
   const std::vector<Batch::Job> jobs = std::exchange(batch.jobs, {});
   for (size_t i = 0; i < jobs.size(); ++i) {
     auto found = entries_.find(jobs[i].partition);
     if (found == entries_.end()) continue;  // The partition was removed, or the broker has closed its logs.
     Entry& entry = found->second;
-    if (i < batch.attempted) {
+    if (i < batch.attempted && !jobs[i].load->too_long()) {
       install(entry, *jobs[i].load, jobs[i].took_ns);
       continue;
     }
     entry.stage = Stage::kQueued;
-    (entry.waiters.empty() ? disk.background : disk.requested).push_front(entry.partition);
+    entry.is_long = entry.is_long || i < batch.attempted;
+    Queue& queue = entry.waiters.empty() ? disk.queues_of(entry).background : disk.queues_of(entry).requested;
+    queue.insert(i < batch.attempted ? queue.end() : queue.begin(), entry.partition);
   }
   report_progress();
   schedule();

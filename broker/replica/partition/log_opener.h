@@ -3,7 +3,8 @@
 // Worker threads load them in batches (storage/dir/log_load.h), and the shard only installs the results. Each log
 // directory has its own queues and threads, so a disk that hangs delays no other. The background work uses this shard's
 // share of num.recovery.threads.per.data.dir. Further threads are kept for logs that requests wait for, so that a
-// request does not queue behind the recovery of other logs.
+// request does not queue behind the recovery of other logs. A log that turns out to need a long recovery returns to a
+// second pair of queues, which yields to the first and never takes the last thread.
 //
 // It belongs to one shard's PartitionSet. When the last log is open it holds no memory and runs no timer.
 //
@@ -73,15 +74,23 @@ class LogOpener {
     Partition* partition = nullptr;
     Stage stage = Stage::kQueued;
     bool needs_recovery = false;
+    bool is_long = false;
     std::vector<Resume> waiters;
   };
   using Queue = std::deque<const Partition*>;  // It may name partitions that have no entry any more.
-  struct Disk {
-    const storage::LogDir* directory = nullptr;
+  struct Queues {
     Queue requested;
     Queue background;
+  };
+  struct Disk {
+    Queues& queues_of(const Entry& entry) { return entry.is_long ? long_loads : short_loads; }
+
+    const storage::LogDir* directory = nullptr;
+    Queues short_loads;
+    Queues long_loads;
     size_t running = 0;
     size_t running_in_background = 0;
+    size_t running_long = 0;
   };
   struct Batch;
 
@@ -90,7 +99,7 @@ class LogOpener {
   void dispatch();
   Disk& disk_of(Partition& partition);
   void start_batches(Disk& disk);
-  void start_batch(Disk& disk, Queue& queue);
+  void start_batch(Disk& disk, Queues& queues, bool in_background);
   void on_batch_done(Batch& batch);
   void install(Entry& entry, storage::LogLoad& load, uint64_t took_ns);
   void resume_waiters(Entry& entry);

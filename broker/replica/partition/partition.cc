@@ -38,7 +38,9 @@ void Partition::join_cluster(ReplicaShard& shard, int64_t checkpointed_high_wate
 
 void Partition::apply_metadata(const TopicInfo& topic, const PartitionInfo& info) {
   leader_id_ = info.leader;
-  if (replica_ && log_) log_->set_leaderless(leader_id_ < 0);
+  const int64_t min_isr = std::min<int64_t>(topic.replication.min_insync_replicas, std::ssize(info.replicas));
+  can_commit_ = leader_id_ >= 0 && std::ssize(info.isr) >= min_isr;
+  if (replica_ && log_) log_->pause_producers(!can_commit_);
   if (replica_ && !retired_) replica_->apply(topic, info);
 }
 
@@ -58,7 +60,7 @@ void Partition::attach(std::unique_ptr<storage::Log> log, const storage::LogConf
   log_->set_config(config_);
   retention_overdue_ = false;
   if (replica_) {
-    log_->set_leaderless(leader_id_ < 0);
+    log_->pause_producers(!can_commit_);
     replica_->note_findings();
     replica_->on_log_replaced();
     return replica_->update();

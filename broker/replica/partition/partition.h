@@ -219,6 +219,7 @@ class Partition final : public storage::LogObserver {
   int32_t leader_epoch_;
   int32_t leader_id_ = -1;
   bool leads_ = true;
+  bool can_commit_ = false;  // The metadata has a leader and the minimum ISR.
   bool always_synced_;
   bool retired_ = false;
   bool warming_ = false;

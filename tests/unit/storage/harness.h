@@ -59,8 +59,11 @@ class FaultyFiles final : public FileSystem {
       ++unread;
       return sys_error(EIO);
     }
-    return files_.pread(fd, into, position);
+    const Result<size_t> got = files_.pread(fd, into, position);
+    bytes_read += got.value_or(0);
+    return got;
   }
+  uint64_t bytes_read = 0;
   Result<size_t> pread_uncached(FileFd fd, MutableBytes into, uint64_t position) override {
     read_directly.push_back(paths[fd]);
     return pread(fd, into, position);

@@ -167,6 +167,7 @@ Outcome<> execute_repair(const LogDirectory& directory, const std::vector<Partit
   const Replacements checkpoints = new_checkpoints(directory, plans);
   Outcome<> done = keep_originals(directory, plans, checkpoints, on_kept);
   for (const PartitionPlan& plan : plans) {
+    if (done) done = remove_file(plan.path + "/" + storage::kResumePoint);
     if (done) done = write_journal_entries(plan);
   }
   if (done && !directory.journals.empty()) done = replay_journals(directory, plans);

@@ -17,10 +17,10 @@ _PARTITIONS_PER_TOPIC = 1000
 
 
 @contextlib.contextmanager
-def _started_with_held_load(broker, *partitions):
-    """Starts the killed broker. The loads of the partitions end only after the block."""
+def _started_with_held_files(broker, paths):
+    """Starts the killed broker. The loads that open these files end only after the block."""
     with contextlib.ExitStack() as stack:
-        segments = [stack.enter_context(open(broker.data_dir / name / f"{0:020}.log", "rb")) for name in partitions]
+        segments = [stack.enter_context(open(path, "ab")) for path in paths]
         for segment in segments:
             fcntl.fcntl(segment, fcntl.F_SETSIG, signal.SIGURG)  # The default signal, SIGIO, would end this process.
             try:
@@ -32,6 +32,10 @@ def _started_with_held_load(broker, *partitions):
             lambda: any(fcntl.fcntl(each, fcntl.F_GETLEASE) != fcntl.F_WRLCK for each in segments), "no load has begun"
         )
         yield
+
+
+def _started_with_held_load(broker, *partitions):
+    return _started_with_held_files(broker, [broker.data_dir / name / f"{0:020}.log" for name in partitions])
 
 
 def _killed_broker(context, overrides=None, partitions=2):
@@ -68,6 +72,28 @@ def requests_wait_in_order(context):
             result = producer.receive()["Responses"][0]["PartitionResponses"][0]
             expect_equal((result["ErrorCode"], result["BaseOffset"]), (0, offset), "a Produce that has waited")
     await_log(broker, "has opened 2 of 2 logs")
+
+
+@case(brokers=("pelton",))
+def a_small_log_passes_long_recoveries(context):
+    """Requests wait for more large logs than there are threads. A long recovery opens the index, which is held."""
+    large = range(6)
+    broker = context.own({"pelton.shards": 1, "num.recovery.threads.per.data.dir": 1})
+    with Connection(broker.port) as connection:
+        topic_id = connection.create_topic("t", len(large) + 1, {"flush.messages": 1000})
+        for partition in [*large] * 5:
+            connection.produce(topic_id, partition, batch([(None, bytes(1_000_000))]))
+        connection.produce(topic_id, len(large), _RECORD)
+    broker.kill9()
+    indexes = [broker.data_dir / f"t-{partition}" / f"{0:020}.index" for partition in large]
+    with contextlib.ExitStack() as stack:
+        with _started_with_held_files(broker, indexes):
+            waiting, small = (stack.enter_context(Connection(broker.port)) for _ in range(2))
+            waiting.send("Produce", 13, _produce_request(topic_id, large))
+            expect(not select.select([waiting.socket], [], [], 0.3)[0], "the large logs have not waited")
+            expect_equal(small.produce(topic_id, len(large), _RECORD)["BaseOffset"], 1, "the offset in the small log")
+        results = waiting.receive()["Responses"][0]["PartitionResponses"]
+        expect_equal([row["BaseOffset"] for row in results], [5] * len(large), "the offsets in the large logs")
 
 
 @case(brokers=("pelton",))

@@ -74,13 +74,45 @@ TEST_F(ProducerBudgetTest, AnOldTimestampDoesNotMakeAProducerIdle) {
   EXPECT_TRUE(h.append(spec(0)).duplicate);
   pass_ms(1);
   expire();
+  EXPECT_EQ(budget->used(), 1U) << "only the repeated batch has renewed its producer";
+  pass_ms(kWindowMs);
+  expire();
   EXPECT_EQ(budget->used(), 0U);
+}
+
+TEST_F(ProducerBudgetTest, ARepeatedBatchKeepsItsProducerAndARefusedOneDoesNot) {
+  EXPECT_EQ(produce(0, 30), 30);
+  test::BatchSpec out_of_order = spec(21);
+  out_of_order.sequence = 7;
+  for (int round = 0; round < 40; ++round) {
+    pass_ms(30'000);
+    h.log->sample_idle_offset();
+    expire();
+    ASSERT_TRUE(h.append(spec(20)).duplicate) << round;
+    if (!h.log->find_producer(21)) continue;
+    EXPECT_EQ(h.append(out_of_order).error, ErrorCode::kOutOfOrderSequenceNumber);
+  }
+  EXPECT_EQ(budget->used(), 1U);
+  EXPECT_EQ(h.log->idle_offset(), 20);
+}
+
+TEST(ProducerSnapshots, ASingleNodeRecognizesFiveBatchesAfterARestart) {
+  test::Harness h;
+  for (int32_t sequence = 0; sequence < 5; ++sequence) {
+    h.append({.producer_id = 1, .producer_epoch = 0, .sequence = sequence});
+  }
+  h.settle();
+  h.restart();
+  for (int32_t sequence = 0; sequence < 5; ++sequence) {
+    const AppendResult retry = h.append({.producer_id = 1, .producer_epoch = 0, .sequence = sequence});
+    EXPECT_TRUE(retry.duplicate && retry.base_offset == sequence) << sequence;
+  }
 }
 
 TEST_F(ProducerBudgetTest, TimeWithoutALeaderMakesNoProducerIdle) {
   EXPECT_EQ(produce(0, 70), 70);
   pass_ms(kWindowMs - 1);
-  h.log->set_leaderless(true);
+  h.log->pause_producers(true);
   size_t quota = SIZE_MAX;
   for (int round = 0; round < 10; ++round) {
     pass_ms(kWindowMs);
@@ -89,7 +121,7 @@ TEST_F(ProducerBudgetTest, TimeWithoutALeaderMakesNoProducerIdle) {
     expire();
   }
   pass_ms(kWindowMs);
-  h.log->set_leaderless(false);
+  h.log->pause_producers(false);
   expire();
   EXPECT_EQ(budget->used(), 70U);
   EXPECT_EQ(h.log->idle_offset(), 0);
@@ -149,8 +181,8 @@ TEST_F(ProducerBudgetTest, AReplayKeepsMoreBackdatedProducersThanALeaderAdmits) 
   h.run_truncation();
   size_t quota = SIZE_MAX;
   h.log->evict_producers(INT64_MAX, quota);
-  for (int64_t id = 0; id < 500; ++id) ASSERT_TRUE(h.append(spec(id)).duplicate) << id;
   EXPECT_EQ(produce(1'000, 1'100, h.io.wall_ms()), 70) << "only new producers count for the admission";
+  for (int64_t id = 0; id < 500; ++id) ASSERT_TRUE(h.append(spec(id)).duplicate) << id;
   pass_ms(kWindowMs);
   h.log->evict_producers(INT64_MAX, quota);
   EXPECT_EQ(budget->used(), 55U);

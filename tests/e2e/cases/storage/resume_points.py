@@ -1,0 +1,80 @@
+"""A start after a crash continues at each log's resume point, unless other software has opened the log since."""
+
+import pathlib
+import re
+
+from tests.e2e.case import await_log, await_that, case, expect, expect_equal
+from tests.support import brokers, log_tool, released
+from tests.support.connection import Connection
+from tests.support.kafka_codec import batch
+
+_PELTON = ("pelton",)
+_MIB = 1 << 20
+_POINT = "pelton-resume-point.deleted"
+_BATCHES = 90
+_NO_VERIFIER = {"pelton.log.verifier.bytes.per.second": 0, "pelton.journal.bytes": 0}
+
+
+def _killed_broker(context):
+    """Returns a broker with one segment of about 85 MiB in t-0, and the id of that topic."""
+    broker = context.own(_NO_VERIFIER)
+    records = batch([(None, bytes(1_000_000))])
+    with Connection(broker.port) as connection:
+        topic_id = connection.create_topic("t")
+        for _ in range(_BATCHES):
+            expect_equal(connection.produce(topic_id, 0, records)["ErrorCode"], 0, "Produce")
+    point = broker.data_dir / "t-0" / _POINT
+    # The offset of the point follows its version and its checksum.
+    await_that(lambda: point.exists() and int.from_bytes(point.read_bytes()[6:14]) > _BATCHES - 17, "no recent point")
+    broker.kill9()
+    return broker, topic_id
+
+
+def _mib_read_by_a_start(broker):
+    broker.log_file.write_text("")
+    broker.start()
+    await_log(broker, "has opened 1 of 1 logs")
+    return int(re.search(r"rchar: (\d+)", pathlib.Path(f"/proc/{broker.pid}/io").read_text())[1]) / _MIB
+
+
+@case(brokers=_PELTON)
+def a_start_reads_only_the_end(context):
+    broker, topic_id = _killed_broker(context)
+    expect((read := _mib_read_by_a_start(broker)) < 32, f"the start has read {read} MiB")
+    broker.kill9()
+    (broker.data_dir / "t-0" / _POINT).unlink()
+    expect((read := _mib_read_by_a_start(broker)) > 80, f"without a point, the start has read only {read} MiB")
+    broker.kill9()
+    expect((read := _mib_read_by_a_start(broker)) < 8, f"the second start has read {read} MiB")
+    expect_equal(log_tool.append(broker, topic_id), _BATCHES, "the next offset")
+
+
+@case(brokers=_PELTON)
+def an_offline_repair_removes_the_point(context):
+    broker, topic_id = _killed_broker(context)
+    log_tool.flip(log_tool.segment(broker, "t-0"), 1000)
+    log_tool.run("repair", broker.data_dir, "--execute")
+    expect(not (broker.data_dir / "t-0" / _POINT).exists(), "the point has outlasted the repair")
+    expect_equal(log_tool.append(broker.start(), topic_id), _BATCHES, "the next offset")
+
+
+def _expect_other_broker_removes_the_point(broker, topic_id, other):
+    other.start(brokers.NO_RETENTION, data_dir=broker.data_dir)
+    expect_equal(log_tool.append(other, topic_id), _BATCHES, "the next offset")
+    other.kill9()
+    expect(not (broker.data_dir / "t-0" / _POINT).exists(), "the other broker has left the point")
+    expect((read := _mib_read_by_a_start(broker)) > 80, f"the start has read only {read} MiB")
+    expect_equal(log_tool.append(broker, topic_id), _BATCHES + 1, "the next offset")
+
+
+@case(long=True, brokers=_PELTON)
+def apache_kafka_removes_the_point(context):
+    _expect_other_broker_removes_the_point(*_killed_broker(context), context.own_unstarted("kafka"))
+
+
+@case(brokers=_PELTON, only_with_all="it builds the last release")
+def the_last_release_removes_the_point(context):
+    other = context.own_unstarted()
+    command = other.command
+    other.command = lambda: [released.broker_binary(), *command()[1:]]
+    _expect_other_broker_removes_the_point(*_killed_broker(context), other)

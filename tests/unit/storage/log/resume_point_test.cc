@@ -1,0 +1,267 @@
+// Recovery from a resume point: what it reads, what it builds, and when it must not trust the point.
+#include "storage/format/resume_point.h"
+
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <cstdint>
+#include <filesystem>
+#include <functional>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "storage/producer/producer_snapshot.h"
+#include "tests/unit/storage/harness.h"
+#include "tests/unit/storage/log/damaged_logs.h"
+
+namespace pelton::storage::resume_point_test {
+namespace {
+
+using test::Harness;
+using test::read_all;
+using test::write_all;
+
+constexpr uint64_t kDistance = 64 << 10;
+constexpr int kBatches = 2000;
+// The inspection and the scan each read what follows the point, and the scan of a replica checks the headers too.
+constexpr uint64_t kResumedBytes = 4 * kDistance;
+constexpr uint64_t kLogBytes = uint64_t{kBatches} * 800;
+
+// Every 10 batches are one transaction of one of 3 producers, and every other transaction is aborted.
+void fill(Harness& h, int batches = kBatches) {
+  for (int i = 0; i < batches; ++i) {
+    const int64_t offset = h.log->next_offset();
+    const int64_t transaction = offset / 10;
+    const auto producer_epoch = static_cast<int16_t>(transaction);
+    const auto leader_epoch = static_cast<int32_t>(offset / 300);
+    const auto outcome = transaction % 2 == 0 ? proto::ControlType::kAbort : proto::ControlType::kCommit;
+    const AppendResult result = offset % 10 == 9
+                                    ? h.append_bytes(test::make_marker(transaction % 3, producer_epoch, outcome, 0),
+                                                     leader_epoch, AppendOrigin::kCoordinator)
+                                    : h.append({.value_bytes = 1000,
+                                                .timestamp = test::kFirstTimestamp + offset,
+                                                .producer_id = transaction % 3,
+                                                .producer_epoch = producer_epoch,
+                                                .sequence = static_cast<int32_t>(offset % 10),
+                                                .transactional = true},
+                                               leader_epoch);
+    ASSERT_EQ(result.error, proto::ErrorCode::kNone);
+    if (i % 7 == 0) h.settle();
+  }
+  for (int i = 0; i < 5; ++i) h.settle();
+}
+
+// Returns the number of bytes that the load has read.
+uint64_t start(Harness& h) {
+  h.io.fs.bytes_read = 0;
+  h.start();
+  return h.io.fs.bytes_read;
+}
+
+bool has_point(const Harness& h) { return std::filesystem::exists(h.partition(kResumePoint)); }
+
+ResumePoint stored_point(const Harness& h) {
+  return decode_resume_point(as_bytes(read_all(h.partition(kResumePoint)))).value_or(ResumePoint());
+}
+
+void flip_byte(const std::string& path, uint64_t position) {
+  std::string bytes = read_all(path);
+  bytes.at(position) = static_cast<char>(bytes.at(position) ^ 1);
+  write_all(path, bytes);
+}
+
+class ResumePointTest : public testing::TestWithParam<bool> {
+ protected:
+  [[nodiscard]] static LogConfig config(int32_t segment_bytes = 1 << 30) {
+    return {.segment_bytes = segment_bytes,
+            .index_interval_bytes = 500,
+            .resume_point_bytes = kDistance,
+            .replicated = GetParam()};
+  }
+
+  Harness h_{config()};
+};
+
+INSTANTIATE_TEST_SUITE_P(SingleAndReplicated, ResumePointTest, testing::Bool());
+
+// Neither log has a checkpoint, so the other one is scanned from its first batch.
+TEST_P(ResumePointTest, RecoveryReadsLittleAndBuildsWhatAFullScanBuilds) {
+  for (const int32_t segment_bytes : {1 << 30, 300'000, 20'000}) {
+    Harness resumed(config(segment_bytes));
+    Harness scanned(config(segment_bytes));
+    for (Harness* each : {&resumed, &scanned}) {
+      fill(*each, kBatches - 5);
+      each->lose_power();
+      std::filesystem::remove(each->partition("leader-epoch-checkpoint"));
+    }
+    std::filesystem::remove(scanned.partition(kResumePoint));
+    EXPECT_GT(start(scanned), kLogBytes);
+    // The load of a replica reads the end of every segment.
+    EXPECT_LT(start(resumed), kResumedBytes + (GetParam() ? 8192 * kLogBytes / segment_bytes : 0)) << segment_bytes;
+    ASSERT_EQ(resumed.load_error, "");
+    EXPECT_EQ(encode_producer_snapshot(resumed.log->producers()), encode_producer_snapshot(scanned.log->producers()));
+    for (Harness* each : {&resumed, &scanned}) {
+      fill(*each, 5);
+      each->stop();
+      std::filesystem::remove(each->partition(kResumePoint));
+    }
+    const std::map<std::string, std::string> found = test::partition_contents(resumed);
+    for (const auto& [name, bytes] : test::partition_contents(scanned)) {
+      EXPECT_TRUE(found.contains(name) && found.at(name) == bytes) << name << " at " << segment_bytes;
+    }
+  }
+}
+
+TEST_P(ResumePointTest, ASecondCrashDoesNotRepeatAFullScan) {
+  fill(h_);
+  h_.crash();
+  std::filesystem::remove(h_.partition(kResumePoint));
+  EXPECT_GT(start(h_), kLogBytes);
+  h_.crash();
+  EXPECT_LT(start(h_), kDistance);
+  EXPECT_EQ(h_.log->next_offset(), kBatches);
+}
+
+TEST_P(ResumePointTest, OnlySyncedBatchesAreSkipped) {
+  h_.config.flush_messages = kFlushNever;
+  h_.log->set_config(h_.config);
+  fill(h_);
+  EXPECT_FALSE(has_point(h_));
+  h_.log->request_sync();
+  fill(h_, 500);
+  EXPECT_LE(stored_point(h_).offset, h_.log->synced_end().offset);
+  EXPECT_GT(stored_point(h_).position + kDistance + 2000, h_.log->synced_end().position);
+
+  h_.restart();
+  fill(h_, 1);
+  h_.crash();
+  EXPECT_LT(start(h_), kDistance) << "the shutdown has synced the rest";
+}
+
+TEST_P(ResumePointTest, AShortenedSegmentIsNoticed) {
+  for (const int64_t distance : {-100, 0, 100}) {
+    Harness cut(config());
+    fill(cut);
+    cut.crash();
+    std::filesystem::resize_file(test::file_of(cut, 0, kLogSuffix), stored_point(cut).position + distance);
+    cut.start();
+    EXPECT_NE(cut.load_error.find("was on stable storage"), std::string::npos) << distance << cut.load_error;
+  }
+}
+
+TEST_P(ResumePointTest, ATornTailIsTruncated) {
+  fill(h_);
+  h_.crash();
+  const std::string path = test::file_of(h_, 0, kLogSuffix);
+  const std::string intact = read_all(path);
+  write_all(path, intact + intact.substr(0, 500));
+  EXPECT_LT(start(h_), kResumedBytes);
+  EXPECT_EQ(h_.log->next_offset(), kBatches);
+  EXPECT_EQ(std::filesystem::file_size(path), intact.size());
+}
+
+TEST_P(ResumePointTest, EverythingIsScannedIfTheFilesAreInDoubt) {
+  const auto flip_last = [](Harness& h, size_t index) {
+    flip_byte(test::file_of(h, 0, Segment::kIndexSuffixes.at(index)), stored_point(h).indexes.at(index).stored.end - 1);
+  };
+  const std::vector<std::function<void(Harness&)>> doubts = {
+      [](Harness& h) { flip_byte(h.partition(kResumePoint), 30); },
+      [&](Harness& h) { flip_last(h, 0); },
+      [&](Harness& h) { flip_last(h, 1); },
+      [&](Harness& h) { flip_last(h, 2); },
+      [](Harness& h) { std::filesystem::remove(test::file_of(h, 0, kOffsetIndexSuffix)); },
+      [](Harness& h) { write_all(h.partition(kAcceptLossMarker), ""); },
+      [](Harness& h) { write_all(test::file_of(h, 0, kReplaySuffix), ""); },
+      [](Harness& h) { h.log->note_failed_sync(); },
+  };
+  for (size_t i = 0; i < doubts.size(); ++i) {
+    Harness doubted(config());
+    fill(doubted);
+    doubts[i](doubted);
+    doubted.crash();
+    EXPECT_GT(start(doubted), kLogBytes) << i;
+    ASSERT_EQ(doubted.load_error, "") << i;
+    EXPECT_EQ(doubted.log->next_offset(), kBatches) << i;
+  }
+}
+
+TEST_P(ResumePointTest, DamageAfterThePointIsFoundAsWithoutOne) {
+  fill(h_);
+  h_.crash();
+  flip_byte(test::file_of(h_, 0, kLogSuffix), stored_point(h_).position + proto::kBatchHeaderSize + 5);
+  h_.start();
+  if (GetParam()) {
+    ASSERT_EQ(h_.load_error, "");
+    EXPECT_EQ(h_.log->damage().size(), 1U);
+    EXPECT_FALSE(has_point(h_));
+  } else {
+    EXPECT_NE(h_.load_error.find("are not valid batches"), std::string::npos) << h_.load_error;
+  }
+}
+
+TEST_P(ResumePointTest, ATruncationRemovesThePointBeforeItCuts) {
+  fill(h_);
+  const std::string path = test::file_of(h_, 0, kLogSuffix);
+  const uint64_t size = std::filesystem::file_size(path);
+  const int64_t old_point = stored_point(h_).offset;
+  h_.log->truncate(1000);
+  while (h_.log->truncating()) {
+    h_.run_truncation(1);
+    ASSERT_TRUE(std::filesystem::file_size(path) == size || stored_point(h_).offset != old_point);
+  }
+  h_.crash();
+  EXPECT_LT(start(h_), kDistance);
+  EXPECT_EQ(h_.log->next_offset(), 1000);
+}
+
+TEST_P(ResumePointTest, AFailedSyncOfThePointFailsTheLog) {
+  h_.io.auto_complete = false;
+  for (int i = 0; i < 1000 && !h_.log->failed(); ++i) {
+    h_.append({.value_bytes = 1000});
+    h_.turn();
+    while (!h_.io.started.empty()) h_.io.end(h_.io.fs.paths[h_.io.started.front().file].ends_with(".tmp") ? -EIO : 0);
+  }
+  EXPECT_TRUE(h_.log->failed());
+  EXPECT_TRUE(h_.log->sync_has_failed());
+  EXPECT_FALSE(has_point(h_));
+  h_.io.auto_complete = true;
+}
+
+TEST_P(ResumePointTest, AFullDiskCostsOnlyThePoint) {
+  h_.io.fs.full = h_.partition(kResumePoint);
+  fill(h_, 200);
+  EXPECT_GT(h_.io.fs.refused, 0);
+  EXPECT_EQ(h_.observer.failures + h_.observer.suspensions, 0);
+  h_.io.fs.full.clear();
+  fill(h_, 200);
+  EXPECT_GT(stored_point(h_).offset, 200);
+}
+
+TEST_P(ResumePointTest, ManyProducersSpaceThePointsFurtherApart) {
+  for (int64_t id = 0; id < 4 * 4096; ++id) h_.append({.producer_id = id, .producer_epoch = 0, .sequence = 0});
+  for (int i = 0; i < 5; ++i) h_.settle();
+  h_.io.fs.written.clear();
+  for (int i = 0; i < kBatches; ++i) {
+    h_.append({.value_bytes = 1000});
+    h_.settle();
+  }
+  const auto points = std::ranges::count(h_.io.fs.written, h_.partition(kResumePoint) + ".tmp");
+  EXPECT_NEAR(static_cast<double>(points), static_cast<double>(kBatches) * 1070 / (4 * kDistance), 1);
+}
+
+TEST(ResumePointFormat, EveryChangedOrMissingByteIsRefused) {
+  ResumePoint point{.offset = 9, .segment_base = 3, .epochs = {{1, 3}}, .producer_snapshot = {1, 2, 3}};
+  point.indexes[1] = {{4, 12, 77}, {5, 6}};
+  std::vector<uint8_t> bytes = encode_resume_point(point);
+  EXPECT_EQ(encode_resume_point(decode_resume_point(bytes).value_or(ResumePoint())), bytes);
+  for (size_t i = 0; i < bytes.size(); ++i) {
+    EXPECT_FALSE(decode_resume_point(Bytes(bytes).first(i))) << i;
+    bytes[i] ^= 0x40;
+    EXPECT_FALSE(decode_resume_point(bytes)) << i;
+    bytes[i] ^= 0x40;
+  }
+}
+
+}  // namespace
+}  // namespace pelton::storage::resume_point_test
