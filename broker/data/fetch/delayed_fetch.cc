@@ -294,6 +294,7 @@ void DelayedFetch::stop_waiting() {
 std::optional<ShelvedFetch::Wait> DelayedFetch::take_wait() {
   if (stage_ != Stage::kWaiting || watches_ != nullptr || slots_.size() != 1 || found_.awaits_store != nullptr)
     return std::nullopt;
+  if (slots_.front()->throttle == FetchSlot::Throttle::kPaused) return std::nullopt;
   const ShelvedFetch::Wait wait{
       .what = wait_of(*slots_.front()), .enough_bytes = enough_bytes(), .deadline_ns = timer_.deadline_ns()};
   stop_waiting();

@@ -34,6 +34,9 @@ struct FetchShard {
 };
 
 struct FetchLimits {
+  // The other readers are followers, recovering leaders and repairs.
+  bool is_consumer() const { return follower < 0 && reads_to != ReadsTo::kLogEnd; }
+
   int32_t max_wait_ms = 0;
   int32_t min_bytes = 0;
   int32_t max_bytes = 0;
@@ -56,7 +59,7 @@ struct FetchSlot {
     kNone,
     kCounted,  // The follower is exempt, so its bytes only count against the rate.
     kLimited,  // The response holds about one second of the rate.
-    kPaused,   // The follower gets no records. A stream at its limit has this value too.
+    kPaused,   // The reader gets no records. This includes a full stream, and a consumer that waits for a repair.
   };
 
   // Returns whether the last read has found a reason to respond without waiting for records.

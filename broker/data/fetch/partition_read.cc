@@ -129,7 +129,11 @@ bool PartitionRead::check_divergence() {
 bool PartitionRead::apply_cluster_rules(bool first_read) {
   if (limits_.follower < 0) {
     slot_.preferred_replica = preferred_read_replica(here_, *partition_, slot_, limits_);
-    return slot_.preferred_replica < 0;
+    if (slot_.preferred_replica >= 0) return false;
+    // The Java consumer repeats a fetch at once after an error, so a leader lets it wait for the repair instead.
+    const bool waits = limits_.is_consumer() && !partition_->replica()->admit_reader(slot_.fetch_offset, -1);
+    slot_.throttle = waits ? FetchSlot::Throttle::kPaused : FetchSlot::Throttle::kNone;
+    return !waits;
   }
   slot_.throttle = slot_.stream.paused() ? FetchSlot::Throttle::kPaused : FetchSlot::Throttle::kNone;
   slot_.idle_offset = slot_.fetch_offset < log().idle_offset() ? log().idle_offset() : 0;
@@ -138,6 +142,11 @@ bool PartitionRead::apply_cluster_rules(bool first_read) {
   slot_.has_news = has_news_for_follower(partition_->high_watermark().offset, log().log_start_offset(), slot_);
   if (!slot_.stream.paused()) slot_.throttle = throttle_for(here_, owner_.isr, *partition_, limits_.follower);
   return true;
+}
+
+int64_t PartitionRead::skip_end() const {
+  if (!limits_.is_consumer()) return 0;
+  return partition_->is_replicated() ? partition_->replica()->next_awaited_offset(slot_.fetch_offset) : INT64_MAX;
 }
 
 // The first test avoids a walk over the segments for a consumer that lags.
@@ -180,8 +189,11 @@ void PartitionRead::read_records(uint64_t bytes_before) {
   if (auto markers = for_repair ? log().mark_lacking(slot_.fetch_offset, static_cast<uint32_t>(most)) : std::nullopt) {
     return respond_with_placeholders(slot_, std::move(*markers));
   }
-  auto slice = follower ? log().read_for_follower(slot_.fetch_offset, static_cast<uint32_t>(most), first, needed)
-                        : log().read(slot_.fetch_offset, static_cast<uint32_t>(most), *limit_, first, needed);
+  const auto max_bytes = static_cast<uint32_t>(most);
+  auto slice = follower ? log().read_for_follower(slot_.fetch_offset, max_bytes, first, needed)
+               : for_repair
+                   ? log().read(slot_.fetch_offset, max_bytes, *limit_, first, needed)
+                   : log().read_for_consumer(slot_.fetch_offset, max_bytes, *limit_, first, needed, skip_end());
   if (!slice) return set_error(slice.error());
   if (slice->length == 0 && first && !follower && !for_repair) {
     auto placeholders = log().cover_gap_at_end(slot_.fetch_offset, *limit_);
@@ -229,7 +241,8 @@ void PartitionRead::read_remote(uint32_t max_bytes, bool first_batch_whole, bool
                                         .needed = needed,
                                         .read_committed = limits_.reads_to == ReadsTo::kLastStable,
                                         .for_client = true,
-                                        .reader = limits_.reader});
+                                        .reader = limits_.reader,
+                                        .skip_end = skip_end()});
   if (!found) {
     slot_.remote_wait = std::move(found.error());
     return;

@@ -39,6 +39,8 @@ class PartitionRead {
   bool apply_cluster_rules(bool first_read);
   void read_records(uint64_t bytes_before);
   void read_remote(uint32_t max_bytes, bool first_batch_whole, bool needed);
+  // A consumer passes the placeholders below this offset. For other readers it is 0.
+  [[nodiscard]] int64_t skip_end() const;
   [[nodiscard]] bool reaches_limit() const;
   // Shortens the slice to whole batches, and returns the offset after them, or -1.
   int64_t end_at_batch_boundary();

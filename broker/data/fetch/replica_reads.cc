@@ -29,6 +29,7 @@ ErrorCode check_reader(const BrokerShard& here, Partition& partition, const Fetc
   if (partition.replica()->recovering()) return ErrorCode::kNotLeaderOrFollower;
   const bool for_leader = supplies_leader(partition, limits.follower);
   if (!serves_reads(partition, limits.leader_only && !for_leader)) return ErrorCode::kNotLeaderOrFollower;
+  if (limits.is_consumer() && partition.is_leader()) return ErrorCode::kNone;  // PartitionRead may let it wait.
   if (!partition.replica()->admit_reader(slot.fetch_offset, limits.follower)) return ErrorCode::kNotLeaderOrFollower;
   if (limits.follower < 0 || for_leader) return ErrorCode::kNone;
   const ErrorCode error = partition.replica()->isr_state()->check_follower(limits.follower, limits.follower_epoch,

@@ -8,7 +8,6 @@
 
 #include "broker/replica/partition/log_opener.h"
 #include "broker/replica/partition/partition_set.h"
-#include "broker/replica/partition/replica.h"
 #include "storage/segment/read_windows.h"
 
 namespace pelton::broker::share {
@@ -116,11 +115,6 @@ bool ShareFetchPart::acquire(ShareSlot& slot, Partition& partition, SharePartiti
   bounds.max_bytes = static_cast<uint32_t>(static_cast<uint64_t>(std::max(limits.max_bytes, 0)) - fetch_.bytes_);
   bounds.first_batch_whole = fetch_.bytes_ == 0;
   bounds.needed = bounds.first_batch_whole && !limits.behind_others;
-  // Offsets in a gap of this replica must not be archived while another replica may still have them.
-  if (partition.is_replicated() && !partition.replica()->admit_reader(bounds.first_offset, -1)) {
-    slot.error = ErrorCode::kNotLeaderOrFollower;
-    return true;
-  }
   BatchScan& scan = owner_.scan();
   RemoteResult<ErrorCode> outcome;
   auto resume = [](void* self) { static_cast<ShareFetchPart*>(self)->read_slots(); };

@@ -7,6 +7,7 @@
 #include "broker/data/share/share_shard.h"
 #include "broker/replica/partition/leader_check.h"
 #include "broker/replica/partition/partition_set.h"
+#include "broker/replica/partition/replica.h"
 #include "reactor/base/duration.h"
 
 namespace pelton::broker::share {
@@ -143,6 +144,8 @@ bool SharePartition::has_records(Partition& partition, uint64_t min_bytes) {
   if (*next >= upper.offset) return false;
   if (*next == empty_offset_ && upper.offset == empty_limit_.offset && upper.position == empty_limit_.position)
     return false;
+  // Offsets in a gap of this replica must not be archived while another replica may still have them.
+  if (partition.is_replicated() && !partition.replica()->admit_reader(*next, -1)) return false;
   // The size is known only for new records in the newest segment. All others count as enough.
   if (min_bytes <= 1 || *next != undelivered_.offset || undelivered_.segment_base != upper.segment_base) return true;
   return upper.position - undelivered_.position >= min_bytes;
@@ -191,7 +194,7 @@ void SharePartition::on_offer_timeout() {
 
 bool SharePartition::is_idle(Partition* partition) {
   return partition != nullptr && !partition->log().offline() && !here_.stopping && load_error_ == ErrorCode::kNone &&
-         is_ready() && !waits_for_store() && !has_records(*partition, 1);
+         is_ready() && !waits_for_store() && !partition->log().needs_repair() && !has_records(*partition, 1);
 }
 
 bool SharePartition::watch_if_idle(StandingWatch& watch) {

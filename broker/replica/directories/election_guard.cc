@@ -103,6 +103,12 @@ ElectionVerdict ElectionGuard::judge_working(Partition& partition, const Partiti
 
 HandoverStep ElectionGuard::advance_handover(Partition& leader, const PartitionInfo& info) {
   IsrState& state = *leader.replica()->isr_state();
+  if (state.handover() == Handover::kToIntactCopy) {
+    const std::optional<bool> intact = others_.successor_is_intact(leader, info);
+    if (!intact) return HandoverStep::kWait;
+    state.set_handover(*intact ? Handover::kWithdraw : Handover::kNone);
+    if (!*intact) return HandoverStep::kGiveUp;
+  }
   HandoverFacts facts{
       .forced = state.handover() == IsrState::Handover::kWithdraw,
       .isr_has_acknowledged = state.isr_has_acknowledged(leader.high_watermark().offset),

@@ -50,6 +50,18 @@ std::optional<size_t> OtherCopies::count_copies(Partition& partition, const Part
   return found ? std::optional(found->copies) : std::nullopt;
 }
 
+// The controller elects the first member of the ISR in the order of the assignment.
+std::optional<bool> OtherCopies::successor_is_intact(Partition& partition, const PartitionInfo& info) {
+  const auto successor = std::ranges::find_if(info.replicas, [&](int32_t id) { return is_successor(here_, info, id); });
+  if (successor == info.replicas.end()) return false;
+  if (!count_copies(partition, info)) return std::nullopt;
+  const Reports& reports = reports_.at({partition.topic_id(), info.index});
+  const uint64_t received_ns = reports.expires_ns - kReportLifetimeNs;
+  if (here_.shard.loop().now_ns() > received_ns + kRefreshReportsNs) return std::nullopt;
+  const auto found = std::ranges::find(reports.current, *successor, &BrokerReports::value_type::first);
+  return found != reports.current.end() && found->second.state == CopyState::kElectable && found->second.intact;
+}
+
 std::optional<OtherCopies::Tally> OtherCopies::tally(const ReplicaKey& key, const std::string& topic,
                                                      const PartitionInfo& info) {
   return tally_with(

@@ -36,6 +36,9 @@ class OtherCopies {
   // Returns how many successors count as copies in the partition's leader epoch, or nothing if the call has to be
   // repeated.
   std::optional<size_t> count_copies(Partition& partition, const PartitionInfo& info);
+  // Returns whether the replica that the controller would elect next has just reported an intact copy, or nothing if
+  // the call has to be repeated. A replica that cannot report does not count.
+  std::optional<bool> successor_is_intact(Partition& partition, const PartitionInfo& info);
   // Sums up the reports of the successors in any leader epoch. This broker need not have a replica.
   std::optional<Tally> tally(const ReplicaKey& key, const std::string& topic, const PartitionInfo& info);
   void stop() { queries_.stop(); }

@@ -20,9 +20,9 @@ constexpr uint64_t kMaxRepairBackoffNs = 60'000'000'000;
 constexpr uint64_t kFirstHandoverBackoffNs = 5'000'000'000;
 constexpr uint64_t kMaxHandoverBackoffNs = 240'000'000'000;
 
-RepairHandover handover_in_progress(const IsrState& isr) {
-  if (!isr.handing_over()) return RepairHandover::kNone;
-  return isr.handover() == IsrState::Handover::kWithdraw ? RepairHandover::kWithdraw : RepairHandover::kKeepMinIsr;
+bool can_rejoin(Partition& partition) {
+  const storage::Log& log = partition.log();
+  return !log.refusal() && !log.home()->short_of_space() && !partition.replica()->condition().impairment();
 }
 
 }  // namespace
@@ -133,23 +133,30 @@ void LogHealer::consider_handover(Entry& entry, Partition& partition) {
   if (isr == nullptr) return;
   const GapSearch& search = partition.replica()->condition().gaps();
   const uint64_t now_ns = here_.shard.loop().now_ns();
-  const RepairHandover kind = handover_for_repair({.search = search.state(),
-                                                   .reader_waits = search.reader_waits(),
-                                                   .uncommitted_damage = partition.replica()->has_uncommitted_damage(),
-                                                   .isr_size = isr->isr().size(),
-                                                   .min_isr = isr->min_isr(),
-                                                   .handover = handover_in_progress(*isr),
-                                                   .found_ns = search.found_ns(),
-                                                   .last_handover_ns = entry.handover_ns,
-                                                   .backoff_ns = entry.handover_backoff_ns,
-                                                   .now_ns = now_ns});
-  if (kind == RepairHandover::kNone) return;
+  // An intact successor does not hand the leadership back, so a preferred election has undone that handover.
+  if (entry.freed_reader_epoch >= 0 && entry.freed_reader_epoch != partition.leader_epoch()) {
+    entry.freed_reader_epoch = -1;
+    entry.handover_backoff_ns = 0;
+  }
+  const Handover kind = handover_for_repair({.search = search.state(),
+                                             .reader_waits = search.reader_waits(),
+                                             .uncommitted_damage = partition.replica()->has_uncommitted_damage(),
+                                             .can_rejoin = can_rejoin(partition),
+                                             .isr_size = isr->isr().size(),
+                                             .min_isr = isr->min_isr(),
+                                             .handover = isr->handover(),
+                                             .found_ns = search.found_ns(),
+                                             .last_handover_ns = entry.handover_ns,
+                                             .backoff_ns = entry.handover_backoff_ns,
+                                             .now_ns = now_ns});
+  if (kind == Handover::kNone) return;
   entry.handover_ns = now_ns;
   entry.handover_backoff_ns = next_backoff(entry.handover_backoff_ns, kFirstHandoverBackoffNs, kMaxHandoverBackoffNs);
-  handovers_.tell("{} hands its leadership over, because it cannot serve all of its records",
-                  partition.id().directory_name());
-  isr->set_handover(kind == RepairHandover::kWithdraw ? IsrState::Handover::kWithdraw
-                                                      : IsrState::Handover::kKeepMinIsr);
+  entry.freed_reader_epoch = kind == Handover::kToIntactCopy ? partition.leader_epoch() : -1;
+  handovers_.tell("{} hands its leadership over{}, because it cannot serve all of its records",
+                  partition.id().directory_name(),
+                  kind == Handover::kToIntactCopy ? " if the next leader reports an intact copy" : "");
+  isr->set_handover(kind);
   here_.partitions->announce_condition(partition);
 }
 

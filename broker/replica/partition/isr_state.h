@@ -13,6 +13,7 @@
 #include "broker/core/metadata/snapshot.h"
 #include "broker/replica/partition/laggard_entry.h"
 #include "broker/replica/rules/follower_stall.h"
+#include "broker/replica/rules/handover.h"
 #include "broker/replica/rules/unreached_ends.h"
 #include "proto/messages/error_code.h"
 
@@ -74,11 +75,7 @@ Uuid directory_of(const PartitionInfo& info, int32_t broker);
 class IsrState {
  public:
   enum class Outcome : uint8_t { kAccepted, kRejected, kAwaitMetadata, kRetry };
-  enum class Handover : uint8_t {
-    kNone,
-    kKeepMinIsr,  // The leader withdraws if other members that count as copies meet the minimum ISR, or else stays.
-    kWithdraw,
-  };
+  using Handover = broker::Handover;
   // After a rejection, the next proposal waits this long for the metadata that explains it.
   static constexpr uint64_t kRejectionBackoffNs = 200'000'000;
 

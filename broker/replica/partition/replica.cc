@@ -50,6 +50,11 @@ bool Replica::admit_reader(int64_t offset, int32_t reader) {
   return false;
 }
 
+int64_t Replica::next_awaited_offset(int64_t offset) const {
+  const std::optional<storage::OffsetRange> gap = partition_.log().gap_from(offset);
+  return gap && hides(gap->begin, -1) ? gap->begin : INT64_MAX;
+}
+
 bool Replica::awaits_repair() const {
   return condition_.gaps().state() != GapSearch::State::kNoCopy && partition_.log().gap_from(0);
 }

@@ -38,6 +38,8 @@ class Replica : public ListHook<ReplicaShard> {
   [[nodiscard]] bool hides(int64_t offset, int32_t reader) const;
   // Returns false if the copy is unverified or hides the offset. In the second case, it notes that a reader waits.
   [[nodiscard]] bool admit_reader(int64_t offset, int32_t reader);
+  // Returns the start of the next range for which a consumer at `offset` has to wait, or INT64_MAX.
+  [[nodiscard]] int64_t next_awaited_offset(int64_t offset) const;
   // Returns whether the log has a missing or damaged range that another replica may still supply.
   [[nodiscard]] bool awaits_repair() const;
   // Returns whether an uncommitted batch is damaged. The followers cannot get past it.

@@ -4,6 +4,7 @@
 #include <iterator>
 
 #include "storage/file/batch_reader.h"
+#include "storage/format/placeholders.h"
 
 namespace pelton::broker {
 
@@ -33,6 +34,11 @@ Status ChunkFile::verify(const ChunkBounds& bounds) {
     if (index_.empty() || size_ - index_.back().position >= kIndexIntervalBytes) {
       index_.push_back({batch.base_offset(), size_, size});
     }
+    if (storage::is_placeholder(batch)) {
+      if (placeholders_.empty() || placeholders_.back().end != size_) placeholders_.push_back({.begin = size_});
+      placeholders_.back().end = size_ + size;
+      placeholders_.back().next_offset = batch.next_offset();
+    }
     size_ += size;
     next_offset_ = batch.last_offset() + 1;
     has_transactions_ = has_transactions_ || batch.transactional();
@@ -40,6 +46,11 @@ Status ChunkFile::verify(const ChunkBounds& bounds) {
   if (step == storage::ReadStep::kFailed) return std::unexpected(batches.error());
   if (step == storage::ReadStep::kBad) return sys_error(EBADMSG);
   return {};
+}
+
+const ChunkFile::Placeholders* ChunkFile::placeholders_from(uint32_t position) const {
+  const auto found = std::ranges::upper_bound(placeholders_, position, {}, &Placeholders::end);
+  return found != placeholders_.end() ? &*found : nullptr;
 }
 
 Result<ChunkFile::Batch> ChunkFile::find(FileSystem& files, int64_t offset, uint64_t position) const {

@@ -31,6 +31,12 @@ class ChunkFile {
     uint32_t size = 0;
   };
 
+  struct Placeholders {
+    uint32_t begin = 0;
+    uint32_t end = 0;
+    int64_t next_offset = 0;
+  };
+
   ChunkFile() = default;
   ChunkFile(const ChunkFile&) = delete;
   ChunkFile& operator=(const ChunkFile&) = delete;
@@ -42,6 +48,9 @@ class ChunkFile {
 
   // Returns the first batch that reaches `offset` or ends after `position`. It reads at most about 4 KiB.
   Result<Batch> find(FileSystem& files, int64_t offset, uint64_t position = UINT64_MAX) const;
+
+  // Returns the first run of placeholders that ends after `position`, or null.
+  [[nodiscard]] const Placeholders* placeholders_from(uint32_t position) const;
 
   [[nodiscard]] FileFd fd() const { return fd_; }
   // The caller has to close the descriptor.
@@ -60,6 +69,7 @@ class ChunkFile {
   int64_t next_offset_ = 0;
   bool has_transactions_ = false;
   std::vector<Batch> index_;
+  std::vector<Placeholders> placeholders_;
 };
 
 }  // namespace pelton::broker

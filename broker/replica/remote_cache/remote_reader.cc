@@ -95,6 +95,7 @@ void RemoteReader::Attempt::fit_to_share() {
 // A topic that was once compacted has offsets without batches, so the next batch may be in a later segment.
 RemoteResult<RemoteSlice> RemoteReader::Attempt::run() {
   if (request_.for_client) fit_to_share();
+  const int64_t skip_end = std::min(request_.skip_end, request_.upper.offset);
   for (int64_t offset = request_.offset; offset < end_;) {
     const storage::RemoteSegment* segment = segments_.find(history_, offset);
     if (segment == nullptr) return caches_.waits.missing_segment(partition_, offset);
@@ -104,6 +105,11 @@ RemoteResult<RemoteSlice> RemoteReader::Attempt::run() {
     if (*chunk != nullptr) {
       const Result<ChunkFile::Batch> first = (*chunk)->file->find(*here_.storage.files, offset);
       if (!first) return unreadable(**chunk, first.error());
+      const ChunkFile::Placeholders* lost = (*chunk)->file->placeholders_from(first->position);
+      if (lost != nullptr && lost->begin <= first->position && lost->next_offset < skip_end) {
+        offset = std::min(lost->next_offset, shared_end);
+        continue;
+      }
       if (first->base_offset < shared_end)
         return slice_of(**chunk, *first, std::min(shared_end, request_.upper.offset));
     }
@@ -218,6 +224,8 @@ Result<ChunkFile::Batch> RemoteReader::Attempt::find_end(const ChunkFile& file, 
       file.find(*here_.storage.files, std::max(request_.last_offset, first.base_offset));
   if (!last) return last;
   limit = std::min<uint64_t>(limit, last->position + last->size);
+  const ChunkFile::Placeholders* lost = request_.skip_end > 0 ? file.placeholders_from(first.position) : nullptr;
+  if (lost != nullptr && lost->begin > first.position) limit = std::min<uint64_t>(limit, lost->begin);
   return file.find(*here_.storage.files, upper, limit);
 }
 
@@ -226,9 +234,16 @@ RemoteResult<RemoteSlice> RemoteReader::Attempt::read_local() {
   found.next_offset = request_.offset;
   if (end_ == request_.upper.offset) return found;
   storage::Log& log = partition_.log();
-  auto slice = log.read(end_, request_.max_bytes, request_.upper, request_.first_batch_whole, request_.needed);
+  const bool whole = request_.first_batch_whole;
+  auto slice = request_.skip_end > 0 ? log.read_for_consumer(end_, request_.max_bytes, request_.upper, whole,
+                                                             request_.needed, request_.skip_end)
+                                     : log.read(end_, request_.max_bytes, request_.upper, whole, request_.needed);
   if (!slice) return caches_.waits.pause(partition_, ErrorCode::kKafkaStorageError);
   found.slice = std::move(*slice);
+  if (found.slice.length == 0 && whole && request_.skip_end > 0) {
+    found.slice = log.cover_gap_at_end(end_, request_.upper).value_or(storage::FileSlice());
+    return found;
+  }
   if (!request_.read_committed || found.slice.length == 0) return found;
   auto aborted = log.aborted_transactions(end_, found.slice);
   if (!aborted) return caches_.waits.pause(partition_, aborted.error());

@@ -35,7 +35,8 @@ struct RemoteRead {
   // The slice goes to a client, so the fetch quota and read-ahead apply. While many files are pinned, the slice has a
   // copy instead of a pin, and its file is valid only until the caller returns to the event loop.
   bool for_client = false;
-  uint64_t reader = 0;  // Client reads with the same value have one share of the cache.
+  uint64_t reader = 0;   // Client reads with the same value have one share of the cache.
+  int64_t skip_end = 0;  // See Log::read_for_consumer(). With 0, the reader gets every placeholder.
 };
 
 struct RemoteSlice {

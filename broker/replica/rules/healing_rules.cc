@@ -39,10 +39,10 @@ bool is_slow_attempt(const GapSearch& search, uint64_t now_ns) {
          now_ns >= search.found_ns() + kRepairGraceNs;
 }
 
-// At the minimum ISR the leader stays, because the partition would reject writes without it.
-RepairHandover handover_for_repair(const DamagedLeader& leader) {
+// At the minimum ISR, the partition rejects writes until the leader has rejoined. Only a stuck reader is worth that.
+Handover handover_for_repair(const DamagedLeader& leader) {
   using enum GapSearch::State;
-  using enum RepairHandover;
+  using enum Handover;
   if (leader.isr_size < 2 || leader.now_ns < leader.found_ns + kRepairGraceNs) return kNone;
   if (leader.now_ns < leader.last_handover_ns + leader.backoff_ns) return kNone;
   // The followers cannot get past damage in uncommitted batches, and a new leader drops those.
@@ -50,7 +50,11 @@ RepairHandover handover_for_repair(const DamagedLeader& leader) {
                              leader.isr_size >= leader.min_isr;
   const bool is_slow = leader.search != kNoCopy && leader.last_handover_ns < leader.found_ns;
   const bool can_leave = leader.isr_size > leader.min_isr && (is_slow || leader.search == kBlocked);
-  const RepairHandover wanted = stops_commits ? kWithdraw : (can_leave ? kKeepMinIsr : kNone);
+  const bool frees_reader =
+      leader.isr_size == leader.min_isr && leader.search == kBlocked && leader.reader_waits && leader.can_rejoin;
+  Handover wanted = can_leave ? kKeepMinIsr : kNone;
+  if (frees_reader) wanted = kToIntactCopy;
+  if (stops_commits) wanted = kWithdraw;
   return wanted > leader.handover ? wanted : kNone;
 }
 

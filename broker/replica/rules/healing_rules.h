@@ -5,6 +5,7 @@
 #include <cstddef>
 #include <cstdint>
 
+#include "broker/replica/rules/handover.h"
 #include "broker/replica/rules/replica_condition.h"
 
 namespace pelton::broker {
@@ -45,17 +46,15 @@ AttemptResult judge_attempt(const AttemptFacts& facts);
 // Returns whether the first attempt has kept a reader waiting for longer than most repairs take.
 bool is_slow_attempt(const GapSearch& search, uint64_t now_ns);
 
-// The values are ordered by urgency.
-enum class RepairHandover : uint8_t { kNone, kKeepMinIsr, kWithdraw };
-
 // A leader with a range that is still open.
 struct DamagedLeader {
   GapSearch::State search = GapSearch::State::kSearching;
   bool reader_waits = false;
   bool uncommitted_damage = false;
+  bool can_rejoin = false;  // As a follower, it could append at once.
   size_t isr_size = 0;
   size_t min_isr = 0;
-  RepairHandover handover = RepairHandover::kNone;  // This one is in progress.
+  Handover handover = Handover::kNone;  // This one is in progress.
   uint64_t found_ns = 0;
   uint64_t last_handover_ns = 0;
   uint64_t backoff_ns = 0;
@@ -63,6 +62,6 @@ struct DamagedLeader {
 };
 
 // Returns the handover that has to begin now, if any.
-RepairHandover handover_for_repair(const DamagedLeader& leader);
+Handover handover_for_repair(const DamagedLeader& leader);
 
 }  // namespace pelton::broker

@@ -153,6 +153,9 @@ Error confirm_losses(const Arguments& arguments, const Losses& losses) {
   std::string plan = fmt::format("This gives up the missing and damaged records of {} for good. Consumers skip them.",
                                  count_text(count, "partition"));
   plan += " Each broker keeps its damaged bytes in *.cut files.";
+  plan +=
+      " While a loss is at the end of a log, kafka-go, KafkaJS, Sarama and kafka-python 2.0 fail there or read old "
+      "records again, so write a record to the partition before they continue.";
   if (!holders.empty()) plan += fmt::format(" These brokers may still have them: {}.", fmt::join(holders, ","));
   return confirm(arguments, plan, losses_table(losses));
 }

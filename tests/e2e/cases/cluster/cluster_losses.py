@@ -7,7 +7,7 @@ from tests.e2e.case import await_that, case, expect, expect_equal
 from tests.e2e.cases.cluster.cluster_recovery import _kill_with_broker_1_last
 from tests.e2e.cases.cluster.cluster_repair import _FIRST_RECORD_POSITION, _VALUES, _fill
 from tests.e2e.cases.library.cli import _Tool
-from tests.support import metrics
+from tests.support import clients, metrics
 from tests.support.cluster import own_cluster
 from tests.support.log_tool import flip, positions, segment
 
@@ -77,6 +77,43 @@ def missing_segments_are_no_copy(context):
     expect_equal(_result(tool, "partition accept-loss t")["accepted"], [], "a second acceptance")
     tool.run("partition reassign t --replicas 1 --execute")
     cluster.await_replicas("t", [1])
+
+
+@case(long=True, brokers=_PELTON)
+def clients_read_past_an_accepted_loss(context):
+    """Offsets 3 to 6 are lost across two changes of leader. They fill one segment, or lie inside a longer one."""
+    cluster = own_cluster(context, 2, _NO_VERIFIER)
+    topics = {"alone": {"internal.segment.bytes": 100}, "inside": {}}
+    for topic, configs in topics.items():
+        cluster.create_topic(topic, [[1, 2]], configs | {"min.insync.replicas": 1})
+        for offset, value in enumerate(_VALUES):
+            if offset in (4, 6):
+                cluster.move_leader(topic, 3 - cluster.leaders(topic)[0])
+            cluster.produce(topic, [value])
+        cluster.await_identical(topic)
+    for node in reversed(cluster.brokers.values()):
+        node.stop()
+        for offset in range(3, 7):
+            segment(node, "alone-0", offset).unlink()
+        path = segment(node, "inside-0")
+        for offset, position in positions(path).items():
+            if 3 <= offset < 7:
+                flip(path, position + _FIRST_RECORD_POSITION + 2)
+        (node.data_dir / ".kafka_cleanshutdown").unlink()
+    cluster.start().await_in_sync()
+    tool = _Tool("-b", cluster.bootstrap)
+    tool.fails("partition accept-loss alone", "kafka-go, KafkaJS, Sarama")
+    for topic in topics:
+        tool.run(f"partition accept-loss {topic} --yes")
+    cluster.await_in_sync()
+    cluster.coordinator("readers")
+    dump = context.folder("dump") / "records"
+    for name in ("kafka_go", "kafkajs", "sarama", "kafka_python_2", "confluent", "franz", "java"):
+        job = {"op": "read", "topics": list(topics), "group": name, "count": 12, "extra_ms": 500, "file": str(dump)}
+        clients.ALL[name].run(cluster.brokers[1].bootstrap, [job])
+        for topic in topics:
+            offsets = [row["o"] for row in map(json.loads, dump.read_text().splitlines()) if row["topic"] == topic]
+            expect_equal(offsets, [0, 1, 2, 7, 8, 9], f"the offsets that {name} reads of {topic}")
 
 
 @case(long=True, brokers=_PELTON)

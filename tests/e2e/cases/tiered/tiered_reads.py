@@ -12,7 +12,7 @@ import subprocess
 import time
 
 from tests.e2e.case import Impossible, await_equal, await_log, await_that, case, expect, expect_equal
-from tests.support import kafka_codec, metrics, page_cache, share_member, tiered, transactional
+from tests.support import kafka_codec, log_tool, metrics, page_cache, share_member, tiered, transactional
 from tests.support.connection import Connection, batches
 from tests.support.status import items as status_items
 from tests.support.tiered import EARLIEST, EARLIEST_LOCAL, EARLIEST_PENDING, LATEST_TIERED, PER_SEGMENT, Topic
@@ -359,3 +359,27 @@ def fetch_quota(context):
     rows = [{"Name": key, "Value": str(1 << 30)}]
     topic.call("IncrementalAlterConfigs", 1, {"Resources": [{"ResourceType": 4, "ResourceName": "", "Configs": rows}]})
     topic.expect_values(0, end)
+
+
+@case(brokers=_PELTON)
+def consumers_pass_remote_placeholders(context):
+    """A repair has replaced offsets 1 to 4 and the last one, and all but the last segment are then uploaded."""
+    broker = tiered.own_broker(context)
+    topic = Topic(broker, "t", {"remote.log.copy.disable": "true", "local.retention.bytes": -2})
+    topic.write(10)
+    broker.stop()
+    for offset in (1, 2, 3, 4, 9):
+        path = log_tool.segment(broker, "t-0", offset - offset % PER_SEGMENT)
+        log_tool.flip(path, log_tool.positions(path)[offset] + 100)
+    log_tool.run("repair", broker.data_dir, "--execute")
+    broker.start()
+    topic.configure({"remote.log.copy.disable": "false", "local.retention.bytes": 1})
+    topic.await_offset(EARLIEST_LOCAL, 8)
+    with Connection(broker.port) as connection:
+        after = [(5, 1), (6, 1), (7, 1)]
+        for offset, wanted in ((0, [(0, 1)]), (1, after), (3, after), (9, [(9, 0)])):
+            await_equal(
+                lambda at=offset: batches(connection.fetch(topic.id, 0, at)["Records"] or b""),
+                wanted,
+                f"the batches from offset {offset}",
+            )

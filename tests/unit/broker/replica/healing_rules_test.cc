@@ -70,26 +70,30 @@ TEST(HealingRules, AnAttemptIsSlowIfAReaderWaitsAfterTwoSeconds) {
   EXPECT_FALSE(is_slow_attempt(search, 3 * kSecondNs));
 }
 
-TEST(HealingRules, ALeaderStaysAtTheMinimumIsrUnlessNothingCanCommit) {
+TEST(HealingRules, ALeaderStaysAtTheMinimumIsrUnlessCommitsOrReadersAreStuck) {
   using D = DamagedLeader;
-  using enum RepairHandover;
+  using enum Handover;
   for (const D& leader : Combinations<D>({.found_ns = 10 * kSecondNs})
                              .vary(&D::search, {kNoCopy, kUnanswered, kBlocked, kSearching})
                              .vary(&D::reader_waits)
                              .vary(&D::uncommitted_damage)
+                             .vary(&D::can_rejoin)
                              .vary(&D::isr_size, {1, 2, 3})
                              .vary(&D::min_isr, {1, 2, 3})
-                             .vary(&D::handover, {kNone, kKeepMinIsr, kWithdraw})
+                             .vary(&D::handover, {kNone, kKeepMinIsr, kToIntactCopy, kWithdraw})
                              .vary(&D::last_handover_ns, {0, 11 * kSecondNs})
                              .vary(&D::backoff_ns, {0, 60 * kSecondNs})
                              .vary(&D::now_ns, {(12 * kSecondNs) - 1, 12 * kSecondNs})) {
-    const RepairHandover kind = handover_for_repair(leader);
+    const Handover kind = handover_for_repair(leader);
     const bool may_begin = leader.isr_size > 1 && leader.backoff_ns == 0 && leader.now_ns == 12 * kSecondNs;
     const bool stuck = leader.uncommitted_damage && leader.reader_waits && leader.search != kSearching &&
                        leader.isr_size >= leader.min_isr;
     // A slow repair causes one handover for each finding, and a blocked one causes them until it ends.
     const bool helps = leader.search == kBlocked || (leader.search != kNoCopy && leader.last_handover_ns == 0);
     ASSERT_EQ(kind == kWithdraw, may_begin && stuck && leader.handover != kWithdraw);
+    const bool blocks_reader = leader.search == kBlocked && leader.reader_waits && leader.isr_size == leader.min_isr;
+    ASSERT_EQ(kind == kToIntactCopy,
+              may_begin && !stuck && blocks_reader && leader.can_rejoin && leader.handover < kToIntactCopy);
     ASSERT_EQ(kind == kKeepMinIsr,
               may_begin && !stuck && helps && leader.isr_size > leader.min_isr && leader.handover == kNone);
   }
