@@ -11,6 +11,7 @@
 #include "broker/replica/partition/log_opener.h"
 #include "broker/replica/partition/partition_set.h"
 #include "reactor/base/check.h"
+#include "storage/format/checkpoint.h"
 #include "tests/sim/client/client_tls.h"
 #include "tests/sim/client/heartbeat_member.h"
 #include "tests/sim/share_workload.h"
@@ -39,6 +40,14 @@ std::vector<std::string> journal_files(const SimDisk& disk) {
   for (const std::string& name : disk.names_in("/data"))
     if (name.starts_with(".journal.")) paths.push_back("/data/" + name);
   return paths;
+}
+
+bool has_crashed_with_resume_point(const SimDisk& disk) {
+  const std::vector<std::string> names = disk.names_in("/data");
+  return std::ranges::count(names, storage::kCleanShutdownMarker) == 0 &&
+         std::ranges::any_of(names, [&](const std::string& name) {
+           return std::ranges::count(disk.names_in("/data/" + name), storage::kResumePoint) > 0;
+         });
 }
 
 SimIo::Shape drawn_shape(World& world) {
@@ -85,6 +94,7 @@ broker::BrokerConfig sim_config(World& world, int shards, int transaction_versio
   // Below what the configuration keys allow, so that segments roll all the time.
   config->log_defaults.segment_bytes = static_cast<int32_t>(uint64_t{1} << world.between(16, 19));
   config->log_defaults.index_interval_bytes = static_cast<int32_t>(world.between(256, 4096));
+  config->log_defaults.resume_point_bytes = uint64_t{1} << world.between(10, 16);
   config->offsets_topic_segment_bytes = static_cast<int32_t>(uint64_t{1} << world.between(11, 14));
   config->transactions.log_segment_bytes = static_cast<int32_t>(uint64_t{1} << world.between(12, 15));
   config->metadata_small_segment_bytes = static_cast<int32_t>(uint64_t{1} << world.between(12, 15));
@@ -129,6 +139,7 @@ void BrokerProcess::vary_config() {
 Result<void, std::string> BrokerProcess::start() {
   CHECK(!running());
   if (config_.journal_bytes == 0) world_.count(Fault::kStartWithoutJournal);
+  if (has_crashed_with_resume_point(disk_)) world_.count(Fault::kCrashWithResumePoint);
   world_.trace("start", ++starts_);
   auto process = std::make_unique<Process>();
   std::vector<Io*> ios;

@@ -217,23 +217,14 @@ void Simulation::run_into_store_request() {
   bucket_.on_step = nullptr;
 }
 
-// A shutdown writes producer snapshots, which keep only the last batch of each producer. The broker then rejects the
-// retry of an earlier batch as out of order, and the library writes that batch again under a new epoch.
-bool Simulation::drain_library() {
-  library_.set_paused(true);
-  return run_until(kSecond, [this] { return !library_.has_pending_records(); }) && !failed();
-}
-
 void Simulation::interrupt_broker() {
   uint64_t choice = world_.below(10);
   if (tiered_ && world_.chance(0.7)) {
     run_into_store_request();
     return choice < 2 ? shut_down_broker() : crash_broker();
   }
-  if (choice < 3 && drain_library()) shut_down_broker();
-  library_.set_paused(false);
-  if (!broker_.running()) return;
-  if (choice >= 3 && choice < 6) run_into_commit();
+  if (choice < 3) return shut_down_broker();
+  if (choice < 6) run_into_commit();
   if (choice >= 7) run_into_disk_work();
   if (!failed()) crash_broker();
 }

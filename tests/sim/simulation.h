@@ -71,7 +71,6 @@ class Simulation {
   void run_into_commit();
   void run_into_disk_work();
   void run_into_store_request();
-  bool drain_library();
   void interrupt_broker();
   void shut_down_broker();
   void crash_broker();

@@ -53,7 +53,7 @@ void LibraryProducer::act() {
   }
   world_.after(world_.latency(50 * kMilli, 500 * kMilli), [this] { act(); });
   // The producer would otherwise create the topic, with the broker's defaults.
-  if (context_.topic_ids.empty() || closing_ || paused_) return;
+  if (context_.topic_ids.empty() || closing_) return;
   if (producer_ == nullptr) return create_producer();
   for (uint64_t left = world_.latency(1, 150); left > 0; --left) send_record();
   if (world_.chance(0.03)) producer_->flush(std::chrono::milliseconds(0));

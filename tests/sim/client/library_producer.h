@@ -29,9 +29,6 @@ class LibraryProducer {
   LibraryProducer(Context& context, size_t topic, bool idempotent);
 
   void start();
-  // A paused producer sends no new records.
-  void set_paused(bool paused) { paused_ = paused; }
-  bool has_pending_records() const { return !pending_.empty(); }
   // Runs the producer's loop once if its Io or one of its timers asks for that, and returns whether it did.
   bool run_once();
   // Returns when run_once() will next have work, or UINT64_MAX.
@@ -73,7 +70,6 @@ class LibraryProducer {
   // Until the producer has metadata and has caught up, a record may also wait for up to max.block.ms.
   bool starting_ = false;
   bool inside_send_ = false;
-  bool paused_ = false;
   bool closing_ = false;
   bool forced_close_ = false;
   uint64_t acknowledged_ = 0;

@@ -17,7 +17,8 @@ TransactionRequest append_request(const Route& route, const std::vector<uint8_t>
 TransactionRequest offset_request(const Route& route, int64_t timestamp);
 inline TransactionRequest latest_offset_request(const Route& route) { return offset_request(route, -1); }
 // `on_records` runs before the handler. The offset in the response is the high watermark.
-TransactionRequest read_request(const Route& route, int64_t offset, const std::function<void(Bytes)>& on_records);
+TransactionRequest read_request(const Route& route, int64_t offset, const std::function<void(Bytes)>& on_records,
+                                int32_t max_wait_ms = 0);
 // An offset of -1 stands for the high watermark.
 TransactionRequest delete_records_request(const Route& route, int64_t offset);
 TransactionRequest move_log_request(const Route& route, const std::string& directory);

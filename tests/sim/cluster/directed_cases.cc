@@ -230,6 +230,37 @@ void follower_adopts_the_idle_offset(Script& s) {
   s.require(follower != nullptr && follower->log().idle_offset() == kProducers, "the follower has the idle offset");
 }
 
+// The ISR is below its minimum, so the client repeats its batch. Nothing but the retries keeps the producer from
+// expiring, and there are enough producers for an idle offset.
+void retries_outlast_the_retry_window(Script& s) {
+  constexpr int64_t kProducers = 20;
+  const auto first_batch_of = [&](int64_t id, int16_t acks) {
+    return append_request(s.route, s.batch("a", {.producer_id = id, .producer_epoch = 0, .base_sequence = 0}), acks);
+  };
+  const auto require_duplicate = [&](const char* when) {
+    const TransactionResponse response = s.caller.call_leader(s.route, first_batch_of(kProducers - 1, 1));
+    s.require(response.offset == kProducers - 1, fmt::format("the retry is recognized {}", when));
+  };
+  s.controller.configure(ConfigOwner::kBroker, "", {{"producer.id.expiration.ms", "1000"}});
+  s.create({{"min.insync.replicas", "3"}});
+  for (int64_t id = 0; id < kProducers; ++id) s.caller.call_leader(s.route, first_batch_of(id, -1));
+  s.shut_down(3);
+  s.await_isr({1, 2});
+  for (int round = 0; round < 22; ++round) {
+    s.run_for(30 * kSecond);
+    require_duplicate("while the client keeps repeating it");
+  }
+  s.move_leader(2);
+  require_duplicate("by a follower that has never seen a retry");
+  s.shut_down(1);
+  s.start(1);
+  s.start(3);
+  s.await_healthy();
+  s.move_leader(1);
+  require_duplicate("after a restart");
+  s.require_log(std::string(kProducers, 'a'));
+}
+
 void metadata_rollback(Script& s) {
   s.create();
   using enum ControllerQuorum::Outage;
@@ -467,6 +498,7 @@ constexpr DirectedCase kDirectedCases[] = {
     {"power_loss_while_a_new_log_moves", power_loss_while_a_new_log_moves},
     {"idempotent_retries", idempotent_retries},
     {"follower_adopts_the_idle_offset", follower_adopts_the_idle_offset},
+    {"retries_outlast_the_retry_window", retries_outlast_the_retry_window},
     {"metadata_rollback", metadata_rollback},
     {"topic_recreated_while_away", topic_recreated_while_away},
     {"follower_behind_log_start", follower_behind_log_start},

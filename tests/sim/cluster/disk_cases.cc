@@ -228,10 +228,27 @@ void dead_disk_leaves_the_isr(Script& s) {
   disk.faults.write_error = 1;
   s.await_isr({1});
   s.require(s.replica(2, s.route) == nullptr, "the log is offline, so its repair has ended");
-  s.crash(2, CrashKind::kProcessKill);
+  if (s.machine(2).process.running()) s.crash(2, CrashKind::kProcessKill);
   disk.faults = {};
   s.start(2);
   s.require_log("a");
+}
+
+// Only a failed write shows the broker that something is wrong.
+void member_exits_on_a_dead_disk(Script& s) {
+  s.create();
+  s.commit("a");
+  s.run_for(3 * kSecond);
+  SimDisk::Faults& faults = s.machine(1).disk.faults;
+  faults.write_error = faults.read_error = 1;
+  s.caller.send(1, append_request(s.route, s.batch("x"), -1));
+  s.await("the exit", [&] { return !s.machine(1).process.running(); });
+  s.require(s.machine(1).process.gave_up(), "the broker has reported its failure");
+  s.require(!s.try_start(1), "a start on that disk fails");
+  faults = {};
+  s.start(1);
+  s.await_healthy();
+  compare_replicas(s);
 }
 
 constexpr std::string_view kLetters = "abcdefgh";
@@ -673,6 +690,7 @@ constexpr DirectedCase kDiskCases[] = {
     {"hung_disk_hands_over", hung_disk_hands_over},
     {"failed_write", [](Script& s) { failed_disk_returns(s, /*sync_fails=*/false); }},
     {"failed_sync", [](Script& s) { failed_disk_returns(s, /*sync_fails=*/true); }},
+    {"member_exits_on_a_dead_disk", member_exits_on_a_dead_disk},
     {"dead_disk_leaves_the_isr", dead_disk_leaves_the_isr},
     {"missing_segment", missing_segment},
     {"empty_replica_does_not_copy_a_gap", empty_replica_does_not_copy_a_gap},

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "broker/replica/partition/replica.h"
+#include "storage/log/sync_queue.h"
 #include "tests/sim/cluster/pipeline_cases.h"
 #include "tests/sim/cluster/stall_cases.h"
 
@@ -140,13 +141,18 @@ void FaultSchedule::await_recovery() {
   });
 }
 
-// With a second directory, the broker keeps running after such an error, and its log asks for a restart. Each file
-// reports its error once, so the next process can meet another one.
+// The broker keeps running after such an error, and its log asks for a restart. Each file reports its error once, so
+// the next process can meet another one.
 void FaultSchedule::restart_after_late_error(int32_t id) {
   Machine& machine = cluster_.machine(id);
-  if (!brokers_[id].has_late_errors || !machine.has_two_directories || machine.disk.io_errors() == 0) return;
-  if (!machine.process.ready() || cluster_.controller.image().brokers.at(id).record.log_dirs.size() > 1) return;
-  take_down(id, CrashKind::kProcessKill);
+  if (!brokers_[id].has_late_errors || machine.disk.io_errors() == 0 || !machine.process.ready()) return;
+  const size_t directories = cluster_.controller.image().brokers.at(id).record.log_dirs.size();
+  bool asks_for_restart = machine.has_two_directories && directories < 2;
+  for (ShardId shard = 0; shard < machine.process.shard_count(); ++shard) {
+    const storage::DirectorySync* syncs = machine.process.shard(shard).storage.syncs->find("/data");
+    asks_for_restart = asks_for_restart || (syncs != nullptr && syncs->marks && syncs->marks->sync_failed());
+  }
+  if (asks_for_restart) take_down(id, CrashKind::kProcessKill);
 }
 
 std::string FaultSchedule::defect() {

@@ -703,6 +703,41 @@ void require_wait_for_broker_3(Script& s, int64_t offset) {
             "the wait names its cause and its end, but it is: " + text);
 }
 
+void waiting_consumer_does_not_spin(Script& s) {
+  write_old_records(s);
+  damage_running_replicas(s, 5);
+  s.run_for(kHealWithinNs);
+  const uint64_t began_ns = s.world.now_ns();
+  size_t bytes = 0;
+  const auto fetch = read_request(s.route, 5, [&](Bytes records) { bytes += records.size(); }, 500);
+  const TransactionResponse response = s.caller.call(s.state().leader, fetch);
+  s.require(response.error == proto::ErrorCode::kNone && bytes == 0, "the leader sends neither an error nor records");
+  s.require(s.world.now_ns() >= began_ns + (500 * kMilli), "the fetch waits for its max_wait_ms");
+  s.require(s.caller.call(3 - s.state().leader, fetch).error == proto::ErrorCode::kNotLeaderOrFollower,
+            "a follower sends the consumer to the leader");
+}
+
+// The loss spans a change of the leader epoch, and a range that is still awaited follows it.
+void consumer_passes_only_accepted_losses(Script& s) {
+  write_old_records(s);
+  s.shut_down(3);
+  s.await_isr({1, 2});
+  for (const int32_t id : {1, 2}) {
+    for (const int64_t offset : {5, 6, 7}) s.flip_bit(id, offset, BatchField::kRecords);
+    report_offset(s, id, 5);
+  }
+  s.run_for(kHealWithinNs);
+  for (const int32_t id : {1, 2}) s.accept_loss(id);
+  s.await_isr({1, 2});
+  s.await_leader(s.state().leader);
+  s.require(s.try_read(s.state().leader, 5) == "ijkl", "the consumer gets the records after the loss");
+  for (const int32_t id : {1, 2}) s.flip_bit(id, 8, BatchField::kRecords);
+  for (const int32_t id : {1, 2}) report_offset(s, id, 8);
+  s.run_for(kHealWithinNs);
+  s.require(s.try_read(s.state().leader, 5) == "", "the consumer gets placeholders up to the awaited range");
+  s.require(!s.try_read(s.state().leader, 8), "the consumer waits there");
+}
+
 void silent_replica_is_awaited(Script& s) {
   write_old_records(s);
   damage_running_replicas(s, 5);
@@ -854,6 +889,8 @@ std::vector<DirectedCase> healing_cases() {
       {"time_lookup_skips_no_open_range", time_lookup_skips_no_open_range},
       {"replay_keeps_the_epochs_of_a_gap", replay_keeps_the_epochs_of_a_gap},
       {"damage_without_a_copy", damage_without_a_copy},
+      {"waiting_consumer_does_not_spin", waiting_consumer_does_not_spin},
+      {"consumer_passes_only_accepted_losses", consumer_passes_only_accepted_losses},
       {"silent_replica_is_awaited", silent_replica_is_awaited},
       {"answered_lack_outlasts_a_silence", answered_lack_outlasts_a_silence},
       {"gap_markers_accept_no_loss", gap_markers_accept_no_loss},

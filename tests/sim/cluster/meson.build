@@ -201,6 +201,11 @@ foreach name : [
   'truncation_meets_a_bad_sector',
   'crash_hides_no_flipped_epoch',
   'blocked_leader_waits_for_the_operator',
+  'blocked_leader_frees_its_reader',
+  'blocked_leader_needs_an_intact_successor',
+  'waiting_consumer_does_not_spin',
+  'consumer_passes_only_accepted_losses',
+  'member_exits_on_a_dead_disk',
   'handover_keeps_a_reassignment',
   'handover_keeps_acknowledged_records',
   'handover_needs_a_successor',
@@ -226,14 +231,10 @@ foreach name : [
   test('cluster ' + name, cluster_sim_test, args : ['--case', name] + seeds, suite : slow_suite, timeout : 300)
 endforeach
 
-# This case runs for 8 simulated minutes, so it gets only one seed.
-test(
-  'cluster follower_adopts_the_idle_offset',
-  cluster_sim_test,
-  args : ['--case', 'follower_adopts_the_idle_offset', '--seeds', '1'],
-  suite : slow_suite,
-  timeout : 300,
-)
+# These cases run for 8 simulated minutes or more, so they get only one seed.
+foreach name : ['follower_adopts_the_idle_offset', 'retries_outlast_the_retry_window']
+  test('cluster ' + name, cluster_sim_test, args : ['--case', name, '--seeds', '1'], suite : slow_suite, timeout : 300)
+endforeach
 
 foreach name, program : {'tiered simulation' : sim_test, 'tiered cluster simulation' : cluster_sim_test}
   test(name, program, args : ['--tiered', '--seeds', sanitized ? '1' : '1-8'], suite : 'sim', timeout : 600)

@@ -56,17 +56,40 @@ void block_the_repair(Script& s, const BrokerIds& replicas = {1, 2, 3}) {
 void blocked_leader_waits_for_the_operator(Script& s) {
   block_the_repair(s);
   const int32_t epoch = s.state().partition_epoch;
-  for (int i = 0; i < 20; ++i) {
-    s.require(!s.try_read(1, 1), "the consumer skips no record");
-    s.run_for(kSecond);
-  }
-  s.require(s.state().partition_epoch == epoch, "neither the leader, the ISR nor the replicas have changed");
+  s.run_for(20 * kSecond);
+  s.require(s.state().partition_epoch == epoch, "without a reader, neither the leader nor the ISR has changed");
   hand_over_to_broker_2(s);
   await_read(s, 1);
   s.start(3);
   await_at_min_isr(s, "the refill", [&] { return s.is_intact(1) && s.state().isr.size() == 3; });
   s.require(s.state().replicas == BrokerIds{1, 2, 3}, "the order of the replicas has not changed");
   s.require_log("acdebfghi");
+}
+
+// Each election of the preferred leader makes the consumer wait again.
+void blocked_leader_frees_its_reader(Script& s) {
+  block_the_repair(s);
+  for (int election = 0; election < 6; ++election) {
+    s.require(!s.try_read(1, 1), "the consumer skips no record");
+    await_read(s, 1);
+    s.require(s.state().leader == 2, "the intact replica leads");
+    s.await("the former leader", [&] { return has(s.state().isr, 1) && s.controller.is_online(s.state(), 1); });
+    s.move_leader(1);
+  }
+}
+
+// Each replica has damage that the other cannot repair.
+void blocked_leader_needs_an_intact_successor(Script& s) {
+  block_the_repair(s);
+  s.flip_bit(2, 0, BatchField::kRecords);
+  s.flip_bit(1, 0, BatchField::kRecords);
+  s.replica(2, s.route)->report_damage({0, 1});
+  const int32_t epoch = s.state().partition_epoch;
+  for (int i = 0; i < 30; ++i) {
+    s.require(!s.try_read(1, 1), "the consumer skips no record");
+    s.run_for(kSecond);
+  }
+  s.require(s.state().partition_epoch == epoch, "neither the leader nor the ISR has changed");
 }
 
 // The reassignment keeps both members, or removes the damaged leader.
@@ -195,6 +218,8 @@ void waiting_reader_causes_a_reload(Script& s) {
 std::vector<DirectedCase> min_isr_cases() {
   return {
       {"blocked_leader_waits_for_the_operator", blocked_leader_waits_for_the_operator},
+      {"blocked_leader_frees_its_reader", blocked_leader_frees_its_reader},
+      {"blocked_leader_needs_an_intact_successor", blocked_leader_needs_an_intact_successor},
       {"handover_keeps_a_reassignment", handover_keeps_a_reassignment},
       {"handover_keeps_acknowledged_records", handover_keeps_acknowledged_records},
       {"handover_needs_a_successor", handover_needs_a_successor},

@@ -77,7 +77,9 @@ std::string Script::read(int32_t broker) {
 std::optional<std::string> Script::try_read(int32_t broker, int64_t offset) {
   std::string letters;
   bool corrupt = false;
+  bool has_batches = false;
   auto collect = [&](Bytes bytes) {
+    has_batches = !bytes.empty();
     proto::BatchIterator batches(bytes);
     while (auto next = batches.next()) {
       corrupt = next->crc() != next->computed_crc();
@@ -86,8 +88,9 @@ std::optional<std::string> Script::try_read(int32_t broker, int64_t offset) {
       for (proto::RecordView record; records.next(record);) letters += as_text(*record.value);
     }
   };
-  if (caller.call(broker, read_request(route, offset, collect)).error != proto::ErrorCode::kNone) return std::nullopt;
-  return corrupt ? std::nullopt : std::optional(letters);
+  const TransactionResponse response = caller.call(broker, read_request(route, offset, collect));
+  const bool must_wait = !has_batches && offset < response.offset;
+  return response.error != proto::ErrorCode::kNone || must_wait || corrupt ? std::nullopt : std::optional(letters);
 }
 
 std::string Script::stored(int32_t broker) {

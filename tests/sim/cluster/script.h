@@ -41,7 +41,8 @@ class Script : public Cluster {
   void append(int32_t broker, std::string_view letters);
   // Returns what the broker serves to a consumer.
   std::string read(int32_t broker);
-  // Returns the letters that one fetch has from the offset on, or nothing after an error or a wrong CRC.
+  // Returns the letters that one fetch has from the offset on, or nothing after an error or a wrong CRC, or if
+  // the consumer has to wait.
   std::optional<std::string> try_read(int32_t broker, int64_t offset);
   // Returns what the broker has in its segment files, with + for a commit marker and - for an abort marker.
   std::string stored(int32_t broker);

@@ -58,6 +58,7 @@ enum class Fault : size_t {
   kCrashInShutdown,
   kShardCountChange,
   kStartWithoutJournal,
+  kCrashWithResumePoint,
   kFlushModeChange,
   kDeleteRecords,
   kRetention,           // A client sees that retention has raised the log start offset.
@@ -168,7 +169,8 @@ inline constexpr std::array<std::string_view, static_cast<size_t>(Fault::kCount)
     "repeated EndTxn requests", "moved partitions", "torn journal writes", "lost journal writes",
     "failed journal writes", "refusals of O_DIRECT", "short writes", "slow writes", "slow tasks",
     "interrupted tasks", "kills at a start", "power losses between processes", "graceful restarts",
-    "crashes in a shutdown", "changed shard counts", "starts without a journal", "changes of flush.messages",
+    "crashes in a shutdown", "changed shard counts", "starts without a journal", "crashes with a resume point",
+    "changes of flush.messages",
     "DeleteRecords requests", "deletions by retention", "journal writes", "journal wraps", "replays",
     "crashes in a replay", "starts with unopened logs", "exits with unopened logs", "reports of writeback pressure",
     "shared syncs", "writeback steps", "steps that shrink a deleted file",
