@@ -31,7 +31,8 @@ def create(bootstrap, job):
 
 def write(bootstrap, job):
     codec = None if job["codec"] == "none" else job["codec"]
-    producer = KafkaProducer(**connection(bootstrap, job), acks="all", compression_type=codec, linger_ms=2)
+    producer = KafkaProducer(**connection(bootstrap, job), acks="all", compression_type=codec, linger_ms=2,
+                             **job.get("settings", {}))
     sent = [producer.send(job["topic"], partition=record["p"], timestamp_ms=record["t"], key=record["k"],
                           value=record["v"], headers=record["h"])
             for record in jobs.records(job)]

@@ -33,6 +33,8 @@ type Job struct {
 		Key         string `json:"key"`
 	} `json:"security"`
 	Login *Login `json:"login"`
+	// ShortTimeouts makes a write use the settings of docs/low-latency.md.
+	ShortTimeouts bool `json:"short_timeouts"`
 }
 
 // Login holds SASL credentials. Secret is a password, or a token for OAUTHBEARER.

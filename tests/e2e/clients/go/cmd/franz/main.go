@@ -4,6 +4,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -39,6 +40,10 @@ func newClient(bootstrap string, j jobs.Job, more ...kgo.Opt) (*kgo.Client, erro
 	}
 	if j.Login != nil {
 		options = append(options, kgo.SASL(mechanism(*j.Login)))
+	}
+	if j.ShortTimeouts {
+		options = append(options, kgo.ProduceRequestTimeout(3*time.Second), kgo.RequestTimeoutOverhead(time.Second),
+			kgo.DialTimeout(4*time.Second), kgo.MetadataMinAge(time.Second))
 	}
 	return kgo.NewClient(options...)
 }

@@ -51,6 +51,11 @@ func write(_ context.Context, bootstrap string, j jobs.Job) int {
 	c.Producer.Compression = codecs[j.Codec]
 	c.Producer.RequiredAcks = sarama.WaitForAll
 	c.Producer.Return.Successes = true
+	if j.ShortTimeouts {
+		c.Net.DialTimeout, c.Net.ReadTimeout, c.Net.WriteTimeout = 4*time.Second, 4*time.Second, 4*time.Second
+		c.Producer.Timeout = 3 * time.Second
+		c.Producer.Retry.Max = 50
+	}
 	producer, err := sarama.NewSyncProducer([]string{bootstrap}, c)
 	jobs.Check(err)
 	defer producer.Close()
