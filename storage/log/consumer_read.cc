@@ -1,7 +1,7 @@
 // Reads for consumers, several of which fail at a response that has only empty batches, or two of them in a row.
 //
 // A slice is not parsed, so an ordinary read costs no further I/O. A placeholder at its start shows in its size, and a
-// loss has more than one placeholder only where the leader epoch changes.
+// loss has a further placeholder only at a change of the leader epoch, or after kMaxPlaceholderOffsets.
 #include <algorithm>
 #include <cstdint>
 #include <optional>
@@ -15,7 +15,7 @@
 namespace pelton::storage {
 namespace {
 
-// This bounds the segments that one read passes. A longer loss takes another fetch.
+// This bounds the segments that one read passes. In a longer loss, a response has only placeholders.
 constexpr int kMaxSkippedSegments = 256;
 
 // Returns the offset after the placeholders that begin at `position`, or -1 if there is none.

@@ -181,6 +181,8 @@ class Loader {
       return std::unexpected(end.error().text);
     }
     if (*end > 0) options_.clean = false;
+    // The entries are used up, so this load cannot be left to a later one.
+    if (*end > 0) options_.max_scan_bytes = UINT64_MAX;
     options_.durable_offset = std::max(options_.durable_offset, *end);
     return {};
   }
@@ -446,6 +448,8 @@ class Loader {
     const int64_t unsynced = found.recover_from ? options_.recovery_point : parts_.offsets.next();
     parts_.bytes_after_resume_point = bytes_to_scan(unsynced);
     if (parts_.bytes_after_resume_point < parts_.config.resume_point_bytes || skipped_damage_) return {};
+    // A follower that has truncated should return quickly, and its next append drafts a point.
+    if (options_.after_truncation) return {};
     return save_resume_point(parts_, unsynced);
   }
 

@@ -109,18 +109,19 @@ void ResumePoints::start_step() {
   log_.storage.appends->mark_dirty(log_);  // The end of the iteration starts the sync.
 }
 
-// A point that cannot be written is dropped, and the next one takes its place.
+// A point that lacks space or descriptors is tried again after the next sync. Any other error drops it.
 void ResumePoints::end_step(Status outcome) {
   const bool continues = outcome && step_ != Step::kSyncDirectory;
   if (continues && may_save() && directory_ == log_.directory) {
     step_ = static_cast<Step>(std::to_underlying(step_) + 1);
     return start_step();
   }
-  if (continues) drafts_.insert(drafts_.begin(), saving_);
+  const bool waits = !outcome && is_transient(outcome.error());
+  if (continues || waits) drafts_.insert(drafts_.begin(), saving_);
   saving_.reset();
   leave_queue();
   if (drafts_.empty()) return log_.resume_points.reset();
-  save_durable();
+  if (!waits) save_durable();
 }
 
 }  // namespace pelton::storage

@@ -210,9 +210,6 @@ class _Server:
         return os.pread(handle, size, offset)
 
     def write(self, node, body):
-        if "held-write" in self.orders():
-            with open(self.control + ".held", "a") as held:
-                print(self.path(node), file=held)
         self.hold("held-write")
         self.fail("eio-write")
         if (pattern := self.orders().get("enospc-write")) and fnmatch.fnmatch(self.path(node), pattern):
@@ -300,12 +297,6 @@ class BadDisk:
         new = self.control.with_suffix(".new")
         new.write_text(" ".join(words))
         new.rename(self.control)
-
-    def is_writing(self, folder):
-        """Returns whether the order `held-write` has held a write to a segment in a folder of that name."""
-        record = self.control.with_suffix(".held")
-        return record.exists() and any(f"/{folder}/" in path and path.endswith(".log")
-                                       for path in record.read_text().splitlines())
 
     def stepped_reads(self):
         """Returns how many reads and lookups have arrived under the order `stepped-read`."""
