@@ -1,6 +1,6 @@
 """Lets the leader of a partition fail while a real client waits for a write, and follows that client.
 
-Broker 1 leads and fails. Its logs must be on a BadDisk."""
+Broker 1 leads and fails. Its logs must be on the disk that disk_for() returns."""
 
 import concurrent.futures
 import dataclasses
@@ -8,10 +8,11 @@ import time
 
 from tests.e2e import records
 from tests.e2e.case import expect
-from tests.support import clients
+from tests.support import clients, loop_mount
+from tests.support.bad_disk import BadDisk
 
 CLIENTS = ("java", "confluent", "franz", "sarama", "kafka_python")
-FAULTS = ("crash", "hung-disk", "silence")
+FAULTS = ("crash", "hung-shard", "hung-write", "silence")
 # These are the client settings of docs/low-latency.md. The Go clients have theirs in their sources.
 _SETUP = {"request.timeout.ms": 4000, "socket.connection.setup.timeout.ms": 4000}
 _SHORT_TIMEOUTS = {
@@ -29,6 +30,11 @@ class Outage:
     elected: float
     continued: float
     error: str | None
+
+
+def disk_for(fault, folder):
+    """Returns a context manager. A write to FUSE hangs on a file thread, and one to a frozen ext4 on the shard."""
+    return loop_mount.freezable(folder) if fault == "hung-shard" else BadDisk(folder)
 
 
 def _write(cluster, name, job):
@@ -50,10 +56,10 @@ def interrupt_write(cluster, disk, name, fault, short_timeouts=False):
     job["file"] = str(records.save(cluster.work_dir / topic, [record]))
     job["settings"] = _SHORT_TIMEOUTS.get(name, {}) if short_timeouts else {}
     with concurrent.futures.ThreadPoolExecutor() as pool:
-        disk.order("held-write" if fault == "hung-disk" else "held-sync")
+        disk.order("held-write" if fault.startswith("hung") else "held-sync")
         writer = pool.submit(_write, cluster, name, job)
-        if fault == "hung-disk":
-            cluster.until(lambda: disk.is_writing(f"{topic}-0"), bool, "the write to hang", interval=0.01)
+        if fault.startswith("hung"):
+            cluster.until(lambda: loop_mount.segment_writer(leader.pid, f"{topic}-0"), bool, "the write", interval=0.01)
         else:
             cluster.until(lambda: follower.stored_batches(topic), lambda stored: len(stored) > 1, "the write")
             leader.send_kill() if fault == "crash" else leader.send_stop()

@@ -80,12 +80,19 @@ class Network:
         """A request on an established connection still reaches the server and takes effect."""
         self._drop(f"from {server.host} to {client.host} ipproto tcp sport {server.port}")
 
-    def reject(self, client, server):
-        """Resets the connections that `client` opens to `server`. The router claims that address for them."""
-        selector = f"from {client.host} to {server.host} ipproto tcp dport {server.port}"
-        _ip(f"route replace local {server.host} dev lo table 201", f"rule add priority 100 {selector} lookup 201")
-        pathlib.Path("/proc/sys/net/ipv4/ip_nonlocal_bind").write_text("1")
-        self._rules.add(selector)
+    @contextlib.contextmanager
+    def rejecting(self, first, second):
+        """Resets the connections between two nodes, and refuses new ones. Each claims the other's address for that."""
+
+        def change(verb):
+            for node, other in ((first, second), (second, first)):
+                processes.run([*node.runner, "ip", "address", verb, f"{other.host}/32", "dev", "lo"], timeout=60)
+
+        change("add")
+        try:
+            yield
+        finally:
+            change("del")
 
     def separate(self, nodes, others=None):
         """Drops all packets between `nodes` and `others`, which default to the rest of the cluster."""

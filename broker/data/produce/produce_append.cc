@@ -27,6 +27,7 @@ constexpr int32_t kShortestTimeoutMs = 1'000;
 constexpr uint64_t kLateCommitNs = ns_of_ms(50);
 constexpr uint64_t kLateCommitUnderPressureNs = ns_of_ms(5);
 constexpr uint64_t kMaxWriteCheckIntervalNs = ns_of_ms(250);
+constexpr uint64_t kMaxStrandedNs = ns_of_ms(2'000);
 
 // A released batch has been written, so the log knows its producer.
 void note_result(ProduceSlot& slot) {
@@ -40,6 +41,15 @@ void on_append_done(void* owner, ErrorCode error) {
   if (slot->acks == -1) --slot->here->produce_watches;
   slot->error = error;
   finish_slot(*slot);
+}
+
+// No response can leave while the disk uses the request's bytes, so only the end of its connection sends the client to
+// the new leader.
+void on_stranded(void* owner) {
+  auto* slot = static_cast<ProduceSlot*>(owner);
+  Loop& loop = slot->here->shard.loop();
+  slot->stranded = true;
+  loop.timers().start(slot->timeout, loop.now_ns() + kMaxStrandedNs);
 }
 
 // Errors that Apache Kafka answers without the log's start offset.
@@ -180,6 +190,7 @@ bool append_admitted(ProduceSlot& slot, Partition& partition) {
   join_commit_gather(slot, partition);
   slot.waiter.offset = slot.appended.last_offset + 1;
   slot.waiter.done = &on_append_done;
+  slot.waiter.stranded = &on_stranded;
   if (slot.acks != -1 && partition.is_replicated()) note_early_acknowledgement(slot, partition);
   if (slot.acks == -1) {
     ++here.produce_watches;
@@ -194,6 +205,9 @@ bool append_admitted(ProduceSlot& slot, Partition& partition) {
 
 // The batch stays in the log and may be committed later; the client may send it again.
 void ProduceSlot::on_timeout() {
+  if (stranded) {
+    return produce->end_connection(FanOut<ProduceSlot>::origin_of(*this), FanOut<ProduceSlot>::connection_of(*this));
+  }
   if (waiter.offset == CommitWaiter::kPartitionGone) return;
   Loop& loop = here->shard.loop();
   const uint64_t now_ns = loop.now_ns();

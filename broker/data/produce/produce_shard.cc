@@ -1,12 +1,15 @@
 #include "broker/data/produce/produce_shard.h"
 
 #include "broker/core/shard/broker_shard.h"
+#include "broker/network/net/connection_set.h"
 
 namespace pelton::broker {
 
-ProduceShard::ProduceShard(BrokerShard& here, coordinator::TransactionChannel& channel,
-                           FindCoordinator find_coordinator)
-    : refused_(here.shard.loop()),
+ProduceShard::ProduceShard(BrokerShard& here, const Sharded<ConnectionSet>& connections,
+                           coordinator::TransactionChannel& channel, FindCoordinator find_coordinator)
+    : here_(here),
+      connections_(connections),
+      refused_(here.shard.loop()),
       verifier_(here, *this, channel, find_coordinator),
       markers_(here, verifier_),
       hanging_(here.shard.loop(), LogLevel::kWarn, "hanging transactions were ended on this shard") {
@@ -19,6 +22,12 @@ void ProduceShard::log_hanging_transaction(const Partition& partition, const sto
                 partition.id().directory_name(), committed ? "committed" : "aborted", producer.producer_id,
                 producer.epoch, producer.transaction_first_offset,
                 committed ? "its commit marker was lost" : "no coordinator is responsible for it");
+}
+
+void ProduceShard::end_connection(ShardId origin, uint64_t id) {
+  here_.calls.post(origin, [&set = connections_[origin], id](BrokerShard&) {
+    set.close(id, CloseReason::kDiskFailed, "its write hangs, and this broker no longer leads the partition");
+  });
 }
 
 }  // namespace pelton::broker

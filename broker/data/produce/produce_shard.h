@@ -8,6 +8,7 @@
 #include <cstdint>
 
 #include "broker/core/common/notices.h"
+#include "broker/core/shard/sharded.h"
 #include "broker/data/produce/marker_writer.h"
 #include "broker/data/produce/produce_order.h"
 #include "broker/data/produce/refused_batches.h"
@@ -16,6 +17,8 @@
 #include "proto/compression/compression.h"
 
 namespace pelton::broker {
+
+class ConnectionSet;
 
 class ProduceShard {
  public:
@@ -30,7 +33,8 @@ class ProduceShard {
   // A batch that is written anew counts as so much of it.
   static constexpr size_t kRebuildWork = 32 * 1024;
 
-  ProduceShard(BrokerShard& here, coordinator::TransactionChannel& channel, FindCoordinator find_coordinator);
+  ProduceShard(BrokerShard& here, const Sharded<ConnectionSet>& connections, coordinator::TransactionChannel& channel,
+               FindCoordinator find_coordinator);
 
   TransactionVerifier& verifier() { return verifier_; }
   RefusedBatches& refused() { return refused_; }
@@ -40,6 +44,9 @@ class ProduceShard {
   MarkerWriter& markers() { return markers_; }
   // Logs that the broker has ended the producer's open transaction without its coordinator.
   void log_hanging_transaction(const Partition& partition, const storage::ActiveProducer& producer, bool committed);
+
+  // Closes a connection whose request waits for a write that does not return.
+  void end_connection(ShardId origin, uint64_t id);
 
   ProduceOrder& order() { return order_; }
   proto::CodecContexts& contexts() { return contexts_; }
@@ -55,6 +62,8 @@ class ProduceShard {
   void worked_inline(size_t bytes) { left_ -= bytes < left_ ? bytes : left_; }
 
  private:
+  BrokerShard& here_;
+  const Sharded<ConnectionSet>& connections_;
   RefusedBatches refused_;
   StalledLogs stalled_logs_;
   TransactionVerifier verifier_;

@@ -92,6 +92,7 @@ struct ProduceSlot : FanOut<ProduceSlot>::SlotBase {
   Timer timeout;  // It also fires when the commit is late, so that the frame can be released.
   uint64_t appended_ns = 0;
   uint64_t deadline_ns = 0;
+  bool stranded = false;  // The leadership has ended while the batch was not written.
 
   void on_timeout();
   // FanOut calls it for a log that has not been opened yet.

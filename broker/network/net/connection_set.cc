@@ -65,6 +65,10 @@ ConnectionSet::~ConnectionSet() {
 
 SocketBudget& ConnectionSet::socket_budget() const { return *all_sets_[kCatalogShard].socket_budget_; }
 
+void ConnectionSet::close(uint64_t id, CloseReason reason, const char* why) {
+  for (auto [each, end] = by_id_.equal_range(id); each != end; ++each) each->close(reason, why);
+}
+
 ClientSockets* ConnectionSet::client_sockets() const { return all_sets_[kCatalogShard].client_sockets_.get(); }
 
 void ConnectionSet::close_socket(SocketFd socket) {

@@ -68,6 +68,8 @@ class ConnectionSet {
   void adopt(SocketFd socket, const std::string& listener, Opening opening);
   // Closes a socket that this or another set has adopted, or a listener.
   void close_socket(SocketFd socket);
+  // Does nothing if the shard no longer has that connection.
+  void close(uint64_t id, CloseReason reason, const char* why);
   // Returns null on a single node.
   ClientSockets* client_sockets() const;
   // For Admission: what became of it.

@@ -103,14 +103,8 @@ ElectionVerdict ElectionGuard::judge_working(Partition& partition, const Partiti
 
 HandoverStep ElectionGuard::advance_handover(Partition& leader, const PartitionInfo& info) {
   IsrState& state = *leader.replica()->isr_state();
-  if (state.handover() == Handover::kToIntactCopy) {
-    const std::optional<bool> intact = others_.successor_is_intact(leader, info);
-    if (!intact) return HandoverStep::kWait;
-    state.set_handover(*intact ? Handover::kWithdraw : Handover::kNone);
-    if (!*intact) return HandoverStep::kGiveUp;
-  }
   HandoverFacts facts{
-      .forced = state.handover() == IsrState::Handover::kWithdraw,
+      .forced = state.handover() == Handover::kWithdraw || state.handover() == Handover::kToIntactCopy,
       .isr_has_acknowledged = state.isr_has_acknowledged(leader.high_watermark().offset),
       .uncommitted_damage = leader.replica()->has_uncommitted_damage(),
       // The controller may have accepted a smaller ISR than the metadata shows, or may be about to.
@@ -119,7 +113,12 @@ HandoverStep ElectionGuard::advance_handover(Partition& leader, const PartitionI
   if (needs_spare(facts)) facts.spare = is_spare(leader, info);
   const HandoverStep step = next_handover_step(facts);
   if (step == HandoverStep::kGiveUp) state.set_handover(IsrState::Handover::kNone);
-  return step;
+  if (step != HandoverStep::kWithdraw || state.handover() != Handover::kToIntactCopy) return step;
+  // The report is the last condition, so that it is fresh at the withdrawal.
+  const std::optional<bool> intact = others_.successor_is_intact(leader, info);
+  if (!intact) return HandoverStep::kWait;
+  state.set_handover(*intact ? Handover::kWithdraw : Handover::kNone);
+  return *intact ? HandoverStep::kWithdraw : HandoverStep::kGiveUp;
 }
 
 // Only copies count, because a damaged replica may be leaving too. The result is empty until they have reported.

@@ -8,6 +8,8 @@
 
 #include "broker/core/shard/broker_shard.h"
 #include "broker/replica/isr/replication_throttle.h"
+#include "broker/replica/partition/partition_set.h"
+#include "broker/replica/partition/replica.h"
 #include "reactor/base/duration.h"
 #include "storage/log/append_queue.h"
 
@@ -358,6 +360,7 @@ void Fetcher::apply_kept_rows() {
 }
 
 void Fetcher::back_off() {
+  here_.partitions->replica_shard().note_failed_fetch(leader_, loop_.now_ns());
   const int64_t longest_ms = here_.config.cluster.replica_fetch_backoff_ms;
   retry_ns_ = loop_.now_ns() + ns_of_ms(std::min(failures_++ * kFetcherBackoffStepMs, longest_ms));
 }

@@ -33,7 +33,7 @@ class LogHealer final : public ReplicaListener {
     uint64_t backoff_ns = 0;
     uint64_t handover_ns = 0;
     uint64_t handover_backoff_ns = 0;
-    int32_t freed_reader_epoch = -1;  // The last handover, in this leader epoch, went to an intact copy.
+    int32_t freed_reader_epoch = -1;  // A handover to an intact copy was last attempted in this leader epoch.
     bool slow_logged = false;
     bool accepts_loss = false;  // It applies to the last round.
   };

@@ -208,6 +208,7 @@ bool Background::collect() {
   };
   WorkStep step(here_.shard.loop().budget());
   checkpoint_walk_.step(here_, step, 1, [&](Partition& partition) {
+    partition.update_producer_clock();
     partition.log().sample_idle_offset();
     lines.push_back(checkpoint_of(partition));
     if (lines.size() == kCheckpointsPerBatch) pass_on();

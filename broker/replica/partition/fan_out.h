@@ -203,6 +203,10 @@ class FanOut {
     slot.part->report_if_released();
   }
 
+  // These two identify the connection of a slot that has not finished.
+  static ShardId origin_of(const Slot& slot) { return slot.part->all->request_.home(); }
+  static uint64_t connection_of(const Slot& slot) { return slot.part->place.connection; }
+
  private:
   // The logs that a larger part appends to are written after those of small requests.
   static constexpr size_t kMaxPromptSlots = 64;

@@ -36,11 +36,15 @@ void Partition::join_cluster(ReplicaShard& shard, int64_t checkpointed_high_wate
   high_watermark_.offset = checkpointed_high_watermark;
 }
 
+void Partition::update_producer_clock() {
+  if (replica_ && log_) log_->pause_producers(!can_commit_ || replica_->is_cut_off());
+}
+
 void Partition::apply_metadata(const TopicInfo& topic, const PartitionInfo& info) {
   leader_id_ = info.leader;
   const int64_t min_isr = std::min<int64_t>(topic.replication.min_insync_replicas, std::ssize(info.replicas));
   can_commit_ = leader_id_ >= 0 && std::ssize(info.isr) >= min_isr;
-  if (replica_ && log_) log_->pause_producers(!can_commit_);
+  update_producer_clock();
   if (replica_ && !retired_) replica_->apply(topic, info);
 }
 
@@ -52,6 +56,9 @@ void Partition::resign() {
   for (Waiters* waiters : {&committed_waiters_, &written_waiters_, &synced_waiters_})
     resigned_waiters_.merge(*waiters, by_offset);
   wake_up_to(resigned_waiters_, log_->written_end().offset, proto::ErrorCode::kNotLeaderOrFollower);
+  for (CommitWaiter& waiter : resigned_waiters_) {
+    if (waiter.stranded != nullptr) std::exchange(waiter.stranded, nullptr)(waiter.owner);
+  }
 }
 
 void Partition::attach(std::unique_ptr<storage::Log> log, const storage::LogConfig& config) {
@@ -60,7 +67,7 @@ void Partition::attach(std::unique_ptr<storage::Log> log, const storage::LogConf
   log_->set_config(config_);
   retention_overdue_ = false;
   if (replica_) {
-    log_->pause_producers(!can_commit_);
+    update_producer_clock();
     replica_->note_findings();
     replica_->on_log_replaced();
     return replica_->update();

@@ -43,6 +43,8 @@ struct CommitWaiter : ListHook<CommitTag> {
   int64_t offset = 0;
   void* owner = nullptr;
   void (*done)(void* owner, proto::ErrorCode error) = nullptr;
+  // If it is set, it runs when the leadership ends before the bytes are written. It must leave the waiter linked.
+  void (*stranded)(void* owner) = nullptr;
 };
 
 // Offsets of a tiered partition that are neither local nor in the object store, as its leader has found.
@@ -81,6 +83,8 @@ class Partition final : public storage::LogObserver {
   void join_cluster(ReplicaShard& shard, int64_t checkpointed_high_watermark);
   // Adopts the role, the epochs and the ISR, at any time after attach(). A single node always leads.
   void apply_metadata(const TopicInfo& topic, const PartitionInfo& info);
+  // Stops the clock of the log's producers while their retries may go on without reaching this replica.
+  void update_producer_clock();
   void attach(std::unique_ptr<storage::Log> log, const storage::LogConfig& config);
   // Brings an offline partition back with a log that is loaded and synced.
   void replace_log(std::unique_ptr<storage::Log> log);

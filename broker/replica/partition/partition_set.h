@@ -84,6 +84,7 @@ class PartitionSet final : private PartitionOwner {
   void on_damaged(Partition& partition, storage::OffsetRange range) override;
   ReadWatch& read_watch() { return read_watch_; }
   const LackingReplicas& lacking() const { return lacking_; }
+  ReplicaShard& replica_shard() { return *replica_shard_; }
   // Passes a change of the replica's condition on to the listeners.
   void announce_condition(Partition& partition) override;
   // Reports a log that has been opened or created, or that has turned out to be offline.

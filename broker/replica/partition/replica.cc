@@ -83,6 +83,13 @@ bool Replica::keeps_deletions() const {
   return isr_ && isr_->is_being_copied(now_ns - std::min(now_ns, ns_of_ms(max_copy_pause_ms())));
 }
 
+bool Replica::is_cut_off() const {
+  constexpr int64_t kRecentMs = 60'000;
+  const auto found = shard_.failed_fetch_ns_.find(partition_.leader_id());
+  return found != shard_.failed_fetch_ns_.end() &&
+         shard_.here_.shard.loop().now_ns() < found->second + ns_of_ms(kRecentMs);
+}
+
 void Replica::watch_disk() { shard_.stalls_.watch(stall_entry_, partition_); }
 
 bool Replica::has_applied(const TopicInfo& topic, const PartitionInfo& info) const {

@@ -50,6 +50,8 @@ class Replica : public ListHook<ReplicaShard> {
   [[nodiscard]] int64_t max_copy_pause_ms() const;
   // Returns whether compaction has to keep tombstones and markers, because a follower may have copied what they delete.
   [[nodiscard]] bool keeps_deletions() const;
+  // Returns whether fetches from the leader have failed in the last minute. The metadata may then be stale too.
+  [[nodiscard]] bool is_cut_off() const;
   // Call it after an append, so that a write or sync that never returns is noticed.
   void watch_disk();
   // Returns whether the partition already has this role and configuration.
@@ -127,6 +129,8 @@ class ReplicaShard {
  public:
   explicit ReplicaShard(BrokerShard& here) : here_(here), stalls_(here) {}
 
+  void note_failed_fetch(int32_t leader, uint64_t now_ns) { failed_fetch_ns_[leader] = now_ns; }
+
  private:
   friend class Replica;
 
@@ -143,6 +147,7 @@ class ReplicaShard {
 
   BrokerShard& here_;
   StallWatch stalls_;
+  std::map<int32_t, uint64_t> failed_fetch_ns_;
   std::map<const storage::LogDir*, DiskQueue> queues_;  // A disk that hangs delays only its own replicas.
 };
 

@@ -171,7 +171,7 @@ void ServerShard::create_request_path(ShardLinks& links, coordinator::Transactio
   fetch_subscriptions_ = std::make_unique<FetchSubscriptions>(*this, budgets->subscriptions, links.fetch);
   sessions_ = std::make_unique<FetchSessions>(*budgets, static_cast<size_t>(config.max_fetch_sessions), shard.count(),
                                               &shard.loop());
-  produce_ = std::make_unique<ProduceShard>(*this, channel, &find_transaction_coordinator);
+  produce_ = std::make_unique<ProduceShard>(*this, links.connections, channel, &find_transaction_coordinator);
   links.produce.add(*produce_);
   connections_ = std::make_unique<ConnectionSet>(*this, links.connections, *sasl_, *quotas_, &find_handler, *sessions_);
   connect_budgets(*connections_, *budgets, shard.loop());

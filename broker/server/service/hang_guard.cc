@@ -18,8 +18,9 @@ void HangGuard::update(ShardId shard, std::chrono::microseconds stalled_for) {
     refuses_ = true;
     const size_t connections = sockets_.refuse();
     log_error(
-        "Event loop of shard {} has been stalled for a whole broker.session.timeout.ms, so other brokers lead. The "
-        "broker has ended its {} connections, and refuses new ones until that shard runs. Check the disks",
+        "Event loop of shard {} has been stalled for a whole broker.session.timeout.ms. The broker has ended its {} "
+        "connections, so that clients look for other leaders, and refuses new ones until that shard runs. Check the "
+        "disks",
         shard, connections);
   } else if (refuses_) {
     const Status admitted = sockets_.admit();

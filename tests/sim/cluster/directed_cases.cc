@@ -258,6 +258,20 @@ void retries_outlast_the_retry_window(Script& s) {
   s.await_healthy();
   s.move_leader(1);
   require_duplicate("after a restart");
+
+  // This follower never sees the smaller ISR.
+  const std::vector<MachineId> peers = {1, 3, kControllerMachine};
+  s.controller.configure(ConfigOwner::kBroker, "", {{"producer.id.expiration.ms", "200000"}});
+  s.run_for(kSecond / 2);
+  s.cut(2, peers);
+  for (int round = 0; round < 22; ++round) {
+    s.run_for(30 * kSecond);
+    require_duplicate("while a follower is cut off");
+  }
+  s.mend(2, peers);
+  s.await_healthy();
+  s.move_leader(2);
+  require_duplicate("by a follower that was cut off");
   s.require_log(std::string(kProducers, 'a'));
 }
 

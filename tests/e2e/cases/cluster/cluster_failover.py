@@ -116,14 +116,12 @@ def brokers_that_reject_each_other(context):
                     yield metrics.value(node, name)
 
         cluster.until(lambda: list(counts("pelton_failover_watched_peers")), [2, 2].__eq__, "the watches")
-        network.reject(first, second)
-        network.reject(second, first)
-        cluster.until(lambda: sum(counts("pelton_failover_reports_total")), bool, "a report")
-        cluster.until(lambda: cluster.try_produce("orders", [b"during"])["ErrorCode"], (0).__eq__, "a commit")
-        time.sleep(15)  # The other broker's next query ends its connection too.
-        cluster.await_brokers({1, 2, 3})
-        expect(max(counts("pelton_failover_reports_total")) == 1, "a broker has reported its peer twice")
-        network.heal()
+        with network.rejecting(first, second):
+            cluster.until(lambda: sum(counts("pelton_failover_reports_total")), bool, "a report")
+            cluster.until(lambda: cluster.try_produce("orders", [b"during"])["ErrorCode"], (0).__eq__, "a commit")
+            time.sleep(15)  # The other broker's next query ends its connection too.
+            cluster.await_brokers({1, 2, 3})
+            expect(max(counts("pelton_failover_reports_total")) == 1, "a broker has reported its peer twice")
         cluster.await_in_sync()
         cluster.produce("orders", [b"after"])
         expect_equal(list(dict.fromkeys(cluster.read("orders"))), [b"before", b"during", b"after"], "values")

@@ -5,33 +5,16 @@ import concurrent.futures
 import contextlib
 import os
 import pathlib
-import shutil
+
 
 from tests.e2e.case import Impossible, Skip, await_equal, await_that, case, expect, expect_equal
-from tests.support import brokers, cgroups, log_tool, metrics, processes
+from tests.support import brokers, cgroups, log_tool, loop_mount, metrics, processes
 from tests.support.connection import Connection
 from tests.support.kafka_codec import batch
 
 _RATE = "pelton.log.verifier.bytes.per.second"
 _COLD_BYTES = 2 << 20
 _RECORD = batch([(b"k", b"v")], timestamp=4_000_000_000)
-
-
-@contextlib.contextmanager
-def _mounted(context, file_system):
-    if not shutil.which(f"mkfs.{file_system}"):
-        raise Skip(f"mkfs.{file_system} is not installed")
-    image, root = context.folder("image") / "image", context.folder("root")
-    with image.open("wb") as file:
-        file.truncate(1 << 30)
-    processes.run([f"mkfs.{file_system}", "-q", image], timeout=60)
-    if processes.run(["mount", "-o", "loop", image, root], timeout=60, check=False).returncode != 0:
-        raise Impossible(f"{file_system} cannot be mounted on a loop device")
-    try:
-        yield root
-    finally:
-        processes.run(["umount", root], timeout=60)
-        image.unlink()
 
 
 def _requested_bytes(broker):
@@ -60,7 +43,7 @@ def _append_during_read(broker, cgroup, topic_id, start_reader):
 def _appends_overtake_reads(context, file_system):
     with contextlib.ExitStack() as stack:
         pool = stack.enter_context(concurrent.futures.ThreadPoolExecutor())
-        root = stack.enter_context(_mounted(context, file_system))
+        root = stack.enter_context(loop_mount.mounted(context.folder("disk"), file_system))
         try:
             cgroup = cgroups.Cgroup(io=True)
         except cgroups.Unavailable as problem:

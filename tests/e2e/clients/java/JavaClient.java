@@ -70,7 +70,7 @@ public class JavaClient {
     private Map<String, Object> connection(JsonNode job) {
         Map<String, Object> settings = new HashMap<>();
         settings.put("bootstrap.servers", bootstrap);
-        job.path("settings").fields().forEachRemaining(each -> settings.put(each.getKey(), each.getValue().asText()));
+        job.path("settings").properties().forEach(each -> settings.put(each.getKey(), each.getValue().asText()));
         JsonNode security = job.path("security");
         if (security.isObject()) {
             settings.put("security.protocol", "SSL");
