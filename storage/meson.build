@@ -1,13 +1,21 @@
 storage_uses = [reactor_dep, batch_dep, messages_dep]
-# The folders of each list are one compilation unit. A large folder adds further ones to `units`.
+# The folders of each list are one compilation unit.
 units = {}
-foreach folders : [['file', 'format'], ['segment', 'producer'], ['compaction', 'journal'], ['log'], ['dir']]
+foreach folders : [
+  ['file', 'format'],
+  ['segment', 'producer'],
+  ['compaction', 'journal'],
+  ['log/core', 'log/read', 'log/write', 'log/assembly'],
+  ['log/files', 'log/replay', 'log/recovery', 'log/truncation', 'log/tiering'],
+  ['log/cleanup', 'log/repair'],
+  ['dir'],
+]
   members = []
   foreach folder : folders
     subdir(folder)
     members += sources
   endforeach
-  units += {folders[0] : members}
+  units += {folders[0].underscorify() : members}
 endforeach
 compiled = []
 foreach name, members : units

@@ -7,7 +7,7 @@
 #include "storage/file/open_file.h"
 #include "storage/format/checkpoint.h"
 #include "storage/format/own_files.h"
-#include "storage/log/segment_splice.h"
+#include "storage/log/repair/segment_splice.h"
 #include "storage/segment/segment.h"
 
 namespace pelton::storage {

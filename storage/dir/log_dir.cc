@@ -11,10 +11,11 @@
 #include "storage/file/open_file.h"
 #include "storage/format/checkpoint.h"
 #include "storage/format/own_files.h"
-#include "storage/log/log_creation.h"
-#include "storage/log/log_deletion.h"
-#include "storage/log/log_parts.h"
-#include "storage/log/recovery.h"
+#include "storage/log/core/log_parts.h"
+#include "storage/log/recovery/recovery.h"
+#include "storage/log/write/log_creation.h"
+#include "storage/log/write/log_deletion.h"
+#include "storage/log/write/sync_queue.h"
 
 namespace pelton::storage {
 namespace {

@@ -28,8 +28,8 @@
 #include "reactor/base/uuid.h"
 #include "reactor/core/io.h"
 #include "storage/dir/load_error.h"
-#include "storage/log/log.h"
-#include "storage/log/log_home.h"
+#include "storage/log/core/log.h"
+#include "storage/log/core/log_home.h"
 
 namespace pelton::storage {
 

@@ -12,6 +12,7 @@
 #include "storage/file/open_file.h"
 #include "storage/format/checkpoint.h"
 #include "storage/format/own_files.h"
+#include "storage/log/write/sync_queue.h"
 #include "storage/producer/producer_budget.h"
 #include "storage/segment/segment.h"
 

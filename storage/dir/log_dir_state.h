@@ -14,7 +14,7 @@
 
 #include "storage/dir/log_dir.h"
 #include "storage/format/meta_properties.h"
-#include "storage/log/sync_queue.h"
+#include "storage/log/write/sync_queue.h"
 
 namespace pelton::storage {
 

@@ -12,7 +12,7 @@
 #include "storage/dir/log_dir_survey.h"
 #include "storage/file/disk_scheduler.h"
 #include "storage/format/meta_properties.h"
-#include "storage/log/log_parts.h"
+#include "storage/log/core/log_parts.h"
 
 namespace pelton::storage {
 namespace {

@@ -7,10 +7,11 @@
 #include "storage/dir/log_dir_survey.h"
 #include "storage/file/lookup_files.h"
 #include "storage/format/checkpoint.h"
-#include "storage/log/loaded_log.h"
-#include "storage/log/log_deletion.h"
-#include "storage/log/log_parts.h"
-#include "storage/log/recovery.h"
+#include "storage/log/core/log_parts.h"
+#include "storage/log/recovery/loaded_log.h"
+#include "storage/log/recovery/recovery.h"
+#include "storage/log/write/log_deletion.h"
+#include "storage/log/write/sync_queue.h"
 
 namespace pelton::storage {
 

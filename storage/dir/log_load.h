@@ -22,7 +22,7 @@
 #include "storage/dir/load_error.h"
 #include "storage/dir/log_dir.h"
 #include "storage/dir/partition_repair.h"
-#include "storage/log/shard_storage.h"
+#include "storage/log/core/shard_storage.h"
 
 namespace pelton::storage {
 

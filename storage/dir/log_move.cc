@@ -7,11 +7,13 @@
 #include "storage/dir/log_dir_state.h"
 #include "storage/file/lookup_files.h"
 #include "storage/file/paced_files.h"
-#include "storage/log/log_deletion.h"
-#include "storage/log/log_parts.h"
-#include "storage/log/pending_appends.h"
-#include "storage/log/resume_points.h"
-#include "storage/log/writeback.h"
+#include "storage/log/core/log_parts.h"
+#include "storage/log/core/pending_appends.h"
+#include "storage/log/write/append_queue.h"
+#include "storage/log/write/log_deletion.h"
+#include "storage/log/write/resume_points.h"
+#include "storage/log/write/sync_queue.h"
+#include "storage/log/write/writeback.h"
 
 namespace pelton::storage {
 namespace {

@@ -13,8 +13,9 @@
 #include "storage/file/lookup_files.h"
 #include "storage/format/own_files.h"
 #include "storage/journal/journal_replay.h"
-#include "storage/log/log_deletion.h"
-#include "storage/log/log_parts.h"
+#include "storage/log/core/log_parts.h"
+#include "storage/log/write/log_deletion.h"
+#include "storage/log/write/sync_queue.h"
 
 namespace pelton::storage {
 

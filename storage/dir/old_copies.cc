@@ -9,7 +9,7 @@
 #include "storage/dir/log_dir_names.h"
 #include "storage/file/lookup_files.h"
 #include "storage/format/own_files.h"
-#include "storage/log/shard_storage.h"
+#include "storage/log/core/shard_storage.h"
 #include "storage/segment/kept_files.h"
 
 namespace pelton::storage {

@@ -6,7 +6,7 @@
 #include <string>
 
 #include "storage/dir/log_dir.h"
-#include "storage/log/log_deletion.h"
+#include "storage/log/write/log_deletion.h"
 
 namespace pelton::storage {
 

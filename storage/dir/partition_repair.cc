@@ -11,7 +11,7 @@
 #include "storage/file/open_file.h"
 #include "storage/file/unsynced_files.h"
 #include "storage/format/checkpoint.h"
-#include "storage/log/log.h"
+#include "storage/log/core/log.h"
 #include "storage/segment/segment.h"
 
 namespace pelton::storage {

@@ -4,4 +4,6 @@
 
 #include "reactor/base/log.h"
 #include "storage/file/lookup_files.h"
-#include "storage/log/log_parts.h"
+#include "storage/log/core/log_parts.h"
+#include "storage/log/write/append_queue.h"
+#include "storage/log/write/sync_queue.h"

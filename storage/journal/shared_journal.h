@@ -1,5 +1,5 @@
 // One journal file that a group of shards shares (docs/design/journal.md). It builds rounds from their lanes and
-// coordinates their checkpoints. It knows nothing of logs (storage/log/journal.h does).
+// coordinates their checkpoints. It knows nothing of logs (storage/log/write/journal.h does).
 //
 // No shard owns it. A shard with a request becomes the *writer* if there is none, and stays the writer while it has an
 // operation on the file in flight. Otherwise the writer finds the request when an operation ends, or is woken if it

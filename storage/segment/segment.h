@@ -65,7 +65,7 @@ enum class SurveyState : uint8_t { kNone, kRunning, kDone };
 
 class ReadWindow;         // read_windows.h
 struct ResumePoint;       // storage/format/resume_point.h
-struct TransactionCheck;  // storage/log/transaction_check.cc
+struct TransactionCheck;  // storage/log/replay/transaction_check.cc
 
 class Segment : public ListHook<DescriptorTag> {
  public:

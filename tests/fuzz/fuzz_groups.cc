@@ -11,7 +11,7 @@
 #include "broker/core/shard/share_state_channel.h"
 #include "reactor/base/check.h"
 #include "reactor/core/work_budget.h"
-#include "storage/log/log.h"
+#include "storage/log/core/log.h"
 #include "tests/support/test_io.h"
 
 namespace pelton::broker::group {

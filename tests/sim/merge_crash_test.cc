@@ -16,8 +16,8 @@
 #include "reactor/core/loop.h"
 #include "storage/dir/log_dir.h"
 #include "storage/file/open_file.h"
-#include "storage/log/partition_files.h"
-#include "storage/log/shard_storage.h"
+#include "storage/log/core/shard_storage.h"
+#include "storage/log/files/partition_files.h"
 #include "tests/sim/world/sim_io.h"
 #include "tests/unit/storage/compaction/keyed_log.h"
 

@@ -17,7 +17,7 @@
 #include "storage/dir/log_move.h"
 #include "storage/dir/log_removal.h"
 #include "storage/journal/journal_replay.h"
-#include "storage/log/sync_queue.h"
+#include "storage/log/write/sync_queue.h"
 #include "storage/segment/descriptor_cache.h"
 #include "tests/sim/world/sim_io.h"
 #include "tests/unit/storage/compaction/keyed_log.h"

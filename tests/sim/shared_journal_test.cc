@@ -11,7 +11,7 @@
 #include "reactor/core/mailbox.h"
 #include "storage/dir/log_dir.h"
 #include "storage/journal/journal_replay.h"
-#include "storage/log/sync_queue.h"
+#include "storage/log/write/sync_queue.h"
 #include "tests/sim/broker_process.h"
 #include "tests/sim/world/sim_io.h"
 #include "tests/unit/storage/compaction/keyed_log.h"

@@ -16,7 +16,7 @@
 #include "storage/dir/log_dir.h"
 #include "storage/file/open_file.h"
 #include "storage/journal/journal_replay.h"
-#include "storage/log/sync_queue.h"
+#include "storage/log/write/sync_queue.h"
 #include "tests/sim/world/sim_io.h"
 #include "tests/unit/storage/compaction/keyed_log.h"
 

@@ -11,7 +11,7 @@
 #include "broker/api/services/services.h"
 #include "broker/core/shard/broker_shard.h"
 #include "broker/replica/partition/directory_choice.h"
-#include "storage/log/sync_queue.h"
+#include "storage/log/write/sync_queue.h"
 
 namespace pelton::broker {
 namespace {

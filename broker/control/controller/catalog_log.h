@@ -13,7 +13,7 @@
 
 #include "broker/control/controller/metadata_log.h"
 #include "reactor/core/timer_wheel.h"
-#include "storage/log/cold_read.h"
+#include "storage/log/read/cold_read.h"
 
 namespace pelton::broker {
 

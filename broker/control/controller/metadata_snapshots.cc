@@ -5,7 +5,7 @@
 #include "reactor/base/log.h"
 #include "storage/file/drain.h"
 #include "storage/file/lookup_files.h"
-#include "storage/log/log_deletion.h"
+#include "storage/log/write/log_deletion.h"
 #include "storage/segment/segment.h"
 
 namespace pelton::broker {

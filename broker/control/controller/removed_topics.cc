@@ -12,8 +12,8 @@
 #include "reactor/core/work_budget.h"
 #include "storage/dir/log_starts.h"
 #include "storage/file/lookup_files.h"
-#include "storage/log/log_deletion.h"
-#include "storage/log/sync_queue.h"
+#include "storage/log/write/log_deletion.h"
+#include "storage/log/write/sync_queue.h"
 
 namespace pelton::broker {
 

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "broker/core/metadata/well_known.h"
-#include "storage/log/log.h"
+#include "storage/log/core/log.h"
 
 namespace pelton::broker::group {
 

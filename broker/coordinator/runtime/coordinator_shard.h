@@ -19,7 +19,7 @@
 #include "reactor/base/uuid.h"
 #include "reactor/core/loop.h"
 #include "reactor/core/work_budget.h"
-#include "storage/log/disk_lookups.h"
+#include "storage/log/read/disk_lookups.h"
 
 namespace pelton::broker::coordinator {
 

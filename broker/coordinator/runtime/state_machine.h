@@ -20,7 +20,7 @@
 #include "reactor/core/work_budget.h"
 
 namespace pelton::storage {
-enum class TransactionStanding;  // storage/log/log.h
+enum class TransactionStanding;  // storage/log/core/log.h
 }
 
 namespace pelton::broker::coordinator {

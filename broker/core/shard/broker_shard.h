@@ -24,7 +24,7 @@
 #include "reactor/base/duration.h"
 #include "reactor/core/shard.h"
 #include "storage/dir/log_dirs.h"
-#include "storage/log/shard_storage.h"
+#include "storage/log/core/shard_storage.h"
 
 namespace pelton {
 class HelperThreads;     // reactor/workers/helper_threads.h

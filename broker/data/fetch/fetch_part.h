@@ -10,7 +10,7 @@
 #include "broker/core/common/waits.h"
 #include "broker/data/fetch/fetch_slot.h"
 #include "reactor/core/shard_index.h"
-#include "storage/log/cold_read.h"
+#include "storage/log/read/cold_read.h"
 
 namespace pelton::broker {
 

@@ -6,7 +6,7 @@
 #include <optional>
 
 #include "reactor/base/uuid.h"
-#include "storage/log/log.h"
+#include "storage/log/core/log.h"
 
 namespace pelton::broker {
 

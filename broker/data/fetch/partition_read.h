@@ -10,7 +10,7 @@
 #include "broker/core/shard/broker_shard.h"
 #include "broker/data/fetch/fetch_slot.h"
 #include "broker/replica/partition/partition.h"
-#include "storage/log/cold_read.h"
+#include "storage/log/read/cold_read.h"
 
 namespace pelton::broker {
 

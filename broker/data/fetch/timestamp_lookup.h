@@ -17,7 +17,7 @@
 #include "broker/replica/partition/partition.h"
 #include "broker/replica/remote_cache/remote_wait.h"
 #include "reactor/workers/helper_threads.h"
-#include "storage/log/cold_read.h"
+#include "storage/log/read/cold_read.h"
 #include "storage/segment/timestamp_search.h"
 
 namespace pelton::broker {

@@ -12,7 +12,7 @@
 #include "broker/core/shard/broker_shard.h"
 #include "broker/replica/remote_cache/remote_reader.h"
 #include "proto/messages/error_code.h"
-#include "storage/log/cold_read.h"
+#include "storage/log/read/cold_read.h"
 
 namespace pelton::broker {
 

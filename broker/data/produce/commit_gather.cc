@@ -4,7 +4,7 @@
 #include <atomic>
 #include <utility>
 
-#include "storage/log/sync_queue.h"
+#include "storage/log/write/sync_queue.h"
 
 namespace pelton::broker {
 

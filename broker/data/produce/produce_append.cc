@@ -12,7 +12,7 @@
 #include "broker/replica/partition/replica.h"
 #include "reactor/base/duration.h"
 #include "storage/dir/log_dir.h"
-#include "storage/log/sync_queue.h"
+#include "storage/log/write/sync_queue.h"
 
 namespace pelton::broker {
 namespace {

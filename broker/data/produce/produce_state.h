@@ -20,7 +20,7 @@
 #include "proto/messages/produce.h"
 #include "reactor/core/timer_wheel.h"
 #include "reactor/workers/helper_threads.h"
-#include "storage/log/cold_read.h"
+#include "storage/log/read/cold_read.h"
 
 namespace pelton::broker {
 

@@ -6,7 +6,7 @@
 
 #include "broker/core/shard/broker_shard.h"
 #include "broker/replica/partition/partition_set.h"
-#include "storage/log/cold_read.h"
+#include "storage/log/read/cold_read.h"
 
 namespace pelton::broker {
 

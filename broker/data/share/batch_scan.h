@@ -10,7 +10,7 @@
 
 #include "broker/data/share/delivery_window.h"
 #include "broker/replica/remote_cache/remote_reader.h"
-#include "storage/log/log.h"
+#include "storage/log/core/log.h"
 
 namespace pelton::broker::share {
 
@@ -27,7 +27,7 @@ class BatchScan {
     uint64_t reader = 0;  // See RemoteRead.
   };
 
-  // This is a lookup (storage/log/cold_read.h), so it can be repeated.
+  // This is a lookup (storage/log/read/cold_read.h), so it can be repeated.
   proto::ErrorCode run(FileSystem& files, storage::Log& log, const Bounds& bounds);
   // Scans offsets that are only in the object store. A scan that has to wait finds no batches.
   RemoteResult<proto::ErrorCode> run_remote(FileSystem& files, RemoteReader& remote, Partition& partition,

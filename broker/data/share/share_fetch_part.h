@@ -7,7 +7,7 @@
 
 #include "broker/data/share/delayed_share_fetch.h"
 #include "reactor/core/shard_index.h"
-#include "storage/log/cold_read.h"
+#include "storage/log/read/cold_read.h"
 
 namespace pelton::broker::share {
 

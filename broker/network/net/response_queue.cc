@@ -7,7 +7,7 @@
 #include "broker/core/shard/disk_failure_listener.h"
 #include "broker/network/net/connection_set.h"
 #include "reactor/base/duration.h"
-#include "storage/log/append_queue.h"
+#include "storage/log/write/append_queue.h"
 
 namespace pelton::broker {
 namespace {

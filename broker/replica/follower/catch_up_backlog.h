@@ -7,7 +7,7 @@
 #include <memory>
 
 #include "storage/file/disk_scheduler.h"
-#include "storage/log/log.h"
+#include "storage/log/core/log.h"
 
 namespace pelton::broker {
 

@@ -11,7 +11,7 @@
 #include "broker/replica/partition/partition_set.h"
 #include "broker/replica/partition/replica.h"
 #include "reactor/base/duration.h"
-#include "storage/log/append_queue.h"
+#include "storage/log/write/append_queue.h"
 
 namespace pelton::broker {
 namespace {

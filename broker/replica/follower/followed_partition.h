@@ -27,7 +27,7 @@
 #include "broker/replica/partition/partition.h"
 #include "broker/replica/rules/follower_rules.h"
 #include "broker/replica/rules/pipeline_rules.h"
-#include "storage/log/cold_read.h"
+#include "storage/log/read/cold_read.h"
 
 namespace pelton::broker {
 

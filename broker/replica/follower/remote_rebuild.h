@@ -8,7 +8,7 @@
 
 #include "broker/replica/partition/partition.h"
 #include "broker/replica/remote/remote_tier.h"
-#include "storage/log/remote_prefix.h"
+#include "storage/log/files/remote_prefix.h"
 #include "storage/remote/remote_segment.h"
 
 namespace pelton::broker {

@@ -15,7 +15,7 @@
 #include "broker/replica/follower/follower_session.h"
 #include "broker/replica/follower/follower_shard.h"
 #include "broker/replica/partition/partition.h"
-#include "storage/log/log_repair.h"
+#include "storage/log/repair/log_repair.h"
 
 namespace pelton::broker {
 

@@ -25,7 +25,7 @@
 #include "reactor/workers/helper_threads.h"
 #include "storage/dir/log_dir.h"
 #include "storage/dir/log_starts.h"
-#include "storage/log/disk_lookups.h"
+#include "storage/log/read/disk_lookups.h"
 
 namespace pelton::broker {
 

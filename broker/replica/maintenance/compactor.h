@@ -17,7 +17,7 @@
 #include "broker/replica/maintenance/compaction_scheduler.h"
 #include "broker/replica/partition/partition_walk.h"
 #include "reactor/core/timer_wheel.h"
-#include "storage/log/cold_read.h"
+#include "storage/log/read/cold_read.h"
 
 namespace pelton::broker {
 

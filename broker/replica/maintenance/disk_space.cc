@@ -8,8 +8,8 @@
 #include "reactor/base/backoff.h"
 #include "reactor/base/log.h"
 #include "storage/dir/disk_reserve.h"
-#include "storage/log/append_queue.h"
-#include "storage/log/log_deletion.h"
+#include "storage/log/write/append_queue.h"
+#include "storage/log/write/log_deletion.h"
 
 namespace pelton::broker {
 namespace {

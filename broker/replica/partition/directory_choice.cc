@@ -6,7 +6,7 @@
 #include "broker/core/shard/broker_shard.h"
 #include "broker/replica/partition/partition_set.h"
 #include "storage/file/lookup_files.h"
-#include "storage/log/sync_queue.h"
+#include "storage/log/write/sync_queue.h"
 
 namespace pelton::broker {
 namespace {

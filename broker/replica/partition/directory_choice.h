@@ -13,7 +13,7 @@
 #include "broker/core/metadata/snapshot.h"
 #include "reactor/core/timer_wheel.h"
 #include "storage/dir/log_dirs.h"
-#include "storage/log/disk_congestion.h"
+#include "storage/log/write/disk_congestion.h"
 
 namespace pelton::broker {
 

@@ -25,7 +25,7 @@
 #include "reactor/base/duration.h"
 #include "reactor/core/shard.h"
 #include "reactor/core/shard_index.h"
-#include "storage/log/append_queue.h"
+#include "storage/log/write/append_queue.h"
 
 namespace pelton::broker {
 

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "storage/log/log.h"
+#include "storage/log/core/log.h"
 
 namespace pelton::broker {
 namespace {

@@ -21,7 +21,7 @@
 #include "proto/messages/error_code.h"
 #include "reactor/base/intrusive_list.h"
 #include "storage/dir/log_dir.h"
-#include "storage/log/log.h"
+#include "storage/log/core/log.h"
 
 namespace pelton::broker {
 
@@ -155,7 +155,7 @@ class Partition final : public storage::LogObserver {
   // Returns whether local retention depends on appends to this partition, which may therefore use the disk reserve.
   bool may_use_reserve() const;
   // Deletes what is past the limits, a bounded number of segments; returns how many. look_at_retention() comes first,
-  // as a lookup (storage/log/cold_read.h).
+  // as a lookup (storage/log/read/cold_read.h).
   int apply_retention(int64_t now_ms);
   // Returns whether a limit has changed or the log start has risen since retention last finished here, or retention
   // found the disk full.

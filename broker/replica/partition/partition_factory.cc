@@ -6,7 +6,7 @@
 #include "broker/core/shard/broker_shard.h"
 #include "broker/replica/partition/replica.h"
 #include "storage/dir/log_load.h"
-#include "storage/log/remote_join.h"
+#include "storage/log/files/remote_join.h"
 
 namespace pelton::broker {
 namespace {

@@ -15,7 +15,7 @@
 #include "broker/replica/partition/directory_choice.h"
 #include "broker/replica/partition/partition.h"
 #include "storage/dir/log_removal.h"
-#include "storage/log/log_deletion.h"
+#include "storage/log/write/log_deletion.h"
 
 namespace pelton::broker {
 

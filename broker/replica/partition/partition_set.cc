@@ -7,7 +7,7 @@
 #include "broker/core/shard/disk_failure_listener.h"
 #include "broker/replica/partition/replica.h"
 #include "reactor/base/log.h"
-#include "storage/log/append_queue.h"
+#include "storage/log/write/append_queue.h"
 
 namespace pelton::broker {
 namespace {

@@ -61,7 +61,8 @@ class PartitionSet final : private PartitionOwner {
   // Creates the logs of partitions that `next` adds here, in several steps, then calls `done` (never inside
   // this call): they are usable, though the catalog does not show them yet. The error is the first one; the
   // others were created all the same, and what is missing is tried again: by the next open(), whose error it is not,
-  // and by itself. One at a time. Of very many only the first have their files by then (storage/log/log_creation.h).
+  // and by itself. One at a time. Of very many only the first have their files by then
+  // (storage/log/write/log_creation.h).
   void open(std::shared_ptr<const CatalogSnapshot> next, PartitionCreator::Opened done);
   // After open(next): retires the partitions that are not in `next`, and gives replicas their new roles. Only those
   // of internal topics always have them on return. It calls `done` when all have, which may be inside this call.

@@ -14,7 +14,7 @@
 #include "broker/replica/partition/partition.h"
 #include "broker/replica/partition/stall_watch.h"
 #include "broker/replica/rules/replica_condition.h"
-#include "storage/log/cold_read.h"
+#include "storage/log/read/cold_read.h"
 
 namespace pelton::broker {
 

@@ -18,7 +18,7 @@ class AbortedSearch {
  public:
   AbortedSearch(IndexCache& indexes, DownloadWaits& waits) : indexes_(indexes), waits_(waits) {}
 
-  // This is a lookup (storage/log/cold_read.h).
+  // This is a lookup (storage/log/read/cold_read.h).
   RemoteResult<std::vector<storage::AbortedTransaction>> find(Partition& partition,
                                                               const storage::RemoteSegments& segments,
                                                               storage::OffsetRange range);

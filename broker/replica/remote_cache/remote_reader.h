@@ -12,7 +12,7 @@
 
 #include "broker/replica/remote_cache/remote_wait.h"
 #include "storage/format/transaction_index.h"
-#include "storage/log/log.h"
+#include "storage/log/core/log.h"
 
 namespace pelton::broker {
 
@@ -50,7 +50,7 @@ class RemoteReader {
   RemoteReader(BrokerShard& here, RemoteTier& tier);
   ~RemoteReader();
 
-  // This is a lookup (storage/log/cold_read.h). If no remote batch follows the offset, the slice is a local one.
+  // This is a lookup (storage/log/read/cold_read.h). If no remote batch follows the offset, the slice is a local one.
   RemoteResult<RemoteSlice> read(Partition& partition, const RemoteRead& request);
   // A fetch calls this for each partition with remote records, even if it will not read it. The cache keeps the chunks
   // that the reader has yet to pass, and releases the others.

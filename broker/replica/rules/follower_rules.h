@@ -7,7 +7,7 @@
 
 #include "broker/replica/rules/replica_condition.h"
 #include "reactor/base/uuid.h"
-#include "storage/log/log.h"
+#include "storage/log/core/log.h"
 
 namespace pelton::broker {
 

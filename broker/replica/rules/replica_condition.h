@@ -8,7 +8,7 @@
 #include <optional>
 #include <vector>
 
-#include "storage/log/log.h"
+#include "storage/log/core/log.h"
 
 namespace pelton::broker {
 

@@ -9,7 +9,7 @@
 #include <utility>
 
 #include "broker/replica/tiering/tiering_context.h"
-#include "storage/log/log.h"
+#include "storage/log/core/log.h"
 #include "storage/remote/object_names.h"
 
 namespace pelton::broker {

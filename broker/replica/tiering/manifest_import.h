@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "broker/replica/tiering/tiering_context.h"
-#include "storage/log/log.h"
+#include "storage/log/core/log.h"
 
 namespace pelton::broker {
 

@@ -7,7 +7,7 @@
 
 #include "broker/replica/partition/partition.h"
 #include "broker/replica/tiering/segment_copy.h"
-#include "storage/log/disk_lookups.h"
+#include "storage/log/read/disk_lookups.h"
 
 namespace pelton::broker {
 

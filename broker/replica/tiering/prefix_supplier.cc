@@ -7,7 +7,7 @@
 
 #include "broker/replica/follower/remote_rebuild.h"
 #include "storage/file/lookup_files.h"
-#include "storage/log/remote_join.h"
+#include "storage/log/files/remote_join.h"
 
 namespace pelton::broker {
 

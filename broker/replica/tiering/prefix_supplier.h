@@ -1,5 +1,6 @@
 // PrefixSupplier replies to the load of a log that has lost records and requests its remote prefix
-// (storage/log/remote_join.h). It checks an offline log's directory every second, and must live until it is idle().
+// (storage/log/files/remote_join.h). It checks an offline log's directory every second, and must live until it is
+// idle().
 #pragma once
 
 #include <cstdint>
@@ -7,7 +8,7 @@
 #include <optional>
 
 #include "broker/replica/tiering/manifest_import.h"
-#include "storage/log/remote_prefix.h"
+#include "storage/log/files/remote_prefix.h"
 
 namespace pelton::broker {
 

@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "broker/replica/tiering/tiering_context.h"
-#include "storage/log/segment_upload.h"
+#include "storage/log/tiering/segment_upload.h"
 #include "storage/remote/manifest.h"
 
 namespace pelton::broker {

@@ -18,7 +18,7 @@
 #include "broker/replica/partition/replica_listener.h"
 #include "storage/file/paced_files.h"
 #include "storage/format/checkpoint.h"
-#include "storage/log/log_verification.h"
+#include "storage/log/repair/log_verification.h"
 
 namespace pelton::broker {
 

@@ -18,7 +18,7 @@
 #include "broker/replica/partition/log_opener.h"
 #include "broker/replica/partition/partition_set.h"
 #include "broker/server/main/marker_results.h"
-#include "storage/log/append_queue.h"
+#include "storage/log/write/append_queue.h"
 
 namespace pelton::broker {
 

@@ -33,8 +33,8 @@
 #include "broker/server/startup/override_warnings.h"
 #include "reactor/base/log.h"
 #include "storage/dir/log_starts.h"
-#include "storage/log/log_deletion.h"
-#include "storage/log/sync_queue.h"
+#include "storage/log/write/log_deletion.h"
+#include "storage/log/write/sync_queue.h"
 
 namespace pelton::broker {
 namespace {

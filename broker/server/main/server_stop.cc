@@ -26,7 +26,7 @@
 #include "reactor/workers/helper_threads.h"
 #include "storage/dir/log_starts.h"
 #include "storage/file/disk_scheduler.h"
-#include "storage/log/sync_queue.h"
+#include "storage/log/write/sync_queue.h"
 
 namespace pelton::broker {
 namespace {

@@ -3,7 +3,7 @@
 #include "broker/core/shard/broker_shard.h"
 #include "storage/dir/log_dirs.h"
 #include "storage/file/disk_job.h"
-#include "storage/log/log_deletion.h"
+#include "storage/log/write/log_deletion.h"
 
 namespace pelton::broker {
 

@@ -9,7 +9,7 @@
 #include <utility>
 
 #include "broker/replica/partition/replica.h"
-#include "storage/log/sync_queue.h"
+#include "storage/log/write/sync_queue.h"
 #include "tests/sim/cluster/pipeline_cases.h"
 #include "tests/sim/cluster/stall_cases.h"
 

@@ -13,7 +13,7 @@
 #include <utility>
 #include <vector>
 
-#include "storage/log/log.h"
+#include "storage/log/core/log.h"
 #include "tests/sim/cluster/workload.h"
 
 namespace pelton::sim {

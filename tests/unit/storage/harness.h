@@ -25,9 +25,9 @@
 #include "storage/dir/log_dir.h"
 #include "storage/format/durable_marks.h"
 #include "storage/format/own_files.h"
-#include "storage/log/append_queue.h"
-#include "storage/log/shard_storage.h"
-#include "storage/log/sync_queue.h"
+#include "storage/log/core/shard_storage.h"
+#include "storage/log/write/append_queue.h"
+#include "storage/log/write/sync_queue.h"
 #include "storage/segment/timestamp_search.h"
 #include "tests/unit/reactor/temp_dir.h"
 

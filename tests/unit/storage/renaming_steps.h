@@ -9,8 +9,8 @@
 
 #include "storage/compaction/compaction.h"
 #include "storage/file/lookup_files.h"
-#include "storage/log/log.h"
-#include "storage/log/shard_storage.h"
+#include "storage/log/core/log.h"
+#include "storage/log/core/shard_storage.h"
 
 namespace pelton::storage::test {
 

@@ -4,7 +4,7 @@
 
 #include <cstdint>
 
-#include "storage/log/lost_markers.h"
+#include "storage/log/repair/lost_markers.h"
 
 namespace pelton::cli::logs {
 namespace {

@@ -10,7 +10,7 @@
 #include <utility>
 #include <vector>
 
-#include "storage/log/remote_prefix.h"
+#include "storage/log/files/remote_prefix.h"
 #include "storage/object/open_store.h"
 #include "storage/remote/history_choice.h"
 #include "storage/remote/manifest.h"

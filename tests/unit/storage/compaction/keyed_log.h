@@ -15,7 +15,7 @@
 
 #include "proto/records/batch_builder.h"
 #include "storage/compaction/compaction.h"
-#include "storage/log/log.h"
+#include "storage/log/core/log.h"
 #include "tests/unit/storage/renaming_steps.h"
 
 namespace pelton::storage::test {

@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "storage/compaction/merge_groups.h"
-#include "storage/log/log_deletion.h"
+#include "storage/log/write/log_deletion.h"
 #include "tests/unit/storage/compaction/keyed_log_fixture.h"
 #include "tests/unit/storage/renaming_steps.h"
 

@@ -11,7 +11,7 @@
 #include "storage/file/open_file.h"
 #include "storage/file/paced_files.h"
 #include "storage/format/checkpoint.h"
-#include "storage/log/log_deletion.h"
+#include "storage/log/write/log_deletion.h"
 #include "tests/unit/storage/harness.h"
 
 namespace pelton::storage::log_dir_test {

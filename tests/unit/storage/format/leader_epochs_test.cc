@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "storage/log/log.h"
+#include "storage/log/core/log.h"
 
 namespace pelton::storage::leader_epochs_test {
 namespace {

@@ -1,5 +1,5 @@
 // Lookups while nothing of the files is in memory: no read waits for the disk where the lookup runs.
-#include "storage/log/cold_read.h"
+#include "storage/log/read/cold_read.h"
 
 #include <gtest/gtest.h>
 

@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "storage/dir/log_start_checkpoint.h"
-#include "storage/log/log_deletion.h"
+#include "storage/log/write/log_deletion.h"
 #include "tests/unit/storage/compaction/keyed_log_fixture.h"
 
 namespace pelton::storage::directory_work_test {

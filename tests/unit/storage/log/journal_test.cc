@@ -1,4 +1,4 @@
-#include "storage/log/journal.h"
+#include "storage/log/write/journal.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -14,7 +14,7 @@
 #include "storage/format/checkpoint.h"
 #include "storage/format/own_files.h"
 #include "storage/journal/journal_replay.h"
-#include "storage/log/append_queue.h"
+#include "storage/log/write/append_queue.h"
 #include "storage/segment/descriptor_cache.h"
 #include "tests/unit/storage/harness.h"
 

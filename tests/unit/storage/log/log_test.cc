@@ -1,7 +1,7 @@
 // Append and read of one log.
 #include <gtest/gtest.h>
 
-#include "storage/log/append_queue.h"
+#include "storage/log/write/append_queue.h"
 #include "tests/unit/storage/harness.h"
 
 namespace pelton::storage::log_test {

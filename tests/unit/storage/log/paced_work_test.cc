@@ -11,7 +11,7 @@
 #include "storage/dir/log_dirs.h"
 #include "storage/file/disk_scheduler.h"
 #include "storage/file/paced_files.h"
-#include "storage/log/log_deletion.h"
+#include "storage/log/write/log_deletion.h"
 #include "tests/unit/storage/harness.h"
 
 namespace pelton::storage::test::paced_work_test {

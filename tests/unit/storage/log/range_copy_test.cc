@@ -1,5 +1,5 @@
 // Tests which batches of another replica may replace a missing or damaged range.
-#include "storage/log/range_copy.h"
+#include "storage/log/repair/range_copy.h"
 
 #include <gtest/gtest.h>
 

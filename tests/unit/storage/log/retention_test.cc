@@ -3,7 +3,7 @@
 
 #include <set>
 
-#include "storage/log/log_deletion.h"
+#include "storage/log/write/log_deletion.h"
 #include "tests/unit/storage/harness.h"
 #include "tests/unit/storage/renaming_steps.h"
 

@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "storage/log/sync_queue.h"
+#include "storage/log/write/sync_queue.h"
 #include "tests/unit/storage/harness.h"
 
 namespace pelton::storage::sync_coverage_test {

@@ -2,8 +2,8 @@
 #include <gtest/gtest.h>
 
 #include "storage/file/disk_scheduler.h"
-#include "storage/log/shard_storage.h"
-#include "storage/log/sync_queue.h"
+#include "storage/log/core/shard_storage.h"
+#include "storage/log/write/sync_queue.h"
 #include "tests/unit/storage/harness.h"
 
 namespace pelton::storage::sync_test {

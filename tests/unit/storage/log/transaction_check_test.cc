@@ -1,5 +1,5 @@
 // Only intact batches overrule a transaction index, and the shard reads few of them to find that out.
-#include "storage/log/transaction_check.h"
+#include "storage/log/replay/transaction_check.h"
 
 #include <gtest/gtest.h>
 
@@ -14,7 +14,7 @@
 #include <vector>
 
 #include "storage/compaction/compaction_plan.h"
-#include "storage/log/cold_read.h"
+#include "storage/log/read/cold_read.h"
 #include "tests/unit/storage/log/damaged_logs.h"
 
 namespace pelton::storage::transaction_check_test {

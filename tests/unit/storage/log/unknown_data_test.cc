@@ -9,7 +9,7 @@
 #include "proto/records/crc32c.h"
 #include "storage/format/checkpoint.h"
 #include "storage/format/own_files.h"
-#include "storage/log/recovery.h"
+#include "storage/log/recovery/recovery.h"
 #include "tests/unit/storage/log/damaged_logs.h"
 
 namespace pelton::storage::unknown_data_test {

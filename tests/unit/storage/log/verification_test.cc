@@ -8,7 +8,7 @@
 
 #include "storage/file/open_file.h"
 #include "storage/format/batch_order.h"
-#include "storage/log/log_verification.h"
+#include "storage/log/repair/log_verification.h"
 #include "tests/unit/storage/log/damaged_logs.h"
 
 namespace pelton::storage::verification_test {

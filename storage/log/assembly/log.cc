@@ -1,0 +1,322 @@
+#include "storage/log/core/log.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "storage/compaction/compaction.h"
+#include "storage/file/lookup_files.h"
+#include "storage/format/tier_marker.h"
+#include "storage/log/core/log_parts.h"
+#include "storage/log/read/offset_order.h"
+#include "storage/log/write/append_queue.h"
+#include "storage/log/write/sync_queue.h"
+
+namespace pelton::storage {
+
+void Log::Parts::begin_empty(int64_t end) {
+  segments.push_back(std::make_unique<Segment>(*storage.descriptors, *storage.index_blocks, directory, end));
+  producers.begin_empty(storage);
+  offsets.reset(end, {end, end, 0});
+  sync.reset_end(offsets.written_end());
+}
+
+void Log::Parts::begin_offline(int64_t log_start, int64_t end) {
+  begin_empty(end);
+  // The start may lie above the durable end. Checkpoints and a reload take it from here, so it is not lowered.
+  offsets.reset(log_start, offsets.written_end());
+  state.begin_offline();
+}
+
+namespace {
+
+// Appends to an open segment keep succeeding after its directory was removed, so retention checks for that.
+bool directory_was_removed(Log::Parts& log) {
+  if (!log.state.running() || log.unmade || log.files.exists(*log.directory)) return false;
+  return log.files.exists(log.directory->substr(0, log.directory->rfind('/')));
+}
+
+// Once the topic is tiered, a load no longer takes the log start from the oldest segment, and the checkpoint may lag.
+void record_start_of_tiering(Log::Parts& log) {
+  if (log.offsets.start() == 0 || log.renames || log.truncation || log.state.frozen()) return;
+  const TierMarker marker = TierMarker::of(log.offsets.start(), log.local_start(), log.epochs.history());
+  log.storage.files->work().run(
+      *log.directory, nullptr,
+      [directory = log.directory, marker](FileSystem& files) { return save_tier_marker(files, *directory, marker); },
+      [directory = log.directory, &unsynced = log.storage.files->unsynced()](Status saved) {
+        if (!saved && saved.error().code == EIO) unsynced.note_failed_sync(*directory, -EIO);
+      });
+}
+
+}  // namespace
+
+Log::Log(std::unique_ptr<Parts> parts, LoadFindings findings)
+    : parts_(std::move(parts)), findings_(std::move(findings)) {}
+Log::~Log() = default;
+
+AppendResult Log::append(MutableBytes batch, int32_t leader_epoch, AppendOrigin origin,
+                         int64_t now_ms, int16_t transaction_version) {
+  return parts_->append(batch, leader_epoch, origin, now_ms, transaction_version);
+}
+
+// An abort marker adds an entry to the transaction index, which most logs do not have.
+static bool needs_transaction_index(Log::Parts& log) {
+  return !log.active().transaction_index().file().opened() && log.producers.state().first_open_transaction();
+}
+
+bool Log::ready_for_append() const {
+  if (!parts_->state.running() || parts_->unmade) return true;
+  return parts_->active().ready_for_append() && !needs_transaction_index(*parts_);
+}
+void Log::look_at_end() {
+  if (!parts_->state.running() || parts_->unmade) return;
+  Segment& active = parts_->active();
+  (void)active.look_at_end();  // an error is the append's to find
+  if (needs_transaction_index(*parts_))
+    (void)active.transaction_index().file().open(active.path(kTransactionIndexSuffix));
+}
+
+Result<FileSlice, proto::ErrorCode> Log::read(int64_t offset, uint32_t max_bytes, const LogPosition& upper,
+                                              bool first_batch_whole, bool needed) {
+  LogReader reader(*parts_);
+  Result<FileSlice, proto::ErrorCode> slice = reader.read(offset, max_bytes, upper, first_batch_whole, needed);
+  if (!slice) return slice;
+  const bool may_skip =
+      slice->length > 0 ? slice->first_batch_offset != offset : first_batch_whole && offset < upper.offset;
+  if (may_skip && needs_order_check(*parts_, offset)) {
+    if (const Status order = check_order_around(*parts_, offset); !order) slice = reader.unreadable(order.error());
+  }
+  return slice;
+}
+
+std::optional<LogPosition> Log::position_of(int64_t offset) { return LogReader(*parts_).position_of(offset); }
+
+uint64_t Log::bytes_between(const LogPosition& from, const LogPosition& to) const {
+  return parts_->segments.bytes_between(from, to);
+}
+
+int64_t Log::log_start_offset() const { return parts_->offsets.start(); }
+int64_t Log::local_log_start_offset() const { return parts_->local_start(); }
+int64_t Log::next_offset() const { return parts_->offsets.next(); }
+const LogPosition& Log::written_end() const { return parts_->offsets.written_end(); }
+
+// The batch shares its entry with the unwritten batches before it, so it waits only if all of them do.
+void Log::gather_commit(const AppendResult& batch) {
+  int64_t& until = parts_->sync.journal().gathered_until;
+  if (!batch.duplicate && batch.base_offset <= std::max(until, written_end().offset)) until = batch.last_offset + 1;
+}
+
+const LogPosition& Log::durable_end() const {
+  const SyncState& sync = parts_->sync;
+  return sync.journal().durable.offset > sync.end().offset ? sync.journal().durable : sync.end();
+}
+const LogPosition& Log::synced_end() const { return parts_->sync.end(); }
+uint64_t Log::size_bytes() const { return parts_->segments.size_bytes(); }
+bool Log::failed() const { return parts_->state.failed(); }
+std::optional<SysError> Log::refusal() const {
+  if (parts_->state.failed()) return parts_->state.failure();
+  return parts_->state.suspension();
+}
+bool Log::offline() const { return parts_->state.offline(); }
+bool Log::unopened() const { return parts_->state.unopened(); }
+int64_t Log::recovery_point() const { return parts_->sync.recovery_point(); }
+
+Result<std::optional<TimestampSearch>, proto::ErrorCode> Log::search_timestamp(int64_t timestamp,
+                                                                               const LogPosition& upper,
+                                                                               int64_t searched_to) {
+  if (parts_->truncation) return std::unexpected(proto::ErrorCode::kKafkaStorageError);
+  return LogReader(*parts_).search_timestamp(timestamp, upper, searched_to);
+}
+
+Result<std::optional<TimestampSearch>, proto::ErrorCode> Log::search_max_timestamp(
+    const LogPosition& upper) {
+  if (parts_->truncation) return std::unexpected(proto::ErrorCode::kKafkaStorageError);
+  return LogReader(*parts_).search_max_timestamp(upper);
+}
+
+std::optional<LogPosition> Log::first_unstable(int64_t high_watermark) {
+  return LogReader(*parts_).first_unstable(high_watermark);
+}
+
+// After this error, has_uncertain_transactions() keeps the readers away until the repair ends or is given up.
+static Result<std::vector<AbortedTransaction>, proto::ErrorCode> find_aborts(
+    Log::Parts& log, LoadFindings& findings, int64_t offset, const FileSlice& slice, std::optional<int64_t> upper) {
+  auto aborted = LogReader(log).aborted_transactions(offset, slice, upper);
+  if (!std::exchange(log.may_lack_aborts, false)) return aborted;
+  findings.skipped_damage = true;
+  return std::unexpected(proto::ErrorCode::kKafkaStorageError);
+}
+
+Result<std::vector<AbortedTransaction>, proto::ErrorCode> Log::aborted_transactions(
+    int64_t offset, const FileSlice& slice) {
+  return find_aborts(*parts_, findings_, offset, slice, std::nullopt);
+}
+
+Result<std::vector<AbortedTransaction>, proto::ErrorCode> Log::aborted_transactions(int64_t offset, int64_t upper) {
+  if (parts_->truncation || parts_->state.offline()) return std::unexpected(proto::ErrorCode::kKafkaStorageError);
+  FileSlice first;
+  first.segment_base = parts_->segments.holding(offset).base_offset();
+  return find_aborts(*parts_, findings_, offset, first, upper);
+}
+
+size_t Log::producer_count() const { return parts_->producers.state().size(); }
+
+bool Log::expire_producers(int64_t now_ms, int64_t& cursor, WorkStep& step) {
+  if (!parts_->state.running() || !parts_->producers.loaded()) return true;
+  ProducerTable& table = parts_->producers.table_at(*parts_, now_ms);
+  return table.expire_some(now_ms, parts_->config.producer_id_expiration_ms, cursor, step);
+}
+
+int64_t Log::evict_producers(int64_t cutoff_ms, size_t& quota) {
+  if (parts_->truncation || !parts_->producers.loaded() || producer_count() == 0) return INT64_MAX;
+  return parts_->producers.table_at(*parts_, parts_->storage.loop.wall_ms()).evict(cutoff_ms, quota);
+}
+
+void Log::pause_producers(bool paused) {
+  Parts& log = *parts_;
+  if (log.producers_paused == paused) return;
+  log.producers_paused = paused;
+  if (log.producers.loaded() && !log.truncation) log.producers.table_at(log, log.storage.loop.wall_ms());
+}
+
+void Log::sample_idle_offset() {
+  Parts& log = *parts_;
+  if (log.state.running() && !log.truncation && !log.producers_paused) log.producers.sample_idle_offset(log);
+}
+
+int64_t Log::idle_offset() const { return parts_->producers.idle_offset(); }
+
+static ActiveProducer describe_producer(int64_t id, const ProducerEntry& entry) {
+  int32_t last_sequence = entry.empty() ? proto::kNoSequence : entry.last().last_sequence;
+  return {id, entry.epoch, last_sequence, entry.last_timestamp, entry.coordinator_epoch,
+          entry.transaction_first_offset};
+}
+
+const ProducerMap& Log::producers() const { return parts_->producers.state().map(); }
+
+std::vector<ActiveProducer> Log::producers_in_transaction() const {
+  std::vector<ActiveProducer> open;
+  if (!parts_->producers.state().first_open_transaction()) return open;
+  parts_->producers.state().for_each([&](int64_t id, const ProducerEntry& entry) {
+    if (entry.transaction_first_offset >= 0) open.push_back(describe_producer(id, entry));
+  });
+  return open;
+}
+
+std::optional<ActiveProducer> Log::find_producer(int64_t producer_id) const {
+  const std::optional<ProducerEntry> entry = parts_->producers.state().find(producer_id);
+  if (!entry) return std::nullopt;
+  return describe_producer(producer_id, *entry);
+}
+
+TransactionStanding Log::transaction_standing(int64_t producer_id, int16_t epoch) const {
+  const std::optional<ProducerEntry> entry = parts_->producers.state().find(producer_id);
+  if (!entry) return TransactionStanding::kUnknown;
+  if (epoch < entry->epoch) return TransactionStanding::kStaleEpoch;
+  bool ongoing = entry->transaction_first_offset >= 0 && epoch == entry->epoch;
+  return ongoing ? TransactionStanding::kOngoing : TransactionStanding::kUnknown;
+}
+
+void Log::begin_leader_epoch(int32_t leader_epoch) {
+  parts_->epochs.lead(leader_epoch, parts_->offsets.next());
+}
+
+EpochEnd Log::end_of_epoch(int32_t leader_epoch) const {
+  return parts_->epochs.history().end_of(leader_epoch, parts_->offsets.next());
+}
+
+int32_t Log::epoch_of(int64_t offset) const { return parts_->epochs.history().epoch_of(offset); }
+const std::vector<LeaderEpochEntry>& Log::leader_epochs() const { return parts_->epochs.history().entries(); }
+
+void Log::set_config(const LogConfig& config) {
+  if (parts_->config == config) return;
+  const bool starts_tiering = config.remote_topic && !parts_->config.remote_topic;
+  parts_->config = config;
+  parts_->expired_end = 0;
+  if (!config.remote_storage) parts_->remote_end = -1;
+  if (!parts_->state.running()) return;
+  if (starts_tiering) record_start_of_tiering(*parts_);
+  // How much may stay unsynced, and for how long, is judged anew at this turn's end.
+  parts_->storage.loop.timers().cancel(parts_->sync.flush_timer());
+  parts_->storage.appends->mark_dirty(*parts_);
+}
+
+int Log::apply_retention(int64_t now_ms, int64_t high_watermark) {
+  if (parts_->state.frozen()) return 1;
+  if (directory_was_removed(*parts_)) parts_->fail({ENOENT});
+  const int steps = parts_->retention.apply(*parts_, findings_.gaps, now_ms, high_watermark);
+  forget_deleted_damage();
+  return steps;
+}
+
+void Log::look_at_retention(int64_t now_ms, int64_t high_watermark) {
+  if (parts_->state.frozen()) return;
+  (void)directory_was_removed(*parts_);
+  parts_->retention.prefetch(*parts_, findings_.gaps, now_ms, high_watermark);
+}
+
+void Log::set_log_start_offset(int64_t offset) {
+  parts_->set_log_start_offset(offset);
+  forget_deleted_damage();
+}
+
+void Log::set_remote_end(int64_t offset) {
+  if (!parts_->truncation) parts_->remote_end = offset;
+}
+int64_t Log::remote_end() const { return parts_->remote_end; }
+int64_t Log::expired_end() const { return parts_->expired_end; }
+
+int64_t Log::clean_end() const { return parts_->compaction.clean_end(); }
+void Log::set_clean_end(int64_t offset) { parts_->compaction.set_clean_end(offset); }
+
+Status Log::visit_batches(int64_t from_offset, void* visitor, VisitBatch visit) {
+  return LogReader(*parts_).visit_batches(from_offset, visitor, visit);
+}
+
+void Log::request_sync() {
+  parts_->storage.syncs->want_durable(*parts_);
+  parts_->storage.syncs->start();
+}
+
+void Log::request_syncs(std::span<Log* const> logs) {
+  for (Log* log : logs) log->parts_->storage.syncs->want(*log->parts_, log->parts_->offsets.written_end().offset);
+  if (!logs.empty()) logs.front()->parts_->storage.syncs->start();
+}
+
+void Log::keep_open() { parts_->segments.keep_open(); }
+
+Status Log::write_queued() { return parts_->storage.appends->write(*parts_); }
+Status Log::close() { return parts_->close(); }
+
+const std::string& Log::directory() const { return *parts_->directory; }
+bool Log::has_files() const { return !parts_->unmade; }
+LogDir* Log::home() const { return parts_->log_dir(); }
+void Log::fail(SysError error) { parts_->fail(error); }
+void Log::suspend(SysError error) {
+  if (parts_->state.running() && !parts_->state.paused(parts_->storage.loop.now_ns())) parts_->suspend(error);
+}
+void Log::resume() { parts_->state.resume(); }
+
+void Log::take_over_from(Log& old) {
+  Parts& before = *old.parts_;
+  if (before.sync.mark()) before.sync.directory()->marks->set(*before.sync.mark(), parts_->sync.end().offset);
+  parts_->set_mark();
+  if (parts_->sync.directory()->marks) parts_->sync.directory()->marks->flush();
+}
+
+void Log::note_failed_sync() {
+  if (parts_->sync.directory()->marks) parts_->sync.directory()->marks->note_failed_sync();
+}
+
+bool Log::sync_has_failed() const {
+  const DirectorySync* within = parts_->sync.directory();
+  if (within == nullptr || !within->marks || within->marks->sync_failed()) return true;
+  const UnsyncedFiles& unsynced = parts_->storage.files->unsynced();
+  return unsynced.failure_of(*parts_->directory) < 0 || unsynced.failure_of(within->path) < 0;
+}
+
+bool Log::syncing() const { return parts_->sync.in_flight(); }
+
+int64_t Log::file_delete_delay_ms() const { return parts_->config.file_delete_delay_ms; }
+Uuid Log::topic_id() const { return parts_->topic_id; }
+
+}  // namespace pelton::storage

@@ -1,0 +1,5 @@
+sources = files(
+  'log.cc',
+  'log_lifetime.cc',
+  'shard_storage.cc',
+)

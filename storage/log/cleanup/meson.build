@@ -1,0 +1,5 @@
+sources = files(
+  'log_compaction.cc',
+  'log_swap.cc',
+  'retention.cc',
+)

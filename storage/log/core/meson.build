@@ -1,0 +1,4 @@
+sources = files(
+  'log_findings.cc',
+  'segment_list.cc',
+)

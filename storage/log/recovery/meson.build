@@ -1,0 +1,5 @@
+sources = files(
+  'loaded_log.cc',
+  'log_inspection.cc',
+  'recovery.cc',
+)

@@ -1,0 +1,840 @@
+#include "storage/log/recovery/recovery.h"
+
+#include <algorithm>
+#include <limits>
+
+#include <fmt/format.h>
+
+#include "reactor/base/log.h"
+#include "storage/file/lookup_files.h"
+#include "storage/format/checkpoint.h"
+#include "storage/format/own_files.h"
+#include "storage/format/tier_marker.h"
+#include "storage/journal/journal_replay.h"
+#include "storage/log/files/partition_files.h"
+#include "storage/log/files/remote_join.h"
+#include "storage/log/files/resume_point_file.h"
+#include "storage/log/recovery/log_inspection.h"
+#include "storage/log/replay/segment_scan.h"
+#include "storage/log/replay/transaction_check.h"
+#include "storage/log/write/log_deletion.h"
+#include "storage/producer/producer_snapshot.h"
+#include "storage/segment/damage_survey.h"
+#include "storage/segment/kept_files.h"
+#include "storage/segment/segment_rewrite.h"
+
+namespace pelton::storage {
+namespace {
+
+using Loaded = Result<void, std::string>;
+
+// Returns "t:0" for the directory "/data/t-0".
+std::string partition_argument(const std::string& directory) {
+  std::string name = directory.substr(directory.rfind('/') + 1);
+  if (const size_t dash = name.rfind('-'); dash != std::string::npos) name[dash] = ':';
+  return name;
+}
+
+class Loader {
+ public:
+  Loader(Log::Parts& parts, const LoadOptions& options) : parts_(parts), options_(options) {}
+
+  Loaded run() {
+    accept_loss_ = !options_.after_truncation && parts_.files.exists(parts_.path(kAcceptLossMarker));
+    if (Loaded known = has_accepted_loss() ? await_remote_prefix() : Loaded(); !known) return known;
+    // A later load with tiering on then finds the remote records.
+    if (accept_loss_ && parts_.config.remote_topic && !parts_.config.remote_system) {
+      if (Status asked = request_remote_prefix(parts_.files, *parts_.directory); !asked) return failed(asked.error());
+    }
+    if (Loaded replayed = finish_replay(); !replayed) return replayed;
+    if (Status joined = has_reply_ ? join_remote() : Status(); !joined) return failed(joined.error());
+    if (Loaded opened = open_segments(); !opened) return opened;
+    if (Loaded read = load_epochs(); !read) return read;
+    if (Status read = load_tier_marker(); !read) return failed(read.error());
+    include_replays();
+    find_resume_point();
+    if (is_too_long()) return failed({E2BIG});
+    const InspectionRequest request{.load = options_,
+                                    .epochs_missing = epochs_missing_,
+                                    .accept_loss = accept_loss_,
+                                    .remote_end = remote_end_,
+                                    .resume = resume_ && !options_.clean ? &*resume_ : nullptr};
+    Result<Inspection> found = inspect_log(parts_, files_, request);
+    if (!found) return failed(found.error());
+    if (found->refusal && !accept_loss_) return refused(*found->refusal);
+    const bool replays_oldest = found->recover_from == 0U && !found->resumes;
+    if (Loaded known = replays_oldest ? check_start_snapshot() : Loaded(); !known) return known;
+    if (Status dropped = drop_unused_resume_point(*found); !dropped) return failed(dropped.error());
+    parts_.offsets.note_found_end(found->next_offset);
+    if (Status trimmed = remove_padding(*found); !trimmed) return failed(trimmed.error());
+    Loaded repaired = found->recover_from ? recover(*found) : rebuild_indexes(*found);
+    if (!repaired) return repaired;
+    if (Loaded marked = mark_gaps(found->gaps); !marked) return marked;
+    if (Status saved = renew_tier_marker(); !saved) return failed(saved.error());
+    if (Loaded settled = settle(); !settled) return settled;
+    if (Status ended = end_replays(); !ended) return failed(ended.error());
+    if (Status consumed = accept_loss_ ? consume_marker() : Status(); !consumed) return failed(consumed.error());
+    if (Status removed = remove_request(); !removed) return failed(removed.error());
+    if (Status saved = renew_resume_point(*found); !saved) return failed(saved.error());
+    if (Status noted = note_findings(*found); !noted) return failed(noted.error());
+    delete_leftovers();
+    for (auto& segment : parts_.segments) parts_.storage.descriptors->close(*segment);
+    return {};
+  }
+
+ private:
+  std::unexpected<std::string> failed(SysError error) const {
+    if (error.code == EBADMSG) return refused(*parts_.directory + ": a segment holds bytes that are not valid batches");
+    parts_.state.note_load_error(error);
+    if (error.code == ENODATA) return std::unexpected(*parts_.directory + ": its newest batches cannot be read (EIO)");
+    return std::unexpected(sentence(*parts_.directory, error));
+  }
+
+  std::unexpected<std::string> refused(const std::string& reason) const {
+    parts_.state.note_load_error({EBADMSG});
+    const char* changes = files_.finished_swap ? "Only an interrupted compaction was finished" : "No file was modified";
+    // `pelton-cli log repair` does not repair the metadata log.
+    if (parts_.directory->ends_with("/__cluster_metadata-0")) {
+      return std::unexpected(fmt::format(
+          "{}. {}. Restore the metadata log from a copy. To continue without all metadata changes from the damage on, "
+          "create the empty file {}; the removed bytes are then kept in files named *{}",
+          reason, changes, parts_.path(kAcceptLossMarker), kCutSuffix));
+    }
+    return std::unexpected(fmt::format(
+        "{}. {}. Put readable files in place, for example from a copy, or stop the broker and run 'pelton-cli log "
+        "repair {}' to see what a repair would drop. To continue without these records and all later ones of this "
+        "partition, create the empty file {}; the removed bytes are then kept in files named *{}{}",
+        reason, changes, *parts_.directory, parts_.path(kAcceptLossMarker), kCutSuffix,
+        parts_.config.remote_storage ? ". Both ways keep the records in the object store" : ""));
+  }
+
+  std::unexpected<std::string> refused_swap(const std::string& damage) const {
+    parts_.state.note_load_error({EBADMSG});
+    return std::unexpected(fmt::format(
+        "cannot finish an interrupted compaction, because {}. No segment was modified. Put an intact copy of that file "
+        "in place, or move all *{} files out of the directory to continue with the segments that remain. Records of "
+        "segments that the compaction had already deleted are then missing",
+        damage, kSwapSuffix));
+  }
+
+  std::unique_ptr<Segment> make_segment(int64_t base_offset) {
+    auto segment = std::make_unique<Segment>(*parts_.storage.descriptors, *parts_.storage.index_blocks,
+                                             parts_.directory, base_offset);
+    segment->set_index_interval(parts_.config.index_interval_bytes);
+    return segment;
+  }
+
+  bool may_join_remote() const { return parts_.config.remote_storage && !options_.after_truncation; }
+
+  bool has_accepted_loss() const {
+    return may_join_remote() && (accept_loss_ || parts_.files.exists(parts_.path(kPrefixRequest)) ||
+                                 (parts_.config.replicated && parts_.files.exists(parts_.path(kAdoptMarker))));
+  }
+
+  bool is_known_to_be_empty(int64_t start) const {
+    const auto marker = read_tier_marker(parts_.files, *parts_.directory);
+    if (!marker || (*marker && (*marker)->local_start_offset > start)) return false;
+    return remembers_its_records(parts_.files, directory_part(*parts_.directory));
+  }
+
+  // Returns whether a single node has lost all that it knew about the remote records, and nothing refuses the load.
+  bool has_lost_remote_history() const {
+    if (!may_join_remote() || parts_.config.replicated || has_reply_) return false;
+    const int64_t start = std::max<int64_t>(options_.log_start_offset, 0);
+    if (files_.segments.empty()) return options_.durable_offset <= start && !is_known_to_be_empty(start);
+    if (files_.has_tier_marker || files_.segments.front().base_offset <= start) return false;
+    const auto text = read_file(parts_.files, parts_.path(kLeaderEpochCheckpoint), kMaxCheckpointBytes);
+    const auto entries = parse_leader_epochs(text.value_or(""));
+    return !entries || entries->empty();
+  }
+
+  Loaded await_remote_prefix() {
+    if (Status asked = request_remote_prefix(parts_.files, *parts_.directory); !asked) return failed(asked.error());
+    const Result<bool> replied = read_prefix_reply(parts_.files, *parts_.directory, prefix_);
+    if (!replied) return failed(replied.error());
+    has_reply_ = *replied;
+    if (has_reply_) return {};
+    parts_.state.note_load_error({ECANCELED});
+    return std::unexpected(
+        "it waits for the list of its remote segments, so that it keeps their records. It comes online by itself once "
+        "__remote_log_metadata and the object store can be read");
+  }
+
+  Status join_remote() {
+    if (Status dropped = invalidate_resume_point(parts_.files, *parts_.directory); !dropped) return dropped;
+    const int64_t start = std::max<int64_t>(options_.log_start_offset, 0);
+    return join_remote_prefix(parts_.files, *parts_.directory, prefix_,
+                              {start, offset_after_loss(start), parts_.config.replicated});
+  }
+
+  // A repair that does not know the topic leaves a request in any log. It stays while the broker has tiering off.
+  Status remove_request() {
+    const bool done = has_reply_ || (files_.has_prefix_request && !parts_.config.remote_topic);
+    return done ? remove_prefix_request(parts_.files, *parts_.directory) : Status();
+  }
+
+  Loaded finish_replay() {
+    if (parts_.home == nullptr || !parts_.home->unfinished_replay) return {};
+    auto end = parts_.home->unfinished_replay->finish(parts_.files, *parts_.directory, parts_.topic_id, accept_loss_);
+    if (!end) {
+      parts_.state.note_load_error(end.error().cause);
+      return std::unexpected(end.error().text);
+    }
+    if (*end > 0) options_.clean = false;
+    // The entries are used up, so this load cannot be left to a later one.
+    if (*end > 0) options_.max_scan_bytes = UINT64_MAX;
+    options_.durable_offset = std::max(options_.durable_offset, *end);
+    return {};
+  }
+
+  Loaded open_segments() {
+    Result<PartitionFiles> found = collect_partition_files(parts_.files, *parts_.directory);
+    if (!found) return failed(found.error());
+    if (found->damaged_swap) return refused_swap(*found->damaged_swap);
+    files_ = std::move(*found);
+    // A tiered log syncs its directory before a deletion, so it cannot lose the name of its newest segment.
+    if (files_.segments.empty() && !files_.deleted.empty() && !files_.has_tier_marker) {
+      if (Loaded back = bring_back_last(); !back) return back;
+    }
+    if (Loaded known = has_lost_remote_history() ? await_remote_prefix() : Loaded(); !known) return known;
+    parts_.producers.note_found_snapshots(files_.snapshots);
+    for (const SegmentFiles& names : files_.segments) {
+      auto segment = make_segment(names.base_offset);
+      Result<FileFd> fd = segment->file();
+      if (!fd) return failed(fd.error());
+      Result<uint64_t> size = parts_.files.size(*fd);
+      if (!size) return failed(size.error());
+      if (*size > std::numeric_limits<int32_t>::max()) return failed({EFBIG});
+      segment->set_size(*size);
+      segment->set_name_durable();  // LogDir::settle() sees to it
+      parts_.segments.push_back(std::move(segment));
+    }
+    if (!parts_.segments.empty()) return {};
+    int64_t start = std::max<int64_t>(options_.log_start_offset, 0);
+    if (options_.durable_offset <= start) return start_empty(start);
+    std::string reason = fmt::format("{}: there are no segment files, although offsets {} to {} were on stable storage",
+                                     *parts_.directory, start, options_.durable_offset - 1);
+    if (!accept_loss_) return refused(reason);
+    log_warn("{}; the log continues at offset {}", reason, offset_after_loss(start));
+    return start_empty(offset_after_loss(start));
+  }
+
+  // A replica must not skip lost offsets: it would never fetch them again, and its followers could not reach its end.
+  // Leader epochs reveal the shorter log to followers and consumers, as after an unclean election.
+  int64_t offset_after_loss(int64_t end) const {
+    return parts_.config.replicated ? end : std::max(end, options_.durable_offset);
+  }
+
+  // Everything was deleted, and the name of the empty segment behind it is lost: the last one says where the log
+  // ends.
+  Loaded bring_back_last() {
+    int64_t base = files_.deleted.back();
+    std::string name = parts_.path(segment_file_name(base, kLogSuffix));
+    if (Status renamed = parts_.files.rename(name + kDeletedSuffix, name); !renamed) return failed(renamed.error());
+    files_.deleted.pop_back();
+    files_.segments.push_back({base, false, false});
+    return {};
+  }
+
+  // When their names are on stable storage; those that tell of a gap stay as long as it is there.
+  void delete_leftovers() {
+    std::vector<std::string> doomed;
+    for (int64_t base : files_.deleted) {
+      // This load may have skipped the gap, but a later one can start from an older recovery point.
+      const bool may_explain_gap = base > oldest_base() && base < parts_.active().base_offset();
+      if (may_explain_gap && !parts_.config.compact_policy) continue;
+      doomed.push_back(parts_.path(segment_file_name(base, kLogSuffix)) + kDeletedSuffix);
+    }
+    if (options_.leftovers != nullptr) {
+      *options_.leftovers = std::move(doomed);
+    } else {
+      parts_.storage.deletions->delete_files(std::move(doomed), 0, parts_.sync.directory());
+    }
+  }
+
+  Loaded start_empty(int64_t offset) {
+    auto segment = make_segment(offset);
+    // Indexes may be left from a segment of this name that was removed.
+    if (Status removed = remove_indexes(*segment); !removed) return failed(removed.error());
+    if (Status created = segment->create(); !created) return failed(created.error());
+    parts_.segments.push_back(std::move(segment));
+    return {};
+  }
+
+  // A partition that has records has leader epochs, and Apache Kafka and we write them: a missing or
+  // damaged file is made again from the batches.
+  Loaded load_epochs() {
+    std::string path = parts_.path(kLeaderEpochCheckpoint);
+    Result<std::string> text = read_file(parts_.files, path, kMaxCheckpointBytes);
+    if (!text && text.error().code != ENOENT && text.error().code != EFBIG) {
+      parts_.state.note_load_error(text.error());
+      return std::unexpected(sentence(path, text.error()));
+    }
+    std::optional<std::vector<LeaderEpochEntry>> entries;
+    if (text) entries = parse_leader_epochs(*text);
+    if (entries) parts_.epochs.load(*entries);
+    listed_epoch_ = parts_.epochs.history().latest();
+    bool has_records = parts_.segments.size() > 1 || parts_.active().size() > 0;
+    epochs_missing_ = !entries && has_records;
+    if (text && !entries) {
+      newer_epochs_ = parse_number<int32_t>(std::string_view(*text).substr(0, text->find('\n'))).value_or(0) > 0;
+    }
+    return {};
+  }
+
+  // Finds the log start of a tiered log, and the epochs before its oldest segment. A start that is too low only brings
+  // deleted records back, but one that is too high makes the leader delete remote segments.
+  Status load_tier_marker() {
+    if (!files_.has_tier_marker && !parts_.config.remote_topic) return {};
+    Result<std::optional<TierMarker>> stored = read_tier_marker(parts_.files, *parts_.directory);
+    if (!stored) return std::unexpected(stored.error());
+    tier_ = stored->value_or(TierMarker());
+    // Apache Kafka deletes uploaded segments without updating the marker.
+    if (parts_.home != nullptr && parts_.home->inherited) {
+      remote_end_ = INT64_MAX;
+    } else if (*stored || files_.has_tier_guard) {
+      remote_end_ = tier_->local_start_offset;
+    }
+    int64_t& start = options_.log_start_offset;
+    const LeaderEpochs& listed = parts_.epochs.history();
+    if (!*stored) {
+      // Apache Kafka has tiered the log, or nothing has yet. Both keep the leader epochs from the log start on.
+      if (!listed.entries().empty()) tier_->log_start_offset = listed.entries().front().start_offset;
+    } else if (!files_.has_tier_guard && !options_.after_truncation && start > tier_->log_start_offset) {
+      distrusted_start_ = std::exchange(start, tier_->log_start_offset);
+    }
+    start = tier_->log_start_offset = std::max(start, std::min(tier_->log_start_offset, oldest_base()));
+    tier_->update(listed, oldest_base());
+    tier_outdated_ = *stored ? !files_.has_tier_guard || (*stored)->epochs.latest() < tier_->epochs.latest()
+                             : start < oldest_base();
+    return {};
+  }
+
+  // A recovery of the oldest segment needs the transactions that began in the object store (start_snapshots.h).
+  Loaded check_start_snapshot() {
+    if (!tier_ || options_.log_start_offset >= oldest_base()) return {};
+    const std::string path = parts_.path(segment_file_name(oldest_base(), kSnapshotSuffix));
+    const Result<std::string> text = read_file(parts_.files, path, kMaxSnapshotBytes);
+    if (!text) return text.error().code == ENOENT ? Loaded() : failed(text.error());
+    if (accept_loss_ || is_producer_snapshot(as_bytes(*text))) return {};
+    parts_.state.note_load_error({EBADMSG});
+    return std::unexpected(fmt::format(
+        "{} is damaged, and the earlier segments are only in the object store. Put a copy in place, or create the "
+        "empty file {} to take the store's. Without it, transactions that were open at offset {} may appear committed",
+        path, parts_.path(kAcceptLossMarker), oldest_base()));
+  }
+
+  Status renew_tier_marker() {
+    if (distrusted_start_ && parts_.home != nullptr) {
+      log_warn("{}: {} is missing, so a release without tiered storage may have raised the log start to {}. The log "
+               "starts at offset {} again and keeps its remote segments; repeat any DeleteRecords request",
+               *parts_.directory, kTierGuard, *distrusted_start_, options_.log_start_offset);
+      parts_.home->lower_checkpoints(directory_name(), {INT64_MAX, options_.log_start_offset, INT64_MAX});
+      if (Status lowered = parts_.home->sync_checkpoints(); !lowered) return lowered;
+    }
+    if (!tier_outdated_) return {};
+    tier_->local_start_offset = oldest_base();
+    return save_tier_marker(parts_.files, *parts_.directory, *tier_);
+  }
+
+  // Recovery may have rebuilt the epochs from the local batches alone.
+  void restore_remote_epochs() {
+    const LeaderEpochs all = tier_->followed_by(parts_.epochs.history(), oldest_base());
+    if (all.entries() != parts_.epochs.history().entries()) parts_.epochs.rewrite().load(all.entries());
+  }
+
+  std::string directory_name() const { return parts_.directory->substr(parts_.directory->rfind('/') + 1); }
+
+  Status remove_padding(const Inspection& found) {
+    for (const auto& [index, size] : found.padded) {
+      Segment& segment = parts_.segments[index];
+      log_warn("{}: removing {} bytes of zero padding from position {}; no record is affected",
+               segment.path(kLogSuffix), segment.size() - size, size);
+      if (Status cut = segment.truncate(size); !cut) return cut;
+    }
+    return {};
+  }
+
+  Loaded rebuild_indexes(const Inspection& found) {
+    for (size_t index : found.reindex) {
+      Segment& segment = parts_.segments[index];
+      Status rebuilt = scan_segment(parts_, segment, ScanFor::kIndexes);
+      if (rebuilt) rebuilt = segment.finish();
+      if (!rebuilt) return failed(rebuilt.error());
+      log_warn("Rebuilt the indexes of {}, which were missing or damaged", segment.path(kLogSuffix));
+    }
+    return {};
+  }
+
+  Loaded recover(const Inspection& found) {
+    size_t first = *found.recover_from;
+    int64_t first_base = parts_.segments[first].base_offset();
+    save_gap_epochs(found.gaps);
+    // The state before the first batch that is scanned.
+    const int64_t start = std::min(std::max(options_.log_start_offset, oldest_base()), first_base);
+    if (found.resumes) {
+      parts_.epochs.rewrite().load(resume_->epochs);
+      parts_.offsets.reset(start, {resume_->offset, first_base, resume_->position});
+      parts_.producers.restore(parts_, resume_->producer_snapshot);
+    } else {
+      if (Loaded epochs = find_old_epochs(first); !epochs) return epochs;
+      parts_.epochs.rewrite().truncate_from_end(first_base);
+      parts_.offsets.reset(start, {first_base, first_base, 0});
+      // This reads batches that the inspection has not seen, so it comes before the other repairs.
+      if (Status loaded = parts_.producers.load(parts_); !loaded) return failed(loaded.error());
+    }
+    if (Loaded rebuilt = rebuild_indexes(found); !rebuilt) return rebuilt;
+    if (Status kept = keep_newer_files(first); !kept) return failed(kept.error());
+    if (Status done = found.cut ? cut_log(*found.cut, found.next_offset) : Status(); !done) {
+      return failed(done.error());
+    }
+    parts_.offsets.note_found_end(found.next_offset);
+    if (found.refusal) {
+      if (Loaded skipped = skip_lost_offsets(*found.refusal); !skipped) return skipped;
+    }
+    if (Loaded marked = mark_skipped_damage(first); !marked) return marked;
+    const ResumePoint* from = found.resumes ? &*resume_ : nullptr;
+    if (Status scanned = scan_from(first, from); !scanned) return failed(scanned.error());
+    note_aborts(first);
+    return finish_from(first);
+  }
+
+  void include_replays() {
+    if (options_.after_truncation) files_.replays.clear();
+    const auto first = std::ranges::lower_bound(files_.replays, oldest_base());
+    if (first == files_.replays.end()) return;
+    options_.clean = false;
+    options_.recovery_point = std::min(options_.recovery_point, *first);
+  }
+
+  // A clean load only needs to know where the point is.
+  void find_resume_point() {
+    const bool trusts_files = options_.at_startup && !options_.sync_failed && !accept_loss_ && files_.replays.empty();
+    if (files_.has_resume_point && trusts_files) resume_ = read_resume_point(parts_);
+    if (!resume_ || options_.clean) return;
+    if (!describes_files(*resume_, parts_)) return resume_.reset();
+    options_.recovery_point = std::max(options_.recovery_point, resume_->segment_base);
+    options_.durable_offset = std::max(options_.durable_offset, resume_->offset);
+  }
+
+  // Returns what a recovery from `recovery_point` has to read.
+  uint64_t bytes_to_scan(int64_t recovery_point) const {
+    LogPosition from{.segment_base = parts_.segments.holding(recovery_point).base_offset()};
+    if (resume_ && resume_->segment_base >= from.segment_base) from = {0, resume_->segment_base, resume_->position};
+    uint64_t bytes = 0;
+    for (size_t i = parts_.segments.index_of(from.segment_base); i < parts_.segments.size(); ++i) {
+      bytes += parts_.segments[i].size();
+    }
+    return bytes - std::min(bytes, from.position);
+  }
+
+  // A load that has used up a marker or a reply is not repeated.
+  bool is_too_long() const {
+    if (options_.max_scan_bytes == UINT64_MAX || options_.clean || accept_loss_ || has_reply_) return false;
+    return bytes_to_scan(options_.recovery_point) > options_.max_scan_bytes;
+  }
+
+  // A recovery may change the segments that it reads from their beginning.
+  Status drop_unused_resume_point(const Inspection& found) {
+    const bool precedes_scan =
+        resume_ && (!found.recover_from || resume_->segment_base < parts_.segments[*found.recover_from].base_offset());
+    if (!files_.has_resume_point || found.resumes || precedes_scan) return {};
+    resume_.reset();
+    return invalidate_resume_point(parts_.files, *parts_.directory);
+  }
+
+  // Without a new point, a second crash would repeat this recovery.
+  Status renew_resume_point(const Inspection& found) {
+    const int64_t unsynced = found.recover_from ? options_.recovery_point : parts_.offsets.next();
+    parts_.bytes_after_resume_point = bytes_to_scan(unsynced);
+    if (parts_.bytes_after_resume_point < parts_.config.resume_point_bytes || skipped_damage_) return {};
+    // A follower that has truncated should return quickly, and its next append drafts a point.
+    if (options_.after_truncation) return {};
+    return save_resume_point(parts_, unsynced);
+  }
+
+  // The scan that follows builds the producer state without the damaged batches.
+  Loaded mark_skipped_damage(size_t first) {
+    for (size_t i = first; i < parts_.segments.size(); ++i) {
+      const Segment& segment = parts_.segments[i];
+      if (segment.damage.empty()) continue;
+      skipped_damage_ = true;
+      if (std::erase(files_.replays, segment.base_offset()) > 0) continue;
+      Status marked = write_file_atomically(parts_.files, segment.path(kReplaySuffix), "");
+      if (!marked) return failed(marked.error());
+    }
+    // Appends must not depend on a damaged file.
+    return parts_.active().damage.empty() ? Loaded() : start_empty(parts_.offsets.next());
+  }
+
+  // The markers stay until the rebuilt files are durable.
+  Status end_replays() {
+    if (files_.replays.empty()) return {};
+    for (const SyncPath& path : parts_.storage.files->unsynced().take(*parts_.directory)) {
+      if (Status synced = sync_once(parts_.files, path); !synced) return synced;
+    }
+    for (const int64_t base : files_.replays) {
+      Status removed = parts_.files.unlink(parts_.path(segment_file_name(base, kReplaySuffix)));
+      if (!removed) return removed;
+    }
+    return {};
+  }
+
+  // Recovery is about to replace the snapshots and transaction indexes from this segment on.
+  Status keep_newer_files(size_t first) {
+    for (int64_t offset : parts_.producers.snapshots()) {
+      if (offset <= parts_.segments[first].base_offset()) continue;
+      std::string path = parts_.path(segment_file_name(offset, kSnapshotSuffix));
+      if (Status kept = keep_if_newer(parts_.files, path, kSnapshotVersion); !kept) return kept;
+    }
+    for (size_t i = first; i < parts_.segments.size(); ++i) {
+      std::string path = parts_.segments[i].path(kTransactionIndexSuffix);
+      if (Status kept = keep_if_newer(parts_.files, path, TransactionIndex::kVersion); !kept) return kept;
+    }
+    return {};
+  }
+
+  // Later segments go first, so that a load that fails in between leaves the damage to be found again.
+  Status cut_log(const LogCut& at, int64_t next_offset) {
+    Segment& segment = parts_.segments[at.segment];
+    std::string path = segment.path(kLogSuffix);
+    while (parts_.segments.size() > at.segment + 1) {
+      Segment& later = parts_.active();
+      std::string name = later.path(kLogSuffix);
+      log_warn("{} segment {} ({} bytes from offset {}), because the log is cut at offset {} in {}",
+               accept_loss_ ? "Setting aside" : "Deleting", name, later.size(), later.base_offset(), next_offset, path);
+      Status removed = accept_loss_ ? keep_segment(parts_.files, name) : parts_.files.unlink(name);
+      if (removed) removed = remove_indexes(later);
+      if (!removed) return removed;
+      parts_.segments.pop_back();
+    }
+    if (at.position >= segment.size()) return {};
+    if (Status kept = accept_loss_ ? keep_tail(parts_.files, segment, at.position) : Status(); !kept) return kept;
+    log_warn("Truncating {} at position {}: {} bytes from offset {} on are not valid batches. {}", path, at.position,
+             segment.size() - at.position, next_offset,
+             accept_loss_ ? fmt::format("They are kept in a file named *{}", kCutSuffix)
+                          : fmt::format("They lie above the recovery point {}", options_.durable_offset));
+    return segment.truncate(at.position);
+  }
+
+  Status remove_indexes(const Segment& segment) {
+    for (const char* suffix : {kOffsetIndexSuffix, kTimeIndexSuffix, kTransactionIndexSuffix}) {
+      Status removed = parts_.files.unlink(segment.path(suffix));
+      if (!removed && removed.error().code != ENOENT) return removed;
+    }
+    return {};
+  }
+
+  // A single node does not give acknowledged offsets to other records. The checkpoints and the consumers' committed
+  // offsets therefore stay true.
+  Loaded skip_lost_offsets(const std::string& reason) {
+    bool skips = offset_after_loss(parts_.offsets.next()) > parts_.offsets.next();
+    log_warn("Accepting a loss of records: {}. The log keeps the records before offset {} and continues at offset {}",
+             reason, parts_.offsets.next(), offset_after_loss(parts_.offsets.next()));
+    if (!skips) return {};
+    Result<FileFd> fd = parts_.active().file();
+    if (Status synced = fd ? parts_.files.sync(*fd) : std::unexpected(fd.error()); !synced) {
+      return failed(synced.error());
+    }
+    parts_.offsets.note_found_end(options_.durable_offset);
+    left_gap_ = true;
+    return start_empty(parts_.offsets.next());
+  }
+
+  // The marker counts for one load. After a gap it becomes the note that explains the gap to later loads.
+  Status consume_marker() {
+    std::string marker = parts_.path(kAcceptLossMarker);
+    Status done = parts_.files.sync_directory(*parts_.directory);
+    if (const int64_t end = parts_.offsets.next(); done && end < options_.durable_offset && parts_.home != nullptr) {
+      parts_.home->lower_checkpoints(directory_name(), {end, parts_.offsets.start(), end});
+      done = parts_.home->sync_checkpoints();
+    }
+    if (!done) return done;
+    done = left_gap_ ? parts_.files.rename(marker, parts_.active().path(kAcceptedGapSuffix))
+                     : parts_.files.unlink(marker);
+    if (!done) return done;
+    log_info("Removed {} after checking every batch of the partition", marker);
+    return parts_.files.sync_directory(*parts_.directory);
+  }
+
+  // An empty segment takes the place of missing oldest ones. The log start would otherwise rise, and followers would
+  // then delete their copies of those records.
+  Loaded mark_gaps(const std::vector<OffsetRange>& gaps) {
+    if (gaps.empty()) return {};
+    // A gap marker has to stay alone in its segment.
+    if (gaps.back().end > parts_.active().base_offset()) {
+      if (Status finished = parts_.active().finish(); !finished) return failed(finished.error());
+      if (Loaded created = start_empty(gaps.back().end); !created) return created;
+    }
+    if (gaps.front().begin < oldest_base()) {
+      if (Loaded created = start_empty(gaps.front().begin); !created) return created;
+      parts_.active().set_name_durable();  // Without the file, the next load finds the same gap.
+      parts_.segments.move_last_to_front();
+    }
+    log_error(
+        "{}: segments with offsets {} to {} are missing{}. They are copied from another replica if it has them, and "
+        "consumers wait while one may have them. Otherwise put the files back and restart the broker, or accept the "
+        "loss with 'pelton-cli partition accept-loss {}', or by creating the empty file {} before a restart",
+        *parts_.directory, gaps.front().begin, gaps.front().end - 1,
+        gaps.size() > 1 ? fmt::format(", and so are {} later ranges", gaps.size() - 1) : "",
+        partition_argument(*parts_.directory), parts_.path(segment_file_name(gaps.front().end, kAcceptedGapSuffix)));
+    return {};
+  }
+
+  // An adoption counts for one load, because the copy may be outdated at a later one.
+  Status note_findings(const Inspection& found) {
+    if (options_.findings == nullptr || !parts_.config.replicated) return {};
+    bool has_marker = parts_.files.exists(parts_.path(kAdoptMarker));
+    if (Status removed = has_marker ? parts_.files.unlink(parts_.path(kAdoptMarker)) : Status(); !removed) {
+      return removed;
+    }
+    // The checkpoint entry that explains these gaps does not outlast a crash. The next load repeats a failed write.
+    for (const int64_t base : found.after_compacted_gaps) {
+      (void)write_file_atomically(parts_.files, parts_.path(segment_file_name(base, kAcceptedGapSuffix)), "");
+    }
+    LoadFindings& findings = *options_.findings;
+    findings.gaps = found.gaps;
+    findings.gap_markers = found.gap_markers;
+    findings.skipped_damage = skipped_damage_ && has_transactional_producer(parts_.producers.state());
+    findings.damage.clear();
+    for (const auto& segment : parts_.segments) {
+      for (const DamagedSpan& span : segment->damage) {
+        if (span.end_offset <= std::max(span.first_offset, parts_.local_start())) continue;
+        findings.damage.push_back({span.first_offset, span.end_offset});
+      }
+    }
+    if (wrong_epoch_ && (findings.damage.empty() || findings.damage.back().end <= wrong_epoch_->begin)) {
+      findings.damage.push_back(*wrong_epoch_);
+    }
+    findings.unconfirmed_epoch_end = unconfirmed_epoch_end_;
+    if (!findings.damage.empty()) {
+      log_error("{} is damaged at offset {}. It is repaired from another replica if one has these records",
+                *parts_.directory, findings.damage.front().begin);
+    }
+    findings.adopted = findings.adopted || has_marker || accept_loss_;
+    // A recovery or a journal replay may have written to the segment.
+    if (parts_.config.compact_policy && options_.clean) {
+      findings.modified_ms = parts_.active().modified_ms().value_or(0);
+    }
+    return {};
+  }
+
+  // The transaction indexes that were made again are in the page cache only.
+  void note_aborts(size_t first) {
+    for (size_t i = first; i + 1 < parts_.segments.size() && !parts_.sync.has_unsynced_roll(); ++i) {
+      bool aborts = parts_.segments[i].transaction_index().file().entries() > 0;
+      if (aborts) parts_.sync.hold_recovery_point(parts_.segments[i].base_offset());
+    }
+  }
+
+  int64_t oldest_base() const { return parts_.segments[0].base_offset(); }
+
+  bool knows_epoch_of(const proto::BatchView& batch) const {
+    return batch.partition_leader_epoch() == parts_.epochs.history().epoch_of(batch.base_offset());
+  }
+
+  // Returns whether the loaded epochs are complete up to the segment at `first`.
+  Result<bool> epochs_reach(size_t first) {
+    Result<FileFd> fd = parts_.segments[first].file();
+    if (!fd) return std::unexpected(fd.error());
+    IntactHeaders front(parts_.files, *fd, parts_.segments[first].size(), parts_.segments[first].damage);
+    if (front.next() == ReadStep::kBatch) return knows_epoch_of(front->header());
+    // The segment is empty or torn, so the last batch before it decides.
+    while (first > 0 && parts_.segments[first - 1].size() == 0) --first;
+    return first == 0 ? false : knows_last_epoch_of(parts_.segments[first - 1]);
+  }
+
+  Result<bool> knows_last_epoch_of(Segment& segment) {
+    if (!segment.damage.empty()) return false;
+    Result<OffsetIndexEntry> indexed = segment.offset_index().last(segment.path(kOffsetIndexSuffix));
+    // Damaged indexes have not been rebuilt yet.
+    bool usable = indexed && indexed->position < segment.size() && segment.verify(*indexed).value_or(false);
+    Result<FileFd> fd = segment.file();
+    if (!fd) return std::unexpected(fd.error());
+    HeaderReader headers(parts_.files, *fd, usable ? indexed->position : 0, segment.size());
+    bool known = true;
+    ReadStep step = headers.next();
+    for (; step == ReadStep::kBatch; step = headers.next()) known = knows_epoch_of(headers.header());
+    if (step == ReadStep::kFailed) return std::unexpected(headers.error());
+    return known;
+  }
+
+  // A damaged header in a segment that the inspection has not read would corrupt the rebuilt epochs.
+  Status survey_if_suspect(size_t index) {
+    Segment& segment = parts_.segments[index];
+    const int64_t end = parts_.segments[index + 1].base_offset();
+    const LeaderEpochs& listed = parts_.epochs.history();
+    if (headers_look_intact(parts_.files, segment, segment.size(), end, listed).value_or(false)) return {};
+    DamageSurvey survey{.path = segment.path(kLogSuffix),
+                        .size = segment.size(),
+                        .limits = {segment.base_offset(), end, end},
+                        .epochs = listed,
+                        .epochs_may_lag = true};
+    if (files_.replays.empty()) survey.epoch_after = stored_epoch_of(parts_.files, parts_.segments[index + 1], end);
+    if (index > 0) {
+      survey.epoch_before = stored_epoch_of(parts_.files, parts_.segments[index - 1], segment.base_offset() - 1);
+    }
+    const Status surveyed = survey.step(parts_.files);
+    segment.damage = std::move(survey.spans);
+    return surveyed;
+  }
+
+  // Only the file has the epochs of missing segments, and a repair accepts no batch with another epoch.
+  void save_gap_epochs(const std::vector<OffsetRange>& gaps) {
+    const LeaderEpochs& listed = parts_.epochs.history();
+    for (const OffsetRange& gap : gaps) {
+      gap_epochs_.push_back({listed.epoch_of(gap.begin), gap.begin});
+      for (const LeaderEpochEntry& entry : listed.entries()) {
+        if (entry.start_offset > gap.begin && entry.start_offset < gap.end) gap_epochs_.push_back(entry);
+      }
+    }
+  }
+
+  void restore_gap_epochs_before(const Segment& segment) {
+    auto next = gap_epochs_.begin();
+    for (; next != gap_epochs_.end() && next->start_offset < segment.base_offset(); ++next) {
+      LeaderEpochs& epochs = parts_.epochs.rewrite();
+      if (next->epoch > epochs.latest()) epochs.assign(next->epoch, next->start_offset);
+    }
+    gap_epochs_.erase(gap_epochs_.begin(), next);
+  }
+
+  // Epochs that began before the scan starts come from the file. It may be older than the log (it is
+  // written without waiting for the disk): then they are looked up in the headers.
+  Loaded find_old_epochs(size_t first) {
+    // A scan of the whole log needs no entry. A wrong one below the first segment would hide all lower epochs.
+    Result<bool> known = first == 0 || epochs_missing_ ? false : epochs_reach(first);
+    if (!known && !(parts_.config.replicated && known.error().code == EIO)) return failed(known.error());
+    if (known.value_or(false)) return {};
+    for (size_t i = 0; i < first && parts_.config.replicated; ++i) {
+      if (Status surveyed = survey_if_suspect(i); !surveyed) return failed(surveyed.error());
+    }
+    parts_.epochs.load({});
+    for (size_t i = 0; i < first; ++i) {
+      restore_gap_epochs_before(parts_.segments[i]);
+      Status found = take_epochs_from_headers(parts_, parts_.segments[i]);
+      if (!found) return failed(found.error());
+    }
+    return {};
+  }
+
+  Status scan_from(size_t first, const ResumePoint* point) {
+    for (size_t i = first; i < parts_.segments.size(); ++i) {
+      Segment& segment = parts_.segments[i];
+      if (i > first) {
+        parts_.producers.state().set_end_offset(segment.base_offset());
+        if (Status wrote = parts_.producers.write_snapshot(parts_, segment.base_offset()); !wrote) return wrote;
+      }
+      restore_gap_epochs_before(segment);
+      Status scanned = scan_segment(parts_, segment, ScanFor::kEverything, std::exchange(point, nullptr));
+      if (!scanned) return scanned;
+    }
+    return {};
+  }
+
+  Loaded finish_from(size_t first) {
+    for (size_t i = first; i < parts_.segments.size(); ++i) {
+      Segment& segment = parts_.segments[i];
+      if (i + 1 < parts_.segments.size()) {
+        if (Status finished = segment.finish(); !finished) return failed(finished.error());
+      }
+      if (!options_.sync_failed) continue;
+      Status wrote = write_again(parts_.files, segment, options_.durable_offset);
+      if (wrote && i + 1 == parts_.segments.size()) wrote = set_size_again(segment);
+      if (!wrote) return failed(wrote.error());
+    }
+    return {};
+  }
+
+  // The rest of the state follows from the segments and the log's end.
+  // No later batch can reveal a raised epoch in the last one. If it is above the partition's, every leader would reject
+  // this replica, and an unclean election would take it for the most complete one.
+  void check_last_epoch() {
+    const int32_t epoch = parts_.epochs.history().latest();
+    if (epoch <= std::min(listed_epoch_, options_.max_leader_epoch)) return;
+    const std::optional<OffsetRange> last = last_batch_of_own_epoch(parts_);
+    if (!last) return;
+    const int32_t before = parts_.epochs.history().epoch_of(last->begin - 1);
+    if (epoch <= options_.max_leader_epoch) {
+      unconfirmed_epoch_end_ = last->end;
+    } else if (before <= options_.max_leader_epoch) {  // An adopted log can have higher epochs than its partition.
+      parts_.epochs.truncate_from_end(last->begin);
+      parts_.epochs.rewrite().assign(likely_epoch(epoch, std::max(before, 0), options_.max_leader_epoch), last->begin);
+      wrong_epoch_ = last;
+    }
+  }
+
+  Loaded settle() {
+    int64_t start = tier_ ? options_.log_start_offset : std::max(options_.log_start_offset, oldest_base());
+    if (start > parts_.offsets.next()) {
+      // Everything that is left was deleted by raising the log start. The snapshots go first: a start that finds no
+      // segments would believe them.
+      // A wrong number in the checkpoint looks the same, so the records are kept.
+      log_warn("{}: the log ends at offset {}, but {} gives {} as its start. It continues empty, and its records are "
+               "kept in files named *{}; delete those if the start is right",
+               *parts_.directory, parts_.offsets.next(), kLogStartOffsetCheckpoint, start, kCutSuffix);
+      parts_.producers.discard(parts_);
+      for (auto& segment : parts_.segments) {
+        std::string name = segment->path(kLogSuffix);
+        Status removed = segment->size() > 0 ? keep_segment(parts_.files, name) : parts_.files.unlink(name);
+        if (!removed) return failed(removed.error());
+        (void)remove_indexes(*segment);
+      }
+      parts_.segments.clear();
+      // The epochs of the offsets up to the start are unknown, and a wrong one would look like a diverged log.
+      parts_.epochs.rewrite().load({});
+      if (Loaded empty = start_empty(start); !empty) return empty;
+      parts_.offsets.note_found_end(start);
+    }
+    parts_.offsets.reset(start, {parts_.offsets.next(), parts_.active().base_offset(), parts_.active().size()});
+    parts_.sync.reset_end(parts_.offsets.written_end());
+    if (Status done = parts_.config.replicated ? correct_leader_epochs(parts_) : Status(); !done) {
+      return failed(done.error());
+    }
+    if (start < oldest_base()) restore_remote_epochs();
+    parts_.epochs.truncate_from_end(parts_.offsets.next());
+    if (parts_.config.replicated) check_last_epoch();
+    parts_.epochs.truncate_from_start(start);
+    if (!parts_.producers.loaded()) {
+      if (Status loaded = parts_.producers.load(parts_); !loaded) return failed(loaded.error());
+    }
+    if (newer_epochs_) {
+      if (Status kept = keep_newer(parts_.files, parts_.path(kLeaderEpochCheckpoint)); !kept) {
+        return failed(kept.error());
+      }
+    }
+    if (Status flushed = parts_.epochs.flush(parts_.files, *parts_.directory); !flushed) return failed(flushed.error());
+    parts_.draw_roll_jitter();
+    parts_.producers.limit_idle_offset(parts_.offsets.next());
+    parts_.producers.drop_stray_snapshots(parts_);
+    return {};
+  }
+
+  Log::Parts& parts_;
+  LoadOptions options_;
+  PartitionFiles files_;
+  std::optional<TierMarker> tier_;  // It is set for a tiered log.
+  std::optional<RemotePrefix> prefix_;
+  std::optional<ResumePoint> resume_;
+  bool has_reply_ = false;  // The broker has reported `prefix_`, which may be empty.
+  std::optional<int64_t> distrusted_start_;
+  std::vector<LeaderEpochEntry> gap_epochs_;
+  int64_t remote_end_ = 0;
+  bool tier_outdated_ = false;
+  bool epochs_missing_ = false;
+  bool newer_epochs_ = false;  // The leader epoch file has a version that Pelton does not know.
+  bool accept_loss_ = false;
+  bool left_gap_ = false;
+  bool skipped_damage_ = false;
+  int32_t listed_epoch_ = -1;  // This is the last epoch in leader-epoch-checkpoint.
+  int64_t unconfirmed_epoch_end_ = -1;
+  std::optional<OffsetRange> wrong_epoch_;
+};
+
+}  // namespace
+
+Loaded load_log_parts(Log::Parts& parts, const LoadOptions& options) {
+  return Loader(parts, options).run();
+}
+
+}  // namespace pelton::storage

@@ -1,0 +1,6 @@
+sources = files(
+  'log_producers.cc',
+  'segment_scan.cc',
+  'transaction_check.cc',
+  'transaction_replay.cc',
+)

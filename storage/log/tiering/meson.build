@@ -1,0 +1,3 @@
+sources = files(
+  'segment_upload.cc',
+)

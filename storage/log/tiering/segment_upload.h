@@ -1,0 +1,32 @@
+// What the upload of a closed segment to an object store needs (Log::prepare_upload).
+#pragma once
+
+#include <array>
+#include <cstdint>
+#include <memory>
+#include <vector>
+
+#include "storage/file/open_file.h"
+#include "storage/format/leader_epochs.h"
+#include "storage/log/core/log.h"
+
+namespace pelton::storage {
+
+// It does not refer to the log, and may outlive it.
+struct SegmentUpload {
+  static constexpr size_t kIndexes = 5;
+
+  ClosedSegment segment;
+  int64_t max_timestamp_ms = -1;         // For records without timestamps, it is the file's modification time.
+  std::vector<LeaderEpochEntry> epochs;  // The first one begins at the segment's base offset.
+  std::shared_ptr<OpenFile> file;
+  uint32_t file_crc = 0;  // It covers all bytes of the file, as they were verified.
+  // These are the offset index, time index, producer snapshot, leader epoch checkpoint and transaction index, in
+  // Apache Kafka's formats. The last is empty if the segment aborts no transaction.
+  std::array<std::vector<uint8_t>, kIndexes> indexes;
+};
+
+// Returns EBADMSG if the file no longer has the bytes that were verified. It blocks.
+Status check_uploaded_file(FileSystem& files, FileFd file, uint64_t size, uint32_t file_crc);
+
+}  // namespace pelton::storage

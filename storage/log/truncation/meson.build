@@ -1,0 +1,4 @@
+sources = files(
+  'log_cut.cc',
+  'log_truncation.cc',
+)

@@ -1,0 +1,93 @@
+#include "storage/log/write/catch_up.h"
+
+#include <algorithm>
+
+#include "reactor/base/duration.h"
+#include "storage/log/core/log_parts.h"
+#include "storage/log/write/append_queue.h"
+#include "storage/log/write/sync_queue.h"
+#include "storage/log/write/writeback.h"
+
+namespace pelton::storage {
+namespace {
+
+// These are multiples of the disk's smallest step, which makes them 16 and 64 MiB.
+constexpr uint64_t kStepsPerCatchUpSync = 128;
+constexpr uint64_t kMaxUnsyncedSteps = 512;
+// A replica whose durable end stands still for 5 s counts as stalled.
+constexpr int64_t kMaxCatchUpSyncDelayMs = 2'000;
+
+uint64_t bytes_of_steps(const Log::Parts& log, uint64_t steps) { return steps * log.home->scheduler->min_step_bytes(); }
+
+LogPosition durable_position(const Log::Parts& log) { return later_of(log.sync.end(), log.sync.journal().durable); }
+
+bool has_sync_pending(const Log::Parts& log) { return log.sync.in_flight() || log.ListHook<SyncTag>::is_linked(); }
+
+}  // namespace
+
+bool is_catching_up(const Log::Parts& log) { return log.offsets.written_end().offset <= log.writeback.catch_up_end; }
+
+bool is_bulk_catch_up(const Log::Parts& log, int64_t end_offset, uint64_t bytes) {
+  return end_offset <= log.writeback.catch_up_end && bytes >= bytes_of_steps(log, 1);
+}
+
+// The kernel writes a folio back as a whole, and a folio can be as large as the write that has created it.
+uint64_t catch_up_call_bytes(const Log::Parts& log, int64_t end_offset) {
+  const DiskScheduler& disk = *log.home->scheduler;
+  if (end_offset > log.writeback.catch_up_end || !disk.pacing(log.storage.loop.now_ns())) return 0;
+  return disk.step_bytes(DiskWork::kCatchUp, DiskOperation::kWrite);
+}
+
+void after_catch_up_write(Log::Parts& log) {
+  const bool flush_due = log.sync.flush_due(log.config.flush_messages);
+  const bool covers_more = log.sync.in_flight() && log.sync.covers().offset > durable_position(log).offset;
+  const uint64_t uncovered_bytes =
+      log.segments.bytes_between(covers_more ? log.sync.covers() : durable_position(log), log.offsets.written_end());
+  // A new log is not known to exist until its first sync.
+  const bool is_new = !log.sync.directory_durable() && !has_sync_pending(log);
+  if (flush_due && (is_new || uncovered_bytes >= bytes_of_steps(log, kStepsPerCatchUpSync))) {
+    return want_catch_up_sync(log);
+  }
+  if ((!flush_due && log.config.flush_ms == kFlushNever) || log.sync.flush_timer().active()) return;
+  const int64_t delay_ms = flush_due ? std::min(log.config.flush_ms, kMaxCatchUpSyncDelayMs) : log.config.flush_ms;
+  log.storage.loop.timers().start(log.sync.flush_timer(), log.storage.loop.now_ns() + ns_of_ms(delay_ms));
+}
+
+void want_catch_up_sync(Log::Parts& log) {
+  Writeback* writeback = Writeback::of(log);
+  if (writeback == nullptr || !writeback->sync_later(log, log.offsets.written_end().offset)) {
+    log.storage.syncs->want_durable(log);
+  }
+}
+
+void Log::note_catching_up(bool paced) {
+  parts_->writeback.catch_up_end = next_offset();
+  parts_->writeback.catch_up_paced = paced;
+}
+
+// The next iteration applies flush.messages and flush.ms to what has not been synced.
+void Log::end_catch_up() {
+  if (std::exchange(parts_->writeback.catch_up_end, -1) < 0 || !parts_->state.running()) return;
+  parts_->storage.appends->mark_dirty(*parts_);
+}
+
+void Log::request_catch_up_sync() {
+  if (!is_catching_up(*parts_) || !parts_->state.running()) return;
+  want_catch_up_sync(*parts_);
+  parts_->storage.syncs->start();
+}
+
+bool Log::catch_up_is_ahead() const {
+  const Parts& log = *parts_;
+  if (!is_catching_up(log) || !log.state.running()) return false;
+  const bool syncing = has_sync_pending(log);
+  if (!syncing && log.writeback.queue == nullptr) return false;
+  // The writeback must reach the end before the sync that follows it.
+  if (log.writeback.goal > 0) return true;
+  const uint64_t unsynced_bytes = log.segments.bytes_between(durable_position(log), log.offsets.written_end());
+  if (syncing && log.config.synced() && unsynced_bytes >= bytes_of_steps(log, kMaxUnsyncedSteps)) return true;
+  const Writeback* writeback = log.writeback.catch_up_paced ? log.sync.directory()->catch_up.get() : nullptr;
+  return writeback != nullptr && writeback->is_behind(log);
+}
+
+}  // namespace pelton::storage

@@ -1,0 +1,144 @@
+// One shard's part of the commit journal in one log directory (docs/design/journal.md).
+//
+// Batches that have been written to their segments are published as entries to a SharedJournal, where one write makes
+// many of them durable. A checkpoint later syncs those segments and releases the entries. Whatever the journal declines
+// is synced directly by SyncQueue, so the journal never makes a log wait for space.
+//
+// Invariants:
+// - An entry starts where the log's previous entry or its synced end is, in a segment whose name is durable.
+// - A log is a member from its first entry until a checkpoint has durably released its last one.
+//
+// One shard owns the object. It outlives the logs, and must not be destroyed while busy() is true.
+#pragma once
+
+#include <sys/uio.h>
+
+#include <cstdint>
+#include <memory>
+#include <span>
+#include <vector>
+
+#include "reactor/core/loop.h"
+#include "storage/journal/journal_lane.h"
+#include "storage/log/core/log.h"
+#include "storage/log/write/checkpoint_pace.h"
+#include "storage/log/write/disk_congestion.h"
+
+namespace pelton::storage {
+
+class SharedJournal;
+struct DirectorySync;
+struct StorageCounters;
+
+class Journal final : JournalClient {
+ public:
+  // A log with more bytes than this that are not yet durable is synced directly, so that they are not written twice.
+  static constexpr uint64_t kBulkBytes = uint64_t{64} << 10;
+
+  Journal(Loop& loop, UnsyncedFiles& unsynced, DirectorySync& directory, StorageCounters& counters,
+          std::shared_ptr<SharedJournal> shared, Shard* shard, std::shared_ptr<DiskScheduler> disk);
+  ~Journal();
+  Journal(const Journal&) = delete;
+  Journal& operator=(const Journal&) = delete;
+
+  // Adds the batches that end at the log's written end to the next round, if the journal can take them.
+  void add(Log::Parts& log, std::span<const iovec> batches, uint64_t bytes);
+  // Adds what was written during a direct sync, if it is in the page cache, and returns whether it did. Without this, a
+  // log that always has a sync in flight would never return to the journal.
+  bool catch_up(Log::Parts& log);
+  // See SyncQueue::may_change_below.
+  bool may_change_below(const Log::Parts& log, int64_t end_offset);
+  // The log is being destroyed because its topic was deleted or its files were loaded and synced again.
+  void forget(Log::Parts& log);
+  // Returns whether no destroyed log has live entries. If one has, a checkpoint starts.
+  bool release_forgotten();
+  // Call when a sync may have ended or a log may have failed.
+  void note_progress();
+  // Takes no more entries. When all shards of the journal have called it, a last checkpoint removes the file, unless a
+  // failed log has entries in it.
+  void close();
+  // Starts nothing more, so the file keeps its entries when the logs are destroyed.
+  void abandon();
+  // Returns whether an operation is in flight.
+  bool busy() const;
+  // Returns whether nothing is in flight or about to start.
+  bool idle() const;
+
+ private:
+  // The first of a log's entries in a range of rounds.
+  struct Start {
+    int64_t offset = -1;    // It is -1 if there is none.
+    uint64_t sequence = 0;  // No round before it has a live entry of the log, and no later one a released entry.
+  };
+  struct Member {
+    Log::Parts* log = nullptr;  // It is null after the log has been destroyed.
+    Start before_cut;
+    Start after_cut;
+    int64_t cut_offset = 0;  // The entries before the cut end here.
+    uint64_t lane_end = 0;   // The newest entry ends at this position of the lane.
+    bool kept = false;       // The release in flight leaves its entries live.
+  };
+  struct Entry {
+    Log::Parts* log;  // It is null after the log has been destroyed.
+    int64_t start_offset;
+    LogPosition end;
+    uint64_t lane_end;
+  };
+  enum class Life { kOpen, kDraining, kClosing, kClosed };
+  enum class Phase { kNone, kSyncing, kReleasing };
+
+  bool accepts(Log::Parts& log, uint64_t bytes);
+  uint8_t* begin_entry(const Log::Parts& log, uint64_t bytes);
+  void end_entry(Log::Parts& log, uint64_t bytes);
+  void request(JournalLane::Request request);
+  void flush();
+  void run();
+  void schedule_run() override;
+  void on_round_started(size_t bytes) override;
+  void on_lane_changed() override;
+  void confirm_entries(uint64_t durable);
+  void sync_directly();
+  void want_checkpoint();
+  void begin_checkpoint();
+  void hurry();
+  bool sync_members();
+  bool start_member_syncs();
+  bool is_settled(size_t index) const;
+  void report_synced();
+  void on_release_done(bool released);
+  void on_tick();
+
+  Loop& loop_;
+  DirectorySync& directory_;
+  StorageCounters& counters_;
+  std::shared_ptr<SharedJournal> shared_;
+  JournalLane& lane_;
+  std::vector<Entry> entries_;  // They have been published, but their logs have not been told of a result.
+  DiskCongestion::Operation oldest_entry_;
+  std::vector<Member> members_;
+
+  Phase phase_ = Phase::kNone;
+  bool checkpoint_wanted_ = false;
+  bool has_forgotten_ = false;   // A member's log has been destroyed.
+  bool release_failed_ = false;  // No checkpoint starts before the next tick.
+  size_t cut_members_ = 0;       // The checkpoint covers this many members, from the first on.
+  size_t next_member_ = 0;
+  size_t offered_until_ = 0;     // The members before this one have been offered to a shared sync, or are synced.
+  std::vector<size_t> syncing_;  // These members have a checkpoint sync in flight.
+  CheckpointPace pace_;
+  DiskScheduler::Sync in_flight_;  // It lasts for as long as there are entries.
+
+  bool running_ = false;   // run() is on the stack.
+  uint32_t requests_ = 0;  // run() passes them to the lane.
+  Life life_ = Life::kOpen;
+  bool abandoned_ = false;
+  uint64_t rounds_at_tick_ = 0;
+  uint64_t cut_sequence_ = 0;
+  uint64_t cut_ns_ = 0;
+  TurnEnd run_ = TurnEnd::bind<&Journal::run>(this, kPhaseAnswer);
+  Timer gather_limit_ = Timer::bind<&Journal::flush>(this);
+  Timer sync_due_ = Timer::bind<&Journal::note_progress>(this);
+  Timer tick_ = Timer::bind<&Journal::on_tick>(this);
+};
+
+}  // namespace pelton::storage

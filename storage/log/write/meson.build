@@ -1,0 +1,18 @@
+sources = files(
+  'append_jobs.cc',
+  'append_queue.cc',
+  'append_workers.cc',
+  'catch_up.cc',
+  'checkpoint_pace.cc',
+  'cut_barrier.cc',
+  'journal.cc',
+  'log_append.cc',
+  'log_creation.cc',
+  'log_deletion.cc',
+  'log_replication.cc',
+  'resume_points.cc',
+  'sync_batch.cc',
+  'sync_queue.cc',
+  'unlink_queue.cc',
+  'writeback.cc',
+)

@@ -1,0 +1,238 @@
+// SyncQueue: brings written bytes of one shard's logs to stable storage, off the shard's path.
+//
+// Every file gets its own fdatasync and every directory its own fsync, unless many logs wait at once (sync_batch.h).
+// A log has at most one sync in flight, which covers the writes that had returned when it started. Usually that
+// is one fdatasync of the active segment. The first sync of a new log, and the first after a roll, go on to the other
+// files that have changed and to the partition directory. A new log finally waits for an fsync of the log directory.
+//
+// Small appends usually become durable through the commit journal (journal.h), whose checkpoints use these syncs.
+// While clients wait for syncs on a disk, segments are written back in small steps beforehand (writeback.h).
+//
+// Each log directory has its own bounded number of parallel syncs and its own queue, so a disk that hangs delays no
+// other. A failed sync is never retried.
+// A sync that finds no free descriptor has not reached the disk, so it starts again after a pause.
+//
+// Owner shard: one. Lifetime: outlives the logs; a log may be destroyed while its sync is in flight.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "reactor/base/intrusive_list.h"
+#include "reactor/core/io.h"
+#include "reactor/core/loop.h"
+#include "storage/file/file_slice.h"
+#include "storage/file/open_file.h"
+#include "storage/file/shared_sync.h"
+#include "storage/file/unsynced_files.h"
+#include "storage/format/durable_marks.h"
+#include "storage/journal/journal_groups.h"
+#include "storage/log/core/log.h"
+#include "storage/log/write/disk_congestion.h"
+#include "storage/log/write/journal.h"
+
+namespace pelton::storage {
+
+class CutBarrier;
+class ResumePoints;
+class SyncBatch;
+class SyncQueue;
+class Writeback;
+struct DirectorySync;
+struct StorageCounters;
+struct DurableTag;
+struct ResumePointsTag;
+struct SyncTag;
+using SyncList = IntrusiveList<Log::Parts, SyncTag>;
+
+// Waits for a sync of `paths` that starts after want(). A path that no longer exists is skipped. `done` is called once,
+// with 0 or a negative errno. The waiter unlinks itself when it is destroyed.
+struct SyncWaiterTag;
+struct SyncWaiter : ListHook<SyncWaiterTag> {
+  void* owner = nullptr;
+  void (*done)(void* owner, int32_t result) = nullptr;
+  // SyncQueue::want sets these two.
+  DirectorySync* within = nullptr;
+  std::vector<SyncPath> paths;
+};
+using SyncWaiters = IntrusiveList<SyncWaiter, SyncWaiterTag>;
+
+// What one sync has to make durable.
+struct SyncPlan {
+  Log::Parts* log = nullptr;  // Null for a waiter, and after the log has been destroyed.
+  LogPosition covers;
+  int64_t next_segment = 0;  // The segments with base offsets from here to last_segment are still to be synced.
+  int64_t last_segment = -1;
+  std::vector<SyncPath> paths;
+};
+
+// The sync of one log or one waiter. It syncs the log's segments and then `paths`, one at a time.
+struct FileSync : SyncPlan {
+  explicit FileSync(SyncQueue& queue);
+  void on_done(int32_t result);
+  int32_t load_inode(FileSystem& files);
+  void on_inode_loaded(int32_t result);
+
+  SyncQueue& queue;
+  DirectorySync* within = nullptr;
+  SyncWaiters waiter;  // Holds at most one.
+  size_t next_path = 0;
+  SegmentPin pin;                // Set while a segment is being synced.
+  std::optional<OpenFile> file;  // Set while a path is being synced.
+  DiskCongestion::Operation operation;
+  DiskScheduler::Sync in_flight;
+  Op op;
+
+  SyncPath cold;  // The task brings this path into memory, so that the shard can open it without the disk.
+  bool inode_loaded = false;
+  FileTask task = FileTask::bind<&FileSync::load_inode, &FileSync::on_inode_loaded>(this);
+};
+
+// What the logs of one shard share of a log directory. One fsync of it makes the names of many new logs durable.
+struct DirectorySync {
+  DirectorySync(SyncQueue& queue, std::string path);
+  ~DirectorySync();
+  void on_done(int32_t result);
+
+  SyncQueue& queue;
+  std::string path;
+  std::unique_ptr<DurableMarks> marks;  // null when they cannot be written
+  std::unique_ptr<Journal> journal;     // It is null until a synced topic is written, and if journals are off.
+  FileFd directory = -1;
+  bool running = false;
+  SyncList covered;  // by the one in flight
+  SyncList waiting;  // for the next one
+  DiskCongestion::Operation operation;
+  Op op;
+
+  DiskCongestion congestion;
+  SyncList wanted;      // These logs wait for a FileSync.
+  SyncWaiters waiters;  // They go before `wanted`.
+  size_t file_syncs = 0;
+
+  std::shared_ptr<SharedSync> shared;  // The log directory sets it before the first log uses this object.
+  std::unique_ptr<SyncBatch> batch;
+  std::unique_ptr<CutBarrier> cuts;  // It is null until a log is truncated.
+
+  IntrusiveList<ResumePoints, ResumePointsTag> resume_points;  // Only the first one is saving its point.
+
+  // These three are null until they are needed.
+  std::shared_ptr<DiskScheduler> disk;
+  std::unique_ptr<Writeback> writeback;
+  std::unique_ptr<Writeback> catch_up;
+  uint64_t awaited_write_ns = 0;  // A client last had to wait for the sync of a write at this time.
+};
+
+class SyncQueue {
+ public:
+  // A sync in flight holds a descriptor, so a low `max_open_files` lowers the number that run in parallel.
+  SyncQueue(Loop& loop, UnsyncedFiles& unsynced, StorageCounters& counters, size_t max_open_files);
+  ~SyncQueue();
+
+  // What logs in this data directory share. Opened when first asked for, kept open: the kernel reports
+  // write-back errors since then.
+  Result<DirectorySync*> directory(const std::string& path);
+  // Returns null unless directory() has opened it, so it never waits for the disk.
+  const DirectorySync* find(const std::string& path) const {
+    for (const auto& known : directories_) {
+      if (known->path == path) return known.get();
+    }
+    return nullptr;
+  }
+
+  // Call before the first append. Without it, every log is synced directly.
+  void use_journals(JournalOptions options) { journal_options_ = options; }
+  // Call before the first append. Without it, the shard shares its journals with no other.
+  void share_journals(std::shared_ptr<const JournalGroups> groups, Shard& shard);
+  const JournalGroups* journal_groups() const { return journal_groups_.get(); }
+  // Returns whether the log is new or has rolled, so that a sync of its active segment is not enough.
+  static bool has_new_files(Log::Parts& log);
+
+  // Asks for syncs of `log` until `offset` is covered; start() begins them.
+  void want(Log::Parts& log, int64_t offset);
+  // Asks for a sync of `paths`, which belong to the log directory `within`; start() begins it.
+  void want(DirectorySync& within, std::vector<SyncPath> paths, SyncWaiter& waiter);
+  // Asks that everything written to `log` becomes durable, through the journal or a sync; start() begins that.
+  void want_durable(Log::Parts& log);
+  // Asks for the sync of the segment that has just been closed. Unless a client waits, it may follow the writeback.
+  void want_after_roll(Log::Parts& log);
+  // Offers the journal the batches that have just been written, which end at the log's written end.
+  void note_written(Log::Parts& log, std::span<const iovec> batches, uint64_t bytes);
+  // Call when a failed write has been cut from the active segment. Only a sync makes that cut durable.
+  static void note_cut(Log::Parts& log);
+  // Returns whether no live journal entry refers to offsets below `end_offset`. If one does, a checkpoint starts.
+  bool may_change_below(Log::Parts& log, int64_t end_offset);
+  // Empties and removes the journals, for a shutdown. idle() returns true when that is done.
+  void close_journals();
+  // Call before the shard is torn down. The journals keep their entries, as they would after a crash.
+  void abandon_journals();
+  void start();
+  // These two serve an operation that has made many logs durable. The first one queues a log, and the second one
+  // notifies the observers within the work budget. An observer may destroy any log.
+  void note_durable(Log::Parts& log);
+  void report_durable();
+  // No sync is in flight, and none waits for one.
+  bool idle() const;
+  // The log is being destroyed.
+  void forget(Log::Parts& log);
+  // Returns what is not durable of the log, apart from the records in its segments. The caller must sync these paths.
+  std::vector<SyncPath> take_unsynced_paths(Log::Parts& log);
+
+ private:
+  friend class SyncBatch;
+  friend class Writeback;
+  friend struct FileSync;
+  friend struct DirectorySync;
+
+  FileSync& take_slot(DirectorySync& within);
+  void release_slot(FileSync& sync);
+  void pace_writes(Log::Parts& log);
+  void pursue_goal(Log::Parts& log);
+  void start_next(DirectorySync& within);
+  static bool is_due(Log::Parts& log);
+  static bool is_awaited(const SyncPlan& sync);
+  void plan(Log::Parts& log, SyncPlan& sync, bool due);
+  void withdraw(const SyncPlan& sync);
+  static bool note_synced(Log::Parts& log, const LogPosition& covers, bool new_files);
+  void start_log(Log::Parts& log);
+  void start_waiter(SyncWaiter& waiter);
+  void step(FileSync& sync);
+  // These three return whether they have started an operation.
+  bool load_if_cold(FileSync& sync, const SyncPath& path);
+  Result<bool> sync_next_segment(FileSync& sync);
+  Result<bool> sync_next_path(FileSync& sync);
+  void postpone(FileSync& sync);
+  void on_retry_due();
+  void end(FileSync& sync, int32_t result);
+  void write_marks(Log::Parts& log);
+  void start_directory_sync(DirectorySync& directory);
+  static void advance(Log::Parts& log, const LogPosition& covers);
+  [[nodiscard]] bool end_sync(Log::Parts& log, int32_t result);
+  void finish(Log::Parts& log, int32_t result);
+  void finish_writeback(Log::Parts& log, int32_t result);
+  bool busy() const;
+
+  Loop& loop_;
+  Io& io_;
+  UnsyncedFiles& unsynced_;
+  StorageCounters& counters_;
+  size_t max_open_files_;
+  JournalOptions journal_options_;
+  std::shared_ptr<const JournalGroups> journal_groups_;
+  Shard* shard_ = nullptr;
+  bool starting_ = false;  // start() is on the stack.
+  IntrusiveList<Log::Parts, DurableTag> unreported_;
+  DeferredWork more_reports_ = DeferredWork::bind<&SyncQueue::report_durable>(this);
+  SyncList postponed_;
+  SyncWaiters postponed_waiters_;
+  Timer retry_;
+  std::vector<std::unique_ptr<DirectorySync>> directories_;
+  std::vector<std::unique_ptr<FileSync>> idle_file_syncs_;
+  std::vector<std::unique_ptr<FileSync>> running_file_syncs_;
+};
+
+}  // namespace pelton::storage
