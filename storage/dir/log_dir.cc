@@ -126,6 +126,7 @@ Result<std::unique_ptr<Log>> LogDir::create_log(ShardStorage& storage, LogObserv
   parts->home = this;
   parts->sync.set_directory(*sync);
   parts->sync.note_new_directory();
+  parts->access.begin(Activity::kCreation);
   parts->unmade = id;
   parts->begin_empty(0);
   parts->draw_roll_jitter();

@@ -81,7 +81,7 @@ void LogMove::delete_copy(ShardStorage& storage, LogDir& home, const TopicPartit
 std::string LogMove::final_path() const { return target_.path() + "/" + id_.directory_name(); }
 std::string LogMove::deleted_path() const { return source_.path() + "/" + moved_source_name(future_name_); }
 
-bool LogMove::can_copy() const { return !log_.unmade && !log_.truncation && !log_.compaction.has_unfinished_swap(); }
+bool LogMove::can_copy() const { return log_.access.may(Activity::kCopy); }
 bool LogMove::source_is_durable() const { return log_.sync.directory_durable(); }
 
 LogCopy::Pass LogMove::next_pass() const {
@@ -101,7 +101,7 @@ void LogMove::copy(uint64_t max_bytes, Done done) {
       pass_queue(), this,
       [copier = copy_, files = paced_, pass = std::move(next)](FileSystem&) { return copier->run(*files, pass); },
       [this, planned = log_.offsets.written_end(), max_bytes, then = std::move(done)](Status outcome) {
-        const bool outdated = truncations_ != log_.truncations || log_.truncation;
+        const bool outdated = truncations_ != log_.truncations || !log_.access.may(Activity::kRead);
         progress_ = outdated ? LogCopy::Progress{} : copy_->progress();
         for (DiskBacklog& backlog : backlogs_) backlog.reduce(progress_.bytes_in_pass);
         report_backlog();
@@ -118,8 +118,8 @@ void LogMove::report_backlog() {
 }
 
 bool LogMove::freeze() {
-  if (!can_copy() || truncations_ != log_.truncations || log_.renames) return false;
-  log_.state.freeze();
+  if (!log_.access.may(Activity::kSwitch) || truncations_ != log_.truncations) return false;
+  log_.access.begin(Activity::kSwitch);
   direct_until_ = log_.sync.journal().direct_until;
   return true;
 }
@@ -230,7 +230,8 @@ void LogMove::switch_log() {
 }
 
 void LogMove::thaw() {
-  if (!log_.state.thaw()) return;
+  if (!log_.access.is_active(Activity::kSwitch)) return;
+  log_.access.end(Activity::kSwitch);
   if (log_.sync.journal().direct_until == INT64_MAX) log_.sync.journal().direct_until = direct_until_;
   if (std::exchange(holds_syncs_, false)) {
     log_.sync.finish();

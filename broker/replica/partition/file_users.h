@@ -7,6 +7,7 @@
 #include <set>
 
 #include "broker/core/metadata/replica_key.h"
+#include "reactor/base/invariant.h"
 
 namespace pelton::broker {
 
@@ -15,7 +16,10 @@ class Partition;
 class FileUsers {
  public:
   [[nodiscard]] bool is_compacting(ReplicaKey key) const { return compacting_.contains(key); }
-  void begin_compaction(ReplicaKey key) { compacting_.insert(key); }
+  void begin_compaction(ReplicaKey key) {
+    expect_invariant(!is_moving(key), "no compaction begins during a move");
+    compacting_.insert(key);
+  }
   // Each call must match an earlier begin_compaction().
   void end_compaction(ReplicaKey key) { compacting_.erase(compacting_.find(key)); }
 
@@ -25,7 +29,10 @@ class FileUsers {
   void end_compaction_step(const Partition* partition) { in_step_.erase(partition); }
 
   [[nodiscard]] bool is_moving(ReplicaKey key) const { return moving_.contains(key); }
-  void begin_move(ReplicaKey key) { moving_.insert(key); }
+  void begin_move(ReplicaKey key) {
+    expect_invariant(!is_compacting(key), "no move begins during a compaction");
+    moving_.insert(key);
+  }
   void end_move(ReplicaKey key) { moving_.erase(key); }
 
   // At most one log of a shard switches to its copy at a time.

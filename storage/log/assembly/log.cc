@@ -31,13 +31,13 @@ namespace {
 
 // Appends to an open segment keep succeeding after its directory was removed, so retention checks for that.
 bool directory_was_removed(Log::Parts& log) {
-  if (!log.state.running() || log.unmade || log.files.exists(*log.directory)) return false;
+  if (!log.access.may(Activity::kDirectory) || log.files.exists(*log.directory)) return false;
   return log.files.exists(log.directory->substr(0, log.directory->rfind('/')));
 }
 
 // Once the topic is tiered, a load no longer takes the log start from the oldest segment, and the checkpoint may lag.
 void record_start_of_tiering(Log::Parts& log) {
-  if (log.offsets.start() == 0 || log.renames || log.truncation || log.state.frozen()) return;
+  if (log.offsets.start() == 0 || !log.access.may(Activity::kRenames)) return;
   const TierMarker marker = TierMarker::of(log.offsets.start(), log.local_start(), log.epochs.history());
   log.storage.files->work().run(
       *log.directory, nullptr,
@@ -64,11 +64,11 @@ static bool needs_transaction_index(Log::Parts& log) {
 }
 
 bool Log::ready_for_append() const {
-  if (!parts_->state.running() || parts_->unmade) return true;
+  if (!parts_->access.may(Activity::kSync)) return true;
   return parts_->active().ready_for_append() && !needs_transaction_index(*parts_);
 }
 void Log::look_at_end() {
-  if (!parts_->state.running() || parts_->unmade) return;
+  if (!parts_->access.may(Activity::kSync)) return;
   Segment& active = parts_->active();
   (void)active.look_at_end();  // an error is the append's to find
   if (needs_transaction_index(*parts_))
@@ -123,13 +123,13 @@ int64_t Log::recovery_point() const { return parts_->sync.recovery_point(); }
 Result<std::optional<TimestampSearch>, proto::ErrorCode> Log::search_timestamp(int64_t timestamp,
                                                                                const LogPosition& upper,
                                                                                int64_t searched_to) {
-  if (parts_->truncation) return std::unexpected(proto::ErrorCode::kKafkaStorageError);
+  if (!parts_->access.may(Activity::kRead)) return std::unexpected(proto::ErrorCode::kKafkaStorageError);
   return LogReader(*parts_).search_timestamp(timestamp, upper, searched_to);
 }
 
 Result<std::optional<TimestampSearch>, proto::ErrorCode> Log::search_max_timestamp(
     const LogPosition& upper) {
-  if (parts_->truncation) return std::unexpected(proto::ErrorCode::kKafkaStorageError);
+  if (!parts_->access.may(Activity::kRead)) return std::unexpected(proto::ErrorCode::kKafkaStorageError);
   return LogReader(*parts_).search_max_timestamp(upper);
 }
 
@@ -152,7 +152,9 @@ Result<std::vector<AbortedTransaction>, proto::ErrorCode> Log::aborted_transacti
 }
 
 Result<std::vector<AbortedTransaction>, proto::ErrorCode> Log::aborted_transactions(int64_t offset, int64_t upper) {
-  if (parts_->truncation || parts_->state.offline()) return std::unexpected(proto::ErrorCode::kKafkaStorageError);
+  if (!parts_->access.may(Activity::kRead) || parts_->state.offline()) {
+    return std::unexpected(proto::ErrorCode::kKafkaStorageError);
+  }
   FileSlice first;
   first.segment_base = parts_->segments.holding(offset).base_offset();
   return find_aborts(*parts_, findings_, offset, first, upper);
@@ -161,13 +163,13 @@ Result<std::vector<AbortedTransaction>, proto::ErrorCode> Log::aborted_transacti
 size_t Log::producer_count() const { return parts_->producers.state().size(); }
 
 bool Log::expire_producers(int64_t now_ms, int64_t& cursor, WorkStep& step) {
-  if (!parts_->state.running() || !parts_->producers.loaded()) return true;
+  if (!parts_->access.may(Activity::kBookkeeping) || !parts_->producers.loaded()) return true;
   ProducerTable& table = parts_->producers.table_at(*parts_, now_ms);
   return table.expire_some(now_ms, parts_->config.producer_id_expiration_ms, cursor, step);
 }
 
 int64_t Log::evict_producers(int64_t cutoff_ms, size_t& quota) {
-  if (parts_->truncation || !parts_->producers.loaded() || producer_count() == 0) return INT64_MAX;
+  if (!parts_->access.may(Activity::kUpdate) || !parts_->producers.loaded() || producer_count() == 0) return INT64_MAX;
   return parts_->producers.table_at(*parts_, parts_->storage.loop.wall_ms()).evict(cutoff_ms, quota);
 }
 
@@ -175,12 +177,13 @@ void Log::pause_producers(bool paused) {
   Parts& log = *parts_;
   if (log.producers_paused == paused) return;
   log.producers_paused = paused;
-  if (log.producers.loaded() && !log.truncation) log.producers.table_at(log, log.storage.loop.wall_ms());
+  if (log.producers.loaded() && log.access.may(Activity::kUpdate))
+    log.producers.table_at(log, log.storage.loop.wall_ms());
 }
 
 void Log::sample_idle_offset() {
   Parts& log = *parts_;
-  if (log.state.running() && !log.truncation && !log.producers_paused) log.producers.sample_idle_offset(log);
+  if (log.access.may(Activity::kAppend) && !log.producers_paused) log.producers.sample_idle_offset(log);
 }
 
 int64_t Log::idle_offset() const { return parts_->producers.idle_offset(); }
@@ -233,7 +236,7 @@ void Log::set_config(const LogConfig& config) {
   parts_->config = config;
   parts_->expired_end = 0;
   if (!config.remote_storage) parts_->remote_end = -1;
-  if (!parts_->state.running()) return;
+  if (!parts_->access.may(Activity::kBookkeeping)) return;
   if (starts_tiering) record_start_of_tiering(*parts_);
   // How much may stay unsynced, and for how long, is judged anew at this turn's end.
   parts_->storage.loop.timers().cancel(parts_->sync.flush_timer());
@@ -241,7 +244,7 @@ void Log::set_config(const LogConfig& config) {
 }
 
 int Log::apply_retention(int64_t now_ms, int64_t high_watermark) {
-  if (parts_->state.frozen()) return 1;
+  if (parts_->access.ask(Activity::kRetention) == Access::kWait) return 1;
   if (directory_was_removed(*parts_)) parts_->fail({ENOENT});
   const int steps = parts_->retention.apply(*parts_, findings_.gaps, now_ms, high_watermark);
   forget_deleted_damage();
@@ -249,7 +252,6 @@ int Log::apply_retention(int64_t now_ms, int64_t high_watermark) {
 }
 
 void Log::look_at_retention(int64_t now_ms, int64_t high_watermark) {
-  if (parts_->state.frozen()) return;
   (void)directory_was_removed(*parts_);
   parts_->retention.prefetch(*parts_, findings_.gaps, now_ms, high_watermark);
 }
@@ -260,7 +262,7 @@ void Log::set_log_start_offset(int64_t offset) {
 }
 
 void Log::set_remote_end(int64_t offset) {
-  if (!parts_->truncation) parts_->remote_end = offset;
+  if (parts_->access.may(Activity::kUpdate)) parts_->remote_end = offset;
 }
 int64_t Log::remote_end() const { return parts_->remote_end; }
 int64_t Log::expired_end() const { return parts_->expired_end; }
@@ -288,11 +290,12 @@ Status Log::write_queued() { return parts_->storage.appends->write(*parts_); }
 Status Log::close() { return parts_->close(); }
 
 const std::string& Log::directory() const { return *parts_->directory; }
-bool Log::has_files() const { return !parts_->unmade; }
+bool Log::has_files() const { return !parts_->access.is_active(Activity::kCreation); }
 LogDir* Log::home() const { return parts_->log_dir(); }
 void Log::fail(SysError error) { parts_->fail(error); }
 void Log::suspend(SysError error) {
-  if (parts_->state.running() && !parts_->state.paused(parts_->storage.loop.now_ns())) parts_->suspend(error);
+  Parts& log = *parts_;
+  if (log.access.may(Activity::kBookkeeping) && !log.state.paused(log.storage.loop.now_ns())) log.suspend(error);
 }
 void Log::resume() { parts_->state.resume(); }
 

@@ -64,7 +64,10 @@ Status Log::Parts::close() {
   storage.appends->abandon(*this);
   // A truncation that waits between its steps leaves the files as a crash would.
   if (truncation && truncation->has_begun()) fail({ECANCELED});
-  if (!state.failed()) truncation.reset();
+  if (!state.failed()) {
+    truncation.reset();
+    access.end(Activity::kTruncation);
+  }
   if (unmade) state.close();
   if (state.offline() || unmade) return {};  // Nothing was done with it, and its files stay as they are.
   if (state.failed()) return std::unexpected(state.failure());

@@ -114,7 +114,7 @@ std::optional<CompactionPlan> Log::plan_compaction(int64_t now_ms, const LogPosi
 
 uint64_t Log::compaction_bytes(std::optional<int64_t> round_end, int64_t stable_offset) const {
   const SegmentList& segments = parts_->segments;
-  if (!parts_->state.running()) return 0;
+  if (!parts_->access.may(Activity::kBookkeeping)) return 0;
   uint64_t clean = 0;
   uint64_t dirty = 0;
   for (size_t i = 0; i + 1 < segments.size() && segments[i + 1].base_offset() <= stable_offset; ++i) {
@@ -130,7 +130,7 @@ void Log::set_merge_done() { parts_->compaction.note_merge_done(); }
 std::optional<CompactionPlan> LogCompaction::next_plan(Log::Parts& log, int64_t now_ms, const LogPosition& stable,
                                                        std::span<const OffsetRange> gaps) {
   // A round syncs the directory, and a failed sync is never retried.
-  if (!log.state.running() || log.truncation || log.storage.files->unsynced().failure_of(*log.directory) < 0)
+  if (!log.access.may(Activity::kCompaction) || log.storage.files->unsynced().failure_of(*log.directory) < 0)
     return std::nullopt;
   if (unfinished_swap_) return empty_plan(log);
   if (!log.config.compact_policy || log.segments.size() < 2) return std::nullopt;

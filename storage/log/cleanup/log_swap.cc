@@ -50,7 +50,7 @@ Status rename_rewritten(NameChanges& changes, const std::string& stem) {
 Status start_rewrite(Log::Parts& log, int64_t base_offset, uint64_t size) {
   std::string stem = log.path(segment_file_name(base_offset, ""));
   if (!log.files.exists(stem + kLogSuffix + kCleanedSuffix)) return sys_error(ECANCELED);
-  log.renames = std::make_shared<SegmentRenames>(log.storage, *log.directory, SegmentRenames::Purpose::kRewrite);
+  begin_renames(log, SegmentRenames::Purpose::kRewrite);
   for (const char* suffix : kCleanedFiles) {
     std::string cleaned = stem + suffix + kCleanedSuffix;
     // A segment without aborted transactions has no transaction index, and must not use the old one.
@@ -63,7 +63,7 @@ Status start_rewrite(Log::Parts& log, int64_t base_offset, uint64_t size) {
 
 // The segment object is made again, because an index that could not be renamed has changed under it.
 Status end_rewrite(Log::Parts& log, int64_t base_offset, uint64_t size) {
-  std::shared_ptr<SegmentRenames> renames = std::move(log.renames);
+  std::shared_ptr<SegmentRenames> renames = end_renames(log);
   Status placed = renames->outcome();
   std::unique_ptr<Segment> segment = placed ? make_replacement(log, base_offset, size) : renames->take_kept();
   log.storage.descriptors->bury_unlinked(log.segments.exchange(std::move(segment)));
@@ -87,7 +87,7 @@ class SwapStages {
   Status start() {
     if (swap_.stage == Stage::kCommit && !sources_unchanged()) return cancel({ENOENT});
     if (swap_.stage == Stage::kDone) return {};
-    log_.renames = std::make_shared<SegmentRenames>(log_.storage, *log_.directory, SegmentRenames::Purpose::kSwap);
+    begin_renames(log_, SegmentRenames::Purpose::kSwap);
     if (swap_.stage == Stage::kRemoveReplaced) {
       start_removal();
     } else if (swap_.stage == Stage::kCancel) {
@@ -100,7 +100,7 @@ class SwapStages {
 
   // Applies their result, and moves to the next stage.
   Status end() {
-    std::shared_ptr<SegmentRenames> renames = std::move(log_.renames);
+    std::shared_ptr<SegmentRenames> renames = end_renames(log_);
     Status outcome = renames->outcome();
     NameChanges& changes = renames->changes();
     switch (swap_.stage) {
@@ -241,13 +241,14 @@ class SwapStages {
 
 Status Log::put_in_place(int64_t base_offset, uint64_t size) {
   Parts& log = *parts_;
-  if (log.truncation) return sys_error(ECANCELED);
+  if (!log.access.may(Activity::kUpdate)) return sys_error(ECANCELED);
   if (log.renames && log.renames->finished(SegmentRenames::Purpose::kRewrite))
     return end_rewrite(log, base_offset, size);
-  if (log.renames && log.state.running()) return sys_error(EINPROGRESS);
+  const Access access = log.access.ask(Activity::kRenames);
+  if (access == Access::kWait) return sys_error(EINPROGRESS);
   size_t at = log.segments.index_of(base_offset);
-  bool there = log.state.running() && at + 1 < log.segments.size() && log.segments[at].base_offset() == base_offset;
-  if (there) return start_rewrite(log, base_offset, size);
+  bool there = at + 1 < log.segments.size() && log.segments[at].base_offset() == base_offset;
+  if (there && access == Access::kGranted) return start_rewrite(log, base_offset, size);
   std::vector<std::string> unused;
   unused.reserve(std::size(kCleanedFiles));
   for (const char* suffix : kCleanedFiles) {
@@ -259,12 +260,21 @@ Status Log::put_in_place(int64_t base_offset, uint64_t size) {
 
 Status LogCompaction::advance_swap(Log::Parts& log, const std::shared_ptr<SegmentSwap>& swap) {
   bool is_ours = swap->stage == SegmentSwap::Stage::kStageIndexes || swap == unfinished_swap_;
-  if (!log.state.running() || log.truncation || !is_ours) return sys_error(ECANCELED);
+  if (!log.access.may(Activity::kCompaction) || !is_ours) return sys_error(ECANCELED);
   if (log.renames && !log.renames->finished(SegmentRenames::Purpose::kSwap)) return sys_error(EINPROGRESS);
   SwapStages stages(log, *swap);
   Status advanced = log.renames ? stages.end() : stages.start();
-  unfinished_swap_ = swap->stage == SegmentSwap::Stage::kDone ? nullptr : swap;
+  if (swap->stage == SegmentSwap::Stage::kDone) {
+    end_swap(log);
+  } else if (!std::exchange(unfinished_swap_, swap)) {
+    log.access.begin(Activity::kSwap);
+  }
   return advanced;
+}
+
+void LogCompaction::end_swap(Log::Parts& log) {
+  unfinished_swap_.reset();
+  log.access.end(Activity::kSwap);
 }
 
 Status Log::advance_swap(const std::shared_ptr<SegmentSwap>& swap) {

@@ -132,7 +132,7 @@ Status rename_expired(NameChanges& changes, const std::string& directory, const 
 }
 
 void start_deletion(Log::Parts& log, size_t count) {
-  log.renames = std::make_shared<SegmentRenames>(log.storage, *log.directory, SegmentRenames::Purpose::kRetention);
+  begin_renames(log, SegmentRenames::Purpose::kRetention);
   std::vector<int64_t> bases;
   for (size_t i = 0; i < count; ++i) {
     bases.push_back(log.segments[i].base_offset());
@@ -171,7 +171,7 @@ void start_deletion(Log::Parts& log, size_t count) {
 
 // Drops the segments that the worker has renamed, and returns their number.
 int end_deletion(Log::Parts& log) {
-  std::shared_ptr<SegmentRenames> renames = std::move(log.renames);
+  std::shared_ptr<SegmentRenames> renames = end_renames(log);
   if (!renames->outcome()) {
     log.suspend_or_fail(renames->outcome().error());
     return 0;
@@ -207,7 +207,7 @@ bool start_saving_indexes(Log::Parts& log) {
     add(segment.time_index().file(), segment, kTimeIndexSuffix);
   }
   if (indexes.empty()) return false;
-  log.renames = std::make_shared<SegmentRenames>(log.storage, *log.directory, SegmentRenames::Purpose::kIndexes);
+  begin_renames(log, SegmentRenames::Purpose::kIndexes);
   auto write_all = [writes](NameChanges& changes) {
     for (IndexWrite& write : *writes) {
       if (Status wrote = write.perform(*changes.files); !wrote) return wrote;
@@ -308,7 +308,7 @@ void Retention::start_roll(Log::Parts& log) {
     roll_outcome_ = outcome;
   };
   if (log.state.failed()) return done(std::unexpected(log.state.failure()));
-  if (log.state.closed() || log.active().size() == 0) return done({});
+  if (log.active().size() == 0) return done({});
   roll_ = Roll::kRunning;
   log.start_roll();
   log.pending->rolls.back().to_delete = true;
@@ -320,7 +320,7 @@ int Retention::step(Log::Parts& log, Gaps gaps, int64_t now_ms, int64_t high_wat
   std::optional<bool> unfinished = std::exchange(unfinished_, std::nullopt);
   // After an error, the next retention check writes the indexes again.
   if (log.renames && log.renames->finished(SegmentRenames::Purpose::kIndexes))
-    return std::exchange(log.renames, nullptr)->outcome() ? 1 : 0;
+    return end_renames(log)->outcome() ? 1 : 0;
   if (log.renames) return log.renames->finished(SegmentRenames::Purpose::kRetention) ? end_deletion(log) : 1;
   if (roll_ == Roll::kRunning) return 1;
   uint64_t budget = unfinished.has_value() ? 0 : UINT64_MAX;
@@ -346,7 +346,7 @@ int Retention::step(Log::Parts& log, Gaps gaps, int64_t now_ms, int64_t high_wat
 
 // Indexes are checked here because this visits every log in the background, which keeps the check out of startup.
 void Retention::prefetch(Log::Parts& log, Gaps gaps, int64_t now_ms, int64_t high_watermark) {
-  if (!log.state.running() || log.unmade || log.renames || log.truncation) return;
+  if (!log.access.may(Activity::kRetentionScan)) return;
   uint64_t budget = kRetentionReadBudget;
   size_t count = find_expired(log, gaps, now_ms, high_watermark, budget).size();
   log.expired_end = find_totally_expired(log, gaps, now_ms, high_watermark, budget);
@@ -361,9 +361,8 @@ void Retention::prefetch(Log::Parts& log, Gaps gaps, int64_t now_ms, int64_t hig
 
 // Deletes from the front while the rule holds and everything in the segment is below the high watermark.
 int Retention::apply(Log::Parts& log, Gaps gaps, int64_t now_ms, int64_t high_watermark) {
-  if (!log.state.running() || log.truncation) return 0;
-  if (log.producers.loaded() && !log.renames)
-    log.producers.expire(log, now_ms);
+  if (!log.access.may(Activity::kRetention)) return 0;
+  if (log.producers.loaded() && log.access.may(Activity::kRenames)) log.producers.expire(log, now_ms);
   if (!log.config.remote_system && log.has_remote_prefix()) warn_of_unreachable_prefix(log);
   // A recovery can leave closed segments unsynced. Their upload must not wait for the next append.
   if (log.config.remote_storage && log.sync.has_unsynced_roll()) {
@@ -376,7 +375,7 @@ int Retention::apply(Log::Parts& log, Gaps gaps, int64_t now_ms, int64_t high_wa
 }
 
 void Log::Parts::set_log_start_offset(int64_t offset) {
-  if (offset <= offsets.start() || truncation) return;
+  if (offset <= offsets.start() || !access.may(Activity::kUpdate)) return;
   offsets.raise_start(offset);
   ++storage.counters.log_starts_raised;
   epochs.truncate_from_start(offsets.start());

@@ -1,6 +1,6 @@
-// Lifecycle determines whether a log may change, and what its observer still has to learn.
+// Lifecycle records whether a log has failed, is closed or is paused, and what its observer still has to learn.
 //
-// A failure is final, keeps its first cause and is reported at most once. A failed log can also be closed or frozen.
+// A failure is final, keeps its first cause and is reported at most once. A failed log can also be closed.
 #pragma once
 
 #include <cstdint>
@@ -13,7 +13,7 @@ namespace pelton::storage {
 
 class Lifecycle {
  public:
-  bool running() const { return !failed() && !closed_; }
+  bool stopped() const { return failed() || closed_; }
   bool failed() const { return health_ != Health::kHealthy; }
   bool offline() const { return health_ == Health::kOffline || unopened(); }
   bool unopened() const { return health_ == Health::kUnopened; }
@@ -43,16 +43,9 @@ class Lifecycle {
     if (offline()) health_ = waits ? Health::kUnopened : Health::kOffline;
   }
 
-  // A log is closed at shutdown, and while a truncation owns its files.
+  // A log is closed for good, at shutdown.
   bool closed() const { return closed_; }
   void close() { closed_ = true; }
-  void reopen() { closed_ = false; }
-
-  // While a move switches directories, appends stay queued and no file changes (log_move.h).
-  bool frozen() const { return frozen_; }
-  void freeze() { frozen_ = true; }
-  // Returns whether the log was frozen.
-  bool thaw() { return std::exchange(frozen_, false); }
 
   // A suspension pauses appends. Its cause stays until it has been reported, even if the pause ends first.
   void suspend(SysError error, uint64_t until_ns) {
@@ -75,7 +68,6 @@ class Lifecycle {
 
   Health health_ = Health::kHealthy;
   bool closed_ = false;
-  bool frozen_ = false;
   SysError failure_;
   std::optional<SysError> suspension_;
   uint64_t paused_until_ns_ = 0;

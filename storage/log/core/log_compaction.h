@@ -31,10 +31,10 @@ class LogCompaction {
   void limit_clean_end(int64_t log_end) { clean_end_ = std::min(clean_end_, log_end); }
   void note_truncated() { merged_end_ = 0; }
 
-  // It is defined in log_swap.cc.
+  // These are defined in log_swap.cc.
   Status advance_swap(Log::Parts& log, const std::shared_ptr<SegmentSwap>& swap);
+  void end_swap(Log::Parts& log);
   bool has_unfinished_swap() const { return unfinished_swap_ != nullptr; }
-  void abandon_swap() { unfinished_swap_.reset(); }
 
  private:
   // Markers in one segment that end transactions of earlier segments, and that a power loss may still remove.

@@ -60,7 +60,8 @@ void Log::forget_deleted_damage() {
 }
 
 void Log::report_read_error(int64_t offset, SysError error) {
-  if (parts_->state.running()) LogReader(*parts_).suspect(parts_->segments.holding(offset), offset, error);
+  if (parts_->access.may(Activity::kBookkeeping))
+    LogReader(*parts_).suspect(parts_->segments.holding(offset), offset, error);
 }
 
 std::optional<int64_t> Log::find_file(std::span<const FileFd> files) const {

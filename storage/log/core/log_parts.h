@@ -17,6 +17,7 @@
 #include "storage/log/core/log_reader.h"
 #include "storage/log/core/pending_appends.h"
 #include "storage/log/core/retention.h"
+#include "storage/log/core/segment_access.h"
 #include "storage/log/core/segment_list.h"
 #include "storage/log/core/shard_storage.h"
 #include "storage/log/core/sync_state.h"
@@ -110,6 +111,7 @@ struct Log::Parts : ListHook<DirtyTag>,
   LogConfig config;
 
   Lifecycle state;
+  SegmentAccess access{state};
   LogOffsets offsets;
   SegmentList segments{*storage.descriptors};
   LeaderEpochFile epochs;
@@ -119,10 +121,10 @@ struct Log::Parts : ListHook<DirtyTag>,
   Retention retention;
   LogCompaction compaction;
 
-  std::optional<TopicPartition> unmade;  // a new log that has no files yet: whose they will be
-  // The renames that retention or compaction has started and not yet collected, or null.
+  // These hold the work of kCreation, kRenames and kTruncation. Other activities ask `access` instead.
+  std::optional<TopicPartition> unmade;
   std::shared_ptr<SegmentRenames> renames;
-  std::shared_ptr<LogTruncation> truncation;  // While it is set, the segments must not be read.
+  std::shared_ptr<LogTruncation> truncation;
   uint32_t truncations = 0;
   // Damage has kept a check from rebuilding an empty transaction index. Log moves this to its findings.
   bool may_lack_aborts = false;

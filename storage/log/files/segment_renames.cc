@@ -1,6 +1,7 @@
 #include "storage/log/files/segment_renames.h"
 
 #include "storage/file/lookup_files.h"
+#include "storage/log/core/log_parts.h"
 #include "storage/segment/descriptor_cache.h"
 #include "storage/segment/segment.h"
 
@@ -61,5 +62,15 @@ void SegmentRenames::on_done(Status outcome) {
 void SegmentRenames::keep(std::unique_ptr<Segment> segment) { kept_ = std::move(segment); }
 
 std::unique_ptr<Segment> SegmentRenames::take_kept() { return std::move(kept_); }
+
+void begin_renames(Log::Parts& log, SegmentRenames::Purpose purpose) {
+  log.access.begin(Activity::kRenames);
+  log.renames = std::make_shared<SegmentRenames>(log.storage, *log.directory, purpose);
+}
+
+std::shared_ptr<SegmentRenames> end_renames(Log::Parts& log) {
+  log.access.end(Activity::kRenames);
+  return std::move(log.renames);
+}
 
 }  // namespace pelton::storage

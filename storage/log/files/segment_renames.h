@@ -17,6 +17,7 @@
 #include <vector>
 
 #include "reactor/core/file_system.h"
+#include "storage/log/core/log.h"
 #include "storage/log/core/shard_storage.h"
 
 namespace pelton::storage {
@@ -77,5 +78,9 @@ class SegmentRenames {
   std::vector<std::string> followed_;
   std::unique_ptr<Segment> kept_;
 };
+
+// These two begin and end Activity::kRenames. The second returns the step, or null if there was none.
+void begin_renames(Log::Parts& log, SegmentRenames::Purpose purpose);
+std::shared_ptr<SegmentRenames> end_renames(Log::Parts& log);
 
 }  // namespace pelton::storage

@@ -111,7 +111,8 @@ FileSlice mark_gap(Log::Parts& log, const OffsetRange& rest, uint32_t max_bytes)
 
 // Returns whether a survey has shown that this replica will never be able to read the range.
 bool is_lost(const Log::Parts& log, const OffsetRange& range) {
-  return !log.truncation && std::ranges::any_of(log.segments.holding(range.begin).damage, [&](const DamagedSpan& span) {
+  if (!log.access.may(Activity::kRead)) return false;
+  return std::ranges::any_of(log.segments.holding(range.begin).damage, [&](const DamagedSpan& span) {
     return span.first_offset <= range.begin && span.end_offset == range.end && !span.may_be_intact &&
            span.corrected_front.empty();
   });

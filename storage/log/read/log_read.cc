@@ -37,7 +37,7 @@ uint64_t LogReader::readable_end(const Segment& segment, const LogPosition& uppe
 
 // Compaction and retention leave gaps: the batch may be in a later segment than the offset's own.
 Result<LogReader::Found> LogReader::find_batch(int64_t offset) {
-  if (log_.truncation) return sys_error(ECANCELED);
+  if (!log_.access.may(Activity::kRead)) return sys_error(ECANCELED);
   for (const SegmentList::RecentBatch& entry : log_.segments.recent_batches()) {
     const BatchPlace& place = entry.place;
     if (entry.segment_base < 0 || offset < place.base_offset || offset > place.last_offset) continue;
@@ -60,7 +60,7 @@ Result<LogReader::Found> LogReader::find_batch(int64_t offset) {
 Result<FileSlice, ErrorCode> LogReader::read(int64_t offset, uint32_t max_bytes, const LogPosition& upper,
                                              bool first_batch_whole, bool needed) {
   if (log_.state.offline()) return std::unexpected(ErrorCode::kKafkaStorageError);
-  if (log_.truncation)
+  if (!log_.access.may(Activity::kRead))
     return std::unexpected(log_.state.failed() ? ErrorCode::kKafkaStorageError : ErrorCode::kNotLeaderOrFollower);
   if (offset < log_.offsets.start() || offset > log_.offsets.next()) {
     return std::unexpected(ErrorCode::kOffsetOutOfRange);
@@ -115,7 +115,7 @@ std::optional<LogPosition> LogReader::position_of(int64_t offset) {
 
 Status LogReader::visit_batches(int64_t from_offset, void* visitor, VisitBatch visit) {
   if (log_.state.offline()) return std::unexpected(log_.state.failure());
-  if (log_.truncation) return sys_error(ECANCELED);
+  if (!log_.access.may(Activity::kRead)) return sys_error(ECANCELED);
   if (log_.unmade) return {};
   int64_t from = std::max(from_offset, log_.offsets.start());
   for (size_t i = log_.segments.index_of(from); i < log_.segments.size(); ++i) {

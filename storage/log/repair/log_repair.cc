@@ -75,16 +75,15 @@ bool LogRepair::is_stand_in() const {
 LogRepair::Step LogRepair::next(bool may_reload) {
   may_reload_ = may_reload;
   if (phase_ == Phase::kInstall && !parts_.state.failed()) {
-    if (parts_.truncation || parts_.truncations == truncations_) return Step::kWait;
+    if (parts_.access.is_active(Activity::kTruncation) || parts_.truncations == truncations_) return Step::kWait;
     ++truncations_;
     repaired_.push_back({parts_.path(segment_file_name(base_offset_, kLogSuffix)), holes_});
     if (replays_) return Step::kReload;
     end_segment();
   }
-  while (parts_.state.running() && !parts_.truncation && parts_.truncations == truncations_ &&
+  while (parts_.access.ask(Activity::kRepair) != Access::kRefused && parts_.truncations == truncations_ &&
          parts_.directory == directory_ && !segment_changed()) {
-    // Jobs open files by name.
-    if (parts_.renames || parts_.state.frozen() || parts_.compaction.has_unfinished_swap()) return Step::kWait;
+    if (!parts_.access.may(Activity::kRepair)) return Step::kWait;
     if (const std::optional<Step> step = run_phase()) return *step;
   }
   return Step::kRestart;

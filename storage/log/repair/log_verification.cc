@@ -10,14 +10,9 @@
 #include "storage/segment/damage_survey.h"
 
 namespace pelton::storage {
-namespace {
-
-bool files_are_changing(const Log::Parts& log) { return log.renames || log.truncation || log.state.frozen(); }
-
-}  // namespace
 
 bool LogVerification::is_current(const Log::Parts& log) const {
-  if (!log.state.running() || files_are_changing(log)) return false;
+  if (!log.access.may(Activity::kVerification)) return false;
   if (log.directory != target_.directory || log.truncations != target_.truncations) return false;
   const Segment& segment = log.segments.holding(target_.offsets.begin);
   return &segment == target_.segment && segment.path(kLogSuffix) == target_.path &&
@@ -27,8 +22,8 @@ bool LogVerification::is_current(const Log::Parts& log) const {
 LogVerification::Plan LogVerification::plan(const Log& log) {
   constexpr int kMaxWaits = 300;
   const Log::Parts& parts = *log.parts_;
-  if (!parts.state.running() && !log.unopened()) return Plan::kDone;
-  if (log.unopened() || files_are_changing(parts)) return ++waits_ <= kMaxWaits ? Plan::kWait : Plan::kDone;
+  const Access access = log.unopened() ? Access::kWait : parts.access.ask(Activity::kVerification);
+  if (access != Access::kGranted) return access == Access::kWait && ++waits_ <= kMaxWaits ? Plan::kWait : Plan::kDone;
   waits_ = 0;
   end_ = std::min(end_, log.written_end().offset);
   for (offset_ = std::max(offset_, parts.local_start()); offset_ < end_;) {

@@ -64,7 +64,7 @@ void fail_install(Log::Parts& log, SysError error) {
 }  // namespace
 
 bool prepare_install(Log::Parts& log, int64_t end_offset) {
-  if (log.state.frozen()) return false;
+  if (!log.access.may(Activity::kRepair)) return false;
   if (log.sync.end().offset < end_offset) {
     log.storage.syncs->want(log, end_offset);
     log.storage.appends->mark_dirty(log);  // The end of the iteration starts the sync.
@@ -72,8 +72,7 @@ bool prepare_install(Log::Parts& log, int64_t end_offset) {
   }
   // A journal entry names a position, even if it belongs to a log that this one has replaced.
   Journal* journal = log.sync.directory()->journal.get();
-  if (journal != nullptr && !(journal->may_change_below(log, end_offset) && journal->release_forgotten())) return false;
-  return !log.renames && !log.compaction.has_unfinished_swap();
+  return journal == nullptr || (journal->may_change_below(log, end_offset) && journal->release_forgotten());
 }
 
 void install_segment(Log::Parts& log, const SegmentInstall& install, std::move_only_function<void()> done) {
@@ -83,7 +82,7 @@ void install_segment(Log::Parts& log, const SegmentInstall& install, std::move_o
   segment->set_index_interval(log.config.index_interval_bytes);
   segment->set_name_durable();
   ResumePoints::forget(log);
-  log.renames = std::make_shared<SegmentRenames>(log.storage, *log.directory, SegmentRenames::Purpose::kRepair);
+  begin_renames(log, SegmentRenames::Purpose::kRepair);
   for (const char* suffix : kSplicedFiles) {
     const std::string path = segment->path(suffix);
     log.renames->follow(path, path + kSplicedSuffix, path);
@@ -92,7 +91,7 @@ void install_segment(Log::Parts& log, const SegmentInstall& install, std::move_o
   log.renames->start([directory = log.directory,
                       install](NameChanges& changes) { return rename_spliced(changes, *directory, install); },
                      [&log, base = install.base_offset, then = std::move(done)]() mutable {
-                       const Status outcome = std::exchange(log.renames, nullptr)->outcome();
+                       const Status outcome = end_renames(log)->outcome();
                        ++log.truncations;
                        log.derived_snapshot.reset();
                        log.compaction.limit_clean_end(base);

@@ -206,7 +206,7 @@ Status check_uploaded_file(FileSystem& files, FileFd file, uint64_t size, uint32
 std::optional<ClosedSegment> Log::closed_segment(int64_t offset) const {
   const SegmentList& segments = parts_->segments;
   const size_t index = segments.index_of(offset);
-  if (!parts_->state.running() || parts_->truncation || index + 1 == segments.size()) return std::nullopt;
+  if (!parts_->access.may(Activity::kUpload) || index + 1 == segments.size()) return std::nullopt;
   const ClosedSegment segment{segments[index].base_offset(), segments[index + 1].base_offset(), segments[index].size()};
   if (segment.end_offset > recovery_point() || segments[index].has_swap_names()) return std::nullopt;
   return segment;
@@ -220,7 +220,7 @@ uint64_t Log::size_from(int64_t offset) const {
 }
 
 Result<int64_t> Log::segment_time_ms(int64_t offset) {
-  if (!parts_->state.running() || parts_->unmade || parts_->truncation) return sys_error(ECANCELED);
+  if (!parts_->access.may(Activity::kUpload)) return sys_error(ECANCELED);
   Segment& segment = parts_->segments.holding(offset);
   const Result<TimeIndexEntry> largest = segment.largest_timestamp();
   if (!largest) return std::unexpected(largest.error());

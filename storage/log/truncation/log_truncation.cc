@@ -7,6 +7,7 @@
 #include "storage/file/lookup_files.h"
 #include "storage/log/core/log_parts.h"
 #include "storage/log/files/remote_prefix.h"
+#include "storage/log/files/segment_renames.h"
 #include "storage/log/truncation/log_cut.h"
 #include "storage/log/write/append_queue.h"
 #include "storage/log/write/log_deletion.h"
@@ -24,7 +25,7 @@ constexpr uint64_t kTruncationRetryNs = 1'000'000'000;
 
 void Log::start_truncation(int64_t offset, bool restart, KeepCut keep, std::shared_ptr<const RemotePrefix> prefix) {
   Parts& log = *parts_;
-  if (!log.state.running() || log.truncation) return;
+  if (!log.access.may(Activity::kTruncation)) return;
   offset = std::max<int64_t>(offset, 0);
   log.epochs.follow();
   if (!restart && offset >= log.offsets.next()) {
@@ -46,6 +47,7 @@ void Log::start_truncation(int64_t offset, bool restart, KeepCut keep, std::shar
   log.derived_snapshot.reset();
   ResumePoints::forget(log);
   log.producers.limit_idle_offset(restart ? 0 : offset);
+  log.access.begin(Activity::kTruncation);
   log.truncation = std::make_shared<LogTruncation>(log, CutRequest{offset, restart, keep, std::move(prefix)});
 }
 
@@ -55,7 +57,7 @@ void Log::restart_after(RemotePrefix prefix, KeepCut keep) {
   const int64_t end = prefix.end_offset;
   start_truncation(end, /*restart=*/true, keep, std::make_shared<RemotePrefix>(std::move(prefix)));
 }
-bool Log::truncating() const { return parts_->truncation && !parts_->state.failed(); }
+bool Log::truncating() const { return parts_->access.is_active(Activity::kTruncation) && !parts_->state.failed(); }
 uint32_t Log::truncations() const { return parts_->truncations; }
 
 LogTruncation::LogTruncation(Log::Parts& log, const CutRequest& request)
@@ -98,7 +100,7 @@ void LogTruncation::step() {
 bool LogTruncation::drained() {
   ShardStorage& storage = log_.storage;
   if (log_.unmade && !log_.state.paused(storage.loop.now_ns())) storage.appends->create_files(log_);
-  if (log_.unmade || log_.pending || log_.state.frozen()) return false;
+  if (!log_.access.may(Activity::kCut) || log_.pending) return false;
   const bool synced = log_.sync.end().offset >= log_.offsets.written_end().offset && !SyncQueue::has_new_files(log_);
   if (!synced) {
     storage.syncs->want(log_, log_.offsets.written_end().offset);
@@ -114,12 +116,12 @@ bool LogTruncation::drained() {
 // The renames of retention and compaction have finished. The cutter finds their results in the directory.
 void LogTruncation::take_files() {
   phase_ = Phase::kPlan;
-  log_.state.close();
+  log_.access.begin(Activity::kCut);
   log_.storage.syncs->forget(log_);
   log_.storage.loop.timers().cancel(log_.sync.flush_timer());
   log_.sync.journal() = {};
-  log_.renames.reset();
-  log_.compaction.abandon_swap();
+  end_renames(log_);
+  log_.compaction.end_swap(log_);
   cutter_ = std::make_shared<LogCutter>(log_, request_);
 }
 
@@ -185,6 +187,7 @@ void LogTruncation::lower_claims() {
 
 void LogTruncation::finish() {
   const std::shared_ptr<LogTruncation> self = std::move(log_.truncation);
+  log_.access.end(Activity::kTruncation);
   ShardStorage& storage = log_.storage;
   log_.segments.retire_all_unlinked();
   cutter_->result().move_into(log_);
@@ -194,7 +197,7 @@ void LogTruncation::finish() {
   log_.compaction.note_truncated();
   log_.retention.end_pass();
   log_.epochs.note_truncated(log_.offsets.next());
-  log_.state.reopen();
+  log_.access.end(Activity::kCut);
   log_.set_mark();
   if (!cutter_->leftovers().empty()) storage.deletions->delete_files(std::move(cutter_->leftovers()), 0);
   for (const DamagedSpan& span : log_.segments.holding(log_.offsets.next() - 1).damage) {
@@ -210,7 +213,7 @@ void LogTruncation::fail(SysError error) {
   if (has_begun() && !only_read && says_disk_failed(error) && log_.sync.mark()) {
     log_.sync.directory()->marks->note_failed_sync();
   }
-  log_.state.reopen();
+  log_.access.end(Activity::kCut);
   log_.fail(error);
   log_.storage.appends->mark_dirty(log_);
 }

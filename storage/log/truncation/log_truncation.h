@@ -1,7 +1,7 @@
 // LogTruncation is the shard's part of one Log::truncate() or Log::restart_at() (docs/design/storage.md#truncation).
 //
-// It first waits until nothing of the log is in flight and the commit journal has released its entries. From then on
-// the log counts as closed, so that no other code touches its files while LogCutter changes them on a worker thread.
+// It first waits until nothing of the log is in flight and the commit journal has released its entries. Then it begins
+// Activity::kCut, so that no other code touches the files while LogCutter changes them on a worker thread.
 //
 // The log owns the object. After a failure it stays, because the log's segments no longer describe the files.
 #pragma once

@@ -65,6 +65,7 @@ void note_files_created(Log::Parts& log, bool may_block) {
     }
   }
   log.unmade.reset();
+  log.access.end(Activity::kCreation);
 }
 
 // The job's key is the directory, so renames and deletions stay in order with it.

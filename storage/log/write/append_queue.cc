@@ -119,7 +119,7 @@ Status AppendQueue::write(Log::Parts& log) {
 // Takes the next step of a log that has pending state.
 void AppendQueue::advance(Log::Parts& log, bool may_block) {
   PendingAppends& pending = *log.pending;
-  if (pending.blocked() || !pending.has_queued() || log.state.frozen()) return;
+  if (pending.blocked() || !pending.has_queued() || !log.access.may(Activity::kWrite)) return;
   if (log.unmade) return start_creation_job(log);
   if (!pending.oldest().empty()) write_oldest(log, may_block);
   if (pending.rolls.empty() || pending.blocked() || !pending.oldest().empty()) return;
@@ -180,7 +180,7 @@ void AppendQueue::after_write(Log::Parts& log) {
   const LogConfig& config = log.config;
   // The first sync of a new log covers its leader epochs, so it waits for on_saved().
   if (!log.sync.directory_durable() && log.pending && log.pending->saving) return;
-  if (log.state.closed() || log.offsets.written_end().offset <= log.sync.end().offset) return;
+  if (!log.access.may(Activity::kBookkeeping) || log.offsets.written_end().offset <= log.sync.end().offset) return;
   if (is_catching_up(log)) return after_catch_up_write(log);
   if (log.sync.flush_due(config.flush_messages)) {
     syncs_.want_durable(log);
@@ -215,9 +215,9 @@ void AppendQueue::write_first(DirtyLogs& logs) {
   Log::Parts& log = logs.front();
   logs.pop_front();
   if (log.pending) advance(log, /*may_block=*/false);
-  const bool writable = log.state.running() && !log.unmade && !log.state.paused(loop_.now_ns());
+  const bool writable = log.access.may(Activity::kDirectory) && !log.state.paused(loop_.now_ns());
   const bool has_job = log.pending && (log.pending->saving || !log.pending->rolls.empty());
-  if (writable && !log.state.frozen() && !has_job && has_files_to_save(log)) {
+  if (writable && !has_job && has_files_to_save(log)) {
     pending_of(log);
     start_save_job(log);
   }

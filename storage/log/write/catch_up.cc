@@ -67,19 +67,19 @@ void Log::note_catching_up(bool paced) {
 
 // The next iteration applies flush.messages and flush.ms to what has not been synced.
 void Log::end_catch_up() {
-  if (std::exchange(parts_->writeback.catch_up_end, -1) < 0 || !parts_->state.running()) return;
+  if (std::exchange(parts_->writeback.catch_up_end, -1) < 0 || !parts_->access.may(Activity::kBookkeeping)) return;
   parts_->storage.appends->mark_dirty(*parts_);
 }
 
 void Log::request_catch_up_sync() {
-  if (!is_catching_up(*parts_) || !parts_->state.running()) return;
+  if (!is_catching_up(*parts_) || !parts_->access.may(Activity::kBookkeeping)) return;
   want_catch_up_sync(*parts_);
   parts_->storage.syncs->start();
 }
 
 bool Log::catch_up_is_ahead() const {
   const Parts& log = *parts_;
-  if (!is_catching_up(log) || !log.state.running()) return false;
+  if (!is_catching_up(log) || !log.access.may(Activity::kBookkeeping)) return false;
   const bool syncing = has_sync_pending(log);
   if (!syncing && log.writeback.queue == nullptr) return false;
   // The writeback must reach the end before the sync that follows it.

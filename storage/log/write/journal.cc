@@ -65,7 +65,8 @@ bool Journal::idle() const {
 // Returns whether the last `bytes` of the log can be an entry of the next round.
 bool Journal::accepts(Log::Parts& log, uint64_t bytes) {
   const std::string_view name = directory_name_of(log);
-  if (life_ != Life::kOpen || abandoned_ || !log.state.running() || !log.config.synced()) return false;
+  if (life_ != Life::kOpen || abandoned_ || !log.access.may(Activity::kBookkeeping) || !log.config.synced())
+    return false;
   if (log.topic_id.is_zero() || name == kUnjournaledLog || name.size() > std::numeric_limits<uint8_t>::max()) {
     return false;
   }
@@ -210,7 +211,7 @@ void Journal::confirm_entries(uint64_t durable) {
   pace_.disk().note_client_sync(loop_.now_ns() - std::min(loop_.now_ns(), oldest_entry_.started_ns), loop_.now_ns());
   const auto first_open = std::ranges::upper_bound(entries_, durable, {}, &Entry::lane_end);
   for (const Entry& entry : std::span(entries_.begin(), first_open)) {
-    if (entry.log == nullptr || !entry.log->state.running()) continue;
+    if (entry.log == nullptr || !entry.log->access.may(Activity::kBookkeeping)) continue;
     entry.log->sync.journal().durable = entry.end;
     directory_.queue.note_durable(*entry.log);
   }
@@ -249,7 +250,7 @@ bool Journal::may_change_below(const Log::Parts& log, int64_t end_offset) {
   if (log.state.failed()) return false;
   if (phase_ == Phase::kNone || is_below(member.after_cut)) want_checkpoint();
   // Unlike retention and compaction, a truncation and the switch of a move hold up the log's appends.
-  if (log.truncation || log.state.frozen()) hurry();
+  if (log.access.delays_appends()) hurry();
   return false;
 }
 
@@ -316,7 +317,8 @@ void Journal::begin_checkpoint() {
 // Returns whether the member is synced up to the cut, or never will be.
 bool Journal::is_settled(size_t index) const {
   const Log::Parts* log = members_[index].log;
-  return log == nullptr || !log->state.running() || log->sync.end().offset >= members_[index].cut_offset;
+  return log == nullptr || !log->access.may(Activity::kBookkeeping) ||
+         log->sync.end().offset >= members_[index].cut_offset;
 }
 
 // Returns whether every member is settled.

@@ -35,6 +35,7 @@ void Log::Parts::fail(SysError error) {
 void Log::Parts::tell_failure() {
   // The observer releases the bytes of the batches and may load the log again. The end of the job calls this again.
   if (pending && pending->has_job()) return;
+  if (access.is_active(Activity::kCut)) return;  // So does the end of the cut.
   if (state.take_failure_report()) observer.on_log_failed(state.failure());
 }
 
@@ -139,7 +140,7 @@ AppendResult Log::Parts::append(MutableBytes batch, int32_t leader_epoch, Append
 }
 
 bool Log::Parts::begin_append() {
-  if (!state.running() || truncation) return false;
+  if (!access.may(Activity::kAppend)) return false;
   // A suspension is reported when the queue has drained, so new batches must not keep it from draining.
   const bool draining = state.suspension() && pending && pending->blocked();
   if (state.paused(storage.loop.now_ns()) || draining) return false;

@@ -44,7 +44,7 @@ void LogCreation::Queue::make_some() {
   for (int tried = 0; tried < room && !unmade.empty(); ++tried) {
     Log::Parts& log = unmade.front();
     unmade.pop_front();
-    if (!log.state.running() || !log.unmade) continue;
+    if (!log.access.may(Activity::kBookkeeping) || !log.unmade) continue;
     started.push_back(log);
     log.storage.appends->create_files(log);
   }

@@ -53,8 +53,7 @@ void ResumePoints::roll_back() {
 // After a failed sync, the page cache can hold bytes that no later sync writes.
 bool ResumePoints::may_save() const {
   const DurableMarks* marks = log_.sync.directory()->marks.get();
-  return log_.state.running() && !log_.state.frozen() && !log_.truncation && !log_.storage.closing &&
-         (marks == nullptr || !marks->sync_failed());
+  return log_.access.may(Activity::kWriteback) && !log_.storage.closing && (marks == nullptr || !marks->sync_failed());
 }
 
 void ResumePoints::save_durable() {

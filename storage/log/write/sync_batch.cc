@@ -82,8 +82,8 @@ void SyncBatch::continue_start() {
 
 void SyncBatch::add(Log::Parts& log) {
   const bool due = SyncQueue::is_due(log);
-  const bool offered =
-      log.state.running() && log.config.synced() && log.sync.end().offset < log.offsets.written_end().offset;
+  const bool offered = log.access.may(Activity::kBookkeeping) && log.config.synced() &&
+                       log.sync.end().offset < log.offsets.written_end().offset;
   if (!due && !offered) return;
   SyncPlan& plan = plans_.emplace_back();
   queue_.plan(log, plan, due);

@@ -111,7 +111,7 @@ Result<DirectorySync*> SyncQueue::directory(const std::string& path) {
 }
 
 void SyncQueue::want(Log::Parts& log, int64_t offset) {
-  if (!log.state.running() || log.unmade) return;
+  if (!log.access.may(Activity::kSync)) return;
   log.sync.raise_goal(offset);
   log.writeback.sync_requested = true;
   Writeback::make_way(log);
@@ -288,7 +288,7 @@ bool SyncQueue::is_due(Log::Parts& log) {
     log.sync.journal().writes_bulk = bytes > Journal::kBulkBytes;
   }
   bool goal_reached = std::min(log.sync.goal(), log.offsets.written_end().offset) <= log.sync.end().offset;
-  return log.state.running() && (!goal_reached || has_new_files(log));
+  return log.access.may(Activity::kBookkeeping) && (!goal_reached || has_new_files(log));
 }
 
 // Returns whether the sync covers records that a client waits for, unlike that of a checkpoint or a catch-up.
@@ -337,7 +337,7 @@ void SyncQueue::start_waiter(SyncWaiter& waiter) {
 }
 
 void SyncQueue::step(FileSync& sync) {
-  bool wanted = sync.log != nullptr ? sync.log->state.running() : !sync.waiter.empty();
+  bool wanted = sync.log != nullptr ? sync.log->access.may(Activity::kBookkeeping) : !sync.waiter.empty();
   if (!wanted) return end(sync, -ECANCELED);
   sync.within->congestion.track(sync.operation, io_.now_ns());
   Result<bool> started = sync_next_segment(sync);
@@ -518,20 +518,20 @@ void DirectorySync::on_done(int32_t result) {
 }
 
 void SyncQueue::advance(Log::Parts& log, const LogPosition& covers) {
-  if (log.state.running() && log.sync.advance(covers)) log.set_mark();
+  if (log.access.may(Activity::kBookkeeping) && log.sync.advance(covers)) log.set_mark();
 }
 
 // Unlike a sync, a step of the writeback is no reason to make the log's new files durable.
 void SyncQueue::finish_writeback(Log::Parts& log, int32_t result) {
   if (result < 0 || log.writeback.sync_requested) return finish(log, result);
   log.sync.finish();
-  if (log.state.running()) pursue_goal(log);
+  if (log.access.may(Activity::kBookkeeping)) pursue_goal(log);
 }
 
 // Returns whether on_synced() is due. Otherwise the observer may have destroyed the log.
 bool SyncQueue::end_sync(Log::Parts& log, int32_t result) {
   log.sync.finish();
-  if (!log.state.running()) return false;
+  if (!log.access.may(Activity::kBookkeeping)) return false;
   if (result < 0) {
     log.fail({-result});
     // start() can run inside a call of the observer, so the end of the iteration reports that failure.

@@ -148,7 +148,7 @@ void Writeback::start_next() {
 
 // Returns false if the log needs no step, or if a sync is going to do the work.
 bool Writeback::begin_step(Log::Parts& log) {
-  if (!log.state.running() || log.state.frozen() || log.truncation) return false;
+  if (!log.access.may(Activity::kWriteback)) return false;
   if (log.sync.in_flight() || log.ListHook<SyncTag>::is_linked()) return false;
   job_.set_hurried(false);
   if (!job_.paced()) return false;
@@ -212,7 +212,7 @@ void Writeback::on_done(int32_t result) {
   if (Log::Parts* log = std::exchange(step_.log, nullptr)) {
     log->sync.detach_plan();
     log->writeback.position += written_bytes_;
-    result == 0 && log->state.running() ? continue_with(*log) : dequeue(*log);
+    result == 0 && log->access.may(Activity::kBookkeeping) ? continue_with(*log) : dequeue(*log);
     queue_.finish_writeback(*log, result);
   }
   start_next();

@@ -35,6 +35,7 @@ unit_programs += {
     'log/replication_test.cc',
     'log/resume_point_test.cc',
     'log/retention_test.cc',
+    'log/segment_access_test.cc',
     'log/shared_journal_test.cc',
     'log/shared_sync_test.cc',
     'log/sync_coverage_test.cc',
