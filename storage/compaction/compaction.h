@@ -40,7 +40,7 @@ class Compaction {
   enum class Step {
     kMore,       // call again
     kRewritten,  // rewritten() is to be put in place, unless its segment was deleted meanwhile; then call again
-    kSwap,       // Pass swap() to Log::advance_swap, and call again unless that fails.
+    kSwap,       // Pass swap() to LogCompaction::advance_swap, and call again unless that fails.
     kDone,
     kFailed,     // error(); what is in place is sound
   };

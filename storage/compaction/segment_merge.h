@@ -25,7 +25,7 @@ class SegmentMerge {
 
   enum class Step : uint8_t {
     kMore,
-    kSwap,  // The owner must pass swap() to Log::advance_swap before the next call.
+    kSwap,  // The owner must pass swap() to LogCompaction::advance_swap before the next call.
     kDone,
   };
   Result<Step> run();

@@ -51,7 +51,7 @@ struct PartitionCheckpoint {
   LogDir* home = nullptr;  // nor this: where the partition lies; null: in a directory that is not there
   int64_t clean_end = 0;  // how far the log is compacted
   int64_t caught_up_ms = 0;  // A compacted replica had every committed record at this time. It is 0 if unknown.
-  int64_t idle_offset = 0;   // See Log::idle_offset().
+  int64_t idle_offset = 0;   // See ActiveProducers::idle_offset().
 };
 
 struct LogDirOptions {

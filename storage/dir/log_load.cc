@@ -7,6 +7,7 @@
 #include "storage/dir/log_dir_survey.h"
 #include "storage/file/lookup_files.h"
 #include "storage/format/checkpoint.h"
+#include "storage/log/core/active_producers.h"
 #include "storage/log/core/log_parts.h"
 #include "storage/log/recovery/loaded_log.h"
 #include "storage/log/recovery/recovery.h"
@@ -83,7 +84,7 @@ LogLoad::LogLoad(const Log& old, TopicPartition id, const LogConfig& config, int
       closed_cleanly_(first_load_ && !needs_recovery(home_, id_)),
       recovery_point_(old.recovery_point()),
       log_start_offset_(old.log_start_offset()),
-      idle_offset_(old.idle_offset()),
+      idle_offset_(old.producers().idle_offset()),
       durable_offset_(old.offline() ? old.next_offset() : old.synced_end().offset),
       // Consumers may have read everything that was written, so those offsets must not be assigned again.
       required_offset_(std::max(durable_offset_, old.written_end().offset)) {

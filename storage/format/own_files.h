@@ -19,7 +19,7 @@ inline constexpr const char* kProbePrefix = ".probe";
 inline constexpr const char* kLastCleanShutdown = ".last-clean-shutdown";
 // Its "offsets" are the times in ms at which compacted replicas last had every committed record.
 inline constexpr const char* kCaughtUpCheckpoint = "caught-up-time-checkpoint";
-// It has Log::idle_offset() for the logs with many producers.
+// It has ActiveProducers::idle_offset() for the logs with many producers.
 inline constexpr const char* kIdleOffsetCheckpoint = "idle-offset-checkpoint";
 inline constexpr const char* kVerifierCheckpoint = "verifier-checkpoint";
 inline constexpr const char* kRestoreMarker = "restore-in-progress";

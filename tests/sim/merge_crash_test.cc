@@ -16,6 +16,8 @@
 #include "reactor/core/loop.h"
 #include "storage/dir/log_dir.h"
 #include "storage/file/open_file.h"
+#include "storage/log/core/active_producers.h"
+#include "storage/log/core/log_reader.h"
 #include "storage/log/core/shard_storage.h"
 #include "storage/log/files/partition_files.h"
 #include "tests/sim/world/sim_io.h"
@@ -92,8 +94,8 @@ class Machine final : public storage::LogObserver {
     EXPECT_EQ(log_->log_start_offset(), 0);
     EXPECT_EQ(log_->next_offset(), end_);
     EXPECT_EQ(log_->epoch_of(end_ - 2), 0);
-    EXPECT_FALSE(log_->first_unstable(end_).has_value());
-    EXPECT_EQ(log_->producer_count(), 2U);
+    EXPECT_FALSE(log_->reader().first_unstable(end_).has_value());
+    EXPECT_EQ(log_->producers().count(), 2U);
   }
 
   void start() {

@@ -15,6 +15,9 @@
 #include "storage/dir/log_dir.h"
 #include "storage/format/own_files.h"
 #include "storage/format/tier_marker.h"
+#include "storage/log/core/log_findings.h"
+#include "storage/log/core/log_reader.h"
+#include "storage/log/core/log_tiering.h"
 #include "storage/log/files/remote_join.h"
 #include "storage/log/files/remote_prefix.h"
 #include "storage/log/recovery/loaded_log.h"
@@ -106,7 +109,7 @@ struct Replica {
   }
 
   void retain(int64_t remote_end) {
-    log->set_remote_end(remote_end);
+    log->tiering().on_found_in_store(remote_end);
     run_until([&] { return log->apply_retention(first_ms + 1000, log->next_offset()) == 0; });
   }
 
@@ -116,7 +119,8 @@ struct Replica {
 
   Result<storage::SegmentUpload> upload(int64_t offset) {
     std::optional<Result<storage::SegmentUpload>> result;
-    log->prepare_upload(log->closed_segment(offset).value(), [&](auto prepared) { result = std::move(prepared); });
+    log->tiering().prepare_upload(log->tiering().closed_segment(offset).value(),
+                                  [&](auto prepared) { result = std::move(prepared); });
     run_until([&] { return result.has_value(); });
     return result.value();
   }
@@ -127,7 +131,7 @@ struct Replica {
   void expect_whole() const {
     const int64_t end = log->next_offset();
     EXPECT_EQ(log->log_start_offset(), 0);
-    EXPECT_FALSE(log->gap_from(0));
+    EXPECT_FALSE(log->findings().gap_from(0));
     for (int64_t offset = 0; offset < end; ++offset) {
       EXPECT_EQ(log->epoch_of(offset), epoch_at(offset));
       const auto slice = log->read(offset, 1, log->written_end(), true);
@@ -135,7 +139,8 @@ struct Replica {
       EXPECT_TRUE(slice || slice.error() != proto::ErrorCode::kOffsetOutOfRange);
     }
     const bool open = end > kTransactionStart && end <= kAbortMarker;
-    EXPECT_EQ(log->first_unstable(end).value_or(storage::LogPosition{-1}).offset, open ? kTransactionStart : -1);
+    EXPECT_EQ(log->reader().first_unstable(end).value_or(storage::LogPosition{-1}).offset,
+              open ? kTransactionStart : -1);
     EXPECT_EQ(log->aborted_transactions(0, kTransactionStart + 1).value().size(), end > kAbortMarker ? 1U : 0U);
   }
 
@@ -218,7 +223,7 @@ TEST(TieredLog, AJoinKeepsTheRemoteRecordsAndAllLaterOnes) {
   leader.config.local_retention_ms = 1;
   leader.set_tiered(true);
   leader.retain(6);
-  leader.run_until([&] { return leader.log->closed_segment(6).has_value(); });
+  leader.run_until([&] { return leader.log->tiering().closed_segment(6).has_value(); });
   const storage::SegmentUpload copy = leader.upload(6).value();
   const auto prefix = storage::parse_remote_prefix(0, 8, copy.indexes[3], copy.indexes[2]);
   uint64_t changes = 0;
@@ -300,7 +305,7 @@ TEST(TieredLog, ALostOldestSegmentIsAGapUnlessItIsRemote) {
       replica.start(deleted_by_kafka);
       if (!deleted_by_kafka) {
         replica.retain(oldest);
-        EXPECT_EQ(replica.log->gap_from(0), (storage::OffsetRange{oldest, oldest + 3}));
+        EXPECT_EQ(replica.log->findings().gap_from(0), (storage::OffsetRange{oldest, oldest + 3}));
         EXPECT_FALSE(replica.upload(oldest));
         replica.retain(oldest + 3);
       }
@@ -352,7 +357,7 @@ TEST(TieredLog, AnExpiredActiveSegmentRollsAndWaitsForItsUpload) {
   replica.retain(-1);
   EXPECT_EQ(replica.log->local_log_start_offset(), 0);
   replica.retain(12);
-  replica.run_until([&] { return replica.log->closed_segment(12).has_value(); });
+  replica.run_until([&] { return replica.log->tiering().closed_segment(12).has_value(); });
   replica.retain(12);
   EXPECT_EQ(replica.log->local_log_start_offset(), 12);
   replica.retain(kEnd);

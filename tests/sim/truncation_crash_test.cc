@@ -16,6 +16,8 @@
 #include "storage/dir/log_dir.h"
 #include "storage/file/open_file.h"
 #include "storage/journal/journal_replay.h"
+#include "storage/log/core/log_compaction.h"
+#include "storage/log/core/log_reader.h"
 #include "storage/log/write/sync_queue.h"
 #include "tests/sim/world/sim_io.h"
 #include "tests/unit/storage/compaction/keyed_log.h"
@@ -58,7 +60,7 @@ class Replica final : public storage::LogObserver {
     }
     EXPECT_LT(log_->synced_end().offset, kOldEnd - 1) << "the journal should hold the last batches";
     log_->set_log_start_offset(kLogStart);
-    log_->set_clean_end(9);
+    log_->compaction().set_clean_end(9);
     save_checkpoints(log_->recovery_point());
     begin_compaction();
   }
@@ -97,7 +99,7 @@ class Replica final : public storage::LogObserver {
       EXPECT_EQ(log_->log_start_offset(), cut_.keeps_batches() ? kLogStart : cut_.offset);
     }
     const auto has_old = [&](int64_t offset) { return found.contains(offset) && found[offset] == old_[offset]; };
-    EXPECT_EQ(log_->first_unstable(end).has_value(), has_old(kTransactionStart) && !has_old(kAbortMarker));
+    EXPECT_EQ(log_->reader().first_unstable(end).has_value(), has_old(kTransactionStart) && !has_old(kAbortMarker));
     if (!has_old(kTransactionStart)) return;
     const auto slice = log_->read(kTransactionStart, 1000, log_->written_end(), true);
     EXPECT_EQ(log_->aborted_transactions(kTransactionStart, slice.value())->size(), has_old(kAbortMarker) ? 1U : 0U);
@@ -200,19 +202,20 @@ class Replica final : public storage::LogObserver {
   // A plan starts the checkpoint that releases the closed segments.
   void empty_journal() {
     EXPECT_TRUE(run_until([&] { return storage_->syncs->idle(); }));
-    std::ignore = log_->plan_compaction(time_, log_->written_end());
+    std::ignore = log_->compaction().plan(time_, log_->written_end());
     EXPECT_TRUE(run_until([&] { return storage_->syncs->idle(); }));
   }
 
   // The renames of the last step are still in flight when the truncation starts.
   void begin_compaction() {
     if (cut_.compaction_steps == 0) return;
-    storage::Compaction round(log_->plan_compaction(time_, log_->written_end()).value_or(storage::CompactionPlan()));
+    storage::Compaction round(log_->compaction().plan(time_, log_->written_end()).value_or(storage::CompactionPlan()));
     for (int left = cut_.compaction_steps; left > 0;) {
       const storage::Compaction::Step step = round.run();
       if (step == storage::Compaction::Step::kMore) continue;
       ASSERT_EQ(step, storage::Compaction::Step::kSwap);
-      std::ignore = --left > 0 ? keyed::apply_step(*storage_, *log_, round, step) : log_->advance_swap(round.swap());
+      std::ignore =
+          --left > 0 ? keyed::apply_step(*storage_, *log_, round, step) : log_->compaction().advance_swap(round.swap());
     }
   }
 

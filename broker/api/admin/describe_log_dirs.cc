@@ -30,6 +30,7 @@
 #include "broker/security/auth/authorize.h"
 #include "reactor/core/work_budget.h"
 #include "storage/file/lookup_files.h"
+#include "storage/log/core/log_tiering.h"
 
 namespace pelton::broker::describe_log_dirs_api {
 namespace {
@@ -60,7 +61,8 @@ void measure_restore_loss(const BrokerShard& here, const storage::Log& log, Size
   const storage::RemoteSegments* segments = remote.metadata.segments({slot.topic->id, slot.index});
   if (segments == nullptr) return;
   const int64_t uploaded_end = std::max(segments->highest_offset(log.leader_epochs()) + 1, log.log_start_offset());
-  slot.local_only_bytes = static_cast<int64_t>(log.size_from(std::max(uploaded_end, log.local_log_start_offset())));
+  slot.local_only_bytes =
+      static_cast<int64_t>(log.tiering().size_from(std::max(uploaded_end, log.local_log_start_offset())));
   // A cluster cannot be restored, and the backup of another owner describes that node.
   const StoreAccess::State state = remote.access.state;
   if (state == StoreAccess::State::kShared || state == StoreAccess::State::kReadOnly) return;

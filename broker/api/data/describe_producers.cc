@@ -17,6 +17,7 @@
 #include "broker/network/net/large_answers.h"
 #include "broker/replica/partition/fan_out.h"
 #include "broker/replica/partition/partition_set.h"
+#include "storage/log/core/active_producers.h"
 #include "storage/producer/producer_map.h"
 
 namespace pelton::broker::describe_producers_api {
@@ -42,7 +43,7 @@ struct ProducersSlot : FanOut<ProducersSlot>::SlotBase {
   size_t cost() const {
     Partition* partition = part->here->partitions->find(topic_id, index);
     const bool has_state = partition != nullptr && !partition->log().unopened() && !partition->log().failed();
-    return has_state ? 1 + (partition->log().producer_count() / 512) : 1;
+    return has_state ? 1 + (partition->log().producers().count() / 512) : 1;
   }
 };
 
@@ -82,13 +83,13 @@ bool look_up(BrokerShard& here, ProducersSlot& slot) {
   }
   constexpr size_t kBytesEach =
       sizeof(storage::ActiveProducer) + sizeof(DescribeProducersResponse::ProducerState);
-  auto bytes = static_cast<int64_t>(partition->log().producer_count() * kBytesEach);
+  auto bytes = static_cast<int64_t>(partition->log().producers().count() * kBytesEach);
   if (slot.room->fetch_sub(bytes) < bytes) {
     slot.error = ErrorCode::kInvalidRequest;
     slot.message = "the response would be too large";
     return true;
   }
-  slot.producers = partition->log().producers();
+  slot.producers = partition->log().producers().map();
   return true;
 }
 

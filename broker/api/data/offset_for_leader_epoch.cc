@@ -20,6 +20,7 @@
 #include "broker/replica/partition/leader_check.h"
 #include "broker/replica/partition/partition_set.h"
 #include "broker/replica/recovery/recovery_shard.h"
+#include "storage/log/core/log_findings.h"
 
 namespace pelton::broker::offset_for_leader_epoch_api {
 namespace {
@@ -69,7 +70,7 @@ struct EpochState {
 void serve_operator(BrokerShard& here, Partition& partition, EpochSlot& slot) {
   if (slot.loss) partition.accept_loss(*slot.loss);
   if (slot.hands_over) slot.error = request_handover(here, partition);
-  slot.has_damage = !partition.log().damage().empty();
+  slot.has_damage = !partition.log().findings().damage().empty();
   slot.lack = lack_of(partition);
   if (partition.remote_hole() != nullptr) slot.can_accept_loss = true;
 }

@@ -13,6 +13,7 @@
 #include "broker/core/shard/broker_shard.h"
 #include "broker/replica/partition/lacking_replicas.h"
 #include "broker/replica/recovery/copy_report.h"
+#include "storage/log/core/log_findings.h"
 
 namespace pelton::broker {
 namespace {
@@ -79,7 +80,7 @@ void ReplicaProblems::check_troubled(Partition& partition) {
 }
 
 void ReplicaProblems::check_lacking(Partition& partition) {
-  const ProblemKind kind{partition.log().damage().empty() ? "records_missing" : "partitions_damaged", true};
+  const ProblemKind kind{partition.log().findings().damage().empty() ? "records_missing" : "partitions_damaged", true};
   if (!problems_.has_room(kind)) return problems_.count(kind);
   problems_.add(kind, describe_lack(partition) + ".");
 }

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "proto/records/batch.h"
+#include "storage/log/core/active_producers.h"
 
 namespace pelton::broker::coordinator {
 
@@ -50,11 +51,11 @@ proto::ErrorCode PartitionLog::append(MutableBytes batch, int64_t now_ms, int16_
 }
 
 storage::TransactionStanding PartitionLog::transaction_standing(int64_t producer_id, int16_t epoch) const {
-  return partition_.log().transaction_standing(producer_id, epoch);
+  return partition_.log().producers().transaction_standing(producer_id, epoch);
 }
 
 std::optional<storage::ActiveProducer> PartitionLog::find_producer(int64_t producer_id) const {
-  return partition_.log().find_producer(producer_id);
+  return partition_.log().producers().find(producer_id);
 }
 
 void PartitionLog::wait_committed(CommitWaiter& waiter) { partition_.wait_committed(waiter); }

@@ -8,6 +8,7 @@
 #include "broker/replica/partition/partition_set.h"
 #include "broker/replica/partition/replica.h"
 #include "broker/replica/remote_cache/remote_reader.h"
+#include "storage/log/core/active_producers.h"
 #include "storage/segment/read_windows.h"
 #include "storage/segment/whole_batches.h"
 
@@ -136,7 +137,7 @@ bool PartitionRead::apply_cluster_rules(bool first_read) {
     return !waits;
   }
   slot_.throttle = slot_.stream.paused() ? FetchSlot::Throttle::kPaused : FetchSlot::Throttle::kNone;
-  slot_.idle_offset = slot_.fetch_offset < log().idle_offset() ? log().idle_offset() : 0;
+  slot_.idle_offset = slot_.fetch_offset < log().producers().idle_offset() ? log().producers().idle_offset() : 0;
   if (!partition_->is_leader()) return true;  // The reader is a leader that recovers.
   if (first_read) note_follower(owner_.isr, *partition_, slot_, limits_);
   slot_.has_news = has_news_for_follower(partition_->high_watermark().offset, log().log_start_offset(), slot_);

@@ -7,6 +7,7 @@
 #include "broker/replica/isr/isr_shard.h"
 #include "broker/replica/partition/leader_check.h"
 #include "broker/replica/partition/replica.h"
+#include "storage/log/core/log_findings.h"
 
 namespace pelton::broker {
 
@@ -16,7 +17,7 @@ using proto::ErrorCode;
 // gap markers for what this log lacks, even while this replica waits too, so two replicas never wait for each other.
 // Until the first attempt has ended, a damaged range may still turn out to be smaller.
 static ErrorCode check_repair_read(Partition& partition, int64_t offset) {
-  const std::optional<storage::OffsetRange> bad = partition.log().damage_from(offset);
+  const std::optional<storage::OffsetRange> bad = partition.log().findings().damage_from(offset);
   const bool may_change = partition.replica()->condition().gaps().state() == GapSearch::State::kSearching;
   return bad && offset >= bad->begin && may_change ? ErrorCode::kKafkaStorageError : ErrorCode::kNone;
 }

@@ -11,6 +11,8 @@
 #include "broker/replica/partition/replica.h"
 #include "broker/replica/remote_cache/remote_reader.h"
 #include "reactor/base/duration.h"
+#include "storage/log/core/log_findings.h"
+#include "storage/log/core/log_reader.h"
 #include "storage/segment/segment.h"
 
 namespace pelton::broker {
@@ -32,8 +34,9 @@ bool admit_lookup(Partition& partition, storage::OffsetRange searched) {
   if (!partition.is_replicated()) return true;
   const storage::Log& log = partition.log();
   const bool first_attempt = partition.replica()->condition().gaps().state() == GapSearch::State::kSearching;
-  for (auto gap = log.gap_from(0); gap && gap->begin < searched.end; gap = log.gap_from(gap->end)) {
-    const bool matters = first_attempt || gap->end > searched.begin || log.missing_from(gap->begin) == gap;
+  for (auto gap = log.findings().gap_from(0); gap && gap->begin < searched.end;
+       gap = log.findings().gap_from(gap->end)) {
+    const bool matters = first_attempt || gap->end > searched.begin || log.findings().missing_from(gap->begin) == gap;
     if (matters && !partition.replica()->admit_reader(gap->begin, -1)) return false;
   }
   return true;
@@ -135,15 +138,15 @@ TimestampLookup::Next TimestampLookup::find_segment() {
   }
   Result<std::optional<TimestampSearch>, ErrorCode> next;
   bool there = run_lookup(here_.storage, cold_, this, &TimestampLookup::on_cold_read, [&] {
-    next = timestamp_ == kLargest ? log.search_max_timestamp(upper_)
-                                  : log.search_timestamp(timestamp_, upper_, searched_to_);
+    next = timestamp_ == kLargest ? log.reader().search_max_timestamp(upper_)
+                                  : log.reader().search_timestamp(timestamp_, upper_, searched_to_);
   });
   if (!there) return Next::kLater;
   storage::OffsetRange searched{upper_.offset, upper_.offset};
   if (next && *next) searched.begin = (*next)->pin.segment().base_offset();
   if (next && *next && timestamp_ != kLargest) {
     // A segment's end includes the missing segments after it.
-    const std::optional<storage::OffsetRange> missing = log.missing_from(searched.begin);
+    const std::optional<storage::OffsetRange> missing = log.findings().missing_from(searched.begin);
     searched.end = std::min((*next)->segment_end, missing ? missing->begin : INT64_MAX);
   }
   if (!admit_lookup(*partition, searched)) next = std::unexpected(ErrorCode::kKafkaStorageError);

@@ -8,6 +8,7 @@
 #include "broker/data/produce/produce_shard.h"
 #include "broker/data/produce/warm_append.h"
 #include "proto/records/batch_builder.h"
+#include "storage/log/core/active_producers.h"
 
 namespace pelton::broker {
 
@@ -54,7 +55,7 @@ void on_marker_committed(void* owner, ErrorCode error) {
 // Returns whether the append has failed. Otherwise the marker is finished by its waiter.
 bool append_marker(PendingMarker& pending, Partition& partition) {
   const coordinator::Marker& marker = pending.marker;
-  if (pending.expected && partition.log().find_producer(marker.producer_id) != pending.expected) {
+  if (pending.expected && partition.log().producers().find(marker.producer_id) != pending.expected) {
     pending.error = ErrorCode::kConcurrentTransactions;
     return true;
   }

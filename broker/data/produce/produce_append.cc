@@ -12,6 +12,7 @@
 #include "broker/replica/partition/replica.h"
 #include "reactor/base/duration.h"
 #include "storage/dir/log_dir.h"
+#include "storage/log/core/active_producers.h"
 #include "storage/log/write/sync_queue.h"
 
 namespace pelton::broker {
@@ -99,14 +100,14 @@ bool admit_slot(ProduceSlot& slot, Partition& partition) {
 // The log checks the sequence only if it has a batch of the producer.
 bool overtakes_refused(const RefusedBatches& refused, const SequencedBatch& batch, const storage::Log& log) {
   if (log.failed() || !refused.overtakes(batch)) return false;
-  const std::optional<storage::ActiveProducer> producer = log.find_producer(batch.producer_id);
+  const std::optional<storage::ActiveProducer> producer = log.producers().find(batch.producer_id);
   return !producer || producer->last_sequence == proto::kNoSequence;
 }
 
 // Such a batch is never appended: it is a duplicate or out of order.
 bool repeats_sequence(const proto::BatchView& batch, const storage::Log& log) {
   if (!batch.has_producer_id() || log.failed()) return false;
-  const std::optional<storage::ActiveProducer> producer = log.find_producer(batch.producer_id());
+  const std::optional<storage::ActiveProducer> producer = log.producers().find(batch.producer_id());
   return producer && producer->epoch == batch.producer_epoch() && batch.base_sequence() <= producer->last_sequence &&
          producer->last_sequence < INT32_MAX;
 }

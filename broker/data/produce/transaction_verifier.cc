@@ -10,6 +10,7 @@
 #include "broker/data/produce/produce_shard.h"
 #include "broker/replica/partition/partition_set.h"
 #include "reactor/base/backoff.h"
+#include "storage/log/core/active_producers.h"
 
 namespace pelton::broker {
 namespace {
@@ -110,7 +111,7 @@ std::optional<bool> TransactionVerifier::append_if_decided(ProduceSlot& slot, Pa
   // The append reports these errors.
   if (partition.log().failed() || !partition.is_leader()) return append_admitted(slot, partition);
   proto::BatchView batch(slot.batch);
-  switch (partition.log().transaction_standing(batch.producer_id(), batch.producer_epoch())) {
+  switch (partition.log().producers().transaction_standing(batch.producer_id(), batch.producer_epoch())) {
     case storage::TransactionStanding::kOngoing:
       return append_admitted(slot, partition);
     case storage::TransactionStanding::kStaleEpoch:
@@ -178,7 +179,7 @@ void TransactionVerifier::on_response(Verification& verification, ErrorCode erro
 
 bool TransactionVerifier::append_verified(ProduceSlot& slot, Partition& partition) {
   proto::BatchView batch(slot.batch);
-  std::optional<storage::ActiveProducer> producer = partition.log().find_producer(batch.producer_id());
+  std::optional<storage::ActiveProducer> producer = partition.log().producers().find(batch.producer_id());
   if (producer && producer->epoch > batch.producer_epoch()) {
     slot.error = ErrorCode::kInvalidProducerEpoch;
     return true;

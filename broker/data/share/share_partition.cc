@@ -9,6 +9,7 @@
 #include "broker/replica/partition/partition_set.h"
 #include "broker/replica/partition/replica.h"
 #include "reactor/base/duration.h"
+#include "storage/log/core/log_findings.h"
 
 namespace pelton::broker::share {
 
@@ -194,7 +195,7 @@ void SharePartition::on_offer_timeout() {
 
 bool SharePartition::is_idle(Partition* partition) {
   return partition != nullptr && !partition->log().offline() && !here_.stopping && load_error_ == ErrorCode::kNone &&
-         is_ready() && !waits_for_store() && !partition->log().needs_repair() && !has_records(*partition, 1);
+         is_ready() && !waits_for_store() && !partition->log().findings().needs_repair() && !has_records(*partition, 1);
 }
 
 bool SharePartition::watch_if_idle(StandingWatch& watch) {

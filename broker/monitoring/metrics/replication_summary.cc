@@ -5,6 +5,7 @@
 #include "broker/api/services/services.h"
 #include "broker/control/cluster/membership.h"
 #include "broker/replica/partition/replica.h"
+#include "storage/log/core/log_findings.h"
 
 namespace pelton::broker {
 namespace {
@@ -54,7 +55,7 @@ bool ImpairedReplicas::add(Partition& partition) {
   if (!partition.is_replicated()) return false;
   const ReplicaCondition& condition = partition.replica()->condition();
   if (condition.impairment()) ++counts[static_cast<size_t>(*condition.impairment())];
-  if (partition.log().gap_from(0)) ++counts[kMissingSegments];
+  if (partition.log().findings().gap_from(0)) ++counts[kMissingSegments];
   if (!condition.verified()) ++counts[kUnverified];
   return condition.impairment() || (!condition.verified() && partition.leader_id() < 0);
 }

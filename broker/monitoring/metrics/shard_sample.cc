@@ -18,6 +18,7 @@
 #include "broker/replica/tiering/tiering_shard.h"
 #include "broker/replica/verifier/log_verifier.h"
 #include "broker/security/quota/quota_shard.h"
+#include "storage/log/core/log_findings.h"
 #include "storage/producer/producer_budget.h"
 
 namespace pelton::broker {
@@ -169,8 +170,9 @@ void ShardSampler::take_partition(const BrokerShard& here, Partition& partition)
     return;
   }
   if (sample_.impaired.add(partition) || log.failed()) ++sample_.offline_partitions;
-  sample_.damaged_partitions += log.damage().empty() ? 0 : 1;
-  for (const auto& range : log.damage()) sample_.damaged_offsets += static_cast<uint64_t>(range.end - range.begin);
+  sample_.damaged_partitions += log.findings().damage().empty() ? 0 : 1;
+  for (const auto& range : log.findings().damage())
+    sample_.damaged_offsets += static_cast<uint64_t>(range.end - range.begin);
   const TieringShard* tiering = here.services->tiering;
   if (tiering != nullptr && tiering->is_loading(partition)) ++sample_.tiered_loading;
   if (sample_.partitions.size() == limits_.partitions) {

@@ -5,6 +5,7 @@
 #include "broker/monitoring/status/partition_state.h"
 #include "broker/monitoring/status/query.h"
 #include "broker/replica/partition/partition_walk.h"
+#include "storage/log/core/log_findings.h"
 
 namespace pelton::broker::status {
 namespace {
@@ -46,7 +47,7 @@ class TotalsQuery final : public Query {
     for (size_t index = 0; index < places.size() && state.directory != nullptr; ++index) {
       if (places[index].directory.get() != state.directory) continue;
       ++totals_->directories[index].partitions;
-      totals_->directories[index].damaged_partitions += partition.log().damage().empty() ? 0 : 1;
+      totals_->directories[index].damaged_partitions += partition.log().findings().damage().empty() ? 0 : 1;
       totals_->directories[index].bytes += state.extent ? state.extent->bytes : 0;
     }
   }

@@ -11,6 +11,7 @@
 #include "reactor/base/log.h"
 #include "storage/dir/old_copies.h"
 #include "storage/file/lookup_files.h"
+#include "storage/log/core/log_findings.h"
 
 namespace pelton::broker {
 namespace {
@@ -84,7 +85,7 @@ void LogMover::on_log_opened(Partition& partition) {
       continue;
     }
     if (storage::LogMove::has_future_name(partition.id())) move(partition, *future.home);
-    if (!future.has_segments || !partition.log().gap_from(0)) {
+    if (!future.has_segments || !partition.log().findings().gap_from(0)) {
       storage::LogMove::delete_copy(here_.storage, *future.home, future.id, future.path);
       continue;
     }

@@ -13,6 +13,7 @@
 #include "storage/file/lookup_files.h"
 #include "storage/file/open_file.h"
 #include "storage/file/space_limit.h"
+#include "storage/log/core/log_findings.h"
 
 namespace pelton::broker {
 namespace {
@@ -274,7 +275,7 @@ void RefillBudget::limit_copy(Partition& partition, const PartitionInfo& info, E
 
 std::optional<bool> RefillBudget::may_delete_early(Partition& partition, const PartitionInfo& info,
                                                    const Entry& entry) {
-  const bool copied_gap = entry.stage == Stage::kCopying && partition.log().gap_from(0);
+  const bool copied_gap = entry.stage == Stage::kCopying && partition.log().findings().gap_from(0);
   if (!entry.temporary || entry.name_taken || copied_gap || !can_spare(here_, partition, info)) return false;
   const std::optional<size_t> copies = others_.count_copies(partition, info);
   if (!copies) return std::nullopt;

@@ -7,6 +7,7 @@
 #include "broker/core/shard/broker_shard.h"
 #include "broker/replica/partition/partition_set.h"
 #include "broker/replica/partition/replica.h"
+#include "storage/log/core/log_findings.h"
 
 namespace pelton::broker {
 namespace {
@@ -123,7 +124,7 @@ bool Refills::is_behind_replaced_copy(Partition& partition) const {
 void Refills::finish(Partition& partition) {
   replaced_.erase({partition.topic_id(), partition.id().partition});
   // If the new copy has a gap, the old files may be the last that hold those offsets.
-  if (!partition.config().compact_policy || partition.log().gap_from(0)) return;
+  if (!partition.config().compact_policy || partition.log().findings().gap_from(0)) return;
   for (storage::LogDir* directory : here_.log_dirs.online()) {
     here_.partitions->remover().removal().delete_refilled(*directory, partition.id(), partition.topic_id());
   }

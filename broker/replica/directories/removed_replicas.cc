@@ -12,6 +12,7 @@
 #include "storage/dir/log_dir_names.h"
 #include "storage/dir/log_removal.h"
 #include "storage/dir/old_copies.h"
+#include "storage/log/core/log_findings.h"
 
 namespace pelton::broker {
 
@@ -47,7 +48,7 @@ void RemovedReplicas::on_replica_removed(Partition& partition) {
   entry.id = partition.id();
   entry.delete_delay_ms = log.file_delete_delay_ms();
   entry.bytes = log.size_bytes();
-  entry.had_gap = entry.had_gap || (!log.failed() && log.gap_from(0));
+  entry.had_gap = entry.had_gap || (!log.failed() && log.findings().gap_from(0));
 }
 
 bool RemovedReplicas::check(const ReplicaKey& key, const PartitionInfo* info) {

@@ -18,6 +18,8 @@
 #include "storage/file/lookup_files.h"
 #include "storage/format/batch_order.h"
 #include "storage/format/placeholders.h"
+#include "storage/log/core/log_findings.h"
+#include "storage/log/write/catch_up.h"
 
 namespace pelton::broker {
 namespace {
@@ -94,7 +96,7 @@ void FollowedPartition::unfollow() {
 // Clients may wait for the log from now on.
 void FollowedPartition::end_catch_up() {
   backlog_.clear();
-  if (!partition_.retired()) partition_.log().end_catch_up();
+  if (!partition_.retired()) partition_.log().catch_up().end();
   if (writeback_waiter_.is_linked()) on_written_back();
 }
 
@@ -143,7 +145,7 @@ FollowerLog FollowedPartition::log_facts() const {
           .synced_topic = partition_.config().synced(),
           .in_isr = role_.in_isr,
           .can_queue_write = can_queue,
-          .disk_is_behind = log.catch_up_is_ahead()};
+          .disk_is_behind = partition_.log().catch_up().is_ahead()};
 }
 
 // Returns whether it waits. The end of that wait calls advance().
@@ -175,9 +177,9 @@ void FollowedPartition::wait_for_sync(int64_t offset) {
   waiter_.offset = offset;
   partition_.wait_durable(waiter_);
   if (!waiter_.is_linked()) return;
-  partition_.log().request_catch_up_sync();
+  partition_.log().catch_up().request_sync();
   // The fetcher's other partitions do not wait for paced work.
-  if (fetcher_ != nullptr && waiter_.is_linked() && partition_.log().catch_up_is_ahead()) fetcher_->set_aside(*this);
+  if (fetcher_ != nullptr && waiter_.is_linked() && partition_.log().catch_up().is_ahead()) fetcher_->set_aside(*this);
 }
 
 void FollowedPartition::offer_when_stored() {
@@ -366,7 +368,7 @@ void FollowedPartition::append() {
   shard_.counters_.bytes_in += appended.bytes;
   if (role_.throttled) shard_.throttle_.record(appended.bytes);
   if (!role_.in_isr) {
-    log.note_catching_up(/*paced=*/!role_.awaited);
+    log.catch_up().on_appended(/*paced=*/!role_.awaited);
     backlog_.update(log, leader_high_watermark_);
   }
   min_fetch_offset_ = 0;
@@ -540,7 +542,7 @@ void FollowedPartition::cut(int64_t offset, bool restart, std::string_view reaso
   const storage::KeepCut keep = keep_for_cut({.offset = offset,
                                               .high_watermark = committed,
                                               .confirmed = confirmed,
-                                              .damage_follows = log.damage_from(offset).has_value()});
+                                              .damage_follows = log.findings().damage_from(offset).has_value()});
   restart ? log.restart_at(offset) : log.truncate(offset, keep);
   // Only epochs were dropped. The backoff prevents a busy loop with a leader that keeps rejecting this log.
   if (!log.truncating()) return back_off(proto::ErrorCode::kOffsetOutOfRange);

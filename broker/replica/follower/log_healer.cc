@@ -9,6 +9,7 @@
 #include "broker/replica/partition/replica.h"
 #include "broker/replica/rules/healing_rules.h"
 #include "reactor/base/backoff.h"
+#include "storage/log/core/log_findings.h"
 
 namespace pelton::broker {
 namespace {
@@ -40,7 +41,7 @@ LogHealer::LogHealer(BrokerShard& here, PeerShard& peers, FollowerCounters& coun
       handovers_(here.shard.loop(), LogLevel::kWarn, "leaders with damaged logs hand over on this shard") {}
 
 void LogHealer::watch(Partition& partition) {
-  if (stopped_ || partition.retired() || partition.log().failed() || !partition.log().needs_repair()) return;
+  if (stopped_ || partition.retired() || partition.log().failed() || !partition.log().findings().needs_repair()) return;
   if (entries_.try_emplace({partition.topic_id(), partition.id().partition}).second) check_soon();
 }
 
@@ -68,7 +69,7 @@ void LogHealer::check() {
     const TopicInfo* topic = here_.catalog->find(key.topic_id);
     const bool usable = topic != nullptr && partition != nullptr && !partition->retired() && !partition->log().failed();
     if (usable && entry.round && entry.round->ended()) end_round(entry, *partition);
-    if (usable && partition->log().needs_repair()) {
+    if (usable && partition->log().findings().needs_repair()) {
       if (has_open_repair(*partition)) {
         log_slow_attempt(entry, *partition);
         consider_handover(entry, *partition);
@@ -111,7 +112,7 @@ void LogHealer::end_round(Entry& entry, Partition& partition) {
   const GapSearch::State before = condition.gaps().state();
   const AttemptResult result = judge_attempt({.before = before,
                                               .outcome = outcome.state,
-                                              .has_gap = partition.log().gap_from(0).has_value(),
+                                              .has_gap = partition.log().findings().gap_from(0).has_value(),
                                               .new_findings = entry.findings != condition.gaps().findings(),
                                               .leader_differs = outcome.refill_epoch == partition.leader_epoch()});
   if (result.action == kRepaired) condition.refill().on_repaired();

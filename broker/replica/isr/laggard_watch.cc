@@ -7,6 +7,7 @@
 #include "broker/core/shard/broker_shard.h"
 #include "broker/replica/partition/replica.h"
 #include "reactor/base/duration.h"
+#include "storage/log/core/log_findings.h"
 
 namespace pelton::broker {
 namespace {
@@ -123,7 +124,7 @@ StallFacts LaggardWatch::facts_of(const LaggardEntry& entry, const IsrState& sta
   const storage::Log& log = partition.log();
   const int64_t own_end = (partition.config().synced() ? log.durable_end() : log.written_end()).offset;
   StallFacts facts = state.stall_facts(own_end, partition.high_watermark().offset, isr_context(here_));
-  facts.remaining_work = facts.remaining_work && !log.needs_repair();
+  facts.remaining_work = facts.remaining_work && !log.findings().needs_repair();
   facts.others_late =
       std::ranges::any_of(late_before_, [&](int32_t id) { return id != facts.follower && state.in_isr(id); });
   facts.copies = remaining_copies(entry);

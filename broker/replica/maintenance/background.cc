@@ -8,6 +8,7 @@
 #include "reactor/base/duration.h"
 #include "reactor/base/log.h"
 #include "storage/dir/log_starts.h"
+#include "storage/log/core/active_producers.h"
 
 namespace pelton::broker {
 namespace {
@@ -209,7 +210,7 @@ bool Background::collect() {
   WorkStep step(here_.shard.loop().budget());
   checkpoint_walk_.step(here_, step, 1, [&](Partition& partition) {
     partition.update_producer_clock();
-    partition.log().sample_idle_offset();
+    partition.log().producers().sample_idle_offset();
     lines.push_back(checkpoint_of(partition));
     if (lines.size() == kCheckpointsPerBatch) pass_on();
   });

@@ -5,6 +5,7 @@
 
 #include "broker/replica/partition/partition_set.h"
 #include "storage/dir/log_dir.h"
+#include "storage/log/core/log_compaction.h"
 
 namespace pelton::broker {
 namespace {
@@ -33,7 +34,7 @@ void CompactionBacklog::measure(Entries::iterator log) {
   if (partition == nullptr || partition->log().home() != &directory_ || !partition->config().compact_policy) {
     return forget(key);
   }
-  const uint64_t due_bytes = partition->log().compaction_bytes(entry.round_end, partition->last_stable().offset);
+  const uint64_t due_bytes = partition->log().compaction().bytes_due(entry.round_end, partition->last_stable().offset);
   entry.excused_bytes = std::min(entry.excused_bytes, due_bytes);
   change(entry.waiting_bytes, due_bytes - entry.excused_bytes);
 }

@@ -8,6 +8,8 @@
 #include "reactor/base/event_log.h"
 #include "reactor/base/log.h"
 #include "storage/dir/disk_reserve.h"
+#include "storage/log/core/log_compaction.h"
+#include "storage/log/core/log_findings.h"
 
 namespace pelton::broker {
 namespace {
@@ -157,9 +159,9 @@ bool CompactionRound::report_unreadable(Partition& partition) {
     if (place.kind != kCorruptBatch && place.kind != kBadFraming) continue;
     // A repair succeeds more often while the neighbors of the batch are as they are on the other replicas.
     const bool can_end = step_ == Step::kMore || step_ == Step::kRewritten;
-    if (can_end && partition.is_replicated() && partition.log().damage().empty()) {
+    if (can_end && partition.is_replicated() && partition.log().findings().damage().empty()) {
       partition.report_damage({place.offset, place.offset + 1});
-      if (!partition.log().damage().empty()) return false;
+      if (!partition.log().findings().damage().empty()) return false;
     }
     partition.suspect_segment(place.offset);
   }
@@ -173,7 +175,7 @@ bool CompactionRound::take_step(Partition& partition) {
     case Step::kMore:
       return true;
     case Step::kRewritten:
-      placed = partition.log().put_in_place(round_->rewritten().base_offset, round_->rewritten().size);
+      placed = partition.log().compaction().put_in_place(round_->rewritten().base_offset, round_->rewritten().size);
       step_pending_ = !placed && placed.error().code == EINPROGRESS;
       if (step_pending_) return true;
       if (placed) totals_.add(round_->rewritten());
@@ -186,7 +188,7 @@ bool CompactionRound::take_step(Partition& partition) {
       if (!placed) log_warn("Compaction of {} failed: {}", partition.id().directory_name(), to_string(placed.error()));
       return placed.has_value();
     case Step::kSwap:
-      placed = partition.log().advance_swap(round_->swap());
+      placed = partition.log().compaction().advance_swap(round_->swap());
       step_pending_ = !placed && placed.error().code == EINPROGRESS;
       if (step_pending_) return true;
       if (placed) totals_.add(*round_->swap());
@@ -194,11 +196,11 @@ bool CompactionRound::take_step(Partition& partition) {
       return placed.has_value();
     case Step::kDone:
     case Step::kFailed:
-      advanced_ = step_ == Step::kDone && round_->clean_end() > partition.log().clean_end();
-      partition.log().set_clean_end(round_->clean_end());
+      advanced_ = step_ == Step::kDone && round_->clean_end() > partition.log().compaction().clean_end();
+      partition.log().compaction().set_clean_end(round_->clean_end());
       failures_.warnings.log_new(partition.topic_id(), partition.id(), round_->unreadable());
       if (step_ == Step::kFailed) take_failure(partition, round_->error());
-      if (step_ == Step::kDone && round_->merges_everything()) partition.log().set_merge_done();
+      if (step_ == Step::kDone && round_->merges_everything()) partition.log().compaction().note_merge_done();
       if (step_ == Step::kDone) log_round(partition);
       return false;
   }

@@ -6,6 +6,8 @@
 #include "broker/replica/partition/partition_set.h"
 #include "broker/replica/partition/replica.h"
 #include "reactor/base/duration.h"
+#include "storage/log/core/log_compaction.h"
+#include "storage/log/core/log_findings.h"
 
 namespace pelton::broker {
 namespace {
@@ -98,7 +100,7 @@ bool Compactor::collect_candidates(WorkStep& step) {
     if (walk_.finished()) return true;
   }
   walk_.step(here_, step, 1, [&](Partition& partition) {
-    const bool has_work = partition.config().compact_policy || partition.log().has_unfinished_swap();
+    const bool has_work = partition.config().compact_policy || partition.log().compaction().has_unfinished_swap();
     if (has_work && partition.log().home() == &directory_) {
       candidates_.push_back({partition.topic_id(), partition.id().partition});
       backlog_.measure(candidates_.back());
@@ -119,13 +121,13 @@ bool Compactor::start_round(ReplicaKey key) {
   }
   storage::LogPosition limit = partition->last_stable();
   // A damaged batch that has lost its neighbors no longer matches the other copies.
-  const std::optional<storage::OffsetRange> damaged = partition->log().damage_from(0);
+  const std::optional<storage::OffsetRange> damaged = partition->log().findings().damage_from(0);
   if (damaged && partition->is_replicated() && partition->replica()->awaits_repair()) {
     limit.offset = std::min(limit.offset, damaged->begin);
   }
   std::optional<storage::CompactionPlan> plan;
   const bool planned = run_lookup(here_.storage, cold_, this, &Compactor::on_cold_read, [&] {
-    plan = partition->log().plan_compaction(here_.shard.loop().wall_ms(), limit);
+    plan = partition->log().compaction().plan(here_.shard.loop().wall_ms(), limit);
   });
   if (permit_) scheduler_.set_io_began(*permit_, planned ? std::nullopt : std::optional(here_.shard.loop().now_ns()));
   if (!planned) return false;

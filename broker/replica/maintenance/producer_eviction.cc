@@ -7,6 +7,7 @@
 
 #include "broker/replica/partition/partition_walk.h"
 #include "reactor/base/duration.h"
+#include "storage/log/core/active_producers.h"
 #include "storage/producer/producer_budget.h"
 
 namespace pelton::broker {
@@ -40,7 +41,7 @@ class EvictionPass {
   bool evict(storage::Log& log, WorkStep& work) {
     do {
       size_t quota = WorkBudget::kExpensive;
-      const int64_t oldest_ms = log.evict_producers(cutoff_ms_, quota);
+      const int64_t oldest_ms = log.producers().evict(cutoff_ms_, quota);
       if (quota == 0) continue;
       work.add_cost(WorkBudget::kExpensive - quota);
       oldest_write_ms_ = std::min(oldest_write_ms_, oldest_ms);

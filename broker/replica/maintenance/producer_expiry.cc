@@ -3,6 +3,7 @@
 #include <optional>
 
 #include "reactor/base/duration.h"
+#include "storage/log/core/active_producers.h"
 
 namespace pelton::broker {
 
@@ -24,7 +25,7 @@ void ProducerExpiry::continue_check() {
   Partition* partition = unfinished_ ? here_.partitions->find(unfinished_->topic_id, unfinished_->index) : nullptr;
   if (partition == nullptr) partition = next_partition(step);
   for (; partition != nullptr; partition = next_partition(step)) {
-    if (partition->log().expire_producers(now_ms, cursor_, step)) continue;
+    if (partition->log().producers().expire(now_ms, cursor_, step)) continue;
     unfinished_ = ReplicaKey{partition->topic_id(), partition->id().partition};
     break;
   }

@@ -1,6 +1,8 @@
 #include "broker/replica/partition/checkpoints.h"
 
 #include "broker/replica/partition/replica.h"
+#include "storage/log/core/active_producers.h"
+#include "storage/log/core/log_compaction.h"
 
 namespace pelton::broker {
 
@@ -8,8 +10,8 @@ storage::PartitionCheckpoint checkpoint_of(Partition& partition) {
   const storage::Log& log = partition.log();
   const bool has_time = partition.is_replicated() && partition.config().compact_policy;
   return {partition.id(), log.recovery_point(), log.log_start_offset(),
-          partition.high_watermark().offset, partition.topic_id(), log.home(), log.clean_end(),
-          has_time ? partition.replica()->condition().caught_up_ms() : 0, log.idle_offset()};
+          partition.high_watermark().offset, partition.topic_id(), log.home(), log.compaction().clean_end(),
+          has_time ? partition.replica()->condition().caught_up_ms() : 0, log.producers().idle_offset()};
 }
 
 std::vector<storage::PartitionCheckpoint> checkpoints_of(PartitionSet& partitions) {

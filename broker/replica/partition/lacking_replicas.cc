@@ -8,14 +8,17 @@
 #include <vector>
 
 #include "broker/replica/partition/replica.h"
+#include "storage/log/core/log_findings.h"
 
 namespace pelton::broker {
 namespace {
 
 std::vector<storage::OffsetRange> lacking_ranges(const storage::Log& log) {
   std::vector<storage::OffsetRange> ranges;
-  for (auto gap = log.missing_from(0); gap; gap = log.missing_from(gap->end)) ranges.push_back(*gap);
-  for (auto bad = log.damage_from(0); bad; bad = log.damage_from(bad->end)) ranges.push_back(*bad);
+  for (auto gap = log.findings().missing_from(0); gap; gap = log.findings().missing_from(gap->end))
+    ranges.push_back(*gap);
+  for (auto bad = log.findings().damage_from(0); bad; bad = log.findings().damage_from(bad->end))
+    ranges.push_back(*bad);
   return ranges;
 }
 
@@ -36,10 +39,11 @@ std::string partition_command(const char* name, const Partition& partition) {
 }
 
 std::string name_lacking_records(const storage::Log& log, const Lack& lack) {
-  const char* damaged = log.missing_from(0) ? "missing or damaged" : "damaged";
+  const char* damaged = log.findings().missing_from(0) ? "missing or damaged" : "damaged";
   const bool is_whole = lack.offsets == lack.span.end - lack.span.begin;
   return fmt::format("{}offsets {} to {} of {} are {}", is_whole ? "The " : fmt::format("{} of the ", lack.offsets),
-                     lack.span.begin, lack.span.end - 1, log.directory(), log.damage_from(0) ? damaged : "missing");
+                     lack.span.begin, lack.span.end - 1, log.directory(),
+                     log.findings().damage_from(0) ? damaged : "missing");
 }
 
 std::string describe_silent_holders(const std::vector<int32_t>& holders) {
@@ -71,7 +75,8 @@ std::optional<Lack> lack_of(Partition& partition) {
 bool has_open_repair(Partition& partition) {
   if (partition.retired() || partition.log().failed()) return false;
   const storage::Log& log = partition.log();
-  return log.missing_from(0) || log.damage_from(0) || (partition.is_replicated() && log.has_uncertain_transactions());
+  return log.findings().missing_from(0) || log.findings().damage_from(0) ||
+         (partition.is_replicated() && log.findings().has_uncertain_transactions());
 }
 
 std::string accept_loss_command(const Partition& partition) { return partition_command("accept-loss", partition); }
@@ -113,7 +118,8 @@ std::string describe_lack(Partition& partition) {
 
 void LackingReplicas::on_condition_changed(Partition& partition) {
   const ReplicaKey key{partition.topic_id(), partition.id().partition};
-  if (!partition.retired() && (partition.log().needs_repair() || !partition.log().damage().empty())) {
+  if (!partition.retired() &&
+      (partition.log().findings().needs_repair() || !partition.log().findings().damage().empty())) {
     candidates_[key] = &partition;
   } else {
     candidates_.erase(key);

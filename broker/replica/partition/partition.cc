@@ -7,6 +7,11 @@
 #include "broker/replica/partition/replica.h"
 #include "reactor/base/check.h"
 #include "storage/dir/disk_reserve.h"
+#include "storage/log/core/active_producers.h"
+#include "storage/log/core/log_findings.h"
+#include "storage/log/core/log_reader.h"
+#include "storage/log/core/log_tiering.h"
+#include "storage/log/write/catch_up.h"
 
 namespace pelton::broker {
 namespace {
@@ -37,7 +42,7 @@ void Partition::join_cluster(ReplicaShard& shard, int64_t checkpointed_high_wate
 }
 
 void Partition::update_producer_clock() {
-  if (replica_ && log_) log_->pause_producers(!can_commit_ || replica_->is_cut_off());
+  if (replica_ && log_) log_->producers().pause(!can_commit_ || replica_->is_cut_off());
 }
 
 void Partition::apply_metadata(const TopicInfo& topic, const PartitionInfo& info) {
@@ -128,9 +133,10 @@ void Partition::suspect_damage(const Suspicion& cause) {
 }
 
 void Partition::suspect_segment(int64_t offset) {
-  const std::optional<storage::ClosedSegment> segment = retired_ ? std::nullopt : log_->closed_segment(offset);
+  const std::optional<storage::ClosedSegment> segment =
+      retired_ ? std::nullopt : log_->tiering().closed_segment(offset);
   if (!segment) return;
-  for (const storage::OffsetRange& known : log_->damage()) {
+  for (const storage::OffsetRange& known : log_->findings().damage()) {
     if (known.begin < segment->end_offset && known.end > segment->base_offset) return;
   }
   const int64_t first = std::max(segment->base_offset, log_->log_start_offset());
@@ -271,7 +277,7 @@ void Partition::announce_high_watermark() {
 
 // Transactions begin and end at the log's end, so they count here when the high watermark passes them.
 void Partition::find_last_stable() {
-  std::optional<storage::LogPosition> unstable = log_->first_unstable(high_watermark_.offset);
+  std::optional<storage::LogPosition> unstable = log_->reader().first_unstable(high_watermark_.offset);
   last_stable_ = unstable && unstable->offset < high_watermark_.offset ? *unstable : high_watermark_;
 }
 
@@ -313,7 +319,7 @@ void Partition::on_written() {
 void Partition::on_synced() {
   if (synced_policy()) advance_high_watermark();
   wake_up_to(synced_waiters_, log_->durable_end().offset);
-  if (!writeback_waiters_.empty() && !log_->catch_up_is_ahead()) end_all(writeback_waiters_, proto::ErrorCode::kNone);
+  if (!writeback_waiters_.empty() && !log_->catch_up().is_ahead()) end_all(writeback_waiters_, proto::ErrorCode::kNone);
 }
 
 void Partition::on_suspended(SysError error) {
@@ -370,8 +376,8 @@ void Partition::on_read_failed(SysError error) {
 
 void Partition::report_damage(storage::OffsetRange range) {
   if (owner_ == nullptr || retired_ || log_ == nullptr) return;
-  const bool is_first = !log_->gap_from(0);
-  if (!log_->note_damage(range)) return;
+  const bool is_first = !log_->findings().gap_from(0);
+  if (!log_->findings().on_damage(range)) return;
   if (replica_) replica_->note_damage(is_first);
   tell_standing_watches();
   owner_->on_damaged(*this, range);
@@ -412,8 +418,8 @@ void Partition::raise_log_start(int64_t offset) {
 bool Partition::may_use_reserve() const { return config_.remote_system && id_.topic == kRemoteMetadataTopic; }
 
 void Partition::set_remote_end(int64_t offset) {
-  retention_overdue_ = retention_overdue_ || offset > log_->remote_end();
-  log_->set_remote_end(offset);
+  retention_overdue_ = retention_overdue_ || offset > log_->tiering().remote_end();
+  log_->tiering().on_found_in_store(offset);
 }
 
 const RemoteHole* Partition::remote_hole() const {
@@ -430,7 +436,7 @@ void Partition::set_remote_hole(std::optional<storage::OffsetRange> offsets) {
 void Partition::accept_loss(storage::OffsetRange offsets) {
   if (owner_ == nullptr || retired_ || log_->failed()) return;
   if (remote_hole() != nullptr && offsets.contains(remote_hole_->offsets)) remote_hole_->accepted = true;
-  if (replica_ && log_->gap_from(0)) replica_->condition().gaps().on_loss_accepted(offsets);
+  if (replica_ && log_->findings().gap_from(0)) replica_->condition().gaps().on_loss_accepted(offsets);
   owner_->announce_condition(*this);
 }
 

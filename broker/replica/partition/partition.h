@@ -129,7 +129,7 @@ class Partition final : public storage::LogObserver {
   void wait_synced(CommitWaiter& waiter);
   // Waits for the journal write or sync that follows every write on a synced topic.
   void wait_durable(CommitWaiter& waiter);
-  // Waits until the disk has made progress and Log::catch_up_is_ahead() is false. A failure does not end the wait.
+  // Waits until the disk has made progress and CatchUp::is_ahead() is false. A failure does not end the wait.
   void wait_for_writeback(CommitWaiter& waiter) { writeback_waiters_.push_back(waiter); }
   // Returns the disk or the follower that has delayed commits since this time. It is only known in a cluster, and for
   // internal topics.
@@ -145,7 +145,7 @@ class Partition final : public storage::LogObserver {
 
   // Records below `offset`, which is not above the high watermark, are gone for readers.
   void raise_log_start(int64_t offset);
-  // Calls Log::set_remote_end(), and makes retention overdue if the offset has risen.
+  // Calls LogTiering::on_found_in_store(), and makes retention overdue if the offset has risen.
   void set_remote_end(int64_t offset);
   // Returns null unless this broker has found such a hole in its present leadership, and the log start is before it.
   const RemoteHole* remote_hole() const;

@@ -7,6 +7,7 @@
 #include "broker/core/shard/disk_failure_listener.h"
 #include "broker/replica/partition/replica.h"
 #include "reactor/base/log.h"
+#include "storage/log/core/log_findings.h"
 #include "storage/log/write/append_queue.h"
 
 namespace pelton::broker {
@@ -211,7 +212,7 @@ void PartitionSet::set_unusable(const Partition& partition, bool unusable) {
   if (!is_internal_topic(partition.id().topic)) return;
   if (Partition* own = unusable ? find(partition.topic_id(), partition.id().partition) : nullptr) {
     // The repair of a known range decides about a handover.
-    const bool unexplained = !own->log().failed() && !own->log().gap_from(0);
+    const bool unexplained = !own->log().failed() && !own->log().findings().gap_from(0);
     if (own->is_leader() && unexplained) report_impairment(*own, Impairment::kUnreadable);
   }
   std::lock_guard guard(unusable_mutex_);
@@ -335,7 +336,8 @@ void PartitionSet::on_damaged(Partition& partition, storage::OffsetRange range) 
 // Each finding and each failed repair is announced, and either may stem from a disk that has failed as a whole.
 void PartitionSet::announce_condition(Partition& partition) {
   const storage::Log& log = partition.log();
-  if (log.home() != nullptr && !log.failed() && log.needs_repair()) here_.disk_failures.probe(here_, *log.home());
+  if (log.home() != nullptr && !log.failed() && log.findings().needs_repair())
+    here_.disk_failures.probe(here_, *log.home());
   for (ReplicaListener* listener : listeners_) listener->on_condition_changed(partition);
 }
 

@@ -7,6 +7,7 @@
 #include "broker/replica/rules/healing_rules.h"
 #include "reactor/base/duration.h"
 #include "reactor/base/log.h"
+#include "storage/log/core/log_findings.h"
 
 namespace pelton::broker {
 namespace {
@@ -34,9 +35,10 @@ bool Replica::hides(int64_t offset, int32_t reader) const {
   using enum ReadFacts::Range;
   using enum ReadFacts::Reader;
   const storage::Log& log = partition_.log();
-  const std::optional<storage::OffsetRange> gap = log.gap_from(offset);
-  ReadFacts facts{.search = condition_.gaps().state(), .uncertain_transactions = log.has_uncertain_transactions()};
-  if (gap && offset >= gap->begin) facts.range = log.damage_from(offset) == gap ? kDamaged : kMissing;
+  const std::optional<storage::OffsetRange> gap = log.findings().gap_from(offset);
+  ReadFacts facts{.search = condition_.gaps().state(),
+                  .uncertain_transactions = log.findings().has_uncertain_transactions()};
+  if (gap && offset >= gap->begin) facts.range = log.findings().damage_from(offset) == gap ? kDamaged : kMissing;
   if (reader >= 0 && !isr_) facts.reader = kRecoveringLeader;
   if (reader >= 0 && isr_) facts.reader = isr_->maybe_in_isr(reader) ? kFollowerInIsr : kOtherFollower;
   return read_must_wait(facts);
@@ -51,16 +53,16 @@ bool Replica::admit_reader(int64_t offset, int32_t reader) {
 }
 
 int64_t Replica::next_awaited_offset(int64_t offset) const {
-  const std::optional<storage::OffsetRange> gap = partition_.log().gap_from(offset);
+  const std::optional<storage::OffsetRange> gap = partition_.log().findings().gap_from(offset);
   return gap && hides(gap->begin, -1) ? gap->begin : INT64_MAX;
 }
 
 bool Replica::awaits_repair() const {
-  return condition_.gaps().state() != GapSearch::State::kNoCopy && partition_.log().gap_from(0);
+  return condition_.gaps().state() != GapSearch::State::kNoCopy && partition_.log().findings().gap_from(0);
 }
 
 bool Replica::has_uncommitted_damage() const {
-  return partition_.log().damage_from(partition_.high_watermark_.offset).has_value();
+  return partition_.log().findings().damage_from(partition_.high_watermark_.offset).has_value();
 }
 
 void Replica::reload_log() {
@@ -192,9 +194,9 @@ void Replica::adopt() {
 }
 
 void Replica::note_findings() {
-  const storage::LoadFindings& found = partition_.log().findings();
-  if (found.adopted) adopt();
-  condition_.on_loaded(found.modified_ms, shard_.here_.shard.loop().now_ns());
+  const storage::LogFindings& found = partition_.log().findings();
+  if (found.adopted()) adopt();
+  condition_.on_loaded(found.modified_ms(), shard_.here_.shard.loop().now_ns());
 }
 
 void Replica::follow(int64_t high_watermark, int64_t log_start_offset) {

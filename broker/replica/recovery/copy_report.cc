@@ -3,6 +3,7 @@
 #include "broker/core/shard/broker_shard.h"
 #include "broker/replica/partition/partition_set.h"
 #include "broker/replica/partition/replica.h"
+#include "storage/log/core/log_findings.h"
 
 namespace pelton::broker {
 namespace {
@@ -46,8 +47,8 @@ CopyReport report_copy(const BrokerShard& here, Partition& partition, int32_t ep
   report.end = log_end_of(log);
   report.high_watermark = partition.high_watermark().offset;
   if (epoch >= 0) report.common = log.end_of_epoch(epoch);
-  report.intact = !log.needs_repair() && !partition.replica()->condition().reload().has_new_marker();
-  report.has_damage = !log.damage().empty();
+  report.intact = !log.findings().needs_repair() && !partition.replica()->condition().reload().has_new_marker();
+  report.has_damage = !log.findings().damage().empty();
   return report;
 }
 

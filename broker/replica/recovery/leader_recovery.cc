@@ -9,6 +9,7 @@
 #include "broker/replica/partition/partition_set.h"
 #include "broker/replica/partition/replica.h"
 #include "broker/replica/recovery/copy_acceptor.h"
+#include "storage/log/core/log_findings.h"
 
 namespace pelton::broker {
 namespace {
@@ -26,7 +27,7 @@ RecoveringLeader describe_leader(const BrokerShard& here, Partition& partition) 
       .leader_epoch = partition.leader_epoch(),
       .end = log_end_of(log),
       .high_watermark = partition.high_watermark().offset,
-      .unconfirmed_epoch = log.findings().unconfirmed_epoch_end == log.next_offset(),
+      .unconfirmed_epoch = log.findings().unconfirmed_epoch_end() == log.next_offset(),
       .synced_topic = partition.config().synced(),
       .replicas = static_cast<int32_t>(metadata_of(here, partition)->replicas.size()),
       .min_insync_replicas = here.catalog->find(partition.topic_id())->replication.min_insync_replicas};

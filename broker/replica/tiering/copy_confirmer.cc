@@ -7,6 +7,8 @@
 #include "reactor/base/log.h"
 #include "storage/file/lookup_files.h"
 #include "storage/format/own_files.h"
+#include "storage/log/core/log_findings.h"
+#include "storage/log/core/log_tiering.h"
 #include "storage/remote/index_download.h"
 #include "storage/segment/kept_files.h"
 
@@ -70,20 +72,20 @@ bool CopyConfirmer::start(Partition& partition) {
 // The copy's time stands for that of the local segment, which would need the disk.
 bool CopyConfirmer::is_due(Partition& partition, const storage::RemoteSegment& copy) const {
   const storage::LogConfig& config = partition.config();
-  const std::optional<storage::ClosedSegment> local = partition.log().closed_segment(confirmed_end_);
+  const std::optional<storage::ClosedSegment> local = partition.log().tiering().closed_segment(confirmed_end_);
   if (!local || config.remote_copy_disabled) return false;
   // An accepted loss spares the records that a confirmed copy has.
-  if (partition.log().gap_from(confirmed_end_)) return true;
+  if (partition.log().findings().gap_from(confirmed_end_)) return true;
   const int64_t time_ms = std::min(copy.max_timestamp_ms, copy.event_timestamp_ms);
   if (config.local_retention_ms >= 0 && time_ms < target_.context.now_ms() - config.local_retention_ms) return true;
   return local->size == 0 ||
          (config.local_retention_bytes >= 0 &&
-          std::cmp_greater_equal(partition.log().size_from(local->end_offset), config.local_retention_bytes));
+          std::cmp_greater_equal(partition.log().tiering().size_from(local->end_offset), config.local_retention_bytes));
 }
 
 // The operator has accepted a gap on another replica, so this segment may be the only copy of those records.
 void CopyConfirmer::keep_aside(const storage::Log& log) {
-  const storage::ClosedSegment local = *log.closed_segment(confirmed_end_);
+  const storage::ClosedSegment local = *log.tiering().closed_segment(confirmed_end_);
   pending_end_ = std::min(pending_end_, local.end_offset);
   if (local.size == 0) return succeed();
   const std::string path = log.directory() + "/" + storage::segment_file_name(local.base_offset, storage::kLogSuffix);

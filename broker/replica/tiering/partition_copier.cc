@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "broker/replica/remote/remote_quota.h"
+#include "storage/log/core/log_tiering.h"
 
 namespace pelton::broker {
 
@@ -20,7 +21,7 @@ bool PartitionCopier::start(Partition& partition, int64_t remote_end) {
     next = std::max(next, copies_.back().segment().end_offset + 1);
   }
   next = target_.segments()->copied_end(log.leader_epochs(), next);
-  const std::optional<storage::ClosedSegment> segment = log.closed_segment(next);
+  const std::optional<storage::ClosedSegment> segment = log.tiering().closed_segment(next);
   if (!segment || segment->end_offset > partition.last_stable().offset || !is_due(partition, *segment)) return false;
   // No lookup would find such a copy, so it would be repeated without end.
   if (log.leader_epochs().empty() || log.leader_epochs().front().start_offset > next) {
@@ -36,7 +37,7 @@ bool PartitionCopier::start(Partition& partition, int64_t remote_end) {
 }
 
 bool PartitionCopier::has_source_of(const storage::Log& log, const storage::RemoteSegment& copy) {
-  const std::optional<storage::ClosedSegment> local = log.closed_segment(copy.start_offset);
+  const std::optional<storage::ClosedSegment> local = log.tiering().closed_segment(copy.start_offset);
   return local && local->base_offset == copy.start_offset && local->end_offset == copy.end_offset + 1 &&
          local->size == copy.size_bytes && copy.shared_end(log.leader_epochs()) == local->end_offset;
 }
@@ -45,7 +46,7 @@ bool PartitionCopier::rewrite(storage::Log& log, const storage::RemoteSegment& c
   if (backoff_.active() || !idle()) return false;
   const TieringContext& context = target_.context;
   context.tier.quotas.copy.record(copy.size_bytes, context.config().copy_bytes_per_second, context.now_ns());
-  copies_.emplace_back(target_, log, *log.closed_segment(copy.start_offset), &copy);
+  copies_.emplace_back(target_, log, *log.tiering().closed_segment(copy.start_offset), &copy);
   return true;
 }
 
@@ -53,12 +54,13 @@ bool PartitionCopier::is_due(Partition& partition, const storage::ClosedSegment&
   storage::Log& log = partition.log();
   const int64_t lag_ms = partition.config().remote_copy_lag_ms;
   const int64_t lag_bytes = partition.config().remote_copy_lag_bytes;
-  if (lag_ms == 0 || (lag_bytes >= 0 && std::cmp_greater_equal(log.size_from(segment.end_offset), lag_bytes))) {
+  if (lag_ms == 0 ||
+      (lag_bytes >= 0 && std::cmp_greater_equal(log.tiering().size_from(segment.end_offset), lag_bytes))) {
     return true;
   }
   if (lag_ms < 0) return false;
   Result<int64_t> time_ms;
-  reading_ = !lookups_.run(log.home(), [&] { time_ms = log.segment_time_ms(segment.end_offset - 1); });
+  reading_ = !lookups_.run(log.home(), [&] { time_ms = log.tiering().segment_time_ms(segment.end_offset - 1); });
   if (reading_) {
     target_.context.copies.start_job();  // This bounds the reads in flight.
     return false;

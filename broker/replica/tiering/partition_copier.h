@@ -7,6 +7,7 @@
 
 #include "broker/replica/partition/partition.h"
 #include "broker/replica/tiering/segment_copy.h"
+#include "storage/log/core/log_tiering.h"
 #include "storage/log/read/disk_lookups.h"
 
 namespace pelton::broker {

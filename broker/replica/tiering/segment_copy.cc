@@ -9,6 +9,7 @@
 #include "reactor/base/event_log.h"
 #include "storage/file/lookup_files.h"
 #include "storage/file/paced_files.h"
+#include "storage/log/core/log_tiering.h"
 #include "storage/remote/object_names.h"
 
 namespace pelton::broker {
@@ -39,7 +40,7 @@ SegmentCopy::SegmentCopy(TieringTarget& target, storage::Log& log, const storage
   copy.broker_id = context.here.config.node_id;
   copy.event_timestamp_ms = context.now_ms();
   if (rewrites_) copy = *lost;
-  log.prepare_upload(source, context.lifetime.guard([this](auto upload) { on_prepared(std::move(upload)); }));
+  log.tiering().prepare_upload(source, context.lifetime.guard([this](auto upload) { on_prepared(std::move(upload)); }));
 }
 
 void SegmentCopy::on_prepared(Result<storage::SegmentUpload> upload) {

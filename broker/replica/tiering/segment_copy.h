@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "broker/replica/tiering/tiering_context.h"
+#include "storage/log/core/log_tiering.h"
 #include "storage/log/tiering/segment_upload.h"
 #include "storage/remote/manifest.h"
 

@@ -8,6 +8,7 @@
 #include "broker/replica/partition/replica.h"
 #include "broker/replica/remote/store_access.h"
 #include "reactor/base/event_log.h"
+#include "storage/log/core/log_tiering.h"
 
 namespace pelton::broker {
 namespace {
@@ -30,9 +31,9 @@ bool discards_live_copies(const Partition& partition) {
 
 // Omits a local segment that begins before `offset`, because the chain has counted a part of it.
 uint64_t local_bytes_after(const storage::Log& log, int64_t offset) {
-  const uint64_t bytes = log.size_from(offset);
-  if (offset <= log.local_log_start_offset() || log.size_from(offset - 1) > bytes) return bytes;
-  const std::optional<storage::ClosedSegment> shared = log.closed_segment(offset);
+  const uint64_t bytes = log.tiering().size_from(offset);
+  if (offset <= log.local_log_start_offset() || log.tiering().size_from(offset - 1) > bytes) return bytes;
+  const std::optional<storage::ClosedSegment> shared = log.tiering().closed_segment(offset);
   return shared ? bytes - shared->size : 0;
 }
 
@@ -125,7 +126,8 @@ void TieredPartition::update() {
   const bool relies_on_copies = partition->config().remote_storage && !cleaner_.copies_in_doubt();
   partition->set_remote_end(confirmer_.update(*partition, relies_on_copies ? deletable_end : -1));
   // The copy may end in the active segment, which an idle page-cache topic would never sync.
-  if (deletable_end < remote_end_ && remote_end_ <= log.written_end().offset && log.closed_segment(deletable_end)) {
+  if (deletable_end < remote_end_ && remote_end_ <= log.written_end().offset &&
+      log.tiering().closed_segment(deletable_end)) {
     partition->log().request_sync();
   }
   // Disabling deletes the copies of records that the leader keeps locally, and that a follower may have dropped.
@@ -166,7 +168,7 @@ void TieredPartition::apply_retention(Partition& partition) {
     const uint64_t local_bytes = config.retention_bytes < 0 ? 0 : local_bytes_after(log, chain.end());
     const int64_t upper = partition.high_watermark().offset;
     raise_log_start(partition, chain.expired_end(before_ms, config.retention_bytes, local_bytes, upper), "retention");
-    raise_log_start(partition, log.expired_end(), "retention");
+    raise_log_start(partition, log.tiering().expired_end(), "retention");
   }
   if (chain.first_hole_end() <= log.log_start_offset()) {
     partition.set_remote_hole(std::nullopt);
@@ -212,8 +214,8 @@ void TieredPartition::sync_log_start(Partition& partition) {
 void TieredPartition::measure_lag(Partition& partition) {
   term_->lag_bytes = term_->lag_segments = 0;
   const storage::Log& log = partition.log();
-  auto segment = log.closed_segment(std::max(remote_end_, log.local_log_start_offset()));
-  for (; segment && uploads_segments(partition); segment = log.closed_segment(segment->end_offset)) {
+  auto segment = log.tiering().closed_segment(std::max(remote_end_, log.local_log_start_offset()));
+  for (; segment && uploads_segments(partition); segment = log.tiering().closed_segment(segment->end_offset)) {
     term_->lag_bytes += segment->size;
     ++term_->lag_segments;
   }

@@ -6,6 +6,7 @@
 
 #include "broker/replica/partition/partition_set.h"
 #include "storage/file/lookup_files.h"
+#include "storage/log/core/log_findings.h"
 
 namespace pelton::broker {
 namespace {
@@ -67,7 +68,9 @@ void VerifierShard::report(Partition& partition, storage::LogVerification& verif
 void VerifierShard::on_suspected(Partition& partition, const Suspicion& cause) {
   const storage::Log& log = partition.log();
   const auto covers = [&](const auto& range) { return range.begin <= cause.offset && cause.offset < range.end; };
-  if (log.failed() || cause.offset < log.local_log_start_offset() || std::ranges::any_of(log.damage(), covers)) return;
+  if (log.failed() || cause.offset < log.local_log_start_offset() ||
+      std::ranges::any_of(log.findings().damage(), covers))
+    return;
   const ReplicaKey key{partition.topic_id(), partition.id().partition};
   const auto known = std::ranges::find_if(
       suspects_, [&](const Suspect& each) { return each.key == key && each.cause.offset == cause.offset; });

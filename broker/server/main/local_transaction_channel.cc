@@ -18,6 +18,7 @@
 #include "broker/replica/partition/log_opener.h"
 #include "broker/replica/partition/partition_set.h"
 #include "broker/server/main/marker_results.h"
+#include "storage/log/core/active_producers.h"
 #include "storage/log/write/append_queue.h"
 
 namespace pelton::broker {
@@ -116,13 +117,13 @@ void write_marker_now(BrokerShard& here, Uuid topic_id, int32_t index, const coo
   if (partition->under_min_isr()) return done(ErrorCode::kNotEnoughReplicas);
   if (partition->id().topic == kTransactionsTopic && !partition->log().failed()) {
     // The coordinator counts on being the only writer of this log, so a marker that would end nothing is omitted.
-    auto producer = partition->log().find_producer(marker.producer_id);
+    auto producer = partition->log().producers().find(marker.producer_id);
     if (!producer || producer->transaction_first_offset < 0) return done(ErrorCode::kNone);
   }
   if (partition->id().topic != kOffsetsTopic) {
     return here.services->produce.markers().write(*partition, marker, std::move(done), expected);
   }
-  if (expected && partition->log().find_producer(marker.producer_id) != expected) {
+  if (expected && partition->log().producers().find(marker.producer_id) != expected) {
     return done(ErrorCode::kConcurrentTransactions);
   }
   here.services->groups.complete_transaction(index, marker, std::move(done));

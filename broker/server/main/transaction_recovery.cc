@@ -11,6 +11,7 @@
 #include "broker/replica/partition/partition_set.h"
 #include "broker/server/main/local_transaction_channel.h"
 #include "reactor/base/backoff.h"
+#include "storage/log/core/active_producers.h"
 
 namespace pelton::broker {
 namespace {
@@ -64,7 +65,7 @@ void TransactionRecovery::on_catalog_applied(BrokerShard& here) {
 
 void TransactionRecovery::collect(Partition& partition) {
   if (partition.log().failed()) return;
-  for (const storage::ActiveProducer& producer : partition.log().producers_in_transaction()) {
+  for (const storage::ActiveProducer& producer : partition.log().producers().in_transaction()) {
     unresolved_.push_back({partition.topic_id(), partition.id().partition, producer});
   }
   if (pending_ == 0 && !unresolved_.empty()) schedule(0);
@@ -81,7 +82,7 @@ void TransactionRecovery::begin_round() {
     unresolved_.pop_front();
     Partition* partition = here_.partitions->find(open.topic_id, open.index);
     if (partition == nullptr || partition->log().failed()) continue;
-    auto now = partition->log().find_producer(open.producer.producer_id);
+    auto now = partition->log().producers().find(open.producer.producer_id);
     if (!now || now->transaction_first_offset != open.producer.transaction_first_offset) continue;
     // A batch that arrives after this point may belong to a transaction that the response does not show yet. It changes
     // the producer's state, which prevents the marker.

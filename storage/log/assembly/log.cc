@@ -9,6 +9,7 @@
 #include "storage/log/core/log_parts.h"
 #include "storage/log/read/offset_order.h"
 #include "storage/log/write/append_queue.h"
+#include "storage/log/write/catch_up.h"
 #include "storage/log/write/sync_queue.h"
 
 namespace pelton::storage {
@@ -50,8 +51,21 @@ void record_start_of_tiering(Log::Parts& log) {
 }  // namespace
 
 Log::Log(std::unique_ptr<Parts> parts, LoadFindings findings)
-    : parts_(std::move(parts)), findings_(std::move(findings)) {}
+    : parts_(std::move(parts)) {
+  parts_->findings.on_loaded(std::move(findings));
+}
 Log::~Log() = default;
+
+LogFindings& Log::findings() { return parts_->findings; }
+const LogFindings& Log::findings() const { return parts_->findings; }
+LogTiering& Log::tiering() { return parts_->tiering; }
+const LogTiering& Log::tiering() const { return parts_->tiering; }
+LogCompaction& Log::compaction() { return parts_->compaction; }
+const LogCompaction& Log::compaction() const { return parts_->compaction; }
+ActiveProducers& Log::producers() { return parts_->active_producers; }
+const ActiveProducers& Log::producers() const { return parts_->active_producers; }
+LogReader Log::reader() { return LogReader(*parts_); }
+CatchUp Log::catch_up() { return CatchUp(*parts_); }
 
 AppendResult Log::append(MutableBytes batch, int32_t leader_epoch, AppendOrigin origin,
                          int64_t now_ms, int16_t transaction_version) {
@@ -120,35 +134,18 @@ bool Log::offline() const { return parts_->state.offline(); }
 bool Log::unopened() const { return parts_->state.unopened(); }
 int64_t Log::recovery_point() const { return parts_->sync.recovery_point(); }
 
-Result<std::optional<TimestampSearch>, proto::ErrorCode> Log::search_timestamp(int64_t timestamp,
-                                                                               const LogPosition& upper,
-                                                                               int64_t searched_to) {
-  if (!parts_->access.may(Activity::kRead)) return std::unexpected(proto::ErrorCode::kKafkaStorageError);
-  return LogReader(*parts_).search_timestamp(timestamp, upper, searched_to);
-}
-
-Result<std::optional<TimestampSearch>, proto::ErrorCode> Log::search_max_timestamp(
-    const LogPosition& upper) {
-  if (!parts_->access.may(Activity::kRead)) return std::unexpected(proto::ErrorCode::kKafkaStorageError);
-  return LogReader(*parts_).search_max_timestamp(upper);
-}
-
-std::optional<LogPosition> Log::first_unstable(int64_t high_watermark) {
-  return LogReader(*parts_).first_unstable(high_watermark);
-}
-
 // After this error, has_uncertain_transactions() keeps the readers away until the repair ends or is given up.
 static Result<std::vector<AbortedTransaction>, proto::ErrorCode> find_aborts(
-    Log::Parts& log, LoadFindings& findings, int64_t offset, const FileSlice& slice, std::optional<int64_t> upper) {
+    Log::Parts& log, int64_t offset, const FileSlice& slice, std::optional<int64_t> upper) {
   auto aborted = LogReader(log).aborted_transactions(offset, slice, upper);
   if (!std::exchange(log.may_lack_aborts, false)) return aborted;
-  findings.skipped_damage = true;
+  log.findings.on_aborts_lost();
   return std::unexpected(proto::ErrorCode::kKafkaStorageError);
 }
 
 Result<std::vector<AbortedTransaction>, proto::ErrorCode> Log::aborted_transactions(
     int64_t offset, const FileSlice& slice) {
-  return find_aborts(*parts_, findings_, offset, slice, std::nullopt);
+  return find_aborts(*parts_, offset, slice, std::nullopt);
 }
 
 Result<std::vector<AbortedTransaction>, proto::ErrorCode> Log::aborted_transactions(int64_t offset, int64_t upper) {
@@ -157,66 +154,7 @@ Result<std::vector<AbortedTransaction>, proto::ErrorCode> Log::aborted_transacti
   }
   FileSlice first;
   first.segment_base = parts_->segments.holding(offset).base_offset();
-  return find_aborts(*parts_, findings_, offset, first, upper);
-}
-
-size_t Log::producer_count() const { return parts_->producers.state().size(); }
-
-bool Log::expire_producers(int64_t now_ms, int64_t& cursor, WorkStep& step) {
-  if (!parts_->access.may(Activity::kBookkeeping) || !parts_->producers.loaded()) return true;
-  ProducerTable& table = parts_->producers.table_at(*parts_, now_ms);
-  return table.expire_some(now_ms, parts_->config.producer_id_expiration_ms, cursor, step);
-}
-
-int64_t Log::evict_producers(int64_t cutoff_ms, size_t& quota) {
-  if (!parts_->access.may(Activity::kUpdate) || !parts_->producers.loaded() || producer_count() == 0) return INT64_MAX;
-  return parts_->producers.table_at(*parts_, parts_->storage.loop.wall_ms()).evict(cutoff_ms, quota);
-}
-
-void Log::pause_producers(bool paused) {
-  Parts& log = *parts_;
-  if (log.producers_paused == paused) return;
-  log.producers_paused = paused;
-  if (log.producers.loaded() && log.access.may(Activity::kUpdate))
-    log.producers.table_at(log, log.storage.loop.wall_ms());
-}
-
-void Log::sample_idle_offset() {
-  Parts& log = *parts_;
-  if (log.access.may(Activity::kAppend) && !log.producers_paused) log.producers.sample_idle_offset(log);
-}
-
-int64_t Log::idle_offset() const { return parts_->producers.idle_offset(); }
-
-static ActiveProducer describe_producer(int64_t id, const ProducerEntry& entry) {
-  int32_t last_sequence = entry.empty() ? proto::kNoSequence : entry.last().last_sequence;
-  return {id, entry.epoch, last_sequence, entry.last_timestamp, entry.coordinator_epoch,
-          entry.transaction_first_offset};
-}
-
-const ProducerMap& Log::producers() const { return parts_->producers.state().map(); }
-
-std::vector<ActiveProducer> Log::producers_in_transaction() const {
-  std::vector<ActiveProducer> open;
-  if (!parts_->producers.state().first_open_transaction()) return open;
-  parts_->producers.state().for_each([&](int64_t id, const ProducerEntry& entry) {
-    if (entry.transaction_first_offset >= 0) open.push_back(describe_producer(id, entry));
-  });
-  return open;
-}
-
-std::optional<ActiveProducer> Log::find_producer(int64_t producer_id) const {
-  const std::optional<ProducerEntry> entry = parts_->producers.state().find(producer_id);
-  if (!entry) return std::nullopt;
-  return describe_producer(producer_id, *entry);
-}
-
-TransactionStanding Log::transaction_standing(int64_t producer_id, int16_t epoch) const {
-  const std::optional<ProducerEntry> entry = parts_->producers.state().find(producer_id);
-  if (!entry) return TransactionStanding::kUnknown;
-  if (epoch < entry->epoch) return TransactionStanding::kStaleEpoch;
-  bool ongoing = entry->transaction_first_offset >= 0 && epoch == entry->epoch;
-  return ongoing ? TransactionStanding::kOngoing : TransactionStanding::kUnknown;
+  return find_aborts(*parts_, offset, first, upper);
 }
 
 void Log::begin_leader_epoch(int32_t leader_epoch) {
@@ -234,8 +172,7 @@ void Log::set_config(const LogConfig& config) {
   if (parts_->config == config) return;
   const bool starts_tiering = config.remote_topic && !parts_->config.remote_topic;
   parts_->config = config;
-  parts_->expired_end = 0;
-  if (!config.remote_storage) parts_->remote_end = -1;
+  parts_->tiering.on_config_changed();
   if (!parts_->access.may(Activity::kBookkeeping)) return;
   if (starts_tiering) record_start_of_tiering(*parts_);
   // How much may stay unsynced, and for how long, is judged anew at this turn's end.
@@ -246,29 +183,20 @@ void Log::set_config(const LogConfig& config) {
 int Log::apply_retention(int64_t now_ms, int64_t high_watermark) {
   if (parts_->access.ask(Activity::kRetention) == Access::kWait) return 1;
   if (directory_was_removed(*parts_)) parts_->fail({ENOENT});
-  const int steps = parts_->retention.apply(*parts_, findings_.gaps, now_ms, high_watermark);
-  forget_deleted_damage();
+  const int steps = parts_->retention.apply(*parts_, findings().gaps(), now_ms, high_watermark);
+  findings().on_start_raised();
   return steps;
 }
 
 void Log::look_at_retention(int64_t now_ms, int64_t high_watermark) {
   (void)directory_was_removed(*parts_);
-  parts_->retention.prefetch(*parts_, findings_.gaps, now_ms, high_watermark);
+  parts_->retention.prefetch(*parts_, findings().gaps(), now_ms, high_watermark);
 }
 
 void Log::set_log_start_offset(int64_t offset) {
   parts_->set_log_start_offset(offset);
-  forget_deleted_damage();
+  findings().on_start_raised();
 }
-
-void Log::set_remote_end(int64_t offset) {
-  if (parts_->access.may(Activity::kUpdate)) parts_->remote_end = offset;
-}
-int64_t Log::remote_end() const { return parts_->remote_end; }
-int64_t Log::expired_end() const { return parts_->expired_end; }
-
-int64_t Log::clean_end() const { return parts_->compaction.clean_end(); }
-void Log::set_clean_end(int64_t offset) { parts_->compaction.set_clean_end(offset); }
 
 Status Log::visit_batches(int64_t from_offset, void* visitor, VisitBatch visit) {
   return LogReader(*parts_).visit_batches(from_offset, visitor, visit);
@@ -282,6 +210,19 @@ void Log::request_sync() {
 void Log::request_syncs(std::span<Log* const> logs) {
   for (Log* log : logs) log->parts_->storage.syncs->want(*log->parts_, log->parts_->offsets.written_end().offset);
   if (!logs.empty()) logs.front()->parts_->storage.syncs->start();
+}
+
+void Log::report_read_error(int64_t offset, SysError error) {
+  if (parts_->access.may(Activity::kBookkeeping))
+    LogReader(*parts_).suspect(parts_->segments.holding(offset), offset, error);
+}
+
+std::optional<int64_t> Log::find_file(std::span<const FileFd> files) const {
+  for (const auto& segment : parts_->segments) {
+    const bool matches = segment->is_open() && std::ranges::binary_search(files, segment->file().value_or(-1));
+    if (matches) return segment->base_offset();
+  }
+  return std::nullopt;
 }
 
 void Log::keep_open() { parts_->segments.keep_open(); }

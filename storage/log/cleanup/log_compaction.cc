@@ -51,19 +51,19 @@ Status find_aborted_behind(const SegmentList& segments, int64_t end, std::vector
 }  // namespace
 
 // Returns a plan with the settings that every kind of round needs, and no segments.
-CompactionPlan LogCompaction::empty_plan(const Log::Parts& log) const {
+CompactionPlan LogCompaction::empty_plan() const {
   CompactionPlan plan;
   // Not the shard's own way to files, which knows of the shard's lookups: a helper thread uses these.
-  plan.files = &log.storage.loop.io().files();
-  plan.directory = log.directory;
-  plan.dirty_from = std::max(clean_end_, log.segments[0].base_offset());
-  plan.log_start_offset = log.offsets.start();
-  plan.retention_ms = log.config.delete_policy ? log.config.retention_ms : -1;
-  plan.index_interval_bytes = log.config.index_interval_bytes;
-  plan.segment_bytes = static_cast<uint32_t>(log.config.segment_bytes);
-  plan.segment_index_bytes = static_cast<uint32_t>(log.config.segment_index_bytes);
-  for (const LeaderEpochEntry& entry : log.epochs.history().entries()) {
-    if (log.config.replicated && entry.epoch > 0) plan.epoch_starts.push_back(entry.start_offset);
+  plan.files = &log_.storage.loop.io().files();
+  plan.directory = log_.directory;
+  plan.dirty_from = std::max(clean_end_, log_.segments[0].base_offset());
+  plan.log_start_offset = log_.offsets.start();
+  plan.retention_ms = log_.config.delete_policy ? log_.config.retention_ms : -1;
+  plan.index_interval_bytes = log_.config.index_interval_bytes;
+  plan.segment_bytes = static_cast<uint32_t>(log_.config.segment_bytes);
+  plan.segment_index_bytes = static_cast<uint32_t>(log_.config.segment_index_bytes);
+  for (const LeaderEpochEntry& entry : log_.epochs.history().entries()) {
+    if (log_.config.replicated && entry.epoch > 0) plan.epoch_starts.push_back(entry.start_offset);
   }
   plan.unfinished_swap = unfinished_swap_;
   plan.merge_only = true;
@@ -72,20 +72,20 @@ CompactionPlan LogCompaction::empty_plan(const Log::Parts& log) const {
 
 // Returns the first offset of the oldest transaction whose outcome a power loss could still change, and has its marker
 // synced for a later plan. If the marker were lost, the transaction would be aborted without the values it replaced.
-int64_t LogCompaction::durable_outcomes_end(Log::Parts& log) {
-  forget_durable_markers(log);
-  int64_t end = log.offsets.next();
+int64_t LogCompaction::durable_outcomes_end() {
+  forget_durable_markers();
+  int64_t end = log_.offsets.next();
   for (const LateMarkers& markers : late_markers_) {
     end = std::min(end, markers.first_offset);
-    log.storage.syncs->want(log, std::min(markers.end_offset, log.offsets.written_end().offset));
-    log.storage.appends->mark_dirty(log);  // The end of the iteration starts the sync.
+    log_.storage.syncs->want(log_, std::min(markers.end_offset, log_.offsets.written_end().offset));
+    log_.storage.appends->mark_dirty(log_);  // The end of the iteration starts the sync.
   }
   return end;
 }
 
-void LogCompaction::note_late_marker(Log::Parts& log, const CompletedTransaction& completed) {
-  forget_durable_markers(log);
-  if (late_markers_.empty() || late_markers_.back().end_offset <= log.tail().base_offset())
+void LogCompaction::note_late_marker(const CompletedTransaction& completed) {
+  forget_durable_markers();
+  if (late_markers_.empty() || late_markers_.back().end_offset <= log_.tail().base_offset())
     late_markers_.push_back({.first_offset = completed.first.offset});
   LateMarkers& markers = late_markers_.back();
   markers.first_offset = std::min(markers.first_offset, completed.first.offset);
@@ -93,91 +93,89 @@ void LogCompaction::note_late_marker(Log::Parts& log, const CompletedTransaction
 }
 
 // A rollback or a truncation may have removed a marker, so the log can end before it.
-void LogCompaction::forget_durable_markers(const Log::Parts& log) {
-  const int64_t durable = later_of(log.sync.end(), log.sync.journal().durable).offset;
+void LogCompaction::forget_durable_markers() {
+  const int64_t durable = later_of(log_.sync.end(), log_.sync.journal().durable).offset;
   std::erase_if(late_markers_,
-                [&](const LateMarkers& it) { return std::min(it.end_offset, log.offsets.next()) <= durable; });
+                [&](const LateMarkers& it) { return std::min(it.end_offset, log_.offsets.next()) <= durable; });
 }
 
 // A removed segment may be put back, so the tombstones after it have to stay.
-std::optional<CompactionPlan> Log::plan_compaction(int64_t now_ms, const LogPosition& stable) {
-  if (has_uncertain_transactions() && !has_unfinished_swap()) return std::nullopt;
-  std::optional<CompactionPlan> plan = parts_->compaction.next_plan(*parts_, now_ms, stable, findings_.gaps);
+std::optional<CompactionPlan> LogCompaction::plan(int64_t now_ms, const LogPosition& stable) {
+  if (log_.findings.has_uncertain_transactions() && !has_unfinished_swap()) return std::nullopt;
+  std::optional<CompactionPlan> plan = next_plan(now_ms, stable);
   for (size_t i = 0; plan && i < plan->segments.size(); ++i) {
     const CompactionPlan::Source& source = plan->segments[i];
-    if (source.end > parts_->offsets.start() && stops_compaction(*parts_, parts_->segments[i])) {
-      return parts_->compaction.next_plan(*parts_, now_ms, {source.base_offset, source.base_offset, 0}, findings_.gaps);
+    if (source.end > log_.offsets.start() && stops_compaction(log_, log_.segments[i])) {
+      return next_plan(now_ms, {source.base_offset, source.base_offset, 0});
     }
   }
   return plan;
 }
 
-uint64_t Log::compaction_bytes(std::optional<int64_t> round_end, int64_t stable_offset) const {
-  const SegmentList& segments = parts_->segments;
-  if (!parts_->access.may(Activity::kBookkeeping)) return 0;
+uint64_t LogCompaction::bytes_due(std::optional<int64_t> round_end, int64_t stable_offset) const {
+  const SegmentList& segments = log_.segments;
+  if (!log_.access.may(Activity::kBookkeeping)) return 0;
   uint64_t clean = 0;
   uint64_t dirty = 0;
   for (size_t i = 0; i + 1 < segments.size() && segments[i + 1].base_offset() <= stable_offset; ++i) {
     (segments[i + 1].base_offset() > round_end.value_or(clean_end()) ? dirty : clean) += segments[i].size();
   }
   if (round_end) return dirty;
-  const double min_dirty = parts_->config.min_cleanable_dirty_ratio * static_cast<double>(clean + dirty);
+  const double min_dirty = log_.config.min_cleanable_dirty_ratio * static_cast<double>(clean + dirty);
   return static_cast<double>(dirty) > min_dirty ? clean + dirty : 0;
 }
 
-void Log::set_merge_done() { parts_->compaction.note_merge_done(); }
-
-std::optional<CompactionPlan> LogCompaction::next_plan(Log::Parts& log, int64_t now_ms, const LogPosition& stable,
-                                                       std::span<const OffsetRange> gaps) {
+std::optional<CompactionPlan> LogCompaction::next_plan(int64_t now_ms, const LogPosition& stable) {
   // A round syncs the directory, and a failed sync is never retried.
-  if (!log.access.may(Activity::kCompaction) || log.storage.files->unsynced().failure_of(*log.directory) < 0)
+  if (!log_.access.may(Activity::kCompaction) || log_.storage.files->unsynced().failure_of(*log_.directory) < 0)
     return std::nullopt;
-  if (unfinished_swap_) return empty_plan(log);
-  if (!log.config.compact_policy || log.segments.size() < 2) return std::nullopt;
-  CompactionPlan plan = empty_plan(log);
+  if (unfinished_swap_) return empty_plan();
+  if (!log_.config.compact_policy || log_.segments.size() < 2) return std::nullopt;
+  CompactionPlan plan = empty_plan();
   uint64_t clean = 0, dirty = 0;
   bool late = false;
   uint64_t check_budget = kTransactionCheckBudget;
   // What a crash has recovery look at is not touched: transaction indexes are not on stable storage before.
-  int64_t limit = std::min({stable.offset, log.sync.recovery_point(), durable_outcomes_end(log)});
-  for (size_t i = 0; i + 1 < log.segments.size(); ++i) {
-    Segment& segment = log.segments[i];
-    int64_t end = log.segments[i + 1].base_offset();
-    if (end > limit || !log.segments[i + 1].name_durable()) break;
-    if (!log.storage.syncs->may_change_below(log, end)) break;
+  int64_t limit = std::min({stable.offset, log_.sync.recovery_point(), durable_outcomes_end()});
+  for (size_t i = 0; i + 1 < log_.segments.size(); ++i) {
+    Segment& segment = log_.segments[i];
+    int64_t end = log_.segments[i + 1].base_offset();
+    if (end > limit || !log_.segments[i + 1].name_durable()) break;
+    if (!log_.storage.syncs->may_change_below(log_, end)) break;
     bool is_dirty = end > clean_end_;
-    if (is_dirty && too_young(segment, now_ms, log.config.min_compaction_lag_ms)) break;
-    if (!check_transaction_index(log, i, true, check_budget)) break;
-    if (is_dirty && dirty == 0 && log.config.max_compaction_lag_ms < now_ms) {
+    if (is_dirty && too_young(segment, now_ms, log_.config.min_compaction_lag_ms)) break;
+    if (!check_transaction_index(log_, i, true, check_budget)) break;
+    if (is_dirty && dirty == 0 && log_.config.max_compaction_lag_ms < now_ms) {
       Result<int64_t> first = segment.first_batch_timestamp();
-      late = first && *first >= 0 && *first < now_ms - log.config.max_compaction_lag_ms;
+      late = first && *first >= 0 && *first < now_ms - log_.config.max_compaction_lag_ms;
     }
     (is_dirty ? dirty : clean) += segment.size();
     plan.segments.push_back({segment.base_offset(), segment.size(), end});
     // A load finds a gap only between segments.
     auto ends_in = [end](const OffsetRange& gap) { return gap.begin < end && end <= gap.end; };
-    if (std::ranges::any_of(gaps, ends_in)) plan.segments.back().merge_class = CompactionPlan::kNeverMerged;
+    if (std::ranges::any_of(log_.findings.gaps(), ends_in))
+      plan.segments.back().merge_class = CompactionPlan::kNeverMerged;
     plan.end = end;
   }
   double ratio = dirty == 0 ? 0 : static_cast<double>(dirty) / static_cast<double>(clean + dirty);
-  if (dirty == 0 || (!late && ratio <= log.config.min_cleanable_dirty_ratio)) {
+  if (dirty == 0 || (!late && ratio <= log_.config.min_cleanable_dirty_ratio)) {
     // A log that was loaded with small clean segments, or whose merge failed, does not wait for new records.
     bool merge_due = merged_end_ < clean_end_ && !find_merge_groups(plan, plan.merge_candidates(clean_end_)).empty();
     return merge_due ? std::optional(std::move(plan)) : std::nullopt;
   }
   plan.merge_only = false;
-  for (size_t i = plan.segments.size(); i < log.segments.size(); ++i) {
-    int64_t end = log.segments.end_of(i, log.offsets.next());
-    plan.later_segments.push_back({log.segments[i].base_offset(), log.segments[i].written(), end});
+  for (size_t i = plan.segments.size(); i < log_.segments.size(); ++i) {
+    int64_t end = log_.segments.end_of(i, log_.offsets.next());
+    plan.later_segments.push_back({log_.segments[i].base_offset(), log_.segments[i].written(), end});
   }
-  plan.producers = log.producers.state().map();
-  plan.snapshots = log.producers.snapshots();
+  plan.producers = log_.producers.state().map();
+  plan.snapshots = log_.producers.snapshots();
   // The round's audit reports a damaged index, if it has an entry that the round needs.
-  Status found = find_aborted_behind(log.segments, plan.end, plan.aborted);
+  Status found = find_aborted_behind(log_.segments, plan.end, plan.aborted);
   if (!found && found.error().code != EBADMSG) return std::nullopt;
   plan.now_ms = now_ms;
-  plan.delete_retention_ms = log.config.delete_retention_ms;
-  for (uint64_t& word : plan.secret) word = log.storage.loop.io().random();
+  plan.delete_retention_ms = log_.config.delete_retention_ms;
+  for (uint64_t& word : plan.secret) word = log_.storage.loop.io().random();
   return plan;
 }
 

@@ -239,48 +239,41 @@ class SwapStages {
 
 }  // namespace
 
-Status Log::put_in_place(int64_t base_offset, uint64_t size) {
-  Parts& log = *parts_;
-  if (!log.access.may(Activity::kUpdate)) return sys_error(ECANCELED);
-  if (log.renames && log.renames->finished(SegmentRenames::Purpose::kRewrite))
-    return end_rewrite(log, base_offset, size);
-  const Access access = log.access.ask(Activity::kRenames);
+Status LogCompaction::put_in_place(int64_t base_offset, uint64_t size) {
+  if (!log_.access.may(Activity::kUpdate)) return sys_error(ECANCELED);
+  if (log_.renames && log_.renames->finished(SegmentRenames::Purpose::kRewrite))
+    return end_rewrite(log_, base_offset, size);
+  const Access access = log_.access.ask(Activity::kRenames);
   if (access == Access::kWait) return sys_error(EINPROGRESS);
-  size_t at = log.segments.index_of(base_offset);
-  bool there = at + 1 < log.segments.size() && log.segments[at].base_offset() == base_offset;
-  if (there && access == Access::kGranted) return start_rewrite(log, base_offset, size);
+  size_t at = log_.segments.index_of(base_offset);
+  bool there = at + 1 < log_.segments.size() && log_.segments[at].base_offset() == base_offset;
+  if (there && access == Access::kGranted) return start_rewrite(log_, base_offset, size);
   std::vector<std::string> unused;
   unused.reserve(std::size(kCleanedFiles));
   for (const char* suffix : kCleanedFiles) {
-    unused.push_back(log.path(segment_file_name(base_offset, suffix)) + kCleanedSuffix);
+    unused.push_back(log_.path(segment_file_name(base_offset, suffix)) + kCleanedSuffix);
   }
-  log.storage.deletions->delete_files(std::move(unused), 0);
+  log_.storage.deletions->delete_files(std::move(unused), 0);
   return sys_error(ENOENT);
 }
 
-Status LogCompaction::advance_swap(Log::Parts& log, const std::shared_ptr<SegmentSwap>& swap) {
+Status LogCompaction::advance_swap(const std::shared_ptr<SegmentSwap>& swap) {
   bool is_ours = swap->stage == SegmentSwap::Stage::kStageIndexes || swap == unfinished_swap_;
-  if (!log.access.may(Activity::kCompaction) || !is_ours) return sys_error(ECANCELED);
-  if (log.renames && !log.renames->finished(SegmentRenames::Purpose::kSwap)) return sys_error(EINPROGRESS);
-  SwapStages stages(log, *swap);
-  Status advanced = log.renames ? stages.end() : stages.start();
+  if (!log_.access.may(Activity::kCompaction) || !is_ours) return sys_error(ECANCELED);
+  if (log_.renames && !log_.renames->finished(SegmentRenames::Purpose::kSwap)) return sys_error(EINPROGRESS);
+  SwapStages stages(log_, *swap);
+  Status advanced = log_.renames ? stages.end() : stages.start();
   if (swap->stage == SegmentSwap::Stage::kDone) {
-    end_swap(log);
+    end_swap();
   } else if (!std::exchange(unfinished_swap_, swap)) {
-    log.access.begin(Activity::kSwap);
+    log_.access.begin(Activity::kSwap);
   }
   return advanced;
 }
 
-void LogCompaction::end_swap(Log::Parts& log) {
+void LogCompaction::end_swap() {
   unfinished_swap_.reset();
-  log.access.end(Activity::kSwap);
+  log_.access.end(Activity::kSwap);
 }
-
-Status Log::advance_swap(const std::shared_ptr<SegmentSwap>& swap) {
-  return parts_->compaction.advance_swap(*parts_, swap);
-}
-
-bool Log::has_unfinished_swap() const { return parts_->compaction.has_unfinished_swap(); }
 
 }  // namespace pelton::storage

@@ -253,9 +253,11 @@ std::vector<DeletionReason> find_expired(Log::Parts& log, Retention::Gaps gaps, 
     bool over = excess > 0 && excess >= segment.size();
     bool before_start = !last && end <= log.offsets.start();
     // An expired active segment is only rolled. The roll's sync makes the producer snapshot at `end` durable.
-    if (limits.local && !last && !before_start && end > std::min(log.remote_end, log.sync.recovery_point())) break;
+    if (limits.local && !last && !before_start && end > std::min(log.tiering.remote_end(), log.sync.recovery_point()))
+      break;
     // The object store has the missing records for which this segment stands, and readers would skip them here.
-    if (limits.local && !before_start && (segment.size() == 0 || segment.base_offset() < log.superseded_end)) {
+    if (limits.local && !before_start &&
+        (segment.size() == 0 || segment.base_offset() < log.tiering.superseded_end())) {
       reasons.resize(i + 1, DeletionReason::kFileRemoved);
       continue;
     }
@@ -277,7 +279,7 @@ std::vector<DeletionReason> find_expired(Log::Parts& log, Retention::Gaps gaps, 
   return reasons;
 }
 
-// See Log::expired_end(). The segments need not have been uploaded.
+// See LogTiering::expired_end(). The segments need not have been uploaded.
 int64_t find_totally_expired(Log::Parts& log, Retention::Gaps gaps, int64_t now_ms, int64_t high_watermark,
                              uint64_t& read_budget) {
   if (!limits_of(log).local || log.has_remote_prefix() || !log.config.delete_policy) return 0;
@@ -349,7 +351,7 @@ void Retention::prefetch(Log::Parts& log, Gaps gaps, int64_t now_ms, int64_t hig
   if (!log.access.may(Activity::kRetentionScan)) return;
   uint64_t budget = kRetentionReadBudget;
   size_t count = find_expired(log, gaps, now_ms, high_watermark, budget).size();
-  log.expired_end = find_totally_expired(log, gaps, now_ms, high_watermark, budget);
+  log.tiering.on_retention_scanned(find_totally_expired(log, gaps, now_ms, high_watermark, budget));
   for (size_t i = count; i < log.segments.size() && count == 0; ++i) {
     Status checked = log.segments[i].check_indexes(budget);
     if (!checked && checked.error().code != ENOENT) break;  // The next retention check tries again.

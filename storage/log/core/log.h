@@ -24,22 +24,19 @@
 #include "storage/file/log_config.h"
 #include "storage/file/log_types.h"
 
-namespace pelton {
-class WorkStep;
-}
-
 namespace pelton::storage {
 
+class ActiveProducers;      // active_producers.h
+class CatchUp;              // catch_up.h
+class LogCompaction;        // log_compaction.h
 class LogDir;               // log_dir.h
-class ProducerMap;          // producer_map.h
+class LogFindings;          // log_findings.h
+class LogReader;            // log_reader.h
+class LogTiering;           // log_tiering.h
 struct AbortedTransaction;  // transaction_index.h
-struct CompactionPlan;      // compaction_plan.h
 struct LeaderEpochEntry;    // leader_epochs.h
 struct RemotePrefix;        // remote_prefix.h
-struct SegmentSwap;         // segment_swap.h
-struct SegmentUpload;       // segment_upload.h
 struct ShardStorage;        // the shard's append queue, descriptor cache and io (shard_storage.h)
-struct TimestampSearch;     // timestamp_search.h
 
 struct OffsetRange {
   bool contains(const OffsetRange& other) const { return begin <= other.begin && other.end <= end; }
@@ -108,13 +105,7 @@ enum class TransactionStanding {
   kUnknown,     // the coordinator has to know of the partition
 };
 
-struct ClosedSegment {
-  int64_t base_offset = 0;
-  int64_t end_offset = 0;  // It is the base offset of the next segment.
-  uint64_t size = 0;
-};
-
-// What the load of a replicated log has found out. Reports and repairs keep the ranges up to date.
+// What the load of a replicated log has found out. LogFindings keeps the ranges up to date.
 struct LoadFindings {
   std::vector<OffsetRange> gaps;  // The segments with these offsets are missing. The ranges ascend.
   std::vector<OffsetRange> gap_markers;  // These segments lie inside the gaps and hold only a gap marker.
@@ -134,6 +125,18 @@ enum class KeepCut : uint8_t { kNothing, kUnconfirmed, kCommitted, kSegments };
 class Log {
  public:
   ~Log();
+
+  // Each part has a header of its own.
+  LogFindings& findings();
+  const LogFindings& findings() const;
+  LogTiering& tiering();
+  const LogTiering& tiering() const;
+  LogCompaction& compaction();
+  const LogCompaction& compaction() const;
+  ActiveProducers& producers();
+  const ActiveProducers& producers() const;
+  LogReader reader();
+  CatchUp catch_up();
 
   // Appends one batch that proto::validate has passed. Checks the producer's epoch and sequence, stamps
   // base offset and leader epoch in place, queues the bytes for the write at this turn's end: they must
@@ -217,60 +220,17 @@ class Log {
   // Returns whether this object only holds the place of a log that has not been loaded yet (log_load.h). It is then
   // failed() and offline() too, and its offsets come from the checkpoints.
   bool unopened() const;
-  const LoadFindings& findings() const { return findings_; }
-  // These three return the first range that reaches beyond `offset`, without the offsets before the local log start.
-  std::optional<OffsetRange> missing_from(int64_t offset) const;
-  std::optional<OffsetRange> damage_from(int64_t offset) const;
-  // This one covers both kinds, but only in a replicated log.
-  std::optional<OffsetRange> gap_from(int64_t offset) const;
-  bool needs_repair() const { return gap_from(0) || !findings_.rewrites.empty(); }
-  // Returns whether aborted and committed records may be mistaken for each other until a repair.
-  bool has_uncertain_transactions() const { return findings_.skipped_damage && needs_repair(); }
-  const std::vector<OffsetRange>& damage() const { return findings_.damage; }
-  // Records a finding and returns true, unless the range overlaps a known one or is not in the log.
-  bool note_damage(OffsetRange range);
   // Treats the error of a read that the caller has made near `offset` like that of a lookup.
   void report_read_error(int64_t offset, SysError error);
   // From where on a start after a crash has to look at the batches.
   int64_t recovery_point() const;
 
-  // Lookups by time, in steps: the owner finds what is to be searched, whoever has the time searches it
-  // (timestamp_search.h). Errors: kKafkaStorageError.
-  // The next segment that ends after offset `searched_to` and may hold the first record at or after `timestamp` and
-  // before `upper`; nullopt: there is none.
-  Result<std::optional<TimestampSearch>, proto::ErrorCode> search_timestamp(int64_t timestamp,
-                                                                            const LogPosition& upper,
-                                                                            int64_t searched_to = -1);
-  // For the record with the largest timestamp before `upper` (ListOffsets' -3): one batch.
-  Result<std::optional<TimestampSearch>, proto::ErrorCode> search_max_timestamp(const LogPosition& upper);
-
-  // Where the oldest transaction begins that is open, or whose end is not below `high_watermark` (which
-  // never goes back from call to call); not before the log start. nullopt: none.
-  std::optional<LogPosition> first_unstable(int64_t high_watermark);
   // The aborted transactions that a reader of `slice`, which read() gave for `offset`, has to know. Some may
   // lie behind the slice. Errors: kKafkaStorageError.
   Result<std::vector<AbortedTransaction>, proto::ErrorCode> aborted_transactions(
       int64_t offset, const FileSlice& slice);
   // Returns the transactions that overlap [offset, upper) and whose abort marker is in a local segment.
   Result<std::vector<AbortedTransaction>, proto::ErrorCode> aborted_transactions(int64_t offset, int64_t upper);
-  size_t producer_count() const;
-  // Drops the state of producers that have been idle for producer.id.expiration.ms. Does no I/O.
-  // `cursor` starts at -1. It returns false if the step must yield, and is then called again with the same cursor.
-  bool expire_producers(int64_t now_ms, int64_t& cursor, WorkStep& step);
-  // See ProducerTable::evict(). The times are those of the monotonic clock.
-  int64_t evict_producers(int64_t cutoff_ms, size_t& quota);
-  // While the partition can commit nothing, its clients are still retrying, so that time makes no producer idle.
-  void pause_producers(bool paused);
-  // Notes the current end and time for idle_offset(). Every checkpoint round calls it.
-  void sample_idle_offset();
-  // Returns an offset below which no batch was written in the last five minutes of the broker's activity, or 0.
-  int64_t idle_offset() const;
-  // A copy of the result is cheap, and keeps the current state.
-  const ProducerMap& producers() const;
-  // Returns the producers that have an open transaction. It visits no producer if there is none.
-  std::vector<ActiveProducer> producers_in_transaction() const;
-  std::optional<ActiveProducer> find_producer(int64_t producer_id) const;
-  TransactionStanding transaction_standing(int64_t producer_id, int16_t epoch) const;
 
   // The partition leads in this epoch from now on: the epoch is known before its first record.
   void begin_leader_epoch(int32_t leader_epoch);
@@ -292,50 +252,6 @@ class Log {
   // Raises the log start (DeleteRecords, retention).
   void set_log_start_offset(int64_t offset);
 
-  // Tiered storage. Neither a load nor apply_retention() moves the log start past records that are only in the object
-  // store, whatever the configuration is. That takes set_log_start_offset().
-
-  // Tells local retention that the store has all local records below `offset`. A load or truncation resets it to -1.
-  void set_remote_end(int64_t offset);
-  int64_t remote_end() const;
-  // Returns the end of the closed segments that look_at_retention() has found beyond the total retention, or 0. It
-  // looks only while no older record is in the store, and leaves it to the leader to raise the log start.
-  int64_t expired_end() const;
-  // Returns the first segment that ends after `offset`, if it is closed and synced. It does no I/O. An empty segment
-  // stands for missing ones.
-  std::optional<ClosedSegment> closed_segment(int64_t offset) const;
-  // Returns the size of the segments that end after `offset`, including the active one.
-  uint64_t size_from(int64_t offset) const;
-  // Returns the time from which the age of the segment that holds `offset` counts, according to its time index. It is
-  // a lookup (cold_read.h).
-  Result<int64_t> segment_time_ms(int64_t offset);
-  // Verifies a segment from closed_segment() and builds its indexes on a worker thread. `done` runs later, even if the
-  // log has been truncated or destroyed by then. EBADMSG means that the segment is damaged or that records are missing.
-  void prepare_upload(const ClosedSegment& segment, std::move_only_function<void(Result<SegmentUpload>)> done);
-
-  // cleanup.policy=compact, in steps: the owner makes a plan, whoever may wait for the disk carries it out
-  // (compaction.h), and the owner puts what comes of it in place. One round at a time.
-  // What is due, of the closed segments whose end is not above `stable` (the last stable offset) and is on stable
-  // storage; nullopt: nothing. Keys and times are the topic's: min.cleanable.dirty.ratio, min and
-  // max.compaction.lag.ms.
-  std::optional<CompactionPlan> plan_compaction(int64_t now_ms, const LogPosition& stable);
-  // The segment's file takes the place of the old one, which stays for who reads it. ENOENT: it was deleted meanwhile.
-  // ECANCELED means that the new file was removed, and the round must end. After EINPROGRESS, repeat the call later.
-  Status put_in_place(int64_t base_offset, uint64_t size);
-  // Up to where each key is there once; kept over clean stops.
-  int64_t clean_end() const;
-  // Estimates, without reading a file, the size of the closed segments that a round would clean. With `round_end`, it
-  // counts those that follow a round in progress.
-  uint64_t compaction_bytes(std::optional<int64_t> round_end, int64_t stable_offset) const;
-  void set_clean_end(int64_t offset);
-  // Performs the next stage of replacing several segments with their merged copy. The directory must have been synced
-  // since the previous stage. After an error the log stays readable, and the next plan resumes the swap.
-  // After EINPROGRESS, repeat the call later.
-  Status advance_swap(const std::shared_ptr<SegmentSwap>& swap);
-  bool has_unfinished_swap() const;
-  // Records that nothing below clean_end() is left to merge.
-  void set_merge_done();
-
   // Reads whole batches one after another, for replay (metadata, coordinators). Calls
   // visit(Bytes batch) until it returns false or the end; blocking reads, start-up and loading only.
   template <class Visit>
@@ -346,13 +262,6 @@ class Log {
   void request_sync();
   // The same for what many logs of one shard have written: few syncs cover it all.
   static void request_syncs(std::span<Log* const> logs);
-  // Reports that no commit waits for the batches that have just been appended, because this replica is outside the ISR.
-  // Their syncs are postponed (catch_up.h) until one of the next two calls. With `paced`, they also take turns.
-  void note_catching_up(bool paced);
-  void request_catch_up_sync();
-  void end_catch_up();
-  // Returns whether such a replica has to wait for its disk before it fetches more. on_synced is a reason to ask again.
-  bool catch_up_is_ahead() const;
   // Lets the journal entry of the batch that has just been appended wait for the rest of its request on other shards.
   // The caller must arrange a call of JournalGroups::end_gathering() after the batch has been written.
   void gather_commit(const AppendResult& batch);
@@ -403,11 +312,9 @@ class Log {
   using VisitBatch = bool (*)(void* visitor, Bytes batch);
   Status visit_batches(int64_t from_offset, void* visitor, VisitBatch visit);
 
-  void forget_deleted_damage();
   void start_truncation(int64_t offset, bool restart, KeepCut keep, std::shared_ptr<const RemotePrefix> prefix = {});
 
   std::unique_ptr<Parts> parts_;
-  LoadFindings findings_;
 };
 
 template <class Visit>

@@ -1,4 +1,5 @@
-// LogCompaction keeps the progress of compaction between rounds, and plans the next round.
+// LogCompaction keeps the progress of compaction between rounds, plans the next round, and puts the segments
+// that a cleaner thread has written in place (compaction.h). A log has one round at a time.
 //
 // An unfinished swap is resumed before anything else is planned. No plan reaches a transaction whose marker a power
 // loss could still remove.
@@ -8,32 +9,46 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
-#include <span>
 #include <vector>
 
 #include "storage/log/core/log.h"
-#include "storage/producer/producer_state.h"
 
 namespace pelton::storage {
 
+struct CompactionPlan;  // compaction_plan.h
+struct CompletedTransaction;
+struct SegmentSwap;  // segment_swap.h
+
 class LogCompaction {
  public:
-  std::optional<CompactionPlan> next_plan(Log::Parts& log, int64_t now_ms, const LogPosition& stable,
-                                          std::span<const OffsetRange> gaps);
-  // Call for the marker of a transaction that began in an earlier segment than the log's tail.
-  void note_late_marker(Log::Parts& log, const CompletedTransaction& completed);
+  explicit LogCompaction(Log::Parts& log) : log_(log) {}
 
-  // Below this offset, each key occurs once.
+  // Returns the round that is due for the closed, synced segments that end at or below the last stable offset.
+  std::optional<CompactionPlan> plan(int64_t now_ms, const LogPosition& stable);
+  // Estimates, without reading a file, the size of the closed segments that a round would clean. With `round_end`, it
+  // counts those that follow a round in progress.
+  uint64_t bytes_due(std::optional<int64_t> round_end, int64_t stable_offset) const;
+  // Call for the marker of a transaction that began in an earlier segment than the log's tail.
+  void note_late_marker(const CompletedTransaction& completed);
+
+  // Below this offset, each key occurs once. A clean stop keeps it.
   int64_t clean_end() const { return clean_end_; }
   void set_clean_end(int64_t offset) { clean_end_ = offset; }
+  // Records that nothing below clean_end() is left to merge.
   void note_merge_done() { merged_end_ = clean_end_; }
   // A truncation calls these two before and after it changes the files.
   void limit_clean_end(int64_t log_end) { clean_end_ = std::min(clean_end_, log_end); }
   void note_truncated() { merged_end_ = 0; }
 
-  // These are defined in log_swap.cc.
-  Status advance_swap(Log::Parts& log, const std::shared_ptr<SegmentSwap>& swap);
-  void end_swap(Log::Parts& log);
+  // The rest is defined in log_swap.cc. After EINPROGRESS, repeat a call later.
+
+  // Replaces a segment's file with its cleaned one. The old file stays for its readers. ENOENT means that the segment
+  // was deleted meanwhile. ECANCELED means that the new file was removed, and the round must end.
+  Status put_in_place(int64_t base_offset, uint64_t size);
+  // Performs the next stage of replacing several segments with their merged copy. The directory must have been synced
+  // since the previous stage. After an error the log stays readable, and the next plan resumes the swap.
+  Status advance_swap(const std::shared_ptr<SegmentSwap>& swap);
+  void end_swap();
   bool has_unfinished_swap() const { return unfinished_swap_ != nullptr; }
 
  private:
@@ -43,10 +58,12 @@ class LogCompaction {
     int64_t end_offset = 0;    // The newest marker ends here.
   };
 
-  CompactionPlan empty_plan(const Log::Parts& log) const;
-  int64_t durable_outcomes_end(Log::Parts& log);
-  void forget_durable_markers(const Log::Parts& log);
+  std::optional<CompactionPlan> next_plan(int64_t now_ms, const LogPosition& stable);
+  CompactionPlan empty_plan() const;
+  int64_t durable_outcomes_end();
+  void forget_durable_markers();
 
+  Log::Parts& log_;
   int64_t clean_end_ = 0;
   int64_t merged_end_ = 0;  // Below this offset, no segments are left to merge.
   std::vector<LateMarkers> late_markers_;

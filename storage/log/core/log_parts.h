@@ -7,14 +7,17 @@
 #include <memory>
 
 #include "reactor/base/intrusive_list.h"
+#include "storage/log/core/active_producers.h"
 #include "storage/log/core/leader_epoch_file.h"
 #include "storage/log/core/lifecycle.h"
 #include "storage/log/core/log.h"
 #include "storage/log/core/log_compaction.h"
+#include "storage/log/core/log_findings.h"
 #include "storage/log/core/log_home.h"
 #include "storage/log/core/log_offsets.h"
 #include "storage/log/core/log_producers.h"
 #include "storage/log/core/log_reader.h"
+#include "storage/log/core/log_tiering.h"
 #include "storage/log/core/pending_appends.h"
 #include "storage/log/core/retention.h"
 #include "storage/log/core/segment_access.h"
@@ -28,7 +31,6 @@ namespace pelton::storage {
 class LogTruncation;    // log_truncation.h
 class ResumePoints;     // resume_points.h
 class SegmentRenames;   // segment_renames.h
-struct DerivedSnapshot;  // segment_upload.cc
 struct DirtyTag;
 struct DurableTag;
 struct SyncTag;
@@ -119,7 +121,10 @@ struct Log::Parts : ListHook<DirtyTag>,
   SyncState sync;
   WritebackState writeback;
   Retention retention;
-  LogCompaction compaction;
+  LogCompaction compaction{*this};
+  LogFindings findings{*this};
+  LogTiering tiering{*this};
+  ActiveProducers active_producers{*this};
 
   // These hold the work of kCreation, kRenames and kTruncation. Other activities ask `access` instead.
   std::optional<TopicPartition> unmade;
@@ -128,15 +133,8 @@ struct Log::Parts : ListHook<DirtyTag>,
   uint32_t truncations = 0;
   // Damage has kept a check from rebuilding an empty transaction index. Log moves this to its findings.
   bool may_lack_aborts = false;
-  bool producers_paused = false;  // See Log::pause_producers().
+  bool producers_paused = false;  // See ActiveProducers::pause().
   bool dirty_in_bulk = false;     // AppendQueue has last linked the log into its bulk queue.
-
-  int64_t remote_end = -1;
-  int64_t expired_end = 0;
-  // Local retention drops the uploaded segments below this offset, because the store has records that they lack.
-  int64_t superseded_end = 0;
-  // It saves the next upload a replay from the start if the segments have no producer snapshots.
-  std::shared_ptr<DerivedSnapshot> derived_snapshot;
 
   uint64_t bytes_after_resume_point = 0;       // These bytes follow the newest point, which may not be saved yet.
   std::shared_ptr<ResumePoints> resume_points;  // It is null unless a point waits to be saved.

@@ -35,12 +35,12 @@ class ProducerLog {
   void begin_scan(const Log::Parts& log, const Segment& segment);
   // Call when a client has repeated the stored batch at `offset`. Its producer then counts as having just written it.
   void renew(const Log::Parts& log, int64_t wall_ms, int64_t producer_id, int64_t offset);
-  // Drops the expired producers of a small table. Those of a large one are left to Log::expire_producers().
+  // Drops the expired producers of a small table. Those of a large one are left to ActiveProducers::expire().
   void expire(const Log::Parts& log, int64_t wall_ms);
   // Returns the budget for a load that replaces this log, so that its producers are not counted twice.
   std::shared_ptr<ProducerBudget> hand_over_budget(const ShardStorage& storage);
 
-  // See Log::idle_offset(). A load needs the offset of the previous run, or of the log that it replaces.
+  // See ActiveProducers::idle_offset(). A load needs the offset of the previous run, or of the log that it replaces.
   int64_t idle_offset() const { return idle_.offset(); }
   void set_idle_offset(int64_t offset) { idle_ = IdleOffset(offset); }
   // Call it when the offsets from `end` on may be assigned again.

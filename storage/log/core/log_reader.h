@@ -29,8 +29,14 @@ class LogReader {
                                            bool first_batch_whole, bool needed);
   std::optional<LogPosition> position_of(int64_t offset);
   Status visit_batches(int64_t from_offset, void* visitor, VisitBatch visit);
-  Search search_timestamp(int64_t timestamp, const LogPosition& upper, int64_t searched_to);
+  // These two find what has to be searched, which a file thread then does (timestamp_search.h). The first returns the
+  // next segment that ends after the offset `searched_to` and may hold the first record at or after `timestamp` and
+  // before `upper`, if there is one. The only error is kKafkaStorageError.
+  Search search_timestamp(int64_t timestamp, const LogPosition& upper, int64_t searched_to = -1);
+  // Returns the batch that has the largest timestamp before `upper`.
   Search search_max_timestamp(const LogPosition& upper);
+  // Returns where the oldest transaction begins that is open, or whose end is not below `high_watermark`, but no
+  // position before the log start. The high watermark must not go back from call to call.
   std::optional<LogPosition> first_unstable(int64_t high_watermark);
   // Without `upper`, the range ends with the slice.
   Result<std::vector<AbortedTransaction>, proto::ErrorCode> aborted_transactions(

@@ -1,4 +1,5 @@
 sources = files(
   'log_findings.cc',
+  'log_tiering.cc',
   'segment_list.cc',
 )

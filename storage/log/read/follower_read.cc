@@ -132,14 +132,14 @@ Result<FileSlice> correct_slice(Log::Parts& log, FileSlice slice, int64_t offset
 std::optional<FileSlice> Log::mark_lacking(int64_t offset, uint32_t max_bytes) {
   // OFFSET_OUT_OF_RANGE would hide that this log may have the later records of the reader's range.
   if (offset >= 0 && offset < log_start_offset()) return mark_gap(*parts_, {offset, log_start_offset()}, max_bytes);
-  const std::optional<OffsetRange> gap = gap_from(offset);
+  const std::optional<OffsetRange> gap = findings().gap_from(offset);
   if (!gap || offset < gap->begin) return std::nullopt;
   return mark_gap(*parts_, {offset, gap->end}, max_bytes);
 }
 
 std::optional<FileSlice> Log::cover_gap_at_end(int64_t offset, const LogPosition& upper) {
   const int64_t end = std::min(upper.offset, written_end().offset);
-  if (offset >= end || missing_from(offset) || damage_from(offset)) return std::nullopt;
+  if (offset >= end || findings().missing_from(offset) || findings().damage_from(offset)) return std::nullopt;
   Result<FileSlice> slice = fill_gap_at_end(*parts_, offset, end);
   // A removed file or a batch with damaged offsets looks like a gap, but its records can still be restored.
   if (!slice || slice->length == 0 || !check_order_around(*parts_, offset)) return std::nullopt;
@@ -154,13 +154,14 @@ Result<FileSlice, proto::ErrorCode> Log::read_for_follower(int64_t offset, uint3
   max_bytes = static_cast<uint32_t>(std::min<int64_t>(max_bytes, log.config.segment_bytes));
   if (unchecked) max_bytes = std::min(max_bytes, kMaxCheckedBytes);
   const bool has_room = first_batch_whole || max_bytes >= proto::kBatchHeaderSize;
-  if (const std::optional<OffsetRange> bad = damage_from(offset); bad && bad->begin <= offset && is_lost(log, *bad)) {
+  if (const std::optional<OffsetRange> bad = findings().damage_from(offset);
+      bad && bad->begin <= offset && is_lost(log, *bad)) {
     return has_room ? mark_gap(log, {offset, bad->end}, max_bytes) : FileSlice();
   }
   Result<FileSlice, proto::ErrorCode> read =
       LogReader(log).read(offset, max_bytes, log.offsets.written_end(), first_batch_whole, needed);
   if (!read) return read;
-  if (const std::optional<OffsetRange> gap = missing_from(offset); gap && gap->begin <= offset) {
+  if (const std::optional<OffsetRange> gap = findings().missing_from(offset); gap && gap->begin <= offset) {
     return has_room ? mark_gap(log, {offset, gap->end}, max_bytes) : FileSlice();
   }
   const bool may_be_gap = read->length == 0 && has_room && offset < log.offsets.written_end().offset;

@@ -144,6 +144,7 @@ Result<TimestampSearch, ErrorCode> LogReader::make_search(Segment& segment, uint
 Result<std::optional<TimestampSearch>, ErrorCode> LogReader::search_timestamp(int64_t timestamp,
                                                                               const LogPosition& upper,
                                                                               int64_t searched_to) {
+  if (!log_.access.may(Activity::kRead)) return std::unexpected(ErrorCode::kKafkaStorageError);
   for (size_t i = log_.segments.index_of(log_.offsets.start()); i < log_.segments.size(); ++i) {
     Segment& segment = log_.segments[i];
     uint64_t end = readable_end(segment, upper);
@@ -164,6 +165,7 @@ Result<std::optional<TimestampSearch>, ErrorCode> LogReader::search_timestamp(in
 }
 
 Result<std::optional<TimestampSearch>, ErrorCode> LogReader::search_max_timestamp(const LogPosition& upper) {
+  if (!log_.access.may(Activity::kRead)) return std::unexpected(ErrorCode::kKafkaStorageError);
   struct Candidate {
     Segment* segment;
     uint64_t end;

@@ -17,13 +17,6 @@ constexpr uint64_t kRepairStepBytes = uint64_t{8} << 20;
 
 using PieceKind = SegmentSplice::Piece::Kind;
 
-void subtract_range(std::vector<OffsetRange>& ranges, OffsetRange removed) {
-  for (const OffsetRange& range : std::exchange(ranges, {})) {
-    if (range.begin < removed.begin) ranges.push_back({range.begin, std::min(range.end, removed.begin)});
-    if (range.end > removed.end) ranges.push_back({std::max(range.begin, removed.end), range.end});
-  }
-}
-
 Status subtract_records(FileSystem& files, const std::string& path, uint64_t size, int64_t& total) {
   const Result<OpenFile> file = OpenFile::open(files, path, OpenMode::kRead);
   if (!file) return std::unexpected(file.error());
@@ -35,17 +28,13 @@ Status subtract_records(FileSystem& files, const std::string& path, uint64_t siz
 }  // namespace
 
 LogRepair::LogRepair(Log& log, OffsetRange accepted)
-    : log_(log),
-      parts_(*log.parts_),
+    : parts_(*log.parts_),
       jobs_(parts_.storage.files->work()),
       directory_(parts_.directory),
       accepted_(accepted),
       truncations_(parts_.truncations) {
-  std::erase_if(log.findings_.rewrites, [&](int64_t base) {
-    const Segment& found = parts_.segments.holding(base);
-    return found.base_offset() != base || found.size() == 0;
-  });
-  for (const int64_t base : log.findings_.rewrites) {
+  parts_.findings.on_repair_began();
+  for (const int64_t base : parts_.findings.rewrites()) {
     to_rewrite_.insert(base);
     // The copy checks every batch, so only a finding needs another survey.
     SurveyState& state = parts_.segments.holding(base).survey;
@@ -69,7 +58,7 @@ bool LogRepair::segment_changed() const {
 
 // Returns whether the segment has no records, and only represents a gap.
 bool LogRepair::is_stand_in() const {
-  return segment().size() == 0 || std::ranges::count(log_.findings_.gap_markers, base_offset_, &OffsetRange::begin) > 0;
+  return segment().size() == 0 || parts_.findings.is_gap_marker(base_offset_);
 }
 
 LogRepair::Step LogRepair::next(bool may_reload) {
@@ -118,7 +107,7 @@ std::optional<LogRepair::Step> LogRepair::choose() {
     begin_segment(to_rewrite_.extract(to_rewrite_.begin()).value());
     // If all batches are intact, the fault was in an index, or on the disk below the page cache.
     improves_ = segment().damage.empty() && segment().size() > 0;
-  } else if (const std::optional<OffsetRange> gap = log_.missing_from(filled_to_)) {
+  } else if (const std::optional<OffsetRange> gap = parts_.findings.missing_from(filled_to_)) {
     begin_gap({std::max(gap->begin, filled_to_), gap->end});
   } else {
     return needs_restart_ ? Step::kRestart : Step::kDone;
@@ -127,10 +116,10 @@ std::optional<LogRepair::Step> LogRepair::choose() {
 }
 
 bool LogRepair::begin_survey() {
-  while (const std::optional<OffsetRange> range = log_.damage_from(surveyed_to_)) {
+  while (const std::optional<OffsetRange> range = parts_.findings.damage_from(surveyed_to_)) {
     const int64_t offset = std::max(range->begin, surveyed_to_);
     if (offset >= parts_.offsets.written_end().offset) {
-      subtract_range(log_.findings_.damage, {offset, INT64_MAX});
+      parts_.findings.on_damage_beyond_end(offset);
       break;
     }
     Segment& found = parts_.segments.holding(offset);
@@ -139,7 +128,7 @@ bool LogRepair::begin_survey() {
     to_rewrite_.insert(base_offset_);
     if (found.survey == SurveyState::kDone && std::ranges::none_of(found.damage, &DamagedSpan::may_be_intact)) continue;
     found.survey = SurveyState::kRunning;
-    const std::optional<OffsetRange> gap = log_.missing_from(base_offset_);
+    const std::optional<OffsetRange> gap = parts_.findings.missing_from(base_offset_);
     const int64_t expected_end = gap && !is_stand_in() ? std::min(gap->begin, surveyed_to_) : surveyed_to_;
     survey_ = std::make_shared<DamageSurvey>(DamageSurvey{.path = found.path(kLogSuffix),
                                                           .size = found.written(),
@@ -157,17 +146,9 @@ std::optional<LogRepair::Step> LogRepair::survey() {
     return Step::kWork;
   }
   if (std::ranges::any_of(segment().damage, &DamagedSpan::may_be_intact)) segment().was_unreadable = true;
-  std::erase(log_.findings_.rewrites, base_offset_);
-  if (survey_->spans.empty()) log_.findings_.rewrites.push_back(base_offset_);
   segment().damage = std::move(survey_->spans);
   segment().survey = SurveyState::kDone;
-  std::vector<OffsetRange>& damage = log_.findings_.damage;
-  subtract_range(damage, {base_offset_, surveyed_to_});
-  for (const DamagedSpan& span : segment().damage) {
-    const bool matters = std::max(span.first_offset, parts_.local_start()) < span.end_offset;
-    if (matters) damage.push_back({span.first_offset, span.end_offset});
-  }
-  std::ranges::sort(damage, {}, &OffsetRange::begin);
+  parts_.findings.on_surveyed(segment(), surveyed_to_);
   end_segment();
   return std::nullopt;
 }
@@ -198,7 +179,7 @@ std::optional<LogRepair::Step> LogRepair::count_later_records() {
     const size_t index = parts_.segments.index_of(counted_to_);
     const Segment& later = parts_.segments[index];
     counted_to_ = parts_.segments[index + 1].base_offset();
-    const int64_t end = log_.missing_from(later.base_offset()).value_or(OffsetRange{counted_to_}).begin;
+    const int64_t end = parts_.findings.missing_from(later.base_offset()).value_or(OffsetRange{counted_to_}).begin;
     *removed_records_ = std::clamp(end, later.base_offset(), counted_to_) - later.base_offset();
     job_ = [total = removed_records_, path = later.path(kLogSuffix), size = later.size()](FileSystem& files) {
       return subtract_records(files, path, size, *total);
@@ -257,7 +238,8 @@ CopyProgress LogRepair::take(Bytes records) {
 // compacted segment is checked by its size, so it cannot be copied in parts.
 bool LogRepair::give_up_some() {
   // The batches that were fetched for missing segments are installed first.
-  if (!accepted_.contains(range_) || (gap_ && copy_->size() > 0) || leave_to_store()) return false;
+  if (!accepted_.contains(range_) || (gap_ && copy_->size() > 0)) return false;
+  if (parts_.tiering.on_local_loss(range_)) return false;
   const int64_t begin = copy_->next_offset();
   // The copy has started again, because its batches did not fit.
   if (begin < given_up_to_) std::erase_if(holes_, [&](const OffsetRange& hole) { return hole.begin >= begin; });
@@ -266,16 +248,6 @@ bool LogRepair::give_up_some() {
   given_up_to_ = end;
   copy_->give_up(end, parts_.epochs.history());
   if (copy_->next_offset() > begin) holes_.push_back({begin, copy_->next_offset()});
-  return true;
-}
-
-// If the object store has the range, nothing needs to be lost: readers get it there once the local segments are gone.
-bool LogRepair::leave_to_store() {
-  const LogConfig& config = parts_.config;
-  if (!config.remote_storage || config.remote_copy_disabled || range_.end > parts_.remote_end) return false;
-  const int64_t end = parts_.segments.end_of(parts_.segments.index_of(range_.end - 1), INT64_MAX);
-  if (end > parts_.remote_end) return false;
-  parts_.superseded_end = std::max(parts_.superseded_end, end);
   return true;
 }
 
@@ -406,15 +378,11 @@ void LogRepair::install() {
   }
   // The findings keep readers away until a replay has happened, or until the next survey has found the rest.
   install_segment(parts_, plan,
-                  [&found = log_.findings_, restored, old_base = base_offset_, clears = !replays_ && !keeps_damage_,
+                  [&found = parts_.findings, restored, old_base = base_offset_, clears = !replays_ && !keeps_damage_,
                    fills_gap = plan.fills_gap] {
                     if (!clears) return;
-                    subtract_range(found.damage, restored);
-                    std::erase(found.rewrites, restored.begin);
-                    if (found.damage.empty() && found.rewrites.empty()) found.skipped_damage = false;
-                    if (!fills_gap) return;
-                    subtract_range(found.gaps, restored);
-                    std::erase_if(found.gap_markers, [&](const OffsetRange& it) { return it.begin == old_base; });
+                    found.on_restored(restored);
+                    if (fills_gap) found.on_gap_filled(restored, old_base);
                   });
   if (gap_) filled_to_ = std::min(base_offset_, restored.begin);
   needs_restart_ = needs_restart_ || keeps_damage_;

@@ -88,12 +88,10 @@ class LogRepair {
   void begin_span();
   void begin_range(const RangeCopy::Target& target);
   bool give_up_some();
-  bool leave_to_store();
   void end_range();
   void install();
   void end_segment();
 
-  Log& log_;
   Log::Parts& parts_;
   DirectoryWork& jobs_;
   std::shared_ptr<const std::string> directory_;

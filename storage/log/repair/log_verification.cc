@@ -127,12 +127,7 @@ Result<std::vector<OffsetRange>> LogVerification::finish(Log& log) {
   // Padding has no offsets, and deleted records need no repair.
   std::erase_if(findings_,
                 [&](const auto& range) { return range.end <= std::max(range.begin, log.log_start_offset()); });
-  if (findings_.empty() && source_ == Source::kDisk && !log.parts_->config.replicated) {
-    for (OffsetRange& known : log.findings_.damage) {
-      if (std::max(known.begin, log.log_start_offset()) >= first) known.begin = std::max(known.begin, offset_);
-    }
-    std::erase_if(log.findings_.damage, [](const OffsetRange& known) { return known.begin >= known.end; });
-  }
+  if (findings_.empty() && source_ == Source::kDisk) log.findings().on_verified({first, offset_});
   return std::exchange(findings_, {});
 }
 

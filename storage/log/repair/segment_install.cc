@@ -93,7 +93,7 @@ void install_segment(Log::Parts& log, const SegmentInstall& install, std::move_o
                      [&log, base = install.base_offset, then = std::move(done)]() mutable {
                        const Status outcome = end_renames(log)->outcome();
                        ++log.truncations;
-                       log.derived_snapshot.reset();
+                       log.tiering.on_segment_repaired();
                        log.compaction.limit_clean_end(base);
                        outcome ? then() : fail_install(log, outcome.error());
                      });

@@ -31,11 +31,11 @@ void append_index_entry(std::vector<uint8_t>& index, Field... fields) {
 // The constructor runs on the shard and run() on a worker thread.
 class UploadBuilder {
  public:
-  UploadBuilder(const Log::Parts& log, const ClosedSegment& segment)
+  UploadBuilder(const Log::Parts& log, const ClosedSegment& segment, DerivedSnapshot derived)
       : directory_(*log.directory),
         config_(log.config),
         history_(log.epochs.history()),
-        derived_(*log.derived_snapshot) {
+        derived_(std::move(derived)) {
     upload_.segment = segment;
     for (size_t i = 0; i < log.segments.index_of(segment.base_offset); ++i)
       bases_.push_back(log.segments[i].base_offset());
@@ -203,36 +203,37 @@ Status check_uploaded_file(FileSystem& files, FileFd file, uint64_t size, uint32
   return {};
 }
 
-std::optional<ClosedSegment> Log::closed_segment(int64_t offset) const {
-  const SegmentList& segments = parts_->segments;
+std::optional<ClosedSegment> LogTiering::closed_segment(int64_t offset) const {
+  const SegmentList& segments = log_.segments;
   const size_t index = segments.index_of(offset);
-  if (!parts_->access.may(Activity::kUpload) || index + 1 == segments.size()) return std::nullopt;
+  if (!log_.access.may(Activity::kUpload) || index + 1 == segments.size()) return std::nullopt;
   const ClosedSegment segment{segments[index].base_offset(), segments[index + 1].base_offset(), segments[index].size()};
-  if (segment.end_offset > recovery_point() || segments[index].has_swap_names()) return std::nullopt;
+  if (segment.end_offset > log_.sync.recovery_point() || segments[index].has_swap_names()) return std::nullopt;
   return segment;
 }
 
-uint64_t Log::size_from(int64_t offset) const {
+uint64_t LogTiering::size_from(int64_t offset) const {
   uint64_t bytes = 0;
-  for (size_t i = parts_->segments.index_of(offset); i < parts_->segments.size(); ++i)
-    bytes += parts_->segments[i].size();
-  return offset < next_offset() ? bytes : 0;
+  for (size_t i = log_.segments.index_of(offset); i < log_.segments.size(); ++i)
+    bytes += log_.segments[i].size();
+  return offset < log_.offsets.next() ? bytes : 0;
 }
 
-Result<int64_t> Log::segment_time_ms(int64_t offset) {
-  if (!parts_->access.may(Activity::kUpload)) return sys_error(ECANCELED);
-  Segment& segment = parts_->segments.holding(offset);
+Result<int64_t> LogTiering::segment_time_ms(int64_t offset) {
+  if (!log_.access.may(Activity::kUpload)) return sys_error(ECANCELED);
+  Segment& segment = log_.segments.holding(offset);
   const Result<TimeIndexEntry> largest = segment.largest_timestamp();
   if (!largest) return std::unexpected(largest.error());
   return largest->timestamp >= 0 ? largest->timestamp : segment.modified_ms();
 }
 
-void Log::prepare_upload(const ClosedSegment& segment, std::move_only_function<void(Result<SegmentUpload>)> done) {
-  Parts& log = *parts_;
-  const std::optional<OffsetRange> gap = gap_from(segment.base_offset);
+void LogTiering::prepare_upload(const ClosedSegment& segment,
+                                std::move_only_function<void(Result<SegmentUpload>)> done) {
+  Log::Parts& log = log_;
+  const std::optional<OffsetRange> gap = log.findings.gap_from(segment.base_offset);
   const bool incomplete = gap && gap->begin < segment.end_offset;
-  if (!log.derived_snapshot) log.derived_snapshot = std::make_shared<DerivedSnapshot>();
-  auto builder = std::make_shared<UploadBuilder>(log, segment);
+  if (!derived_snapshot_) derived_snapshot_ = std::make_shared<DerivedSnapshot>();
+  auto builder = std::make_shared<UploadBuilder>(log, segment, *derived_snapshot_);
   // The queue of the partition directory would make rolls wait for the scan.
   auto paced = std::make_shared<PacedFiles>(log.storage.loop.io(), DiskWork::kTiering, log.home->scheduler);
   log.storage.files->work().run(
@@ -240,7 +241,7 @@ void Log::prepare_upload(const ClosedSegment& segment, std::move_only_function<v
       [builder, incomplete, paced](FileSystem& files) {
         return incomplete ? sys_error(EBADMSG) : builder->run(*paced, files);
       },
-      [builder, cache = log.derived_snapshot, then = std::move(done)](Status outcome) mutable {
+      [builder, cache = derived_snapshot_, then = std::move(done)](Status outcome) mutable {
         if (!outcome) return then(std::unexpected(outcome.error()));
         *cache = std::move(builder->derived());
         then(std::move(builder->upload()));

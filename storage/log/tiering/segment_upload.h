@@ -1,4 +1,4 @@
-// What the upload of a closed segment to an object store needs (Log::prepare_upload).
+// What the upload of a closed segment to an object store needs (LogTiering::prepare_upload).
 #pragma once
 
 #include <array>
@@ -9,6 +9,7 @@
 #include "storage/file/open_file.h"
 #include "storage/format/leader_epochs.h"
 #include "storage/log/core/log.h"
+#include "storage/log/core/log_tiering.h"
 
 namespace pelton::storage {
 

@@ -32,19 +32,9 @@ void Log::start_truncation(int64_t offset, bool restart, KeepCut keep, std::shar
     log.epochs.drop_empty_from(log.offsets.next());
     return;
   }
-  std::vector<OffsetRange>& markers = findings_.gap_markers;
-  std::erase_if(markers, [&](const OffsetRange& marker) { return restart || marker.end > offset; });
-  // The log ends after its last remaining batch, so only a marker keeps a gap at the end.
-  for (OffsetRange& gap : findings_.gaps) {
-    if (restart || gap.end >= offset) gap.end = markers.empty() ? gap.begin : markers.back().end;
-  }
-  std::erase_if(findings_.gaps, [](const OffsetRange& gap) { return gap.end <= gap.begin; });
-  std::erase_if(findings_.damage, [&](const OffsetRange& range) { return restart || range.begin >= offset; });
-  if (!findings_.damage.empty()) findings_.damage.back().end = std::min(findings_.damage.back().end, offset);
+  log.findings.on_truncation(offset, restart);
   ++log.truncations;
-  log.remote_end = -1;
-  log.expired_end = 0;
-  log.derived_snapshot.reset();
+  log.tiering.on_truncation();
   ResumePoints::forget(log);
   log.producers.limit_idle_offset(restart ? 0 : offset);
   log.access.begin(Activity::kTruncation);
@@ -121,7 +111,7 @@ void LogTruncation::take_files() {
   log_.storage.loop.timers().cancel(log_.sync.flush_timer());
   log_.sync.journal() = {};
   end_renames(log_);
-  log_.compaction.end_swap(log_);
+  log_.compaction.end_swap();
   cutter_ = std::make_shared<LogCutter>(log_, request_);
 }
 

@@ -60,25 +60,25 @@ void want_catch_up_sync(Log::Parts& log) {
   }
 }
 
-void Log::note_catching_up(bool paced) {
-  parts_->writeback.catch_up_end = next_offset();
-  parts_->writeback.catch_up_paced = paced;
+void CatchUp::on_appended(bool paced) {
+  log_.writeback.catch_up_end = log_.offsets.next();
+  log_.writeback.catch_up_paced = paced;
 }
 
 // The next iteration applies flush.messages and flush.ms to what has not been synced.
-void Log::end_catch_up() {
-  if (std::exchange(parts_->writeback.catch_up_end, -1) < 0 || !parts_->access.may(Activity::kBookkeeping)) return;
-  parts_->storage.appends->mark_dirty(*parts_);
+void CatchUp::end() {
+  if (std::exchange(log_.writeback.catch_up_end, -1) < 0 || !log_.access.may(Activity::kBookkeeping)) return;
+  log_.storage.appends->mark_dirty(log_);
 }
 
-void Log::request_catch_up_sync() {
-  if (!is_catching_up(*parts_) || !parts_->access.may(Activity::kBookkeeping)) return;
-  want_catch_up_sync(*parts_);
-  parts_->storage.syncs->start();
+void CatchUp::request_sync() {
+  if (!is_catching_up(log_) || !log_.access.may(Activity::kBookkeeping)) return;
+  want_catch_up_sync(log_);
+  log_.storage.syncs->start();
 }
 
-bool Log::catch_up_is_ahead() const {
-  const Parts& log = *parts_;
+bool CatchUp::is_ahead() const {
+  const Log::Parts& log = log_;
   if (!is_catching_up(log) || !log.access.may(Activity::kBookkeeping)) return false;
   const bool syncing = has_sync_pending(log);
   if (!syncing && log.writeback.queue == nullptr) return false;

@@ -10,7 +10,24 @@
 
 namespace pelton::storage {
 
-// Returns whether the log has written nothing beyond what Log::note_catching_up() has covered.
+// The follower's view of these rules. It is temporary, like LogReader.
+class CatchUp {
+ public:
+  explicit CatchUp(Log::Parts& log) : log_(log) {}
+
+  // No commit waits for the batches that have just been appended. Their syncs are postponed until one of the next two
+  // calls. With `paced`, they also take turns.
+  void on_appended(bool paced);
+  void request_sync();
+  void end();
+  // Returns whether the replica has to wait for its disk before it fetches more. on_synced is a reason to ask again.
+  [[nodiscard]] bool is_ahead() const;
+
+ private:
+  Log::Parts& log_;
+};
+
+// Returns whether the log has written nothing beyond what CatchUp::on_appended() has covered.
 bool is_catching_up(const Log::Parts& log);
 // Returns whether a write of such batches, which ends at `end_offset`, has to leave the shard.
 bool is_bulk_catch_up(const Log::Parts& log, int64_t end_offset, uint64_t bytes);

@@ -184,7 +184,7 @@ ErrorCode Log::Parts::queue_batch(const proto::BatchView& batch, AppendOrigin or
     }
     if (*completed) producers.state().await_commit(**completed);
     if (*completed && (*completed)->first.offset < segment.base_offset())
-      compaction.note_late_marker(*this, **completed);
+      compaction.note_late_marker(**completed);
   }
   note_appended(batch, position);
   if (origin != AppendOrigin::kClient) write.internal.push_back(write.pieces.size());

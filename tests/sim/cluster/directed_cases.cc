@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "broker/replica/partition/partition.h"
+#include "storage/log/core/active_producers.h"
 #include "tests/sim/cluster/replica_checks.h"
 #include "tests/sim/cluster/scripted_transactions.h"
 
@@ -227,7 +228,8 @@ void follower_adopts_the_idle_offset(Script& s) {
   s.start(3);
   s.require_log(std::string(kProducers, 'a') + "b");
   broker::Partition* const follower = s.replica(3, s.route);
-  s.require(follower != nullptr && follower->log().idle_offset() == kProducers, "the follower has the idle offset");
+  s.require(follower != nullptr && follower->log().producers().idle_offset() == kProducers,
+            "the follower has the idle offset");
 }
 
 // The ISR is below its minimum, so the client repeats its batch. Nothing but the retries keeps the producer from

@@ -10,6 +10,7 @@
 
 #include "broker/replica/partition/replica.h"
 #include "storage/format/checkpoint.h"
+#include "storage/log/core/log_findings.h"
 #include "tests/sim/cluster/directed_cases.h"
 #include "tests/sim/cluster/replica_checks.h"
 
@@ -308,7 +309,8 @@ void copied_gap_is_repaired(Script& s) {
     s.crash(2, CrashKind::kPowerLoss);
     restart(s, {2});
   }
-  s.require(s.replica(2, s.route)->log().gap_from(0) == storage::OffsetRange{base, base + 2}, "the gap is known");
+  s.require(s.replica(2, s.route)->log().findings().gap_from(0) == storage::OffsetRange{base, base + 2},
+            "the gap is known");
   restart(s, {3});
   s.await("every replica to have every segment",
           [&] { return std::ranges::all_of(kBrokerIds, [&](int32_t id) { return s.stored(id) == "abcdefghi"; }); });
@@ -325,7 +327,8 @@ void accepted_gap_is_not_copied(Script& s) {
   s.machine(1).disk.wipe();
   restart(s, {2, 1});
   s.await_isr({1, 2});
-  for (int32_t id : {1, 2}) s.require(!s.replica(id, s.route)->log().gap_from(0), "an accepted gap is no damage");
+  for (int32_t id : {1, 2})
+    s.require(!s.replica(id, s.route)->log().findings().gap_from(0), "an accepted gap is no damage");
 }
 
 // Ends with an emptied replica on broker 2, which cannot reach the other brokers.
@@ -456,7 +459,7 @@ void retention_is_no_damage(Script& s) {
   s.await("retention", [&] { return s.log_start(2) > 0; });
   s.crash(2, CrashKind::kProcessKill);
   restart(s, {2});
-  s.require(s.replica(2, s.route)->log().findings().gaps.empty(), "no segment counts as missing");
+  s.require(s.replica(2, s.route)->log().findings().gaps().empty(), "no segment counts as missing");
 }
 
 void delete_key(Script& s, std::string_view key) {
@@ -559,7 +562,8 @@ void overdue_replica_keeps_what_its_leader_lost(Script& s) {
     s.require(s.stored(id) == "abcdefghkl", "the records that one replica had are on both");
     s.shut_down(id);
     restart(s, {id});
-    s.require(s.replica(id, s.route)->log().gap_from(0) == storage::OffsetRange{8, 10}, "no merge has hidden the gap");
+    s.require(s.replica(id, s.route)->log().findings().gap_from(0) == storage::OffsetRange{8, 10},
+              "no merge has hidden the gap");
   }
 }
 

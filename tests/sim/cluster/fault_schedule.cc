@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "broker/replica/partition/replica.h"
+#include "storage/log/core/log_findings.h"
 #include "storage/log/write/sync_queue.h"
 #include "tests/sim/cluster/pipeline_cases.h"
 #include "tests/sim/cluster/stall_cases.h"
@@ -177,7 +178,7 @@ void FaultSchedule::hand_over_blocked_leaders() {
   for (const Route& route : cluster_.partitions()) {
     const int32_t id = cluster_.controller.partition(route).leader;
     broker::Partition* leader = id < 0 ? nullptr : cluster_.replica(id, route);
-    if (leader == nullptr || !leader->log().gap_from(0)) continue;
+    if (leader == nullptr || !leader->log().findings().gap_from(0)) continue;
     if (leader->replica()->condition().gaps().state() == broker::GapSearch::State::kBlocked)
       cluster_.hand_over(id, route);
   }
@@ -190,7 +191,7 @@ void FaultSchedule::add_replicas_for_refills() {
     if (state.replicas.size() > 2 || state.reassigning() || !is_compacted(cluster_, route)) continue;
     const auto is_blocked = [&](int32_t id) {
       broker::Partition* copy = cluster_.replica(id, route);
-      return copy != nullptr && copy->log().gap_from(0) &&
+      return copy != nullptr && copy->log().findings().gap_from(0) &&
              copy->replica()->condition().gaps().state() == broker::GapSearch::State::kBlocked;
     };
     if (std::ranges::none_of(state.replicas, is_blocked)) continue;

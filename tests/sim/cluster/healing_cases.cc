@@ -15,6 +15,7 @@
 #include "storage/format/checkpoint.h"
 #include "storage/format/leader_epochs.h"
 #include "storage/format/transaction_index.h"
+#include "storage/log/core/log_findings.h"
 #include "tests/sim/cluster/directed_cases.h"
 #include "tests/sim/cluster/replica_checks.h"
 #include "tests/sim/cluster/scripted_transactions.h"
@@ -350,7 +351,7 @@ void follower_reaches_located_damage(Script& s) {
   report_offset(s, 1, 10);
   s.run_for(2 * kSecond);
   storage::Log& log = s.replica(1, s.route)->log();
-  s.require(log.damage_from(0) == storage::OffsetRange{10, 14}, "the survey has located the damage");
+  s.require(log.findings().damage_from(0) == storage::OffsetRange{10, 14}, "the survey has located the damage");
   const auto slice = log.read_for_follower(8, 1000, true, true);
   s.require(slice && slice->first_batch_offset == 6, "the batch before the damage is served");
   for (const int32_t id : {2, 3}) s.start(id);
@@ -413,7 +414,7 @@ void share_scan_takes_no_damage_for_a_gap(Script& s) {
       }
     }
     scan.clear();
-    s.require(!log.damage().empty(), "the scan reports the damage");
+    s.require(!log.findings().damage().empty(), "the scan reports the damage");
     s.await_intact(1);
   }
 }
@@ -491,7 +492,8 @@ void damage_without_a_copy(Script& s) {
   s.run_for(kHealWithinNs);
   s.await_healthy();
   const int32_t epoch = s.state().partition_epoch;
-  s.require(s.replica(1, s.route)->log().damage() == std::vector<storage::OffsetRange>{{5, 6}}, "one range remains");
+  s.require(s.replica(1, s.route)->log().findings().damage() == std::vector<storage::OffsetRange>{{5, 6}},
+            "one range remains");
   s.require(s.try_read(1, 4) == "e" && s.try_read(1, 6) == "gh", "its neighbors are served");
   s.commit("m");
   s.run_for(3 * kHealWithinNs);
@@ -777,7 +779,7 @@ void gap_markers_accept_no_loss(Script& s) {
     s.start(id);
     s.await_isr({1, 2});
     s.await("an open log", [&] { return s.replica(id, s.route) != nullptr; });
-    s.require(!s.replica(id, s.route)->log().needs_repair(), "the acceptance outlasts a restart");
+    s.require(!s.replica(id, s.route)->log().findings().needs_repair(), "the acceptance outlasts a restart");
     s.require(s.stored(id) == (base == 0 ? "efghijkl" : "abcdijkl"), "the other records remain");
   }
   s.await_leader(s.state().leader);
@@ -806,7 +808,8 @@ void sole_replica_accepts_a_loss(Script& s) {
   s.controller.reassign(s.route, {1, 2});
   s.await_healthy();
   s.require_log(std::string(kOldRecords).erase(offset, 1));
-  for (const int32_t id : {1, 2}) s.require(!s.replica(id, s.route)->log().needs_repair(), "no replica reports it");
+  for (const int32_t id : {1, 2})
+    s.require(!s.replica(id, s.route)->log().findings().needs_repair(), "no replica reports it");
 }
 
 // Broker 2 lacks only the first batch of the range that broker 1 lacks.

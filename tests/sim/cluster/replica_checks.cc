@@ -9,6 +9,8 @@
 
 #include "broker/replica/partition/partition.h"
 #include "proto/records/batch.h"
+#include "storage/log/core/active_producers.h"
+#include "storage/log/core/log_compaction.h"
 #include "storage/producer/producer_map.h"
 
 namespace pelton::sim {
@@ -36,7 +38,7 @@ bool has_stable_segments(const SimDisk& disk, const storage::Log& log) {
   auto covers_start = [&](const std::string& name) {
     return name.ends_with(".log") && std::stoll(name) <= log.local_log_start_offset();
   };
-  return !log.has_unfinished_swap() &&
+  return !log.compaction().has_unfinished_swap() &&
          (!log.has_files() || std::ranges::any_of(disk.names_in(log.directory()), covers_start));
 }
 
@@ -140,9 +142,9 @@ void compare_producers(Cluster& cluster, const Route& route) {
   const auto producers_on = [&](int32_t id) {
     std::set<std::string> found;
     const storage::Log& log = cluster.replica(id, route)->log();
-    for (size_t position = 0; position < log.producers().node_count(); ++position) {
+    for (size_t position = 0; position < log.producers().map().node_count(); ++position) {
       const storage::ActiveProducer each =
-          log.find_producer(log.producers()[position].id).value_or(storage::ActiveProducer());
+          log.producers().find(log.producers().map()[position].id).value_or(storage::ActiveProducer());
       found.insert(fmt::format("{}/{} at sequence {}", each.producer_id, each.epoch, each.last_sequence));
     }
     return found;

@@ -10,6 +10,7 @@
 #include "broker/replica/partition/lacking_replicas.h"
 #include "broker/replica/partition/partition.h"
 #include "broker/replica/partition/replica.h"
+#include "storage/log/core/log_compaction.h"
 #include "tests/sim/cluster/replica_checks.h"
 
 namespace pelton::sim {
@@ -94,8 +95,9 @@ std::optional<std::string> Script::try_read(int32_t broker, int64_t offset) {
 }
 
 std::string Script::stored(int32_t broker) {
-  await("an open log",
-        [&] { return replica(broker, route) != nullptr && !replica(broker, route)->log().has_unfinished_swap(); });
+  await("an open log", [&] {
+    return replica(broker, route) != nullptr && !replica(broker, route)->log().compaction().has_unfinished_swap();
+  });
   std::string letters;
   for (const auto& [offset, record] : stored_records(*this, broker, route)) {
     std::optional<int16_t> marker = proto::control_type(as_bytes(record.key));

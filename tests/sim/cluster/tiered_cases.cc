@@ -12,6 +12,7 @@
 #include "storage/format/checkpoint.h"
 #include "storage/format/own_files.h"
 #include "storage/format/tier_marker.h"
+#include "storage/log/core/log_tiering.h"
 #include "tests/sim/cluster/directed_cases.h"
 #include "tests/sim/cluster/replica_checks.h"
 #include "tests/sim/tiered/tier_checks.h"
@@ -296,7 +297,7 @@ void accepted_damage_is_read_from_the_store(Script& s) {
   s.run_for(5 * kSecond);
   s.flip_bit(1, 2, BatchField::kRecords);
   s.replica(1, s.route)->report_damage({2, 3});
-  s.await("the confirmation of the copies", [&] { return s.replica(1, s.route)->log().remote_end() == 4; });
+  s.await("the confirmation of the copies", [&] { return s.replica(1, s.route)->log().tiering().remote_end() == 4; });
   s.accept_loss(1);
   require_served(s, 1, "abcde");
 }

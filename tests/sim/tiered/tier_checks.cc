@@ -10,6 +10,7 @@
 #include "broker/replica/remote/remote_health.h"
 #include "broker/replica/remote/remote_metadata.h"
 #include "broker/replica/remote/remote_tier.h"
+#include "storage/log/core/log_tiering.h"
 #include "storage/remote/owner_record.h"
 
 namespace pelton::sim {
@@ -46,7 +47,7 @@ std::string unfinished_replica_work(broker::Partition& replica, const storage::R
   if (config.remote_copy_disabled) return {};
   if (covered < log.next_offset()) return fmt::format("waits for the upload of offset {}", covered);
   // A follower need not roll its active segment.
-  if (log.closed_segment(log.local_log_start_offset())) return "keeps a local segment that has expired";
+  if (log.tiering().closed_segment(log.local_log_start_offset())) return "keeps a local segment that has expired";
   return {};
 }
 

@@ -25,6 +25,8 @@
 #include "storage/dir/log_dir.h"
 #include "storage/format/durable_marks.h"
 #include "storage/format/own_files.h"
+#include "storage/log/core/log_compaction.h"
+#include "storage/log/core/log_reader.h"
 #include "storage/log/core/shard_storage.h"
 #include "storage/log/write/append_queue.h"
 #include "storage/log/write/sync_queue.h"
@@ -438,7 +440,7 @@ inline Result<TimestampOffset, proto::ErrorCode> offset_for_timestamp(Log& log, 
                                                                       const LogPosition& upper) {
   int64_t segment = -1;
   while (true) {
-    auto search = log.search_timestamp(timestamp, upper, segment);
+    auto search = log.reader().search_timestamp(timestamp, upper, segment);
     if (!search) return std::unexpected(search.error());
     if (!*search) return TimestampOffset{};
     auto found = (*search)->run(TimestampSearch::kNoLimits, nullptr);
@@ -448,7 +450,7 @@ inline Result<TimestampOffset, proto::ErrorCode> offset_for_timestamp(Log& log, 
   }
 }
 inline Result<TimestampOffset, proto::ErrorCode> max_timestamp(Log& log, const LogPosition& upper) {
-  auto search = log.search_max_timestamp(upper);
+  auto search = log.reader().search_max_timestamp(upper);
   if (!search) return std::unexpected(search.error());
   if (!*search) return TimestampOffset{};
   auto found = (*search)->run(TimestampSearch::kNoLimits, nullptr);
@@ -510,8 +512,9 @@ class Harness {
     crash();
   }
   void save_checkpoints() {
-    ASSERT_TRUE(write_checkpoints(*log_dir, {{id, log->recovery_point(), log->log_start_offset(),
-                                              log->written_end().offset, topic_id, nullptr, log->clean_end()}}));
+    ASSERT_TRUE(
+        write_checkpoints(*log_dir, {{id, log->recovery_point(), log->log_start_offset(), log->written_end().offset,
+                                      topic_id, nullptr, log->compaction().clean_end()}}));
     write_all(dir / "data/log-start-offset-checkpoint", log_dir->format_log_starts());
   }
   void restart() {

@@ -10,6 +10,7 @@
 #include "storage/compaction/compaction.h"
 #include "storage/file/lookup_files.h"
 #include "storage/log/core/log.h"
+#include "storage/log/core/log_compaction.h"
 #include "storage/log/core/shard_storage.h"
 
 namespace pelton::storage::test {
@@ -29,8 +30,8 @@ inline int retain(ShardStorage& storage, Log& log, int64_t now_ms, int64_t high_
 // Applies a step of kRewritten or kSwap.
 inline Status apply_step(ShardStorage& storage, Log& log, Compaction& round, Compaction::Step step) {
   auto attempt = [&] {
-    if (step == Compaction::Step::kSwap) return log.advance_swap(round.swap());
-    return log.put_in_place(round.rewritten().base_offset, round.rewritten().size);
+    if (step == Compaction::Step::kSwap) return log.compaction().advance_swap(round.swap());
+    return log.compaction().put_in_place(round.rewritten().base_offset, round.rewritten().size);
   };
   const Status started = attempt();
   if (started || started.error().code != EINPROGRESS) return started;

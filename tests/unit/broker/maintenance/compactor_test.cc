@@ -5,6 +5,8 @@
 #include <vector>
 
 #include "proto/records/batch_builder.h"
+#include "storage/log/core/log_compaction.h"
+#include "storage/log/core/log_findings.h"
 #include "tests/unit/broker/faulty_disk_broker.h"
 
 namespace pelton::broker::compactor_test {
@@ -34,7 +36,7 @@ class CompactorTest : public ::testing::Test {
       ASSERT_EQ(appended.error, proto::ErrorCode::kNone);
     }
   }
-  int64_t clean_end(int32_t partition) { return broker_.partition("t", partition).log().clean_end(); }
+  int64_t clean_end(int32_t partition) { return broker_.partition("t", partition).log().compaction().clean_end(); }
 
   // Rounds begin by the clock.
   template <class Done>
@@ -70,7 +72,7 @@ TEST_F(CompactorTest, ALogThatCannotBeReadKeepsNoOtherBack) {
   broker_.disk.unreadable = "t-0/00000000000000000000.log";
   append(0, 2);
   // The failed round makes the verifier read the segment.
-  eventually([&] { return !broker_.partition("t", 0).log().damage().empty(); });
+  eventually([&] { return !broker_.partition("t", 0).log().findings().damage().empty(); });
   const int failed_reads = broker_.disk.unread;
   append(2, 2);
   eventually([&] { return clean_end(2) > 0; });

@@ -1,4 +1,5 @@
 // The admission of transactional batches, and the durability of markers.
+#include "storage/log/core/active_producers.h"
 #include "tests/unit/broker/produce/transaction_fixture.h"
 
 namespace pelton::broker {
@@ -48,8 +49,8 @@ TEST_F(TransactionVerifierTest, PipelinedBatchesKeepTheirOrderAndOtherProducersD
   EXPECT_EQ(respond(ErrorCode::kNone).producer_id, 8);
   EXPECT_EQ(log().next_offset(), 1);
   respond(ErrorCode::kNone);
-  EXPECT_EQ(log().find_producer(7)->transaction_first_offset, 1);
-  EXPECT_EQ(log().find_producer(7)->last_sequence, 1);
+  EXPECT_EQ(log().producers().find(7)->transaction_first_offset, 1);
+  EXPECT_EQ(log().producers().find(7)->last_sequence, 1);
   EXPECT_EQ(log().next_offset(), 3);
 }
 
@@ -90,7 +91,7 @@ TEST_F(TransactionVerifierTest, AHangingTransactionDoesNotJoinThatOfALaterEpoch)
   ASSERT_EQ(produce({}), ErrorCode::kNone);
   ASSERT_EQ(produce({.epoch = 1}), ErrorCode::kNone);
   EXPECT_EQ(aborted(), std::vector<int64_t>{0});
-  EXPECT_EQ(log().find_producer(7)->transaction_first_offset, 2);
+  EXPECT_EQ(log().producers().find(7)->transaction_first_offset, 2);
 }
 
 TEST_F(TransactionVerifierTest, AbortMarkersAreSyncedOnAPageCacheTopic) {

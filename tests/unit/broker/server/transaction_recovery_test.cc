@@ -1,6 +1,7 @@
 // The transactions that are open in a log at startup.
 #include "broker/server/main/transaction_recovery.h"
 
+#include "storage/log/core/active_producers.h"
 #include "tests/unit/broker/produce/transaction_fixture.h"
 
 namespace pelton::broker {
@@ -68,7 +69,7 @@ TEST_F(TransactionRecoveryTest, RestoresALostCommitMarker) {
          {{.producer_id = 7, .producer_epoch = 1, .phase = TransactionPhase::kCommitted, .transaction_version = 2}});
   await_marker();
   EXPECT_TRUE(aborted().empty());
-  EXPECT_EQ(log().find_producer(7)->epoch, 1);
+  EXPECT_EQ(log().producers().find(7)->epoch, 1);
 }
 
 TEST_F(TransactionRecoveryTest, ABatchDuringTheQueryPreventsTheMarker) {
@@ -80,7 +81,7 @@ TEST_F(TransactionRecoveryTest, ABatchDuringTheQueryPreventsTheMarker) {
   send({.sequence = 2});
   EXPECT_EQ(result(), ErrorCode::kNone);
   EXPECT_EQ(log().next_offset(), 3);
-  EXPECT_EQ(log().find_producer(7)->transaction_first_offset, 0);
+  EXPECT_EQ(log().producers().find(7)->transaction_first_offset, 0);
 }
 
 }  // namespace

@@ -7,6 +7,7 @@
 
 #include <gtest/gtest.h>
 
+#include "storage/log/core/log_reader.h"
 #include "tests/unit/storage/compaction/compaction_round.h"
 
 namespace pelton::storage::compacted_transactions_test {
@@ -128,7 +129,7 @@ class Model {
     if (testing::Test::HasFatalFailure()) return;
     int64_t stable = h_.log->next_offset();
     for (const auto& [producer, writes] : open_) stable = std::min(stable, writes.front().offset);
-    LogPosition end = h_.log->first_unstable(h_.log->next_offset()).value_or(h_.log->written_end());
+    LogPosition end = h_.log->reader().first_unstable(h_.log->next_offset()).value_or(h_.log->written_end());
     ASSERT_EQ(end.offset, stable);
     ASSERT_EQ(read(end), expected(stable));
   }

@@ -4,6 +4,8 @@
 
 #include "storage/compaction/compaction.h"
 #include "storage/file/lookup_files.h"
+#include "storage/log/core/log_compaction.h"
+#include "storage/log/core/log_reader.h"
 #include "tests/unit/storage/harness.h"
 #include "tests/unit/storage/renaming_steps.h"
 
@@ -19,8 +21,8 @@ inline Compaction::Step run_beside_lookup(Harness& h, Compaction& round) {
 // Ends after `steps` when the process dies then. Returns where the compacted part of the log ends, -1: nothing was due,
 // or it did not come to its end.
 inline int64_t compact(Harness& h, int64_t now_ms, size_t room = kRoomForKeys, int steps = 1 << 20) {
-  LogPosition stable = h.log->first_unstable(h.log->next_offset()).value_or(h.log->written_end());
-  auto plan = h.log->plan_compaction(now_ms, stable);
+  LogPosition stable = h.log->reader().first_unstable(h.log->next_offset()).value_or(h.log->written_end());
+  auto plan = h.log->compaction().plan(now_ms, stable);
   if (!plan) return -1;
   plan->max_key_bytes = room;
   Compaction round(std::move(*plan));
@@ -35,8 +37,8 @@ inline int64_t compact(Harness& h, int64_t now_ms, size_t room = kRoomForKeys, i
       EXPECT_TRUE(test::apply_step(*h.storage, *h.log, round, step));
     }
     if (step != Compaction::Step::kDone) continue;
-    h.log->set_clean_end(round.clean_end());
-    if (round.merges_everything()) h.log->set_merge_done();
+    h.log->compaction().set_clean_end(round.clean_end());
+    if (round.merges_everything()) h.log->compaction().note_merge_done();
     return round.clean_end();
   }
   return -1;

@@ -5,6 +5,8 @@
 #include <gtest/gtest.h>
 
 #include "storage/compaction/key_offsets.h"
+#include "storage/log/core/log_compaction.h"
+#include "storage/log/core/log_reader.h"
 #include "tests/unit/storage/compaction/compaction_round.h"
 #include "tests/unit/storage/renaming_steps.h"
 
@@ -56,7 +58,7 @@ class CompactionTest : public ::testing::Test {
   }
   // For a round in steps of the test's own.
   CompactionPlan plan() {
-    CompactionPlan due = h.log->plan_compaction(kNow, h.log->written_end()).value();
+    CompactionPlan due = h.log->compaction().plan(kNow, h.log->written_end()).value();
     due.max_key_bytes = test::kRoomForKeys;
     return due;
   }
@@ -149,12 +151,12 @@ TEST_F(CompactionTest, TheNewestRecordOfEachKeyStaysAtItsOffset) {
   EXPECT_EQ(compact(), -1) << "nothing new";
   h.restart();
   EXPECT_EQ(latest(), before);
-  EXPECT_EQ(h.log->clean_end(), end);
+  EXPECT_EQ(h.log->compaction().clean_end(), end);
   h.crash();
   h.start();
   ASSERT_EQ(h.load_error, "");
   EXPECT_EQ(latest(), before);
-  EXPECT_EQ(h.log->clean_end(), 0) << "the machine may have gone down too";
+  EXPECT_EQ(h.log->compaction().clean_end(), 0) << "the machine may have gone down too";
 }
 
 TEST_F(CompactionTest, RunsWhenEnoughIsDirtyOrOldEnough) {
@@ -252,7 +254,7 @@ TEST_F(CompactionTest, AbortedRecordsGoAndMarkersFollow) {
   h.lose_power();
   h.start();
   ASSERT_EQ(h.load_error, "");
-  EXPECT_FALSE(h.log->first_unstable(h.log->next_offset()).has_value());
+  EXPECT_FALSE(h.log->reader().first_unstable(h.log->next_offset()).has_value());
 }
 
 TEST_F(CompactionTest, AMarkerStaysWhileAnIndexTellsOfIt) {
@@ -306,7 +308,7 @@ TEST_F(CompactionTest, NoRecoveryWaitsForAMarkerThatWent) {
   h.lose_power();
   h.start();
   ASSERT_EQ(h.load_error, "");
-  EXPECT_FALSE(h.log->first_unstable(h.log->next_offset()).has_value());
+  EXPECT_FALSE(h.log->reader().first_unstable(h.log->next_offset()).has_value());
 }
 
 TEST_F(CompactionTest, WhatCannotBeReadKeepsTombstones) {

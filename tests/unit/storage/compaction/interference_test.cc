@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "storage/file/lookup_files.h"
+#include "storage/log/core/log_compaction.h"
 #include "tests/unit/storage/compaction/keyed_log_fixture.h"
 #include "tests/unit/storage/renaming_steps.h"
 
@@ -26,7 +27,7 @@ class InterferenceTest : public test::KeyedLogFixture {
     put("last", "value");
   }
   std::optional<CompactionPlan> plan() {
-    auto due = h.log->plan_compaction(time, h.log->written_end());
+    auto due = h.log->compaction().plan(time, h.log->written_end());
     if (due) due->max_key_bytes = size_t{1} << 20;
     return due;
   }
@@ -76,7 +77,7 @@ TEST_F(InterferenceTest, ARestartContinuesWithoutARemovedSegment) {
   h.restart();
   ASSERT_EQ(h.load_error, "");
   compact();
-  EXPECT_EQ(h.log->clean_end(), 3);
+  EXPECT_EQ(h.log->compaction().clean_end(), 3);
 }
 
 TEST_F(InterferenceTest, ARoundReportsASegmentThatWasRemovedAfterPlanning) {

@@ -16,6 +16,8 @@
 #include "proto/records/batch_builder.h"
 #include "storage/compaction/compaction.h"
 #include "storage/log/core/log.h"
+#include "storage/log/core/log_compaction.h"
+#include "storage/log/core/log_reader.h"
 #include "tests/unit/storage/renaming_steps.h"
 
 namespace pelton::storage::test {
@@ -65,8 +67,8 @@ struct RoundOutcome {
 inline RoundOutcome run_round(ShardStorage& storage, Log& log, int64_t now_ms,
                               const std::function<void(Compaction&)>& between = {}) {
   using Step = Compaction::Step;
-  LogPosition stable = log.first_unstable(log.next_offset()).value_or(log.written_end());
-  std::optional<CompactionPlan> plan = log.plan_compaction(now_ms, stable);
+  LogPosition stable = log.reader().first_unstable(log.next_offset()).value_or(log.written_end());
+  std::optional<CompactionPlan> plan = log.compaction().plan(now_ms, stable);
   if (!plan) return {};
   plan->max_key_bytes = size_t{1} << 16;
   Compaction round(std::move(*plan));
@@ -79,8 +81,8 @@ inline RoundOutcome run_round(ShardStorage& storage, Log& log, int64_t now_ms,
     if (step == Step::kFailed) status = std::unexpected(round.error());
     if (between) between(round);
   }
-  log.set_clean_end(round.clean_end());
-  if (status && round.merges_everything()) log.set_merge_done();
+  log.compaction().set_clean_end(round.clean_end());
+  if (status && round.merges_everything()) log.compaction().note_merge_done();
   return {true, status, round.bytes_moved(), round.unreadable()};
 }
 

@@ -6,6 +6,8 @@
 #include <vector>
 
 #include "storage/compaction/merge_groups.h"
+#include "storage/log/core/log_compaction.h"
+#include "storage/log/core/log_reader.h"
 #include "storage/log/write/log_deletion.h"
 #include "tests/unit/storage/compaction/keyed_log_fixture.h"
 #include "tests/unit/storage/renaming_steps.h"
@@ -87,7 +89,7 @@ TEST_F(MergeTest, MergedSegmentsAreMergedAgainWhileTheyFit) {
 TEST_F(MergeTest, SegmentsThatAreAlreadyCleanNeedNoNewRecords) {
   put_distinct(30);
   Values before = values();
-  h.log->set_clean_end(29);
+  h.log->compaction().set_clean_end(29);
   h.restart();
   compact();
   expect_merged(before);
@@ -108,7 +110,7 @@ TEST_F(MergeTest, ALargeCleanSegmentIsNotWrittenAgain) {
 TEST_F(MergeTest, AStaleCleanedFileIsGoneBeforeASwapIsCommitted) {
   put("large", std::string(2 << 20, 'x'));
   put_distinct(4);
-  h.log->set_clean_end(4);
+  h.log->compaction().set_clean_end(4);
   test::write_all(file(0) + kCleanedSuffix, "A startup that finds this file discards the .swap files after it.");
   auto between = [&](Compaction&) { EXPECT_EQ(count_files(".log.swap") * count_files(".cleaned"), 0U); };
   EXPECT_TRUE(run_round(*h.storage, *h.log, time, between).status);
@@ -134,7 +136,7 @@ TEST_F(MergeTest, ReadersSeeTheSameRecordsAtEveryStep) {
   end_transaction(7, proto::ControlType::kAbort);
   put_distinct(3);
   Values before = values();
-  h.log->set_clean_end(h.log->next_offset() - 1);  // The aborted record stays, so readers need the index.
+  h.log->compaction().set_clean_end(h.log->next_offset() - 1);  // The aborted record stays, so readers need the index.
   auto pinned = h.log->read(1, 1 << 20, h.log->written_end(), true);
   ASSERT_TRUE(pinned);
   std::string old_bytes = test::read_all(file(1));
@@ -162,10 +164,10 @@ TEST_F(MergeTest, AFetchSkipsEmptySegmentsAndAMergeRemovesThem) {
 
 TEST_F(MergeTest, ALookupByTimeResumesInsideTheMergedSegment) {
   for (const char* key : {"k", "other", "k", "last"}) put(key, "value");
-  auto first = h.log->search_timestamp(0, h.log->written_end());
+  auto first = h.log->reader().search_timestamp(0, h.log->written_end());
   ASSERT_TRUE(first && *first);
   compact();
-  auto next = h.log->search_timestamp(0, h.log->written_end(), (*first)->segment_end);
+  auto next = h.log->reader().search_timestamp(0, h.log->written_end(), (*first)->segment_end);
   ASSERT_TRUE(next && *next);
   EXPECT_EQ((*next)->run(TimestampSearch::kNoLimits, nullptr).value().value_or(TimestampOffset{}).offset, 1);
 }
@@ -191,7 +193,7 @@ TEST_F(MergeTest, RetentionMayRunAtEveryStep) {
   for (int at = 0; reached; ++at) {
     int64_t start = h.log->next_offset() + 2;
     put_distinct(6);
-    h.log->set_clean_end(h.log->next_offset() - 1);
+    h.log->compaction().set_clean_end(h.log->next_offset() - 1);
     int step = 0;
     auto between = [&](Compaction&) {
       if (step++ < at) return;
@@ -212,7 +214,7 @@ TEST_F(MergeTest, AFullDiskAtEveryStepOnlyDelaysTheMerge) {
     refused = h.io.fs.refused;
     put_distinct(3);
     Values before = values();
-    h.log->set_clean_end(h.log->next_offset() - 1);
+    h.log->compaction().set_clean_end(h.log->next_offset() - 1);
     h.io.fs.room = room;
     run_round(*h.storage, *h.log, time);
     h.io.fs.room.reset();
@@ -226,7 +228,7 @@ TEST_F(MergeTest, AFullDiskAtEveryStepOnlyDelaysTheMerge) {
 
 TEST_F(MergeTest, AFailedSyncReplacesNothing) {
   put_distinct(5);
-  h.log->set_clean_end(4);
+  h.log->compaction().set_clean_end(4);
   h.io.fs.sync_error = EIO;
   int syncs = h.io.fs.syncs;
   bool reported = false;

@@ -10,6 +10,7 @@
 #include <string>
 
 #include "storage/format/checkpoint.h"
+#include "storage/log/core/log_compaction.h"
 #include "storage/segment/segment.h"
 #include "tests/unit/storage/harness.h"
 
@@ -73,17 +74,17 @@ TEST(LogLoad, ALoadedLogIsReadAndAppendedTo) {
   Harness h(config);
   append_batches(h, 8);
   const std::string sixth = h.read_bytes(5, 1);
-  h.log->set_clean_end(3);
+  h.log->compaction().set_clean_end(3);
   h.stop();
   start_unopened(h);
   ASSERT_TRUE(open_log(h));
-  EXPECT_EQ(h.log->clean_end(), 3);
+  EXPECT_EQ(h.log->compaction().clean_end(), 3);
   EXPECT_EQ(h.read_bytes(5, 1), sixth);
   append_batches(h, 1);
   h.crash();
   start_unopened(h);
   ASSERT_TRUE(open_log(h));
-  EXPECT_EQ(h.log->clean_end(), 0);
+  EXPECT_EQ(h.log->compaction().clean_end(), 0);
   EXPECT_EQ(h.read_bytes(5, 1), sixth);
   EXPECT_EQ(h.append({}).base_offset, 9);
 }
@@ -92,7 +93,7 @@ TEST(LogLoad, AnUnopenedLogKeepsItsCheckpointEntries) {
   Harness h;
   append_batches(h, 5);
   h.log->set_log_start_offset(2);
-  h.log->set_clean_end(4);
+  h.log->compaction().set_clean_end(4);
   h.stop();
   start_unopened(h);
   stop_unopened(h);

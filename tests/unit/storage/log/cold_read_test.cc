@@ -3,6 +3,7 @@
 
 #include <gtest/gtest.h>
 
+#include "storage/log/core/log_reader.h"
 #include "tests/unit/storage/harness.h"
 
 namespace pelton::storage::cold_read_test {
@@ -60,7 +61,7 @@ TEST_F(ColdReadTest, HundredsOfSegmentsAreLookedThroughWithoutWaiting) {
   fill(600);
   int64_t segment = -1;
   run([&] {
-    auto search = h_.log->search_timestamp(kTime + 599, h_.log->written_end());
+    auto search = h_.log->reader().search_timestamp(kTime + 599, h_.log->written_end());
     if (search && *search) segment = (*search)->segment_end;
   });
   EXPECT_GE(segment, 598);

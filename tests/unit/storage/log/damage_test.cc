@@ -8,6 +8,7 @@
 #include "storage/format/checkpoint.h"
 #include "storage/format/durable_marks.h"
 #include "storage/format/own_files.h"
+#include "storage/log/core/log_reader.h"
 #include "tests/unit/storage/harness.h"
 
 namespace pelton::storage::damage_test {
@@ -192,7 +193,7 @@ TEST(Damage, AnOfflineLogGivesNothingAndForgetsNothing) {
     EXPECT_EQ(h.append({}).error, proto::ErrorCode::kKafkaStorageError);
     EXPECT_EQ(h.log->read(0, 1000, h.log->written_end(), true).error(), proto::ErrorCode::kKafkaStorageError);
     EXPECT_FALSE(h.log->for_each_batch(0, [](Bytes) { return true; }).has_value());
-    EXPECT_FALSE(h.log->first_unstable(100).has_value());
+    EXPECT_FALSE(h.log->reader().first_unstable(100).has_value());
     EXPECT_EQ(h.log->position_of(7), std::nullopt);
     EXPECT_EQ(h.log->apply_retention(h.io.wall_ms(), 100), 0);
     EXPECT_EQ(h.log->size_bytes(), 0u);

@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "storage/dir/log_start_checkpoint.h"
+#include "storage/log/core/log_compaction.h"
 #include "storage/log/write/log_deletion.h"
 #include "tests/unit/storage/compaction/keyed_log_fixture.h"
 
@@ -66,13 +67,14 @@ class HeldWorkerTest : public test::KeyedLogFixture {
   Status attempt(Compaction& round, Step step) {
     Status status;
     on_shard([&] {
-      status = step == Step::kSwap ? h.log->advance_swap(round.swap())
-                                   : h.log->put_in_place(round.rewritten().base_offset, round.rewritten().size);
+      status = step == Step::kSwap
+                   ? h.log->compaction().advance_swap(round.swap())
+                   : h.log->compaction().put_in_place(round.rewritten().base_offset, round.rewritten().size);
     });
     return status;
   }
   CompactionPlan plan() {
-    CompactionPlan due = h.log->plan_compaction(time, h.log->written_end()).value();
+    CompactionPlan due = h.log->compaction().plan(time, h.log->written_end()).value();
     due.max_key_bytes = size_t{1} << 16;
     return due;
   }

@@ -6,6 +6,8 @@
 #include <set>
 
 #include "storage/format/transaction_index.h"
+#include "storage/log/core/active_producers.h"
+#include "storage/log/core/log_reader.h"
 #include "tests/unit/storage/harness.h"
 #include "tests/unit/storage/renaming_steps.h"
 
@@ -39,9 +41,9 @@ TEST(FullDisk, WhatWasQueuedIsTakenBack) {
   EXPECT_EQ(h.log->written_end().offset, 1);
   EXPECT_EQ(h.log->size_bytes(), size);
   EXPECT_EQ(std::filesystem::file_size(h.partition("00000000000000000000.log")), size);
-  EXPECT_FALSE(h.log->first_unstable(1).has_value());
+  EXPECT_FALSE(h.log->reader().first_unstable(1).has_value());
   EXPECT_EQ(test::max_timestamp(*h.log, h.log->written_end())->timestamp, 1'700'000'000'000);
-  EXPECT_EQ(h.log->producer_count(), 1u);
+  EXPECT_EQ(h.log->producers().count(), 1u);
   EXPECT_EQ(h.read_bytes(0, 1000).size(), size) << "reading goes on";
   EXPECT_EQ(h.append({}).error, ErrorCode::kKafkaStorageError) << "not tried with every batch";
   later(h);
@@ -96,17 +98,17 @@ TEST(FullDisk, TransactionsAreOpenAsBefore) {
   end(6);
   h.turn();
   h.io.fs.room.reset();
-  EXPECT_EQ(h.log->first_unstable(2)->offset, 0);
-  EXPECT_EQ(h.log->transaction_standing(5, 0), TransactionStanding::kOngoing);
-  EXPECT_EQ(h.log->transaction_standing(6, 0), TransactionStanding::kOngoing);
-  EXPECT_EQ(h.log->transaction_standing(7, 0), TransactionStanding::kUnknown);
+  EXPECT_EQ(h.log->reader().first_unstable(2)->offset, 0);
+  EXPECT_EQ(h.log->producers().transaction_standing(5, 0), TransactionStanding::kOngoing);
+  EXPECT_EQ(h.log->producers().transaction_standing(6, 0), TransactionStanding::kOngoing);
+  EXPECT_EQ(h.log->producers().transaction_standing(7, 0), TransactionStanding::kUnknown);
   later(h);
   end(6);
   h.settle();
-  EXPECT_EQ(h.log->first_unstable(3)->offset, 0);
+  EXPECT_EQ(h.log->reader().first_unstable(3)->offset, 0);
   end(5);
   h.settle();
-  EXPECT_FALSE(h.log->first_unstable(4).has_value());
+  EXPECT_FALSE(h.log->reader().first_unstable(4).has_value());
   std::vector<AbortedTransaction> expected{{6, 1, 2, 0}, {5, 0, 3, 4}};
   EXPECT_EQ(*read_transaction_index(h.io.fs, h.partition("00000000000000000000.txnindex")), expected);
 }

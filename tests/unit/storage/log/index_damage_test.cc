@@ -7,6 +7,7 @@
 #include <string>
 
 #include "storage/compaction/compaction_plan.h"
+#include "storage/log/core/log_compaction.h"
 #include "tests/unit/storage/log/damaged_logs.h"
 
 namespace pelton::storage::index_damage_test {
@@ -140,8 +141,8 @@ TEST(IndexDamage, AWorkerSavesTheRebuiltIndexesOfTheActiveSegment) {
 TEST(IndexDamage, CompactionLagIsConfirmedToo) {
   Harness h({.delete_policy = false, .compact_policy = true, .min_compaction_lag_ms = 60'000});
   hide_a_new_record(h);
-  EXPECT_FALSE(h.log->plan_compaction(kFirstTimestamp + 100'000, h.log->written_end()).has_value());
-  EXPECT_TRUE(h.log->plan_compaction(kFirstTimestamp + 160'001, h.log->written_end()).has_value());
+  EXPECT_FALSE(h.log->compaction().plan(kFirstTimestamp + 100'000, h.log->written_end()).has_value());
+  EXPECT_TRUE(h.log->compaction().plan(kFirstTimestamp + 160'001, h.log->written_end()).has_value());
 }
 
 TEST(IndexDamage, SegmentsOfThisProcessExpireWithoutBeingRead) {

@@ -14,6 +14,7 @@
 #include "storage/format/checkpoint.h"
 #include "storage/format/own_files.h"
 #include "storage/journal/journal_replay.h"
+#include "storage/log/core/active_producers.h"
 #include "storage/log/write/append_queue.h"
 #include "storage/segment/descriptor_cache.h"
 #include "tests/unit/storage/harness.h"
@@ -131,7 +132,7 @@ TEST_F(JournalTest, ReplayRestoresRecordsAndProducerState) {
   EXPECT_EQ(journal(), "");
   h.start();
   EXPECT_EQ(h.log_dir->durable_offset(h.topic_id, 0), 4);
-  EXPECT_EQ(h.log->find_producer(7)->transaction_first_offset, 1);
+  EXPECT_EQ(h.log->producers().find(7)->transaction_first_offset, 1);
   EXPECT_TRUE(h.append({.producer_id = 7, .producer_epoch = 0, .sequence = 2, .transactional = true}).duplicate);
 }
 

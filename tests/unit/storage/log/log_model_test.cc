@@ -3,6 +3,7 @@
 
 #include <random>
 
+#include "storage/log/core/active_producers.h"
 #include "tests/unit/storage/harness.h"
 #include "tests/unit/storage/renaming_steps.h"
 
@@ -128,7 +129,7 @@ class Model {
     batches_.clear();
     h_.log->restart_at(start_);
     end_truncation();
-    ASSERT_EQ(h_.log->producer_count(), 0u);
+    ASSERT_EQ(h_.log->producers().count(), 0u);
     ASSERT_EQ(h_.log->latest_epoch(), -1);
   }
 

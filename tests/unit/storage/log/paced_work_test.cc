@@ -11,6 +11,7 @@
 #include "storage/dir/log_dirs.h"
 #include "storage/file/disk_scheduler.h"
 #include "storage/file/paced_files.h"
+#include "storage/log/write/catch_up.h"
 #include "storage/log/write/log_deletion.h"
 #include "tests/unit/storage/harness.h"
 
@@ -80,7 +81,7 @@ class PacedWork : public ::testing::Test {
   // Appends what a follower outside the ISR has fetched.
   void fetch_into(Log& replica, bool paced = true) {
     replica.append(h.batches.emplace_back(make_batch({.value_bytes = kMiB})), 0, AppendOrigin::kClient, 0);
-    replica.note_catching_up(paced);
+    replica.catch_up().on_appended(paced);
     h.turn();
   }
   [[nodiscard]] uint64_t written_back_bytes() const {
@@ -205,7 +206,7 @@ TEST_F(PacedWork, AReplicaThatCatchesUpIsWrittenBackAndRarelySynced) {
   for (int i = 0; i < 15; ++i) {
     fetch_into(replica);
     pass_ms(3);
-    EXPECT_FALSE(replica.catch_up_is_ahead());
+    EXPECT_FALSE(replica.catch_up().is_ahead());
   }
   EXPECT_EQ(h.storage->counters.syncs, syncs);
   EXPECT_EQ(h.storage->counters.deferred_writes, deferred_writes + 15) << "the shard does not write them";
@@ -224,15 +225,15 @@ TEST_F(PacedWork, AReplicaWaitsWhileItsWritebackIsBehind) {
   pass_ms(10);
   // The writeback begins at the next tick of the clock.
   for (int i = 0; i < 3; ++i) {
-    EXPECT_FALSE(replica.catch_up_is_ahead());
+    EXPECT_FALSE(replica.catch_up().is_ahead());
     fetch_into(replica);
     for (int turn = 0; turn < 3; ++turn) h.turn();
-    if (replica.catch_up_is_ahead()) break;
+    if (replica.catch_up().is_ahead()) break;
   }
-  EXPECT_TRUE(replica.catch_up_is_ahead());
+  EXPECT_TRUE(replica.catch_up().is_ahead());
   const int notified = observer.synced;
   pass_ms(5);
-  EXPECT_FALSE(replica.catch_up_is_ahead());
+  EXPECT_FALSE(replica.catch_up().is_ahead());
   EXPECT_GT(observer.synced, notified);
   EXPECT_EQ(replica.durable_end().offset, 1);
 }
@@ -241,14 +242,14 @@ TEST_F(PacedWork, AReplicaWaitsWhileTooMuchIsUnsynced) {
   Log& replica = add_synced_log(1);
   h.io.auto_complete = false;
   int fetches = 0;
-  for (; fetches < 100 && !replica.catch_up_is_ahead(); ++fetches) {
+  for (; fetches < 100 && !replica.catch_up().is_ahead(); ++fetches) {
     fetch_into(replica, /*paced=*/false);
     pass_ms(1);
   }
   EXPECT_EQ(fetches, 64);
   h.io.auto_complete = true;
   pass_ms(5);
-  EXPECT_FALSE(replica.catch_up_is_ahead());
+  EXPECT_FALSE(replica.catch_up().is_ahead());
 }
 
 TEST_F(PacedWork, APostponedSyncFollowsARequestTheEndOfTheCatchUpOrATimer) {
@@ -256,8 +257,8 @@ TEST_F(PacedWork, APostponedSyncFollowsARequestTheEndOfTheCatchUpOrATimer) {
   Log& replica = add_synced_log(1);
   fetch_into(replica);
   pass_ms(10);
-  const std::vector<std::function<void()>> causes{[&] { replica.request_catch_up_sync(); },
-                                                  [&] { replica.end_catch_up(); }, [&] { pass_ms(2000); }};
+  const std::vector<std::function<void()>> causes{[&] { replica.catch_up().request_sync(); },
+                                                  [&] { replica.catch_up().end(); }, [&] { pass_ms(2000); }};
   for (const auto& cause : causes) {
     fetch_into(replica);
     pass_ms(10);

@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "storage/format/transaction_index.h"
+#include "storage/log/core/log_reader.h"
 #include "storage/segment/segment.h"
 #include "tests/unit/storage/harness.h"
 #include "tests/unit/storage/renaming_steps.h"
@@ -312,7 +313,7 @@ TEST(Recovery, ALogThatBeginsAnewBehindItsEndKnowsNoProducers) {
   ASSERT_EQ(h.load_error, "");
   EXPECT_EQ(h.append({}).base_offset, 2);
   h.settle();
-  EXPECT_FALSE(h.log->first_unstable(h.log->next_offset()).has_value());
+  EXPECT_FALSE(h.log->reader().first_unstable(h.log->next_offset()).has_value());
 }
 
 TEST(Recovery, AGapBelowTheRecoveryPointIsToldAndLeftAsItIs) {

@@ -12,6 +12,8 @@
 
 #include "proto/records/batch_header.h"
 #include "storage/format/placeholders.h"
+#include "storage/log/core/log_findings.h"
+#include "storage/log/core/log_reader.h"
 #include "storage/segment/whole_batches.h"
 #include "tests/unit/storage/compaction/compaction_round.h"
 #include "tests/unit/storage/harness.h"
@@ -125,7 +127,7 @@ TEST_F(Replication, BatchesThatOnlyClientsMayNotSendAreKept) {
   EXPECT_EQ(test::compact(h_, h_.io.wall_ms()), end);
   h_.restart();
   EXPECT_EQ(follow().size(), headers.size());
-  EXPECT_FALSE(h_.log->first_unstable(end));
+  EXPECT_FALSE(h_.log->reader().first_unstable(end));
 }
 
 TEST_F(Replication, EpochsBeginAtTheSameOffsetsWhenTheyAreRebuiltAfterCompaction) {
@@ -233,11 +235,11 @@ TEST_F(Replication, GapMarkersStayAGapThroughACrashAndATruncation) {
   EXPECT_FALSE(replicate(10, 2).ends_in_gap);
   h_.settle();
   expect_end_after_crash(11);
-  EXPECT_EQ(h_.log->gap_from(0), (OffsetRange{2, 10}));
+  EXPECT_EQ(h_.log->findings().gap_from(0), (OffsetRange{2, 10}));
   EXPECT_EQ(follow(3), (Spans{{3, 4, 1}, {5, 9, 2}, {10, 10, 2}}));
   h_.log->truncate(5);
   h_.run_truncation();
-  EXPECT_EQ(h_.log->gap_from(0), (OffsetRange{2, 5}));
+  EXPECT_EQ(h_.log->findings().gap_from(0), (OffsetRange{2, 5}));
 }
 
 TEST_F(Replication, RetentionPassesAGapOnlyWhenALaterSegmentExpires) {
@@ -250,7 +252,7 @@ TEST_F(Replication, RetentionPassesAGapOnlyWhenALaterSegmentExpires) {
   h_.settle();
   expect_end_after_crash(6);
   test::retain(*h_.storage, *h_.log, later_ms, 6);
-  EXPECT_EQ(h_.log->gap_from(0), (OffsetRange{2, 5}));
+  EXPECT_EQ(h_.log->findings().gap_from(0), (OffsetRange{2, 5}));
   test::retain(*h_.storage, *h_.log, later_ms + h_.config.retention_ms + 1, 6);
   EXPECT_GE(h_.log->log_start_offset(), 5);
 }

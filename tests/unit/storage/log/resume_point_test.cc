@@ -11,6 +11,8 @@
 #include <string>
 #include <vector>
 
+#include "storage/log/core/active_producers.h"
+#include "storage/log/core/log_findings.h"
 #include "storage/producer/producer_snapshot.h"
 #include "tests/unit/storage/harness.h"
 #include "tests/unit/storage/log/damaged_logs.h"
@@ -100,7 +102,8 @@ TEST_P(ResumePointTest, RecoveryReadsLittleAndBuildsWhatAFullScanBuilds) {
     // The load of a replica reads the end of every segment.
     EXPECT_LT(start(resumed), kResumedBytes + (GetParam() ? 8192 * kLogBytes / segment_bytes : 0)) << segment_bytes;
     ASSERT_EQ(resumed.load_error, "");
-    EXPECT_EQ(encode_producer_snapshot(resumed.log->producers()), encode_producer_snapshot(scanned.log->producers()));
+    EXPECT_EQ(encode_producer_snapshot(resumed.log->producers().map()),
+              encode_producer_snapshot(scanned.log->producers().map()));
     for (Harness* each : {&resumed, &scanned}) {
       fill(*each, 5);
       each->stop();
@@ -193,7 +196,7 @@ TEST_P(ResumePointTest, DamageAfterThePointIsFoundAsWithoutOne) {
   h_.start();
   if (GetParam()) {
     ASSERT_EQ(h_.load_error, "");
-    EXPECT_EQ(h_.log->damage().size(), 1U);
+    EXPECT_EQ(h_.log->findings().damage().size(), 1U);
     EXPECT_FALSE(has_point(h_));
   } else {
     EXPECT_NE(h_.load_error.find("are not valid batches"), std::string::npos) << h_.load_error;

@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "storage/log/core/active_producers.h"
 #include "storage/log/write/sync_queue.h"
 #include "tests/unit/storage/harness.h"
 
@@ -269,7 +270,7 @@ TEST(SyncCoverage, AShutdownRenamesTheSnapshotOnlyIfItHasNoProducer) {
     EXPECT_TRUE(std::filesystem::exists(snapshot));
     EXPECT_TRUE(disk.io.fs.bulk_synced.contains(snapshot));
     EXPECT_FALSE(std::filesystem::exists(disk.partition("00000000000000000001.snapshot")));
-    EXPECT_EQ(disk.log->producer_count(), idempotent ? 1U : 0U);
+    EXPECT_EQ(disk.log->producers().count(), idempotent ? 1U : 0U);
   }
 }
 

@@ -3,6 +3,7 @@
 
 #include <random>
 
+#include "storage/log/core/log_reader.h"
 #include "tests/unit/storage/harness.h"
 
 namespace pelton::storage::timestamps_test {
@@ -122,7 +123,7 @@ TEST(Timestamps, WhatIsTooMuchIsNotStarted) {
   h.append({.records = 10, .value_bytes = 1000, .timestamp = kTime + 1000});
   h.settle();
   auto run = [&](int64_t time, const TimestampSearch::Limits& limits) {
-    auto search = h.log->search_timestamp(time, h.log->written_end());
+    auto search = h.log->reader().search_timestamp(time, h.log->written_end());
     return *(*search)->run(limits, nullptr);
   };
   constexpr TimestampSearch::Limits kRoom{100, 1 << 20, 1 << 20};
@@ -139,7 +140,7 @@ TEST(Timestamps, APrefetchSkipsBoundedStepsUpToTheBatchWithTheRecord) {
   for (int i = 0; i < 5000; ++i) h.append({.timestamp = kTime});
   h.append({.records = 3, .timestamp = kTime + 1, .timestamp_step = 1});
   h.settle();
-  TimestampSearch search = std::move(**h.log->search_timestamp(kTime + 2, h.log->written_end()));
+  TimestampSearch search = std::move(**h.log->reader().search_timestamp(kTime + 2, h.log->written_end()));
   ASSERT_TRUE(search.prefetch());
   EXPECT_EQ(search.prefetched_bytes, 0U);
   ASSERT_TRUE(search.prefetch());
@@ -152,7 +153,7 @@ TEST(Timestamps, ASearchSaysWhatTheDiskSaid) {
   Harness h;
   h.append({.records = 3, .timestamp = kTime});
   h.settle();
-  auto search = h.log->search_timestamp(kTime, h.log->written_end());
+  auto search = h.log->reader().search_timestamp(kTime, h.log->written_end());
   h.io.fs.unreadable = ".log";
   EXPECT_EQ((*search)->run(TimestampSearch::kNoLimits, nullptr).error().code, EIO);
 }

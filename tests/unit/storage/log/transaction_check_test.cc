@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "storage/compaction/compaction_plan.h"
+#include "storage/log/core/log_compaction.h"
 #include "storage/log/read/cold_read.h"
 #include "tests/unit/storage/log/damaged_logs.h"
 
@@ -247,7 +248,7 @@ TEST_F(TransactionCheckTest, ACompactionPlanWaitsForTheWorker) {
   falsify_index();
   start();
   std::optional<CompactionPlan> plan;
-  EXPECT_EQ(run([&] { plan = h_.log->plan_compaction(h_.io.wall_ms(), h_.log->written_end()); }), 2);
+  EXPECT_EQ(run([&] { plan = h_.log->compaction().plan(h_.io.wall_ms(), h_.log->written_end()); }), 2);
   EXPECT_TRUE(plan.has_value());
   EXPECT_EQ(read_all(index_path()), good);
 }

@@ -7,6 +7,8 @@
 #include <set>
 
 #include "storage/format/transaction_index.h"
+#include "storage/log/core/active_producers.h"
+#include "storage/log/core/log_reader.h"
 #include "tests/unit/storage/harness.h"
 
 namespace pelton::storage::transactions_test {
@@ -20,7 +22,7 @@ constexpr int64_t kNone = -1;
 
 // Where readers of committed records end when everything written is committed.
 int64_t stable_end(Harness& h) {
-  auto unstable = h.log->first_unstable(h.log->written_end().offset);
+  auto unstable = h.log->reader().first_unstable(h.log->written_end().offset);
   return unstable ? unstable->offset : kNone;
 }
 
@@ -43,7 +45,7 @@ TEST(Transactions, TheFirstOpenOneBoundsReaders) {
   write(h, 5, 0, 2);  // 1 and 2
   write(h, 6, 0);     // 3
   h.settle();
-  auto unstable = h.log->first_unstable(4);
+  auto unstable = h.log->reader().first_unstable(4);
   ASSERT_TRUE(unstable.has_value());
   EXPECT_EQ(unstable->offset, 1);
   EXPECT_EQ(unstable->position, test::make_batch({}).size()) << "a place, so that reads end there";
@@ -51,11 +53,11 @@ TEST(Transactions, TheFirstOpenOneBoundsReaders) {
   EXPECT_EQ(slice->length, test::make_batch({}).size());
   end(h, 5, proto::ControlType::kCommit);  // 4
   h.settle();
-  EXPECT_EQ(h.log->first_unstable(4)->offset, 1) << "its marker is not below the high watermark";
-  EXPECT_EQ(h.log->first_unstable(5)->offset, 3);
+  EXPECT_EQ(h.log->reader().first_unstable(4)->offset, 1) << "its marker is not below the high watermark";
+  EXPECT_EQ(h.log->reader().first_unstable(5)->offset, 3);
   end(h, 6, proto::ControlType::kAbort);
   h.settle();
-  EXPECT_FALSE(h.log->first_unstable(6).has_value());
+  EXPECT_FALSE(h.log->reader().first_unstable(6).has_value());
 }
 
 TEST(Transactions, TheFirstOpenOneIsKnownAfterARestart) {
@@ -67,7 +69,7 @@ TEST(Transactions, TheFirstOpenOneIsKnownAfterARestart) {
     h.settle();
     clean ? h.stop() : h.crash();
     h.start();
-    auto unstable = h.log->first_unstable(4);
+    auto unstable = h.log->reader().first_unstable(4);
     ASSERT_TRUE(unstable.has_value());
     EXPECT_EQ(unstable->offset, 1);
     EXPECT_EQ(unstable->segment_base, 0);
@@ -93,7 +95,9 @@ TEST(Transactions, DeletedRecordsAreNotWaitedFor) {
 
 TEST(Transactions, Standing) {
   Harness h;
-  auto standing = [&](int64_t producer, int16_t epoch) { return h.log->transaction_standing(producer, epoch); };
+  auto standing = [&](int64_t producer, int16_t epoch) {
+    return h.log->producers().transaction_standing(producer, epoch);
+  };
   EXPECT_EQ(standing(5, 0), TransactionStanding::kUnknown);
   write(h, 5, 0);
   EXPECT_EQ(standing(5, 0), TransactionStanding::kOngoing);
@@ -102,8 +106,8 @@ TEST(Transactions, Standing) {
   h.append_bytes(test::make_marker(5, 2, proto::ControlType::kAbort, 1), 0, AppendOrigin::kCoordinator);
   EXPECT_EQ(standing(5, 0), TransactionStanding::kStaleEpoch);
   EXPECT_EQ(standing(5, 2), TransactionStanding::kUnknown);
-  ASSERT_EQ(h.log->producer_count(), 1u);
-  const ActiveProducer producer = h.log->find_producer(5).value();
+  ASSERT_EQ(h.log->producers().count(), 1u);
+  const ActiveProducer producer = h.log->producers().find(5).value();
   EXPECT_EQ(producer.epoch, 2);
   EXPECT_EQ(producer.last_sequence, -1) << "batches of the old epoch are forgotten";
   EXPECT_EQ(producer.coordinator_epoch, 1);
@@ -231,7 +235,7 @@ class TransactionModel {
 
   void read_everything() {
     LogPosition end = h_.log->written_end();
-    if (auto unstable = h_.log->first_unstable(end.offset)) end = *unstable;
+    if (auto unstable = h_.log->reader().first_unstable(end.offset)) end = *unstable;
     ASSERT_EQ(end.offset, expected_stable());
     int64_t offset = 0;
     while (offset < end.offset) {

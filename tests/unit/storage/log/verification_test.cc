@@ -8,6 +8,7 @@
 
 #include "storage/file/open_file.h"
 #include "storage/format/batch_order.h"
+#include "storage/log/core/log_findings.h"
 #include "storage/log/repair/log_verification.h"
 #include "tests/unit/storage/log/damaged_logs.h"
 
@@ -114,9 +115,9 @@ TEST(Verification, ForgetsAFindingWhoseBatchesAreIntactAgain) {
   Harness h(test::ten_batches_per_segment());
   test::fill_four_segments(h);
   flip_in_batch(h, 33, 800);
-  for (const OffsetRange range : Ranges{{2, 3}, {10, 30}, {33, 34}}) ASSERT_TRUE(h.log->note_damage(range));
+  for (const OffsetRange range : Ranges{{2, 3}, {10, 30}, {33, 34}}) ASSERT_TRUE(h.log->findings().on_damage(range));
   verify(h, 10);
-  EXPECT_EQ(h.log->damage(), (Ranges{{2, 3}, {33, 34}}));
+  EXPECT_EQ(h.log->findings().damage(), (Ranges{{2, 3}, {33, 34}}));
 }
 
 TEST(Verification, DropsAStepThatATruncationHasOvertaken) {

@@ -7,6 +7,7 @@
 #include <memory>
 #include <utility>
 
+#include "storage/log/core/active_producers.h"
 #include "storage/producer/producer_table.h"
 #include "tests/unit/storage/harness.h"
 
@@ -54,7 +55,7 @@ struct ProducerBudgetTest : testing::Test {
     for (int steps = 1;; ++steps) {
       WorkBudget work(h.io, /*ends_at_random=*/false);
       WorkStep step(work);
-      if (h.log->expire_producers(h.io.wall_ms(), cursor, step)) return steps;
+      if (h.log->producers().expire(h.io.wall_ms(), cursor, step)) return steps;
     }
   }
   void pass_ms(int64_t ms) {
@@ -86,14 +87,14 @@ TEST_F(ProducerBudgetTest, ARepeatedBatchKeepsItsProducerAndARefusedOneDoesNot) 
   out_of_order.sequence = 7;
   for (int round = 0; round < 40; ++round) {
     pass_ms(30'000);
-    h.log->sample_idle_offset();
+    h.log->producers().sample_idle_offset();
     expire();
     ASSERT_TRUE(h.append(spec(20)).duplicate) << round;
-    if (!h.log->find_producer(21)) continue;
+    if (!h.log->producers().find(21)) continue;
     EXPECT_EQ(h.append(out_of_order).error, ErrorCode::kOutOfOrderSequenceNumber);
   }
   EXPECT_EQ(budget->used(), 1U);
-  EXPECT_EQ(h.log->idle_offset(), 20);
+  EXPECT_EQ(h.log->producers().idle_offset(), 20);
 }
 
 TEST(ProducerSnapshots, ASingleNodeRecognizesFiveBatchesAfterARestart) {
@@ -112,19 +113,19 @@ TEST(ProducerSnapshots, ASingleNodeRecognizesFiveBatchesAfterARestart) {
 TEST_F(ProducerBudgetTest, TimeWithoutALeaderMakesNoProducerIdle) {
   EXPECT_EQ(produce(0, 70), 70);
   pass_ms(kWindowMs - 1);
-  h.log->pause_producers(true);
+  h.log->producers().pause(true);
   size_t quota = SIZE_MAX;
   for (int round = 0; round < 10; ++round) {
     pass_ms(kWindowMs);
-    h.log->sample_idle_offset();
-    h.log->evict_producers(INT64_MAX, quota);
+    h.log->producers().sample_idle_offset();
+    h.log->producers().evict(INT64_MAX, quota);
     expire();
   }
   pass_ms(kWindowMs);
-  h.log->pause_producers(false);
+  h.log->producers().pause(false);
   expire();
   EXPECT_EQ(budget->used(), 70U);
-  EXPECT_EQ(h.log->idle_offset(), 0);
+  EXPECT_EQ(h.log->producers().idle_offset(), 0);
   pass_ms(1);
   expire();
   EXPECT_EQ(budget->used(), 0U);
@@ -145,7 +146,7 @@ TEST_F(ProducerBudgetTest, AFutureTimestampDoesNotProtectAnIdleProducer) {
   pass_ms(kWindowMs);
   EXPECT_EQ(h.append({.producer_id = 0, .producer_epoch = 0, .sequence = 1}).error, ErrorCode::kNone);
   EXPECT_EQ(produce(100, 200), 69);
-  EXPECT_TRUE(h.log->find_producer(0));
+  EXPECT_TRUE(h.log->producers().find(0));
 }
 
 TEST_F(ProducerBudgetTest, AnOpenTransactionStaysUntilItHasEndedAndIsIdle) {
@@ -156,7 +157,7 @@ TEST_F(ProducerBudgetTest, AnOpenTransactionStaysUntilItHasEndedAndIsIdle) {
     auto marker = test::make_marker(id, 0, proto::ControlType::kAbort, 0);
     EXPECT_EQ(h.append_bytes(std::move(marker), 0, AppendOrigin::kCoordinator).error, ErrorCode::kNone);
   }
-  EXPECT_TRUE(h.log->find_producer(0));
+  EXPECT_TRUE(h.log->producers().find(0));
   EXPECT_EQ(budget->used(), 70U);
   pass_ms(kWindowMs);
   EXPECT_EQ(produce(200, 300), 70);
@@ -165,26 +166,26 @@ TEST_F(ProducerBudgetTest, AnOpenTransactionStaysUntilItHasEndedAndIsIdle) {
 TEST_F(ProducerBudgetTest, AFollowerKeepsRecentProducersBeyondItsBudget) {
   replicate(0, 200, h.io.wall_ms() - kWindowMs, /*high_watermark=*/0);
   size_t quota = 1'000;
-  h.log->evict_producers(INT64_MAX, quota);
+  h.log->producers().evict(INT64_MAX, quota);
   EXPECT_EQ(budget->used(), 200U);
   pass_ms(kWindowMs);
-  h.log->evict_producers(INT64_MAX, quota);
+  h.log->producers().evict(INT64_MAX, quota);
   EXPECT_EQ(budget->used(), 55U);
-  EXPECT_TRUE(h.log->find_producer(145));
+  EXPECT_TRUE(h.log->producers().find(145));
 }
 
 TEST_F(ProducerBudgetTest, AReplayKeepsMoreBackdatedProducersThanALeaderAdmits) {
   replicate(0, 501, h.io.wall_ms() - kWindowMs, INT64_MAX);
-  EXPECT_EQ(h.log->producer_count(), 501U);
+  EXPECT_EQ(h.log->producers().count(), 501U);
   EXPECT_LE(budget->used(), 70U);
   h.log->truncate(500);  // It scans the segment again.
   h.run_truncation();
   size_t quota = SIZE_MAX;
-  h.log->evict_producers(INT64_MAX, quota);
+  h.log->producers().evict(INT64_MAX, quota);
   EXPECT_EQ(produce(1'000, 1'100, h.io.wall_ms()), 70) << "only new producers count for the admission";
   for (int64_t id = 0; id < 500; ++id) ASSERT_TRUE(h.append(spec(id)).duplicate) << id;
   pass_ms(kWindowMs);
-  h.log->evict_producers(INT64_MAX, quota);
+  h.log->producers().evict(INT64_MAX, quota);
   EXPECT_EQ(budget->used(), 55U);
 }
 
@@ -216,27 +217,27 @@ TEST(ProducerBudget, TheFullestLogsAreRefusedFirst) {
 
 TEST_F(ProducerBudgetTest, APackedProducerContinuesItsSequenceAlthoughTheBudgetIsFull) {
   replicate(0, 500, /*timestamp=*/0, INT64_MAX);
-  ASSERT_TRUE(h.log->producers().packed().find(0));
+  ASSERT_TRUE(h.log->producers().map().packed().find(0));
   EXPECT_EQ(produce(1'000, 1'100), 70);
   pass_ms(kWindowMs - 1);
   EXPECT_EQ(h.append({.producer_id = 0, .producer_epoch = 0, .sequence = 2}).error,
             ErrorCode::kOutOfOrderSequenceNumber);
   EXPECT_EQ(h.append({.producer_id = 0, .producer_epoch = 0, .sequence = 1}).error, ErrorCode::kNone);
   expire();
-  EXPECT_EQ(h.log->producer_count(), 570U);
+  EXPECT_EQ(h.log->producers().count(), 570U);
   pass_ms(1);
   expire();
-  EXPECT_EQ(h.log->producer_count(), 1U);
+  EXPECT_EQ(h.log->producers().count(), 1U);
   EXPECT_TRUE(h.append(spec(0)).duplicate);
 }
 
 TEST_F(ProducerBudgetTest, AReplayNeverPacksAnOpenTransaction) {
   h.append({.producer_id = 0, .producer_epoch = 0, .sequence = 0, .transactional = true});
   replicate(1, 500, /*timestamp=*/0, INT64_MAX);
-  EXPECT_EQ(h.log->producers_in_transaction().size(), 1U);
+  EXPECT_EQ(h.log->producers().in_transaction().size(), 1U);
   pass_ms(kWindowMs);
   expire();
-  EXPECT_EQ(h.log->producer_count(), 1U);
+  EXPECT_EQ(h.log->producers().count(), 1U);
 }
 
 TEST(ProducerBudget, AReplayForgetsNobodyHoweverManyProducersFollow) {

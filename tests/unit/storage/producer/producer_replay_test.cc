@@ -8,6 +8,7 @@
 #include <memory>
 #include <vector>
 
+#include "storage/log/core/active_producers.h"
 #include "storage/producer/idle_offset.h"
 #include "storage/producer/producer_budget.h"
 #include "storage/producer/producer_snapshot.h"
@@ -47,7 +48,7 @@ struct ProducerReplayTest : testing::Test {
   // Lets the broker run until all that it has written is below the idle offset.
   void pass_retry_window() {
     for (size_t step = 0; step <= IdleOffset::kSteps; ++step) {
-      h.log->sample_idle_offset();
+      h.log->producers().sample_idle_offset();
       pass_ms(kMinuteMs);
     }
   }
@@ -57,7 +58,7 @@ struct ProducerReplayTest : testing::Test {
                                    .recovery_point = h.log->recovery_point(),
                                    .high_watermark = h.log->written_end().offset,
                                    .topic_id = h.topic_id,
-                                   .idle_offset = h.log->idle_offset()};
+                                   .idle_offset = h.log->producers().idle_offset()};
     test::write_checkpoints(*h.log_dir, {line}).value();
     if (clean) h.log_dir->mark_clean_shutdown().value();
     h.crash();
@@ -79,7 +80,7 @@ struct ProducerReplayTest : testing::Test {
   // Returns how many of these producers have their retry recognized after the broker has evicted all that it may.
   int64_t recognized(int64_t begin, int64_t end) {
     size_t quota = SIZE_MAX;
-    h.log->evict_producers(INT64_MAX, quota);
+    h.log->producers().evict(INT64_MAX, quota);
     int64_t count = 0;
     for (int64_t id = begin; id < end; ++id) count += h.append(first_batch(id)).duplicate ? 1 : 0;
     h.settle();
@@ -104,7 +105,7 @@ TEST_P(ProducerRestartTest, FiveDaysOfProducersFitAndRefuseNobody) {
   EXPECT_TRUE(budget->admits(ProducerBudget::kGuaranteedPerLog));
   produce(kHistory, kHistory + 300, h.io.wall_ms(), 0);
   EXPECT_EQ(recognized(kHistory - 6, kHistory + 300), 306);
-  EXPECT_EQ(h.log->producer_count(), 550U);
+  EXPECT_EQ(h.log->producers().count(), 550U);
 }
 
 TEST_P(ProducerRestartTest, WithoutAnIdleOffsetAllProducersStayAndRefuseNobody) {
@@ -117,7 +118,7 @@ TEST_P(ProducerRestartTest, WithoutAnIdleOffsetAllProducersStayAndRefuseNobody) 
   EXPECT_EQ(recognized(0, 2'300), 2'300);
   pass_ms(ProducerBudget::kRetryWindowMs);
   size_t quota = SIZE_MAX;
-  h.log->evict_producers(INT64_MAX, quota);
+  h.log->producers().evict(INT64_MAX, quota);
   EXPECT_LT(used_bytes(), kBudgetBytes * 3 / 4);
 }
 
@@ -136,23 +137,23 @@ TEST_P(ProducerRestartTest, HostileTimestampsAndOpenTransactionsSurviveHistoryAn
     restart(GetParam(), 30 * kDayMs);
     EXPECT_LT(used_bytes(), kBudgetBytes * 7 / 8);
     EXPECT_EQ(recognized(kHistory, kHistory + 301), 301);
-    EXPECT_EQ(h.log->producers_in_transaction().size(), 1U);
+    EXPECT_EQ(h.log->producers().in_transaction().size(), 1U);
   }
 }
 
 TEST_P(ProducerRestartTest, TheIdleOffsetOverrulesAllTimestamps) {
   produce(0, 2'000, 0, 0);
   for (size_t step = 0; step <= IdleOffset::kSteps; ++step) {
-    EXPECT_EQ(h.log->idle_offset(), 0);
-    h.log->sample_idle_offset();
+    EXPECT_EQ(h.log->producers().idle_offset(), 0);
+    h.log->producers().sample_idle_offset();
     pass_ms(kMinuteMs);
   }
   // These exceed the budget, and look like a week of history.
   produce(2'000, 3'000, h.io.wall_ms(), 10 * kMinuteMs);
   for (int restarts = 0; restarts < 2; ++restarts) {
     restart(GetParam(), 30 * kDayMs);
-    EXPECT_EQ(h.log->idle_offset(), 2'000);
-    EXPECT_EQ(h.log->producer_count(), 1'000U);
+    EXPECT_EQ(h.log->producers().idle_offset(), 2'000);
+    EXPECT_EQ(h.log->producers().count(), 1'000U);
     EXPECT_EQ(recognized(2'000, 3'000), 1'000);
   }
   h.log->truncate(2'100);
@@ -160,19 +161,19 @@ TEST_P(ProducerRestartTest, TheIdleOffsetOverrulesAllTimestamps) {
   EXPECT_EQ(budget->used(), 100U);
   h.log->truncate(1'000);
   h.run_truncation();
-  EXPECT_EQ(h.log->idle_offset(), 1'000);
+  EXPECT_EQ(h.log->producers().idle_offset(), 1'000);
 }
 
 TEST_F(ProducerReplayTest, AnIdleOffsetFromBeforeADowngradeIsIgnored) {
   produce(0, 100, 0, 0);
   pass_retry_window();
   restart(/*clean=*/true);
-  ASSERT_EQ(h.log->idle_offset(), 100);
+  ASSERT_EQ(h.log->producers().idle_offset(), 100);
   h.crash();
   const std::filesystem::path file = h.dir / "data/idle-offset-checkpoint";
   std::filesystem::last_write_time(file, std::filesystem::last_write_time(file) - std::chrono::hours(1));
   start();
-  EXPECT_EQ(h.log->idle_offset(), 0);
+  EXPECT_EQ(h.log->producers().idle_offset(), 0);
 }
 
 TEST(ProducerReplay, LogsThatReplayAtOnceShareTheBudget) {
@@ -234,13 +235,13 @@ TEST_F(ProducerReplayTest, ANewReplicaAdoptsItsLeadersIdleOffset) {
     const int64_t idle_offset = id >= 100 && id < kIdle ? kIdle : 0;  // The first leader has none.
     ASSERT_EQ(h.log->append_replicated(batch, 0, h.io.wall_ms(), kHistory, idle_offset).error, ErrorCode::kNone);
     peak = std::max(peak, budget->used());
-    ASSERT_LE(h.log->idle_offset(), id + 1);
+    ASSERT_LE(h.log->producers().idle_offset(), id + 1);
     if (id % 500 == 0) h.settle();
   }
   h.settle();
   EXPECT_LE(peak, kLimit * 7 / 8);
   EXPECT_EQ(recognized(kIdle, kHistory), 600);
-  EXPECT_EQ(h.log->producer_count(), 600U);
+  EXPECT_EQ(h.log->producers().count(), 600U);
 }
 
 TEST(IdleOffset, AnOutageCountsAsOneStep) {
