@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "reactor/base/check.h"
+#include "reactor/base/invariant.h"
 #include "tests/sim/client/admin.h"
 #include "tests/sim/client/committed_reader.h"
 #include "tests/sim/client/committer.h"
@@ -52,6 +53,7 @@ Simulation::Simulation(const SimulationOptions& options)
       broker_(world_, disk_, network_, sim_config(world_, options.shards, transaction_version_, options.tiered), shape_,
               &bucket_),
       library_(context_, kLibrary, options.library_is_idempotent) {
+  invariant_observer = [](std::string_view rule) { CHECK(false, std::string(rule).c_str()); };
   if (trouble_.possible()) model_.groups().writes_may_fail();
   disk_.vary_sharing(options.seed);
   options.tiered ? add_tiered_clients() : add_clients();

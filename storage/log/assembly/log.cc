@@ -6,6 +6,7 @@
 #include "storage/compaction/compaction.h"
 #include "storage/file/lookup_files.h"
 #include "storage/format/tier_marker.h"
+#include "storage/log/core/log_invariants.h"
 #include "storage/log/core/log_parts.h"
 #include "storage/log/read/offset_order.h"
 #include "storage/log/write/append_queue.h"
@@ -53,6 +54,7 @@ void record_start_of_tiering(Log::Parts& log) {
 Log::Log(std::unique_ptr<Parts> parts, LoadFindings findings)
     : parts_(std::move(parts)) {
   parts_->findings.on_loaded(std::move(findings));
+  watch_invariants(*parts_);
 }
 Log::~Log() = default;
 

@@ -139,6 +139,8 @@ struct Log::Parts : ListHook<DirtyTag>,
   uint64_t bytes_after_resume_point = 0;       // These bytes follow the newest point, which may not be saved yet.
   std::shared_ptr<ResumePoints> resume_points;  // It is null unless a point waits to be saved.
 
+  std::unique_ptr<OffsetObserver> invariants;  // It is null in a broker.
+
   // For AppendQueue.
   std::unique_ptr<PendingAppends> pending;
 

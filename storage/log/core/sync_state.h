@@ -12,13 +12,14 @@
 #include "storage/file/log_types.h"
 #include "storage/format/durable_marks.h"
 #include "storage/log/core/journal_state.h"
+#include "storage/log/core/offset_observer.h"
 
 namespace pelton::storage {
 
 struct DirectorySync;  // sync_queue.h
 struct SyncPlan;       // sync_queue.h
 
-class SyncState {
+class SyncState : public ObservedOffsets {
  public:
   explicit SyncState(const Timer& on_flush_due) : flush_timer_(on_flush_due) {}
 
@@ -34,6 +35,7 @@ class SyncState {
 
   JournalState& journal() { return journal_; }
   const JournalState& journal() const { return journal_; }
+  void note_durable_in_journal(const LogPosition& position) { assign(journal_.durable, position); }
   // The timer enforces flush.ms.
   Timer& flush_timer() { return flush_timer_; }
 
@@ -42,12 +44,12 @@ class SyncState {
   // Returns false, and changes nothing, unless `position` is beyond the synced end.
   bool advance(const LogPosition& position) {
     if (position.offset <= end_.offset) return false;
-    end_ = position;
+    assign(end_, position);
     return true;
   }
   // These two set the end without a check. claim_only() is for a log whose segments cannot be read.
-  void reset_end(const LogPosition& position) { end_ = position; }
-  void claim_only(int64_t offset) { end_.offset = offset; }
+  void reset_end(const LogPosition& position) { assign(end_, position); }
+  void claim_only(int64_t offset) { assign(end_.offset, offset); }
 
   // Returns whether the names of the log's directory and of the files that it was created with are durable.
   bool directory_durable() const { return directory_durable_; }
@@ -62,7 +64,7 @@ class SyncState {
   }
   void note_roll(int64_t old_base, const LogPosition& start) {
     hold_recovery_point(old_base);
-    if (end_.offset == start.offset) end_ = start;
+    if (end_.offset == start.offset) assign(end_, start);
   }
   // The files that the log had when the segment at `covered_base` was active are durable, and so are their names.
   void note_files_synced(int64_t covered_base, int64_t active_base) {
@@ -73,11 +75,11 @@ class SyncState {
   void note_all_synced(const LogPosition& written_end) {
     note_files_synced(written_end.segment_base, written_end.segment_base);
     unsynced_records_ = 0;
-    end_ = written_end;
+    assign(end_, written_end);
   }
   // Starts again from the result of a load.
   void restart_from(int64_t loaded_unsynced_roll, const LogPosition& written_end) {
-    end_ = written_end;
+    assign(end_, written_end);
     unsynced_roll_ = loaded_unsynced_roll;
     goal_ = 0;
     unsynced_records_ = 0;

@@ -212,7 +212,7 @@ void Journal::confirm_entries(uint64_t durable) {
   const auto first_open = std::ranges::upper_bound(entries_, durable, {}, &Entry::lane_end);
   for (const Entry& entry : std::span(entries_.begin(), first_open)) {
     if (entry.log == nullptr || !entry.log->access.may(Activity::kBookkeeping)) continue;
-    entry.log->sync.journal().durable = entry.end;
+    entry.log->sync.note_durable_in_journal(entry.end);
     directory_.queue.note_durable(*entry.log);
   }
   entries_.erase(entries_.begin(), first_open);

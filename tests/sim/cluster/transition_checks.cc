@@ -9,10 +9,12 @@
 #include <cstdint>
 #include <new>
 #include <optional>
+#include <string_view>
 #include <utility>
 
 #include "broker/replica/rules/transitions.h"
 #include "reactor/base/check.h"
+#include "reactor/base/invariant.h"
 
 namespace pelton::sim {
 namespace {
@@ -37,6 +39,7 @@ void check_change(const broker::ReplicaChange& change) {
 void check_transitions(const Report& report) {
   transition_report = &report;
   broker::replica_change_observer = check_change;
+  invariant_observer = [](std::string_view rule) { transition_report->fail(fmt::format("expected that {}", rule)); };
 }
 
 void share_transition_counts() {

@@ -1,4 +1,5 @@
 // Checks each change of a replica's state against broker/replica/rules/transitions.h, and counts the transitions.
+// It also observes the invariants of reactor/base/invariant.h.
 //
 // It draws no random number and schedules nothing, so it does not affect a run's trace.
 #pragma once
