@@ -68,7 +68,6 @@ void Adoptions::adopt(const ReplicaKey& key) {
   Partition* partition = here_.partitions->find(key.topic_id, key.index);
   if (partition == nullptr || here_.stopping) return;
   partition->replica()->adopt();
-  here_.partitions->announce_condition(*partition);
 }
 
 }  // namespace pelton::broker

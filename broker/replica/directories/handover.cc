@@ -22,8 +22,7 @@ proto::ErrorCode request_handover(BrokerShard& here, Partition& partition) {
   if (std::ranges::none_of(state->isr(), can_lead)) return kEligibleLeadersNotAvailable;
   if (state->handover() == IsrState::Handover::kWithdraw) return kNone;
   log_info("{} hands its leadership over at an operator's request", partition.id().directory_name());
-  state->set_handover(IsrState::Handover::kWithdraw);
-  here.partitions->announce_condition(partition);
+  partition.replica()->hand_over(IsrState::Handover::kWithdraw);
   return kNone;
 }
 

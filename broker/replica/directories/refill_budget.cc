@@ -249,7 +249,7 @@ void RefillBudget::try_admit(Partition& partition, const PartitionInfo& info, En
   entry.stage = Stage::kAdmitted;
   entry.measure_ns = UINT64_MAX;
   entry.reported = false;
-  here_.partitions->announce_condition(partition);
+  RefillNeed::on_room_granted(*partition.replica());
 }
 
 // The leader's log may be larger than the old copy, and other logs grow too.

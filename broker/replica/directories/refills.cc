@@ -67,15 +67,11 @@ RefillStep Refills::advance(Partition& partition, const PartitionInfo& info, con
 
   RefillStep step = next_refill_step(standing, facts);
   if (step.action == kStopFetching) {
-    condition.fence().on_stop();
-    here_.partitions->announce_condition(partition);
+    condition.fence().on_stop(*partition.replica());
     facts.fence = condition.fence().state();
     step = next_refill_step(standing, facts);
   }
-  if (step.action == kResumeFetching) {
-    condition.fence().on_resume();
-    here_.partitions->announce_condition(partition);
-  }
+  if (step.action == kResumeFetching) condition.fence().on_resume(*partition.replica());
   if (step.action == kFence) condition.fence().on_incomplete_id_sent();
   if (step.action == kDiscard && files) step.pending = !discard(partition, info.leader, reason, *files);
   return step;

@@ -154,12 +154,11 @@ void ReplicaHealth::act_on_findings() {
 
 void ReplicaHealth::confirm(Partition& partition, Impairment cause) {
   ReplicaCondition& condition = partition.replica()->condition();
-  const bool known = condition.impairment().has_value();
-  condition.on_impaired(cause);
-  if (known) return;
-  impaired_.tell("{} cannot work because {}. Another in-sync replica takes over if there is one. Check {}",
-                 partition.id().directory_name(), describe(cause), partition.log().home()->path());
-  here_.partitions->announce_condition(partition);
+  if (!condition.impairment()) {
+    impaired_.tell("{} cannot work because {}. Another in-sync replica takes over if there is one. Check {}",
+                   partition.id().directory_name(), describe(cause), partition.log().home()->path());
+  }
+  condition.on_impaired(cause, *partition.replica());
 }
 
 void ReplicaHealth::probe(storage::LogDir& home, std::vector<ReplicaKey> keys) {
@@ -194,9 +193,8 @@ void ReplicaHealth::on_probed(const ReplicaKey& key, bool works) {
   trouble.active = !works || partition.log().failed();
   trouble.next_ns = here_.shard.loop().now_ns() + ns_of_ms(trouble.active ? kProbeIntervalMs : kForgetTroubleMs);
   if (trouble.active || !partition.replica()->condition().impairment()) return;
-  partition.replica()->condition().on_recovered();
   recovered_.tell("{} can work again", partition.id().directory_name());
-  here_.partitions->announce_condition(partition);
+  partition.replica()->condition().on_recovered(*partition.replica());
 }
 
 }  // namespace pelton::broker

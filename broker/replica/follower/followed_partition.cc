@@ -263,8 +263,7 @@ void FollowedPartition::note_idle_fetches() {
 
 void FollowedPartition::on_epoch_end(int64_t offset) {
   if (condition().fence().state() == FetchFence::State::kStopping) {
-    condition().fence().on_last_fetch_handled();
-    return shard_.here_.partitions->announce_condition(partition_);
+    return condition().fence().on_last_fetch_handled(*partition_.replica());
   }
   // Apache Kafka can forget an epoch without records when it moves the log to another directory.
   if (offset < 0) return fetcher_->list_offsets(*this);
@@ -325,8 +324,7 @@ void FollowedPartition::on_fetched(const proto::FetchResponse::PartitionData& ro
   if (missed_deletions_.check(partition_, {records, row.high_watermark, response->requested_ms, acknowledged},
                               shard_.here_.shard.loop().wall_ms())) {
     fetcher_->withdraw(*this);
-    condition().refill().on_missed_deletions();
-    return shard_.here_.partitions->announce_condition(partition_);
+    return condition().refill().on_missed_deletions(*partition_.replica());
   }
   leader_high_watermark_ = std::max<int64_t>(row.high_watermark, -1);
   partition_.replica()->follow(leader_high_watermark_, row.log_start_offset);
@@ -372,11 +370,10 @@ void FollowedPartition::append() {
     backlog_.update(log, leader_high_watermark_);
   }
   min_fetch_offset_ = 0;
-  if (appended.ends_in_gap) condition().reload().on_marker_copied();
   partition_.replica()->watch_disk();
   continue_stream(appended.ends_in_gap);
   wait_written();
-  if (appended.ends_in_gap) return here.partitions->announce_condition(partition_);
+  if (appended.ends_in_gap) return condition().reload().on_marker_copied(*partition_.replica());
   if (!role_.in_isr) advance();
 }
 

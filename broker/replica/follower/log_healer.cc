@@ -85,7 +85,7 @@ void LogHealer::check() {
     } else if (!usable || (!entry.round && here_.shard.loop().now_ns() >= entry.ended_ns + kHealerCheckNs)) {
       entries_.erase(current);
       // Retention or a truncation may have removed the last range.
-      if (usable) here_.partitions->announce_condition(*partition);
+      if (usable) GapSearch::on_ranges_changed(*partition->replica());
     }
   }
   if (!entries_.empty()) here_.start_timer(timer_, kHealerCheckNs);
@@ -117,11 +117,11 @@ void LogHealer::end_round(Entry& entry, Partition& partition) {
                                               .leader_differs = outcome.refill_epoch == partition.leader_epoch()});
   if (result.action == kRepaired) condition.refill().on_repaired();
   if (result.action == kRecordAndRefill) condition.refill().on_copies_differ();
-  if (result.action == kRecord || result.action == kRecordAndRefill) {
-    condition.gaps().on_attempt_failed(result.state, std::move(outcome.holders));
-    if (result.state != before) unrepaired_.tell("{}", describe_lack(partition));
+  if (result.action != kRecord && result.action != kRecordAndRefill) {
+    return GapSearch::on_ranges_changed(*partition.replica());
   }
-  here_.partitions->announce_condition(partition);
+  condition.gaps().on_attempt_failed(result.state, std::move(outcome.holders), *partition.replica());
+  if (result.state != before) unrepaired_.tell("{}", describe_lack(partition));
 }
 
 void LogHealer::log_slow_attempt(Entry& entry, Partition& partition) {
@@ -157,8 +157,7 @@ void LogHealer::consider_handover(Entry& entry, Partition& partition) {
   handovers_.tell("{} hands its leadership over{}, because it cannot serve all of its records",
                   partition.id().directory_name(),
                   kind == Handover::kToIntactCopy ? " if the next leader reports an intact copy" : "");
-  isr->set_handover(kind);
-  here_.partitions->announce_condition(partition);
+  partition.replica()->hand_over(kind);
 }
 
 }  // namespace pelton::broker

@@ -133,8 +133,7 @@ bool IsrShard::check_isolation(Partition& partition) {
       hands_over ? "An in-sync follower takes over" : "This broker keeps leading without them");
   if (!hands_over) return false;
   ++counters_.handovers;
-  state.set_handover(IsrState::Handover::kWithdraw);
-  here_.partitions->announce_condition(partition);
+  partition.replica()->hand_over(IsrState::Handover::kWithdraw);
   return true;
 }
 

@@ -367,8 +367,7 @@ void Partition::on_read_failed(SysError error) {
   if (replica_ && error.code == EIO) {
     IsrState* isr = replica_->isr_state();
     if (isr == nullptr || isr->isr().size() <= isr->min_isr() || isr->handing_over()) return;
-    isr->set_handover(IsrState::Handover::kKeepMinIsr);
-    return owner_->announce_condition(*this);
+    return replica_->hand_over(IsrState::Handover::kKeepMinIsr);
   }
   if (storage::says_disk_failed(error)) owner_->on_log_failed(*this, error);
   owner_->report_impairment(*this, storage::is_transient(error) ? Impairment::kNoResources : Impairment::kUnreadable);

@@ -86,8 +86,6 @@ class PartitionSet final : private PartitionOwner {
   ReadWatch& read_watch() { return read_watch_; }
   const LackingReplicas& lacking() const { return lacking_; }
   ReplicaShard& replica_shard() { return *replica_shard_; }
-  // Passes a change of the replica's condition on to the listeners.
-  void announce_condition(Partition& partition) override;
   // Reports a log that has been opened or created, or that has turned out to be offline.
   void announce(Partition& partition);
 
@@ -149,6 +147,8 @@ class PartitionSet final : private PartitionOwner {
   void apply(const TopicInfo& topic, const PartitionInfo& info);
   void insert(std::unique_ptr<Partition> partition);
   void on_log_failed(Partition& partition, SysError error) override;
+  // Passes a change of the replica's condition on to the listeners.
+  void announce_condition(Partition& partition) override;
   void on_disk_full(Partition& partition, bool blocks_retention) override;
   void on_suspected(Partition& partition, const Suspicion& cause) override;
   void remove(Partition& partition, proto::ErrorCode error, storage::LogRemoval::Files files);

@@ -186,7 +186,19 @@ void Replica::on_log_replaced() {
   if (partition_.synced_policy() && log.durable_end().offset < end) log.request_sync();
 }
 
+void Replica::on_condition_changed() { partition_.owner_->announce_condition(partition_); }
+
+void Replica::hand_over(IsrState::Handover kind) {
+  isr_->set_handover(kind);
+  on_condition_changed();
+}
+
 void Replica::adopt() {
+  mark_adopted();
+  on_condition_changed();
+}
+
+void Replica::mark_adopted() {
   if (condition_.verified()) return;
   condition_.on_adopted();
   log_warn("Adopted {}: it can lead, and records that only other replicas have are lost if it does",
@@ -195,7 +207,7 @@ void Replica::adopt() {
 
 void Replica::note_findings() {
   const storage::LogFindings& found = partition_.log().findings();
-  if (found.adopted()) adopt();
+  if (found.adopted()) mark_adopted();
   condition_.on_loaded(found.modified_ms(), shard_.here_.shard.loop().now_ns());
 }
 

@@ -23,7 +23,7 @@ struct BrokerShard;
 // A request with this replica id may read from followers too. With a broker epoch, it is the fetch of a repair.
 inline constexpr int32_t kDebuggingReplicaId = -2;
 
-class Replica : public ListHook<ReplicaShard> {
+class Replica final : public ListHook<ReplicaShard>, public ConditionListener {
  public:
   Replica(ReplicaShard& shard, Partition& partition) : shard_(shard), partition_(partition) {}
 
@@ -58,6 +58,8 @@ class Replica : public ListHook<ReplicaShard> {
   [[nodiscard]] bool has_applied(const TopicInfo& topic, const PartitionInfo& info) const;
   // Marks the copy as verified on an operator's request.
   void adopt();
+  // Makes this leader leave the partition to its followers.
+  void hand_over(IsrState::Handover kind);
   // Advances the high watermark as far as the log and the other replicas allow.
   void update();
   // Gives up a leadership that depends on followers, and ignores all further metadata.
@@ -86,6 +88,8 @@ class Replica : public ListHook<ReplicaShard> {
   friend class Partition;
   friend class ReplicaShard;
 
+  void on_condition_changed() override;
+  void mark_adopted();
   void apply(const TopicInfo& topic, const PartitionInfo& info);
   [[nodiscard]] bool may_be_behind(const PartitionInfo& info) const;
   void on_log_replaced();

@@ -86,7 +86,6 @@ void CopyAcceptor::accept(Partition& partition, CopyState state) {
   if (state == CopyState::kElectable || !may_accept(partition, state)) return;
   if (state != CopyState::kUnverified) return write_marker(partition, state);
   partition.replica()->adopt();
-  here_.partitions->announce_condition(partition);
 }
 
 bool CopyAcceptor::awaits_remote_prefix(Partition& leader, bool overdue) {

@@ -236,13 +236,12 @@ bool LeaderRecovery::lead(Partition& partition, Attempt& attempt) {
 // The metadata records an unverified copy, so a restart does not let it lead either.
 bool LeaderRecovery::withdraw(Partition& partition, int32_t ahead, RecoveryStep::Obstacle obstacle) {
   copy_from(partition, -1);
-  partition.replica()->condition().on_withdrawn();
-  partition.end_waits();
   withdrawn_.tell(
       "{} withdraws as leader: broker {} has records that it lacks, and {}. Run 'pelton-cli partition elect "
       "--unclean' to elect the most complete replica",
       partition.id().directory_name(), ahead, explain_obstacle(obstacle));
-  here_.partitions->announce_condition(partition);
+  partition.replica()->condition().on_withdrawn(*partition.replica());
+  partition.end_waits();
   return true;
 }
 

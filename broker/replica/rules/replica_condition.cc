@@ -58,8 +58,9 @@ void RefillNeed::on_copies_differ() {
   if (state_ == State::kNone) change_state(ReplicaEvent::kCopiesDiffer, state_, State::kCopiesDiffer);
 }
 
-void RefillNeed::on_missed_deletions() {
+void RefillNeed::on_missed_deletions(ConditionListener& listener) {
   change_state(ReplicaEvent::kMissedDeletions, state_, State::kMissedDeletions);
+  listener.on_condition_changed();
 }
 
 void RefillNeed::on_repaired() {
@@ -74,13 +75,22 @@ void RefillNeed::on_dispensable(uint64_t leave_ns) {
 
 void FetchFence::on_fetch() { change_state(ReplicaEvent::kFetch, state_, State::kFetching); }
 
-void FetchFence::on_stop() { change_state(ReplicaEvent::kStop, state_, State::kStopping); }
+void FetchFence::on_stop(ConditionListener& listener) {
+  change_state(ReplicaEvent::kStop, state_, State::kStopping);
+  listener.on_condition_changed();
+}
 
-void FetchFence::on_last_fetch_handled() { change_state(ReplicaEvent::kLastFetchHandled, state_, State::kStopped); }
+void FetchFence::on_last_fetch_handled(ConditionListener& listener) {
+  change_state(ReplicaEvent::kLastFetchHandled, state_, State::kStopped);
+  listener.on_condition_changed();
+}
 
 void FetchFence::on_incomplete_id_sent() { change_state(ReplicaEvent::kIncompleteIdSent, state_, State::kFenced); }
 
-void FetchFence::on_resume() { change_state(ReplicaEvent::kResume, state_, State::kFetching); }
+void FetchFence::on_resume(ConditionListener& listener) {
+  change_state(ReplicaEvent::kResume, state_, State::kFetching);
+  listener.on_condition_changed();
+}
 
 void GapSearch::on_finding(bool is_first, uint64_t now_ns) {
   if (is_first || state_ != State::kSearching) found_ns_ = now_ns;
@@ -90,10 +100,11 @@ void GapSearch::on_finding(bool is_first, uint64_t now_ns) {
   change_state(ReplicaEvent::kSearchRestarted, state_, State::kSearching);
 }
 
-void GapSearch::on_attempt_failed(State result, std::vector<int32_t> holders) {
+void GapSearch::on_attempt_failed(State result, std::vector<int32_t> holders, ConditionListener& listener) {
   holders_ = std::move(holders);
   std::ranges::sort(holders_);
   change_state(ReplicaEvent::kAttemptFailed, state_, result);
+  listener.on_condition_changed();
 }
 
 PlannedReload::State PlannedReload::state() const {
@@ -105,10 +116,11 @@ std::optional<uint64_t> PlannedReload::began_ns() const {
   return load_ ? std::optional(load_->began_ns) : std::nullopt;
 }
 
-void PlannedReload::on_marker_copied() {
+void PlannedReload::on_marker_copied(ConditionListener& listener) {
   const State before = state();
   has_new_marker_ = true;
   observe_change(ReplicaEvent::kMarkerCopied, before, state());
+  listener.on_condition_changed();
 }
 
 void PlannedReload::on_began(uint64_t now_ns) {
@@ -149,10 +161,11 @@ void ReplicaCondition::on_adopted() {
   trust_.unverified_.reset();
 }
 
-void ReplicaCondition::on_withdrawn() {
+void ReplicaCondition::on_withdrawn(ConditionListener& listener) {
   observe_change(ReplicaEvent::kWithdrawn, trust_.state(), Trust::State::kUnverified);
   trust_.unverified_.emplace();
   restart_refill_wait();
+  listener.on_condition_changed();
 }
 
 void ReplicaCondition::restart_refill_wait() {
@@ -160,14 +173,15 @@ void ReplicaCondition::restart_refill_wait() {
   refill_.postponed_ = false;
 }
 
-void ReplicaCondition::on_impaired(Impairment cause) {
+void ReplicaCondition::on_impaired(Impairment cause, ConditionListener& listener) {
   observe_change(ReplicaEvent::kImpaired, health(), Health::kImpaired);
-  impairment_ = cause;
+  if (!std::exchange(impairment_, cause)) listener.on_condition_changed();
 }
 
-void ReplicaCondition::on_recovered() {
+void ReplicaCondition::on_recovered(ConditionListener& listener) {
   observe_change(ReplicaEvent::kRecovered, health(), Health::kWorking);
   impairment_.reset();
+  listener.on_condition_changed();
 }
 
 }  // namespace pelton::broker

@@ -19,6 +19,15 @@ enum class Impairment : uint8_t {
   kFailed,  // The log has failed and is loaded again.
 };
 
+// An event that other subsystems act on takes this listener, and announces itself when the state has changed.
+class ConditionListener {
+ public:
+  virtual void on_condition_changed() = 0;
+
+ protected:
+  ~ConditionListener() = default;
+};
+
 // A reason to verify a part of a log at once.
 struct Suspicion {
   int64_t offset = 0;
@@ -71,13 +80,15 @@ class RefillNeed {
 
   // The leader has a missing or damaged range in a form that does not fit into this log.
   void on_copies_differ();
-  void on_missed_deletions();
+  void on_missed_deletions(ConditionListener& listener);
   void on_repaired();
   // Only the leader that has shown the need is known to have what the replica lacks.
   void on_leader_changed();
   // The other replicas can do without this one. The first such event sets the time at which it leaves.
   void on_dispensable(uint64_t leave_ns);
   void on_indispensable() { leave_ns_.reset(); }
+  // The disk has room for the new copy.
+  static void on_room_granted(ConditionListener& listener) { listener.on_condition_changed(); }
   // The wait for the other replicas has been logged.
   void on_postponed() { postponed_ = true; }
 
@@ -104,10 +115,10 @@ class FetchFence {
   [[nodiscard]] bool stops_fetching() const { return state_ > State::kFetching; }
 
   void on_fetch();
-  void on_stop();
-  void on_last_fetch_handled();
+  void on_stop(ConditionListener& listener);
+  void on_last_fetch_handled(ConditionListener& listener);
   void on_incomplete_id_sent();
-  void on_resume();
+  void on_resume(ConditionListener& listener);
 
  private:
   State state_ = State::kNeverFetched;
@@ -138,7 +149,9 @@ class GapSearch {
   // With `is_first`, the log had no such range before.
   void on_finding(bool is_first, uint64_t now_ns);
   void on_attempt_began() { accepted_.reset(); }
-  void on_attempt_failed(State result, std::vector<int32_t> holders);
+  void on_attempt_failed(State result, std::vector<int32_t> holders, ConditionListener& listener);
+  // A repair, retention or a truncation may have removed ranges from the log.
+  static void on_ranges_changed(ConditionListener& listener) { listener.on_condition_changed(); }
   void on_loss_accepted(storage::OffsetRange offsets) { accepted_ = offsets; }
   void on_reader_refused() { reader_waits_ = true; }
   void on_new_leader_epoch() { reader_waits_ = false; }
@@ -164,7 +177,7 @@ class PlannedReload {
   [[nodiscard]] bool has_new_marker() const { return has_new_marker_; }
   [[nodiscard]] std::optional<uint64_t> began_ns() const;
 
-  void on_marker_copied();
+  void on_marker_copied(ConditionListener& listener);
   void on_began(uint64_t now_ns);
   // Call it when the log reports a missing file. It returns true for the one report that on_began() has announced.
   [[nodiscard]] bool on_log_failed();
@@ -210,9 +223,10 @@ class ReplicaCondition {
   void on_verified();
   void on_adopted();
   // The leader has withdrawn, because it lacks records that it cannot copy.
-  void on_withdrawn();
-  void on_impaired(Impairment cause);
-  void on_recovered();
+  void on_withdrawn(ConditionListener& listener);
+  // Only the first cause is announced.
+  void on_impaired(Impairment cause, ConditionListener& listener);
+  void on_recovered(ConditionListener& listener);
   void on_confirmed() { confirmed_ = true; }
   void on_caught_up_at(int64_t time_ms) { caught_up_ms_ = time_ms; }
 

@@ -242,8 +242,8 @@ void refill_follows_one_that_kept_its_old_copy(Script& s) {
   s.run_for(2 * kSecond);
   s.require(s.replica(3, s.route)->replica()->awaits_repair(), "the new copy has the gap");
   const uint64_t deadline_ns = s.world.now_ns() + (10 * kSecond);
-  s.replica(3, s.route)->replica()->condition().refill().on_missed_deletions();
-  s.shard_of(3, s.route).partitions->announce_condition(*s.replica(3, s.route));
+  broker::Replica& replica = *s.replica(3, s.route)->replica();
+  replica.condition().refill().on_missed_deletions(replica);
   s.await("the second refill", [&] { return old_copies(s, 3) == 2; });
   s.require(s.world.now_ns() < deadline_ns, "the refill begins at once");
 }

@@ -6,6 +6,7 @@
 #include <cstdint>
 
 #include "tests/unit/broker/replica/enumeration.h"
+#include "tests/unit/broker/replica/announcements.h"
 
 namespace pelton::broker::healing_rules_test {
 namespace {
@@ -66,7 +67,7 @@ TEST(HealingRules, AnAttemptIsSlowIfAReaderWaitsAfterTwoSeconds) {
   search.on_reader_refused();
   EXPECT_FALSE(is_slow_attempt(search, (3 * kSecondNs) - 1));
   EXPECT_TRUE(is_slow_attempt(search, 3 * kSecondNs));
-  search.on_attempt_failed(kUnanswered, {2});
+  search.on_attempt_failed(kUnanswered, {2}, ignored_announcements);
   EXPECT_FALSE(is_slow_attempt(search, 3 * kSecondNs));
 }
 

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "broker/replica/rules/transitions.h"
+#include "tests/unit/broker/replica/announcements.h"
 
 namespace pelton::broker::replica_condition_test {
 namespace {
@@ -50,21 +51,23 @@ TEST_F(ReplicaTransitions, ShortHistoriesTakeAllListedTransitionsAndNoOther) {
   const Event load = [](C& c) { c.on_loaded(1, 1); };
   const std::vector<std::vector<Event>> machines = {
       {load, when(verified, [](C& c) { c.on_found_unverified(std::nullopt); }),
-       when(verified, [](C& c) { c.on_withdrawn(); }), [](C& c) { c.trust().on_progress(false, true); },
-       [](C& c) { c.on_verified(); }, [](C& c) { c.on_adopted(); }},
-      {[](C& c) { c.refill().on_copies_differ(); }, [](C& c) { c.refill().on_missed_deletions(); },
+       when(verified, [](C& c) { c.on_withdrawn(ignored_announcements); }),
+       [](C& c) { c.trust().on_progress(false, true); }, [](C& c) { c.on_verified(); }, [](C& c) { c.on_adopted(); }},
+      {[](C& c) { c.refill().on_copies_differ(); }, [](C& c) { c.refill().on_missed_deletions(ignored_announcements); },
        [](C& c) { c.refill().on_repaired(); }, [](C& c) { c.refill().on_leader_changed(); }},
       {when(std::not_fn(stopped), [](C& c) { c.fence().on_fetch(); }),
-       when(stopped, [](C& c) { c.fence().on_resume(); }),
-       when(fence_is(Fence::kFetching), [](C& c) { c.fence().on_stop(); }),
-       when(fence_is(Fence::kStopping), [](C& c) { c.fence().on_last_fetch_handled(); }),
+       when(stopped, [](C& c) { c.fence().on_resume(ignored_announcements); }),
+       when(fence_is(Fence::kFetching), [](C& c) { c.fence().on_stop(ignored_announcements); }),
+       when(fence_is(Fence::kStopping), [](C& c) { c.fence().on_last_fetch_handled(ignored_announcements); }),
        when(fence_is(Fence::kStopped), [](C& c) { c.fence().on_incomplete_id_sent(); })},
-      {load, [](C& c) { c.gaps().on_finding(false, 1); }, [](C& c) { c.gaps().on_attempt_failed(kNoCopy, {}); },
-       [](C& c) { c.gaps().on_attempt_failed(kBlocked, {}); },
+      {load, [](C& c) { c.gaps().on_finding(false, 1); },
+       [](C& c) { c.gaps().on_attempt_failed(kNoCopy, {}, ignored_announcements); },
+       [](C& c) { c.gaps().on_attempt_failed(kBlocked, {}, ignored_announcements); },
        when([](C& c) { return c.gaps().state() != kNoCopy; },
-            [](C& c) { c.gaps().on_attempt_failed(kUnanswered, {}); })},
-      {load, [](C& c) { c.reload().on_marker_copied(); }, [](C& c) { c.reload().on_began(1); }},
-      {[](C& c) { c.on_impaired(Impairment::kStalled); }, [](C& c) { c.on_recovered(); }}};
+            [](C& c) { c.gaps().on_attempt_failed(kUnanswered, {}, ignored_announcements); })},
+      {load, [](C& c) { c.reload().on_marker_copied(ignored_announcements); }, [](C& c) { c.reload().on_began(1); }},
+      {[](C& c) { c.on_impaired(Impairment::kStalled, ignored_announcements); },
+       [](C& c) { c.on_recovered(ignored_announcements); }}};
   rows.clear();
   for (const std::vector<Event>& events : machines) explore({}, events, 5);
   EXPECT_FALSE(rows.contains(std::nullopt));
@@ -74,7 +77,7 @@ TEST_F(ReplicaTransitions, ShortHistoriesTakeAllListedTransitionsAndNoOther) {
 TEST_F(ReplicaTransitions, AFetchBehindTheFenceIsNotListed) {
   FetchFence fence;
   fence.on_fetch();
-  fence.on_stop();
+  fence.on_stop(ignored_announcements);
   rows.clear();
   fence.on_fetch();
   EXPECT_TRUE(rows.contains(std::nullopt));
@@ -84,7 +87,7 @@ TEST(ReplicaState, AWithdrawnLeaderStartsWithoutEvidence) {
   C condition;
   condition.trust().on_progress(/*behind=*/false, /*caught_up=*/true);
   condition.trust().on_compared(/*excluded=*/true);
-  condition.on_withdrawn();
+  condition.on_withdrawn(ignored_announcements);
   const UnverifiedCopy& copy = *condition.trust().unverified();
   EXPECT_TRUE(copy.behind && !copy.caught_up && !copy.excluded);
 }
@@ -111,6 +114,17 @@ TEST(ReplicaState, APlannedReloadExplainsOneFailure) {
   reload.on_began(1);
   EXPECT_TRUE(reload.on_log_failed());
   EXPECT_FALSE(reload.on_log_failed());
+}
+
+TEST(ReplicaCondition, AnnouncesOnlyTheFirstCauseOfAnImpairment) {
+  ReplicaCondition condition;
+  Announcements announcements;
+  condition.on_impaired(Impairment::kStalled, announcements);
+  condition.on_impaired(Impairment::kFailed, announcements);
+  EXPECT_EQ(announcements.count, 1);
+  EXPECT_EQ(condition.impairment(), Impairment::kFailed);
+  condition.on_recovered(announcements);
+  EXPECT_EQ(announcements.count, 2);
 }
 
 }  // namespace
