@@ -11,7 +11,7 @@
 //   }
 //
 // Every step must declare the same passes, and a range must not change once its pass has begun. Code between the passes
-// runs in every step. Whatever a later step needs belongs in the request's state.
+// runs in every step. Whatever a later step needs belongs in the request's state. The simulations check the first rule.
 #pragma once
 
 #include <algorithm>
@@ -19,8 +19,10 @@
 #include <memory>
 #include <span>
 
+#include "broker/core/request/pass_sequence.h"
 #include "broker/core/request/request.h"
 #include "broker/core/shard/broker_shard.h"
+#include "reactor/base/invariant.h"
 #include "reactor/core/work_budget.h"
 
 namespace pelton::broker {
@@ -35,6 +37,7 @@ class Passes {
     size_t inner_count = 0;
     size_t visited = 0;
     bool entered = false;
+    PassSequence::Mark interrupted{};
   };
 
   // `size` is the request's number of topics and partitions, or a similar measure that is the same in every step. A
@@ -49,7 +52,7 @@ class Passes {
 
   template <class Run>
   void once(Run run) {
-    if (!begin_pass()) return;
+    if (!begin_pass<Run>(1)) return;
     run();
     end_pass();
   }
@@ -57,7 +60,7 @@ class Passes {
   // Calls visit(index) for each index below `count`.
   template <class Visit>
   void repeat(size_t count, Visit visit) {
-    if (!begin_pass()) return;
+    if (!begin_pass<Visit>(count)) return;
     for (; at_.item < count; ++at_.item) {
       if (must_yield()) return;
       visit(at_.item);
@@ -74,7 +77,7 @@ class Passes {
   // visit(outer, inner, total) for each of those, where `total` is the item's index among all inner items.
   template <class Enter, class Visit>
   void nested(size_t count, Enter enter, Visit visit) {
-    if (!begin_pass()) return;
+    if (!begin_pass<Visit>(count)) return;
     for (; at_.item < count; ++at_.item, at_.inner = 0, at_.entered = false) {
       if (!at_.entered) {
         if (must_yield()) return;
@@ -111,6 +114,7 @@ class Passes {
 
   // Returns whether all passes are complete. Otherwise the caller must arrange its next step.
   [[nodiscard]] bool finish() {
+    expect_invariant(yielded_ || declared_ == at_.pass, "no step of a handler omits passes");
     if (!yielded_) at_ = {};
     return !yielded_;
   }
@@ -119,10 +123,18 @@ class Passes {
   // A handler's passes over this many partitions take about 0.2 ms.
   static constexpr size_t kMaxOrdinarySize = 256;
 
-  bool begin_pass() { return !yielded_ && declared_++ == at_.pass; }
+  template <class Code>
+  bool begin_pass(size_t count) {
+    if (yielded_) return false;
+    if (checks_invariants()) sequence_.add<Code>(count);
+    if (declared_++ != at_.pass) return false;
+    sequence_.check_resumption(at_.interrupted);
+    return true;
+  }
   void end_pass() { at_ = {.pass = at_.pass + 1}; }
   bool must_yield() {
     yielded_ = in_steps_ && step_.must_yield();
+    if (yielded_) at_.interrupted = sequence_.mark();
     return yielded_;
   }
 
@@ -130,6 +142,7 @@ class Passes {
   WorkStep step_;
   Position& at_;
   const bool in_steps_;
+  PassSequence sequence_;
   size_t declared_ = 0;
   bool yielded_ = false;
 };

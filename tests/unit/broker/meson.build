@@ -58,6 +58,7 @@ unit_programs += {
     'security/principal_mapping_test.cc',
     'server/bounded_steps_test.cc',
     'server/full_disk_test.cc',
+    'server/pass_sequence_test.cc',
     'server/server_stop_test.cc',
     'server/transaction_recovery_test.cc',
     'server/unclean_start_test.cc',
