@@ -64,14 +64,14 @@ void log_deleted_segments(const Log::Parts& log, std::span<const DeletionReason>
   }
 }
 
-void log_segment_recovery(const Log::Parts& log, size_t index) {
+void log_segment_recovery(const Log::Parts& log, size_t index, uint64_t position) {
   const Segment& segment = log.segments[index];
-  if (segment.size() < kMinLoggedRecoveryBytes || !segment_recovery_event.admit()) return;
+  if (segment.size() - position < kMinLoggedRecoveryBytes || !segment_recovery_event.admit()) return;
   const PartitionName name(*log.directory);
   segment_recovery_event.log({{"topic", name.topic},
                               {"partition", name.index},
                               {"first_offset", segment.base_offset()},
-                              {"bytes", segment.size()},
+                              {"bytes", segment.size() - position},
                               {"segments_left", log.segments.size() - index - 1}});
 }
 

@@ -286,7 +286,7 @@ class Inspector {
   // Sets prefix_, and returns whether the segment holds nothing but valid batches and padding.
   Result<bool> check_segment(size_t index, int64_t first_offset) {
     Segment& segment = log_.segments[index];
-    log_segment_recovery(log_, index);
+    log_segment_recovery(log_, index, resumes_in(segment) ? request_.resume->position : 0);
     Result<ValidPrefix> prefix = valid_prefix(segment, first_offset);
     if (tolerates_damage()) prefix = look_past_damage(index, std::move(prefix));
     if (!prefix) return std::unexpected(prefix.error());

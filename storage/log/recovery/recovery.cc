@@ -410,9 +410,14 @@ class Loader {
   // A clean load only needs to know where the point is.
   void find_resume_point() {
     const bool trusts_files = options_.at_startup && !options_.sync_failed && !accept_loss_ && files_.replays.empty();
-    if (files_.has_resume_point && trusts_files) resume_ = read_resume_point(parts_);
+    if (!files_.has_resume_point || !trusts_files) return;
+    resume_ = read_resume_point(parts_);
+    if (!resume_) log_warn("Ignoring {}, which is damaged or unreadable", parts_.path(kResumePoint));
     if (!resume_ || options_.clean) return;
-    if (!describes_files(*resume_, parts_)) return resume_.reset();
+    if (!describes_files(*resume_, parts_)) {
+      log_info("Recovering whole segments, because they have changed since {}", parts_.path(kResumePoint));
+      return resume_.reset();
+    }
     options_.recovery_point = std::max(options_.recovery_point, resume_->segment_base);
     options_.durable_offset = std::max(options_.durable_offset, resume_->offset);
   }
