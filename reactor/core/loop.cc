@@ -41,14 +41,16 @@ void Loop::set_mail(void* owner, Deliver deliver, MayWait may_wait) {
 }
 
 bool Loop::run_turn(bool wait) {
-  io_.poll(ready_, wait_deadline(wait));
-  bool ran = run_work();
+  bool ran = poll_and_run(wait);
   count_turn();
   return ran;
 }
 
-bool Loop::run_work() {
+bool Loop::poll_and_run(bool wait) {
+  const std::optional<uint64_t> deadline_ns = wait_deadline(wait);
+  io_.poll(ready_, deadline_ns);
   now_ns_ = io_.now_ns();
+  monitor_.begin_iteration(now_ns_, deadline_ns);
   budget_.renew();
   bool ran = run_ready();
   run_expected();
@@ -101,8 +103,7 @@ void Loop::run_polling() {
   while (!stopped_) {
     uint64_t previous = now_ns_;
     bool sleeps = std::max(now_ns_, idle_since) - idle_since >= polling.window_ns();
-    io_.poll(ready_, wait_deadline(sleeps));
-    bool ran = run_work();
+    bool ran = poll_and_run(sleeps);
     if (polled && !sleeps) {
       counters_.busy_poll_ns += now_ns_ - previous;
       monitor_.add_busy_time(now_ns_ - previous);

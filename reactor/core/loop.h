@@ -127,7 +127,7 @@ class Loop {
   bool stopped() const { return stopped_; }
 
  private:
-  bool run_work();
+  bool poll_and_run(bool wait);
   void run_polling();
   bool run_ready();
   void complete(Completion& completion);

@@ -31,7 +31,69 @@ void StallMonitor::report(uint64_t began_ns, uint64_t ended_ns) {
     stall.no_core_ns = no_core_ns;
     stall.asleep_ns = off_cpu_ns - no_core_ns;
   }
+  publish(stall, stall.no_core_ns.value_or(0) + stall.cpu_ns);
+}
+
+// Only a thread that has work waits for a core, and a deadline that has passed is work too.
+void StallMonitor::examine_pause(std::optional<uint64_t> deadline_ns) {
+  const std::optional<uint64_t> before_ns = sample_.run_queue_ns;
+  sample(began_ns_);
+  pause_no_core_ns_.reset();
+  if (sample_.run_queue_ns && before_ns) {
+    pause_no_core_ns_ = std::min(time_between(*before_ns, *sample_.run_queue_ns), pause_ns_);
+  }
+  const uint64_t paused_ns = began_ns_ - pause_ns_;
+  const uint64_t due_ns = std::max(deadline_ns.value_or(began_ns_), paused_ns);
+  // The kernel may extend a timeout of epoll by 0.5%.
+  const uint64_t overdue_ns = time_between(due_ns + ((due_ns - paused_ns) / 128), began_ns_);
+  report_late_start(std::max(overdue_ns, pause_no_core_ns_.value_or(0)), !deadline_ns || *deadline_ns > paused_ns);
+}
+
+void StallMonitor::note_arrival(uint64_t arrived_ns) {
+  const uint64_t waited_ns = std::min(time_between(arrived_ns, began_ns_), pause_ns_);
+  if (last_stall_end_ns_ != began_ns_) return report_late_start(waited_ns, true);
+  // The stall has been reported already, but it began earlier than that report knew.
+  RecentStall& stall = recent_[(stalls_ - 1) % recent_.size()];
+  stall.lost_ns = std::max(stall.lost_ns, waited_ns);
+  stall.began_ns = began_ns_ - stall.lost_ns;
+}
+
+void StallMonitor::report_late_start(uint64_t duration_ns, bool while_waiting) {
+  if (duration_ns <= kStallNs) return;
+  LoopStall stall{.began_ns = began_ns_ - duration_ns,
+                  .duration_ns = duration_ns,
+                  .work = "Io::poll",
+                  .no_core_ns = pause_no_core_ns_,
+                  .while_waiting = while_waiting};
+  if (stall.no_core_ns) stall.asleep_ns = time_between(*stall.no_core_ns, duration_ns);
+  ++late_starts_;
+  publish(stall, while_waiting ? duration_ns : stall.no_core_ns.value_or(0));
+}
+
+void StallMonitor::publish(const LoopStall& stall, uint64_t lost_ns) {
+  last_stall_end_ns_ = stall.began_ns + stall.duration_ns;
+  recent_[stalls_++ % recent_.size()] = {stall.began_ns, last_stall_end_ns_, lost_ns};
   observer_->on_stall(stall);
+}
+
+uint64_t StallMonitor::lost_between(uint64_t from_ns, uint64_t to_ns) const {
+  uint64_t lost_ns = 0;
+  for (const RecentStall& stall : recent_) {
+    lost_ns +=
+        std::min(time_between(std::max(stall.began_ns, from_ns), std::min(stall.ended_ns, to_ns)), stall.lost_ns);
+  }
+  const uint64_t running_ns = time_between(std::max(began_ns_, from_ns), to_ns);
+  if (observer_ == nullptr || running_ns <= kStallNs || !sample_.run_queue_ns) return lost_ns;
+  const uint64_t no_core_ns = time_between(*sample_.run_queue_ns, observer_->thread_times().run_queue_ns.value_or(0));
+  return lost_ns + std::min(no_core_ns, running_ns);
+}
+
+uint64_t StallMonitor::stalled_between(uint64_t from_ns, uint64_t to_ns) const {
+  uint64_t stalled_ns = 0;
+  for (const RecentStall& stall : recent_) {
+    stalled_ns += time_between(std::max(stall.began_ns, from_ns), std::min(stall.ended_ns, to_ns));
+  }
+  return stalled_ns;
 }
 
 }  // namespace pelton

@@ -1,9 +1,12 @@
-// StallMonitor explains the long iterations of one event loop: which work ran, and how the thread spent the time.
+// StallMonitor finds and explains the stalls of one event loop. A stall is a long iteration, or a time between two
+// iterations in which the loop had work and did not run (docs/design/monitoring.md#loop-stalls).
 //
 // It does nothing without an observer, so simulations and clients do not depend on the machine. With one, it reads the
 // coarse clock when the kind of work changes, and the thread's times between some iterations.
 #pragma once
 
+#include <array>
+#include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <string_view>
@@ -27,6 +30,7 @@ struct LoopStall {
   // The rest of the duration is divided between these two, if the kernel reports the time in the run queue.
   std::optional<uint64_t> no_core_ns;
   std::optional<uint64_t> asleep_ns;
+  bool while_waiting = false;  // The loop had asked to be woken, and has woken late.
 };
 
 // The loop's thread calls these methods.
@@ -65,7 +69,28 @@ class StallMonitor {
   // Returns a new reading, or 0 without an observer.
   [[nodiscard]] uint64_t read_tick_ns() const { return observer_ != nullptr ? observer_->coarse_now_ns() : 0; }
 
+  // `deadline_ns` is that of the poll that has just ended.
+  void begin_iteration(uint64_t now_ns, std::optional<uint64_t> deadline_ns) {
+    pause_ns_ = observer_ != nullptr && ended_ns_ != 0 ? now_ns - ended_ns_ : 0;
+    began_ns_ = ended_ns_ = now_ns;
+    if (pause_ns_ > kStallNs) examine_pause(deadline_ns);
+  }
+  // Returns how long the loop has not run before this iteration. It is 0 without an observer.
+  [[nodiscard]] uint64_t pause_ns() const { return pause_ns_; }
+  // Call it with the arrival time of work that has ended that pause.
+  void note_arrival(uint64_t arrived_ns);
+  // Returns whether work that is found now may have waited for a stall.
+  [[nodiscard]] bool follows_stall() const { return began_ns_ < last_stall_end_ns_ + kStallNs && stalls_ > 0; }
+  // Returns the part of this time in which the loop could not attend to its work, including the running iteration. A
+  // sleep in a system call does not count, because it is a wait for something else.
+  [[nodiscard]] uint64_t lost_between(uint64_t from_ns, uint64_t to_ns) const;
+  // Returns the part of this time that lies in any stall.
+  [[nodiscard]] uint64_t stalled_between(uint64_t from_ns, uint64_t to_ns) const;
+  // Counts the stalls between iterations.
+  [[nodiscard]] uint64_t late_starts() const { return late_starts_; }
+
   void end_iteration(uint64_t began_ns, uint64_t ended_ns) {
+    ended_ns_ = ended_ns;
     add_busy_time(ended_ns - began_ns);
     if (ended_ns - began_ns > kStallNs) {
       report(began_ns, ended_ns);
@@ -82,6 +107,12 @@ class StallMonitor {
   }
 
  private:
+  struct RecentStall {
+    uint64_t began_ns = 0;
+    uint64_t ended_ns = 0;
+    uint64_t lost_ns = 0;
+  };
+
   void switch_to(uintptr_t kind) {
     const uint64_t tick_ns = read_tick_ns();
     if (kind_ != 0 && tick_ns - tick_ns_ > longest_ns_) {
@@ -93,6 +124,9 @@ class StallMonitor {
   }
   void sample(uint64_t now_ns);
   void report(uint64_t began_ns, uint64_t ended_ns);
+  void examine_pause(std::optional<uint64_t> deadline_ns);
+  void report_late_start(uint64_t duration_ns, bool while_waiting);
+  void publish(const LoopStall& stall, uint64_t lost_ns);
 
   StallObserver* observer_ = nullptr;
   uintptr_t kind_ = 0;  // It identifies the function that ran last in this iteration, and is 0 before the first.
@@ -103,6 +137,14 @@ class StallMonitor {
   ThreadTimes sample_;
   uint64_t sampled_ns_ = 0;
   uint64_t busy_ns_ = 0;  // The loop has been busy for this long since the sample.
+  uint64_t began_ns_ = 0;
+  uint64_t ended_ns_ = 0;
+  uint64_t pause_ns_ = 0;
+  std::optional<uint64_t> pause_no_core_ns_;
+  uint64_t last_stall_end_ns_ = 0;
+  uint64_t late_starts_ = 0;
+  size_t stalls_ = 0;
+  std::array<RecentStall, 16> recent_{};
 };
 
 }  // namespace pelton

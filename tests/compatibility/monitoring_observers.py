@@ -61,7 +61,7 @@ def _json_route(broker, route, required):
     # Which warnings exist depends on the machine, and "incomplete" exists only while a coordinator is loading.
     fields = [name for name in json_fields(body) if not name.startswith(("warnings.", "incomplete"))]
     # Whether a request was slow, or a loop has stalled, depends on the machine too.
-    lists_delays = route in ("slow_requests", "loop_stalls")
+    lists_delays = route in ("slow_requests", "loop_stalls", "delays")
     fields = [name for name in fields if not (lists_delays and name.startswith("items."))]
     yield f"http /api/{route} fields", fields
     candidates = {"limit": 1, "filter": "o", "internal": "false", "defaults": "false", "sort": "requests"}

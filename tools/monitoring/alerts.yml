@@ -56,6 +56,21 @@ groups:
         annotations:
           summary: "{{ $labels.directory }} on {{ $labels.instance }} will be full within 4 hours at the current rate."
 
+      - alert: PeltonSlowRequests
+        # A throttled client is slow on purpose, and a client that does not read delays only itself.
+        expr: increase(pelton_slow_requests_total{waited_for!~"quota|client"}[5m]) > 5
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Requests on {{ $labels.instance }} keep waiting for {{ $labels.waited_for }}. Its log lists them."
+
+      - alert: PeltonEventLoopStalls
+        expr: max without (shard) (rate(pelton_loop_stalls_total[5m])) > 0.2
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "A shard of {{ $labels.instance }} stalls every few seconds. Its log names the cause."
+
       - alert: PeltonConsumerGroupStalled
         # min_over_time() keeps a quiet partition from matching when its first record in a long time arrives.
         expr: |

@@ -9,6 +9,20 @@ tests:
       - {expr: &firing 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 1m, exp_samples: []}
       - {expr: *firing, eval_time: 4m, exp_samples: [{labels: '{alertname="PeltonDown"}', value: 1}]}
 
+  - name: A burst of delays is tolerated, and so is a quota.
+    interval: 1m
+    input_series:
+      - {series: 'pelton_slow_requests_total{instance="a",waited_for="disk"}', values: &delays 0 500x20 500+30x20}
+      - {series: 'pelton_slow_requests_total{instance="a",waited_for="quota"}', values: 0+30x42}
+      - {series: 'pelton_loop_stalls_total{instance="a",shard="0"}', values: *delays}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 12m, exp_samples: []}
+      - expr: *firing
+        eval_time: 40m
+        exp_samples:
+          - {labels: '{alertname="PeltonEventLoopStalls"}', value: 1}
+          - {labels: '{alertname="PeltonSlowRequests"}', value: 1}
+
   - name: Offline partitions are summed over the shards.
     interval: 1m
     input_series:

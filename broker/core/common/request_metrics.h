@@ -44,6 +44,7 @@ struct RequestTimes {
 
   // These durations explain a slow request.
   uint64_t unread_ns = 0;         // Before `received`, a shortage of memory kept the connection from being read.
+  uint64_t stalled_ns = 0;        // Before `received`, it lay in its socket during a stall of the shard.
   uint64_t behind_others_ns = 0;  // The response waited for earlier ones that were late.
   uint64_t excused_ns = 0;        // It waited behind an intended wait, or its connection was closed.
   uint64_t send_file_ns = 0;      // The sender waited for reads of files.

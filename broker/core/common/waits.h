@@ -1,20 +1,25 @@
 // Waits records what a request, or a part of it, spends its time on, so that a slow request can be explained.
 //
 // The holder of the request announces each new wait, which ends the previous one. Only the longest wait and the sum of
-// the intended ones are kept. The times come from Loop::recent_ns(), so recording reads no clock.
+// the intended ones are kept. The times come from Loop::recent_ns(), so recording reads no clock. The
+// time that the shard has lost meanwhile counts as a wait for that shard, whatever was announced.
 #pragma once
 
 #include <algorithm>
+#include <array>
+#include <cstddef>
 #include <cstdint>
+#include <string_view>
+#include <utility>
 
 #include "reactor/base/duration.h"
 #include "reactor/base/uuid.h"
+#include "reactor/core/stall_monitor.h"
 
 namespace pelton::broker {
 
 enum class WaitCause : uint8_t {
   kOther,
-  kIntended,  // The client or the protocol asks for the wait, as in a long poll or a rebalance.
   kShard,
   kDisk,
   kFollower,
@@ -26,7 +31,26 @@ enum class WaitCause : uint8_t {
   kController,
   kEarlierRequest,
   kClient,
+  kIntended,  // The client or the protocol asks for the wait, as in a long poll or a rebalance.
 };
+
+// The values of `waited_for`, in the order of WaitCause. An intended wait is never reported, and the last name is for
+// a shard other than that of the connection.
+inline constexpr std::array<std::string_view, 13> kWaitNames = {
+    "other",  "event_loop",  "disk",       "follower",        "quota",  "memory", "object_store",
+    "worker", "coordinator", "controller", "earlier_request", "client", "shard"};
+
+constexpr size_t wait_name_index(WaitCause cause, bool on_other_shard) {
+  if (cause == WaitCause::kIntended) return std::to_underlying(WaitCause::kOther);
+  return cause == WaitCause::kShard && on_other_shard ? kWaitNames.size() - 1 : std::to_underlying(cause);
+}
+
+// StallReporter sets this on a shard's own thread.
+struct WatchedShard {
+  const StallMonitor* monitor = nullptr;
+  int32_t id = -1;
+};
+inline constinit thread_local WatchedShard watched_shard;
 
 struct PartitionRef {
   Uuid topic_id;
@@ -54,9 +78,18 @@ class Waits {
     if (wait.cause == WaitCause::kIntended) {
       intended_ns_ += now_ns - since_ns_;
     } else {
-      offer(wait, now_ns - since_ns_);
+      offer_during(wait, now_ns - since_ns_, since_ns_, now_ns);
     }
     since_ns_ = now_ns;
+  }
+  // Adds a wait that lies within these times on this shard, without the time that the shard has lost.
+  void offer_during(const Wait& wait, uint64_t duration_ns, uint64_t from_ns, uint64_t to_ns) {
+    if (duration_ns > StallMonitor::kStallNs && wait.cause != WaitCause::kShard && watched_shard.monitor != nullptr) {
+      const uint64_t lost_ns = std::min(watched_shard.monitor->lost_between(from_ns, to_ns), duration_ns);
+      offer({WaitCause::kShard, watched_shard.id, wait.partition}, lost_ns);
+      duration_ns -= lost_ns;
+    }
+    offer(wait, duration_ns);
   }
   // Adds a part that has run in parallel and has ended. The caller decides how much of its time was intended.
   void join(const Waits& part) {

@@ -18,37 +18,6 @@ namespace {
 
 constinit EventKind slow_request_event{"slow_request", "A request was slow"};
 
-std::string_view name_of_wait(WaitCause cause, bool on_other_shard) {
-  switch (cause) {
-    case WaitCause::kShard:
-      return on_other_shard ? "shard" : "event_loop";
-    case WaitCause::kDisk:
-      return "disk";
-    case WaitCause::kFollower:
-      return "follower";
-    case WaitCause::kQuota:
-      return "quota";
-    case WaitCause::kMemory:
-      return "memory";
-    case WaitCause::kObjectStore:
-      return "object_store";
-    case WaitCause::kWorker:
-      return "worker";
-    case WaitCause::kCoordinator:
-      return "coordinator";
-    case WaitCause::kController:
-      return "controller";
-    case WaitCause::kEarlierRequest:
-      return "earlier_request";
-    case WaitCause::kClient:
-      return "client";
-    case WaitCause::kOther:
-    case WaitCause::kIntended:
-      break;
-  }
-  return "other";
-}
-
 // Compares the handler's longest wait with the waits before the handler and after its response.
 Waits all_waits(const Loop& loop, const Request& request, const std::array<uint64_t, kStages>& stages,
                 uint64_t sent_ns) {
@@ -57,7 +26,7 @@ Waits all_waits(const Loop& loop, const Request& request, const std::array<uint6
   Waits all;
   all.offer({WaitCause::kMemory}, times.unread_ns);
   all.offer({WaitCause::kQuota}, ns_of_ms(request.throttle_ms()));
-  all.offer({WaitCause::kShard}, stage(Stage::kQueue) + stage(Stage::kLocal));
+  all.offer({WaitCause::kShard}, times.stalled_ns + stage(Stage::kQueue) + stage(Stage::kLocal));
   all.offer(request.waits().longest(), std::min(request.waits().longest_ns(), stage(Stage::kRemote)));
   all.offer({WaitCause::kEarlierRequest}, times.behind_others_ns);
   all.offer({WaitCause::kShard}, time_between(times.behind_others_ns + times.excused_ns, stage(Stage::kResponseQueue)));
@@ -65,10 +34,13 @@ Waits all_waits(const Loop& loop, const Request& request, const std::array<uint6
   // Apart from files, buffers and a long iteration of this shard, only a full socket delays the sender.
   const uint64_t send_ns = stage(Stage::kResponseSend);
   const uint64_t iteration_ns = std::max(loop.counters().last_turn_ns, time_between(loop.now_ns(), sent_ns));
-  all.offer({WaitCause::kDisk}, std::min(times.send_file_ns, send_ns));
-  all.offer({WaitCause::kMemory}, std::min(times.send_buffer_ns, send_ns));
-  all.offer({WaitCause::kShard}, std::min(iteration_ns, send_ns));
-  all.offer({WaitCause::kClient}, time_between(times.send_file_ns + times.send_buffer_ns + iteration_ns, send_ns));
+  const auto offer_in_send = [&](WaitCause cause, uint64_t duration_ns) {
+    all.offer_during({cause}, std::min(duration_ns, send_ns), times.queued, sent_ns);
+  };
+  offer_in_send(WaitCause::kDisk, times.send_file_ns);
+  offer_in_send(WaitCause::kMemory, times.send_buffer_ns);
+  offer_in_send(WaitCause::kShard, iteration_ns);
+  offer_in_send(WaitCause::kClient, time_between(times.send_file_ns + times.send_buffer_ns + iteration_ns, send_ns));
   return all;
 }
 
@@ -84,7 +56,7 @@ SlowRequest describe_slow_request(BrokerShard& home, const Request& request, uin
                                           : first_topic_name(request.api_key(), request.version(), request.body());
   const ConnectionInfo& connection = request.connection();
   return {.api = proto::find_api(static_cast<int16_t>(request.api_key()))->name,
-          .waited_for = name_of_wait(wait.cause, on_other_shard),
+          .waited_for = kWaitNames[wait_name_index(wait.cause, on_other_shard)],
           .api_version = request.version(),
           .client_id = decltype(SlowRequest::client_id)(request.client_id()),
           .principal = decltype(SlowRequest::principal)(connection.principal),
@@ -97,7 +69,7 @@ SlowRequest describe_slow_request(BrokerShard& home, const Request& request, uin
           .waited_ns = waits.longest_ns(),
           .counted_ns = counted_time_ns(request, sent_ns),
           .intended_ns = request.waits().intended_ns(),
-          .unread_ns = request.times().unread_ns,
+          .unread_ns = request.times().unread_ns + request.times().stalled_ns,
           .throttle_ms = request.throttle_ms(),
           .stage_ns = stages};
 }
@@ -127,6 +99,7 @@ void log_slow_request(const Request& request, const SlowRequest& slow) {
 
 void report_slow_request(BrokerShard& home, const Request& request, uint64_t sent_ns) {
   const SlowRequest slow = describe_slow_request(home, request, sent_ns);
+  ++home.counters.slow_requests[std::ranges::find(kWaitNames, slow.waited_for) - kWaitNames.begin()];
   home.delays->requests.add(slow, sent_ns, home.shard.loop().wall_ms());
   if (slow_request_event.admit()) log_slow_request(request, slow);
 }

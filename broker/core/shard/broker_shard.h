@@ -4,6 +4,7 @@
 // directory, start time) are const or say themselves which calls are allowed.
 #pragma once
 
+#include <array>
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
@@ -14,6 +15,7 @@
 #include "broker/core/common/notices.h"
 #include "broker/core/common/request_metrics.h"
 #include "broker/core/common/tls_facts.h"
+#include "broker/core/common/waits.h"
 #include "broker/core/config/broker_config.h"
 #include "broker/core/metadata/kept_metadata.h"
 #include "broker/core/metadata/snapshot.h"
@@ -56,6 +58,7 @@ struct ShardCounters {
   uint64_t denials = 0;               // Authorizations that failed, apart from those that filter a list.
   uint64_t throttled_requests = 0;
   uint64_t throttle_ms = 0;           // The sum of their throttle times.
+  std::array<uint64_t, kWaitNames.size()> slow_requests{};
   TlsCounters tls;
   CloseCounts connections_closed{};           // those that never became one too
 };

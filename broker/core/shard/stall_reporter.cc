@@ -3,18 +3,13 @@
 #include <algorithm>
 #include <vector>
 
+#include "broker/core/common/waits.h"
 #include "reactor/base/event_log.h"
 
 namespace pelton::broker {
 namespace {
 
 constinit EventKind loop_stall_event{"loop_stall", "The event loop stalled"};
-
-std::string_view cause_of_stall(const LoopStall& stall) {
-  if (!stall.no_core_ns || !stall.asleep_ns) return stall.cpu_ns >= stall.duration_ns / 2 ? "computing" : "off_cpu";
-  if (stall.cpu_ns >= std::max(*stall.no_core_ns, *stall.asleep_ns)) return "computing";
-  return *stall.no_core_ns >= *stall.asleep_ns ? "no_core" : "asleep_in_kernel";
-}
 
 void log_stall(ShardId shard, const StalledIteration& iteration) {
   const LoopStall& stall = iteration.stall;
@@ -32,6 +27,24 @@ void log_stall(ShardId shard, const StalledIteration& iteration) {
 }
 
 }  // namespace
+
+std::string_view cause_of_stall(const LoopStall& stall) {
+  if (!stall.no_core_ns || !stall.asleep_ns) return stall.cpu_ns >= stall.duration_ns / 2 ? "computing" : "off_cpu";
+  if (stall.cpu_ns >= std::max(*stall.no_core_ns, *stall.asleep_ns)) return "computing";
+  if (*stall.no_core_ns >= *stall.asleep_ns) return "no_core";
+  return stall.while_waiting ? "paused" : "asleep_in_kernel";
+}
+
+StallReporter::~StallReporter() {
+  shard_.loop().monitor().set_observer(nullptr);
+  if (watched_shard.monitor == &shard_.loop().monitor()) watched_shard = {};
+}
+
+// The monitor calls this on the shard's thread, from its first iteration on.
+ThreadTimes StallReporter::thread_times() {
+  watched_shard = {&shard_.loop().monitor(), shard_.id()};
+  return clocks_.read();
+}
 
 void StallReporter::note_long_handler(proto::ApiKey api, std::string_view client_id, uint64_t took_ns) {
   const uint64_t iteration_ns = shard_.loop().now_ns();

@@ -12,6 +12,9 @@
 
 namespace pelton::broker {
 
+// Returns the value of the field `cause`.
+std::string_view cause_of_stall(const LoopStall& stall);
+
 class StallReporter final : public StallObserver {
  public:
   // A handler that takes less cannot account for most of a stall.
@@ -20,14 +23,14 @@ class StallReporter final : public StallObserver {
   StallReporter(Shard& shard, DelayHistory& history) : shard_(shard), history_(history) {}
   StallReporter(const StallReporter&) = delete;
   StallReporter& operator=(const StallReporter&) = delete;
-  ~StallReporter() { shard_.loop().monitor().set_observer(nullptr); }
+  ~StallReporter();
 
   // Call it only for a shard with a thread of its own and the machine's clock, before that thread starts.
   void start() { shard_.loop().monitor().set_observer(this); }
   void note_long_handler(proto::ApiKey api, std::string_view client_id, uint64_t took_ns);
 
   uint64_t coarse_now_ns() override { return coarse_monotonic_ns(); }
-  ThreadTimes thread_times() override { return clocks_.read(); }
+  ThreadTimes thread_times() override;
   void on_stall(const LoopStall& stall) override;
 
  private:

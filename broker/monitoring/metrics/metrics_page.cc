@@ -204,8 +204,14 @@ void write_network(MetricText& out, Shards shards) {
 void write_shards(MetricText& out, Shards shards) {
   out.counter("pelton_loop_turns_total", "Event loop iterations of the shard.");
   per_shard(out, shards, [](const ShardSample& s) { return s.turns; });
-  out.counter("pelton_loop_stalls_total", "Event loop iterations that took longer than 10 ms.");
+  out.counter("pelton_loop_stalls_total", "Event loop iterations that took longer than 10 ms, or began that late.");
   per_shard(out, shards, [](const ShardSample& s) { return s.stalled_turns; });
+  out.counter("pelton_slow_requests_total", "Requests that exceeded pelton.slow.request.ms, by their longest wait.");
+  for (size_t wait = 0; wait < kWaitNames.size(); ++wait) {
+    uint64_t count = 0;
+    for (const ShardSample* shard : shards) count += shard->counters.slow_requests[wait];
+    out.sample({{"waited_for", kWaitNames[wait]}}, count);
+  }
   out.gauge("pelton_loop_longest_turn_seconds", "Duration of the longest event loop iteration since startup.");
   per_shard(out, shards, [](const ShardSample& s) { return static_cast<double>(s.longest_turn_ns) / 1e9; });
   out.counter("pelton_loop_busy_poll_seconds_total", "Time that the shard spent polling for work instead of sleeping.");

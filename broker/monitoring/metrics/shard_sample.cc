@@ -41,7 +41,7 @@ void ShardSampler::begin(BrokerShard& here) {
   sample_.storage = storage::counters(here.storage);
   sample_.messages_sent = here.shard.messages_sent();
   sample_.turns = loop.turns;
-  sample_.stalled_turns = loop.stalled_turns;
+  sample_.stalled_turns = loop.stalled_turns + here.shard.loop().monitor().late_starts();
   sample_.longest_turn_ns = loop.longest_turn_ns;
   sample_.busy_poll_ns = loop.busy_poll_ns;
   sample_.open_connections = here.services->connections.open_connections();

@@ -20,15 +20,31 @@ const char* send_path_of(const ConnectionInfo& info) {
   return info.tls->path == TlsPath::kKernel ? "kernel_tls" : "user_space_tls";
 }
 
-using TrafficCounter = uint64_t ClientTraffic::*;
+struct TrafficField {
+  uint64_t of(const ClientDetails& details, uint64_t now_ns) const {
+    return is_rate ? details.rate(counter, now_ns) : details.traffic().*counter;
+  }
+
+  const char* name;
+  uint64_t ClientTraffic::* counter;
+  bool is_rate;
+};
+
+constexpr TrafficField kTrafficFields[] = {{"requests", &ClientTraffic::requests, false},
+                                           {"bytes_in", &ClientTraffic::bytes_in, false},
+                                           {"bytes_out", &ClientTraffic::bytes_out, false},
+                                           {"requests_per_second", &ClientTraffic::requests, true},
+                                           {"bytes_in_per_second", &ClientTraffic::bytes_in, true},
+                                           {"bytes_out_per_second", &ClientTraffic::bytes_out, true}};
 
 // Returns null for the order of the ids.
-TrafficCounter read_connection_order(Parameters& parameters) {
+const TrafficField* read_connection_order(Parameters& parameters) {
   const std::string sort = parameters.text("sort").value_or("id");
-  if (sort == "requests") return &ClientTraffic::requests;
-  if (sort == "bytes_in") return &ClientTraffic::bytes_in;
-  if (sort == "bytes_out") return &ClientTraffic::bytes_out;
-  if (sort != "id") parameters.reject("sort must be id, requests, bytes_in or bytes_out");
+  for (const TrafficField& field : kTrafficFields) {
+    if (sort == field.name) return &field;
+  }
+  if (sort != "id")
+    parameters.reject("sort must be id, or requests, bytes_in or bytes_out with or without _per_second");
   return nullptr;
 }
 
@@ -69,14 +85,14 @@ class ConnectionsQuery final : public Query {
     const uint64_t now_ns = here.shard.loop().now_ns();
     for (auto each = connections.lower_bound(next_id_); each != connections.end(); ++each) {
       next_id_ = each->info().id;
-      const ConnectionRank rank{counter_ != nullptr ? each->details().traffic().*counter_ : 0, next_id_};
+      const ConnectionRank rank{counter_ != nullptr ? counter_->of(each->details(), now_ns) : 0, next_id_};
       const bool is_beyond_page = rows_.size() > limit_ && rows_.rbegin()->first < rank;
       if (is_beyond_page && counter_ == nullptr) break;
       if (step.must_yield(4)) return false;
       if (is_beyond_page || rank < first_) continue;
       step.add_cost(text_cost(each->info().principal.size()));
       if (each->closed() || !matches(*each)) continue;
-      Row row{each->info(), each->details(), here.shard.id()};
+      Row row{each->info(), each->details(), here.shard.id(), now_ns};
       row.age_ns = now_ns - std::min(now_ns, each->details().connected_ns());
       row.idle_ns = now_ns - std::min(now_ns, each->last_active_ns());
       rows_.emplace(rank, std::move(row));
@@ -106,9 +122,7 @@ class ConnectionsQuery final : public Query {
       item["tls_cipher"] = info.tls != nullptr ? Json(info.tls->cipher) : Json();
       item["age_ms"] = row.age_ns / 1'000'000;
       item["idle_ms"] = row.idle_ns / 1'000'000;
-      item["requests"] = row.details.traffic().requests;
-      item["bytes_in"] = row.details.traffic().bytes_in;
-      item["bytes_out"] = row.details.traffic().bytes_out;
+      for (const TrafficField& field : kTrafficFields) item[field.name] = field.of(row.details, row.now_ns);
     }
     return page_response(std::move(items), std::nullopt);
   }
@@ -118,6 +132,7 @@ class ConnectionsQuery final : public Query {
     ConnectionInfo info;
     ClientDetails details;
     ShardId shard = 0;
+    uint64_t now_ns = 0;
     uint64_t age_ns = 0;
     uint64_t idle_ns = 0;
   };
@@ -138,7 +153,7 @@ class ConnectionsQuery final : public Query {
 
   size_t limit_;
   Filter filter_;
-  TrafficCounter counter_;
+  const TrafficField* counter_;
   ConnectionRank first_;
   uint64_t next_id_;
   std::map<ConnectionRank, Row> rows_;

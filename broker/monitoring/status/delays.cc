@@ -1,4 +1,5 @@
-// The routes /api/slow_requests and /api/loop_stalls. Each merges the shards' histories, with the newest entry first.
+// The routes /api/slow_requests, /api/loop_stalls and /api/delays, which lists both. Each merges the shards' histories,
+// with the newest entry first.
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -8,7 +9,9 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <type_traits>
 #include <utility>
+#include <variant>
 
 #include "broker/core/shard/delay_history.h"
 #include "broker/monitoring/status/json.h"
@@ -51,59 +54,75 @@ void add_delay_fields(const StalledIteration& iteration, Json& item) {
   item["no_core_us"] = micros_or_null(iteration.stall.no_core_ns);
 }
 
-template <class Event>
 class DelaysQuery final : public Query {
  public:
-  using History = RecentEvents<Event> DelayHistory::*;
+  struct Kinds {
+    bool requests = false;
+    bool stalls = false;
+  };
 
-  DelaysQuery(Parameters& parameters, History history)
-      : history_(history), limit_(parameters.limit()), first_id_(parameters.numeric_cursor()) {}
+  DelaysQuery(Parameters& parameters, Kinds kinds)
+      : kinds_(kinds), limit_(parameters.limit()), first_id_(parameters.numeric_cursor()) {}
 
-  // `rows_` keeps one entry more than the page, which is the cursor of the next page. A history is short enough for one
-  // step.
+  // A history is short enough for one step.
   bool visit(BrokerShard& here, WorkStep& step) override {
-    const auto& entries = ((*here.delays).*history_).entries();
-    step.add_cost(entries.size());
-    for (const Entry& entry : entries) {
-      const uint64_t id = (entry.monotonic_us * kIdsPerMicrosecond) + here.shard.id();
-      if (first_id_ != 0 && id > first_id_) break;
-      rows_.emplace(id, entry);
-      if (rows_.size() > limit_ + 1) rows_.erase(std::prev(rows_.end()));
-    }
+    if (kinds_.requests) add_rows(here.delays->requests, here.shard.id(), step);
+    if (kinds_.stalls) add_rows(here.delays->stalls, here.shard.id(), step);
     return true;
   }
 
   [[nodiscard]] JsonResponse render() const override {
     Json::array_t items;
-    for (const auto& [id, entry] : rows_) {
+    for (const auto& [id, row] : rows_) {
       if (items.size() == limit_) return page_response(std::move(items), std::to_string(id));
       Json& item = items.emplace_back();
       item["id"] = std::to_string(id);
-      item["time_ms"] = entry.time_ms;
-      item["shard"] = id % kIdsPerMicrosecond;
-      add_delay_fields(entry.event, item);
+      item["event"] = std::holds_alternative<SlowRequest>(row.event) ? "slow_request" : "loop_stall";
+      item["time_ms"] = row.time_ms;
+      item["shard"] = id % kMaxShards;
+      std::visit([&](const auto& event) { add_delay_fields(event, item); }, row.event);
     }
     return page_response(std::move(items), std::nullopt);
   }
 
  private:
-  using Entry = typename RecentEvents<Event>::Entry;
-  static constexpr uint64_t kIdsPerMicrosecond = 1024;  // This is the limit of pelton.shards.
+  struct Row {
+    int64_t time_ms = 0;
+    std::variant<StalledIteration, SlowRequest> event;
+  };
+  static constexpr uint64_t kMaxShards = 1024;  // This is the limit of pelton.shards.
 
-  History history_;
+  // `rows_` keeps one entry more than the page, which is the cursor of the next page.
+  template <class Event>
+  void add_rows(const RecentEvents<Event>& history, ShardId shard, WorkStep& step) {
+    step.add_cost(history.entries().size());
+    for (const auto& entry : history.entries()) {
+      const uint64_t id =
+          (((entry.monotonic_us * 2) + (std::is_same_v<Event, SlowRequest> ? 1 : 0)) * kMaxShards) + shard;
+      if (first_id_ != 0 && id > first_id_) break;
+      rows_.emplace(id, Row{entry.time_ms, entry.event});
+      if (rows_.size() > limit_ + 1) rows_.erase(std::prev(rows_.end()));
+    }
+  }
+
+  Kinds kinds_;
   size_t limit_;
   uint64_t first_id_;
-  std::map<uint64_t, Entry, std::greater<>> rows_;
+  std::map<uint64_t, Row, std::greater<>> rows_;
 };
 
 }  // namespace
 
 std::unique_ptr<Query> slow_requests_query(Parameters& parameters, const Context& /*context*/) {
-  return std::make_unique<DelaysQuery<SlowRequest>>(parameters, &DelayHistory::requests);
+  return std::make_unique<DelaysQuery>(parameters, DelaysQuery::Kinds{.requests = true});
 }
 
 std::unique_ptr<Query> loop_stalls_query(Parameters& parameters, const Context& /*context*/) {
-  return std::make_unique<DelaysQuery<StalledIteration>>(parameters, &DelayHistory::stalls);
+  return std::make_unique<DelaysQuery>(parameters, DelaysQuery::Kinds{.stalls = true});
+}
+
+std::unique_ptr<Query> delays_query(Parameters& parameters, const Context& /*context*/) {
+  return std::make_unique<DelaysQuery>(parameters, DelaysQuery::Kinds{.requests = true, .stalls = true});
 }
 
 }  // namespace pelton::broker::status

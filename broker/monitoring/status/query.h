@@ -76,6 +76,7 @@ std::unique_ptr<Query> offsets_query(Parameters& parameters, const Context& cont
 std::unique_ptr<Query> connections_query(Parameters& parameters, const Context& context);
 std::unique_ptr<Query> slow_requests_query(Parameters& parameters, const Context& context);
 std::unique_ptr<Query> loop_stalls_query(Parameters& parameters, const Context& context);
+std::unique_ptr<Query> delays_query(Parameters& parameters, const Context& context);
 std::unique_ptr<Query> disks_query(Parameters& parameters, const Context& context);
 std::unique_ptr<Query> config_query(Parameters& parameters, const Context& context);
 // Fills `totals`, which belongs to the query until it has finished. Its response is empty.

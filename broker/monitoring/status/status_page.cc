@@ -32,7 +32,7 @@ struct Route {
   std::unique_ptr<Query> (*make)(Parameters& parameters, const Context& context);
   bool indexed;  // The route needs no parameter, so the text index lists it.
 };
-constexpr std::array<Route, 13> kRoutes{{
+constexpr std::array<Route, 14> kRoutes{{
     {"/api/overview", overview_query, true},
     {"/api/topics", topics_query, true},
     {"/api/partitions", partitions_query, false},
@@ -46,6 +46,7 @@ constexpr std::array<Route, 13> kRoutes{{
     {"/api/under_replicated", under_replicated_query, true},
     {"/api/slow_requests", slow_requests_query, true},
     {"/api/loop_stalls", loop_stalls_query, true},
+    {"/api/delays", delays_query, true},
 }};
 
 const Asset* find_asset(std::string_view name) {

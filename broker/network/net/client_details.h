@@ -4,6 +4,7 @@
 // migrates with the connection.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <string>
@@ -38,17 +39,40 @@ class ClientDetails {
   std::string_view software_name() const { return texts().substr(name_start_, version_start_ - name_start_); }
   std::string_view software_version() const { return texts().substr(version_start_); }
   uint64_t connected_ns() const { return connected_ns_; }
-  ClientTraffic& traffic() { return traffic_; }
+  ClientTraffic& traffic(uint64_t now_ns) {
+    if (now_ns >= newer_.time_ns + kRateWindowNs) {
+      const bool was_idle = now_ns >= newer_.time_ns + (2 * kRateWindowNs);
+      older_ = was_idle ? Mark{now_ns - kRateWindowNs, traffic_} : newer_;
+      newer_ = {now_ns, traffic_};
+    }
+    return traffic_;
+  }
   const ClientTraffic& traffic() const { return traffic_; }
+  // Returns the counter's growth per second in the last 5 to 15 s, rounded up.
+  uint64_t rate(uint64_t ClientTraffic::* counter, uint64_t now_ns) const {
+    if (now_ns >= newer_.time_ns + (2 * kRateWindowNs)) return 0;
+    const Mark& from = now_ns >= newer_.time_ns + kRateWindowNs ? newer_ : older_;
+    const uint64_t elapsed_ms = (std::max(now_ns, from.time_ns + kRateWindowNs) - from.time_ns) / 1'000'000;
+    return (((traffic_.*counter - from.traffic.*counter) * 1000) + elapsed_ms - 1) / elapsed_ms;
+  }
 
  private:
   static_assert(2 * kMaxTextBytes <= UINT8_MAX);
+
+  static constexpr uint64_t kRateWindowNs = 5'000'000'000;
+
+  struct Mark {
+    uint64_t time_ns = 0;
+    ClientTraffic traffic{};
+  };
 
   std::string_view texts() const { return texts_; }
 
   std::string texts_;  // The three texts share one allocation.
   uint64_t connected_ns_;
   ClientTraffic traffic_;
+  Mark older_{connected_ns_};
+  Mark newer_{connected_ns_};
   uint8_t name_start_ = 0;
   uint8_t version_start_ = 0;
 };

@@ -9,6 +9,7 @@
 #include "broker/core/shard/stall_reporter.h"
 #include "broker/network/net/connection_set.h"
 #include "broker/network/net/socket_growth.h"
+#include "broker/network/net/socket_wait.h"
 #include "proto/messages/frame.h"
 #include "reactor/linux/posix_sockets.h"
 
@@ -120,8 +121,9 @@ void Connection::count_frame(size_t frame_bytes) {
   report_buffer_progress();
   buffer_wait_.reset();
   here_.counters.bytes_in += proto::kFrameSizeBytes + frame_bytes;
-  ++details_.traffic().requests;
-  details_.traffic().bytes_in += proto::kFrameSizeBytes + frame_bytes;
+  ClientTraffic& traffic = details_.traffic(here_.shard.loop().now_ns());
+  ++traffic.requests;
+  traffic.bytes_in += proto::kFrameSizeBytes + frame_bytes;
 }
 
 // Ends the connection and returns null if the listener does not serve the request.
@@ -143,9 +145,18 @@ Request& Connection::begin_request(const FrameHold& hold, MutableBytes frame, co
   responses_.add(request);
   update_reading();
   if (rare_) request.times().unread_ns = std::exchange(rare_->unread_ns, 0);
-  request.times().received = here_.shard.loop().now_ns();
+  Loop& loop = here_.shard.loop();
+  if (loop.monitor().follows_stall()) request.times().stalled_ns = stalled_in_socket_ns(loop, socket_);
+  request.times().received = loop.now_ns();
   request.times().begun = here_.shard.io().now_ns();
   return request;
+}
+
+// A shorter sleep cannot have made a request slow.
+void Connection::on_receive() {
+  Loop& loop = here_.shard.loop();
+  const uint64_t pause_ns = loop.monitor().pause_ns();
+  if (pause_ns > StallMonitor::kStallNs && pause_ns > here_.slow_request_ns()) note_late_receive(loop, socket_);
 }
 
 void Connection::before_frames() {
@@ -292,7 +303,7 @@ void Connection::on_sent(Request& request, SendEnd end) {
   if (!reader_.mid_frame() || reader_.paused()) progress_.reset();
   const size_t response_bytes = request.reply().total_bytes();
   affinity_.meter().count_response(response_bytes);
-  details_.traffic().bytes_out += response_bytes;
+  details_.traffic(here_.shard.loop().now_ns()).bytes_out += response_bytes;
   responses_.on_sent(request, end);
   if (responses_.has_postponed()) here_.shard.loop().at_turn_end(flush_);
   if (closed()) return end_if_done();

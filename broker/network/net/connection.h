@@ -128,6 +128,7 @@ class Connection final : public FrameSink,
   Request& take_up_again(InFlight& place, MutableBytes frame, const proto::RequestHead& head);
 
   // --- FrameSink ---
+  void on_receive() override;
   void before_frames() override;
   void on_frame(const FrameHold& hold, MutableBytes frame) override;
   void on_part_of_frame() override;

@@ -193,6 +193,7 @@ void FrameReader::on_received(int32_t result) {
   if (leased) block_ = pool_.adopt(recv_.lease);
   filled_ += static_cast<size_t>(result);
   if (stopped_) return drop_last();
+  sink_.on_receive();
   parse();
   if (paused_ || stopped_) return;
   receive();

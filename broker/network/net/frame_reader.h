@@ -36,6 +36,8 @@ enum class FrameKind : uint8_t {
 class FrameSink {
  public:
   virtual ~FrameSink() = default;
+  // A receive has completed with bytes.
+  virtual void on_receive() {}
   // Bytes are there that may be frames. The sink may pause the reader: they wait.
   virtual void before_frames() = 0;
   // One frame without its size field. `hold` keeps the bytes; empty = they are valid during the call

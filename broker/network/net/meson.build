@@ -23,5 +23,6 @@ sources = files(
   'shard_affinity.cc',
   'shedding.cc',
   'socket_growth.cc',
+  'socket_wait.cc',
   'tls_connections.cc',
 )

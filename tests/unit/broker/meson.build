@@ -135,6 +135,7 @@ unit_programs += {
     'replica/recovery_rules_test.cc',
     'replica/refill_rules_test.cc',
     'replica/replica_condition_test.cc',
+    'shard/delays_test.cc',
     'shard/shard_calls_test.cc',
     'tiering/chunk_layout_test.cc',
     'tiering/reader_shares_test.cc',

@@ -239,13 +239,13 @@ function connectionsTable() {
   const software = (item) => item.software_name && visible(`${item.software_name} ${item.software_version ?? ""}`);
   const age = (item) => withDetail(format.duration(item.age_ms), `idle ${format.duration(item.idle_ms)}`);
   const counter = (title, field, showTotal, showRate) => ({
-    ...column(title, (item, rateOf) => withDetail(showTotal(item[field]), showRate(rateOf(field))), "number"),
-    sort: field,
+    ...column(title, (item) => withDetail(showRate(item[`${field}_per_second`]), showTotal(item[field])), "number"),
+    sort: `${field}_per_second`,
   });
   return new Table({
     title: "Connections",
     route: "connections",
-    parameters: { sort: "requests" },
+    parameters: { sort: "requests_per_second" },
     filter: "Filter by client, principal or address",
     empty: "No client is connected.",
     columns: [
@@ -271,37 +271,42 @@ function durations(item, names) {
   return shown.map((name) => `${words(name)} ${micros(item[`${name}_us`])}`).join(", ");
 }
 
-function slowRequestsTable() {
+function slowRequestCells(item) {
   const stages = ["unread", "queue", "local", "remote", "response_queue", "response_send", "intended"];
-  const client = (item) => withDetail(withDetail(text(item.client_id), item.client_address), text(item.principal));
-  const partition = (item) => item.topic && visible(item.topic + (item.partition === null ? "" : `-${item.partition}`));
-  const cause = (item) => `${words(item.waited_for)} ${item.follower ?? item.other_shard ?? ""}`.trim();
-  return new Table({
-    title: "Slow requests",
-    route: "slow_requests",
-    empty: "No request has taken longer than pelton.slow.request.ms.",
-    columns: [
-      column("Request", (item) => withDetail(item.api, partition(item)), "name"),
-      column("Time", timeAndShard),
-      column("Client", client, "wraps"),
-      number("Counted", "counted_us", micros),
-      column("Waited for", (item) => withDetail(cause(item), micros(item.waited_us))),
-      column("Stages", (item) => durations(item, stages), "wide"),
-    ],
-  });
+  const partition = item.topic && visible(item.topic + (item.partition === null ? "" : `-${item.partition}`));
+  const cause = `${words(item.waited_for)} ${item.follower ?? item.other_shard ?? ""}`.trim();
+  return {
+    delay: withDetail(`Slow ${item.api}`, partition),
+    client: withDetail(withDetail(text(item.client_id), item.client_address), text(item.principal)),
+    duration: micros(item.counted_us),
+    cause: withDetail(cause, micros(item.waited_us)),
+    parts: durations(item, stages),
+  };
 }
 
-function loopStallsTable() {
-  const request = (item) => item.api && visible(`${item.api} from ${item.client_id ?? "a client without an id"}`);
+function stallCells(item) {
+  return {
+    delay: withDetail("Event loop stall", item.work),
+    client: withDetail(text(item.client_id), item.api),
+    duration: micros(item.duration_us),
+    cause: words(item.cause),
+    parts: durations(item, ["cpu", "asleep", "no_core"]),
+  };
+}
+
+function delaysTable() {
+  const cell = (name) => (item) => (item.event === "loop_stall" ? stallCells : slowRequestCells)(item)[name];
   return new Table({
-    title: "Event loop stalls",
-    route: "loop_stalls",
-    empty: "No iteration of an event loop has taken longer than 10 ms.",
+    title: "Slow requests and stalls",
+    route: "delays",
+    empty: "No request has taken longer than pelton.slow.request.ms, and no event loop has stalled.",
     columns: [
-      column("Work", (item) => withDetail(item.work, request(item)), "name"),
+      column("Delay", cell("delay"), "name"),
       column("Time", timeAndShard),
-      number("Duration", "duration_us", micros),
-      column("Cause", (item) => withDetail(words(item.cause), durations(item, ["cpu", "asleep", "no_core"])), "wide"),
+      column("Client", cell("client"), "wraps"),
+      column("Duration", cell("duration"), "number"),
+      column("Cause", cell("cause")),
+      column("Parts", cell("parts"), "wide"),
     ],
   });
 }
@@ -364,7 +369,7 @@ export const views = new Map(
     groups: (parameters, inCluster) =>
       parameters.has("key") ? groupParts(parameters.get("key"), parameters.get("type")) : [groupsTable(inCluster)],
     connections: () => [connectionsTable()],
-    delays: () => [slowRequestsTable(), loopStallsTable()],
+    delays: () => [delaysTable()],
     disks: () => [disksTable()],
     config: () => [configTable()],
   }),

@@ -2,7 +2,9 @@
 
 import contextlib
 import json
+import os
 import pathlib
+import signal
 import time
 
 from tests.e2e.case import await_equal, await_that, case, expect, expect_equal
@@ -47,13 +49,13 @@ def _await_logged(broker, route, item):
     await_that(logged, f"the log has no event with {wanted}")
 
 
-def _produce_request(topic_id, acks=-1):
-    topic = {"TopicId": topic_id, "PartitionData": [{"Index": 0, "Records": _RECORDS}]}
+def _produce_request(topic_id, acks=-1, partition=0, records=_RECORDS):
+    topic = {"TopicId": topic_id, "PartitionData": [{"Index": partition, "Records": records}]}
     return "Produce", 13, {"Acks": acks, "TimeoutMs": 60_000, "TopicData": [topic]}
 
 
-def _fetch_request(topic_id, max_wait_ms):
-    topic = {"TopicId": topic_id, "Partitions": [{"Partition": 0, "FetchOffset": 0, "PartitionMaxBytes": 1 << 20}]}
+def _fetch_request(topic_id, max_wait_ms, max_bytes=1 << 20):
+    topic = {"TopicId": topic_id, "Partitions": [{"Partition": 0, "FetchOffset": 0, "PartitionMaxBytes": max_bytes}]}
     return "Fetch", 17, {"MaxWaitMs": max_wait_ms, "MinBytes": 1, "SessionEpoch": -1, "Topics": [topic]}
 
 
@@ -93,6 +95,88 @@ def held_disk(context):
             item = _provoke(broker, held("held-write", _produce_request(topic_id, 1)), "loop_stalls", cause=cause)
             expect("::" in item["work"] and item["duration_us"] >= 10_000, item)
             _await_logged(broker, "loop_stalls", item)
+
+
+@contextlib.contextmanager
+def _paused(broker):
+    os.kill(broker.pid, signal.SIGSTOP)
+    try:
+        time.sleep(0.05)
+        yield
+        time.sleep(2 * _HOLD_SECONDS)
+    finally:
+        os.kill(broker.pid, signal.SIGCONT)
+
+
+@case(brokers=_PELTON)
+def paused_process(context):
+    """A pause counts for the requests in the sockets, and is taken out of the wait for a disk."""
+    with mounted_disk(context) as disk, contextlib.closing(context.own_unstarted()) as broker:
+        settings = context.overrides | metrics.listener() | _SETTINGS | {"pelton.shards": 2}
+        broker.start(settings, data_dir=disk.path / "data")
+        with Connection(broker.port) as connection:
+            topic_id = connection.create_topic("t", 2)
+            for partition in (0, 1):
+                connection.call(*_produce_request(topic_id, partition=partition))
+
+            def unread():
+                with _paused(broker):
+                    connection.send("ListGroups", 0, {})
+                connection.receive()
+
+            item = _provoke(broker, unread, api="ListGroups", waited_for="event_loop")
+            expect(item["counted_us"] >= item["unread_us"] >= 300_000, item)
+            cause = "paused" if pathlib.Path("/proc/self/schedstat").exists() else "off_cpu"
+            _await_logged(broker, "loop_stalls", _provoke(broker, unread, "loop_stalls", cause=cause, work="Io::poll"))
+
+            def synced():
+                for partition in (0, 1):
+                    disk.order("held-sync", "held-write")
+                    connection.send(*_produce_request(topic_id, partition=partition))
+                    connection.send("ApiVersions", 0, {})
+                    time.sleep(0.02)
+                    with _paused(broker):
+                        disk.order()
+                    connection.receive()
+                    connection.receive()
+
+            for waited_for in ("event_loop", "shard"):
+                _provoke(broker, synced, api="Produce", waited_for=waited_for)
+            _provoke(broker, synced, api="ApiVersions", waited_for="earlier_request")
+        expect(metrics.value(broker, "pelton_slow_requests_total", waited_for="event_loop") >= 2, "the counter")
+        both = status.items(broker, "delays", 3)
+        expect_equal({item["event"] for item in both}, set(_EVENTS.values()), "the events of the common list")
+        ids = [int(item["id"]) for item in both]
+        expect_equal(ids, sorted(set(ids), reverse=True), "the order of that list")
+
+
+@case(brokers=_PELTON)
+def other_waits(context):
+    """With a threshold of 0, every request is listed with its longest wait."""
+    settings = {"pelton.slow.request.ms": 0, "pelton.shards": 2, "offsets.topic.num.partitions": 2}
+    broker = context.measured(_SETTINGS | settings | {"socket.send.buffer.bytes": 65536})
+    with Connection(broker.port) as connection:
+        topic_id = connection.create_topic("t")
+        large = kafka_codec.batch([(None, os.urandom(450_000).hex().encode())], codec="gzip")
+        request = _produce_request(topic_id, 1, records=large)
+        _provoke(broker, lambda: connection.call(*request), api="Produce", waited_for="worker")
+        for _ in range(40):
+            connection.call(*request)
+
+        def read_late():
+            connection.send(*_fetch_request(topic_id, 0, 50 << 20))
+            time.sleep(_HOLD_SECONDS)
+            connection.receive()
+
+        _provoke(broker, read_late, api="Fetch", waited_for="client")
+        for group in "ab":
+            status.commit(connection, group, "t", {0: 0})
+
+        def read_offsets():
+            for group in "ab":
+                connection.call("OffsetFetch", 7, {"GroupId": group, "Topics": None})
+
+        _provoke(broker, read_offsets, api="OffsetFetch", waited_for="coordinator")
 
 
 def _set_threshold(connection, ms):
@@ -169,13 +253,21 @@ def busiest_clients(context):
             await_equal(lambda sort=sort: listed(sort)[0]["client_id"], busiest, f"the first client by {sort}")
             values = [item[sort] for item in listed(sort)]
             expect_equal((len(values), values), (3, sorted(values, reverse=True)), f"the order by {sort}")
+        for sort, busiest in (("bytes_in_per_second", "c-2"), ("requests_per_second", "c-1")):
+
+            def first_after_a_burst(sort=sort, busiest=busiest):
+                for _ in range(20):
+                    clients[busiest].call(*(_produce_request(topic_id) if "bytes" in sort else ("ListGroups", 0, {})))
+                return listed(sort)[0]["client_id"]
+
+            await_equal(first_after_a_burst, busiest, f"the first client by {sort}")
     for parameters in ({"sort": "age"}, {"sort": "requests", "cursor": "1"}, {"cursor": "1:1"}):
         expect_equal(status.call(broker, "connections", **parameters)[0], 400, f"the status for {parameters}")
 
 
 @case(long=True, brokers=_PELTON)
 def stopped_follower(context):
-    settings = {"replica.lag.time.max.ms": 600_000}
+    settings = {"replica.lag.time.max.ms": 600_000, "pelton.follower.stall.ms": 0}
     cluster = own_cluster(context, 3, settings, session_ms=60_000)
     leader = cluster.brokers[1]
     cluster.create_topic("t", [[1, 2, 3]])
@@ -189,3 +281,15 @@ def stopped_follower(context):
             cluster.brokers[3].resume()
 
     _provoke(leader, produce, api="Produce", topic="t", waited_for="follower", follower=3)
+
+    def create():
+        with leader.connect() as connection:
+            cluster.controllers[0].pause()
+            try:
+                connection.send("CreateTopics", 7, {"Topics": [], "timeoutMs": 60_000})
+                time.sleep(1)
+            finally:
+                cluster.controllers[0].resume()
+            connection.receive()
+
+    _provoke(leader, create, api="CreateTopics", waited_for="controller")

@@ -14,7 +14,7 @@ _OPEN_INDEX = b"/metrics\n/health\n/ready\n/caught-up\n/can-stop\n"
 _GUARDED = (
     "/status/main.js",
     *(f"/api/{route}" for route in ("overview", "topics", "groups", "connections", "disks", "config")),
-    *(f"/api/{route}" for route in ("brokers", "under_replicated", "slow_requests", "loop_stalls")),
+    *(f"/api/{route}" for route in ("brokers", "under_replicated", "slow_requests", "loop_stalls", "delays")),
 )
 _NO_NAMESPACE = 77
 

@@ -109,7 +109,7 @@ def _check_views(page):
     page.click("Connections")
     page.check("connections", "orders-producer", "Plaintext", "apache-kafka-java", "User:alice", " TLS")
     page.click("Delays")
-    page.check("delays", "Slow requests", "Event loop stalls")
+    page.check("delays", "Slow requests and stalls")
     page.click("Disks")
     page.check("disks", "metadata", "online", "%")
     page.click("Configuration")

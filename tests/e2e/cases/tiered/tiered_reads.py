@@ -383,3 +383,17 @@ def consumers_pass_remote_placeholders(context):
                 wanted,
                 f"the batches from offset {offset}",
             )
+
+
+@case(brokers=_PELTON)
+def a_slow_fetch_names_the_store(context):
+    broker = tiered.own_broker(context, {"pelton.slow.request.ms": 0})
+    topic = Topic(broker, "t")
+    topic.write(10 * PER_SEGMENT + 1)
+    topic.await_offset(EARLIEST_LOCAL, 10 * PER_SEGMENT)
+    with Connection(broker.port) as connection:
+        for offset in range(0, 10 * PER_SEGMENT, PER_SEGMENT):
+            connection.fetch(topic.id, 0, offset)
+            if any(item["waited_for"] == "object_store" for item in status_items(broker, "slow_requests")):
+                return
+    raise AssertionError("no fetch has waited for the object store")

@@ -125,6 +125,51 @@ TEST_F(StallMonitorTest, SamplesTheThreadByTimeAndNotByIteration) {
   EXPECT_EQ(machine_.samples, 3);
 }
 
+TEST_F(StallMonitorTest, AnIdleSleepIsNoStall) {
+  StallMonitor& monitor = loop_.monitor();
+  Work work{.machine = machine_};
+  complete(work);
+  machine_.clock_ns += ns_of_ms(600);
+  monitor.begin_iteration(machine_.clock_ns, std::nullopt);
+  monitor.note_arrival(machine_.clock_ns - ns_of_ms(1));
+  machine_.clock_ns += ns_of_ms(10'050);
+  monitor.begin_iteration(machine_.clock_ns, machine_.clock_ns - ns_of_ms(50));
+  EXPECT_TRUE(machine_.stalls.empty());
+  EXPECT_FALSE(monitor.follows_stall());
+}
+
+TEST_F(StallMonitorTest, FindsEachSignOfALateStart) {
+  StallMonitor& monitor = loop_.monitor();
+  Work work{.machine = machine_};
+  complete(work);
+  const uint64_t began_ns = machine_.clock_ns;
+  const auto sleep = [&](uint64_t no_core_ns, std::optional<uint64_t> deadline_ns) {
+    Work{.machine = machine_, .no_core_ns = no_core_ns, .asleep_ns = ns_of_ms(100)}.spend();
+    monitor.begin_iteration(machine_.clock_ns, deadline_ns);
+  };
+  sleep(ns_of_ms(60), std::nullopt);
+  sleep(0, machine_.clock_ns + 1);
+  sleep(0, std::nullopt);
+  monitor.note_arrival(machine_.clock_ns - ns_of_ms(70));
+  ASSERT_EQ(machine_.stalls.size(), 3U);
+  EXPECT_EQ(machine_.stalls[0].no_core_ns, ns_of_ms(60));
+  EXPECT_EQ(machine_.stalls[1].asleep_ns, ns_of_ms(100) - 1);
+  EXPECT_EQ(machine_.stalls[2].duration_ns, ns_of_ms(70));
+  EXPECT_TRUE(monitor.follows_stall());
+  monitor.note_arrival(machine_.clock_ns - ns_of_ms(90));
+  EXPECT_EQ(monitor.late_starts(), 3U);
+  EXPECT_EQ(monitor.lost_between(began_ns, machine_.clock_ns), ns_of_ms(250) - 1);
+  EXPECT_EQ(monitor.lost_between(began_ns, began_ns + ns_of_ms(110)), ns_of_ms(10));
+}
+
+TEST_F(StallMonitorTest, ABlockedCallIsNotLostTime) {
+  const uint64_t began_ns = machine_.clock_ns;
+  Work work{.machine = machine_, .no_core_ns = ns_of_ms(5), .asleep_ns = ns_of_ms(200)};
+  complete(work);
+  EXPECT_EQ(loop_.monitor().lost_between(began_ns, machine_.clock_ns), ns_of_ms(5));
+  EXPECT_EQ(loop_.monitor().stalled_between(began_ns, machine_.clock_ns), ns_of_ms(205));
+}
+
 TEST(ThreadClocksTest, TheThreadsTimesRise) {
   ThreadClocks clocks;
   const ThreadTimes first = clocks.read();

@@ -1,0 +1,61 @@
+// The names and rates with which the broker explains a delay.
+#include <gtest/gtest.h>
+
+#include <cstdint>
+
+#include "broker/core/common/waits.h"
+#include "broker/core/shard/stall_reporter.h"
+#include "broker/network/net/client_details.h"
+#include "reactor/base/duration.h"
+
+namespace pelton::broker {
+namespace {
+
+TEST(Delays, NamesEveryCauseOfAStall) {
+  const auto cause = [](uint64_t cpu, uint64_t no_core, uint64_t asleep, bool waiting) {
+    return cause_of_stall(
+        {.duration_ns = 100, .cpu_ns = cpu, .no_core_ns = no_core, .asleep_ns = asleep, .while_waiting = waiting});
+  };
+  EXPECT_EQ(cause(40, 30, 30, false), "computing");
+  EXPECT_EQ(cause(30, 40, 30, false), "no_core");
+  EXPECT_EQ(cause(0, 60, 40, true), "no_core");
+  EXPECT_EQ(cause(30, 30, 40, false), "asleep_in_kernel");
+  EXPECT_EQ(cause(0, 40, 60, true), "paused");
+  EXPECT_EQ(cause_of_stall({.duration_ns = 100, .cpu_ns = 49}), "off_cpu");
+  EXPECT_EQ(cause_of_stall({.duration_ns = 100, .cpu_ns = 50}), "computing");
+}
+
+TEST(Delays, NamesEveryWait) {
+  using enum WaitCause;
+  const auto name = [](WaitCause cause) { return kWaitNames[wait_name_index(cause, false)]; };
+  EXPECT_EQ(name(kOther), "other");
+  EXPECT_EQ(name(kIntended), "other");
+  EXPECT_EQ(name(kShard), "event_loop");
+  EXPECT_EQ(kWaitNames[wait_name_index(kShard, true)], "shard");
+  EXPECT_EQ(name(kDisk), "disk");
+  EXPECT_EQ(name(kFollower), "follower");
+  EXPECT_EQ(name(kQuota), "quota");
+  EXPECT_EQ(name(kMemory), "memory");
+  EXPECT_EQ(name(kObjectStore), "object_store");
+  EXPECT_EQ(name(kWorker), "worker");
+  EXPECT_EQ(name(kCoordinator), "coordinator");
+  EXPECT_EQ(name(kController), "controller");
+  EXPECT_EQ(name(kEarlierRequest), "earlier_request");
+  EXPECT_EQ(name(kClient), "client");
+}
+
+TEST(Delays, AConnectionsRateForgetsItsPast) {
+  ClientDetails details(0);
+  const auto send = [&](int first_s, int end_s, uint64_t per_second) {
+    for (int second = first_s; second < end_s; ++second)
+      details.traffic(ns_of_ms(second * 1000)).requests += per_second;
+    return details.rate(&ClientTraffic::requests, ns_of_ms(end_s * 1000));
+  };
+  EXPECT_EQ(send(0, 100, 1000), 1000U);
+  EXPECT_EQ(send(100, 112, 10), 10U);
+  EXPECT_EQ(details.rate(&ClientTraffic::requests, ns_of_ms(125'000)), 0U);
+  EXPECT_EQ(send(500, 505, 70), 70U);
+}
+
+}  // namespace
+}  // namespace pelton::broker
