@@ -89,22 +89,30 @@ METRICS = {
 }
 
 
-EQUAL = "equal"
+UNCERTAIN = "(uncertain)"
+_SAME = "1.0×"
 
 
 def times_text(summary, metric, *sides):
-    """Compares two sides, each a (row, kind): "3.2× less", EQUAL, or None unless both were measured."""
+    """Compares two sides, each a (row, kind): "3.2× less", or None unless both were measured.
+
+    UNCERTAIN follows if the ranges of the rounds overlap."""
     ours, theirs = (value(summary, row, kind, metric) for row, kind in sides)
     if ours is None or theirs is None:
         return None
     low, high = sorted((ours, theirs))
-    factor = f"{high / low:.1f}× " if low > 0 else ""
-    if factor == "1.0× " or overlap(*(summary[row][kind][metric] for row, kind in sides)):
-        return EQUAL
-    return factor + (LESS if ours < theirs else MORE)
+    factor = f"{high / low:.1f}×" if low > 0 else ""
+    if factor == _SAME or low == high:
+        return _SAME
+    doubt = UNCERTAIN if overlap(*(summary[row][kind][metric] for row, kind in sides)) else ""
+    return f"{factor} {LESS if ours < theirs else MORE} {doubt}".strip()
+
+
+def shows_a_difference(text):
+    return text != _SAME and not text.endswith(UNCERTAIN)
 
 
 def ratio_text(summary, row, metric):
-    """Compares Pelton with Apache Kafka, and says whether it is at least as good: ("3.2× less", True)."""
+    """Compares Pelton with Apache Kafka, and says whether it may be at least as good: ("3.2× less", True)."""
     text, better = times_text(summary, metric, (row, "pelton"), (row, "kafka")), METRICS[metric].better
-    return (text, text.endswith((EQUAL, better))) if text and better else None
+    return (text, text.endswith(better) or not shows_a_difference(text)) if text and better else None

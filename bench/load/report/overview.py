@@ -19,7 +19,7 @@ from bench.load.report import (
     tiered_tables,
 )
 from bench.load.report.manual import Document, paragraph, version
-from bench.load.report.metrics import EQUAL, METRICS, MORE, times_text
+from bench.load.report.metrics import METRICS, MORE, shows_a_difference, times_text
 from bench.load.suite import sections
 from bench.load.suite.results import false_difference_chance, short, value
 
@@ -84,7 +84,7 @@ class _Figure:
         if self.metric in _DESCRIBE_THE_LOAD or not self.values():
             return False
         ours, theirs = self.values()
-        return self.times() != EQUAL and (ours < theirs) == (self.metric in _MORE_IS_BETTER)
+        return shows_a_difference(self.times()) and (ours < theirs) == (self.metric in _MORE_IS_BETTER)
 
     def ratio(self) -> str:
         text = self.times()
@@ -115,7 +115,7 @@ def headlines(comparisons: dict[str, Document], docs: str = "") -> str:
         "Each broker has its default durability: Pelton syncs before it acknowledges, and Apache Kafka does not. "
         f"Pelton {version(document)}, and Apache Kafka {machine['apache_kafka']} shared {machine['cores']} cores "
         f"({machine['processor']}) with their clients. Rounds for each figure: {' or '.join(map(str, rounds))}. "
-        'Parentheses show the lowest and highest round, and "equal" means that these ranges overlap.'
+        "Parentheses show the lowest and highest round, and a ratio is uncertain if these ranges overlap."
     )
     table = _table([showcase.HEADING, *_HEAD[1:]], [figure.cells(unit, ranges=True) for figure, unit in figures])
     chart = f"![Latency from producer to consumer with each broker's defaults]({docs}{showcase.CHART_FILE})"
@@ -199,7 +199,7 @@ def _tls(document: Document) -> str:
                 chance = max(chance, false_difference_chance(*(len(side["values"]) for side in sides)))
         rows.append(cells)
     table = _table(["Pelton, TLS to plaintext", "Broker CPU", "Throughput"], rows)
-    caveat = f"With the rounds of this run, up to {100 * chance:.3g}% of equal figures show a ratio by chance."
+    caveat = f"With the rounds of this run, up to {100 * chance:.3g}% of the ratios are unmarked by chance."
     return f"{table}\n{caveat}\n" if chance >= 0.01 else table
 
 

@@ -7,7 +7,7 @@ import statistics
 
 from bench.load.report import plots, tables, timeline
 from bench.load.suite import sections
-from bench.load.report.metrics import EQUAL, METRICS, MORE, ratio_text
+from bench.load.report.metrics import METRICS, MORE, ratio_text
 from bench.load.suite.results import KINDS, NAMES, short, value
 
 # What the first plot compares: the cases that most readers have.
@@ -62,8 +62,7 @@ def _headlines(document):
         ours, theirs = (value(document["summary"], row, kind, metric) for kind in ("pelton", "kafka"))
         told = ratio_text(document["summary"], row, metric)
         if told and ours and theirs:
-            times = 1 if told[0] == EQUAL else max(ours / theirs, theirs / ours)
-            cases.append((name, times if told[1] else 1 / times, told[0]))
+            cases.append((name, ours / theirs if METRICS[metric].better == MORE else theirs / ours, told[0]))
     if not cases:
         return ""
     says = ("Pelton's figure against Apache Kafka's in the same run. "

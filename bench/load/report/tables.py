@@ -14,7 +14,7 @@ def markdown(document):
              *(f"| {name.replace('_', ' ')} | {fact} |" for name, fact in machine.items()), "",
              "Each cell: minimum / median / maximum of the rounds. The last column compares minima of CPU, maxima of "
              "worst cases and medians "
-             "of everything else. Overlapping ranges are shown as equal."]
+             "of everything else. A ratio is uncertain if the ranges overlap."]
     for section in sections.SECTIONS:
         rows = table_rows(document, section)
         if rows:

@@ -24,7 +24,7 @@ _SERIES = (
 )
 _LEGEND = """
 Each cell has the median of the rounds (for CPU, the minimum), their range, and the ratio to plaintext.
-"equal" means that the ranges overlap. Both brokers acknowledge from the page cache.
+"?" marks an uncertain ratio, whose ranges overlap. Both brokers acknowledge from the page cache.
 Latency runs from the send of a single record to its acknowledgement (produce) or its delivery (consume)."""
 _NO_KERNEL_TLS = "Kernel TLS is unavailable. Run `sudo modprobe tls` on the host, whose kernel needs CONFIG_TLS."
 
@@ -41,7 +41,7 @@ def table(document: Document) -> str:
     if "*" in text:
         lines.append("* The client used a whole core, so the broker may be able to do more.")
     if (chance := _false_difference_chance(document)) >= 0.01:
-        lines.append(f"With so few rounds, up to {100 * chance:.3g}% of the rows show a ratio by chance.")
+        lines.append(f"With so few rounds, up to {100 * chance:.3g}% of the rows show an unmarked ratio by chance.")
     if document["machine"]["kernel_tls"] != "yes":
         lines.append(_NO_KERNEL_TLS)
     if document["settings"]["quick"]:
@@ -88,5 +88,5 @@ def _cell(document: Document, kind: str, load: str, transport: str, metric: str)
     if len(rounds["values"]) > 1:
         text += f" ({short(rounds['min'])}–{short(rounds['max'])})"
     if row != plain_row and (plain := value(summary, plain_row, kind, metric)):
-        text += "  equal" if overlap(rounds, summary[plain_row][kind][metric]) else f"  {figure / plain:.2f}×"
+        text += f"  {figure / plain:.2f}×" + ("?" if overlap(rounds, summary[plain_row][kind][metric]) else "")
     return text

@@ -41,7 +41,7 @@ def value(summaries, row, kind, metric):
 
 
 def overlap(first, second):
-    """Returns whether the ranges of two summaries overlap, in which case the pages show them as equal."""
+    """Returns whether the ranges of two summaries overlap, in which case the pages mark their ratio as uncertain."""
     return first["min"] <= second["max"] and second["min"] <= first["max"]
 
 

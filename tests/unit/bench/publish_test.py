@@ -98,11 +98,11 @@ class Publish(unittest.TestCase):
         self.assertIn("| `latency-synced` | p50 at most 1.2 times raw | 2 times | **missed** |", page)
         self.assertRegex(page, r"\| `start-1000` \|.*\| not measured \|")
 
-    def test_shows_overlapping_ranges_as_equal(self):
+    def test_marks_the_ratio_of_overlapping_ranges_as_uncertain(self):
         self.samples["produce-synced"]["pelton"].append({"mb_per_s": 444})
         self.run_script("--publish", *ROWS)
-        self.assertIn("| 111 MB/s | 444 MB/s | equal |", self.section("gains"))
-        self.assertRegex(self.page.read_text(), r"\(`produce-synced`\).*\| equal \|\n")
+        self.assertIn("| 111 MB/s | 444 MB/s | 4.0× less (uncertain) |", self.section("gains"))
+        self.assertRegex(self.page.read_text(), r"\(`produce-synced`\).*\| 4.0× less \(uncertain\) \|\n")
         self.assertNotIn("synced", self.section("behind"))
 
     def test_the_tls_table_compares_with_plaintext_and_explains_a_missing_column(self):
@@ -119,9 +119,9 @@ class Publish(unittest.TestCase):
             }
         )
         self.assertRegex(table, r"MB/s +100 \(100–100\) +50 \(50–50\) +0.50× +unavailable\n")
-        self.assertRegex(table, r"s/GB +1 \(1–3\) +2 \(2–4\) +equal ")
+        self.assertRegex(table, r"s/GB +1 \(1–3\) +2 \(2–4\) +2.00×\? ")
         self.assertIn("modprobe tls", table)
-        self.assertIn("up to 33.3% of the rows show a ratio by chance", table)
+        self.assertIn("up to 33.3% of the rows show an unmarked ratio by chance", table)
 
     def test_a_false_difference_is_rarer_than_one_percent_by_default(self):
         script = load_script()
@@ -143,7 +143,7 @@ class Publish(unittest.TestCase):
         self.run_script("--publish", *ROWS)
         self.assertRegex(self.page.read_text(), r"`produce-tls`.*\| 3.0× less \| 2.0× more \|\n")
         self.assertIn("| Produce, 16 KiB batches | 2.0× more | not measured |", self.section("tls"))
-        self.assertIn("up to 66.7% of equal figures show a ratio by chance", self.section("tls"))
+        self.assertIn("up to 66.7% of the ratios are unmarked by chance", self.section("tls"))
         self.assertIn("batches: broker CPU | 111 s/GB | 222 s/GB | 444 s/GB | 666 s/GB |", self.section("transports"))
         self.assertIn("responses: throughput | 111 MB/s | not measured | 444 MB/s |", self.section("transports"))
         chart = xml.etree.ElementTree.parse(self.plot.with_stem("performance-tls")).getroot()
@@ -194,7 +194,7 @@ class Publish(unittest.TestCase):
         self.assertIn("| 20 MB/s, 8 partitions, with retention | Pelton |", readme)
         self.assertIn("| 60 (60–60) µs | 30 (30–30) µs | **2.0× more (worse)** |", readme)
         self.assertIn("| 200 (200–200) µs | 800 (800–800) µs | 4.0× less |", readme)
-        self.assertIn("| 5 (5–5) s/GB | 5 (5–5) s/GB | equal |", readme)
+        self.assertIn("| 5 (5–5) s/GB | 5 (5–5) s/GB | 1.0× |", readme)
         self.assertRegex(readme, r"each\sfigure:\s5\.")
         shared = self.section("defaults").replace("](", "](docs/")
         self.assertEqual(readme, f"Before.\n{published.BEGIN}{shared}{published.END}After.\n")

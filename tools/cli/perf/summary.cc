@@ -48,7 +48,7 @@ Figure figure_of(const Metric& metric, const std::vector<Side>& sides) {
     } else {
       spread.ratio = spread.median / figure.sides[0].median;
       spread.equal = ranges_overlap(first_values, values);
-      spread.text += spread.equal ? " equal" : fmt::format(" {:.2f}x", spread.ratio);
+      spread.text += fmt::format(" {:.2f}x{}", spread.ratio, spread.equal ? " (uncertain)" : "");
     }
     figure.sides.push_back(std::move(spread));
   }
@@ -72,7 +72,7 @@ void add_tls(Summary& summary, const std::vector<Side>& sides) {
 void add_noise(Summary& summary, size_t sides, int64_t rounds) {
   if (const double chance = false_difference_chance(sides, rounds); chance >= kMaxFalseDifferenceChance) {
     summary.notes.push_back(
-        fmt::format("With so few rounds, up to {:.3g}% of the rows show a ratio by chance; use --rounds {}.",
+        fmt::format("With so few rounds, up to {:.3g}% of the rows show an unmarked ratio by chance; use --rounds {}.",
                     100 * chance, default_rounds(sides)));
   } else if (rounds < 3) {
     summary.notes.emplace_back("With fewer than 3 rounds, the ranges understate the noise.");
@@ -136,7 +136,7 @@ Summary summarize(const Origin& origin, const Load& load, const std::vector<Side
       "Each figure is the median of the rounds, with their range.{}",
       load.producers, load.consumers, load.topic.partitions, load.keys, load.record_size, load.compressible, rounds,
       to_seconds(load.warmup), to_seconds(load.duration), load.rate,
-      sides.size() > 1 ? " A range that overlaps the first side's is equal." : "");
+      sides.size() > 1 ? " A ratio is uncertain if its two ranges overlap." : "");
   add_settings(summary, sides);
   if (!load.latency_only) {
     for (const Metric& metric : kThroughputMetrics) summary.figures.push_back(figure_of(metric, sides));

@@ -52,7 +52,7 @@ def compare_listeners(context):
     expect(re.fullmatch(r"TLS_\w+_SHA\d+", sides[1]["tls_cipher"]), f"the cipher in {sides[1]}")
     expect(re.fullmatch(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ", result["date"]), f"the date {result['date']}")
     expect_equal(result["client_host"], socket.gethostname(), "client host")
-    for text in ("differ in acks", 'transmit="kernel"', "up to 66.7% of the rows show a ratio by chance"):
+    for text in ("differ in acks", 'transmit="kernel"', "up to 66.7% of the rows show an unmarked ratio by chance"):
         expect(any(text in note for note in result["notes"]), f"{result['notes']} lack {text!r}")
     for side in sides:
         expect_equal([each["latency_ms"]["count"] for each in side["rounds"]], [20, 20], "latency samples")
@@ -72,6 +72,7 @@ def compare_listeners(context):
     table = " ".join(tool.text(f"perf compare a={broker.bootstrap} b={file} {latency_only}").split())
     expect("Side a b" in table and "acks all 1" in table and "replication.factor 1 1" in table, table)
     expect("client host" in table and "Latency p99 ms" in table and "MiB/s" not in table, table)
+    expect(re.search(r"Latency p99 ms [^L]*\) \d+\.\d\dx", table) and "equal" not in table, table)
     command = f"perf run -b SSL://127.0.0.1:{port} -X ssl.ca.location={authority.certificate}"
     (result,) = tool.json(f"{command} {latency_only}")
     (side,) = result["sides"]
