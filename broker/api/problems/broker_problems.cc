@@ -68,6 +68,12 @@ void check_listeners(const BrokerShard& here, ProblemList& problems) {
                              listener.name, listener.waiting));
   }
   for (const TlsWatch::Facts& tls : shared.tls_watch.facts()) {
+    if (!tls.rejection.empty()) {
+      problems.add({"certificate_rejected", false},
+                   fmt::format("Listener {} keeps its previous certificate, but the next start loads the new files, "
+                               "which the broker has rejected: {}. Correct or restore them.",
+                               tls.listener, tls.rejection));
+    }
     const int64_t left_s = tls.expires_s - (here.shard.loop().wall_ms() / 1000);
     if (left_s < 0) {
       problems.add({"certificate_expired", true},

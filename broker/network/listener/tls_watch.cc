@@ -89,6 +89,7 @@ void TlsWatch::use_dynamic(Watched& watched) {
   }
   ++watched.failures;
   watched.refused = files.digest;
+  watched.rejection = tls.error().why;
   log_error("Cannot use the dynamic TLS configuration of listener {}; using the static configuration: {}",
             watched.listener, tls.error().why);
 }
@@ -148,10 +149,12 @@ void TlsWatch::judge(Watched& watched, Look& look) {
   watched.last_seen = look.seen;
   // Back to what is in use: the next change is told again.
   if (look.seen == watched.tls.digest) watched.refused = {};
+  if (look.seen == watched.tls.digest || look.outcome) watched.rejection.clear();
   if (!look.outcome) return;
   if (!*look.outcome) {
     ++watched.failures;
     watched.refused = look.seen;
+    watched.rejection = look.outcome->error().why;
     return log_error("Cannot use the new TLS files or settings of listener {}; keeping the previous ones: {}",
                      watched.listener, look.outcome->error().why);
   }
@@ -191,7 +194,7 @@ void TlsWatch::publish(const Watched& watched) {
 std::vector<TlsWatch::Facts> TlsWatch::facts() const {
   std::vector<Facts> all;
   for (const Watched& each : watched_)
-    all.push_back({each.listener, each.tls.expires_s(), each.loaded_s, each.failures});
+    all.push_back({each.listener, each.tls.expires_s(), each.loaded_s, each.failures, each.rejection});
   return all;
 }
 

@@ -57,6 +57,7 @@ class TlsWatch {
     int64_t expires_s = 0;  // Unix time
     int64_t loaded_s = 0;
     uint64_t failures = 0;  // changes that could not be used
+    std::string rejection{};  // It says why the present files are not in use, or is empty.
   };
   std::vector<Facts> facts() const;
 
@@ -80,6 +81,7 @@ class TlsWatch {
     uint64_t failures = 0;
     TlsDigest last_seen{};
     TlsDigest refused{};  // what was told of already
+    std::string rejection{};
     bool end_told = false;  // that the certificate has ended, or has not begun
     std::optional<int64_t> retry_s{};  // The refused files become valid at this Unix time.
   };

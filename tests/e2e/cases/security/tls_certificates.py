@@ -9,7 +9,7 @@ import ssl
 import time
 
 from tests.e2e.case import await_log, await_that, case, expect, expect_equal
-from tests.support import brokers, certificates, clients, kafka_tools, metrics, processes, wire
+from tests.support import brokers, certificates, clients, kafka_tools, metrics, processes, status, wire
 from tests.support.connection import Connection
 from tests.support.secret_volume import SecretVolume
 
@@ -145,14 +145,25 @@ def bad_pair(context):
         "ssl.allow.dn.changes=true or a restart": other.pem.read_text(),
         "ssl.allow.san.changes=true or a restart": narrow.pem.read_text(),
     }
+
+    def rejections():
+        warnings = status.get(served.broker, "overview")["warnings"]
+        return [each for each in warnings if each["code"] == "certificate_rejected"]
+
     for count, (told, content) in enumerate(mistakes.items(), 1):
         keystore.write_text(content)
         await_that(lambda: served.metric("pelton_tls_reload_failures_total") == count, f"no failure {count}", _LIMIT)
         await_log(served.broker, told)
         expect(served.serves(good), f"the old certificate is gone: {told}")
+        await_that(lambda: told in str(rejections()), f"no warning says {told!r}")
+    _replace(keystore, good)
+    await_that(lambda: not rejections(), "the warning outlasts the return of the old file")
+    keystore.write_text("")
+    await_that(rejections, "an empty file gives no warning")
     renewed = authority.issue("broker", issued_as="renewed")
     _replace(keystore, renewed)
     served.wait_for(renewed)
+    await_that(lambda: not rejections(), "the warning outlasts a renewal")
 
 
 @case(brokers=("pelton",))
