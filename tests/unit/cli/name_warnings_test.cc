@@ -37,6 +37,9 @@ TEST(NameWarnings, PrincipalsThatMatchNobody) {
       {"User:$APP", "placeholders"},
       {"User:{{ app }}", "placeholders"},
       {"User:app-*", "wildcard"},
+      {"User:anonymous", "ANONYMOUS"},
+      {"User:cn=alice,o=acme", "upper case"},
+      {"User:CN=alice,Ou=acme", "upper case"},
   };
   for (const auto& [principal, reason] : mistakes) {
     EXPECT_TRUE(only_acl_warning(principal, AclResourceType::kTopic, "t").contains(reason)) << principal;
@@ -46,15 +49,23 @@ TEST(NameWarnings, PrincipalsThatMatchNobody) {
 
 TEST(NameWarnings, OrdinaryPrincipals) {
   for (const char* principal :
-       {"User:*", "User:jörg", "User:O’Brien", "User:HOST$", "User:system:serviceaccount:a:b", "User:a/b@EXAMPLE.COM",
-        "User:CN=Alice Smith,OU=Sales,O=Example\\, Inc.", "User:CN=a,O=\"Example, Inc.\"", "User:CN=*.example.com"}) {
+       {"User:*", "User:ANONYMOUS", "User:jörg", "User:O’Brien", "User:HOST$", "User:system:serviceaccount:a:b",
+        "User:a/b@EXAMPLE.COM", "User:CN=Alice Smith,OU=Sales,O=Example\\, Inc.", "User:CN=a,O=\"Example, Inc.\"",
+        "User:CN=*.example.com"}) {
     EXPECT_EQ(only_acl_warning(principal, AclResourceType::kTopic, "*"), "");
   }
 }
 
+TEST(NameWarnings, Quotas) {
+  EXPECT_TRUE(name_warning("client-id", "app-*").contains("wildcard"));
+  EXPECT_TRUE(name_warning("user", "anonymous").contains("ANONYMOUS"));
+  EXPECT_TRUE(name_warning("user", "cn=alice").contains("upper case"));
+  EXPECT_EQ(name_warning("client-id", "anonymous"), "");
+}
+
 TEST(NameWarnings, Resources) {
   for (auto type : {AclResourceType::kTopic, AclResourceType::kGroup, AclResourceType::kTransactionalId}) {
-    for (const char* name : {"g1, g2", "g1,g2", "${ENV}.orders", "“orders”", "orders "}) {
+    for (const char* name : {"g1, g2", "g1,g2", "${ENV}.orders", "“orders”", "orders ", "orders-*"}) {
       EXPECT_NE(only_acl_warning("User:a", type, name), "") << name;
     }
     for (const char* name : {"*", "prod.orders_v-2"}) EXPECT_EQ(only_acl_warning("User:a", type, name), "");

@@ -13,6 +13,8 @@
 #include "tools/cli/base/results.h"
 #include "tools/cli/base/terminal.h"
 #include "tools/cli/connection/clients.h"
+#include "tools/cli/operations/deletion_warnings.h"
+#include "tools/cli/rules/name_warnings.h"
 #include "tools/cli/rules/whole_number.h"
 
 namespace pelton::cli {
@@ -170,6 +172,23 @@ std::vector<std::string> unknown_broker_settings(client::Admin& admin, client::C
   return names;
 }
 
+// A removed setting has its inherited value now, which only the broker knows.
+void warn_of_effects(client::Admin& admin, const ConfigTarget& target, const ConfigEntries& before,
+                     client::ConfigChanges changes) {
+  const bool removes = std::ranges::any_of(changes, [](const auto& change) { return !change.second; });
+  const auto after = removes ? admin.describe_configs(target.resource) : ConfigEntries();
+  for (auto& [name, value] : changes) {
+    if (const ConfigEntry* inherited = value || !after ? nullptr : find_entry(*after, name)) value = inherited->value;
+  }
+  for (const auto& [name, warning] : deletion_warnings(admin, target.resource, before, changes)) {
+    report("warning: " + warning);
+  }
+  if (target.resource.type != ConfigResourceType::kGroup) return;
+  if (const std::string warning = name_warning("group", target.resource.name); !warning.empty()) {
+    report("warning: " + warning);
+  }
+}
+
 Error run_config_set(Arguments& arguments) {
   ConfigTarget target = read_config_target(arguments);
   client::ConfigChanges changes = read_config_changes(arguments);
@@ -179,7 +198,9 @@ Error run_config_set(Arguments& arguments) {
   auto unknown = is_broker ? unknown_broker_settings(*admin, target.resource, changes) : std::vector<std::string>();
 
   // Brokers accept the removal of a setting that is not set, or whose name is misspelt.
-  auto before = arguments.has("--delete-config") ? admin->describe_configs(target.resource) : ConfigEntries();
+  auto before = admin->describe_configs(target.resource);
+  const bool is_described = static_cast<bool>(before);
+  if (!before && !arguments.has("--delete-config")) before = ConfigEntries();
   if (!before) return explain_config_error(*admin, before.error(), target, "AlterConfigs and DescribeConfigs");
   std::string done;
   for (const auto& [name, value] : changes) {
@@ -205,6 +226,7 @@ Error run_config_set(Arguments& arguments) {
   for (const std::string& name : unknown) {
     report(fmt::format("warning: the broker did not list a setting '{}' before; check the spelling", name));
   }
+  if (is_described) warn_of_effects(*admin, target, *before, changes);
   return print(done);
 }
 

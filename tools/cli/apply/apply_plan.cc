@@ -14,7 +14,7 @@
 #include "broker/core/metadata/well_known.h"
 #include "reactor/base/java_values.h"
 #include "tools/cli/operations/cluster_reader.h"
-#include "tools/cli/rules/retention_change.h"
+#include "tools/cli/operations/deletion_warnings.h"
 #include "tools/cli/security/acl_options.h"
 #include "tools/cli/security/quota_entity.h"
 
@@ -58,23 +58,6 @@ Error check_ranges_supported(Admin& admin) {
   if (!features || (*features)["metadata.version"].level >= kFirstVersionWithRanges) return features.error();
   return {ErrorCode::kUnsupportedVersion,
           "an address range needs metadata.version 4.4-IV1; list the addresses instead"};
-}
-
-// Values that are already present take precedence.
-void add_setting_values(SettingValues& values, const std::vector<client::ConfigEntry>& entries) {
-  for (const client::ConfigEntry& entry : entries) {
-    if (entry.value) values.emplace(entry.name, *entry.value);
-  }
-}
-
-// The description of the brokers' defaults has only the dynamic values, so one broker supplies the others.
-void add_static_defaults(Admin& admin, SettingValues& values) {
-  const auto ids = admin.list_brokers();
-  if (!ids || ids->empty()) return;
-  auto entries = admin.describe_configs({ConfigResourceType::kBroker, std::to_string(ids->front())});
-  if (!entries) return;
-  std::erase_if(*entries, [](const client::ConfigEntry& entry) { return entry.source == ConfigSource::kBroker; });
-  add_setting_values(values, *entries);
 }
 
 class ApplyPlanner {
@@ -123,26 +106,12 @@ class ApplyPlanner {
       changes[name] = setting.value;
     }
     if (changes.empty()) return;
-    warn_of_deletions(resource, *entries, changes, declared);
+    for (const auto& [name, warning] : deletion_warnings(admin_, resource, *entries, changes)) {
+      plan_.warnings.emplace(declared.settings.at(name).line, warning);
+    }
     const Error error = admin_.validate_alter_configs(resource, changes);
     check(rejected_line(declared, error), explain_denial(error, permission));
     plan_.steps.push_back({declared.line, [=](Admin& admin) { return admin.alter_configs(resource, changes); }});
-  }
-
-  void warn_of_deletions(const client::ConfigResource& resource, const std::vector<client::ConfigEntry>& entries,
-                         const client::ConfigChanges& changes, const DeclaredResource& declared) {
-    SettingValues before;
-    add_setting_values(before, entries);
-    SettingValues after;
-    for (const auto& [name, value] : changes) after[name] = value.value_or("");
-    SettingValues warnings;
-    if (resource.type == ConfigResourceType::kTopic) {
-      warnings = topic_deletion_warnings(resource.name, before, after);
-    } else if (resource.type == ConfigResourceType::kBroker) {
-      add_static_defaults(admin_, before);
-      warnings = default_deletion_warnings(std::move(before), after);
-    }
-    for (const auto& [name, warning] : warnings) plan_.warnings.emplace(declared.settings.at(name).line, warning);
   }
 
   void add_topics(const Declarations& declared) {

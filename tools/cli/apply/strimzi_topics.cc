@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "broker/core/common/ascii.h"
+#include "broker/core/metadata/well_known.h"
 
 namespace pelton::cli {
 namespace {
@@ -39,6 +40,12 @@ void read_kafka_topic(YamlFields& resource, FileFindings& findings, std::vector<
   if (const YamlNode* annotation = find_opt_out(metadata)) {
     findings.warnings.emplace(annotation->line, fmt::format("topic '{}' is skipped; to apply it, remove {}",
                                                             topic.request.name, annotation->key));
+    return;
+  }
+  if (broker::is_internal_topic(topic.request.name) || topic.request.name == broker::kRemoteMetadataTopic) {
+    findings.warnings.emplace(
+        topic.line,
+        fmt::format("topic '{}' is skipped, because the brokers manage internal topics", topic.request.name));
     return;
   }
   topics.push_back(std::move(topic));

@@ -100,7 +100,10 @@ Body reset_offsets_route(Backend& backend, Query& query) {
   }
   std::vector<std::string> items;
   for (const PlannedReset& step : *plan) {
-    items.push_back(partition_object(step.partition).integer("offset", step.offset).text());
+    items.push_back(partition_object(step.partition)
+                        .integer("offset", step.offset)
+                        .boolean("outside_log", step.clamped && offset.has_value())
+                        .text());
   }
   return JsonObject().raw("items", json_array(items)).line();
 }

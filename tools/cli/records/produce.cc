@@ -9,6 +9,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "reactor/base/trim.h"
@@ -190,12 +191,23 @@ class ProduceRun {
       if (!*line) continue;
       ++number;
       if (is_json_ && trim(**line).empty()) continue;
+      if (!is_json_) warn_of_windows_text(**line, number);
       Error error = is_json_ ? json_parser_.parse(**line, record_) : line_parser_.parse(**line, record_);
       if (!error && is_json_) error = check_partition();
       if (error) return at_place(number, error);
       send(producer, deliveries, number);
     }
     return {};
+  }
+
+  // The bytes are sent as they are, because a value may be binary.
+  void warn_of_windows_text(std::string_view line, size_t number) {
+    if (number == 1 && line.starts_with("\xef\xbb\xbf")) {
+      report("warning: the input begins with a byte order mark, which becomes part of the first record");
+    }
+    if (delimiter_ == "\n" && line.ends_with('\r') && !std::exchange(warned_of_return_, true)) {
+      report(fmt::format(R"(warning: line {} ends with \r, which stays in its value; use --delimiter '\r\n')", number));
+    }
   }
 
   void send(client::Producer& producer, Deliveries& deliveries, size_t number) {
@@ -228,6 +240,7 @@ class ProduceRun {
   client::ProducerRecord record_;
   size_t partition_count_ = 0;
   int64_t sent_ = 0;
+  bool warned_of_return_ = false;
 };
 
 Error run_produce(Arguments& arguments) {

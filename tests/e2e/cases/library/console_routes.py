@@ -190,7 +190,8 @@ def changes(context):
             ({"time": TIME + 7, "execute": "true"}, [(4,), (3,)]),
             ({"time": TIME + 99, "execute": "true"}, [(10,), (10,)]),
         ):
-            site.get("reset_offsets", group=name, topic=topic.name, **target)
+            items = site.get("reset_offsets", group=name, topic=topic.name, **target)["items"]
+            expect_equal(any(item["outside_log"] for item in items), target.get("offset") == 99, "the warning")
             expect_equal(site.rows("offsets", "committed", group=name), wanted, target)
         with Connection(broker.port) as connection:
             status.join_consumer_group(connection, name, "member", topic.name)

@@ -113,7 +113,8 @@ export function resetOffsets(group, topic) {
     const target = { offset: { start: 0, end: MAX_OFFSET, offset }[from] ?? null, time: milliseconds(time) };
     const { items } = await request("reset_offsets", { group, execute, ...target, ...rest });
     setPreviewed(execute ? null : JSON.stringify(values));
-    const lines = items.map((item) => `Partition ${item.partition}: offset ${item.offset}`);
+    const warning = (item) => (item.outside_log ? ", the nearest end, because the offset is outside the log" : "");
+    const lines = items.map((item) => `Partition ${item.partition}: offset ${item.offset}${warning(item)}`);
     return [execute ? "Committed these offsets." : "Nothing has changed yet.", ...lines].join("\n");
   });
   confirm.form.addEventListener("input", () => setPreviewed(null));
