@@ -9,6 +9,7 @@
 #include <fmt/ranges.h>
 
 #include "broker/core/common/ascii.h"
+#include "broker/core/common/name_mistakes.h"
 #include "broker/core/config/broker_values.h"
 #include "broker/core/config/cluster_member.h"
 #include "broker/core/config/config_value.h"
@@ -360,6 +361,15 @@ class Loader {
       auto has_type = [](const std::string& principal) { return principal.contains(':'); };
       if (!std::ranges::all_of(parse_super_users(config_.super_users), has_type)) {
         fail(*users, "each principal must have the form type:name, such as User:admin");
+      }
+      for (const std::string& principal : parse_super_users(config_.super_users)) {
+        const std::string_view mistake = principal.contains(':') ? principal_mistake(principal) : "";
+        if (mistake.empty()) continue;
+        notices_.push_back(
+            mistake == name_checks::kListMistake
+                ? fmt::format("super.users: {} is read as one principal; separate principals with semicolons",
+                              printable(principal))
+                : fmt::format("super.users: {} probably matches no client: {}", printable(principal), mistake));
       }
     }
     if (auto assignors = values_.find("group.consumer.assignors"); assignors != values_.end()) {

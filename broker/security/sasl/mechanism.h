@@ -45,7 +45,9 @@ class Mechanism {
  public:
   virtual ~Mechanism() = default;
   [[nodiscard]] virtual std::unique_ptr<Exchange> start(BrokerShard& here, const ConnectionInfo& connection) const = 0;
-  // Returns false if it is certain that no client can log in at present.
+  // Returns whether the users come from the configuration, which has none.
+  [[nodiscard]] virtual bool lacks_configured_users() const { return false; }
+  // Returns false if the users come from the catalog, which has none at present.
   [[nodiscard]] virtual bool has_users(const BrokerShard& /*here*/) const { return true; }
 };
 

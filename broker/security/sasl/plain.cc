@@ -48,7 +48,7 @@ class PlainMechanism final : public Mechanism {
   [[nodiscard]] std::unique_ptr<Exchange> start(BrokerShard&, const ConnectionInfo&) const override {
     return std::make_unique<PlainExchange>(users_);
   }
-  [[nodiscard]] bool has_users(const BrokerShard&) const override { return !users_->empty(); }
+  [[nodiscard]] bool lacks_configured_users() const override { return users_->empty(); }
 
  private:
   std::shared_ptr<const PasswordDigests> users_;

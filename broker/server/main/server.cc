@@ -27,6 +27,7 @@
 #include "broker/server/backup/store_ownership.h"
 #include "broker/server/main/member_startup.h"
 #include "broker/server/main/server_shard.h"
+#include "broker/server/startup/backup_warning.h"
 #include "broker/server/startup/disk_pacing.h"
 #include "broker/server/startup/lockout_warnings.h"
 #include "broker/server/startup/log_startup.h"
@@ -117,13 +118,9 @@ void Server::use_journals(storage::JournalOptions journals, size_t max_groups) {
 void Server::start_backup() {
   BrokerShard& first = shard(kCatalogShard);
   ownership_ = std::make_unique<StoreOwnership>(first, *first.services->remote);
-  if (config_.cluster.enabled) {
-    if (config_.remote.backup_enabled) log_warn("pelton.remote.backup.enable has no effect in a cluster");
-  } else if (config_.remote.backup_enabled) {
+  if (const auto warning = backup_warning(config_)) log_warn("{}", *warning);
+  if (!config_.cluster.enabled && config_.remote.backup_enabled) {
     backup_ = std::make_unique<CatalogBackup>(first, *catalog_writer_, *first.services->remote);
-  } else {
-    log_warn("The catalog is not backed up, so tiered topics cannot be restored after the loss of this node's disk; "
-             "set pelton.remote.backup.enable=true");
   }
 }
 

@@ -23,6 +23,8 @@
 #include "broker/server/service/check_store.h"
 #include "broker/server/service/command_line.h"
 #include "broker/server/service/host_advice.h"
+#include "broker/server/startup/backup_warning.h"
+#include "broker/server/startup/lockout_warnings.h"
 #include "reactor/base/printable.h"
 #include "reactor/linux/posix_sockets.h"
 
@@ -126,6 +128,7 @@ void check_sasl_settings(const BrokerConfig& config, CheckReport& report) {
       report.ok(subject, sasl::MechanismSettings{config.layers, listener.name}.get("sasl.enabled.mechanisms").text);
       const auto built = (*setup)->build(config.layers, listener.name).value_or(sasl::ListenerSasl());
       for (const std::string& name : built.skipped) report.warn(subject, name + " is not supported and is not offered");
+      for (const std::string& warning : missing_user_warnings(built, listener.name)) report.warn(subject, warning);
       if (!built.gssapi_error.empty()) report.warn(subject, "GSSAPI is not offered: " + built.gssapi_error);
     }
   }
@@ -155,6 +158,7 @@ int check_config(const CommandLine& command) {
   for (const std::string& line : describe_resources(*config)) report.ok("limits", line);
   for (const std::string& warning : resource_warnings) report.warn("limits", warning);
   check_machine(*config, command.test_disk, report);
+  if (const auto warning = backup_warning(*config)) report.warn("backup", *warning);
   check_store(*config, command.test_store, report);
   advise_on_host(report);
   return report.finish();

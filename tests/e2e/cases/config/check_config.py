@@ -184,3 +184,23 @@ def host_advice(context):
     tuned = broker.run("--check-config", "--brief")
     _expect_line(tuned, 0, "^The check passed")
     expect_equal(re.findall("^advice .*", tuned.stdout, re.MULTILINE), [], "the advice on a tuned host")
+
+
+@case(brokers=("pelton",))
+def repeats_the_warnings_of_startup(context):
+    broker = configured(context)
+    authorizer = "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\n"
+    plain = (
+        "listener.security.protocol.map=PLAINTEXT:SASL_PLAINTEXT\nsasl.enabled.mechanisms=PLAIN\n"
+        "listener.name.plaintext.plain.sasl.jaas.config="
+        "org.apache.kafka.common.security.plain.PlainLoginModule required;"
+    )
+    store = f"remote.log.storage.system.enable=true\nrsm.config.storage.root={context.folder('bucket')}"
+    for settings, warning in (
+        (authorizer + "super.users=User:admin,User:ops", "separate principals with semicolons"),
+        (authorizer + "super.users=user:admin", "starts with User:"),
+        (plain, "has no option user_NAME"),
+        (store, "The catalog is not backed up"),
+    ):
+        broker.write(broker.base() + settings + "\n")
+        _expect_line(broker.run("--check-config"), 0, f"^warning .*{warning}")
