@@ -1,5 +1,6 @@
 #include "reactor/tls/tls_stream.h"
 
+#include <algorithm>
 #include <cerrno>
 #include <utility>
 
@@ -117,6 +118,7 @@ void TlsStream::on_handshake_received(int32_t result) {
     // A hello in the format of SSLv2 has a length with the top bit set, its type, and the highest version.
     const bool is_v2_hello = !session_->is_client() && result >= 4 && first[0] >= 0x80 &&
                              first[2] == SSL2_MT_CLIENT_HELLO && first[3] == SSL3_VERSION_MAJOR;
+    std::copy_n(first, std::min<size_t>(result, foreign_bytes_.size()), foreign_bytes_.begin());
     return end_handshake(is_v2_hello ? -EPROTONOSUPPORT : -ENOPROTOOPT);
   }
   wait_for_step();

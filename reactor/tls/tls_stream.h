@@ -12,6 +12,7 @@
 // the socket down.
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -43,6 +44,8 @@ class TlsStream final : public ByteStream, private HandshakeStep {
   bool finish() override;
   bool can_move() const override;
   std::unique_ptr<TlsSession> take_tls() override;
+  // After -ENOPROTOOPT, these are the first bytes of the peer. Otherwise they are zeros.
+  const std::array<uint8_t, 4>& foreign_bytes() const { return foreign_bytes_; }
   std::string failure() const override { return session_->explain_failure(); }
   const TlsSession& session() const { return *session_; }
 
@@ -90,6 +93,7 @@ class TlsStream final : public ByteStream, private HandshakeStep {
   TlsSession::Step step_ = TlsSession::Step::kReceive;
   Op writable_;
   Timer repeat_ = Timer::bind<&TlsStream::repeat_step>(this);
+  std::array<uint8_t, 4> foreign_bytes_{};
   bool has_begun_ = false;             // the peer's first bytes were TLS
   bool given_up_ = false;
 };

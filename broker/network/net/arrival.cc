@@ -8,6 +8,7 @@
 
 #include "broker/core/shard/broker_shard.h"
 #include "broker/network/net/connection_set.h"
+#include "broker/network/net/foreign_protocol.h"
 #include "reactor/base/check.h"
 #include "reactor/base/duration.h"
 #include "reactor/base/printable.h"
@@ -88,6 +89,8 @@ void Arrival::close(CloseReason reason) {
 void Arrival::on_handshake(int32_t result) {
   if (closed_) return end(reason_);
   if (result == 0) return become_connection();
+  if (const char* foreign = describe_foreign_protocol(stream_->foreign_bytes()))
+    return end(CloseReason::kNoTls, foreign);
   if (result == -ENOPROTOOPT)
     return end(CloseReason::kNoTls, "client sent non-TLS data to a TLS listener; check its security.protocol");
   if (result == -EPROTONOSUPPORT)

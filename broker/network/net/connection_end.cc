@@ -6,6 +6,7 @@
 #include "broker/core/shard/broker_shard.h"
 #include "broker/network/net/connection.h"
 #include "broker/network/net/connection_set.h"
+#include "broker/network/net/foreign_protocol.h"
 #include "broker/network/net/socket_growth.h"
 #include "reactor/linux/posix_sockets.h"
 #include "reactor/tls/tls_session.h"
@@ -62,6 +63,9 @@ void Connection::on_read_end(ReadEnd end) {
                      "client sent a TLS handshake to a plaintext listener; check its security.protocol");
       [[fallthrough]];  // they were the first bytes on this shard only
     case ReadEnd::kBadFrameSize:
+      if (const char* foreign = describe_foreign_protocol(reader_.bad_size()); foreign && !deadlines_.has_request()) {
+        return end_at_bad_request(foreign);
+      }
       if (authenticator_ && authenticator_->in_progress()) {
         return authenticator_->refuse(
             "invalid or oversized frame during SASL authentication (see sasl.server.max.receive.size)");

@@ -235,6 +235,7 @@ bool FrameReader::take_frame() {
   int32_t size = load_be<int32_t>(block_->data + start_);
   const int32_t min_size = kind_ == FrameKind::kRawToken ? 0 : static_cast<int32_t>(proto::kMinRequestBytes);
   if (size < min_size || static_cast<uint32_t>(size) > most_bytes()) {
+    store_be(bad_size_.data(), size);
     end(ReadEnd::kBadFrameSize);
     return false;
   }

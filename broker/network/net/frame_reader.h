@@ -12,6 +12,7 @@
 // leases to others when they are scarce: clients that stop in the middle of a frame do not use them up.
 #pragma once
 
+#include <array>
 #include <cstdint>
 
 #include "broker/network/net/receive_pool.h"
@@ -96,6 +97,8 @@ class FrameReader {
   // Such a wait has ended since forget_wait().
   bool has_waited() const { return has_waited_; }
   void forget_wait() { has_waited_ = false; }
+  // After kBadFrameSize, these are the bytes that were taken for a size.
+  const std::array<uint8_t, 4>& bad_size() const { return bad_size_; }
   int last_error() const { return last_error_; }
   uint64_t bytes_received() const { return bytes_received_; }
 
@@ -138,6 +141,7 @@ class FrameReader {
   bool parsing_ = false;
   bool has_waited_ = false;
   int last_error_ = 0;
+  std::array<uint8_t, 4> bad_size_{};
   uint32_t last_received_ = 0;  // bytes, by one receive
   uint64_t bytes_received_ = 0;
 };
