@@ -75,8 +75,8 @@ void BrokerLifecycle::schedule(int64_t delay_ms) {
   loop.timers().start(timer_, std::clamp(due_ns_, loop.now_ns(), loop.now_ns() + ns_of_ms(kLifecycleTickMs)));
 }
 
-void BrokerLifecycle::retry(std::string problem) {
-  if (problem != problem_) log_warn("{}; retrying", problem);
+void BrokerLifecycle::retry(std::string problem, LogLevel level) {
+  if (problem != problem_ && log_enabled(level)) log_line(level, problem + "; retrying");
   problem_ = std::move(problem);
   schedule(kLifecycleTickMs);
 }
@@ -149,6 +149,12 @@ void BrokerLifecycle::on_registration(const proto::BrokerRegistrationResponse& r
     return listener_.fail(
         fmt::format("the controller refused the registration with {}; {}", proto::name(error), advice));
   if (error == proto::ErrorCode::kDuplicateBrokerRegistration) {
+    // The controller keeps the session of a broker that has stopped cleanly until it expires.
+    const uint64_t now_ns = here_.shard.loop().now_ns();
+    if (!first_refusal_ns_) first_refusal_ns_ = now_ns;
+    if (previous_epoch_ >= 0 && now_ns <= *first_refusal_ns_ + ns_of_ms(here_.config.cluster.session_timeout_ms)) {
+      return retry("The session of this broker's previous run has not expired yet", LogLevel::kInfo);
+    }
     return retry(
         fmt::format("Another process with node.id {} is running, or its session has not expired yet. After a "
                     "restart, this is normal for the controller's broker.session.timeout.ms",

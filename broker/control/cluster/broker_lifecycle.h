@@ -15,6 +15,7 @@
 #include "broker/control/cluster/shard_probes.h"
 #include "broker/core/metadata/replay.h"
 #include "broker/network/peer/peer.h"
+#include "reactor/base/log.h"
 
 namespace pelton::proto {
 struct BrokerHeartbeatRequest;
@@ -56,7 +57,7 @@ class BrokerLifecycle {
  private:
   void tick();
   void schedule(int64_t delay_ms);
-  void retry(std::string problem);
+  void retry(std::string problem, LogLevel level = LogLevel::kWarn);
   bool shards_are_running();
   void watch_directories();
   void send_registration();
@@ -83,6 +84,7 @@ class BrokerLifecycle {
   size_t sent_offline_dirs_ = 0;
   std::optional<uint64_t> report_deadline_ns_;  // It is set while the controller has not confirmed offline_dirs_.
   uint64_t due_ns_ = 0;                         // This is the time of the next request.
+  std::optional<uint64_t> first_refusal_ns_;
   uint64_t next_amendment_ns_ = 0;
   bool want_fence_ = true;
   bool stalled_ = false;

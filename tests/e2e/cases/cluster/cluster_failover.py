@@ -137,7 +137,7 @@ def _expect_quiet_rolling_restart(context, cluster):
         cluster.elect()
         load.await_progress()
     load.verify()
-    for event in ("Reported a dead broker", "follower_stalled"):
+    for event in ("Reported a dead broker", "follower_stalled", "Another process with node.id"):
         expect(event not in cluster.brokers[1].log_file.read_text(), f"broker 1 has logged {event!r}")
 
 
