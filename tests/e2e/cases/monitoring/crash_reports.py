@@ -20,7 +20,7 @@ def _crash(context, number, settings):
         broker.runner = ("prlimit", "--core=0")
         os.kill(broker.start(context.overrides | settings).pid, number)
         expect_equal(broker.wait(), -number, "the signal that ended the broker")
-        if re.search(r" _start\b", _resolve(broker.binary, broker.log_file).stdout):
+        if re.search(r"pelton\+0x\w+ .*pelton::", _resolve(broker.binary, broker.log_file).stdout):
             return broker
     raise AssertionError(f"no report was resolved:\n{broker.log_tail()}")
 
@@ -42,7 +42,7 @@ def trace_resolves(context):
     other = broker.work_dir / "other.log"
     other.write_text(re.sub(r"build ID \w+", "build ID 0123", broker.log_file.read_text()))
     done = _resolve(broker.binary, other)
-    expect(done.returncode == 1 and "of build 0123" in done.stderr and " _start" not in done.stdout, done)
+    expect(done.returncode == 1 and "of build 0123" in done.stderr and "pelton::" not in done.stdout, done)
 
 
 @case(brokers=("pelton",))
