@@ -373,6 +373,7 @@ void FollowedPartition::append() {
   partition_.replica()->watch_disk();
   continue_stream(appended.ends_in_gap);
   wait_written();
+  // on_stored() still sees this event, because no write succeeds inside wait_written().
   if (appended.ends_in_gap) return condition().reload().on_marker_copied(*partition_.replica());
   if (!role_.in_isr) advance();
 }

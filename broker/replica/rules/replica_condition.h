@@ -20,6 +20,7 @@ enum class Impairment : uint8_t {
 };
 
 // An event that other subsystems act on takes this listener, and announces itself when the state has changed.
+// RefillNeed::on_repaired() and on_copies_differ() are part of the end of a repair attempt, which GapSearch announces.
 class ConditionListener {
  public:
   virtual void on_condition_changed() = 0;

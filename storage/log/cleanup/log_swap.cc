@@ -261,6 +261,7 @@ Status LogCompaction::advance_swap(const std::shared_ptr<SegmentSwap>& swap) {
   bool is_ours = swap->stage == SegmentSwap::Stage::kStageIndexes || swap == unfinished_swap_;
   if (!log_.access.may(Activity::kCompaction) || !is_ours) return sys_error(ECANCELED);
   if (log_.renames && !log_.renames->finished(SegmentRenames::Purpose::kSwap)) return sys_error(EINPROGRESS);
+  if (!log_.renames && !log_.access.may(Activity::kRenames)) return sys_error(EINPROGRESS);
   SwapStages stages(log_, *swap);
   Status advanced = log_.renames ? stages.end() : stages.start();
   if (swap->stage == SegmentSwap::Stage::kDone) {

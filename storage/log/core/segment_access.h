@@ -1,5 +1,8 @@
 // SegmentAccess decides whether an activity may touch a log's segments now.
 // docs/design/storage.md#access-to-the-segments gives the reasons for its table.
+//
+// A new activity needs a row at its position in the table, in that document and in segment_access_test.cc. A lasting
+// one also needs a column in every row, and a call of end() on each path that ends it.
 #pragma once
 
 #include <array>
@@ -38,14 +41,15 @@ enum class Activity : uint8_t {
   kVerification,
   kRepair,
   kCopy,  // It is a pass of a move.
+  kCount,
 };
 
 enum class Access : uint8_t { kGranted, kWait, kRefused };
 
 class SegmentAccess {
  public:
-  static constexpr size_t kLasting = std::to_underlying(Activity::kSwitch) + 1;
-  static constexpr size_t kActivities = std::to_underlying(Activity::kCopy) + 1;
+  static constexpr size_t kLasting = std::to_underlying(Activity::kRead);
+  static constexpr size_t kActivities = std::to_underlying(Activity::kCount);
 
   explicit SegmentAccess(const Lifecycle& state) : state_(state) {}
 
@@ -92,7 +96,7 @@ class SegmentAccess {
 };
 
 // The columns are a stopped log, kCreation, kTruncation, kCut, kRenames, kSwap and kSwitch. An activity gives up at an
-// x, and tries again later at a w.
+// x. At a w, it arranges its own next attempt.
 inline constexpr std::array<SegmentAccess::Rule, SegmentAccess::kActivities> SegmentAccess::kRules = {
     "x x x x x x x",  // kCreation
     "x . x x . . .",  // kTruncation

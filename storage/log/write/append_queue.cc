@@ -131,6 +131,7 @@ void AppendQueue::write_oldest(Log::Parts& log, bool may_block) {
   PendingAppends& pending = *log.pending;
   PendingWrite& batches = pending.oldest();
   Segment& active = log.active();
+  expect_invariant(log.access.may(Activity::kWrite) && !log.access.is_active(Activity::kCut), "a write needs access");
   if (!may_block) {
     // Producers have had the end of the log read before their append, but coordinators have not.
     const bool prefetched = std::exchange(pending.prefetched, false);

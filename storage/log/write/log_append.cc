@@ -151,6 +151,7 @@ bool Log::Parts::begin_append() {
 bool Log::Parts::may_roll() const { return !pending || pending->roll_memory <= kMaxRollMemory; }
 
 ErrorCode Log::Parts::queue_batch(const proto::BatchView& batch, AppendOrigin origin, int64_t now_ms, bool historic) {
+  expect_invariant(!access.is_active(Activity::kTruncation), "no batch is queued during a truncation");
   auto fail_with = [&](SysError error) {
     suspend_or_fail(error);
     return ErrorCode::kKafkaStorageError;
