@@ -1,7 +1,8 @@
-"""Draws the bar charts of the README and docs/performance.md as standalone SVG files."""
+"""Draws the charts of the README and docs/performance.md as standalone SVG files."""
 
 import dataclasses
 import html
+import math
 
 from bench.load.report.manual import Document, version
 from bench.load.suite.results import short, value
@@ -22,6 +23,7 @@ class Chart:
     cases: list[tuple[str, str, str]]  # Each case has a row, a metric and a label.
     series: tuple[Series, ...] = (Series("Pelton", "pelton"), Series("Apache Kafka", "kafka"))
     better: str = "lower is better"
+    logarithmic: bool = False  # All cases then share one axis, and show the ranges of their rounds.
 
 
 _CPU = "cpu_s_per_gb"
@@ -78,30 +80,23 @@ _STYLE = """<style>
 }
 </style>"""
 _WIDTH, _TOP, _BARS_LEFT, _LONGEST_BAR, _BAR_HEIGHT, _BAR_PITCH, _CASE_GAP = 720, 90, 200, 456, 12, 16, 12
+# A label, and for each series its figure, its lowest round and its highest round.
+_Case = tuple[str, list[tuple[float, float, float]]]
 
 
 def svg(chart: Chart, document: Document) -> str:
     """Draws the cases that were measured in every series."""
     title = f"{chart.title} ({chart.better})"
+    scale = "Logarithmic axis; lines span the rounds." if chart.logarithmic else "Each group has its own scale."
     parts = [
         _text(16, 26, title, 'font-size="15" font-weight="600"'),
-        _text(16, 46, f"{chart.note}, {version(document)}. Each group has its own scale.", 'class="note"'),
+        _text(16, 46, f"{chart.note}, {version(document)}. {scale}", 'class="note"'),
     ]
     for index, series in enumerate(chart.series):
         left = 16 + 150 * index
         parts += [_bar(left, 60, _BAR_HEIGHT, series), _text(left + 19, 71, series.name)]
-    y = _TOP
-    for row, metric, label in chart.cases:
-        figures = [value(document["summary"], row + each.row_suffix, each.kind, metric) for each in chart.series]
-        if not all(figures):
-            continue
-        parts.append(_text(16, y + _BAR_PITCH * len(figures) / 2 + 3, label))
-        for series, figure in zip(chart.series, figures, strict=True):
-            width = _LONGEST_BAR * figure / max(figures)
-            parts.append(_bar(_BARS_LEFT, y, width, series))
-            parts.append(_text(_BARS_LEFT + width + 6, y + 10, short(figure), 'font-size="12"'))
-            y += _BAR_PITCH
-        y += _CASE_GAP
+    marks, y = (_ranges if chart.logarithmic else _bars)(chart, _measured_cases(chart, document))
+    parts += marks
     head = [
         f'<svg xmlns="http://www.w3.org/2000/svg" width="{_WIDTH}" height="{y}" viewBox="0 0 {_WIDTH} {y}" '
         'font-family="system-ui, sans-serif" font-size="13" role="img">',
@@ -110,6 +105,59 @@ def svg(chart: Chart, document: Document) -> str:
         f'<rect class="back" width="{_WIDTH}" height="{y}" rx="6"/>',
     ]
     return "\n".join([*head, *parts, "</svg>\n"])
+
+
+def _measured_cases(chart: Chart, document: Document) -> list[_Case]:
+    cases = []
+    summary = document["summary"]
+    for row, metric, label in chart.cases:
+        sides = [(row + series.row_suffix, series.kind) for series in chart.series]
+        if all(value(summary, *side, metric) for side in sides):
+            rounds = [summary[name][kind][metric] for name, kind in sides]
+            figures = [value(summary, *side, metric) for side in sides]
+            cases.append((label, [(it, each["min"], each["max"]) for it, each in zip(figures, rounds, strict=True)]))
+    return cases
+
+
+def _bars(chart: Chart, cases: list[_Case]) -> tuple[list[str], int]:
+    """Returns the elements and the height of the chart."""
+    parts, y = [], _TOP
+    for label, figures in cases:
+        parts.append(_text(16, y + _BAR_PITCH * len(figures) / 2 + 3, label))
+        for series, (figure, _, _) in zip(chart.series, figures, strict=True):
+            width = _LONGEST_BAR * figure / max(figures)[0]
+            parts.append(_bar(_BARS_LEFT, y, width, series))
+            parts.append(_text(_BARS_LEFT + width + 6, y + 10, short(figure), 'font-size="12"'))
+            y += _BAR_PITCH
+        y += _CASE_GAP
+    return parts, y
+
+
+def _ranges(chart: Chart, cases: list[_Case]) -> tuple[list[str], int]:
+    """Like _bars(), with dots, because a logarithmic axis has no zero at which a bar could begin."""
+    numbers = [number for _, figures in cases for figure in figures for number in figure if number > 0] or [1]
+    first = math.floor(math.log10(min(numbers)))
+    last = max(math.ceil(math.log10(max(numbers))), first + 1)
+
+    def x_of(number: float) -> float:
+        return _BARS_LEFT + _LONGEST_BAR * (math.log10(max(number, 10**first)) - first) / (last - first)
+
+    parts, y = [], _TOP
+    for label, figures in cases:
+        parts.append(_text(16, y + _BAR_PITCH * len(figures) / 2 + 3, label))
+        for series, (figure, low, high) in zip(chart.series, figures, strict=True):
+            parts += [
+                f'<path class="{series.kind}" d="M{x_of(low):.1f} {y + 6}H{x_of(high):.1f}" stroke-width="2"/>',
+                f'<circle class="{series.kind}" cx="{x_of(figure):.1f}" cy="{y + 6}" r="4"/>',
+                _text(_BARS_LEFT + _LONGEST_BAR + 10, y + 10, short(figure), 'font-size="12"'),
+            ]
+            y += _BAR_PITCH
+        y += _CASE_GAP
+    axis = []
+    for tick in (10**exponent for exponent in range(first, last + 1)):
+        axis.append(f'<path d="M{x_of(tick):.1f} {_TOP - 4}V{y - 6}" stroke="#808080" stroke-opacity="0.3"/>')
+        axis.append(_text(x_of(tick), y + 8, f"{tick:,}", 'class="note" font-size="12" text-anchor="middle"'))
+    return axis + parts, y + 20
 
 
 def _bar(x: float, y: float, width: float, series: Series) -> str:

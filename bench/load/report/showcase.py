@@ -22,6 +22,7 @@ CHART = Chart(
     "p99 latency from producer to consumer, in microseconds",
     "Each broker's defaults",
     [(row, "p99_us", _describe(load)) for row, load in HEADLINE_LOADS.items()],
+    logarithmic=True,
 )
 
 

@@ -16,7 +16,7 @@ import xml.etree.ElementTree
 ROOT = pathlib.Path(__file__).resolve().parents[3]
 sys.path.insert(0, str(ROOT))
 
-from bench.load.report import manual, published, showcase, transports  # noqa: E402
+from bench.load.report import charts, manual, published, showcase, transports  # noqa: E402
 from bench.load.suite import progress, results  # noqa: E402
 
 ROWS = [row for row, _, _ in manual.REQUIRED]
@@ -200,7 +200,7 @@ class Publish(unittest.TestCase):
         self.assertEqual(readme, f"Before.\n{published.BEGIN}{shared}{published.END}After.\n")
         names = [case.name for case in published.LATENCY.cases]
         bars = [str(p99 + names.index(row)) for row in ("light", "steady", "heavy", "wide") for p99 in (200, 800)]
-        self.assertEqual([text for text in self.readme_chart() if text.isdigit()], bars)
+        self.assertEqual([text for text in self.readme_chart() if text.isdigit()], ["100", *bars])
         for text in (readme, " ".join(self.readme_chart())):
             self.assertIn("def5678", text)
             self.assertNotIn("abc1234", text)
@@ -218,6 +218,17 @@ class Publish(unittest.TestCase):
         self.publish_latency()
         self.assertIn("`wide`: p50, µs | 60 ", self.section("behind"))
         self.assertNotIn("p99", self.section("behind"))
+
+    def test_the_readme_chart_has_one_logarithmic_axis(self):
+        samples = {
+            row: {"pelton": [{"p99_us": ours}], "kafka": [{"p99_us": each} for each in (1000, 10_000, 100_000)]}
+            for row, ours in (("light", 100), ("steady", 1000))
+        }
+        document = results.read(ROOT / published.RESULT_SET) | {"summary": results.summarise(samples)}
+        root = xml.etree.ElementTree.fromstring(charts.svg(showcase.CHART, document))
+        dots = [float(each.get("cx")) for each in root.findall("{*}circle")]
+        self.assertEqual(dots, [200, 504, 352, 504])
+        self.assertIn("M352.0 112H656.0", [each.get("d") for each in root.findall("{*}path")])
 
     def test_the_readme_is_short_and_shows_the_generated_chart(self):
         readme = (ROOT / "README.md").read_text()
