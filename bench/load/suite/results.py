@@ -58,11 +58,23 @@ def short(number):
     return f"{number:.3g}" if abs(number) >= 0.001 or number == 0 else "0"
 
 
+def to_json(item, indent=""):
+    """Puts each innermost object, such as a sample, on one line."""
+    members = item.values() if isinstance(item, dict) else item if isinstance(item, list) else []
+    if not any(isinstance(each, dict) or "\n" in to_json(each) for each in members):
+        return json.dumps(item)
+    inner = indent + " "
+    if isinstance(item, list):
+        return "[\n" + ",\n".join(inner + to_json(each, inner) for each in item) + f"\n{indent}]"
+    lines = (f"{inner}{json.dumps(str(name))}: {to_json(each, inner)}" for name, each in item.items())
+    return "{\n" + ",\n".join(lines) + f"\n{indent}}}"
+
+
 def write(path, machine, settings, samples, verdicts, failures, guest=None):
     """guest: see guest_costs.count; None when nothing was counted there."""
     document = {"format": FORMAT, "machine": machine, "settings": settings, "samples": samples, "guest": guest,
                 "summary": summarise(samples), "goals": [vars(verdict) for verdict in verdicts], "failures": failures}
-    pathlib.Path(path).write_text(json.dumps(document, indent=1) + "\n")
+    pathlib.Path(path).write_text(to_json(document) + "\n")
     return document
 
 

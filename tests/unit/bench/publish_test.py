@@ -219,6 +219,10 @@ class Publish(unittest.TestCase):
         self.assertIn("`wide`: p50, µs | 60 ", self.section("behind"))
         self.assertNotIn("p99", self.section("behind"))
 
+    def test_a_result_file_has_one_sample_on_each_line(self):
+        text = results.to_json({"row": [{"a": 1, "b": [2, 3]}, {"a": 4}]})
+        self.assertEqual(text, '{\n "row": [\n  {"a": 1, "b": [2, 3]},\n  {"a": 4}\n ]\n}')
+
     def test_the_readme_chart_has_one_logarithmic_axis(self):
         samples = {
             row: {"pelton": [{"p99_us": ours}], "kafka": [{"p99_us": each} for each in (1000, 10_000, 100_000)]}
