@@ -5,6 +5,17 @@
 #include "reactor/base/duration.h"
 
 namespace pelton {
+namespace {
+
+LoopStall late_start(uint64_t ended_ns, uint64_t duration_ns, std::optional<uint64_t> no_core_ns) {
+  LoopStall stall{.began_ns = ended_ns - duration_ns, .duration_ns = duration_ns, .work = "Io::poll"};
+  if (!no_core_ns) return stall;
+  stall.no_core_ns = std::min(*no_core_ns, duration_ns);
+  stall.asleep_ns = duration_ns - *stall.no_core_ns;
+  return stall;
+}
+
+}  // namespace
 
 void StallMonitor::sample(uint64_t now_ns) {
   if (observer_ != nullptr) sample_ = observer_->thread_times();
@@ -36,38 +47,53 @@ void StallMonitor::report(uint64_t began_ns, uint64_t ended_ns) {
 
 // Only a thread that has work waits for a core, and a deadline that has passed is work too.
 void StallMonitor::examine_pause(std::optional<uint64_t> deadline_ns) {
-  const std::optional<uint64_t> before_ns = sample_.run_queue_ns;
+  const uint64_t paused_ns = began_ns_ - pause_ns_;
+  const ThreadTimes before = sample_;
+  const uint64_t earlier_cpu_ns = before.cpu_ns + busy_ns_;
+  const uint64_t earlier_ns = time_between(sampled_ns_, paused_ns);
   sample(began_ns_);
   pause_no_core_ns_.reset();
-  if (sample_.run_queue_ns && before_ns) {
-    pause_no_core_ns_ = std::min(time_between(*before_ns, *sample_.run_queue_ns), pause_ns_);
+  uint64_t duration_ns = 0;
+  if (sample_.run_queue_ns && before.run_queue_ns) {
+    const uint64_t queued_ns = time_between(*before.run_queue_ns, *sample_.run_queue_ns);
+    pause_no_core_ns_ = std::min(queued_ns, pause_ns_);
+    // Several short waits between the sample and the pause are no stall.
+    if (queued_ns > earlier_ns) duration_ns = *pause_no_core_ns_;
   }
-  const uint64_t paused_ns = began_ns_ - pause_ns_;
   const uint64_t due_ns = std::max(deadline_ns.value_or(began_ns_), paused_ns);
   // The kernel may extend a timeout of epoll by 0.5%.
-  const uint64_t overdue_ns = time_between(due_ns + ((due_ns - paused_ns) / 128), began_ns_);
-  report_late_start(std::max(overdue_ns, pause_no_core_ns_.value_or(0)), !deadline_ns || *deadline_ns > paused_ns);
+  duration_ns = std::max(duration_ns, time_between(due_ns + ((due_ns - paused_ns) / 128), began_ns_));
+  if (!deadline_ns || *deadline_ns > paused_ns) return report_late_start(duration_ns, true);
+
+  // A poll that does not wait still submits sends and writes.
+  LoopStall stall = late_start(began_ns_, duration_ns, pause_no_core_ns_);
+  stall.cpu_ns = std::min(time_between(earlier_cpu_ns, sample_.cpu_ns), duration_ns);
+  if (stall.asleep_ns) stall.asleep_ns = time_between(stall.cpu_ns, *stall.asleep_ns);
+  ++late_starts_;
+  publish(stall, stall.no_core_ns.value_or(0) + stall.cpu_ns);
 }
 
 void StallMonitor::note_arrival(uint64_t arrived_ns) {
   const uint64_t waited_ns = std::min(time_between(arrived_ns, began_ns_), pause_ns_);
   if (last_stall_end_ns_ != began_ns_) return report_late_start(waited_ns, true);
-  // The stall has been reported already, but it began earlier than that report knew.
-  RecentStall& stall = recent_[(stalls_ - 1) % recent_.size()];
-  stall.lost_ns = std::max(stall.lost_ns, waited_ns);
-  stall.began_ns = began_ns_ - stall.lost_ns;
+  // The stall has been reported already, but it may have begun earlier than that report knew.
+  const uint64_t known_from_ns = recent_[(stalls_ - 1) % recent_.size()].began_ns;
+  const uint64_t earlier_ns = time_between(began_ns_ - waited_ns, known_from_ns);
+  if (earlier_ns <= kStallNs) return;
+  LoopStall stall =
+      late_start(known_from_ns, earlier_ns, pause_no_core_ns_ ? std::optional<uint64_t>(0) : std::nullopt);
+  stall.while_waiting = true;
+  ++late_starts_;
+  publish(stall, earlier_ns);
+  last_stall_end_ns_ = began_ns_;
 }
 
 void StallMonitor::report_late_start(uint64_t duration_ns, bool while_waiting) {
   if (duration_ns <= kStallNs) return;
-  LoopStall stall{.began_ns = began_ns_ - duration_ns,
-                  .duration_ns = duration_ns,
-                  .work = "Io::poll",
-                  .no_core_ns = pause_no_core_ns_,
-                  .while_waiting = while_waiting};
-  if (stall.no_core_ns) stall.asleep_ns = time_between(*stall.no_core_ns, duration_ns);
+  LoopStall stall = late_start(began_ns_, duration_ns, pause_no_core_ns_);
+  stall.while_waiting = while_waiting;
   ++late_starts_;
-  publish(stall, while_waiting ? duration_ns : stall.no_core_ns.value_or(0));
+  publish(stall, duration_ns);
 }
 
 void StallMonitor::publish(const LoopStall& stall, uint64_t lost_ns) {

@@ -17,7 +17,8 @@ inline const char* describe_foreign_protocol(const std::array<uint8_t, 4>& first
   }
   for (const std::string_view method : {"GET ", "HEAD", "POST", "PUT ", "OPTI", "CONN", "PRI "}) {
     if (text == method) {
-      return "the client sent an HTTP request to a Kafka port; send health checks to /health on the metrics listener";
+      return "the client sent an HTTP request to a Kafka port; send health checks to /health on "
+             "pelton.metrics.listener";
     }
   }
   return nullptr;

@@ -25,7 +25,16 @@ void note_late_receive(Loop& loop, SocketFd socket) {
 }
 
 uint64_t stalled_in_socket_ns(Loop& loop, SocketFd socket) {
-  return loop.monitor().stalled_between(last_arrival_ns(loop, socket), loop.now_ns());
+  // The requests of one receive share the system call.
+  thread_local struct {
+    SocketFd socket = -1;
+    uint64_t iteration_ns = 0;
+    uint64_t stalled_ns = 0;
+  } last;
+  if (last.socket != socket || last.iteration_ns != loop.now_ns()) {
+    last = {socket, loop.now_ns(), loop.monitor().stalled_between(last_arrival_ns(loop, socket), loop.now_ns())};
+  }
+  return last.stalled_ns;
 }
 
 }  // namespace pelton::broker

@@ -7,7 +7,7 @@ import pathlib
 import signal
 import time
 
-from tests.e2e.case import await_equal, await_that, case, expect, expect_equal
+from tests.e2e.case import Impossible, await_equal, await_that, case, expect, expect_equal
 from tests.e2e.cases.disk.bad_disk import mounted_disk
 from tests.support import kafka_codec, metrics, secured, status, transactional, wire
 from tests.support.cluster import own_cluster
@@ -293,3 +293,35 @@ def stopped_follower(context):
             connection.receive()
 
     _provoke(leader, create, api="CreateTopics", waited_for="controller")
+
+
+@case(brokers=_PELTON, only_with_all="it takes a core away from the other cases")
+def lost_core(context):
+    """A real-time thread takes the only shard's core while the shard sleeps."""
+    broker = context.measured(_SETTINGS | {"pelton.shards": 1})
+    tasks = pathlib.Path(f"/proc/{broker.pid}/task")
+    (shard,) = [int(task.name) for task in tasks.iterdir() if (task / "comm").read_text().startswith("shard")]
+    core, allowed = {min(os.sched_getaffinity(shard))}, os.sched_getaffinity(0)
+    os.sched_setaffinity(shard, core)
+    with Connection(broker.port) as connection:
+
+        def hog():
+            try:
+                os.sched_setscheduler(0, os.SCHED_FIFO, os.sched_param(1))
+            except PermissionError as error:
+                raise Impossible("real-time scheduling is not permitted") from error
+            try:
+                os.sched_setaffinity(0, core)
+                connection.send("ListGroups", 0, {})
+                end = time.monotonic() + _HOLD_SECONDS
+                while time.monotonic() < end:
+                    pass
+            finally:
+                os.sched_setscheduler(0, os.SCHED_OTHER, os.sched_param(0))
+                os.sched_setaffinity(0, allowed)
+            connection.receive()
+
+        cause = "no_core" if pathlib.Path("/proc/self/schedstat").exists() else "off_cpu"
+        _provoke(broker, hog, api="ListGroups", waited_for="event_loop")
+        stalls = _matching(status.items(broker, "loop_stalls"), {"cause": cause})
+        expect(any(stall["duration_us"] >= 100_000 for stall in stalls), stalls)

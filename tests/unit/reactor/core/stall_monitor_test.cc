@@ -157,9 +157,32 @@ TEST_F(StallMonitorTest, FindsEachSignOfALateStart) {
   EXPECT_EQ(machine_.stalls[2].duration_ns, ns_of_ms(70));
   EXPECT_TRUE(monitor.follows_stall());
   monitor.note_arrival(machine_.clock_ns - ns_of_ms(90));
-  EXPECT_EQ(monitor.late_starts(), 3U);
+  EXPECT_EQ(monitor.late_starts(), 4U);
+  EXPECT_EQ(machine_.stalls.back().duration_ns, ns_of_ms(20));
   EXPECT_EQ(monitor.lost_between(began_ns, machine_.clock_ns), ns_of_ms(250) - 1);
   EXPECT_EQ(monitor.lost_between(began_ns, began_ns + ns_of_ms(110)), ns_of_ms(10));
+}
+
+TEST_F(StallMonitorTest, ShortWaitsForACoreDoNotAddUpToAStall) {
+  Work idle{.machine = machine_};
+  complete(idle);
+  for (int i = 0; i < 4; ++i) {
+    Work{.machine = machine_, .no_core_ns = ns_of_ms(3), .asleep_ns = ns_of_ms(1)}.spend();
+    complete(idle);
+  }
+  machine_.clock_ns += ns_of_ms(20);
+  loop_.monitor().begin_iteration(machine_.clock_ns, std::nullopt);
+  EXPECT_TRUE(machine_.stalls.empty());
+}
+
+TEST_F(StallMonitorTest, APollCanCompute) {
+  Work idle{.machine = machine_};
+  complete(idle);
+  Work{.machine = machine_, .cpu_ns = ns_of_ms(15)}.spend();
+  complete(idle);
+  ASSERT_EQ(machine_.stalls.size(), 1U);
+  EXPECT_EQ(machine_.stalls[0].cpu_ns, ns_of_ms(15));
+  EXPECT_EQ(machine_.stalls[0].asleep_ns, 0U);
 }
 
 TEST_F(StallMonitorTest, ABlockedCallIsNotLostTime) {
