@@ -60,6 +60,8 @@ TEST(NameWarnings, Quotas) {
   EXPECT_TRUE(name_warning("client-id", "app-*").contains("wildcard"));
   EXPECT_TRUE(name_warning("user", "anonymous").contains("ANONYMOUS"));
   EXPECT_TRUE(name_warning("user", "cn=alice").contains("upper case"));
+  EXPECT_TRUE(name_warning("user", "User:alice").contains("prefix"));
+  EXPECT_TRUE(name_warning("client-id", "*").contains("defaults"));
   EXPECT_EQ(name_warning("client-id", "anonymous"), "");
 }
 

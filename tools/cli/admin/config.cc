@@ -172,21 +172,16 @@ std::vector<std::string> unknown_broker_settings(client::Admin& admin, client::C
   return names;
 }
 
-// A removed setting has its inherited value now, which only the broker knows.
-void warn_of_effects(client::Admin& admin, const ConfigTarget& target, const ConfigEntries& before,
-                     client::ConfigChanges changes) {
-  const bool removes = std::ranges::any_of(changes, [](const auto& change) { return !change.second; });
-  const auto after = removes ? admin.describe_configs(target.resource) : ConfigEntries();
-  for (auto& [name, value] : changes) {
-    if (const ConfigEntry* inherited = value || !after ? nullptr : find_entry(*after, name)) value = inherited->value;
+// Call it after the change, because only the broker knows the value that a removed setting inherits.
+SettingValues removal_warnings(client::Admin& admin, const ConfigTarget& target, const ConfigEntries& before,
+                               const client::ConfigChanges& changes) {
+  if (std::ranges::all_of(changes, [](const auto& change) { return change.second.has_value(); })) return {};
+  const auto after = admin.describe_configs(target.resource);
+  client::ConfigChanges inherited;
+  for (const auto& [name, value] : changes) {
+    if (const ConfigEntry* entry = value || !after ? nullptr : find_entry(*after, name)) inherited[name] = entry->value;
   }
-  for (const auto& [name, warning] : deletion_warnings(admin, target.resource, before, changes)) {
-    report("warning: " + warning);
-  }
-  if (target.resource.type != ConfigResourceType::kGroup) return;
-  if (const std::string warning = name_warning("group", target.resource.name); !warning.empty()) {
-    report("warning: " + warning);
-  }
+  return deletion_warnings(admin, target.resource, before, inherited);
 }
 
 Error run_config_set(Arguments& arguments) {
@@ -218,6 +213,8 @@ Error run_config_set(Arguments& arguments) {
     done += arguments.has("--json") ? JsonObject().bytes("name", name).bytes("action", action).line()
                                     : printable(line) + '\n';
   }
+  SettingValues warnings =
+      is_described ? deletion_warnings(*admin, target.resource, *before, changes) : SettingValues();
   if (Error error = admin->alter_configs(target.resource, changes)) {
     std::map<std::string, std::string> values;
     for (const auto& [name, value] : changes) values[name] = value.value_or("");
@@ -226,7 +223,11 @@ Error run_config_set(Arguments& arguments) {
   for (const std::string& name : unknown) {
     report(fmt::format("warning: the broker did not list a setting '{}' before; check the spelling", name));
   }
-  if (is_described) warn_of_effects(*admin, target, *before, changes);
+  warnings.merge(removal_warnings(*admin, target, *before, changes));
+  if (target.resource.type == ConfigResourceType::kGroup) warnings[""] = name_warning("group", target.resource.name);
+  for (const auto& [name, warning] : warnings) {
+    if (!warning.empty()) report("warning: " + warning);
+  }
   return print(done);
 }
 

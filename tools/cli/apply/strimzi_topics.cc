@@ -42,7 +42,8 @@ void read_kafka_topic(YamlFields& resource, FileFindings& findings, std::vector<
                                                             topic.request.name, annotation->key));
     return;
   }
-  if (broker::is_internal_topic(topic.request.name) || topic.request.name == broker::kRemoteMetadataTopic) {
+  if (broker::is_internal_topic(topic.request.name) || topic.request.name == broker::kRemoteMetadataTopic ||
+      topic.request.name == broker::kMetadataTopic) {
     findings.warnings.emplace(
         topic.line,
         fmt::format("topic '{}' is skipped, because the brokers manage internal topics", topic.request.name));

@@ -203,7 +203,11 @@ class ProduceRun {
   // The bytes are sent as they are, because a value may be binary.
   void warn_of_windows_text(std::string_view line, size_t number) {
     if (number == 1 && line.starts_with("\xef\xbb\xbf")) {
-      report("warning: the input begins with a byte order mark, which becomes part of the first record");
+      report(
+          "warning: the input begins with a byte order mark, which stays in the first key or value; save the file "
+          "without it");
+    } else if (number == 1 && (line.starts_with("\xff\xfe") || line.starts_with("\xfe\xff"))) {
+      report("warning: the input begins with the byte order mark of UTF-16; convert the file to UTF-8");
     }
     if (delimiter_ == "\n" && line.ends_with('\r') && !std::exchange(warned_of_return_, true)) {
       report(fmt::format(R"(warning: line {} ends with \r, which stays in its value; use --delimiter '\r\n')", number));

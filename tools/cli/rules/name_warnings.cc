@@ -35,7 +35,12 @@ std::string acl_resource_warning(client::AclResourceType type, std::string_view 
 }  // namespace
 
 std::string name_warning(std::string_view kind, std::string_view name) {
-  return mistake_warning(kind, name, kind == "user" ? broker::user_mistake(name) : name_mistake(name));
+  if ((kind == "user" || kind == "client-id") && (name == "*" || name == "<default>")) {
+    return mistake_warning(kind, name, "it is no wildcard; set the quota of the defaults instead");
+  }
+  if (kind != "user") return mistake_warning(kind, name, name_mistake(name));
+  return mistake_warning(kind, name,
+                         name.starts_with("User:") ? "remove the prefix User:" : broker::user_mistake(name));
 }
 
 std::vector<std::string> acl_warnings(const client::Acl& acl) {

@@ -31,6 +31,7 @@ def windows_text(context):
     expect_equal((errors.count("byte order mark"), errors.count("--delimiter")), (1, 1), f"the warnings in {errors!r}")
     expect_equal(tool.run(f"produce {topic.name}", "--delimiter", r"\r\n", given=b"c\r\n")[1], "", "the remedy")
     expect_equal(topic.values(), [b"\xef\xbb\xbfa\r", b"b\r", b"c"], "values")
+    expect("UTF-16" in tool.run(f"produce {topic.name}", given="a".encode("utf-16"))[1], "no warning of UTF-16")
 
 
 @case(brokers=_PELTON)
