@@ -453,8 +453,6 @@ class Loader {
     const int64_t unsynced = found.recover_from ? options_.recovery_point : parts_.offsets.next();
     parts_.bytes_after_resume_point = bytes_to_scan(unsynced);
     if (parts_.bytes_after_resume_point < parts_.config.resume_point_bytes || skipped_damage_) return {};
-    // A follower that has truncated should return quickly, and its next append drafts a point.
-    if (options_.after_truncation) return {};
     return save_resume_point(parts_, unsynced);
   }
 
