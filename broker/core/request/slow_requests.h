@@ -14,8 +14,8 @@ namespace pelton::broker {
 // after the response.
 inline uint64_t counted_time_ns(const Request& request, uint64_t sent_ns) {
   const RequestTimes& times = request.times();
-  return time_between(times.received + request.waits().intended_ns(), sent_ns) + times.unread_ns +
-         times.stalled_ns + ns_of_ms(request.throttle_ms());
+  return time_between(times.received + request.waits().intended_ns(), sent_ns) + times.unread_ns + times.stalled_ns +
+         ns_of_ms(request.throttle_ms());
 }
 
 void report_slow_request(BrokerShard& home, const Request& request, uint64_t sent_ns);

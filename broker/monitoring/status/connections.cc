@@ -30,12 +30,10 @@ struct TrafficField {
   bool is_rate;
 };
 
-constexpr TrafficField kTrafficFields[] = {{"requests", &ClientTraffic::requests, false},
-                                           {"bytes_in", &ClientTraffic::bytes_in, false},
-                                           {"bytes_out", &ClientTraffic::bytes_out, false},
-                                           {"requests_per_second", &ClientTraffic::requests, true},
-                                           {"bytes_in_per_second", &ClientTraffic::bytes_in, true},
-                                           {"bytes_out_per_second", &ClientTraffic::bytes_out, true}};
+constexpr TrafficField kTrafficFields[] = {
+    {"requests", &ClientTraffic::requests, false},           {"bytes_in", &ClientTraffic::bytes_in, false},
+    {"bytes_out", &ClientTraffic::bytes_out, false},         {"requests_per_second", &ClientTraffic::requests, true},
+    {"bytes_in_per_second", &ClientTraffic::bytes_in, true}, {"bytes_out_per_second", &ClientTraffic::bytes_out, true}};
 
 // Returns null for the order of the ids.
 const TrafficField* read_connection_order(Parameters& parameters) {

@@ -57,9 +57,7 @@ bool LogRepair::segment_changed() const {
 }
 
 // Returns whether the segment has no records, and only represents a gap.
-bool LogRepair::is_stand_in() const {
-  return segment().size() == 0 || parts_.findings.is_gap_marker(base_offset_);
-}
+bool LogRepair::is_stand_in() const { return segment().size() == 0 || parts_.findings.is_gap_marker(base_offset_); }
 
 LogRepair::Step LogRepair::next(bool may_reload) {
   may_reload_ = may_reload;

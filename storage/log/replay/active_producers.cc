@@ -35,8 +35,8 @@ int64_t ActiveProducers::idle_offset() const { return log_.producers.idle_offset
 
 static ActiveProducer describe_producer(int64_t id, const ProducerEntry& entry) {
   int32_t last_sequence = entry.empty() ? proto::kNoSequence : entry.last().last_sequence;
-  return {id, entry.epoch, last_sequence, entry.last_timestamp, entry.coordinator_epoch,
-          entry.transaction_first_offset};
+  return {
+      id, entry.epoch, last_sequence, entry.last_timestamp, entry.coordinator_epoch, entry.transaction_first_offset};
 }
 
 const ProducerMap& ActiveProducers::map() const { return log_.producers.state().map(); }

@@ -32,10 +32,7 @@ void append_index_entry(std::vector<uint8_t>& index, Field... fields) {
 class UploadBuilder {
  public:
   UploadBuilder(const Log::Parts& log, const ClosedSegment& segment, DerivedSnapshot derived)
-      : directory_(*log.directory),
-        config_(log.config),
-        history_(log.epochs.history()),
-        derived_(std::move(derived)) {
+      : directory_(*log.directory), config_(log.config), history_(log.epochs.history()), derived_(std::move(derived)) {
     upload_.segment = segment;
     for (size_t i = 0; i < log.segments.index_of(segment.base_offset); ++i)
       bases_.push_back(log.segments[i].base_offset());
@@ -214,8 +211,7 @@ std::optional<ClosedSegment> LogTiering::closed_segment(int64_t offset) const {
 
 uint64_t LogTiering::size_from(int64_t offset) const {
   uint64_t bytes = 0;
-  for (size_t i = log_.segments.index_of(offset); i < log_.segments.size(); ++i)
-    bytes += log_.segments[i].size();
+  for (size_t i = log_.segments.index_of(offset); i < log_.segments.size(); ++i) bytes += log_.segments[i].size();
   return offset < log_.offsets.next() ? bytes : 0;
 }
 

@@ -6,9 +6,8 @@ import contextlib
 import os
 import pathlib
 
-
-from tests.e2e.case import Impossible, Skip, await_equal, await_that, case, expect, expect_equal
-from tests.support import brokers, cgroups, log_tool, loop_mount, metrics, processes
+from tests.e2e.case import Impossible, await_equal, await_that, case, expect, expect_equal
+from tests.support import brokers, cgroups, log_tool, loop_mount, metrics
 from tests.support.connection import Connection
 from tests.support.kafka_codec import batch
 

@@ -8,7 +8,7 @@ _PELTON = ("pelton",)
 
 @case(brokers=_PELTON)
 def shorter_retention(context):
-    tool = _Tool("-b", context.own().bootstrap)
+    tool = _Tool("-b", context.own({"log.retention.hours": 168}).bootstrap)
     tool.run("topic create t")
     deletes = "so older records will be deleted"
     for command, warns in (
@@ -26,7 +26,7 @@ def shorter_retention(context):
 @case(brokers=_PELTON)
 def windows_text(context):
     topic = _Topic(context)
-    tool = _Tool("-b", context.broker.bootstrap)
+    tool = topic.tool
     errors = tool.run(f"produce {topic.name}", given=b"\xef\xbb\xbfa\r\nb\r\n")[1]
     expect_equal((errors.count("byte order mark"), errors.count("--delimiter")), (1, 1), f"the warnings in {errors!r}")
     expect_equal(tool.run(f"produce {topic.name}", "--delimiter", r"\r\n", given=b"c\r\n")[1], "", "the remedy")

@@ -172,9 +172,11 @@ def other_waits(context):
         for group in "ab":
             status.commit(connection, group, "t", {0: 0})
 
+        asked = [{"Name": "t", "PartitionIndexes": list(range(1000))}]
+
         def read_offsets():
             for group in "ab":
-                connection.call("OffsetFetch", 7, {"GroupId": group, "Topics": None})
+                connection.call("OffsetFetch", 7, {"GroupId": group, "Topics": asked})
 
         _provoke(broker, read_offsets, api="OffsetFetch", waited_for="coordinator")
 

@@ -101,7 +101,7 @@ def _problems(query, used_labels, series):
     for name, matchers in selectors:
         matching = [labels for each, labels in series if each == name]
         for label, operator, value in re.findall(r'(\w+)([=!~]+)"([^"]*)"', matchers):
-            pattern = {"=": re.escape(value), "=~": value}[operator]
+            pattern = {"=": re.escape(value), "=~": value, "!~": f"(?!(?:{value})$).*"}[operator]
             matching = [labels for labels in matching if label in labels and re.fullmatch(pattern, labels[label])]
         if not matching:
             yield f"{name}{matchers} matches no series"

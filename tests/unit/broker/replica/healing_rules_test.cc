@@ -5,8 +5,8 @@
 
 #include <cstdint>
 
-#include "tests/unit/broker/replica/enumeration.h"
 #include "tests/unit/broker/replica/announcements.h"
+#include "tests/unit/broker/replica/enumeration.h"
 
 namespace pelton::broker::healing_rules_test {
 namespace {

@@ -37,28 +37,27 @@ void expect_answers(const AccessState& state) {
   const bool in_place = !state.has(kSwitch);
   const bool named = in_place && !state.has(kRenames);
   const bool merged = !state.has(kSwap);
-  const std::vector<std::pair<Activity, bool>> granted = {
-      {kCreation, running && whole && made && named && merged},
-      {kTruncation, running && whole},
-      {kCut, running && made && in_place},
-      {kRenames, running && whole && named},
-      {kSwap, running && whole && merged && in_place},
-      {kSwitch, whole && made && named && merged},
-      {kRead, whole},
-      {kUpdate, whole},
-      {kBookkeeping, running},
-      {kAppend, running && whole},
-      {kWrite, in_place},
-      {kSync, running && made},
-      {kDirectory, running && made && in_place},
-      {kWriteback, running && whole && in_place},
-      {kRetention, running && whole && in_place},
-      {kRetentionScan, running && whole && made && named},
-      {kCompaction, running && whole},
-      {kUpload, running && whole && made},
-      {kVerification, running && whole && named},
-      {kRepair, running && whole && named && merged},
-      {kCopy, whole && made && merged}};
+  const std::vector<std::pair<Activity, bool>> granted = {{kCreation, running && whole && made && named && merged},
+                                                          {kTruncation, running && whole},
+                                                          {kCut, running && made && in_place},
+                                                          {kRenames, running && whole && named},
+                                                          {kSwap, running && whole && merged && in_place},
+                                                          {kSwitch, whole && made && named && merged},
+                                                          {kRead, whole},
+                                                          {kUpdate, whole},
+                                                          {kBookkeeping, running},
+                                                          {kAppend, running && whole},
+                                                          {kWrite, in_place},
+                                                          {kSync, running && made},
+                                                          {kDirectory, running && made && in_place},
+                                                          {kWriteback, running && whole && in_place},
+                                                          {kRetention, running && whole && in_place},
+                                                          {kRetentionScan, running && whole && made && named},
+                                                          {kCompaction, running && whole},
+                                                          {kUpload, running && whole && made},
+                                                          {kVerification, running && whole && named},
+                                                          {kRepair, running && whole && named && merged},
+                                                          {kCopy, whole && made && merged}};
   ASSERT_EQ(granted.size(), SegmentAccess::kActivities);
   for (const auto& [activity, expected] : granted) {
     EXPECT_EQ(state.access.may(activity), expected) << "activity " << int{std::to_underlying(activity)};
