@@ -7,6 +7,7 @@
 
 #include "proto/records/batch_builder.h"
 #include "storage/compaction/cleaned_transactions.h"
+#include "storage/file/open_file.h"
 #include "storage/format/checkpoint.h"
 #include "storage/format/transaction_index.h"
 #include "storage/log/replay/transaction_replay.h"

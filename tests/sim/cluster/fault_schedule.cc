@@ -109,7 +109,9 @@ void FaultSchedule::run(uint64_t duration_ns) {
   }
   run_actions();
   // The other faults often leave no healthy moment for both steps of a restore.
-  const auto is_restore = [](auto kind) { return kind == &Self::take_backup || kind == &Self::restore_backup; };
+  const auto is_restore = [](decltype(waiting_)::value_type kind) {
+    return kind == &Self::take_backup || kind == &Self::restore_backup;
+  };
   while (std::ranges::any_of(waiting_, is_restore)) {
     step();
     run_actions();

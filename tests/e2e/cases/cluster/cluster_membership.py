@@ -77,7 +77,8 @@ def controlled_shutdown(context):
     checkpoint = (node.data_dir / "recovery-point-offset-checkpoint").read_text()
 
     node.launch()
-    await_log(node, "its session has not expired")
+    await_log(node, "previous run has not expired")
+    expect("Another process" not in node.log_file.read_text(), "a clean restart warns of another process")
     expect_equal(metrics.get(node, "/ready")[0], 503, "readiness while joining")
     node.stop()
     _expect_exit(node.launch({"initial.broker.registration.timeout.ms": 1000}), "could not register within")

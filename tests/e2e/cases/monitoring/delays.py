@@ -153,7 +153,7 @@ def paused_process(context):
 @case(brokers=_PELTON)
 def other_waits(context):
     """With a threshold of 0, every request is listed with its longest wait."""
-    settings = {"pelton.slow.request.ms": 0, "pelton.shards": 2, "offsets.topic.num.partitions": 2}
+    settings = {"pelton.slow.request.ms": 0, "pelton.shards": 2, "transaction.state.log.num.partitions": 1}
     broker = context.measured(_SETTINGS | settings | {"socket.send.buffer.bytes": 65536})
     with Connection(broker.port) as connection:
         topic_id = connection.create_topic("t")
@@ -169,16 +169,18 @@ def other_waits(context):
             connection.receive()
 
         _provoke(broker, read_late, api="Fetch", waited_for="client")
-        for group in "ab":
-            status.commit(connection, group, "t", {0: 0})
 
-        asked = [{"Name": "t", "PartitionIndexes": list(range(1000))}]
+        # The coordinator syncs the new partition of a transaction, and this topic syncs nothing.
+        connection.create_topic("unsynced", 1, {"flush.messages": 2**62})
+        transactional.wait_for_transaction_coordinators(connection)
+        producer = transactional.Producer(transactional.checked_calls(connection), "tx")
+        producer.init()
 
-        def read_offsets():
-            for group in "ab":
-                connection.call("OffsetFetch", 7, {"GroupId": group, "Topics": asked})
+        def transact():
+            producer.produce("unsynced", 0)
+            producer.end(True)
 
-        _provoke(broker, read_offsets, api="OffsetFetch", waited_for="coordinator")
+        _provoke(broker, transact, api="Produce", waited_for="coordinator")
 
 
 def _set_threshold(connection, ms):
