@@ -42,6 +42,7 @@ class _Server:
     def __init__(self, device, below, control):
         self.device, self.below, self.control = device, below, control
         self.paths = {1: below}
+        self.listings = {}
         self.lock = threading.Lock()
         self.writes_end = 0.0
 
@@ -228,7 +229,9 @@ class _Server:
                            stat.f_bsize, stat.f_namemax, stat.f_frsize, 0)
 
     def release(self, _, body):
-        os.close(struct.unpack_from("<Q", body)[0])
+        (handle,) = struct.unpack_from("<Q", body)
+        self.listings.pop(handle, None)
+        os.close(handle)
         return b""
 
     def fsync(self, node, _):
@@ -247,8 +250,11 @@ class _Server:
 
     def readdir(self, _, body):
         handle, offset, size = struct.unpack_from("<QQI", body)
+        if offset == 0:
+            # An offset is a position in this list. In a new list, it would repeat or skip a name after a change.
+            self.listings[handle] = sorted(os.scandir(handle), key=lambda each: each.name)
         out = b""
-        for number, entry in enumerate(sorted(os.scandir(handle), key=lambda each: each.name)):
+        for number, entry in enumerate(self.listings[handle]):
             name = entry.name.encode()
             row = struct.pack("<QQII", entry.inode(), number + 1, len(name), 4 if entry.is_dir() else 8) + name
             row += bytes(-len(row) % 8)
