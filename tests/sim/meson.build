@@ -119,6 +119,8 @@ if sanitized
 endif
 # With this seed, a log is loaded again shortly before its disk has space.
 test('reload after a shortage', sim_test, args : ['--tiered', '--seed', '234', '--quiet'], suite : 'more_seeds')
+# With this seed, a batch expires before the parts of a split batch that may have been written.
+test('split batch after a gap', sim_test, args : ['--seed', '239', '--quiet'], suite : 'more_seeds')
 test('simulation replays', sim_test, args : '--check-replay', suite : 'sim', timeout : 120)
 test('simulation finds planted faults', sim_test, args : '--check-checker', suite : slow_suite, timeout : 120)
 

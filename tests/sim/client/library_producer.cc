@@ -134,7 +134,7 @@ void LibraryProducer::on_delivery(const RecordId& id, const client::RecordMetada
     return bug(fmt::format("{}: the callback ran {} ms late, with delivery.timeout.ms={}", to_string(id),
                            (world_.now_ns() - sent.deadline_ns) / kMilli, delivery_timeout_ms_));
   if (error && !metadata.possibly_written) context_.model.never_written(id);
-  if (error) return check_failure(id, error);
+  if (error) return check_failure(id, error, metadata.possibly_written);
   if (metadata.offset < 0 || (sent.partition >= 0 && metadata.partition != sent.partition))
     return bug(fmt::format("{}: acknowledged for partition {} at offset {}", to_string(id), metadata.partition,
                            metadata.offset));
@@ -143,7 +143,7 @@ void LibraryProducer::on_delivery(const RecordId& id, const client::RecordMetada
   context_.model.acked(topic_, metadata.partition, metadata.offset, id, -1, sent.moment);
 }
 
-void LibraryProducer::check_failure(const RecordId& id, const client::Error& error) {
+void LibraryProducer::check_failure(const RecordId& id, const client::Error& error, bool possibly_written) {
   using client::ErrorCode;
   world_.trace("library record fails", id.number, static_cast<uint64_t>(-static_cast<int64_t>(error.code())));
   bool may_expire = delivery_timeout_ms_ != kEndlessMs;
@@ -151,6 +151,10 @@ void LibraryProducer::check_failure(const RecordId& id, const client::Error& err
     return world_.count(Fault::kFullBuffer);
   if (forced_close_ && error.code() == ErrorCode::kClosed) return world_.count(Fault::kAbandonedRecord);
   if (may_expire && error.code() == ErrorCode::kTimedOut) return world_.count(Fault::kExpiredRecord);
+  // After an expired batch, a part of a split batch is not numbered again if the whole may be in the log.
+  if (may_expire && possibly_written && error.code() == ErrorCode::kOutOfOrderSequenceNumber &&
+      producer_->metrics().at("batch-split-total") > 0)
+    return world_.count(Fault::kExpiredRecord);
   bug(fmt::format("{} failed with {}: {}", to_string(id), to_string(error.code()), error.message()));
 }
 

@@ -49,7 +49,7 @@ class LibraryProducer {
   void create_producer();
   void send_record();
   void on_delivery(const RecordId& id, const client::RecordMetadata& metadata, const client::Error& error);
-  void check_failure(const RecordId& id, const client::Error& error);
+  void check_failure(const RecordId& id, const client::Error& error, bool possibly_written);
   void begin_close(uint64_t timeout_ms);
   void finish_close();
   void disturb_connection();
