@@ -7,8 +7,6 @@ broker_units = {
     ['network/net'],
     ['replica/partition', 'replica/isr', 'replica/remote_cache'],
     ['replica/follower', 'replica/directories', 'replica/maintenance', 'replica/rules'],
-    ['replica/recovery'],
-    ['control/publication', 'control/forward', 'control/controller'],
     ['data/produce', 'data/subscription', 'data/fetch'],
     ['data/share', 'data/dead_letter', 'data/partition_client'],
     ['coordinator/runtime', 'coordinator/transaction', 'coordinator/assignor'],
@@ -17,19 +15,20 @@ broker_units = {
     ['coordinator/share_state', 'api/share_state'],
     ['api/services', 'api/data', 'api/dispatch'],
     ['api/group', 'api/transaction', 'api/share'],
-    ['network/listener', 'control/failover', 'control/cluster'],
-    ['monitoring/metrics', 'server/main'],
+    ['server/main'],  # The linker loads this unit first, and keeps its copies of the templates.
   ],
   'broker_cold' : [
     ['core/config'],
     ['security/tls', 'security/oauth', 'security/kerberos'],
     ['replica/remote', 'replica/verifier', 'replica/tiering', 'data/remote_metadata', 'server/tiered'],
+    ['replica/recovery', 'control/publication', 'control/forward', 'control/controller'],
     ['control/local', 'control/remote'],
+    ['network/listener', 'control/failover', 'control/cluster'],
     ['coordinator/share_group', 'api/share_group'],
     ['coordinator/streams', 'api/streams'],
     ['api/problems', 'api/admin'],
     ['monitoring/http'],  # pelton-cli links this unit without the rest of the broker.
-    ['monitoring/status'],
+    ['monitoring/metrics', 'monitoring/status'],
     ['server/startup', 'server/backup', 'server/service'],
   ],
 }
