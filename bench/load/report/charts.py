@@ -80,6 +80,7 @@ _STYLE = """<style>
 }
 </style>"""
 _WIDTH, _TOP, _BARS_LEFT, _LONGEST_BAR, _BAR_HEIGHT, _BAR_PITCH, _CASE_GAP = 720, 90, 200, 456, 12, 16, 12
+_AXIS_LEFT, _AXIS_LENGTH = 266, 390
 # A label, and for each series its figure, its lowest round and its highest round.
 _Case = tuple[str, list[tuple[float, float, float]]]
 
@@ -140,7 +141,7 @@ def _ranges(chart: Chart, cases: list[_Case]) -> tuple[list[str], int]:
     last = max(math.ceil(math.log10(max(numbers))), first + 1)
 
     def x_of(number: float) -> float:
-        return _BARS_LEFT + _LONGEST_BAR * (math.log10(max(number, 10**first)) - first) / (last - first)
+        return _AXIS_LEFT + _AXIS_LENGTH * (math.log10(max(number, 10**first)) - first) / (last - first)
 
     parts, y = [], _TOP
     for label, figures in cases:
@@ -149,7 +150,7 @@ def _ranges(chart: Chart, cases: list[_Case]) -> tuple[list[str], int]:
             parts += [
                 f'<path class="{series.kind}" d="M{x_of(low):.1f} {y + 6}H{x_of(high):.1f}" stroke-width="2"/>',
                 f'<circle class="{series.kind}" cx="{x_of(figure):.1f}" cy="{y + 6}" r="4"/>',
-                _text(_BARS_LEFT + _LONGEST_BAR + 10, y + 10, short(figure), 'font-size="12"'),
+                _text(_AXIS_LEFT + _AXIS_LENGTH + 10, y + 10, short(figure), 'font-size="12"'),
             ]
             y += _BAR_PITCH
         y += _CASE_GAP

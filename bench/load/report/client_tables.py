@@ -51,6 +51,15 @@ def markdown(document: Document) -> str:
     return render(document, versions, _TABLES)
 
 
+def named_lines(titles: dict[str, str], metrics: dict[str, str]) -> list[tuple[str, str, str]]:
+    """Returns a line for each metric of each case. `titles` has the cases' plain names."""
+    return [
+        (case, metric, f"{title} (`{case}`): {label}")
+        for case, title in titles.items()
+        for metric, label in metrics.items()
+    ]
+
+
 def render(document: Document, versions: str, tables: list[Table]) -> str:
     """Returns the setup, the tables, the targets and the failed samples of any comparison."""
     machine, settings = document["machine"], document["settings"]

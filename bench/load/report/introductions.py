@@ -27,8 +27,8 @@ SECTIONS = {
     ),
     "cluster": (
         "A cluster of three brokers",
-        "Fast failover is off. Synced throughput measures the disk as much as the brokers, and can vary severalfold "
-        "between runs.",
+        "Fast failover is turned off. Synced throughput measures the disk as much as the brokers, and can vary "
+        "severalfold between runs.",
     ),
     "failover": ("Failover", "One of three Pelton brokers fails, with and without [fast failover](failover.md)."),
     "tiered": ("Tiered storage", "A local store delays every request. Apache Kafka has Aiven's plug-in."),

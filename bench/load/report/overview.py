@@ -1,6 +1,7 @@
 """Selects the figures of the README and docs/performance.md from the result sets, and renders them as Markdown."""
 
 import dataclasses
+import re
 from collections.abc import Iterator
 
 from bench.load.report import (
@@ -20,7 +21,7 @@ from bench.load.report import (
 )
 from bench.load.report.manual import Document, paragraph, version
 from bench.load.report.metrics import METRICS, MORE, shows_a_difference, times_text
-from bench.load.suite import sections
+from bench.load.suite import core_rows, sections
 from bench.load.suite.results import false_difference_chance, short, value
 
 _BROKERS = ("pelton", "kafka")
@@ -84,6 +85,8 @@ class _Figure:
         if self.metric in _DESCRIBE_THE_LOAD or not self.values():
             return False
         ours, theirs = self.values()
+        if self.metric.endswith("usable_cores") and max(ours, theirs) > core_rows.CORES:
+            return False  # A bound above the configured number of cores says nothing.
         return shows_a_difference(self.times()) and (ours < theirs) == (self.metric in _MORE_IS_BETTER)
 
     def ratio(self) -> str:
@@ -107,16 +110,20 @@ def headlines(comparisons: dict[str, Document], docs: str = "") -> str:
     """Returns the chart, figures and source for the README and docs/performance.md. `docs` is the path to docs/."""
     if "latency" not in comparisons:
         return f"{introductions.link('latency', f'{docs}benchmarking.md', '`compare_latency`')} measures the latency.\n"
-    document = comparisons["latency"]
+    document = showcase.chart_document(comparisons)
     machine = document["machine"]
-    figures = [(_Figure(document, row, metric, label), unit) for row, metric, label, unit in showcase.FIGURES]
+    wanted = [(_Figure(document, row, metric, label), unit) for row, metric, label, unit in showcase.FIGURES]
+    figures = [(figure, unit) for figure, unit in wanted if figure.values()]
     rounds = sorted({count for figure, _ in figures for count in figure.rounds()})
+    replicas = f"{showcase.REPLICAS} " if document["summary"].keys() & showcase.LOADS["cluster"] else ""
     source = (
         "Each broker has its default durability: Pelton syncs before it acknowledges, and Apache Kafka does not. "
-        f"Pelton {version(document)}, and Apache Kafka {machine['apache_kafka']} shared {machine['cores']} cores "
-        f"({machine['processor']}) with their clients. Rounds for each figure: {' or '.join(map(str, rounds))}. "
-        "Parentheses show the lowest and highest round, and a ratio is uncertain if these ranges overlap."
+        f"{replicas}Pelton {version(document)}, and Apache Kafka {machine['apache_kafka']} shared {machine['cores']} "
+        f"cores ({machine['processor']}) with their clients. Parentheses show the lowest and highest of "
+        f"{' or '.join(map(str, rounds))} rounds, and a ratio is uncertain if these ranges overlap."
     )
+    if recovery := _Figure(comparisons["latency"], showcase.RECOVERY_ROW, "work_s", "").values():
+        source += f" {showcase.RECOVERY} {recovery[0]:.1f} s, and with Apache Kafka after {recovery[1]:.1f} s."
     table = _table([showcase.HEADING, *_HEAD[1:]], [figure.cells(unit, ranges=True) for figure, unit in figures])
     chart = f"![Latency from producer to consumer with each broker's defaults]({docs}{showcase.CHART_FILE})"
     return f"{chart}\n\n{table}\n{paragraph(source)}\n"
@@ -232,7 +239,8 @@ def _comparison_figures(comparisons: dict[str, Document]) -> Iterator[tuple[_Fig
     for name, (title, its_tables, shown) in _COMPARISONS.items():
         if name in comparisons:
             for row, metric, label in (line for _, lines in its_tables for line in lines):
-                yield _Figure(comparisons[name], row, metric, f"{title}. {label}"), (row, metric) == shown
+                plain = re.sub(r" \(`[^`]*`\)", "", label)  # Only the report needs the name for the command line.
+                yield _Figure(comparisons[name], row, metric, f"{title}. {plain}"), (row, metric) == shown
 
 
 def _table(head: list[str], rows: list[list[str]]) -> str:

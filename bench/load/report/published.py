@@ -174,8 +174,7 @@ def _check(comparison: Comparison, document: manual.Document) -> None:
         raise ValueError(f"only a complete run of compare_{comparison.name} without --quick can be published")
     if "-override" in document["settings"]["command"]:
         raise ValueError(f"only a run of compare_{comparison.name} with the default settings can be published")
-    if comparison is LATENCY:
-        showcase.require_rounds(document)
+    showcase.require_rounds(comparison.name, document)
 
 
 def finish(root: pathlib.Path, comparison: Comparison, run: Run) -> int:
@@ -223,9 +222,10 @@ def _generated(root: pathlib.Path, documents: dict[str, manual.Document]) -> dic
         root / OVERVIEW: summary,
         root / REPORT: {BEGIN: manual.all_figures(document) + "".join(separate)},
     }
-    latency, timelines = comparisons.get(LATENCY.name), timeline.of(document, "sustained")
+    headline = showcase.chart_document(comparisons) if LATENCY.name in comparisons else None
+    timelines = timeline.of(document, "sustained")
     drawn = {name: charts.svg(chart, document) for name, chart in charts.CHARTS.items()} | {
-        showcase.CHART_FILE: charts.svg(showcase.CHART, latency) if latency else None,
+        showcase.CHART_FILE: charts.svg(showcase.CHART, headline) if headline else None,
         timeline.CHART: timeline.chart_file(timelines) if timelines else None,
     }
     written = {path: _with_sections(path, sections) for path, sections in pages.items()}

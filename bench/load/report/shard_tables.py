@@ -2,7 +2,7 @@
 
 from collections.abc import Collection
 
-from bench.load.report.client_tables import Document, Table, render
+from bench.load.report.client_tables import Document, Table, named_lines, render
 from bench.load.suite import shard_rows
 
 _BROKERS = {"kafka": "Apache Kafka", "pelton": "Pelton", "baseline": "Baseline"}
@@ -12,14 +12,28 @@ _METRICS = [
     {"usable_cores": "usable cores (upper bound)"},
     {"p50_us": "p50, µs", "p99_us": "p99, µs"},
 ]
+_LOADS = {
+    "session": "A consumer with a fetch session",
+    "no-session": "A consumer without a fetch session",
+    "share": "A share consumer",
+    "produce": "A producer",
+    "offset-commit": "Offset commits",
+    "heartbeat": "Heartbeats",
+    "transaction": "Transactions",
+    "idle": "No clients",
+}
+
+
+def _title(case: str) -> str:
+    load, _, size = case.removeprefix("replicas-").rpartition("-")
+    if load == "fan-out":
+        return f"{size} consumers of one partition"
+    return f"{_LOADS[load]}, " + (f"{size} shards" if size.isdecimal() else f"3 brokers with {size} numbers of shards")
 
 
 def _tables(cases: Collection[str], kinds: Collection[str]) -> list[Table]:
     columns = {kind: title for kind, title in _BROKERS.items() if kind in kinds}
-    return [
-        (columns, [(case, name, f"`{case}`: {label}") for case in cases for name, label in metrics.items()])
-        for metrics in _METRICS
-    ]
+    return [(columns, named_lines({case: _title(case) for case in cases}, metrics)) for metrics in _METRICS]
 
 
 TABLES = _tables([case.name for case in shard_rows.CASES], _BROKERS)

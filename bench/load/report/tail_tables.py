@@ -1,6 +1,6 @@
 """Renders the results of bench/load/compare_latency as Markdown, for the terminal and the performance report."""
 
-from bench.load.report.client_tables import Document, Table, render
+from bench.load.report.client_tables import Document, Table, named_lines, render
 from bench.load.suite import tail_rows
 
 _BROKERS = {"kafka": "Apache Kafka", "pelton": "Pelton", "baseline": "Baseline"}
@@ -17,10 +17,25 @@ _WORK = {
     "work_mb": "work done, MB",
     "work_s": "duration of the work, s",
 }
+_TITLES = {
+    "steady": "20 MB/s",
+    "ext4-steady": "20 MB/s on ext4 with a journal",
+    "xfs-steady": "20 MB/s on XFS",
+    "iops-steady": "20 MB/s on a disk with 3,000 IOPS",
+    "heavy": "50 MB/s",
+    "wide": "2 MB/s to 200 partitions",
+    "light": "2 MB/s",
+    "beside-bulk": "Beside a bulk producer",
+    "beside-compaction": "Beside compaction",
+    "beside-deletion": "Beside a deletion",
+    "beside-move": "Beside a move between directories",
+    "beside-replica": "Beside the copy of a replica",
+    "saturated": "Saturated",
+}
 
 
 def _lines(metrics: dict[str, str]) -> list[tuple[str, str, str]]:
-    return [(case.name, name, f"`{case.name}`: {text}") for case in tail_rows.CASES for name, text in metrics.items()]
+    return named_lines({case.name: _TITLES[case.name] for case in tail_rows.CASES}, metrics)
 
 
 LATENCY_TABLE: Table = (_BROKERS | {"raw": "Raw floor"}, _lines(_LATENCY))

@@ -51,6 +51,7 @@ class Case:
     kinds: tuple[str, ...]
     sample: Callable[[Context, str], Sample]
     rounds: int = 3
+    waits_itself: bool = False  # The sample calls Context.await_quiet() after its own preparation.
 
 
 def _run(client: str, mode: str, broker: Any, topic: str, records: int, *options: object) -> Sample:

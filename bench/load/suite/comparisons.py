@@ -84,11 +84,12 @@ class Run:
 
     def _sample(self, case: Case, context: Context, kind: str) -> Sample:
         """Takes a sample and adds the steal time, unless the case has measured it over a narrower window."""
+        waited = {} if case.waits_itself else {"waited_s": context.await_quiet()}
         started, (_, steal_before) = time.monotonic(), measure.machine_cpu()
         sample = self._comparison.take_sample(case, context, kind)
         _, steal_after = measure.machine_cpu()
         sample.setdefault("stolen_cores", round((steal_after - steal_before) / (time.monotonic() - started), 2))
-        return sample
+        return sample | waited
 
     def report(self) -> None:
         """Writes the result file and the tables, and prints the tables."""

@@ -2,10 +2,11 @@
 
 import contextlib
 import dataclasses
+import os
 import pathlib
 import shutil
 
-from bench.load.suite import pair
+from bench.load.suite import pair, quiet_disk
 from bench.load.suite.warm_tools import WarmTools
 from tests.support import page_cache
 
@@ -51,6 +52,14 @@ class Context:
         if self.quick:
             self.fewer.append(f"{quick:,} {what}")
         return quick if self.quick else full
+
+    def await_quiet(self):
+        """Keeps earlier work out of the next measurement, and returns the seconds of the wait. A quick run does not
+        wait."""
+        if self.quick:
+            return 0
+        os.sync()
+        return round(quiet_disk.await_quiet(self.work_dir), 1)
 
     def fresh_dir(self, name):
         path = self.work_dir / name

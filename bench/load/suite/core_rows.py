@@ -19,19 +19,19 @@ from tests.support import certificates, compression, kafka_codec, processes, sas
 from tests.support.cluster import TOPIC, Cluster
 from tests.support.connection import Connection
 
-_CORES = _CLIENTS = 16
+CORES = _CLIENTS = 16
 _IN_FLIGHT = 5
 _WITH_UNPACED = (*cluster_rows.KINDS, "unpaced")
 _LARGE_BATCH = 1_000_000  # This is librdkafka's default batch.size.
 _POOLS = ["num.network.threads", "num.io.threads", "num.replica.fetchers", "num.recovery.threads.per.data.dir"]
 _POOLS += ["log.cleaner.threads", "remote.log.manager.copier.thread.pool.size"]
-SETTINGS = dict.fromkeys(["pelton.shards", *_POOLS], _CORES) | {"log.cleaner.backoff.ms": 500}
+SETTINGS = dict.fromkeys(["pelton.shards", *_POOLS], CORES) | {"log.cleaner.backoff.ms": 500}
 
 
 def environment(kind: str) -> dict[str, str]:
     if kind == "kafka":
-        return {"JAVA_TOOL_OPTIONS": f"-XX:ActiveProcessorCount={_CORES}"}
-    return usable_cores.environment_with(_CORES)
+        return {"JAVA_TOOL_OPTIONS": f"-XX:ActiveProcessorCount={CORES}"}
+    return usable_cores.environment_with(CORES)
 
 
 class Brokers:
@@ -259,9 +259,16 @@ def _recovery(context: Context, broker: Any) -> Sample:
     return _per_byte(sample, size)
 
 
-def _uploads(context: Context, broker: Any) -> Sample:
-    with _topic(broker, _CLIENTS, {"segment.bytes": 8 * MIB}) as (topic, _):
-        _generate(broker, topic, _CLIENTS, context.size(820, 280))
+def _uploads(context: Context, broker: Any, beside_deletion: bool) -> Sample:
+    configs, megabytes = {"segment.bytes": 8 * MIB}, context.size(820, 280)
+    with _topic(broker, _CLIENTS, configs) as (topic, _):
+        _generate(broker, topic, _CLIENTS, megabytes)
+        if beside_deletion:
+            with _topic(broker, _CLIENTS, configs) as (deleted, _):
+                _generate(broker, deleted, _CLIENTS, megabytes)
+                context.await_quiet()
+        else:
+            context.await_quiet()
         closed = len(broker.segments(topic)) - _CLIENTS
         manifests = functools.partial(tiered.objects, broker.bucket, topic, ".rsm-manifest")
         with usable_cores.measured(broker) as sample:
@@ -289,7 +296,9 @@ def _case(name: str, load: Callable[..., Sample], *arguments: object, setup: Any
             load(context, server, *arguments)  # This warms up the JVM.
         return load(context, server, *arguments)
 
-    return Case(name, _WITH_UNPACED if load is _uploads else cluster_rows.KINDS, sample)
+    if load is _uploads:
+        return Case(name, _WITH_UNPACED, sample, waits_itself=True)
+    return Case(name, cluster_rows.KINDS, sample)
 
 
 # Recovery restarts the broker, which loses its warm-up, so it is the last case of its setup.
@@ -304,7 +313,8 @@ CASES = [
     _case("login-scram", _scram_logins),
     _case("compaction", _compaction),
     _case("recovery", _recovery),
-    _case("tiered-uploads", _uploads, setup=_tiered_node),
+    _case("tiered-uploads", _uploads, False, setup=_tiered_node),
+    _case("uploads-beside-deletion", _uploads, True, setup=_tiered_node),
     _case("replication-tls", _replication, setup=_tls_cluster),
     _case("two-shards-gzip", _produce_json, _LARGE_BATCH, "gzip", "producer", setup=_two_shards),
 ]

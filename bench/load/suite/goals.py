@@ -180,7 +180,8 @@ CORE_GOALS = [
     *(Limit(row, "usable_cores", cores, "cores", ">=", f"at least {cores} usable cores")
       for row, cores in _USABLE_CORES.items()),
     Target("two-shards-gzip", "mb_per_s", 1.2, "kafka", "rate at least 1.2 times Apache Kafka's", ">="),
-    Target("tiered-uploads", "mb_per_s", 0.7, "unpaced", "rate at least 0.7 of that with pacing off", ">="),
+    *(Target(row, "mb_per_s", 0.7, "unpaced", "rate at least 0.7 of that with pacing off", ">=")
+      for row in ("tiered-uploads", "uploads-beside-deletion")),
 ]
 
 CONSUMERS = ("session", "no-session", "share")

@@ -132,6 +132,7 @@ class Runner:
     def _take(self, row, kind, into):
         try:
             self._warm_up(row, kind)
+            self.context.await_quiet()
             self.context.fewer.clear()
             own_program = kind == "raw" and hasattr(row, "raw_sample")
             sample = row.raw_sample(self.context) if own_program else row.sample(self.context, kind)

@@ -30,8 +30,6 @@ _FIRST_WARM_UP_S = 4
 # Pelton's deletions start slowly. A sample that began before they keep up would flatter it.
 _PACED_DELETION_WARM_UP_S = 7
 _POLL_S = 0.2
-# A guest returns free memory to its host 2 s after it was freed.
-_AFTER_FREEING_S = 2.5
 _VIRTIO_BALLOON_F_REPORTING = 5
 # Each load has this share of Apache Kafka's warm-up.
 _JVM_WARM_UP = ((WIDE, 0.15), (LIGHT, 0.1), (STEADY, 0.75))
@@ -132,6 +130,7 @@ class _Latency:
             if work := self.work(subject) if self.work else None:
                 work.prepare(held, bench.seconds)
             os.sync()
+            waited_s = context.await_quiet()
             retains = self.load.has_retention and kind != "raw"
             limit_s = bench.seconds + tail_work.LIMIT_S + 60
             with (
@@ -139,8 +138,7 @@ class _Latency:
                 paced_load.running(self.load, subject.broker.port, topic, limit_s) as client,
             ):
                 is_new = context.round == 0 and kind in ("pelton", "baseline")
-                usual_s = _AFTER_FREEING_S if _returns_free_memory() else _WARM_UP_S
-                usual_s = _FIRST_WARM_UP_S if is_new else usual_s
+                usual_s = _FIRST_WARM_UP_S if is_new else _WARM_UP_S
                 time.sleep(_PACED_DELETION_WARM_UP_S if retains and kind != "kafka" else usual_s)
                 segments = segment_sizes(subject.log_dirs[0], topic) if retains else {}
                 sample = _measure(subject, client, work, bench.seconds)
@@ -148,7 +146,7 @@ class _Latency:
                     sample |= _retention(subject, topic, segments)
             if retains:
                 _await_retention(subject, topic)
-            return sample
+            return sample | {"waited_s": waited_s}
 
 
 def _measure(subject: Subject, client: paced_load.Client, work: tail_work.Work | None, seconds: float) -> Sample:
@@ -228,12 +226,12 @@ def _saturated(context: Context, kind: str) -> Sample:
 
 
 def _alone(name: str, load: Load, disk: str = OWN) -> Case:
-    case = Case(name, (*_BROKERS, "raw"), _Latency(load, Needs(disk)))
+    case = Case(name, (*_BROKERS, "raw"), _Latency(load, Needs(disk)), waits_itself=True)
     return dataclasses.replace(case, rounds=HEADLINE_ROUNDS) if name in HEADLINE_LOADS else case
 
 
 def _beside(name: str, work: type[tail_work.Work]) -> Case:
-    return Case(f"beside-{name}", _BROKERS, _Latency(LIGHT, work.needs, work))
+    return Case(f"beside-{name}", _BROKERS, _Latency(LIGHT, work.needs, work), waits_itself=True)
 
 
 def disk_of(case: Case) -> str:

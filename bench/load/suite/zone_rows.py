@@ -12,17 +12,20 @@ import time
 from collections.abc import Iterator
 from typing import Any
 
-from bench.load.suite import baseline, cluster_rows, core_rows, measure, paced_load, pair, quiet_disk, tail_subjects
+from bench.load.suite import baseline, cluster_rows, core_rows, measure, paced_load, pair, tail_subjects
 from bench.load.suite.client_rows import Case, Sample
 from bench.load.suite.context import Context, touch_memory
+from bench.load.suite.tail_rows import HEADLINE_ROUNDS
 from tests.support import processes
 from tests.support.cluster import Cluster
 
 _BROKERS = ("kafka", "pelton", "baseline")
-_ZONES_US, _REGIONS_US = 2_000, 20_000
+ZONES_US, _REGIONS_US = 2_000, 20_000
 _SINGLE = paced_load.Load(1, 50, 1000, 0, interval_ms=20)
 _LIGHT = paced_load.Load(1, 2_000, 1000, 0)
 _HEAVY = paced_load.Load(1, 10_000, 1000, 0)
+# The README shows these cases, so they have more rounds than the others.
+HEADLINE_LOADS = {"zones-single": _SINGLE, "zones-heavy": _HEAVY}
 _WARM_UP_S, _JVM_WARM_UP_S = 2, 30
 _BATCH_RECORDS = 120
 
@@ -134,10 +137,10 @@ def _raw(context: Context, round_trip_us: int) -> Sample:
 
 def _latency(load: paced_load.Load, round_trip_us: int, context: Context, kind: str) -> Sample:
     if kind == "raw":
-        return _raw(context, round_trip_us)
+        return {"waited_s": context.await_quiet()} | _raw(context, round_trip_us)
     zones, seconds = _zones_of(context, kind), context.size(8, 3)
     touch_memory(context, 3 * load.bytes_per_s * (seconds + _WARM_UP_S))
-    waited_s = 0 if context.quick else quiet_disk.await_quiet(context.work_dir)
+    waited_s = context.await_quiet()
     return _paced(zones, load, round_trip_us, seconds) | {"waited_s": waited_s}
 
 
@@ -151,10 +154,15 @@ def _throughput(context: Context, kind: str) -> Sample:
     return {"mb_per_s": result["bytes"] / 1e6 / result["seconds"]}
 
 
+def _latency_case(name: str, load: paced_load.Load, round_trip_us: int, kinds: tuple[str, ...] = _BROKERS) -> Case:
+    case = Case(name, kinds, functools.partial(_latency, load, round_trip_us), waits_itself=True)
+    return dataclasses.replace(case, rounds=HEADLINE_ROUNDS) if name in HEADLINE_LOADS else case
+
+
 CASES = [
-    Case("zones-single", (*_BROKERS, "raw"), functools.partial(_latency, _SINGLE, _ZONES_US)),
-    Case("zones-light", _BROKERS, functools.partial(_latency, _LIGHT, _ZONES_US)),
-    Case("zones-heavy", _BROKERS, functools.partial(_latency, _HEAVY, _ZONES_US)),
-    Case("zones-no-delay", _BROKERS, functools.partial(_latency, _LIGHT, 0)),
+    _latency_case("zones-single", _SINGLE, ZONES_US, (*_BROKERS, "raw")),
+    _latency_case("zones-light", _LIGHT, ZONES_US),
+    _latency_case("zones-heavy", _HEAVY, ZONES_US),
+    _latency_case("zones-no-delay", _LIGHT, 0),
     Case("zones-distant", _BROKERS, _throughput),
 ]

@@ -161,7 +161,7 @@ class Publishing(unittest.TestCase):
         for comparison in published.COMPARISONS:
             self.assertIn(introductions.markdown(comparison.name), self.page.read_text())
             self.assertIn(f"warning: bench/results/{comparison.name}.json comes from 1;", done.stderr)
-        self.assertIn("| `produce`: usable cores (upper bound) | 777 | 777 |", self.page.read_text())
+        self.assertIn("| Produce (`produce`): usable cores (upper bound) | 777 | 777 |", self.page.read_text())
         self.assertIn("| `idle` | no stall above 20 ms | 777 ms | **missed** |", self.page.read_text())
 
     def test_a_deleted_result_file_leaves_no_figure_chart_or_link(self) -> None:
@@ -193,9 +193,10 @@ class Publishing(unittest.TestCase):
         samples = all_samples(8, self.comparison)
         for case, cores in (("produce", 4), ("compaction", 12)):
             samples[case]["pelton"] = [{"usable_cores": cores}]
+        samples["recovery"]["kafka"] = [{"usable_cores": 29}]  # This is more than the configured number.
         self.publish(samples)
         [line] = [line for line in (self.root / published.OVERVIEW).read_text().splitlines() if "16 cores" in line]
-        self.assertIn("`produce`: usable cores (upper bound) | 4 ", line)
+        self.assertIn(" Produce: usable cores (upper bound) | 4 ", line)
 
     def test_publishes_the_security_figures(self) -> None:
         self.comparison = published.SECURITY
@@ -223,7 +224,7 @@ class Publishing(unittest.TestCase):
         for kinds in samples.values():
             del kinds["baseline"]
         self.publish(samples)
-        self.assertIn("| `steady`: p99, µs | 777 | 777 | 777 |\n", self.page.read_text())
+        self.assertIn("| 20 MB/s (`steady`): p99, µs | 777 | 777 | 777 |\n", self.page.read_text())
         self.assertNotIn(self.page, published.stale_files(self.root))
 
     def test_the_overview_follows_a_comparison(self) -> None:

@@ -10,6 +10,7 @@ test(
     'tests/unit/bench/load_test.py',
     'tests/unit/bench/page_test.py',
     'tests/unit/bench/publish_test.py',
+    'tests/unit/bench/quiet_disk_test.py',
     'tests/unit/bench/shards_test.py',
     'tests/unit/bench/stalls_test.py',
     'tests/unit/bench/sustained_test.py',

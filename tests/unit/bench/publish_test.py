@@ -164,7 +164,7 @@ class Publish(unittest.TestCase):
         """Publishes a run in which Pelton has the higher median and the lower p99, which differs between the cases."""
         samples = {
             case.name: {
-                kind: [{"p50_us": p50, "p99_us": p99 + index, "broker_cpu_s_per_gb": 5}]
+                kind: [{"p50_us": p50, "p99_us": p99 + index, "broker_cpu_s_per_gb": 5, "work_s": p50 / 20}]
                 * (4 if (case.name, kind) in few_rounds else case.rounds)
                 for kind, p50, p99 in (("pelton", 60, 200), ("kafka", 30, 800), ("raw", 10, 100))
                 if kind in case.kinds
@@ -191,11 +191,11 @@ class Publish(unittest.TestCase):
         self.run_script("--publish", *ROWS)
         self.publish_latency()
         readme = self.readme.read_text()
-        self.assertIn("| 20 MB/s, 8 partitions, with retention | Pelton |", readme)
+        self.assertIn("| One broker, 20 MB/s: median | 60 ", readme)
         self.assertIn("| 60 (60–60) µs | 30 (30–30) µs | **2.0× more (worse)** |", readme)
         self.assertIn("| 200 (200–200) µs | 800 (800–800) µs | 4.0× less |", readme)
         self.assertIn("| 5 (5–5) s/GB | 5 (5–5) s/GB | 1.0× |", readme)
-        self.assertRegex(readme, r"each\sfigure:\s5\.")
+        self.assertRegex(readme, r"highest\sof\s5\srounds")
         shared = self.section("defaults").replace("](", "](docs/")
         self.assertEqual(readme, f"Before.\n{published.BEGIN}{shared}{published.END}After.\n")
         names = [case.name for case in published.LATENCY.cases]
@@ -205,6 +205,31 @@ class Publish(unittest.TestCase):
             self.assertIn("def5678", text)
             self.assertNotIn("abc1234", text)
         self.assertEqual(published.stale_files(self.root), [])
+
+    def publish_cluster(self, rounds=5):
+        samples = {
+            case.name: {
+                kind: [{"p50_us": 3000, "p99_us": 4000 if kind == "pelton" else 8000}] * rounds for kind in case.kinds
+            }
+            for case in published.CLUSTER.cases
+        }
+        settings = {"quick": False, "rounds": rounds, "command": "compare_cluster"}
+        results.write(self.root / "run.json", MACHINE | {"pelton": "10.0.1, commit 0123abc"}, settings, samples, [], [])
+        published.publish(self.root, {"cluster": self.root / "run.json"})
+
+    def test_the_readme_tells_one_broker_from_three_replicas_and_times_a_recovery(self):
+        self.run_script("--publish", *ROWS)
+        self.publish_latency()
+        self.assertNotIn("replicas", self.readme.read_text())
+        with self.assertRaisesRegex(ValueError, "5 rounds of zones-single, zones-heavy; run compare_cluster"):
+            self.publish_cluster(rounds=4)
+        self.publish_cluster()
+        readme = " ".join(self.readme.read_text().split())
+        self.assertIn("| Three replicas, 10 MB/s: p99 | 4,000 (4,000–4,000) µs | 8,000 (8,000–8,000) µs |", readme)
+        self.assertIn("2 ms of round trip apart", readme)
+        self.assertIn("commit def5678 and 10.0.1, commit 0123abc", readme)
+        self.assertIn("400 MB is in sync after 3.0 s, and with Apache Kafka after 1.5 s", readme)
+        self.assertLessEqual({"One broker, 20 MB/s, 8 partitions", "Three replicas, 10 MB/s"}, set(self.readme_chart()))
 
     def test_a_later_main_run_keeps_the_latency_run_in_the_readme(self):
         self.run_script("--publish", *ROWS)
@@ -216,7 +241,7 @@ class Publish(unittest.TestCase):
     def test_lists_the_figures_of_a_latency_run_in_which_pelton_is_behind(self):
         self.run_script("--publish", *ROWS)
         self.publish_latency()
-        self.assertIn("`wide`: p50, µs | 60 ", self.section("behind"))
+        self.assertIn(" 2 MB/s to 200 partitions: p50, µs | 60 ", self.section("behind"))
         self.assertNotIn("p99", self.section("behind"))
 
     def test_a_result_file_has_one_sample_on_each_line(self):
@@ -231,8 +256,8 @@ class Publish(unittest.TestCase):
         document = results.read(ROOT / published.RESULT_SET) | {"summary": results.summarise(samples)}
         root = xml.etree.ElementTree.fromstring(charts.svg(showcase.CHART, document))
         dots = [float(each.get("cx")) for each in root.findall("{*}circle")]
-        self.assertEqual(dots, [200, 504, 352, 504])
-        self.assertIn("M352.0 112H656.0", [each.get("d") for each in root.findall("{*}path")])
+        self.assertEqual(dots, [266, 526, 396, 526])
+        self.assertIn("M396.0 112H656.0", [each.get("d") for each in root.findall("{*}path")])
 
     def test_the_readme_is_short_and_shows_the_generated_chart(self):
         readme = (ROOT / "README.md").read_text()

@@ -66,7 +66,9 @@ class Selection(unittest.TestCase):
             "goals": [],
             "failures": [],
         }
-        self.assertIn("| `session-8`: thread switches per operation | 31 |\n", shard_tables.markdown(document))
+        self.assertIn(
+            " 8 shards (`session-8`): thread switches per operation | 31 |\n", shard_tables.markdown(document)
+        )
 
 
 class ThreadSwitches(unittest.TestCase):
