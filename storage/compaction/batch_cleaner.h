@@ -14,6 +14,10 @@
 // - Of a segment's last batch the offsets, so that there is no gap between segments.
 // - The marker of an aborted transaction while an index tells of it: readers would drop what the producer wrote next.
 //
+// A segment's last batch keeps its header until a merge appends another segment, whatever cleanup.policy the topic gets
+// later. In a cluster, a leader epoch's first batch keeps its header too. Recovery and new followers would otherwise
+// start that epoch too late, and miss that a returning replica has diverged.
+//
 // Owner: the compaction round.
 #pragma once
 

@@ -12,6 +12,11 @@
 // After a crash each segment, and each transaction index, is the old one or the new one; any mixture is sound. A
 // tombstone goes only when the segments before it, without what it deleted, have their names on stable storage; so does
 // a marker, and with it the snapshots of producers in which its transaction may be open.
+//
+// Cleaning a segment takes several syncs however small it is, which is why runs of at least 16 segments that fit into
+// 4 MiB are merged first. Cleaning and merging are separate passes so that cleaning replaces one file with one file.
+// The later merge groups by the sizes after cleaning, so segments that shrink are merged in the same round. The round's
+// cleaner thread ends after at most 5 s without another round.
 #pragma once
 
 #include <cstdint>

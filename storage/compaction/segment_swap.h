@@ -5,6 +5,10 @@
 // The log's owner performs each stage (log_swap.cc), and the round syncs the directory before each stage and after the
 // last. A power loss can therefore reorder only the renames within one stage, which are independent of each other.
 //
+// An error before readers switch to the copy cancels the merge, and so does retention deleting a segment of the group.
+// After that point, the log is read under the .swap names, retention stops at the merged segment, and the next round
+// resumes the swap first, even on a full disk.
+//
 // The log and the round share this object. They never use it at the same time.
 #pragma once
 

@@ -124,6 +124,9 @@ struct LogDir::State {
   // Held while the checkpoint of log starts is replaced. It is taken before checkpoints_mutex.
   std::mutex starts_file_mutex;
   // It guards all that follows. Every shard takes it, so it is held for at most kCheckpointsPerLock entries.
+  //
+  // A checkpoint file may thus include changes from different moments, which is harmless because its entries do not
+  // depend on each other.
   std::mutex checkpoints_mutex;
   static constexpr size_t kCheckpointsPerLock = 128;
   struct Entry : PartitionCheckpoint {

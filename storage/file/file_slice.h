@@ -1,9 +1,9 @@
 // FileSlice: a range of a segment file that may be handed to a socket as it is.
 //
-// The pin keeps the segment's descriptor open and its bytes in place (a deleted segment is renamed
-// first and unlinked when the last pin is gone). A slice is made on the log's owner shard and may be
+// The pin keeps the segment's descriptor open and its bytes in place (a deleted segment may be
+// unlinked, but its bytes last until the last pin is gone). A slice is made on the log's owner shard and may be
 // sent from, and its pin released on, any shard: the count is atomic (made with acquire/release order),
-// and the owner alone closes or unlinks, looking at the count when it wants to (a released pin never
+// and the owner alone closes the file, looking at the count when it wants to (a released pin never
 // calls back). That costs one atomic add instead of a message for every answered fetch.
 #pragma once
 

@@ -15,6 +15,8 @@
 
 namespace pelton::storage {
 
+// The local start reveals a lost oldest segment. That check does not apply after Apache Kafka has used the directory,
+// because it deletes uploaded segments without updating the file.
 struct TierMarker {
   int64_t log_start_offset = 0;            // It is a lower bound.
   int64_t local_start_offset = INT64_MAX;  // Pelton has deleted no segment from here on.

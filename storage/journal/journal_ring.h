@@ -3,6 +3,10 @@
 // The file is opened with O_DIRECT and O_DSYNC, and its blocks are written in advance, so one write makes a round
 // durable without any change to the file system's metadata. The file starts small and grows ahead of the rounds.
 //
+// The file starts at 256 KiB, and grows 8-fold whenever the rounds pass 1/2 of its size. It is extended 256 KiB at a
+// time, because such writes delay the rounds. A failed creation is tried again after 60 s, unless the file system does
+// not support O_DIRECT. At shutdown, the file is removed when all its shards have closed their lanes.
+//
 // One shard at a time uses the object, which must not be moved to another shard or destroyed while busy() is true.
 #pragma once
 

@@ -5,6 +5,10 @@
 // operation on the file in flight. Otherwise the writer finds the request when an operation ends, or is woken if it
 // could start a round at once. No shard blocks.
 //
+// Other shards can use up the space after an entry has been published. The writer then refuses the lane, as it does
+// after a failed write, and takes nothing from it until its shard has handed all unconfirmed entries to direct syncs.
+// Otherwise a later entry could be acknowledged behind a gap.
+//
 // The object must not be destroyed while a shard is the writer with an operation in flight.
 #pragma once
 

@@ -19,6 +19,8 @@ struct TemporaryCredentials {
 // Returns the code of an error document, such as "SlowDown", or an empty text.
 std::string s3_error_code(std::string_view body);
 // Classifies a response that is not a success, and quotes the server's reason without the `secrets` of the request.
+//
+// Only NoSuchKey, and no other 404 response, means that an object is missing.
 StoreError s3_error(const HttpReply& reply, const std::vector<std::string>& secrets = {});
 // Replaces each secret, and any 12 consecutive bytes of one, in plain and percent-encoded form. It shortens a long
 // text.

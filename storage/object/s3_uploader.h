@@ -1,6 +1,9 @@
 // Uploads objects with one PUT, or in parts if that is configured or the server has refused a size. It is thread-safe.
 //
 // It aborts only the multipart uploads that it has created, and never lists any, because the bucket may be shared.
+//
+// When the server refuses the size of a PUT, the uploader halves it, to between 5 and 64 MiB, and uses parts of that
+// size until a restart. Up to 1,000 failed aborts are repeated after later uploads.
 #pragma once
 
 #include <atomic>

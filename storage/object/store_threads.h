@@ -3,6 +3,9 @@
 // Each running operation has one worker, because it may wait for a local disk and spends CPU time on MD5 and TLS. A
 // supervisor starts workers on demand, ends those that a whole period did not need, and fails an operation that has
 // had no heartbeat for the timeout. If no worker can be started, the operations wait and it tries again every second.
+//
+// An operation owns a duplicate of its descriptor, so a hung thread holds nothing of a shard. A thread ends after about
+// 10 s without demand.
 #pragma once
 
 #include <chrono>

@@ -2,6 +2,12 @@
 //
 // It counts samples instead of subtracting their times. An outage or a jump of the clock therefore counts as one step,
 // however long it was, and there is one more step than the window needs.
+//
+// The checkpoint rounds sample the written end. A restart begins new samples, and a truncation lowers the offset. The
+// offsets are stored in idle-offset-checkpoint, for logs that have seen more than 16 producers. That file is not
+// synced, because an older offset only lacks the renewals of the last seconds. Startup limits each entry to the
+// checkpointed high watermark, which a truncation lowers durably. It ignores a file that is 5 minutes older than that
+// checkpoint, because a release that does not update the file has run since.
 #pragma once
 
 #include <algorithm>
@@ -14,6 +20,8 @@
 
 namespace pelton::storage {
 
+// A producer whose last write was a marker that raised its epoch has no batch to repeat, and no offset in a snapshot. A
+// replay counts it as the oldest of its snapshot, and as idle if the log has an idle offset.
 class IdleOffset {
  public:
   static constexpr size_t kSteps = 7;

@@ -1,5 +1,8 @@
 // PackedProducers stores producers in about 15 bytes each, without losing anything of their entries.
 //
+// That size is for a producer with one batch, and the budget is charged by the packed size. Snapshots, compaction and
+// DescribeProducers include packed producers.
+//
 // A replay puts producers here that do not fit into the budget and are not known to be idle. An access decodes one
 // block of neighboring ids. Blocks never change, so a copy shares them and may go to another thread.
 #pragma once

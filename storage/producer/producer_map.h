@@ -5,6 +5,9 @@
 // producer splits one bucket, and erasing one merges two, so the map never rehashes.
 //
 // A producer can be packed instead of having a node. It then has no position, and counts as older than the list.
+//
+// A copy takes one reference for each chunk of 64 producers, and one for each block of packed ones. The original
+// duplicates a shared chunk before it changes it. A file thread encodes a roll's snapshot from such a copy.
 #pragma once
 
 #include <cstddef>

@@ -2,6 +2,9 @@
 // recognized and a gap is refused: for each producer id its epoch, its last five batches and the offset
 // where its current transaction began. The rules are Apache Kafka's.
 //
+// A replay drops producers as it goes: the oldest one leaves if it is idle, and has expired or is in the way. Snapshots
+// are replayed in the order of their offsets. A producer with an open transaction always stays.
+//
 // Owner shard: the log's. Lifetime: a part of the log, made when first needed.
 // Invariant: it stands for the log up to end_offset(), queued batches included.
 #pragma once

@@ -2,6 +2,10 @@
 //
 // A store can hold several histories of a partition, even with the same leader epoch. The backup lists the one that was
 // in use. The order of the uploads decides about the segments that no list covers.
+//
+// Unlisted uploads from before the startup of the process that wrote the backup are ignored, because that process had
+// abandoned them. A node uploads in the order of the offsets, so an upload that overlaps an earlier one ends that
+// history. The restore refuses times that contradict the offsets.
 #pragma once
 
 #include <cstdint>

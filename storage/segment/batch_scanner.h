@@ -78,6 +78,9 @@ std::optional<size_t> intact_size(SegmentWindow& bytes, uint64_t position);
 std::string describe_damage(SegmentWindow& bytes, uint64_t position);
 // Returns the position of the next intact batch after the damage at `position`, or the size of the segment. The batch
 // has offsets from `min_offset` up to `end_offset`.
+//
+// A record's value can contain a batch, so the bytes are searched only if the damaged header leads nowhere. A batch
+// that the search finds must also be followed by another header or the end of the file.
 uint64_t skip_damage(SegmentWindow& bytes, uint64_t position, int64_t min_offset, int64_t end_offset);
 
 // Describes a message at `position` that may be intact and whose format is not v2, or returns an empty string. The

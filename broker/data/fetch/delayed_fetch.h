@@ -4,6 +4,10 @@
 // their subscriptions. Another shard gets a FetchPart only for the slots that their subscriptions cannot serve. Only
 // slices and numbers cross shards, never records. Each pass over the slots runs in steps of the WorkBudget.
 //
+// A fetch of many partitions also updates its session and builds its response in steps. No other connection can resume
+// the session while it is being updated or copied, and a fetch whose session another fetch still uses does both in one
+// step. A new check of the reader belongs in PartitionRead, and a new wait condition in progress_of.
+//
 // It is state of its request, and `done` runs exactly once. Slices pin their segments until the response is sent.
 #pragma once
 

@@ -1,5 +1,8 @@
 // A FetchSubscription gives the fetches of one shard the offsets of a partition on another. If they wait,
 // the owner also looks the records up once for all of them.
+//
+// The slice in the owner's message begins at the offset of the fetch that began to wait last. Each reader there takes
+// its own pins, and the origin drops the slice after at most 100 ms.
 #pragma once
 
 #include <atomic>

@@ -6,6 +6,14 @@
 // becomes active again when a request names it, when its watch reports a change, or when its topic is deleted or no
 // longer authorized.
 //
+// The first change only moves a watch to a list, and later appends cost nothing until the partition is read again. A
+// fetch does not look at the versions of the idle partitions' subscriptions, so the owner also pushes a changed one
+// onto a lock-free stack of the origin, which the fetch empties first.
+//
+// Another isolation level, replica id or broker epoch makes all partitions active. A session that is unused for 30 to
+// 60 s or migrates loses its watches, and builds them again. While a client's fetches overlap, the waiting fetch keeps
+// the watches and the session continues without them.
+//
 // The object belongs to its session's shard, and ends when the session leaves that shard. Only one fetch uses it at a
 // time, from begin_fetch() to end_fetch(). The session's partitions must not change meanwhile.
 #pragma once

@@ -4,6 +4,10 @@
 //
 // A long search reads the file on a file thread, and gives a helper only a batch that is in the page cache.
 //
+// A lookup waits like a consumer if a missing or damaged range lies in or before the segment that it searches. Damage
+// in an earlier segment delays it only for the first attempt of the repair, because that segment's time index has ruled
+// it out.
+//
 // Owner shard: the partition's. Lifetime: state of a request. While a job is under way its search belongs to
 // the thread of that job.
 #pragma once

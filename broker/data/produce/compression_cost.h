@@ -1,6 +1,8 @@
 // What compressing takes, about: nanoseconds of a core for data that compresses like text. And the levels that keep
 // one batch from having a helper thread for seconds: a batch may be 20 MiB when it is decompressed.
 //
+// A codec's working memory grows with the batch. At zstd level 22, matches are searched in the last 1 MiB.
+//
 // Pure; any thread.
 #pragma once
 

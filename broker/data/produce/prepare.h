@@ -1,6 +1,11 @@
 // From a batch as the client sent it to the batch that the log takes: its records are checked, its largest
 // timestamp is set right, and it is written anew where the topic wants another codec.
 //
+// The checks of the whole produce path keep Apache Kafka's order. The partition and the permission come first, then the
+// framing (exactly one batch with magic 2, and zstd only from Produce version 7 on), and then acks and the
+// transactional id. The batch's header, size and CRC follow, then each record's form, key, offset delta and timestamp,
+// and then the size after recompression. Last, the log checks the producer's epoch and sequence, and the segment size.
+//
 // Pure: no clock, no log; any thread, which must own the batch's bytes.
 #pragma once
 

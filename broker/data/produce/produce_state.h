@@ -1,5 +1,9 @@
 // The state of one Produce request: a slot for each partition that it names.
 //
+// The delay after which a waiting request releases its buffer uses the timer of the request's timeout, so a prompt
+// commit costs no further message. If a partition is deleted during a file thread's write, its requests get their error
+// only after that thread has released their bytes.
+//
 // Home shard: the connection's. A slot is the owner shard's while its part is there, and its batch a
 // helper thread's while a ProduceJob has it. Lifetime: state of the request.
 #pragma once

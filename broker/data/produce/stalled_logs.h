@@ -1,5 +1,9 @@
 // Finds the logs of one shard that do not write the batches which wait for them. It is consulted only while receive
 // buffers are short, so it costs nothing otherwise.
+//
+// A log is stalled if it has written nothing for 1 s although batches were waiting. A batch is also refused if a write
+// or sync in its log directory has been in flight for more than 1 s, or if its log has to be opened, created or read
+// first and another log of that directory has waited 1 s for that.
 #pragma once
 
 #include <boost/unordered/unordered_flat_map.hpp>

@@ -4,6 +4,14 @@
 // coordinator: with Produce version 12 and later the coordinator adds the partition, and with older versions it
 // confirms that the client has added it. Later batches of that producer for that partition wait behind the first. The
 // waiting batches hold their frames, so none is admitted for a stalled coordinator while the receive pool is overdrawn.
+//
+// From Produce version 12 on, CONCURRENT_TRANSACTIONS is returned only after 100 ms of retries, because the markers of
+// the previous transaction are usually written within a few milliseconds. From that version on, the first batch of a
+// producer that the log does not know must also have sequence 0. A batch whose verification has failed counts as
+// refused (refused_batches.h).
+//
+// A coordinator is stalled if its partition has responded to none of the shard's queries for 1 s. It also is if that
+// holds for two other partitions of its broker, and no response has come from that broker in that time.
 #pragma once
 
 #include <boost/unordered/unordered_flat_map.hpp>

@@ -3,6 +3,8 @@
 // A broker has one file for each partition of that topic, which describes the segments of the whole cluster. It thus
 // stays valid when replicas move or the number of shards changes. Worker threads decode, extend and encode it. The file
 // is disposable: it is never synced, and is used only if the leader still has its last batch.
+//
+// A snapshot holds only live segments. It is renewed after 100 records, or one for every 8 segments if that is more.
 #pragma once
 
 #include <atomic>

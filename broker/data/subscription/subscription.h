@@ -4,6 +4,9 @@
 // The owner publishes *views* of the partition, which a subclass defines. A view is *current* until the owner outdates
 // it. The owner does that before it acknowledges a change, so a current view is as good as a visit.
 //
+// At most one view is in flight. If the partition changes again meanwhile, the origin finds that view outdated and asks
+// for another.
+//
 // The origin's SubscriptionSet owns the object. Each member belongs to one of the two shards, except for the atomics.
 #pragma once
 

@@ -2,6 +2,8 @@
 //
 // It waits until the segment is due, because the store may change between an upload and the deletion. It checks one
 // copy at a time, and must live until it is idle().
+//
+// It reads the manifest and the last byte of the other two objects, which proves their presence and length.
 #pragma once
 
 #include <cstdint>

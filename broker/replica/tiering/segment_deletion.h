@@ -1,5 +1,8 @@
 // SegmentDeletion makes one attempt to delete a remote segment: it records the start, removes the objects, and records
 // the end. It wakes its partition when it has ended, and must live until then.
+//
+// A PUT can take effect after its timeout. A recent segment is therefore removed twice, up to an hour apart, and
+// deletions also remove unknown objects below the log start.
 #pragma once
 
 #include <cstdint>

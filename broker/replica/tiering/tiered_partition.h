@@ -2,6 +2,11 @@
 //
 // On every replica it tells the log which records are safe in the store. On the leader it also raises the log start,
 // and runs the uploads and deletions. It looks the partition up for each call, and must live until it is idle().
+//
+// A follower that is too far behind restarts its log at the end of a remote segment. If that segment ends in another
+// history, the leader makes the follower truncate, and the two steps repeat without end. A leader therefore uploads its
+// own records again if only such a segment holds them. For the same reason, a replica keeps its local segments until
+// its own log is durable up to the end of their copy.
 #pragma once
 
 #include <cstdint>

@@ -185,10 +185,18 @@ class Log {
   Result<FileSlice, proto::ErrorCode> read(int64_t offset, uint32_t max_bytes, const LogPosition& upper,
                                            bool first_batch_whole, bool needed = true);
   // Like read(), but it passes the placeholders of a loss if a batch below `skip_end` follows them (consumer_read.cc).
+  //
+  // Several clients fail at a response that has only empty batches, or two in a row. The batch that follows may also be
+  // in the object store. Placeholders at the end of a log are still sent, and followers and repairs get all of them.
   Result<FileSlice, proto::ErrorCode> read_for_consumer(int64_t offset, uint32_t max_bytes, const LogPosition& upper,
                                                         bool first_batch_whole, bool needed, int64_t skip_end);
   // Like read() up to the written end, but with batches that every follower can append (follower_read.cc). If these
   // differ from the stored ones, the slice has only its `copy`, and may be slightly longer than max_bytes.
+  //
+  // The check of the epochs reads the headers of up to 4 MiB of batches. It covers the batches that the running process
+  // has neither appended nor recovered. It also covers every read that starts at or before the last change of epoch,
+  // because a batch there that has got its neighbor's epoch still looks right to a follower. A follower notices any
+  // other wrong epoch by itself, so the reads of one that keeps up need no check.
   Result<FileSlice, proto::ErrorCode> read_for_follower(int64_t offset, uint32_t max_bytes, bool first_batch_whole,
                                                         bool needed);
   // Returns placeholders up to `upper` if the log has no batch from `offset` on, and no repair is looking for one.

@@ -3,6 +3,12 @@
 //
 // An unfinished swap is resumed before anything else is planned. No plan reaches a transaction whose marker a power
 // loss could still remove.
+//
+// A round ends without advancing the clean end if its log fails or is loaded again, or if its .log.cleaned file is
+// removed. Otherwise a later round could remove a tombstone whose older values are still there.
+//
+// A failed sync of the partition's directory is recorded like one after a roll. The partition is not compacted again,
+// its next sync of the directory fails, and the shutdown is not clean. An unfinished swap waits for the next startup.
 #pragma once
 
 #include <algorithm>

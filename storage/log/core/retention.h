@@ -1,6 +1,10 @@
 // Retention deletes the expired segments of a log, in the steps that Log::apply_retention describes.
 //
 // A pass rolls the log at most once, unless the roll failed and a deletion may have made room for it.
+//
+// A segment's age comes from its file's modification time only if its batches have no timestamp, or if damage hides
+// some of them and that time is later. A segment that cannot be read does not expire by time. retention.ms moves the
+// log start past missing segments only when a later segment expires, because their age is unknown.
 #pragma once
 
 #include <cstdint>

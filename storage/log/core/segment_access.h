@@ -1,6 +1,8 @@
 // SegmentAccess decides whether an activity may touch a log's segments now.
 // docs/design/storage.md#access-to-the-segments gives the reasons for its table.
 //
+// Work that was planned before a truncation or a repair notices that by Log::truncations().
+//
 // A new activity needs a row at its position in the table, in that document and in segment_access_test.cc. A lasting
 // one also needs a column in every row, and a call of end() on each path that ends it.
 #pragma once

@@ -2,6 +2,9 @@
 // work were cleared away: .deleted, .cleaned and .tmp files are removed, .swap files take their place. Only
 // .log.deleted files stay for now: they tell a gap that deletion made from one that was lost.
 //
+// To add a file to the partition directory, define its suffix in storage/segment/segment.h if it belongs to a segment.
+// Then handle it in partition_files.cc (loading), retention.cc (deletion) and recovery.cc (rebuilding).
+//
 // It blocks, so it runs at startup or on a worker thread.
 #pragma once
 

@@ -14,6 +14,9 @@ namespace pelton::storage {
 
 // Returns whether a single node's log directory would know it if one of its partitions had held records. A partition
 // without files is then new, as after a crash during its creation, and need not wait for the store.
+//
+// That holds for the directory of the catalog, whose checkpoints and durable marks would show the records. Any other
+// disk may be a replacement.
 bool remembers_its_records(FileSystem& files, const std::string& log_directory);
 
 Status request_remote_prefix(FileSystem& files, const std::string& directory);
@@ -33,6 +36,11 @@ struct JoinLimits {
 
 // Changes the files so that every remote record is served, and placeholders stand for the lost offsets after them.
 // No batch is destroyed, and the call can be repeated after a crash.
+//
+// The reply has the last remote segment's end, leader epochs and producer snapshot. Unless the local segments are
+// intact up to that end, they are set aside and the local log starts there. Placeholders cover the offsets up to the
+// first surviving batch, and are uploaded like any segment. A replica whose batches belong to another history than the
+// store's stays as it is.
 Status join_remote_prefix(FileSystem& files, const std::string& directory, const std::optional<RemotePrefix>& prefix,
                           const JoinLimits& limits);
 

@@ -1,5 +1,8 @@
 // The blocking steps that put a log's resume point (storage/format/resume_point.h) into its file, and find it again.
 //
+// A load compares the point with the last header before it and with the indexes, which reveals a compacted, shortened
+// or replaced file.
+//
 // The functions that take a log run on the thread that owns it, and those of a load block. A PointDraft belongs to one
 // thread at a time.
 #pragma once

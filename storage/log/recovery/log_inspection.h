@@ -6,6 +6,11 @@
 // a replicated log, the end of every segment is read too, in order to find segments that are missing, and damage in
 // durable data is recorded in Segment::damage instead of being refused.
 //
+// A gap between segments is not damage if a .log.deleted file or an .accepted-gap marker explains it. Nor is it if the
+// topic is compacted and the broker has inherited logs from Apache Kafka or a single node, because Apache Kafka's
+// compaction leaves such gaps. A remaining .index file still reveals a removed segment. If the topic is no longer
+// compacted, this applies below its entry in cleaner-offset-checkpoint, and the load writes the markers.
+//
 // Owner shard: the log's. Blocking.
 #pragma once
 

@@ -12,6 +12,12 @@
 // LogDir::settle() or LogLoad::sync() syncs it before the log is served. The exception is a log that gets a new resume
 // point, which must not be durable before the data that it covers.
 //
+// After an accepted loss, the marker is renamed to <new segment>.accepted-gap, which tells later recoveries that the
+// gap is not a new loss. If there is no gap, the marker is deleted.
+//
+// In a cluster, a last batch that alone has a leader epoch above the partition's is damaged, and is corrected like one
+// that is out of order. recovery.cc explains how it would mislead leaders and elections.
+//
 // It blocks, and may run on a worker thread (log_load.h), so it must not start an operation of Io.
 #pragma once
 

@@ -3,6 +3,11 @@
 // A range that an operator has given up becomes placeholders, as after `pelton-cli log repair`, as far as no replica
 // supplies it. Its damaged bytes go to a *.cut file.
 //
+// The surveys of a disk run one at a time and outside the logs' own queues, so a bad sector delays no roll. Batches are
+// requested from the leader and the ISR first. A wrong length, magic byte, base offset or epoch alone needs no fetch.
+// An active segment is rolled before it is rewritten with new indexes, and bytes that no replica could replace stay as
+// they are. The new file is renamed into place when the journal has released the segment.
+//
 // It is a state machine without timers or connections. Its caller runs the jobs and fetches the batches that next()
 // asks for. The log's shard owns the object, and only its destructor may run after the log has been destroyed.
 #pragma once

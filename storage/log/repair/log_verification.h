@@ -3,6 +3,8 @@
 // A step is plan() on the log's shard, run() on a worker thread, and finish() on the shard again. The object keeps no
 // reference to the log and no descriptor, so the log may change or end at any time. If the segment has been replaced,
 // truncated or moved meanwhile, finish() drops the result and the next step repeats the work.
+//
+// Reads have 128 KiB, or the size of a larger batch, so a journal write does not wait long behind one.
 #pragma once
 
 #include <cstdint>

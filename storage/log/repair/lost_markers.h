@@ -2,6 +2,10 @@
 // transaction would get the outcome of its producer's next one, which could show aborted records to consumers.
 //
 // `pelton-cli log repair` and a running log that accepts a loss both use it. Everything here blocks, on any thread.
+//
+// A producer snapshot, an epoch or the transaction index can show that a transaction has ended. It then gets an abort
+// marker if the index lists it or may be incomplete, and otherwise a commit marker. An index counts as incomplete if it
+// is damaged, if it lacks an abort marker that survives, or if no producer snapshot follows it.
 #pragma once
 
 #include <cstdint>

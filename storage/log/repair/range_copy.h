@@ -5,6 +5,13 @@
 // bytes, or if nothing has been removed from it or after it. A deleted value could otherwise return, or a tombstone or
 // a transaction marker could be lost.
 //
+// A compacted range must also leave no gap at the end of its segment, because recovery could take that gap for a lost
+// tail and delete all later segments.
+//
+// A load without a current leader-epoch-checkpoint misses the epochs that begin inside a range. A replica may supply
+// them if its batches continue into the epoch that follows the range. That epoch's leader has supplied both logs, so
+// they have the same records up to there. The log is then loaded again, which lists the missing epochs.
+//
 // The class does no I/O.
 #pragma once
 

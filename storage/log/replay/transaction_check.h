@@ -22,6 +22,10 @@ inline constexpr uint64_t kTransactionCheckBudget = uint64_t{1} << 20;
 //
 // The call subtracts what it reads from `budget`. EAGAIN means that the index must not be used yet. A lookup that
 // needs a worker's result is repeated when that is ready.
+//
+// Each shard runs one pass on a file thread at a time for each log directory. A shutdown drops the passes that have not
+// started, because they would read whole segments before any log is closed. The check pauses while the active segment
+// has queued batches. Readers then get the unchecked index, or KAFKA_STORAGE_ERROR if it is known to be wrong.
 Status check_transaction_index(Log::Parts& log, size_t index, bool even_without_file, uint64_t& budget);
 
 }  // namespace pelton::storage

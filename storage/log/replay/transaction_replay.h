@@ -62,6 +62,10 @@ Result<SegmentAborts> replay_segment(FileSystem& files, Segment& segment, Produc
 
 // A replay checks neither CRCs nor offsets, so only intact batches overrule an index that is well-formed. The exception
 // is an empty or lost index on a single node, where no repair follows.
+//
+// A load that lacks a producer snapshot replays batch headers, and compares the transaction indexes with the result. It
+// replaces an index with entries only if the segments that it has replayed before are intact too, because a transaction
+// can span segments. The producer state itself comes from the unverified headers.
 bool needs_intact_batches(const LogConfig& config, const std::vector<AbortedTransaction>& indexed);
 // Returns the limits with which find_damaged_batch() checks the written batches of the segment at `index`.
 SegmentLimits written_limits(const Log::Parts& log, size_t index);

@@ -4,6 +4,13 @@
 // At every moment, the files that survive a power loss hold a prefix of the old log that reaches at least the new end.
 // A shortened file is never appended to again, so a pinned slice can fall short but never shows other records.
 //
+// The steps follow the end of all writes and renames. The first finishes an interrupted merge, which a startup would
+// otherwise finish over the cut. The second durably lowers the durable mark and the checkpoints, because a log that
+// ends below them does not open. The third removes later indexes and snapshots, so that no stale one survives, and then
+// the later segments from the newest on, each with a sync. The fourth shortens and syncs the last segment, and creates
+// a new one. The fifth rebuilds and syncs the shortened segment's indexes and the producer state from its batch
+// headers, because the snapshot at its start is the newest valid one.
+//
 // The object refers to no log, so the log may be destroyed while a worker thread uses it.
 #pragma once
 

@@ -3,6 +3,10 @@
 //
 // A job owns copies of everything that it writes, so the log may be destroyed meanwhile. The log changes only when the
 // job has ended. Its changed files are then recorded for the next sync, and AppendQueue continues with it.
+//
+// A new segment becomes visible to readers, syncs and retention only when the old one is complete and the new file
+// exists. Batches do not wait for index blocks, the transaction index or the leader epochs, which recovery can rebuild.
+// Shutdown completes all such work on the shard.
 #pragma once
 
 #include "storage/log/core/log.h"

@@ -6,6 +6,10 @@
 // Creating files, rolling and saving small files are always jobs for a worker (append_jobs.h). A log's batches wait
 // behind such work, in order, and no other log does.
 //
+// A small producer's log is written at the end of its own iteration, even if it waited in the queue of large requests.
+// When a journal round or a shared sync makes many logs durable, their durable ends move at once, and their partitions
+// are notified in steps.
+//
 // One shard owns the object, which outlives the logs. The queued bytes belong to the callers of Log::append and must
 // stay until written_end() has passed them, or until on_suspended or on_log_failed. These two are never called while a
 // worker may read the bytes.
