@@ -2,6 +2,12 @@
 //
 // The requests reflect MembershipStatus, which the owner advances. It belongs to kCatalogShard, has a connection of its
 // own, and waits neither for a disk nor for a publication.
+//
+// A heartbeat is sent early when a directory fails, when the configuration changes, when the broker is fenced, and when
+// another broker's controlled shutdown waits for this broker's offset.
+//
+// If the broker's listeners differ from those in the metadata, it registers again after an accepted heartbeat. The
+// incarnation id is the same, so the controller amends the registration and keeps its epoch and leaderships.
 #pragma once
 
 #include <cstddef>

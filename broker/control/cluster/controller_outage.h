@@ -1,6 +1,8 @@
 // ControllerOutage: collects why each controller fails to serve the metadata, and logs the reasons while that lasts.
 //
 // The metadata observer owns it. An ordinary election ends before the first warning.
+//
+// The reasons are logged together after 5 s, and then every 30 s.
 #pragma once
 
 #include <cstdint>

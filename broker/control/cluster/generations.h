@@ -3,6 +3,10 @@
 // Such a copy has the id of the current directory, but may lack its records. Each process therefore stores a rising
 // generation in its directories and then registers with an incarnation id that contains the same number. A directory
 // with a lower generation than the last registration that listed it has missed a run.
+//
+// The incarnation id also contains the time. If the broker has run without a directory since an operator adopted a copy
+// in it, a later startup can thus cancel that outdated adoption. A process that cannot write pelton-generation
+// registers with an ordinary random id.
 #pragma once
 
 #include <string>

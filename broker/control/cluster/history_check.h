@@ -1,4 +1,10 @@
 // Decides whether a controller's log contains the last change that this broker has seen. Nothing here performs I/O.
+//
+// The broker reacts to the controller's response as follows:
+// - After a batch with the same CRC, or a log that starts directly after it, it continues, and an earlier refusal ends.
+// - After another batch or a shorter log, it writes pelton-metadata-refused and stops.
+// - If the leader has a lower epoch, it refuses after 15 s, by when a replaced leader would have resigned.
+// - If the log starts later, it continues, unless it has refused before.
 #pragma once
 
 #include <cstdint>

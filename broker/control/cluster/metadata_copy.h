@@ -1,7 +1,11 @@
 // MetadataCopy keeps the committed metadata in a file, from which the controllers can be restored.
 //
 // It belongs to kCatalogShard. Only the constructor blocks. No error stops the broker or fails a log directory: the
-// copy is written again as a new file, in the next directory.
+// copy is written again as a new file, in the next directory that has space.
+//
+// NoOpRecords and control batches are omitted, so an idle broker writes nothing. A new file replaces the old one after
+// startup, after a fetched snapshot, and when the changes exceed both the snapshot and 1 MiB. Startup reads only the
+// position from the copy, and ignores a damaged one.
 #pragma once
 
 #include <cstddef>

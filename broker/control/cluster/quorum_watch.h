@@ -1,6 +1,9 @@
 // QuorumWatch: polls the active controller with DescribeQuorum, and keeps MembershipStatus::voters current.
 //
 // It belongs to kCatalogShard and serves only monitoring. It has its own connection, so it cannot delay a heartbeat.
+//
+// All times in a response come from the active controller's clock. A failed poll removes the samples instead of keeping
+// old ones.
 #pragma once
 
 #include <cstdint>

@@ -1,7 +1,10 @@
 // LogMover moves the logs of one shard between log directories, one at a time (storage/dir/log_move.h).
 //
 // A move that makes no progress yields to one on another route, which is a pair of source and target. It keeps its copy
-// and continues later. A route has at most one pass in flight, so a disk that hangs holds few workers.
+// and continues later. A route has at most one pass in flight, so a disk that hangs holds few file threads.
+//
+// A move yields after 3 s. A route's time doubles after each yield, so that slow moves do not interrupt each other
+// forever. The switch cannot yield, and does not begin while either disk counts as hung.
 #pragma once
 
 #include <cstdint>

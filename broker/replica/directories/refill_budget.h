@@ -1,8 +1,11 @@
 // RefillBudget keeps a refill from filling its disk (docs/design/replicas.md#disk-space).
 //
-// A refill reserves the size of its old copy, if it has one, in LogDir::refill_bytes, which all shards share. A worker
-// measures the copies and the free space. One shard owns the object, and it has no timer while that shard has no
+// A refill reserves the size of its old copy, if it has one, in LogDir::refill_bytes, which all shards share. A file
+// thread measures the copies and the free space. One shard owns the object, and it has no timer while that shard has no
 // refill.
+//
+// An old copy that is kept only for missed deletions is deleted when the new one is verified and has no gap. It goes
+// earlier if the rest of the refill does not fit, and other replicas that count as copies meet the minimum ISR.
 #pragma once
 
 #include <cstdint>

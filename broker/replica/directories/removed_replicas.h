@@ -2,6 +2,9 @@
 // aside first (docs/design/replicas.md#removed-replicas).
 //
 // It has no timer. DirectoryAssigner repeats check() for the replicas that it holds.
+//
+// The ISR is queried every 2 s, with up to 1,000 partitions per request. An undecided directory has the inverted topic
+// id in its name, so a restart continues the queries. A kept one gets a random name.
 #pragma once
 
 #include <cstdint>

@@ -1,8 +1,9 @@
 // ReplicaHealth decides when a replica that could not write or read should leave its work to others, and when it has
 // recovered (docs/design/replicas.md#replicas-that-cannot-work). The result is ReplicaCondition::impairment().
 //
-// A withdrawn replica gets no requests that could show its recovery, so a worker thread writes a probe file instead.
-// One shard owns the object. It has no timer while no replica has had trouble.
+// A withdrawn replica gets no requests that could show its recovery, so a file thread writes a probe file of 256 KiB
+// once per second instead. The first probe comes after 2 to 16 s, depending on the number of relapses. One shard owns
+// the object. It has no timer while no replica has had trouble.
 #pragma once
 
 #include <cstdint>

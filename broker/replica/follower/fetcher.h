@@ -2,6 +2,12 @@
 //
 // A round is: fetch, write, one group sync, fetch. If the leader accepts it, the rounds overlap
 // (broker/replica/rules/pipeline_rules.h). FollowerShard owns the fetcher and destroys it when it is empty().
+//
+// Two rules keep a partition from waiting behind a long poll:
+// - If a partition joins while the leader may hold the current fetch for more than 50 ms, and no response arrives
+//   within 5 ms, the fetcher opens a new connection and session.
+// - For 2 s after a partition has joined, failed, begun a truncation or been slow, MaxWaitMs is at most 1/4 of the time
+//   since that event, and at least 2 ms. A wait therefore adds at most 25% to the time that the partition was away.
 #pragma once
 
 #include <cstddef>

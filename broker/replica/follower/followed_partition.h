@@ -10,6 +10,10 @@
 //
 // FollowerShard owns it. It uses its Partition only while it has a fetcher, and must not be destroyed while
 // waits_for_disk() is true.
+//
+// A failed write drops the batches behind it. The response in flight then no longer continues the log, so it is
+// discarded. No truncation begins while batches are unwritten. LastFetchedEpoch is the epoch of the last batch, so an
+// epoch in which the broker led without writing causes no extra round.
 #pragma once
 
 #include <cstddef>

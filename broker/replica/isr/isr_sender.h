@@ -1,6 +1,14 @@
 // IsrSender sends the pending ISR proposals of one shard to the controller, in batches, one request at a time.
 //
 // It queues only partition ids and reads the proposals when it builds a request, so outdated ones are never sent.
+//
+// A request has up to 1,000 partitions. The leader reacts to the response as follows:
+// - After a success, it adopts the ISR and ignores older metadata. If newer metadata arrived first, it ignores the
+//   response.
+// - After INELIGIBLE_REPLICA or OPERATION_NOT_ATTEMPTED, it drops the proposal and creates none for 200 ms.
+// - After INVALID_UPDATE_VERSION, FENCED_LEADER_EPOCH, NEW_LEADER_ELECTED, INVALID_REQUEST or an unknown topic, the
+//   proposal stays pending until the partition's metadata changes, because an earlier attempt may have succeeded.
+// - After any other error, or without a response, the request is repeated with a backoff from 50 ms to 1 s.
 #pragma once
 
 #include <cstdint>

@@ -3,6 +3,10 @@
 //
 // At most one proposal is pending. The controller may accept it at any time until the partition epoch changes, so the
 // high watermark waits for the members of both the committed and the proposed ISR.
+//
+// A fetch session skips an idle partition. A partition stays active while the follower is outside the ISR, and every
+// change of the partition's metadata activates it. So does a fetch with lower offsets than before, which may have
+// arrived late on an abandoned connection.
 #pragma once
 
 #include <cstdint>

@@ -10,6 +10,13 @@
 //
 // In a cluster it holds only this broker's replicas, and neither step waits for files to be created or removed. A
 // replica whose name still belongs to a removed log joins the set later (docs/design/replicas.md).
+//
+// Internal topics get their roles in the same step as the catalog. If more than 128 replicas are reassigned away from a
+// shard, the rest are removed in advance.
+//
+// A partition that is removed while a file thread loads its log, or switches it to another directory, stops serving at
+// once. The file thread uses paths, so the files stay until it ends. The publication does not wait for that, on a
+// single node either.
 #pragma once
 
 #include <boost/unordered/unordered_flat_map.hpp>

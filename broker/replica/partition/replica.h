@@ -2,6 +2,9 @@
 //
 // The high watermark's offset moves at once. If finding its file position needs the disk, the previous position stays
 // in place meanwhile, so readers briefly see less than is committed.
+//
+// Readers need that position, but followers report only offsets. The replica therefore remembers the positions of up to
+// 32 uncommitted writes, and otherwise uses the offset index.
 #pragma once
 
 #include <cstdint>

@@ -12,6 +12,8 @@ namespace pelton::broker {
 
 // FetchWindow is the number of fetches that a follower keeps at one leader. It grows while records have to wait for a
 // fetch, as far as the round trip makes that worthwhile, and an idle follower returns to one.
+// It shrinks when a fetch expires. It stops at 1 for each kSpacingNs of the round trip, and at kMaxSize, because a
+// short link gains less than the further fetches cost.
 class FetchWindow {
  public:
   enum class Use : uint8_t {
@@ -58,6 +60,7 @@ struct PipelineFacts {
 };
 
 // Returns the MaxBytes of the fetch that has to be sent now, if any.
+// An acknowledgement never waits for the fetcher's memory. If that is used up, it asks for one batch.
 std::optional<int32_t> next_pipelined_fetch(const PipelineFacts& facts);
 
 // The outcome of a response row for one partition.
@@ -94,6 +97,8 @@ struct StreamStep {
   friend bool operator==(const StreamStep&, const StreamStep&) = default;
 };
 
+// Allows the largest window of the link, or 2 responses, beyond those that are written. A throttled replica, one near
+// its space limit, and an unverified copy near the high watermark get one response at a time.
 StreamStep next_stream_step(const StreamGrant& last, const StreamFacts& facts);
 
 }  // namespace pelton::broker

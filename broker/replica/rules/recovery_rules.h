@@ -20,8 +20,12 @@ struct SilentReplica {
   std::optional<uint64_t> unfenced_for_ns;  // The leader's own broker was first unfenced this long ago.
 };
 
+// The leader waits up to 5 s for unfenced brokers, and for all brokers until 10 s after it was first unfenced itself. A
+// sole replica does not wait.
 bool awaits_report(const SilentReplica& replica);
 // Returns whether the leader still waits for a broker that has registered again and is fenced.
+// That wait lasts up to 2 minutes. The registration of the last eligible replica causes the election, so that broker
+// has not opened its logs yet.
 bool awaits_restart(uint64_t waited_ns);
 
 struct RecoveringLeader {
@@ -56,8 +60,11 @@ struct RecoveryStep {
 // Returns the offset from which the leader first drops its records in favor of committed ones that `other` has.
 std::optional<int64_t> yield_offset(const RecoveringLeader& leader, const ReportsByBroker& reports,
                                     const CopyReport& other);
+// On a page-cache topic, a later report can retract committed records, because another power loss may have taken them
+// from that replica too.
 KnownCommit update_known_commit(const RecoveringLeader& leader, const ReportsByBroker& reports, KnownCommit known);
 // `stalls` counts the copies of this recovery that have made no progress.
+// A copy that stands still for 5 s causes a new comparison, and the leader withdraws after the third.
 RecoveryStep compare_logs(const RecoveringLeader& leader, const ReportsByBroker& reports, KnownCommit known,
                           int stalls);
 // Returns the last step, for a leader that has nothing more to copy.

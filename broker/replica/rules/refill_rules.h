@@ -46,6 +46,7 @@ struct RefillStep {
 
 RefillReason refill_reason(const ReplicaStanding& standing, const RefillFacts& facts);
 // Returns how long a working replica stays in the ISR once the others can do without it.
+// Such replicas leave 2 s apart, in the order of their broker ids, so that two of them do not count on each other.
 uint64_t refill_delay_ns(std::span<const int32_t> isr, int32_t leader, int32_t self);
 bool wants_room(const ReplicaStanding& standing, const RefillFacts& facts);
 // Returns the next step toward emptying the replica, or cancels the earlier ones if the rule no longer holds.

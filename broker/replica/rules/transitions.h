@@ -1,6 +1,8 @@
 // The transitions that the state machines of replica_condition.h may take (docs/design/replicas.md#states).
 //
 // Only tests check them, through the observer. A mistake in this table therefore cannot stop a released broker.
+//
+// The cluster simulation fails at any other transition, and its long run fails if a listed one never occurs.
 #pragma once
 
 #include <array>
