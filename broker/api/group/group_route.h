@@ -1,4 +1,8 @@
 // Takes the requests about one group to its coordinator, and keeps them within the work budget of that shard.
+//
+// Requests of 2 KiB or more, and the heartbeats of consumer, share and streams groups, join the queue of their group
+// when the budget is spent or other work is deferred. The JoinGroup and SyncGroup responses of a rebalance are deferred
+// under the same condition.
 #pragma once
 
 #include <cstddef>

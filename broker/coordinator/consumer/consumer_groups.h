@@ -1,4 +1,8 @@
 // The consumer groups (KIP-848) of one partition of __consumer_offsets.
+//
+// Replacing a resolved regular expression always raises the group epoch, because partitions would stay unassigned if
+// another member keeps the old expression and the new one matches nothing. A static member may join again with its own
+// member id, because its response may have been lost and UNRELEASED_INSTANCE_ID is fatal for a consumer.
 #pragma once
 
 #include <cstdint>

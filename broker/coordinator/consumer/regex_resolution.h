@@ -1,4 +1,6 @@
 // Finds the topics that match the regular expressions of a group. The syntax is RE2's, and the whole name must match.
+//
+// A resolution scans all topic names, and only the expressions whose topics changed are written.
 #pragma once
 
 #include <cstdint>

@@ -4,6 +4,9 @@
 // partitions, and Heartbeat returns REBALANCE_IN_PROGRESS when another step is due. No member is the leader.
 //
 // The group coordinator of one partition owns it, on one shard.
+//
+// If only classic members remain, their heartbeats also start the next assignment. The partitions of a departed member
+// would otherwise stay unassigned until some member joins.
 #pragma once
 
 #include <cstdint>

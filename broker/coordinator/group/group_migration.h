@@ -2,6 +2,11 @@
 // allows. A conversion with members is one batch, so a crash leaves one kind of group or the other.
 //
 // The group coordinator of one partition owns it, on one shard.
+//
+// A static classic member that replaces the last member of the consumer protocol also downgrades the group. That
+// downgrade skips the rebalance only if every member has reached its target, because it could otherwise give a member
+// partitions that another member still owns. A downgrade stores what each member holds, not its target, for the sake of
+// a later upgrade.
 #pragma once
 
 #include <cstdint>

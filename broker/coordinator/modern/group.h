@@ -5,6 +5,11 @@
 //
 // `Traits` names the classes and record keys of one group type, and encodes its targets. kExclusive is true if a
 // partition or task has one owner. Only then do members revoke, and only then can they be static.
+//
+// A type adds its memory charge to ModernMember, its states and its index of owners to ModernGroup, and its assignor to
+// TargetJob. To ModernProtocol, it adds the order of a heartbeat's steps, the causes of a new epoch, and
+// reconciliation. Consumer and share groups add regular expressions or share state to SubscribingGroup. The request
+// handlers of all types share PendingHeartbeat and DescribeWalk in broker/api/group.
 #pragma once
 
 #include <cstdint>

@@ -4,6 +4,9 @@
 // The group coordinator owns it, on one shard. Every step writes its records and replays them before it returns, so
 // the next step sees the new state. The caller responds when the group's records are committed. The log is a valid
 // state after each step, so a crash between two steps is harmless.
+//
+// While the partition rejects writes, a target or a resolved regular expression that a worker thread finishes is
+// dropped, because all heartbeats of its group would wait for the records. A later heartbeat computes it again.
 #pragma once
 
 #include <fmt/format.h>

@@ -11,6 +11,10 @@
 // bytes stay. All events of a turn share a batch as far as they fit. What waits is bounded, in
 // number (see error()) and in time (see WriteOptions). A batch that the log refuses for lack of space is held, with all
 // later ones, and appended again, because dropping the state would interrupt every other group or producer.
+//
+// An event whose records may exceed max.message.bytes gets a batch of its own, which is encoded and compressed before
+// the records are replayed. The size after compression decides, as in Apache Kafka. A load reads up to 1 MiB at a time,
+// and can pause after any record.
 #pragma once
 
 #include <cstdint>

@@ -3,6 +3,9 @@
 //
 // Its owner calls encode(), write() and replay() in this order. Until the replay has ended, the owner must keep others
 // from using the state that the records change.
+//
+// OffsetCommit, OffsetDelete and DeleteGroups use it. No other event shares such a batch, whose checksum, write and
+// compression are one step.
 #pragma once
 
 #include <cstddef>

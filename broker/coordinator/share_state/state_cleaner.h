@@ -2,6 +2,10 @@
 // repeats the snapshots of idle share partitions so that pruning can advance, and removes the state of deleted topics.
 //
 // It belongs to one coordinator. It works within the shard's work budget.
+//
+// Pruning first waits until the pending snapshots and tombstones are committed, because losing one would make the
+// earlier records necessary again. An idle share partition gets a new snapshot only if other records have followed its
+// last one.
 #pragma once
 
 #include <cstdint>

@@ -1,4 +1,6 @@
 // The state of one streams group (KIP-1071), with the indexes that keep a heartbeat independent of the group's size.
+//
+// All responses share one copy of the list of endpoints.
 #pragma once
 
 #include <cstddef>

@@ -3,6 +3,8 @@
 // A call travels to a coordinator of this broker through ShardCalls, and to another broker in a request. The
 // calling shard's router owns it throughout. Each call belongs to a request, a group or a share partition, whose
 // memory limits therefore bound the calls. The router must outlive the shard's share coordinators and its callers.
+//
+// The router creates __share_group_state when it is missing, and retries for 15 s.
 #pragma once
 
 #include <cstdint>
