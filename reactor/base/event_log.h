@@ -6,6 +6,8 @@
 //
 // Events are off before log_start(), so unit tests print none. The limit uses the process's clock and no timer of an
 // event loop. It cannot affect a simulation as long as callers do nothing but log when an event is admitted.
+//
+// admit() takes a mutex, which is acceptable because plain produce and fetch cause no events.
 #pragma once
 
 #include <concepts>

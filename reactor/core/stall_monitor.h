@@ -3,6 +3,15 @@
 //
 // It does nothing without an observer, so simulations and clients do not depend on the machine. With one, it reads the
 // coarse clock when the kind of work changes, and the thread's times between some iterations.
+//
+// The thread's CPU time and its time in the run queue take two system calls, which is too much for each iteration. They
+// are sampled at intervals, and again after a stall. The rest of the stall was sleep. An idle shard takes no samples.
+//
+// After a sleep of more than kStallNs, three signs show that work was waiting:
+// - The thread has been in the run queue, where it is only after a wake-up.
+// - The sleep has outlasted its deadline.
+// - A socket's last segment is old (TCP_INFO). That is only read after a stall, or after a sleep that is longer than
+//   pelton.slow.request.ms.
 #pragma once
 
 #include <array>
@@ -83,6 +92,7 @@ class StallMonitor {
   [[nodiscard]] bool follows_stall() const { return began_ns_ < last_stall_end_ns_ + kStallNs && stalls_ > 0; }
   // Returns the part of this time in which the loop could not attend to its work, including the running iteration. A
   // sleep in a system call does not count, because it is a wait for something else.
+  // A request's wait of more than 10 ms loses this time, as far as the last 16 stalls show it.
   [[nodiscard]] uint64_t lost_between(uint64_t from_ns, uint64_t to_ns) const;
   // Returns the part of this time that lies in any stall.
   [[nodiscard]] uint64_t stalled_between(uint64_t from_ns, uint64_t to_ns) const;

@@ -1,7 +1,10 @@
 // DiskProbes finds out whether the log directories take writes now, by writing a block to an unnamed file in each.
 //
 // The result therefore does not depend on whether a client has tried to write lately. The file is never synced. Each
-// directory has at most one job, on a worker thread, so a disk that hangs holds one thread and hides no other disk.
+// directory has at most one job, on a file thread, so a disk that hangs holds one thread and hides no other disk.
+//
+// The block has 4 KiB. A refused batch is rolled back and leaves some room, so a disk with less than 1 MiB free also
+// counts as full.
 #pragma once
 
 #include <cstddef>

@@ -1,4 +1,7 @@
 // RemoteProblems collects the problems of tiered storage from the shards. It only reads their state.
+//
+// A failed upload stays in the list until it succeeds or is no longer needed. The broker does not repeat a failed
+// remote read by itself, so that problem also ends after a minute, unless an object is lost.
 #pragma once
 
 #include <array>

@@ -3,6 +3,10 @@
 // The holder of the request announces each new wait, which ends the previous one. Only the longest wait and the sum of
 // the intended ones are kept. The times come from Loop::recent_ns(), so recording reads no clock. The
 // time that the shard has lost meanwhile counts as a wait for that shard, whatever was announced.
+//
+// A part that works on another shard has a Waits of its own, which the origin shard joins. As an exception, the end of
+// a wait for a write reads the coarse clock, because the write may have blocked the shard. For a slow request,
+// slow_requests.cc compares the longest wait with those before the handler and in the send path.
 #pragma once
 
 #include <algorithm>

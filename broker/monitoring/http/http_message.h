@@ -1,5 +1,7 @@
 // The little of HTTP/1.1 (RFC 9112) that a scraper and a load balancer's probe need: one GET, HEAD or POST a
 // connection, an answer with a length after which the connection ends.
+//
+// The listener discards up to 64 KiB of cookies in a request.
 #pragma once
 
 #include <cstddef>

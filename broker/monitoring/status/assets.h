@@ -1,4 +1,7 @@
 // The files in broker/monitoring/status/page. The build generates their definitions with embed.py.
+//
+// The Content-Security-Policy requires Trusted Types, so an assignment to innerHTML fails in browsers that support
+// them.
 #pragma once
 
 #include <span>

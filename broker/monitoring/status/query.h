@@ -2,6 +2,9 @@
 //
 // Only the thread that currently holds a query touches it. Topics, groups and connections may come and go between two
 // steps, so a query keeps copies and positions, and points only into its own catalog snapshot.
+//
+// A query for lag visits the shards twice, because it must know the committed offsets or share partitions before it can
+// collect their high watermarks.
 #pragma once
 
 #include <cstddef>

@@ -2,6 +2,9 @@
 //
 // It times one offset at a time, until the leader has stored it and then until it is committed. Its cost therefore does
 // not depend on the number of waiters, and it needs no timer. It belongs to the partition's shard.
+//
+// The probe is needed because the partition's state no longer shows who was late when a commit ends, and the last
+// replica to report is often not the slow one. It serves Produce requests and coordinators alike.
 #pragma once
 
 #include <cstdint>

@@ -3,6 +3,8 @@
 // Such a read ends at a byte limit, and its last offset is unknown without reading its batches. The reader's next fetch
 // reveals that offset, so the records are counted then. If the reader seeks instead, or too many others lag in the same
 // partition, the count is estimated from the average record size.
+//
+// The estimate is only the fallback, because it is far off when record sizes vary.
 #pragma once
 
 #include <cstddef>
