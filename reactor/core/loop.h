@@ -10,6 +10,9 @@
 //
 // Owner shard: the thread that calls run_turn. In simulation one thread turns all loops.
 // With `shuffle` the order of ready completions is drawn from Io::random, to find hidden order.
+//
+// Within the first 0.2 ms of an iteration, a plaintext connection on io_uring that has received 64 KiB and has more
+// waiting receives again, so that its large requests share one write and one send.
 #pragma once
 
 #include <algorithm>

@@ -10,6 +10,8 @@
 //   }
 //
 // Only the loop's thread may use these classes.
+//
+// The budget also ends after kMaxUnits units of cost, so tests can bound a step by counting, with a stopped clock.
 #pragma once
 
 #include <cstddef>

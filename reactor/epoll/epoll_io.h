@@ -3,6 +3,9 @@
 // It is created anywhere and then used by one thread at a time; wake(), now_ns() and wall_ms() are safe on any thread.
 // A socket has at most one pending receive and one pending send, and it must be closed with close() (epoll_set.h).
 // No signal disposition is changed, so a process that calls try_sendfile() or try_drain() must ignore SIGPIPE itself.
+//
+// Deadlines use a timerfd, which has nanosecond resolution. A deadline that only moves into the future costs no system
+// call.
 #pragma once
 
 #include <cstdint>

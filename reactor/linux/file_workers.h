@@ -3,6 +3,8 @@
 //
 // Only the Io's thread calls this class. Each job belongs to a pending operation, except for read-ahead hints, which
 // are dropped beyond kMostWaitingReads.
+//
+// A shard has at most 8 reads of one disk in the pool, and cached reads bypass that limit.
 #pragma once
 
 #include <cstddef>

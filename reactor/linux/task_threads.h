@@ -7,6 +7,11 @@
 //
 // Once the first thread exists, a shard takes no lock and makes no futex call: jobs travel in both directions through
 // lock-free stacks, and an eventfd wakes the receiver.
+//
+// The first lane that hangs takes 1/2 of the capacity, and the second 1/4. A lane may always use 1/16 of the capacity,
+// even if the pool then exceeds it. It gets a second thread only while 4 others stay idle, and the last 3 are kept for
+// disks without a running job, so one hung disk cannot take them all at a thread limit. Threads end after 5 s without
+// work, except for the last 4. The broker starts those before its shards, so a shard never has to run a job itself.
 #pragma once
 
 #include <pthread.h>

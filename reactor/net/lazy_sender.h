@@ -1,6 +1,8 @@
 // LazySender: the SendQueue of a connection, which exists only while the connection has sent something recently.
 //
 // A SendQueue takes more than 1 kB, and most connections of a large broker are idle. Both classes belong to one shard.
+//
+// An idle connection keeps its queue while it is among the 256 of its shard that responded last.
 #pragma once
 
 #include <cstddef>

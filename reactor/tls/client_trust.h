@@ -11,6 +11,7 @@ namespace pelton {
 // certificate. On failure, the reason is in OpenSSL's error queue.
 [[nodiscard]] bool add_trust_anchors(SSL_CTX* context, const std::vector<Certificate>& anchors);
 // The same for a server, which also tells its clients the names of the anchors.
+// The names are sent only if they total at most 32,000 bytes, because Java clients reject larger handshake messages.
 [[nodiscard]] bool trust_clients_of(SSL_CTX* context, const std::vector<Certificate>& anchors);
 
 }  // namespace pelton

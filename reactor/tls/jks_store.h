@@ -1,4 +1,6 @@
 // Reads the entries of a JKS keystore or truststore. Callers use read_key_store(), which detects the format.
+//
+// OpenSSL has no JKS reader, so this code verifies the file's digest itself before OpenSSL sees any part.
 #pragma once
 
 #include <string_view>

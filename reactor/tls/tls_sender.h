@@ -8,6 +8,10 @@
 // It has a CipherSocket, which takes nothing but what a TlsSession has encrypted.
 //
 // Owner, lifetime, invariants: SendQueue's. The session outlives it.
+//
+// Sending several records together costs a copy, because OpenSSL 3.0 encrypts into its own one-record buffer, but saves
+// a system call per record. More than kRecords would save a little CPU time, but every connection with a full socket
+// keeps the unsent part in memory.
 #pragma once
 
 #include <cstddef>

@@ -8,6 +8,10 @@
 //
 // Owner shard: the connection's; it may be handed to another shard with its socket.
 // Invariants: cipher text is sent in the order in which it was made. Output that nobody takes is bounded.
+//
+// A key update of kernel TLS runs between two sends, also inside a file range. While the socket is full, the connection
+// neither sends nor reads until the update has been sent. Before it sends a KeyUpdate, the session checks for OpenSSL
+// 3.5, and probes the kernel with a TLS_TX without a cipher. That probe also detects backports to kernels before 6.14.
 #pragma once
 
 #include <array>
@@ -70,6 +74,7 @@ class TlsSession {
   std::string_view failure() const { return failure_; }
   int failure_reason() const { return failure_reason_; }  // as ERR_GET_REASON gives it; 0: none
   // Returns -EPROTO, except that a client gets -ECONNABORTED if a new connection may well succeed.
+  // That holds for a corrupt record, the alert internal_error, and any error after the server's first data.
   int failure_code() const;
   // Returns failure(), for a client with the result of the certificate check and with advice.
   std::string explain_failure() const;

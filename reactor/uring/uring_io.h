@@ -7,6 +7,10 @@
 // Invariants: nothing runs inside the drain of the ring: what ended goes to a list that poll() hands
 // out. Everything started in a turn is submitted by one system call, the one that waits.
 // A program that sends files must call posix::ignore_sigpipe(), because sendfile and splice cannot suppress SIGPIPE.
+//
+// A write is first attempted with RWF_NOWAIT. The kernel then returns EAGAIN instead of using a kernel worker
+// (io_queue_async in io_uring/io_uring.c, and io_write and io_rw_should_reissue in io_uring/rw.c). After EAGAIN,
+// EOPNOTSUPP or a short count, a file thread writes all bytes again.
 #pragma once
 
 #include <cstdint>

@@ -27,6 +27,8 @@ std::string explain_ring_error(int error, const HostFacts& facts);
 
 // Returns the size of the completion queue, at most `cq_entries`, with which `rings` rings fit RLIMIT_MEMLOCK. A queue
 // that overflows is slower but loses nothing.
+// Recent kernels count rings as locked memory. A queue has 4,096 entries, or as few as 512 if the rings would take more
+// than half of the limit.
 unsigned fit_completion_queue(unsigned sq_entries, unsigned cq_entries, size_t rings, const HostFacts& facts);
 
 // Makes a disabled ring: the thread that will use it enables it (io_uring_enable_rings). For `embedded`,

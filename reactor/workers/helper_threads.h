@@ -10,6 +10,10 @@
 // whatever their shards, so that a job never waits for a later one. Jobs and memory are bounded (helper_limits.h).
 // With no threads (simulation: one thread for everything) a job runs on its shard's loop after a random
 // time, so that jobs end in any order.
+//
+// When the last free worker takes a job, it starts another thread, so that no shard waits in pthread_create. At a
+// thread limit, jobs wait for the workers that exist. After 5 s without a job, a worker frees its codec contexts and
+// ends, unless it is the only free one.
 #pragma once
 
 #include <atomic>

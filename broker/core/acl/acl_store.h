@@ -2,6 +2,8 @@
 //
 // CatalogReplay changes its own copy. The copy in a snapshot never changes, and any thread may read it.
 // Copying takes constant time. No other operation depends on the number of ACLs, except where its comment says so.
+//
+// A second index lists each principal's ALLOW ACLs, so that InitProducerId finds a writable topic without a scan.
 #pragma once
 
 #include <array>

@@ -1,6 +1,8 @@
 // RequestPool keeps a shard's Request objects for reuse, and frees the memory of large ones as deferred work.
 //
 // It belongs to the home shard of its requests.
+//
+// A request is large if its arena exceeds 1 MiB.
 #pragma once
 
 #include <deque>

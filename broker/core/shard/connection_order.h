@@ -1,6 +1,8 @@
 // ConnectionOrder keeps the work that one connection's requests do on a shard in order, although long work yields.
 //
 // A connection has a queue only while some work of it is deferred on this shard. Later work then joins that queue.
+//
+// A part of a FanOut waits until the connection's earlier parts have started all their slots.
 #pragma once
 
 #include <boost/unordered/unordered_flat_map.hpp>

@@ -2,6 +2,9 @@
 // and the disk reserve. A disk that hangs therefore stops only its own jobs.
 //
 // The server owns the object. Any shard may submit jobs.
+//
+// A directory whose job takes more than 1 s, or 10 s while a disk is full, is left out of the work on the disk reserves
+// until that job has ended.
 #pragma once
 
 #include <cstddef>

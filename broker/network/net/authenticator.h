@@ -3,6 +3,9 @@
 // A connection on a SASL listener owns one, and shows it every frame first. The authenticator handles one request at a
 // time. A failure is audited and counted at once; after a delay the client gets the response, if the protocol has one,
 // and the connection ends.
+//
+// A re-authentication has the frame limit of a login but no deadline, because its responses may wait behind a long
+// poll.
 #pragma once
 
 #include <cstdint>

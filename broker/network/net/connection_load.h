@@ -2,6 +2,10 @@
 //
 // The estimate comes from counts, because the kernel does much of this work inside calls that serve many connections.
 // A load is given in microseconds per second.
+//
+// Validation is timed, and the rest has fixed costs per byte and per receive. Forwarding is taken to cost 25 us per
+// request. A connection is heavy if its work exceeds both that cost and 0.2% of a core. Below 10 requests a second, a
+// connection has no load.
 #pragma once
 
 #include <atomic>
@@ -93,6 +97,13 @@ struct Neighbours {
 
 // `alternative` is the load of the least loaded other shard. There is a gap between the two conditions, so that a
 // connection does not migrate back and forth.
+// A connection avoids or leaves a shard depending on the load of the other connections there:
+// - A heavy one does so if they have clearly more load than `alternative`.
+// - A light one avoids the shard if they exceed that load by a further 1/4 of a core, and leaves it at 1/3. It stays if
+//   it does far less than its average neighbour, because leaving would only add latency.
+// - A light reader also avoids the shard if the other readers there exceed that load by the cost of its own forwarding,
+//   and leaves it if they exceed 5/4 of that load by twice that cost. Readers thus spread from about 10 on if each
+//   fetches 40 times a second.
 [[nodiscard]] bool should_join(const ConnectionLoad& own, Neighbours neighbours, uint64_t alternative);
 [[nodiscard]] bool should_leave(const ConnectionLoad& own, Neighbours neighbours, uint64_t alternative);
 

@@ -3,6 +3,8 @@
 //
 // ConnectionLimits owns it, on the catalog shard. A descriptor counts as available only after its shard has confirmed
 // that the cache does not use it.
+//
+// Descriptors move in steps of 1/8 of the part that can be lent.
 #pragma once
 
 #include <cstddef>

@@ -6,6 +6,10 @@
 // Owner shard, lifetime: the connection's, or the arrival's. Not destroyed unless idle(); to end it early, shut the
 // socket down.
 // Invariant: it holds no buffer of the Io while nothing comes.
+//
+// The broker uses the lingering close after a malformed request, a kTLS key update, a rejected handshake or login, the
+// removal of a listener, and at shutdown. It waits at most 30 s, or 1 s at shutdown and before a login, or 10 s after a
+// rejected handshake.
 #pragma once
 
 #include <array>

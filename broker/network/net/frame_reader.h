@@ -10,6 +10,12 @@
 // delivered; the frame handed out is [hold, bytes] and may outlive the reader; a block is at most the size
 // of a lease, or a few times what has arrived of its frame. What waits for the rest of a frame leaves the
 // leases to others when they are scarce: clients that stop in the middle of a frame do not use them up.
+//
+// While half of the frame budget is in use, the buffer of a large frame receives no part of the next one. A connection
+// that is then paused, for example by a quota, would otherwise keep the whole buffer.
+//
+// The budget for receives applies to connections whose previous receive returned more than 8 KiB, and each is charged
+// the size of that receive.
 #pragma once
 
 #include <array>

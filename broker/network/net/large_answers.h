@@ -5,6 +5,9 @@
 //
 // Owner shard: one. Lifetime: outlives the requests.
 // Invariant: who waits, waits for a large answer that is being made or sent; its end looks at the line again.
+//
+// The queue takes most listings and descriptions above 1 MiB (64 KiB while the request budget is exhausted),
+// DescribeConfigs above 2,000 keys and CreateTopics above 500 topics.
 #pragma once
 
 #include <cstddef>

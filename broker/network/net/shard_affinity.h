@@ -3,6 +3,14 @@
 // A request that is forwarded to another shard costs two more wake-ups, so a connection joins the shard that all its
 // requests go to. It stays away from a shard, or leaves it, if its work is better done on a less loaded one
 // (connection_load.h). It belongs to its connection.
+//
+// A connection stays if the target shard has twice as many connections as the origin plus 8, or plus 1,024 for a
+// low-rate connection. Group members follow their coordinator with a margin of 512, and are counted separately because
+// their connections carry no records. A shard that is shutting down returns the connection.
+//
+// On the shard of its partitions, a connection ignores the load of those that forward their requests, and they leave
+// instead. To prevent oscillation, a connection counts on its destination from the decision on. After leaving, it stays
+// for 0.2 s, and that time doubles with each further departure, up to 6.4 s.
 #pragma once
 
 #include <cstdint>

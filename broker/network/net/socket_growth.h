@@ -1,6 +1,14 @@
 // Lets the socket buffers of a few busy, distant clients grow beyond the small size that a low memory limit sets.
 //
 // A socket carries at most one buffer of data per round trip. See docs/design/connections.md, "Socket buffers".
+//
+// A connection that transfers 16 KiB per round trip of at least 0.25 ms gets one large buffer, for its busier
+// direction. The buffer shrinks after 10 s without such traffic, once its data has drained. The small size is set after
+// accept, because the handshake fixes the window scale from the size at that time.
+//
+// SO_RCVBUF and SO_SNDBUF turn autotuning off, and net.core.rmem_max and wmem_max bound them. A receive buffer is
+// therefore unlocked with SO_BUF_LOCK, which exists from Linux 5.15 on, while SO_RCVLOWAT enlarges it. A send buffer
+// stays unlocked if net.ipv4.tcp_wmem keeps it within its part of the budget.
 #pragma once
 
 #include <atomic>

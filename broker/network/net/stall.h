@@ -1,5 +1,9 @@
 // Describes connections that wait for their client. The broker tolerates them for as long as connections.max.idle.ms
 // allows, and closes them earlier only when another client needs a resource that they hold.
+//
+// Progress is sampled only in the scans for stalled connections, so it costs nothing otherwise. Time in which the
+// broker does not read a connection is not held against it, except in the queue for receive buffers, because unfinished
+// requests can fill the pool and then all wait for more.
 #pragma once
 
 #include <compare>

@@ -1,6 +1,9 @@
 // Measures the produced bytes, fetched bytes and processing time of one connection against its quotas.
 //
 // It looks the quotas up again only when the client id or the configured quotas change. The caller supplies the time.
+//
+// When the estimated cost of a request's jobs brings the bucket for worker time above 1/4 of a window, the connection's
+// next request waits for the response.
 #pragma once
 
 #include <array>

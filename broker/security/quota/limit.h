@@ -1,4 +1,6 @@
 // A configured quota together with the bucket that counts its usage.
+//
+// The key of a bucket is a keyed hash of the quota's type, rate, user and client id.
 #pragma once
 
 #include <cstdint>

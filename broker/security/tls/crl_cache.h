@@ -2,6 +2,9 @@
 //
 // A check whose lists are missing or too old starts a load and returns kPending, so that no shard waits. Only
 // certificates that a trusted CA has signed reach the cache, so a stranger cannot choose a URL. Any thread may use it.
+//
+// The cache has one entry for each issuer and set of distribution points, at most 256. Up to 32 threads load and verify
+// lists, so a silent server does not delay the lists of other CAs.
 #pragma once
 
 #include <condition_variable>
