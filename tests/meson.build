@@ -15,6 +15,8 @@ subdir('sim')
 if get_option('fuzz')
   subdir('fuzz')
 endif
-alias_target('core_tests', core_tests)
+foreach module, programs : module_tests
+  alias_target(module + '_tests', programs)
+endforeach
 alias_target('unit_tests', unit_tests)
 alias_target('simulations', simulations, sim_world_test, sim_test, cluster_sim_test)

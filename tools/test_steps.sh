@@ -155,12 +155,11 @@ run_lanes() {
   done
 }
 
-# Prints the time of each part, the failures and the totals. It fails if any step did.
+# Prints the time of each step, the failures and the totals. It fails if any step did.
 summarize() {
-  echo "Time by part (parts overlap, and the whole run took $SECONDS s):"
-  awk '{ seconds[$1] += $5; processor[$1] += $6 }
-    END { for (part in seconds) printf "  %-14s %5d s, CPU %5d s\n", part, seconds[part], processor[part] }' \
-    "$logs"/*.result | sort
+  echo "Time by step (steps overlap, and the whole run took $SECONDS s):"
+  awk '{ name = FILENAME; gsub(/.*\/|\.result$/, "", name)
+    printf "  %5d s, CPU %5d s  %s (%s)\n", $5, $6, name, $1 }' "$logs"/*.result | sort -rn
   [ ! -s "$logs/notes" ] || { echo "Not run:"; sed 's/^/  /' "$logs/notes"; }
   [ ! -s "$logs/failures" ] || { echo "Failed:"; sed 's/^/  /' "$logs/failures"; }
   awk '{ passed += $2; failed += $3; skipped += $4 }

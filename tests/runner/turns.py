@@ -2,7 +2,8 @@
 
 usage: python3 -m tests.runner.turns SHARE
 
-Each step below runs when the current change touches one of its paths, and otherwise with every fifth share.
+Each step in STEPS runs when the current change touches one of its paths, and otherwise with every fifth share. The unit
+tests under ASan only take turns, because most changes touch most modules and their build is the largest cost of a run.
 """
 
 import sys
@@ -32,6 +33,12 @@ STEPS = {
     "library against kafka": ("client/", "proto/", "tools/cli/", "tests/client/", "tests/e2e/cases/library/"),
     "chart": ("meson.build", "tools/deploy/", "tools/monitoring/", "tools/package/image/", "tests/kubernetes/"),
 }
+ASAN_STEPS = tuple(f"{module} under asan" for module in ("storage", "broker", "core", "client", "cli"))
+
+
+def asan_left_out(share: int) -> dict[str, int]:
+    """Like left_out(), for the unit tests under ASan."""
+    return {name: wait for turn, name in enumerate(ASAN_STEPS) if (wait := (turn - share) % INTERVAL)}
 
 
 def left_out(changed: Sequence[str], share: int) -> dict[str, int]:
@@ -48,3 +55,5 @@ if __name__ == "__main__":
     current = changes.paths(changes.history(processes.ROOT, int(time.time()))[-1:])
     for step, wait in left_out(current, int(sys.argv[1])).items():
         print(f"{step}: left out: the change touches none of its paths; changes until its turn: {wait}")
+    for step, wait in asan_left_out(int(sys.argv[1])).items():
+        print(f"{step}: left out: the modules take turns; changes until its turn: {wait}")

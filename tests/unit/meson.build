@@ -35,14 +35,14 @@ unit_objects = static_library(
 )
 
 unit_tests = []
-core_tests = []
+module_tests = {}
 foreach program : unit_programs
   name = program['name'] + '_test'
-  core = program['folder'] in ['reactor', 'proto']
+  module = program['folder'] in ['reactor', 'proto'] ? 'core' : program['folder'].split('/')[0]
   objects = unit_objects.extract_objects(unit_sources[name])
   tests = executable(name, objects : objects, dependencies : [unit_main_dep, program['uses']])
   unit_tests += tests
-  core_tests += core ? [tests] : []
+  module_tests += {module : module_tests.get(module, []) + [tests]}
   foreach file : program['files']
     test(
       program['folder'] / file.replace('_test.cc', ''),
@@ -50,7 +50,7 @@ foreach program : unit_programs
       args : '--file=' + file,
       workdir : meson.project_source_root(),
       timeout : 120,
-      suite : core ? ['unit', 'core'] : 'unit',
+      suite : ['unit', module],
     )
   endforeach
 endforeach

@@ -64,6 +64,12 @@ class TurnTest(unittest.TestCase):
             for step in turns.STEPS:
                 self.assertEqual(sum(step not in left_out for left_out in runs), 1, step)
 
+    def test_each_share_has_one_module_under_asan_and_every_module_has_a_turn(self):
+        due = [set(turns.ASAN_STEPS) - set(turns.asan_left_out(share)) for share in range(3, 3 + turns.INTERVAL)]
+        self.assertCountEqual(due, [{name} for name in turns.ASAN_STEPS])
+        modules = (processes.ROOT / "tools/test").read_text().partition("unit_modules=(")[2].partition(")")[0]
+        self.assertCountEqual([f"{module} under asan" for module in modules.split()], turns.ASAN_STEPS)
+
     def test_a_changed_path_selects_its_step_with_every_share(self):
         for share in range(shares.COUNT):
             self.assertNotIn("guest storage", turns.left_out(["README.md", "storage/journal/lane.cc"], share))
