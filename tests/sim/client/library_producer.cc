@@ -102,6 +102,7 @@ void LibraryProducer::create_producer() {
   producer_ = *std::move(created);
   producer_number_ = context_.next_producer++;
   starting_ = true;
+  has_expired_record_ = false;
   wake_ns_ = 0;
 }
 
@@ -150,9 +151,12 @@ void LibraryProducer::check_failure(const RecordId& id, const client::Error& err
   if ((inside_send_ || (starting_ && may_expire)) && error.code() == ErrorCode::kBufferExhausted)
     return world_.count(Fault::kFullBuffer);
   if (forced_close_ && error.code() == ErrorCode::kClosed) return world_.count(Fault::kAbandonedRecord);
-  if (may_expire && error.code() == ErrorCode::kTimedOut) return world_.count(Fault::kExpiredRecord);
+  if (may_expire && error.code() == ErrorCode::kTimedOut) {
+    has_expired_record_ = true;
+    return world_.count(Fault::kExpiredRecord);
+  }
   // After an expired batch, a part of a split batch is not numbered again if the whole may be in the log.
-  if (may_expire && possibly_written && error.code() == ErrorCode::kOutOfOrderSequenceNumber &&
+  if (has_expired_record_ && possibly_written && error.code() == ErrorCode::kOutOfOrderSequenceNumber &&
       producer_->metrics().at("batch-split-total") > 0)
     return world_.count(Fault::kExpiredRecord);
   bug(fmt::format("{} failed with {}: {}", to_string(id), to_string(error.code()), error.message()));

@@ -69,6 +69,7 @@ class LibraryProducer {
   std::map<RecordId, Pending> pending_;
   // Until the producer has metadata and has caught up, a record may also wait for up to max.block.ms.
   bool starting_ = false;
+  bool has_expired_record_ = false;
   bool inside_send_ = false;
   bool closing_ = false;
   bool forced_close_ = false;
