@@ -90,8 +90,9 @@ def build_ends_with_the_broker(context):
             run = _Run(context, cleanup)
             builder = run.builder()
             run.broker.send_signal(number)
-            expect_equal(run.broker.wait(60), code, f"the exit code after {number.name}")
+            # The broker is a zombie until wait() collects it.
             await_that(lambda builder=builder: _has_ended(builder), f"the build continues after {number.name}")
+            expect_equal(run.broker.wait(60), code, f"the exit code after {number.name}")
 
 
 @case(brokers=("pelton",))
