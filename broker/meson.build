@@ -15,7 +15,7 @@ broker_units = {
     ['coordinator/share_state', 'api/share_state'],
     ['api/services', 'api/data', 'api/dispatch'],
     ['api/group', 'api/transaction', 'api/share'],
-    ['server/main'],  # The linker loads this unit first, and keeps its copies of the templates.
+    ['server/main'],  # It is loaded early, and the linker keeps the first copy of a template.
   ],
   'broker_cold' : [
     ['core/config'],

@@ -11,7 +11,7 @@ namespace pelton::broker {
 struct ProblemKind {
   friend bool operator==(const ProblemKind&, const ProblemKind&) = default;
 
-  std::string_view code;  // It is a literal, and a released name (docs/status-page.md, docs/design/monitoring.md).
+  std::string_view code;  // It is a literal, and a released name (docs/status-page.md).
   bool severe = false;    // The broker refuses writes, stops uploads or hides records.
 };
 
