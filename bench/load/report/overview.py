@@ -122,11 +122,21 @@ def headlines(comparisons: dict[str, Document], docs: str = "") -> str:
         f"cores ({machine['processor']}) with their clients. Parentheses show the lowest and highest of "
         f"{' or '.join(map(str, rounds))} rounds, and a ratio is uncertain if these ranges overlap."
     )
-    if recovery := _Figure(comparisons["latency"], showcase.RECOVERY_ROW, "work_s", "").values():
-        source += f" {showcase.RECOVERY} {recovery[0]:.1f} s, and with Apache Kafka after {recovery[1]:.1f} s."
+    source += _recovery(comparisons["latency"])
     table = _table([showcase.HEADING, *_HEAD[1:]], [figure.cells(unit, ranges=True) for figure, unit in figures])
     chart = f"![Latency from producer to consumer with each broker's defaults]({docs}{showcase.CHART_FILE})"
     return f"{chart}\n\n{table}\n{paragraph(source)}\n"
+
+
+def _recovery(document: Document) -> str:
+    seconds = _Figure(document, showcase.RECOVERY_ROW, "work_s", "").values()
+    finished = _Figure(document, showcase.RECOVERY_ROW, "work_finished", "").values()
+    if not seconds or not finished:
+        return ""
+    ours, theirs = (
+        f"{'' if done == 1 else 'more than '}{took:.1f} s" for took, done in zip(seconds, finished, strict=True)
+    )
+    return f" {showcase.RECOVERY} {ours}, and with Apache Kafka after {theirs}."
 
 
 def page_sections(document: Document, comparisons: dict[str, Document]) -> dict[str, str]:

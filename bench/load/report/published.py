@@ -1,6 +1,8 @@
 """Maintains the published result set and the files that are generated from it."""
 
+import argparse
 import pathlib
+import sys
 from collections.abc import Container, Mapping
 
 from bench.load.report import (
@@ -175,6 +177,12 @@ def _check(comparison: Comparison, document: manual.Document) -> None:
     if "-override" in document["settings"]["command"]:
         raise ValueError(f"only a run of compare_{comparison.name} with the default settings can be published")
     showcase.require_rounds(comparison.name, document)
+
+
+def refuse_few_rounds(comparison: Comparison, arguments: argparse.Namespace) -> None:
+    """Ends the program before a run that could not be published, because the README shows some of its cases."""
+    if arguments.publish and arguments.rounds and arguments.rounds < (needed := tail_rows.HEADLINE_ROUNDS):
+        sys.exit(f"compare_{comparison.name}: --publish needs {needed} rounds for the README; omit --rounds")
 
 
 def finish(root: pathlib.Path, comparison: Comparison, run: Run) -> int:

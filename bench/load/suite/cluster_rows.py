@@ -20,10 +20,12 @@ from tests.support.cluster import Cluster
 KINDS = ("kafka", "pelton")
 # These keys return to the brokers' defaults from the values for tests.
 BROKER_DEFAULTS = dict.fromkeys(["broker.heartbeat.interval.ms", "replica.fetch.backoff.ms", *kraft.FEW_THREADS])
+# The files of a sample must be gone before the wait for a quiet disk ends.
+PROMPT_DELETION = {"log.segment.delete.delay.ms": 1000}
 _SETTINGS = BROKER_DEFAULTS | {
     # A short interval makes the time from a kill to the fencing nearly constant.
     "broker.heartbeat.interval.ms": 500,
-    "log.segment.delete.delay.ms": 1000,
+    **PROMPT_DELETION,
     # The bench `failover` measures what this adds. Apache Kafka ignores the key.
     "pelton.failover.fast": "false",
 }

@@ -2,7 +2,6 @@
 
 import contextlib
 import dataclasses
-import os
 import pathlib
 import shutil
 
@@ -11,6 +10,7 @@ from bench.load.suite.warm_tools import WarmTools
 from tests.support import page_cache
 
 MIB = 1 << 20
+_VIRTIO_BALLOON_F_REPORTING = 5
 
 
 class UnsupportedError(Exception):
@@ -56,10 +56,7 @@ class Context:
     def await_quiet(self):
         """Keeps earlier work out of the next measurement, and returns the seconds of the wait. A quick run does not
         wait."""
-        if self.quick:
-            return 0
-        os.sync()
-        return round(quiet_disk.await_quiet(self.work_dir), 1)
+        return 0 if self.quick else round(quiet_disk.await_quiet(self.work_dir), 1)
 
     def fresh_dir(self, name):
         path = self.work_dir / name
@@ -77,6 +74,14 @@ def touch_memory(context, size):
         for _ in range(size // MIB + 1):
             file.write(chunk)
     path.unlink()
+
+
+def touch_memory_for_latency(context, size):
+    """Does nothing in a virtual machine with free page reporting. Its host would take the memory back after 2 s, and
+    may stall the disk for tens of milliseconds meanwhile."""
+    devices = pathlib.Path("/sys/bus/virtio/drivers/virtio_balloon").glob("virtio*/features")
+    if not any(features.read_text()[_VIRTIO_BALLOON_F_REPORTING] == "1" for features in devices):
+        touch_memory(context, size)
 
 
 def cached(context, broker, records=15):

@@ -4,6 +4,7 @@ import concurrent.futures
 import contextlib
 import functools
 import json
+import os
 import pathlib
 import random
 import time
@@ -96,7 +97,7 @@ def _tiered_node(kind: str, folder: pathlib.Path) -> Iterator[Any]:
 
 @contextlib.contextmanager
 def _tls_cluster(kind: str, folder: pathlib.Path) -> Iterator[Any]:
-    settings = SETTINGS | _tls_settings(folder) | {"inter.broker.listener.name": "SSL"}
+    settings = SETTINGS | cluster_rows.PROMPT_DELETION | _tls_settings(folder) | {"inter.broker.listener.name": "SSL"}
     settings["listener.security.protocol.map"] = "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SSL:SSL"
     settings["log.cleaner.dedupe.buffer.size"] = None  # The fixture's value is too small for 16 threads.
     with contextlib.closing(Cluster(folder, [kind] * 2, settings, session_ms=60_000)) as cluster:
@@ -259,22 +260,29 @@ def _recovery(context: Context, broker: Any) -> Sample:
     return _per_byte(sample, size)
 
 
+def _upload(broker: Any, topic: str) -> None:
+    closed = len(broker.segments(topic)) - _CLIENTS
+    _configure(broker, topic, "remote.storage.enable", "true")
+    manifests = functools.partial(tiered.objects, broker.bucket, topic, ".rsm-manifest")
+    await_that(lambda: len(manifests()) >= closed, "the uploads did not end", 300)
+
+
 def _uploads(context: Context, broker: Any, beside_deletion: bool) -> Sample:
     configs, megabytes = {"segment.bytes": 8 * MIB}, context.size(820, 280)
     with _topic(broker, _CLIENTS, configs) as (topic, _):
         _generate(broker, topic, _CLIENTS, megabytes)
-        if beside_deletion:
-            with _topic(broker, _CLIENTS, configs) as (deleted, _):
-                _generate(broker, deleted, _CLIENTS, megabytes)
-                context.await_quiet()
-        else:
-            context.await_quiet()
-        closed = len(broker.segments(topic)) - _CLIENTS
-        manifests = functools.partial(tiered.objects, broker.bucket, topic, ".rsm-manifest")
+        with contextlib.ExitStack() as deletion:
+            if beside_deletion:
+                deletion.callback(time.sleep, 1)  # This is the brokers' delay before they delete files.
+                other, _ = deletion.enter_context(_topic(broker, _CLIENTS, configs))
+                _generate(broker, other, _CLIENTS, megabytes)
+                _upload(broker, other)
+            os.sync()
+            waited = {"waited_s": context.await_quiet()}
         with usable_cores.measured(broker) as sample:
-            _configure(broker, topic, "remote.storage.enable", "true")
-            await_that(lambda: len(manifests()) >= closed, "the uploads did not end", 300)
-        return _per_byte(sample, sum(path.stat().st_size for path in tiered.objects(broker.bucket, topic, ".log")))
+            _upload(broker, topic)
+        size = sum(path.stat().st_size for path in tiered.objects(broker.bucket, topic, ".log"))
+        return _per_byte(sample, size) | waited
 
 
 def _replication(context: Context, cluster: Any) -> Sample:

@@ -6,7 +6,7 @@ import os
 import subprocess
 
 from bench.load.suite import measure, pair
-from bench.load.suite.context import UnsupportedError, touch_memory
+from bench.load.suite.context import UnsupportedError, touch_memory_for_latency
 from bench.load.suite.throughput_rows import generator_facts
 
 
@@ -36,7 +36,7 @@ class Latency:
 
     def _probe(self, context, options):
         samples = context.size(self.full, 1000)
-        touch_memory(context, 2 * samples * pair.RECORD)
+        touch_memory_for_latency(context, 2 * samples * pair.RECORD)
         os.sync()
         result = measure.program("latency_probe", *options, "--samples", samples, "--warmup", samples // 3,
                                  "--pause-us", self._PAUSE_US, timeout=300)
@@ -133,7 +133,7 @@ class OpenLatency:
     def _at_share(self, context, broker, most):
         rate = max(int(most * self.share), 1)
         seconds = context.size(self.seconds, 2)
-        touch_memory(context, rate * (seconds + context.size(3, 1)) * pair.RECORD)
+        touch_memory_for_latency(context, rate * (seconds + context.size(3, 1)) * pair.RECORD)
         with measure.Window(broker, for_latency=True) as window:
             result = self._run(context, broker, rate, seconds)
         return {"intended_per_s": rate,

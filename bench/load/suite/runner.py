@@ -5,7 +5,7 @@ time lacks rounds and extras, not cases."""
 import time
 import traceback
 
-from bench.load.suite import goals, guest_costs, pair, plan
+from bench.load.suite import goals, guest_costs, pair, plan, quiet_disk
 from bench.load.suite.context import UnsupportedError
 from bench.load.suite.progress import Progress
 from bench.load.suite.results import short
@@ -132,7 +132,8 @@ class Runner:
     def _take(self, row, kind, into):
         try:
             self._warm_up(row, kind)
-            self.context.await_quiet()
+            if (waited_s := self.context.await_quiet()) >= quiet_disk.MAX_WAIT_S:
+                print(f"{row.name} {kind}: the disk was not quiet after {waited_s:g} s", flush=True)
             self.context.fewer.clear()
             own_program = kind == "raw" and hasattr(row, "raw_sample")
             sample = row.raw_sample(self.context) if own_program else row.sample(self.context, kind)

@@ -11,7 +11,7 @@ from typing import Any
 
 from bench.load.suite import measure, pair
 from bench.load.suite.client_rows import Case, Sample
-from bench.load.suite.context import MIB, Context, touch_memory
+from bench.load.suite.context import MIB, Context, touch_memory, touch_memory_for_latency
 from bench.load.suite.goals import QUOTA_MB_PER_S, WITH_ACLS, WITHOUT_ACLS
 from tests.support import kafka_codec, metrics, sasl, secured, wire
 from tests.support.connection import Connection
@@ -154,7 +154,7 @@ def _quota(context: Context, kind: str) -> Sample:
     with site.admin() as admin:
         topic_id = admin.create_topic(name, _QUOTA_CONNECTIONS, pair.PAGE_CACHE)
         secured.set_quotas(admin, {"user": "alice"}, {"producer_byte_rate": QUOTA_MB_PER_S * 1e6})
-    touch_memory(context, context.size(600, 200) * MIB)
+    touch_memory_for_latency(context, context.size(600, 200) * MIB)
     before = _other_p99_us(site.broker, f"{name}-before", context.size(10, 1))
     with _flooding(site, topic_id) as acknowledged:
         time.sleep(_QUOTA_BURST_SECONDS)

@@ -12,7 +12,7 @@ from typing import Any
 
 from bench.load.suite import baseline, measure, paced_load, pair, tail_work
 from bench.load.suite.client_rows import Case, Sample
-from bench.load.suite.context import Context, touch_memory
+from bench.load.suite.context import Context, touch_memory, touch_memory_for_latency
 from bench.load.suite.disks import EXT4, IOPS, OWN, XFS
 from bench.load.suite.paced_load import HEAVY, LIGHT, STEADY, WIDE, Load
 from bench.load.suite.tail_subjects import CHECK_INTERVAL_S, Needs, Subject, Subjects, segment_sizes, wait_until
@@ -30,7 +30,6 @@ _FIRST_WARM_UP_S = 4
 # Pelton's deletions start slowly. A sample that began before they keep up would flatter it.
 _PACED_DELETION_WARM_UP_S = 7
 _POLL_S = 0.2
-_VIRTIO_BALLOON_F_REPORTING = 5
 # Each load has this share of Apache Kafka's warm-up.
 _JVM_WARM_UP = ((WIDE, 0.15), (LIGHT, 0.1), (STEADY, 0.75))
 _SATURATED_BYTES_PER_S = 150_000_000
@@ -107,13 +106,6 @@ def new_topic(subject: Subject, load: Load) -> str:
     return name
 
 
-def _returns_free_memory() -> bool:
-    """Returns whether this is a virtual machine with free page reporting. Touching memory in advance is then useless,
-    and the host may stall the disk for tens of milliseconds while it takes that memory back."""
-    devices = pathlib.Path("/sys/bus/virtio/drivers/virtio_balloon").glob("virtio*/features")
-    return any(features.read_text()[_VIRTIO_BALLOON_F_REPORTING] == "1" for features in devices)
-
-
 @dataclasses.dataclass
 class _Latency:
     load: Load
@@ -125,12 +117,14 @@ class _Latency:
         with contextlib.ExitStack() as held:
             subject = held.enter_context(bench.subject(kind, self.needs))
             topic = held.enter_context(bench.topic(kind, self.load))
-            if not _returns_free_memory():
-                touch_memory(context, int(self.load.bytes_per_s * (bench.seconds + _WARM_UP_S)))
-            if work := self.work(subject) if self.work else None:
+            touch_memory_for_latency(context, int(self.load.bytes_per_s * (bench.seconds + _WARM_UP_S)))
+            work = self.work(subject) if self.work else None
+            if work and not work.is_continuous:
                 work.prepare(held, bench.seconds)
             os.sync()
             waited_s = context.await_quiet()
+            if work and work.is_continuous:  # It runs from its preparation on.
+                work.prepare(held, bench.seconds)
             retains = self.load.has_retention and kind != "raw"
             limit_s = bench.seconds + tail_work.LIMIT_S + 60
             with (

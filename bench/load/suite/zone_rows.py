@@ -14,7 +14,7 @@ from typing import Any
 
 from bench.load.suite import baseline, cluster_rows, core_rows, measure, paced_load, pair, tail_subjects
 from bench.load.suite.client_rows import Case, Sample
-from bench.load.suite.context import Context, touch_memory
+from bench.load.suite.context import Context, touch_memory, touch_memory_for_latency
 from bench.load.suite.tail_rows import HEADLINE_ROUNDS
 from tests.support import processes
 from tests.support.cluster import Cluster
@@ -72,9 +72,8 @@ class Bench:
     @contextlib.contextmanager
     def _start(self, kind: str, folder: pathlib.Path) -> Iterator[_Zones]:
         with contextlib.ExitStack() as cleanup:
-            cluster = cleanup.enter_context(
-                contextlib.closing(Cluster(folder, [], cluster_rows.BROKER_DEFAULTS, session_ms=60_000))
-            )
+            settings = cluster_rows.BROKER_DEFAULTS | cluster_rows.PROMPT_DELETION
+            cluster = cleanup.enter_context(contextlib.closing(Cluster(folder, [], settings, session_ms=60_000)))
             zones = _Zones(cluster, [self._add_broker(cluster, kind, cleanup) for _ in range(3)])
             cluster.start()
             if kind == "kafka" and not self._arguments.quick:
@@ -139,7 +138,7 @@ def _latency(load: paced_load.Load, round_trip_us: int, context: Context, kind: 
     if kind == "raw":
         return {"waited_s": context.await_quiet()} | _raw(context, round_trip_us)
     zones, seconds = _zones_of(context, kind), context.size(8, 3)
-    touch_memory(context, 3 * load.bytes_per_s * (seconds + _WARM_UP_S))
+    touch_memory_for_latency(context, 3 * load.bytes_per_s * (seconds + _WARM_UP_S))
     waited_s = context.await_quiet()
     return _paced(zones, load, round_trip_us, seconds) | {"waited_s": waited_s}
 

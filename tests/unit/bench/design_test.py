@@ -64,7 +64,7 @@ class Plan(unittest.TestCase):
         run = context.Context(None, quick=True, pair=unittest.mock.MagicMock(), kinds=("kafka", "pelton"))
         run.saturation = {("kafka", False, 0): 100, ("pelton", False, 0): 1000}
         rows = "bench.load.suite.latency_rows"
-        with unittest.mock.patch(f"{rows}.measure"), unittest.mock.patch(f"{rows}.touch_memory"):
+        with unittest.mock.patch(f"{rows}.measure"), unittest.mock.patch(f"{rows}.touch_memory_for_latency"):
             rates = [ROWS["latency-50"].sample(run, kind)["intended_per_s"] for kind in ("pelton", "kafka", "raw")]
         self.assertEqual(rates, [500, 50, 500])
 

@@ -5,6 +5,7 @@ import io
 import pathlib
 import sys
 import unittest
+import unittest.mock
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[3]))
 
@@ -161,7 +162,8 @@ class FakeRow:
 class Order(unittest.TestCase):
     def run_rows(self, *rows, minutes=1.0, earlier=None, **more):
         settings = {"rounds": 2, "minutes": minutes, "warm_up_gb": 0} | more
-        with contextlib.redirect_stdout(io.StringIO()):
+        waits = unittest.mock.patch.object(context.quiet_disk, "await_quiet", return_value=2.5)
+        with contextlib.redirect_stdout(io.StringIO()), waits as self.waits:
             run = runner.Runner(settings, ["kafka", "pelton"], context.Context(None, False), rows, earlier or {})
             run.run()
         return run
@@ -170,6 +172,7 @@ class Order(unittest.TestCase):
         row = FakeRow("one")
         self.run_rows(row)
         self.assertEqual(row.order, ["kafka", "pelton", "raw", "pelton", "kafka", "raw"])
+        self.assertEqual(self.waits.call_count, len(row.order))
 
     def test_rows_that_are_compared_change_their_order(self):
         taken, rows = [], [FakeRow("plain"), FakeRow("tls")]

@@ -160,11 +160,12 @@ class Publish(unittest.TestCase):
         self.assertIn("own defaults) | 2 s/GB | 6 s/GB | 3.0× less |", self.section("gains"))
         self.assertIn("own defaults) | 10 MB/s | 20 MB/s | **2.0× less (worse)** |", self.section("gains"))
 
-    def publish_latency(self, few_rounds=()):
+    def publish_latency(self, few_rounds=(), work_finished=True):
         """Publishes a run in which Pelton has the higher median and the lower p99, which differs between the cases."""
+        finished = {"work_finished": int(work_finished)}
         samples = {
             case.name: {
-                kind: [{"p50_us": p50, "p99_us": p99 + index, "broker_cpu_s_per_gb": 5, "work_s": p50 / 20}]
+                kind: [{"p50_us": p50, "p99_us": p99 + index, "broker_cpu_s_per_gb": 5, "work_s": p50 / 20} | finished]
                 * (4 if (case.name, kind) in few_rounds else case.rounds)
                 for kind, p50, p99 in (("pelton", 60, 200), ("kafka", 30, 800), ("raw", 10, 100))
                 if kind in case.kinds
@@ -230,6 +231,8 @@ class Publish(unittest.TestCase):
         self.assertIn("commit def5678 and 10.0.1, commit 0123abc", readme)
         self.assertIn("400 MB is in sync after 3.0 s, and with Apache Kafka after 1.5 s", readme)
         self.assertLessEqual({"One broker, 20 MB/s, 8 partitions", "Three replicas, 10 MB/s"}, set(self.readme_chart()))
+        self.publish_latency(work_finished=False)
+        self.assertIn("in sync after more than 3.0 s", " ".join(self.readme.read_text().split()))
 
     def test_a_later_main_run_keeps_the_latency_run_in_the_readme(self):
         self.run_script("--publish", *ROWS)
