@@ -18,11 +18,12 @@ echo "$*" >>builds
 echo $$ >builder.new && mv builder.new builder
 for _ in $(seq 1200); do [ -s exit-code ] && exit "$(cat exit-code)"; sleep 0.1; done
 """
+_STREAMS = ("stdin", "stdout", "stderr")
 _BOTH = ["release broker/pelton tools/pelton-cli"]
 
 
 class _Run:
-    def __init__(self, context, cleanup, has_cli=False, redirected=None):
+    def __init__(self, context, cleanup, has_cli=False, redirected=None, by_script=False):
         self.tree = tree = context.folder("tree")
         for folder in ("tools", "build/release/broker", "build/release/tools"):
             (tree / folder).mkdir(parents=True)
@@ -39,9 +40,9 @@ class _Run:
             cleanup.callback(os.close, descriptor)
         self.port = processes.free_port()
         settings = {"listeners": f"PLAINTEXT://127.0.0.1:{self.port}", "pelton.metrics.listener": ""}
-        streams = {name: subprocess.DEVNULL if name == redirected else terminal for name in ("stdin", "stderr")}
+        streams = {name: subprocess.DEVNULL if name == redirected else terminal for name in _STREAMS}
         command = [tree / "tools/run", *brokers.override_arguments(settings)]
-        self.broker = cleanup.enter_context(processes.spawn(command, stdout=subprocess.DEVNULL, **streams))
+        self.broker = cleanup.enter_context(processes.spawn(command, start_new_session=not by_script, **streams))
         cleanup.callback(self.broker.kill)
         self.await_broker()
 
@@ -97,6 +98,6 @@ def build_ends_with_the_broker(context):
 
 @case(brokers=("pelton",))
 def scripts_and_later_runs_build_both_first(context):
-    for options in ({"redirected": "stdin"}, {"redirected": "stderr"}, {"has_cli": True}):
+    for options in (*({"redirected": name} for name in _STREAMS), {"by_script": True}, {"has_cli": True}):
         with contextlib.ExitStack() as cleanup:
             expect_equal(_Run(context, cleanup, **options).builds(), _BOTH, f"the builds with {options}")
