@@ -106,17 +106,10 @@ if not sanitized
 endif
 
 sim_test = executable('sim_test', 'main.cc', dependencies : sim_dep, override_options : unoptimized)
-# The sanitizers make a seed about ten times slower, so with them only tools/test --all runs the first 50 seeds.
-test(
-  'simulation',
-  sim_test,
-  args : sanitized ? ['--seeds', '1-8'] : [],
-  suite : 'sim',
-  timeout : 600,
-)
-if sanitized
-  test('more seeds', sim_test, args : ['--seeds', '9-50'], suite : 'more_seeds', timeout : 600)
-endif
+# Only tools/test --all runs 50 seeds, which also checks that every kind of fault occurs. The sanitizers make a seed
+# about ten times slower.
+test('simulation', sim_test, args : ['--seeds', sanitized ? '1-8' : '1-20'], suite : 'sim', timeout : 600)
+test('more seeds', sim_test, args : ['--seeds', sanitized ? '9-50' : '1-50'], suite : 'more_seeds', timeout : 600)
 # With this seed, a log is loaded again shortly before its disk has space.
 test('reload after a shortage', sim_test, args : ['--tiered', '--seed', '234', '--quiet'], suite : 'more_seeds')
 # With this seed, a batch expires before the parts of a split batch that may have been written.
