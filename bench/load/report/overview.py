@@ -216,7 +216,7 @@ def _tls(document: Document) -> str:
                 chance = max(chance, false_difference_chance(*(len(side["values"]) for side in sides)))
         rows.append(cells)
     table = _table(["Pelton, TLS to plaintext", "Broker CPU", "Throughput"], rows)
-    caveat = f"With the rounds of this run, up to {100 * chance:.3g}% of the ratios are unmarked by chance."
+    caveat = f"With so few rounds, up to {100 * chance:.3g}% of the ratios can look certain by chance."
     return f"{table}\n{caveat}\n" if chance >= 0.01 else table
 
 

@@ -30,7 +30,10 @@ FIGURES = [
 ]
 REPLICAS = f"The replicas are {zone_rows.ZONES_US / 1000:g} ms of round trip apart, and share one disk."
 RECOVERY_ROW = "beside-replica"
-RECOVERY = f"Pelton paces recovery: beside synced writes, a new replica of {CatchUp.size / 1e6:g} MB is in sync after"
+RECOVERY = (
+    "Pelton paces the recovery of replicas to protect synced writes: "
+    f"a copy of {CatchUp.size / 1e6:g} MB is in sync after"
+)
 CHART_FILE = "performance-defaults.svg"
 CHART = Chart(
     "p99 latency from producer to consumer, in microseconds",

@@ -143,7 +143,7 @@ class Publish(unittest.TestCase):
         self.run_script("--publish", *ROWS)
         self.assertRegex(self.page.read_text(), r"`produce-tls`.*\| 3.0× less \| 2.0× more \|\n")
         self.assertIn("| Produce, 16 KiB batches | 2.0× more | not measured |", self.section("tls"))
-        self.assertIn("up to 66.7% of the ratios are unmarked by chance", self.section("tls"))
+        self.assertIn("up to 66.7% of the ratios can look certain by chance", self.section("tls"))
         self.assertIn("batches: broker CPU | 111 s/GB | 222 s/GB | 444 s/GB | 666 s/GB |", self.section("transports"))
         self.assertIn("responses: throughput | 111 MB/s | not measured | 444 MB/s |", self.section("transports"))
         chart = xml.etree.ElementTree.parse(self.plot.with_stem("performance-tls")).getroot()
@@ -221,7 +221,7 @@ class Publish(unittest.TestCase):
     def test_the_readme_tells_one_broker_from_three_replicas_and_times_a_recovery(self):
         self.run_script("--publish", *ROWS)
         self.publish_latency()
-        self.assertNotIn("replicas", self.readme.read_text())
+        self.assertNotRegex(self.readme.read_text(), r"Three replicas|round\strip")
         with self.assertRaisesRegex(ValueError, "5 rounds of zones-single, zones-heavy; run compare_cluster"):
             self.publish_cluster(rounds=4)
         self.publish_cluster()
