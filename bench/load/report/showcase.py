@@ -28,7 +28,10 @@ FIGURES = [
         for metric, rank in (("p50_us", "median"), ("p99_us", "p99"))
     ),
 ]
-REPLICAS = f"The replicas are {zone_rows.ZONES_US / 1000:g} ms of round trip apart, and share one disk."
+REPLICAS = (
+    f"The replicas are {zone_rows.ZONES_US / 1000:g} ms of round trip apart, and share one disk. "
+    "Apache Kafka is short of CPU with three brokers."
+)
 RECOVERY_ROW = "beside-replica"
 RECOVERY = (
     "Pelton paces the recovery of replicas to protect synced writes: "
