@@ -78,9 +78,10 @@ Status LogCopy::copy_other_files(FileSystem& files, const Pass& pass) {
   // The files of closed segments sort before this name. The others change faster than modification times can show.
   const std::string first_changing = segment_file_name(pass.segments.back().base_offset, "");
   for (const auto& [name, is_directory] : *entries) {
+    // A copy of the loss marker would look newer than the records that were written after it.
     const bool skipped = is_directory || name == kPartitionMetadata || name.ends_with(kLogSuffix) ||
                          (name.ends_with(kDeletedSuffix) && name != kResumePoint) || name.ends_with(kCleanedSuffix) ||
-                         name.ends_with(kSplicedSuffix);
+                         name.ends_with(kSplicedSuffix) || name == kAcceptLossMarker;
     if (skipped || (!pass.last && name >= first_changing)) continue;
     if (progress_.bytes_in_pass > pass.max_bytes) {
       progress_.caught_up = false;

@@ -13,6 +13,7 @@
 #include "storage/format/checkpoint.h"
 #include "storage/format/own_files.h"
 #include "storage/segment/kept_files.h"
+#include "storage/segment/loss_marker.h"
 #include "storage/segment/segment.h"
 
 namespace pelton::storage {
@@ -35,7 +36,8 @@ class Restorer {
   Restorer(FileSystem& files, const std::string& directory) : files_(files), directory_(directory) {}
 
   RestoreOutcome run(std::span<const JournaledBatches> entries) {
-    Result<RestoreKind> kind = list_segments();
+    const Result<bool> checked = confirm_loss_marker(files_, directory_);
+    Result<RestoreKind> kind = checked ? list_segments() : std::unexpected(checked.error());
     while (kind == RestoreKind::kRestored && outcome_.done < entries.size()) {
       kind = restore(entries[outcome_.done]);
       if (kind == RestoreKind::kRestored) ++outcome_.done;

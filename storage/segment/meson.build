@@ -3,6 +3,7 @@ sources = files(
   'damage_survey.cc',
   'descriptor_cache.cc',
   'kept_files.cc',
+  'loss_marker.cc',
   'read_windows.cc',
   'segment.cc',
   'segment_indexes.cc',

@@ -17,6 +17,7 @@
 #include "storage/format/own_files.h"
 #include "storage/format/tier_marker.h"
 #include "storage/segment/kept_files.h"
+#include "storage/segment/loss_marker.h"
 
 namespace pelton::broker {
 namespace {
@@ -156,7 +157,9 @@ class Opener {
   Result<OpenedMetadataLog, std::string> open() {
     int32_t elected = quorum_epoch();
     opened_.leader_epoch = elected > 0 ? elected : std::max(kFirstLeaderEpoch, replay_.last_leader_epoch());
-    bool accept_loss = accepts_loss(files(), directory());  // Loading the log removes the marker.
+    const Result<bool> accepted = storage::confirm_loss_marker(files(), directory());
+    if (!accepted) return fail(fmt::format("cannot open {}: {}", directory(), to_string(accepted.error())));
+    const bool accept_loss = *accepted;  // Loading the log removes the marker.
     if (accept_loss && here_.config.remote.enabled) {
       const std::string note = home().path() + "/" + storage::kKeepRemoteObjects;
       if (Status wrote = write_file_atomically(files(), note, ""); !wrote) {

@@ -109,8 +109,8 @@ void HoleRepair::conclude(bool accepted) {
                         ? fmt::format("{}: they are neither local nor in the object store. {}, or "
                                       "let consumers skip only these offsets with {}, or by creating the empty file {}",
                                       offsets, first, accept_loss_command(*leader), acceptance_path(directory_, gap_))
-                        : fmt::format("{}: their leader epochs are lost. {}, or create the empty file "
-                                      "{}/{} and restart the broker, which takes them from the object store",
+                        : fmt::format("{}: their leader epochs are lost. {}, or stop the broker and create the empty "
+                                      "file {}/{}. The next startup then takes them from the object store",
                                       offsets, first, directory_, storage::kAcceptLossMarker));
   target_.context.tier.health.report_lost(RemoteActivity::kMetadata, target_.last_error);
   end();

@@ -21,6 +21,7 @@
 #include "storage/producer/producer_snapshot.h"
 #include "storage/segment/damage_survey.h"
 #include "storage/segment/kept_files.h"
+#include "storage/segment/loss_marker.h"
 #include "storage/segment/segment_rewrite.h"
 
 namespace pelton::storage {
@@ -40,7 +41,10 @@ class Loader {
   Loader(Log::Parts& parts, const LoadOptions& options) : parts_(parts), options_(options) {}
 
   Loaded run() {
-    accept_loss_ = !options_.after_truncation && parts_.files.exists(parts_.path(kAcceptLossMarker));
+    const Result<bool> accepted =
+        options_.after_truncation ? false : confirm_loss_marker(parts_.files, *parts_.directory);
+    if (!accepted) return failed(accepted.error());
+    accept_loss_ = *accepted;
     if (Loaded known = has_accepted_loss() ? await_remote_prefix() : Loaded(); !known) return known;
     // A later load with tiering on then finds the remote records.
     if (accept_loss_ && parts_.config.remote_topic && !parts_.config.remote_system) {

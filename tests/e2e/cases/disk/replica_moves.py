@@ -84,6 +84,19 @@ def errors_and_preferred_directory(context):
         )
 
 
+@case(brokers=("pelton",))
+def a_move_does_not_renew_an_accepted_loss(context):
+    broker, first, second = _start(context)
+    with Connection(broker.port) as connection:
+        topic_id = connection.create_topic("t")
+        await_home(connection, "t", first)
+        (first / "t-0" / "accept-data-loss").touch()
+        _append(connection, topic_id, [])
+        move(connection, "t", second)
+    await_that((second / "t-0").exists, "the copy has not been renamed")
+    expect(not (second / "t-0" / "accept-data-loss").exists(), "the marker was copied")
+
+
 def _move_under_load(context, moves, configs):
     eager = {"log.cleaner.backoff.ms": 10, "log.retention.check.interval.ms": 10}
     (broker, *folders), values, stop = _start(context, eager), [], threading.Event()

@@ -318,3 +318,33 @@ def advice_to_accept_a_loss(context):
     expect(not marker.exists(), "the marker was not consumed")
     kept = b"".join(path.read_bytes() for path in marker.parent.glob("*.cut"))
     expect_equal(segments[0].read_bytes() + kept, damaged, "the remaining and the cut bytes")
+
+
+@case(brokers=("pelton",))
+def accepted_loss_spares_later_records(context):
+    """A marker in a partition that is online cuts nothing at the next startup, unless it is created again."""
+    broker = context.own()
+    with Connection(broker.port) as connection:
+        topic_id = connection.create_topic("later", 1)
+        _write(connection, topic_id, 0, 5)
+    segment = broker.data_dir / "later-0" / f"{0:020}.log"
+    with segment.open("r+b") as file:
+        file.seek(segment.stat().st_size // 2)  # This is in the third batch.
+        file.write(b"!")
+    marker = segment.with_name("accept-data-loss")
+    marker.touch()
+    with Connection(broker.port) as connection:
+        while segment.stat().st_mtime_ns < marker.stat().st_mtime_ns + 1_000_000:
+            _write(connection, topic_id, 0, 1)
+    broker.stop()
+    before = segment.read_bytes()
+    broker.start()
+    await_log(broker, f"Removed {marker} without accepting a loss", segment.name)
+    expect_equal(segment.read_bytes(), before, "the segment")
+    with Connection(broker.port) as connection:
+        _write(connection, topic_id, 0, 1)
+    broker.kill9()  # The replay of the journal then modifies the segment.
+    marker.touch()
+    broker.start()
+    with Connection(broker.port) as connection:
+        expect_equal(_count(connection, topic_id, 0), 2, "batches before the damage")

@@ -3,6 +3,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <chrono>
 #include <filesystem>
 #include <memory>
 #include <random>
@@ -432,6 +433,32 @@ TEST_F(JournalTest, AnAcceptedLossReusesNoJournaledOffset) {
   EXPECT_EQ((*load())->next_offset(), 2);
   EXPECT_TRUE(std::filesystem::exists(h.partition("00000000000000000001.journal.cut")));
   EXPECT_EQ(journal(), "");
+}
+
+TEST_F(JournalTest, OnlyTheWritesOfClientsOutdateAnAcceptedLoss) {
+  commit();
+  lose_power();
+  const std::string marker = h.partition(kAcceptLossMarker);
+  const auto hour_ago = std::filesystem::last_write_time(segment()) - std::chrono::hours(1);
+  write_all(marker, "");
+  for (const std::string& path : {segment(), marker}) std::filesystem::last_write_time(path, hour_ago);
+  ASSERT_TRUE(replay());
+  ASSERT_GT(std::filesystem::last_write_time(segment()), hour_ago);
+  testing::internal::CaptureStderr();
+  EXPECT_EQ((*load())->next_offset(), 2);
+  EXPECT_THAT(testing::internal::GetCapturedStderr(), HasSubstr("after checking every batch"));
+}
+
+TEST_F(JournalTest, AnOutdatedAcceptanceGivesUpNoJournaledRecords) {
+  commit();
+  lose_power();
+  std::filesystem::resize_file(segment(), 20);
+  const std::string marker = h.partition(kAcceptLossMarker);
+  write_all(marker, "");
+  std::filesystem::last_write_time(marker, std::filesystem::last_write_time(segment()) - std::chrono::hours(1));
+  ASSERT_TRUE(replay());
+  EXPECT_THAT(load().error().text, HasSubstr("holds offsets 1 to 1"));
+  EXPECT_EQ(live_entries(), 1U);
 }
 
 TEST_F(JournalTest, AFailedSyncOrAFullDiskDuringReplayKeepsTheJournal) {

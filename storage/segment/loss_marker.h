@@ -1,0 +1,22 @@
+// Decides whether the operator's acceptance of a loss (kAcceptLossMarker) applies to a log.
+//
+// A partition that is online ignores the marker and goes on taking records, which the operator has not given up. A
+// marker that is older than a segment is therefore removed. Modification times decide that, because clients choose the
+// timestamps of records. A marker that is removed by mistake loses nothing, and the operator can create it again.
+//
+// A journal replay and a load modify segments too, and a crash can interrupt them. A marker that has passed the check
+// therefore gets a line of text, and is not checked again. The load removes it before the partition takes records.
+//
+// It blocks, so it runs at startup or on a worker thread.
+#pragma once
+
+#include <string>
+
+#include "reactor/core/file_system.h"
+
+namespace pelton::storage {
+
+// Returns whether `directory` has a marker that applies. Call it before modifying a segment of a log that is not open.
+Result<bool> confirm_loss_marker(FileSystem& files, const std::string& directory);
+
+}  // namespace pelton::storage
