@@ -40,8 +40,11 @@ Result<bool> confirm_loss_marker(FileSystem& files, const std::string& directory
   const Result<std::optional<std::string>> later = segment_modified_after(files, directory, *created_ms);
   if (!later) return std::unexpected(later.error());
   if (!*later) {
-    // If this write is lost, the operator may have to create the marker again.
-    (void)replace_file_unsynced(files, marker, kConfirmedLoss);
+    // A full disk must not keep the marker from applying.
+    if (const Status wrote = replace_file_unsynced(files, marker, kConfirmedLoss); !wrote) {
+      log_warn("Cannot update {}: {}. Create it again if the partition stays offline", marker,
+               to_string(wrote.error()));
+    }
     return true;
   }
   if (Status removed = files.unlink(marker); !removed) return std::unexpected(removed.error());
