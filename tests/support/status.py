@@ -7,6 +7,7 @@ import struct
 import time
 import urllib.parse
 
+from tests.e2e.case import await_that
 from tests.support import metrics, processes
 
 _COORDINATOR_NOT_READY = (14, 15, 16)
@@ -48,6 +49,24 @@ def items(broker, route, limit=100, **parameters):
         if cursor is None:
             return found
         cursors.add(cursor)
+
+
+def matching(rows, fields):
+    return [item for item in rows if fields.items() <= item.items()]
+
+
+def provoke(broker, action, route="slow_requests", **fields):
+    """Returns an item of the route with these fields. The action is repeated, because a busy machine can add a longer
+    wait of another kind."""
+    found = []
+
+    def listed():
+        action()
+        found.extend(matching(items(broker, route), fields))
+        return found
+
+    await_that(listed, f"/api/{route} has no item with {fields}")
+    return found[0]
 
 
 def _call_coordinator(connection, group, api, version, body, error_of=lambda response: response["ErrorCode"]):

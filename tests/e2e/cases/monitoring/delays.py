@@ -12,6 +12,7 @@ from tests.e2e.cases.disk.bad_disk import mounted_disk
 from tests.support import kafka_codec, metrics, secured, status, transactional, wire
 from tests.support.cluster import own_cluster
 from tests.support.connection import Connection
+from tests.support.status import matching, provoke
 
 _PELTON = ("pelton",)
 _HOLD_SECONDS = 0.2
@@ -21,30 +22,12 @@ _RECORDS = kafka_codec.batch([(None, bytes(20_000))])
 _EVENTS = {"slow_requests": "slow_request", "loop_stalls": "loop_stall"}
 
 
-def _matching(items, fields):
-    return [item for item in items if fields.items() <= item.items()]
-
-
-def _provoke(broker, action, route="slow_requests", **fields):
-    """Returns an item of the route with these fields. The action is repeated, because a busy machine can add a longer
-    wait of another kind."""
-    found = []
-
-    def listed():
-        action()
-        found.extend(_matching(status.items(broker, route), fields))
-        return found
-
-    await_that(listed, f"/api/{route} has no item with {fields}")
-    return found[0]
-
-
 def _await_logged(broker, route, item):
     wanted = {name: value for name, value in item.items() if value is not None and name not in ("id", "time_ms")}
 
     def logged():
         lines = [json.loads(line) for line in broker.log_file.read_bytes().split(b"\n")[:-1]]
-        return _matching(lines, wanted | {"event": _EVENTS[route]})
+        return matching(lines, wanted | {"event": _EVENTS[route]})
 
     await_that(logged, f"the log has no event with {wanted}")
 
@@ -82,17 +65,17 @@ def held_disk(context):
                 return action
 
             disk_wait = {"waited_for": "disk", "client_id": "script", "principal": "User:ANONYMOUS", "partition": 0}
-            item = _provoke(
+            item = provoke(
                 broker, held("held-sync", _produce_request(topic_id)), api="Produce", topic="t", **disk_wait
             )
             expect(all(stage in item for stage in _STAGES), f"a stage is missing: {item}")
             _await_logged(broker, "slow_requests", item)
-            _provoke(broker, held("held-read", _fetch_request(topic_id, 500)), api="Fetch", topic="t", **disk_wait)
+            provoke(broker, held("held-read", _fetch_request(topic_id, 500)), api="Fetch", topic="t", **disk_wait)
             commit = "OffsetCommit", 9, status.commit_request("t", {0: 1}) | {"GroupId": "g"}
-            _provoke(broker, held("held-sync", commit), api="OffsetCommit", topic="__consumer_offsets", **disk_wait)
+            provoke(broker, held("held-sync", commit), api="OffsetCommit", topic="__consumer_offsets", **disk_wait)
 
             cause = "asleep_in_kernel" if pathlib.Path("/proc/self/schedstat").exists() else "off_cpu"
-            item = _provoke(broker, held("held-write", _produce_request(topic_id, 1)), "loop_stalls", cause=cause)
+            item = provoke(broker, held("held-write", _produce_request(topic_id, 1)), "loop_stalls", cause=cause)
             expect("::" in item["work"] and item["duration_us"] >= 10_000, item)
             _await_logged(broker, "loop_stalls", item)
 
@@ -124,10 +107,10 @@ def paused_process(context):
                     connection.send("ListGroups", 0, {})
                 connection.receive()
 
-            item = _provoke(broker, unread, api="ListGroups", waited_for="event_loop")
+            item = provoke(broker, unread, api="ListGroups", waited_for="event_loop")
             expect(item["counted_us"] >= item["unread_us"] >= 300_000, item)
             cause = "paused" if pathlib.Path("/proc/self/schedstat").exists() else "off_cpu"
-            _await_logged(broker, "loop_stalls", _provoke(broker, unread, "loop_stalls", cause=cause, work="Io::poll"))
+            _await_logged(broker, "loop_stalls", provoke(broker, unread, "loop_stalls", cause=cause, work="Io::poll"))
 
             def synced():
                 for partition in (0, 1):
@@ -141,8 +124,8 @@ def paused_process(context):
                     connection.receive()
 
             for waited_for in ("event_loop", "shard"):
-                _provoke(broker, synced, api="Produce", waited_for=waited_for)
-            _provoke(broker, synced, api="ApiVersions", waited_for="earlier_request")
+                provoke(broker, synced, api="Produce", waited_for=waited_for)
+            provoke(broker, synced, api="ApiVersions", waited_for="earlier_request")
         expect(metrics.value(broker, "pelton_slow_requests_total", waited_for="event_loop") >= 2, "the counter")
         both = status.items(broker, "delays", 3)
         expect_equal({item["event"] for item in both}, set(_EVENTS.values()), "the events of the common list")
@@ -159,7 +142,7 @@ def other_waits(context):
         topic_id = connection.create_topic("t")
         large = kafka_codec.batch([(None, os.urandom(450_000).hex().encode())], codec="gzip")
         request = _produce_request(topic_id, 1, records=large)
-        _provoke(broker, lambda: connection.call(*request), api="Produce", waited_for="worker")
+        provoke(broker, lambda: connection.call(*request), api="Produce", waited_for="worker")
         for _ in range(40):
             connection.call(*request)
 
@@ -168,7 +151,7 @@ def other_waits(context):
             time.sleep(_HOLD_SECONDS)
             connection.receive()
 
-        _provoke(broker, read_late, api="Fetch", waited_for="client")
+        provoke(broker, read_late, api="Fetch", waited_for="client")
 
         # The coordinator syncs the new partition of a transaction, and this topic syncs nothing.
         connection.create_topic("unsynced", 1, {"flush.messages": 2**62})
@@ -180,7 +163,7 @@ def other_waits(context):
             producer.produce("unsynced", 0)
             producer.end(True)
 
-        _provoke(broker, transact, api="Produce", waited_for="coordinator")
+        provoke(broker, transact, api="Produce", waited_for="coordinator")
 
 
 def _set_threshold(connection, ms):
@@ -199,13 +182,13 @@ def quotas_and_rebalances(context):
         status.commit(admin, "first", "t", {0: 0})
         expect_equal(status.items(broker, "slow_requests"), [], "slow requests below the threshold")
         _set_threshold(admin, 0)
-        _provoke(broker, lambda: admin.call("Metadata", 12, {"Topics": []}), api="Metadata", intended_us=0)
+        provoke(broker, lambda: admin.call("Metadata", 12, {"Topics": []}), api="Metadata", intended_us=0)
         described = "Metadata", 12, {"Topics": [{"Name": "t"}]}
-        _provoke(broker, lambda: admin.call(*described), api="Metadata", topic="t", partition=None)
+        provoke(broker, lambda: admin.call(*described), api="Metadata", topic="t", partition=None)
 
         def joins_on_purpose():
             status.join_classic_group(admin, context.topic("group"), "t", [0])
-            joins = _matching(status.items(broker, "slow_requests"), {"api": "JoinGroup"})
+            joins = matching(status.items(broker, "slow_requests"), {"api": "JoinGroup"})
             return any(item["intended_us"] >= 150_000 > item["counted_us"] for item in joins)
 
         await_that(joins_on_purpose, "the initial delay of a rebalance counts")
@@ -216,7 +199,7 @@ def quotas_and_rebalances(context):
             with Connection(broker.port, client_id="greedy") as greedy:
                 greedy.call(*_produce_request(topic_id))
 
-        item = _provoke(broker, produce, api="Produce", client_id="greedy", topic="t", waited_for="quota")
+        item = provoke(broker, produce, api="Produce", client_id="greedy", topic="t", waited_for="quota")
         expect(item["counted_us"] >= item["throttle_ms"] * 1000, item)
 
         newest_first = [int(item["id"]) for item in status.items(broker, "slow_requests", 2)]
@@ -239,7 +222,7 @@ def busiest_clients(context):
             return status.items(broker, "connections", 1, filter="c-", sort=sort)
 
         def counters():
-            (item,) = _matching(listed(), {"client_id": "c-1"})
+            (item,) = matching(listed(), {"client_id": "c-1"})
             return [item[name] for name in ("requests", "bytes_in", "bytes_out")]
 
         await_that(lambda: counters()[2] > 0, "the first response is not counted")
@@ -284,7 +267,7 @@ def stopped_follower(context):
         finally:
             cluster.brokers[3].resume()
 
-    _provoke(leader, produce, api="Produce", topic="t", waited_for="follower", follower=3)
+    provoke(leader, produce, api="Produce", topic="t", waited_for="follower", follower=3)
 
     def create():
         with leader.connect() as connection:
@@ -296,7 +279,7 @@ def stopped_follower(context):
                 cluster.controllers[0].resume()
             connection.receive()
 
-    _provoke(leader, create, api="CreateTopics", waited_for="controller")
+    provoke(leader, create, api="CreateTopics", waited_for="controller")
 
 
 @case(brokers=_PELTON, only_with_all="it takes a core away from the other cases")
@@ -326,6 +309,6 @@ def lost_core(context):
             connection.receive()
 
         cause = "no_core" if pathlib.Path("/proc/self/schedstat").exists() else "off_cpu"
-        _provoke(broker, hog, api="ListGroups", waited_for="event_loop")
-        stalls = _matching(status.items(broker, "loop_stalls"), {"cause": cause})
+        provoke(broker, hog, api="ListGroups", waited_for="event_loop")
+        stalls = matching(status.items(broker, "loop_stalls"), {"cause": cause})
         expect(any(stall["duration_us"] >= 100_000 for stall in stalls), stalls)

@@ -3,6 +3,8 @@
 import concurrent.futures
 import contextlib
 import fcntl
+import functools
+import itertools
 import json
 import os
 import pathlib
@@ -15,6 +17,7 @@ from tests.e2e.case import Impossible, await_equal, await_log, await_that, case,
 from tests.support import kafka_codec, log_tool, metrics, page_cache, share_member, tiered, transactional
 from tests.support.connection import Connection, batches
 from tests.support.status import items as status_items
+from tests.support.status import provoke
 from tests.support.tiered import EARLIEST, EARLIEST_LOCAL, EARLIEST_PENDING, LATEST_TIERED, PER_SEGMENT, Topic
 
 _PELTON = ("pelton",)
@@ -386,14 +389,29 @@ def consumers_pass_remote_placeholders(context):
 
 
 @case(brokers=_PELTON)
-def a_slow_fetch_names_the_store(context):
-    broker = tiered.own_broker(context, {"pelton.slow.request.ms": 0})
-    topic = Topic(broker, "t")
-    topic.write(10 * PER_SEGMENT + 1)
-    topic.await_offset(EARLIEST_LOCAL, 10 * PER_SEGMENT)
-    with Connection(broker.port) as connection:
-        for offset in range(0, 10 * PER_SEGMENT, PER_SEGMENT):
-            connection.fetch(topic.id, 0, offset)
-            if any(item["waited_for"] == "object_store" for item in status_items(broker, "slow_requests")):
-                return
-    raise AssertionError("no fetch has waited for the object store")
+def slow_requests_name_the_store(context):
+    """The store is held, because a download from a local directory can be shorter than a request's other waits."""
+    settings = {"offsets.topic.num.partitions": 1, "share.coordinator.state.topic.num.partitions": 1}
+    settings |= {"pelton.slow.request.ms": 150} | share_member.QUICK_ASSIGNMENT
+    broker = tiered.own_broker(context, _PATIENT | settings)
+    names = (f"t{number}" for number in itertools.count())
+
+    def share_fetch(topic):
+        with Connection(broker.port) as connection:
+            share_member.configure_group(connection, topic.name, share_member.FROM_THE_START)
+            member = share_member.ShareMember(connection, topic.name).join(topic.name)
+            member.receive(topic.id, 1, MaxWaitMs=10_000)
+
+    def read_from_held_store(read):
+        topic = Topic(broker, next(names))  # Nothing of a new topic is in the cache.
+        topic.fill(1)
+        with concurrent.futures.ThreadPoolExecutor(1) as pool:
+            with _stalled(topic.objects(".log")) as requested:
+                response = pool.submit(read, topic)
+                await_equal(requested, 1, "downloads")
+                time.sleep(0.2)
+            response.result()
+
+    reads = {"Fetch": lambda topic: _fetch(topic, {0: 0}), "ListOffsets": lambda topic: topic.offset(0)}
+    for api, read in (reads | {"ShareFetch": share_fetch}).items():
+        provoke(broker, functools.partial(read_from_held_store, read), api=api, waited_for="object_store", partition=0)
