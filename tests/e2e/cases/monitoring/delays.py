@@ -65,9 +65,7 @@ def held_disk(context):
                 return action
 
             disk_wait = {"waited_for": "disk", "client_id": "script", "principal": "User:ANONYMOUS", "partition": 0}
-            item = provoke(
-                broker, held("held-sync", _produce_request(topic_id)), api="Produce", topic="t", **disk_wait
-            )
+            item = provoke(broker, held("held-sync", _produce_request(topic_id)), api="Produce", topic="t", **disk_wait)
             expect(all(stage in item for stage in _STAGES), f"a stage is missing: {item}")
             _await_logged(broker, "slow_requests", item)
             provoke(broker, held("held-read", _fetch_request(topic_id, 500)), api="Fetch", topic="t", **disk_wait)
