@@ -19,4 +19,7 @@ namespace pelton::storage {
 // Returns whether `directory` has a marker that applies. Call it before modifying a segment of a log that is not open.
 Result<bool> confirm_loss_marker(FileSystem& files, const std::string& directory);
 
+// Returns what confirm_loss_marker() would return, and changes no file.
+Result<bool> loss_marker_applies(FileSystem& files, const std::string& directory);
+
 }  // namespace pelton::storage

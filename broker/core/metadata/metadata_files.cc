@@ -15,6 +15,7 @@
 #include "storage/format/checkpoint.h"
 #include "storage/format/own_files.h"
 #include "storage/segment/kept_files.h"
+#include "storage/segment/loss_marker.h"
 #include "storage/segment/segment.h"
 
 namespace pelton::broker {
@@ -205,7 +206,7 @@ bool is_accepted_gap(FileSystem& files, const std::string& directory, int64_t of
 }
 
 bool accepts_loss(FileSystem& files, const std::string& directory) {
-  return files.exists(directory + "/" + storage::kAcceptLossMarker);
+  return storage::loss_marker_applies(files, directory).value_or(false);
 }
 
 Result<MetadataFiles, std::string> replay_metadata_files(FileSystem& files, const std::string& directory,

@@ -1,5 +1,6 @@
 """Log directories with state that Pelton does not support are refused unchanged, or are opened with a warning."""
 
+import os
 import shutil
 import time
 
@@ -300,6 +301,31 @@ def damaged_metadata_snapshot(context):
     directory.log.path.write_bytes(log)
     _start(context, directory.path).stop()  # The lost quorum-state is rewritten with the log's leader epoch.
     expect('"leaderEpoch":2' in (directory.metadata / "quorum-state").read_text(), "the epoch in quorum-state")
+
+
+@case(brokers=("pelton",))
+def outdated_acceptance_of_a_metadata_loss(context):
+    """Recovery would truncate the log at the damage, which only a marker that is newer than the segment allows."""
+    directory = _kafka_directory(context)
+    (directory.path / ".kafka_cleanshutdown").unlink()
+    (directory.metadata / "quorum-state").unlink()
+    shutil.rmtree(directory.path / "orders-0")  # Records of an unknown topic would cause another refusal.
+    shutil.copy(GOLDEN / "apache_kafka_4.4.0_251-2.checkpoint", directory.metadata / f"{251:020}-{2:010}.checkpoint")
+    directory.log.path.write_bytes((GOLDEN / "apache_kafka_4.4.0_snapshots.log").read_bytes())
+    log_tool.flip(directory.log.path, 70)
+    damaged = directory.log.path.read_bytes()
+    marker = directory.metadata / "accept-data-loss"
+    marker.touch()
+    os.utime(marker, (time.time() - 60,) * 2)
+    _expect_refusal(context, [directory.path], "has no valid batch for offset 0", str(marker))
+    marker.touch()
+    broker = _start(context, directory.path)
+    with Connection(broker.port) as connection:
+        topic_id = connection.create_topic("later")
+        expect_equal(_produce(connection, topic_id), 0, "the error of a write")
+    broker.kill9()
+    _expect_records(broker.start(), topic_id, 1)
+    expect_equal([path.read_bytes() for path in directory.metadata.glob("*.log*.cut")], [damaged], "the kept bytes")
 
 
 @case(brokers=("pelton",))
