@@ -16,6 +16,7 @@
 #include "broker/core/config/keys.h"
 #include "broker/core/request/controller_client.h"
 #include "broker/core/shard/broker_shard.h"
+#include "broker/network/listener/listen_error.h"
 #include "broker/network/listener/listening.h"
 #include "broker/network/listener/tls_watch.h"
 #include "broker/security/sasl/sasl_shard.h"
@@ -60,7 +61,7 @@ struct Trial {
     }
     Status free = port ? posix::check_free(*port) : Status();
     if (!free && !(becomes_free && free.error().code == EADDRINUSE))
-      return fmt::format("cannot listen on {} (listener {}): {}", port->to_string(), listener, to_string(free.error()));
+      return listener_error(*port, listener, free.error());
     if (!texts) return {};
     SslTexts current = *texts;
     auto tls = load_listener_tls(current, StoreFiles::read(current));

@@ -7,6 +7,7 @@
 
 #include "broker/core/config/anonymous_super_user.h"
 #include "broker/core/config/listeners.h"
+#include "broker/network/listener/listen_error.h"
 #include "broker/network/listener/tls_watch.h"
 #include "broker/network/net/connection_set.h"
 #include "broker/security/sasl/sasl_shard.h"
@@ -102,9 +103,7 @@ void Listening::Errand::run(ShardId id, ConnectionSet& there) {
     port = *taken;
     return;
   }
-  fault = fmt::format("cannot listen on {} (listener {}): {}{}", on_port.bind.to_string(), listener.name,
-                      to_string(taken.error()),
-                      taken.error().code == EADDRINUSE ? "; stop the process that uses it, or change listeners" : "");
+  fault = listener_error(on_port.bind, listener.name, taken.error());
 }
 
 void Listening::note_open(const Errand& done) {

@@ -1,4 +1,5 @@
 sources = files(
+  'listen_error.cc',
   'listening.cc',
   'tls_watch.cc',
 )

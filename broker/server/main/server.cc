@@ -13,6 +13,7 @@
 #include "broker/core/shard/disk_threads.h"
 #include "broker/core/shard/stall_reporter.h"
 #include "broker/monitoring/status/http_listener.h"
+#include "broker/network/listener/listen_error.h"
 #include "broker/network/listener/listening.h"
 #include "broker/network/listener/tls_watch.h"
 #include "broker/network/net/connection_limits.h"
@@ -247,8 +248,7 @@ Result<void, std::string> Server::listen_metrics(const std::string& version) {
   metrics_ = std::make_unique<HttpListener>(here, all, facts);
   auto bound = metrics_->listen(*config_.metrics_listener);
   if (!bound) {
-    std::string why = fmt::format("cannot listen on {} (pelton.metrics.listener): {}",
-                                  config_.metrics_listener->to_string(), to_string(bound.error()));
+    std::string why = metrics_listener_error(*config_.metrics_listener, bound.error());
     if (config_.metrics_listener_given) return std::unexpected(why);
     // Another broker was faster since the port was tried.
     log_warn("Metrics are not served: {}", why);

@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "broker/network/listener/listen_error.h"
 #include "reactor/base/log.h"
 #include "reactor/linux/posix_sockets.h"
 
@@ -51,10 +52,7 @@ Result<bool, std::string> prepare_listeners(BrokerConfig& config) {
       }
       listener.bind.host = *address;
       auto free = wait_for_ports(listener, config.shards);
-      if (!free) {
-        return std::unexpected(fmt::format("cannot listen on {} (listener {}): {}", listener.bind.to_string(),
-                                           listener.name, to_string(free.error())));
-      }
+      if (!free) return std::unexpected(listener_error(listener.bind, listener.name, free.error()));
       waited |= *free;
     }
   }
@@ -94,12 +92,11 @@ Result<void, std::string> prepare_metrics(BrokerConfig& config, bool waited) {
     free = posix::wait_free(address, waited ? kPortPatience : std::chrono::seconds(0));
   }
   if (free) return {};
-  std::string why =
-      fmt::format("cannot listen on {} ({}): {}", address.to_string(), kKey, to_string(free.error()));
+  std::string why = metrics_listener_error(address, free.error());
   if (config.metrics_listener_given) return std::unexpected(why);
-  log_warn("Metrics are not served: {}; another broker on this machine may be using the port. Set {}=address:port to "
-           "use another port, or set it to an empty value to disable the HTTP server",
-           why, kKey);
+  log_warn("Metrics are not served: {}. Another broker on this machine may be using the port. An empty value "
+           "disables the HTTP server",
+           why);
   config.metrics_listener.reset();
   return {};
 }

@@ -31,7 +31,10 @@ Error run_console(Arguments& arguments) {
   if (!io) return {ErrorCode::kSystem, "cannot create the event loop: " + io.error()};
   console::Server server(**io, backend, token);
   const auto bound = server.listen(port);
-  if (!bound) return {ErrorCode::kSystem, fmt::format("cannot listen on port {}: {}", port, to_string(bound.error()))};
+  if (!bound) {
+    return {ErrorCode::kSystem,
+            fmt::format("cannot listen on port {}: {}; choose another with --port", port, to_string(bound.error()))};
+  }
 
   catch_interrupts();
   report(fmt::format("the console {}; open this URL, and press Ctrl-C to stop",

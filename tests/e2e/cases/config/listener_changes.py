@@ -145,6 +145,7 @@ def nobody_is_locked_out(context):
         for validate_only in (True, False):
             code, why = _alter(broker.port, {"listeners": _listeners(broker, new)}, validate_only=validate_only)
             expect(code == _INVALID_REQUEST and f"cannot listen on 127.0.0.1:{port}" in why, f"{code} {why}")
+            expect("stop the process that uses it, or change listeners" in why, why)
     _set(broker, new)
     await_that(lambda: _answers(port), "the new listener does not answer")
     with socket.create_server(("127.0.0.2", port)):

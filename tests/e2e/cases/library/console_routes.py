@@ -74,6 +74,7 @@ def guards(context):
         command = [built("tools/pelton-cli"), "console", "--bootstrap-server", bootstrap, "--port", site.port]
         done = processes.run(command, 60, check=False)
         expect(done.returncode == 1 and "cannot listen" in done.stderr, f"with a port in use: {done}")
+        expect("choose another with --port" in done.stderr, done.stderr)
 
 
 @case()

@@ -82,12 +82,15 @@ def a_port_that_is_taken(context):
     fails as with any other port."""
     port = metrics.port(context.measured())
     data = context.folder("metrics") / "data"
-    for address, why in ((f"127.0.0.1:{port}", "EADDRINUSE"), ("192.0.2.1:9404", "EADDRNOTAVAIL")):
+    for address, why, remedy in (
+        (f"127.0.0.1:{port}", "EADDRINUSE", "stop the process that uses it, or change pelton.metrics.listener"),
+        ("192.0.2.1:9404", "EADDRNOTAVAIL", "set pelton.metrics.listener to an address of this machine"),
+    ):
         done = processes.run([brokers.pelton_binary(), "--override", f"log.dirs={data}",
                               "--override", f"listeners=PLAINTEXT://127.0.0.1:{processes.free_port()}",
                               "--override", f"pelton.metrics.listener={address}"], check=False, timeout=20)
         expect_equal(done.returncode, 1, f"exit code: {done.stderr}")
-        expect("pelton.metrics.listener" in done.stderr and why in done.stderr, done.stderr)
+        expect(remedy in done.stderr and why in done.stderr, done.stderr)
         expect("Listening on" not in done.stderr, done.stderr)
         expect(not data.exists(), "a data directory was made")
 
