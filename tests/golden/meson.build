@@ -4,4 +4,5 @@ if not sanitized
   subdir('config')
   subdir('principals')
   subdir('syntax')
+  alias_target('golden_tools', codec_tool, config_table_tool, principal_mapping_tool, syntax_tool)
 endif

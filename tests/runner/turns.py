@@ -32,6 +32,9 @@ STEPS = {
     # No Pelton broker takes part in this step.
     "library against kafka": ("client/", "proto/", "tools/cli/", "tests/client/", "tests/e2e/cases/library/"),
     "chart": ("meson.build", "tools/deploy/", "tools/monitoring/", "tools/package/image/", "tests/kubernetes/"),
+    "smoke on epoll": ("reactor/", "broker/network/"),
+    "benchmark programs": ("bench/load/", "bench/micro/", "bench/guest/", "tests/unit/bench/", "reactor/", "client/"),
+    "installed library": (*_LIBRARY, "meson.build", "client/", "tests/library/"),
 }
 ASAN_STEPS = tuple(f"{module} under asan" for module in ("storage", "broker", "core", "client", "cli"))
 
