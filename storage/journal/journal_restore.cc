@@ -36,8 +36,9 @@ class Restorer {
   Restorer(FileSystem& files, const std::string& directory) : files_(files), directory_(directory) {}
 
   RestoreOutcome run(std::span<const JournaledBatches> entries) {
-    const Result<bool> checked = confirm_loss_marker(files_, directory_);
-    Result<RestoreKind> kind = checked ? list_segments() : std::unexpected(checked.error());
+    const Result<bool> marker = confirm_loss_marker(files_, directory_);
+    has_loss_marker_ = marker.value_or(false);
+    Result<RestoreKind> kind = marker ? list_segments() : std::unexpected(marker.error());
     while (kind == RestoreKind::kRestored && outcome_.done < entries.size()) {
       kind = restore(entries[outcome_.done]);
       if (kind == RestoreKind::kRestored) ++outcome_.done;
@@ -85,6 +86,10 @@ class Restorer {
     if (present_ != entry.bytes) {
       const Result<RestoreKind> checked = check_place(entry, unconnected);
       if (checked != RestoreKind::kRestored) return checked;
+      if (std::exchange(has_loss_marker_, false)) {
+        const Status removed = discard_loss_marker(files_, directory_, "the journal has records that may be newer");
+        if (!removed) return std::unexpected(removed.error());
+      }
     }
     // Equal bytes are written too. After a failed sync they may be in pages that are clean but not on the disk.
     const Status wrote = write_batches(files_, file_->fd(), entry.bytes, entry.position);
@@ -133,6 +138,7 @@ class Restorer {
   FileSystem& files_;
   const std::string& directory_;
   RestoreOutcome outcome_;
+  bool has_loss_marker_ = false;
   std::set<int64_t> segments_;
   std::optional<OpenFile> file_;
   int64_t open_base_ = 0;

@@ -1,5 +1,7 @@
 #include "storage/segment/loss_marker.h"
 
+#include <fmt/format.h>
+
 #include <cstdint>
 #include <string_view>
 #include <vector>
@@ -62,12 +64,21 @@ Result<bool> confirm_loss_marker(FileSystem& files, const std::string& directory
     }
   }
   if (found->state != MarkerState::kOutdated) return found->applies();
-  if (Status removed = files.unlink(marker); !removed) return std::unexpected(removed.error());
-  log_warn(
-      "Removed {} without accepting a loss, because {} has a later modification time and may hold newer records. "
-      "To accept the loss, create the file again while the partition is offline or the broker is stopped",
-      marker, printable(found->later_segment));
+  const std::string reason = fmt::format(
+      "{} has a later modification time and may hold newer records. If that time is in the future, touch the segment",
+      printable(found->later_segment));
+  if (Status removed = discard_loss_marker(files, directory, reason); !removed) return std::unexpected(removed.error());
   return false;
+}
+
+Status discard_loss_marker(FileSystem& files, const std::string& directory, std::string_view reason) {
+  const std::string marker = directory + "/" + kAcceptLossMarker;
+  if (Status removed = files.unlink(marker); !removed) return removed;
+  log_warn(
+      "Removed {} without accepting a loss, because {}. To accept the loss, create the file again while the partition "
+      "is offline or the broker is stopped",
+      marker, reason);
+  return files.sync_directory(directory);
 }
 
 }  // namespace pelton::storage

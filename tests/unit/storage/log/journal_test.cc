@@ -435,9 +435,21 @@ TEST_F(JournalTest, AnAcceptedLossReusesNoJournaledOffset) {
   EXPECT_EQ(journal(), "");
 }
 
-TEST_F(JournalTest, OnlyTheWritesOfClientsOutdateAnAcceptedLoss) {
+TEST_F(JournalTest, RestoredRecordsOutdateAnAcceptedLoss) {
   commit();
   lose_power();
+  const std::string marker = h.partition(kAcceptLossMarker);
+  write_all(marker, "");
+  ASSERT_TRUE(replay());
+  EXPECT_FALSE(std::filesystem::exists(marker));
+  EXPECT_EQ((*load())->next_offset(), 2);
+}
+
+TEST_F(JournalTest, RewritingEqualRecordsDoesNotOutdateAnAcceptedLoss) {
+  commit();
+  const std::string written = read_all(segment());
+  lose_power();
+  write_all(segment(), written);
   const std::string marker = h.partition(kAcceptLossMarker);
   const auto hour_ago = std::filesystem::last_write_time(segment()) - std::chrono::hours(1);
   write_all(marker, "");
