@@ -28,12 +28,12 @@ Result<bool> wait_for_port(const SocketAddress& address, const std::string& name
 }
 
 // Every port of it.
-Result<bool> wait_for_ports(const ListenerConfig& listener, int shards) {
+Result<bool, std::string> wait_for_ports(const ListenerConfig& listener, int shards) {
   SocketAddress address = listener.bind;
   bool waited = false;
   for (int shard = 0; shard < (listener.direct() ? shards : 1); ++shard, ++address.port) {
     auto free = wait_for_port(address, listener.name);
-    if (!free) return free;
+    if (!free) return std::unexpected(listener_error(address, listener.name, free.error()));
     waited |= *free;
   }
   return waited;
@@ -52,7 +52,7 @@ Result<bool, std::string> prepare_listeners(BrokerConfig& config) {
       }
       listener.bind.host = *address;
       auto free = wait_for_ports(listener, config.shards);
-      if (!free) return std::unexpected(listener_error(listener.bind, listener.name, free.error()));
+      if (!free) return free;
       waited |= *free;
     }
   }

@@ -1,6 +1,7 @@
 """Direct listeners: every shard is a broker of its own, with a port and an id, to the clients of such a listener."""
 
 import re
+import socket
 
 from tests.e2e import records
 from tests.e2e.case import await_equal, case, expect, expect_equal
@@ -184,3 +185,20 @@ def mistakes(context):
                               "--override", "pelton.shards=2", *arguments], check=False, timeout=20)
         expect(done.returncode == 2 and text in done.stdout + done.stderr,
                f"{settings}: {done.returncode} {done.stdout} {done.stderr}")
+
+
+@case(brokers=("pelton",))
+def the_error_names_the_port_that_is_in_use(context):
+    first = processes.free_ports(_SHARDS)
+    settings = {
+        "log.dirs": context.folder("direct") / "data",
+        "listeners": f"PLAINTEXT://127.0.0.1:{processes.free_port()},FAST://127.0.0.1:{first}",
+        "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,FAST:PLAINTEXT",
+        "pelton.direct.listeners": "FAST",
+        "pelton.shards": _SHARDS,
+    }
+    options = [word for key, value in settings.items() for word in ("--override", f"{key}={value}")]
+    with socket.create_server(("127.0.0.1", first + 1)):
+        done = processes.run([brokers.pelton_binary(), *options], check=False, timeout=60)
+    expect_equal(done.returncode, 1, f"exit code: {done.stderr}")
+    expect(f"cannot listen on 127.0.0.1:{first + 1} (listener FAST)" in done.stderr, done.stderr)
