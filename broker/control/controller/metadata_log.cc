@@ -109,12 +109,13 @@ class Reader {
     int64_t from = replay_.end_offset();
     if (accept_loss && (follows_gap(log_.log_start_offset()) || from > log_.next_offset())) return {};
     if (follows_gap(log_.log_start_offset())) {
-      return fail(fmt::format("{}: the log starts at offset {} and no snapshot covers the records before it",
-                              log_.directory(), log_.log_start_offset()));
+      return fail(fmt::format("{}: the log starts at offset {} and no snapshot covers the records before it; {}",
+                              log_.directory(), log_.log_start_offset(), metadata_loss_remedy(log_.directory())));
     }
     if (from > log_.next_offset()) {
-      return fail(fmt::format("{}: the log ends at offset {}, before {} at {}", log_.directory(), log_.next_offset(),
-                              from == snapshot_end_ ? "its snapshot" : "the end of its batches", from));
+      return fail(fmt::format("{}: the log ends at offset {}, before {} at {}; {}", log_.directory(),
+                              log_.next_offset(), from == snapshot_end_ ? "its snapshot" : "the end of its batches",
+                              from, metadata_loss_remedy(log_.directory())));
     }
     int64_t resumes_at = log_.next_offset();
     auto read = log_.for_each_batch(std::max(from, log_.log_start_offset()), [&](Bytes batch) {
@@ -126,9 +127,7 @@ class Reader {
       outcome = replay_.apply_batch(batch);
       // The marker removes only invalid batches, so it does not help with a record that the replay rejects.
       if (!outcome && !proto::validate(batch, {.origin = proto::BatchOrigin::kLog, .check_crc = true})) {
-        outcome.error() += fmt::format("; restore the metadata log from a copy, or create the empty file {}/{} to "
-                                       "continue without all metadata changes from the damage on",
-                                       log_.directory(), storage::kAcceptLossMarker);
+        outcome.error() += "; " + metadata_loss_remedy(log_.directory());
       }
       return outcome.has_value();
     });

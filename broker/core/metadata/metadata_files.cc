@@ -113,8 +113,9 @@ class MetadataFilesReader {
     if (first != segments_.begin()) --first;
     if (first != segments_.end() && follows_gap(*first)) {
       if (accepts_loss(files_, directory_)) return {};
-      return std::unexpected(fmt::format("{}: the log starts at offset {} and no snapshot covers the records before it",
-                                         directory_, *first));
+      return std::unexpected(
+          fmt::format("{}: the log starts at offset {} and no snapshot covers the records before it; {}", directory_,
+                      *first, metadata_loss_remedy(directory_)));
     }
     for (auto base = first; base != segments_.end() && found_.damage.empty(); ++base) {
       if (Outcome done = read_segment(*base, from); !done) return done;
@@ -207,6 +208,13 @@ bool is_accepted_gap(FileSystem& files, const std::string& directory, int64_t of
 
 bool accepts_loss(FileSystem& files, const std::string& directory) {
   return storage::loss_marker_applies(files, directory).value_or(false);
+}
+
+std::string metadata_loss_remedy(const std::string& directory) {
+  return fmt::format(
+      "restore the metadata log from a copy, or create the empty file {}/{}, newer than every segment, to continue "
+      "without all metadata changes from the damage on that no snapshot contains",
+      directory, storage::kAcceptLossMarker);
 }
 
 Result<MetadataFiles, std::string> replay_metadata_files(FileSystem& files, const std::string& directory,

@@ -23,6 +23,8 @@ std::optional<SnapshotName> parse_repair_name(std::string_view file);
 bool is_accepted_gap(FileSystem& files, const std::string& directory, int64_t offset);
 // Returns whether the operator asks this startup to continue without the records that it cannot read.
 bool accepts_loss(FileSystem& files, const std::string& directory);
+// Returns the end of a message about missing or damaged records: what the operator can do, and what that loses.
+std::string metadata_loss_remedy(const std::string& directory);
 
 struct MetadataFilesOptions {
   // Batches from this offset on are not replayed, unless the snapshot contains them.

@@ -159,10 +159,7 @@ class Inspection {
 
   Outcome check_lost_metadata() {
     if (log_.damage_before_snapshot && !accepts_loss(files_, log_path_)) {
-      return std::unexpected(
-          fmt::format("{}; no file was changed. Restore the file from a copy, or create the empty file {}/{} to "
-                      "continue with what is readable. That file must be newer than every segment",
-                      log_.damage, log_path_, storage::kAcceptLossMarker));
+      return std::unexpected(fmt::format("{}; no file was changed; {}", log_.damage, metadata_loss_remedy(log_path_)));
     }
     // With Pelton's durable marks, recovery itself distinguishes damage from the torn tail of a crash.
     bool unexplained = !log_.damage.empty() && (home_.marks_files.empty() || served_by_pelton_up_to() == 0);

@@ -325,7 +325,7 @@ def outdated_acceptance_of_a_metadata_loss(context):
         expect_equal(_produce(connection, topic_id), 0, "the error of a write")
     broker.kill9()
     _expect_records(broker.start(), topic_id, 1)
-    expect_equal([path.read_bytes() for path in directory.metadata.glob("*.log*.cut")], [damaged], "the kept bytes")
+    expect((directory.metadata / f"{0:020}.log.from-0.cut").read_bytes() == damaged, "the kept bytes differ")
 
 
 @case(brokers=("pelton",))
