@@ -1,5 +1,6 @@
 """The report of a broker that crashes, and the command that resolves its stack trace."""
 
+import ctypes
 import json
 import os
 import re
@@ -18,7 +19,9 @@ def _crash(context, number, settings):
     for _ in range(10):
         broker = context.own_unstarted()
         broker.runner = ("prlimit", "--core=0")
-        os.kill(broker.start(context.overrides | settings).pid, number)
+        pid = broker.start(context.overrides | settings).pid
+        # kill() would choose another thread while the main thread blocks its signals to create one.
+        expect_equal(ctypes.CDLL(None).tgkill(pid, pid, number), 0, "the result of tgkill")
         expect_equal(broker.wait(), -number, "the signal that ended the broker")
         if re.search(r"pelton\+0x\w+ .*pelton::", _resolve(broker.binary, broker.log_file).stdout):
             return broker
