@@ -181,9 +181,25 @@ void FaultSchedule::hand_over_blocked_leaders() {
     const int32_t id = cluster_.controller.partition(route).leader;
     broker::Partition* leader = id < 0 ? nullptr : cluster_.replica(id, route);
     if (leader == nullptr || !leader->log().findings().gap_from(0)) continue;
-    if (leader->replica()->condition().gaps().state() == broker::GapSearch::State::kBlocked)
-      cluster_.hand_over(id, route);
+    if (leader->replica()->condition().gaps().state() != broker::GapSearch::State::kBlocked) continue;
+    if (!elect_past_damaged_successor(route)) cluster_.hand_over(id, route);
   }
+}
+
+// A handover cannot choose its successor, so docs/repair.md has the operator put an intact replica first.
+bool FaultSchedule::elect_past_damaged_successor(const Route& route) {
+  ModelController& controller = cluster_.controller;
+  const PartitionState state = controller.partition(route);
+  BrokerIds successors = state.replicas;
+  std::erase_if(successors, [&](int32_t id) { return id == state.leader || !has(state.isr, id); });
+  const auto intact = std::ranges::find_if(successors, [&](int32_t id) {
+    broker::Partition* copy = cluster_.replica(id, route);
+    return copy != nullptr && !copy->log().findings().gap_from(0);
+  });
+  if (intact == successors.begin() || intact == successors.end() || state.reassigning()) return false;
+  controller.reorder(route, united({*intact}, state.replicas));
+  controller.elect(route, {.preferred = *intact});
+  return true;
 }
 
 // A compacted replica that cannot be repaired in place is refilled only if two others meet the minimum ISR.

@@ -48,6 +48,7 @@ class FaultSchedule {
   void act_as_operator();
   void add_replicas_for_refills();
   void hand_over_blocked_leaders();
+  bool elect_past_damaged_successor(const Route& route);
   void replace_lost_leaders();
   void elect_most_complete(const Route& route);
   // Describes a replica that is not in sync or not intact, or returns an empty text.
