@@ -103,9 +103,12 @@ void new_leader_cancels_a_refill(Script& s) {
 void reloaded_copy_catches_up_again(Script& s) {
   using enum broker::Trust::State;
   // A failed write takes one of several directories offline until a restart.
-  const int32_t id = s.machine(3).has_two_directories ? 2 : 3;
+  int32_t id = 3;
+  while (id > 1 && s.machine(id).has_two_directories) --id;
+  const int32_t leader = id == 1 ? 2 : 1;
   s.create();
   s.commit("a");
+  if (leader != 1) s.move_leader(leader);
   s.shut_down(id);
   s.machine(id).disk.wipe();
   s.quorum.interfere = [](proto::ApiKey api) -> ControllerQuorum::Interference {
@@ -115,17 +118,17 @@ void reloaded_copy_catches_up_again(Script& s) {
   s.await("the copy to catch up", [&] { return condition_of(s, id).trust().state() == kCaughtUp; });
   SimDisk::Faults& faults = s.machine(id).disk.faults;
   faults.write_error = 1;
-  s.append(1, "b");
+  s.append(leader, "b");
   s.await("the failed write", [&] { return s.replica(id, s.route) == nullptr; });
   faults = {};
-  s.cut(id, {1});
+  s.cut(id, {leader});
   if (s.machine(id).has_two_directories) {
     s.crash(id, CrashKind::kProcessKill);
     s.start(id);
   }
   s.require(condition_of(s, id).trust().state() == kUnverified, "the load ends what was known about the copy");
   s.quorum.interfere = nullptr;
-  s.mend(id, {1});
+  s.mend(id, {leader});
   s.require_log("ab");
 }
 
