@@ -7,7 +7,10 @@
 // input and ends with the end of that input, so the caller can fit it to other work. One JSON object follows.
 //
 // usage: paced_load --port n --topic name [--partitions 8] [--records 20] [--value-bytes 1000] [--interval-us 1000]
-//                   [--consume 1] [--limit-s 600] [--trace 0] [--session 1] [--share-group id]
+//                   [--consume 1] [--limit-s 600] [--trace 0] [--session 1] [--share-group id] [--random 0]
+//                   [--drain-s 20]
+// After the measurement, the program fails unless the remaining records are delivered within --drain-s.
+// With --random 1, each record goes to a random partition, as records with keys do. The sequence is always the same.
 // The consumer has a fetch session, unless --session is 0. With --share-group, it is the only member of that share
 // group and accepts each record with its next ShareFetch. The topic must then be empty, and the group must be new, have
 // share.auto.offset.reset=earliest and be coordinated by this broker. The member sends no heartbeats after it joins.
@@ -26,6 +29,7 @@
 #include <limits>
 #include <map>
 #include <optional>
+#include <random>
 #include <string>
 #include <utility>
 #include <vector>
@@ -59,10 +63,11 @@ struct PacedLoad {
   bool consumes;
   bool traces;
   bool has_session;
+  bool is_random;
   std::string share_group;  // An empty id selects Fetch instead of ShareFetch.
 };
 
-// Records are numbered from 0 in the order of their due times. Record n belongs to partition n % partitions.
+// Records are numbered from 0 in the order of their due times.
 class PacedLoop final : public PipelinedConnection::Reader {
  public:
   PacedLoop(Generator& generator, const Endpoint& endpoint, const Topic& topic, const PacedLoad& load)
@@ -75,7 +80,7 @@ class PacedLoop final : public PipelinedConnection::Reader {
     if (!load.share_group.empty()) join_share_group(endpoint);
   }
 
-  void run(int64_t limit_s) {
+  void run(int64_t limit_s, int64_t drain_s) {
     producer_.begin();
     consumer_.begin();
     if (load_.consumes) fetch();
@@ -83,7 +88,7 @@ class PacedLoop final : public PipelinedConnection::Reader {
     std::fflush(stdout);
     begin_ns_ = monotonic_ns();
     generator_.run([&] { return window_end_ != kNever; }, [&] { return tick(); }, limit_s);
-    generator_.run([&] { return delivered_ == due_ && in_flight_.empty(); }, [] { return kNever; }, kDrainS);
+    generator_.run([&] { return delivered_ == due_ && in_flight_.empty(); }, [] { return kNever; }, drain_s);
     producer_.end();
     consumer_.end();
     generator_.run([&] { return producer_.ended() && consumer_.ended(); }, [] { return kNever; }, kDrainS);
@@ -108,9 +113,10 @@ class PacedLoop final : public PipelinedConnection::Reader {
 
  private:
   struct Partition {
-    int64_t first_offset = 0;
     int64_t offset = 0;
-    int64_t session_offset = -1;  // The broker's fetch session has this offset.
+    int64_t session_offset = -1;      // The broker's fetch session has this offset.
+    int64_t unbatched = 0;            // The request that is being built has this many records for the partition.
+    std::deque<int64_t> undelivered;  // The consumer waits for these records, of which the first has `offset`.
   };
 
   void find_log_ends() {
@@ -125,7 +131,7 @@ class PacedLoop final : public PipelinedConnection::Reader {
     for (const auto& found : consumer_.client().call<proto::ListOffsetsResponse>(request).topics) {
       for (const auto& end : found.partitions) {
         require_no_error("ListOffsets", end.error_code);
-        partitions_.at(static_cast<size_t>(end.partition_index)) = {.first_offset = end.offset, .offset = end.offset};
+        partitions_.at(static_cast<size_t>(end.partition_index)).offset = end.offset;
       }
     }
   }
@@ -183,13 +189,7 @@ class PacedLoop final : public PipelinedConnection::Reader {
   void produce() {
     while (sent_ < due_ && in_flight_.size() < kMaxInFlight) {
       const int64_t count = std::min(due_ - sent_, std::max<int64_t>(kMaxRequestBytes / load_.value_bytes, 1));
-      std::vector<proto::ProduceRequest::PartitionProduceData> data(
-          static_cast<size_t>(std::min(count, load_.partitions)));
-      for (int64_t i = 0; auto& partition : data) {
-        partition.index = static_cast<int32_t>((sent_ + i) % load_.partitions);
-        partition.records = proto::Records::of(batch_of((count - i + load_.partitions - 1) / load_.partitions));
-        ++i;
-      }
+      std::vector<proto::ProduceRequest::PartitionProduceData> data = assign_records(count);
       PartitionProduce produce(topic_, 0, -1, {});
       produce.of_topic.partition_data = data;
       std::vector<uint8_t> frame = producer_.client().encode(produce.request);
@@ -197,6 +197,22 @@ class PacedLoop final : public PipelinedConnection::Reader {
       sent_ += count;
       in_flight_.push_back(sent_);
     }
+  }
+
+  // Chooses the partitions of the next `count` records, and returns one batch for each of these partitions.
+  std::vector<proto::ProduceRequest::PartitionProduceData> assign_records(int64_t count) {
+    std::vector<proto::ProduceRequest::PartitionProduceData> data;
+    for (int64_t record = sent_; record < sent_ + count; ++record) {
+      const size_t index = (load_.is_random ? random_() : static_cast<size_t>(record)) % partitions_.size();
+      Partition& partition = partitions_[index];
+      if (partition.unbatched++ == 0) data.emplace_back().index = static_cast<int32_t>(index);
+      if (load_.consumes) partition.undelivered.push_back(record);
+    }
+    for (auto& batch : data) {
+      const int64_t records = std::exchange(partitions_[static_cast<size_t>(batch.index)].unbatched, 0);
+      batch.records = proto::Records::of(batch_of(records));
+    }
+    return data;
   }
 
   Bytes batch_of(int64_t records) {
@@ -254,12 +270,14 @@ class PacedLoop final : public PipelinedConnection::Reader {
 
   void deliver_until(int32_t index, int64_t end_offset, int64_t now) {
     Partition& partition = partitions_.at(static_cast<size_t>(index));
-    for (; partition.offset < end_offset; ++partition.offset)
-      deliver((partition.offset - partition.first_offset) * load_.partitions + index, now);
+    for (; partition.offset < end_offset; ++partition.offset) {
+      require(!partition.undelivered.empty(), "the topic has records of another producer");
+      deliver(partition.undelivered.front(), now);
+      partition.undelivered.pop_front();
+    }
   }
 
   void deliver(int64_t record, int64_t now) {
-    require(record < sent_, "the topic has records of another producer");
     ++delivered_;
     if (load_.traces && (record + 1) % load_.records == 0) trace_ns_.emplace_back(due_ns(record), now - due_ns(record));
     if (record < window_begin_) return;
@@ -276,6 +294,7 @@ class PacedLoop final : public PipelinedConnection::Reader {
   std::vector<Partition> partitions_;
   std::map<int64_t, std::vector<uint8_t>> batches_;  // The key is the number of records.
   std::deque<int64_t> in_flight_;                    // Each entry is the record that follows a request's last one.
+  std::mt19937_64 random_;
   int32_t session_ = 0;
   int32_t epoch_ = 0;
   int64_t begin_ns_ = 0;
@@ -307,12 +326,14 @@ int main(int argc, char** argv) {
                        .consumes = options.number("--consume", 1) != 0,
                        .traces = options.number("--trace", 0) != 0,
                        .has_session = options.number("--session", 1) != 0,
+                       .is_random = options.number("--random", 0) != 0,
                        .share_group = options.text("--share-group", "")};
   const int64_t limit_s = options.number("--limit-s", 600);
+  const int64_t drain_s = options.number("--drain-s", kDrainS);
   options.done();
-  require(std::min({load.partitions, load.records, load.value_bytes, load.interval_ns, limit_s}) > 0,
+  require(std::min({load.partitions, load.records, load.value_bytes, load.interval_ns, limit_s, drain_s}) > 0,
           "every count, size and time must be positive");
   const Topic topic = find_topic(endpoint, name);
   Generator generator;
-  PacedLoop(generator, endpoint, topic, load).run(limit_s);
+  PacedLoop(generator, endpoint, topic, load).run(limit_s, drain_s);
 }

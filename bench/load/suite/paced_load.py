@@ -26,6 +26,7 @@ class Load:
     segment_bytes: int
     has_retention: bool = True
     interval_ms: float = 1
+    is_random: bool = False  # Each record goes to a random partition, instead of the next one.
 
     @property
     def bytes_per_s(self) -> int:
@@ -100,7 +101,7 @@ def running(
     command += ["--records", round(load.records_per_s * load.interval_ms / 1000)]
     command += ["--interval-us", round(load.interval_ms * 1000), *options]
     command += ["--value-bytes", load.value_bytes, "--consume", int(consume), "--limit-s", int(limit_s)]
-    command += ["--host", host, *(["--trace", 1] if trace else [])]
+    command += ["--host", host, "--random", int(load.is_random), *(["--trace", 1] if trace else [])]
     pipe = subprocess.PIPE
     with processes.spawn(command, stdin=pipe, stdout=pipe, stderr=pipe, text=True) as child:
         try:

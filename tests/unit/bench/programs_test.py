@@ -7,11 +7,12 @@ import pathlib
 import subprocess
 import sys
 import tempfile
+import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[3]))
 
-from bench.load.suite import measure, pair
+from bench.load.suite import measure, paced_load, pair
 from bench.load.suite.raw_broker import RawBroker
 from tests.support import certificates, kafka_codec, processes
 from tests.support.connection import Connection
@@ -51,6 +52,19 @@ class RawPrograms(unittest.TestCase):
         batch = broker.segments("a")[0].read_bytes()
         self.assertGreater(len(batch), 1024)
         self.assertEqual((broker.data_dir / "journal").read_bytes()[: len(batch)], batch)
+
+    def test_a_paced_load_delivers_its_records_in_turn_or_to_random_partitions(self) -> None:
+        broker = self.broker()
+        for topic, is_random in (("turn", False), ("random", True)):
+            load = paced_load.Load(8, 8000, 100, 0, is_random=is_random)
+            topic_id = pair.request_topic(broker, topic, pair.PAGE_CACHE, load.partitions)
+            with paced_load.running(load, broker.port, topic, 60) as client:
+                client.begin()
+                time.sleep(0.2)
+                client.end()  # It fails unless every record has been delivered.
+            with Connection(broker.port) as connection:
+                ends = [connection.fetch(topic_id, index, 0)["HighWatermark"] for index in range(load.partitions)]
+            self.assertEqual(len(set(ends)) > 1, is_random, ends)
 
     def test_the_raw_broker_checks_the_crc_and_the_records_of_every_codec(self) -> None:
         records = [(b"key", bytes(100))] * 3
