@@ -7,6 +7,7 @@ from pathlib import Path
 from tests.compatibility import (
     interface,
     observers,
+    stored_acceptance,
     stored_backup,
     stored_cluster,
     stored_data,
@@ -14,14 +15,17 @@ from tests.compatibility import (
     stored_losses,
     stored_profiles,
     stored_restored,
+    stored_resumed,
 )
 
 # Each of these archives has a module that writes and checks it.
 _MODULES = {
+    "acceptance.tar.xz": stored_acceptance,
     "cluster_losses.tar.xz": stored_losses,
     "idle.tar.xz": stored_idle,
     "profiles.tar.xz": stored_profiles,
     "restored.tar.xz": stored_restored,
+    "resumed.tar.xz": stored_resumed,
 }
 
 

@@ -1,11 +1,22 @@
-"""Checks that an unpacked archive has the files that format version 4 has added.
+"""Checks that an unpacked archive has the files that format versions 4 and 6 have added.
 
 Several of them depend on timing, and a broker opens a directory without them too. write_stored_data therefore runs
 these checks before it saves an archive, and each case runs them before it starts a broker.
 """
 
+import io
+import struct
+
 from tests.compatibility import stored_gap, stored_journals, stored_metadata_copy, stored_owner, stored_tiering
 from tests.e2e.case import expect, expect_equal
+from tests.support import kafka_codec, log_tool
+
+RESUME_POINT = "pelton-resume-point.deleted"
+# The fields are the version, the CRC, the offset, and the segment's base offset and position. Eight more numbers
+# precede the indexes (storage/format/resume_point.h).
+_POINT = struct.Struct(">hIqqq64x")
+# The fields are the size of an index file up to the point, and the length of the entries that were still in memory.
+_INDEX_PREFIX = struct.Struct(">8xq8xq")
 
 
 def _expect_caches(log_dir):
@@ -30,3 +41,27 @@ def check_cluster(cluster):
         _expect_caches(node.log_dirs()[0])
     first, second = map(stored_metadata_copy.end_offset, cluster.brokers.values())
     expect(first <= second, f"the metadata copy of broker 2 ends at {second}, before that of broker 1 at {first}")
+
+
+def check_resume_point(folder):
+    """The partition's point lies inside a later segment than the first, and none of its parts is empty."""
+    expect((folder / RESUME_POINT).exists(), f"{folder} has no resume point")
+    data = (folder / RESUME_POINT).read_bytes()
+    point = io.BytesIO(data)
+    version, crc, offset, base, position = _POINT.unpack(point.read(_POINT.size))
+    expect_equal((version, crc), (0, kafka_codec.crc32c(data[6:])), "version and CRC of the resume point")
+    segment = max(folder.glob("*.log"))
+    expect(0 < base == int(segment.stem) < offset, f"the point at {offset} of segment {base} is not inside {segment}")
+    expect_equal(log_tool.positions(segment).get(offset), position, "position of the batch after the point")
+    for suffix in (".txnindex", ".index", ".timeindex"):
+        stored, unwritten = _INDEX_PREFIX.unpack(point.read(_INDEX_PREFIX.size))
+        expect(stored + len(point.read(unwritten)) > 0, f"the point covers no entry of the {suffix} file")
+    epochs = int.from_bytes(point.read(8))
+    expect(epochs > 0, "the point has no leader epoch")
+    # An epoch has two numbers. The snapshot's length, version and CRC precede its number of producers.
+    (producers,) = struct.unpack_from(">14xi", data, point.tell() + 16 * epochs)
+    expect(producers > 1, f"the point has only {producers} producers")
+
+
+def check_confirmed_loss(marker):
+    expect(marker.exists() and marker.read_bytes(), f"no broker has confirmed {marker}")

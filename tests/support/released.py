@@ -7,7 +7,7 @@ import shutil
 from tests.e2e.case import Impossible
 from tests.support import cache, processes
 
-_COMMIT = "64717f11"
+_COMMIT = "c3a3dc82"
 
 
 def source(folder, path="."):

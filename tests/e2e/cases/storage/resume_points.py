@@ -15,18 +15,24 @@ _BATCHES = 90
 _NO_VERIFIER = {"pelton.log.verifier.bytes.per.second": 0, "pelton.journal.bytes": 0}
 
 
-def _killed_broker(context):
-    """Returns a broker with one segment of about 85 MiB in t-0, and the id of that topic."""
-    broker = context.own(_NO_VERIFIER)
+def _fill_and_kill(broker, topic_id, end):
+    """Appends about 85 MiB to t-0, which then ends at the offset `end`."""
     records = batch([(None, bytes(1_000_000))])
     with Connection(broker.port) as connection:
-        topic_id = connection.create_topic("t")
         for _ in range(_BATCHES):
             expect_equal(connection.produce(topic_id, 0, records)["ErrorCode"], 0, "Produce")
     point = broker.data_dir / "t-0" / _POINT
     # The offset of the point follows its version and its checksum.
-    await_that(lambda: point.exists() and int.from_bytes(point.read_bytes()[6:14]) > _BATCHES - 17, "no recent point")
+    await_that(lambda: point.exists() and int.from_bytes(point.read_bytes()[6:14]) > end - 17, "no recent point")
     broker.kill9()
+
+
+def _killed_broker(context):
+    """Returns a broker with one segment of about 85 MiB in t-0, and the id of that topic."""
+    broker = context.own(_NO_VERIFIER)
+    with Connection(broker.port) as connection:
+        topic_id = connection.create_topic("t")
+    _fill_and_kill(broker, topic_id, _BATCHES)
     return broker, topic_id
 
 
@@ -58,7 +64,10 @@ def an_offline_repair_removes_the_point(context):
     expect_equal(log_tool.append(broker.start(), topic_id), _BATCHES, "the next offset")
 
 
-def _expect_other_broker_removes_the_point(broker, topic_id, other):
+@case(long=True, brokers=_PELTON)
+def apache_kafka_removes_the_point(context):
+    broker, topic_id = _killed_broker(context)
+    other = context.own_unstarted("kafka")
     other.start(brokers.NO_RETENTION, data_dir=broker.data_dir)
     expect_equal(log_tool.append(other, topic_id), _BATCHES, "the next offset")
     other.kill9()
@@ -67,14 +76,13 @@ def _expect_other_broker_removes_the_point(broker, topic_id, other):
     expect_equal(log_tool.append(broker, topic_id), _BATCHES + 1, "the next offset")
 
 
-@case(long=True, brokers=_PELTON)
-def apache_kafka_removes_the_point(context):
-    _expect_other_broker_removes_the_point(*_killed_broker(context), context.own_unstarted("kafka"))
-
-
 @case(brokers=_PELTON, only_with_all="it builds the last release")
-def the_last_release_removes_the_point(context):
-    other = context.own_unstarted()
-    command = other.command
-    other.command = lambda: [released.broker_binary(), *command()[1:]]
-    _expect_other_broker_removes_the_point(*_killed_broker(context), other)
+def the_last_release_shares_the_point(context):
+    """Each version continues at a point that the other one has saved."""
+    broker, topic_id = _killed_broker(context)
+    broker.binary = released.broker_binary()
+    expect((read := _mib_read_by_a_start(broker)) < 32, f"the last release has read {read} MiB")
+    _fill_and_kill(broker, topic_id, 2 * _BATCHES)
+    broker.binary = brokers.pelton_binary()
+    expect((read := _mib_read_by_a_start(broker)) < 32, f"the start has read {read} MiB")
+    expect_equal(log_tool.append(broker, topic_id), 2 * _BATCHES, "the next offset")
