@@ -17,6 +17,8 @@ _CONTROL = struct.Struct(">I4s2x16sQ8xQ")
 _ROUND = struct.Struct(">I4s16sQI")
 # The fields are the lengths of the batches and of the partition directory's name.
 _ENTRY = struct.Struct(">28xIB")
+# Since version 3 of the journal, the top bit of the batches' length is a flag.
+_LENGTH_MASK = 0x7FFFFFFF
 
 
 def _live_rounds(data):
@@ -44,7 +46,7 @@ def _live_partitions(journal):
             batch_bytes, name_bytes = _ENTRY.unpack_from(entries, position)
             position += _ENTRY.size
             names.add(entries[position : position + name_bytes].decode())
-            position += name_bytes + batch_bytes
+            position += name_bytes + (batch_bytes & _LENGTH_MASK)
     return names
 
 
