@@ -9,8 +9,7 @@ until they are taken back.
 Syncs do not reach the disk below: no power is lost here, and its time would be that of every request behind
 them. `eio-sync=PATTERN` fails only the syncs of the files and directories whose paths match that glob pattern.
 `write-rate=BYTES` limits writes to that many bytes per second. `enospc-write=PATTERN` fails the writes to matching
-paths with ENOSPC, and `no-direct-io` fails every open with O_DIRECT with EINVAL. `write-iops=N` limits the number of
-writes per second."""
+paths with ENOSPC, and `no-direct-io` fails every open with O_DIRECT with EINVAL."""
 
 import contextlib
 import ctypes
@@ -216,8 +215,7 @@ class _Server:
         if (pattern := self.orders().get("enospc-write")) and fnmatch.fnmatch(self.path(node), pattern):
             raise OSError(errno.ENOSPC, pattern)
         handle, offset, size = struct.unpack_from("<QQI", body)
-        limits = self.orders()
-        if seconds := max(size / float(limits.get("write-rate", "inf")), 1 / float(limits.get("write-iops", "inf"))):
+        if seconds := size / float(self.orders().get("write-rate", "inf")):
             # The 10 ms of credit make up for the time between two requests.
             self.writes_end = max(self.writes_end, time.monotonic() - 0.01) + seconds
             time.sleep(max(self.writes_end - time.monotonic(), 0))

@@ -3,12 +3,10 @@
 import time
 from typing import Any
 
-from bench.load.suite import measure, pair, throttled_disk
+from bench.load.suite import measure, modelled_disk, pair
 from bench.load.suite.context import Context
 from tests.support import metrics
 
-# This is the baseline of a general-purpose cloud volume.
-_WRITES_PER_S = 3000
 _PARTITIONS = 768
 
 
@@ -24,7 +22,7 @@ class CommitWithIopsLimit:
 
     def sample(self, context: Context, kind: str) -> dict[str, float]:
         ms = context.size(10_000, 3000)
-        with throttled_disk.mounted() as disk:
+        with modelled_disk.mounted_cloud_volume() as disk:
             broker = pair.make(kind, context.fresh_dir(f"{self.name}-{kind}"))
             broker.start({"pelton.shards": self.shards}, data_dir=disk.path / "data")
             try:
@@ -33,7 +31,7 @@ class CommitWithIopsLimit:
                     lone = _commit(broker, topic, 1, ms // 6)
                     _commit(broker, topic, _PARTITIONS, ms)
                     unlimited = _commit(broker, topic, _PARTITIONS, ms)
-                    with disk.limited(writes_per_s=_WRITES_PER_S):
+                    with disk.limited(modelled_disk.CLOUD_VOLUME):
                         limited = _commit(broker, topic, _PARTITIONS, ms)
             finally:
                 broker.close()

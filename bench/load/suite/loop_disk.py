@@ -47,7 +47,17 @@ def mount(
 ) -> None:
     root.mkdir()
     run("mount", "-t", file_system, "-o", options, device, root)
-    stack.callback(run, "umount", root)
+    stack.callback(unmount, root)
+
+
+def unmount(root: pathlib.Path) -> None:
+    """The requests of a killed process can keep its files open for a moment."""
+    for _ in range(_REMOVAL_ATTEMPTS):
+        with contextlib.suppress(AssertionError):
+            run("umount", root)
+            return
+        time.sleep(0.1)
+    run("umount", root)
 
 
 def run(*command: object) -> None:

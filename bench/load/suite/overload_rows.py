@@ -1,8 +1,9 @@
 """Rows that measure an unrelated client while producers send more than the broker or its disk can take."""
 
+import dataclasses
 from typing import Any
 
-from bench.load.suite import measure, pair, throttled_disk
+from bench.load.suite import measure, modelled_disk, pair
 from bench.load.suite.context import MIB, Context
 
 
@@ -38,16 +39,19 @@ class ThrottledWrites:
     has_raw = False
     has_kafka = False
     _BATCH_BYTES = 15 * pair.RECORD
+    # The kernel's default limit, a share of the memory, takes gigabytes to reach.
+    _DIRTY_BYTES = 64 * MIB
 
     def __init__(self, name: str, mb_per_s: int) -> None:
         self.name, self.mb_per_s = name, mb_per_s
 
     def sample(self, context: Context, kind: str) -> dict[str, float]:
-        with throttled_disk.mounted() as disk:
+        with modelled_disk.mounted_cloud_volume() as disk:
+            disk.limit_dirty_data(self._DIRTY_BYTES)
             broker = pair.make(kind, context.fresh_dir(f"{self.name}-{kind}"))
             broker.start({"pelton.shards": 1}, data_dir=disk.path / "data")
             try:
-                with disk.limited(self.mb_per_s * 10**6):
+                with disk.limited(dataclasses.replace(modelled_disk.CLOUD_VOLUME, mb_per_s=self.mb_per_s)):
                     result = _overload(broker, "--connections", 2, "--seconds", context.size(15, 4), "--rounds", 1)
             finally:
                 broker.close()

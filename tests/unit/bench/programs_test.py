@@ -12,7 +12,8 @@ import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[3]))
 
-from bench.load.suite import measure, paced_load, pair
+from bench.load.suite import measure, modelled_disk, paced_load, pair
+from bench.load.suite.context import MIB, UnsupportedError
 from bench.load.suite.raw_broker import RawBroker
 from tests.support import certificates, kafka_codec, processes
 from tests.support.connection import Connection
@@ -96,6 +97,43 @@ class RawPrograms(unittest.TestCase):
         for records in (2, 3):
             measure.program("raw_many_logs", "--dir", self.folder, "--logs", 4, "--bytes", 10)
             self.assertEqual([log.stat().st_size for log in self.folder.glob("*/0.log")], [10 * records] * 4)
+
+
+class CloudVolume(unittest.TestCase):
+    def setUp(self) -> None:
+        try:
+            self.disk = self.enterContext(modelled_disk.mounted_cloud_volume("ext4", mib=1024, memory_mib=64))
+        except UnsupportedError as reason:
+            self.skipTest(str(reason))
+
+    def write_durably(self, name: str, data: bytes) -> None:
+        with (self.disk.path / name).open("wb", buffering=0) as file:
+            file.write(data)
+            os.fsync(file.fileno())
+
+    def test_large_writes_are_split_counted_and_limited(self) -> None:
+        with self.disk.limited(modelled_disk.CLOUD_VOLUME):
+            before, started = self.disk.totals(), time.monotonic()
+            self.write_durably("large", bytes(16 * MIB))
+            self.assertGreater(time.monotonic() - started, 0.1)
+        counted = self.disk.totals().since(before)
+        self.assertGreaterEqual(counted.writes, 64)
+        self.assertGreaterEqual(counted.written_bytes, 16 * MIB)
+
+    def test_a_power_loss_keeps_only_what_was_synced(self) -> None:
+        data = os.urandom(MIB + 1)
+        self.write_durably("synced", data)
+        (self.disk.path / "unsynced").write_bytes(data)
+        self.disk.lose_power()
+        self.disk.mount_again()
+        before = self.disk.totals()
+        self.assertEqual((self.disk.path / "synced").read_bytes(), data)
+        self.assertGreater(self.disk.totals().since(before).reads, 0)
+        self.assertFalse((self.disk.path / "unsynced").exists() and (self.disk.path / "unsynced").read_bytes() == data)
+
+    def test_writes_beyond_the_memory_fail(self) -> None:
+        with self.assertRaises(OSError):
+            self.write_durably("too-large", bytes(64 * MIB))
 
 
 if __name__ == "__main__":
