@@ -14,6 +14,12 @@ SECTIONS = {
         "Each kind of work runs beside small synced writes, and is timed until it is durable. The "
         "[cases](design/benchmarks.md#speed-of-background-work) use three disks.",
     ),
+    "volume": (
+        "A cloud volume",
+        "The volume is a model with 3,000 operations and 125 MB per second. Pelton syncs before it acknowledges, and "
+        "Apache Kafka does not. The names of the [cases](design/benchmarks.md#a-cloud-volume) end with their "
+        "partitions and MB/s.",
+    ),
     "stalls": ("Stalls beside long work", "A small producer writes to an unrelated topic during each activity."),
     "cores": (
         "Usable cores",

@@ -24,6 +24,7 @@ from bench.load.report import (
     tail_tables,
     tiered_tables,
     timeline,
+    volume_tables,
 )
 from bench.load.suite import (
     background_goals,
@@ -43,6 +44,7 @@ from bench.load.suite import (
     tail_goals,
     tail_rows,
     tiered_rows,
+    volume_rows,
     zone_rows,
 )
 from bench.load.suite.comparisons import Comparison, Run
@@ -115,6 +117,15 @@ BACKGROUND = Comparison(
     optional_kinds=("baseline",),
     add_options=background_rows.add_options,
 )
+VOLUME = Comparison(
+    "volume",
+    volume_rows.CASES,
+    cluster_rows.take_sample,
+    volume_rows.GOALS,
+    volume_tables.markdown,
+    optional_kinds=("kafka", "baseline"),
+    add_options=volume_rows.add_options,
+)
 STALLS = Comparison(
     "stalls",
     stall_rows.CASES,
@@ -136,6 +147,7 @@ COMPARISONS = (
     SHARDS,
     LATENCY,
     BACKGROUND,
+    VOLUME,
     STALLS,
 )
 _BY_NAME = {comparison.name: comparison for comparison in COMPARISONS}

@@ -54,12 +54,16 @@ def stagger(load: Load, port: int, topic_id: bytes) -> None:
     with Connection(port, timeout=60) as connection:
         for partition in range(load.partitions):
             size = load.retention_bytes + load.segment_bytes * (2 * partition + 1) // (2 * load.partitions)
-            left = size // len(kafka_codec.record(_FILL_RECORDS, None, bytes(_FILL_VALUE_BYTES)))
-            while left:
-                records = min(1 << (left.bit_length() - 1), _FILL_RECORDS)
-                error = connection.produce(topic_id, partition, _batch(records))["ErrorCode"]
-                expect_equal(error, 0, "the error of Produce")
-                left -= records
+            fill(connection, topic_id, partition, size)
+
+
+def fill(connection: Connection, topic_id: bytes, partition: int, size: int) -> None:
+    """Appends about `size` bytes to the partition, in large batches."""
+    left = size // len(kafka_codec.record(_FILL_RECORDS, None, bytes(_FILL_VALUE_BYTES)))
+    while left:
+        records = min(1 << (left.bit_length() - 1), _FILL_RECORDS)
+        expect_equal(connection.produce(topic_id, partition, _batch(records))["ErrorCode"], 0, "the error of Produce")
+        left -= records
 
 
 @functools.cache

@@ -14,6 +14,7 @@ test(
     'tests/unit/bench/shards_test.py',
     'tests/unit/bench/stalls_test.py',
     'tests/unit/bench/sustained_test.py',
+    'tests/unit/bench/volume_test.py',
   ],
   workdir : meson.project_source_root(),
 )
