@@ -8,6 +8,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <span>
 #include <string>
@@ -127,6 +128,11 @@ class FileSystem {
   // Calls sync_path for each path, in any order and possibly in parallel, and fails if any call fails. It blocks, so it
   // is meant for startup and shutdown.
   virtual Status sync_paths(std::span<const SyncPath> paths);
+  // Calls `work` once with each index below `count`, on several threads if this object allows that, so that their waits
+  // for the disk overlap. It blocks, so it is meant for startup and shutdown.
+  virtual void for_each_in_parallel(size_t count, const std::function<void(size_t)>& work) {
+    for (size_t index = 0; index < count; ++index) work(index);
+  }
   // Returns the sync of the file system that holds this regular file, or null if its success would prove nothing.
   virtual std::unique_ptr<FileSystemSync> open_file_system_sync(const std::string& /*file*/) { return nullptr; }
   virtual bool exists(const std::string& path) = 0;

@@ -179,24 +179,19 @@ std::unique_ptr<FileSystemSync> open_syncfs(FileSystem& files, const std::string
   return opened ? std::make_unique<Syncfs>(*opened, info.st_dev, file.substr(0, file.rfind('/') + 1)) : nullptr;
 }
 
-Status sync_in_parallel(FileSystem& files, std::span<const SyncPath> paths) {
-  if (paths.size() >= kMinPathsForSyncfs) write_back_file_systems(files, paths);
+void for_each_in_parallel(size_t count, const std::function<void(size_t)>& work) {
   std::atomic<size_t> next{0};
-  std::atomic<int> error{0};
-  // An error does not end the loop. Each file reports its error once, and a file left out would fail the next startup.
-  auto work = [&] {
-    for (size_t at = next++; at < paths.size(); at = next++) {
-      if (Status synced = sync_path(files, paths[at]); !synced) error = synced.error().code;
-    }
+  const auto run = [&] {
+    for (size_t at = next++; at < count; at = next++) work(at);
   };
   static std::counting_semaphore<> permits(kMaxSyncThreadsOfProcess);
   std::vector<std::jthread> threads;
-  for (size_t count = 1; count < std::min(paths.size() / kPathsPerThread, kMaxThreads); ++count) {
+  while (threads.size() + 1 < std::min(count / kPathsPerThread, kMaxThreads)) {
     if (!permits.try_acquire()) break;
     try {
       threads.emplace_back([&] {
         run_on_any_core();
-        work();
+        run();
         permits.release();
       });
     } catch (const std::system_error&) {
@@ -204,8 +199,16 @@ Status sync_in_parallel(FileSystem& files, std::span<const SyncPath> paths) {
       break;  // The threads that exist do all the work.
     }
   }
-  work();
-  threads.clear();
+  run();
+}
+
+Status sync_in_parallel(FileSystem& files, std::span<const SyncPath> paths) {
+  if (paths.size() >= kMinPathsForSyncfs) write_back_file_systems(files, paths);
+  std::atomic<int> error{0};
+  // An error does not end the loop. Each file reports its error once, and a file left out would fail the next startup.
+  for_each_in_parallel(paths.size(), [&](size_t at) {
+    if (Status synced = sync_path(files, paths[at]); !synced) error = synced.error().code;
+  });
   return error == 0 ? Status() : sys_error(error);
 }
 

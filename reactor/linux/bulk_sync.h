@@ -1,6 +1,7 @@
 // The two ways to sync a long list of files and directories (docs/design/storage.md#shared-syncs).
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <span>
 #include <string>
@@ -8,6 +9,9 @@
 #include "reactor/core/file_system.h"
 
 namespace pelton::posix {
+
+// Implements FileSystem::for_each_in_parallel.
+void for_each_in_parallel(size_t count, const std::function<void(size_t)>& work);
 
 // Implements FileSystem::sync_paths. Several threads use `files` at once. Only the fdatasync or fsync of each path
 // counts. For a long list, a syncfs first writes everything in one journal commit, and its result is ignored.

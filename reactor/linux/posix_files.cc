@@ -271,6 +271,10 @@ Status PosixFiles::sync_directory(const std::string& path) {
 
 Status PosixFiles::sync_paths(std::span<const SyncPath> paths) { return posix::sync_in_parallel(*this, paths); }
 
+void PosixFiles::for_each_in_parallel(size_t count, const std::function<void(size_t)>& work) {
+  posix::for_each_in_parallel(count, work);
+}
+
 std::unique_ptr<FileSystemSync> PosixFiles::open_file_system_sync(const std::string& file) {
   return posix::open_syncfs(*this, file);
 }

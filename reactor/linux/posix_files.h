@@ -33,6 +33,7 @@ class PosixFiles final : public FileSystem {
   Status remove_directory(const std::string& path) override;
   Status sync_directory(const std::string& path) override;
   Status sync_paths(std::span<const SyncPath> paths) override;
+  void for_each_in_parallel(size_t count, const std::function<void(size_t)>& work) override;
   std::unique_ptr<FileSystemSync> open_file_system_sync(const std::string& file) override;
   bool exists(const std::string& path) override;
   Result<std::vector<DirectoryEntry>> list(const std::string& path) override;

@@ -4,10 +4,10 @@
 #include <optional>
 
 #include "reactor/base/log.h"
-#include "storage/dir/log_dir_names.h"
 #include "storage/dir/log_dir_survey.h"
 #include "storage/dir/log_move.h"
 #include "storage/format/checkpoint.h"
+#include "storage/format/log_dir_names.h"
 #include "storage/segment/segment.h"
 
 namespace pelton::storage {

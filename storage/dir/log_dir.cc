@@ -4,12 +4,12 @@
 #include <iterator>
 #include <utility>
 
-#include "storage/dir/log_dir_names.h"
 #include "storage/dir/log_dir_state.h"
 #include "storage/file/disk_scheduler.h"
 #include "storage/file/lookup_files.h"
 #include "storage/file/open_file.h"
 #include "storage/format/checkpoint.h"
+#include "storage/format/log_dir_names.h"
 #include "storage/format/own_files.h"
 #include "storage/log/core/log_parts.h"
 #include "storage/log/recovery/recovery.h"

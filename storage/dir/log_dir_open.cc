@@ -6,11 +6,11 @@
 
 #include "reactor/base/log.h"
 #include "reactor/base/printable.h"
-#include "storage/dir/log_dir_names.h"
 #include "storage/dir/log_dir_state.h"
 #include "storage/dir/log_dir_survey.h"
 #include "storage/file/open_file.h"
 #include "storage/format/checkpoint.h"
+#include "storage/format/log_dir_names.h"
 #include "storage/format/own_files.h"
 #include "storage/log/write/sync_queue.h"
 #include "storage/producer/producer_budget.h"

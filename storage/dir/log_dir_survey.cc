@@ -7,11 +7,11 @@
 #include <string_view>
 #include <utility>
 
-#include "storage/dir/log_dir_names.h"
 #include "storage/dir/restore_marker.h"
 #include "storage/format/checkpoint.h"
 #include "storage/format/durable_marks.h"
 #include "storage/format/journal_file.h"
+#include "storage/format/log_dir_names.h"
 #include "storage/format/own_files.h"
 #include "storage/segment/segment.h"
 
@@ -99,25 +99,9 @@ Result<void, std::string> check_owner(const std::string& file, const MetaPropert
   return {};
 }
 
-// A directory or segment that cannot be read may have records.
-bool holds_records(FileSystem& files, const std::string& partition) {
-  Result<std::vector<DirectoryEntry>> entries = files.list(partition);
-  if (!entries) return entries.error().code != ENOENT;
-  return std::ranges::any_of(*entries, [&](const DirectoryEntry& entry) {
-    if (!is_partition_file(entry.name) || !entry.name.ends_with(kLogSuffix)) return false;
-    Result<OpenFile> file = OpenFile::open(files, partition + "/" + entry.name, OpenMode::kRead);
-    return !file || files.size(file->fd()).value_or(1) > 0;
-  });
-}
-
 bool holds_only_foreign_files(FileSystem& files, const std::string& directory) {
   Result<std::vector<DirectoryEntry>> entries = files.list(directory);
   return entries && !entries->empty() && std::ranges::none_of(*entries, is_partition_file, &DirectoryEntry::name);
-}
-
-Uuid stored_topic_id(FileSystem& files, const std::string& partition) {
-  Result<std::string> text = read_file(files, partition + "/" + kPartitionMetadata, kMaxSmallFileBytes);
-  return text ? parse_partition_metadata(*text).value_or(Uuid{}) : Uuid{};
 }
 
 int64_t synced_offset(FileSystem& files, const LogDirSurvey& survey, const TopicPartition& id, Uuid topic_id) {

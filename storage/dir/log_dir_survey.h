@@ -14,6 +14,7 @@
 #include "storage/dir/log_dir.h"
 #include "storage/file/open_file.h"
 #include "storage/format/meta_properties.h"
+#include "storage/segment/partition_contents.h"
 
 namespace pelton::storage {
 
@@ -46,12 +47,8 @@ std::string directory_in_use(const std::string& path);
 Result<void, std::string> check_owner(const std::string& file, const MetaProperties& properties,
                                       const LogDirOptions& options);
 
-// Returns whether the partition directory has a segment that is not empty.
-bool holds_records(FileSystem& files, const std::string& partition);
 // Returns whether the directory has entries, but none that a partition has. Only its name resembles a partition's.
 bool holds_only_foreign_files(FileSystem& files, const std::string& directory);
-// Returns the topic ID in the directory's partition.metadata, or zero if that cannot be read.
-Uuid stored_topic_id(FileSystem& files, const std::string& partition);
 // Returns the offset up to which the durable marks and the recovery point say that Pelton synced the partition.
 int64_t synced_offset(FileSystem& files, const LogDirSurvey& survey, const TopicPartition& id, Uuid topic_id);
 

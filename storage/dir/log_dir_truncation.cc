@@ -4,10 +4,10 @@
 #include <optional>
 #include <utility>
 
-#include "storage/dir/log_dir_names.h"
 #include "storage/dir/log_dir_state.h"
 #include "storage/file/unsynced_files.h"
 #include "storage/format/checkpoint.h"
+#include "storage/format/log_dir_names.h"
 
 namespace pelton::storage {
 

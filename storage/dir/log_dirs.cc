@@ -8,9 +8,9 @@
 #include "reactor/base/log.h"
 #include "storage/dir/disk_probe.h"
 #include "storage/dir/future_logs.h"
-#include "storage/dir/log_dir_names.h"
 #include "storage/dir/log_dir_survey.h"
 #include "storage/file/disk_scheduler.h"
+#include "storage/format/log_dir_names.h"
 #include "storage/format/meta_properties.h"
 #include "storage/log/core/log_parts.h"
 

@@ -3,10 +3,10 @@
 #include <algorithm>
 #include <utility>
 
-#include "storage/dir/log_dir_names.h"
 #include "storage/dir/log_dir_state.h"
 #include "storage/file/lookup_files.h"
 #include "storage/file/paced_files.h"
+#include "storage/format/log_dir_names.h"
 #include "storage/log/core/log_parts.h"
 #include "storage/log/core/pending_appends.h"
 #include "storage/log/write/append_queue.h"
@@ -131,7 +131,7 @@ bool LogMove::drained() {
   Writeback::make_way(log_);
   if (log_.pending && (log_.pending->blocked() || log_.pending->has_job())) return false;
   return log_.storage.syncs->may_change_below(log_, INT64_MAX) && !log_.sync.in_flight() &&
-         !log_.ListHook<SyncTag>::is_linked();
+         !log_.ListHook<SyncTag>::is_linked() && !log_.ListHook<JournalTag>::is_linked();
 }
 
 void LogMove::finish(int64_t high_watermark, Done done) {

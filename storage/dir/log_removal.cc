@@ -7,10 +7,10 @@
 #include <utility>
 
 #include "reactor/base/log.h"
-#include "storage/dir/log_dir_names.h"
 #include "storage/dir/log_dir_state.h"
 #include "storage/dir/old_copies.h"
 #include "storage/file/lookup_files.h"
+#include "storage/format/log_dir_names.h"
 #include "storage/format/own_files.h"
 #include "storage/journal/journal_replay.h"
 #include "storage/log/core/log_parts.h"
@@ -73,6 +73,9 @@ class LogRemoval::Rounds {
     if (!release()) {
       const uint64_t now_ns = storage_.loop.now_ns();
       if (now_ns < release_deadline_ns_) return storage_.loop.timers().start(timer_, now_ns + kPollNs);
+      // A replay would bring the renamed directory back.
+      const Journal* journal = storage_.syncs->find(home_.path())->journal.get();
+      if (journal != nullptr && journal->may_rebuild_forgotten()) return end(sys_error(ENOSPC));
       note(sys_error(ENOSPC));
     }
     work().run(

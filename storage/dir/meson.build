@@ -5,7 +5,6 @@ sources = files(
   'log_copy.cc',
   'log_dir.cc',
   'log_dir_checkpoints.cc',
-  'log_dir_names.cc',
   'log_dir_open.cc',
   'log_dir_survey.cc',
   'log_dir_truncation.cc',

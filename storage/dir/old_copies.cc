@@ -6,8 +6,8 @@
 #include <vector>
 
 #include "reactor/base/log.h"
-#include "storage/dir/log_dir_names.h"
 #include "storage/file/lookup_files.h"
+#include "storage/format/log_dir_names.h"
 #include "storage/format/own_files.h"
 #include "storage/log/core/shard_storage.h"
 #include "storage/segment/kept_files.h"

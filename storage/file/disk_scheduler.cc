@@ -152,6 +152,8 @@ void DiskScheduler::note_client_sync(uint64_t took_ns, uint64_t now_ns) {
   shared.unflushed_bytes.store(0, std::memory_order_relaxed);
 }
 
+uint64_t DiskScheduler::last_client_sync_ns() const { return shared_->last_sync_ns.load(std::memory_order_relaxed); }
+
 uint64_t DiskScheduler::typical_sync_ns() const { return shared_->typical_sync_ns.load(std::memory_order_relaxed); }
 
 uint64_t DiskScheduler::reserve_checkpoint_slot(uint64_t now_ns, uint64_t slot_ns) {

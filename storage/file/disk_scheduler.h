@@ -72,6 +72,8 @@ class DiskScheduler {
     return now_ns < pacing_until_ns_.load(std::memory_order_relaxed) && step_us_.load(std::memory_order_relaxed) >= 0 &&
            !stopped_.load(std::memory_order_relaxed);
   }
+  // Returns when a round or a sync last ended after it had made clients wait.
+  [[nodiscard]] uint64_t last_client_sync_ns() const;
   // Returns the time of a round or a sync that nothing has delayed.
   [[nodiscard]] uint64_t typical_sync_ns() const;
   // Takes the next `slot_ns` for a checkpoint's sync, so that the shards spread theirs together. Returns their start.

@@ -3,10 +3,10 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <array>
 #include <cerrno>
 #include <cstring>
 #include <limits>
-#include <unordered_map>
 #include <utility>
 
 #include "proto/records/batch.h"
@@ -20,10 +20,12 @@ namespace {
 constexpr size_t kJournalNameDigits = 16;
 constexpr uint32_t kControlMagic = 0x504a4342;  // "PJCB"
 constexpr uint32_t kRoundMagic = 0x504a5244;    // "PJRD"
-constexpr uint16_t kJournalVersion = 1;
-constexpr uint16_t kKeptListVersion = 2;
+// The version after each of these has a kept list.
+constexpr uint16_t kOldJournalVersion = 1;
+constexpr uint16_t kJournalVersion = 3;
+constexpr uint32_t kBeginsBit = uint32_t{1} << 31;
 constexpr size_t kKeptLogBytes = 16;
-constexpr size_t kEntryFixedBytes = 33;
+constexpr size_t kEntryFixedBytes = kJournalReleaseBytes;
 constexpr size_t kJournalCrcBytes = sizeof(uint32_t);
 
 // The callers of these two classes have checked that the fields fit.
@@ -54,37 +56,6 @@ struct JournalIn {
 
 uint32_t journal_crc(Bytes block) { return proto::crc32c(block.subspan(kJournalCrcBytes)); }
 
-// A control block whose kept list is damaged counts as damaged itself.
-bool parse_kept_list(Bytes file, JournalIn in, JournalControl& control) {
-  const auto position = in.get<uint64_t>();
-  const size_t count = in.get<uint32_t>();
-  const size_t length = padded_round_size(count * kKeptLogBytes);
-  if (position % kJournalBlock != 0 || position > file.size() || length > file.size() - position) return false;
-  if (in.get<uint32_t>() != proto::crc32c(file.subspan(position, length))) return false;
-  control.kept_list = {.position = position, .length = length};
-  JournalIn list{file.data() + position};
-  for (size_t i = 0; i < count; ++i) control.kept.push_back({list.get<uint64_t>(), list.get<uint64_t>()});
-  return true;
-}
-
-Result<std::optional<JournalControl>> parse_journal_control(Bytes file, size_t position) {
-  const Bytes block = file.subspan(position, kJournalBlock);
-  JournalIn in{block.data()};
-  if (in.get<uint32_t>() != journal_crc(block) || in.get<uint32_t>() != kControlMagic) return std::nullopt;
-  const auto version = in.get<uint16_t>();
-  if (version != kJournalVersion && version != kKeptListVersion) return sys_error(ENOTSUP);
-  JournalControl control;
-  control.id = in.get_id();
-  control.generation = in.get<uint64_t>();
-  control.kafka_epoch = in.get<int64_t>();
-  control.live_from = in.get<uint64_t>();
-  const size_t count = in.get<uint16_t>();
-  if (version == kKeptListVersion) return parse_kept_list(file, in, control) ? std::optional(control) : std::nullopt;
-  if (count > kMaxKeptLogsInControl) return std::nullopt;
-  for (size_t i = 0; i < count; ++i) control.kept.push_back({in.get<uint64_t>(), in.get<uint64_t>()});
-  return control;
-}
-
 // Sets the entry's offsets, and returns whether its batches are well-formed and fit into a segment.
 bool check_entry_batches(JournalEntry& entry) {
   constexpr int64_t kMaxInSegment = std::numeric_limits<int32_t>::max();
@@ -99,73 +70,9 @@ bool check_entry_batches(JournalEntry& entry) {
     entry.next_offset = batch.next_offset();
     rest = rest.subspan(*size);
   }
-  return entry.base_offset >= entry.target.segment_base;
-}
-
-// Removes one entry from the front of `rest`.
-std::optional<JournalEntry> take_journal_entry(Bytes& rest) {
-  if (rest.size() < kEntryFixedBytes) return std::nullopt;
-  JournalIn in{rest.data()};
-  JournalEntry entry;
-  entry.target.topic_id = in.get_id();
-  entry.target.segment_base = in.get<int64_t>();
-  entry.target.position = in.get<uint32_t>();
-  const size_t batch_bytes = in.get<uint32_t>();
-  const size_t name_bytes = in.get<uint8_t>();
-  rest = rest.subspan(kEntryFixedBytes);
-  if (name_bytes + batch_bytes > rest.size()) return std::nullopt;
-  const std::string_view name = entry.target.directory_name = as_text(rest.first(name_bytes));
-  entry.batches = rest.subspan(name_bytes, batch_bytes);
-  rest = rest.subspan(name_bytes + batch_bytes);
-  const bool plain_name = name.contains('-') && !name.contains('/') && !name.contains('\0');
-  return plain_name && check_entry_batches(entry) ? std::optional(entry) : std::nullopt;
-}
-
-using KeptSequences = std::unordered_map<uint64_t, uint64_t>;  // It maps the key of a log to its first live sequence.
-
-bool is_live(const JournalControl& control, const KeptSequences& kept, const JournalEntry& entry) {
-  if (entry.sequence >= control.live_from) return true;
-  const auto log = kept.find(journal_key(entry.target.topic_id, entry.target.directory_name));
-  return log != kept.end() && entry.sequence >= log->second;
-}
-
-void parse_journal_rounds(Bytes file, JournalContents& found) {
-  const JournalControl& control = *found.control;
-  uint64_t oldest = found.next_sequence = control.live_from;
-  KeptSequences kept;
-  for (const KeptLog& log : control.kept) {
-    oldest = std::min(oldest, log.live_from);
-    uint64_t& live_from = kept.try_emplace(log.key, log.live_from).first->second;
-    live_from = std::min(live_from, log.live_from);
-  }
-  uint64_t live_rounds = 0;
-  for (size_t at = kJournalRingStart; at + kJournalRoundHeader <= file.size(); at += kJournalBlock) {
-    JournalIn in{file.data() + at};
-    const auto crc = in.get<uint32_t>();
-    if (in.get<uint32_t>() != kRoundMagic || in.get_id() != control.id) continue;
-    const auto sequence = in.get<uint64_t>();
-    const size_t length = in.get<uint32_t>();
-    if (sequence < oldest || length < kJournalRoundHeader) continue;
-    // Rounds are written only into blocks that the file already has, so something else has shortened it.
-    if (padded_round_size(length) > file.size() - at) found.damaged = true;
-    if (length > file.size() - at) continue;
-    if (crc != journal_crc(file.subspan(at, length))) continue;
-    if (sequence >= control.live_from) ++live_rounds;
-    found.next_sequence = std::max(found.next_sequence, sequence + 1);
-    for (Bytes rest = file.subspan(at, length).subspan(kJournalRoundHeader); !rest.empty();) {
-      std::optional<JournalEntry> entry = take_journal_entry(rest);
-      if (!entry) {
-        found.damaged = true;
-        break;
-      }
-      entry->sequence = sequence;
-      if (is_live(control, kept, *entry)) found.entries.push_back(*entry);
-    }
-    found.rounds_end = at + padded_round_size(length);
-    at = found.rounds_end - kJournalBlock;
-  }
-  // Only one round is written at a time, so a crash cannot leave a gap.
-  if (live_rounds != found.next_sequence - control.live_from) found.damaged = true;
+  const JournalTarget& target = entry.target;
+  if (target.begins == JournalBegins::kNothing) return entry.base_offset >= target.segment_base;
+  return target.position == 0 && entry.base_offset == target.segment_base;
 }
 
 }  // namespace
@@ -211,7 +118,7 @@ void encode_journal_control(const JournalControl& control, MutableBytes block) {
   std::ranges::fill(block, 0);
   JournalOut out{block.data() + kJournalCrcBytes};
   out.put(kControlMagic);
-  out.put(has_list ? kKeptListVersion : kJournalVersion);
+  out.put(static_cast<uint16_t>((control.old_format ? kOldJournalVersion : kJournalVersion) + (has_list ? 1 : 0)));
   out.put(control.id);
   out.put(control.generation);
   out.put(control.kafka_epoch);
@@ -235,10 +142,16 @@ uint8_t* encode_journal_entry_header(const JournalTarget& target, uint32_t batch
   JournalOut out{into};
   out.put(target.topic_id);
   out.put(target.segment_base);
-  out.put(target.position);
-  out.put(batch_bytes);
+  out.put(target.position | (target.begins >= JournalBegins::kSegment ? kBeginsBit : 0));
+  out.put(batch_bytes | (target.begins == JournalBegins::kLog ? kBeginsBit : 0));
   out.put(static_cast<uint8_t>(target.directory_name.size()));
   return std::ranges::copy(as_bytes(target.directory_name), out.at).out;
+}
+
+void encode_journal_release(JournalRelease release, uint8_t* into) {
+  std::memset(into, 0, kJournalReleaseBytes);
+  store_be(into, release.key);
+  store_be(into + sizeof(Uuid), release.offset);
 }
 
 void seal_journal_round(Uuid id, uint64_t sequence, uint8_t* round, size_t length) {
@@ -251,19 +164,77 @@ void seal_journal_round(Uuid id, uint64_t sequence, uint8_t* round, size_t lengt
   std::memset(round + length, 0, padded_round_size(length) - length);
 }
 
-Result<JournalContents> parse_journal(Bytes file) {
-  JournalContents found;
-  for (size_t at = 0; at < kJournalRingStart && at + kJournalBlock <= file.size(); at += kJournalBlock) {
-    auto control = parse_journal_control(file, at);
-    if (!control) return std::unexpected(control.error());
-    if (*control && (!found.control || (*control)->generation > found.control->generation)) found.control = *control;
+Result<std::optional<JournalControlBlock>> parse_journal_control(Bytes block) {
+  JournalIn in{block.data()};
+  if (in.get<uint32_t>() != journal_crc(block) || in.get<uint32_t>() != kControlMagic) return std::nullopt;
+  const auto version = in.get<uint16_t>();
+  if (version < kOldJournalVersion || version > kJournalVersion + 1) return sys_error(ENOTSUP);
+  JournalControlBlock parsed;
+  JournalControl& control = parsed.control;
+  control.old_format = version < kJournalVersion;
+  control.id = in.get_id();
+  control.generation = in.get<uint64_t>();
+  control.kafka_epoch = in.get<int64_t>();
+  control.live_from = in.get<uint64_t>();
+  const size_t count = in.get<uint16_t>();
+  if (version == kOldJournalVersion || version == kJournalVersion) {
+    if (count > kMaxKeptLogsInControl) return std::nullopt;
+    for (size_t i = 0; i < count; ++i) control.kept.push_back({in.get<uint64_t>(), in.get<uint64_t>()});
+    return parsed;
   }
-  if (found.control) {
-    parse_journal_rounds(file, found);
-  } else if (file.size() >= kJournalRingStart + kJournalBlock) {
-    found.damaged = load_be<uint32_t>(file.data() + kJournalRingStart + kJournalCrcBytes) == kRoundMagic;
-  }
-  return found;
+  control.kept_list.position = in.get<uint64_t>();
+  parsed.listed_logs = in.get<uint32_t>();
+  parsed.list_crc = in.get<uint32_t>();
+  control.kept_list.length = padded_round_size(parsed.listed_logs * kKeptLogBytes);
+  return control.kept_list.position % kJournalBlock == 0 ? std::optional(parsed) : std::nullopt;
+}
+
+bool parse_kept_list(Bytes list, JournalControlBlock& block) {
+  if (list.size() != block.control.kept_list.length || proto::crc32c(list) != block.list_crc) return false;
+  JournalIn in{list.data()};
+  for (size_t i = 0; i < block.listed_logs; ++i) block.control.kept.push_back({in.get<uint64_t>(), in.get<uint64_t>()});
+  return true;
+}
+
+std::optional<JournalRoundHeader> parse_round_header(Bytes header) {
+  JournalIn in{header.data() + kJournalCrcBytes};
+  if (in.get<uint32_t>() != kRoundMagic) return std::nullopt;
+  return JournalRoundHeader{.id = in.get_id(), .sequence = in.get<uint64_t>(), .length = in.get<uint32_t>()};
+}
+
+bool is_intact_round(Bytes round) {
+  return round.size() >= kJournalRoundHeader && load_be<uint32_t>(round.data()) == journal_crc(round);
+}
+
+std::optional<JournalRelease> take_journal_release(Bytes& rest) {
+  if (rest.size() < kJournalReleaseBytes) return std::nullopt;
+  const JournalRelease release{load_be<uint64_t>(rest.data()), load_be<int64_t>(rest.data() + sizeof(Uuid))};
+  std::array<uint8_t, kJournalReleaseBytes> encoded{};
+  encode_journal_release(release, encoded.data());
+  if (!std::ranges::equal(encoded, rest.first(encoded.size()))) return std::nullopt;
+  rest = rest.subspan(encoded.size());
+  return release;
+}
+
+std::optional<JournalEntry> take_journal_entry(Bytes& rest) {
+  if (rest.size() < kEntryFixedBytes) return std::nullopt;
+  JournalIn in{rest.data()};
+  JournalEntry entry;
+  entry.target.topic_id = in.get_id();
+  entry.target.segment_base = in.get<int64_t>();
+  const auto position = in.get<uint32_t>();
+  const auto length = in.get<uint32_t>();
+  entry.target.position = position & ~kBeginsBit;
+  if (position & kBeginsBit) entry.target.begins = length & kBeginsBit ? JournalBegins::kLog : JournalBegins::kSegment;
+  const size_t batch_bytes = entry.target.begins == JournalBegins::kLog ? length & ~kBeginsBit : length;
+  const size_t name_bytes = in.get<uint8_t>();
+  rest = rest.subspan(kEntryFixedBytes);
+  if (name_bytes + batch_bytes > rest.size()) return std::nullopt;
+  const std::string_view name = entry.target.directory_name = as_text(rest.first(name_bytes));
+  entry.batches = rest.subspan(name_bytes, batch_bytes);
+  rest = rest.subspan(name_bytes + batch_bytes);
+  const bool plain_name = name.contains('-') && !name.contains('/') && !name.contains('\0');
+  return plain_name && check_entry_batches(entry) ? std::optional(entry) : std::nullopt;
 }
 
 }  // namespace pelton::storage

@@ -4,10 +4,10 @@
 // leaves the other one intact. The rest is a ring of rounds. A round starts at a block boundary and is padded with
 // zeros. The reader finds rounds by scanning, so the writer may wrap or extend the ring at any block.
 //
-//   Control block  uint32 CRC-32C of the rest of the block, "PJCB", uint16 version (1), journal ID (16 bytes),
+//   Control block  uint32 CRC-32C of the rest of the block, "PJCB", uint16 version (3), journal ID (16 bytes),
 //                  uint64 generation, int64 Apache Kafka's broker epoch, uint64 first live sequence, uint16 count,
 //                  and for each kept log: uint64 log key, uint64 the first live sequence of that log.
-//                  Version 2 is written only for more than 250 kept logs. Its count is 0, and is followed by the uint64
+//                  Version 4 is written only for more than 250 kept logs. Its count is 0, and is followed by the uint64
 //                  position, the uint32 count and the uint32 CRC-32C of a kept list.
 //   Kept list      The two fields of each kept log, padded with zeros. It starts at a block boundary after the live
 //                  rounds, and is durable before a control block refers to it.
@@ -15,6 +15,12 @@
 //                  uint32 length including this header, and entries.
 //   Entry          Topic ID (16 bytes), int64 base offset of the segment, uint32 position in the segment,
 //                  uint32 length of the batches, uint8 length of the name, the partition directory's name, and batches.
+//                  The top bit of the position is set if the entry begins a segment whose name may not be durable. The
+//                  top bit of the length is set as well if the same holds for the partition's directory.
+//   Release        It takes the place of an entry: uint64 log key, 8 zeros, int64 offset and 9 zeros. The log's earlier
+//                  entries that end at or below the offset are no longer live.
+//
+// Versions 1 and 2 are the same as 3 and 4, but have neither the two bits nor releases. Pelton 0.5.0 wrote them.
 //
 // The journal ID is random and never leaves the broker, so neither an earlier file nor a record's value can pass for a
 // round. A round of an earlier lap has a sequence below the first live one.
@@ -37,6 +43,8 @@ namespace pelton::storage {
 inline constexpr size_t kJournalBlock = kDirectAlignment;
 inline constexpr size_t kJournalRingStart = 2 * kJournalBlock;
 inline constexpr size_t kJournalRoundHeader = 36;
+inline constexpr size_t kJournalReleaseBytes = 33;
+inline constexpr size_t kMaxJournalRoundBytes = size_t{1} << 20;
 inline constexpr size_t kMaxKeptLogsInControl = 250;
 inline constexpr uint64_t kMinJournalBytes = uint64_t{32} << 10;
 inline constexpr uint64_t kMaxJournalBytes = uint64_t{1} << 30;
@@ -60,6 +68,8 @@ struct KeptLog {
 struct JournalExtent {
   uint64_t position = 0;
   uint64_t length = 0;
+
+  uint64_t end() const { return position + length; }
 };
 
 struct JournalControl {
@@ -69,9 +79,13 @@ struct JournalControl {
   uint64_t live_from = 0;
   std::vector<KeptLog> kept;
   JournalExtent kept_list;  // It is empty if the kept logs fit into the control block.
+  bool old_format = false;  // The file has version 1 or 2.
 
   uint64_t position() const { return generation % 2 * kJournalBlock; }
 };
+
+// The files that a replay may have to create for an entry. Each value includes the earlier ones.
+enum class JournalBegins : uint8_t { kNothing, kSegment, kLog };
 
 // Where the batches of an entry belong.
 struct JournalTarget {
@@ -79,6 +93,12 @@ struct JournalTarget {
   std::string_view directory_name;
   int64_t segment_base = 0;
   uint32_t position = 0;
+  JournalBegins begins = JournalBegins::kNothing;
+};
+
+struct JournalRelease {
+  uint64_t key = 0;
+  int64_t offset = 0;
 };
 
 // Returns the place for the kept list of the control block that follows one with the list `current`. The two lists do
@@ -90,6 +110,8 @@ void encode_journal_control(const JournalControl& control, MutableBytes block);
 size_t journal_entry_header_size(std::string_view directory_name);
 // Returns the place for the batches, which follows the header.
 uint8_t* encode_journal_entry_header(const JournalTarget& target, uint32_t batch_bytes, uint8_t* into);
+// Writes kJournalReleaseBytes.
+void encode_journal_release(JournalRelease release, uint8_t* into);
 constexpr size_t padded_round_size(size_t length) {
   return (length + kJournalBlock - 1) / kJournalBlock * kJournalBlock;
 }
@@ -104,15 +126,30 @@ struct JournalEntry {
   Bytes batches;  // These are whole batches with consecutive offsets.
 };
 
-struct JournalContents {
-  std::optional<JournalControl> control;  // It is missing if the creation of the file never finished.
-  std::vector<JournalEntry> entries;      // The live entries point into the parsed bytes.
-  uint64_t next_sequence = 0;
-  uint64_t rounds_end = kJournalRingStart;  // No round that has a live entry lies after this position.
-  bool damaged = false;                     // Something other than the newest round is unreadable.
+// A control block whose kept list, if it has one, has not been read yet.
+struct JournalControlBlock {
+  JournalControl control;
+  uint32_t listed_logs = 0;
+  uint32_t list_crc = 0;
 };
 
-// Fails with ENOTSUP if a newer release has written the file.
-Result<JournalContents> parse_journal(Bytes file);
+struct JournalRoundHeader {
+  Uuid id;
+  uint64_t sequence = 0;
+  uint32_t length = 0;
+};
+
+// These functions serve JournalReader, and check all that they read.
+
+// Returns nothing for a damaged block. Fails with ENOTSUP if a newer release has written it.
+Result<std::optional<JournalControlBlock>> parse_journal_control(Bytes block);
+// Fills in the kept logs, and returns whether `list` is intact.
+bool parse_kept_list(Bytes list, JournalControlBlock& block);
+// `header` has kJournalRoundHeader bytes.
+std::optional<JournalRoundHeader> parse_round_header(Bytes header);
+bool is_intact_round(Bytes round);
+// These two remove one item from the front of `rest`. The first one leaves `rest` as it is if that is no release.
+std::optional<JournalRelease> take_journal_release(Bytes& rest);
+std::optional<JournalEntry> take_journal_entry(Bytes& rest);
 
 }  // namespace pelton::storage

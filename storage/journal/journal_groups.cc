@@ -14,7 +14,7 @@ JournalGroups::JournalGroups(const std::vector<std::string>& directories, Journa
   for (size_t shard = 0; shard < shards; ++shard) ++sizes[group_of(shard)];
   for (size_t group = 0; group < groups_.size(); ++group) {
     for (const std::string& directory : directories) {
-      groups_[group][directory] = std::make_shared<SharedJournal>(directory, options, sizes[group]);
+      groups_[group][directory] = std::make_shared<SharedJournal>(directory, options, sizes[group], groups_.size());
     }
   }
 }

@@ -18,8 +18,9 @@ class SharedJournal;
 
 class JournalGroups {
  public:
-  // Each group has one write in flight. Fewer groups would leave the copying and the checksums to fewer cores.
-  static constexpr size_t kMaxGroups = 4;
+  // Each group has one write in flight. Two of 1 ms leave 1/3 of a cloud volume's 3,000 operations a second to the
+  // checkpoints. One group would leave the copying and the checksums to a single core.
+  static constexpr size_t kMaxGroups = 2;
 
   JournalGroups(const std::vector<std::string>& directories, JournalOptions options, size_t shards,
                 size_t max_groups = kMaxGroups);

@@ -17,8 +17,7 @@
 
 namespace pelton::storage {
 
-inline constexpr size_t kMaxJournalRoundBytes = size_t{1} << 20;
-inline constexpr size_t kMaxJournalEntryBytes = size_t{68} << 10;
+inline constexpr size_t kMaxJournalEntryBytes = size_t{260} << 10;
 
 // The shard's side of a journal. Its methods are called only on that shard.
 class JournalClient {

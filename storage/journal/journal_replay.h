@@ -4,6 +4,8 @@
 // partition cannot be written, its journals stay with only those entries live. Every load of that partition then tries
 // again, and fails until they are written or the operator accepts the loss.
 //
+// The entries are read and written in pieces. Only those of partitions that meet an obstacle are held in memory whole.
+//
 // All methods block. The starting thread calls replay(), and afterwards any thread may call finish().
 #pragma once
 
@@ -27,6 +29,8 @@ class JournalReplay {
     int64_t kafka_epoch = -1;                  // The epoch of the broker's registration if Apache Kafka wrote it.
     // It is null in a cluster, which has no metadata yet. Entries are then dropped if their directory is gone.
     std::function<bool(Uuid topic_id)> topic_exists;
+    // If it is set, it frees some space in a log directory that is too full for the directory of a new log.
+    std::function<void(const std::string& directory)> make_room = nullptr;
   };
   struct Fault {
     std::string text;
@@ -57,10 +61,8 @@ class JournalReplay {
     bool damaged = false;
     uint64_t rounds_end = 0;  // A kept list may be written from here on.
   };
-  struct Pass;
+  class Pass;
 
-  static Result<void, std::string> read_journal(Pass& pass, const std::string& path);
-  static bool restore(Pass& pass, Partition& partition);
   static Status retire(FileSystem& files, File& file, const Partitions& waiting);
 
   std::mutex mutex_;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <iterator>
 #include <optional>
 #include <set>
 #include <string_view>
@@ -20,6 +21,10 @@ namespace pelton::storage {
 namespace {
 
 using RestoreKind = RestoreOutcome::Kind;
+
+// The search for the batch before an entry reads this much, and then more until it has reached the second size.
+constexpr uint64_t kFirstLookBackBytes = uint64_t{16} << 10;
+constexpr uint64_t kMaxLookBackBytes = uint64_t{4} << 20;
 
 Status write_batches(FileSystem& files, FileFd file, Bytes batches, uint64_t position) {
   const iovec piece{const_cast<uint8_t*>(batches.data()), batches.size()};
@@ -71,7 +76,34 @@ class Restorer {
     return {};
   }
 
+  // Without an earlier segment, only the first entry of a log shows that this one has not been deleted.
+  Result<RestoreKind> create_segment(const JournaledBatches& entry) {
+    const auto later = segments_.upper_bound(entry.segment_base);
+    if (later != segments_.end() && *later < entry.next_offset) return RestoreKind::kSuperseded;
+    if (later == segments_.begin() && entry.begins != JournalBegins::kLog) return RestoreKind::kRestored;
+    if (later != segments_.begin()) {
+      if (Status opened = open_segment(*std::prev(later)); !opened) return std::unexpected(opened.error());
+      const Result<uint64_t> size = files_.size(file_->fd());
+      if (!size) return std::unexpected(size.error());
+      const Result<RestoreKind> reached = reach({entry.base_offset, open_base_, *size}, *size, RestoreKind::kDamaged);
+      if (reached && walked_.offset > entry.base_offset) return RestoreKind::kSuperseded;
+      if (reached != RestoreKind::kRestored) return reached;
+    }
+    const std::string path = directory_ + "/" + segment_file_name(entry.segment_base, kLogSuffix);
+    if (const auto file = OpenFile::open(files_, path, OpenMode::kCreateNew); !file) {
+      return std::unexpected(file.error());
+    }
+    segments_.insert(entry.segment_base);
+    return RestoreKind::kRestored;
+  }
+
   Result<RestoreKind> restore(const JournaledBatches& entry) {
+    if (entry.begins != JournalBegins::kNothing) {
+      // After a kill, the segment's name may be in the page cache only.
+      outcome_.paths.push_back({.path = directory_, .is_directory = true});
+      const auto created = segments_.contains(entry.segment_base) ? RestoreKind::kRestored : create_segment(entry);
+      if (created != RestoreKind::kRestored) return created;
+    }
     if (segments_.empty()) return RestoreKind::kDamaged;
     if (entry.next_offset <= *segments_.begin()) return RestoreKind::kRestored;  // It is below the log start.
     const auto later = segments_.upper_bound(entry.segment_base);
@@ -94,22 +126,46 @@ class Restorer {
     // Equal bytes are written too. After a failed sync they may be in pages that are clean but not on the disk.
     const Status wrote = write_batches(files_, file_->fd(), entry.bytes, entry.position);
     if (!wrote) return std::unexpected(wrote.error());
+    walked_ = {entry.next_offset, open_base_, entry.position + entry.bytes.size()};
     return RestoreKind::kRestored;
+  }
+
+  // Looks backwards for the header of a batch that ends at `place`, so that the rest of the segment need not be read.
+  bool follows_batch(const LogPosition& place) {
+    std::vector<uint8_t> before;
+    for (uint64_t bytes = kFirstLookBackBytes; bytes <= kMaxLookBackBytes && before.size() < place.position;
+         bytes *= 16) {
+      before.resize(std::min(bytes, place.position));
+      if (files_.pread(file_->fd(), before, place.position - before.size()) != before.size()) return false;
+      for (size_t size = proto::kBatchHeaderSize; size <= before.size(); ++size) {
+        const Bytes batch = Bytes(before).last(size);
+        if (proto::peek_batch_size(batch) == size && proto::BatchView(batch).next_offset() == place.offset) return true;
+      }
+    }
+    return false;
+  }
+
+  // Checks that the batches of the open segment, which has `size` bytes, lead to `place`.
+  Result<RestoreKind> reach(const LogPosition& place, uint64_t size, RestoreKind unconnected) {
+    if (walked_.position > place.position) walked_ = {open_base_, open_base_, 0};
+    if (walked_.position < place.position && place.position <= size && follows_batch(place)) walked_ = place;
+    HeaderReader headers(files_, file_->fd(), walked_.position, size);
+    while (walked_.position < place.position) {
+      const ReadStep step = headers.next();
+      if (step == ReadStep::kFailed) return segment_read_error(headers.error());
+      if (step != ReadStep::kBatch) return step == ReadStep::kEnd ? unconnected : RestoreKind::kDamaged;
+      walked_ = {headers.header().next_offset(), open_base_, headers.position() + headers.size()};
+    }
+    const bool reached = walked_.position == place.position && walked_.offset == place.offset;
+    return reached ? RestoreKind::kRestored : unconnected;
   }
 
   // Checks that the batches before the entry lead to it, and that no other valid batch is in its place.
   Result<RestoreKind> check_place(const JournaledBatches& entry, RestoreKind unconnected) {
     const Result<uint64_t> size = files_.size(file_->fd());
     if (!size) return std::unexpected(size.error());
-    if (walked_.position > entry.position) walked_ = {open_base_, open_base_, 0};
-    HeaderReader headers(files_, file_->fd(), walked_.position, *size);
-    while (walked_.position < entry.position) {
-      const ReadStep step = headers.next();
-      if (step == ReadStep::kFailed) return segment_read_error(headers.error());
-      if (step != ReadStep::kBatch) return step == ReadStep::kEnd ? unconnected : RestoreKind::kDamaged;
-      walked_ = {headers.header().next_offset(), open_base_, headers.position() + headers.size()};
-    }
-    if (walked_.position != entry.position || walked_.offset != entry.base_offset) return unconnected;
+    const Result<RestoreKind> reached = reach({entry.base_offset, open_base_, entry.position}, *size, unconnected);
+    if (reached != RestoreKind::kRestored) return reached;
     const Bytes bytes(entry.bytes);
     for (size_t at = 0; at < bytes.size(); at += proto::BatchView(bytes.subspan(at)).size()) {
       const proto::BatchView batch(bytes.subspan(at));
@@ -147,6 +203,24 @@ class Restorer {
 };
 
 }  // namespace
+
+JournaledBatches JournaledBatches::of(const JournalEntry& entry) {
+  return {.segment_base = entry.target.segment_base,
+          .position = entry.target.position,
+          .base_offset = entry.base_offset,
+          .next_offset = entry.next_offset,
+          .bytes = {entry.batches.begin(), entry.batches.end()},
+          .begins = entry.target.begins};
+}
+
+bool JournaledBatches::extend(const JournalEntry& entry) {
+  const bool continues = entry.target.segment_base == segment_base && entry.base_offset == next_offset &&
+                         entry.target.position == position + bytes.size();
+  if (!continues) return false;
+  bytes.insert(bytes.end(), entry.batches.begin(), entry.batches.end());
+  next_offset = entry.next_offset;
+  return true;
+}
 
 RestoreOutcome restore_entries(FileSystem& files, const std::string& directory,
                                std::span<const JournaledBatches> entries) {

@@ -4,6 +4,8 @@
 // reach its offset. A valid batch is never replaced by another. Loading then rebuilds indexes and producer state, as it
 // does for every batch above the recovery point.
 //
+// A missing segment is created only for an entry that begins it, and only where the previous segment ends.
+//
 // These functions block and keep no state.
 #pragma once
 
@@ -13,16 +15,22 @@
 #include <vector>
 
 #include "reactor/core/file_system.h"
+#include "storage/format/journal_file.h"
 
 namespace pelton::storage {
 
 // A journal entry that has been copied out of its file.
 struct JournaledBatches {
+  static JournaledBatches of(const JournalEntry& entry);
+  // Appends the entry if it continues these batches, and returns whether it does.
+  bool extend(const JournalEntry& entry);
+
   int64_t segment_base = 0;
   uint64_t position = 0;
   int64_t base_offset = 0;
   int64_t next_offset = 0;
   std::vector<uint8_t> bytes;
+  JournalBegins begins = JournalBegins::kNothing;
 };
 
 struct RestoreOutcome {
@@ -37,7 +45,7 @@ struct RestoreOutcome {
   SysError error;
   size_t done = 0;              // This many entries, from the first on, need nothing more than the sync.
   uint64_t missing_bytes = 0;   // The segments lacked these bytes.
-  std::vector<SyncPath> paths;  // The caller must sync these segments.
+  std::vector<SyncPath> paths;  // The caller must sync these paths.
 };
 
 // `entries` must be sorted by offset.

@@ -14,20 +14,29 @@ namespace {
 
 // A write that extends the file locks out the rounds, so each one is short.
 constexpr size_t kGrowthStep = size_t{256} << 10;
-// The file grows in a few bursts, each of which starts when the rounds have passed 1/2 of its size.
+// Each of them also commits the inodes of all active logs, so the steps beyond the base size are longer.
+constexpr size_t kLongGrowthStep = size_t{1} << 20;
+// The file reaches this size in a few bursts, and then stays this far ahead of the live rounds.
+constexpr uint64_t kJournalLead = uint64_t{16} << 20;
 constexpr uint64_t kGrowthFactor = 8;
+// A checkpoint is due after 1/4 of this, which a volume writes in about the time of the operations of one sync.
+constexpr uint64_t kCapacityPerLog = uint64_t{1} << 20;
+constexpr uint64_t kShrinkAfterNs = 60'000'000'000;
+constexpr uint64_t kMeasureLimitNs = 1'000'000'000;
 // A journal takes at most 1/32 of the free space, and it is not worth having if that is less than one step.
 constexpr uint64_t kFreeSpaceShare = 32;
 constexpr uint64_t kCreateAgainNs = 60'000'000'000;
 
 // This memory is only read, so the kernel maps it to its shared zero page.
 uint8_t* journal_zeros() {
-  static std::array<JournalBlock, kGrowthStep / kJournalBlock> zeros;
+  static std::array<JournalBlock, kLongGrowthStep / kJournalBlock> zeros;
   return reinterpret_cast<uint8_t*>(zeros.data());
 }
 
-uint64_t size_of_shares(const JournalOptions& options, size_t shares) {
-  return std::clamp(options.max_bytes * shares, kMinJournalBytes, kMaxJournalRingEnd) / kJournalBlock * kJournalBlock;
+uint64_t whole_blocks(uint64_t bytes) { return bytes / kJournalBlock * kJournalBlock; }
+
+uint64_t size_of_shares(uint64_t bytes, size_t shares) {
+  return whole_blocks(std::clamp(bytes * shares, kMinJournalBytes, kMaxJournalRingEnd));
 }
 
 }  // namespace
@@ -61,7 +70,7 @@ JournalRing::~JournalRing() {
 
 bool JournalRing::busy() const {
   return state_ == State::kCreating || removing_ || round_.in_flight() || control_write_.in_flight() ||
-         list_write_.in_flight() || growth_.in_flight();
+         list_write_.in_flight() || growth_.in_flight() || resizing();
 }
 
 void JournalRing::create() {
@@ -82,10 +91,10 @@ void JournalRing::create() {
 int32_t JournalRing::create_file(FileSystem& files) {
   const Result<FileSystemSpace> space = files.space(directory_);
   if (!space) return -space.error().code;
-  const uint64_t wanted = size_of_shares(options_, max_shares_);
-  size_ = std::min<uint64_t>(size_of_shares(options_, 1), kGrowthStep);
-  limit_ = std::min(wanted, space->usable_bytes / kFreeSpaceShare) / kJournalBlock * kJournalBlock;
-  if (limit_ < size_) return -ENOSPC;
+  const uint64_t wanted = size_of_shares(std::max(options_.max_bytes, options_.grown_bytes), max_shares_);
+  file_size_ = std::min<uint64_t>(size_of_shares(options_.max_bytes, 1), kGrowthStep);
+  max_size_ = std::min(wanted, whole_blocks(space->usable_bytes / kFreeSpaceShare));
+  if (max_size_ < file_size_) return -ENOSPC;
   const Result<FileFd> created = files.open(path_, OpenMode::kCreateNew);
   if (!created) return -created.error().code;
   files.close(*created);
@@ -102,7 +111,7 @@ Status JournalRing::fill_new_file(FileSystem& files) {
   file_ = *file;
   // Both control blocks start with the same contents, so damage to one of them never hides the rounds.
   const iovec control{control_block_.get(), kJournalBlock};
-  const std::array<iovec, 3> pieces{control, control, {journal_zeros(), size_ - kJournalRingStart}};
+  const std::array<iovec, 3> pieces{control, control, {journal_zeros(), file_size_ - kJournalRingStart}};
   const Status wrote = files.pwritev(file_, pieces.data(), pieces.size(), 0);
   return wrote ? sync_name(files) : wrote;
 }
@@ -121,10 +130,12 @@ void JournalRing::on_created(int32_t result) {
   note_failed_directory_sync();
   if (result == 0) {
     state_ = State::kOpen;
-    wanted_size_ = size_;
-    bytes_since_cut_ = 0;
-    head_ = kJournalRingStart;
-    tail_ = cut_ = {.sequence = next_sequence_};
+    space_ = {};
+    space_.extend(file_size_);
+    wanted_size_ = file_size_;
+    limit_ = max_size_;
+    growth_failed_ = false;
+    cut_sequence_ = next_sequence_;
     durable_list_ = {};
   } else {
     state_ = State::kAbsent;
@@ -138,49 +149,91 @@ void JournalRing::on_created(int32_t result) {
   listener_.on_ring_changed();
 }
 
-uint64_t JournalRing::capacity() const { return std::min(limit_, size_of_shares(options_, shares_)); }
+uint64_t JournalRing::base_size() const { return std::min(limit_, size_of_shares(options_.max_bytes, shares_)); }
+
+uint64_t JournalRing::capacity() const {
+  if (options_.grown_bytes <= options_.max_bytes) return base_size();
+  return std::clamp(logs_ * kCapacityPerLog, base_size(), limit_);
+}
 
 double JournalRing::checkpoint_urgency() const {
   if (!writable()) return 1;
-  return std::clamp((4 * static_cast<double>(bytes_since_cut_) / static_cast<double>(capacity())) - 0.5, 0.0, 1.0);
+  return std::clamp((4 * static_cast<double>(space_.live()) / static_cast<double>(capacity())) - 2, 0.0, 1.0);
 }
 
-void JournalRing::grow() {
-  if (head_ > wanted_size_ / 2) wanted_size_ = std::min(capacity(), wanted_size_ * kGrowthFactor);
-  if (size_ >= wanted_size_ || growth_.in_flight() || stopped_ || !writable()) return;
-  growth_end_ = std::min(wanted_size_, size_ + kGrowthStep);
-  growth_.start(journal_zeros(), growth_end_ - size_, size_);
+uint64_t JournalRing::coming_bytes() const {
+  if (!writable() || !control_.kept.empty()) return 0;
+  return std::max(space_.before_cut(), may_grow() ? capacity() - space_.size() : 0);
+}
+
+void JournalRing::choose_size() {
+  const uint64_t base = base_size();
+  const uint64_t lead = std::min(base, kJournalLead);
+  const uint64_t now_ns = loop_->now_ns();
+  if (wanted_size_ < lead && space_.live() > wanted_size_ / 2) {
+    wanted_size_ = std::min(lead, wanted_size_ * kGrowthFactor);
+  }
+  const uint64_t needed = std::min(capacity(), lead + (space_.live() / kLongGrowthStep * kLongGrowthStep));
+  if (wanted_size_ >= lead) wanted_size_ = std::min(std::max(wanted_size_, needed), limit_);
+  if (wanted_size_ <= base || (needed > base && needed > wanted_size_ / 2)) needed_ns_ = now_ns;
+  if (now_ns < needed_ns_ + kShrinkAfterNs) return;
+  wanted_size_ = std::max(base, whole_blocks(wanted_size_ / 2));
+  needed_ns_ = now_ns;
+}
+
+void JournalRing::fit(bool is_full) {
+  if (stopped_ || !writable()) return;
+  choose_size();
+  // The request may be from the time before the file existed.
+  if (is_full && space_.live() > space_.size() / 4) {
+    wanted_size_ = std::max(wanted_size_, std::min(capacity(), space_.size() + kMaxJournalRoundBytes));
+  }
+  if (growth_.in_flight() || resizing()) return;
+  // A kept list lies after the rounds.
+  shortens_ = control_.kept.empty() && durable_list_.length == 0 && space_.shorten(wanted_size_);
+  const uint64_t age_ns = loop_->now_ns() - std::min(loop_->now_ns(), measured_ns_);
+  const bool is_outdated =
+      wanted_size_ > base_size() ? age_ns >= kMeasureLimitNs : limit_ < max_size_ && age_ns >= kCreateAgainNs;
+  if (shortens_ || is_outdated) {
+    file_size_ = space_.size();
+    measured_ns_ = loop_->now_ns();
+    loop_->io().run_task(resize_.on_disk(directory_));
+  } else if (space_.size() < wanted_size_) {
+    growth_end_ = std::min(wanted_size_, space_.size() + (above_base_size() ? kLongGrowthStep : kGrowthStep));
+    growth_.start(journal_zeros(), growth_end_ - space_.size(), space_.size());
+  }
+}
+
+// Only released rounds are cut off, so it does not matter whether that succeeds or is durable.
+int32_t JournalRing::resize_file(FileSystem& files) {
+  if (shortens_) std::ignore = files.truncate(file_, file_size_);
+  const Result<FileSystemSpace> space = files.space(directory_);
+  if (space) share_of_disk_ = whole_blocks((space->usable_bytes + file_size_) / kFreeSpaceShare);
+  return space ? 0 : -space.error().code;
+}
+
+// The base size stays, so that a disk that fills up does not lose its journal.
+void JournalRing::on_resized(int32_t result) {
+  if (result == 0 && !growth_failed_) limit_ = std::clamp(share_of_disk_, base_size(), max_size_);
+  listener_.on_ring_changed();
 }
 
 void JournalRing::on_grown(Status wrote) {
   if (wrote) {
-    size_ = growth_end_;
-    grow();
+    space_.extend(growth_end_);
   } else {
-    limit_ = wanted_size_ = size_;
+    growth_failed_ = wrote.error().code != ENOSPC && wrote.error().code != EDQUOT;
+    measured_ns_ = loop_->now_ns();
+    limit_ = wanted_size_ = space_.size();
   }
   listener_.on_ring_changed();
-}
-
-// The head never reaches the tail from below, so equal positions cannot mean a full ring.
-uint64_t JournalRing::room() const {
-  if (!writable()) return 0;
-  if (tail_.sequence == next_sequence_) return size_ - kJournalRingStart;
-  const auto before_tail = [this](uint64_t start) { return std::max(tail_.position - kJournalBlock, start) - start; };
-  return head_ < tail_.position ? before_tail(head_) : std::max(size_ - head_, before_tail(kJournalRingStart));
 }
 
 void JournalRing::write_round(uint8_t* round, size_t length) {
   const size_t bytes = padded_round_size(length);
   CHECK(bytes <= room() && !round_.in_flight());
-  const uint64_t position = tail_.sequence == next_sequence_ || head_ + bytes > size_ ? kJournalRingStart : head_;
-  if (tail_.sequence == next_sequence_) tail_.position = position;
-  if (cut_.sequence == next_sequence_) cut_.position = position;
   seal_journal_round(control_.id, next_sequence_++, round, length);
-  head_ = position + bytes;
-  bytes_since_cut_ += bytes;
-  round_.start(round, bytes, position);
-  grow();
+  round_.start(round, bytes, space_.take(bytes, wanted_size_));
 }
 
 void JournalRing::on_round_written(Status wrote) {
@@ -198,15 +251,15 @@ void JournalRing::note_failed_write(SysError error) {
 }
 
 void JournalRing::cut() {
-  cut_ = {.sequence = next_sequence_};
-  bytes_since_cut_ = 0;
+  cut_sequence_ = next_sequence_;
+  space_.cut();
 }
 
 void JournalRing::release(std::vector<KeptLog> kept) {
   ++control_.generation;
-  control_.live_from = cut_.sequence;
+  control_.live_from = cut_sequence_;
   control_.kept = std::move(kept);
-  control_.kept_list = place_kept_list(control_.kept.size(), durable_list_, limit_);
+  control_.kept_list = place_kept_list(control_.kept.size(), durable_list_, max_size_);
   if (control_.kept_list.length == 0) {
     on_list_written({});
     return;
@@ -233,7 +286,7 @@ void JournalRing::on_control_written(Status wrote) {
     --control_.generation;  // The next attempt must not overwrite the only intact control block.
     note_failed_write(wrote.error());
   } else if (control_.kept.empty()) {
-    tail_ = cut_;
+    space_.release();
   }
   listener_.on_release_done(wrote.has_value());
 }

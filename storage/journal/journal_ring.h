@@ -3,9 +3,12 @@
 // The file is opened with O_DIRECT and O_DSYNC, and its blocks are written in advance, so one write makes a round
 // durable without any change to the file system's metadata. The file starts small and grows ahead of the rounds.
 //
-// The file starts at 256 KiB, and grows 8-fold whenever the rounds pass 1/2 of its size. It is extended 256 KiB at a
-// time, because such writes delay the rounds. A failed creation is tried again after 60 s, unless the file system does
-// not support O_DIRECT. At shutdown, the file is removed when all its shards have closed their lanes.
+// The file starts at 256 KiB, and grows 8-fold whenever 1/2 of it is live, up to 16 MiB. It then stays that far ahead
+// of the live rounds, within its capacity. It is extended in small steps, because such writes delay the rounds. Above
+// its base size, it is halved when half of it has not been needed for 60 s.
+//
+// A failed creation is tried again after 60 s, unless the file system does not support O_DIRECT. At shutdown, the file
+// is removed when all its shards have closed their lanes.
 //
 // One shard at a time uses the object, which must not be moved to another shard or destroyed while busy() is true.
 #pragma once
@@ -19,12 +22,14 @@
 #include "reactor/core/loop.h"
 #include "storage/file/unsynced_files.h"
 #include "storage/format/journal_file.h"
+#include "storage/journal/journal_space.h"
 
 namespace pelton::storage {
 
 struct JournalOptions {
-  uint64_t max_bytes = 0;    // Each shard that uses a journal adds this much to it. 0 turns the journal off.
+  uint64_t max_bytes = 0;    // Each shard that uses a journal adds this much to its base size. 0 turns the journal off.
   int64_t kafka_epoch = -1;  // See JournalControl.
+  uint64_t grown_bytes = 0;  // With many active logs, each shard of the group lets the journal grow by this much.
 };
 
 // Memory for direct I/O. Its pages are not touched until they are used.
@@ -58,9 +63,17 @@ class JournalRing {
   }
   // Lets the file grow by JournalOptions::max_bytes.
   void add_share() { ++shares_; }
+  // Sets the number of logs that a checkpoint has to sync. The file may grow with it.
+  void set_logs(size_t logs) { logs_ = logs; }
 
   // Starts to create the file, unless it exists or a recent attempt has failed.
   void create();
+  // Starts the next step towards the size that the live rounds need. With `is_full`, that is larger than the file.
+  void fit(bool is_full);
+  [[nodiscard]] bool may_grow() const { return writable() && !stopped_ && space_.size() < capacity(); }
+  // Returns the size that the latest step of the growth leads to.
+  [[nodiscard]] uint64_t growth_end() const { return growth_end_; }
+  [[nodiscard]] bool above_base_size() const { return writable() && space_.size() > base_size(); }
   // No further write starts in the background, and no file is created.
   void stop_growing() { stopped_ = true; }
   bool exists() const { return state_ == State::kOpen || state_ == State::kBroken; }
@@ -69,21 +82,24 @@ class JournalRing {
   // A write has failed. The file takes no more rounds and should be removed.
   bool broken() const { return state_ == State::kBroken; }
   bool busy() const;
+  // release() must wait while this is true.
+  [[nodiscard]] bool resizing() const { return resize_.done.pending(); }
   bool writing_round() const { return round_.in_flight(); }
 
   // Returns the largest length of the next round, or 0 unless the file is writable.
-  uint64_t room() const;
+  uint64_t room() const { return writable() ? space_.room() : 0; }
+  // Returns how many bytes the growth of the file, or the next release, can add to the free space.
+  [[nodiscard]] uint64_t coming_bytes() const;
   // Sequences continue in the next file.
   uint64_t next_sequence() const { return next_sequence_; }
   // Seals and writes a round that fits into room(). Only one may be in flight.
   void write_round(uint8_t* round, size_t length);
 
-  // Returns whether 1/4 of the ring has been written since the last cut.
-  bool checkpoint_due() const { return bytes_since_cut_ >= capacity() / 4; }
-  // Rises from 0 to 1 while the rounds since the last cut fill from 1/8 to 3/8 of the ring. A checkpoint that ends by
-  // then leaves room for the rounds during the next one.
+  [[nodiscard]] bool past_quarter_of_base() const { return space_.since_cut() >= base_size() / 4; }
+  [[nodiscard]] bool past_quarter_of_capacity() const { return space_.since_cut() >= capacity() / 4; }
+  // Rises from 0 to 1 while the live rounds grow from 1/2 to 3/4 of the capacity.
   double checkpoint_urgency() const;
-  bool has_rounds_since_cut() const { return bytes_since_cut_ > 0; }
+  bool has_rounds_since_cut() const { return space_.since_cut() > 0; }
   // Separates the rounds so far from later ones.
   void cut();
   // Durably ends the life of the entries before the cut, except for those of `kept`.
@@ -93,12 +109,6 @@ class JournalRing {
 
  private:
   enum class State { kAbsent, kCreating, kOpen, kBroken };
-
-  // A place in the ring: the sequence of a round and, once that round has been written, its position.
-  struct Point {
-    uint64_t sequence = 0;
-    uint64_t position = 0;
-  };
 
   // One write, which is continued if it is short.
   class Write {
@@ -125,8 +135,11 @@ class JournalRing {
   void on_removed(int32_t result);
   Status sync_name(FileSystem& files);
   void note_failed_directory_sync();
+  [[nodiscard]] uint64_t base_size() const;
   uint64_t capacity() const;
-  void grow();
+  void choose_size();
+  int32_t resize_file(FileSystem& files);
+  void on_resized(int32_t result);
   void on_grown(Status wrote);
   void on_round_written(Status wrote);
   void on_list_written(Status wrote);
@@ -140,6 +153,7 @@ class JournalRing {
   const size_t max_shares_;
   Listener& listener_;
   size_t shares_ = 0;
+  size_t logs_ = 0;
   State state_ = State::kAbsent;
   bool stopped_ = false;
   bool removing_ = false;
@@ -149,19 +163,23 @@ class JournalRing {
   // The task in flight owns these members.
   std::string path_;
   FileFd file_ = -1;
-  uint64_t size_ = 0;   // The file has been written up to here.
-  uint64_t limit_ = 0;  // With all shares, it may grow up to here.
+  uint64_t file_size_ = 0;  // The task gives the file this size.
+  uint64_t max_size_ = 0;   // No round ever lies after this position.
+  uint64_t share_of_disk_ = 0;
+  bool shortens_ = false;
   int directory_error_ = 0;
   JournalControl control_;
   std::unique_ptr<JournalBlock> control_block_;
 
+  JournalSpace space_;
+  uint64_t limit_ = 0;          // The disk allows this size.
+  bool growth_failed_ = false;  // It was no lack of space, so the file does not grow again.
   uint64_t wanted_size_ = 0;
   uint64_t growth_end_ = 0;
+  uint64_t needed_ns_ = 0;    // More than half of the wanted size was last needed at this time.
+  uint64_t measured_ns_ = 0;  // The limit is from this time.
   uint64_t next_sequence_ = 0;
-  uint64_t head_ = 0;  // The newest round ends here.
-  Point tail_;         // This is the oldest round that must not be overwritten.
-  Point cut_;
-  uint64_t bytes_since_cut_ = 0;
+  uint64_t cut_sequence_ = 0;
   JournalExtent durable_list_;  // The newest durable control block refers to this kept list.
   std::vector<JournalBlock> list_blocks_;
 
@@ -170,6 +188,7 @@ class JournalRing {
   Write control_write_{*this, &JournalRing::on_control_written};
   Write growth_{*this, &JournalRing::on_grown};
   FileTask creation_ = FileTask::bind<&JournalRing::create_file, &JournalRing::on_created>(this);
+  FileTask resize_ = FileTask::bind<&JournalRing::resize_file, &JournalRing::on_resized>(this);
   FileTask removal_ = FileTask::bind<&JournalRing::remove_file, &JournalRing::on_removed>(this);
 };
 

@@ -1,8 +1,10 @@
 sources = files(
+  'begun_log.cc',
   'journal_groups.cc',
   'journal_lane.cc',
   'journal_replay.cc',
   'journal_restore.cc',
   'journal_ring.cc',
+  'journal_space.cc',
   'shared_journal.cc',
 )

@@ -10,11 +10,19 @@ namespace pelton::storage {
 namespace {
 
 constexpr double kUrgencyLevels = 16;
+// A checkpoint, or the growth of the file, counts as stalled when it has not advanced for this long.
+constexpr uint64_t kStalledSpaceNs = 250'000'000;
+
+// All shards read these cache lines for every entry.
+template <class T>
+void store_if_changed(std::atomic<T>& shared, T value) {
+  if (shared != value) shared = value;
+}
 
 }  // namespace
 
-SharedJournal::SharedJournal(std::string directory, JournalOptions options, size_t shards)
-    : members_(shards), ring_(std::move(directory), options, shards, *this) {}
+SharedJournal::SharedJournal(std::string directory, JournalOptions options, size_t shards, size_t journals_on_disk)
+    : journals_on_disk_(journals_on_disk), members_(shards), ring_(std::move(directory), options, shards, *this) {}
 
 JournalLane& SharedJournal::attach(JournalLane::Owner owner) {
   const size_t index = next_lane_++;
@@ -34,6 +42,10 @@ void SharedJournal::abandon(const JournalLane& caller) {
 void SharedJournal::end_gathering(Shard& here) {
   JournalLane* lane = gathering_.exchange(nullptr);
   if (lane != nullptr && !abandoned_) lane->notify(&here, JournalLane::kGathered);
+}
+
+bool SharedJournal::expects_room(size_t length, uint64_t now_ns) const {
+  return length <= coming_room_ && now_ns < progress_ns_ + kStalledSpaceNs;
 }
 
 // The writer resigns only if no call has arrived since it read the requests, so no request is overlooked.
@@ -66,6 +78,7 @@ void SharedJournal::wake_writer(const JournalLane& caller) {
 }
 
 void SharedJournal::step() {
+  ring_.set_logs(std::max(logs_.load(), logs_at_cut_));
   for (Member& member : members_) take_requests(member);
   update_room();
   // A cut lies between two rounds, so a shard knows the result of every entry before it.
@@ -74,7 +87,8 @@ void SharedJournal::step() {
     if (std::exchange(space_wanted_, false) && phase_ == Phase::kNone) ring_.create();
     if (std::exchange(flush_wanted_, false)) write_round();
   }
-  if (phase_ == Phase::kSyncing && unsynced_lanes_ == 0) release_entries();
+  if (phase_ == Phase::kSyncing && unsynced_lanes_ == 0 && !ring_.resizing()) release_entries();
+  if (phase_ != Phase::kReleasing) ring_.fit(std::exchange(growth_wanted_, false));
   update_room();
   if (life_ != Life::kClosed) return;
   for (Member& member : members_) {
@@ -90,8 +104,10 @@ void SharedJournal::take_requests(Member& member) {
     ring_.add_share();
   }
   if (requests & JournalLane::kFlush) flush_wanted_ = true;
-  if (requests & JournalLane::kSpace) space_wanted_ = true;
-  if ((requests & JournalLane::kSpace) && (ring_.has_rounds_since_cut() || phase_ != Phase::kNone)) hurry();
+  if (requests & JournalLane::kSpace) {
+    (ring_.may_grow() ? growth_wanted_ : space_wanted_) = true;
+    if (space_wanted_ && (ring_.has_rounds_since_cut() || phase_ != Phase::kNone)) hurry();
+  }
   if (requests & JournalLane::kCheckpoint) checkpoint_wanted_ = member.wants_checkpoint = true;
   if (requests & JournalLane::kSynced) --unsynced_lanes_;
   if ((requests & JournalLane::kTrim) && !ring_.has_rounds_since_cut()) round_.reset();
@@ -103,10 +119,14 @@ void SharedJournal::take_requests(Member& member) {
 }
 
 void SharedJournal::update_room() {
-  const size_t room = life_ == Life::kOpen ? std::min<size_t>(ring_.room(), kMaxJournalRoundBytes) : 0;
-  if (room != room_) room_ = room;  // All shards read this cache line for every entry.
-  const double urgency = std::floor(ring_.checkpoint_urgency() * kUrgencyLevels) / kUrgencyLevels;
-  if (urgency != ring_urgency_) ring_urgency_ = urgency;
+  const auto of_round = [this](uint64_t bytes) -> size_t {
+    return life_ == Life::kOpen ? std::min<uint64_t>(bytes, kMaxJournalRoundBytes) : 0;
+  };
+  store_if_changed(room_, of_round(ring_.room()));
+  store_if_changed(coming_room_, of_round(ring_.coming_bytes()));
+  store_if_changed(ring_urgency_, std::floor(ring_.checkpoint_urgency() * kUrgencyLevels) / kUrgencyLevels);
+  store_if_changed(above_base_size_, ring_.above_base_size());
+  if (std::exchange(grown_to_, ring_.growth_end()) < ring_.growth_end()) note_progress(now_ns());
 }
 
 void SharedJournal::write_round() {
@@ -151,8 +171,9 @@ void SharedJournal::on_round_done(bool durable) {
 
 bool SharedJournal::checkpoint_due() const {
   if (checkpoint_wanted_ || life_ == Life::kClosing) return true;
-  return !release_failed_ && ring_.writable() && ring_.has_rounds_since_cut() &&
-         (space_wanted_ || ring_.checkpoint_due());
+  if (release_failed_ || !ring_.writable() || !ring_.has_rounds_since_cut()) return false;
+  const bool rested = now_ns() >= cut_ns_ + (logs_on_disk() * kCheckpointIntervalPerLogNs);
+  return space_wanted_ || ring_.past_quarter_of_capacity() || (rested && ring_.past_quarter_of_base());
 }
 
 // A shard without live entries takes no part, so it is not woken and cannot delay the checkpoint.
@@ -161,6 +182,8 @@ void SharedJournal::begin_checkpoint() {
   last_checkpoint_ = life_ != Life::kOpen;
   phase_ = Phase::kSyncing;
   ring_.cut();
+  logs_at_cut_ = logs_;
+  note_progress(cut_ns_ = now_ns());
   for (Member& member : members_) {
     member.in_checkpoint = member.in_checkpoint || member.has_new_entries || member.wants_checkpoint;
     member.has_new_entries = member.wants_checkpoint = false;

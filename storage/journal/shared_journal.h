@@ -6,7 +6,7 @@
 // could start a round at once. No shard blocks.
 //
 // Other shards can use up the space after an entry has been published. The writer then refuses the lane, as it does
-// after a failed write, and takes nothing from it until its shard has handed all unconfirmed entries to direct syncs.
+// after a failed write, and takes nothing from it until its shard has taken all unconfirmed entries back.
 // Otherwise a later entry could be acknowledged behind a gap.
 //
 // The object must not be destroyed while a shard is the writer with an operation in flight.
@@ -24,9 +24,12 @@
 
 namespace pelton::storage {
 
+// While the journal has room, the checkpoints of a log directory sync at most one log in this time, on average.
+inline constexpr uint64_t kCheckpointIntervalPerLogNs = 10'000'000;
+
 class SharedJournal final : JournalRing::Listener {
  public:
-  SharedJournal(std::string directory, JournalOptions options, size_t shards);
+  SharedJournal(std::string directory, JournalOptions options, size_t shards, size_t journals_on_disk = 1);
 
   // Returns an unused lane. Each shard of the group may call it once.
   JournalLane& attach(JournalLane::Owner owner);
@@ -45,6 +48,16 @@ class SharedJournal final : JournalRing::Listener {
 
   // Returns the largest possible size of the next round, or 0. Other shards may use that space first.
   size_t room() const { return room_; }
+  // Returns whether a round of this length will fit soon, because the file grows or a checkpoint advances.
+  bool expects_room(size_t length, uint64_t now_ns) const;
+  // A sync of the checkpoint has ended.
+  void note_progress(uint64_t now_ns) { progress_ns_ = now_ns; }
+  // A shard reports how many of its logs have live entries.
+  void change_logs(size_t from, size_t to) { logs_ += to - from; }
+  // Estimates how many logs the checkpoints of all journals in the log directory have to sync.
+  size_t logs_on_disk() const { return logs_ * journals_on_disk_; }
+  // Returns whether the file will shrink if the shards keep requesting kTrim.
+  bool above_base_size() const { return above_base_size_; }
   // Somebody waits for the checkpoint in progress, or for the one that has been requested. Any shard may call it.
   void hurry() { hurried_ = true; }
   // Returns a value from 0 to 1. At 1, the syncs of the checkpoint are not spread.
@@ -66,6 +79,7 @@ class SharedJournal final : JournalRing::Listener {
   enum class Life { kOpen, kClosing, kClosed };
 
   Shard* here() const { return writer_.load()->owner.shard; }
+  uint64_t now_ns() const { return writer_.load()->owner.loop->now_ns(); }
   void await_flush(JournalLane& writer, size_t served);
   void wake_writer(const JournalLane& caller);
   void step();
@@ -85,10 +99,16 @@ class SharedJournal final : JournalRing::Listener {
   std::atomic<JournalLane*> gathering_{nullptr};
   std::atomic<size_t> next_lane_{0};
   std::atomic<size_t> room_{0};
+  std::atomic<size_t> coming_room_{0};
+  std::atomic<uint64_t> progress_ns_{0};
+  std::atomic<size_t> logs_{0};
+  std::atomic<bool> above_base_size_{false};
   std::atomic<uint64_t> rounds_{0};
   std::atomic<double> ring_urgency_{0};
   std::atomic<bool> hurried_{false};
   std::atomic<bool> abandoned_{false};
+
+  const size_t journals_on_disk_;
 
   // Apart from the lanes, only the writer uses the rest.
   std::vector<Member> members_;
@@ -96,11 +116,15 @@ class SharedJournal final : JournalRing::Listener {
   std::unique_ptr<JournalBlock[]> round_;
   size_t first_member_ = 0;  // The next round starts with this member, so that full rounds starve no lane.
   size_t open_lanes_ = 0;
+  size_t logs_at_cut_ = 0;
+  uint64_t cut_ns_ = 0;
+  uint64_t grown_to_ = 0;
   size_t unsynced_lanes_ = 0;
   Phase phase_ = Phase::kNone;
   Life life_ = Life::kOpen;
   bool flush_wanted_ = false;
   bool space_wanted_ = false;
+  bool growth_wanted_ = false;
   bool checkpoint_wanted_ = false;
   bool last_checkpoint_ = false;  // The checkpoint began after all lanes had closed.
   bool release_failed_ = false;   // Only a lane's request starts the next checkpoint.

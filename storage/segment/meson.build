@@ -4,6 +4,7 @@ sources = files(
   'descriptor_cache.cc',
   'kept_files.cc',
   'loss_marker.cc',
+  'partition_contents.cc',
   'read_windows.cc',
   'segment.cc',
   'segment_indexes.cc',

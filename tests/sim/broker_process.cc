@@ -141,6 +141,7 @@ Result<void, std::string> BrokerProcess::start() {
   if (config_.journal_bytes == 0) world_.count(Fault::kStartWithoutJournal);
   if (has_crashed_with_resume_point(disk_)) world_.count(Fault::kCrashWithResumePoint);
   world_.trace("start", ++starts_);
+  config_.grown_journal_bytes = starts_ % 3 == 2 ? 4 * config_.journal_bytes : 0;
   auto process = std::make_unique<Process>();
   std::vector<Io*> ios;
   for (int shard = 0; shard < config_.shards; ++shard) {

@@ -74,6 +74,7 @@ sources = files(
   'fetch_messages_test.cc',
   'io_test.cc',
   'journal_crash_test.cc',
+  'journal_load_test.cc',
   'merge_crash_test.cc',
   'replica_crash_test.cc',
   'shared_journal_test.cc',

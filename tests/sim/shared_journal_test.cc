@@ -1,137 +1,17 @@
 // Runs shards that share commit journals on one simulated disk, in a chosen order. Each shard has one log.
 #include <gtest/gtest.h>
 
-#include <algorithm>
 #include <cstdint>
-#include <deque>
-#include <memory>
 #include <optional>
 #include <vector>
 
-#include "reactor/core/mailbox.h"
-#include "storage/dir/log_dir.h"
-#include "storage/journal/journal_replay.h"
-#include "storage/log/write/sync_queue.h"
-#include "tests/sim/broker_process.h"
-#include "tests/sim/world/sim_io.h"
-#include "tests/unit/storage/compaction/keyed_log.h"
+#include "tests/sim/journal_shards.h"
 
 namespace pelton::sim::shared_journal_test {
 namespace {
 
-constexpr storage::JournalOptions kOptions{.max_bytes = uint64_t{64} << 10};
-constexpr Uuid kTopic{{1}};
-
-struct Node {
-  Node(ShardId id, World& world, SimDisk& disk, SimNetwork& network, Mailboxes& mailboxes)
-      : io(world, disk, network, {.sync_high_ns = 3 * kMilli}), shard(id, io, mailboxes) {}
-
-  SimIo io;
-  Shard shard;
-  std::unique_ptr<storage::ShardStorage> store = std::make_unique<storage::ShardStorage>(shard, 100);
-  std::unique_ptr<storage::Log> log;
-  bool stalled = false;
-};
-
-struct Shards final : storage::LogObserver {
-  Shards(ShardId count, size_t max_groups, uint64_t seed = 1) : world(seed), mailboxes(count, 4) {
-    disk.faults.loses_page_cache = true;
-    config.replicated = true;
-    groups = std::make_shared<storage::JournalGroups>(std::vector<std::string>{"/data"}, kOptions, count, max_groups);
-    for (ShardId id = 0; id < count; ++id) {
-      Node& node = nodes.emplace_back(id, world, disk, network, mailboxes);
-      if (!directory) directory = storage::LogDir::open(node.io, {.path = "/data"}).value();
-      node.store->syncs->use_journals(kOptions);
-      node.store->syncs->share_journals(groups, node.shard);
-      node.log = directory->create_log(*node.store, *this, {"t", id}, kTopic, config).value();
-    }
-    append_to_all();
-    settle();
-  }
-  ~Shards() override { end_process(); }
-  Shards(const Shards&) = delete;
-  Shards& operator=(const Shards&) = delete;
-
-  void on_written() override {}
-  void on_synced() override {}
-  void on_suspended(SysError /*error*/) override {}
-  void on_log_failed(SysError /*error*/) override {}
-
-  storage::AppendResult append(Node& node, size_t bytes = 10) {
-    batches.push_back(storage::test::keyed_batch("key", std::string(bytes, 'v'), world.wall_ms()));
-    return node.log->append(batches.back(), 0, storage::AppendOrigin::kClient, world.wall_ms());
-  }
-  void append_to_all() {
-    for (Node& node : nodes) append(node);
-  }
-  void step() {
-    for (Node& node : nodes) {
-      if (!node.stalled) node.shard.loop().run_turn(false);
-    }
-    world.advance_to(world.now_ns() + kMilli);
-    while (world.fire_due()) {
-    }
-  }
-  template <class Done>
-  void run_until(Done done) {
-    for (int turn = 0; !done(); ++turn) {
-      ASSERT_LT(turn, 20'000);
-      step();
-    }
-  }
-  static bool durable(const Node& node) {
-    const storage::Log& log = *node.log;
-    return log.failed() || (!log.truncating() && log.durable_end().offset == log.next_offset());
-  }
-  void settle() {
-    run_until([&] { return std::ranges::all_of(nodes, [](Node& n) { return durable(n) && n.store->syncs->idle(); }); });
-  }
-  uint64_t writes() const {
-    uint64_t sum = 0;
-    for (const Node& node : nodes) sum += node.store->counters.journal_writes;
-    return sum;
-  }
-
-  void end_process() {
-    for (Node& node : nodes) {
-      node.io.wait_in_poll(true);
-      if (node.store) node.store->syncs->abandon_journals();
-      node.log.reset();
-      node.store.reset();
-    }
-    groups.reset();
-    directory.reset();
-  }
-  // Returns the end of each log after the recovery, which must include every record that was reported as durable.
-  std::vector<int64_t> lose_power() {
-    std::vector<int64_t> ends(nodes.size());
-    std::ranges::transform(nodes, ends.begin(), [](const Node& node) { return node.log->durable_end().offset; });
-    disk.lose_power_after(0);
-    end_process();
-    disk.crash(CrashKind::kPowerLoss);
-    EXPECT_TRUE(storage::JournalReplay().replay(disk, "/data", {}));
-    EXPECT_TRUE(journal_files(disk).empty());
-    directory = storage::LogDir::open(nodes[0].io, {.path = "/data"}).value();
-    storage::ShardStorage store(nodes[0].shard, 100);
-    for (size_t i = 0; i < ends.size(); ++i) {
-      const auto log = directory->load_log(store, *this, {"t", static_cast<int32_t>(i)}, config).value();
-      EXPECT_GE(log->next_offset(), ends[i]) << "partition " << i;
-      ends[i] = log->next_offset();
-    }
-    return ends;
-  }
-
-  World world;
-  SimDisk disk{world};
-  SimNetwork network{world};
-  Mailboxes mailboxes;
-  storage::LogConfig config;
-  std::deque<std::vector<uint8_t>> batches;
-  std::deque<Node> nodes;
-  std::shared_ptr<storage::JournalGroups> groups;
-  std::unique_ptr<storage::LogDir> directory;
-};
-
+using journal_shards::Node;
+using journal_shards::Shards;
 using Ends = std::vector<int64_t>;
 
 TEST(SharedJournals, ALoneShardWritesInItsOwnIterationAndSendsNoMessage) {
@@ -171,10 +51,10 @@ TEST(SharedJournals, ARoundDoesNotWaitForTheControlBlockOfAnotherShard) {
 
 // This is the case of followers, whose shards fetch independently.
 TEST(SharedJournals, UnrelatedAppendsOf192ShardsShareTheNextRound) {
-  Shards all(192, 4);
+  Shards all(192, storage::JournalGroups::kMaxGroups);
   all.append_to_all();
   all.settle();
-  EXPECT_EQ(all.writes(), 8U);
+  EXPECT_EQ(all.writes(), 4U);
   EXPECT_EQ(all.lose_power(), Ends(192, 2));
 }
 

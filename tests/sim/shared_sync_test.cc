@@ -136,7 +136,8 @@ struct Logs final : storage::LogObserver {
   World world;
   SimDisk disk{world};
   SimNetwork network{world};
-  SimIo io{world, disk, network, {}};
+  // The journal cannot read the first batches back when its file exists, so they are synced.
+  SimIo io{world, disk, network, {.cached = 0}};
   storage::LogConfig config;
   Uuid topic_id{{1}};
   std::deque<std::vector<uint8_t>> batches;
@@ -201,6 +202,7 @@ TEST(SharedSyncs, WhatTheyDoNotCoverIsSyncedByItself) {
 
 TEST(SharedSyncs, AFailureFailsOnlyItsLogAndEndsTheSharing) {
   Logs logs(10, {.min_paths = 4, .loses = kSegment});
+  logs.shard->syncs->use_journals({});
   logs.append();
   EXPECT_EQ(logs.failed(), 1);
   EXPECT_EQ(logs.all[7]->durable_end().offset, 0);
@@ -214,6 +216,7 @@ TEST(SharedSyncs, AFailureFailsOnlyItsLogAndEndsTheSharing) {
 
 TEST(SharedSyncs, AFailureThatOnlyTheWritebackReportsFailsItsLog) {
   Logs logs(10, {.min_paths = 4, .drops = kSegment});
+  logs.shard->syncs->use_journals({});
   logs.append();
   EXPECT_EQ(logs.failed(), 1);
   EXPECT_EQ(logs.all[7]->durable_end().offset, 0);

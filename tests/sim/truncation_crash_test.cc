@@ -199,11 +199,13 @@ class Replica final : public storage::LogObserver {
     EXPECT_TRUE(disk_.sync_paths(directory_->checkpoint_paths()));
   }
 
-  // A plan starts the checkpoint that releases the closed segments.
+  // A checkpoint starts after 1 to 2 s without a round.
   void empty_journal() {
-    EXPECT_TRUE(run_until([&] { return storage_->syncs->idle(); }));
-    std::ignore = log_->compaction().plan(time_, log_->written_end());
-    EXPECT_TRUE(run_until([&] { return storage_->syncs->idle(); }));
+    for (int second = 0; second < 3; ++second) {
+      world_.advance_to(world_.now_ns() + kSecond);
+      loop_->run_turn(false);
+      EXPECT_TRUE(run_until([&] { return storage_->syncs->idle(); }));
+    }
   }
 
   // The renames of the last step are still in flight when the truncation starts.

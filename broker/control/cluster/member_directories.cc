@@ -12,8 +12,8 @@
 #include "broker/core/metadata/metadata_files.h"
 #include "broker/core/metadata/registrant.h"
 #include "broker/core/metadata/unsupported_state.h"
-#include "storage/dir/log_dir_names.h"
 #include "storage/format/checkpoint.h"
+#include "storage/format/log_dir_names.h"
 #include "storage/format/own_files.h"
 
 namespace pelton::broker {

@@ -66,7 +66,8 @@ constexpr BrokerKey kPeltonTable[] = {
          text<&B::io_backend>),
     acts("pelton.journal.bytes", between(kLong, 0, 1 << 30), "33554432", kLow, kReadOnly,
          "Maximum space for each shard in the commit journals of each log directory, with which one disk write "
-         "makes appends to many partitions durable. Values below 32768 count as 32768; 0 = sync each partition.",
+         "makes appends to many partitions durable. If it is not set, a journal grows beyond the default while many "
+         "partitions are busy. Values below 32768 count as 32768; 0 = sync each partition.",
          number<&B::journal_bytes>),
     acts("pelton.log.format", one_of(kString, "text,json"), "text", kLow, kReadOnly,
          "Format of the log on standard error. json: one object on each line.",

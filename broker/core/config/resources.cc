@@ -163,13 +163,13 @@ void warn_about_small_sockets(const BrokerConfig& config, std::vector<std::strin
   }
 }
 
-// Recovery reads all commit journals into memory. Together, they may take 1/8 of it.
-void fit_journals(BrokerConfig& config, size_t memory) {
+// The entries of the commit journals are dirty pages too, and a replay that has to postpone them holds them in memory.
+// Together, the journals may take 1/8 of it.
+int64_t journal_bytes_within(const BrokerConfig& config, size_t memory) {
   const size_t journals = static_cast<size_t>(config.shards) * std::max<size_t>(config.log_dirs.size(), 1);
   // More than 4 shards share their files, so each can do with less.
   const size_t min_share = 4 * kMebibyte / std::max<size_t>(config.shards, 4);
-  const auto bytes = static_cast<int64_t>(std::bit_floor(std::max(memory / 8 / journals, min_share)));
-  derive_default(config, "pelton.journal.bytes", config.journal_bytes, std::min(config.journal_bytes, bytes));
+  return static_cast<int64_t>(std::bit_floor(std::max(memory / 8 / journals, min_share)));
 }
 
 void set_request_budgets(const BrokerConfig& config, size_t shards, MemoryBudgets& budgets) {
@@ -270,8 +270,10 @@ std::vector<std::string> fit_to_limits(BrokerConfig& config, const HostLimits& h
   if (config.remote.enabled) fit_tiering_jobs(config);
   if (config.cluster.has_other_brokers()) fit_fetch_sessions(config);
   warn_about_small_sockets(config, warnings);
-  if (!is_tight_per_shard(config, static_cast<size_t>(config.shards))) return warnings;
   const size_t memory = budgeted_memory(config, host);
+  const int64_t journal_bytes = journal_bytes_within(config, memory);
+  if (!is_explicit(config, "pelton.journal.bytes")) config.grown_journal_bytes = journal_bytes;
+  if (!is_tight_per_shard(config, static_cast<size_t>(config.shards))) return warnings;
   if (memory < kMemoryPerShard) {
     warnings.push_back(fmt::format(
         "The memory limit of {} bytes is below {}; the broker assumes {} and may run out of memory under load",
@@ -279,7 +281,7 @@ std::vector<std::string> fit_to_limits(BrokerConfig& config, const HostLimits& h
   }
   if (memory < kAmpleMemory) fit_request_size(config, memory, warnings);
   fit_sockets(config, memory);
-  fit_journals(config, memory);
+  derive_default(config, "pelton.journal.bytes", config.journal_bytes, std::min(config.journal_bytes, journal_bytes));
   return warnings;
 }
 

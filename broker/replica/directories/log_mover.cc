@@ -1,6 +1,7 @@
 #include "broker/replica/directories/log_mover.h"
 
 #include <algorithm>
+#include <array>
 #include <string>
 #include <utility>
 
@@ -219,7 +220,7 @@ void LogMover::copy() {
   if (!running.can_copy()) return wait(kMovePollNs);
   if (!running.source_is_durable()) {
     wait(kMovePollNs);
-    return current_partition().log().request_sync();
+    return storage::Log::request_syncs(std::array{&current_partition().log()});
   }
   stage_ = Stage::kCopying;
   pass_deadlines_ns_[*current_] = here_.shard.loop().now_ns() + kMaxPassNs;

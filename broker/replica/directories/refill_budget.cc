@@ -9,10 +9,10 @@
 #include "broker/core/shard/broker_shard.h"
 #include "broker/replica/partition/partition_set.h"
 #include "broker/replica/partition/replica.h"
-#include "storage/dir/log_dir_names.h"
 #include "storage/file/lookup_files.h"
 #include "storage/file/open_file.h"
 #include "storage/file/space_limit.h"
+#include "storage/format/log_dir_names.h"
 #include "storage/log/core/log_findings.h"
 
 namespace pelton::broker {

@@ -9,9 +9,9 @@
 #include "broker/core/shard/broker_shard.h"
 #include "broker/replica/partition/partition_set.h"
 #include "broker/replica/recovery/copy_report.h"
-#include "storage/dir/log_dir_names.h"
 #include "storage/dir/log_removal.h"
 #include "storage/dir/old_copies.h"
+#include "storage/format/log_dir_names.h"
 #include "storage/log/core/log_findings.h"
 
 namespace pelton::broker {

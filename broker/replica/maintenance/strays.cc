@@ -7,7 +7,7 @@
 #include "broker/replica/maintenance/stale_copies.h"
 #include "broker/replica/partition/directory_choice.h"
 #include "reactor/base/log.h"
-#include "storage/dir/log_dir_names.h"
+#include "storage/format/log_dir_names.h"
 #include "storage/journal/journal_replay.h"
 
 namespace pelton::broker {

@@ -10,9 +10,9 @@
 #include "broker/replica/partition/partition_set.h"
 #include "broker/replica/partition/replica.h"
 #include "broker/replica/remote/remote_metadata.h"
-#include "storage/dir/log_dir_names.h"
 #include "storage/file/lookup_files.h"
 #include "storage/format/checkpoint.h"
+#include "storage/format/log_dir_names.h"
 #include "storage/format/own_files.h"
 #include "storage/format/tier_marker.h"
 

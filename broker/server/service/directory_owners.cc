@@ -17,9 +17,9 @@
 #include <vector>
 
 #include "reactor/linux/posix_files.h"
-#include "storage/dir/log_dir_names.h"
 #include "storage/dir/log_dir_survey.h"
 #include "storage/format/journal_file.h"
+#include "storage/format/log_dir_names.h"
 #include "storage/format/own_files.h"
 
 namespace pelton::broker {

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "broker/control/controller/registration.h"
+#include "storage/dir/disk_reserve.h"
 #include "storage/file/open_file.h"
 
 namespace pelton::broker {
@@ -20,7 +21,12 @@ int64_t epoch_of_apache_kafka(const CatalogReplay* metadata, int32_t node_id) {
 Result<JournalStartup, std::string> replay_in_context(FileSystem& files, const BrokerConfig& config,
                                                       storage::JournalReplay::Context context,
                                                       std::span<storage::LogDirSurvey> directories) {
-  JournalStartup startup{{static_cast<uint64_t>(config.journal_bytes), context.kafka_epoch}, {}};
+  JournalStartup startup{.options = {.max_bytes = static_cast<uint64_t>(config.journal_bytes),
+                                     .kafka_epoch = context.kafka_epoch,
+                                     .grown_bytes = static_cast<uint64_t>(config.grown_journal_bytes)}};
+  context.make_room = [&files](const std::string& directory) {
+    storage::release_reserve(files, directory, storage::count_reserve(files, directory) / 2);
+  };
   std::shared_ptr<storage::JournalReplay> replay;
   for (storage::LogDirSurvey& directory : directories) {
     // A member may have two copies of a replica, and each must get only the entries of its own directory.

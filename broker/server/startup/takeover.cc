@@ -17,8 +17,8 @@
 #include "broker/core/metadata/well_known.h"
 #include "reactor/base/log.h"
 #include "reactor/base/printable.h"
-#include "storage/dir/log_dir_names.h"
 #include "storage/format/checkpoint.h"
+#include "storage/format/log_dir_names.h"
 
 namespace pelton::broker {
 namespace {

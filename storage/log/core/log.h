@@ -265,10 +265,9 @@ class Log {
   template <class Visit>
   Status for_each_batch(int64_t from_offset, Visit&& visit);
 
-  // Starts a sync when something written, or the names of a new log, is not synced and none is running;
-  // on_synced follows.
+  // Makes what has been written, and the names of a new log, durable through the journal or a sync; on_synced follows.
   void request_sync();
-  // The same for what many logs of one shard have written: few syncs cover it all.
+  // Syncs the files of some logs of one shard, even if the journal has their batches. Few syncs cover many logs.
   static void request_syncs(std::span<Log* const> logs);
   // Lets the journal entry of the batch that has just been appended wait for the rest of its request on other shards.
   // The caller must arrange a call of JournalGroups::end_gathering() after the batch has been written.

@@ -33,6 +33,7 @@ class ResumePoints;     // resume_points.h
 class SegmentRenames;   // segment_renames.h
 struct DirtyTag;
 struct DurableTag;
+struct JournalTag;
 struct SyncTag;
 struct UnmadeTag;
 struct WritebackTag;
@@ -43,6 +44,7 @@ inline constexpr int64_t kMaxGapInSegment = int64_t{1} << 30;
 
 struct Log::Parts : ListHook<DirtyTag>,
                     ListHook<DurableTag>,
+                    ListHook<JournalTag>,
                     ListHook<SyncTag>,
                     ListHook<UnmadeTag>,
                     ListHook<WritebackTag> {

@@ -12,7 +12,6 @@
 #include "storage/log/files/segment_renames.h"
 #include "storage/log/repair/segment_splice.h"
 #include "storage/log/write/append_queue.h"
-#include "storage/log/write/journal.h"
 #include "storage/log/write/resume_points.h"
 #include "storage/log/write/sync_queue.h"
 #include "storage/segment/kept_files.h"
@@ -70,9 +69,7 @@ bool prepare_install(Log::Parts& log, int64_t end_offset) {
     log.storage.appends->mark_dirty(log);  // The end of the iteration starts the sync.
     return false;
   }
-  // A journal entry names a position, even if it belongs to a log that this one has replaced.
-  Journal* journal = log.sync.directory()->journal.get();
-  return journal == nullptr || (journal->may_change_below(log, end_offset) && journal->release_forgotten());
+  return log.storage.syncs->may_change_below(log, end_offset);  // A journal entry names a position.
 }
 
 void install_segment(Log::Parts& log, const SegmentInstall& install, std::move_only_function<void()> done) {

@@ -96,10 +96,7 @@ bool LogTruncation::drained() {
     storage.syncs->want(log_, log_.offsets.written_end().offset);
     storage.appends->mark_dirty(log_);  // The end of the iteration starts the sync.
   }
-  // A log that this one has replaced may have entries for the same files.
-  Journal* journal = log_.sync.directory()->journal.get();
-  const bool released =
-      journal == nullptr || (journal->may_change_below(log_, log_.offsets.next()) && journal->release_forgotten());
+  const bool released = storage.syncs->may_change_below(log_, log_.offsets.next());
   return synced && released && !log_.sync.in_flight() && !storage.files->work().busy(*log_.directory);
 }
 

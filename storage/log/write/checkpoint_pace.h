@@ -17,6 +17,7 @@ class CheckpointPace {
  public:
   struct Checkpoint {
     size_t logs = 0;
+    size_t logs_on_disk = 0;   // This includes those of other shards.
     uint64_t bytes = 0;        // The logs have this much that is not synced.
     uint64_t interval_ns = 0;  // The previous checkpoint began this long ago.
     bool spreads = false;      // Nothing waits for it, so it may use a part of the next interval.
@@ -25,11 +26,14 @@ class CheckpointPace {
   explicit CheckpointPace(std::shared_ptr<DiskScheduler> disk) : backlog_(std::move(disk), DiskWork::kCheckpoint) {}
 
   [[nodiscard]] DiskScheduler& disk() const { return backlog_.disk(); }
-  void begin(const Checkpoint& checkpoint);
-  // `logs` are left to sync. Returns whether their syncs have to wait for next_sync_ns(), one at a time.
+  void begin(const Checkpoint& checkpoint, uint64_t now_ns);
+  // `logs` are left to sync. Returns whether their syncs have to wait for next_sync_ns().
   bool update(size_t logs, double urgency, uint64_t now_ns);
-  // Returns when the next sync may start. Call it again at that time.
-  uint64_t next_sync_ns(uint64_t now_ns);
+  // Returns when the next sync may start. Call it again at that time. One `overlaps` another only if the
+  // checkpoint would otherwise miss its deadline.
+  uint64_t next_sync_ns(uint64_t now_ns, bool overlaps);
+  // Returns how many syncs may be in flight.
+  [[nodiscard]] size_t max_syncs() const;
   // A sync that is not `measured` may be shared with other logs.
   void on_sync_started(uint64_t now_ns, bool measured);
   void on_sync_ended(uint64_t now_ns);
@@ -39,12 +43,17 @@ class CheckpointPace {
 
  private:
   [[nodiscard]] uint64_t slot_ns() const;
+  [[nodiscard]] uint64_t latest_start_ns() const;
 
   DiskBacklog backlog_;
   double urgency_ = 0;  // At 1, the syncs are not spread.
   uint64_t mean_sync_ns_ = 0;
   Checkpoint checkpoint_;
   size_t remaining_ = 0;
+  size_t group_ = 1;  // This many syncs start together.
+  size_t started_ = 0;
+  uint64_t deadline_ns_ = 0;
+  uint64_t last_start_ns_ = 0;
   uint64_t next_sync_ns_ = 0;
   bool has_slot_ = false;
   bool has_measured_ = false;

@@ -14,18 +14,18 @@
 namespace pelton::storage {
 namespace {
 
-static_assert(Journal::kBulkBytes + kJournalBlock <= kMaxJournalEntryBytes);
+static_assert(Journal::kMaxBacklogBytes + kJournalBlock <= kMaxJournalEntryBytes);
 // If a part of a request is stalled, the consumers of its other parts wait at most this long.
 constexpr uint64_t kMaxCommitGatherNs = 50'000'000;
-// More syncs at a time would fill the disk's queue ahead of the rounds, and take the slots of direct syncs.
-constexpr size_t kMaxCheckpointSyncs = 3;
 // Syncs that producers wait for queue behind the offered logs, so those are few enough for one shared sync.
 constexpr size_t kOfferedLogs = 2048;
 // Another shard can make the checkpoint urgent without a message.
 constexpr uint64_t kCheckpointPollNs = 20'000'000;
-// A round is overdue if it takes this many times as long as usual, or on a slow disk this much longer than two rounds.
-constexpr uint64_t kOverdueRoundFactor = 8;
-constexpr uint64_t kOverdueRoundNs = 5'000'000;
+constexpr uint64_t kMaxWaitForRoomNs = 1'000'000'000;
+// The writer does not know which shards wait for room.
+constexpr uint64_t kRoomPollNs = 1'000'000;
+constexpr uint64_t kBusyLogNs = 10'000'000'000;
+constexpr size_t kReadBackCost = 4;
 constexpr uint64_t kJournalTickNs = 1'000'000'000;
 constexpr uint64_t kMaxEntryAgeNs = 30'000'000'000;
 // The metadata log decides which topics exist and whether a journal is replayed, so it cannot depend on one.
@@ -37,6 +37,25 @@ std::string_view directory_name_of(const Log::Parts& log) {
 
 // Returns the end of what is durable or will be without a sync.
 LogPosition covered_end(const Log::Parts& log) { return later_of(log.sync.end(), log.sync.journal().staged); }
+
+uint64_t uncovered_bytes(const Log::Parts& log) {
+  return log.segments.bytes_between(covered_end(log), log.offsets.written_end());
+}
+
+size_t entry_size(const Log::Parts& log, uint64_t bytes) {
+  return journal_entry_header_size(directory_name_of(log)) + bytes;
+}
+
+void stop_waiting(Log::Parts& log) {
+  log.ListHook<JournalTag>::unlink();
+  log.sync.journal().waiting_ns = 0;
+}
+
+JournalBegins files_begun_at(const Log::Parts& log, uint64_t position) {
+  if (position > 0) return JournalBegins::kNothing;
+  if (!log.sync.directory_durable() && log.segments.size() == 1) return JournalBegins::kLog;
+  return log.active().name_durable() ? JournalBegins::kNothing : JournalBegins::kSegment;
+}
 
 }  // namespace
 
@@ -58,73 +77,76 @@ bool Journal::busy() const { return shared_->busy(lane_); }
 
 bool Journal::idle() const {
   if (life_ == Life::kDraining || life_ == Life::kClosing) return false;
-  return !shared_->is_writer(lane_) && requests_ == 0 && entries_.empty() && phase_ == Phase::kNone &&
-         !checkpoint_wanted_;
+  return !shared_->is_writer(lane_) && requests_ == 0 && entries_.empty() && waiting_.empty() && lane_.queued() == 0 &&
+         phase_ == Phase::kNone && !checkpoint_wanted_;
 }
 
-// Returns whether the last `bytes` of the log can be an entry of the next round.
-bool Journal::accepts(Log::Parts& log, uint64_t bytes) {
+// Returns whether the last `bytes` of the log may be an entry, if there is room.
+bool Journal::may_take(Log::Parts& log, uint64_t bytes) {
   const std::string_view name = directory_name_of(log);
   if (life_ != Life::kOpen || abandoned_ || !log.access.may(Activity::kBookkeeping) || !log.config.synced())
     return false;
   if (log.topic_id.is_zero() || name == kUnjournaledLog || name.size() > std::numeric_limits<uint8_t>::max()) {
     return false;
   }
-  // What piles up during a stall is no bulk data. Its direct syncs would cause the next stall.
-  const JournalState& state = log.sync.journal();
-  const LogPosition excused = later_of(later_of(log.sync.end(), state.durable), state.stalled);
-  if (state.writes_bulk || bytes > kBulkBytes) return false;
-  if (log.segments.bytes_between(excused, log.offsets.written_end()) > kBulkBytes) return false;
-  const size_t room = shared_->room();
-  if (room == 0) {
-    request(JournalLane::kSpace);
-    return false;
-  }
-  if (SyncQueue::has_new_files(log) || log.sync.end().offset < log.sync.journal().direct_until) return false;
+  JournalState& state = log.sync.journal();
+  if (bytes == 0 || log.sync.end().offset < state.direct_until) return false;
   const LogPosition covered = covered_end(log);
   const LogPosition& written = log.offsets.written_end();
-  if (covered.segment_base != written.segment_base || covered.position + bytes != written.position) {
-    return false;
-  }
-  const size_t length = kJournalRoundHeader + lane_.queued() + journal_entry_header_size(name) + bytes;
-  if (length <= room) return true;
-  if (length <= kMaxJournalRoundBytes) request(JournalLane::kSpace);
+  const bool in_active = covered.segment_base == written.segment_base;
+  if (!in_active && covered.offset != written.segment_base) return false;
+  if ((in_active ? covered.position : 0) + bytes != written.position) return false;
+  // A backlog that keeps returning shows that the disk lacks the bandwidth to write this log twice.
+  const uint64_t limit = loop_.now_ns() < state.busy_until_ns ? kBulkBytes : kMaxBacklogBytes;
+  const uint64_t backlog = log.segments.bytes_between(later_of(log.sync.end(), state.durable), written);
+  if (backlog <= limit && !state.writes_bulk) return true;
+  state.busy_until_ns = loop_.now_ns() + kBusyLogNs;
   return false;
+}
+
+// Returns when that many bytes can be published.
+Journal::Room Journal::find_room(size_t bytes) {
+  if (life_ != Life::kOpen || abandoned_) return Room::kNone;
+  const size_t room = shared_->room();
+  const size_t length = kJournalRoundHeader + bytes;
+  if (length + lane_.queued() <= room) return Room::kNow;
+  if (room < kMaxJournalRoundBytes) request(JournalLane::kSpace);
+  if (length <= room) return Room::kAfterRound;
+  return shared_->expects_room(length, loop_.now_ns()) ? Room::kAfterRelease : Room::kNone;
 }
 
 // Returns the place for the batches.
 uint8_t* Journal::begin_entry(const Log::Parts& log, uint64_t bytes) {
-  const JournalTarget target{log.topic_id, directory_name_of(log), log.offsets.written_end().segment_base,
-                             static_cast<uint32_t>(log.offsets.written_end().position - bytes)};
+  const auto position = static_cast<uint32_t>(log.offsets.written_end().position - bytes);
+  const JournalTarget target{log.topic_id, directory_name_of(log), log.offsets.written_end().segment_base, position,
+                             files_begun_at(log, position)};
   return encode_journal_entry_header(target, static_cast<uint32_t>(bytes), lane_.begin_entry());
 }
 
+void Journal::start_tick() { loop_.timers().start(tick_, loop_.now_ns() + kJournalTickNs); }
+
+void Journal::report_logs() { shared_->change_logs(std::exchange(reported_logs_, members_.size()), members_.size()); }
+
 void Journal::end_entry(Log::Parts& log, uint64_t bytes) {
-  if (!tick_.active()) {
-    cut_ns_ = loop_.now_ns();
-    loop_.timers().start(tick_, loop_.now_ns() + kJournalTickNs);
-  }
+  if (members_.empty()) cut_ns_ = loop_.now_ns();
+  if (!tick_.active()) start_tick();
   if (log.sync.journal().member < 0) {
     log.sync.journal().member = static_cast<int32_t>(members_.size());
     members_.push_back({.log = &log});
+    report_logs();
   }
   Member& member = members_[log.sync.journal().member];
   const int64_t start_offset = covered_end(log).offset;
   if (member.after_cut.offset < 0) member.after_cut = {start_offset, cut_sequence_};
-  member.lane_end = lane_.publish(journal_entry_header_size(directory_name_of(log)) + bytes);
+  member.lane_end = lane_.publish(entry_size(log, bytes));
   log.sync.journal().staged = log.offsets.written_end();
   if (entries_.empty()) directory_.congestion.track(oldest_entry_, loop_.io().now_ns());
   in_flight_.begin(pace_.disk());
-  const uint64_t usual_ns = pace_.disk().typical_sync_ns();
-  const uint64_t overdue_ns = std::min(kOverdueRoundFactor * usual_ns, (2 * usual_ns) + kOverdueRoundNs);
-  if (loop_.now_ns() > oldest_entry_.started_ns + overdue_ns) {
-    log.sync.journal().stalled = log.offsets.written_end();
-  }
   entries_.push_back({&log, start_offset, log.offsets.written_end(), member.lane_end});
 }
 
 void Journal::add(Log::Parts& log, std::span<const iovec> batches, uint64_t bytes) {
-  if (bytes == 0 || !accepts(log, bytes)) return;
+  if (!waiting_.empty() || !may_take(log, bytes) || find_room(entry_size(log, bytes)) != Room::kNow) return;
   uint8_t* at = begin_entry(log, bytes);
   for (const iovec& piece : batches) at = static_cast<uint8_t*>(mempcpy(at, piece.iov_base, piece.iov_len));
   end_entry(log, bytes);
@@ -134,8 +156,45 @@ void Journal::add(Log::Parts& log, std::span<const iovec> batches, uint64_t byte
 }
 
 bool Journal::catch_up(Log::Parts& log) {
-  const uint64_t bytes = log.segments.bytes_between(covered_end(log), log.offsets.written_end());
-  if (bytes == 0 || !accepts(log, bytes) || !log.active().ready_for_append()) return false;
+  const uint64_t bytes = uncovered_bytes(log);
+  const Room room = may_take(log, bytes) ? find_room(entry_size(log, bytes)) : Room::kNone;
+  if (room == Room::kNone) {
+    stop_waiting(log);
+    return false;
+  }
+  if (room == Room::kNow && waiting_.empty()) return read_back(log, bytes);
+  wait_for_room(log);
+  return true;
+}
+
+void Journal::wait_for_room(Log::Parts& log) {
+  if (log.ListHook<JournalTag>::is_linked()) return;
+  if (log.sync.journal().waiting_ns == 0) log.sync.journal().waiting_ns = loop_.now_ns();
+  waiting_.push_back(log);
+  schedule_run();
+}
+
+// The wait for a round has no limit, like that of the entries in the round.
+void Journal::serve_waiting() {
+  WorkStep step(loop_.budget());
+  while (!waiting_.empty() && !step.must_yield(kReadBackCost)) {
+    Log::Parts& log = waiting_.front();
+    const uint64_t bytes = uncovered_bytes(log);
+    const Room room = may_take(log, bytes) ? find_room(entry_size(log, bytes)) : Room::kNone;
+    if (room == Room::kAfterRound) return flush();
+    if (room == Room::kAfterRelease && loop_.now_ns() < log.sync.journal().waiting_ns + kMaxWaitForRoomNs) break;
+    waiting_.pop_front();
+    if (room == Room::kNow && read_back(log, bytes)) continue;
+    stop_waiting(log);
+    if (bytes == 0) continue;
+    directory_.queue.want(log, log.sync.journal().goal);
+    starts_syncs_ = true;
+  }
+  if (!waiting_.empty()) loop_.timers().start(room_due_, loop_.now_ns() + kRoomPollNs);
+}
+
+bool Journal::read_back(Log::Parts& log, uint64_t bytes) {
+  if (!log.active().ready_for_append()) return false;
   const Result<FileFd> file = log.active().file();
   if (!file) return false;
   const MutableBytes into(begin_entry(log, bytes), bytes);
@@ -147,22 +206,41 @@ bool Journal::catch_up(Log::Parts& log) {
 }
 
 void Journal::forget(Log::Parts& log) {
+  log.ListHook<JournalTag>::unlink();
   if (log.sync.journal().staged.offset > log.sync.journal().durable.offset) {
     for (Entry& entry : entries_) {
       if (entry.log == &log) entry.log = nullptr;
     }
   }
   if (log.sync.journal().member < 0) return;
-  members_[log.sync.journal().member].log = nullptr;
-  has_forgotten_ = true;
-  // A reloaded log has the same key, and its segments may change soon.
+  Member& member = members_[log.sync.journal().member];
+  member.log = nullptr;
+  member.release_end = 0;
+  // A later log can have the same key, so the release cannot wait for room.
+  if (publish_release(member, log, std::numeric_limits<int64_t>::max()) == Room::kNow) {
+    forgotten_end_ = member.release_end;
+  } else {
+    has_forgotten_ = true;
+  }
+  // The space of kept entries is free only after a checkpoint.
   if (log.state.failed()) want_checkpoint();
   note_progress();
 }
 
+Journal::Room Journal::publish_release(Member& member, const Log::Parts& log, int64_t offset) {
+  const Room room = find_room(kJournalReleaseBytes);
+  if (room != Room::kNow) return room;
+  encode_journal_release({journal_key(log.topic_id, directory_name_of(log)), offset}, lane_.begin_entry());
+  member.lane_end = member.release_end = lane_.publish(kJournalReleaseBytes);
+  member.release_offset = offset;
+  if (!tick_.active()) start_tick();
+  flush();
+  return room;
+}
+
 void Journal::request(JournalLane::Request request) {
   requests_ |= request;
-  schedule_run();
+  if (!running_) schedule_run();
 }
 
 void Journal::flush() { request(JournalLane::kFlush); }
@@ -174,8 +252,10 @@ void Journal::run() {
   if (abandoned_) return;
   running_ = true;
   on_lane_changed();
+  serve_waiting();
+  if (std::exchange(starts_syncs_, false)) directory_.queue.start();
   if (phase_ == Phase::kSyncing && sync_members()) report_synced();
-  if (life_ == Life::kDraining && entries_.empty()) {
+  if (life_ == Life::kDraining && entries_.empty() && waiting_.empty()) {
     life_ = Life::kClosing;
     request(JournalLane::kClose);
   }
@@ -200,19 +280,22 @@ void Journal::on_lane_changed() {
   if (events & JournalLane::kReleaseFailed) on_release_done(false);
   if (events & JournalLane::kCut) begin_checkpoint();
   confirm_entries(events & (JournalLane::kCut | JournalLane::kRefused) ? lane_.durable() : durable);
-  if (events & JournalLane::kRefused) sync_directly();
+  if (events & JournalLane::kRefused) take_entries_back();
   if (events & JournalLane::kGathered) flush();
   if (events & JournalLane::kClosed) life_ = Life::kClosed;
   if (life_ == Life::kDraining && entries_.empty()) schedule_run();
+  if (!waiting_.empty() && !running_) schedule_run();
 }
 
 void Journal::confirm_entries(uint64_t durable) {
+  confirmed_ = std::max(confirmed_, durable);
   if (entries_.empty() || entries_.front().lane_end > durable) return;
   pace_.disk().note_client_sync(loop_.now_ns() - std::min(loop_.now_ns(), oldest_entry_.started_ns), loop_.now_ns());
   const auto first_open = std::ranges::upper_bound(entries_, durable, {}, &Entry::lane_end);
   for (const Entry& entry : std::span(entries_.begin(), first_open)) {
     if (entry.log == nullptr || !entry.log->access.may(Activity::kBookkeeping)) continue;
     entry.log->sync.note_durable_in_journal(entry.end);
+    if (!entry.log->ListHook<JournalTag>::is_linked()) stop_waiting(*entry.log);
     directory_.queue.note_durable(*entry.log);
   }
   entries_.erase(entries_.begin(), first_open);
@@ -227,31 +310,68 @@ void Journal::confirm_entries(uint64_t durable) {
   directory_.queue.report_durable();
 }
 
-// The batches are in their segments, and no sync of those has failed, so a sync still makes them durable.
-void Journal::sync_directly() {
+// The batches are in their segments, and no sync of those has failed, so a later entry or a sync makes them durable.
+void Journal::take_entries_back() {
   for (const Entry& entry : entries_) {
     if (entry.log == nullptr) continue;
     JournalState& state = entry.log->sync.journal();
     state.staged = state.durable;  // No later entry may continue the refused ones.
-    directory_.queue.want(*entry.log, entry.end.offset);
+    state.goal = std::max(state.goal, entry.end.offset);
+    members_[state.member].release_end = 0;  // A round that has failed may be on the disk, after that release.
+    wait_for_room(*entry.log);
   }
   entries_.clear();
+  for (Member& member : members_) {
+    if (member.release_end > confirmed_) member.release_end = 0;
+  }
+  forgotten_end_ = std::min(forgotten_end_, confirmed_);
+  has_forgotten_ = has_unreleased_forgotten();
   oldest_entry_.unlink();
   in_flight_.end();
   lane_.discard();
-  directory_.queue.start();
 }
 
-bool Journal::may_change_below(const Log::Parts& log, int64_t end_offset) {
-  if (log.sync.journal().member < 0) return true;
-  const Member& member = members_[log.sync.journal().member];
-  const auto is_below = [end_offset](const Start& start) { return start.offset >= 0 && start.offset < end_offset; };
-  if (!is_below(member.before_cut) && !is_below(member.after_cut)) return true;
-  if (log.state.failed()) return false;
-  if (phase_ == Phase::kNone || is_below(member.after_cut)) want_checkpoint();
+// The log is synced by itself and then releases its own entries, so it does not wait for the checkpoint of all logs.
+bool Journal::may_change_below(Log::Parts& log, int64_t end_offset) {
+  JournalState& state = log.sync.journal();
+  // A log that this one has replaced may have entries for the same files.
+  if (state.member < 0) return release_forgotten();
+  Member& member = members_[state.member];
+  const auto is_below = [end_offset](int64_t offset) { return offset >= 0 && offset < end_offset; };
+  const bool has_entries = is_below(member.before_cut.offset) || is_below(member.after_cut.offset);
+  // The producer snapshot of a roll has to outlive the segments before it.
+  const bool has_roll = is_below(log.sync.unsynced_roll());
+  if (!has_entries && !has_roll) return release_forgotten();
+  if (log.state.failed() || member.release_end > confirmed_) return false;
+  if (const int64_t needed = std::min(end_offset, state.staged.offset); has_roll || log.sync.end().offset < needed) {
+    directory_.queue.want(log, needed);
+    starts_syncs_ = true;
+    schedule_run();
+    return false;
+  }
+  if (member.release_end > 0 && member.release_offset >= state.staged.offset) {
+    member.log = nullptr;
+    state.member = -1;
+    return release_forgotten();
+  }
+  if (member.release_end > 0 && member.release_offset >= end_offset) return release_forgotten();
+  const Room room = publish_release(member, log, log.sync.end().offset);
+  if (room == Room::kNow || room == Room::kAfterRound) return false;
+  if (phase_ == Phase::kNone || is_below(member.after_cut.offset)) want_checkpoint();
   // Unlike retention and compaction, a truncation and the switch of a move hold up the log's appends.
   if (log.access.delays_appends()) hurry();
   return false;
+}
+
+bool Journal::may_rebuild_forgotten() const {
+  return std::ranges::any_of(members_, [this](const Member& each) {
+    const bool released = each.release_end > 0 && each.release_end <= confirmed_;
+    return each.log == nullptr && !released && (each.before_cut.offset == 0 || each.after_cut.offset == 0);
+  });
+}
+
+bool Journal::has_unreleased_forgotten() const {
+  return std::ranges::any_of(members_, [](const Member& each) { return each.log == nullptr && each.release_end == 0; });
 }
 
 void Journal::hurry() {
@@ -262,7 +382,7 @@ void Journal::hurry() {
 bool Journal::release_forgotten() {
   if (has_forgotten_ && phase_ == Phase::kNone) want_checkpoint();
   if (has_forgotten_) hurry();
-  return !has_forgotten_;
+  return !has_forgotten_ && forgotten_end_ <= confirmed_;
 }
 
 void Journal::note_progress() {
@@ -278,6 +398,7 @@ void Journal::abandon() {
   abandoned_ = true;
   shared_->abandon(lane_);
   entries_.clear();
+  waiting_.clear();
   in_flight_.end();
 }
 
@@ -289,6 +410,7 @@ void Journal::want_checkpoint() {
 // The shard may have published entries between the cut and this call. They stay live.
 void Journal::begin_checkpoint() {
   CheckpointPace::Checkpoint checkpoint{.logs = members_.size(),
+                                        .logs_on_disk = shared_->logs_on_disk(),
                                         .interval_ns = loop_.now_ns() - std::exchange(cut_ns_, loop_.now_ns()),
                                         .spreads = !std::exchange(checkpoint_wanted_, false)};
   cut_sequence_ = lane_.cut.sequence;
@@ -311,7 +433,7 @@ void Journal::begin_checkpoint() {
   phase_ = Phase::kSyncing;
   cut_members_ = members_.size();
   next_member_ = offered_until_ = 0;
-  pace_.begin(checkpoint);
+  pace_.begin(checkpoint, loop_.now_ns());
 }
 
 // Returns whether the member is synced up to the cut, or never will be.
@@ -325,7 +447,10 @@ bool Journal::is_settled(size_t index) const {
 bool Journal::sync_members() {
   const auto settled = [this](size_t index) { return is_settled(index); };
   do {
-    if (std::erase_if(syncing_, settled) > 0) pace_.on_sync_ended(loop_.now_ns());
+    if (std::erase_if(syncing_, settled) > 0) {
+      pace_.on_sync_ended(loop_.now_ns());
+      shared_->note_progress(loop_.now_ns());
+    }
     // start() makes the journals of other directories run, so two waiting journals would keep each other busy.
     if (start_member_syncs()) directory_.queue.start();
   } while (std::ranges::any_of(syncing_, settled));
@@ -337,19 +462,21 @@ bool Journal::start_member_syncs() {
   const uint64_t now_ns = loop_.now_ns();
   const double urgency = life_ == Life::kOpen ? shared_->checkpoint_urgency() : 1;
   const bool paced = pace_.update(cut_members_ - next_member_ + syncing_.size(), urgency, now_ns);
+  // syncfs passes twice over the files that appends keep dirtying, and fills the disk's queue ahead of the rounds.
+  const bool is_quiet = life_ != Life::kOpen || now_ns >= pace_.disk().last_client_sync_ns() + kJournalTickNs;
   const size_t already_syncing = syncing_.size();
-  for (; next_member_ < cut_members_ && syncing_.size() < (paced ? 1 : kMaxCheckpointSyncs); ++next_member_) {
+  for (; next_member_ < cut_members_ && syncing_.size() < pace_.max_syncs(); ++next_member_) {
     if (is_settled(next_member_)) continue;
-    if (const uint64_t due_ns = paced ? pace_.next_sync_ns(now_ns) : now_ns; due_ns > now_ns) {
+    if (const uint64_t due_ns = paced ? pace_.next_sync_ns(now_ns, !syncing_.empty()) : now_ns; due_ns > now_ns) {
       loop_.timers().start(sync_due_, std::min(due_ns, now_ns + kCheckpointPollNs));
       break;
     }
-    const bool offers = next_member_ >= offered_until_ && (!paced || pace_.needs_shared_sync());
+    const bool offers = is_quiet && next_member_ >= offered_until_ && (!paced || pace_.needs_shared_sync());
     if (offers) offered_until_ = std::min(cut_members_, next_member_ + kOfferedLogs);
     for (size_t index = next_member_; offers && index < offered_until_; ++index) {
       if (!is_settled(index)) directory_.batch->offer(*members_[index].log);
     }
-    pace_.on_sync_started(now_ns, /*measured=*/paced && !offers);
+    pace_.on_sync_started(now_ns, /*measured=*/paced && !offers && syncing_.empty());
     directory_.queue.want(*members_[next_member_].log, members_[next_member_].cut_offset);
     syncing_.push_back(next_member_);
   }
@@ -374,7 +501,7 @@ void Journal::on_release_done(bool released) {
   phase_ = Phase::kNone;
   if (!released) {
     release_failed_ = true;
-    if (!tick_.active()) loop_.timers().start(tick_, loop_.now_ns() + kJournalTickNs);
+    if (!tick_.active()) start_tick();
     return;
   }
   size_t count = 0;
@@ -385,14 +512,15 @@ void Journal::on_release_done(bool released) {
     if (stays) members_[count++] = member;
   }
   members_.resize(count);
-  has_forgotten_ = std::ranges::any_of(members_, [](const Member& member) { return member.log == nullptr; });
+  report_logs();
+  has_forgotten_ = has_unreleased_forgotten();
   if (has_forgotten_) {
     flush();
     want_checkpoint();
   }
 }
 
-// An idle journal is emptied and frees its buffers, and then it has no timer.
+// An idle journal is emptied, frees its buffers and shrinks, and then it has no timer.
 void Journal::on_tick() {
   const uint64_t rounds = shared_->rounds();
   const bool quiet = std::exchange(rounds_at_tick_, rounds) == rounds;
@@ -405,10 +533,11 @@ void Journal::on_tick() {
     request(JournalLane::kTrim);
     entries_.shrink_to_fit();
     members_.shrink_to_fit();
+    if (shared_->above_base_size()) start_tick();
     return;
   }
   if (phase_ == Phase::kNone && (quiet || loop_.now_ns() - cut_ns_ >= kMaxEntryAgeNs)) want_checkpoint();
-  loop_.timers().start(tick_, loop_.now_ns() + kJournalTickNs);
+  start_tick();
 }
 
 }  // namespace pelton::storage

@@ -1,12 +1,13 @@
 // One shard's part of the commit journal in one log directory (docs/design/journal.md).
 //
 // Batches that have been written to their segments are published as entries to a SharedJournal, where one write makes
-// many of them durable. A checkpoint later syncs those segments and releases the entries. Whatever the journal declines
-// is synced directly by SyncQueue, so the journal never makes a log wait for space.
+// many of them durable. A checkpoint later syncs those segments and releases the entries. A log waits in a queue while
+// room for its entry is about to become free. Whatever the journal declines is synced directly by SyncQueue.
 //
 // Invariants:
-// - An entry starts where the log's previous entry or its synced end is, in a segment whose name is durable.
-// - A log is a member from its first entry until a checkpoint has durably released its last one.
+// - An entry starts where the log's previous entry or its synced end is, or else begins the next segment.
+// - The names of a segment and its directory are durable, or the entry that begins them is live.
+// - A log is a member from its first entry until its last one has been durably released.
 //
 // One shard owns the object. It outlives the logs, and must not be destroyed while busy() is true.
 #pragma once
@@ -28,12 +29,15 @@ namespace pelton::storage {
 
 class SharedJournal;
 struct DirectorySync;
+struct JournalTag;
 struct StorageCounters;
 
 class Journal final : JournalClient {
  public:
-  // A log with more bytes than this that are not yet durable is synced directly, so that they are not written twice.
+  // A larger batch is synced directly, so that it is not written twice.
   static constexpr uint64_t kBulkBytes = uint64_t{64} << 10;
+  // So is a larger backlog of small batches. A volume needs longer for these bytes than for the operations of a sync.
+  static constexpr uint64_t kMaxBacklogBytes = uint64_t{256} << 10;
 
   Journal(Loop& loop, UnsyncedFiles& unsynced, DirectorySync& directory, StorageCounters& counters,
           std::shared_ptr<SharedJournal> shared, Shard* shard, std::shared_ptr<DiskScheduler> disk);
@@ -43,15 +47,17 @@ class Journal final : JournalClient {
 
   // Adds the batches that end at the log's written end to the next round, if the journal can take them.
   void add(Log::Parts& log, std::span<const iovec> batches, uint64_t bytes);
-  // Adds what was written during a direct sync, if it is in the page cache, and returns whether it did. Without this, a
-  // log that always has a sync in flight would never return to the journal.
+  // Takes on what add() has left out, now or when there is room, and returns whether it does. The batches are read from
+  // the page cache. Without this, a log that always has a sync in flight would never return to the journal.
   bool catch_up(Log::Parts& log);
   // See SyncQueue::may_change_below.
-  bool may_change_below(const Log::Parts& log, int64_t end_offset);
+  bool may_change_below(Log::Parts& log, int64_t end_offset);
   // The log is being destroyed because its topic was deleted or its files were loaded and synced again.
   void forget(Log::Parts& log);
-  // Returns whether no destroyed log has live entries. If one has, a checkpoint starts.
+  // Returns whether no destroyed log has live entries. Until then, call it repeatedly.
   bool release_forgotten();
+  // Returns whether a destroyed log has a live entry at offset 0, from which a replay may create its directory.
+  [[nodiscard]] bool may_rebuild_forgotten() const;
   // Call when a sync may have ended or a log may have failed.
   void note_progress();
   // Takes no more entries. When all shards of the journal have called it, a last checkpoint removes the file, unless a
@@ -76,7 +82,11 @@ class Journal final : JournalClient {
     Start after_cut;
     int64_t cut_offset = 0;  // The entries before the cut end here.
     uint64_t lane_end = 0;   // The newest entry ends at this position of the lane.
-    bool kept = false;       // The release in flight leaves its entries live.
+    // The newest release ends at this position of the lane, or at 0 if there is none. It covers the entries up to the
+    // offset. A member without a log has no live entry after its release.
+    uint64_t release_end = 0;
+    int64_t release_offset = 0;
+    bool kept = false;  // The release in flight leaves its entries live.
   };
   struct Entry {
     Log::Parts* log;  // It is null after the log has been destroyed.
@@ -86,8 +96,17 @@ class Journal final : JournalClient {
   };
   enum class Life { kOpen, kDraining, kClosing, kClosed };
   enum class Phase { kNone, kSyncing, kReleasing };
+  enum class Room { kNow, kAfterRound, kAfterRelease, kNone };
 
-  bool accepts(Log::Parts& log, uint64_t bytes);
+  bool may_take(Log::Parts& log, uint64_t bytes);
+  Room find_room(size_t bytes);
+  bool read_back(Log::Parts& log, uint64_t bytes);
+  void wait_for_room(Log::Parts& log);
+  void serve_waiting();
+  Room publish_release(Member& member, const Log::Parts& log, int64_t offset);
+  bool has_unreleased_forgotten() const;
+  void start_tick();
+  void report_logs();
   uint8_t* begin_entry(const Log::Parts& log, uint64_t bytes);
   void end_entry(Log::Parts& log, uint64_t bytes);
   void request(JournalLane::Request request);
@@ -97,7 +116,7 @@ class Journal final : JournalClient {
   void on_round_started(size_t bytes) override;
   void on_lane_changed() override;
   void confirm_entries(uint64_t durable);
-  void sync_directly();
+  void take_entries_back();
   void want_checkpoint();
   void begin_checkpoint();
   void hurry();
@@ -116,10 +135,14 @@ class Journal final : JournalClient {
   std::vector<Entry> entries_;  // They have been published, but their logs have not been told of a result.
   DiskCongestion::Operation oldest_entry_;
   std::vector<Member> members_;
+  size_t reported_logs_ = 0;
+  uint64_t confirmed_ = 0;  // The lane is durable up to this position.
+  IntrusiveList<Log::Parts, JournalTag> waiting_;
 
   Phase phase_ = Phase::kNone;
   bool checkpoint_wanted_ = false;
-  bool has_forgotten_ = false;   // A member's log has been destroyed.
+  bool has_forgotten_ = false;   // A member's log has been destroyed without a release.
+  uint64_t forgotten_end_ = 0;   // The releases of the other destroyed logs end at this position of the lane.
   bool release_failed_ = false;  // No checkpoint starts before the next tick.
   size_t cut_members_ = 0;       // The checkpoint covers this many members, from the first on.
   size_t next_member_ = 0;
@@ -132,12 +155,14 @@ class Journal final : JournalClient {
   uint32_t requests_ = 0;  // run() passes them to the lane.
   Life life_ = Life::kOpen;
   bool abandoned_ = false;
+  bool starts_syncs_ = false;  // run() starts the syncs that have been asked for.
   uint64_t rounds_at_tick_ = 0;
   uint64_t cut_sequence_ = 0;
   uint64_t cut_ns_ = 0;
   TurnEnd run_ = TurnEnd::bind<&Journal::run>(this, kPhaseAnswer);
   Timer gather_limit_ = Timer::bind<&Journal::flush>(this);
   Timer sync_due_ = Timer::bind<&Journal::note_progress>(this);
+  Timer room_due_ = Timer::bind<&Journal::schedule_run>(this);
   Timer tick_ = Timer::bind<&Journal::on_tick>(this);
 };
 

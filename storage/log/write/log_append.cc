@@ -96,6 +96,8 @@ void Log::Parts::take_back(SysError error) {
   if (resume_points) resume_points->roll_back();
   epochs.roll_back(offsets.next());
   segments.forget_batches_from(offsets.next());
+  // The sync of a roll was left to the batch that needed it.
+  if (config.synced() && sync.has_unsynced_roll()) storage.syncs->want(*this, sync.goal());
   // A directory that is in the way of a new log says nothing about the disk.
   if (unmade && error.code == EEXIST) return suspend(error);
   suspend_or_fail(error);
@@ -188,6 +190,9 @@ ErrorCode Log::Parts::queue_batch(const proto::BatchView& batch, AppendOrigin or
       compaction.note_late_marker(**completed);
   }
   note_appended(batch, position);
+  if (int64_t& until = sync.journal().direct_until; batch.size() > Journal::kBulkBytes) {
+    until = std::max(until, offsets.next());
+  }
   if (origin != AppendOrigin::kClient) write.internal.push_back(write.pieces.size());
   auto* bytes = const_cast<uint8_t*>(batch.bytes().data());
   // The batches of a fetch response are adjacent in memory.

@@ -42,7 +42,10 @@ bool SyncBatch::queue_is_long() const {
 // whether they should wait for more. The arrival of any other log ends the wait.
 bool SyncBatch::gather() {
   const Log::Parts& newest = within_.wanted.back();
-  if (newest.sync.directory_durable() || within_.wanted.front().sync.directory_durable()) return false;
+  const auto gathers = [](const Log::Parts& log) {
+    return !log.sync.directory_durable() && log.sync.journal().member < 0;  // A checkpoint spreads its syncs.
+  };
+  if (!gathers(newest) || !gathers(within_.wanted.front())) return false;
   if (running()) return true;
   if (!within_.shared->may_replace(newest.storage.appends->pending_logs() * kPathsOfNewLog) && !gathered_) return false;
   if (!std::exchange(gathered_, true)) queue_.loop_.timers().start(gather_timer_, queue_.loop_.now_ns() + kMaxGatherNs);

@@ -131,12 +131,19 @@ bool SyncQueue::has_new_files(Log::Parts& log) {
 void SyncQueue::want_durable(Log::Parts& log) {
   if (journal_of(log) == nullptr || !log.config.synced()) return want(log, log.offsets.written_end().offset);
   log.sync.journal().goal = log.offsets.written_end().offset;
-  if (has_new_files(log)) want(log, log.sync.goal());
-  if (lacks_durability(log)) Writeback::make_way(log);
+  if (lacks_durability(log)) {
+    Writeback::make_way(log);
+  } else if (has_new_files(log) && log.sync.journal().member < 0) {
+    want(log, log.sync.goal());
+  }
   if (!log.sync.in_flight()) pursue_goal(log);
 }
 
 void SyncQueue::want_after_roll(Log::Parts& log) {
+  // The next batch is either synced with the new files, or goes to the journal, whose checkpoint syncs them in turn.
+  // Compaction and uploads would have to wait for that.
+  const bool is_needed = log.config.compact_policy || log.config.remote_storage || is_catching_up(log);
+  if (journal_of(log) != nullptr && log.config.synced() && !is_needed && log.pending->has_queued()) return;
   const int64_t base_offset = log.active().base_offset();
   // If the previous roll is still waiting, further ones could postpone its sync for ever.
   const bool may_wait = (!log.config.synced() && log.writeback.goal == 0) || is_catching_up(log);

@@ -164,7 +164,7 @@ class SyncQueue {
   void note_written(Log::Parts& log, std::span<const iovec> batches, uint64_t bytes);
   // Call when a failed write has been cut from the active segment. Only a sync makes that cut durable.
   static void note_cut(Log::Parts& log);
-  // Returns whether no live journal entry refers to offsets below `end_offset`. If one does, a checkpoint starts.
+  // Returns whether no live journal entry refers to offsets below `end_offset`. Until then, call it repeatedly.
   bool may_change_below(Log::Parts& log, int64_t end_offset);
   // Empties and removes the journals, for a shutdown. idle() returns true when that is done.
   void close_journals();

@@ -9,8 +9,8 @@
 #include <tuple>
 
 #include "broker/core/metadata/member_file.h"
-#include "storage/dir/log_dir_names.h"
 #include "storage/format/checkpoint.h"
+#include "storage/format/log_dir_names.h"
 #include "storage/format/own_files.h"
 #include "tools/cli/base/confirm.h"
 #include "tools/cli/base/results.h"

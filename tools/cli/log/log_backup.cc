@@ -30,10 +30,14 @@ std::optional<FileStatus> status_of(const std::string& path) {
 // The directory itself is the last choice, because a volume often belongs to root although its files do not.
 std::optional<FileStatus> status_of_neighbor(const std::string& path) {
   const std::string parent = parent_of(path);
-  for (const char* name : {storage::kMetaPropertiesFile, storage::kPartitionMetadata, "../meta.properties", "."}) {
-    if (const std::optional<FileStatus> status = status_of(parent + name)) return status;
+  std::optional<FileStatus> first;
+  for (const char* name : {storage::kMetaPropertiesFile, storage::kPartitionMetadata, "../meta.properties"}) {
+    const std::optional<FileStatus> status = status_of(parent + name);
+    // A replay that root has run may just have created partition.metadata.
+    if (status && status->st_uid != 0) return status;
+    if (!first) first = status;
   }
-  return std::nullopt;
+  return first ? first : status_of(parent + ".");
 }
 
 Status take_owner_and_mode(FileFd file, const FileStatus& model) {
@@ -121,7 +125,8 @@ Outcome<> give_to_owner(const std::string& path) {
   const std::optional<FileStatus> model = status_of_neighbor(path);
   FileStatus status{};
   if (::geteuid() != 0 || !model || ::lstat(path.c_str(), &status) != 0) return {};
-  if (status.st_uid != 0 || !S_ISREG(status.st_mode) || status.st_nlink != 1) return {};
+  const bool has_one_name = S_ISDIR(status.st_mode) || (S_ISREG(status.st_mode) && status.st_nlink == 1);
+  if (status.st_uid != 0 || !has_one_name) return {};
   return ::lchown(path.c_str(), model->st_uid, model->st_gid) == 0 ? Outcome<>() : file_error(path, {errno});
 }
 

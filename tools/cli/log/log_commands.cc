@@ -71,13 +71,16 @@ class Inspection {
   Error output_error;
 
  private:
-  // The checkpoints and the marks also name the partitions whose directories are missing.
+  // The checkpoints, the journals and the marks also name the partitions whose directories are missing.
   [[nodiscard]] std::set<std::string> partition_names() const {
     if (!target_.partition.empty()) return {target_.partition};
     std::set<std::string> names = directory_.partitions;
     if (const auto entries = directory_.checkpoints.find(storage::kRecoveryPointCheckpoint);
         entries != directory_.checkpoints.end()) {
       for (const auto& [name, offset] : entries->second) names.insert(name);
+    }
+    for (const auto& [key, entries] : directory_.journaled) {
+      if (entries.front().begins == storage::JournalBegins::kLog) names.insert(key.second);
     }
     if (!directory_.catalog) return names;
     for (const auto& [name, topic] : directory_.catalog->topics) {

@@ -8,12 +8,12 @@
 #include <system_error>
 
 #include "broker/core/metadata/member_file.h"
-#include "storage/dir/log_dir_names.h"
 #include "storage/dir/log_dir_survey.h"
 #include "storage/dir/restore_marker.h"
 #include "storage/format/checkpoint.h"
 #include "storage/format/durable_marks.h"
-#include "storage/format/journal_file.h"
+#include "storage/format/journal_reader.h"
+#include "storage/format/log_dir_names.h"
 #include "storage/format/meta_properties.h"
 #include "storage/format/own_files.h"
 #include "tools/cli/log/log_backup.h"
@@ -180,35 +180,33 @@ class DirectoryReader {
   }
 
   Outcome<> read_journal(const std::string& name) {
-    const Result<std::string> bytes = read_file(files(), path_of(name), storage::kMaxJournalBytes);
-    if (!bytes) return file_error(path_of(name), bytes.error());
-    const Result<storage::JournalContents> contents = storage::parse_journal(as_bytes(*bytes));
-    if (!contents) {
+    Result<storage::JournalReader> reader = storage::JournalReader::open(files(), path_of(name));
+    if (!reader && reader.error().code == ENOTSUP) {
       return std::unexpected(path_of(name) +
                              ": a newer release wrote this journal; use the pelton-cli of that release");
     }
+    if (!reader) return file_error(path_of(name), reader.error());
+    const storage::JournalSummary& summary = reader->summary();
     directory_.journals.push_back(name);
     const int64_t kafka_epoch = directory_.kafka_epoch.value_or(-1);
-    if (kafka_epoch >= 0 && contents->control && kafka_epoch != contents->control->kafka_epoch) {
+    if (kafka_epoch >= 0 && summary.control && kafka_epoch != summary.control->kafka_epoch) {
       note(Finding::Kind::kLeftover, name, "Apache Kafka has run since this commit journal was written",
            "set it aside without replaying it");
       return {};
     }
-    if (contents->damaged) {
+    size_t entries = 0;
+    const Status read = reader->for_each_entry([&](const storage::JournalEntry& entry) {
+      ++entries;
+      directory_.journaled[{entry.target.topic_id, std::string(entry.target.directory_name)}].push_back(
+          storage::JournaledBatches::of(entry));
+    });
+    if (!read) return file_error(path_of(name), read.error());
+    if (summary.damaged) {
       note(Finding::Kind::kDamage, name,
            "the commit journal is damaged, so acknowledged records may be missing if the power was lost",
-           fmt::format("replay its {} readable entries and set it aside", contents->entries.size()));
+           fmt::format("replay its {} readable entries and set it aside", entries));
     } else {
-      note(Finding::Kind::kLeftover, name, fmt::format("the commit journal has {} entries", contents->entries.size()),
-           "replay it");
-    }
-    for (const storage::JournalEntry& entry : contents->entries) {
-      directory_.journaled[{entry.target.topic_id, std::string(entry.target.directory_name)}].push_back(
-          {entry.target.segment_base,
-           entry.target.position,
-           entry.base_offset,
-           entry.next_offset,
-           {entry.batches.begin(), entry.batches.end()}});
+      note(Finding::Kind::kLeftover, name, fmt::format("the commit journal has {} entries", entries), "replay it");
     }
     return {};
   }
@@ -276,6 +274,15 @@ std::optional<int64_t> LogDirectory::checkpoint(const char* file, const std::str
 
 const Catalog::Topic* LogDirectory::topic(const std::string& name) const {
   return catalog && catalog->topics.contains(name) ? &catalog->topics.at(name) : nullptr;
+}
+
+bool LogDirectory::is_begun_in_journal(const std::string& partition) const {
+  const Catalog::Topic* known = topic(partition.substr(0, partition.rfind('-')));
+  return std::ranges::any_of(journaled, [&](const auto& each) {
+    const auto& [topic_id, name] = each.first;
+    return name == partition && each.second.front().begins == storage::JournalBegins::kLog &&
+           (!catalog || (known != nullptr && known->id == topic_id));
+  });
 }
 
 std::optional<int64_t> LogDirectory::mark(Uuid topic_id, int32_t partition) const {

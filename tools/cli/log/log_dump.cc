@@ -13,7 +13,7 @@
 
 #include "proto/records/batch_builder.h"
 #include "reactor/base/printable.h"
-#include "storage/dir/log_dir_names.h"
+#include "storage/format/log_dir_names.h"
 #include "tools/cli/base/format.h"
 #include "tools/cli/base/terminal.h"
 #include "tools/cli/log/log_plan.h"

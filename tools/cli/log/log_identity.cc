@@ -6,9 +6,9 @@
 #include <cerrno>
 #include <string>
 
-#include "storage/dir/log_dir_names.h"
 #include "storage/dir/log_dir_survey.h"
 #include "storage/format/checkpoint.h"
+#include "storage/format/log_dir_names.h"
 
 namespace pelton::cli::logs {
 namespace {
@@ -39,8 +39,15 @@ Outcome<bool> check_identity(const LogDirectory& directory, PartitionPlan& plan)
   const bool is_metadata = plan.name == storage::kMetadataLog;
   const int64_t recovery_point = directory.checkpoint(storage::kRecoveryPointCheckpoint, plan.name).value_or(0);
   const auto marked = [&](Uuid topic_id) { return directory.mark(topic_id, id.partition).value_or(0); };
+  const auto is_rebuilt = [&] {
+    if (!directory.is_begun_in_journal(plan.name)) return false;
+    plan.note(Finding::Kind::kLeftover, plan.path, "the partition is new, and only the commit journal has its records",
+              "rebuild the directory from the journal");
+    return true;
+  };
   if (!directory.partitions.contains(plan.name)) {
     const int64_t end = std::max(recovery_point, topic != nullptr ? marked(topic->id) : 0);
+    if (end == 0 && is_rebuilt()) return false;
     if (end > 0 && (topic != nullptr || is_metadata)) {
       plan.note(Finding::Kind::kUnrepairable, plan.path,
                 fmt::format("the directory is missing, but had offsets up to {}", end),
@@ -55,6 +62,7 @@ Outcome<bool> check_identity(const LogDirectory& directory, PartitionPlan& plan)
   plan.topic_id = stored.value_or(Uuid{});
   if (is_metadata || (stored && (!directory.catalog || (topic != nullptr && topic->id == stored)))) return true;
 
+  if (recovery_point == 0 && (topic == nullptr || marked(topic->id) == 0) && is_rebuilt()) return false;
   // The broker has no mark for an ID that damage has produced.
   const bool garbled = stored && topic != nullptr && marked(topic->id) > 0 && !directory.mark(*stored, id.partition) &&
                        !directory.catalog->removed.contains(*stored);

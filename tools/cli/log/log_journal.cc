@@ -51,12 +51,18 @@ Outcome<int64_t> overlay_journal(PartitionPlan& plan, std::span<const storage::J
   };
   while (!entries.empty()) {
     const int64_t base = entries.front().segment_base;
-    if (!plan.segments.empty() && entries.front().next_offset <= plan.segments.front().base_offset) {
+    const storage::JournalBegins begins = entries.front().begins;
+    if (begins != storage::JournalBegins::kLog && !plan.segments.empty() &&
+        entries.front().next_offset <= plan.segments.front().base_offset) {
       entries = entries.subspan(1);
       continue;
     }
     auto segment = std::ranges::lower_bound(plan.segments, base, {}, &SegmentPlan::base_offset);
-    if (segment == plan.segments.end()) segment = plan.segments.insert(segment, {.base_offset = base});
+    const bool begun = begins != storage::JournalBegins::kNothing;
+    if (segment == plan.segments.end() || (begun && segment->base_offset >= entries.front().next_offset)) {
+      segment = plan.segments.insert(segment, {.base_offset = base});
+      segment->begun_in_journal = begun;
+    }
     if (segment->base_offset != base || !segment->journal.empty()) return superseded();
     const int64_t limit = segment + 1 == plan.segments.end() ? INT64_MAX : (segment + 1)->base_offset;
     Outcome<SegmentBytes> bytes = SegmentBytes::open(segment->source);

@@ -10,8 +10,8 @@
 #include <vector>
 
 #include "storage/compaction/cleaned_segment.h"
-#include "storage/dir/log_dir_names.h"
 #include "storage/format/checkpoint.h"
+#include "storage/format/log_dir_names.h"
 #include "storage/format/own_files.h"
 #include "storage/format/tier_marker.h"
 #include "storage/producer/producer_snapshot.h"
@@ -152,7 +152,8 @@ class PartitionChecker {
     durable_end_ = std::max(recovery_point_, marked_end_);
     for (const SegmentPlan& segment : plan_.segments) {
       if (segment.journal.empty()) continue;
-      plan_.note(segment.source.empty() ? Kind::kDamage : Kind::kLeftover, log_file(segment),
+      plan_.note(segment.source.empty() && !segment.begun_in_journal ? Kind::kDamage : Kind::kLeftover,
+                 log_file(segment),
                  fmt::format("{} appends are only in the commit journal, which Apache Kafka does not read",
                              segment.journal.size()),
                  "write them into the segment");

@@ -42,9 +42,10 @@ using Markers = std::map<int64_t, std::vector<uint8_t>>;
 
 struct SegmentPlan {
   int64_t base_offset = 0;
-  std::string source;         // This is the path of the file, and empty if the segment has to be created.
-  std::vector<Edit> journal;  // These are the entries of the commit journal that the file lacks.
-  std::vector<Hole> holes;    // The positions are those after the journal entries have been written.
+  std::string source;             // This is the path of the file, and empty if the segment has to be created.
+  bool begun_in_journal = false;  // The file is missing, and a replay creates it.
+  std::vector<Edit> journal;      // These are the entries of the commit journal that the file lacks.
+  std::vector<Hole> holes;        // The positions are those after the journal entries have been written.
   std::vector<HeaderFix> fixes;
   bool removed = false;
   bool reindex = false;

@@ -10,9 +10,9 @@
 #include <tuple>
 
 #include "reactor/base/log.h"
-#include "storage/dir/log_dir_names.h"
 #include "storage/format/checkpoint.h"
 #include "storage/format/durable_marks.h"
+#include "storage/format/log_dir_names.h"
 #include "storage/format/own_files.h"
 #include "storage/journal/journal_replay.h"
 #include "tools/cli/log/log_backup.h"
@@ -75,13 +75,13 @@ Outcome<> apply_replacements(const Replacements& replacements) {
   return {};
 }
 
-// Gives the files that the replay has created to the owner of the directory, and makes them durable.
-Outcome<> settle_replay_files(const std::string& directory) {
+// Gives the files that the replay may have created to the owner of the directory, and makes them durable.
+Outcome<> settle_replay_files(const std::string& directory, const std::set<std::string>& begun = {}) {
   const Result<std::vector<DirectoryEntry>> entries = files().list(directory);
   if (!entries) return file_error(directory, entries.error());
   for (const DirectoryEntry& entry : *entries) {
     const bool is_journal_cut = entry.name.ends_with(std::string(".journal") + storage::kCutSuffix);
-    if (!entry.name.starts_with(storage::kDurableMarks) && !is_journal_cut) continue;
+    if (!entry.name.starts_with(storage::kDurableMarks) && !is_journal_cut && !begun.contains(entry.name)) continue;
     const std::string path = directory + "/" + entry.name;
     if (Outcome<> owned = give_to_owner(path); !owned) return owned;
     if (const Status synced = sync_path(files(), {path}); !synced) return file_error(path, synced.error());
@@ -123,8 +123,17 @@ Outcome<> replay_journals(const LogDirectory& directory, const std::vector<Parti
     if (!finished) return std::unexpected(finished.error().text);
   }
   for (const auto& [key, entries] : directory.journaled) {
-    if (!directory.partitions.contains(key.second)) continue;
-    if (Outcome<> settled = settle_replay_files(directory.path + "/" + key.second); !settled) return settled;
+    const std::string path = directory.path + "/" + key.second;
+    if (!files().exists(path)) continue;
+    std::set<std::string> begun;
+    for (const storage::JournaledBatches& entry : entries) {
+      if (entry.begins == storage::JournalBegins::kNothing) continue;
+      begun.insert(storage::segment_file_name(entry.segment_base, storage::kLogSuffix));
+      if (entry.begins != storage::JournalBegins::kLog) continue;
+      begun.insert(storage::kPartitionMetadata);
+      if (Outcome<> owned = give_to_owner(path); !owned) return owned;
+    }
+    if (Outcome<> settled = settle_replay_files(path, begun); !settled) return settled;
   }
   return {};
 }

@@ -103,11 +103,11 @@ def replay(context):
 
 @case(brokers=("pelton",))
 def shards_share_writes(context):
-    """A request for the partitions of 32 shards takes one write to each of 4 journals, which survive a power loss."""
+    """A request for the partitions of 32 shards takes one write to each of 2 journals, which survive a power loss."""
     broker = context.own(_SETTINGS | metrics.listener() | {"pelton.shards": 32})
     topic = _Topic(broker, partitions=64)
     topic.produce_until_journaled(broker)
-    expect_equal(len(journals.live(broker.data_dir)), 4, "journals")
+    expect_equal(len(journals.live(broker.data_dir)), 2, "journals")
     counts = []
     with Connection(broker.port) as connection:
         for _ in range(10):
@@ -115,7 +115,7 @@ def shards_share_writes(context):
             topic.produce(connection)
             counts.append(metrics.value(broker, "pelton_journal_writes_total") - before)
     # The wait for a stalled shard is limited, so some requests need more writes on a busy machine.
-    expect_equal(min(counts), 4, f"the fewest journal writes for a request, of {counts}")
+    expect_equal(min(counts), 2, f"the fewest journal writes for a request, of {counts}")
     topic.lose_power(broker)
     topic.check(broker.start())
     topic.produce_until_journaled(broker)

@@ -5,12 +5,12 @@
 #include <algorithm>
 
 #include "storage/dir/disk_probe.h"
-#include "storage/dir/log_dir_names.h"
 #include "storage/dir/old_copies.h"
 #include "storage/file/lookup_files.h"
 #include "storage/file/open_file.h"
 #include "storage/file/paced_files.h"
 #include "storage/format/checkpoint.h"
+#include "storage/format/log_dir_names.h"
 #include "storage/log/write/log_deletion.h"
 #include "tests/unit/storage/harness.h"
 

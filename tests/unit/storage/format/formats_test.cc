@@ -1,7 +1,7 @@
 #include <gtest/gtest.h>
 
-#include "storage/dir/log_dir_names.h"
 #include "storage/format/checkpoint.h"
+#include "storage/format/log_dir_names.h"
 #include "storage/format/meta_properties.h"
 #include "storage/format/offset_index.h"
 #include "storage/format/time_index.h"

@@ -1,18 +1,23 @@
 #include "storage/log/write/journal.h"
 
+#include <fmt/format.h>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <chrono>
 #include <filesystem>
 #include <memory>
 #include <random>
 #include <set>
 #include <string>
+#include <string_view>
+#include <utility>
 #include <vector>
 
 #include "proto/records/crc32c.h"
 #include "storage/format/checkpoint.h"
+#include "storage/format/journal_reader.h"
 #include "storage/format/own_files.h"
 #include "storage/journal/journal_replay.h"
 #include "storage/log/core/active_producers.h"
@@ -59,11 +64,17 @@ class JournalTest : public ::testing::Test {
       run();
     }
   }
-  Log& add_log(int32_t partition) {
-    others.push_back(*h.log_dir->create_log(*h.storage, h.observer, {"t", partition}, h.topic_id, h.config));
-    append_to(*others.back());
+  // The log's first batch is either synced, or left to the journal.
+  Log& add_log(int32_t partition, bool synced = true) {
+    LogConfig first = h.config;
+    if (synced) first.flush_messages = kFlushNever;
+    Log& log =
+        *others.emplace_back(*h.log_dir->create_log(*h.storage, h.observer, {"t", partition}, h.topic_id, first));
+    append_to(log);
     run();
-    return *others.back();
+    log.set_config(h.config);
+    run();
+    return log;
   }
   void append_to(Log& log) { log.append(h.batches.emplace_back(make_batch({})), 0, AppendOrigin::kClient, 0); }
   std::string segment() const { return h.partition("00000000000000000000.log"); }
@@ -73,7 +84,44 @@ class JournalTest : public ::testing::Test {
     }
     return "";
   }
-  size_t live_entries() const { return parse_journal(as_bytes(read_all(journal())))->entries.size(); }
+  struct Contents : JournalSummary {
+    std::vector<std::pair<std::string, JournaledBatches>> entries;  // Each has the name of its directory.
+  };
+  Contents parse(std::string_view bytes) const {
+    PosixFiles files;
+    write_all(h.dir / "parsed", std::string(bytes));
+    JournalReader reader = JournalReader::open(files, h.dir / "parsed").value();
+    Contents contents{reader.summary()};
+    EXPECT_TRUE(reader.for_each_entry([&](const JournalEntry& entry) {
+      contents.entries.emplace_back(entry.target.directory_name, JournaledBatches::of(entry));
+    }));
+    return contents;
+  }
+  size_t live_entries() const { return parse(read_all(journal())).entries.size(); }
+  // Lets the journal read back what the log has written.
+  void keep_in_memory(Log& log) { h.io.read_ahead(log.read(0, 1000, log.written_end(), true)->file, 0, 1 << 20); }
+  // The next batch of "t-0" begins a segment, whose path is returned.
+  std::string roll() {
+    LogConfig rolling = h.config;
+    rolling.segment_bytes = 100;
+    h.log->set_config(rolling);
+    const int64_t base = h.log->next_offset();
+    commit();
+    h.log->set_config(h.config);
+    return h.partition(segment_file_name(base, kLogSuffix));
+  }
+  // Appends while no sync ends, until the ring has no room. Returns with one batch that is not durable.
+  void fill_ring() {
+    keep_in_memory(*h.log);
+    h.io.auto_complete = false;
+    for (int i = 0; i < 100 && h.log->durable_end().offset == h.log->next_offset(); ++i) commit();
+    ASSERT_EQ(h.log->durable_end().offset + 1, h.log->next_offset());
+  }
+  Journal& shards_journal() { return *h.storage->syncs->directory(h.dir / "data").value()->journal; }
+  void pass_ms(uint64_t ms) {
+    h.io.time_ns += ms * 1'000'000;
+    run();
+  }
   // Cuts the segment of "t-0" back to its first sync.
   void lose_power() {
     h.storage->syncs->abandon_journals();
@@ -259,15 +307,15 @@ TEST_F(JournalTest, AnyNumberOfFailedLogsKeepsOnlyItsOwnEntries) {
     ASSERT_EQ(live_entries(), kFailed + 1);
     idle();
     ASSERT_EQ(live_entries(), kFailed);
-    positions.insert(parse_journal(as_bytes(read_all(journal())))->control->kept_list.position);
+    positions.insert(parse(read_all(journal())).control->kept_list.position);
   }
   EXPECT_EQ(positions.size(), 2U) << "the lists alternate between two places";
 
   std::string torn = read_all(journal());
-  const JournalControl newest = *parse_journal(as_bytes(torn))->control;
+  const JournalControl newest = *parse(torn).control;
   torn[newest.kept_list.position] ^= 1;
-  EXPECT_EQ(parse_journal(as_bytes(torn))->control->generation, newest.generation - 1);
-  EXPECT_EQ(parse_journal(as_bytes(torn))->control->kept.size(), kFailed);
+  EXPECT_EQ(parse(torn).control->generation, newest.generation - 1);
+  EXPECT_EQ(parse(torn).control->kept.size(), kFailed);
 }
 
 TEST_F(JournalTest, AnyNumberOfPartitionsCanBePostponed) {
@@ -324,21 +372,21 @@ TEST_F(JournalTest, ATornRoundIsIgnoredAndAGapIsKeptAsEvidence) {
   for (int i = 0; i < 4; ++i) commit();
   std::string bytes = read_all(journal());
   bytes[kJournalRingStart + 3 * kJournalBlock + 60] ^= 1;
-  EXPECT_EQ(parse_journal(as_bytes(bytes))->entries.size(), 3U);
-  EXPECT_FALSE(parse_journal(as_bytes(bytes))->damaged);
+  EXPECT_EQ(parse(bytes).entries.size(), 3U);
+  EXPECT_FALSE(parse(bytes).damaged);
   bytes[kJournalRingStart + kJournalBlock + 60] ^= 1;
-  EXPECT_TRUE(parse_journal(as_bytes(bytes))->damaged);
+  EXPECT_TRUE(parse(bytes).damaged);
 }
 
 TEST_F(JournalTest, AShortenedFileIsDamagedAndOneControlBlockIsEnough) {
   for (int i = 0; i < 2; ++i) commit();
   std::string bytes = read_all(journal());
-  const JournalContents shortened = *parse_journal(as_bytes(bytes).first(kJournalRingStart + 808));
+  const Contents shortened = parse(bytes.substr(0, kJournalRingStart + 808));
   EXPECT_TRUE(shortened.damaged);
   EXPECT_EQ(shortened.entries.size(), 1U);
   bytes[0] ^= 1;
-  EXPECT_EQ(parse_journal(as_bytes(bytes))->entries.size(), 2U);
-  EXPECT_FALSE(parse_journal(as_bytes(bytes))->damaged);
+  EXPECT_EQ(parse(bytes).entries.size(), 2U);
+  EXPECT_FALSE(parse(bytes).damaged);
 }
 
 TEST_F(JournalTest, EntriesWithAValidChecksumAndArbitraryFieldsAreChecked) {
@@ -351,10 +399,10 @@ TEST_F(JournalTest, EntriesWithAValidChecksumAndArbitraryFieldsAreChecked) {
     const size_t length = load_be<uint32_t>(round + kJournalRoundHeader - 4);
     round[kJournalRoundHeader + random() % (length - kJournalRoundHeader)] = static_cast<uint8_t>(random());
     store_be(round, proto::crc32c(Bytes(round + 4, length - 4)));
-    const JournalContents contents = *parse_journal(bytes);
+    const Contents contents = parse(as_text(bytes));
     ASSERT_TRUE(contents.damaged || contents.entries.size() == 1);
-    for (const JournalEntry& entry : contents.entries) {
-      ASSERT_FALSE(entry.target.directory_name.contains('/'));
+    for (const auto& [name, entry] : contents.entries) {
+      ASSERT_FALSE(name.contains('/'));
       ASSERT_LT(entry.base_offset, entry.next_offset);
     }
   }
@@ -485,6 +533,319 @@ TEST_F(JournalTest, AFailedSyncOrAFullDiskDuringReplayKeepsTheJournal) {
   EXPECT_EQ(load().error().cause.code, ENOSPC);
   h.io.fs.full.clear();
   EXPECT_EQ((*load())->next_offset(), 2);
+}
+
+TEST_F(JournalTest, ARollStaysInTheJournalAndItsSegmentIsCreatedAgain) {
+  commit({.producer_id = 7, .producer_epoch = 0, .sequence = 0});
+  const uint64_t syncs = h.storage->counters.syncs;
+  const std::string second = roll();
+  const std::string third = roll();
+  EXPECT_EQ(h.log->durable_end().offset, 4);
+  EXPECT_EQ(h.storage->counters.syncs, syncs);
+  const std::string written = read_all(second);
+  lose_power();
+  std::filesystem::remove(second);
+  std::filesystem::resize_file(third, 0);
+  for (const auto& entry : std::filesystem::directory_iterator(h.partition(""))) {
+    if (entry.path().extension() == kSnapshotSuffix) std::filesystem::resize_file(entry.path(), 3);
+  }
+  ASSERT_TRUE(replay());
+  EXPECT_EQ(read_all(second), written);
+  EXPECT_TRUE(h.io.fs.bulk_synced.contains(h.dir / "data/t-0"));
+  h.start();
+  EXPECT_EQ(h.log->next_offset(), 4);
+  EXPECT_TRUE(h.append({.producer_id = 7, .producer_epoch = 0, .sequence = 0}).duplicate);
+}
+
+TEST_F(JournalTest, ASegmentThatNoLiveEntryBeginsIsNotCreated) {
+  const std::string second = roll();
+  idle();
+  commit();
+  lose_power();
+  std::filesystem::remove(second);
+  ASSERT_TRUE(replay());
+  EXPECT_FALSE(std::filesystem::exists(second));
+  EXPECT_THAT(load().error().text, HasSubstr("holds offsets 2 to 2"));
+}
+
+TEST_F(JournalTest, ABegunSegmentDoesNotHideTheLossOfTheOneBefore) {
+  const std::string second = roll();
+  lose_power();
+  std::filesystem::remove(second);
+  std::filesystem::remove(segment());
+  ASSERT_TRUE(replay());
+  EXPECT_FALSE(std::filesystem::exists(second));
+  EXPECT_THAT(load().error().text, HasSubstr("holds offsets 1 to 1"));
+}
+
+TEST_F(JournalTest, ABegunSegmentIsNotCreatedInsideRecordsOfAReleaseWithoutJournals) {
+  const std::string second = roll();
+  lose_power();
+  std::filesystem::remove(second);
+  h.start();
+  commit({.value_bytes = 30, .fill = 'o'});
+  h.crash();
+  ASSERT_TRUE(replay());
+  EXPECT_FALSE(std::filesystem::exists(second));
+  EXPECT_TRUE(std::filesystem::exists(h.partition("00000000000000000001.journal.cut")));
+}
+
+TEST_F(JournalTest, ANewLogIsRebuiltFromWhateverAPowerLossLeaves) {
+  const uint64_t syncs = h.storage->counters.syncs;
+  for (int32_t i = 1; i <= 6; ++i) ASSERT_EQ(add_log(i, /*synced=*/false).durable_end().offset, 1);
+  EXPECT_EQ(h.storage->counters.syncs, syncs);
+  const auto path = [&](int i, const std::string& name) { return h.dir / fmt::format("data/t-{}/{}", i, name); };
+  const std::string first = segment_file_name(0, kLogSuffix);
+  const std::string written = read_all(path(1, first));
+  lose_power();
+  std::filesystem::remove_all(path(1, ""));
+  std::filesystem::remove(path(2, first));
+  std::filesystem::remove(path(3, kPartitionMetadata));
+  write_all(path(4, kPartitionMetadata), "");
+  write_all(path(4, first), "");
+  write_all(path(5, kPartitionMetadata), format_partition_metadata(Uuid{{9}}));
+  write_all(path(5, segment_file_name(40, kLogSuffix)), "records of an earlier topic");
+  ASSERT_TRUE(replay());
+  EXPECT_EQ(journal(), "");
+  for (int i = 1; i <= 6; ++i) {
+    EXPECT_EQ(read_all(path(i, first)), written) << i;
+    EXPECT_EQ(parse_partition_metadata(read_all(path(i, kPartitionMetadata))), h.topic_id) << i;
+    EXPECT_TRUE(h.io.fs.bulk_synced.contains(path(i, kPartitionMetadata))) << i;
+  }
+  EXPECT_TRUE(h.io.fs.bulk_synced.contains(h.dir / "data"));
+  EXPECT_FALSE(std::filesystem::exists(path(5, segment_file_name(40, kLogSuffix))));
+  const auto is_stray = [](const auto& entry) { return entry.path().string().ends_with("-stray"); };
+  EXPECT_EQ(std::ranges::count_if(std::filesystem::directory_iterator(h.dir / "data"), is_stray), 2);
+}
+
+TEST_F(JournalTest, ANewLogThatCannotBeRebuiltKeepsTheJournal) {
+  add_log(1, /*synced=*/false);
+  lose_power();
+  std::filesystem::remove_all(h.dir / "data/t-1");
+  h.io.fs.full = h.dir / "data/t-1";
+  EXPECT_THAT(replay().error(), HasSubstr("free space"));
+  const JournalReplay::Context context{.make_room = [&](const std::string&) { h.io.fs.full.clear(); }};
+  ASSERT_TRUE(JournalReplay().replay(h.io.fs, h.dir / "data", context));
+  EXPECT_GT(std::filesystem::file_size(h.dir / "data/t-1/00000000000000000000.log"), 0U);
+}
+
+TEST_F(JournalTest, ANewLogWithAnUnreadableFileIsPostponedAlone) {
+  add_log(1, /*synced=*/false);
+  commit();
+  lose_power();
+  h.io.fs.unreadable = "t-1/partition.metadata";
+  ASSERT_TRUE(replay());
+  EXPECT_EQ(live_entries(), 1U);
+  h.io.fs.unreadable.clear();
+  EXPECT_EQ(replayed->finish(h.io.fs, h.dir / "data/t-1", h.topic_id, /*accept_loss=*/false).value(), 1);
+  EXPECT_TRUE(h.io.fs.bulk_synced.contains(h.dir / "data/t-1/partition.metadata"));
+}
+
+TEST_F(JournalTest, ATruncationWaitsForTheEntryOfAFailedRoundAfterARelease) {
+  commit();
+  roll();
+  h.log->set_log_start_offset(2);
+  for (int i = 0; i < 10 && live_entries() > 0; ++i) {
+    h.log->apply_retention(h.io.wall_ms(), 3);
+    run();
+  }
+  ASSERT_EQ(live_entries(), 0U);
+  h.io.holds_writes = true;
+  h.append({});
+  h.turn();
+  // The round is on the disk although it fails, and the broken file cannot be removed.
+  const TestIo::StartedWrite round = h.io.writes.front();
+  ASSERT_TRUE(h.io.fs.pwritev(round.file, round.op->pieces, round.op->count, round.position));
+  h.io.end_write(EIO);
+  h.io.holds_writes = false;
+  const std::string path = journal();
+  std::filesystem::rename(path, h.dir / "stuck");
+  std::filesystem::create_directory(path);
+  h.log->truncate(3);
+  h.run_truncation(100);
+  EXPECT_TRUE(h.log->truncating());
+  std::filesystem::remove(path);
+  h.run_truncation();
+  EXPECT_EQ(h.log->next_offset(), 3);
+}
+
+TEST_F(JournalTest, ANewLogOfADeletedTopicIsNotBroughtBack) {
+  add_log(1, /*synced=*/false);
+  lose_power();
+  std::filesystem::remove_all(h.dir / "data/t-1");
+  ASSERT_TRUE(replay(-1, /*topic_exists=*/false));
+  EXPECT_FALSE(std::filesystem::exists(h.dir / "data/t-1"));
+  EXPECT_EQ(journal(), "");
+}
+
+TEST_F(JournalTest, ARemovedReplicaReleasesOnlyItsOwnEntriesAndIsNotBroughtBack) {
+  commit();
+  add_log(1, /*synced=*/false);
+  others.clear();
+  EXPECT_FALSE(shards_journal().release_forgotten());
+  EXPECT_TRUE(shards_journal().may_rebuild_forgotten());
+  run();
+  EXPECT_FALSE(shards_journal().may_rebuild_forgotten());
+  EXPECT_TRUE(shards_journal().release_forgotten());
+  EXPECT_EQ(h.log->synced_end().offset, 1) << "no checkpoint has run";
+  EXPECT_EQ(live_entries(), 1U);
+  lose_power();
+  std::filesystem::remove_all(h.dir / "data/t-1");
+  ASSERT_TRUE(replay());
+  EXPECT_FALSE(std::filesystem::exists(h.dir / "data/t-1"));
+  EXPECT_EQ(journal(), "");
+}
+
+TEST_F(JournalTest, RetentionSyncsOnlyItsOwnLogAndItsSegmentsStayDeleted) {
+  Log& other = add_log(1);
+  append_to(other);
+  const std::string second = roll();
+  const std::string third = roll();
+  h.log->set_log_start_offset(2);
+  for (int i = 0; i < 10 && h.log->apply_retention(h.io.wall_ms(), 3) > 0; ++i) run();
+  EXPECT_FALSE(std::filesystem::exists(second));
+  EXPECT_EQ(other.synced_end().offset, 1);
+  EXPECT_EQ(h.log->recovery_point(), 3);
+  commit();
+  EXPECT_EQ(live_entries(), 2U);
+  h.storage->syncs->abandon_journals();
+  ASSERT_TRUE(replay());
+  EXPECT_FALSE(std::filesystem::exists(second));
+  EXPECT_EQ(journal(), "");
+}
+
+TEST_F(JournalTest, AReplayDoesNotReadTheSegmentBeforeItsEntries) {
+  for (int i = 0; i < 100; ++i) commit({.value_bytes = 20'000});
+  idle();
+  synced_size = std::filesystem::file_size(segment());
+  for (int i = 0; i < 10; ++i) commit();
+  const std::string written = read_all(segment());
+  lose_power();
+  const int reads = h.io.fs.reads;
+  ASSERT_TRUE(replay());
+  EXPECT_LT(h.io.fs.reads - reads, 25);
+  EXPECT_EQ(read_all(segment()), written);
+}
+
+TEST_F(JournalTest, APostponedJournalOfTheOldFormatKeepsItsVersion) {
+  commit();
+  lose_power();
+  std::string bytes = read_all(journal());
+  EXPECT_EQ(bytes[9], 3);
+  JournalControl control = parse(bytes).control.value();
+  control.old_format = true;
+  for (const size_t at : {0UZ, kJournalBlock}) {
+    encode_journal_control(control, {reinterpret_cast<uint8_t*>(bytes.data()) + at, kJournalBlock});
+  }
+  write_all(journal(), bytes);
+  std::filesystem::resize_file(segment(), 20);
+  ASSERT_TRUE(replay());
+  EXPECT_EQ(live_entries(), 1U);
+  EXPECT_EQ(read_all(journal())[9], 1);
+  EXPECT_EQ(read_all(journal())[kJournalBlock + 9], 1);
+}
+
+TEST_F(JournalTest, AnAppendWaitsForTheSpaceThatACheckpointFrees) {
+  Log& other = add_log(1);
+  keep_in_memory(other);
+  ASSERT_NO_FATAL_FAILURE(fill_ring());
+  append_to(other);
+  pass_ms(100);
+  EXPECT_EQ(h.io.started.size(), 1U) << "only the checkpoint syncs";
+  h.io.end(0);
+  run();
+  pass_ms(2);
+  EXPECT_EQ(other.durable_end().offset, 2);
+  EXPECT_EQ(other.synced_end().offset, 1);
+  EXPECT_EQ(h.log->durable_end().offset, h.log->next_offset());
+}
+
+TEST_F(JournalTest, AnAppendDoesNotWaitForAStalledCheckpoint) {
+  Log& other = add_log(1);
+  keep_in_memory(other);
+  ASSERT_NO_FATAL_FAILURE(fill_ring());
+  append_to(other);
+  pass_ms(300);
+  ASSERT_EQ(h.io.started.size(), 2U);
+  std::swap(h.io.started[0], h.io.started[1]);
+  h.io.end(0);
+  run();
+  EXPECT_EQ(other.synced_end().offset, 2);
+}
+
+TEST_F(JournalTest, AnAppendWaitsAtMostOneSecondForACheckpointThatAdvances) {
+  for (int32_t i = 1; i <= 20; ++i) add_log(i);
+  Log& late = add_log(21);
+  keep_in_memory(late);
+  for (size_t i = 0; i < 20; ++i) append_to(*others[i]);
+  run();
+  ASSERT_NO_FATAL_FAILURE(fill_ring());
+  append_to(late);
+  run();
+  for (int ms = 100; ms <= 1000; ms += 100) {
+    EXPECT_FALSE(late.syncing()) << ms;
+    h.io.end(0);
+    run();
+    pass_ms(100);
+  }
+  pass_ms(2);
+  EXPECT_TRUE(late.syncing());
+}
+
+TEST_F(JournalTest, AnAppendDoesNotWaitBehindKeptEntries) {
+  Log& failed = add_log(1);
+  append_to(failed);
+  run();
+  failed.fail({EIO});
+  idle();
+  keep_in_memory(*h.log);
+  for (int i = 0; i < 100; ++i) {
+    commit();
+    ASSERT_EQ(h.log->durable_end().offset, h.log->next_offset());
+  }
+  EXPECT_LT(h.storage->counters.journal_writes, 100U);
+}
+
+TEST_F(JournalTest, AWaitingAppendIsSyncedWhenTheJournalBreaks) {
+  Log& other = add_log(1);
+  keep_in_memory(other);
+  ASSERT_NO_FATAL_FAILURE(fill_ring());
+  append_to(other);
+  h.io.holds_writes = true;
+  h.io.end(0);
+  run();
+  while (!h.io.writes.empty()) h.io.end_write(EIO);
+  h.io.holds_writes = false;
+  h.io.auto_complete = true;
+  run();
+  pass_ms(2);
+  EXPECT_EQ(other.synced_end().offset, 2);
+}
+
+TEST(JournalGrowth, ARingThatAFullDiskKeepsSmallIsStillUsed) {
+  Harness h;
+  h.storage->syncs->use_journals({.max_bytes = 8 << 20});
+  h.append({});
+  h.settle();
+  h.settle();
+  h.io.holds_writes = true;
+  int refused = 0;
+  for (int i = 2; i <= 300; ++i) {
+    h.append({});
+    for (int turn = 0; turn < 10; ++turn) {
+      h.settle();
+      while (!h.io.writes.empty()) {
+        const bool grows = h.io.writes.front().position >= 256 << 10;
+        refused += grows ? 1 : 0;
+        h.io.end_write(grows ? ENOSPC : 0);
+      }
+    }
+    ASSERT_EQ(h.log->durable_end().offset, i);
+  }
+  h.io.holds_writes = false;
+  if (h.storage->counters.journal_writes == 0) GTEST_SKIP() << "impossible here: the directory lacks O_DIRECT";
+  EXPECT_EQ(refused, 1);
+  EXPECT_EQ(h.storage->counters.journal_writes, 299U);
 }
 
 TEST(JournalCreation, LogsAreSyncedDirectlyOnAFullDisk) {

@@ -296,7 +296,7 @@ TEST_F(PacedWork, AFullDiskEndsThePacingOfADeletion) {
   EXPECT_EQ(h.io.fs.shrinks.size(), steps);
 }
 
-TEST_F(PacedWork, ACheckpointSpreadsItsSyncsUnlessATruncationWaits) {
+TEST_F(PacedWork, ACheckpointSpreadsItsSyncsAndATruncationDoesNotWaitForThem) {
   if (!start_journal()) GTEST_SKIP() << "impossible here: the temporary directory does not support O_DIRECT";
   for (int32_t i = 1; i < 8; ++i) append_to(add_synced_log(i));
   pass_ms(10);
@@ -319,10 +319,11 @@ TEST_F(PacedWork, ACheckpointSpreadsItsSyncsUnlessATruncationWaits) {
   pass_ms(50);
   EXPECT_EQ(synced_logs(), 2);
   synced->truncate(synced->next_offset() - 1);
-  pass_ms(10);
-  EXPECT_EQ(synced_logs(), 8);
-  h.run_truncation();
+  pass_ms(40);
   EXPECT_FALSE(synced->truncating());
+  EXPECT_LT(synced_logs(), 8);
+  pass_ms(500);
+  EXPECT_EQ(synced_logs(), 8);
   EXPECT_EQ(disk().totals(DiskWork::kCheckpoint).backlog_bytes, 0U);
 }
 

@@ -7,7 +7,7 @@
 #include <string_view>
 
 #include "reactor/base/uuid.h"
-#include "storage/dir/log_dir.h"
+#include "storage/file/log_types.h"
 
 namespace pelton::storage {
 

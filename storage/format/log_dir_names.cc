@@ -1,4 +1,4 @@
-#include "storage/dir/log_dir_names.h"
+#include "storage/format/log_dir_names.h"
 
 #include <fmt/format.h>
 
