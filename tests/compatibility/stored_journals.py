@@ -6,41 +6,20 @@ This module reads the journals by itself, in the format of storage/format/journa
 import struct
 
 from tests.e2e.case import expect, expect_equal
-from tests.support import journals, kafka_codec
+from tests.support import journals
 
 # Up to 0.3.0, only more than 4 shards share journals. The topic has one partition on each shard.
 SHARDS, TOPIC = 8, "on-every-shard"
-_BLOCK = 4096
-# The fields are the CRC, the magic, the journal's id, the generation and the first live sequence.
-_CONTROL = struct.Struct(">I4s2x16sQ8xQ")
-# The fields are the CRC, the magic, the journal's id, the sequence and the length.
-_ROUND = struct.Struct(">I4s16sQI")
 # The fields are the lengths of the batches and of the partition directory's name.
 _ENTRY = struct.Struct(">28xIB")
 # Since version 3 of the journal, the top bit of the batches' length is a flag.
 _LENGTH_MASK = 0x7FFFFFFF
 
 
-def _live_rounds(data):
-    """Yields the bytes of the entries in each live round."""
-    controls = []
-    for start in (0, _BLOCK):
-        crc, magic, journal_id, generation, live_from = _CONTROL.unpack_from(data, start)
-        if magic == b"PJCB" and crc == kafka_codec.crc32c(data[start + 4 : start + _BLOCK]):
-            controls.append((generation, journal_id, live_from))
-    expect(controls, "a journal has no control block")
-    _, journal_id, live_from = max(controls)
-    for start in range(2 * _BLOCK, len(data), _BLOCK):
-        crc, magic, owner, sequence, length = _ROUND.unpack_from(data, start)
-        is_live = (magic, owner) == (b"PJRD", journal_id) and sequence >= live_from
-        if is_live and crc == kafka_codec.crc32c(data[start + 4 : start + length]):
-            yield data[start + _ROUND.size : start + length]
-
-
 def _live_partitions(journal):
     """Returns the names of the partition directories for which the journal has live entries."""
     names = set()
-    for entries in _live_rounds(journal.read_bytes()):
+    for entries in journals.live_rounds(journal.read_bytes()):
         position = 0
         while position < len(entries):
             batch_bytes, name_bytes = _ENTRY.unpack_from(entries, position)

@@ -4,7 +4,16 @@ import base64
 import re
 import struct
 
+from tests.e2e.case import expect
+from tests.support import kafka_codec
+
 _MARK = struct.Struct(">16siqI")  # See storage/format/durable_marks.h.
+# See storage/format/journal_file.h.
+_BLOCK = 4096
+# The fields are the CRC, the magic, the journal's id, the generation and the first live sequence.
+_CONTROL = struct.Struct(">I4s2x16sQ8xQ")
+# The fields are the CRC, the magic, the journal's id, the sequence and the length.
+_ROUND = struct.Struct(">I4s16sQI")
 
 
 def live(data_dir):
@@ -13,6 +22,27 @@ def live(data_dir):
 
 def set_aside(data_dir):
     return sorted(data_dir.glob(".journal.*.unreplayed"))
+
+
+def live_rounds(data):
+    """Yields the bytes of the entries in each live round."""
+    controls = []
+    for start in (0, _BLOCK):
+        crc, magic, journal_id, generation, live_from = _CONTROL.unpack_from(data, start)
+        if magic == b"PJCB" and crc == kafka_codec.crc32c(data[start + 4 : start + _BLOCK]):
+            controls.append((generation, journal_id, live_from))
+    expect(controls, "a journal has no control block")
+    _, journal_id, live_from = max(controls)
+    for start in range(2 * _BLOCK, len(data), _BLOCK):
+        crc, magic, owner, sequence, length = _ROUND.unpack_from(data, start)
+        is_live = (magic, owner) == (b"PJRD", journal_id) and sequence >= live_from
+        if is_live and crc == kafka_codec.crc32c(data[start + 4 : start + length]):
+            yield data[start + _ROUND.size : start + length]
+
+
+def are_empty(data_dir):
+    """Returns whether a checkpoint has released every entry, as it does after 1 to 2 s without appends."""
+    return not any(any(live_rounds(path.read_bytes())) for path in live(data_dir))
 
 
 def hold(data_dir, *values):

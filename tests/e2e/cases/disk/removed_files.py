@@ -5,8 +5,8 @@ import re
 import shutil
 import subprocess
 
-from tests.e2e.case import await_equal, await_log, case, expect, expect_equal
-from tests.support import metrics
+from tests.e2e.case import await_equal, await_log, await_that, case, expect, expect_equal
+from tests.support import journals, metrics
 from tests.support.connection import Connection
 from tests.support.kafka_codec import batch
 
@@ -174,6 +174,7 @@ def removal_is_no_disk_failure(context):
     aside = context.folder("aside") / "t-0"
     with Connection(broker.port) as connection:
         topic_id = _topic_with_records(connection, "t", 3)
+        await_that(lambda: journals.are_empty(second), "the journal could still rebuild the partitions")
         empty = connection.create_topic("empty")
         shutil.rmtree(second / "empty-0")
         shutil.rmtree(second / "t-2")

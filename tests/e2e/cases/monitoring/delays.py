@@ -9,7 +9,7 @@ import time
 
 from tests.e2e.case import Impossible, await_equal, await_that, case, expect, expect_equal
 from tests.e2e.cases.disk.bad_disk import mounted_disk
-from tests.support import kafka_codec, metrics, secured, status, transactional, wire
+from tests.support import kafka_codec, loop_mount, metrics, secured, status, transactional, wire
 from tests.support.cluster import own_cluster
 from tests.support.connection import Connection
 from tests.support.status import matching, provoke
@@ -44,7 +44,7 @@ def _fetch_request(topic_id, max_wait_ms, max_bytes=1 << 20):
 
 @case(brokers=_PELTON)
 def held_disk(context):
-    """Appends, offset commits and cold reads wait for the disk, and a write that blocks the shard is a stall."""
+    """Appends, offset commits and cold reads wait for the disk."""
     with mounted_disk(context) as disk, contextlib.closing(context.own_unstarted()) as broker:
         settings = {"pelton.shards": 2, "offsets.topic.num.partitions": 1, "log.retention.hours": -1}
         broker.start(context.overrides | metrics.listener() | _SETTINGS | settings, data_dir=disk.path / "data")
@@ -72,8 +72,28 @@ def held_disk(context):
             commit = "OffsetCommit", 9, status.commit_request("t", {0: 1}) | {"GroupId": "g"}
             provoke(broker, held("held-sync", commit), api="OffsetCommit", topic="__consumer_offsets", **disk_wait)
 
+
+@case(brokers=_PELTON)
+def frozen_disk(context):
+    """A write that blocks the shard is a stall. On FUSE, a shard leaves its writes to other threads."""
+    with loop_mount.freezable(context.folder("disk")) as disk, contextlib.closing(context.own_unstarted()) as broker:
+        broker.start(context.overrides | metrics.listener() | _SETTINGS, data_dir=disk.path / "data")
+        with Connection(broker.port) as connection:
+            topic_id = connection.create_topic("t")
+
+            def blocked_write():
+                connection.call(*_produce_request(topic_id))
+                time.sleep(1.5)  # After a slow write, the disk counts as congested for 1 s.
+                disk.order("held-write")
+                try:
+                    connection.send(*_produce_request(topic_id, 1))
+                    time.sleep(_HOLD_SECONDS)
+                finally:
+                    disk.order()
+                connection.receive()
+
             cause = "asleep_in_kernel" if pathlib.Path("/proc/self/schedstat").exists() else "off_cpu"
-            item = provoke(broker, held("held-write", _produce_request(topic_id, 1)), "loop_stalls", cause=cause)
+            item = provoke(broker, blocked_write, "loop_stalls", cause=cause)
             expect("::" in item["work"] and item["duration_us"] >= 10_000, item)
             _await_logged(broker, "loop_stalls", item)
 

@@ -241,8 +241,9 @@ def _journaled(context):
     """Returns a killed broker whose journal has the last batches of two partitions, and the ID of their topic."""
     broker = context.own({"pelton.shards": 1})
     topic_id = fill(broker, "logged", 2, count=10)
-    if not list(broker.data_dir.glob(".journal.*")):
-        await_that(lambda: append(broker, topic_id) and list(broker.data_dir.glob(".journal.*")), "no journal", 20)
+    broker.stop()  # The journal could otherwise restore the first batches too.
+    broker.start()
+    await_that(lambda: append(broker, topic_id) and list(broker.data_dir.glob(".journal.*")), "no journal", 20)
     # A checkpoint releases the entries after an idle second, so a slow machine may need another attempt.
     for _ in range(20):
         ends = [[append(broker, topic_id, partition) for partition in (0, 1)] for _ in range(30)][-1]
@@ -266,7 +267,7 @@ def records_only_in_the_journal(context):
     path = folder / "logged-0" / f"{0:020}.log"
     data = path.read_bytes()
     path.write_bytes(bytes(70) + data[70:])
-    postponed = _copy(context, folder)
+    refused = _copy(context, folder)
     elsewhere = context.folder("metadata")
     shutil.move(folder / "__cluster_metadata-0", elsewhere)
     shutil.copy(folder / "meta.properties", elsewhere)
@@ -280,12 +281,12 @@ def records_only_in_the_journal(context):
     expect_equal(offsets(broker, topic_id, 1), list(range(ends[1] + 1)), "the other partition")
     broker.kill9()
 
-    broker.start(data_dir=postponed)
-    await_log(broker, "the commit journal holds offsets", f"pelton-cli log repair {postponed}/logged-0")
+    broker.start(data_dir=refused)
+    await_log(broker, "(from offset 0) are not valid batches", f"pelton-cli log repair {refused}/logged-0")
     broker.kill9()
-    log_tool.run("repair", postponed / "logged-0", "--execute")
+    log_tool.run("repair", refused / "logged-0", "--execute")
     broker.start()
-    expect_equal(offsets(broker, topic_id, 0), list(range(1, ends[0] + 1)), "offsets after a postponed replay")
+    expect_equal(offsets(broker, topic_id, 0), list(range(1, ends[0] + 1)), "offsets after the broker's replay")
 
 
 @case(brokers=_PELTON)
