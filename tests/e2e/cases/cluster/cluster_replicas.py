@@ -204,7 +204,8 @@ def single_failed_log(context):
         _fill(cluster, "good", [1, 2])
         cluster.create_topic("bad", [[1, 2]])
         disk.order("eio-sync=*/bad-0/*")
-        expect(cluster.try_produce("bad", [b"refused"])["ErrorCode"] != 0, "a failed sync was acknowledged")
+        refused = bytes(100_000)  # The commit journal would make a small batch durable.
+        expect(cluster.try_produce("bad", [refused])["ErrorCode"] != 0, "a failed sync was acknowledged")
         cluster.await_leader("bad", 2)
         cluster.produce("bad", [b"accepted"])
         cluster.produce("good", [b"accepted"], node=node)
