@@ -11,6 +11,7 @@
 #include "storage/format/checkpoint.h"
 #include "storage/format/log_dir_names.h"
 #include "storage/format/own_files.h"
+#include "storage/journal/journal_replay.h"
 #include "storage/log/core/log_parts.h"
 #include "storage/log/recovery/recovery.h"
 #include "storage/log/write/log_creation.h"
@@ -232,6 +233,15 @@ std::unique_ptr<Log> LogDir::offline_log(ShardStorage& storage, LogObserver& obs
 int64_t LogDir::durable_offset(Uuid topic_id, int32_t partition) const {
   auto found = state_->durable_offsets.find(mark_name(topic_id, partition));
   return found == state_->durable_offsets.end() ? 0 : found->second;
+}
+
+void LogDir::continue_replay(std::shared_ptr<JournalReplay> replay) {
+  unfinished_replay = std::move(replay);
+  if (!unfinished_replay) return;
+  for (const DurableMark& mark : unfinished_replay->marks(path())) {
+    int64_t& offset = state_->durable_offsets[mark_name(mark.topic_id, mark.partition)];
+    offset = std::max(offset, mark.offset);
+  }
 }
 
 void LogDir::all_loaded() {

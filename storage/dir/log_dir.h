@@ -133,6 +133,8 @@ class LogDir final : public LogHome {
                                    Uuid topic_id, const LogConfig& config);
   // Up to which offset the partition is known to have been on stable storage.
   int64_t durable_offset(Uuid topic_id, int32_t partition) const;
+  // Sets unfinished_replay, which may be null, and takes over its durable marks. Call it before a log is loaded.
+  void continue_replay(std::shared_ptr<JournalReplay> replay);
   // Every log is loaded: what earlier runs noted of them is not needed any more.
   void all_loaded();
   // Renames the directory to <name>.<32 hex>-delete; its files are unlinked off the shard after

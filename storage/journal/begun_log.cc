@@ -30,9 +30,10 @@ Status set_directory_aside(FileSystem& files, const std::string& directory, Uuid
   const Status renamed = files.rename(directory, path);
   if (renamed && has_records) {
     log_warn(
-        "{} does not name the topic that the commit journal has begun there, so it is renamed to {} and the partition "
-        "is rebuilt from the journal. A power loss soon after the creation of a topic can cause this, and you can then "
-        "delete the renamed directory",
+        "{} has no partition.metadata with its topic's ID, which a power loss soon after the topic's creation can "
+        "cause. "
+        "It is renamed to {}, and rebuilt from the commit journal. Keep the renamed directory until the partition is "
+        "online",
         printable(directory), printable(path));
   }
   return renamed;

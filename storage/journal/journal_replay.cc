@@ -152,11 +152,6 @@ class JournalReplay::Pass {
     for (auto& [key, progress] : progress_) {
       const bool waits = progress.state == State::kBlocked && !resolve(progress);
       const std::string_view name = progress.partition.name;
-      if (!progress.creation && looks_unused(progress)) {
-        return std::unexpected(fmt::format(
-            "cannot create {}/{} for the records in the commit journal: {}. Check the disk and its free space",
-            directory_, printable(name), to_string(progress.creation.error())));
-      }
       missing_bytes += progress.missing_bytes;
       for (const auto& [path, is_directory] : progress.paths) paths_.emplace(path, is_directory);
       const auto index = parse_number<int32_t>(name.substr(name.rfind('-') + 1));
@@ -233,13 +228,6 @@ class JournalReplay::Pass {
     return context_.topic_exists && !context_.topic_exists(progress.partition.topic_id);
   }
 
-  // Returns whether the broker would create an empty log for the partition, and use its offsets again.
-  [[nodiscard]] bool looks_unused(const Progress& progress) const {
-    const std::string path = directory_ + "/" + progress.partition.name + "/" + kPartitionMetadata;
-    const Result<std::string> text = read_file(files_, path, kMaxSmallFileBytes);
-    return progress.directory.empty() && (text || text.error().code == ENOENT || text.error().code == EFBIG);
-  }
-
   // Returns the partition's directory, or nothing.
   [[nodiscard]] std::string locate(const Partition& partition) const {
     const auto holds_partition = [&](const std::string& log_directory) {
@@ -295,10 +283,12 @@ class JournalReplay::Pass {
     // The log was synced up to its first entry when that was written.
     progress.synced = entries.front().base_offset;
     begin_log(progress);
-    const int error = progress.creation ? 0 : progress.creation.error().code;
-    if ((error == ENOSPC || error == EDQUOT) && context_.make_room) {
-      context_.make_room(directory_);
-      begin_log(progress);
+    if (!progress.creation) {
+      log_error(
+          "Cannot create {}/{} for the records in the commit journal: {}. The journal keeps them. Check the disk and "
+          "its free space, and restart the broker",
+          directory_, printable(progress.partition.name), to_string(progress.creation.error()));
+      progress.synced = entries.back().next_offset;  // The broker must not take the partition for an empty one.
     }
     const RestoreOutcome outcome = write(progress);
     const auto rest = std::span(entries).subspan(outcome.done);
@@ -351,6 +341,7 @@ Result<void, std::string> JournalReplay::replay(FileSystem& files, const std::st
                                        directory, to_string(synced.error())));
   }
   if (!pass.marks.empty()) write_replay_marks(files, directory, pass.marks);
+  if (!pass.postponed.empty()) marks_[directory] = std::move(pass.marks);
   for (File& file : pass.journals) {
     const Status retired = retire(files, file, pass.postponed);
     if (!retired) return std::unexpected(sentence(file.path, retired.error()));
@@ -368,6 +359,11 @@ Result<void, std::string> JournalReplay::replay(FileSystem& files, const std::st
     std::ranges::sort(known->second.entries, {}, &JournaledBatches::base_offset);
   }
   return {};
+}
+
+std::span<const DurableMark> JournalReplay::marks(const std::string& directory) const {
+  const auto found = marks_.find(directory);
+  return found != marks_.end() ? found->second : std::span<const DurableMark>();
 }
 
 Result<int64_t, JournalReplay::Fault> JournalReplay::finish(FileSystem& files, const std::string& directory,

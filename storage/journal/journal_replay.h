@@ -13,10 +13,12 @@
 #include <functional>
 #include <map>
 #include <mutex>
+#include <span>
 #include <string>
 #include <vector>
 
 #include "reactor/core/file_system.h"
+#include "storage/format/durable_marks.h"
 #include "storage/format/journal_file.h"
 #include "storage/journal/journal_restore.h"
 
@@ -29,8 +31,6 @@ class JournalReplay {
     int64_t kafka_epoch = -1;                  // The epoch of the broker's registration if Apache Kafka wrote it.
     // It is null in a cluster, which has no metadata yet. Entries are then dropped if their directory is gone.
     std::function<bool(Uuid topic_id)> topic_exists;
-    // If it is set, it frees some space in a log directory that is too full for the directory of a new log.
-    std::function<void(const std::string& directory)> make_room = nullptr;
   };
   struct Fault {
     std::string text;
@@ -42,6 +42,8 @@ class JournalReplay {
   Result<void, std::string> replay(FileSystem& files, const std::string& directory, const Context& context);
   // Returns whether some partition still needs finish().
   bool unfinished() const { return !waiting_.empty(); }
+  // Returns the durable marks of a log directory with such partitions. A full disk may have refused to store them.
+  [[nodiscard]] std::span<const DurableMark> marks(const std::string& directory) const;
   // Call before loading the partition in `directory`. Returns the offset that the log must reach, or 0.
   Result<int64_t, Fault> finish(FileSystem& files, const std::string& directory, Uuid topic_id, bool accept_loss);
   // Durably drops the postponed entries of the partitions that are removed from this broker. Any thread may call it.
@@ -67,6 +69,7 @@ class JournalReplay {
 
   std::mutex mutex_;
   Partitions waiting_;
+  std::map<std::string, std::vector<DurableMark>> marks_;
   std::vector<File> files_;  // These journals have entries of waiting partitions.
 };
 

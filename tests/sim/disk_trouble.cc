@@ -1,5 +1,7 @@
 #include "tests/sim/disk_trouble.h"
 
+#include <algorithm>
+
 namespace pelton::sim {
 namespace {
 
@@ -75,6 +77,8 @@ void DiskTrouble::end() {
 
 void DiskTrouble::end_all() {
   if (in_spell_) end();
+  // The refusals of the process that is about to be restarted may still be on their way.
+  if (lasting_ || bad_start_) shows_until_ns_ = std::max(shows_until_ns_, world_.now_ns() + kSecond);
   lasting_ = false;
   disk_.faults.sync_stall = disk_.faults.slow_work = 0.0;
   next_ns_ = UINT64_MAX;

@@ -4,7 +4,6 @@
 // Owner: the run. Which kinds it has is drawn once, when a spell comes and what it is, again and again.
 #pragma once
 
-#include <algorithm>
 #include <cstdint>
 #include <vector>
 
@@ -28,11 +27,7 @@ class DiskTrouble final : public ExpectedErrors {
   // A broker that shuts down ends waiting requests with NOT_LEADER_OR_FOLLOWER. Call while it does.
   void note_shutdown() { not_leader_until_ns_ = world_.now_ns() + kSecond; }
   // The broker started; `badly`: it was refused space, so that some of its logs may be offline.
-  // The responses of the previous process may still be on their way.
-  void started(bool badly) {
-    if (bad_start_) shows_until_ns_ = std::max(shows_until_ns_, world_.now_ns() + kSecond);
-    bad_start_ = badly;
-  }
+  void started(bool badly) { bad_start_ = badly; }
   bool bad_start() const { return bad_start_; }
   // Until then the disk has nothing more to hide, once it is well.
   static constexpr uint64_t kAftermathNs = 5 * kSecond;

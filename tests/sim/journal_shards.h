@@ -86,6 +86,7 @@ struct Shards final : storage::LogObserver {
   }
   std::vector<storage::Log*> logs() const {
     std::vector<storage::Log*> all;
+    all.reserve(nodes.size());
     for (const Node& node : nodes) all.push_back(node.log.get());
     for (size_t i = 0; i / nodes.size() < nodes[i % nodes.size()].more.size(); ++i) {
       all.push_back(nodes[i % nodes.size()].more[i / nodes.size()].get());

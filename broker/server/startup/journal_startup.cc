@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "broker/control/controller/registration.h"
-#include "storage/dir/disk_reserve.h"
 #include "storage/file/open_file.h"
 
 namespace pelton::broker {
@@ -24,9 +23,6 @@ Result<JournalStartup, std::string> replay_in_context(FileSystem& files, const B
   JournalStartup startup{.options = {.max_bytes = static_cast<uint64_t>(config.journal_bytes),
                                      .kafka_epoch = context.kafka_epoch,
                                      .grown_bytes = static_cast<uint64_t>(config.grown_journal_bytes)}};
-  context.make_room = [&files](const std::string& directory) {
-    storage::release_reserve(files, directory, storage::count_reserve(files, directory) / 2);
-  };
   std::shared_ptr<storage::JournalReplay> replay;
   for (storage::LogDirSurvey& directory : directories) {
     // A member may have two copies of a replica, and each must get only the entries of its own directory.

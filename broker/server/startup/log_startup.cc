@@ -56,7 +56,7 @@ Result<OpenedLogDirs, std::string> open_log_dirs(Shard& first, const BrokerConfi
   if (!directories) return std::unexpected("cannot use the data directory (log.dirs): " + directories.error());
   opened.directories = std::move(*directories);
   for (storage::LogDir* each : opened.directories->online())
-    each->unfinished_replay = opened.journals.unfinished[each->path()];
+    each->continue_replay(opened.journals.unfinished[each->path()]);
   return opened;
 }
 

@@ -79,9 +79,7 @@ class Inspection {
         entries != directory_.checkpoints.end()) {
       for (const auto& [name, offset] : entries->second) names.insert(name);
     }
-    for (const auto& [key, entries] : directory_.journaled) {
-      if (entries.front().begins == storage::JournalBegins::kLog) names.insert(key.second);
-    }
+    for (const auto& [key, entries] : directory_.journaled) names.insert(key.second);
     if (!directory_.catalog) return names;
     for (const auto& [name, topic] : directory_.catalog->topics) {
       auto mark = directory_.marks.lower_bound({topic.id, 0});

@@ -276,13 +276,13 @@ const Catalog::Topic* LogDirectory::topic(const std::string& name) const {
   return catalog && catalog->topics.contains(name) ? &catalog->topics.at(name) : nullptr;
 }
 
-bool LogDirectory::is_begun_in_journal(const std::string& partition) const {
+std::span<const storage::JournaledBatches> LogDirectory::entries_of(const std::string& partition) const {
   const Catalog::Topic* known = topic(partition.substr(0, partition.rfind('-')));
-  return std::ranges::any_of(journaled, [&](const auto& each) {
+  const auto found = std::ranges::find_if(journaled, [&](const auto& each) {
     const auto& [topic_id, name] = each.first;
-    return name == partition && each.second.front().begins == storage::JournalBegins::kLog &&
-           (!catalog || (known != nullptr && known->id == topic_id));
+    return name == partition && (!catalog || (known != nullptr && known->id == topic_id));
   });
+  return found != journaled.end() ? found->second : std::span<const storage::JournaledBatches>();
 }
 
 std::optional<int64_t> LogDirectory::mark(Uuid topic_id, int32_t partition) const {

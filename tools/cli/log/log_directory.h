@@ -5,6 +5,7 @@
 #include <map>
 #include <optional>
 #include <set>
+#include <span>
 #include <string>
 #include <utility>
 #include <vector>
@@ -35,8 +36,8 @@ struct LogDirectory {
   // Returns null if the catalog is missing or has no such topic.
   [[nodiscard]] const Catalog::Topic* topic(const std::string& name) const;
   [[nodiscard]] std::optional<int64_t> mark(Uuid topic_id, int32_t partition) const;
-  // Returns whether a replay of the journals can create the directory of this partition.
-  [[nodiscard]] bool is_begun_in_journal(const std::string& partition) const;
+  // Returns the journal entries of the partition, without those of a topic that the catalog lacks.
+  [[nodiscard]] std::span<const storage::JournaledBatches> entries_of(const std::string& partition) const;
 
   std::string path;
   std::vector<storage::OpenFile> locks;

@@ -40,14 +40,18 @@ Outcome<bool> check_identity(const LogDirectory& directory, PartitionPlan& plan)
   const int64_t recovery_point = directory.checkpoint(storage::kRecoveryPointCheckpoint, plan.name).value_or(0);
   const auto marked = [&](Uuid topic_id) { return directory.mark(topic_id, id.partition).value_or(0); };
   const auto is_rebuilt = [&] {
-    if (!directory.is_begun_in_journal(plan.name)) return false;
-    plan.note(Finding::Kind::kLeftover, plan.path, "the partition is new, and only the commit journal has its records",
-              "rebuild the directory from the journal");
+    const auto entries = directory.entries_of(plan.name);
+    if (entries.empty() || entries.front().begins != storage::JournalBegins::kLog) return false;
+    plan.note(Finding::Kind::kLeftover, plan.path, "the partition is new, and the commit journal has its records",
+              "rebuild the directory from the journal, and rename an old one with records to *-stray");
     return true;
   };
   if (!directory.partitions.contains(plan.name)) {
-    const int64_t end = std::max(recovery_point, topic != nullptr ? marked(topic->id) : 0);
+    int64_t end = std::max(recovery_point, topic != nullptr ? marked(topic->id) : 0);
     if (end == 0 && is_rebuilt()) return false;
+    if (const auto entries = directory.entries_of(plan.name); !entries.empty()) {
+      end = std::max(end, entries.back().next_offset);
+    }
     if (end > 0 && (topic != nullptr || is_metadata)) {
       plan.note(Finding::Kind::kUnrepairable, plan.path,
                 fmt::format("the directory is missing, but had offsets up to {}", end),

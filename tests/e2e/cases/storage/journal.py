@@ -2,13 +2,14 @@
 
 import json
 import os
+import shutil
 import tarfile
 import time
 
 from tests.compatibility import stored_comparison, stored_data, stored_state
 from tests.e2e.case import await_log, await_that, case, expect, expect_equal
 from tests.e2e.cases.disk.bad_disk import mounted_disk
-from tests.support import journals, kafka_codec, metrics
+from tests.support import journals, kafka_codec, log_tool, metrics
 from tests.support.connection import Connection
 
 _JOURNAL_BYTES = 256 << 10
@@ -121,6 +122,36 @@ def shards_share_writes(context):
     topic.produce_until_journaled(broker)
     broker.stop()
     expect_equal(journals.live(broker.data_dir), [], "journals after a clean shutdown")
+
+
+def _lose_new_topic(broker):
+    """Returns a topic that only the journal of the killed broker has."""
+    for attempt in range(_ATTEMPTS):
+        _Topic(broker, f"earlier-{attempt}").produce_until_journaled(broker)
+        topic = _Topic(broker, f"new-{attempt}")
+        with Connection(broker.port) as connection:
+            topic.produce(connection)
+        broker.kill9()
+        if journals.cut_unsynced_tails(broker.data_dir, topic.name) == dict.fromkeys(range(_PARTITIONS), 0):
+            for index in range(_PARTITIONS):
+                shutil.rmtree(broker.data_dir / f"{topic.name}-{index}")
+            return topic
+        broker.start()
+    raise AssertionError("the new partitions were always synced before the kill")
+
+
+@case(brokers=("pelton",))
+def new_partitions(context):
+    """The broker and the repair both rebuild new partitions whose directories a power loss has taken."""
+    for repairs in (False, True):
+        broker = context.own(_SETTINGS)
+        topic = _lose_new_topic(broker)
+        report = log_tool.run("verify", broker.data_dir)
+        expect_equal(report.count("rebuild the directory from the journal"), _PARTITIONS, f"leftovers in {report}")
+        if repairs:
+            log_tool.run("repair", broker.data_dir, "--execute")
+            expect_equal(journals.live(broker.data_dir), [], "journals after the repair")
+        topic.check(broker.start())
 
 
 @case(brokers=("pelton",))

@@ -138,7 +138,7 @@ class JournalTest : public ::testing::Test {
     if (!h.log_dir) {
       h.storage = std::make_unique<ShardStorage>(*h.loop, 100);
       h.log_dir = *LogDir::open(h.io, {.path = h.dir / "data"});
-      h.log_dir->unfinished_replay = replayed;
+      h.log_dir->continue_replay(replayed);
     }
     return h.log_dir->load_log(*h.storage, h.observer, h.id, h.config);
   }
@@ -618,14 +618,19 @@ TEST_F(JournalTest, ANewLogIsRebuiltFromWhateverAPowerLossLeaves) {
   EXPECT_EQ(std::ranges::count_if(std::filesystem::directory_iterator(h.dir / "data"), is_stray), 2);
 }
 
-TEST_F(JournalTest, ANewLogThatCannotBeRebuiltKeepsTheJournal) {
+TEST_F(JournalTest, ANewLogThatAFullDiskRefusesIsPostponedAndKnownToHaveRecords) {
   add_log(1, /*synced=*/false);
   lose_power();
   std::filesystem::remove_all(h.dir / "data/t-1");
   h.io.fs.full = h.dir / "data/t-1";
-  EXPECT_THAT(replay().error(), HasSubstr("free space"));
-  const JournalReplay::Context context{.make_room = [&](const std::string&) { h.io.fs.full.clear(); }};
-  ASSERT_TRUE(JournalReplay().replay(h.io.fs, h.dir / "data", context));
+  ASSERT_TRUE(replay());
+  EXPECT_EQ(live_entries(), 1U);
+  // The disk may have refused the replay's marks too.
+  std::filesystem::remove(h.dir / "data/.durable-offsets-1");
+  ASSERT_TRUE(load());
+  EXPECT_EQ(h.log_dir->durable_offset(h.topic_id, 1), 1);
+  h.io.fs.full.clear();
+  ASSERT_TRUE(replay());
   EXPECT_GT(std::filesystem::file_size(h.dir / "data/t-1/00000000000000000000.log"), 0U);
 }
 
@@ -700,7 +705,7 @@ TEST_F(JournalTest, RetentionSyncsOnlyItsOwnLogAndItsSegmentsStayDeleted) {
   Log& other = add_log(1);
   append_to(other);
   const std::string second = roll();
-  const std::string third = roll();
+  roll();
   h.log->set_log_start_offset(2);
   for (int i = 0; i < 10 && h.log->apply_retention(h.io.wall_ms(), 3) > 0; ++i) run();
   EXPECT_FALSE(std::filesystem::exists(second));
