@@ -146,7 +146,11 @@ void Journal::end_entry(Log::Parts& log, uint64_t bytes) {
 }
 
 void Journal::add(Log::Parts& log, std::span<const iovec> batches, uint64_t bytes) {
-  if (!waiting_.empty() || !may_take(log, bytes) || find_room(entry_size(log, bytes)) != Room::kNow) return;
+  if (!waiting_.empty() || !may_take(log, bytes)) return;
+  const Room room = find_room(entry_size(log, bytes));
+  // Batches that find no journal are synced, even if its file is ready before that sync starts.
+  if (room == Room::kNone) log.sync.journal().direct_until = log.offsets.written_end().offset;
+  if (room != Room::kNow) return;
   uint8_t* at = begin_entry(log, bytes);
   for (const iovec& piece : batches) at = static_cast<uint8_t*>(mempcpy(at, piece.iov_base, piece.iov_len));
   end_entry(log, bytes);
