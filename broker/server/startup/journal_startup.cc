@@ -18,7 +18,7 @@ int64_t epoch_of_apache_kafka(const CatalogReplay* metadata, int32_t node_id) {
 }
 
 Result<JournalStartup, std::string> replay_in_context(FileSystem& files, const BrokerConfig& config,
-                                                      storage::JournalReplay::Context context,
+                                                      const storage::JournalReplay::Context& context,
                                                       std::span<storage::LogDirSurvey> directories) {
   JournalStartup startup{.options = {.max_bytes = static_cast<uint64_t>(config.journal_bytes),
                                      .kafka_epoch = context.kafka_epoch,
@@ -52,7 +52,7 @@ Result<JournalStartup, std::string> replay_journals(FileSystem& files, const Bro
       .kafka_epoch = epoch_of_apache_kafka(metadata, config.node_id),
       .topic_exists = [metadata](Uuid id) { return metadata == nullptr || metadata->find(id) != nullptr; }};
   for (const storage::LogDirSurvey& directory : directories) context.log_directories.push_back(directory.path);
-  return replay_in_context(files, config, std::move(context), directories);
+  return replay_in_context(files, config, context, directories);
 }
 
 Result<JournalStartup, std::string> replay_member_journals(FileSystem& files, const BrokerConfig& config,

@@ -108,6 +108,7 @@ def _segments(s):
     waiting.send("Fetch", 17, fetch_body([(topic, [(0, 7, most)])], max_wait=ENDLESS_MS, min_bytes=1 << 23))
     time.sleep(0.2)
     _produce(s, topic, size=400_000)
+    time.sleep(0.2)  # Apache Kafka checks its waiting fetches after it has responded, which must precede the roll.
     _produce(s, topic, size=400_000)
     s.record("the log rolls ahead of one that waits at its end", "Fetch", 17, waiting.receive())
     other = s.topic("waits-beside-segments", 4)
