@@ -21,6 +21,8 @@ constexpr size_t kPartitionOverhead = 34;
 constexpr size_t kMinExternalBytes = 12 * 1024;
 // WireWriter would allocate memory for more.
 constexpr size_t kMaxExternalBatches = 16;
+// With the default backoff, this many retries take about 0.7 s.
+constexpr int kQuietRetries = 3;
 
 // Returns whether a broker reports the error only before it appends a batch.
 bool refutes_write(proto::ErrorCode code) {
@@ -278,7 +280,11 @@ void Sender::retry_or_fail(Route& route, Batch& batch, Error error) {
   BatchProgress& progress = batch.progress;
   if (progress.retries >= config_.retries) return route.window.fail(batch, std::move(error));
   const ClientConfig& client = config_.client;
-  client.log(LogLevel::kWarn, "Retrying " + std::to_string(batch.count()) + " record(s): " + error.message());
+  // The brokers learn of a new topic or leader at slightly different times, which is no fault.
+  const proto::ErrorCodeInfo* info = proto::find_error_code(static_cast<int16_t>(error.code()));
+  const bool is_routine = info != nullptr && info->refresh && progress.retries < kQuietRetries;
+  client.log(is_routine ? LogLevel::kInfo : LogLevel::kWarn,
+             "Retrying " + std::to_string(batch.count()) + " record(s): " + error.message());
   record(Sensor::kRecordRetry, batch.count());
   progress.retry_at_ns = parts_.loop.now_ns() + backoff_ns(client.retry_backoff_ms, client.retry_backoff_max_ms,
                                                            progress.retries++, parts_.loop.io().random());
