@@ -1,6 +1,6 @@
 // An open loop with one producer and one consumer for all partitions of an existing topic, as an application has.
 // After each interval, --records records are due, each for the next partition in turn. One Produce request with
-// acks=all carries all due records. While 5 requests are in flight, records wait and then share a request. The consumer
+// --acks carries all due records. While 5 requests are in flight, records wait and then share a request. The consumer
 // waits on all partitions, and a record's latency runs from its due time to its delivery.
 //
 // The program prints an empty line when the load has started. The measurement starts with the first byte on standard
@@ -8,7 +8,7 @@
 //
 // usage: paced_load --port n --topic name [--partitions 8] [--records 20] [--value-bytes 1000] [--interval-us 1000]
 //                   [--consume 1] [--limit-s 600] [--trace 0] [--session 1] [--share-group id] [--random 0]
-//                   [--drain-s 20]
+//                   [--drain-s 20] [--acks all|1]
 // After the measurement, the program fails unless the remaining records are delivered within --drain-s.
 // With --random 1, each record goes to a random partition, as records with keys do. The sequence is always the same.
 // The consumer has a fetch session, unless --session is 0. With --share-group, it is the only member of that share
@@ -60,6 +60,7 @@ struct PacedLoad {
   int64_t records;
   int64_t value_bytes;
   int64_t interval_ns;
+  int16_t acks;
   bool consumes;
   bool traces;
   bool has_session;
@@ -190,7 +191,7 @@ class PacedLoop final : public PipelinedConnection::Reader {
     while (sent_ < due_ && in_flight_.size() < kMaxInFlight) {
       const int64_t count = std::min(due_ - sent_, std::max<int64_t>(kMaxRequestBytes / load_.value_bytes, 1));
       std::vector<proto::ProduceRequest::PartitionProduceData> data = assign_records(count);
-      PartitionProduce produce(topic_, 0, -1, {});
+      PartitionProduce produce(topic_, 0, load_.acks, {});
       produce.of_topic.partition_data = data;
       std::vector<uint8_t> frame = producer_.client().encode(produce.request);
       producer_.send(frame);
@@ -323,6 +324,7 @@ int main(int argc, char** argv) {
                        .records = options.number("--records", 20),
                        .value_bytes = options.number("--value-bytes", 1000),
                        .interval_ns = options.number("--interval-us", 1000) * 1000,
+                       .acks = static_cast<int16_t>(options.text("--acks", "all") == "all" ? -1 : 1),
                        .consumes = options.number("--consume", 1) != 0,
                        .traces = options.number("--trace", 0) != 0,
                        .has_session = options.number("--session", 1) != 0,

@@ -10,6 +10,11 @@ _METRICS = [
         "written_mb_per_s": "written to the volume, MB/s",
         "journal_rounds_per_s": "journal rounds per second",
     },
+    {
+        "writer_mb_per_s": "speed of the large writer, MB/s",
+        "longest_gap_us": "longest pause of its consumer, µs",
+        "failed_commits": "failed offset commits",
+    },
     {"recovery_s": "until the latency meets its target, s"},
     {
         "mount_s": "new mount, s",
