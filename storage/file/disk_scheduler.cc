@@ -9,6 +9,7 @@
 
 #include "storage/file/backlog_trend.h"
 #include "storage/file/step_queue.h"
+#include "storage/file/write_budget.h"
 
 namespace pelton::storage {
 namespace {
@@ -121,9 +122,17 @@ void DiskScheduler::Sync::end() {
 }
 
 DiskScheduler::DiskScheduler(std::string directory, uint64_t device, Io* simulated)
-    : directory_(std::move(directory)), device_(device), simulated_(simulated), shared_(std::make_unique<Shared>()) {}
+    : directory_(std::move(directory)),
+      device_(device),
+      simulated_(simulated),
+      shared_(std::make_unique<Shared>()),
+      write_budget_(std::make_unique<WriteBudget>()) {}
 
 DiskScheduler::~DiskScheduler() = default;
+
+void DiskScheduler::set_min_step_bytes(uint64_t bytes) {
+  write_budget_->set_min_bound(write_budget_->min_bound() / std::exchange(min_step_bytes_, bytes) * bytes);
+}
 
 // This is the clock of a real Io, which a thread that hangs may outlive.
 uint64_t DiskScheduler::now_ns() const {
@@ -139,6 +148,7 @@ void DiskScheduler::note_waiting_clients(uint64_t now_ns) {
 
 // The estimate falls three times as fast as it rises, so it settles at the lower quartile. A lost update is harmless.
 void DiskScheduler::note_client_sync(uint64_t took_ns, uint64_t now_ns) {
+  write_budget_->note_sync(took_ns, now_ns);
   Shared& shared = *shared_;
   uint64_t typical = typical_sync_ns();
   if (const uint32_t count = shared.measured_syncs.load(std::memory_order_relaxed); count < kFirstSyncs) {

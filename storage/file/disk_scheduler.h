@@ -17,6 +17,7 @@
 
 namespace pelton::storage {
 
+class WriteBudget;
 struct DiskStep;
 
 class DiskScheduler {
@@ -52,8 +53,9 @@ class DiskScheduler {
   [[nodiscard]] const std::string& directory() const { return directory_; }
   [[nodiscard]] uint64_t device() const { return device_; }
   [[nodiscard]] uint64_t now_ns() const;
+  [[nodiscard]] WriteBudget& write_budget() const { return *write_budget_; }
   // A simulation lowers the smallest step, so that its small files need several. Call it before the first job.
-  void set_min_step_bytes(uint64_t bytes) { min_step_bytes_ = bytes; }
+  void set_min_step_bytes(uint64_t bytes);
   [[nodiscard]] uint64_t min_step_bytes() const { return min_step_bytes_; }
   // Names a file on the disk that never changes, so that its sync only flushes the disk's cache. Call it before the
   // first job.
@@ -69,8 +71,10 @@ class DiskScheduler {
   // Reports that a journal round or a sync has ended now, after it made clients wait this long.
   void note_client_sync(uint64_t took_ns, uint64_t now_ns);
   [[nodiscard]] bool pacing(uint64_t now_ns) const {
-    return now_ns < pacing_until_ns_.load(std::memory_order_relaxed) && step_us_.load(std::memory_order_relaxed) >= 0 &&
-           !stopped_.load(std::memory_order_relaxed);
+    return now_ns < pacing_until_ns_.load(std::memory_order_relaxed) && allows_steps();
+  }
+  [[nodiscard]] bool allows_steps() const {
+    return step_us_.load(std::memory_order_relaxed) >= 0 && !stopped_.load(std::memory_order_relaxed);
   }
   // Returns when a round or a sync last ended after it had made clients wait.
   [[nodiscard]] uint64_t last_client_sync_ns() const;
@@ -121,6 +125,7 @@ class DiskScheduler {
   std::atomic<int32_t> step_us_{8000};
   std::atomic<bool> stopped_{false};
   const std::unique_ptr<Shared> shared_;
+  const std::unique_ptr<WriteBudget> write_budget_;
 };
 
 // One owner's part of the work of one kind that is due on a disk. The scheduler judges the sum of all parts.

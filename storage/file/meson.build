@@ -10,4 +10,5 @@ sources = files(
   'shared_sync.cc',
   'step_queue.cc',
   'unsynced_files.cc',
+  'write_budget.cc',
 )

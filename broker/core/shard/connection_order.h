@@ -28,12 +28,16 @@ class ConnectionOrder {
   [[nodiscard]] bool is_free(uint64_t connection) const { return last_.empty() || !last_.contains(connection); }
   // Runs the work as deferred work once the connection's earlier work has left. Running work keeps its place.
   void defer(Place& place);
+  // Makes the connection's later work wait for running work that pauses. Its owner continues it.
+  void hold(Place& place);
   // Call this when the work is complete. It has no effect unless the work has been deferred.
   void leave(Place& place) {
     if (place.queued) start_next(place);
   }
 
  private:
+  // Returns whether it is the first of its connection.
+  bool enqueue(Place& place);
   void start_next(Place& place);
 
   WorkBudget& budget_;

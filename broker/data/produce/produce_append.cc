@@ -230,6 +230,18 @@ void ProduceSlot::on_timeout() {
   FanOut<ProduceSlot>::finish(*this);
 }
 
+bool ProduceSlot::is_admitted(BrokerShard& owner) {
+  if (!synced || admission || error != ErrorCode::kNone) return true;
+  Partition* its = owner.partitions->find(topic_id, index);
+  if (its == nullptr || !its->is_leader() || its->is_internal()) return true;
+  storage::WriteGate* gate = its->log().write_gate(storage::WriteClass::kLive);
+  const uint64_t writer = FanOut<ProduceSlot>::connection_of(*this);
+  if (gate == nullptr || gate->admit(writer, batch.size())) return true;
+  admission = std::make_unique<storage::WriteGate::Waiter>([this] { FanOut<ProduceSlot>::resume(*this); });
+  gate->wait(writer, batch.size(), *admission);
+  return false;
+}
+
 bool ProduceSlot::declines_to_wait(BrokerShard& owner) {
   if (!refuse_if_stalled(owner, *this, *owner.partitions->find(topic_id, index))) return false;
   here = &owner;

@@ -25,6 +25,7 @@
 #include "reactor/core/timer_wheel.h"
 #include "reactor/workers/helper_threads.h"
 #include "storage/log/read/cold_read.h"
+#include "storage/log/write/write_gate.h"
 
 namespace pelton::broker {
 
@@ -90,6 +91,7 @@ struct ProduceSlot : FanOut<ProduceSlot>::SlotBase {
   ProduceShard* produce = nullptr;  // The origin shard sets it before it sends the slot.
   Partition* partition = nullptr;
   std::unique_ptr<storage::ColdRead> cold;  // while the disk is asked for what the append needs
+  std::unique_ptr<storage::WriteGate::Waiter> admission;  // It is null unless the disk's budget has delayed the batch.
   CommitWaiter waiter;
   std::atomic<uint32_t>* unwritten = nullptr;  // See commit_gather.h. It is null unless the slot is counted there.
   CommitWaiter write_waiter;
@@ -99,6 +101,8 @@ struct ProduceSlot : FanOut<ProduceSlot>::SlotBase {
   bool stranded = false;  // The leadership has ended while the batch was not written.
 
   void on_timeout();
+  // FanOut calls it before the append. It returns false if the batch has to wait for room in its disk's budget.
+  bool is_admitted(BrokerShard& owner);
   // FanOut calls it for a log that has not been opened yet.
   bool declines_to_wait(BrokerShard& owner);
   // FanOut calls it after a long wait.

@@ -83,6 +83,7 @@ void FollowedPartition::unfollow() {
   std::exchange(fetcher_, nullptr)->leave(*this);
   if (partition_.is_leader()) end_catch_up();
   backlog_.clear();
+  admission_.reset();
   writeback_waiter_.unlink();
   shard_.here_.shard.loop().timers().cancel(retry_);
   records_ = {};
@@ -97,7 +98,9 @@ void FollowedPartition::unfollow() {
 void FollowedPartition::end_catch_up() {
   backlog_.clear();
   if (!partition_.retired()) partition_.log().catch_up().end();
-  if (writeback_waiter_.is_linked()) on_written_back();
+  const bool waited = admission_.waits() || writeback_waiter_.is_linked();
+  if (admission_.waits()) admission_.reset();
+  if (waited) on_written_back();
 }
 
 void FollowedPartition::on_written_back() {
@@ -167,6 +170,18 @@ bool FollowedPartition::wait_for_disk() {
   return true;
 }
 
+// The fetcher's other partitions do not wait for one that is refused.
+bool FollowedPartition::is_admitted() {
+  const FetchAdmission::Demand demand{.lag = role_.in_isr ? 0 : lag(),
+                                      .awaited = role_.awaited,
+                                      .max_bytes = shard_.here_.config.cluster.replica_fetch_max_bytes};
+  if ((role_.in_isr && partition_.is_internal()) || admission_.admit(partition_.log(), demand)) return true;
+  // A new stream may still send its first response.
+  if (streams() && stream_responses_ == 0) fetcher_->withdraw(*this);
+  fetcher_->set_aside(*this);
+  return false;
+}
+
 void FollowedPartition::wait_for_writeback() {
   fetcher_->set_aside(*this);
   shard_.here_.start_timer(retry_, ns_of_ms(kWritebackPollMs));
@@ -184,7 +199,7 @@ void FollowedPartition::wait_for_sync(int64_t offset) {
 
 void FollowedPartition::offer_when_stored() {
   if (streams()) return acknowledge();
-  if (wait_for_disk()) return;
+  if (wait_for_disk() || !is_admitted()) return;
   offered_end_ = partition_.log().next_offset();
   offered_epoch_ = partition_.log().latest_epoch();
   grant_ = {.acknowledged = offered_end_};
@@ -195,13 +210,16 @@ void FollowedPartition::offer_when_stored() {
 void FollowedPartition::acknowledge() {
   // The log has dropped batches that it could not write.
   if (partition_.log().next_offset() != offered_end_) return end_stream();
+  const bool admitted = is_admitted();
+  if (!streams()) return;
   const FollowerLog log = log_facts();
   const int64_t written = std::max<int64_t>(stream_responses_ - std::ssize(unwritten_), 0);
   const StreamStep step = next_stream_step(grant_, {.log = log,
                                                     .written_responses = written,
-                                                    .window = fetcher_->stream_window(),
+                                                    .window = admission_.was_delayed() ? 1 : fetcher_->stream_window(),
                                                     .verified = condition().verified(),
-                                                    .sparing = is_sparing()});
+                                                    .sparing = is_sparing(),
+                                                    .admitted = admitted});
   const bool changed = std::exchange(grant_, step.grant) != step.grant;
   if (changed || (owes_row_ && grant_.acknowledged == log.end)) offer(grant_.acknowledged);
   if (!streams()) return;
@@ -364,6 +382,7 @@ void FollowedPartition::append() {
   }
   // If an error followed these batches, the next response begins with its cause.
   shard_.counters_.bytes_in += appended.bytes;
+  admission_.on_appended(appended.bytes);
   if (role_.throttled) shard_.throttle_.record(appended.bytes);
   if (!role_.in_isr) {
     log.catch_up().on_appended(/*paced=*/!role_.awaited);

@@ -24,6 +24,7 @@
 #include <vector>
 
 #include "broker/replica/follower/catch_up_backlog.h"
+#include "broker/replica/follower/fetch_admission.h"
 #include "broker/replica/follower/follower_session.h"
 #include "broker/replica/follower/follower_shard.h"
 #include "broker/replica/follower/held_responses.h"
@@ -87,6 +88,7 @@ class FollowedPartition final : public SessionMember, public ListHook<Fetcher> {
   void advance();
   [[nodiscard]] FollowerLog log_facts() const;
   bool wait_for_disk();
+  bool is_admitted();
   void wait_for_writeback();
   void wait_for_sync(int64_t offset);
   void offer_when_stored();
@@ -146,6 +148,7 @@ class FollowedPartition final : public SessionMember, public ListHook<Fetcher> {
   CommitWaiter waiter_;
   CommitWaiter writeback_waiter_;  // While it is linked, `retry_` runs too.
   CatchUpBacklog backlog_;
+  FetchAdmission admission_{[this] { advance(); }};
   Timer retry_ = Timer::bind<&FollowedPartition::advance>(this);
   std::unique_ptr<storage::ColdRead> cold_;
   MissedDeletions missed_deletions_;

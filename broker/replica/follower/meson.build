@@ -1,5 +1,6 @@
 sources = files(
   'catch_up_backlog.cc',
+  'fetch_admission.cc',
   'fetcher.cc',
   'followed_partition.cc',
   'follower_session.cc',

@@ -4,6 +4,7 @@
 // the home shard runs in place. When every slot has finished, `done` runs on the home shard.
 // A slot has the members topic_id and index, and runs only after the log of that partition has been opened.
 // If it has a method declines_to_wait(BrokerShard&) that returns true, it is finished instead of waiting for that.
+// If it has a method is_admitted(BrokerShard&) that returns false, its part pauses until resume() is called.
 // If it has a method explain_wait(BrokerShard&, Wait&, uint64_t since_ns), that may correct the assumption that a slot
 // which finishes later has waited for the disk.
 //
@@ -65,19 +66,24 @@ class FanOut {
       start_slots();
     }
     void start_slots() {
-      if (!start_some_slots()) return here->connection_order.defer(place);
+      const Progress progress = start_some_slots();
+      if (progress == Progress::kYielded) return here->connection_order.defer(place);
+      if (progress == Progress::kPaused) return here->connection_order.hold(place);
       here->connection_order.leave(place);
       waits.count_as(waits.current(), here->shard.loop().recent_ns());
       finish_one();
     }
-    // Returns whether all slots have been started.
-    bool start_some_slots() {
+    enum class Progress : uint8_t { kAllStarted, kYielded, kPaused };
+    Progress start_some_slots() {
       WorkStep step(here->shard.loop().budget());
       std::optional<storage::AppendQueue::Bulk> bulk;
       if (slot_count > kMaxPromptSlots) bulk.emplace(*here->storage.appends);
       while (first != nullptr) {
         Slot& slot = *first;
-        if (step.must_yield(cost_of(slot))) return false;
+        if (step.must_yield(cost_of(slot))) return Progress::kYielded;
+        if constexpr (requires { slot.is_admitted(*here); }) {
+          if (!slot.is_admitted(*here)) return Progress::kPaused;
+        }
         first = slot.next;
         ++pending;
         if (here->partitions->opener().must_wait(slot.topic_id, slot.index)) {
@@ -86,7 +92,7 @@ class FanOut {
           run_slot(slot);
         }
       }
-      return true;
+      return Progress::kAllStarted;
     }
     void run_when_open(Slot& slot) {
       if constexpr (requires { slot.declines_to_wait(*here); }) {
@@ -195,6 +201,13 @@ class FanOut {
     if (slot.released) --slot.part->released;
     if (slot.part->pending == 1) slot.part->count_wait_for(slot);
     slot.part->finish_one();
+  }
+  // Continues with a slot that has waited for its disk to admit it.
+  static void resume(Slot& slot) {
+    Part& part = *slot.part;
+    part.waits.count_as({.cause = WaitCause::kDisk, .partition = {slot.topic_id, slot.index}},
+                        part.here->shard.loop().recent_ns());
+    part.resume();
   }
   // Declares that a slot goes on waiting, but no longer reads the request's frame. Call it at most once.
   static void release(Slot& slot) {

@@ -98,6 +98,7 @@ class Partition final : public storage::LogObserver {
   int32_t leader_epoch() const { return leader_epoch_; }
   // The log of a leader may still be unopened or offline.
   bool is_leader() const { return leads_; }
+  bool is_internal() const { return always_synced_; }
   // Returns -1 if the partition has no leader.
   int32_t leader_id() const { return leader_id_; }
   // Returns whether this broker leads with fewer in-sync replicas than min.insync.replicas.

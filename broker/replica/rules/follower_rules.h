@@ -46,7 +46,7 @@ struct FollowerLog {
   bool synced_topic = true;
   bool in_isr = true;
   bool can_queue_write = false;  // A further response may wait behind the unwritten ones.
-  bool disk_is_behind = false;   // The replica has reached a limit of its dirty or unsynced bytes.
+  bool disk_is_behind = false;   // A sync is due, and waits for the writeback.
 };
 enum class DiskWait : uint8_t { kNone, kWrite, kWriteback, kSync };
 

@@ -49,6 +49,7 @@ StreamStep next_stream_step(const StreamGrant& last, const StreamFacts& facts) {
   const bool has_advanced = stored == log.end || (!stepwise && (runs_ahead || stored > last.acknowledged));
   if (!has_advanced || step.wait == kWriteback) return step;
   step.grant.acknowledged = std::max(last.acknowledged, stored);
+  if (!facts.admitted) return step;
   step.grant.response_limit = std::max(last.response_limit, facts.written_responses + (stepwise ? 1 : facts.window));
   return step;
 }

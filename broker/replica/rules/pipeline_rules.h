@@ -88,6 +88,7 @@ struct StreamFacts {
   int window = 1;
   bool verified = true;
   bool sparing = false;  // A throttle or the disk's free space allows only one response at a time.
+  bool admitted = true;  // The disk's write budget has room for a further response.
 };
 
 struct StreamStep {

@@ -12,6 +12,7 @@
 #include "storage/log/write/append_queue.h"
 #include "storage/log/write/catch_up.h"
 #include "storage/log/write/sync_queue.h"
+#include "storage/log/write/write_gate.h"
 
 namespace pelton::storage {
 
@@ -68,6 +69,7 @@ ActiveProducers& Log::producers() { return parts_->active_producers; }
 const ActiveProducers& Log::producers() const { return parts_->active_producers; }
 LogReader Log::reader() { return LogReader(*parts_); }
 CatchUp Log::catch_up() { return CatchUp(*parts_); }
+WriteGate* Log::write_gate(WriteClass kind) { return WriteGate::of(*parts_, kind); }
 
 AppendResult Log::append(MutableBytes batch, int32_t leader_epoch, AppendOrigin origin,
                          int64_t now_ms, int16_t transaction_version) {

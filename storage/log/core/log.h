@@ -33,6 +33,8 @@ class LogDir;               // log_dir.h
 class LogFindings;          // log_findings.h
 class LogReader;            // log_reader.h
 class LogTiering;           // log_tiering.h
+class WriteGate;            // write_gate.h
+enum class WriteClass : uint8_t;  // write_budget.h
 struct AbortedTransaction;  // transaction_index.h
 struct LeaderEpochEntry;    // leader_epochs.h
 struct RemotePrefix;        // remote_prefix.h
@@ -137,6 +139,8 @@ class Log {
   const ActiveProducers& producers() const;
   LogReader reader();
   CatchUp catch_up();
+  // Producers and followers pass it before an append. It is null if the disk's budget does not cover the log.
+  WriteGate* write_gate(WriteClass kind);
 
   // Appends one batch that proto::validate has passed. Checks the producer's epoch and sequence, stamps
   // base offset and leader epoch in place, queues the bytes for the write at this turn's end: they must

@@ -122,6 +122,7 @@ struct Log::Parts : ListHook<DirtyTag>,
   ProducerLog producers;
   SyncState sync;
   WritebackState writeback;
+  UnwrittenShare unwritten;
   Retention retention;
   LogCompaction compaction{*this};
   LogFindings findings{*this};

@@ -1,11 +1,19 @@
-// What a log keeps for the paced writeback of its segments (writeback.h), and for its catch-up (catch_up.h).
+// What a log keeps for the paced writeback of its segments (writeback.h), for its catch-up (catch_up.h), and for the
+// budget of its disk (write_gate.h).
 #pragma once
 
 #include <cstdint>
 
 namespace pelton::storage {
 
+class WriteGate;
 class Writeback;
+
+// The gate counts this many bytes of the log as unwritten. It is null while there are none.
+struct UnwrittenShare {
+  WriteGate* gate = nullptr;
+  uint64_t bytes = 0;
+};
 
 struct WritebackState {
   // Everything before this place has been written back, which does not make it durable.

@@ -11,6 +11,7 @@
 #include "storage/log/write/append_jobs.h"
 #include "storage/log/write/catch_up.h"
 #include "storage/log/write/sync_queue.h"
+#include "storage/log/write/write_gate.h"
 #include "storage/segment/read_windows.h"
 
 namespace pelton::storage {
@@ -178,6 +179,11 @@ void AppendQueue::on_saved(Log::Parts& log) {
 }
 
 void AppendQueue::after_write(Log::Parts& log) {
+  request_sync_if_due(log);
+  WriteGate::recount(log);
+}
+
+void AppendQueue::request_sync_if_due(Log::Parts& log) {
   const LogConfig& config = log.config;
   // The first sync of a new log covers its leader epochs, so it waits for on_saved().
   if (!log.sync.directory_durable() && log.pending && log.pending->saving) return;

@@ -86,6 +86,7 @@ class AppendQueue {
   void write_oldest(Log::Parts& log, bool may_block);
   void notify(Log::Parts& log);
   void after_write(Log::Parts& log);
+  void request_sync_if_due(Log::Parts& log);
   void release_if_idle(Log::Parts& log);
 
   Loop& loop_;

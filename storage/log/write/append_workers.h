@@ -7,7 +7,7 @@
 // A disk counts as congested for 1 s after each of four signals. Two concern the kernel's memory, so they apply to all
 // disks: /proc/vmstat shows 32 MiB under writeback or dirty pages within 1/16 of the background threshold, or the
 // cgroup's memory.stat shows dirty pages of 1/8 of its memory limit, after which writers soon wait for reclaim. The
-// third is the roll of a segment of 32 MiB or more of a page-cache topic on a disk that is not paced. The fourth is a
+// third is the roll of a segment of 32 MiB or more of a page-cache topic that is synced at once. The fourth is a
 // write that takes more than 10 ms plus its copying time, because the kernel's pauses start short and grow.
 //
 // One shard owns the object, which outlives the logs.

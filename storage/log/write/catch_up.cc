@@ -6,14 +6,16 @@
 #include "storage/log/core/log_parts.h"
 #include "storage/log/write/append_queue.h"
 #include "storage/log/write/sync_queue.h"
+#include "storage/log/write/write_gate.h"
 #include "storage/log/write/writeback.h"
 
 namespace pelton::storage {
 namespace {
 
-// These are multiples of the disk's smallest step, which makes them 16 and 64 MiB.
-constexpr uint64_t kStepsPerCatchUpSync = 128;
-constexpr uint64_t kMaxUnsyncedSteps = 512;
+// These are multiples of the disk's smallest step, which makes them 16 MiB and 256 KiB. Without a writeback, only a
+// sync makes room in the disk's budget.
+constexpr uint64_t kStepsPerSyncAfterWriteback = 128;
+constexpr uint64_t kStepsPerSyncWithoutWriteback = 2;
 // A replica whose durable end stands still for 5 s counts as stalled.
 constexpr int64_t kMaxCatchUpSyncDelayMs = 2'000;
 
@@ -45,9 +47,8 @@ void after_catch_up_write(Log::Parts& log) {
       log.segments.bytes_between(covers_more ? log.sync.covers() : durable_position(log), log.offsets.written_end());
   // A new log is not known to exist until its first sync.
   const bool is_new = !log.sync.directory_durable() && !has_sync_pending(log);
-  if (flush_due && (is_new || uncovered_bytes >= bytes_of_steps(log, kStepsPerCatchUpSync))) {
-    return want_catch_up_sync(log);
-  }
+  const uint64_t steps = Writeback::of(log) != nullptr ? kStepsPerSyncAfterWriteback : kStepsPerSyncWithoutWriteback;
+  if (flush_due && (is_new || uncovered_bytes >= bytes_of_steps(log, steps))) return want_catch_up_sync(log);
   if ((!flush_due && log.config.flush_ms == kFlushNever) || log.sync.flush_timer().active()) return;
   const int64_t delay_ms = flush_due ? std::min(log.config.flush_ms, kMaxCatchUpSyncDelayMs) : log.config.flush_ms;
   log.storage.loop.timers().start(log.sync.flush_timer(), log.storage.loop.now_ns() + ns_of_ms(delay_ms));
@@ -63,6 +64,7 @@ void want_catch_up_sync(Log::Parts& log) {
 void CatchUp::on_appended(bool paced) {
   log_.writeback.catch_up_end = log_.offsets.next();
   log_.writeback.catch_up_paced = paced;
+  WriteGate::recount(log_);
 }
 
 // The next iteration applies flush.messages and flush.ms to what has not been synced.
@@ -78,16 +80,8 @@ void CatchUp::request_sync() {
 }
 
 bool CatchUp::is_ahead() const {
-  const Log::Parts& log = log_;
-  if (!is_catching_up(log) || !log.access.may(Activity::kBookkeeping)) return false;
-  const bool syncing = has_sync_pending(log);
-  if (!syncing && log.writeback.queue == nullptr) return false;
-  // The writeback must reach the end before the sync that follows it.
-  if (log.writeback.goal > 0) return true;
-  const uint64_t unsynced_bytes = log.segments.bytes_between(durable_position(log), log.offsets.written_end());
-  if (syncing && log.config.synced() && unsynced_bytes >= bytes_of_steps(log, kMaxUnsyncedSteps)) return true;
-  const Writeback* writeback = log.writeback.catch_up_paced ? log.sync.directory()->catch_up.get() : nullptr;
-  return writeback != nullptr && writeback->is_behind(log);
+  return is_catching_up(log_) && log_.access.may(Activity::kBookkeeping) && log_.writeback.queue != nullptr &&
+         log_.writeback.goal > 0;
 }
 
 }  // namespace pelton::storage

@@ -1,7 +1,7 @@
 // The rules for the disk work of a replica that is outside the ISR (docs/design/follower.md#catching-up).
 //
 // No commit waits for its batches. They are therefore written on a worker thread, written back while further ones
-// arrive, and synced only now and then. The follower waits while the disk is too far behind.
+// arrive, and synced only now and then. The disk's budget bounds what is unwritten (write_gate.h).
 #pragma once
 
 #include <cstdint>
@@ -20,7 +20,8 @@ class CatchUp {
   void on_appended(bool paced);
   void request_sync();
   void end();
-  // Returns whether the replica has to wait for its disk before it fetches more. on_synced is a reason to ask again.
+  // Returns whether the replica has to wait before it fetches more, because a sync is due and the writeback must reach
+  // the end first. on_synced is a reason to ask again.
   [[nodiscard]] bool is_ahead() const;
 
  private:

@@ -6,6 +6,7 @@
 #include <string_view>
 #include <utility>
 
+#include "storage/file/write_budget.h"
 #include "storage/journal/shared_journal.h"
 #include "storage/log/core/log_parts.h"
 #include "storage/log/write/sync_batch.h"
@@ -154,7 +155,9 @@ void Journal::add(Log::Parts& log, std::span<const iovec> batches, uint64_t byte
   uint8_t* at = begin_entry(log, bytes);
   for (const iovec& piece : batches) at = static_cast<uint8_t*>(mempcpy(at, piece.iov_base, piece.iov_len));
   end_entry(log, bytes);
-  if (log.offsets.written_end().offset > log.sync.journal().gathered_until) return flush();
+  // The rest of the request may have to wait until this entry has made room in the disk's budget.
+  const bool may_block_rest = pace_.disk().write_budget().is_half_used();
+  if (log.offsets.written_end().offset > log.sync.journal().gathered_until || may_block_rest) return flush();
   shared_->begin_gathering(lane_);
   if (!gather_limit_.active()) loop_.timers().start(gather_limit_, loop_.now_ns() + kMaxCommitGatherNs);
 }

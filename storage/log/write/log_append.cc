@@ -2,7 +2,6 @@
 #include <algorithm>
 
 #include "storage/file/directory_work.h"
-#include "storage/file/disk_scheduler.h"
 #include "storage/file/lookup_files.h"
 #include "storage/format/checkpoint.h"
 #include "storage/log/core/log_parts.h"
@@ -10,6 +9,7 @@
 #include "storage/log/write/catch_up.h"
 #include "storage/log/write/resume_points.h"
 #include "storage/log/write/sync_queue.h"
+#include "storage/log/write/write_gate.h"
 #include "storage/producer/producer_snapshot.h"
 
 namespace pelton::storage {
@@ -28,6 +28,7 @@ void Log::Parts::set_mark() {
 void Log::Parts::fail(SysError error) {
   if (!state.fail(error)) return;
   storage.appends->drop(*this, error);
+  WriteGate::forget(*this);
   // The observer is never called from inside append.
   storage.appends->mark_dirty(*this);
 }
@@ -44,7 +45,6 @@ namespace {
 constexpr uint64_t kSuspendedNs = 1'000'000'000;
 // Each queued roll holds a producer snapshot. Above this total, a batch that needs another roll is rejected.
 constexpr uint64_t kMaxRollMemory = uint64_t{16} << 20;
-constexpr uint64_t kLongSyncBytes = uint64_t{32} << 20;
 
 }  // namespace
 
@@ -203,6 +203,7 @@ ErrorCode Log::Parts::queue_batch(const proto::BatchView& batch, AppendOrigin or
     write.pieces.push_back({bytes, batch.size()});
   }
   write.bytes += batch.size();
+  WriteGate::count_append(*this, batch.size());
   write.records += static_cast<uint64_t>(std::max(batch.count(), 1));
   write.end_offset = offsets.next();
   return ErrorCode::kNone;
@@ -241,9 +242,6 @@ void Log::Parts::start_roll() {
 // The name of the new file becomes durable with the next sync.
 void Log::Parts::activate(std::unique_ptr<Segment> segment) {
   const int64_t base_offset = segment->base_offset();
-  // Unless it has been written back in steps, the sync of a large segment of a page-cache topic fills the disk's queue.
-  if (!config.synced() && active().size() >= kLongSyncBytes && !home->scheduler->pacing(storage.loop.now_ns()))
-    storage.appends->workers().expect_congestion(sync.directory()->congestion);
   offsets.note_written({base_offset, base_offset, 0});
   sync.note_roll(active().base_offset(), offsets.written_end());
   segments.push_back(std::move(segment));

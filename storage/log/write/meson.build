@@ -14,5 +14,6 @@ sources = files(
   'sync_batch.cc',
   'sync_queue.cc',
   'unlink_queue.cc',
+  'write_gate.cc',
   'writeback.cc',
 )

@@ -13,6 +13,7 @@
 #include "storage/log/write/cut_barrier.h"
 #include "storage/log/write/resume_points.h"
 #include "storage/log/write/sync_batch.h"
+#include "storage/log/write/write_gate.h"
 #include "storage/log/write/writeback.h"
 
 namespace pelton::storage {
@@ -22,6 +23,7 @@ namespace {
 constexpr size_t kMinRunning = 4;
 constexpr size_t kMaxRunning = 12;
 constexpr uint64_t kPostponeNs = 100'000'000;
+constexpr uint64_t kLongSyncBytes = uint64_t{32} << 20;
 // Clients wait for syncs steadily if their writes are no further apart than this.
 constexpr uint64_t kSteadyWritesNs = 1'000'000'000;
 
@@ -145,12 +147,15 @@ void SyncQueue::want_after_roll(Log::Parts& log) {
   const bool is_needed = log.config.compact_policy || log.config.remote_storage || is_catching_up(log);
   if (journal_of(log) != nullptr && log.config.synced() && !is_needed && log.pending->has_queued()) return;
   const int64_t base_offset = log.active().base_offset();
-  // If the previous roll is still waiting, further ones could postpone its sync for ever.
-  const bool may_wait = (!log.config.synced() && log.writeback.goal == 0) || is_catching_up(log);
-  Writeback* writeback = may_wait ? Writeback::of(log) : nullptr;
+  Writeback* writeback = Writeback::for_roll(log);
   // The sync of a synced topic covers the new segment too.
   const int64_t offset = log.config.synced() ? std::max(log.offsets.next(), base_offset) : base_offset;
-  if (writeback == nullptr || !writeback->sync_later(log, offset)) want(log, base_offset);
+  if (writeback != nullptr && writeback->sync_later(log, offset)) return;
+  // The sync of a large segment that has not been written back fills the disk's queue.
+  if (writeback == nullptr && !log.config.synced() && log.segments[log.segments.size() - 2].size() >= kLongSyncBytes) {
+    log.storage.appends->workers().expect_congestion(log.sync.directory()->congestion);
+  }
+  want(log, base_offset);
 }
 
 // Creating a topic or a producer id writes to the metadata log twice, but no steady stream of syncs follows.
@@ -215,6 +220,7 @@ void SyncQueue::abandon_journals() {
 void SyncQueue::forget(Log::Parts& log) {
   if (Journal* journal = journal_of(log)) journal->forget(log);
   Writeback::forget(log);
+  WriteGate::forget(log);
   if (log.sync.plan() != nullptr) log.sync.plan()->log = nullptr;
   log.sync.detach_plan();
   if (log.ListHook<SyncTag>::is_linked()) log.ListHook<SyncTag>::unlink();
@@ -533,6 +539,7 @@ void SyncQueue::finish_writeback(Log::Parts& log, int32_t result) {
   if (result < 0 || log.writeback.sync_requested) return finish(log, result);
   log.sync.finish();
   if (log.access.may(Activity::kBookkeeping)) pursue_goal(log);
+  WriteGate::recount(log);
 }
 
 // Returns whether on_synced() is due. Otherwise the observer may have destroyed the log.
@@ -547,6 +554,7 @@ bool SyncQueue::end_sync(Log::Parts& log, int32_t result) {
   }
   if (log.sync.end().offset < log.sync.goal() || has_new_files(log)) want(log, log.sync.goal());
   pursue_goal(log);
+  WriteGate::recount(log);
   if (log.resume_points) log.resume_points->save_durable();
   return true;
 }
@@ -556,6 +564,7 @@ void SyncQueue::finish(Log::Parts& log, int32_t result) {
 }
 
 void SyncQueue::note_durable(Log::Parts& log) {
+  WriteGate::recount(log);
   if (!log.ListHook<DurableTag>::is_linked()) unreported_.push_back(log);
 }
 

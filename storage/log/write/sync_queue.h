@@ -15,6 +15,7 @@
 // Owner shard: one. Lifetime: outlives the logs; a log may be destroyed while its sync is in flight.
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -41,6 +42,7 @@ class CutBarrier;
 class ResumePoints;
 class SyncBatch;
 class SyncQueue;
+class WriteGate;
 class Writeback;
 struct DirectorySync;
 struct StorageCounters;
@@ -120,10 +122,11 @@ struct DirectorySync {
 
   IntrusiveList<ResumePoints, ResumePointsTag> resume_points;  // Only the first one is saving its point.
 
-  // These three are null until they are needed.
+  // These are null until they are needed.
   std::shared_ptr<DiskScheduler> disk;
   std::unique_ptr<Writeback> writeback;
   std::unique_ptr<Writeback> catch_up;
+  std::array<std::unique_ptr<WriteGate>, 2> gates;  // The index is a WriteClass.
   uint64_t awaited_write_ns = 0;  // A client last had to wait for the sync of a write at this time.
 };
 

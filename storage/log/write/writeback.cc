@@ -10,11 +10,8 @@
 namespace pelton::storage {
 namespace {
 
-// These are multiples of the disk's smallest step. The disk idles while the shard starts the next task, so one task
-// covers at least 1 MiB. A replica may fetch until it has 1 MiB of dirty bytes, or its queue has 32 MiB.
+// The disk idles while the shard starts the next task, so one task covers at least 1 MiB.
 constexpr uint64_t kStepsPerWritebackTask = 8;
-constexpr uint64_t kDirtyStepsOfLog = 8;
-constexpr uint64_t kDirtyStepsOfQueue = 256;
 // The tasks of all shards share a few threads.
 constexpr uint64_t kMaxWritebackTaskNs = 20'000'000;
 constexpr uint64_t kStepWatchNs = 50'000'000;
@@ -23,20 +20,33 @@ constexpr uint64_t kCancelled = UINT64_MAX;
 }  // namespace
 
 Writeback::Writeback(DirectorySync& within, const std::shared_ptr<DiskScheduler>& disk, DiskWork kind)
-    : within_(within), queue_(within.queue), job_(disk, kind) {
+    : within_(within), queue_(within.queue), kind_(kind), job_(disk, kind) {
   if (kind == DiskWork::kWriteback) backlog_.emplace(disk, kind);
 }
 
-Writeback* Writeback::of(const Log::Parts& log) {
+Writeback* Writeback::find(const Log::Parts& log, DiskWork kind) {
   DirectorySync* within = log.sync.directory();
   const std::shared_ptr<DiskScheduler>& disk = log.home->scheduler;
-  if (within == nullptr || !disk->pacing(log.storage.loop.now_ns())) return nullptr;
-  const bool catches_up = is_catching_up(log);
-  const DiskWork kind = catches_up ? DiskWork::kCatchUp : DiskWork::kWriteback;
-  if ((catches_up && !log.writeback.catch_up_paced) || disk->urgency(kind) >= 1) return nullptr;
-  std::unique_ptr<Writeback>& queue = catches_up ? within->catch_up : within->writeback;
+  if (within == nullptr || !disk->allows_steps() || disk->urgency(kind) >= 1) return nullptr;
+  std::unique_ptr<Writeback>& queue = kind == DiskWork::kCatchUp ? within->catch_up : within->writeback;
   if (!queue) queue = std::make_unique<Writeback>(*within, disk, kind);
   return queue.get();
+}
+
+Writeback* Writeback::of(const Log::Parts& log) {
+  if (!log.home->scheduler->pacing(log.storage.loop.now_ns())) return nullptr;
+  if (!is_catching_up(log)) return find(log, DiskWork::kWriteback);
+  return log.writeback.catch_up_paced ? find(log, DiskWork::kCatchUp) : nullptr;
+}
+
+// If the previous roll is still waiting, further ones could postpone its sync for ever.
+Writeback* Writeback::for_roll(const Log::Parts& log) {
+  if (is_catching_up(log)) return of(log);
+  return !log.config.synced() && log.writeback.goal == 0 ? find(log, DiskWork::kWriteback) : nullptr;
+}
+
+bool Writeback::takes_steps() const {
+  return !job_.hurried() && job_.disk().allows_steps() && job_.disk().urgency(kind_) < 1;
 }
 
 // A large step must not keep logs out of the queue.
@@ -73,15 +83,6 @@ bool Writeback::sync_later(Log::Parts& log, int64_t offset) {
   }
   enqueue(log, dirty.total_bytes);
   return true;
-}
-
-bool Writeback::is_behind(const Log::Parts& log) const {
-  const uint64_t dirty_bytes = find_dirty(log).total_bytes;
-  if (dirty_bytes < worthwhile_bytes() || Writeback::of(log) != this) return false;
-  const uint64_t smallest = job_.disk().min_step_bytes();
-  const uint64_t two_steps = 2 * job_.step_bytes(DiskOperation::kWrite);
-  return dirty_bytes > std::max(two_steps, kDirtyStepsOfLog * smallest) ||
-         dirty_bytes_ > std::max(two_steps, kDirtyStepsOfQueue * smallest);
 }
 
 bool Writeback::is_in_step(const Log::Parts& log) {
@@ -151,7 +152,8 @@ bool Writeback::begin_step(Log::Parts& log) {
   if (!log.access.may(Activity::kWriteback)) return false;
   if (log.sync.in_flight() || log.ListHook<SyncTag>::is_linked()) return false;
   job_.set_hurried(false);
-  if (!job_.paced()) return false;
+  const bool has_rolled = kind_ == DiskWork::kWriteback && log.writeback.goal > 0;
+  if (!(has_rolled ? takes_steps() : job_.paced())) return false;
   const Dirty dirty = find_dirty(log);
   if (dirty.segment == nullptr || (log.writeback.goal > 0 && dirty.bytes_before_goal == 0)) return false;
   log.writeback.segment_base = dirty.segment->base_offset();
@@ -185,7 +187,7 @@ int32_t Writeback::work(FileSystem& files) {
     return step_began_ns_.compare_exchange_strong(between_steps, std::max<uint64_t>(disk.now_ns(), 1));
   };
   const uint64_t until_ns = disk.now_ns() + kMaxWritebackTaskNs;
-  while (written_bytes_ < range_.length && job_.paced() && disk.now_ns() < until_ns) {
+  while (written_bytes_ < range_.length && takes_steps() && disk.now_ns() < until_ns) {
     const FileRange rest{range_.file, range_.position + written_bytes_, range_.length - written_bytes_};
     const Result<uint64_t> wrote = job_.write_back_step(files, rest, confirm);
     if (!wrote) return -wrote.error().code;

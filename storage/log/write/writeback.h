@@ -28,13 +28,14 @@ class Writeback {
 
   // Returns the queue for the log's writes, or null if they are not paced.
   static Writeback* of(const Log::Parts& log);
+  // Returns the queue for a segment that has just been closed, or null if its sync must not wait. The segment of a
+  // page-cache topic takes steps even on a disk that is not paced.
+  static Writeback* for_roll(const Log::Parts& log);
   // Queues the log if it has enough for a step.
   void note_written(Log::Parts& log);
   // Syncs the log up to `offset` when less than a step is left to write. Returns false, and does nothing, if that is
   // already the case.
   bool sync_later(Log::Parts& log, int64_t offset);
-  // Returns whether the log, or the whole queue, has more dirty bytes than are needed to keep the disk busy.
-  [[nodiscard]] bool is_behind(const Log::Parts& log) const;
   // Ends the log's task, so that a sync can start. That takes effect at once unless a step is in progress.
   static void make_way(Log::Parts& log);
   // Takes the log out of its queue, if it is in one, and drops the sync that it waits for.
@@ -51,6 +52,8 @@ class Writeback {
     uint64_t bytes_before_goal = 0;
   };
 
+  static Writeback* find(const Log::Parts& log, DiskWork kind);
+  [[nodiscard]] bool takes_steps() const;
   [[nodiscard]] Dirty find_dirty(const Log::Parts& log) const;
   [[nodiscard]] uint64_t worthwhile_bytes() const;
   static bool is_in_step(const Log::Parts& log);
@@ -66,6 +69,7 @@ class Writeback {
 
   DirectorySync& within_;
   SyncQueue& queue_;
+  const DiskWork kind_;
   DiskJob job_;
   IntrusiveList<Log::Parts, WritebackTag> logs_;  // The log of the task is not among them.
   uint64_t dirty_bytes_ = 0;

@@ -79,6 +79,16 @@ TEST(PipelineRules, OnlyProgressOfTheDiskRaisesTheLimit) {
   });
 }
 
+TEST(PipelineRules, AStreamWithoutRoomInTheBudgetAcknowledgesButRequestsNothing) {
+  for_each_stream([](const StreamGrant& last, const StreamFacts& facts) {
+    StreamFacts refused = facts;
+    refused.admitted = false;
+    StreamStep expected = next_stream_step(last, facts);
+    expected.grant.response_limit = last.response_limit;
+    ASSERT_EQ(next_stream_step(last, refused), expected);
+  });
+}
+
 TEST(PipelineRules, AnUnverifiedCopyReachesTheHighWatermarkOnlyWithItsWholeLog) {
   for_each_stream([](const StreamGrant& last, const StreamFacts& facts) {
     const StreamGrant grant = next_stream_step(last, facts).grant;

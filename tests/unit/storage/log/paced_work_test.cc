@@ -11,8 +11,10 @@
 #include "storage/dir/log_dirs.h"
 #include "storage/file/disk_scheduler.h"
 #include "storage/file/paced_files.h"
+#include "storage/file/write_budget.h"
 #include "storage/log/write/catch_up.h"
 #include "storage/log/write/log_deletion.h"
+#include "storage/log/write/write_gate.h"
 #include "tests/unit/storage/harness.h"
 
 namespace pelton::storage::test::paced_work_test {
@@ -193,6 +195,19 @@ TEST_F(PacedWork, TheSyncOfARolledSegmentWaitsForItsWriteback) {
   EXPECT_EQ(h.log->recovery_point(), 3);
 }
 
+TEST_F(PacedWork, ARolledSegmentIsWrittenBackInStepsOnADiskThatIsNotPaced) {
+  for (int i = 0; i < 4; ++i) append_to(*h.log, kMiB);
+  const uint64_t syncs = h.storage->counters.syncs;
+  for (int i = 0; i < 100 && h.storage->counters.syncs == syncs; ++i) {
+    h.io.time_ns += kMs;
+    h.turn();
+  }
+  EXPECT_GE(written_back_bytes(), 3 * kMiB);
+  pass_ms(10);
+  EXPECT_LT(written_back_bytes(), (3 * kMiB) + kStepBytes) << "the active segment keeps its burst";
+  EXPECT_EQ(h.log->recovery_point(), 3);
+}
+
 TEST_F(PacedWork, AReplicaThatCatchesUpIsWrittenBackAndRarelySynced) {
   let_clients_wait();
   Log& replica = add_synced_log(1);
@@ -218,38 +233,36 @@ TEST_F(PacedWork, AReplicaThatCatchesUpIsWrittenBackAndRarelySynced) {
   EXPECT_EQ(h.storage->counters.syncs, syncs + 1);
 }
 
-TEST_F(PacedWork, AReplicaWaitsWhileItsWritebackIsBehind) {
+TEST_F(PacedWork, TheWritebackOfAReplicaMakesRoomInTheBudget) {
   let_clients_wait();
   Log& replica = add_synced_log(1);
   fetch_into(replica);
   pass_ms(10);
+  WriteGate& copies = *replica.write_gate(WriteClass::kCopy);
+  const uint64_t bound = disk().write_budget().bound();
   // The writeback begins at the next tick of the clock.
-  for (int i = 0; i < 3; ++i) {
-    EXPECT_FALSE(replica.catch_up().is_ahead());
+  uint64_t fetched = 0;
+  for (; fetched < 100 * kMiB && copies.admit(1, kMiB); fetched += kMiB) {
     fetch_into(replica);
     for (int turn = 0; turn < 3; ++turn) h.turn();
-    if (replica.catch_up().is_ahead()) break;
   }
-  EXPECT_TRUE(replica.catch_up().is_ahead());
-  const int notified = observer.synced;
-  pass_ms(5);
-  EXPECT_FALSE(replica.catch_up().is_ahead());
-  EXPECT_GT(observer.synced, notified);
+  EXPECT_GE(fetched, bound);
+  EXPECT_LE(fetched, bound + kMiB);
+  EXPECT_TRUE(synced->write_gate(WriteClass::kLive)->admit(2, kMiB)) << "copies wait first";
+  pass_ms(20);
+  EXPECT_TRUE(copies.admit(1, kMiB));
+  EXPECT_EQ(disk().write_budget().unwritten_bytes(), 0U);
   EXPECT_EQ(replica.durable_end().offset, 1);
 }
 
-TEST_F(PacedWork, AReplicaWaitsWhileTooMuchIsUnsynced) {
+TEST_F(PacedWork, AReplicaOnADiskThatIsNotPacedIsSyncedAsItGoes) {
   Log& replica = add_synced_log(1);
-  h.io.auto_complete = false;
-  int fetches = 0;
-  for (; fetches < 100 && !replica.catch_up().is_ahead(); ++fetches) {
-    fetch_into(replica, /*paced=*/false);
-    pass_ms(1);
+  for (int i = 1; i < 4; ++i) {
+    fetch_into(replica);
+    pass_ms(3);
+    EXPECT_EQ(replica.durable_end().offset, i);
   }
-  EXPECT_EQ(fetches, 64);
-  h.io.auto_complete = true;
-  pass_ms(5);
-  EXPECT_FALSE(replica.catch_up().is_ahead());
+  EXPECT_TRUE(h.io.fs.writebacks.empty());
 }
 
 TEST_F(PacedWork, APostponedSyncFollowsARequestTheEndOfTheCatchUpOrATimer) {

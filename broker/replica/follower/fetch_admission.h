@@ -1,0 +1,42 @@
+// FetchAdmission decides whether one replica may request more records from its leader, within the write budget of its
+// disk (docs/design/write-budget.md). One admission covers the next response that has records.
+//
+// The replica waits before the request, because a response that waited would hold its fetcher's receive buffer.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+
+#include "storage/log/core/log.h"
+#include "storage/log/write/write_gate.h"
+
+namespace pelton::broker {
+
+class FetchAdmission {
+ public:
+  struct Demand {
+    int64_t lag = 0;  // A replica outside the ISR is this many offsets below the leader's high watermark.
+    bool awaited = true;
+    int32_t max_bytes = 0;
+  };
+
+  // `resume` runs from the loop when a refused replica has been admitted.
+  explicit FetchAdmission(std::move_only_function<void()> resume);
+
+  // Returns whether the replica may fetch. It may be called again while the replica waits.
+  bool admit(storage::Log& log, const Demand& demand);
+  void on_appended(uint64_t bytes);
+  // Ends the wait, and forgets the earlier responses.
+  void reset();
+  [[nodiscard]] bool waits() const { return waiter_.is_linked(); }
+  // Returns whether the replica has had to wait for its latest admission.
+  [[nodiscard]] bool was_delayed() const { return delayed_; }
+
+ private:
+  storage::WriteGate::Waiter waiter_;
+  uint64_t last_bytes_ = 0;
+  bool admitted_ = false;
+  bool delayed_ = false;
+};
+
+}  // namespace pelton::broker

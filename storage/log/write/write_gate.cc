@@ -1,0 +1,187 @@
+#include "storage/log/write/write_gate.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "storage/log/core/log_parts.h"
+#include "storage/log/write/append_workers.h"
+#include "storage/log/write/catch_up.h"
+#include "storage/log/write/sync_queue.h"
+
+namespace pelton::storage {
+namespace {
+
+// A writer is small while it needs at most this part of the bound in each horizon.
+constexpr uint64_t kAllowanceDivisor = 16;
+// Expected bytes lose this part at each poll, which halves them in about 5 ms.
+constexpr uint64_t kExpectedFadeDivisor = 8;
+constexpr size_t kMinPrunedWriters = 64;
+
+uint64_t queued_bytes(const PendingAppends& pending) {
+  uint64_t bytes = pending.newest.bytes + (pending.in_flight != nullptr ? pending.in_flight->batches.bytes : 0);
+  for (const QueuedRoll& roll : pending.rolls) bytes += roll.last_batches.bytes;
+  return bytes;
+}
+
+WriteClass class_of(const Log::Parts& log) {
+  return is_catching_up(log) && log.writeback.catch_up_paced ? WriteClass::kCopy : WriteClass::kLive;
+}
+
+// Bytes count only while a write, a sync or a writeback is going to take them, so no writer waits for an idle disk.
+uint64_t unwritten_bytes_of(const Log::Parts& log) {
+  if (!log.access.may(Activity::kBookkeeping)) return 0;
+  const bool catches_up = is_catching_up(log);
+  const bool in_writeback = catches_up && log.writeback.queue != nullptr;
+  if (!log.config.synced() && !in_writeback) return 0;
+  LogPosition from = later_of(log.sync.end(), log.sync.journal().durable);
+  const bool has_work = log.pending && (log.pending->has_queued() || log.pending->has_job());
+  if (!has_work && !in_writeback && std::max(log.sync.goal(), log.sync.journal().goal) <= from.offset) return 0;
+  const auto written_back = std::pair(log.writeback.segment_base, log.writeback.position);
+  if (catches_up && written_back > std::pair(from.segment_base, from.position)) {
+    from = {from.offset, written_back.first, written_back.second};
+  }
+  return log.segments.bytes_between(from, log.offsets.written_end()) + (has_work ? queued_bytes(*log.pending) : 0);
+}
+
+}  // namespace
+
+WriteGate::WriteGate(Loop& loop, std::shared_ptr<DiskScheduler> disk, WriteClass kind)
+    : loop_(loop), disk_(std::move(disk)), kind_(kind) {}
+
+WriteGate::~WriteGate() { return_ticket(); }
+
+// Page-cache topics keep their bursts, except for copies that are written back anyway.
+WriteGate* WriteGate::of(Log::Parts& log, WriteClass kind) {
+  DirectorySync* within = log.sync.directory();
+  if (within == nullptr || !log.access.may(Activity::kBookkeeping)) return nullptr;
+  if (!log.config.synced() && (kind != WriteClass::kCopy || !log.home->scheduler->pacing(log.storage.loop.now_ns()))) {
+    return nullptr;
+  }
+  std::unique_ptr<WriteGate>& gate = within->gates[std::to_underlying(kind)];
+  if (!gate) gate = std::make_unique<WriteGate>(log.storage.loop, log.home->scheduler, kind);
+  return gate.get();
+}
+
+void WriteGate::count_append(Log::Parts& log, uint64_t bytes) {
+  if (!log.config.synced()) return;
+  if (log.unwritten.gate == nullptr) log.unwritten.gate = of(log, class_of(log));
+  if (log.unwritten.gate == nullptr) return;
+  log.unwritten.bytes += bytes;
+  log.unwritten.gate->add(bytes);
+}
+
+void WriteGate::recount(Log::Parts& log) {
+  const uint64_t bytes = unwritten_bytes_of(log);
+  UnwrittenShare& share = log.unwritten;
+  if (bytes < share.bytes) share.gate->remove(std::exchange(share.bytes, bytes) - bytes, /*written=*/true);
+  WriteGate* gate = bytes > 0 ? of(log, class_of(log)) : nullptr;
+  if (gate != share.gate) forget(log);
+  share.gate = gate;
+  if (gate != nullptr && bytes > share.bytes) gate->add(bytes - std::exchange(share.bytes, bytes));
+}
+
+void WriteGate::forget(Log::Parts& log) {
+  const UnwrittenShare share = std::exchange(log.unwritten, {});
+  if (share.bytes > 0) share.gate->remove(share.bytes, /*written=*/false);
+}
+
+void WriteGate::add(uint64_t bytes) {
+  unwritten_bytes_ += bytes;
+  expected_bytes_ -= std::min(expected_bytes_, bytes);
+  publish();
+}
+
+void WriteGate::remove(uint64_t bytes, bool written) {
+  unwritten_bytes_ -= bytes;
+  if (written && published_bytes_ > 0) written_bytes_ += bytes;
+  publish();
+}
+
+// Only whole units are reported, so shards with a light load share no cache line.
+void WriteGate::publish() {
+  const uint64_t unit = budget().min_bound() / kAllowanceDivisor;
+  const uint64_t total = unwritten_bytes_ + expected_bytes_;
+  if (total >= published_bytes_ && total < published_bytes_ + unit && written_bytes_ < unit) return;
+  const uint64_t bytes = total / unit * unit;
+  budget().report(kind_, std::exchange(published_bytes_, bytes), bytes, std::exchange(written_bytes_, 0),
+                  loop_.now_ns());
+}
+
+uint64_t WriteGate::allowance() const { return budget().bound() / kAllowanceDivisor; }
+
+// The virtual time also advances by one allowance in each horizon, because the large writers may be on other shards.
+uint64_t& WriteGate::finish_of(uint64_t writer) {
+  const auto passed_ns = static_cast<double>(loop_.now_ns() - advanced_ns_);
+  const auto earned = static_cast<double>(allowance()) * passed_ns / static_cast<double>(budget().horizon_ns());
+  if (earned >= 1) {
+    virtual_time_ += static_cast<uint64_t>(earned);
+    advanced_ns_ = loop_.now_ns();
+  }
+  if (finishes_.size() >= prune_size_) {
+    boost::unordered::erase_if(finishes_, [this](const auto& entry) { return entry.second <= virtual_time_; });
+    prune_size_ = (2 * finishes_.size()) + kMinPrunedWriters;
+  }
+  uint64_t& finish = finishes_[writer];
+  finish = std::max(finish, virtual_time_);
+  return finish;
+}
+
+bool WriteGate::admit(uint64_t writer, uint64_t bytes) {
+  if (waiters_.empty() && budget().has_room(kind_, bytes, loop_.now_ns(), ticket_ ? ticket_->number : UINT64_MAX)) {
+    return true;
+  }
+  uint64_t& finish = finish_of(writer);
+  if (finish + bytes > virtual_time_ + allowance() || !budget().take_reserve(bytes, loop_.now_ns())) return false;
+  finish += bytes;
+  return true;
+}
+
+void WriteGate::wait(uint64_t writer, uint64_t bytes, Waiter& waiter) {
+  uint64_t& finish = finish_of(writer);
+  waiter.start_ = std::exchange(finish, finish + bytes);
+  waiter.bytes_ = bytes;
+  waiters_.insert(waiter);
+  hold_ticket();
+  poll_soon();
+}
+
+void WriteGate::expect(uint64_t bytes) {
+  expected_bytes_ += bytes;
+  publish();
+  poll_soon();
+}
+
+void WriteGate::poll_soon() {
+  if (!poll_.active()) loop_.timers().start(poll_, loop_.now_ns() + 1);
+}
+
+void WriteGate::poll() {
+  expected_bytes_ -= (expected_bytes_ + kExpectedFadeDivisor - 1) / kExpectedFadeDivisor;
+  publish();
+  for (WorkStep step(loop_.budget()); !waiters_.empty() && !step.must_yield();) {
+    Waiter& first = *waiters_.begin();
+    const Ticket& ticket = hold_ticket();
+    // The sync of one log can hang and keep the budget full, while the disk serves others.
+    const bool is_overdue = loop_.now_ns() >= ticket.taken_ns + WriteBudget::kHungNs;
+    if (!is_overdue && !budget().has_room(kind_, first.bytes_, loop_.now_ns(), ticket.number)) break;
+    first.unlink();
+    virtual_time_ = std::max(virtual_time_, first.start_);
+    expect(first.bytes_);
+    return_ticket();
+    first.on_admitted_();
+  }
+  if (waiters_.empty()) return_ticket();
+  if (!waiters_.empty() || expected_bytes_ > 0) poll_soon();
+}
+
+const WriteGate::Ticket& WriteGate::hold_ticket() {
+  const uint64_t bytes = waiters_.begin()->bytes_;
+  return ticket_ ? *ticket_ : ticket_.emplace(Ticket{budget().take_ticket(kind_, bytes), bytes, loop_.now_ns()});
+}
+
+void WriteGate::return_ticket() {
+  if (ticket_) budget().return_ticket(kind_, ticket_->bytes);
+  ticket_.reset();
+}
+
+}  // namespace pelton::storage
