@@ -1,11 +1,12 @@
 // DeleteRecords: raises log starts. Readers see it at once; the client is answered when it is on stable
 // storage, so that a crash does not bring the records back. In a cluster, it also waits until every live replica
-// has reported the new start.
+// has reported the new start. A deletion beyond the high watermark first waits for the writes that came before it.
 
 #include "broker/core/metadata/protected_topic.h"
 #include "proto/messages/delete_records.h"
 
 #include <algorithm>
+#include <memory>
 #include <set>
 #include <tuple>
 #include <utility>
@@ -17,10 +18,13 @@
 #include "broker/core/request/passes.h"
 #include "broker/core/request/request.h"
 #include "broker/core/shard/broker_shard.h"
+#include "broker/data/produce/after_produce.h"
+#include "broker/data/produce/produce_shard.h"
 #include "broker/replica/directories/directory_shard.h"
 #include "broker/replica/directories/log_mover.h"
 #include "broker/replica/maintenance/disk_space.h"
 #include "broker/replica/partition/checkpoints.h"
+#include "broker/replica/partition/earlier_writes.h"
 #include "broker/replica/partition/fan_out.h"
 #include "broker/replica/partition/leader_check.h"
 #include "broker/replica/partition/partition_set.h"
@@ -54,8 +58,10 @@ struct RecordsSlot : FanOut<RecordsSlot>::SlotBase {
   uint64_t deadline_ns = 0;
   uint64_t poll_ns = kFirstPollNs;
   int32_t lagging_follower = -1;  // At the last unsuccessful poll, it still had the records.
+  std::unique_ptr<EarlierWrites> earlier_writes;  // It exists only while the slot waits for them.
   static size_t cost() { return 4; }
   void explain_wait(BrokerShard& /*owner*/, Wait& wait, uint64_t /*since_ns*/) const {
+    if (lagging_follower < 0) return;
     wait.cause = WaitCause::kFollower;
     wait.id = lagging_follower;
   }
@@ -86,20 +92,22 @@ struct RecordsState : storage::LogStartWaiter {
   size_t used_rows = 0;
 };
 
-ErrorCode raise(Partition& partition, int64_t offset) {
+// The writes from `earlier_end` on have come after the request.
+ErrorCode raise(Partition& partition, int64_t offset, int64_t earlier_end) {
   const storage::LogConfig& config = partition.config();
   if (config.compact_policy && !config.delete_policy) return ErrorCode::kPolicyViolation;
-  if (offset == kHighWatermark) offset = partition.high_watermark().offset;
-  if (offset < 0 || offset > partition.high_watermark().offset) return ErrorCode::kOffsetOutOfRange;
+  const int64_t high_watermark = partition.high_watermark().offset;
+  if (offset == kHighWatermark) offset = EarlierWrites::without_later(partition, high_watermark, earlier_end);
+  if (offset < 0 || offset > high_watermark) return ErrorCode::kOffsetOutOfRange;
   partition.raise_log_start(offset);
   return ErrorCode::kNone;
 }
 
-bool raise_slot(BrokerShard& here, RecordsSlot& slot) {
+void raise_slot(BrokerShard& here, RecordsSlot& slot, int64_t earlier_end) {
   Partition* partition = here.partitions->find(slot.topic_id, slot.index);
   slot.error = check_leader(partition);
-  if (slot.error == ErrorCode::kNone) slot.error = raise(*partition, slot.offset);
-  if (slot.error != ErrorCode::kNone) return true;
+  if (slot.error == ErrorCode::kNone) slot.error = raise(*partition, slot.offset, earlier_end);
+  if (slot.error != ErrorCode::kNone) return;
   slot.line = checkpoint_of(*partition);
   if (slot.line.log_start_offset > 0) {
     // The owner notes the entry, so that it cannot arrive after the log has been removed, truncated or moved.
@@ -111,7 +119,22 @@ bool raise_slot(BrokerShard& here, RecordsSlot& slot) {
   }
   slot.low_watermark = slot.line.log_start_offset;
   if (slot.offset == kHighWatermark) slot.offset = slot.low_watermark;
-  return true;
+}
+
+bool start_slot(BrokerShard& here, RecordsSlot& slot) {
+  Partition* partition = here.partitions->find(slot.topic_id, slot.index);
+  const bool needs_end =
+      partition != nullptr && (slot.offset == kHighWatermark || slot.offset > partition->high_watermark().offset);
+  if (!needs_end || !EarlierWrites::are_pending(here, *partition)) {
+    raise_slot(here, slot, EarlierWrites::kUnknownEnd);
+    return true;
+  }
+  slot.earlier_writes = std::make_unique<EarlierWrites>(here, *partition, [&here, &slot](int64_t end) {
+    slot.earlier_writes.reset();
+    raise_slot(here, slot, end);
+    FanOut<RecordsSlot>::finish(slot);
+  });
+  return false;
 }
 
 bool poll_replicas(BrokerShard& here, RecordsSlot& slot) {
@@ -219,6 +242,13 @@ void raised(BrokerShard& here, Request& request) {
   request.hop(kCatalogShard, &make_durable);
 }
 
+void send_slots(BrokerShard&, Request& request) { static_cast<RecordsState*>(request.state)->fan_out->start(); }
+
+void on_slots_done(BrokerShard& here, Request& request) {
+  request.origin().release_requests();
+  raised(here, request);
+}
+
 void locate(BrokerShard& here, TopicPermission& permission, RecordsSlot& slot) {
   if (!permission.allows(slot.topic)) {
     slot.error = ErrorCode::kTopicAuthorizationFailed;
@@ -266,7 +296,9 @@ void start(BrokerShard& here, Request& request) {
     state.fan_out->add(slot);
   });
   if (!passes.finish()) return request.continue_in_order(&start);
-  state.fan_out->start();
+  // A slot may wait for earlier writes, and the connection's next request must still see the new log starts.
+  request.origin().hold_requests();
+  continue_after_produce(here.services->produce.order(), request, &send_slots);
 }
 
 }  // namespace
@@ -282,7 +314,7 @@ void handle(BrokerShard& here, Request& request) {
   request.state = &state;
   state.count = count;
   state.deadline_ns = here.shard.loop().now_ns() + ns_of_ms(std::max(asked->timeout_ms, 0));
-  state.fan_out = &request.make_state<FanOut<RecordsSlot>>(here, request, &raise_slot, &raised);
+  state.fan_out = &request.make_state<FanOut<RecordsSlot>>(here, request, &start_slot, &on_slots_done);
   start(here, request);
 }
 

@@ -1,4 +1,5 @@
-// ListOffsets: offsets by time and by the special times.
+// ListOffsets: offsets by time and by the special times. A client's query that depends on the end of the log first
+// waits for the writes that came before it.
 
 #include "proto/messages/list_offsets.h"
 
@@ -15,6 +16,9 @@
 #include "broker/core/shard/broker_shard.h"
 #include "broker/data/fetch/delayed_fetch.h"
 #include "broker/data/fetch/timestamp_lookup.h"
+#include "broker/data/produce/after_produce.h"
+#include "broker/data/produce/produce_shard.h"
+#include "broker/replica/partition/earlier_writes.h"
 #include "broker/replica/partition/fan_out.h"
 #include "broker/replica/partition/leader_check.h"
 #include "broker/replica/partition/partition_set.h"
@@ -39,6 +43,7 @@ constexpr int32_t kConsumer = -1;
 constexpr int16_t kFirstVersionWithNotAvailable = 5;
 
 struct OffsetSlot : FanOut<OffsetSlot>::SlotBase {
+  const Request* request = nullptr;
   Uuid topic_id;
   int32_t index = 0;
   int64_t timestamp = 0;
@@ -53,10 +58,12 @@ struct OffsetSlot : FanOut<OffsetSlot>::SlotBase {
   ErrorCode error = ErrorCode::kNone;
   storage::TimestampOffset found;
   std::unique_ptr<TimestampLookup> lookup;  // It exists only if a lookup by time has had to wait.
+  std::unique_ptr<EarlierWrites> earlier_writes;  // It exists only while the slot waits for them.
   bool repeated = false;  // has no row of its own: the first naming of the partition tells the error
 
+  bool is_by_time() const { return timestamp >= 0 || timestamp == kMaxTimestamp; }
   // A lookup by time reads the index and the segment.
-  size_t cost() const { return timestamp >= 0 || timestamp == kMaxTimestamp ? WorkBudget::kExpensive : 1; }
+  size_t cost() const { return is_by_time() ? WorkBudget::kExpensive : 1; }
   void explain_wait(BrokerShard& /*owner*/, Wait& wait, uint64_t /*since_ns*/) const {
     if (lookup && lookup->has_waited_for_store()) wait.cause = WaitCause::kObjectStore;
   }
@@ -135,12 +142,17 @@ bool look_up_time(BrokerShard& here, OffsetSlot& slot, Partition& partition) {
   return true;
 }
 
-bool look_up(BrokerShard& here, OffsetSlot& slot) {
-  Partition* partition = here.partitions->find(slot.topic_id, slot.index);
+// Returns the error unless this broker may respond for the partition, which may be null.
+ErrorCode check_role(const OffsetSlot& slot, Partition* partition) {
   const bool any_replica =
       slot.replica_id == kDebuggingReplicaId || (partition != nullptr && supplies_leader(*partition, slot.replica_id));
-  slot.error = any_replica ? check_replica(partition, slot.current_leader_epoch)
-                           : check_leader(partition, slot.current_leader_epoch);
+  return any_replica ? check_replica(partition, slot.current_leader_epoch)
+                     : check_leader(partition, slot.current_leader_epoch);
+}
+
+// The writes from `earlier_end` on have come after the request.
+bool look_up(BrokerShard& here, OffsetSlot& slot, Partition* partition, int64_t earlier_end) {
+  slot.error = check_role(slot, partition);
   if (slot.error != ErrorCode::kNone) return true;
   storage::Log& log = partition->log();
   slot.end = (slot.read_committed ? partition->last_stable() : partition->high_watermark()).offset;
@@ -152,7 +164,7 @@ bool look_up(BrokerShard& here, OffsetSlot& slot) {
   switch (slot.timestamp) {
     case kLatest:
       if (slot.end_uncertain) slot.error = ErrorCode::kOffsetNotAvailable;
-      slot.found.offset = slot.end;
+      slot.found.offset = EarlierWrites::without_later(*partition, slot.end, earlier_end);
       slot.found.leader_epoch = partition->leader_epoch();
       return true;
     case kEarliest:
@@ -169,6 +181,19 @@ bool look_up(BrokerShard& here, OffsetSlot& slot) {
     default:
       return look_up_time(here, slot, *partition);
   }
+}
+
+bool start_slot(BrokerShard& here, OffsetSlot& slot) {
+  Partition* partition = here.partitions->find(slot.topic_id, slot.index);
+  const bool needs_end = slot.replica_id == kConsumer && (slot.timestamp == kLatest || slot.is_by_time());
+  if (!needs_end || check_role(slot, partition) != ErrorCode::kNone || !EarlierWrites::are_pending(here, *partition))
+    return look_up(here, slot, partition, EarlierWrites::kUnknownEnd);
+  slot.earlier_writes = std::make_unique<EarlierWrites>(here, *partition, [&here, &slot](int64_t end) {
+    const MeteredScope metered(here.shard.io(), slot.request->time_meter);
+    slot.earlier_writes.reset();
+    if (look_up(here, slot, here.partitions->find(slot.topic_id, slot.index), end)) FanOut<OffsetSlot>::finish(slot);
+  });
+  return false;
 }
 
 void fill(const Request& request, const OffsetSlot& slot, ListOffsetsResponse::ListOffsetsPartitionResponse& row) {
@@ -246,6 +271,8 @@ void refuse_if_repeated(OffsetsState& state, std::string_view topic, OffsetSlot&
   }
 }
 
+void send_slots(BrokerShard&, Request& request) { static_cast<OffsetsState*>(request.state)->fan_out->start(); }
+
 void start(BrokerShard& here, Request& request) {
   auto& state = *static_cast<OffsetsState*>(request.state);
   const ListOffsetsRequest& asked = state.asked;
@@ -256,6 +283,7 @@ void start(BrokerShard& here, Request& request) {
   passes.nested(asked.topics.size(), partitions_of, [&](size_t topic, size_t index, size_t total) {
     const auto& partition = asked.topics[topic].partitions[index];
     OffsetSlot& slot = state.slots[total];
+    slot.request = &request;
     slot.index = partition.partition_index;
     slot.timestamp = partition.timestamp;
     slot.current_leader_epoch = partition.current_leader_epoch;
@@ -270,7 +298,7 @@ void start(BrokerShard& here, Request& request) {
   passes.each(state.slots, [&](OffsetSlot& slot) { state.fan_out->add(slot); });
   if (!passes.finish()) return request.continue_in_order(&start);
   state.seen = decltype(state.seen)();
-  state.fan_out->start();
+  continue_after_produce(here.services->produce.order(), request, &send_slots);
 }
 
 }  // namespace
@@ -280,7 +308,7 @@ void handle(BrokerShard& here, Request& request) {
   if (asked == nullptr) return;
   auto& state = request.make_state<OffsetsState>(request, *asked);
   request.state = &state;
-  state.fan_out = &request.make_state<FanOut<OffsetSlot>>(here, request, &look_up, &respond);
+  state.fan_out = &request.make_state<FanOut<OffsetSlot>>(here, request, &start_slot, &respond);
   start(here, request);
 }
 

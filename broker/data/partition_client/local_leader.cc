@@ -5,6 +5,7 @@
 
 #include "broker/data/partition_client/source_reader.h"
 #include "broker/data/produce/warm_append.h"
+#include "broker/replica/partition/earlier_writes.h"
 #include "broker/replica/partition/leader_check.h"
 #include "broker/replica/partition/log_opener.h"
 
@@ -104,16 +105,32 @@ void LocalLeader::read(ReplicaKey key, int64_t offset, int32_t max_bytes, CallRe
 }
 
 void LocalLeader::list_offset(ReplicaKey key, PartitionClient::OffsetQuery query, CallReply<Outcome> reply) {
-  auto respond = [query, reply](Partition* partition) {
-    if (const proto::ErrorCode error = check_readable(partition); error != proto::ErrorCode::kNone)
-      return reply({error});
-    const bool start = query.position == PartitionClient::Position::kLogStart;
-    reply({.offset = start ? partition->log().log_start_offset() : partition->high_watermark().offset});
-  };
   LogOpener& opener = here_.partitions->opener();
-  if (!query.wait_until_open || !opener.must_wait(key.topic_id, key.index)) return respond(find_and_start_opening(key));
+  if (!query.wait_until_open || !opener.must_wait(key.topic_id, key.index))
+    return report_after_earlier_writes(key, query.position, reply);
   opener.when_open(key.topic_id, key.index,
-                   [&here = here_, key, respond]() { respond(here.partitions->find(key.topic_id, key.index)); });
+                   [this, key, query, reply] { report_after_earlier_writes(key, query.position, reply); });
+}
+
+// Another broker would wait in the same way, because it gets the query as a consumer's ListOffsets.
+void LocalLeader::report_after_earlier_writes(ReplicaKey key, PartitionClient::Position position,
+                                              CallReply<Outcome> reply) {
+  Partition* partition = find_and_start_opening(key);
+  if (position == PartitionClient::Position::kLogStart || partition == nullptr ||
+      !EarlierWrites::are_pending(here_, *partition))
+    return report_offset(key, position, reply);
+  const auto wait = offset_waits_.emplace(offset_waits_.end());
+  *wait = std::make_unique<EarlierWrites>(here_, *partition, [this, wait, key, position, reply](int64_t) {
+    offset_waits_.erase(wait);
+    report_offset(key, position, reply);
+  });
+}
+
+void LocalLeader::report_offset(ReplicaKey key, PartitionClient::Position position, CallReply<Outcome> reply) {
+  Partition* partition = here_.partitions->find(key.topic_id, key.index);
+  if (const proto::ErrorCode error = check_readable(partition); error != proto::ErrorCode::kNone) return reply({error});
+  const bool start = position == PartitionClient::Position::kLogStart;
+  reply({.offset = start ? partition->log().log_start_offset() : partition->high_watermark().offset});
 }
 
 }  // namespace pelton::broker

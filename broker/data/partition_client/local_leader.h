@@ -6,6 +6,7 @@
 
 #include <cstdint>
 #include <list>
+#include <memory>
 #include <vector>
 
 #include "broker/core/metadata/replica_key.h"
@@ -14,6 +15,7 @@
 
 namespace pelton::broker {
 
+class EarlierWrites;
 class Partition;
 
 class LocalLeader {
@@ -33,12 +35,15 @@ class LocalLeader {
   struct Read;
 
   Partition* find_and_start_opening(ReplicaKey key);
+  void report_offset(ReplicaKey key, PartitionClient::Position position, CallReply<Outcome> reply);
+  void report_after_earlier_writes(ReplicaKey key, PartitionClient::Position position, CallReply<Outcome> reply);
   static bool append(Append& pending, Partition& partition);
   static void finish_append(Append& pending);
 
   BrokerShard& here_;
   std::list<Append> appends_;
   std::list<Read> reads_;
+  std::list<std::unique_ptr<EarlierWrites>> offset_waits_;
 };
 
 }  // namespace pelton::broker

@@ -1,4 +1,5 @@
 sources = files(
+  'after_produce.cc',
   'batch_check.cc',
   'commit_gather.cc',
   'compression_cost.cc',

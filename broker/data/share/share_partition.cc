@@ -384,16 +384,31 @@ bool SharePartition::continues(const ShareState& stored) const {
 
 // The offset is stored before the first delivery. The next leader would otherwise choose a later one and skip records.
 void SharePartition::reset_offset(Partition& partition) {
+  if (settings_.offset_reset == "earliest" || !EarlierWrites::are_pending(here_, partition))
+    return choose_start(partition, EarlierWrites::kUnknownEnd);
+  call_in_flight_ = true;
+  earlier_writes_ = std::make_unique<EarlierWrites>(here_, partition, [this, generation = generation_](int64_t end) {
+    earlier_writes_.reset();
+    call_in_flight_ = false;
+    schedule();
+    Partition* leader = refresh();
+    if (leader != nullptr && generation == generation_) choose_start(*leader, end);
+  });
+}
+
+// A group that starts at the end gets the writes from `earlier_end` on, because they have come after its first fetch.
+void SharePartition::choose_start(Partition& partition, int64_t earlier_end) {
   if (partition.log().failed()) {
     retry_ns_ = now_ns() + kStateRetryNs;
     return;
   }
   if (settings_.offset_reset == "earliest") return begin_window(partition.log().log_start_offset(), {});
   const std::optional<int64_t> timestamp = reset_timestamp(settings_.offset_reset, here_.shard.io().wall_ms());
-  if (!timestamp) return begin_window(partition.high_watermark().offset, {});
+  const int64_t end = EarlierWrites::without_later(partition, partition.high_watermark().offset, earlier_end);
+  if (!timestamp) return begin_window(end, {});
   call_in_flight_ = true;
   lookup_generation_ = generation_;
-  lookup_end_ = partition.high_watermark().offset;
+  lookup_end_ = end;
   lookup_ = std::make_unique<TimestampLookup>(here_, shard_.produce(), partition, HelperTurn{}, this, [](void* self) {
     static_cast<SharePartition*>(self)->on_timestamp_found();
   });

@@ -23,6 +23,7 @@
 #include "broker/data/share/batch_scan.h"
 #include "broker/data/share/delivery_window.h"
 #include "broker/data/share/share_waiter.h"
+#include "broker/replica/partition/earlier_writes.h"
 #include "broker/replica/partition/partition.h"
 
 namespace pelton::broker::share {
@@ -102,6 +103,7 @@ class SharePartition {
   void on_read(StateResult result);
   [[nodiscard]] bool continues(const ShareState& stored) const;
   void reset_offset(Partition& partition);
+  void choose_start(Partition& partition, int64_t earlier_end);
   void on_timestamp_found();
   void begin_window(int64_t start_offset, std::vector<StateBatch> batches);
   void on_written(const StateResult& result, uint64_t version, int64_t start_offset);
@@ -123,7 +125,7 @@ class SharePartition {
   int64_t stored_start_ = -1;
   std::deque<PendingAcknowledgement> pending_;
 
-  bool call_in_flight_ = false;  // The lookup of a timestamp and the sync before a write count as calls.
+  bool call_in_flight_ = false;  // The waits of an offset reset and the sync before a write count as calls.
   CommitWaiter sync_;
   std::move_only_function<void(proto::ErrorCode error)> after_sync_;
   bool wants_read_ = false;
@@ -131,6 +133,7 @@ class SharePartition {
   proto::ErrorCode load_error_ = proto::ErrorCode::kNone;
   uint64_t retry_ns_ = 0;
   uint64_t confirmed_ns_ = 0;  // It is the time of the last successful call.
+  std::unique_ptr<EarlierWrites> earlier_writes_;
   std::unique_ptr<TimestampLookup> lookup_;
   uint64_t lookup_generation_ = 0;
   int64_t lookup_end_ = 0;

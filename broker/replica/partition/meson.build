@@ -2,6 +2,7 @@ sources = files(
   'checkpoints.cc',
   'commit_probe.cc',
   'directory_choice.cc',
+  'earlier_writes.cc',
   'isr_state.cc',
   'lacking_replicas.cc',
   'log_opener.cc',
