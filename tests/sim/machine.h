@@ -71,6 +71,7 @@ class Machine {
   }
 
   World& world() { return world_; }
+  SimDisk& disk() { return disk_; }
   SimNetwork& network() { return network_; }
   BrokerProcess& broker() { return broker_; }
   [[nodiscard]] uint64_t turns() const { return turns_; }

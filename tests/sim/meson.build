@@ -71,6 +71,7 @@ sim_dep = declare_dependency(link_with : sim_libs, dependencies : [broker_dep, p
 # These files are compiled as one unit, so each has a namespace of its own.
 sources = files(
   'disk_test.cc',
+  'earlier_writes_test.cc',
   'fetch_messages_test.cc',
   'io_test.cc',
   'journal_crash_test.cc',
