@@ -12,6 +12,10 @@ constexpr uint64_t kSyncsPerHorizon = 10;
 constexpr uint64_t kInitialBounds = 4;
 // A sample of the speed fades while the disk writes this many bounds.
 constexpr double kMeasuredBounds = 4;
+// The bound grows until each busy log has 128 KiB for its sync. With less than 1/3 of that, the logs use the journal
+// anyway, and a larger bound would only lengthen its queue.
+constexpr uint64_t kLogsPerMinBound = 8;
+constexpr uint64_t kMaxLogShortfall = 3;
 // Small writers may use 1/4 of the disk's speed beyond the bound. Copies keep 1/4 of the bound beside live writes.
 constexpr uint64_t kShareDivisor = 4;
 
@@ -67,7 +71,11 @@ void WriteBudget::measure(uint64_t written_bytes, uint64_t took_ns) {
   measured_ns_ = (measured_ns_ * kept) + std::max(static_cast<double>(unmeasured_ns_.exchange(0)), bytes / 100);
   const double ns_per_byte = measured_ns_ / measured_bytes_;
   ns_per_byte_.store(ns_per_byte, std::memory_order_relaxed);
-  bound_ = std::max(static_cast<uint64_t>(static_cast<double>(horizon_ns()) / ns_per_byte), min_bound_);
+  measured_logs_ = std::max(measured_logs_ * kept, static_cast<double>(logs_));
+  const uint64_t for_logs_ns = time_for(static_cast<uint64_t>(measured_logs_) * (min_bound_ / kLogsPerMinBound));
+  const uint64_t wanted_ns = for_logs_ns <= kMaxLogShortfall * kMaxHorizonNs ? for_logs_ns : 0;
+  const auto bound_ns = static_cast<double>(std::clamp(wanted_ns, horizon_ns(), kMaxHorizonNs));
+  bound_ = std::max(static_cast<uint64_t>(bound_ns / ns_per_byte), min_bound_);
   measuring_ = false;
 }
 

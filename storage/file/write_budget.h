@@ -29,10 +29,13 @@ class WriteBudget {
   [[nodiscard]] uint64_t bound() const { return bound_.load(std::memory_order_relaxed); }
   [[nodiscard]] uint64_t horizon_ns() const;
   [[nodiscard]] uint64_t unwritten_bytes() const;
-  [[nodiscard]] bool is_half_used() const { return 2 * unwritten_bytes() >= bound(); }
+  // Returns whether live writes need all of the disk's bandwidth.
+  [[nodiscard]] bool is_saturated() const { return 2 * used_bytes(WriteClass::kLive) >= bound(); }
 
   // Changes a gate's part. The disk has written `written_bytes` of it since the gate's last call.
   void report(WriteClass kind, uint64_t from_bytes, uint64_t to_bytes, uint64_t written_bytes, uint64_t now_ns);
+  // Changes a gate's number of logs with unwritten bytes.
+  void report_logs(uint64_t from, uint64_t to) { logs_ += to - from; }
   // Reports a journal round or a sync that has ended now.
   void note_sync(uint64_t took_ns, uint64_t now_ns);
 
@@ -59,6 +62,7 @@ class WriteBudget {
   // Every append reads these, and a light load changes none of them.
   uint64_t min_bound_ = 0;
   std::array<Account, 2> accounts_;
+  std::atomic<uint64_t> logs_{0};
   std::atomic<uint64_t> bound_{0};
   std::atomic<double> ns_per_byte_{0};
   std::atomic<uint64_t> progress_ns_{0};  // The disk has last written something, or has got work, at this time.
@@ -72,6 +76,7 @@ class WriteBudget {
   std::atomic<bool> measuring_{false};
   double measured_bytes_ = 0;
   double measured_ns_ = 0;
+  double measured_logs_ = 0;
 };
 
 }  // namespace pelton::storage

@@ -21,7 +21,7 @@ _SMALL_TOPIC = "small"
 _SMALL = Load(1, 100, 1000, 1024 * MIB, has_retention=False, interval_ms=10)
 _FLOOD_MB_PER_S = 200
 # The flood has to drain afterwards, so its samples are short.
-_FLOOD_S, _FLOOD_WARM_UP_S = 5, 1
+_FLOOD_S, _FLOOD_WARM_UP_S = 4, 1
 _FOLLOWER_BYTES = 700_000_000
 _COMMIT_INTERVAL_S = 0.1
 

@@ -244,7 +244,7 @@ def _backlog_rows() -> Iterator[_Row]:
         _at_most("p99_us", 100_000, "p99 of small writes", "µs"),
         _at_most("failed_commits", 0, "", "failed commits"),
     ]
-    for partitions, mb_per_s in ((1, 50), (1, 125), (8, 125), (64, 125)):
+    for partitions, mb_per_s in ((1, 50), (1, 125), (24, 125), (64, 125), (200, 125), (1000, 125)):
         goals = [*beside, _at_most("longest_gap_us", 500_000, "longest pause of the writer's consumer", "µs")]
         measure_flood = functools.partial(volume_backlogs.producer, partitions, mb_per_s)
         yield _Row(f"flood-{partitions}-at-{mb_per_s}", measure_flood, [*goals, _KEEPS_BANDWIDTH])

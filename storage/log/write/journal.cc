@@ -82,6 +82,10 @@ bool Journal::idle() const {
          phase_ == Phase::kNone && !checkpoint_wanted_;
 }
 
+uint64_t Journal::bulk_bytes(const DiskScheduler& disk) {
+  return disk.write_budget().is_saturated() ? kBulkBytes / 2 : kBulkBytes;
+}
+
 // Returns whether the last `bytes` of the log may be an entry, if there is room.
 bool Journal::may_take(Log::Parts& log, uint64_t bytes) {
   const std::string_view name = directory_name_of(log);
@@ -98,7 +102,8 @@ bool Journal::may_take(Log::Parts& log, uint64_t bytes) {
   if (!in_active && covered.offset != written.segment_base) return false;
   if ((in_active ? covered.position : 0) + bytes != written.position) return false;
   // A backlog that keeps returning shows that the disk lacks the bandwidth to write this log twice.
-  const uint64_t limit = loop_.now_ns() < state.busy_until_ns ? kBulkBytes : kMaxBacklogBytes;
+  const bool is_busy = loop_.now_ns() < state.busy_until_ns || pace_.disk().write_budget().is_saturated();
+  const uint64_t limit = is_busy ? bulk_bytes(pace_.disk()) : kMaxBacklogBytes;
   const uint64_t backlog = log.segments.bytes_between(later_of(log.sync.end(), state.durable), written);
   if (backlog <= limit && !state.writes_bulk) return true;
   state.busy_until_ns = loop_.now_ns() + kBusyLogNs;
@@ -156,7 +161,7 @@ void Journal::add(Log::Parts& log, std::span<const iovec> batches, uint64_t byte
   for (const iovec& piece : batches) at = static_cast<uint8_t*>(mempcpy(at, piece.iov_base, piece.iov_len));
   end_entry(log, bytes);
   // The rest of the request may have to wait until this entry has made room in the disk's budget.
-  const bool may_block_rest = pace_.disk().write_budget().is_half_used();
+  const bool may_block_rest = pace_.disk().write_budget().is_saturated();
   if (log.offsets.written_end().offset > log.sync.journal().gathered_until || may_block_rest) return flush();
   shared_->begin_gathering(lane_);
   if (!gather_limit_.active()) loop_.timers().start(gather_limit_, loop_.now_ns() + kMaxCommitGatherNs);

@@ -39,6 +39,9 @@ class Journal final : JournalClient {
   // So is a larger backlog of small batches. A volume needs longer for these bytes than for the operations of a sync.
   static constexpr uint64_t kMaxBacklogBytes = uint64_t{256} << 10;
 
+  // Returns the backlog above which a busy log is synced directly.
+  static uint64_t bulk_bytes(const DiskScheduler& disk);
+
   Journal(Loop& loop, UnsyncedFiles& unsynced, DirectorySync& directory, StorageCounters& counters,
           std::shared_ptr<SharedJournal> shared, Shard* shard, std::shared_ptr<DiskScheduler> disk);
   ~Journal();

@@ -4,6 +4,7 @@
 #include <string>
 #include <utility>
 
+#include "storage/file/write_budget.h"
 #include "storage/log/core/log_parts.h"
 #include "storage/log/write/append_queue.h"
 #include "storage/log/write/sync_queue.h"
@@ -57,6 +58,8 @@ bool SyncBatch::claim_queue() {
   if (within_.wanted.empty()) gathered_ = false;
   if (within_.wanted.empty() || !enabled()) return false;
   if (gather()) return true;
+  // syncfs would queue the disk's whole backlog ahead of the journal's rounds.
+  if (within_.journal && within_.disk && within_.disk->write_budget().is_saturated()) return false;
   if (!queue_is_long()) return false;
   if (!running()) start();
   return true;

@@ -298,7 +298,7 @@ bool SyncQueue::is_due(Log::Parts& log) {
     log.sync.raise_goal(log.sync.journal().goal);
     const LogPosition durable = later_of(log.sync.end(), log.sync.journal().durable);
     uint64_t bytes = log.segments.bytes_between(durable, log.offsets.written_end());
-    log.sync.journal().writes_bulk = bytes > Journal::kBulkBytes;
+    log.sync.journal().writes_bulk = bytes > Journal::bulk_bytes(*log.home->scheduler);
   }
   bool goal_reached = std::min(log.sync.goal(), log.offsets.written_end().offset) <= log.sync.end().offset;
   return log.access.may(Activity::kBookkeeping) && (!goal_reached || has_new_files(log));

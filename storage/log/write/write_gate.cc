@@ -66,6 +66,7 @@ void WriteGate::count_append(Log::Parts& log, uint64_t bytes) {
   if (!log.config.synced()) return;
   if (log.unwritten.gate == nullptr) log.unwritten.gate = of(log, class_of(log));
   if (log.unwritten.gate == nullptr) return;
+  if (log.unwritten.bytes == 0) ++log.unwritten.gate->logs_;
   log.unwritten.bytes += bytes;
   log.unwritten.gate->add(bytes);
 }
@@ -73,16 +74,20 @@ void WriteGate::count_append(Log::Parts& log, uint64_t bytes) {
 void WriteGate::recount(Log::Parts& log) {
   const uint64_t bytes = unwritten_bytes_of(log);
   UnwrittenShare& share = log.unwritten;
+  if (bytes == 0 && share.bytes > 0) --share.gate->logs_;
   if (bytes < share.bytes) share.gate->remove(std::exchange(share.bytes, bytes) - bytes, /*written=*/true);
   WriteGate* gate = bytes > 0 ? of(log, class_of(log)) : nullptr;
   if (gate != share.gate) forget(log);
   share.gate = gate;
+  if (gate != nullptr && share.bytes == 0) ++gate->logs_;
   if (gate != nullptr && bytes > share.bytes) gate->add(bytes - std::exchange(share.bytes, bytes));
 }
 
 void WriteGate::forget(Log::Parts& log) {
   const UnwrittenShare share = std::exchange(log.unwritten, {});
-  if (share.bytes > 0) share.gate->remove(share.bytes, /*written=*/false);
+  if (share.bytes == 0) return;
+  --share.gate->logs_;
+  share.gate->remove(share.bytes, /*written=*/false);
 }
 
 void WriteGate::add(uint64_t bytes) {
@@ -103,6 +108,8 @@ void WriteGate::publish() {
   const uint64_t total = unwritten_bytes_ + expected_bytes_;
   if (total >= published_bytes_ && total < published_bytes_ + unit && written_bytes_ < unit) return;
   const uint64_t bytes = total / unit * unit;
+  const uint64_t logs = bytes > 0 ? logs_ : 0;
+  budget().report_logs(std::exchange(published_logs_, logs), logs);
   budget().report(kind_, std::exchange(published_bytes_, bytes), bytes, std::exchange(written_bytes_, 0),
                   loop_.now_ns());
 }

@@ -82,6 +82,8 @@ class WriteGate {
   const WriteClass kind_;
 
   uint64_t unwritten_bytes_ = 0;
+  uint64_t logs_ = 0;
+  uint64_t published_logs_ = 0;
   uint64_t expected_bytes_ = 0;
   uint64_t published_bytes_ = 0;
   uint64_t written_bytes_ = 0;  // The budget has yet to learn of these.

@@ -46,6 +46,18 @@ TEST_F(WriteBudgetTest, TheBoundFollowsTheSpeedInBothDirections) {
   EXPECT_EQ(budget.bound(), budget.min_bound());
 }
 
+TEST_F(WriteBudgetTest, TheBoundLeavesEachLogEnoughForASyncIfThatIsPossible) {
+  budget.report_logs(0, 80);
+  saturate(100);
+  EXPECT_NEAR(bound_mb(), 10.5, 0.1);
+  budget.report_logs(80, 400);
+  saturate(100);
+  EXPECT_NEAR(bound_mb(), 25, 0.1);
+  budget.report_logs(400, 1000);
+  saturate(100);
+  EXPECT_NEAR(bound_mb(), 4, 0.1);
+}
+
 TEST_F(WriteBudgetTest, ALightLoadSaysNothingOfTheSpeed) {
   const uint64_t bound = budget.bound();
   for (int i = 0; i < 100; ++i) {
