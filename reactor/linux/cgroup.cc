@@ -1,12 +1,17 @@
 #include "reactor/linux/cgroup.h"
 
+#include <fmt/format.h>
+#include <sys/sysmacros.h>
+
 #include <algorithm>
+#include <array>
 #include <charconv>
 #include <cstddef>
 #include <fstream>
 #include <sstream>
 #include <string_view>
 #include <system_error>
+#include <utility>
 #include <vector>
 
 namespace pelton {
@@ -118,6 +123,89 @@ void lower_memory(CgroupLimits& limits, const std::string& directory, std::optio
   limits.memory_stat_path = directory + "/memory.stat";
 }
 
+// The kernel limits whole disks, so a partition has the limits of its disk.
+std::string whole_disk(const std::string& root, uint64_t device) {
+  const std::string own = fmt::format("{}:{}", major(device), minor(device));
+  const std::string directory = root + "/sys/dev/block/" + own;
+  if (read_lines(directory + "/partition").empty()) return own;
+  const std::vector<std::string> disk = read_lines(directory + "/../dev");
+  return disk.empty() ? own : disk.front();
+}
+
+// Returns the sum of the numbers that follow these keys for `disk`. The files have lines such as "8:0 wios=5",
+// "8:0 Write 5" and "8:0 5", where the key is the disk itself. Some kernels omit the end of a line without numbers.
+uint64_t read_disk_value(const std::string& path, const std::string& disk, std::string_view keys) {
+  uint64_t sum = 0;
+  bool is_of_disk = false;
+  std::string key;
+  for (std::string& line : read_lines(path)) {
+    std::ranges::replace(line, '=', ' ');
+    for (std::string& word : split_at(line, ' ')) {
+      if (word.contains(':')) is_of_disk = word == disk;
+      if (is_of_disk && (keys.empty() ? key == disk : list_contains(keys, key))) sum += parse_limit(word).value_or(0);
+      key = std::move(word);
+    }
+  }
+  return sum;
+}
+
+// These name one limit and its counter in a cgroup's directory. The keys are separated by commas.
+struct IoLimitNames {
+  const char* limit_file;
+  const char* limit_key;
+  const char* counter_file;
+  const char* counter_keys;
+};
+// The order is that of IoLimits.
+using IoLimitTable = std::array<IoLimitNames, 4>;
+constexpr IoLimitTable kV2IoLimits{{
+    {"/io.max", "rbps", "/io.stat", "rbytes"},
+    {"/io.max", "riops", "/io.stat", "rios"},
+    {"/io.max", "wbps", "/io.stat", "wbytes"},
+    {"/io.max", "wiops", "/io.stat", "wios,dios"},
+}};
+constexpr IoLimitTable kV1IoLimits{{
+    {"/blkio.throttle.read_bps_device", "", "/blkio.throttle.io_service_bytes", "Read"},
+    {"/blkio.throttle.read_iops_device", "", "/blkio.throttle.io_serviced", "Read"},
+    {"/blkio.throttle.write_bps_device", "", "/blkio.throttle.io_service_bytes", "Write"},
+    {"/blkio.throttle.write_iops_device", "", "/blkio.throttle.io_serviced", "Write,Discard"},
+}};
+
+class CgroupIoLimits final : public IoLimitSource {
+ public:
+  CgroupIoLimits(std::string disk, std::vector<std::string> directories, const IoLimitTable& names)
+      : disk_(std::move(disk)), directories_(std::move(directories)), names_(names) {}
+
+  void refresh() override {
+    lowest_ = {};
+    for (const std::string& directory : directories_) {
+      for (size_t i = 0; i < names_.size(); ++i) {
+        const uint64_t limit = read_disk_value(directory + names_[i].limit_file, disk_, names_[i].limit_key);
+        // Of two equal limits, the ancestor's counts, because more processes share it.
+        const bool is_lower = limit > 0 && (lowest_[i].per_second == 0 || limit < lowest_[i].per_second);
+        if (is_lower) lowest_[i] = {limit, directory + names_[i].counter_file};
+      }
+    }
+  }
+  IoLimits read() override { return {{{read_one(0), read_one(1)}, {read_one(2), read_one(3)}}}; }
+
+ private:
+  struct Lowest {
+    uint64_t per_second = 0;
+    std::string counter_path;
+  };
+
+  [[nodiscard]] IoLimit read_one(size_t i) const {
+    if (lowest_[i].per_second == 0) return {};
+    return {lowest_[i].per_second, read_disk_value(lowest_[i].counter_path, disk_, names_[i].counter_keys)};
+  }
+
+  const std::string disk_;
+  const std::vector<std::string> directories_;
+  const IoLimitTable names_;
+  std::array<Lowest, 4> lowest_;
+};
+
 }  // namespace
 
 CgroupLimits read_cgroup_limits(const std::string& root) {
@@ -137,6 +225,14 @@ CgroupLimits read_cgroup_limits(const std::string& root) {
     lower_memory(limits, directory, read_limit(directory + "/memory.stat", 1, "hierarchical_memory_limit "));
   }
   return limits;
+}
+
+// The controller is in only one hierarchy. In v1, the limits of a cgroup do not apply to its children.
+std::unique_ptr<IoLimitSource> open_cgroup_io_limits(uint64_t device, const std::string& root) {
+  const std::vector<std::string> v1 = cgroup_directories(root, "blkio");
+  const std::string disk = whole_disk(root, device);
+  if (!v1.empty()) return std::make_unique<CgroupIoLimits>(disk, std::vector{v1.back()}, kV1IoLimits);
+  return std::make_unique<CgroupIoLimits>(disk, cgroup_directories(root, ""), kV2IoLimits);
 }
 
 }  // namespace pelton

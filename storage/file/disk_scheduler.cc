@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "storage/file/backlog_trend.h"
+#include "storage/file/limit_pace.h"
 #include "storage/file/step_queue.h"
 #include "storage/file/write_budget.h"
 
@@ -85,11 +86,13 @@ struct DiskScheduler::Shared {
     const int for_space = frees_space(kind) ? space_level.load(std::memory_order_relaxed) : 0;
     return std::max(account(kind).level.load(std::memory_order_relaxed), for_space);
   }
-  // The next flush has to write what a step leaves in the disk's cache.
+  // The next flush has to write what a step leaves in the disk's cache. No disk is faster than its limit.
   [[nodiscard]] double ns_per_byte(DiskOperation operation) const {
     if (operation == DiskOperation::kSync) return 0;
     const double own = speeds[std::to_underlying(operation)].ns_per_byte();
-    return operation == DiskOperation::kWrite && own > 0 ? own + flush_speed.ns_per_byte() : own;
+    if (own == 0 || operation == DiskOperation::kFree) return own;
+    const double of_flush = operation == DiskOperation::kWrite ? flush_speed.ns_per_byte() : 0;
+    return std::max(own + of_flush, limit_ns_per_byte[direction_of(operation)].load(std::memory_order_relaxed));
   }
 
   // Shards change these with every sync.
@@ -104,10 +107,16 @@ struct DiskScheduler::Shared {
   std::atomic<int> space_level{0};
   std::array<WorkAccount, kDiskWorkNames.size()> accounts;
 
-  std::mutex mutex;  // It guards the queue, and the changes of the speeds.
+  std::mutex mutex;  // It guards the queue, the limits, and the changes of the speeds.
   StepQueue queue;
   std::array<StepSpeed, 3> speeds{StepSpeed(), StepSpeed(), StepSpeed()};  // The index is a DiskOperation.
   StepSpeed flush_speed{0.5};
+
+  std::unique_ptr<IoLimitSource> limits;
+  uint64_t next_limit_refresh_ns = 0;
+  // The index of these two is kIoReads or kIoWrites.
+  std::array<LimitPace, 2> limit_paces;
+  std::array<std::atomic<double>, 2> limit_ns_per_byte{};
 };
 
 void DiskScheduler::Sync::begin(DiskScheduler& disk) {
@@ -133,6 +142,8 @@ DiskScheduler::~DiskScheduler() = default;
 void DiskScheduler::set_min_step_bytes(uint64_t bytes) {
   write_budget_->set_min_bound(write_budget_->min_bound() / std::exchange(min_step_bytes_, bytes) * bytes);
 }
+
+void DiskScheduler::set_limits(std::unique_ptr<IoLimitSource> limits) { shared_->limits = std::move(limits); }
 
 // This is the clock of a real Io, which a thread that hangs may outlive.
 uint64_t DiskScheduler::now_ns() const {
@@ -277,7 +288,8 @@ uint64_t DiskScheduler::try_begin_locked(DiskStep& step, bool at_once) {
   StepQueue& queue = shared_->queue;
   const uint64_t now = now_ns();
   at_once = at_once || !pacing(now);
-  if (!at_once && queue.next() != &step) return UINT64_MAX;
+  if (!at_once && queue.is_held(step, now)) return queue.held_until_ns(step);
+  if (!at_once && queue.next(now) != &step) return UINT64_MAX;
   const StepQueue::Clients clients{shared_->syncs_in_flight.load(std::memory_order_relaxed) > 0, typical_sync_ns()};
   const double ns_per_byte = shared_->ns_per_byte(step.operation);
   step.limit_ns = step_ns(step.kind, now);
@@ -286,7 +298,7 @@ uint64_t DiskScheduler::try_begin_locked(DiskStep& step, bool at_once) {
       ns_per_byte > 0 ? static_cast<uint64_t>(ns_per_byte * static_cast<double>(step.bytes)) : step.limit_ns;
   if (const uint64_t retry_ns = queue.blocked_until(step, clients, now); retry_ns > 0 && !at_once) return retry_ns;
   queue.begin(step, clients, now);
-  if (DiskStep* next = queue.next()) next->turn.notify_one();
+  queue.wake(now);
   return 0;
 }
 
@@ -312,12 +324,31 @@ uint64_t DiskScheduler::note_unflushed(const DiskStep& step, uint64_t bytes) {
   return shared.unflushed_bytes.exchange(0, std::memory_order_relaxed);
 }
 
+void DiskScheduler::observe_limits(const DiskStep& step, uint64_t bytes, uint64_t now_ns) {
+  Shared& shared = *shared_;
+  if (now_ns >= shared.next_limit_refresh_ns) {
+    shared.next_limit_refresh_ns = now_ns + BacklogTrend::kWindowNs;
+    shared.limits->refresh();
+  }
+  const IoLimits limits = shared.limits->read();
+  // The kernel does not count the bytes of a discard.
+  const uint64_t counted_bytes = step.operation == DiskOperation::kFree ? 0 : bytes;
+  for (const size_t direction : {kIoReads, kIoWrites}) {
+    LimitPace& pace = shared.limit_paces[direction];
+    pace.observe(limits[direction], now_ns);
+    if (direction == direction_of(step.operation)) pace.note_step(counted_bytes, step.began_ns);
+    shared.queue.hold(direction, pace.held_until_ns());
+    shared.limit_ns_per_byte[direction].store(pace.ns_per_byte(), std::memory_order_relaxed);
+  }
+}
+
 void DiskScheduler::end_step(DiskStep& step, uint64_t bytes, uint64_t flushed_bytes, uint64_t flush_ns) {
   Shared& shared = *shared_;
   std::unique_lock lock(shared.mutex);
   const uint64_t now = now_ns();
   const uint64_t served_ns = shared.queue.end(step, now);
-  if (DiskStep* next = shared.queue.next()) next->turn.notify_one();
+  if (shared.limits) observe_limits(step, bytes, now);
+  shared.queue.wake(now);
   // One slow operation, such as the read of a bad sector, changes a speed only a little.
   const uint64_t longest_ns = 4 * step.limit_ns;
   // The time of a small operation says little about a large one.

@@ -1,6 +1,6 @@
 // DiskScheduler divides the time of one disk between the syncs that clients wait for and all other work, across all
-// shards (docs/design/disk-scheduler.md). The disk never idles while work waits, and a client's sync waits for at most
-// about one step of that work.
+// shards (docs/design/disk-scheduler.md). The disk never idles while work waits, except near a limit that the kernel
+// enforces, and a client's sync waits for at most about one step of that work.
 //
 // Shards report their syncs and backlogs, which takes no lock. Other threads perform the steps through a DiskJob.
 #pragma once
@@ -13,6 +13,7 @@
 
 #include "reactor/core/file_system.h"
 #include "reactor/core/io.h"
+#include "reactor/linux/io_limits.h"
 #include "storage/file/disk_work.h"
 
 namespace pelton::storage {
@@ -61,6 +62,8 @@ class DiskScheduler {
   // first job.
   void set_flush_file(std::string path) { flush_file_ = std::move(path); }
   [[nodiscard]] const std::string& flush_file() const { return flush_file_; }
+  // Makes the steps leave a part of these limits unused. Call it before the first job.
+  void set_limits(std::unique_ptr<IoLimitSource> limits);
   // Applies pelton.disk.step.us. A negative value turns the pacing off.
   void set_step_us(int32_t step_us) { step_us_.store(step_us, std::memory_order_relaxed); }
   // Ends the pacing for good, because a shutdown waits for all work.
@@ -113,6 +116,7 @@ class DiskScheduler {
 
   [[nodiscard]] uint64_t step_ns(DiskWork kind, uint64_t now_ns) const;
   uint64_t try_begin_locked(DiskStep& step, bool at_once);
+  void observe_limits(const DiskStep& step, uint64_t bytes, uint64_t now_ns);
   void judge_backlog(DiskWork kind, uint64_t now_ns) const;
 
   // Every append reads the members of this class, so those that change often are in `shared_`.

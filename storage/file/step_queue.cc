@@ -22,12 +22,23 @@ void StepQueue::add(DiskStep& step, uint64_t now_ns) {
   waiting_[std::to_underlying(step.kind)].push_back(step);
 }
 
-DiskStep* StepQueue::next() {
-  for (size_t i = 0; i < waiting_.size(); ++i) {
-    IntrusiveList<DiskStep>& steps = waiting_[(next_kind_ + i) % waiting_.size()];
-    if (!steps.empty()) return &steps.front();
+// The kind whose last turn is the oldest is next, so a kind that is held keeps its place.
+DiskStep* StepQueue::next(uint64_t now_ns) {
+  DiskStep* first = nullptr;
+  uint64_t oldest_turn = UINT64_MAX;
+  for (size_t kind = 0; kind < waiting_.size(); ++kind) {
+    if (waiting_[kind].empty() || last_turns_[kind] >= oldest_turn || is_held(waiting_[kind].front(), now_ns)) continue;
+    first = &waiting_[kind].front();
+    oldest_turn = last_turns_[kind];
   }
-  return nullptr;
+  return first;
+}
+
+void StepQueue::wake(uint64_t now_ns) {
+  if (DiskStep* step = next(now_ns)) step->turn.notify_one();
+  for (IntrusiveList<DiskStep>& steps : waiting_) {
+    if (!steps.empty() && is_held(steps.front(), now_ns)) steps.front().turn.notify_one();
+  }
 }
 
 uint64_t StepQueue::blocked_until(const DiskStep& step, const Clients& clients, uint64_t now_ns) {
@@ -65,7 +76,7 @@ void StepQueue::begin(DiskStep& step, const Clients& clients, uint64_t now_ns) {
   const uint64_t usual_ns = step.limit_ns + clients.typical_sync_ns;
   step.overdue_ns = now_ns + std::min(kOverdueStepFactor * usual_ns, usual_ns + kMaxOverdueWaitNs);
   step.served_before_ns = served_ns_;
-  next_kind_ = (std::to_underlying(step.kind) + 1) % waiting_.size();
+  last_turns_[std::to_underlying(step.kind)] = ++turns_;
 }
 
 uint64_t StepQueue::end(DiskStep& step, uint64_t now_ns) {

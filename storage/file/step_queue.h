@@ -1,7 +1,8 @@
 // StepQueue decides which step of background work may use a disk next (docs/design/disk-scheduler.md).
 //
 // The kinds of work take turns, and the steps of one kind run in their order. Several run at once only if they fit into
-// the time of one step together. A step that is overdue no longer counts, so it delays the others only once.
+// the time of one step together. A step that is overdue no longer counts, so it delays the others only once. Reads or
+// writes can be held for a time, during which the kinds that wait for the other direction go ahead.
 //
 // It has no clock and no lock. The DiskScheduler provides both.
 #pragma once
@@ -12,9 +13,12 @@
 #include <cstdint>
 
 #include "reactor/base/intrusive_list.h"
+#include "reactor/linux/io_limits.h"
 #include "storage/file/disk_work.h"
 
 namespace pelton::storage {
+
+inline size_t direction_of(DiskOperation operation) { return operation == DiskOperation::kRead ? kIoReads : kIoWrites; }
 
 struct DiskStep : ListHook<> {
   DiskStep(DiskWork its_kind, DiskOperation its_operation, uint64_t its_wanted_bytes)
@@ -45,8 +49,15 @@ class StepQueue {
   };
 
   void add(DiskStep& step, uint64_t now_ns);
-  // Returns the step whose turn is next, or null if none waits.
-  [[nodiscard]] DiskStep* next();
+  void hold(size_t direction, uint64_t until_ns) { held_until_ns_[direction] = until_ns; }
+  [[nodiscard]] uint64_t held_until_ns(const DiskStep& step) const {
+    return held_until_ns_[direction_of(step.operation)];
+  }
+  [[nodiscard]] bool is_held(const DiskStep& step, uint64_t now_ns) const { return now_ns < held_until_ns(step); }
+  // Returns the step whose turn is next, or null if none waits or all are held.
+  [[nodiscard]] DiskStep* next(uint64_t now_ns);
+  // Notifies the next step, and each held one that may be next when its time has come.
+  void wake(uint64_t now_ns);
   // Returns 0 if `step`, which is the next one, may begin now. Otherwise it returns when to ask again.
   uint64_t blocked_until(const DiskStep& step, const Clients& clients, uint64_t now_ns);
   void begin(DiskStep& step, const Clients& clients, uint64_t now_ns);
@@ -58,7 +69,9 @@ class StepQueue {
   void leave(DiskStep& step, uint64_t now_ns);
 
   std::array<IntrusiveList<DiskStep>, kDiskWorkNames.size()> waiting_;
-  size_t next_kind_ = 0;
+  uint64_t turns_ = 0;
+  std::array<uint64_t, kDiskWorkNames.size()> last_turns_{};
+  std::array<uint64_t, 2> held_until_ns_{};
   IntrusiveList<DiskStep> running_;
   size_t running_count_ = 0;
   uint64_t running_ns_ = 0;   // The running steps are expected to take this long.

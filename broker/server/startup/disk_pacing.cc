@@ -1,6 +1,7 @@
 #include "broker/server/startup/disk_pacing.h"
 
 #include "broker/core/shard/broker_shard.h"
+#include "reactor/linux/cgroup.h"
 #include "storage/dir/log_dirs.h"
 #include "storage/file/disk_job.h"
 #include "storage/log/write/log_deletion.h"
@@ -12,6 +13,7 @@ DiskPacing::DiskPacing(std::span<const std::unique_ptr<BrokerShard>> shards, std
   for (const storage::LogDir* directory : here_.log_dirs.online()) {
     const std::shared_ptr<storage::DiskScheduler>& disk = directory->scheduler;
     if (min_step_bytes) disk->set_min_step_bytes(*min_step_bytes);
+    if (here_.shard.io().has_real_time()) disk->set_limits(open_cgroup_io_limits(disk->device()));
     const std::shared_ptr<ReadPacer> reads = storage::make_read_pacer(disk);
     for (const std::unique_ptr<BrokerShard>& shard : shards) {
       shard->storage.deletions->use_scheduler(directory->path(), disk);

@@ -1,4 +1,5 @@
-// DiskPacing connects the shards to the schedulers of the disks, and keeps pelton.disk.step.us applied to them.
+// DiskPacing connects the shards and the cgroup's I/O limits to the schedulers of the disks, and keeps
+// pelton.disk.step.us applied to them.
 //
 // The server owns it, and it belongs to kCatalogShard.
 #pragma once
