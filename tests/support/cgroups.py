@@ -70,19 +70,28 @@ class Cgroup:
         enter = 'while [ "$1" != -- ]; do echo $$ > "$1" || exit; shift; done; shift; exec "$@"'
         return ("sh", "-c", enter, "sh", *(str(leaf / "cgroup.procs") for leaf in self._leaves.values()), "--")
 
-    @contextlib.contextmanager
     def reads_held(self, device):
         """Lets no read of the block device with this number end while the block runs. It needs `io`."""
-        leaf, name = self._leaves["blkio"], f"{os.major(device)}:{os.minor(device)}"
-        if (leaf.parent / "io.max").exists():
-            control, held, free = leaf.parent / "io.max", "rbps=2", "rbps=max"
-        else:  # A limit of v1 does not apply to the children.
-            control, held, free = leaf / "blkio.throttle.read_bps_device", "2", "0"
-        control.write_text(f"{name} {held}")
-        try:
+        return self.io_limited(device, rbps=2)
+
+    @contextlib.contextmanager
+    def io_limited(self, device, **limits):
+        """Applies these keys of io.max to the disk of this block device while the block runs. It needs `io`."""
+        block = pathlib.Path(f"/sys/dev/block/{os.major(device)}:{os.minor(device)}")
+        disk = (block / ("../dev" if (block / "partition").exists() else "dev")).read_text().strip()
+        with contextlib.ExitStack() as stack:
+            for key, value in limits.items():
+                self._set_io_limit(disk, key, value)
+                stack.callback(self._set_io_limit, disk, key, None)
             yield
-        finally:
-            control.write_text(f"{name} {free}")
+
+    def _set_io_limit(self, disk, key, value):
+        leaf = self._leaves["blkio"]
+        if (leaf.parent / "io.max").exists():
+            (leaf.parent / "io.max").write_text(f"{disk} {key}={value or 'max'}")
+        else:  # A limit of v1 does not apply to the children.
+            name = f"blkio.throttle.{'read' if key[0] == 'r' else 'write'}_{key[1:]}_device"
+            (leaf / name).write_text(f"{disk} {value or 0}")
 
     def has_reached_memory_limit(self):
         parent = self._leaves["memory"].parent

@@ -20,6 +20,7 @@ _TABLES: list[tuple[Sequence[Case], dict[str, str]]] = [
     (background_rows.WORK_CASES, _SPEED),
     (background_rows.WORK_CASES, _LATENCY | {"sync_max_us": "maximum during the final sync, µs"}),
     (background_rows.IOPS_CASES, _SPEED | _LATENCY),
+    (background_rows.LIMIT_CASES, _SPEED | _LATENCY),
     (background_rows.BACKLOG_CASES, _SPEED | _LATENCY),
     (background_rows.OVERWRITE_CASES, _OVERWRITE),
     (background_rows.JOIN_CASES, _JOIN | _SPEED | {"p99_us": _LATENCY["p99_us"]}),

@@ -103,14 +103,23 @@ def _of_work(row: str) -> list[Any]:
     return [BusySpeed(row), AddedDelay(row, 2, or_below_kafka=True)]
 
 
+def _p99(row: str) -> Limit:
+    return Limit(row, "p99_us", 15_000, "µs", text="the producer's p99 at most 15 ms")
+
+
+def _of_limit(row: str) -> list[Any]:
+    speed = Limit(row, "mb_per_s", 0.65 * background_rows.LIMIT_MB_PER_S, "MB/s", ">=", "at least 0.65 of the limit")
+    return [_p99(row), speed] if row.startswith("limit-bytes") else [_p99(row)]
+
+
 def _of_backlog(row: str) -> list[Any]:
-    p99 = Limit(row, "p99_us", 15_000, "µs", text="the producer's p99 at most 15 ms")
-    return [p99, _speed(row, 0.7, "unpaced"), _speed(row, 0.7, "baseline")]
+    return [_p99(row), _speed(row, 0.7, "unpaced"), _speed(row, 0.7, "baseline")]
 
 
 GOALS = [
     *(goal for case in background_rows.WORK_CASES for goal in _of_work(case.name)),
     *(Ratio(case.name, "p99_us", 1, "kafka", "p99 below Apache Kafka's", "<") for case in background_rows.IOPS_CASES),
+    *(goal for case in background_rows.LIMIT_CASES for goal in _of_limit(case.name)),
     *(goal for case in background_rows.BACKLOG_CASES for goal in _of_backlog(case.name)),
     *(CompactionKeepsUp(case.name) for case in background_rows.OVERWRITE_CASES),
     *(ReplicaKeepsUp(case.name) for case in background_rows.JOIN_CASES),

@@ -5,6 +5,7 @@ import contextlib
 import dataclasses
 import pathlib
 import time
+from collections.abc import Iterator
 from typing import Any
 
 from bench.load.suite import background_work, background_writes, baseline, paced_load, pair, tail_work
@@ -18,7 +19,7 @@ from bench.load.suite.context import MIB, Context
 from bench.load.suite.disks import IOPS, MODEL, OWN, SLOW, XFS
 from bench.load.suite.paced_load import STEADY, Load
 from bench.load.suite.tail_subjects import Needs, Subject
-from tests.support import page_cache
+from tests.support import cgroups, page_cache
 
 # These kinds run by default. "baseline" is a second Pelton binary.
 KINDS = ("pelton", "unpaced", "kafka")
@@ -37,6 +38,7 @@ _JOIN_LOAD = Load(1, 50_000, 1000, 32 * MIB, has_retention=False, interval_ms=4)
 _JOIN_BACKLOG_MB = 200
 _JOIN_POLL_S = 0.05
 _MIN_CYCLES = 3
+LIMIT_MB_PER_S = 125
 
 
 def add_options(parser: argparse.ArgumentParser) -> None:
@@ -86,12 +88,15 @@ class _Row:
     def __call__(self, context: Context, kind: str) -> Sample:
         bench: Any = context.pair
         began = time.monotonic()
-        with bench.subjects.started(kind, self.needs) as subject, contextlib.ExitStack() as held:
+        with self._started(bench, kind) as subject, contextlib.ExitStack() as held:
             sample = self.measure(bench, subject, held)
         return sample | {"sample_s": time.monotonic() - began}
 
     def measure(self, bench: Bench, subject: Subject, held: contextlib.ExitStack) -> Sample:
         raise NotImplementedError
+
+    def _started(self, bench: Bench, kind: str) -> contextlib.AbstractContextManager[Subject]:
+        return bench.subjects.started(kind, self.needs)
 
     def _settle(self, bench: Bench, subject: Subject, held: contextlib.ExitStack) -> None:
         """Ends the preparation, which has run at the disk's full speed."""
@@ -133,6 +138,29 @@ class _Work(_Row):
         if bench.arguments.cold:
             page_cache.drop(subject.log_dirs[0].glob(f"{work.topic}-*/*.log"))
         return work
+
+
+@dataclasses.dataclass
+class _LimitedWork(_Work):
+    """The broker runs in a new cgroup, which gets `limits`, the keys of io.max, when the preparation has ended."""
+
+    limits: dict[str, int]
+
+    @contextlib.contextmanager
+    def _started(self, bench: Bench, kind: str) -> Iterator[Subject]:
+        try:
+            self._cgroup: Any = cgroups.Cgroup(io=True)
+        except cgroups.Unavailable as problem:
+            raise OSError(str(problem)) from None
+        try:
+            with bench.subjects.started(kind, self.needs, self._cgroup.runner()) as subject:
+                yield subject
+        finally:
+            self._cgroup.remove()
+
+    def _settle(self, bench: Bench, subject: Subject, held: contextlib.ExitStack) -> None:
+        super()._settle(bench, subject, held)
+        held.enter_context(self._cgroup.io_limited(subject.log_dirs[0].stat().st_dev, **self.limits))
 
 
 @dataclasses.dataclass
@@ -201,6 +229,15 @@ WORK_CASES = [
 IOPS_CASES = [
     _work_case(f"iops-{work}", ("pelton", "baseline", "kafka"), work, IOPS, STEADY) for work in ("catch-up", "deletion")
 ]
+_LIMIT_BYTES = dict.fromkeys(["rbps", "wbps"], LIMIT_MB_PER_S * 1_000_000)
+LIMIT_CASES = [
+    Case(f"limit-{name}", _PELTONS, _LimitedWork(tail_work.Move.needs, tail_work.Move, WORKS["move"][1], load, limits))
+    for name, load, limits in (
+        ("bytes-2", FEW, _LIMIT_BYTES),
+        ("bytes-1000", MANY, _LIMIT_BYTES),
+        ("iops-1000", MANY, dict.fromkeys(["riops", "wiops"], 1500)),
+    )
+]
 BACKLOG_CASES = [
     Case("backlog-cached", _PELTONS, _Consumers(Needs(), is_cached=True)),
     *(Case(f"backlog-cold-{disk}", _PELTONS, _Consumers(Needs(disk), is_cached=False)) for disk in DISKS),
@@ -210,4 +247,4 @@ JOIN_CASES = [
     Case(f"join-{load.records_per_s}", _PELTONS, _Join(Needs(SLOW, second_broker=True), load)) for load in (FEW, MANY)
 ]
 # No name begins with another one, so that each can be selected alone.
-CASES = [*WORK_CASES, *IOPS_CASES, *BACKLOG_CASES, *OVERWRITE_CASES, *JOIN_CASES]
+CASES = [*WORK_CASES, *IOPS_CASES, *LIMIT_CASES, *BACKLOG_CASES, *OVERWRITE_CASES, *JOIN_CASES]

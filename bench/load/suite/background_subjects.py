@@ -5,7 +5,7 @@ import contextlib
 import functools
 import pathlib
 import tempfile
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from typing import Any
 
 from bench.load.suite import baseline, tail_rows
@@ -38,7 +38,8 @@ class Subjects:
         self._cleanup, self._arguments = cleanup, arguments
 
     @contextlib.contextmanager
-    def started(self, kind: str, needs: Needs) -> Iterator[Subject]:
+    def started(self, kind: str, needs: Needs, runner: Sequence[str] = ()) -> Iterator[Subject]:
+        """`runner` is a prefix for the command of a Pelton broker."""
         root = self.disks.roots[needs.disk]
         if kind == "kafka":
             with self._awake(self._kafka):
@@ -49,7 +50,7 @@ class Subjects:
             settings = {"log.dirs": ",".join(map(str, log_dirs))} | baseline.overrides(self._arguments, kind)
             cluster = self.cluster if needs.second_broker else None
             broker = cluster.add_broker("pelton") if cluster else brokers.Pelton(self._in_memory / kind)
-            broker.binary = baseline.binary(self._arguments, kind)
+            broker.binary, broker.runner = baseline.binary(self._arguments, kind), runner
             with contextlib.closing(broker):
                 broker.start(PROMPT_WORK | _SETTINGS | metrics.listener() | settings)
                 yield _Disposable(broker, log_dirs, cluster)

@@ -31,6 +31,10 @@ class Targets(unittest.TestCase):
             self.assertEqual(speeds(row, pelton=limit, unpaced=100), [True])
             self.assertEqual(speeds(row, pelton=limit - 1, unpaced=100), [False])
 
+    def test_a_move_at_a_limit_of_bytes_keeps_most_of_it(self) -> None:
+        self.assertEqual(reached("limit-bytes-1000", pelton={"p99_us": 15_000, "mb_per_s": 82}), [True, True])
+        self.assertEqual(reached("limit-bytes-1000", pelton={"p99_us": 15_001, "mb_per_s": 81}), [False, False])
+
     def test_an_idle_disk_judges_pacing_off(self) -> None:
         self.assertEqual(speeds("move-own-idle", pelton=200, unpaced=99, baseline=100), [False])
         self.assertEqual(speeds("move-own-idle", pelton=1, unpaced=100, baseline=100), [True])
