@@ -1,12 +1,16 @@
 #include "reactor/linux/cgroup.h"
 
 #include <gtest/gtest.h>
+#include <sys/sysmacros.h>
 
+#include <cstdint>
 #include <cstdlib>
 #include <filesystem>
 #include <fstream>
+#include <memory>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "reactor/linux/writeback_pressure.h"
 
@@ -32,6 +36,22 @@ class CgroupTest : public testing::Test {
   void expect_limits(std::optional<double> cpu_quota, std::optional<uint64_t> memory_bytes) const {
     EXPECT_EQ(limits().cpu_quota, cpu_quota);
     EXPECT_EQ(limits().memory_bytes, memory_bytes);
+  }
+  [[nodiscard]] std::unique_ptr<IoLimitSource> open_io_limits(uint64_t device) const {
+    return open_cgroup_io_limits(device, root_);
+  }
+  // Returns each limit and its counter: the bytes and operations of reads, and then those of writes.
+  static std::vector<uint64_t> refreshed(IoLimitSource& source) {
+    source.refresh();
+    std::vector<uint64_t> values;
+    for (const auto& [bytes, operations] : source.read()) {
+      values.insert(values.end(), {bytes.per_second, bytes.used, operations.per_second, operations.used});
+    }
+    return values;
+  }
+  void link(const std::string& path, const std::string& target) const {
+    std::filesystem::create_directories(std::filesystem::path(root_ + path).parent_path());
+    std::filesystem::create_directory_symlink(target, root_ + path);
   }
 
  private:
@@ -107,6 +127,44 @@ TEST_F(CgroupTest, MalformedFilesMeanNoLimit) {
   }
   put("/sys/fs/cgroup/cpu.max", "100000 0\n");
   expect_limits({}, {});
+}
+
+TEST_F(CgroupTest, V2PairsTheLowestIoLimitWithTheCounterOfItsCgroup) {
+  describe("0::/pod/broker\n", kV2Mount);
+  put("/sys/fs/cgroup/pod/io.max", "8:16 rbps=1 wbps=1 riops=1 wiops=1\n8:0 rbps=900 wbps=500 riops=max wiops=max\n");
+  put("/sys/fs/cgroup/pod/io.stat", "253:0 8:0 rbytes=10 wbytes=20 rios=30 wios=40 dbytes=50 dios=60\n");
+  put("/sys/fs/cgroup/pod/broker/io.max", "8:0 rbps=800 wbps=600 riops=max wiops=70\n");
+  put("/sys/fs/cgroup/pod/broker/io.stat", "8:0 rbytes=1 wbytes=2 rios=3 wios=4 dbytes=5 dios=6\n8:16 wios=99\n");
+  EXPECT_EQ(refreshed(*open_io_limits(makedev(8, 0))), (std::vector<uint64_t>{800, 1, 0, 0, 500, 20, 70, 10}));
+  EXPECT_EQ(refreshed(*open_io_limits(makedev(8, 1))), std::vector<uint64_t>(8));
+}
+
+TEST_F(CgroupTest, V1HasOnlyTheIoLimitsOfTheOwnCgroup) {
+  describe("7:blkio:/a/b\n0::/\n", std::string("39 23 0:36 / /cg/io rw - cgroup cgroup rw,blkio\n") + kV2Mount);
+  put("/cg/io/a/blkio.throttle.read_bps_device", "8:0 5\n");
+  put("/cg/io/a/b/blkio.throttle.read_iops_device", "8:16 1\n8:0 300\n");
+  put("/cg/io/a/b/blkio.throttle.write_bps_device", "8:0 125000000\n");
+  put("/cg/io/a/b/blkio.throttle.write_iops_device", "8:0 400\n");
+  put("/cg/io/a/b/blkio.throttle.io_service_bytes", "8:0 Read 10\n8:0 Write 20\n8:0 Discard 30\nTotal 60\n");
+  put("/cg/io/a/b/blkio.throttle.io_serviced", "8:0 Read 1\n8:0 Write 2\n8:0 Discard 3\n8:16 Write 9\nTotal 15\n");
+  EXPECT_EQ(refreshed(*open_io_limits(makedev(8, 0))), (std::vector<uint64_t>{0, 0, 300, 1, 125'000'000, 20, 400, 5}));
+}
+
+TEST_F(CgroupTest, APartitionFollowsTheIoLimitsOfItsDisk) {
+  describe("0::/\n", kV2Mount);
+  put("/sys/block/sda/dev", "8:0\n");
+  put("/sys/block/sda/sda1/partition", "1\n");
+  link("/sys/dev/block/8:1", "../../block/sda/sda1");
+  const std::unique_ptr<IoLimitSource> source = open_io_limits(makedev(8, 1));
+  EXPECT_EQ(refreshed(*source), std::vector<uint64_t>(8));
+  put("/sys/fs/cgroup/io.max", "8:0 rbps=max wbps=500 riops=max wiops=max\n");
+  EXPECT_EQ(refreshed(*source), (std::vector<uint64_t>{0, 0, 0, 0, 500, 0, 0, 0}));
+  put("/sys/fs/cgroup/io.stat", "8:0 wbytes=7\n");
+  EXPECT_EQ(source->read()[kIoWrites].bytes.used, 7U);
+  for (const char* text : {"", "8:0\n", "8:0 wbps\n", "8:0 wbps=-1\n", "wbps=5\n", "8:00 wbps=5\n"}) {
+    put("/sys/fs/cgroup/io.max", text);
+    EXPECT_EQ(refreshed(*source), std::vector<uint64_t>(8)) << text;
+  }
 }
 
 TEST_F(CgroupTest, CountsDirtyPages) {

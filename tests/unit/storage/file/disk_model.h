@@ -4,6 +4,7 @@
 #pragma once
 
 #include <algorithm>
+#include <cstddef>
 #include <cstdint>
 #include <list>
 #include <memory>
@@ -12,6 +13,7 @@
 
 #include "storage/file/disk_scheduler.h"
 #include "storage/file/step_queue.h"
+#include "tests/unit/storage/file/throttle_model.h"
 #include "tests/unit/storage/harness.h"
 
 namespace pelton::storage::test {
@@ -49,9 +51,15 @@ class DiskModel {
   DiskModel(Device device, uint64_t syncs_per_second) : device_(device), interval_ns_(kSecondNs / syncs_per_second) {
     io_.time_ns = next_write_ns_ = 100 * kSecondNs;
     disk_->set_flush_file("/data/meta.properties");
+    auto throttle = std::make_unique<ThrottleModel>();
+    throttle_ = throttle.get();
+    disk_->set_limits(std::move(throttle));
   }
 
   [[nodiscard]] DiskScheduler& disk() const { return *disk_; }
+  [[nodiscard]] ThrottleModel& throttle() const { return *throttle_; }
+  // Each sync of the client writes this much.
+  void set_sync_bytes(uint64_t bytes) { sync_bytes_ = bytes; }
   Job& add_job(DiskWork kind, uint64_t backlog_bytes) {
     Job& job = jobs_.emplace_back(disk_, kind);
     job.backlog.set(backlog_bytes);
@@ -77,9 +85,12 @@ class DiskModel {
   }
 
  private:
-  uint64_t submit(uint64_t fixed_ns, uint64_t bytes) {
+  // The disk serves others while the throttle holds a request.
+  uint64_t submit(uint64_t fixed_ns, uint64_t bytes, size_t direction = kIoWrites) {
     const uint64_t took_ns = fixed_ns + (bytes * kSecondNs / device_.bytes_per_second);
     busy_ns_ += took_ns;
+    const uint64_t admitted_ns = throttle_->admit(direction, bytes, io_.time_ns);
+    if (admitted_ns > io_.time_ns) return admitted_ns + took_ns;
     return free_ns_ = std::max(free_ns_, io_.time_ns) + took_ns;
   }
 
@@ -104,7 +115,7 @@ class DiskModel {
       sync_began_ns_ = now_ns;
       sync_.begin(*disk_);
       flushing_ = false;
-      request_ends_ns_ = submit(device_.request_ns, 0);
+      request_ends_ns_ = submit(device_.request_ns, sync_bytes_);
     }
     return std::min(next_write_ns_, request_ends_ns_);
   }
@@ -153,16 +164,18 @@ class DiskModel {
       disk_->enqueue_step(job.step.emplace(job.kind, job.operation, std::min(job.wanted_bytes, job.backlog.bytes())));
     }
     if (const uint64_t retry_ns = disk_->try_begin_step(*job.step); retry_ns > 0) return retry_ns;
-    return job.ends_ns = submit(device_.request_ns, job.step->bytes) + job.hang_ns;
+    return job.ends_ns = submit(device_.request_ns, job.step->bytes, direction_of(job.operation)) + job.hang_ns;
   }
 
   TestIo io_;
   std::shared_ptr<DiskScheduler> disk_ = std::make_shared<DiskScheduler>("/data", 1, &io_);
+  ThrottleModel* throttle_ = nullptr;  // The scheduler owns it.
   Device device_;
   uint64_t free_ns_ = 0;
   std::list<Job> jobs_;
 
   uint64_t interval_ns_;
+  uint64_t sync_bytes_ = 0;
   uint64_t next_write_ns_ = 0;
   uint64_t waiting_since_ns_ = kNever;
   uint64_t covered_since_ns_ = 0;

@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <memory>
 #include <thread>
+#include <utility>
 #include <vector>
 
 #include "reactor/linux/posix_files.h"
@@ -206,6 +207,83 @@ TEST(DiskScheduler, AThrottledBacklogIsReportedButCostsNoLatency) {
     ASSERT_EQ(model.disk().totals(DiskWork::kMove).growing_ns, 0U) << "a backlog that stands still does not grow";
     model.run(1);
   }
+}
+
+TEST(DiskScheduler, WorkLeavesALimitOfBytesWhatTheClientsNeed) {
+  for (const auto& [rate, sync_bytes] : {std::pair(2, 4096), std::pair(1000, 4096), std::pair(1000, 60'000)}) {
+    SCOPED_TRACE(testing::Message() << rate << " syncs/s of " << sync_bytes << " bytes");
+    DiskModel model(kSsd, rate);
+    model.set_sync_bytes(sync_bytes);
+    model.throttle().set(kIoWrites, 125 * kMB, 0);
+    const DiskModel::Job& job = model.add_job(DiskWork::kMove, kTB);
+    model.run(10);
+    EXPECT_LT(model.longest_wait_ns(), 2 * kMs);
+    EXPECT_GT(model.speed(job) + (rate * sync_bytes), 0.8 * 125 * kMB);
+    EXPECT_EQ(model.disk().urgency(DiskWork::kMove), 0);
+  }
+}
+
+TEST(DiskScheduler, WorkLeavesALimitOfOperationsWhatTheClientsNeed) {
+  DiskModel model(kSsd, 1000);
+  model.throttle().set(kIoWrites, 0, 3000);
+  const DiskModel::Job& job = model.add_job(DiskWork::kMove, kTB);
+  model.run(10);
+  EXPECT_LT(model.longest_wait_ns(), 2 * kMs);
+  EXPECT_GT(model.speed(job), 500.0 * (128 << 10)) << "the client uses 2,000 operations a second";
+}
+
+TEST(DiskScheduler, ClientsThatUseAWholeLimitDoNotStarveTheWork) {
+  DiskModel model(kSsd, 1000);
+  model.set_sync_bytes(125'000);
+  model.throttle().set(kIoWrites, 125 * kMB, 0);
+  const DiskModel::Job& job = model.add_job(DiskWork::kMove, kTB);
+  model.run(10);
+  EXPECT_GT(model.speed(job), 0.1 * 125 * kMB);
+}
+
+TEST(DiskScheduler, ALimitOnReadsHoldsNoWrites) {
+  DiskModel model(kSsd, 100);
+  model.throttle().set(kIoReads, 20 * kMB, 0);
+  DiskModel::Job& reader = model.add_job(DiskWork::kVerification, kTB);
+  reader.operation = DiskOperation::kRead;
+  const DiskModel::Job& writer = model.add_job(DiskWork::kCatchUp, kTB);
+  model.run(5);
+  EXPECT_NEAR(model.speed(reader), 0.85 * 20 * kMB, 0.05 * 20 * kMB);
+  EXPECT_GT(model.speed(writer), 0.7 * static_cast<double>(kSsd.bytes_per_second));
+}
+
+TEST(DiskScheduler, KindsThatALimitHoldsKeepTheirTurns) {
+  DiskModel model(kSsd, 1000);
+  model.throttle().set(kIoWrites, 50 * kMB, 0);
+  model.add_job(DiskWork::kVerification, kTB).operation = DiskOperation::kRead;
+  const DiskModel::Job& first = model.add_job(DiskWork::kCompaction, kTB);
+  const DiskModel::Job& second = model.add_job(DiskWork::kCatchUp, kTB);
+  model.run(5);
+  EXPECT_GT(model.speed(first), 0.4 * 50 * kMB);
+  EXPECT_GT(model.speed(second), 0.4 * 50 * kMB);
+}
+
+TEST(DiskScheduler, ALimitMayChangeWhileWorkRuns) {
+  DiskModel model(kSsd, 1000);
+  const DiskModel::Job& job = model.add_job(DiskWork::kMove, kTB);
+  model.run(2);
+  const double unlimited = model.speed(job);
+  for (const uint64_t limit : {125 * kMB, 30 * kMB, 250 * kMB, uint64_t{0}}) {
+    SCOPED_TRACE(limit);
+    model.throttle().set(kIoWrites, limit, 0);
+    model.run(1);
+    model.run(2);
+    EXPECT_LT(model.longest_wait_ns(), 2 * kMs);
+    EXPECT_GT(model.speed(job), limit > 0 ? 0.8 * static_cast<double>(limit) : 0.95 * unlimited);
+  }
+}
+
+TEST(DiskScheduler, WorkThatFallsBehindAtALimitIsNoLongerPaced) {
+  DiskModel model(kSsd, 1000);
+  model.throttle().set(kIoWrites, 125 * kMB, 0);
+  model.add_job(DiskWork::kCatchUp, 500 * kMB).inflow_per_second = 115 * kMB;
+  model.run(5);
+  EXPECT_EQ(model.disk().urgency(DiskWork::kCatchUp), 1);
 }
 
 TEST(DiskScheduler, TheUrgencyRisesAsFreeSpaceFalls) {
