@@ -18,7 +18,6 @@ namespace {
 constexpr uint64_t kPacedForNs = 10'000'000'000;
 // This bounds the wait for a checkpoint's slot. Beyond it, slots overlap.
 constexpr uint64_t kMaxReservedNs = 1'000'000'000;
-constexpr uint64_t kSpaceSampleNs = 250'000'000;
 // Work gets more urgent when the free space falls below 1/8 of the disk and below this size.
 constexpr uint64_t kAmpleSpaceBytes = uint64_t{16} << 30;
 constexpr uint64_t kMinTypicalSyncNs = 10'000;
@@ -31,11 +30,8 @@ constexpr uint64_t kSilencePerStep = 4;
 constexpr uint64_t kLongestPerShortestStep = 32;
 // Cached and clean ranges make the disk look fast, so a step has at most its smallest size for each of these times.
 constexpr uint64_t kFastestStepNs = 32'000;
-// A flush is due when the bytes in the disk's cache would take this part of a step, and as long as a whole sync.
-constexpr uint64_t kStepPerFlush = 4;
-// A thread whose turn is not next looks this often whether it has to hurry. The sync of a log waits for its writeback.
+// A thread whose turn is not next looks this often whether it has to hurry.
 constexpr uint64_t kHurryPollNs = 20'000'000;
-constexpr uint64_t kWritebackHurryPollNs = 1'000'000;
 
 // Retention waits for checkpoints and uploads.
 bool frees_space(DiskWork kind) {
@@ -240,7 +236,8 @@ DiskScheduler::Totals DiskScheduler::totals(DiskWork kind) const {
 void DiskScheduler::sample_space(FileSystem& files) {
   const uint64_t now = now_ns();
   uint64_t due_ns = shared_->next_space_sample_ns.load(std::memory_order_relaxed);
-  if (now < due_ns || !shared_->next_space_sample_ns.compare_exchange_strong(due_ns, now + kSpaceSampleNs)) return;
+  const uint64_t next_ns = now + BacklogTrend::kWindowNs;
+  if (now < due_ns || !shared_->next_space_sample_ns.compare_exchange_strong(due_ns, next_ns)) return;
   const Result<FileSystemSpace> space = files.space(directory_);
   if (!space || space->total_bytes == 0) return;
   const double ample = std::min(static_cast<double>(space->total_bytes) / 8, static_cast<double>(kAmpleSpaceBytes));
@@ -303,21 +300,21 @@ uint64_t DiskScheduler::try_begin_locked(DiskStep& step, bool at_once) {
 }
 
 void DiskScheduler::begin_step(DiskStep& step, const std::atomic<bool>& hurried) {
-  const uint64_t poll_ns = step.kind == DiskWork::kWriteback ? kWritebackHurryPollNs : kHurryPollNs;
   std::unique_lock lock(shared_->mutex);
   shared_->queue.add(step, now_ns());
   while (const uint64_t retry_ns = try_begin_locked(step, simulated_ != nullptr || hurried)) {
     const uint64_t now = now_ns();
-    step.turn.wait_for(lock, std::chrono::nanoseconds(std::min(retry_ns - std::min(retry_ns, now), poll_ns)));
+    step.turn.wait_for(lock, std::chrono::nanoseconds(std::min(retry_ns - std::min(retry_ns, now), kHurryPollNs)));
   }
 }
 
-// A sync in flight is about to flush the cache, and would have to wait for a second flush.
-uint64_t DiskScheduler::note_unflushed(const DiskStep& step, uint64_t bytes) {
+// A flush is due when the bytes in the disk's cache would take as long as a whole sync. A sync in flight is about to
+// flush the cache, and would have to wait for a second flush.
+uint64_t DiskScheduler::note_unflushed(uint64_t bytes) {
   Shared& shared = *shared_;
   const uint64_t unflushed = shared.unflushed_bytes.fetch_add(bytes, std::memory_order_relaxed) + bytes;
   const auto cost_ns = static_cast<uint64_t>(static_cast<double>(unflushed) * shared.flush_speed.ns_per_byte());
-  const bool pays = cost_ns >= std::max(step.limit_ns / kStepPerFlush, typical_sync_ns());
+  const bool pays = cost_ns >= typical_sync_ns();
   // The first condition repeats the measurement of a flush that has seemed to cost nothing.
   const bool is_due = unflushed >= 1024 * min_step_bytes_ || (unflushed >= 4 * min_step_bytes_ && pays);
   if (!is_due || flush_file_.empty() || shared.syncs_in_flight.load(std::memory_order_relaxed) > 0) return 0;

@@ -107,7 +107,7 @@ class DiskScheduler {
   void enqueue_step(DiskStep& step);
   uint64_t try_begin_step(DiskStep& step);
   // Reports that a step has written these bytes. Returns how many the step has to flush, or 0 if it need not.
-  uint64_t note_unflushed(const DiskStep& step, uint64_t bytes);
+  uint64_t note_unflushed(uint64_t bytes);
   // The step has processed `bytes`, and then spent `flush_ns` on a flush of `flushed_bytes`.
   void end_step(DiskStep& step, uint64_t bytes, uint64_t flushed_bytes = 0, uint64_t flush_ns = 0);
 

@@ -10,10 +10,8 @@ namespace {
 constexpr uint64_t kSyncsBetweenSteps = 2;
 // The next step polls for the end of the syncs, so that a shard needs no system call to wake it.
 constexpr uint64_t kPollsPerSync = 4;
-constexpr uint64_t kMinSyncPollNs = 40'000;
 // A step is overdue when it has taken this many times as long as it and a sync should.
 constexpr uint64_t kOverdueStepFactor = 8;
-constexpr uint64_t kMaxOverdueWaitNs = 100'000'000;
 
 }  // namespace
 
@@ -60,7 +58,7 @@ uint64_t StepQueue::blocked_until(const DiskStep& step, const Clients& clients, 
       std::max(kSyncsBetweenSteps * clients.typical_sync_ns, step.kind == DiskWork::kFetch ? step.limit_ns / 2 : 0);
   const uint64_t turn_ns = std::max(idle_since_ns_, step.queued_ns) + patience_ns;
   if (!clients.syncing || turn_ns <= now_ns) return 0;
-  return std::min(turn_ns, now_ns + std::max(clients.typical_sync_ns / kPollsPerSync, kMinSyncPollNs));
+  return std::min(turn_ns, now_ns + (clients.typical_sync_ns / kPollsPerSync));
 }
 
 void StepQueue::begin(DiskStep& step, const Clients& clients, uint64_t now_ns) {
@@ -73,8 +71,7 @@ void StepQueue::begin(DiskStep& step, const Clients& clients, uint64_t now_ns) {
   running_.push_back(step);
   step.began_ns = now_ns;
   step.began_in_sync = clients.syncing;
-  const uint64_t usual_ns = step.limit_ns + clients.typical_sync_ns;
-  step.overdue_ns = now_ns + std::min(kOverdueStepFactor * usual_ns, usual_ns + kMaxOverdueWaitNs);
+  step.overdue_ns = now_ns + (kOverdueStepFactor * (step.limit_ns + clients.typical_sync_ns));
   step.served_before_ns = served_ns_;
   last_turns_[std::to_underlying(step.kind)] = ++turns_;
 }

@@ -138,7 +138,7 @@ class DiskModel {
     if (io_.time_ns < job.ends_ns) return;
     const uint64_t bytes = job.step->bytes;
     if (job.flushed_bytes == 0 && job.operation == DiskOperation::kWrite) {
-      job.flushed_bytes = disk_->note_unflushed(*job.step, bytes);
+      job.flushed_bytes = disk_->note_unflushed(bytes);
       job.written_ns = io_.time_ns;
       if (job.flushed_bytes > 0) job.ends_ns = submit(device_.flush_ns, 0);
       if (job.flushed_bytes > 0) return;
