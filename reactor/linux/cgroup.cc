@@ -125,7 +125,7 @@ void lower_memory(CgroupLimits& limits, const std::string& directory, std::optio
 
 // The kernel limits whole disks, so a partition has the limits of its disk.
 std::string whole_disk(const std::string& root, uint64_t device) {
-  const std::string own = fmt::format("{}:{}", major(device), minor(device));
+  std::string own = fmt::format("{}:{}", major(device), minor(device));
   const std::string directory = root + "/sys/dev/block/" + own;
   if (read_lines(directory + "/partition").empty()) return own;
   const std::vector<std::string> disk = read_lines(directory + "/../dev");
