@@ -9,6 +9,8 @@ namespace {
 constexpr double kLimitReserve = 1.0 / 8;
 // The kernel grants a limit for this time at once (DFL_THROTL_SLICE), and holds all I/O beyond that itself.
 constexpr double kThrottleSliceNs = 100'000'000;
+// Steps make up for a pause of this length, as when a copy alternates between reads and writes. The reserve covers it.
+constexpr auto kLimitCreditNs = static_cast<uint64_t>(kLimitReserve * kThrottleSliceNs);
 
 }  // namespace
 
@@ -20,7 +22,7 @@ double LimitPace::Meter::ns_for(uint64_t amount) const {
 void LimitPace::Meter::observe(const IoLimit& current, uint64_t since_ns, uint64_t now_ns) {
   const bool continues = current.per_second == limit.per_second && current.used >= limit.used;
   const double cost_ns = continues ? ns_for(current.used - limit.used) / (1 - kLimitReserve) : 0;
-  const uint64_t from_ns = continues ? std::max(repaid_ns, since_ns) : since_ns;
+  const uint64_t from_ns = std::max(continues ? repaid_ns : 0, since_ns - std::min(since_ns, kLimitCreditNs));
   repaid_ns = static_cast<uint64_t>(
       std::min(static_cast<double>(from_ns) + cost_ns, static_cast<double>(now_ns) + kThrottleSliceNs));
   limit = current;

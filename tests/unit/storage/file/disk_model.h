@@ -38,6 +38,7 @@ class DiskModel {
     uint64_t inflow_per_second = 0;
     uint64_t throttle_per_second = 0;
     uint64_t hang_ns = 0;  // Each step takes this much longer, during which the disk serves others.
+    uint64_t copy_buffer_bytes = 0;  // If it is set, the job alternates between writing and reading this much.
     uint64_t done_bytes = 0;
 
     std::optional<DiskStep> step;
@@ -148,6 +149,9 @@ class DiskModel {
     job.step.reset();
     job.ends_ns = kNever;
     job.done_bytes += bytes;
+    if (job.copy_buffer_bytes > 0) {
+      job.operation = job.done_bytes / job.copy_buffer_bytes % 2 == 0 ? DiskOperation::kWrite : DiskOperation::kRead;
+    }
     job.backlog.reduce(bytes);
     if (job.throttle_per_second > 0) job.resumes_ns = io_.time_ns + (bytes * kSecondNs / job.throttle_per_second);
   }

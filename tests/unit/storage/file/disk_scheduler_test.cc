@@ -252,6 +252,17 @@ TEST(DiskScheduler, ALimitOnReadsHoldsNoWrites) {
   EXPECT_GT(model.speed(writer), 0.7 * static_cast<double>(kSsd.bytes_per_second));
 }
 
+TEST(DiskScheduler, ACopyUsesTheLimitsOfReadsAndWritesAtOnce) {
+  DiskModel model(kSsd, 1000);
+  model.throttle().set(kIoReads, 125 * kMB, 0);
+  model.throttle().set(kIoWrites, 125 * kMB, 0);
+  DiskModel::Job& job = model.add_job(DiskWork::kMove, kTB);
+  job.copy_buffer_bytes = 1 << 20;
+  model.run(5);
+  EXPECT_LT(model.longest_wait_ns(), 2 * kMs);
+  EXPECT_GT(model.speed(job) / 2, 0.8 * 125 * kMB);
+}
+
 TEST(DiskScheduler, KindsThatALimitHoldsKeepTheirTurns) {
   DiskModel model(kSsd, 1000);
   model.throttle().set(kIoWrites, 50 * kMB, 0);
