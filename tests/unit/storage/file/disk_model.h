@@ -37,7 +37,7 @@ class DiskModel {
     uint64_t wanted_bytes = UINT64_MAX;
     uint64_t inflow_per_second = 0;
     uint64_t throttle_per_second = 0;
-    uint64_t hang_ns = 0;  // Each step takes this much longer, during which the disk serves others.
+    uint64_t hang_ns = 0;            // Each step takes this much longer, during which the disk serves others.
     uint64_t copy_buffer_bytes = 0;  // If it is set, the job alternates between writing and reading this much.
     uint64_t done_bytes = 0;
 
