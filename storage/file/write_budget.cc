@@ -55,7 +55,7 @@ void WriteBudget::report(WriteClass kind, uint64_t from_bytes, uint64_t to_bytes
     if (2 * before >= bound()) measure(written_bytes, now_ns - std::min(now_ns, since_ns));
     // One sync can cover everything that is unwritten.
     const uint64_t left = std::max(before + to_bytes, from_bytes) - from_bytes;
-    hung_ns_ = now_ns + kHungNs + (2 * time_for(left));
+    hung_ns_ = now_ns + patience_ns(left);
   }
   accounts_[std::to_underlying(kind)].unwritten_bytes += to_bytes - from_bytes;
 }
@@ -100,7 +100,7 @@ bool WriteBudget::has_room(WriteClass kind, uint64_t bytes, uint64_t now_ns, uin
   const Account& account = accounts_[std::to_underlying(kind)];
   const uint64_t returned = account.returned_bytes;
   const uint64_t ahead = std::max(std::min(ticket, account.taken_bytes.load()), returned) - returned;
-  return used_bytes(kind) + (ahead > 0 ? ahead + bytes : 1) <= bound() || now_ns >= hung_ns_;
+  return used_bytes(kind) + (ahead > 0 ? ahead + bytes : 1) <= bound() || is_hung(now_ns);
 }
 
 // This is a token bucket that holds the tokens of 1/4 of the bound.

@@ -18,7 +18,6 @@ class WriteBudget {
   // The shortest horizon suits a disk whose syncs take up to 4 ms.
   static constexpr uint64_t kMinHorizonNs = 40'000'000;
   static constexpr uint64_t kMaxHorizonNs = 250'000'000;
-  // A disk counts as hung when it is this much later than its speed explains.
   static constexpr uint64_t kHungNs = 1'000'000'000;
 
   WriteBudget() { set_min_bound(uint64_t{1} << 20); }
@@ -31,6 +30,10 @@ class WriteBudget {
   [[nodiscard]] uint64_t unwritten_bytes() const;
   // Returns whether live writes need all of the disk's bandwidth.
   [[nodiscard]] bool is_saturated() const { return 2 * used_bytes(WriteClass::kLive) >= bound(); }
+
+  // Returns for how long a disk with that backlog may write nothing before it counts as hung.
+  [[nodiscard]] uint64_t patience_ns(uint64_t bytes) const { return kHungNs + (2 * time_for(bytes)); }
+  [[nodiscard]] bool is_hung(uint64_t now_ns) const { return now_ns >= hung_ns_; }
 
   // Changes a gate's part. The disk has written `written_bytes` of it since the gate's last call.
   void report(WriteClass kind, uint64_t from_bytes, uint64_t to_bytes, uint64_t written_bytes, uint64_t now_ns);

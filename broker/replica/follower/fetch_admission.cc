@@ -16,6 +16,11 @@ uint64_t bytes_of_next_response(const storage::Log& log, const FetchAdmission::D
   return static_cast<uint64_t>(std::min<double>(static_cast<double>(demand.lag) * record_bytes, demand.max_bytes));
 }
 
+storage::WriteGate* gate_for(storage::Log& log, const FetchAdmission::Demand& demand) {
+  using enum storage::WriteClass;
+  return log.write_gate(demand.lag > 0 && !demand.awaited ? kCopy : kLive);
+}
+
 }  // namespace
 
 FetchAdmission::FetchAdmission(std::move_only_function<void()> resume)
@@ -29,17 +34,28 @@ bool FetchAdmission::admit(storage::Log& log, const Demand& demand) {
   if (admitted_ || waiter_.is_linked()) return admitted_;
   const bool lags = demand.lag > 0;
   const uint64_t bytes = lags ? bytes_of_next_response(log, demand) : last_bytes_;
-  using enum storage::WriteClass;
-  storage::WriteGate* gate = bytes > 0 ? log.write_gate(lags && !demand.awaited ? kCopy : kLive) : nullptr;
-  const auto writer = std::bit_cast<uintptr_t>(this);
-  delayed_ = gate != nullptr && !gate->admit(writer, bytes);
-  if (delayed_) {
-    gate->wait(writer, bytes, waiter_);
-    return false;
-  }
+  storage::WriteGate* gate = bytes > 0 ? gate_for(log, demand) : nullptr;
+  delayed_ = false;
+  if (gate != nullptr && !pass(*gate, bytes)) return false;
   if (gate != nullptr && lags) gate->expect(bytes);
   admitted_ = bytes > 0;
   return true;
+}
+
+// While a leader sends nothing, the disk drains and admits every replica. Their responses then arrive together.
+bool FetchAdmission::accept(storage::Log& log, const Demand& demand, uint64_t bytes) {
+  storage::WriteGate* gate = demand.lag > 0 && bytes > 0 && !waits() ? gate_for(log, demand) : nullptr;
+  const uint64_t usual_excess = uint64_t{2} * std::max(demand.max_response_bytes, 0);
+  return gate == nullptr || !gate->exceeds_bound_by(usual_excess) || pass(*gate, bytes);
+}
+
+bool FetchAdmission::pass(storage::WriteGate& gate, uint64_t bytes) {
+  const auto writer = std::bit_cast<uintptr_t>(this);
+  if (gate.admit(writer, bytes)) return true;
+  gate.wait(writer, bytes, waiter_);
+  admitted_ = false;
+  delayed_ = true;
+  return false;
 }
 
 void FetchAdmission::on_appended(uint64_t bytes) {

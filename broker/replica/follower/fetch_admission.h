@@ -18,6 +18,7 @@ class FetchAdmission {
     int64_t lag = 0;  // A replica outside the ISR is this many offsets below the leader's high watermark.
     bool awaited = true;
     int32_t max_bytes = 0;
+    int32_t max_response_bytes = 0;
   };
 
   // `resume` runs from the loop when a refused replica has been admitted.
@@ -25,6 +26,8 @@ class FetchAdmission {
 
   // Returns whether the replica may fetch. It may be called again while the replica waits.
   bool admit(storage::Log& log, const Demand& demand);
+  // Returns whether a response with that many bytes may be appended. Otherwise the replica waits to request them again.
+  bool accept(storage::Log& log, const Demand& demand, uint64_t bytes);
   void on_appended(uint64_t bytes);
   // Ends the wait, and forgets the earlier responses.
   void reset();
@@ -33,6 +36,9 @@ class FetchAdmission {
   [[nodiscard]] bool was_delayed() const { return delayed_; }
 
  private:
+  // Returns false, and queues the replica, if the gate refuses it.
+  bool pass(storage::WriteGate& gate, uint64_t bytes);
+
   storage::WriteGate::Waiter waiter_;
   uint64_t last_bytes_ = 0;
   bool admitted_ = false;

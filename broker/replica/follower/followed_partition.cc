@@ -170,12 +170,17 @@ bool FollowedPartition::wait_for_disk() {
   return true;
 }
 
+FetchAdmission::Demand FollowedPartition::demand() const {
+  const ClusterConfig& config = shard_.here_.config.cluster;
+  return {.lag = role_.in_isr ? 0 : lag(),
+          .awaited = role_.awaited,
+          .max_bytes = config.replica_fetch_max_bytes,
+          .max_response_bytes = config.replica_fetch_response_max_bytes};
+}
+
 // The fetcher's other partitions do not wait for one that is refused.
 bool FollowedPartition::is_admitted() {
-  const FetchAdmission::Demand demand{.lag = role_.in_isr ? 0 : lag(),
-                                      .awaited = role_.awaited,
-                                      .max_bytes = shard_.here_.config.cluster.replica_fetch_max_bytes};
-  if ((role_.in_isr && partition_.is_internal()) || admission_.admit(partition_.log(), demand)) return true;
+  if ((role_.in_isr && partition_.is_internal()) || admission_.admit(partition_.log(), demand())) return true;
   // A new stream may still send its first response.
   if (streams() && stream_responses_ == 0) fetcher_->withdraw(*this);
   fetcher_->set_aside(*this);
@@ -337,6 +342,7 @@ void FollowedPartition::on_fetched(const proto::FetchResponse::PartitionData& ro
   }
   records = *ordered;
   if (resolve_overlap(records)) return;
+  if (!admission_.accept(partition_.log(), demand(), records.size())) return end_stream();
   rebuild_attempts_ = 0;
   const std::optional<int64_t> acknowledged = streamed ? std::optional(grant_.acknowledged) : std::nullopt;
   if (missed_deletions_.check(partition_, {records, row.high_watermark, response->requested_ms, acknowledged},

@@ -88,6 +88,7 @@ class FollowedPartition final : public SessionMember, public ListHook<Fetcher> {
   void advance();
   [[nodiscard]] FollowerLog log_facts() const;
   bool wait_for_disk();
+  [[nodiscard]] FetchAdmission::Demand demand() const;
   bool is_admitted();
   void wait_for_writeback();
   void wait_for_sync(int64_t offset);

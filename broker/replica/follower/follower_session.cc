@@ -29,7 +29,7 @@ void FollowerSession::withdraw(SessionMember& member) {
 }
 
 void FollowerSession::set_aside(SessionMember& member) {
-  const bool has_taken_row = member.in_session_ && !member.offered();
+  const bool has_taken_row = member.set_aside_ || (member.in_session_ && !member.offered());
   withdraw(member);
   member.set_aside_ = has_taken_row;
 }

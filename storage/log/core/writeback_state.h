@@ -4,15 +4,18 @@
 
 #include <cstdint>
 
+#include "reactor/base/intrusive_list.h"
+
 namespace pelton::storage {
 
 class WriteGate;
 class Writeback;
 
-// The gate counts this many bytes of the log as unwritten. It is null while there are none.
-struct UnwrittenShare {
+// The gate has this many bytes of the log as unwritten (unwritten_logs.h). It is null while there are none.
+struct UnwrittenShare : ListHook<> {
   WriteGate* gate = nullptr;
   uint64_t bytes = 0;
+  uint64_t stuck_ns = 0;  // Without progress, the log counts as stuck from this time on.
 };
 
 struct WritebackState {

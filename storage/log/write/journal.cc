@@ -121,6 +121,10 @@ Journal::Room Journal::find_room(size_t bytes) {
   return shared_->expects_room(length, loop_.now_ns()) ? Room::kAfterRelease : Room::kNone;
 }
 
+Journal::Room Journal::room_for(Log::Parts& log, uint64_t bytes) {
+  return may_take(log, bytes) ? find_room(entry_size(log, bytes)) : Room::kNone;
+}
+
 // Returns the place for the batches.
 uint8_t* Journal::begin_entry(const Log::Parts& log, uint64_t bytes) {
   const auto position = static_cast<uint32_t>(log.offsets.written_end().position - bytes);
@@ -169,7 +173,7 @@ void Journal::add(Log::Parts& log, std::span<const iovec> batches, uint64_t byte
 
 bool Journal::catch_up(Log::Parts& log) {
   const uint64_t bytes = uncovered_bytes(log);
-  const Room room = may_take(log, bytes) ? find_room(entry_size(log, bytes)) : Room::kNone;
+  const Room room = room_for(log, bytes);
   if (room == Room::kNone) {
     stop_waiting(log);
     return false;
@@ -192,7 +196,7 @@ void Journal::serve_waiting() {
   while (!waiting_.empty() && !step.must_yield(kReadBackCost)) {
     Log::Parts& log = waiting_.front();
     const uint64_t bytes = uncovered_bytes(log);
-    const Room room = may_take(log, bytes) ? find_room(entry_size(log, bytes)) : Room::kNone;
+    const Room room = room_for(log, bytes);
     if (room == Room::kAfterRound) return flush();
     if (room == Room::kAfterRelease && loop_.now_ns() < log.sync.journal().waiting_ns + kMaxWaitForRoomNs) break;
     waiting_.pop_front();

@@ -103,6 +103,7 @@ class Journal final : JournalClient {
 
   bool may_take(Log::Parts& log, uint64_t bytes);
   Room find_room(size_t bytes);
+  Room room_for(Log::Parts& log, uint64_t bytes);
   bool read_back(Log::Parts& log, uint64_t bytes);
   void wait_for_room(Log::Parts& log);
   void serve_waiting();

@@ -89,6 +89,7 @@ void Log::Parts::suspend(SysError error) {
 void Log::Parts::take_back(SysError error) {
   if (active().size() > active().written()) active().go_back(pending->oldest().before);
   storage.appends->drop(*this, error);
+  WriteGate::forget(*this);  // The end of the iteration counts what is left.
   offsets.roll_back();
   sync.journal().gathered_until = 0;  // Other requests get these offsets.
   producers.state().go_back(offsets.next());

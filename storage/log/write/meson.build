@@ -14,6 +14,7 @@ sources = files(
   'sync_batch.cc',
   'sync_queue.cc',
   'unlink_queue.cc',
+  'unwritten_logs.cc',
   'write_gate.cc',
   'writeback.cc',
 )

@@ -13,8 +13,6 @@ namespace {
 
 // A writer is small while it needs at most this part of the bound in each horizon.
 constexpr uint64_t kAllowanceDivisor = 16;
-// Expected bytes lose this part at each poll, which halves them in about 5 ms.
-constexpr uint64_t kExpectedFadeDivisor = 8;
 constexpr size_t kMinPrunedWriters = 64;
 
 uint64_t queued_bytes(const PendingAppends& pending) {
@@ -46,12 +44,16 @@ uint64_t unwritten_bytes_of(const Log::Parts& log) {
 }  // namespace
 
 WriteGate::WriteGate(Loop& loop, std::shared_ptr<DiskScheduler> disk, WriteClass kind)
-    : loop_(loop), disk_(std::move(disk)), kind_(kind) {}
+    : loop_(loop), disk_(std::move(disk)), kind_(kind), logs_(loop, disk_->write_budget(), kind) {}
 
 WriteGate::~WriteGate() { return_ticket(); }
 
-// Page-cache topics keep their bursts, except for copies that are written back anyway.
 WriteGate* WriteGate::of(Log::Parts& log, WriteClass kind) {
+  return UnwrittenLogs::is_stuck(log.unwritten) ? nullptr : find(log, kind);
+}
+
+// Page-cache topics keep their bursts, except for copies that are written back anyway.
+WriteGate* WriteGate::find(Log::Parts& log, WriteClass kind) {
   DirectorySync* within = log.sync.directory();
   if (within == nullptr || !log.access.may(Activity::kBookkeeping)) return nullptr;
   if (!log.config.synced() && (kind != WriteClass::kCopy || !log.home->scheduler->pacing(log.storage.loop.now_ns()))) {
@@ -64,54 +66,25 @@ WriteGate* WriteGate::of(Log::Parts& log, WriteClass kind) {
 
 void WriteGate::count_append(Log::Parts& log, uint64_t bytes) {
   if (!log.config.synced()) return;
-  if (log.unwritten.gate == nullptr) log.unwritten.gate = of(log, class_of(log));
-  if (log.unwritten.gate == nullptr) return;
-  if (log.unwritten.bytes == 0) ++log.unwritten.gate->logs_;
-  log.unwritten.bytes += bytes;
-  log.unwritten.gate->add(bytes);
+  UnwrittenShare& share = log.unwritten;
+  if (share.gate == nullptr) share.gate = find(log, class_of(log));
+  if (share.gate != nullptr) share.gate->logs_.set(share, share.bytes + bytes, /*written=*/false);
 }
 
+// A log moves to the other gate when it begins or ceases to be a copy.
 void WriteGate::recount(Log::Parts& log) {
   const uint64_t bytes = unwritten_bytes_of(log);
   UnwrittenShare& share = log.unwritten;
-  if (bytes == 0 && share.bytes > 0) --share.gate->logs_;
-  if (bytes < share.bytes) share.gate->remove(std::exchange(share.bytes, bytes) - bytes, /*written=*/true);
-  WriteGate* gate = bytes > 0 ? of(log, class_of(log)) : nullptr;
+  if (bytes < share.bytes) share.gate->logs_.set(share, bytes, /*written=*/true);
+  WriteGate* gate = bytes > 0 ? find(log, class_of(log)) : nullptr;
   if (gate != share.gate) forget(log);
   share.gate = gate;
-  if (gate != nullptr && share.bytes == 0) ++gate->logs_;
-  if (gate != nullptr && bytes > share.bytes) gate->add(bytes - std::exchange(share.bytes, bytes));
+  if (gate != nullptr) gate->logs_.set(share, bytes, /*written=*/false);
 }
 
 void WriteGate::forget(Log::Parts& log) {
-  const UnwrittenShare share = std::exchange(log.unwritten, {});
-  if (share.bytes == 0) return;
-  --share.gate->logs_;
-  share.gate->remove(share.bytes, /*written=*/false);
-}
-
-void WriteGate::add(uint64_t bytes) {
-  unwritten_bytes_ += bytes;
-  expected_bytes_ -= std::min(expected_bytes_, bytes);
-  publish();
-}
-
-void WriteGate::remove(uint64_t bytes, bool written) {
-  unwritten_bytes_ -= bytes;
-  if (written && published_bytes_ > 0) written_bytes_ += bytes;
-  publish();
-}
-
-// Only whole units are reported, so shards with a light load share no cache line.
-void WriteGate::publish() {
-  const uint64_t unit = budget().min_bound() / kAllowanceDivisor;
-  const uint64_t total = unwritten_bytes_ + expected_bytes_;
-  if (total >= published_bytes_ && total < published_bytes_ + unit && written_bytes_ < unit) return;
-  const uint64_t bytes = total / unit * unit;
-  const uint64_t logs = bytes > 0 ? logs_ : 0;
-  budget().report_logs(std::exchange(published_logs_, logs), logs);
-  budget().report(kind_, std::exchange(published_bytes_, bytes), bytes, std::exchange(written_bytes_, 0),
-                  loop_.now_ns());
+  if (WriteGate* gate = std::exchange(log.unwritten.gate, nullptr))
+    gate->logs_.set(log.unwritten, 0, /*written=*/false);
 }
 
 uint64_t WriteGate::allowance() const { return budget().bound() / kAllowanceDivisor; }
@@ -143,6 +116,10 @@ bool WriteGate::admit(uint64_t writer, uint64_t bytes) {
   return true;
 }
 
+bool WriteGate::exceeds_bound_by(uint64_t bytes) const {
+  return budget().unwritten_bytes() > budget().bound() + bytes && !budget().has_room(kind_, 0, loop_.now_ns());
+}
+
 void WriteGate::wait(uint64_t writer, uint64_t bytes, Waiter& waiter) {
   uint64_t& finish = finish_of(writer);
   waiter.start_ = std::exchange(finish, finish + bytes);
@@ -153,8 +130,7 @@ void WriteGate::wait(uint64_t writer, uint64_t bytes, Waiter& waiter) {
 }
 
 void WriteGate::expect(uint64_t bytes) {
-  expected_bytes_ += bytes;
-  publish();
+  logs_.expect(bytes);
   poll_soon();
 }
 
@@ -163,12 +139,11 @@ void WriteGate::poll_soon() {
 }
 
 void WriteGate::poll() {
-  expected_bytes_ -= (expected_bytes_ + kExpectedFadeDivisor - 1) / kExpectedFadeDivisor;
-  publish();
+  if (logs_.fade_expected()) poll_soon();
   for (WorkStep step(loop_.budget()); !waiters_.empty() && !step.must_yield();) {
     Waiter& first = *waiters_.begin();
     const Ticket& ticket = hold_ticket();
-    // The sync of one log can hang and keep the budget full, while the disk serves others.
+    // A shard that is ahead in the line may be blocked.
     const bool is_overdue = loop_.now_ns() >= ticket.taken_ns + WriteBudget::kHungNs;
     if (!is_overdue && !budget().has_room(kind_, first.bytes_, loop_.now_ns(), ticket.number)) break;
     first.unlink();
@@ -177,8 +152,7 @@ void WriteGate::poll() {
     return_ticket();
     first.on_admitted_();
   }
-  if (waiters_.empty()) return_ticket();
-  if (!waiters_.empty() || expected_bytes_ > 0) poll_soon();
+  waiters_.empty() ? return_ticket() : poll_soon();
 }
 
 const WriteGate::Ticket& WriteGate::hold_ticket() {

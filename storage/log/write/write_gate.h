@@ -1,5 +1,5 @@
 // WriteGate admits the appends of one shard and one WriteClass to a log directory, within the WriteBudget of its disk
-// (docs/design/write-budget.md). It also reports the unwritten bytes of those logs to the budget.
+// (docs/design/write-budget.md).
 //
 // Waiters are served by start-time fair queuing, so each writer gets the same number of bytes. A writer that stays
 // within its allowance does not wait at all. No shard wakes another, so the gate polls the budget while it has waiters.
@@ -20,6 +20,7 @@
 #include "storage/file/disk_scheduler.h"
 #include "storage/file/write_budget.h"
 #include "storage/log/core/log.h"
+#include "storage/log/write/unwritten_logs.h"
 
 namespace pelton::storage {
 
@@ -43,7 +44,7 @@ class WriteGate {
   WriteGate(const WriteGate&) = delete;
   WriteGate& operator=(const WriteGate&) = delete;
 
-  // Returns null if the budget does not cover the log's writes.
+  // Returns null if the budget does not cover the log's writes, or if the log is stuck.
   static WriteGate* of(Log::Parts& log, WriteClass kind);
   // Counts a batch that the log has just queued.
   static void count_append(Log::Parts& log, uint64_t bytes);
@@ -54,6 +55,8 @@ class WriteGate {
 
   // Returns whether the writer may append that many bytes now. Any number can identify a writer.
   bool admit(uint64_t writer, uint64_t bytes);
+  // Returns whether the disk has more than the bound and these bytes unwritten, and does not hang.
+  [[nodiscard]] bool exceeds_bound_by(uint64_t bytes) const;
   // Queues a writer that admit() has refused. The waiter's function runs from the loop, and may call the gate.
   void wait(uint64_t writer, uint64_t bytes, Waiter& waiter);
   // Counts admitted bytes that are still on their way. The count fades within some milliseconds unless they arrive.
@@ -66,11 +69,9 @@ class WriteGate {
     uint64_t taken_ns = 0;
   };
 
+  static WriteGate* find(Log::Parts& log, WriteClass kind);
   [[nodiscard]] WriteBudget& budget() const { return disk_->write_budget(); }
   [[nodiscard]] uint64_t allowance() const;
-  void add(uint64_t bytes);
-  void remove(uint64_t bytes, bool written);
-  void publish();
   uint64_t& finish_of(uint64_t writer);
   void poll_soon();
   void poll();
@@ -80,13 +81,7 @@ class WriteGate {
   Loop& loop_;
   const std::shared_ptr<DiskScheduler> disk_;
   const WriteClass kind_;
-
-  uint64_t unwritten_bytes_ = 0;
-  uint64_t logs_ = 0;
-  uint64_t published_logs_ = 0;
-  uint64_t expected_bytes_ = 0;
-  uint64_t published_bytes_ = 0;
-  uint64_t written_bytes_ = 0;  // The budget has yet to learn of these.
+  UnwrittenLogs logs_;
 
   // The virtual time counts the bytes that each writer was entitled to. A finish says how many a writer has had.
   uint64_t virtual_time_ = 0;

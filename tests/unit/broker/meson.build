@@ -129,6 +129,7 @@ unit_programs += {
     'partition/isr_state_test.cc',
     'partition/repeated_reads_test.cc',
     'replica/election_rules_test.cc',
+    'replica/fetch_admission_test.cc',
     'replica/follower_rules_test.cc',
     'replica/pipeline_rules_test.cc',
     'replica/healing_rules_test.cc',

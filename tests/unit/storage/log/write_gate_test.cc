@@ -5,7 +5,9 @@
 #include <cerrno>
 #include <cstddef>
 #include <cstdint>
+#include <deque>
 #include <memory>
+#include <utility>
 #include <vector>
 
 #include "storage/file/disk_scheduler.h"
@@ -117,6 +119,24 @@ TEST_F(WriteGateTest, NobodyWaitsForAHungDisk) {
   pass_ms(1200);
   EXPECT_TRUE(admitted);
   EXPECT_TRUE(gate().admit(0, kMiB));
+}
+
+TEST_F(WriteGateTest, ALogWhoseSyncHangsDoesNotKeepTheBudgetFull) {
+  fill();
+  const std::deque<Started> hung = std::exchange(h.io.started, {});
+  h.io.auto_complete = true;
+  Observer observer;
+  const std::unique_ptr<Log> healthy =
+      *h.log_dir->create_log(*h.storage, observer, {"other", 0}, h.topic_id, LogConfig{});
+  for (int i = 0; i < 8; ++i) {
+    append_to(*healthy, 128 * kKiB);
+    pass_ms(200);
+  }
+  EXPECT_EQ(budget().unwritten_bytes(), 0U);
+  EXPECT_EQ(h.log->write_gate(WriteClass::kLive), nullptr) << "its writers get the errors of a stalled log";
+  h.io.started = hung;
+  pass_ms(5);
+  EXPECT_NE(h.log->write_gate(WriteClass::kLive), nullptr);
 }
 
 TEST_F(WriteGateTest, AFailedOrDestroyedLogHoldsNoRoom) {
