@@ -15,6 +15,7 @@ from bench.load.suite.context import MIB
 from bench.load.suite.paced_load import Load
 from bench.load.suite.tail_subjects import Subject
 from bench.load.suite.volume_site import LIMIT_S, TOPIC, Site
+from tests.e2e.case import expect
 from tests.support.connection import Connection
 
 _SMALL_TOPIC = "small"
@@ -96,8 +97,13 @@ def producer(partitions: int, mb_per_s: int, site: Site) -> Sample:
     return _figures(small, span, errors, written, mb_per_s) | {"longest_gap_us": gap_s * 1e6}
 
 
-def _log_bytes(volume: modelled_disk.ModelledDisk) -> int:
-    return sum(file.stat().st_size for file in volume.path.glob(f"data/{TOPIC}-*/*.log"))
+def _first_fetch(volume: modelled_disk.ModelledDisk) -> float:
+    """Returns when the follower has got its first records, which can be before it serves clients."""
+    deadline = time.monotonic() + LIMIT_S
+    while not any(file.stat().st_size for file in volume.path.glob(f"data/{TOPIC}-*/*.log")):
+        expect(time.monotonic() < deadline, "the follower fetches nothing")
+        time.sleep(0.01)
+    return time.monotonic()
 
 
 def follower(partitions: int, site: Site) -> Sample:
@@ -115,8 +121,9 @@ def follower(partitions: int, site: Site) -> Sample:
         site.limit([site.volumes[1]])
         small = site.send(leader, _SMALL, trace=True, topic=_SMALL_TOPIC)
         small.begin()
-        restarted.start()
-        began, left = time.monotonic(), _log_bytes(site.volumes[0]) - _log_bytes(site.volumes[1])
-        cluster.await_in_sync(LIMIT_S)
-        span = Span(began, time.monotonic())
-    return _figures(small, span, errors, left, modelled_disk.CLOUD_VOLUME.mb_per_s)
+        with concurrent.futures.ThreadPoolExecutor(1) as pool:
+            first_fetch = pool.submit(_first_fetch, site.volumes[1])
+            restarted.start()
+        cluster.await_in_sync(LIMIT_S, interval=0.02)
+        span = Span(first_fetch.result(), time.monotonic())
+    return _figures(small, span, errors, _FOLLOWER_BYTES, modelled_disk.CLOUD_VOLUME.mb_per_s)
