@@ -18,7 +18,7 @@ class WriteBudget {
   // The shortest horizon suits a disk whose syncs take up to 4 ms.
   static constexpr uint64_t kMinHorizonNs = 40'000'000;
   static constexpr uint64_t kMaxHorizonNs = 250'000'000;
-  static constexpr uint64_t kHungNs = 1'000'000'000;
+  static constexpr uint64_t kHungNs = 3'000'000'000;
 
   WriteBudget() { set_min_bound(uint64_t{1} << 20); }
   // A simulation lowers it, so that its small loads reach the bound. Call it before the first write.

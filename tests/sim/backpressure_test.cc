@@ -24,8 +24,8 @@ namespace pelton::sim::backpressure_test {
 namespace {
 
 constexpr size_t kFloodBatches = 40;
-// The disk does not count as hung after this time.
-constexpr uint64_t kSlowSyncNs = storage::WriteBudget::kHungNs / 2;
+// A disk that pauses for this long does not count as hung.
+constexpr uint64_t kSlowSyncNs = 2 * kSecond;
 
 broker::BrokerConfig two_shards(World& /*world*/) {
   broker::ConfigSources sources;
@@ -59,7 +59,7 @@ class BackpressureTest : public testing::Test {
   storage::WriteBudget& budget() { return log().home()->scheduler->write_budget(); }
 
   static void produce(Link& link, int16_t acks, size_t bytes, std::vector<int64_t>& results) {
-    proto::BatchBuilder builder({});
+    proto::BatchBuilder builder;
     const std::vector<uint8_t> value(bytes);
     builder.append(0, std::nullopt, Bytes(value));
     std::vector<uint8_t> batch;
@@ -79,7 +79,7 @@ class BackpressureTest : public testing::Test {
   void flood(int16_t acks, uint64_t sync_ns = kSlowSyncNs) {
     machine_.disk().faults.syncs_hang_until_ns = machine_.world().now_ns() + sync_ns;
     for (size_t i = 0; i < kFloodBatches; ++i) produce(*large_, acks, budget().bound() / 4, large_results_);
-    machine_.run_for(kSlowSyncNs / 2);
+    machine_.run_for(kSlowSyncNs / 4 * 3);
   }
 
   Machine& machine_ = Machine::create(two_shards);
@@ -108,13 +108,13 @@ TEST_F(BackpressureTest, AFloodWithoutAcknowledgementsWaitsToo) {
 TEST_F(BackpressureTest, ASmallWriterOfTheSamePartitionDoesNotWait) {
   flood(1);
   produce(*small_, 1, 1, small_results_);
-  machine_.run_for(kSlowSyncNs / 4);
+  machine_.run_for(kSlowSyncNs / 8);
   EXPECT_EQ(small_results_, (std::vector<int64_t>{0, 1 + 4}));
 }
 
 TEST_F(BackpressureTest, AHungDiskStillAcknowledgesFromThePageCache) {
   flood(1, 60 * kSecond);
-  machine_.run_for(3 * kSecond);
+  machine_.run_for(storage::WriteBudget::kHungNs);
   EXPECT_EQ(large_results_.size(), kFloodBatches);
   machine_.disk().faults.syncs_hang_until_ns = 0;
   machine_.run_for(60 * kSecond);

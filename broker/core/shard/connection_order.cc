@@ -18,13 +18,17 @@ void ConnectionOrder::defer(Place& place) {
   if (enqueue(place)) budget_.defer(place.work);
 }
 
-void ConnectionOrder::hold(Place& place) { enqueue(place); }
+void ConnectionOrder::hold(Place& place) {
+  place.held = true;
+  enqueue(place);
+}
 
 void ConnectionOrder::start_next(Place& place) {
   place.queued = false;
   if (place.behind == nullptr) {
     last_.erase(place.connection);
   } else {
+    place.behind->held = place.held;
     budget_.defer(std::exchange(place.behind, nullptr)->work);
   }
 }

@@ -20,6 +20,7 @@ class ConnectionOrder {
     uint64_t connection = 0;
     Place* behind = nullptr;
     bool queued = false;
+    bool held = false;  // This work, or some that it has waited for, has been held.
   };
 
   explicit ConnectionOrder(WorkBudget& budget);

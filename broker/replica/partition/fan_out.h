@@ -63,6 +63,10 @@ class FanOut {
     }
     void resume() {
       const MeteredScope metered(here->shard.io(), all->request_.time_meter);
+      if (place.held) {
+        waits.count_as({.cause = WaitCause::kDisk, .partition = {first->topic_id, first->index}},
+                       here->shard.loop().recent_ns());
+      }
       start_slots();
     }
     void start_slots() {
@@ -203,12 +207,7 @@ class FanOut {
     slot.part->finish_one();
   }
   // Continues with a slot that has waited for its disk to admit it.
-  static void resume(Slot& slot) {
-    Part& part = *slot.part;
-    part.waits.count_as({.cause = WaitCause::kDisk, .partition = {slot.topic_id, slot.index}},
-                        part.here->shard.loop().recent_ns());
-    part.resume();
-  }
+  static void resume(Slot& slot) { slot.part->resume(); }
   // Declares that a slot goes on waiting, but no longer reads the request's frame. Call it at most once.
   static void release(Slot& slot) {
     slot.released = true;

@@ -116,6 +116,8 @@ TEST_F(WriteGateTest, NobodyWaitsForAHungDisk) {
   bool admitted = false;
   WriteGate::Waiter waiter([&] { admitted = true; });
   gate().wait(0, kMiB, waiter);
+  pass_ms(2000);
+  EXPECT_FALSE(admitted) << "a pause of the disk does not end the bound";
   pass_ms(1200);
   EXPECT_TRUE(admitted);
   EXPECT_TRUE(gate().admit(0, kMiB));
@@ -128,7 +130,7 @@ TEST_F(WriteGateTest, ALogWhoseSyncHangsDoesNotKeepTheBudgetFull) {
   Observer observer;
   const std::unique_ptr<Log> healthy =
       *h.log_dir->create_log(*h.storage, observer, {"other", 0}, h.topic_id, LogConfig{});
-  for (int i = 0; i < 8; ++i) {
+  for (int i = 0; i < 18; ++i) {
     append_to(*healthy, 128 * kKiB);
     pass_ms(200);
   }
