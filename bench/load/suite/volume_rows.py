@@ -242,7 +242,7 @@ def _latency_goals(name: str) -> Iterator[Limit | Ratio]:
 def _backlog_rows() -> Iterator[_Row]:
     beside = [
         _at_most("p99_us", 100_000, "p99 of small writes", "µs"),
-        _at_most("failed_commits", 0, "", "failed commits"),
+        _at_most("failed_commits", 0, "failures", "offset commits"),
     ]
     for partitions, mb_per_s in ((1, 50), (1, 125), (24, 125), (64, 125), (200, 125), (1000, 125)):
         goals = [*beside, _at_most("longest_gap_us", 500_000, "longest pause of the writer's consumer", "µs")]
@@ -250,7 +250,7 @@ def _backlog_rows() -> Iterator[_Row]:
         yield _Row(f"flood-{partitions}-at-{mb_per_s}", measure_flood, [*goals, _KEEPS_BANDWIDTH])
     for partitions in (24, 240):
         measure_follower = functools.partial(volume_backlogs.follower, partitions)
-        yield _Row(f"follower-{partitions}", measure_follower, [*beside, _KEEPS_BANDWIDTH])
+        yield _Row(f"follower-{partitions}-logs", measure_follower, [*beside, _KEEPS_BANDWIDTH])
     yield _Row("page-cache-8x20", _page_cache)
 
 

@@ -25,6 +25,7 @@ METRICS += ["p99.9_us", "broker_cpu_s_per_gb", "longest_iteration_ms", "longest_
 METRICS += ["alone_p99_us", "growth_mb_per_s", "produced_mb_per_s", "joined", "join_s", "downloads_per_byte"]
 METRICS += ["cpu_us_per_operation", "switches_per_operation", "cpu_us_per_record"]
 METRICS += ["journal_rounds_per_s", "recovery_s", "metadata_s", "partition_s", "all_open_s"]
+METRICS += ["failed_commits", "longest_gap_us", "unused_percent"]
 
 
 def verdicts(case: str, metric: str, figures: dict[str, float]) -> list[bool]:
