@@ -6,6 +6,8 @@ import ctypes
 import mmap
 import os
 
+_MAP_LOCKED = 0x2000
+
 
 @contextlib.contextmanager
 def held(paths):
@@ -14,9 +16,16 @@ def held(paths):
         for path in paths:
             with open(path, "rb") as file:
                 if os.fstat(file.fileno()).st_size > 0:
-                    mappings.enter_context(
-                        mmap.mmap(file.fileno(), 0, mmap.MAP_PRIVATE | mmap.MAP_POPULATE, mmap.PROT_READ))
+                    mappings.enter_context(_map_resident(file))
         yield
+
+
+def _map_resident(file):
+    """Reclaim can take mapped pages too, so they are also locked where RLIMIT_MEMLOCK allows it."""
+    flags = mmap.MAP_PRIVATE | mmap.MAP_POPULATE
+    with contextlib.suppress(OSError):
+        return mmap.mmap(file.fileno(), 0, flags | _MAP_LOCKED, mmap.PROT_READ)
+    return mmap.mmap(file.fileno(), 0, flags, mmap.PROT_READ)
 
 
 def resident_bytes(path):

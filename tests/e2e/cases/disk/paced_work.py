@@ -123,12 +123,14 @@ def compaction(context):
 
 @case(brokers=("pelton",))
 def nothing_is_paced_without_waiting_clients(context):
-    """A disk with only page-cache topics gets no early writeback."""
+    """A disk with only page-cache topics gets no early writeback. Only a rolled segment takes steps before its sync."""
     broker = context.own(_SETTINGS | metrics.listener())
     with Connection(broker.port) as connection:
-        _fill(connection, "cached", {}, [None] * (2 * _BATCHES_IN_SEGMENT))
+        _fill(connection, "cached", {"segment.bytes": 1 << 30}, [None] * (2 * _BATCHES_IN_SEGMENT))
+        expect_equal(metrics.value(broker, "pelton_disk_paced_work_seconds_total"), 0, "the time of paced work")
+        _fill(connection, "rolled", {}, [None] * (2 * _BATCHES_IN_SEGMENT))
+    await_that(lambda: _paced_seconds(broker, "writeback") > 0, "the rolled segment was not written back")
     expect_equal(metrics.value(broker, "pelton_disk_paced"), 0, "pelton_disk_paced")
-    expect_equal(metrics.value(broker, "pelton_disk_paced_work_seconds_total"), 0, "the time of paced work")
 
 
 @case(smoke=True, brokers=("pelton",))
