@@ -54,7 +54,7 @@ Result<uint64_t> DiskJob::write_back_step(FileSystem& files, const FileRange& ra
   const uint64_t unit = disk_->min_step_bytes() / 2;
   const uint64_t bytes = step.bytes == range.length ? step.bytes : step.bytes - (range.position % unit);
   Status wrote = files.write_back(range.file, range.position, bytes);
-  const uint64_t flushed_bytes = wrote ? disk_->note_unflushed(bytes) : 0;
+  const uint64_t flushed_bytes = wrote && disk_->pacing(disk_->now_ns()) ? disk_->note_unflushed(bytes) : 0;
   const uint64_t written_ns = disk_->now_ns();
   if (flushed_bytes > 0) wrote = flush_disk_cache(files, *disk_);
   disk_->end_step(step, bytes, flushed_bytes, disk_->now_ns() - written_ns);

@@ -33,9 +33,11 @@ Writeback* Writeback::find(const Log::Parts& log, DiskWork kind) {
   return queue.get();
 }
 
+// On any disk, a synced copy makes room in the write budget more cheaply by writeback than by syncs.
 Writeback* Writeback::of(const Log::Parts& log) {
-  if (!log.home->scheduler->pacing(log.storage.loop.now_ns())) return nullptr;
-  if (!is_catching_up(log)) return find(log, DiskWork::kWriteback);
+  const bool catches_up = is_catching_up(log);
+  if (!(catches_up && log.config.synced()) && !log.home->scheduler->pacing(log.storage.loop.now_ns())) return nullptr;
+  if (!catches_up) return find(log, DiskWork::kWriteback);
   return log.writeback.catch_up_paced ? find(log, DiskWork::kCatchUp) : nullptr;
 }
 
@@ -74,7 +76,9 @@ void Writeback::note_written(Log::Parts& log) {
   if (log.writeback.queue != nullptr || dirty_bytes >= worthwhile_bytes()) enqueue(log, dirty_bytes);
 }
 
+// A replica stops fetching until that sync starts, which only pays if clients wait for the disk.
 bool Writeback::sync_later(Log::Parts& log, int64_t offset) {
+  if (kind_ == DiskWork::kCatchUp && !job_.disk().pacing(queue_.loop_.now_ns())) return false;
   const int64_t earlier_goal = std::exchange(log.writeback.goal, std::max(log.writeback.goal, offset));
   const Dirty dirty = find_dirty(log);
   if (dirty.bytes_before_goal <= worthwhile_bytes()) {
@@ -152,8 +156,8 @@ bool Writeback::begin_step(Log::Parts& log) {
   if (!log.access.may(Activity::kWriteback)) return false;
   if (log.sync.in_flight() || log.ListHook<SyncTag>::is_linked()) return false;
   job_.set_hurried(false);
-  const bool has_rolled = kind_ == DiskWork::kWriteback && log.writeback.goal > 0;
-  if (!(has_rolled ? takes_steps() : job_.paced())) return false;
+  const bool on_any_disk = kind_ == DiskWork::kWriteback ? log.writeback.goal > 0 : log.config.synced();
+  if (!(on_any_disk ? takes_steps() : job_.paced())) return false;
   const Dirty dirty = find_dirty(log);
   if (dirty.segment == nullptr || (log.writeback.goal > 0 && dirty.bytes_before_goal == 0)) return false;
   log.writeback.segment_base = dirty.segment->base_offset();

@@ -26,7 +26,7 @@ class Writeback {
   Writeback(const Writeback&) = delete;
   Writeback& operator=(const Writeback&) = delete;
 
-  // Returns the queue for the log's writes, or null if they are not paced.
+  // Returns the queue for the log's writes, or null if they are not written back.
   static Writeback* of(const Log::Parts& log);
   // Returns the queue for a segment that has just been closed, or null if its sync must not wait. The segment of a
   // page-cache topic takes steps even on a disk that is not paced.

@@ -255,10 +255,20 @@ TEST_F(PacedWork, TheWritebackOfAReplicaMakesRoomInTheBudget) {
   EXPECT_EQ(replica.durable_end().offset, 1);
 }
 
-TEST_F(PacedWork, AReplicaOnADiskThatIsNotPacedIsSyncedAsItGoes) {
+TEST_F(PacedWork, AReplicaIsWrittenBackOnADiskThatIsNotPacedToo) {
+  Log& replica = add_synced_log(1);
+  for (int i = 0; i < 4; ++i) {
+    fetch_into(replica);
+    pass_ms(5);
+    EXPECT_EQ(disk().write_budget().unwritten_bytes(), 0U);
+  }
+  EXPECT_EQ(replica.durable_end().offset, 1);
+}
+
+TEST_F(PacedWork, AReplicaThatWritesWaitForIsSyncedAsItGoes) {
   Log& replica = add_synced_log(1);
   for (int i = 1; i < 4; ++i) {
-    fetch_into(replica);
+    fetch_into(replica, /*paced=*/false);
     pass_ms(3);
     EXPECT_EQ(replica.durable_end().offset, i);
   }
