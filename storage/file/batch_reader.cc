@@ -2,10 +2,24 @@
 
 #include <algorithm>
 #include <cstring>
+#include <tuple>
 
 namespace pelton::storage {
 
+// An error is left to the read of the header that it concerns.
+void HeaderReader::load_ahead() {
+  constexpr uint64_t kReadsOfALookup = 8;
+  // A cloud volume transfers about this much in the time that it charges for a request.
+  constexpr uint64_t kRequestBytes = uint64_t{64} << 10;
+  constexpr uint64_t kMaxPieceBytes = uint64_t{2} << 20;
+  if (++reads_ <= kReadsOfALookup || size_ >= kRequestBytes || position_ + kChunk <= loaded_end_) return;
+  const uint64_t begin = std::max(position_, loaded_end_);
+  loaded_end_ = std::min(end_, begin + std::min(reads_ * kRequestBytes / 2, kMaxPieceBytes));
+  if (begin < loaded_end_) std::ignore = files_.load(file_, begin, loaded_end_ - begin);
+}
+
 bool HeaderReader::fill(size_t read_bytes) {
+  load_ahead();
   auto bytes = static_cast<size_t>(std::min<uint64_t>(end_ - position_, read_bytes));
   Result<size_t> got = files_.pread(file_, MutableBytes(chunk_).first(bytes), position_);
   if (!got) {

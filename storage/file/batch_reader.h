@@ -21,6 +21,8 @@ enum class ReadStep {
   kFailed,  // the disk failed, or the file is too short (EBADMSG): error()
 };
 
+// A long walk loads the bytes ahead of it into the page cache in growing pieces, because a cold file would otherwise
+// cost one disk request for each batch.
 class HeaderReader {
  public:
   // Walks from `position` to `end`, both in bytes of the file.
@@ -41,6 +43,7 @@ class HeaderReader {
   static constexpr size_t kChunk = 4096;
   ReadStep step(size_t read_bytes);
   bool fill(size_t read_bytes);
+  void load_ahead();
 
   FileSystem& files_;
   FileFd file_;
@@ -49,6 +52,8 @@ class HeaderReader {
   uint32_t size_ = 0;
   uint64_t chunk_position_ = 0;
   size_t chunk_size_ = 0;
+  uint64_t reads_ = 0;
+  uint64_t loaded_end_ = 0;
   Bytes header_;
   SysError error_;
   std::array<uint8_t, kChunk> chunk_;

@@ -48,6 +48,10 @@ class LookupFiles final : public FileSystem {
   Result<int64_t> modified_ms(const std::string& path) override;
   bool exists(const std::string& path) override;
   Result<size_t> pread(FileFd fd, MutableBytes into, uint64_t position) override;
+  // It does nothing inside a lookup, for which ColdRead reads ahead.
+  Status load(FileFd fd, uint64_t position, uint64_t length) override {
+    return scope_ == nullptr ? files_.load(fd, position, length) : Status();
+  }
   // Later, while a piece of it is being read.
   void close(FileFd fd) override;
   void give_back(FileFd fd);

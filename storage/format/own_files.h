@@ -62,6 +62,8 @@ inline constexpr const char* kReplaySuffix = ".replay";
 // Recovery can continue from the place that this file describes (resume_point.h). Apache Kafka and earlier releases
 // would not keep it true, so it has a suffix that makes them delete it when they open the log.
 inline constexpr const char* kResumePoint = "pelton-resume-point.deleted";
+// A replica keeps the point before that one too, for a truncation. This file is void without the other one.
+inline constexpr const char* kPreviousResumePoint = "pelton-previous-point.deleted";
 inline constexpr const char* kSplicedSuffix = ".repair.tmp";
 // A snapshot of the metadata log with this suffix replaces all other files of that log (controller/metadata_repair.h).
 inline constexpr const char* kRepairSuffix = ".repair";

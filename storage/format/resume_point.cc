@@ -7,8 +7,6 @@
 
 #include "proto/records/crc32c.h"
 #include "storage/file/open_file.h"
-#include "storage/file/unsynced_files.h"
-#include "storage/format/own_files.h"
 
 namespace pelton::storage {
 namespace {
@@ -38,6 +36,7 @@ struct PointWriter {
   void length(const std::vector<Element>& list) {
     number(list.size());
   }
+  static bool has_optional(const std::vector<SegmentChecksum>& list) { return !list.empty(); }
   void string(const std::vector<uint8_t>& value) {
     length(value);
     bytes.insert(bytes.end(), value.begin(), value.end());
@@ -62,6 +61,7 @@ struct PointReader {
     valid = valid && count <= rest.size() / sizeof(Element);
     list.resize(valid ? count : 0);
   }
+  [[nodiscard]] bool has_optional(const std::vector<SegmentChecksum>& /*list*/) const { return !rest.empty(); }
   void string(std::vector<uint8_t>& value) {
     length(value);
     std::ranges::copy(take(value.size()), value.begin());
@@ -90,6 +90,9 @@ void visit_members(Codec& codec, Point& point) {
   codec.length(point.epochs);
   for (auto& entry : point.epochs) numbers(entry.epoch, entry.start_offset);
   codec.string(point.producer_snapshot);
+  if (!codec.has_optional(point.aborts_checksums)) return;
+  codec.length(point.aborts_checksums);
+  for (auto& entry : point.aborts_checksums) numbers(entry.segment_base, entry.bytes, entry.checksum);
 }
 
 }  // namespace
@@ -105,6 +108,12 @@ bool FileSample::matches(FileSystem& files, const std::string& path) const {
   if (begin > end || end - begin > kMaxSampleBytes) return false;
   const Result<uint32_t> found = checksum_of_range(files, path, begin, end);
   return found && *found == checksum;
+}
+
+std::optional<uint32_t> ResumePoint::aborts_checksum(int64_t base, uint64_t bytes) const {
+  const auto found = std::ranges::lower_bound(aborts_checksums, base, {}, &SegmentChecksum::segment_base);
+  const bool matches = found != aborts_checksums.end() && found->segment_base == base && found->bytes == bytes;
+  return matches ? std::optional(found->checksum) : std::nullopt;
 }
 
 std::vector<uint8_t> encode_resume_point(const ResumePoint& point) {
@@ -126,13 +135,6 @@ std::optional<ResumePoint> decode_resume_point(Bytes bytes) {
   visit_members(reader, point);
   if (!reader.valid || !reader.rest.empty() || point.offset < point.segment_base) return std::nullopt;
   return point;
-}
-
-// The sync does not depend on the file, because an earlier removal may be in the page cache only.
-Status invalidate_resume_point(FileSystem& files, const std::string& directory) {
-  const Status removed = files.unlink(directory + "/" + kResumePoint);
-  if (!removed && removed.error().code != ENOENT) return removed;
-  return sync_once(files, {.path = directory, .is_directory = true});
 }
 
 }  // namespace pelton::storage

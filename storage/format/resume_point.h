@@ -2,7 +2,8 @@
 // See "Resume points" in docs/design/recovery.md.
 //
 // The file is big-endian. It has an int16 version 0, a uint32 CRC-32C of all that follows, and then the members of
-// ResumePoint in their order. Every number is an int64, and a list or a byte string follows its int64 length.
+// ResumePoint in their order. Every number is an int64, and a list or a byte string follows its int64 length. The
+// last list is omitted if it is empty, because release 0.5.0 ignores a point that has it.
 //
 // The functions that take a FileSystem block. All functions run on any thread.
 #pragma once
@@ -38,7 +39,16 @@ struct IndexPrefix {
   std::vector<uint8_t> unwritten;  // These entries follow them, and were still in memory.
 };
 
+// The checksum_of_aborts() of a transaction index that is right for the first `bytes` of its segment.
+struct SegmentChecksum {
+  int64_t segment_base = 0;
+  uint64_t bytes = 0;
+  uint32_t checksum = 0;
+};
+
 struct ResumePoint {
+  [[nodiscard]] std::optional<uint32_t> aborts_checksum(int64_t base, uint64_t bytes) const;
+
   int64_t offset = 0;
   int64_t segment_base = 0;
   uint64_t position = 0;
@@ -49,13 +59,11 @@ struct ResumePoint {
   std::array<IndexPrefix, 3> indexes;  // Their order is that of Segment::kIndexSuffixes.
   std::vector<LeaderEpochEntry> epochs;
   std::vector<uint8_t> producer_snapshot;
+  std::vector<SegmentChecksum> aborts_checksums;  // Their segments ascend.
 };
 
 std::vector<uint8_t> encode_resume_point(const ResumePoint& point);
 // Returns nullopt for damaged bytes and for another version.
 std::optional<ResumePoint> decode_resume_point(Bytes bytes);
-
-// Removes the point of a partition directory, if it has one, and makes that durable.
-Status invalidate_resume_point(FileSystem& files, const std::string& directory);
 
 }  // namespace pelton::storage

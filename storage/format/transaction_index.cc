@@ -2,6 +2,7 @@
 
 #include <array>
 
+#include "proto/records/crc32c.h"
 #include "reactor/base/bytes.h"
 #include "storage/file/open_file.h"
 #include "storage/format/checkpoint.h"
@@ -67,6 +68,11 @@ Result<std::vector<AbortedTransaction>> TransactionIndex::all(const std::string&
     entries.push_back(decode(entry));
   }
   return entries;
+}
+
+uint32_t checksum_of_aborts(std::span<const AbortedTransaction> entries, uint32_t before) {
+  for (const AbortedTransaction& aborted : entries) before = proto::crc32c_extend(before, encode(aborted));
+  return before;
 }
 
 Result<std::vector<AbortedTransaction>> read_transaction_index(FileSystem& files,

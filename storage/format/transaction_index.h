@@ -8,6 +8,7 @@
 #pragma once
 
 #include <cstdint>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -45,6 +46,9 @@ class TransactionIndex {
  private:
   IndexFile file_;
 };
+
+// Returns the CRC-32C of an index that has these entries after those with the checksum `before`.
+uint32_t checksum_of_aborts(std::span<const AbortedTransaction> entries, uint32_t before = 0);
 
 // All entries of a file; none when it is missing. Fails with EBADMSG on a damaged one.
 Result<std::vector<AbortedTransaction>> read_transaction_index(FileSystem& files,

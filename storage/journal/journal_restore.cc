@@ -16,6 +16,7 @@
 #include "storage/segment/kept_files.h"
 #include "storage/segment/loss_marker.h"
 #include "storage/segment/segment.h"
+#include "storage/segment/stored_points.h"
 
 namespace pelton::storage {
 namespace {
@@ -145,10 +146,19 @@ class Restorer {
     return false;
   }
 
+  // Returns the last known batch boundary at or before `place`.
+  LogPosition start_of_walk(const LogPosition& place, uint64_t size) {
+    if (place.position <= size && follows_batch(place)) return place;
+    const std::optional<ResumePoint> point = find_resume_point(files_, directory_);
+    const bool is_closer = point && point->segment_base == open_base_ && walked_.position < point->position &&
+                           point->position <= place.position;
+    return is_closer ? LogPosition{point->offset, open_base_, point->position} : walked_;
+  }
+
   // Checks that the batches of the open segment, which has `size` bytes, lead to `place`.
   Result<RestoreKind> reach(const LogPosition& place, uint64_t size, RestoreKind unconnected) {
     if (walked_.position > place.position) walked_ = {open_base_, open_base_, 0};
-    if (walked_.position < place.position && place.position <= size && follows_batch(place)) walked_ = place;
+    if (walked_.position < place.position) walked_ = start_of_walk(place, size);
     HeaderReader headers(files_, file_->fd(), walked_.position, size);
     while (walked_.position < place.position) {
       const ReadStep step = headers.next();

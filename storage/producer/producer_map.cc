@@ -11,6 +11,14 @@ ProducerMap::Position ProducerMap::position_of(int64_t id) const {
   return position;
 }
 
+bool ProducerMap::has_transactional_producer() const {
+  for (size_t node = 0; node < node_count(); ++node) {
+    const ProducerEntry& entry = nodes_[node].producer.entry;
+    if (entry.coordinator_epoch >= 0 || entry.transaction_first_offset >= 0) return true;
+  }
+  return packed_.has_markers();
+}
+
 std::optional<ProducerEntry> ProducerMap::find(int64_t id) const {
   const Position position = position_of(id);
   return position == kNone ? packed_.find(id) : nodes_[position].producer.entry;

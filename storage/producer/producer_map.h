@@ -46,6 +46,7 @@ class ProducerMap {
   [[nodiscard]] const PackedProducers& packed() const { return packed_; }
   PackedProducers& packed() { return packed_; }
 
+  [[nodiscard]] bool has_transactional_producer() const;
   [[nodiscard]] std::optional<ProducerEntry> find(int64_t id) const;
   [[nodiscard]] Position position_of(int64_t id) const;
   // Any change of the map invalidates the results of these two. The caller of edit() must not change the id.

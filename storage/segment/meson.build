@@ -10,6 +10,7 @@ sources = files(
   'segment_indexes.cc',
   'segment_rewrite.cc',
   'segment_window.cc',
+  'stored_points.cc',
   'timestamp_search.cc',
   'whole_batches.cc',
 )

@@ -91,6 +91,7 @@ void Segment::start_empty() {
   time_index_.file().start_empty();
   transaction_index_.file().start_empty();
   timestamps_loaded_ = timestamps_confirmed_ = transactions_checked = true;
+  aborts_checksum = 0;
 }
 
 bool Segment::damage_begins_at(uint64_t position) const {
@@ -196,7 +197,8 @@ Segment::Standing Segment::standing() const {
           first_batch_timestamp_,
           offset_index_.file().appended(),
           time_index_.file().appended(),
-          transaction_index_.file().appended()};
+          transaction_index_.file().appended(),
+          aborts_checksum};
 }
 
 void Segment::go_back(const Standing& before) {
@@ -207,13 +209,16 @@ void Segment::go_back(const Standing& before) {
   offset_index_.file().forget_after(before.offset_entries);
   time_index_.file().forget_after(before.time_entries);
   transaction_index_.file().forget_after(before.transaction_entries);
+  aborts_checksum = before.aborts_checksum;
   size_ = written_;
 }
 
 Status Segment::note_aborted(const AbortedTransaction& aborted) {
   Status opened = transaction_index_.file().open(path(kTransactionIndexSuffix));
-  if (opened) transaction_index_.append(aborted);
-  return opened;
+  if (!opened) return opened;
+  transaction_index_.append(aborted);
+  if (aborts_checksum) aborts_checksum = checksum_of_aborts({&aborted, 1}, *aborts_checksum);
+  return {};
 }
 
 Status Segment::flush_indexes(bool all) {
@@ -276,6 +281,7 @@ Status Segment::reset_for_scan(bool transactions) {
     if (done) done = files_.unlink(path(kTransactionIndexSuffix));
     if (!done && done.error().code != ENOENT) return done;
     transactions_checked = true;
+    aborts_checksum = 0;
   }
   if (Status done = offset_index_.file().reset(path(kOffsetIndexSuffix)); !done) return done;
   if (Status done = time_index_.file().reset(path(kTimeIndexSuffix)); !done) return done;
@@ -307,6 +313,7 @@ Status Segment::resume_scan(const ResumePoint& point) {
   bytes_since_index_entry_ = point.bytes_since_index_entry;
   largest_ = point.largest_timestamp;
   last_time_entry_ = point.last_time_entry;
+  aborts_checksum = point.aborts_checksum(base_offset_, point.position);
   timestamps_loaded_ = touched_ = true;
   timestamps_confirmed_ = transactions_checked = index_misled_ = false;
   return flush_indexes(false);

@@ -78,6 +78,7 @@ class Segment : public ListHook<DescriptorTag> {
     uint32_t offset_entries = 0;  // These three are values of IndexFile::appended().
     uint32_t time_entries = 0;
     uint32_t transaction_entries = 0;
+    std::optional<uint32_t> aborts_checksum;
   };
   // The writes for the transaction index, the offset index and the time index, in this order.
   using IndexWrites = std::array<std::optional<IndexWrite>, 3>;
@@ -194,6 +195,8 @@ class Segment : public ListHook<DescriptorTag> {
   bool transactions_checked = false;
   // It holds the progress of that comparison until it has ended.
   std::shared_ptr<TransactionCheck> transaction_check;
+  // This is checksum_of_aborts() of the entries that the transaction index should have, if they are known.
+  std::optional<uint32_t> aborts_checksum;
   bool future_timestamp_logged = false;
   bool compaction_stop_logged = false;
   // Only replicated logs set these three. The spans ascend, and lookups of other offsets do not touch them.

@@ -1,12 +1,17 @@
 """A real file system on a loop device, for the behaviour that FUSE does not have."""
 
 import contextlib
+import fcntl
 import os
 import pathlib
 import shutil
+import struct
 
-from tests.e2e.case import Impossible, Skip
+from tests.e2e.case import Impossible, Skip, await_that
 from tests.support import processes
+
+# ext4 and XFS have the same numbers for this ioctl and for its flag.
+_IOC_SHUTDOWN, _NO_LOG_FLUSH = 0x8004587D, 2
 
 
 @contextlib.contextmanager
@@ -26,6 +31,28 @@ def mounted(folder, file_system="ext4"):
     finally:
         processes.run(["umount", "--lazy", root], timeout=60)
         image.unlink()
+
+
+def lose_power(root):
+    """Shuts the file system down without flushing its log. Nothing reaches its device until it is mounted again."""
+    descriptor = os.open(root, os.O_RDONLY)
+    try:
+        fcntl.ioctl(descriptor, _IOC_SHUTDOWN, struct.pack("I", _NO_LOG_FLUSH))
+    finally:
+        os.close(descriptor)
+
+
+def mount_again(root):
+    """Drops the page cache of mounted(). The requests of a killed process can keep its files open for a moment."""
+    await_that(lambda: processes.run(["umount", root], timeout=60, check=False).returncode == 0, f"{root} is busy")
+    processes.run(["mount", "-o", "loop", root.parent / "image", root], timeout=60)
+
+
+def device_reads(root):
+    """Returns the read requests that the device has served, and their bytes."""
+    device = root.stat().st_dev
+    fields = pathlib.Path(f"/sys/dev/block/{os.major(device)}:{os.minor(device)}/stat").read_text().split()
+    return int(fields[0]), int(fields[2]) * 512
 
 
 class FreezableDisk:

@@ -133,6 +133,17 @@ def wait_until_ended(connection, name):
         raise AssertionError(f"the transaction does not end: {described}")
 
 
+def abort_one(connection, topic, partitions):
+    """Writes a record and an abort marker to each of these partitions."""
+    wait_for_transaction_coordinators(connection)
+    producer = Producer(checked_calls(connection), f"abort in {topic}")
+    producer.init()
+    for partition in partitions:
+        producer.produce(topic, partition)
+    producer.end(commit=False)
+    wait_until_ended(connection, producer.name)
+
+
 def stable_offsets(connection, group, topic, partitions):
     """Returns a group's committed offsets. A partition with a pending offset gives None."""
     body = {"GroupId": group, "RequireStable": True, "Topics": [{"Name": topic, "PartitionIndexes": list(partitions)}]}

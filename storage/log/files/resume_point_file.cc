@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <iterator>
+#include <optional>
 #include <tuple>
 #include <utility>
 
@@ -17,6 +18,8 @@ namespace {
 
 // A producer takes at most 230 bytes of a point, so the points add at most 6% to the bytes of a log.
 constexpr uint64_t kPointDistancePerProducer = 4096;
+// A point has the checksums of the transaction indexes of this many segments at the end of the log.
+constexpr size_t kMaxChecksums = 256;
 
 std::string unfinished_point_path(const std::string& directory) { return directory + "/" + kResumePoint + ".tmp"; }
 
@@ -48,12 +51,21 @@ bool PointDraft::is_due(Log::Parts& log) {
 PointDraft::PointDraft(Log::Parts& log, Bytes last_header, uint64_t position)
     : point_(log.tail().resume_point()),
       producers_(log.producers.state().map()),
-      counted_aborts_(log.tail().transaction_index().file().opened()) {
+      counted_aborts_(log.tail().transaction_index().file().opened()),
+      keeps_previous_(log.config.replicated) {
   point_.offset = log.offsets.next();
   // The checksum comes from memory, because compaction may replace the segment before write() runs.
   if (!last_header.empty()) point_.last_header = {position, position + last_header.size(), proto::crc32c(last_header)};
   point_.epochs = log.epochs.history().entries();
   std::erase_if(point_.epochs, [&](const LeaderEpochEntry& entry) { return entry.start_offset >= point_.offset; });
+  const auto add_checksum = [this](const Segment& segment) {
+    if (!segment.aborts_checksum) return;
+    point_.aborts_checksums.push_back({segment.base_offset(), segment.size(), *segment.aborts_checksum});
+  };
+  for (size_t i = log.segments.size() - std::min(log.segments.size(), kMaxChecksums); i < log.segments.size(); ++i) {
+    add_checksum(log.segments[i]);
+  }
+  if (log.rolling()) add_checksum(log.tail());
 }
 
 Status PointDraft::write(FileSystem& files, const std::string& directory) {
@@ -71,6 +83,9 @@ Status PointDraft::write(FileSystem& files, const std::string& directory) {
     if (!sample) return std::unexpected(sample.error());
     stored = *sample;
   }
+  // No check reads the segments of a log without transactions.
+  const bool has_aborts = std::ranges::any_of(point_.aborts_checksums, &SegmentChecksum::checksum);
+  if (!has_aborts && !producers_.has_transactional_producer()) point_.aborts_checksums.clear();
   point_.producer_snapshot = encode_producer_snapshot(producers_);
   const std::vector<uint8_t> bytes = encode_resume_point(point_);
   point_.producer_snapshot = std::vector<uint8_t>();
@@ -90,24 +105,10 @@ std::vector<SyncPath> PointDraft::paths_to_sync(const std::string& directory) co
   return paths;
 }
 
-Status PointDraft::rename(FileSystem& files, const std::string& directory) {
+Status PointDraft::rename(FileSystem& files, const std::string& directory) const {
+  if (keeps_previous_)
+    std::ignore = files.rename(directory + "/" + kResumePoint, directory + "/" + kPreviousResumePoint);
   return files.rename(unfinished_point_path(directory), directory + "/" + kResumePoint);
-}
-
-std::optional<ResumePoint> read_resume_point(Log::Parts& log) {
-  const Result<std::string> text = read_file(log.files, log.path(kResumePoint), kMaxSnapshotBytes);
-  std::optional<ResumePoint> point = text ? decode_resume_point(as_bytes(*text)) : std::nullopt;
-  if (point && !is_producer_snapshot(point->producer_snapshot)) point.reset();
-  return point;
-}
-
-bool describes_files(const ResumePoint& point, Log::Parts& log) {
-  const Segment& segment = log.segments.holding(point.segment_base);
-  if (segment.base_offset() != point.segment_base || segment.size() < point.position) return false;
-  for (size_t i = 0; i < point.indexes.size(); ++i) {
-    if (!point.indexes[i].stored.matches(log.files, segment.path(Segment::kIndexSuffixes[i]))) return false;
-  }
-  return point.last_header.matches(log.files, segment.path(kLogSuffix));
 }
 
 Status save_resume_point(Log::Parts& log, int64_t unsynced_offset) {
@@ -126,7 +127,7 @@ Status save_resume_point(Log::Parts& log, int64_t unsynced_offset) {
       return synced.error().code == EIO ? synced : Status();
     }
   }
-  if (PointDraft::rename(log.files, *log.directory)) log.bytes_after_resume_point = 0;
+  if (draft->rename(log.files, *log.directory)) log.bytes_after_resume_point = 0;
   return {};
 }
 

@@ -1,14 +1,10 @@
-// The blocking steps that put a log's resume point (storage/format/resume_point.h) into its file, and find it again.
-//
-// A load compares the point with the last header before it and with the indexes, which reveals a compacted, shortened
-// or replaced file.
+// The blocking steps that put a log's resume point (storage/format/resume_point.h) into its file.
 //
 // The functions that take a log run on the thread that owns it, and those of a load block. A PointDraft belongs to one
 // thread at a time.
 #pragma once
 
 #include <cstdint>
-#include <optional>
 #include <string>
 #include <vector>
 
@@ -32,18 +28,15 @@ class PointDraft {
   // Writes the point under a temporary name. Sync paths_to_sync() next, then call rename(), then sync the directory.
   Status write(FileSystem& files, const std::string& directory);
   [[nodiscard]] std::vector<SyncPath> paths_to_sync(const std::string& directory) const;
-  static Status rename(FileSystem& files, const std::string& directory);
+  Status rename(FileSystem& files, const std::string& directory) const;
 
  private:
   ResumePoint point_;
   ProducerMap producers_;
   bool counted_aborts_;  // It is false if the log has not looked at its transaction index yet.
+  bool keeps_previous_;
 };
 
-// Returns nullopt if the file is missing, unreadable or damaged.
-std::optional<ResumePoint> read_resume_point(Log::Parts& log);
-// Returns whether the log's files still have what the point describes.
-bool describes_files(const ResumePoint& point, Log::Parts& log);
 // Saves a point at the end of a loaded log if one is due, after syncing the segments from `unsynced_offset` on. The
 // caller syncs the directory. Only a failed sync is an error, because a log can do without the point.
 Status save_resume_point(Log::Parts& log, int64_t unsynced_offset);

@@ -8,7 +8,8 @@ namespace pelton::storage {
 
 void LoadedLog::take_from(Log::Parts& log) {
   for (const auto& segment : log.segments) {
-    segments.push_back({segment->base_offset(), segment->size(), segment->transactions_checked, segment->damage});
+    segments.push_back({segment->base_offset(), segment->size(), segment->transactions_checked,
+                        segment->aborts_checksum, segment->damage});
   }
   epochs = log.epochs.history();
   producers = std::move(log.producers);
@@ -28,6 +29,7 @@ void LoadedLog::move_into(Log::Parts& log) {
     segment->set_size(info.size);
     segment->set_name_durable();
     segment->transactions_checked = info.transactions_checked;
+    segment->aborts_checksum = info.aborts_checksum;
     segment->damage = info.damage;
     log.segments.push_back(std::move(segment));
   }

@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <vector>
 
 #include "storage/log/core/log_parts.h"
@@ -23,6 +24,7 @@ struct LoadedLog {
     int64_t base_offset = 0;
     uint64_t size = 0;
     bool transactions_checked = false;
+    std::optional<uint32_t> aborts_checksum;
     std::vector<DamagedSpan> damage;
   };
 

@@ -110,10 +110,12 @@ class Inspector {
   Result<Inspection> run() {
     if (load_.after_truncation) {
       const size_t first = log_.segments.index_of(load_.recovery_point);
+      found_ = {.recover_from = first, .resumes = has_point_in(first), .next_offset = log_.active().base_offset()};
       const Result<bool> intact = tolerates_damage() ? looks_intact(first) : true;
       if (!intact) return std::unexpected(intact.error());
       if (const auto prefix = *intact ? ValidPrefix() : survey(first); !prefix) return std::unexpected(prefix.error());
-      return Inspection{.recover_from = first, .next_offset = log_.active().base_offset()};
+      found_.resumes = found_.resumes && *intact;
+      return std::move(found_);
     }
     Status done = request_.accept_loss ? check_from(0) : check_as_needed();
     if (done && log_.config.replicated && !found_.refusal) done = find_gaps();
@@ -139,7 +141,7 @@ class Inspector {
     }
     size_t first = clean ? log_.segments.size() : log_.segments.index_of(load_.recovery_point);
     if (Status checked = check_indexes_before(first); !checked || found_.refusal || clean) return checked;
-    found_.resumes = request_.resume != nullptr && request_.resume->segment_base == log_.segments[first].base_offset();
+    found_.resumes = has_point_in(first);
     if (Status checked = check_from(first); !checked) return checked;
     if (damaged_end_ && !found_.refusal && !found_.cut) {
       log_warn("Rebuilding the indexes of {}, which do not lead to its end", log_.active().path(kLogSuffix));
@@ -165,6 +167,10 @@ class Inspector {
     return headers_look_intact(log_.files, segment, std::min(size, segment.size()),
                                log_.segments.end_of(index, INT64_MAX), log_.epochs.history(),
                                resumes_in(segment) ? request_.resume->position : 0);
+  }
+
+  bool has_point_in(size_t index) const {
+    return request_.resume != nullptr && request_.resume->segment_base == log_.segments[index].base_offset();
   }
 
   bool resumes_in(const Segment& segment) const {

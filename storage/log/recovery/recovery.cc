@@ -23,6 +23,7 @@
 #include "storage/segment/kept_files.h"
 #include "storage/segment/loss_marker.h"
 #include "storage/segment/segment_rewrite.h"
+#include "storage/segment/stored_points.h"
 
 namespace pelton::storage {
 namespace {
@@ -55,8 +56,8 @@ class Loader {
     if (Loaded opened = open_segments(); !opened) return opened;
     if (Loaded read = load_epochs(); !read) return read;
     if (Status read = load_tier_marker(); !read) return failed(read.error());
+    use_resume_point();
     include_replays();
-    find_resume_point();
     if (is_too_long()) return failed({E2BIG});
     const InspectionRequest request{.load = options_,
                                     .epochs_missing = epochs_missing_,
@@ -411,17 +412,20 @@ class Loader {
     options_.recovery_point = std::min(options_.recovery_point, *first);
   }
 
-  // A clean load only needs to know where the point is.
-  void find_resume_point() {
-    const bool trusts_files = options_.at_startup && !options_.sync_failed && !accept_loss_ && files_.replays.empty();
-    if (!files_.has_resume_point || !trusts_files) return;
-    resume_ = read_resume_point(parts_);
-    if (!resume_) log_warn("Ignoring {}, which is damaged or unreadable", parts_.path(kResumePoint));
-    if (!resume_ || options_.clean) return;
-    if (!describes_files(*resume_, parts_)) {
+  // A clean load does not start at the point, so it need not compare it with the files.
+  void use_resume_point() {
+    const bool in_doubt = options_.sync_failed || accept_loss_ || !files_.replays.empty();
+    if (!files_.has_resume_point || in_doubt || !(options_.at_startup || options_.after_truncation)) return;
+    resume_ = read_resume_point(parts_.files, *parts_.directory);
+    if (!resume_) return log_warn("Ignoring {}, which is damaged or unreadable", parts_.path(kResumePoint));
+    if (!options_.clean && !describes_files(*resume_, parts_.files, *parts_.directory)) {
       log_info("Recovering whole segments, because they have changed since {}", parts_.path(kResumePoint));
       return resume_.reset();
     }
+    for (auto& segment : parts_.segments) {
+      segment->aborts_checksum = resume_->aborts_checksum(segment->base_offset(), segment->size());
+    }
+    if (options_.clean) return;
     options_.recovery_point = std::max(options_.recovery_point, resume_->segment_base);
     options_.durable_offset = std::max(options_.durable_offset, resume_->offset);
   }
@@ -602,7 +606,7 @@ class Loader {
     LoadFindings& findings = *options_.findings;
     findings.gaps = found.gaps;
     findings.gap_markers = found.gap_markers;
-    findings.skipped_damage = skipped_damage_ && has_transactional_producer(parts_.producers.state());
+    findings.skipped_damage = skipped_damage_ && parts_.producers.state().map().has_transactional_producer();
     findings.damage.clear();
     for (const auto& segment : parts_.segments) {
       for (const DamagedSpan& span : segment->damage) {

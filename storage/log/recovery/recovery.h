@@ -45,7 +45,7 @@ struct LoadOptions {
   LoadFindings* findings = nullptr;  // If set, the load of a replicated log fills it.
   int64_t clean_end = 0;             // The checkpoint shows that the log was compacted up to this offset.
   int32_t max_leader_epoch = INT32_MAX;  // The partition has had no later leader epoch.
-  // This is the log's first load in this process. Otherwise its files are in doubt, and its resume point is not used.
+  // This is the log's first load in this process. A later one, except after a truncation, ignores the resume point.
   bool at_startup = false;
   // A recovery that would read more than this fails with E2BIG before it begins.
   uint64_t max_scan_bytes = UINT64_MAX;

@@ -15,6 +15,7 @@
 #include "storage/log/write/resume_points.h"
 #include "storage/log/write/sync_queue.h"
 #include "storage/segment/kept_files.h"
+#include "storage/segment/stored_points.h"
 
 namespace pelton::storage {
 namespace {

@@ -10,6 +10,8 @@
 
 #include "storage/file/lookup_files.h"
 #include "storage/file/open_file.h"
+#include "storage/producer/producer_snapshot.h"
+#include "storage/segment/stored_points.h"
 
 namespace pelton::storage {
 
@@ -21,15 +23,15 @@ struct TransactionCheck {
   struct Progress {
     ProducerState state;
     SegmentAborts aborts;
-    uint64_t position = 0;  // The segment has been replayed up to here.
+    uint64_t position = 0;               // The segment has been replayed up to here.
+    bool knows_earlier_batches = false;  // Otherwise the replay has begun with an empty state.
     bool verified = false;
     std::optional<int64_t> damaged_offset;
   };
 
   Stage stage = Stage::kCompare;
-  bool knows_earlier_batches = false;  // Otherwise the replay has begun with an empty state.
-  std::optional<std::string> queue;    // It names the DirectoryWork queue of the job in flight.
-  Status job_outcome;                  // The next pass returns this error instead of reading.
+  std::optional<std::string> queue;  // It names the DirectoryWork queue of the job in flight.
+  Status job_outcome;                // The next pass returns this error instead of reading.
   Progress progress;
 };
 
@@ -67,6 +69,17 @@ Status excuse_compacted(Log::Parts& log, const Segment& segment, SegmentAborts& 
   return {};
 }
 
+// Skips the batches before the resume point if its checksum confirms their entries in `indexed`.
+void skip_to_resume_point(const ResumePoint& point, const std::vector<AbortedTransaction>& indexed,
+                          TransactionCheck::Progress& progress) {
+  const auto is_later = [&](const AbortedTransaction& entry) { return entry.last_offset >= point.offset; };
+  std::vector<AbortedTransaction> earlier(indexed.begin(), std::ranges::find_if(indexed, is_later));
+  if (point.aborts_checksum(point.segment_base, point.position) != checksum_of_aborts(earlier)) return;
+  progress = {.aborts = {.entries = std::move(earlier)}, .position = point.position, .knows_earlier_batches = true};
+  replay_producer_snapshot(point.producer_snapshot, progress.state);
+  progress.state.set_end_offset(point.offset);
+}
+
 // Continues the check of one segment as far as one lookup can.
 class IndexComparison {
  public:
@@ -76,6 +89,7 @@ class IndexComparison {
   Status run() {
     const auto indexed = segment_.transaction_index().all(segment_.path(kTransactionIndexSuffix));
     if (!indexed && indexed.error().code != EBADMSG) return std::unexpected(indexed.error());
+    if (indexed && segment_.aborts_checksum == checksum_of_aborts(*indexed)) return {};
     if (const Status started = segment_.transaction_check ? Status() : start(); !started) return started;
     if (!indexed) check().stage = Stage::kRebuild;
     const Status done = indexed ? correct(*indexed) : rebuild();
@@ -94,7 +108,7 @@ class IndexComparison {
     Result<SnapshotChoice> before = newest_snapshot(log_, segment_.base_offset());
     if (!before) return std::unexpected(before.error());
     segment_.transaction_check = std::make_shared<TransactionCheck>();
-    check().knows_earlier_batches = before->offset == segment_.base_offset() || segment_.base_offset() == 0;
+    check().progress.knows_earlier_batches = before->offset == segment_.base_offset() || segment_.base_offset() == 0;
     if (before->offset == segment_.base_offset()) check().progress.state = std::move(before->state);
     return {};
   }
@@ -103,7 +117,10 @@ class IndexComparison {
     if (check().stage == Stage::kCompare) {
       const Result<bool> agrees = compare(indexed);
       if (!agrees) return std::unexpected(agrees.error());
-      if (*agrees) return {};
+      if (*agrees) {
+        segment_.aborts_checksum = checksum_of_aborts(indexed);
+        return {};
+      }
       check().stage = needs_intact_batches(log_.config, indexed) ? Stage::kVerify : Stage::kRebuild;
     }
     if (check().stage == Stage::kVerify) {
@@ -117,9 +134,12 @@ class IndexComparison {
   }
 
   Result<bool> compare(const std::vector<AbortedTransaction>& indexed) {
-    if (const Status replayed = replay(); !replayed) return std::unexpected(replayed.error());
+    // A repair installs its segment before it has removed the resume point.
+    const bool may_skip = check().progress.position == 0 && !log_.renames;
+    if (const Status replayed = replay(may_skip ? std::optional(indexed) : std::nullopt); !replayed)
+      return std::unexpected(replayed.error());
     const SegmentAborts& aborts = check().progress.aborts;
-    if (!log_.config.compact_policy) return index_agrees(indexed, aborts, check().knows_earlier_batches);
+    if (!log_.config.compact_policy) return index_agrees(indexed, aborts, check().progress.knows_earlier_batches);
     SegmentAborts expected = aborts;
     const Status excused = excuse_compacted(log_, segment_, expected);
     if (!excused) return std::unexpected(excused.error());
@@ -143,12 +163,11 @@ class IndexComparison {
   }
 
   Status rebuild() {
-    if (!check().knows_earlier_batches) {
+    if (!check().progress.knows_earlier_batches) {
       Result<SnapshotChoice> before = newest_snapshot(log_, segment_.base_offset());
       if (!before) return std::unexpected(before.error());
       if (before->offset < 0) before->state.set_end_offset(log_.segments[0].base_offset());
-      check().progress = {.state = std::move(before->state)};
-      check().knows_earlier_batches = true;
+      check().progress = {.state = std::move(before->state), .knows_earlier_batches = true};
     }
     Status done = check().progress.position == 0 ? replay_earlier_segments() : Status();
     if (done) done = replay();
@@ -173,10 +192,15 @@ class IndexComparison {
     return {};
   }
 
-  // An active segment may have grown while a worker was reading it.
-  Status replay() {
+  // An active segment may have grown while a worker was reading it. With `indexed`, the pass may skip ahead.
+  Status replay(std::optional<std::vector<AbortedTransaction>> indexed = std::nullopt) {
     const uint64_t size = segment_.written();
-    const auto pass = [base = segment_.base_offset(), size](FileSystem& files, FileFd file, Progress& progress) {
+    const auto pass = [base = segment_.base_offset(), size, directory = log_.directory, entries = std::move(indexed)](
+                          FileSystem& files, FileFd file, Progress& progress) {
+      const auto point =
+          entries && size > kTransactionCheckBudget ? find_resume_point(files, *directory) : std::nullopt;
+      if (entries && point && point->segment_base == base && point->position <= size)
+        skip_to_resume_point(*point, *entries, progress);
       return replay_headers(files, file, base, progress.position, size, progress.state, progress.aborts);
     };
     return run_pass(segment_, size - check().progress.position, pass);
@@ -248,7 +272,7 @@ Status check_transaction_index(Log::Parts& log, size_t index, bool even_without_
   if (segment.size() > segment.written()) return is_index_refuted(segment) ? sys_error(EAGAIN) : Status();
   const bool has_file = !file.missing() || file.entries() > 0;
   if (!has_begun && !has_file && !even_without_file) return {};
-  if (has_begun || has_file || has_transactional_producer(log.producers.state())) {
+  if (has_begun || has_file || log.producers.state().map().has_transactional_producer()) {
     if (segment.removed()) return {};
     // A segment with located damage is checked again after its repair.
     const Status compared = segment.damage.empty() ? IndexComparison(log, index, budget).run() : Status();

@@ -16,9 +16,9 @@ namespace pelton::storage {
 // The checks of one lookup read at most this many bytes of batches on the shard.
 inline constexpr uint64_t kTransactionCheckBudget = uint64_t{1} << 20;
 
-// Opens the transaction index of the segment at `index`. If another process wrote it, compares it with all batch
-// headers of the segment, once, and rebuilds it if it is wrong. A segment without the file is checked only if
-// `even_without_file` is set and the log has a transactional producer.
+// Opens the transaction index of the segment at `index`. If another process wrote it, compares it once with the batch
+// headers that no checksum of a resume point covers, and rebuilds it if it is wrong. A segment without the file is
+// checked only if `even_without_file` is set and the log has a transactional producer.
 //
 // The call subtracts what it reads from `budget`. EAGAIN means that the index must not be used yet. A lookup that
 // needs a worker's result is repeated when that is ready.

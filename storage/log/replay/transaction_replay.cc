@@ -10,14 +10,6 @@
 
 namespace pelton::storage {
 
-bool has_transactional_producer(const ProducerState& state) {
-  bool found = state.map().packed().has_markers();
-  state.for_each([&](int64_t, const ProducerEntry& entry) {
-    found = found || entry.coordinator_epoch >= 0 || entry.transaction_first_offset >= 0;
-  });
-  return found;
-}
-
 Result<SnapshotFile> read_newest_snapshot(Log::Parts& log, int64_t offset) {
   SnapshotFile file;
   for (size_t i = log.producers.snapshots().size(); i-- > 0;) {
@@ -153,6 +145,7 @@ Status repair_transaction_index(FileSystem& files, Segment& segment, const std::
     log_warn("Rebuilt {}, which was missing or damaged", path);
   }
   segment.transactions_checked = true;
+  segment.aborts_checksum = checksum_of_aborts(entries);
   return {};
 }
 

@@ -26,8 +26,6 @@ struct SnapshotChoice {
   int64_t offset = -1;  // -1: there is no valid snapshot, and the state is empty.
 };
 
-bool has_transactional_producer(const ProducerState& state);
-
 // Reads the newest valid snapshot at or before `offset`. A read error is returned, not taken for damage.
 Result<SnapshotFile> read_newest_snapshot(Log::Parts& log, int64_t offset);
 // Replays that snapshot into a temporary state, which need not keep producers without an open transaction.

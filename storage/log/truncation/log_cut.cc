@@ -17,6 +17,7 @@
 #include "storage/log/recovery/recovery.h"
 #include "storage/segment/damage_survey.h"
 #include "storage/segment/kept_files.h"
+#include "storage/segment/stored_points.h"
 
 namespace pelton::storage {
 namespace {
@@ -99,7 +100,8 @@ LogCutter::LogCutter(Log::Parts& log, const CutRequest& request)
       restart_(request.restart),
       keep_(request.keep),
       prefix_(request.prefix),
-      tiered_(log.has_remote_prefix()) {
+      tiered_(log.has_remote_prefix()),
+      has_damage_(!log.segments.holding(offset_ - 1).damage.empty() || !log.findings.damage().empty()) {
   config_.segment_jitter_ms = 0;  // The random numbers belong to the shard.
 }
 
@@ -205,17 +207,16 @@ Status LogCutter::take_step() {
   return {};
 }
 
-// Indexes, snapshots and the resume point go first, because a later segment of the same name would inherit them.
+// Indexes, snapshots and resume points go first, because a later segment of the same name would inherit them.
 Status LogCutter::remove_later_indexes() {
+  if (Status lowered = lower_resume_point(files_, directory_, has_damage_ ? std::nullopt : kept_end_); !lowered) {
+    return lowered;
+  }
   const Result<std::vector<DirectoryEntry>> entries = files_.list(directory_);
   if (!entries) return std::unexpected(entries.error());
   later_segments_.clear();
   for (const DirectoryEntry& entry : *entries) {
     const std::string_view name = entry.name;
-    if (const Status removed = name == kResumePoint ? files_.unlink(directory_ + "/" + entry.name) : Status();
-        !removed) {
-      return removed;
-    }
     const size_t dot = std::min(name.find('.'), name.size());
     const std::optional<int64_t> offset = parse_number<int64_t>(name.substr(0, dot));
     if (!offset || name != segment_file_name(*offset, name.substr(dot))) continue;

@@ -6,10 +6,10 @@
 //
 // The steps follow the end of all writes and renames. The first finishes an interrupted merge, which a startup would
 // otherwise finish over the cut. The second durably lowers the durable mark and the checkpoints, because a log that
-// ends below them does not open. The third removes later indexes and snapshots, so that no stale one survives, and then
-// the later segments from the newest on, each with a sync. The fourth shortens and syncs the last segment, and creates
-// a new one. The fifth rebuilds and syncs the shortened segment's indexes and the producer state from its batch
-// headers, because the snapshot at its start is the newest valid one.
+// ends below them does not open. The third removes later indexes, snapshots and resume points, so that no stale one
+// survives, and then the later segments from the newest on, each with a sync. The fourth shortens and syncs the last
+// segment, and creates a new one. The fifth rebuilds and syncs the shortened segment's indexes and the producer state
+// from its batch headers, starting at the resume point if one is left in that segment.
 //
 // The object refers to no log, so the log may be destroyed while a worker thread uses it.
 #pragma once
@@ -76,6 +76,7 @@ class LogCutter {
   KeepCut keep_;
   std::shared_ptr<const RemotePrefix> prefix_;
   bool tiered_;
+  bool has_damage_;  // Only a walk from the start of a segment finds its damage again.
 
   // It is unset if no batch stays, and has position 0 if only batches in the object store stay.
   std::optional<LogPosition> kept_end_;

@@ -93,7 +93,7 @@ void ResumePoints::leave_queue() {
 void ResumePoints::start_step() {
   if (step_ == Step::kWrite || step_ == Step::kRename) {
     auto work = [draft = saving_, directory = directory_, writes = step_ == Step::kWrite](FileSystem& files) {
-      return writes ? draft->write(files, *directory) : PointDraft::rename(files, *directory);
+      return writes ? draft->write(files, *directory) : draft->rename(files, *directory);
     };
     return log_.storage.files->work().run(*directory_, this, std::move(work),
                                           [this](Status outcome) { end_step(outcome); });

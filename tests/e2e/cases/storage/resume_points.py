@@ -4,7 +4,7 @@ import pathlib
 import re
 
 from tests.e2e.case import await_log, await_that, case, expect, expect_equal
-from tests.support import brokers, log_tool, released
+from tests.support import brokers, journals, log_tool, loop_mount, released, transactional
 from tests.support.connection import Connection
 from tests.support.kafka_codec import batch
 
@@ -53,6 +53,45 @@ def a_start_reads_only_the_end(context):
     broker.kill9()
     expect((read := _mib_read_by_a_start(broker)) < 8, f"the second start has read {read} MiB")
     expect_equal(log_tool.append(broker, topic_id), _BATCHES, "the next offset")
+
+
+def _reads_after_a_power_loss(broker, root, topic_id):
+    """Returns the disk's requests and MiB from the start until the first read_committed fetch has its records."""
+    with Connection(broker.port) as connection:
+
+        def is_journaled():
+            expect_equal(connection.produce(topic_id, 0, batch([(None, b"v")]))["ErrorCode"], 0, "Produce")
+            return not journals.are_empty(broker.data_dir)
+
+        await_that(is_journaled, "the journal gets no entry")
+        end = connection.produce(topic_id, 0, batch([(None, b"v")]))["BaseOffset"] + 1
+    loop_mount.lose_power(root)
+    broker.kill9()
+    loop_mount.mount_again(root)
+    before = loop_mount.device_reads(root)
+    with Connection(broker.start().port) as connection:
+        fetched = connection.fetch(topic_id, 0, 0, isolation=transactional.READ_COMMITTED)
+    expect_equal([each["FirstOffset"] for each in fetched["AbortedTransactions"]], [0], "the aborted transactions")
+    expect_equal(fetched["HighWatermark"], end, "the end of the log")
+    requests, size = (after - then for after, then in zip(loop_mount.device_reads(root), before, strict=True))
+    return requests, size / _MIB
+
+
+@case(brokers=_PELTON)
+def a_power_loss_costs_few_reads(context):
+    """The log has 8,000 batches in 125 MiB, and the page cache is lost."""
+    with loop_mount.mounted(context.folder("volume")) as root:
+        broker = context.own_unstarted().start({"pelton.log.verifier.bytes.per.second": 0}, data_dir=root / "data")
+        with Connection(broker.port) as connection:
+            topic_id = connection.create_topic("t", configs={"segment.bytes": 70 * _MIB, "retention.ms": -1})
+            transactional.abort_one(connection, "t", [0])
+            records = batch([(None, bytes(16_300))])
+            for _ in range(8000):
+                expect_equal(connection.produce(topic_id, 0, records, acks=1)["ErrorCode"], 0, "Produce")
+        for _ in range(2):
+            requests, mib = _reads_after_a_power_loss(broker, root, topic_id)
+            expect(requests < 1000 and mib < 64, f"the disk has read {mib} MiB in {requests} requests")
+        broker.kill9()
 
 
 @case(brokers=_PELTON)

@@ -732,6 +732,20 @@ TEST_F(JournalTest, AReplayDoesNotReadTheSegmentBeforeItsEntries) {
   EXPECT_EQ(read_all(segment()), written);
 }
 
+TEST_F(JournalTest, TheSearchForDamageBeforeAnEntryStartsAtTheResumePoint) {
+  h.config.resume_point_bytes = 100'000;
+  h.log->set_config(h.config);
+  for (int i = 0; i < 102; ++i) commit({.value_bytes = 20'000});
+  idle();
+  synced_size = std::filesystem::file_size(segment()) - 100;
+  commit();
+  lose_power();
+  const int reads = h.io.fs.reads;
+  ASSERT_TRUE(replay());
+  EXPECT_LT(h.io.fs.reads - reads, 40);
+  EXPECT_TRUE(replayed->unfinished());
+}
+
 TEST_F(JournalTest, APostponedJournalOfTheOldFormatKeepsItsVersion) {
   commit();
   lose_power();

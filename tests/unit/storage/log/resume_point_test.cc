@@ -14,6 +14,7 @@
 #include "storage/log/core/active_producers.h"
 #include "storage/log/core/log_findings.h"
 #include "storage/producer/producer_snapshot.h"
+#include "storage/segment/stored_points.h"
 #include "tests/unit/storage/harness.h"
 #include "tests/unit/storage/log/damaged_logs.h"
 
@@ -73,6 +74,21 @@ void flip_byte(const std::string& path, uint64_t position) {
   write_all(path, bytes);
 }
 
+// Continues and closes both logs, and returns the names of the files that `resumed` lacks or has with other contents.
+std::string differing_files(Harness& resumed, Harness& scanned) {
+  for (Harness* each : {&resumed, &scanned}) {
+    fill(*each, 5);
+    each->stop();
+    EXPECT_TRUE(invalidate_resume_point(each->io.fs, each->partition("")));
+  }
+  const std::map<std::string, std::string> found = test::partition_contents(resumed);
+  std::string names;
+  for (const auto& [name, bytes] : test::partition_contents(scanned)) {
+    if (!found.contains(name) || found.at(name) != bytes) names += name + " ";
+  }
+  return names;
+}
+
 class ResumePointTest : public testing::TestWithParam<bool> {
  protected:
   [[nodiscard]] static LogConfig config(int32_t segment_bytes = 1 << 30) {
@@ -104,15 +120,7 @@ TEST_P(ResumePointTest, RecoveryReadsLittleAndBuildsWhatAFullScanBuilds) {
     ASSERT_EQ(resumed.load_error, "");
     EXPECT_EQ(encode_producer_snapshot(resumed.log->producers().map()),
               encode_producer_snapshot(scanned.log->producers().map()));
-    for (Harness* each : {&resumed, &scanned}) {
-      fill(*each, 5);
-      each->stop();
-      std::filesystem::remove(each->partition(kResumePoint));
-    }
-    const std::map<std::string, std::string> found = test::partition_contents(resumed);
-    for (const auto& [name, bytes] : test::partition_contents(scanned)) {
-      EXPECT_TRUE(found.contains(name) && found.at(name) == bytes) << name << " at " << segment_bytes;
-    }
+    EXPECT_EQ(differing_files(resumed, scanned), "") << segment_bytes;
   }
 }
 
@@ -218,6 +226,73 @@ TEST_P(ResumePointTest, ATruncationRemovesThePointBeforeItCuts) {
   EXPECT_EQ(h_.log->next_offset(), 1000);
 }
 
+// The cuts lie after the newest point, before it, and before the previous one. Only a replica keeps that one.
+TEST_P(ResumePointTest, ATruncationStartsAtAPointAndBuildsWhatAFullScanBuilds) {
+  for (const int64_t distance : {1, 0, -5, -200}) {
+    Harness resumed(config());
+    Harness scanned(config());
+    fill(resumed);
+    fill(scanned);
+    const int64_t end = stored_point(resumed).offset + distance;
+    ASSERT_LT(end, kBatches);
+    ASSERT_TRUE(invalidate_resume_point(scanned.io.fs, scanned.partition("")));
+    for (Harness* each : {&resumed, &scanned}) {
+      each->io.fs.reads = 0;
+      each->log->truncate(end);
+      each->run_truncation();
+      ASSERT_EQ(each->log->next_offset(), end);
+    }
+    const bool has_point = distance >= 0 || (GetParam() && distance == -5);
+    EXPECT_EQ(resumed.io.fs.reads < scanned.io.fs.reads / 4, has_point) << distance;
+    EXPECT_EQ(encode_producer_snapshot(resumed.log->producers().map()),
+              encode_producer_snapshot(scanned.log->producers().map()));
+    for (Harness* each : {&resumed, &scanned}) {
+      each->crash();
+      each->start();
+    }
+    EXPECT_EQ(differing_files(resumed, scanned), "") << distance;
+  }
+}
+
+TEST_P(ResumePointTest, APreviousPointIsVoidWithoutTheNewest) {
+  fill(h_);
+  h_.crash();
+  EXPECT_EQ(std::filesystem::exists(h_.partition(kPreviousResumePoint)), GetParam());
+  std::filesystem::remove(h_.partition(kResumePoint));
+  EXPECT_GT(start(h_), kLogBytes);
+  EXPECT_FALSE(std::filesystem::exists(h_.partition(kPreviousResumePoint)));
+}
+
+TEST_P(ResumePointTest, OnlyALogWithTransactionsStoresChecksums) {
+  for (int i = 0; i < 100; ++i) h_.append({.value_bytes = 1000, .producer_id = 7, .producer_epoch = 0, .sequence = i});
+  for (int i = 0; i < 5; ++i) h_.settle();
+  ASSERT_TRUE(has_point(h_));
+  EXPECT_TRUE(stored_point(h_).aborts_checksums.empty());
+  fill(h_, 100);
+  EXPECT_EQ(stored_point(h_).aborts_checksums.size(), 1U);
+}
+
+TEST(HeaderWalk, OnlyALongWalkOverSmallBatchesLoadsAhead) {
+  for (const size_t value_bytes : {16'000, 200'000}) {
+    Harness h;
+    for (size_t size = 0; size < 8'000'000; size += value_bytes) h.append({.value_bytes = value_bytes});
+    h.settle();
+    const FileSlice slice = h.log->read(0, 1, h.log->written_end(), true).value();
+    const uint64_t size = h.log->written_end().position;
+    HeaderReader headers(h.io.fs, slice.file, 0, size);
+    h.io.fs.loads.clear();
+    for (int i = 0; i < 5; ++i) ASSERT_EQ(headers.next(), ReadStep::kBatch);
+    EXPECT_TRUE(h.io.fs.loads.empty());
+    int cold_reads = 0;
+    while (headers.next() == ReadStep::kBatch) {
+      const std::vector<FileRange>& loads = h.io.fs.loads;
+      if (loads.empty() || loads.back().position + loads.back().length <= headers.position()) ++cold_reads;
+    }
+    EXPECT_LT(h.io.fs.loads.size(), value_bytes == 16'000 ? 10U : 1U);
+    EXPECT_LT(cold_reads, value_bytes == 16'000 ? 5 : 40);
+  }
+}
+
 TEST_P(ResumePointTest, AFailedSyncOfThePointFailsTheLog) {
   h_.io.auto_complete = false;
   for (int i = 0; i < 1000 && !h_.log->failed(); ++i) {
@@ -255,6 +330,7 @@ TEST_P(ResumePointTest, ManyProducersSpaceThePointsFurtherApart) {
 
 TEST(ResumePointFormat, EveryChangedOrMissingByteIsRefused) {
   ResumePoint point{.offset = 9, .segment_base = 3, .epochs = {{1, 3}}, .producer_snapshot = {1, 2, 3}};
+  point.aborts_checksums = {{3, 100, 5}};
   point.indexes[1] = {{4, 12, 77}, {5, 6}};
   std::vector<uint8_t> bytes = encode_resume_point(point);
   EXPECT_EQ(encode_resume_point(decode_resume_point(bytes).value_or(ResumePoint())), bytes);

@@ -34,6 +34,7 @@ constexpr size_t kProducerId = 50;
 constexpr size_t kMarkerType = 69;
 constexpr char kTransactionalBit = 0x10;
 constexpr size_t kFillerBytes = 100'000;
+constexpr uint64_t kPointDistance = 1'000'000;
 
 class TransactionCheckTest : public testing::Test {
  protected:
@@ -68,6 +69,24 @@ class TransactionCheckTest : public testing::Test {
   void write_large_segment() {
     write_two_transactions();
     fill(kTransactionCheckBudget);
+  }
+
+  // The log saves resume points. The first segment has more entries than a point's sample of the index covers.
+  Aborts write_segments_with_points() {
+    h_.config.resume_point_bytes = kPointDistance;
+    h_.log->set_config(h_.config);
+    for (int64_t producer = 100; producer < 300; ++producer) {
+      begin(producer);
+      end(producer, ControlType::kAbort);
+    }
+    fill(2 * kTransactionCheckBudget);
+    roll();
+    write_two_transactions();
+    begin(8);
+    for (int i = 0; i < 8; ++i) fill(kPointDistance);
+    end(8, ControlType::kAbort);
+    for (int i = 0; i < 5; ++i) h_.settle();
+    return aborts().value_or(Aborts());
   }
 
   void stop() {
@@ -142,6 +161,47 @@ TEST_F(TransactionCheckTest, AWorkerReadsTheHeadersOfALargeSegmentOnce) {
   h_.restart();
   EXPECT_EQ(expect_aborts(first_abort_), 1);
   EXPECT_EQ(expect_aborts(first_abort_), 0);
+}
+
+TEST_F(TransactionCheckTest, AfterACrashTheChecksumsOfThePointReplaceThePass) {
+  const Aborts expected = write_segments_with_points();
+  ASSERT_EQ(expected.size(), 202U);
+  for (int i = 0; i < 2; ++i) {
+    h_.crash();
+    start();
+    fill(kPointDistance);  // The next point has checksums that no reader has needed yet.
+  }
+  EXPECT_EQ(expect_aborts(expected), 0);
+}
+
+TEST_F(TransactionCheckTest, AfterAShutdownThePassStartsAtThePoint) {
+  const Aborts expected = write_segments_with_points();
+  stop();
+  start();
+  h_.io.fs.reads = 0;
+  EXPECT_EQ(expect_aborts(expected), 1);
+  EXPECT_LT(h_.io.fs.reads, 30);
+}
+
+TEST_F(TransactionCheckTest, APointHidesNoDamageOfAnIndex) {
+  const Aborts expected = write_segments_with_points();
+  const int64_t last = h_.log->written_end().segment_base;
+  const std::vector<std::function<void()>> damages = {
+      [&] { falsify_index(); },
+      [&] { fs::remove(index_path()); },
+      [&] { fs::resize_file(index_path(last), TransactionIndex::kEntrySize); },
+      [&] { falsify_index(last); },
+      [&] { fs::remove(index_path(last)); },
+  };
+  for (const bool crashes : {false, true}) {
+    for (const auto& damage : damages) {
+      cold_.reset();
+      crashes ? h_.crash() : stop();
+      damage();
+      start();
+      expect_aborts(expected);
+    }
+  }
 }
 
 TEST_F(TransactionCheckTest, TheSegmentsOfALookupShareItsBudget) {
