@@ -2,10 +2,7 @@
 
 import contextlib
 import dataclasses
-import fcntl
-import os
 import pathlib
-import struct
 import subprocess
 import tempfile
 from collections.abc import Iterator, Mapping
@@ -13,7 +10,7 @@ from collections.abc import Iterator, Mapping
 from bench.load.suite import loop_disk, measure
 from bench.load.suite.context import UnsupportedError
 from tests.e2e.case import expect
-from tests.support import processes
+from tests.support import loop_mount, processes
 
 # The image is in memory, and a virtual machine can take seconds to provide each gigabyte.
 DISK_MIB = 1536
@@ -24,8 +21,6 @@ _QUEUE = {"max_sectors_kb": 1024}
 _CLOUD_QUEUE = {"max_sectors_kb": 256, "nr_requests": 64, "write_cache": "write through"}
 # Background initialization would write during a measurement.
 _MKFS_OPTIONS = {"ext4": ["-m", "0", "-E", "lazy_itable_init=0,lazy_journal_init=0,nodiscard"], "xfs": ["-K"]}
-# ext4 and XFS have the same numbers for this ioctl and for its flag.
-_IOC_SHUTDOWN, _NO_LOG_FLUSH = 0x8004587D, 2
 
 
 @dataclasses.dataclass(frozen=True)
@@ -85,11 +80,7 @@ class ModelledDisk:
 
     def lose_power(self) -> None:
         """Shuts the file system down without flushing its log. Nothing reaches the volume until mount_again()."""
-        root = os.open(self.path, os.O_RDONLY)
-        try:
-            fcntl.ioctl(root, _IOC_SHUTDOWN, struct.pack("I", _NO_LOG_FLUSH))
-        finally:
-            os.close(root)
+        loop_mount.lose_power(self.path)
 
     def mount_again(self) -> None:
         """Drops the page cache and replays the file system's log. No process may have a file open."""

@@ -20,7 +20,7 @@ from bench.load.suite.tail_goals import Ratio
 from bench.load.suite.tail_subjects import Subject
 from bench.load.suite.volume_site import JVM_WARM_UP_FACTOR, LIMIT_S, PELTONS, SPARE_MIB, TOPIC, Site
 from tests.e2e.case import expect
-from tests.support import metrics
+from tests.support import metrics, transactional
 from tests.support.connection import Connection
 
 # These kinds run by default. "baseline" is a second Pelton binary.
@@ -30,6 +30,7 @@ _RECOVERY_WINDOW_S, _RECOVERY_STEP_S = 5, 0.25
 _CHECKPOINT_INTERVAL_S = 30
 _ROUNDS = 3
 _LOG_BYTES = 10_000_000
+_JAVA_BATCH_BYTES = 15_600  # This is the default batch of load_generator.
 _SMALL = Load(64, 10_000, 100, 0)
 
 
@@ -169,9 +170,32 @@ def _restart(loses_power: bool, name: str, site: Site) -> Sample:
             paced_load.fill(connection, topic_id, partition, log_bytes)
     site.warm_up(broker, load)
     time.sleep(site.seconds + delay_s)
-    [volume], last = site.volumes, load.partitions - 1
+    last = load.partitions - 1
     with Connection(broker.port, timeout=LIMIT_S) as connection:
         end_offset = connection.fetch(topic_id, last, 0)["HighWatermark"]
+    return _crash(site, broker, loses_power, lambda connection: connection.fetch(topic_id, last, end_offset - 1))
+
+
+def _large_logs(log_mb: int, site: Site) -> Sample:
+    """The logs have an aborted transaction, followed by batches of the size that the Java producer sends."""
+    load = _load(4, 1)
+    batches = load.partitions * site.context.size(log_mb, log_mb // 10) * 1_000_000 // _JAVA_BATCH_BYTES
+    broker = site.start_broker(load, batches * _JAVA_BATCH_BYTES)
+    topic_id = _create_topic(broker, load)
+    with Connection(broker.port, timeout=60) as connection:
+        transactional.abort_one(connection, TOPIC, range(load.partitions))
+    options = ["--topic", TOPIC, "--existing", 1, "--partitions", load.partitions, "--in-flight", 64]
+    measure.program(
+        "load_generator", "produce", *broker.program_options(), *options, "--requests", batches, timeout=LIMIT_S
+    )
+    site.warm_up(broker, load)
+    return _crash(
+        site, broker, True, lambda connection: connection.fetch(topic_id, load.partitions - 1, 0, isolation=1)
+    )
+
+
+def _crash(site: Site, broker: Any, loses_power: bool, fetch: Callable[[Connection], Any]) -> Sample:
+    [volume] = site.volumes
     sample: Sample = {}
     if loses_power:
         volume.lose_power()
@@ -184,7 +208,7 @@ def _restart(loses_power: bool, name: str, site: Site) -> Sample:
     broker.start()
     sample["metadata_s"] = time.monotonic() - started
     with Connection(broker.port, timeout=LIMIT_S) as connection:
-        _await(lambda: connection.fetch(topic_id, last, end_offset - 1)["Records"], "its last record is not served")
+        _await(lambda: fetch(connection)["Records"], "the requested record is not served")
     sample["partition_s"] = time.monotonic() - started - sample["metadata_s"]
     _await(lambda: metrics.value(broker, "pelton_unopened_partitions") == 0, "logs are still unopened")
     sample["all_open_s"] = time.monotonic() - started
@@ -273,6 +297,9 @@ def _rows() -> Iterator[_Row]:
     for event, loses_power in (("kill", False), ("power-loss", True)):
         for name, goals in restarts.items():
             yield _Row(f"{event}-{name}", functools.partial(_restart, loses_power, name), goals)
+    quick = [_at_most("metadata_s", 2, metadata, "s"), _at_most("partition_s", 2, partition, "s")]
+    for log_mb in (200, 2000):
+        yield _Row(f"power-loss-logs-of-{log_mb}-mb", functools.partial(_large_logs, log_mb), quick)
 
 
 _ROWS = {f"{each}-{row.name}": (each, row) for each in ("ext4", "xfs") for row in _rows() if each in row.file_systems}
