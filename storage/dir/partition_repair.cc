@@ -19,7 +19,7 @@ namespace {
 
 bool is_rebuilt_by_recovery(std::string_view name) {
   return name.ends_with("index") || name.ends_with(kSnapshotSuffix) || name.starts_with(kLeaderEpochCheckpoint) ||
-         name.starts_with(kResumePoint);
+         name.starts_with(kResumePoint) || name.starts_with(kLossReport);
 }
 
 size_t fingerprint_file(FileSystem& files, const std::string& path) {

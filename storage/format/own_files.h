@@ -51,6 +51,8 @@ inline constexpr const char* kKeepRemoteObjects = "keep-remote-objects";
 // These files are stored in a partition's directory.
 
 inline constexpr const char* kAcceptLossMarker = "accept-data-loss";
+// It limits what the marker accepts (loss_marker.h). Its suffix has the same purpose as that of kResumePoint.
+inline constexpr const char* kLossReport = "pelton-loss-report.deleted";
 inline constexpr const char* kAdoptMarker = "adopt-replica";
 inline constexpr const char* kCutSuffix = ".cut";
 inline constexpr const char* kUnknownVersionSuffix = ".unknown-version";

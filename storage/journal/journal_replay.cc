@@ -388,13 +388,13 @@ Result<int64_t, JournalReplay::Fault> JournalReplay::finish(FileSystem& files, c
   const auto rest = std::span(partition.entries).subspan(outcome.done);
   const bool superseded = outcome.kind == RestoreOutcome::Kind::kSuperseded;
   if (!rest.empty() && !superseded && !accept_loss) {
-    return std::unexpected(Fault{
-        fmt::format("{0}: the commit journal holds offsets {1} to {2}, but records before them are missing or damaged. "
-                    "Put readable files in place, for example from a copy, or stop the broker and run 'pelton-cli log "
-                    "repair {0}', which keeps these records. To continue without them, create "
-                    "the empty file {0}/{3}; the batches are then kept in files named *{4}",
-                    directory, rest.front().base_offset, rest.back().next_offset - 1, kAcceptLossMarker, kCutSuffix),
-        {EBADMSG}});
+    return std::unexpected(
+        Fault{fmt::format("{}: the commit journal holds offsets {} to {}, but records before them are missing or "
+                          "damaged. A repair keeps the journal's records",
+                          directory, rest.front().base_offset, rest.back().next_offset - 1),
+              {EBADMSG},
+              rest.front().base_offset,
+              rest.back().next_offset});
   }
   const int64_t end = superseded ? 0 : partition.entries.back().next_offset;
   Status done = files.sync_paths(*paths);

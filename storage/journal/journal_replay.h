@@ -35,6 +35,9 @@ class JournalReplay {
   struct Fault {
     std::string text;
     SysError cause;
+    // These journaled offsets do not connect to the log, and `accept_loss` would give them up.
+    int64_t first_offset = 0;
+    int64_t end_offset = 0;
   };
 
   // Replays the journals of one log directory. After an error, which is a message for the operator, the directory must

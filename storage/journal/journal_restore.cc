@@ -42,7 +42,7 @@ class Restorer {
 
   RestoreOutcome run(std::span<const JournaledBatches> entries) {
     const Result<bool> marker = confirm_loss_marker(files_, directory_);
-    has_loss_marker_ = marker.value_or(false);
+    has_loss_marker_ = marker.value_or(false) && !has_loss_report(files_, directory_);
     Result<RestoreKind> kind = marker ? list_segments() : std::unexpected(marker.error());
     while (kind == RestoreKind::kRestored && outcome_.done < entries.size()) {
       kind = restore(entries[outcome_.done]);

@@ -2,8 +2,11 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+#include <cerrno>
 #include <cstdint>
 #include <string_view>
+#include <tuple>
 #include <vector>
 
 #include "reactor/base/log.h"
@@ -16,21 +19,30 @@ namespace pelton::storage {
 namespace {
 
 constexpr std::string_view kConfirmedLoss = "Pelton has begun to apply this acceptance of a loss.\n";
+// The report is this version, and a line with the first lost offset and the end of the log.
+constexpr std::string_view kLossReportVersion = "0\n";
+constexpr size_t kMaxLossReportBytes = 64;
+// Tools and file systems round times differently.
+constexpr int64_t kMaxMarkerLeadMs = 2000;
 
-enum class MarkerState : uint8_t { kAbsent, kNew, kConfirmed, kOutdated };
+// A marker is kSettled if a report limits it, or if it has passed the check of times before.
+enum class MarkerState : uint8_t { kAbsent, kNew, kSettled, kOutdated };
 
 struct MarkerFinding {
   MarkerState state = MarkerState::kAbsent;
   std::string later_segment;  // This segment makes the marker outdated.
+  int64_t created_ms = 0;
 
-  [[nodiscard]] bool applies() const { return state == MarkerState::kNew || state == MarkerState::kConfirmed; }
+  [[nodiscard]] bool applies() const { return state == MarkerState::kNew || state == MarkerState::kSettled; }
 };
 
 Result<MarkerFinding> inspect_marker(FileSystem& files, const std::string& directory) {
   const std::string marker = directory + "/" + kAcceptLossMarker;
   if (!files.exists(marker)) return MarkerFinding{MarkerState::kAbsent};
-  if (read_file(files, marker, kConfirmedLoss.size() + 1).value_or("") == kConfirmedLoss)
-    return MarkerFinding{MarkerState::kConfirmed};
+  if (has_loss_report(files, directory) ||
+      read_file(files, marker, kConfirmedLoss.size() + 1).value_or("") == kConfirmedLoss) {
+    return MarkerFinding{MarkerState::kSettled};
+  }
   const Result<int64_t> created_ms = files.modified_ms(marker);
   if (!created_ms) return std::unexpected(created_ms.error());
   const Result<std::vector<DirectoryEntry>> entries = files.list(directory);
@@ -41,7 +53,56 @@ Result<MarkerFinding> inspect_marker(FileSystem& files, const std::string& direc
     if (!modified_ms) return std::unexpected(modified_ms.error());
     if (*modified_ms > *created_ms) return MarkerFinding{MarkerState::kOutdated, entry.name};
   }
-  return MarkerFinding{MarkerState::kNew};
+  return MarkerFinding{.state = MarkerState::kNew, .created_ms = *created_ms};
+}
+
+// Writes the confirmation into a new marker, unless that is dated in the future. Returns whether the marker applies.
+Result<bool> confirm_new_marker(FileSystem& files, const std::string& directory, int64_t created_ms) {
+  const std::string marker = directory + "/" + kAcceptLossMarker;
+  const std::string temporary = marker + ".tmp";
+  std::ignore = files.unlink(temporary);
+  Status wrote = write_new_file(files, temporary, kConfirmedLoss);
+  // The new file shows the time of the file system's clock, which has dated the segments too.
+  const bool is_ahead = created_ms > files.modified_ms(temporary).value_or(created_ms) + kMaxMarkerLeadMs;
+  if (wrote && !is_ahead) wrote = files.rename(temporary, marker);
+  if (!wrote || is_ahead) std::ignore = files.unlink(temporary);
+  if (is_ahead) {
+    const Status removed =
+        discard_loss_marker(files, directory, "it is dated in the future, and the log may hold newer records");
+    if (!removed) return std::unexpected(removed.error());
+    return false;
+  }
+  // A full disk must not keep the marker from applying.
+  if (!wrote) {
+    log_warn("Cannot update {}: {}. Create it again if the partition stays offline", marker, to_string(wrote.error()));
+  }
+  return true;
+}
+
+Loss parse_loss_report(std::string_view text) {
+  const size_t space = text.find(' ');
+  if (!text.starts_with(kLossReportVersion) || !text.ends_with('\n') || space == std::string_view::npos) return {};
+  const auto first = parse_number<int64_t>(text.substr(0, space).substr(kLossReportVersion.size()));
+  const auto end = parse_number<int64_t>(text.substr(0, text.size() - 1).substr(space + 1));
+  return first && end ? Loss{*first, *end} : Loss{};
+}
+
+Loss cover_both(const Loss& one, const Loss& other) {
+  if (one.empty() || other.empty()) return other.empty() ? one : other;
+  return {std::min(one.first_offset, other.first_offset), std::max(one.end_offset, other.end_offset)};
+}
+
+std::string offer_marker(const std::string& marker, const Loss& loss) {
+  if (loss.empty()) {
+    return fmt::format(
+        "To have every batch checked, create the empty file {}. If that would lose records, the broker "
+        "names them and refuses again",
+        marker);
+  }
+  return fmt::format(
+      "To continue without the records from offset {} to the end of the log at offset {}, create the "
+      "empty file {}",
+      loss.first_offset, loss.end_offset, marker);
 }
 
 }  // namespace
@@ -55,14 +116,7 @@ Result<bool> loss_marker_applies(FileSystem& files, const std::string& directory
 Result<bool> confirm_loss_marker(FileSystem& files, const std::string& directory) {
   const Result<MarkerFinding> found = inspect_marker(files, directory);
   if (!found) return std::unexpected(found.error());
-  const std::string marker = directory + "/" + kAcceptLossMarker;
-  if (found->state == MarkerState::kNew) {
-    // A full disk must not keep the marker from applying.
-    if (const Status wrote = replace_file_unsynced(files, marker, kConfirmedLoss); !wrote) {
-      log_warn("Cannot update {}: {}. Create it again if the partition stays offline", marker,
-               to_string(wrote.error()));
-    }
-  }
+  if (found->state == MarkerState::kNew) return confirm_new_marker(files, directory, found->created_ms);
   if (found->state != MarkerState::kOutdated) return found->applies();
   const std::string reason = fmt::format(
       "{} has a later modification time and may hold newer records. If that time is in the future, touch the segment",
@@ -79,6 +133,52 @@ Status discard_loss_marker(FileSystem& files, const std::string& directory, std:
       "is offline or the broker is stopped",
       marker, reason);
   return files.sync_directory(directory);
+}
+
+bool has_loss_report(FileSystem& files, const std::string& directory) {
+  return files.exists(directory + "/" + kLossReport);
+}
+
+Result<std::optional<Loss>> read_loss_report(FileSystem& files, const std::string& directory) {
+  if (!has_loss_report(files, directory)) return std::nullopt;
+  const Result<std::string> text = read_file(files, directory + "/" + kLossReport, kMaxLossReportBytes);
+  if (!text && text.error().code != EFBIG && text.error().code != EIO) return std::unexpected(text.error());
+  return parse_loss_report(text.value_or(""));
+}
+
+Result<std::string> report_loss(FileSystem& files, const std::string& directory, const std::optional<Loss>& stored,
+                                Loss loss) {
+  const std::string marker = directory + "/" + kAcceptLossMarker;
+  if (stored && stored->covers(loss)) {
+    const bool began_earlier = !stored->empty() && (loss.empty() || stored->first_offset < loss.first_offset);
+    return (began_earlier ? "An earlier check has found a larger loss. " : "") + offer_marker(marker, *stored);
+  }
+  if (files.exists(marker)) {
+    const Status removed = discard_loss_marker(files, directory, "this loss had not been reported");
+    if (!removed) return std::unexpected(removed.error());
+  }
+  if (stored) loss = cover_both(*stored, loss);
+  const std::string path = directory + "/" + kLossReport;
+  const Status wrote = write_file_atomically(
+      files, path, fmt::format("{}{} {}\n", kLossReportVersion, loss.first_offset, loss.end_offset));
+  if (wrote) return offer_marker(marker, loss);
+  std::ignore = files.unlink(path + ".tmp");
+  if (stored && wrote.error().code != ENOSPC && wrote.error().code != EDQUOT) return std::unexpected(wrote.error());
+  // The smaller report would reject every marker until the disk has room.
+  if (const Status removed = stored ? remove_loss_report(files, directory) : Status(); !removed) {
+    return std::unexpected(removed.error());
+  }
+  return fmt::format(
+      "This report cannot be stored ({}), so an acceptance also cuts the log at any earlier damage. To "
+      "continue without at least the records from offset {} to the end of the log at offset {}, create "
+      "the empty file {}",
+      to_string(wrote.error()), loss.first_offset, loss.end_offset, marker);
+}
+
+Status remove_loss_report(FileSystem& files, const std::string& directory) {
+  if (!has_loss_report(files, directory)) return {};
+  const Status removed = files.unlink(directory + "/" + kLossReport);
+  return removed ? files.sync_directory(directory) : removed;
 }
 
 }  // namespace pelton::storage

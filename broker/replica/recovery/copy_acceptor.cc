@@ -15,6 +15,7 @@
 #include "storage/format/log_dir_names.h"
 #include "storage/format/own_files.h"
 #include "storage/format/tier_marker.h"
+#include "storage/segment/loss_marker.h"
 
 namespace pelton::broker {
 namespace {
@@ -23,7 +24,9 @@ constexpr size_t kMaxAcceptorDownloads = 32;
 // Logs load one by one. If none has loaded for this long, the others have failed and report their real state again.
 constexpr uint64_t kAwaitAcceptedLoadNs = 30'000'000'000;
 
+// An unclean election accepts whatever this copy has lost, so no report may limit the marker.
 Status write_loss_marker(FileSystem& files, const std::string& directory) {
+  if (const Status removed = storage::remove_loss_report(files, directory); !removed) return removed;
   const std::string path = directory + "/" + storage::kAcceptLossMarker;
   const Status wrote = files.exists(path) ? Status() : storage::write_new_file(files, path, "");
   return wrote ? files.sync_directory(directory) : wrote;

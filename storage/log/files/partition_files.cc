@@ -108,7 +108,8 @@ class Clearing {
     std::optional<int64_t> first_cleaned;
     for (const std::string& name : names_) {
       bool cleaned = name.ends_with(kCleanedSuffix);
-      bool deleted = name.ends_with(kDeletedSuffix) && !is_deleted_log(name) && name != kResumePoint;
+      bool deleted =
+          name.ends_with(kDeletedSuffix) && !is_deleted_log(name) && name != kResumePoint && name != kLossReport;
       if (cleaned || deleted || (name.ends_with(kTemporarySuffix) && name != kTierGuard)) {
         doomed.push_back(name);
       }

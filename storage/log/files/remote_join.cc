@@ -70,6 +70,8 @@ class RemoteJoin {
     if (diverged_) return {};
     // The replay marker shows that an earlier attempt may have set the damaged segment aside already.
     if (intact_ && next_ >= end_ && !files_.exists(path(end_, kReplaySuffix))) return save_marker(copied.front());
+    const bool continues = (later != bases.end() && *later == end_) || (tail_ && next_ == end_);
+    if (!continues && !limits_.may_lose_records) return sys_error(ECANCELED);
 
     Status done = prepare_recovery();
     if (done && later == bases.end()) done = write_first_segment(std::max({end_, next_, limits_.min_end_offset}));

@@ -32,6 +32,8 @@ struct JoinLimits {
   int64_t log_start_offset = 0;
   int64_t min_end_offset = 0;  // A log without surviving records continues here, or after the prefix.
   bool replicated = false;
+  // Otherwise a join that would skip the offset after the prefix fails with ECANCELED, and changes no file.
+  bool may_lose_records = true;
 };
 
 // Changes the files so that every remote record is served, and placeholders stand for the lost offsets after them.

@@ -115,7 +115,7 @@ class Inspector {
       if (const auto prefix = *intact ? ValidPrefix() : survey(first); !prefix) return std::unexpected(prefix.error());
       return Inspection{.recover_from = first, .next_offset = log_.active().base_offset()};
     }
-    Status done = request_.accept_loss ? check_from(0) : check_as_needed();
+    Status done = request_.accept_loss ? check_from(log_.segments.index_of(request_.check_from)) : check_as_needed();
     if (done && log_.config.replicated && !found_.refusal) done = find_gaps();
     if (!done) return std::unexpected(done.error());
     // A survey reads the whole segment, and may have found damage before the point.
@@ -276,6 +276,7 @@ class Inspector {
     }
     // Records before the log start offset may be gone, because they were deleted.
     if (!found_.refusal && std::max(next, load_.log_start_offset) < load_.durable_offset) {
+      found_.refused_offset = next;
       found_.refusal =
           fmt::format("{}: the log ends at offset {}, although everything before offset {} was on stable storage",
                       *log_.directory, next, load_.durable_offset);
@@ -420,6 +421,7 @@ class Inspector {
 
   void refuse(Segment& segment, const ValidPrefix& at) {
     std::string path = segment.path(kLogSuffix);
+    found_.refused_offset = at.next_offset;
     if (at.unknown_format.empty()) {
       found_.refusal = fmt::format(
           "{}: bytes {} to {} (from offset {}) are not valid batches, although everything before offset {} was on "
@@ -451,6 +453,19 @@ class Inspector {
 
 Result<Inspection> inspect_log(Log::Parts& log, PartitionFiles& files, const InspectionRequest& request) {
   return Inspector(log, files, request).run();
+}
+
+int64_t find_end_of_files(Log::Parts& log, const Inspection& found) {
+  Segment& last = log.active();
+  const int64_t indexed = last.next_offset().value_or(std::nullopt).value_or(-1);
+  if (indexed > found.next_offset) return indexed;
+  ScanCursor from{0, last.base_offset()};
+  if (found.cut && found.cut->segment + 1 == log.segments.size()) from = {found.cut->position, found.next_offset};
+  const Result<FileFd> fd = last.file();
+  if (!fd) return from.next_offset;
+  // After a read error, the batches before it give the end.
+  FileWindow bytes(log.files, *fd, last.size());
+  return scan_batches(bytes, {.base_offset = last.base_offset()}, {.from = from}).next_offset;
 }
 
 }  // namespace pelton::storage

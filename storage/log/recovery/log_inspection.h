@@ -35,6 +35,7 @@ struct InspectionRequest {
   int64_t remote_end = 0;
   // It describes the files. The batches before it are not read, and earlier indexes are trusted as after a shutdown.
   const ResumePoint* resume = nullptr;
+  int64_t check_from = 0;  // With `accept_loss`, the segments before the one with this offset are not checked.
 };
 
 struct LogCut {
@@ -44,6 +45,7 @@ struct LogCut {
 
 struct Inspection {
   std::optional<std::string> refusal;  // Why the log must stay offline, unless the operator accepts the loss.
+  int64_t refused_offset = 0;          // The refusal is about the records from this offset on.
   std::optional<size_t> recover_from;  // nullopt: the files are as a clean shutdown leaves them.
   bool resumes = false;                // The recovery of that segment starts at the resume point.
   std::optional<LogCut> cut;           // The valid part of the log ends here, and something follows it.
@@ -58,5 +60,8 @@ struct Inspection {
 
 // Removes from `files.deleted` the segments that explain a gap, because their files have to stay.
 Result<Inspection> inspect_log(Log::Parts& log, PartitionFiles& files, const InspectionRequest& request);
+
+// Returns the offset after the last batch of the log's files, including the batches that follow damage.
+int64_t find_end_of_files(Log::Parts& log, const Inspection& found);
 
 }  // namespace pelton::storage

@@ -41,17 +41,10 @@ class Loader {
   Loader(Log::Parts& parts, const LoadOptions& options) : parts_(parts), options_(options) {}
 
   Loaded run() {
-    const Result<bool> accepted =
-        options_.after_truncation ? false : confirm_loss_marker(parts_.files, *parts_.directory);
-    if (!accepted) return failed(accepted.error());
-    accept_loss_ = *accepted;
+    if (Status read = read_acceptance(); !read) return failed(read.error());
     if (Loaded known = has_accepted_loss() ? await_remote_prefix() : Loaded(); !known) return known;
-    // A later load with tiering on then finds the remote records.
-    if (accept_loss_ && parts_.config.remote_topic && !parts_.config.remote_system) {
-      if (Status asked = request_remote_prefix(parts_.files, *parts_.directory); !asked) return failed(asked.error());
-    }
     if (Loaded replayed = finish_replay(); !replayed) return replayed;
-    if (Status joined = has_reply_ ? join_remote() : Status(); !joined) return failed(joined.error());
+    if (Loaded joined = has_reply_ ? join_remote() : Loaded(); !joined) return joined;
     if (Loaded opened = open_segments(); !opened) return opened;
     if (Loaded read = load_epochs(); !read) return read;
     if (Status read = load_tier_marker(); !read) return failed(read.error());
@@ -65,7 +58,11 @@ class Loader {
                                     .resume = resume_ && !options_.clean ? &*resume_ : nullptr};
     Result<Inspection> found = inspect_log(parts_, files_, request);
     if (!found) return failed(found.error());
-    if (found->refusal && !accept_loss_) return refused(*found->refusal);
+    if (Loaded allowed = check_loss(*found); !allowed) return allowed;
+    // A later load with tiering on then finds the remote records.
+    if (accept_loss_ && parts_.config.remote_topic && !parts_.config.remote_system) {
+      if (Status asked = request_remote_prefix(parts_.files, *parts_.directory); !asked) return failed(asked.error());
+    }
     const bool replays_oldest = found->recover_from == 0U && !found->resumes;
     if (Loaded known = replays_oldest ? check_start_snapshot() : Loaded(); !known) return known;
     if (Status dropped = drop_unused_resume_point(*found); !dropped) return failed(dropped.error());
@@ -79,6 +76,7 @@ class Loader {
     if (Status ended = end_replays(); !ended) return failed(ended.error());
     if (Status consumed = accept_loss_ ? consume_marker() : Status(); !consumed) return failed(consumed.error());
     if (Status removed = remove_request(); !removed) return failed(removed.error());
+    if (Status removed = remove_report(); !removed) return failed(removed.error());
     if (Status saved = renew_resume_point(*found); !saved) return failed(saved.error());
     if (Status noted = note_findings(*found); !noted) return failed(noted.error());
     delete_leftovers();
@@ -89,27 +87,83 @@ class Loader {
  private:
   std::unexpected<std::string> failed(SysError error) const {
     if (error.code == EBADMSG) return refused(*parts_.directory + ": a segment holds bytes that are not valid batches");
+    return failed_call(error);
+  }
+
+  std::unexpected<std::string> failed_call(SysError error) const {
     parts_.state.note_load_error(error);
     if (error.code == ENODATA) return std::unexpected(*parts_.directory + ": its newest batches cannot be read (EIO)");
     return std::unexpected(sentence(*parts_.directory, error));
   }
 
-  std::unexpected<std::string> refused(const std::string& reason) const {
+  Status read_acceptance() {
+    if (options_.after_truncation) return {};
+    const Result<bool> accepted = confirm_loss_marker(parts_.files, *parts_.directory);
+    if (!accepted) return std::unexpected(accepted.error());
+    accept_loss_ = *accepted;
+    const Result<std::optional<Loss>> report = read_loss_report(parts_.files, *parts_.directory);
+    if (!report) return std::unexpected(report.error());
+    report_ = *report;
+    return {};
+  }
+
+  bool is_accepted(const Loss& loss) const { return accept_loss_ && (!report_ || report_->covers(loss)); }
+
+  bool is_metadata_log() const { return parts_.directory->ends_with("/__cluster_metadata-0"); }
+
+  // The replay of the metadata log can still refuse it, so the report is removed after that (metadata_log.cc).
+  Status remove_report() {
+    return report_ && !is_metadata_log() ? remove_loss_report(parts_.files, *parts_.directory) : Status();
+  }
+
+  // Returns what a cut at `first_offset` loses.
+  Loss loss_from(int64_t first_offset, const Inspection& found) {
+    // Finding the end can take a scan, which a repeated refusal does not need.
+    if (!accept_loss_ && report_ && report_->covers({first_offset, first_offset + 1})) {
+      return {first_offset, report_->end_offset};
+    }
+    // A refused batch in an unknown format has at least one offset.
+    const int64_t min_end = std::max(options_.durable_offset, found.refusal ? first_offset + 1 : first_offset);
+    return {first_offset, std::max(min_end, find_end_of_files(parts_, found))};
+  }
+
+  Loaded check_loss(const Inspection& found) {
+    // Without a marker, a cut that is not refused removes a torn tail.
+    if (!found.refusal && !(accept_loss_ && found.cut)) return {};
+    if (accept_loss_ && !report_) return {};
+    const Loss loss = loss_from(found.refusal ? found.refused_offset : found.next_offset, found);
+    if (is_accepted(loss)) return {};
+    const std::string damage = fmt::format("{} is damaged at offset {}", *parts_.directory, loss.first_offset);
+    return refused(found.refusal.value_or(damage), loss);
+  }
+
+  // `loss` is empty if the damage has no known offset.
+  std::unexpected<std::string> refused(const std::string& reason, const Loss& loss = {}) const {
+    // The load that follows a failed truncation reports the loss.
+    const Result<std::string> offer = options_.after_truncation ? std::string() : offer_loss(loss);
+    if (!offer) return failed_call(offer.error());
     parts_.state.note_load_error({EBADMSG});
     const char* changes = files_.finished_swap ? "Only an interrupted compaction was finished" : "No file was modified";
+    const bool exceeds_report = accept_loss_ && !is_accepted(loss);
+    if (exceeds_report) changes = "That loss is larger than the reported one, so it was not accepted";
     // `pelton-cli log repair` does not repair the metadata log.
-    if (parts_.directory->ends_with("/__cluster_metadata-0")) {
-      return std::unexpected(fmt::format(
-          "{}. {}. Restore the metadata log from a copy. To continue without all metadata changes from the damage on, "
-          "create the empty file {}; the removed bytes are then kept in files named *{}",
-          reason, changes, parts_.path(kAcceptLossMarker), kCutSuffix));
+    if (is_metadata_log()) {
+      return std::unexpected(fmt::format("{}. {}. Restore the metadata log from a copy{}. Changes that a snapshot "
+                                         "contains are not lost",
+                                         reason, changes, *offer));
     }
     return std::unexpected(fmt::format(
         "{}. {}. Put readable files in place, for example from a copy, or stop the broker and run 'pelton-cli log "
-        "repair {}' to see what a repair would drop. To continue without these records and all later ones of this "
-        "partition, create the empty file {}; the removed bytes are then kept in files named *{}{}",
-        reason, changes, *parts_.directory, parts_.path(kAcceptLossMarker), kCutSuffix,
+        "repair {}'{}{}{}",
+        reason, changes, *parts_.directory,
+        exceeds_report ? ", which loses only the damaged batches" : " to see what a repair would drop", *offer,
         parts_.config.remote_storage ? ". Both ways keep the records in the object store" : ""));
+  }
+
+  Result<std::string> offer_loss(const Loss& loss) const {
+    const Result<std::string> offer = report_loss(parts_.files, *parts_.directory, report_, loss);
+    if (!offer || loss.empty()) return offer ? ". " + *offer : offer;
+    return fmt::format(". {}; the removed bytes are then kept in files named *{}", *offer, kCutSuffix);
   }
 
   std::unexpected<std::string> refused_swap(const std::string& damage) const {
@@ -164,11 +218,29 @@ class Loader {
         "__remote_log_metadata and the object store can be read");
   }
 
-  Status join_remote() {
-    if (Status dropped = invalidate_resume_point(parts_.files, *parts_.directory); !dropped) return dropped;
+  Loaded join_remote() {
+    if (Status dropped = invalidate_resume_point(parts_.files, *parts_.directory); !dropped) {
+      return failed(dropped.error());
+    }
     const int64_t start = std::max<int64_t>(options_.log_start_offset, 0);
-    return join_remote_prefix(parts_.files, *parts_.directory, prefix_,
-                              {start, offset_after_loss(start), parts_.config.replicated});
+    const Loss local{prefix_ ? prefix_->end_offset : start, options_.durable_offset};
+    // Without a marker, a repair or an adoption has asked for the join.
+    const bool may_lose_records = !accept_loss_ || is_accepted(local);
+    const Status joined =
+        join_remote_prefix(parts_.files, *parts_.directory, prefix_,
+                           {start, offset_after_loss(start), parts_.config.replicated, may_lose_records});
+    if (joined) return {};
+    if (joined.error().code != ECANCELED) return failed(joined.error());
+    return refused_before_join(fmt::format("{}: the object store ends at offset {}, and no local batch continues there",
+                                           *parts_.directory, local.first_offset),
+                               local);
+  }
+
+  // The marker's request goes too, because the next load would join without a marker.
+  std::unexpected<std::string> refused_before_join(const std::string& reason, const Loss& loss) const {
+    const bool has_asked = accept_loss_ && has_reply_;
+    const Status removed = has_asked ? remove_prefix_request(parts_.files, *parts_.directory) : Status();
+    return removed ? refused(reason, loss) : failed(removed.error());
   }
 
   // A repair that does not know the topic leaves a request in any log. It stays while the broker has tiering off.
@@ -179,7 +251,14 @@ class Loader {
 
   Loaded finish_replay() {
     if (parts_.home == nullptr || !parts_.home->unfinished_replay) return {};
-    auto end = parts_.home->unfinished_replay->finish(parts_.files, *parts_.directory, parts_.topic_id, accept_loss_);
+    JournalReplay& replay = *parts_.home->unfinished_replay;
+    auto end = replay.finish(parts_.files, *parts_.directory, parts_.topic_id, /*accept_loss=*/false);
+    // Restored records can outdate the marker.
+    accept_loss_ = accept_loss_ && parts_.files.exists(parts_.path(kAcceptLossMarker));
+    if (!end && end.error().end_offset > 0) {
+      if (Loaded allowed = check_journal_loss(end.error()); !allowed) return allowed;
+      end = replay.finish(parts_.files, *parts_.directory, parts_.topic_id, /*accept_loss=*/true);
+    }
     if (!end) {
       parts_.state.note_load_error(end.error().cause);
       return std::unexpected(end.error().text);
@@ -191,17 +270,39 @@ class Loader {
     return {};
   }
 
-  Loaded open_segments() {
+  // The journal's entries cannot be taken back once they are given up, so the whole loss is checked before that.
+  Loaded check_journal_loss(const JournalReplay::Fault& fault) {
+    if (accept_loss_ && !report_) return {};
+    options_.durable_offset = std::max(options_.durable_offset, fault.end_offset);
+    Loss loss{std::max<int64_t>(options_.log_start_offset, 0), options_.durable_offset};
+    if (Loaded listed = list_segments(); !listed) return listed;
+    if (Loaded opened = open_listed_segments(); !opened) return opened;
+    const int64_t remote_end = prefix_ ? prefix_->end_offset : 0;
+    if (!parts_.segments.empty()) {
+      const InspectionRequest request{.load = options_,
+                                      .accept_loss = true,
+                                      .check_from = accept_loss_ ? remote_end : options_.recovery_point};
+      // A repeated refusal does not read the segments again.
+      const bool repeats = !accept_loss_ && report_ && report_->covers({fault.first_offset, fault.end_offset});
+      const Result<Inspection> found = repeats ? Inspection() : inspect_log(parts_, files_, request);
+      if (!found) return failed(found.error());
+      loss = repeats ? *report_ : loss_from(std::min(found->next_offset, fault.first_offset), *found);
+      parts_.segments.clear();
+    }
+    loss.first_offset = std::max(loss.first_offset, remote_end);
+    if (is_accepted(loss)) return {};
+    return refused_before_join(fault.text, loss);
+  }
+
+  Loaded list_segments() {
     Result<PartitionFiles> found = collect_partition_files(parts_.files, *parts_.directory);
     if (!found) return failed(found.error());
     if (found->damaged_swap) return refused_swap(*found->damaged_swap);
     files_ = std::move(*found);
-    // A tiered log syncs its directory before a deletion, so it cannot lose the name of its newest segment.
-    if (files_.segments.empty() && !files_.deleted.empty() && !files_.has_tier_marker) {
-      if (Loaded back = bring_back_last(); !back) return back;
-    }
-    if (Loaded known = has_lost_remote_history() ? await_remote_prefix() : Loaded(); !known) return known;
-    parts_.producers.note_found_snapshots(files_.snapshots);
+    return {};
+  }
+
+  Loaded open_listed_segments() {
     for (const SegmentFiles& names : files_.segments) {
       auto segment = make_segment(names.base_offset);
       Result<FileFd> fd = segment->file();
@@ -213,12 +314,24 @@ class Loader {
       segment->set_name_durable();  // LogDir::settle() sees to it
       parts_.segments.push_back(std::move(segment));
     }
+    return {};
+  }
+
+  Loaded open_segments() {
+    if (Loaded listed = list_segments(); !listed) return listed;
+    // A tiered log syncs its directory before a deletion, so it cannot lose the name of its newest segment.
+    if (files_.segments.empty() && !files_.deleted.empty() && !files_.has_tier_marker) {
+      if (Loaded back = bring_back_last(); !back) return back;
+    }
+    if (Loaded known = has_lost_remote_history() ? await_remote_prefix() : Loaded(); !known) return known;
+    parts_.producers.note_found_snapshots(files_.snapshots);
+    if (Loaded opened = open_listed_segments(); !opened) return opened;
     if (!parts_.segments.empty()) return {};
     int64_t start = std::max<int64_t>(options_.log_start_offset, 0);
     if (options_.durable_offset <= start) return start_empty(start);
     std::string reason = fmt::format("{}: there are no segment files, although offsets {} to {} were on stable storage",
                                      *parts_.directory, start, options_.durable_offset - 1);
-    if (!accept_loss_) return refused(reason);
+    if (const Loss loss{start, options_.durable_offset}; !is_accepted(loss)) return refused(reason, loss);
     log_warn("{}; the log continues at offset {}", reason, offset_after_loss(start));
     return start_empty(offset_after_loss(start));
   }
@@ -321,6 +434,9 @@ class Loader {
     const Result<std::string> text = read_file(parts_.files, path, kMaxSnapshotBytes);
     if (!text) return text.error().code == ENOENT ? Loaded() : failed(text.error());
     if (accept_loss_ || is_producer_snapshot(as_bytes(*text))) return {};
+    // This refusal offers no loss of records, so its marker must not accept one.
+    const Result<std::string> reported = report_loss(parts_.files, *parts_.directory, report_, {});
+    if (!reported) return failed(reported.error());
     parts_.state.note_load_error({EBADMSG});
     return std::unexpected(fmt::format(
         "{} is damaged, and the earlier segments are only in the object store. Put a copy in place, or create the "
@@ -831,6 +947,7 @@ class Loader {
   bool epochs_missing_ = false;
   bool newer_epochs_ = false;  // The leader epoch file has a version that Pelton does not know.
   bool accept_loss_ = false;
+  std::optional<Loss> report_;  // An earlier refusal has stored it, and it limits what the marker accepts.
   bool left_gap_ = false;
   bool skipped_damage_ = false;
   int32_t listed_epoch_ = -1;  // This is the last epoch in leader-epoch-checkpoint.

@@ -7,7 +7,7 @@
 // A replicated log opens despite damage between valid batches, and reports it in its findings.
 //
 // A file named kAcceptLossMarker in the partition's directory lets one load go ahead despite such damage, unless the
-// log was written after the file was created (storage/segment/loss_marker.h).
+// loss is larger than the one that a refusal has reported (storage/segment/loss_marker.h).
 //
 // Nothing is synced here: what was read may be in the page cache only. It counts as synced all the same, since
 // LogDir::settle() or LogLoad::sync() syncs it before the log is served. The exception is a log that gets a new resume

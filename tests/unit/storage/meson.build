@@ -31,6 +31,7 @@ unit_programs += {
     'log/log_creation_test.cc',
     'log/log_model_test.cc',
     'log/log_test.cc',
+    'log/loss_report_test.cc',
     'log/paced_work_test.cc',
     'log/write_gate_test.cc',
     'log/recovery_test.cc',

@@ -3,11 +3,13 @@
 The cluster simulation has more histories (tests/sim/cluster/recovery_cases.cc)."""
 
 import json
+import os
 import shutil
 import signal
 
 from tests.e2e.case import await_log, case, expect, expect_equal
 from tests.e2e.cases.library.cli import _Tool
+from tests.support import log_tool
 from tests.support.cluster import own_cluster
 
 _PELTON = ("pelton",)
@@ -64,6 +66,25 @@ def last_leader_returns_empty(context):
     cluster.await_in_sync()
     expect_equal(cluster.read("wide"), _VALUES, "the records")
     expect_equal(cluster.produce("lone", [b"new"]), 0, "the first offset of a sole replica")
+
+
+@case(long=True, brokers=_PELTON)
+def forced_election_is_not_limited_by_a_loss_report(context):
+    """The broker's own marker accepts whatever the copy has lost, including damage that its refusal has not seen."""
+    cluster = own_cluster(context, 1)
+    node = cluster.brokers[1]
+    cluster.create_topic("lone", [[1]], {"internal.segment.bytes": 500})
+    for value in _VALUES:
+        cluster.produce("lone", [value])
+    node.stop()
+    first, *_, last = sorted((node.data_dir / "lone-0").glob("*.log"))
+    log_tool.flip(first, log_tool.positions(first)[5] + 65)
+    os.truncate(last, log_tool.positions(last)[29] + 20)
+    node.start()
+    await_log(node, "from offset 29 to the end of the log at offset 30")
+    _elect(cluster, "lone", "--force")
+    expect_equal(cluster.produce("lone", [b"new"]), 5, "the first offset after the election")
+    expect("larger than the reported one" not in node.log_file.read_text(), "the broker has rejected its own marker")
 
 
 @case(long=True, brokers=_PELTON)

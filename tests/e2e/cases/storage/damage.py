@@ -2,11 +2,12 @@
 there, or its partition says that it is not, and nothing else suffers."""
 
 import contextlib
+import os
 import subprocess
 import time
 
 from tests.e2e.case import Impossible, await_equal, await_log, case, expect, expect_equal
-from tests.support import kafka_tools
+from tests.support import kafka_tools, log_tool
 from tests.support.connection import Connection, batches
 from tests.support.kafka_codec import batch
 
@@ -348,3 +349,63 @@ def accepted_loss_spares_later_records(context):
     broker.start()
     with Connection(broker.port) as connection:
         expect_equal(_count(connection, topic_id, 0), 2, "batches before the damage")
+
+
+def _damage_record(segment, offset):
+    log_tool.flip(segment, log_tool.positions(segment)[offset] + 100)
+
+
+@case(brokers=("pelton",))
+def accepted_loss_is_no_larger_than_reported(context):
+    """Startup reports record 198 and misses record 5. Both ways out of the second refusal lose what it says."""
+    broker = context.own()
+    topic_id = log_tool.fill(broker, "twice", partitions=2, count=200, configs={"internal.segment.bytes": "10000"})
+    broker.stop()
+    folders = [broker.data_dir / f"twice-{partition}" for partition in (0, 1)]
+    for folder in folders:
+        first, *_, last = sorted(folder.glob("*.log"))
+        _damage_record(first, 5)
+        log_tool.flip(last, log_tool.positions(last)[198] + 8, 0x40)  # This is in the length of the batch.
+    before = {path: path.read_bytes() for folder in folders for path in folder.glob("*.log")}
+    broker.start()
+    for folder in folders:
+        marker = folder / "accept-data-loss"
+        await_log(broker, f"from offset 198 to the end of the log at offset 200, create the empty file {marker}")
+        marker.touch()
+        await_log(broker, f"'pelton-cli log repair {folder}', which loses only the damaged batches")
+        await_log(broker, f"from offset 5 to the end of the log at offset 200, create the empty file {marker}")
+        expect(not marker.exists(), "the marker has outlasted the second refusal")
+    broker.kill9()
+    broker.start()
+    with Connection(broker.port) as connection:
+        for partition in (0, 1):
+            await_equal(lambda p=partition: _error_of(connection, topic_id, p), _STORAGE_ERROR, "the error of a fetch")
+    broker.stop()
+    expect(all(path.read_bytes() == data for path, data in before.items()), "a segment has changed")
+
+    log_tool.run("repair", folders[0], "--execute")
+    (folders[1] / "accept-data-loss").touch()
+    broker.start()
+    # The repair corrects the length, so it keeps record 198.
+    expect_equal(log_tool.offsets(broker, topic_id, 0), [*range(5), *range(6, 200)], "offsets after the repair")
+    expect_equal(log_tool.offsets(broker, topic_id, 1), [*range(5)], "offsets after the acceptance")
+    expect_equal(list(broker.data_dir.glob("*/pelton-loss-report*")), [], "reports of partitions that are online")
+
+
+@case(brokers=("pelton",))
+def marker_dated_ahead_spares_later_records(context):
+    broker = context.own()
+    topic_id = log_tool.fill(broker, "ahead", count=200)
+    segment = log_tool.segment(broker, "ahead-0")
+    _damage_record(segment, 5)
+    marker = segment.with_name("accept-data-loss")
+    marker.touch()
+    os.utime(marker, (time.time() + 60,) * 2)
+    with Connection(broker.port) as connection:
+        _write(connection, topic_id, 0, 50)
+    broker.stop()
+    before = segment.read_bytes()
+    broker.start()
+    await_log(broker, f"Removed {marker} without accepting a loss", "dated in the future")
+    expect_equal(log_tool.append(broker, topic_id), 250, "the next offset")
+    expect(segment.read_bytes().startswith(before), "the segment was cut")

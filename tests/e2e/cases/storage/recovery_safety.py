@@ -59,7 +59,8 @@ def old_message_format(context):
     with Connection(broker.port) as connection:
         expect_equal(connection.fetch(topic_id, 0, 0, max_wait=0)["ErrorCode"], _STORAGE_ERROR, "fetch")
     broker.stop()
-    expect_equal({path.name: path.read_bytes() for path in folder.iterdir()}, before, "the partition's files")
+    wanted = before | {"pelton-loss-report.deleted": b"0\n5 7\n"}
+    expect_equal({path.name: path.read_bytes() for path in folder.iterdir()}, wanted, "the partition's files")
 
 
 @case(brokers=("pelton",))

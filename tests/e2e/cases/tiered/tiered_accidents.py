@@ -336,6 +336,34 @@ def lost_leader_epochs(context):
 
 
 @case(brokers=_PELTON)
+def loss_report_counts_only_local_records(context):
+    """Unreported damage in uploaded records is no loss. A missing segment that was not uploaded is one."""
+    broker = tiered.own_broker(context)
+    topic = _uploaded(broker, "orders", _KEEP_LOCAL)
+    broker.stop()
+    folder = broker.data_dir / "orders-0"
+    marker = folder / "accept-data-loss"
+    _damage(folder / f"{0:020}.log")
+    active = folder / f"{8:020}.log"
+    os.truncate(active, log_tool.positions(active)[9] + 100)
+    broker.start()
+    await_log(broker, "from offset 9 to the end of the log at offset 10")
+    broker.stop()
+    aside = active.rename(context.folder("aside") / active.name)
+    marker.touch()
+    broker.start()
+    await_log(broker, "larger than the reported one", "from offset 8 to the end of the log at offset 10")
+    broker.stop()
+    expect_equal([*folder.glob("*.cut"), *folder.glob("pelton-tiered.re*")], [], "files of the rejected acceptance")
+    aside.rename(active)
+    marker.touch()
+    broker.start()
+    await_log(broker, "orders-0 is online again")
+    expect_equal(topic.write(1), 11, "the end after a write")
+    _expect_offsets(topic, [*range(9), 10])
+
+
+@case(brokers=_PELTON)
 def missing_directory_of_remote_metadata(context):
     broker = tiered.own_broker(context, {"rlmm.config.remote.log.metadata.topic.num.partitions": 1})
     topic = _uploaded(broker, "orders")

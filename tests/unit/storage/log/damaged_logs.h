@@ -36,11 +36,13 @@ inline std::string file_of(const Harness& harness, int64_t base_offset, const ch
   return harness.partition(segment_file_name(base_offset, suffix));
 }
 
+// It omits the report that a refusal adds.
 inline std::map<std::string, std::string> partition_contents(const Harness& harness) {
   std::map<std::string, std::string> contents;
   for (const auto& entry : std::filesystem::directory_iterator(harness.partition(""))) {
     contents[entry.path().filename()] = read_all(entry.path());
   }
+  contents.erase(kLossReport);
   return contents;
 }
 

@@ -483,6 +483,33 @@ TEST_F(JournalTest, AnAcceptedLossReusesNoJournaledOffset) {
   EXPECT_EQ(journal(), "");
 }
 
+TEST_F(JournalTest, ALossThatExceedsItsReportGivesUpNoJournaledRecords) {
+  commit();
+  lose_power();
+  std::filesystem::resize_file(segment(), 20);
+  write_all(h.partition(kLossReport), "0\n1 2\n");
+  write_all(h.partition(kAcceptLossMarker), "");
+  ASSERT_TRUE(replay());
+  const auto entries = live_entries();
+  EXPECT_THAT(load().error().text, HasSubstr("larger than the reported one"));
+  EXPECT_THAT(load().error().text, HasSubstr("from offset 0 to the end of the log at offset 2"));
+  EXPECT_EQ(live_entries(), entries);
+  EXPECT_FALSE(std::filesystem::exists(h.partition("00000000000000000001.journal.cut")));
+  write_all(h.partition(kAcceptLossMarker), "");
+  EXPECT_EQ((*load())->next_offset(), 2);
+  EXPECT_TRUE(std::filesystem::exists(h.partition("00000000000000000001.journal.cut")));
+}
+
+TEST_F(JournalTest, ARefusalReportsTheRecordsBeforeTheJournalToo) {
+  commit();
+  lose_power();
+  std::filesystem::resize_file(segment(), 20);
+  ASSERT_TRUE(replay());
+  EXPECT_THAT(load().error().text, HasSubstr("from offset 0 to the end of the log at offset 2"));
+  write_all(h.partition(kAcceptLossMarker), "");
+  EXPECT_EQ((*load())->next_offset(), 2);
+}
+
 TEST_F(JournalTest, RestoredRecordsOutdateAnAcceptedLoss) {
   commit();
   lose_power();

@@ -1,0 +1,218 @@
+// An accepted loss removes no more than a refusal has reported.
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <chrono>
+#include <filesystem>
+#include <string>
+
+#include "storage/format/own_files.h"
+#include "tests/unit/storage/log/damaged_logs.h"
+
+namespace pelton::storage::loss_report_test {
+namespace {
+
+namespace fs = std::filesystem;
+using test::file_of;
+using test::partition_contents;
+using test::read_all;
+using test::write_all;
+using testing::HasSubstr;
+
+constexpr const char* kLarger = "larger than the reported one";
+
+std::string offer(int64_t first, int64_t end) {
+  return "from offset " + std::to_string(first) + " to the end of the log at offset " + std::to_string(end);
+}
+
+// A log of 200 records, with 10 in each segment.
+struct DamagedLog : test::Harness {
+  DamagedLog() : Harness(test::ten_batches_per_segment()) { write(200); }
+
+  void write(int records) {
+    for (int i = 0; i < records; ++i) append({.value_bytes = 100});
+    settle();
+  }
+  [[nodiscard]] std::string segment_of(int64_t offset) const { return file_of(*this, offset / 10 * 10, ".log"); }
+  [[nodiscard]] size_t position_of(int64_t offset) const {
+    return static_cast<size_t>(offset % 10 * config.segment_bytes / 10);
+  }
+  // A load after a clean shutdown does not notice this. A second call undoes it.
+  void flip_record(int64_t offset) const {
+    std::string bytes = read_all(segment_of(offset));
+    bytes[position_of(offset) + 70] ^= 1;
+    write_all(segment_of(offset), bytes);
+  }
+  void tear_record(int64_t offset) const { fs::resize_file(segment_of(offset), position_of(offset) + 70); }
+  void accept(std::chrono::seconds ahead = {}) const {
+    write_all(marker(), "");
+    fs::last_write_time(marker(), fs::last_write_time(marker()) + ahead);
+  }
+  [[nodiscard]] std::string marker() const { return partition(kAcceptLossMarker); }
+  // Starts after a kill, and returns the refusal.
+  std::string start_again() {
+    crash();
+    start();
+    return load_error;
+  }
+  std::string load_again() {
+    const auto loaded = log_dir->load_log(*storage, observer, id, config);
+    return loaded ? "" : loaded.error().text;
+  }
+  // Returns how many records the log has from offset 0 on, before the first one that is missing.
+  int64_t kept_records() {
+    int64_t offset = 0;
+    while (offset < log->next_offset() && test::fetched_offset(*this, offset) == offset) ++offset;
+    return offset;
+  }
+  void refuse_198(bool with_unnoticed_damage) {
+    stop();
+    if (with_unnoticed_damage) flip_record(5);
+    tear_record(198);
+    EXPECT_THAT(start_again(), HasSubstr(offer(198, 200)));
+  }
+};
+
+TEST(LossReport, TheReportedLossIsAccepted) {
+  DamagedLog h;
+  h.refuse_198(false);
+  // The report takes the place of the check of times.
+  h.accept(-std::chrono::hours(1));
+  ASSERT_EQ(h.start_again(), "");
+  EXPECT_EQ(h.kept_records(), 198);
+  EXPECT_EQ(h.log->next_offset(), 200);
+  EXPECT_FALSE(fs::exists(h.marker()));
+  EXPECT_FALSE(fs::exists(h.partition(kLossReport)));
+}
+
+TEST(LossReport, EarlierDamageNeedsASecondAcceptance) {
+  for (const bool replicated : {false, true}) {
+    DamagedLog h;
+    h.config.replicated = replicated;
+    h.refuse_198(true);
+    const auto before = partition_contents(h);
+    h.accept();
+    h.io.fs.synced_directories.clear();
+    const std::string refusal = h.start_again();
+    EXPECT_THAT(refusal, testing::AllOf(HasSubstr(kLarger), HasSubstr(offer(5, 200)), HasSubstr("log repair")));
+    EXPECT_THAT(h.io.fs.synced_directories, testing::Contains(fs::path(h.marker()).parent_path().string()));
+    // A restart accepts nothing, and does not return to the smaller offer.
+    EXPECT_THAT(h.start_again(), HasSubstr(offer(5, 200)));
+    EXPECT_TRUE(partition_contents(h) == before);
+    h.accept();
+    ASSERT_EQ(h.start_again(), "");
+    EXPECT_EQ(h.kept_records(), 5);
+  }
+}
+
+TEST(LossReport, NamesTheRecordsAboveTheDurableOffsetToo) {
+  DamagedLog h;
+  h.save_checkpoints();
+  h.write(5);
+  h.lose_power();
+  fs::remove(file_of(h, 0, ".index"));
+  h.flip_record(5);
+  EXPECT_THAT(h.start_again(), HasSubstr(offer(5, 205)));
+  h.accept();
+  ASSERT_EQ(h.start_again(), "");
+  EXPECT_EQ(h.kept_records(), 5);
+}
+
+TEST(LossReport, AMarkerThatIsDatedAheadCutsNoLaterRecords) {
+  DamagedLog h;
+  h.flip_record(5);
+  h.accept(std::chrono::minutes(1));
+  h.write(50);
+  h.stop();
+  EXPECT_THAT(test::logged_by([&] { h.start(); }), HasSubstr("dated in the future"));
+  ASSERT_EQ(h.load_error, "");
+  EXPECT_EQ(h.kept_records(), 250);
+  EXPECT_FALSE(fs::exists(h.marker()));
+}
+
+TEST(LossReport, AReportDoesNotCoverLaterRecords) {
+  DamagedLog h;
+  h.refuse_198(false);
+  const std::string report = read_all(h.partition(kLossReport));
+  DamagedLog longer;
+  longer.write(50);
+  longer.stop();
+  longer.flip_record(198);
+  write_all(longer.partition(kLossReport), report);
+  const auto before = partition_contents(longer);
+  longer.accept(std::chrono::minutes(1));
+  EXPECT_THAT(longer.start_again(), testing::AllOf(HasSubstr(kLarger), HasSubstr(offer(198, 250))));
+  EXPECT_TRUE(partition_contents(longer) == before);
+}
+
+TEST(LossReport, GoesWhenTheFilesAreBack) {
+  DamagedLog h;
+  const std::string intact = read_all(h.segment_of(198));
+  h.refuse_198(false);
+  write_all(h.segment_of(198), intact);
+  ASSERT_EQ(h.start_again(), "");
+  EXPECT_FALSE(fs::exists(h.partition(kLossReport)));
+}
+
+TEST(LossReport, ADamagedReportAcceptsNothing) {
+  for (const std::string& text : {std::string(), std::string("0\n0 20"), std::string("1\n0 200\n"),
+                                  std::string("0\n 200\n"), std::string(100, '0')}) {
+    DamagedLog h;
+    h.refuse_198(false);
+    write_all(h.partition(kLossReport), text);
+    h.accept();
+    EXPECT_THAT(h.start_again(), HasSubstr(offer(198, 200))) << text;
+    h.accept();
+    ASSERT_EQ(h.start_again(), "") << text;
+    EXPECT_EQ(h.kept_records(), 198);
+  }
+}
+
+TEST(LossReport, AnAcceptanceOutlastsACrashAtEveryWrite) {
+  for (int writes = 0, interrupted = 1; interrupted > 0; ++writes) {
+    DamagedLog h;
+    h.stop();
+    fs::remove(file_of(h, 100, ".index"));
+    h.flip_record(105);
+    EXPECT_THAT(h.start_again(), HasSubstr(offer(105, 200)));
+    h.accept();
+    h.io.fs.room = writes;
+    h.load_again();
+    interrupted = h.io.fs.refused;
+    h.io.fs.room.reset();
+    ASSERT_EQ(h.start_again(), "") << writes;
+    EXPECT_EQ(h.kept_records(), 105) << writes;
+    EXPECT_EQ(h.log->next_offset(), 200) << writes;
+  }
+}
+
+TEST(LossReport, ACrashDuringTheSecondRefusalAcceptsNothing) {
+  for (int writes = 0, interrupted = 1; interrupted > 0; ++writes) {
+    DamagedLog h;
+    h.refuse_198(true);
+    const auto before = partition_contents(h);
+    h.accept();
+    h.io.fs.room = writes;
+    EXPECT_THAT(h.load_again(), HasSubstr(offer(5, 200))) << writes;
+    interrupted = h.io.fs.refused;
+    h.io.fs.room.reset();
+    EXPECT_NE(h.start_again(), "") << writes;
+    EXPECT_TRUE(partition_contents(h) == before) << writes;
+  }
+}
+
+TEST(LossReport, AFullDiskLeavesAWayOut) {
+  DamagedLog h;
+  h.refuse_198(true);
+  h.io.fs.full = h.partition(kLossReport);
+  h.accept();
+  EXPECT_THAT(h.start_again(), testing::AllOf(HasSubstr(offer(5, 200)), HasSubstr("cannot be stored")));
+  EXPECT_THAT(h.start_again(), HasSubstr("also cuts the log at any earlier damage"));
+  h.io.fs.full = h.marker();
+  h.accept();
+  ASSERT_EQ(h.start_again(), "");
+  EXPECT_EQ(h.kept_records(), 5);
+}
+
+}  // namespace
+}  // namespace pelton::storage::loss_report_test
