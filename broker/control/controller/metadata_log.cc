@@ -1,6 +1,7 @@
 #include "broker/control/controller/metadata_log.h"
 
 #include <algorithm>
+#include <optional>
 
 #include <fmt/format.h>
 
@@ -74,8 +75,14 @@ class Reader {
   uint64_t bytes_behind_snapshot = 0;
   bool fault_is_transient = false;
   bool accept_loss = false;  // The replay ends at the first gap instead of failing.
+  std::optional<storage::Loss> loss;  // After a failure, the operator can accept this loss in order to continue.
 
  private:
+  std::unexpected<std::string> lacks_records(const std::string& reason) {
+    loss = {std::min(replay_.end_offset(), log_.next_offset()), std::max(replay_.end_offset(), log_.next_offset())};
+    return fail(fmt::format("{}: {}", log_.directory(), reason));
+  }
+
   std::unexpected<std::string> cannot_read(const std::string& path, SysError error) {
     fault_is_transient = storage::is_transient(error);
     return fail(fmt::format("cannot read {}: {}", path, to_string(error)));
@@ -109,14 +116,14 @@ class Reader {
     int64_t from = replay_.end_offset();
     if (accept_loss && (follows_gap(log_.log_start_offset()) || from > log_.next_offset())) return {};
     if (follows_gap(log_.log_start_offset())) {
-      return fail(fmt::format("{}: the log starts at offset {} and no snapshot covers the records before it; {}",
-                              log_.directory(), log_.log_start_offset(), metadata_loss_remedy(log_.directory())));
+      return lacks_records(fmt::format("the log starts at offset {} and no snapshot covers the records before it",
+                                       log_.log_start_offset()));
     }
     if (from > log_.next_offset()) {
-      return fail(fmt::format("{}: the log ends at offset {}, before {} at {}; {}", log_.directory(),
-                              log_.next_offset(), from == snapshot_end_ ? "its snapshot" : "the end of its batches",
-                              from, metadata_loss_remedy(log_.directory())));
+      return lacks_records(fmt::format("the log ends at offset {}, before {} at {}", log_.next_offset(),
+                                       from == snapshot_end_ ? "its snapshot" : "the end of its batches", from));
     }
+    bool is_damaged = false;
     int64_t resumes_at = log_.next_offset();
     auto read = log_.for_each_batch(std::max(from, log_.log_start_offset()), [&](Bytes batch) {
       int64_t base = proto::BatchView(batch).base_offset();
@@ -126,17 +133,14 @@ class Reader {
       }
       outcome = replay_.apply_batch(batch);
       // The marker removes only invalid batches, so it does not help with a record that the replay rejects.
-      if (!outcome && !proto::validate(batch, {.origin = proto::BatchOrigin::kLog, .check_crc = true})) {
-        outcome.error() += "; " + metadata_loss_remedy(log_.directory());
-      }
+      is_damaged = !outcome && !proto::validate(batch, {.origin = proto::BatchOrigin::kLog, .check_crc = true});
       return outcome.has_value();
     });
     if (!read) return cannot_read(log_.directory(), read.error());
+    if (is_damaged) return lacks_records(outcome.error());
     if (!outcome) return fail(fmt::format("{}: {}", log_.directory(), outcome.error()));
     if (!accept_loss && follows_gap(resumes_at)) {
-      return fail(fmt::format("{0}: offsets {1} to {2} are missing; restore the segment files from a copy, or create "
-                              "the empty file {0}/{3} to continue without the records from offset {1} on",
-                              log_.directory(), replay_.end_offset(), resumes_at - 1, storage::kAcceptLossMarker));
+      return lacks_records(fmt::format("offsets {} to {} are missing", replay_.end_offset(), resumes_at - 1));
     }
     auto behind_snapshot = log_.position_of(snapshot_end_);
     if (behind_snapshot) bytes_behind_snapshot = log_.bytes_between(*behind_snapshot, log_.written_end());
@@ -156,8 +160,8 @@ class Opener {
   Result<OpenedMetadataLog, std::string> open() {
     int32_t elected = quorum_epoch();
     opened_.leader_epoch = elected > 0 ? elected : std::max(kFirstLeaderEpoch, replay_.last_leader_epoch());
-    const Result<bool> accepted = storage::confirm_loss_marker(files(), directory());
-    if (!accepted) return fail(fmt::format("cannot open {}: {}", directory(), to_string(accepted.error())));
+    const Result<bool, std::string> accepted = check_acceptance();
+    if (!accepted) return fail(accepted.error());
     const bool accept_loss = *accepted;  // Loading the log removes the marker.
     if (accept_loss && here_.config.remote.enabled) {
       const std::string note = home().path() + "/" + storage::kKeepRemoteObjects;
@@ -169,7 +173,12 @@ class Opener {
     log().keep_open();
     Reader reader(files(), log(), replay_);
     reader.accept_loss = accept_loss;
-    if (auto done = reader.read(); !done) return fail(done.error());
+    if (auto done = reader.read(); !done) return reader.loss ? refuse(done.error(), *reader.loss) : fail(done.error());
+    const storage::Loss lost{replay_.end_offset(), log().next_offset()};
+    if (accept_loss && report_ && !report_->covers(lost)) return refuse_larger(lost);
+    if (Status removed = storage::remove_loss_report(files(), directory()); !removed) {
+      return cannot_open(removed.error());
+    }
     opened_.bootstrap = std::move(reader.bootstrap);
     opened_.bytes_behind_snapshot = reader.bytes_behind_snapshot;
     if (replay_.last_leader_epoch() > opened_.leader_epoch) {
@@ -194,6 +203,50 @@ class Opener {
   storage::LogDir& home() const { return here_.log_dirs.metadata(); }
   std::string directory() const { return home().path() + "/" + id_.directory_name(); }
 
+  std::unexpected<std::string> cannot_open(SysError error) const {
+    return fail(fmt::format("cannot open {}: {}", directory(), to_string(error)));
+  }
+
+  std::unexpected<std::string> refuse(const std::string& reason, const storage::Loss& loss) {
+    const auto stored = storage::read_loss_report(files(), directory());
+    if (!stored) return cannot_open(stored.error());
+    const Result<std::string> offer = storage::report_loss(files(), directory(), *stored, loss);
+    if (!offer) return cannot_open(offer.error());
+    return fail(fmt::format("{}. Restore the metadata log from a copy. {}. Changes that a snapshot contains are not "
+                            "lost",
+                            reason, *offer));
+  }
+
+  std::unexpected<std::string> refuse_larger(const storage::Loss& loss) {
+    return refuse(fmt::format("{}: the records can be replayed only up to offset {}. That loss is larger than the "
+                              "reported one, so it was not accepted",
+                              directory(), loss.first_offset),
+                  loss);
+  }
+
+  // Returns whether the operator accepts a loss. The load compares its cut with the report, but the catalog also loses
+  // everything after a gap. A replay looks for one before the load cuts anything.
+  Result<bool, std::string> check_acceptance() {
+    if (!files().exists(directory() + "/" + storage::kAcceptLossMarker)) return false;
+    const bool expected = accepts_loss(files(), directory());
+    const Result<bool> accepted = storage::confirm_loss_marker(files(), directory());
+    if (!accepted) return cannot_open(accepted.error());
+    // Startup has skipped checks because of the marker, and recovery could take damage for a torn tail.
+    if (expected && !*accepted) {
+      return fail(fmt::format("{}/{} was dated in the future and has been removed; start the broker again", directory(),
+                              storage::kAcceptLossMarker));
+    }
+    const auto report = storage::read_loss_report(files(), directory());
+    if (!report) return cannot_open(report.error());
+    report_ = *report;
+    if (!*accepted || !report_) return *accepted;
+    CatalogReplay readable(here_.shard.count(), here_.config);
+    if (auto read = replay_metadata_files(files(), directory(), {}, readable); !read) return fail(read.error());
+    const storage::Loss loss{readable.end_offset(), report_->end_offset};
+    if (report_->covers(loss)) return true;
+    return refuse_larger(loss);
+  }
+
   bool has_accepted_gap() {
     auto is_note = [](const DirectoryEntry& entry) { return entry.name.ends_with(storage::kAcceptedGapSuffix); };
     return std::ranges::any_of(files().list(directory()).value_or(std::vector<DirectoryEntry>()), is_note);
@@ -206,9 +259,7 @@ class Opener {
     storage::LogConfig config = metadata_log_config(here_.config);
     Partition& partition = *opened_.partition;
     if (files().exists(directory())) {
-      if (Status done = finish_metadata_repair(files(), directory()); !done) {
-        return fail(fmt::format("cannot open {}: {}", directory(), to_string(done.error())));
-      }
+      if (Status done = finish_metadata_repair(files(), directory()); !done) return cannot_open(done.error());
       auto log = home().load_log(here_.storage, partition, id_, config);
       if (!log) return fail(log.error().text);
       partition.attach(std::move(*log), config);
@@ -250,6 +301,7 @@ class Opener {
   CatalogReplay& replay_;
   storage::TopicPartition id_{std::string(kMetadataTopic), 0};
   OpenedMetadataLog opened_;
+  std::optional<storage::Loss> report_;  // It limits what the marker accepts.
 };
 
 }  // namespace
@@ -261,6 +313,7 @@ Result<OpenedMetadataLog, std::string> open_metadata_log(BrokerShard& here, Cata
 Result<void, ReplayFault> replay_metadata_log(FileSystem& files, storage::Log& log, CatalogReplay& replay) {
   Reader reader(files, log, replay);
   auto done = reader.read();
+  if (reader.loss) done.error() += "; " + metadata_loss_remedy(log.directory());
   if (!done) return std::unexpected(ReplayFault{done.error(), reader.fault_is_transient});
   return {};
 }

@@ -1,6 +1,7 @@
 """The metadata log stays usable after an accepted loss and after another process has written to it."""
 
 import json
+import re
 
 from tests.e2e.case import await_log, case, expect, expect_equal
 from tests.support.connection import Connection, batches
@@ -43,15 +44,21 @@ def _expect_restarts(broker, ids):
         _expect_topics(broker, ids)
 
 
-def _refuse_then_accept(broker, message):
+def _refuse(broker, message):
+    """Returns the first lost offset and the end that the refusal reports."""
     try:
         broker.start()
     except AssertionError as refusal:
         expect(message in str(refusal), str(refusal))
         expect("accept-data-loss" in str(refusal) and "log repair" not in str(refusal), str(refusal))
         expect_equal(broker.wait(), 1, "exit code")
-    else:
-        raise AssertionError("the broker starts on a damaged metadata log")
+        reports = re.findall(r"from offset (\d+) to the end of the log at offset (\d+)", str(refusal))
+        return tuple(map(int, reports[-1]))
+    raise AssertionError("the broker starts on a damaged metadata log")
+
+
+def _refuse_then_accept(broker, message):
+    _refuse(broker, message)
     (_folder(broker) / "accept-data-loss").touch()
     broker.start()
 
@@ -107,6 +114,59 @@ def missing_segment(context):
     _segments(broker)[-2].unlink()
     _refuse_then_accept(broker, "are missing")
     _expect_restarts(broker, ids[:2])
+
+
+@case(brokers=("pelton",))
+def damaged_report_accepts_no_gap(context):
+    broker = context.own({"internal.metadata.log.segment.bytes": 1024})
+    ids = _create(broker, *(f"t{number}" for number in range(24)))
+    broker.stop()
+    _segments(broker)[-2].unlink()
+    reported = _refuse(broker, "are missing")
+    (_folder(broker) / "pelton-loss-report.deleted").write_text("damage")
+    (_folder(broker) / "accept-data-loss").touch()
+    expect_equal(_refuse(broker, "larger than the reported one"), reported, "the second report")
+    _refuse_then_accept(broker, "are missing")
+    _expect_restarts(broker, ids[:2])
+
+
+def _accept_a_larger_loss(context, damage):
+    """The newest segment is torn, and `damage` has hit an earlier one, which the first refusal does not read."""
+    broker = context.own({"internal.metadata.log.segment.bytes": 1024})
+    ids = _create(broker, "kept")
+    # Records of a topic that the damage hides would cause another refusal.
+    with Connection(broker.port) as connection:
+        for number in range(40):
+            connection.create_topic(f"empty-{number}")
+    broker.stop()
+    *_, earlier, _, last = (path for path in _segments(broker) if path.stat().st_size > 0)
+    damage(earlier)
+    last.write_bytes(last.read_bytes()[:-20])
+    before = {path: path.read_bytes() for path in _segments(broker)}
+    first, end = _refuse(broker, "not valid batches")
+    expect(first >= int(last.stem), f"the first refusal reports offset {first}")
+    marker = _folder(broker) / "accept-data-loss"
+    marker.touch()
+    larger = (int(earlier.stem), end)
+    expect_equal(_refuse(broker, "larger than the reported one"), larger, "the second report")
+    expect(not marker.exists(), "the marker has outlasted the second refusal")
+    expect_equal(_refuse(broker, "An earlier check"), larger, "the report after a restart")
+    expect({path: path.read_bytes() for path in _segments(broker)} == before, "a segment has changed")
+    marker.touch()
+    broker.start()
+    await_log(broker, f"The catalog has the records before offset {larger[0]}, and the log continues at offset {end}")
+    expect(not (_folder(broker) / "pelton-loss-report.deleted").exists(), "the report has outlasted the acceptance")
+    _expect_restarts(broker, ids)
+
+
+@case(brokers=("pelton",))
+def earlier_damage_needs_a_second_acceptance(context):
+    _accept_a_larger_loss(context, lambda segment: flip(segment, 70))
+
+
+@case(brokers=("pelton",))
+def earlier_gap_needs_a_second_acceptance(context):
+    _accept_a_larger_loss(context, lambda segment: segment.unlink())
 
 
 @case(brokers=("pelton",))

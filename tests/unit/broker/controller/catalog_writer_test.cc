@@ -520,7 +520,7 @@ TEST_F(CatalogWriterTest, RefusesALogThatEndsBeforeItsSnapshot) {
   std::string error = start_error();
   EXPECT_NE(error.find("the log ends at offset 0, before its snapshot at 251"), std::string::npos)
       << error;
-  EXPECT_NE(error.find("/accept-data-loss, newer than every segment"), std::string::npos) << error;
+  EXPECT_NE(error.find("/accept-data-loss. Changes that a snapshot contains are not lost"), std::string::npos) << error;
 }
 
 TEST_F(CatalogWriterTest, RefusesALeaderEpochThatNobodyVotedFor) {
