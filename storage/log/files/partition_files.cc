@@ -109,7 +109,7 @@ class Clearing {
     for (const std::string& name : names_) {
       bool cleaned = name.ends_with(kCleanedSuffix);
       const bool is_point = name == kResumePoint || (name == kPreviousResumePoint && names_.contains(kResumePoint));
-      bool deleted = name.ends_with(kDeletedSuffix) && !is_deleted_log(name) && !is_point;
+      bool deleted = name.ends_with(kDeletedSuffix) && !is_deleted_log(name) && !is_point && name != kLossReport;
       if (cleaned || deleted || (name.ends_with(kTemporarySuffix) && name != kTierGuard)) {
         doomed.push_back(name);
       }
