@@ -33,6 +33,7 @@
 #include "broker/security/oauth/oauthbearer.h"
 #include "broker/security/sasl/sasl_shard.h"
 #include "broker/server/crash/crash_handler.h"
+#include "broker/server/main/kept_journals.h"
 #include "broker/server/main/server.h"
 #include "broker/server/service/check_config.h"
 #include "broker/server/service/command_line.h"
@@ -218,6 +219,7 @@ int serve(BrokerConfig config, const std::vector<std::string>& notices) {
   *stopping = true;
   stopping->notify_one();
   threads->join();
+  warn_about_kept_journals(io_pointers.front()->files(), (*server)->log_dirs());
   bool clean = (*server)->stopped_clean();
   log_info("Stopped{}", clean ? "" : "; the next startup will run recovery");
   log_stop();

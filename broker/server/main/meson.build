@@ -1,5 +1,6 @@
 sources = files(
   'cluster_transaction_channel.cc',
+  'kept_journals.cc',
   'local_transaction_channel.cc',
   'member_startup.cc',
   'server.cc',
