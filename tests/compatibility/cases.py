@@ -1,10 +1,13 @@
-"""The compatibility cases: the broker opens the data of every release and still offers its interface."""
+"""The compatibility cases: the broker opens earlier data, keeps its interface, and can go back one release."""
 
 import functools
 import tempfile
 from pathlib import Path
 
 from tests.compatibility import (
+    back_data,
+    back_journals,
+    back_keys,
     interface,
     observers,
     stored_acceptance,
@@ -27,6 +30,24 @@ _MODULES = {
     "restored.tar.xz": stored_restored,
     "resumed.tar.xz": stored_resumed,
 }
+
+# These cases run the last release, whose build takes as long as that of this broker.
+WITH_RELEASE = [
+    back_keys.key_values,
+    back_data.single_node,
+    back_data.cluster_state,
+    back_data.cluster_under_load,
+    back_journals.power_loss,
+    back_journals.power_loss_with_two_directories,
+    back_journals.kept_journal,
+]
+_GOING_BACK = [
+    back_keys.key_rules,
+    back_journals.offline_log_warning,
+    back_journals.failed_log_warning,
+    back_journals.offline_directory_warning,
+    *WITH_RELEASE,
+]
 
 
 def check_interface(kind, work_dir):
@@ -58,7 +79,7 @@ def all_cases():
             cases[f"{name}.restore"] = functools.partial(stored_backup.check_restore, archive)
         if state.synced_sizes:
             cases[f"{name}.power_loss"] = functools.partial(stored_data.check_power_loss, archive)
-    return cases
+    return cases | {f"going_back.{case.__name__}": case for case in _GOING_BACK}
 
 
 def add_interface():

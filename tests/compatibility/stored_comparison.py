@@ -19,9 +19,10 @@ _OFFSET_OUT_OF_RANGE, _OUT_OF_ORDER_SEQUENCE_NUMBER = 1, 45
 _DYNAMIC_SOURCES = {"2": 1, "4": 2, "4/": 3, "16": 7, "32": 8}
 
 
-def compare(connection, state, node_id=1):
+def compare(connection, state, node_id=1, unknown_keys=()):
+    """The broker need not describe the stored configuration keys in `unknown_keys`."""
     _compare_topics(connection, state)
-    _compare_configs(connection, state, node_id)
+    _compare_configs(connection, state, node_id, unknown_keys)
     for topic, stored in state.topics.items():
         if "local_start" in stored["partitions"][0]:
             stored_tiering.await_remote_records(connection, state, topic)
@@ -59,7 +60,7 @@ def _compare_topics(connection, state):
     expect_equal(served, written, "topic ids and partition counts")
 
 
-def _compare_configs(connection, state, node_id):
+def _compare_configs(connection, state, node_id, unknown_keys):
     for resource, written in state.configs.items():
         resource_type, name = resource.split("/")
         if resource_type == "4" and name not in ("", str(node_id)):  # A broker describes only its own settings.
@@ -68,6 +69,7 @@ def _compare_configs(connection, state, node_id):
         result = expect_success(connection.call("DescribeConfigs", 4, request)["Results"][0], f"configs of {resource}")
         source = _DYNAMIC_SOURCES.get(resource, _DYNAMIC_SOURCES[resource_type])
         served = {row["Name"]: row["Value"] for row in result["Configs"] if row["ConfigSource"] == source}
+        served, written = ({key: each[key] for key in each if key not in unknown_keys} for each in (served, written))
         expect_equal(served, written, f"dynamic configuration of {resource}")
 
 

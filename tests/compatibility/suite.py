@@ -1,12 +1,13 @@
 """Gives the cases of this folder to pytest."""
 
-from tests.compatibility.cases import all_cases
+from tests.compatibility.cases import WITH_RELEASE, all_cases
 from tests.runner import cases
 
 _CASES = all_cases()
-
-
 # A restored controller repeats the whole test of a cluster, and first waits for the session of a broker.
-@cases.each(_CASES, long=[case for name, case in _CASES.items() if name.endswith(".cluster.restore")])
+_RESTORES = [case for name, case in _CASES.items() if name.endswith(".cluster.restore")]
+
+
+@cases.each(_CASES, long=_RESTORES + WITH_RELEASE)
 def test_case(case, work_dir):
     case(work_dir)

@@ -12,6 +12,7 @@ _COMMIT = "c3a3dc82"
 
 def source(folder, path="."):
     """Unpacks this path of the release below the folder, and returns its location."""
+    folder.mkdir(parents=True, exist_ok=True)
     archive = folder / "source.tar"
     try:
         processes.run(["git", "archive", "--output", archive, _COMMIT, path], timeout=60, cwd=processes.ROOT)
