@@ -22,8 +22,6 @@ constexpr std::string_view kConfirmedLoss = "Pelton has begun to apply this acce
 // The report is this version, and a line with the first lost offset and the end of the log.
 constexpr std::string_view kLossReportVersion = "0\n";
 constexpr size_t kMaxLossReportBytes = 64;
-// Tools and file systems round times differently.
-constexpr int64_t kMaxMarkerLeadMs = 2000;
 
 // A marker is kSettled if a report limits it, or if it has passed the check of times before.
 enum class MarkerState : uint8_t { kAbsent, kNew, kSettled, kOutdated };
@@ -31,7 +29,6 @@ enum class MarkerState : uint8_t { kAbsent, kNew, kSettled, kOutdated };
 struct MarkerFinding {
   MarkerState state = MarkerState::kAbsent;
   std::string later_segment;  // This segment makes the marker outdated.
-  int64_t created_ms = 0;
 
   [[nodiscard]] bool applies() const { return state == MarkerState::kNew || state == MarkerState::kSettled; }
 };
@@ -43,40 +40,19 @@ Result<MarkerFinding> inspect_marker(FileSystem& files, const std::string& direc
       read_file(files, marker, kConfirmedLoss.size() + 1).value_or("") == kConfirmedLoss) {
     return MarkerFinding{MarkerState::kSettled};
   }
-  const Result<int64_t> created_ms = files.modified_ms(marker);
-  if (!created_ms) return std::unexpected(created_ms.error());
+  const Result<int64_t> dated_ms = files.modified_ms(marker);
+  if (!dated_ms) return std::unexpected(dated_ms.error());
+  // A tool can date a file in the future, but it cannot set the time of that change.
+  const int64_t created_ms = std::min(*dated_ms, files.changed_ms(marker).value_or(0));
   const Result<std::vector<DirectoryEntry>> entries = files.list(directory);
   if (!entries) return std::unexpected(entries.error());
   for (const DirectoryEntry& entry : *entries) {
     if (!entry.name.ends_with(kLogSuffix)) continue;
     const Result<int64_t> modified_ms = files.modified_ms(directory + "/" + entry.name);
     if (!modified_ms) return std::unexpected(modified_ms.error());
-    if (*modified_ms > *created_ms) return MarkerFinding{MarkerState::kOutdated, entry.name};
+    if (*modified_ms > created_ms) return MarkerFinding{MarkerState::kOutdated, entry.name};
   }
-  return MarkerFinding{.state = MarkerState::kNew, .created_ms = *created_ms};
-}
-
-// Writes the confirmation into a new marker, unless that is dated in the future. Returns whether the marker applies.
-Result<bool> confirm_new_marker(FileSystem& files, const std::string& directory, int64_t created_ms) {
-  const std::string marker = directory + "/" + kAcceptLossMarker;
-  const std::string temporary = marker + ".tmp";
-  std::ignore = files.unlink(temporary);
-  Status wrote = write_new_file(files, temporary, kConfirmedLoss);
-  // The new file shows the time of the file system's clock, which has dated the segments too.
-  const bool is_ahead = created_ms > files.modified_ms(temporary).value_or(created_ms) + kMaxMarkerLeadMs;
-  if (wrote && !is_ahead) wrote = files.rename(temporary, marker);
-  if (!wrote || is_ahead) std::ignore = files.unlink(temporary);
-  if (is_ahead) {
-    const Status removed =
-        discard_loss_marker(files, directory, "it is dated in the future, and the log may hold newer records");
-    if (!removed) return std::unexpected(removed.error());
-    return false;
-  }
-  // A full disk must not keep the marker from applying.
-  if (!wrote) {
-    log_warn("Cannot update {}: {}. Create it again if the partition stays offline", marker, to_string(wrote.error()));
-  }
-  return true;
+  return MarkerFinding{MarkerState::kNew};
 }
 
 Loss parse_loss_report(std::string_view text) {
@@ -116,7 +92,14 @@ Result<bool> loss_marker_applies(FileSystem& files, const std::string& directory
 Result<bool> confirm_loss_marker(FileSystem& files, const std::string& directory) {
   const Result<MarkerFinding> found = inspect_marker(files, directory);
   if (!found) return std::unexpected(found.error());
-  if (found->state == MarkerState::kNew) return confirm_new_marker(files, directory, found->created_ms);
+  const std::string marker = directory + "/" + kAcceptLossMarker;
+  if (found->state == MarkerState::kNew) {
+    // A full disk must not keep the marker from applying.
+    if (const Status wrote = replace_file_unsynced(files, marker, kConfirmedLoss); !wrote) {
+      log_warn("Cannot update {}: {}. Create it again if the partition stays offline", marker,
+               to_string(wrote.error()));
+    }
+  }
   if (found->state != MarkerState::kOutdated) return found->applies();
   const std::string reason = fmt::format(
       "{} has a later modification time and may hold newer records. If that time is in the future, touch the segment",
@@ -168,11 +151,9 @@ Result<std::string> report_loss(FileSystem& files, const std::string& directory,
   if (const Status removed = stored ? remove_loss_report(files, directory) : Status(); !removed) {
     return std::unexpected(removed.error());
   }
-  return fmt::format(
-      "This report cannot be stored ({}), so an acceptance also cuts the log at any earlier damage. To "
-      "continue without at least the records from offset {} to the end of the log at offset {}, create "
-      "the empty file {}",
-      to_string(wrote.error()), loss.first_offset, loss.end_offset, marker);
+  return fmt::format("This report cannot be stored ({}), so an acceptance cuts the log at any earlier damage too. {}",
+                     to_string(wrote.error()),
+                     loss.empty() ? "To accept that, create the empty file " + marker : offer_marker(marker, loss));
 }
 
 Status remove_loss_report(FileSystem& files, const std::string& directory) {

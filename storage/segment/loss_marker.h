@@ -5,10 +5,10 @@
 // because a later refusal reads less than the load that has widened it. It is removed before the log takes records.
 //
 // Without a report, the marker accepts any loss. A partition that is online ignores it and goes on taking records,
-// which the operator has not given up. Such a marker is therefore removed if it is older than a segment, or dated in
-// the future. Modification times decide that, because clients choose the timestamps of records. A power loss can undo a
-// segment's modification time together with its last records, so the marker is also removed before the journal restores
-// such records. A marker that is removed by mistake loses nothing, and the operator can create it again.
+// which the operator has not given up. Such a marker is therefore removed if it is older than a segment. The times of
+// the files decide that, because clients choose the timestamps of records. A power loss can undo a segment's
+// modification time together with its last records, so the marker is also removed before the journal restores such
+// records. A marker that is removed by mistake loses nothing, and the operator can create it again.
 //
 // A journal replay and a load modify segments too, and a crash can interrupt them. A marker that has passed the check
 // of times therefore gets a line of text, and is not checked again. The load removes it before the log takes records.
@@ -39,7 +39,7 @@ struct Loss {
 // Returns whether `directory` has a marker that applies. Call it before modifying a segment of a log that is not open.
 Result<bool> confirm_loss_marker(FileSystem& files, const std::string& directory);
 
-// Returns whether confirm_loss_marker() may return true, and changes no file.
+// Returns what confirm_loss_marker() would return, and changes no file.
 Result<bool> loss_marker_applies(FileSystem& files, const std::string& directory);
 
 // Removes the marker durably, and logs a warning in which `reason` follows the word "because".

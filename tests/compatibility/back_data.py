@@ -17,14 +17,15 @@ from tests.compatibility import (
 from tests.compatibility.stored_comparison import compare
 from tests.compatibility.stored_security import ScramListener
 from tests.compatibility.stored_state import RecordingClient, StoredState
-from tests.e2e.case import Context, await_equal, await_log, expect, expect_equal
-from tests.support import brokers, journals, log_tool, metrics, released
+from tests.e2e.case import Context, await_equal, await_log, await_that, expect, expect_equal
+from tests.support import brokers, journals, log_tool, metrics, released, transactional
 from tests.support.cluster import Cluster
 from tests.support.cluster_load import PLAIN, Load
 from tests.support.connection import Connection
 
 _MANY_PARTITIONS = 300
 _STORAGE_ERROR = 56
+_PREVIOUS_POINT = "pelton-previous-point.deleted"  # Only cluster_resume_points() leaves this file.
 # A new key is set to its default. Add a value here if it has none, or if another value changes what is stored.
 _NEW_KEY_VALUES: dict[str, str] = {}
 # No release knows this key, so the test has an unknown key even if this tree adds none.
@@ -153,7 +154,7 @@ def _offline_partitions(work_dir):
 
 def single_node(work_dir):
     """Every new name in own_files.h must occur, so a new kind of file fails here until a step leaves it behind."""
-    files = _whole_state(work_dir / "whole") | _offline_partitions(work_dir / "offline")
+    files = _whole_state(work_dir / "whole") | _offline_partitions(work_dir / "offline") | {_PREVIOUS_POINT}
     unseen = [name for name in back_changes.new_file_names(work_dir) if not any(name in file for file in files)]
     expect_equal(unseen, [], "new kinds of files that the release has never found; extend this test")
 
@@ -211,6 +212,41 @@ def cluster_state(work_dir):
                 stored_data.extend(client, f"step-{number}")
         listener.log_in(state.users)
         stored_tokens.compare(listener, state)
+        _expect_no_refill(cluster)
+
+
+def cluster_resume_points(work_dir):
+    """The release cannot read a point with the checksums of transaction indexes, and does not know a previous point."""
+    with contextlib.closing(Cluster(work_dir, ["pelton"] * 3)) as cluster:
+        topic_id = cluster.start().create_topic("t", [[1, 2, 3]])
+        node = cluster.brokers[1]
+        current, previous = node.binary, node.partition_dirs("t")[0] / _PREVIOUS_POINT
+        with cluster.brokers[cluster.coordinator("abort in t", transaction=True)].connect() as coordinator:
+            producer = transactional.Producer(transactional.checked_calls(coordinator), "abort in t")
+            producer.init()
+            with node.connect() as leader:
+                producer.call, call = transactional.checked_calls(leader), producer.call
+                producer.produce("t", 0)
+            producer.call = call
+            producer.end(commit=False)
+            transactional.wait_until_ended(coordinator, producer.name)
+        for binary in (released.broker_binary(), current):
+            for _ in range(36):
+                cluster.produce("t", [bytes(1_000_000)])
+            if node.binary == current:
+                await_that(previous.exists, "the replica keeps no previous point")
+            end = cluster.offsets("t")[1]
+            _stop_cleanly(node, node.log_dirs())
+            _start_without_recovery(node, binary)
+            cluster.await_in_sync()
+            cluster.move_leader("t", node.id)
+            with node.connect() as leader:
+                fetched = leader.fetch(topic_id, 0, 0, isolation=transactional.READ_COMMITTED)
+            expect_equal([each["FirstOffset"] for each in fetched["AbortedTransactions"]], [0], "aborted transactions")
+            expect_equal(fetched["HighWatermark"], end, "the end of the log")
+            expect(
+                binary == current or not previous.exists(), "the release has left a point that it will not keep true"
+            )
         _expect_no_refill(cluster)
 
 

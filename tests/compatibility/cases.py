@@ -36,6 +36,7 @@ WITH_RELEASE = [
     back_keys.key_values,
     back_data.single_node,
     back_data.cluster_state,
+    back_data.cluster_resume_points,
     back_data.cluster_under_load,
     back_journals.power_loss,
     back_journals.power_loss_with_two_directories,

@@ -228,14 +228,8 @@ class Opener {
   // everything after a gap. A replay looks for one before the load cuts anything.
   Result<bool, std::string> check_acceptance() {
     if (!files().exists(directory() + "/" + storage::kAcceptLossMarker)) return false;
-    const bool expected = accepts_loss(files(), directory());
     const Result<bool> accepted = storage::confirm_loss_marker(files(), directory());
     if (!accepted) return cannot_open(accepted.error());
-    // Startup has skipped checks because of the marker, and recovery could take damage for a torn tail.
-    if (expected && !*accepted) {
-      return fail(fmt::format("{}/{} was dated in the future and has been removed; start the broker again", directory(),
-                              storage::kAcceptLossMarker));
-    }
     const auto report = storage::read_loss_report(files(), directory());
     if (!report) return cannot_open(report.error());
     report_ = *report;

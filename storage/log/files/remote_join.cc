@@ -201,11 +201,16 @@ bool remembers_its_records(FileSystem& files, const std::string& log_directory) 
   return has("__cluster_metadata-0") && (has(kRecoveryPointCheckpoint) || !has(kStoreUsedFile));
 }
 
-Status request_remote_prefix(FileSystem& files, const std::string& directory) {
+Status request_remote_prefix(FileSystem& files, const std::string& directory, bool for_loss_marker) {
   const std::string request = directory + "/" + kPrefixRequest;
   if (files.exists(request)) return {};
   const Status removed = unlink_unless_absent(files, directory + "/" + kPrefixReply);
-  return removed ? write_file_atomically(files, request, "") : removed;
+  return removed ? write_file_atomically(files, request, for_loss_marker ? kAcceptLossMarker : "") : removed;
+}
+
+bool is_request_of_loss_marker(FileSystem& files, const std::string& directory) {
+  const std::string_view origin = kAcceptLossMarker;
+  return read_file(files, directory + "/" + kPrefixRequest, origin.size() + 1).value_or("") == origin;
 }
 
 std::optional<int64_t> find_prefix_request(FileSystem& files, const std::string& directory) {

@@ -19,7 +19,10 @@ namespace pelton::storage {
 // disk may be a replacement.
 bool remembers_its_records(FileSystem& files, const std::string& log_directory);
 
-Status request_remote_prefix(FileSystem& files, const std::string& directory);
+// A request that exists keeps its origin.
+Status request_remote_prefix(FileSystem& files, const std::string& directory, bool for_loss_marker = false);
+// Such a request may lose no more than its marker accepts. A repair or an adoption has decided on its loss already.
+bool is_request_of_loss_marker(FileSystem& files, const std::string& directory);
 // If a request has no reply yet, this returns the base offset of the oldest segment, or INT64_MAX without segments.
 std::optional<int64_t> find_prefix_request(FileSystem& files, const std::string& directory);
 // `prefix` is empty if the partition has no remote records.

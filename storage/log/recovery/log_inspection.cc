@@ -464,7 +464,7 @@ Result<Inspection> inspect_log(Log::Parts& log, PartitionFiles& files, const Ins
 int64_t find_end_of_files(Log::Parts& log, const Inspection& found) {
   Segment& last = log.active();
   const int64_t indexed = last.next_offset().value_or(std::nullopt).value_or(-1);
-  if (indexed > found.next_offset) return indexed;
+  if (indexed > found.next_offset || (indexed == found.next_offset && !found.cut)) return indexed;
   ScanCursor from{0, last.base_offset()};
   if (found.cut && found.cut->segment + 1 == log.segments.size()) from = {found.cut->position, found.next_offset};
   const Result<FileFd> fd = last.file();

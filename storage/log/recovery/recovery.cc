@@ -15,13 +15,13 @@
 #include "storage/log/files/remote_join.h"
 #include "storage/log/files/resume_point_file.h"
 #include "storage/log/recovery/log_inspection.h"
+#include "storage/log/recovery/loss_gate.h"
 #include "storage/log/replay/segment_scan.h"
 #include "storage/log/replay/transaction_check.h"
 #include "storage/log/write/log_deletion.h"
 #include "storage/producer/producer_snapshot.h"
 #include "storage/segment/damage_survey.h"
 #include "storage/segment/kept_files.h"
-#include "storage/segment/loss_marker.h"
 #include "storage/segment/segment_rewrite.h"
 #include "storage/segment/stored_points.h"
 
@@ -39,10 +39,10 @@ std::string partition_argument(const std::string& directory) {
 
 class Loader {
  public:
-  Loader(Log::Parts& parts, const LoadOptions& options) : parts_(parts), options_(options) {}
+  Loader(Log::Parts& parts, const LoadOptions& options) : parts_(parts), options_(options), gate_(parts) {}
 
   Loaded run() {
-    if (Status read = read_acceptance(); !read) return failed(read.error());
+    if (Status read = options_.after_truncation ? Status() : gate_.read(); !read) return failed(read.error());
     if (Loaded known = has_accepted_loss() ? await_remote_prefix() : Loaded(); !known) return known;
     if (Loaded replayed = finish_replay(); !replayed) return replayed;
     if (Loaded joined = has_reply_ ? join_remote() : Loaded(); !joined) return joined;
@@ -54,14 +54,14 @@ class Loader {
     if (is_too_long()) return failed({E2BIG});
     const InspectionRequest request{.load = options_,
                                     .epochs_missing = epochs_missing_,
-                                    .accept_loss = accept_loss_,
+                                    .accept_loss = gate_.has_marker(),
                                     .remote_end = remote_end_,
                                     .resume = resume_ && !options_.clean ? &*resume_ : nullptr};
     Result<Inspection> found = inspect_log(parts_, files_, request);
     if (!found) return failed(found.error());
     if (Loaded allowed = check_loss(*found); !allowed) return allowed;
     // A later load with tiering on then finds the remote records.
-    if (accept_loss_ && parts_.config.remote_topic && !parts_.config.remote_system) {
+    if (gate_.has_marker() && parts_.config.remote_topic && !parts_.config.remote_system) {
       if (Status asked = request_remote_prefix(parts_.files, *parts_.directory); !asked) return failed(asked.error());
     }
     const bool replays_oldest = found->recover_from == 0U && !found->resumes;
@@ -75,9 +75,9 @@ class Loader {
     if (Status saved = renew_tier_marker(); !saved) return failed(saved.error());
     if (Loaded settled = settle(); !settled) return settled;
     if (Status ended = end_replays(); !ended) return failed(ended.error());
-    if (Status consumed = accept_loss_ ? consume_marker() : Status(); !consumed) return failed(consumed.error());
+    if (Status consumed = gate_.has_marker() ? consume_marker() : Status(); !consumed) return failed(consumed.error());
     if (Status removed = remove_request(); !removed) return failed(removed.error());
-    if (Status removed = remove_report(); !removed) return failed(removed.error());
+    if (Status removed = gate_.remove_report(); !removed) return failed(removed.error());
     if (Status saved = renew_resume_point(*found); !saved) return failed(saved.error());
     if (Status noted = note_findings(*found); !noted) return failed(noted.error());
     delete_leftovers();
@@ -97,74 +97,23 @@ class Loader {
     return std::unexpected(sentence(*parts_.directory, error));
   }
 
-  Status read_acceptance() {
-    if (options_.after_truncation) return {};
-    const Result<bool> accepted = confirm_loss_marker(parts_.files, *parts_.directory);
-    if (!accepted) return std::unexpected(accepted.error());
-    accept_loss_ = *accepted;
-    const Result<std::optional<Loss>> report = read_loss_report(parts_.files, *parts_.directory);
-    if (!report) return std::unexpected(report.error());
-    report_ = *report;
-    return {};
-  }
-
-  bool is_accepted(const Loss& loss) const { return accept_loss_ && (!report_ || report_->covers(loss)); }
-
-  bool is_metadata_log() const { return parts_.directory->ends_with("/__cluster_metadata-0"); }
-
-  // The replay of the metadata log can still refuse it, so the report is removed after that (metadata_log.cc).
-  Status remove_report() {
-    return report_ && !is_metadata_log() ? remove_loss_report(parts_.files, *parts_.directory) : Status();
-  }
-
-  // Returns what a cut at `first_offset` loses.
-  Loss loss_from(int64_t first_offset, const Inspection& found) {
-    // Finding the end can take a scan, which a repeated refusal does not need.
-    if (!accept_loss_ && report_ && report_->covers({first_offset, first_offset + 1})) {
-      return {first_offset, report_->end_offset};
-    }
-    // A refused batch in an unknown format has at least one offset.
-    const int64_t min_end = std::max(options_.durable_offset, found.refusal ? first_offset + 1 : first_offset);
-    return {first_offset, std::max(min_end, find_end_of_files(parts_, found))};
-  }
-
   Loaded check_loss(const Inspection& found) {
     // Without a marker, a cut that is not refused removes a torn tail.
-    if (!found.refusal && !(accept_loss_ && found.cut)) return {};
-    if (accept_loss_ && !report_) return {};
-    const Loss loss = loss_from(found.refusal ? found.refused_offset : found.next_offset, found);
-    if (is_accepted(loss)) return {};
+    if ((!found.refusal && !(gate_.has_marker() && found.cut)) || gate_.accepts_any_loss()) return {};
+    const int64_t first_offset = found.refusal ? found.refused_offset : found.next_offset;
+    const Loss loss = gate_.loss_from(first_offset, options_.durable_offset, found);
+    if (gate_.accepts(loss)) return {};
     const std::string damage = fmt::format("{} is damaged at offset {}", *parts_.directory, loss.first_offset);
     return refused(found.refusal.value_or(damage), loss);
   }
 
-  // `loss` is empty if the damage has no known offset.
   std::unexpected<std::string> refused(const std::string& reason, const Loss& loss = {}) const {
     // The load that follows a failed truncation reports the loss.
-    const Result<std::string> offer = options_.after_truncation ? std::string() : offer_loss(loss);
-    if (!offer) return failed_call(offer.error());
+    const Result<std::string> text =
+        options_.after_truncation ? reason : gate_.refuse(reason, loss, files_.finished_swap);
+    if (!text) return failed_call(text.error());
     parts_.state.note_load_error({EBADMSG});
-    const char* changes = files_.finished_swap ? "Only an interrupted compaction was finished" : "No file was modified";
-    const bool exceeds_report = accept_loss_ && !is_accepted(loss);
-    if (exceeds_report) changes = "That loss is larger than the reported one, so it was not accepted";
-    // `pelton-cli log repair` does not repair the metadata log.
-    if (is_metadata_log()) {
-      return std::unexpected(fmt::format("{}. {}. Restore the metadata log from a copy{}. Changes that a snapshot "
-                                         "contains are not lost",
-                                         reason, changes, *offer));
-    }
-    return std::unexpected(fmt::format(
-        "{}. {}. Put readable files in place, for example from a copy, or stop the broker and run 'pelton-cli log "
-        "repair {}'{}{}{}",
-        reason, changes, *parts_.directory,
-        exceeds_report ? ", which loses only the damaged batches" : " to see what a repair would drop", *offer,
-        parts_.config.remote_storage ? ". Both ways keep the records in the object store" : ""));
-  }
-
-  Result<std::string> offer_loss(const Loss& loss) const {
-    const Result<std::string> offer = report_loss(parts_.files, *parts_.directory, report_, loss);
-    if (!offer || loss.empty()) return offer ? ". " + *offer : offer;
-    return fmt::format(". {}; the removed bytes are then kept in files named *{}", *offer, kCutSuffix);
+    return std::unexpected(*text);
   }
 
   std::unexpected<std::string> refused_swap(const std::string& damage) const {
@@ -186,7 +135,7 @@ class Loader {
   bool may_join_remote() const { return parts_.config.remote_storage && !options_.after_truncation; }
 
   bool has_accepted_loss() const {
-    return may_join_remote() && (accept_loss_ || parts_.files.exists(parts_.path(kPrefixRequest)) ||
+    return may_join_remote() && (gate_.has_marker() || parts_.files.exists(parts_.path(kPrefixRequest)) ||
                                  (parts_.config.replicated && parts_.files.exists(parts_.path(kAdoptMarker))));
   }
 
@@ -208,7 +157,8 @@ class Loader {
   }
 
   Loaded await_remote_prefix() {
-    if (Status asked = request_remote_prefix(parts_.files, *parts_.directory); !asked) return failed(asked.error());
+    const Status asked = request_remote_prefix(parts_.files, *parts_.directory, gate_.has_marker());
+    if (!asked) return failed(asked.error());
     const Result<bool> replied = read_prefix_reply(parts_.files, *parts_.directory, prefix_);
     if (!replied) return failed(replied.error());
     has_reply_ = *replied;
@@ -225,8 +175,7 @@ class Loader {
     }
     const int64_t start = std::max<int64_t>(options_.log_start_offset, 0);
     const Loss local{prefix_ ? prefix_->end_offset : start, options_.durable_offset};
-    // Without a marker, a repair or an adoption has asked for the join.
-    const bool may_lose_records = !accept_loss_ || is_accepted(local);
+    const bool may_lose_records = !joins_for_marker() || gate_.accepts(local);
     const Status joined =
         join_remote_prefix(parts_.files, *parts_.directory, prefix_,
                            {start, offset_after_loss(start), parts_.config.replicated, may_lose_records});
@@ -237,10 +186,14 @@ class Loader {
                                local);
   }
 
-  // The marker's request goes too, because the next load would join without a marker.
+  // The operator or a journal replay may have removed the marker since the request.
+  bool joins_for_marker() const {
+    return has_reply_ && (gate_.has_marker() || is_request_of_loss_marker(parts_.files, *parts_.directory));
+  }
+
+  // The marker's request goes too, so that the next load does not wait for the store.
   std::unexpected<std::string> refused_before_join(const std::string& reason, const Loss& loss) const {
-    const bool has_asked = accept_loss_ && has_reply_;
-    const Status removed = has_asked ? remove_prefix_request(parts_.files, *parts_.directory) : Status();
+    const Status removed = joins_for_marker() ? remove_prefix_request(parts_.files, *parts_.directory) : Status();
     return removed ? refused(reason, loss) : failed(removed.error());
   }
 
@@ -255,7 +208,7 @@ class Loader {
     JournalReplay& replay = *parts_.home->unfinished_replay;
     auto end = replay.finish(parts_.files, *parts_.directory, parts_.topic_id, /*accept_loss=*/false);
     // Restored records can outdate the marker.
-    accept_loss_ = accept_loss_ && parts_.files.exists(parts_.path(kAcceptLossMarker));
+    gate_.notice_removed_marker();
     if (!end && end.error().end_offset > 0) {
       if (Loaded allowed = check_journal_loss(end.error()); !allowed) return allowed;
       end = replay.finish(parts_.files, *parts_.directory, parts_.topic_id, /*accept_loss=*/true);
@@ -273,25 +226,26 @@ class Loader {
 
   // The journal's entries cannot be taken back once they are given up, so the whole loss is checked before that.
   Loaded check_journal_loss(const JournalReplay::Fault& fault) {
-    if (accept_loss_ && !report_) return {};
+    if (gate_.accepts_any_loss()) return {};
     options_.durable_offset = std::max(options_.durable_offset, fault.end_offset);
     Loss loss{std::max<int64_t>(options_.log_start_offset, 0), options_.durable_offset};
     if (Loaded listed = list_segments(); !listed) return listed;
     if (Loaded opened = open_listed_segments(); !opened) return opened;
     const int64_t remote_end = prefix_ ? prefix_->end_offset : 0;
-    if (!parts_.segments.empty()) {
+    if (const std::optional<Loss> known = gate_.repeated_refusal({fault.first_offset, fault.end_offset})) {
+      loss = *known;
+    } else if (!parts_.segments.empty()) {
+      if (is_too_long()) return failed({E2BIG});
       const InspectionRequest request{.load = options_,
                                       .accept_loss = true,
-                                      .check_from = accept_loss_ ? remote_end : options_.recovery_point};
-      // A repeated refusal does not read the segments again.
-      const bool repeats = !accept_loss_ && report_ && report_->covers({fault.first_offset, fault.end_offset});
-      const Result<Inspection> found = repeats ? Inspection() : inspect_log(parts_, files_, request);
+                                      .check_from = gate_.has_marker() ? remote_end : options_.recovery_point};
+      const Result<Inspection> found = inspect_log(parts_, files_, request);
       if (!found) return failed(found.error());
-      loss = repeats ? *report_ : loss_from(std::min(found->next_offset, fault.first_offset), *found);
-      parts_.segments.clear();
+      loss = gate_.loss_from(std::min(found->next_offset, fault.first_offset), options_.durable_offset, *found);
     }
+    parts_.segments.clear();
     loss.first_offset = std::max(loss.first_offset, remote_end);
-    if (is_accepted(loss)) return {};
+    if (gate_.accepts(loss)) return {};
     return refused_before_join(fault.text, loss);
   }
 
@@ -332,7 +286,7 @@ class Loader {
     if (options_.durable_offset <= start) return start_empty(start);
     std::string reason = fmt::format("{}: there are no segment files, although offsets {} to {} were on stable storage",
                                      *parts_.directory, start, options_.durable_offset - 1);
-    if (const Loss loss{start, options_.durable_offset}; !is_accepted(loss)) return refused(reason, loss);
+    if (const Loss loss{start, options_.durable_offset}; !gate_.accepts(loss)) return refused(reason, loss);
     log_warn("{}; the log continues at offset {}", reason, offset_after_loss(start));
     return start_empty(offset_after_loss(start));
   }
@@ -434,15 +388,16 @@ class Loader {
     const std::string path = parts_.path(segment_file_name(oldest_base(), kSnapshotSuffix));
     const Result<std::string> text = read_file(parts_.files, path, kMaxSnapshotBytes);
     if (!text) return text.error().code == ENOENT ? Loaded() : failed(text.error());
-    if (accept_loss_ || is_producer_snapshot(as_bytes(*text))) return {};
+    if (gate_.has_marker() || is_producer_snapshot(as_bytes(*text))) return {};
     // This refusal offers no loss of records, so its marker must not accept one.
-    const Result<std::string> reported = report_loss(parts_.files, *parts_.directory, report_, {});
-    if (!reported) return failed(reported.error());
+    const Result<std::string> warning = gate_.limit_marker();
+    if (!warning) return failed(warning.error());
     parts_.state.note_load_error({EBADMSG});
     return std::unexpected(fmt::format(
         "{} is damaged, and the earlier segments are only in the object store. Put a copy in place, or create the "
-        "empty file {} to take the store's. Without it, transactions that were open at offset {} may appear committed",
-        path, parts_.path(kAcceptLossMarker), oldest_base()));
+        "empty file {} to take the store's. Without it, transactions that were open at offset {} may appear "
+        "committed{}",
+        path, parts_.path(kAcceptLossMarker), oldest_base(), *warning));
   }
 
   Status renew_tier_marker() {
@@ -530,7 +485,7 @@ class Loader {
 
   // A clean load does not start at the point, so it need not compare it with the files.
   void use_resume_point() {
-    const bool in_doubt = options_.sync_failed || accept_loss_ || !files_.replays.empty();
+    const bool in_doubt = options_.sync_failed || gate_.has_marker() || !files_.replays.empty();
     if (!files_.has_resume_point || in_doubt || !(options_.at_startup || options_.after_truncation)) return;
     resume_ = read_resume_point(parts_.files, *parts_.directory);
     if (!resume_) return log_warn("Ignoring {}, which is damaged or unreadable", parts_.path(kResumePoint));
@@ -559,7 +514,7 @@ class Loader {
 
   // A load that has used up a marker or a reply is not repeated.
   bool is_too_long() const {
-    if (options_.max_scan_bytes == UINT64_MAX || options_.clean || accept_loss_ || has_reply_) return false;
+    if (options_.max_scan_bytes == UINT64_MAX || options_.clean || gate_.has_marker() || has_reply_) return false;
     return bytes_to_scan(options_.recovery_point) > options_.max_scan_bytes;
   }
 
@@ -629,18 +584,19 @@ class Loader {
       Segment& later = parts_.active();
       std::string name = later.path(kLogSuffix);
       log_warn("{} segment {} ({} bytes from offset {}), because the log is cut at offset {} in {}",
-               accept_loss_ ? "Setting aside" : "Deleting", name, later.size(), later.base_offset(), next_offset, path);
-      Status removed = accept_loss_ ? keep_segment(parts_.files, name) : parts_.files.unlink(name);
+               gate_.has_marker() ? "Setting aside" : "Deleting", name, later.size(), later.base_offset(), next_offset,
+               path);
+      Status removed = gate_.has_marker() ? keep_segment(parts_.files, name) : parts_.files.unlink(name);
       if (removed) removed = remove_indexes(later);
       if (!removed) return removed;
       parts_.segments.pop_back();
     }
     if (at.position >= segment.size()) return {};
-    if (Status kept = accept_loss_ ? keep_tail(parts_.files, segment, at.position) : Status(); !kept) return kept;
+    if (Status kept = gate_.has_marker() ? keep_tail(parts_.files, segment, at.position) : Status(); !kept) return kept;
     log_warn("Truncating {} at position {}: {} bytes from offset {} on are not valid batches. {}", path, at.position,
              segment.size() - at.position, next_offset,
-             accept_loss_ ? fmt::format("They are kept in a file named *{}", kCutSuffix)
-                          : fmt::format("They lie above the recovery point {}", options_.durable_offset));
+             gate_.has_marker() ? fmt::format("They are kept in a file named *{}", kCutSuffix)
+                                : fmt::format("They lie above the recovery point {}", options_.durable_offset));
     return segment.truncate(at.position);
   }
 
@@ -738,7 +694,7 @@ class Loader {
       log_error("{} is damaged at offset {}. It is repaired from another replica if one has these records",
                 *parts_.directory, findings.damage.front().begin);
     }
-    findings.adopted = findings.adopted || has_marker || accept_loss_;
+    findings.adopted = findings.adopted || has_marker || gate_.has_marker();
     // A recovery or a journal replay may have written to the segment.
     if (parts_.config.compact_policy && options_.clean) {
       findings.modified_ms = parts_.active().modified_ms().value_or(0);
@@ -787,11 +743,11 @@ class Loader {
   }
 
   // A damaged header in a segment that the inspection has not read would corrupt the rebuilt epochs.
-  Status survey_if_suspect(size_t index) {
+  Status survey_if_suspect(size_t index, uint64_t from) {
     Segment& segment = parts_.segments[index];
     const int64_t end = parts_.segments[index + 1].base_offset();
     const LeaderEpochs& listed = parts_.epochs.history();
-    if (headers_look_intact(parts_.files, segment, segment.size(), end, listed).value_or(false)) return {};
+    if (headers_look_intact(parts_.files, segment, segment.size(), end, listed, from).value_or(false)) return {};
     DamageSurvey survey{.path = segment.path(kLogSuffix),
                         .size = segment.size(),
                         .limits = {segment.base_offset(), end, end},
@@ -827,19 +783,26 @@ class Loader {
   }
 
   // Epochs that began before the scan starts come from the file. It may be older than the log (it is
-  // written without waiting for the disk): then they are looked up in the headers.
+  // written without waiting for the disk): then they are looked up in the headers, from the resume point on.
   Loaded find_old_epochs(size_t first) {
     // A scan of the whole log needs no entry. A wrong one below the first segment would hide all lower epochs.
     Result<bool> known = first == 0 || epochs_missing_ ? false : epochs_reach(first);
     if (!known && !(parts_.config.replicated && known.error().code == EIO)) return failed(known.error());
     if (known.value_or(false)) return {};
-    for (size_t i = 0; i < first && parts_.config.replicated; ++i) {
-      if (Status surveyed = survey_if_suspect(i); !surveyed) return failed(surveyed.error());
+    const ResumePoint none;
+    const ResumePoint& point = resume_ && !options_.clean ? *resume_ : none;
+    const size_t begin = parts_.segments.index_of(point.segment_base);
+    for (size_t i = begin; i < first && parts_.config.replicated; ++i) {
+      const Status surveyed = survey_if_suspect(i, i == begin ? point.position : 0);
+      if (!surveyed) return failed(surveyed.error());
     }
-    parts_.epochs.load({});
-    for (size_t i = 0; i < first; ++i) {
+    parts_.epochs.load(point.epochs);
+    // The survey has read the whole segment, and may have found damage before the point.
+    const bool resumes = parts_.segments[begin].damage.empty();
+    if (!resumes) parts_.epochs.rewrite().truncate_from_end(point.segment_base);
+    for (size_t i = begin; i < first; ++i) {
       restore_gap_epochs_before(parts_.segments[i]);
-      Status found = take_epochs_from_headers(parts_, parts_.segments[i]);
+      Status found = take_epochs_from_headers(parts_, parts_.segments[i], i == begin && resumes ? point.position : 0);
       if (!found) return failed(found.error());
     }
     return {};
@@ -939,6 +902,7 @@ class Loader {
 
   Log::Parts& parts_;
   LoadOptions options_;
+  LossGate gate_;
   PartitionFiles files_;
   std::optional<TierMarker> tier_;  // It is set for a tiered log.
   std::optional<RemotePrefix> prefix_;
@@ -950,8 +914,6 @@ class Loader {
   bool tier_outdated_ = false;
   bool epochs_missing_ = false;
   bool newer_epochs_ = false;  // The leader epoch file has a version that Pelton does not know.
-  bool accept_loss_ = false;
-  std::optional<Loss> report_;  // An earlier refusal has stored it, and it limits what the marker accepts.
   bool left_gap_ = false;
   bool skipped_damage_ = false;
   int32_t listed_epoch_ = -1;  // This is the last epoch in leader-epoch-checkpoint.

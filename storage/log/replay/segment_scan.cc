@@ -149,12 +149,12 @@ bool indexes_sound(FileSystem& files, Segment& segment) {
   return segment.verify(*last).value_or(false);
 }
 
-Status take_epochs_from_headers(Log::Parts& parts, Segment& segment) {
+Status take_epochs_from_headers(Log::Parts& parts, Segment& segment, uint64_t from) {
   Result<FileFd> file = segment.file();
   if (!file) return std::unexpected(file.error());
   const SegmentPin pin(&segment);
   LeaderEpochs& epochs = parts.epochs.rewrite();
-  IntactHeaders headers(parts.files, *file, segment.size(), segment.damage, &epochs);
+  IntactHeaders headers(parts.files, *file, segment.size(), segment.damage, &epochs, from);
   ReadStep step = headers.next();
   for (; step == ReadStep::kBatch; step = headers.next()) {
     epochs.assign(credible_epoch(parts, segment, segment.size(), *headers), headers->header().base_offset());

@@ -21,7 +21,7 @@ Status scan_segment(Log::Parts& parts, Segment& segment, ScanFor what, const Res
 // Whether the last entries of both indexes point at what is there, and no batch is newer than the time index knows.
 bool indexes_sound(FileSystem& files, Segment& segment);
 
-Status take_epochs_from_headers(Log::Parts& parts, Segment& segment);
+Status take_epochs_from_headers(Log::Parts& parts, Segment& segment, uint64_t from = 0);
 
 // Rebuilds the leader epochs of a loaded log from all batch headers if its last two batches contradict them. Followers
 // that are in sync would otherwise be made to truncate. One batch is not enough, because no CRC covers its epoch.

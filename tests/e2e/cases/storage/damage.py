@@ -6,7 +6,7 @@ import os
 import subprocess
 import time
 
-from tests.e2e.case import Impossible, await_equal, await_log, case, expect, expect_equal
+from tests.e2e.case import Impossible, await_equal, await_log, await_that, case, expect, expect_equal
 from tests.support import kafka_tools, log_tool
 from tests.support.connection import Connection, batches
 from tests.support.kafka_codec import batch
@@ -400,12 +400,14 @@ def marker_dated_ahead_spares_later_records(context):
     _damage_record(segment, 5)
     marker = segment.with_name("accept-data-loss")
     marker.touch()
-    os.utime(marker, (time.time() + 60,) * 2)
+    os.utime(marker, (time.time() + 1,) * 2)
+    time.sleep(0.05)  # The clock of a file system advances in ticks.
     with Connection(broker.port) as connection:
         _write(connection, topic_id, 0, 50)
     broker.stop()
+    await_that(lambda: time.time() > marker.stat().st_mtime, "the marker's date does not pass")
     before = segment.read_bytes()
     broker.start()
-    await_log(broker, f"Removed {marker} without accepting a loss", "dated in the future")
+    await_log(broker, f"Removed {marker} without accepting a loss", "has a later modification time")
     expect_equal(log_tool.append(broker, topic_id), 250, "the next offset")
     expect(segment.read_bytes().startswith(before), "the segment was cut")

@@ -355,6 +355,12 @@ def loss_report_counts_only_local_records(context):
     await_log(broker, "larger than the reported one", "from offset 8 to the end of the log at offset 10")
     broker.stop()
     expect_equal([*folder.glob("*.cut"), *folder.glob("pelton-tiered.re*")], [], "files of the rejected acceptance")
+    # The operator withdraws an acceptance while its request waits for the store.
+    (folder / "pelton-tiered.request").write_text(marker.name)
+    broker.log_file.write_text("")
+    await_log(broker.start(), "no local batch continues there")
+    broker.stop()
+    expect_equal([*folder.glob("*.cut"), *folder.glob("pelton-tiered.re*")], [], "files of the withdrawn acceptance")
     aside.rename(active)
     marker.touch()
     broker.start()

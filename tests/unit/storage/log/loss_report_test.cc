@@ -122,9 +122,12 @@ TEST(LossReport, AMarkerThatIsDatedAheadCutsNoLaterRecords) {
   DamagedLog h;
   h.flip_record(5);
   h.accept(std::chrono::minutes(1));
+  // The clock of a file system advances in ticks.
+  do write_all(h.dir / "clock", "tick");
+  while (h.io.fs.modified_ms(h.dir / "clock").value() <= h.io.fs.changed_ms(h.marker()).value());
   h.write(50);
   h.stop();
-  EXPECT_THAT(test::logged_by([&] { h.start(); }), HasSubstr("dated in the future"));
+  EXPECT_THAT(test::logged_by([&] { h.start(); }), HasSubstr("has a later modification time"));
   ASSERT_EQ(h.load_error, "");
   EXPECT_EQ(h.kept_records(), 250);
   EXPECT_FALSE(fs::exists(h.marker()));

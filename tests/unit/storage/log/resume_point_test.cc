@@ -254,6 +254,25 @@ TEST_P(ResumePointTest, ATruncationStartsAtAPointAndBuildsWhatAFullScanBuilds) {
   }
 }
 
+TEST_P(ResumePointTest, LostEpochsAreFoundFromThePointOfAnEarlierSegment) {
+  fill(h_);
+  h_.log->truncate(kBatches - 1);
+  h_.run_truncation();
+  h_.append({}, /*epoch=*/9);
+  for (int i = 0; i < 5; ++i) h_.settle();
+  h_.save_checkpoints();
+  ASSERT_EQ(stored_point(h_).segment_base, 0);
+  h_.crash();
+  write_all(h_.partition("leader-epoch-checkpoint"), "");
+  h_.io.fs.reads = 0;
+  h_.start();
+  EXPECT_LT(h_.io.fs.reads, 100);
+  EXPECT_EQ(h_.log->end_of_epoch(0).end_offset, 300);
+  EXPECT_EQ(h_.log->end_of_epoch(5).end_offset, 1800);
+  EXPECT_EQ(h_.log->end_of_epoch(6).end_offset, kBatches - 1);
+  EXPECT_EQ(h_.log->latest_epoch(), 9);
+}
+
 TEST_P(ResumePointTest, APreviousPointIsVoidWithoutTheNewest) {
   fill(h_);
   h_.crash();

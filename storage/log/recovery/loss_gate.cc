@@ -1,0 +1,69 @@
+#include "storage/log/recovery/loss_gate.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "storage/format/log_dir_names.h"
+#include "storage/format/own_files.h"
+
+namespace pelton::storage {
+
+Status LossGate::read() {
+  const Result<bool> accepted = confirm_loss_marker(log_.files, *log_.directory);
+  if (!accepted) return std::unexpected(accepted.error());
+  has_marker_ = *accepted;
+  const Result<std::optional<Loss>> report = read_loss_report(log_.files, *log_.directory);
+  if (!report) return std::unexpected(report.error());
+  report_ = *report;
+  return {};
+}
+
+void LossGate::notice_removed_marker() { has_marker_ = has_marker_ && log_.files.exists(log_.path(kAcceptLossMarker)); }
+
+std::optional<Loss> LossGate::repeated_refusal(const Loss& loss) const {
+  return !has_marker_ && report_ && report_->covers(loss) ? report_ : std::nullopt;
+}
+
+Loss LossGate::loss_from(int64_t first_offset, int64_t durable_offset, const Inspection& found) const {
+  if (const auto known = repeated_refusal({first_offset, first_offset + 1})) return {first_offset, known->end_offset};
+  // A refused batch in an unknown format has at least one offset.
+  const int64_t min_end = std::max(durable_offset, found.refusal ? first_offset + 1 : first_offset);
+  return {first_offset, std::max(min_end, find_end_of_files(log_, found))};
+}
+
+Result<std::string> LossGate::refuse(const std::string& reason, const Loss& loss, bool finished_swap) const {
+  Result<std::string> offer = report_loss(log_.files, *log_.directory, report_, loss);
+  if (!offer) return offer;
+  if (!loss.empty()) *offer += fmt::format("; the removed bytes are then kept in files named *{}", kCutSuffix);
+  const char* changes = finished_swap ? "Only an interrupted compaction was finished" : "No file was modified";
+  const bool exceeds_report = has_marker_ && !accepts(loss);
+  if (exceeds_report) changes = "That loss is larger than the reported one, so it was not accepted";
+  // `pelton-cli log repair` does not repair the metadata log.
+  if (is_metadata_log()) {
+    return fmt::format(
+        "{}. {}. Restore the metadata log from a copy. {}. Changes that a snapshot contains are not lost", reason,
+        changes, *offer);
+  }
+  return fmt::format(
+      "{}. {}. Put readable files in place, for example from a copy, or stop the broker and run 'pelton-cli log "
+      "repair {}'{}. {}{}",
+      reason, changes, *log_.directory,
+      exceeds_report ? ", which loses only the damaged batches" : " to see what a repair would drop", *offer,
+      log_.config.remote_storage ? ". Both ways keep the records in the object store" : "");
+}
+
+Result<std::string> LossGate::limit_marker() const {
+  const Result<std::string> offer = report_loss(log_.files, *log_.directory, report_, {});
+  if (!offer) return offer;
+  return has_loss_report(log_.files, *log_.directory) ? "" : ". " + *offer;
+}
+
+// The replay of the metadata log can still refuse it, so that report is removed later (metadata_log.cc).
+Status LossGate::remove_report() const {
+  return report_ && !is_metadata_log() ? remove_loss_report(log_.files, *log_.directory) : Status();
+}
+
+bool LossGate::is_metadata_log() const { return log_.directory->ends_with(std::string("/") + kMetadataLog); }
+
+}  // namespace pelton::storage
