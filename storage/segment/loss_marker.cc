@@ -151,7 +151,7 @@ Result<std::string> report_loss(FileSystem& files, const std::string& directory,
   if (const Status removed = stored ? remove_loss_report(files, directory) : Status(); !removed) {
     return std::unexpected(removed.error());
   }
-  return fmt::format("This report cannot be stored ({}), so an acceptance cuts the log at any earlier damage too. {}",
+  return fmt::format("This report cannot be stored ({}), so an acceptance also cuts the log at any earlier damage. {}",
                      to_string(wrote.error()),
                      loss.empty() ? "To accept that, create the empty file " + marker : offer_marker(marker, loss));
 }

@@ -220,8 +220,8 @@ def cluster_resume_points(work_dir):
     with contextlib.closing(Cluster(work_dir, ["pelton"] * 3)) as cluster:
         topic_id = cluster.start().create_topic("t", [[1, 2, 3]])
         node = cluster.brokers[1]
-        current, previous = node.binary, node.partition_dirs("t")[0] / _PREVIOUS_POINT
-        with cluster.brokers[cluster.coordinator("abort in t", transaction=True)].connect() as coordinator:
+        current, previous = node.binary, node.log_dirs()[0] / "t-0" / _PREVIOUS_POINT
+        with cluster.coordinator("abort in t", transaction=True).connect() as coordinator:
             producer = transactional.Producer(transactional.checked_calls(coordinator), "abort in t")
             producer.init()
             with node.connect() as leader:
