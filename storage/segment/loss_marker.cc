@@ -112,8 +112,8 @@ Status discard_loss_marker(FileSystem& files, const std::string& directory, std:
   const std::string marker = directory + "/" + kAcceptLossMarker;
   if (Status removed = files.unlink(marker); !removed) return removed;
   log_warn(
-      "Removed {} without accepting a loss, because {}. To accept the loss, create the file again while the partition "
-      "is offline or the broker is stopped",
+      "Removed {} without accepting a loss, because {}. If the log is offline, its refusal names the loss that a new "
+      "file would accept",
       marker, reason);
   return files.sync_directory(directory);
 }
@@ -125,7 +125,7 @@ bool has_loss_report(FileSystem& files, const std::string& directory) {
 Result<std::optional<Loss>> read_loss_report(FileSystem& files, const std::string& directory) {
   if (!has_loss_report(files, directory)) return std::nullopt;
   const Result<std::string> text = read_file(files, directory + "/" + kLossReport, kMaxLossReportBytes);
-  if (!text && text.error().code != EFBIG && text.error().code != EIO) return std::unexpected(text.error());
+  if (!text && is_transient(text.error())) return std::unexpected(text.error());
   return parse_loss_report(text.value_or(""));
 }
 

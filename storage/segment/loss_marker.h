@@ -47,7 +47,7 @@ Status discard_loss_marker(FileSystem& files, const std::string& directory, std:
 
 bool has_loss_report(FileSystem& files, const std::string& directory);
 
-// Returns the loss that a marker may accept, or nullopt if no report limits it. A damaged report is an empty loss.
+// Returns the loss that a marker may accept, or nullopt if no report limits it. An unusable report is an empty loss.
 Result<std::optional<Loss>> read_loss_report(FileSystem& files, const std::string& directory);
 
 // Durably widens the report, which read_loss_report() has returned as `stored`, so that it covers `loss`. Returns the

@@ -105,7 +105,7 @@ def offline_log_warning(work_dir):
     with contextlib.closing(brokers.Pelton(work_dir)) as broker:
         partition, lost, warnings = _keep_journal(broker)
         expect(journals.live(broker.data_dir), "no journal was kept")
-        repair = f"'pelton-cli log repair {broker.data_dir}'"
+        repair = f"'pelton-cli log repair {broker.data_dir} --execute'"
         _expect_warning(warnings, f"{broker.data_dir} keeps a commit journal with records of orders-0. ", repair)
         _bring_online_and_stop(broker, partition, lost)
 

@@ -49,7 +49,7 @@ void warn_about_journals_in(FileSystem& files, const std::string& directory) {
   log_warn(
       "The log directory {0} keeps a commit journal{1}. Do not delete it. An earlier release may refuse the directory, "
       "and Apache Kafka ignores the journal. Before you run either, start this release, bring its offline "
-      "partitions online and stop it again, or run this release's 'pelton-cli log repair {0}'",
+      "partitions online and stop it again, or run this release's 'pelton-cli log repair {0} --execute'",
       directory, describe_journaled_partitions(partitions));
 }
 

@@ -38,7 +38,15 @@ Result<std::string> LossGate::refuse(const std::string& reason, const Loss& loss
   if (!loss.empty()) *offer += fmt::format("; the removed bytes are then kept in files named *{}", kCutSuffix);
   const char* changes = finished_swap ? "Only an interrupted compaction was finished" : "No file was modified";
   const bool exceeds_report = has_marker_ && !accepts(loss);
-  if (exceeds_report) changes = "That loss is larger than the reported one, so it was not accepted";
+  if (exceeds_report && report_) {
+    changes = report_->empty() ? "The stored report is unusable or names no loss, so this one was not accepted"
+                               : "That loss is larger than the reported one, so it was not accepted";
+  }
+  // This load has read less than the one that widened the report. The message must not begin with the smaller loss.
+  const bool knows_more = report_ && !report_->empty() && !loss.empty() && report_->first_offset < loss.first_offset;
+  const std::string finding = knows_more ? fmt::format("{} is damaged from offset {} on, and also here: {}",
+                                                       *log_.directory, report_->first_offset, reason)
+                                         : reason;
   // `pelton-cli log repair` does not repair the metadata log.
   if (is_metadata_log()) {
     return fmt::format(
@@ -47,9 +55,8 @@ Result<std::string> LossGate::refuse(const std::string& reason, const Loss& loss
   }
   return fmt::format(
       "{}. {}. Put readable files in place, for example from a copy, or stop the broker and run 'pelton-cli log "
-      "repair {}'{}. {}{}",
-      reason, changes, *log_.directory,
-      exceeds_report ? ", which loses only the damaged batches" : " to see what a repair would drop", *offer,
+      "repair {}', which loses only the damaged batches and first shows them. {}{}",
+      finding, changes, *log_.directory, *offer,
       log_.config.remote_storage ? ". Both ways keep the records in the object store" : "");
 }
 

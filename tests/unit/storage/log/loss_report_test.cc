@@ -97,7 +97,9 @@ TEST(LossReport, EarlierDamageNeedsASecondAcceptance) {
     EXPECT_THAT(refusal, testing::AllOf(HasSubstr(kLarger), HasSubstr(offer(5, 200)), HasSubstr("log repair")));
     EXPECT_THAT(h.io.fs.synced_directories, testing::Contains(fs::path(h.marker()).parent_path().string()));
     // A restart accepts nothing, and does not return to the smaller offer.
-    EXPECT_THAT(h.start_again(), HasSubstr(offer(5, 200)));
+    const std::string repeated = h.start_again();
+    EXPECT_THAT(repeated, HasSubstr(offer(5, 200)));
+    EXPECT_LT(repeated.find("from offset 5"), repeated.find("from offset 198"));
     EXPECT_TRUE(partition_contents(h) == before);
     h.accept();
     ASSERT_EQ(h.start_again(), "");
@@ -164,7 +166,7 @@ TEST(LossReport, ADamagedReportAcceptsNothing) {
     h.refuse_198(false);
     write_all(h.partition(kLossReport), text);
     h.accept();
-    EXPECT_THAT(h.start_again(), HasSubstr(offer(198, 200))) << text;
+    EXPECT_THAT(h.start_again(), testing::AllOf(HasSubstr(offer(198, 200)), HasSubstr("is unusable"))) << text;
     h.accept();
     ASSERT_EQ(h.start_again(), "") << text;
     EXPECT_EQ(h.kept_records(), 198);
