@@ -125,7 +125,8 @@ bool has_loss_report(FileSystem& files, const std::string& directory) {
 Result<std::optional<Loss>> read_loss_report(FileSystem& files, const std::string& directory) {
   if (!has_loss_report(files, directory)) return std::nullopt;
   const Result<std::string> text = read_file(files, directory + "/" + kLossReport, kMaxLossReportBytes);
-  if (!text && is_transient(text.error())) return std::unexpected(text.error());
+  const int error = text ? 0 : text.error().code;
+  if (!text && error != EFBIG && error != EIO && error != EACCES) return std::unexpected(text.error());
   return parse_loss_report(text.value_or(""));
 }
 
