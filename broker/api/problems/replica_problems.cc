@@ -59,7 +59,7 @@ void ReplicaProblems::check_troubled(Partition& partition) {
     return;
   }
   const ReplicaCondition& condition = partition.replica()->condition();
-  const std::optional<UnverifiedCopy>& copy = condition.trust().unverified();
+  const std::optional<PartialCopy>& copy = condition.trust().partial();
   const bool lacks_room = copy && copy->behind && copy->max_bytes == 0;
   if (!condition.impairment() && !condition.refill().exists() && !lacks_room) return;
   const ProblemKind kind = condition.impairment() ? kImpaired : kRefillWaits;

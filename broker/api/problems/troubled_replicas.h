@@ -34,7 +34,7 @@ class TroubledReplicas final : private ReplicaListener {
     if (partition.log().failed()) return !partition.log().unopened();
     if (!partition.is_replicated()) return false;
     const ReplicaCondition& condition = partition.replica()->condition();
-    return condition.impairment() || condition.refill().exists() || !condition.verified() ||
+    return condition.impairment() || condition.refill().exists() || !condition.complete() ||
            condition.reload().has_new_marker();
   }
 

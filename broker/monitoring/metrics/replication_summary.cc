@@ -56,7 +56,7 @@ bool ImpairedReplicas::add(Partition& partition) {
   const ReplicaCondition& condition = partition.replica()->condition();
   if (condition.impairment()) ++counts[static_cast<size_t>(*condition.impairment())];
   if (partition.log().findings().gap_from(0)) ++counts[kMissingSegments];
-  if (!condition.verified()) ++counts[kUnverified];
+  if (!condition.complete()) ++counts[kUnverified];
   return condition.impairment() || (!condition.verified() && partition.leader_id() < 0);
 }
 

@@ -41,7 +41,7 @@ void Adoptions::poll() {
   WorkStep step(budget);
   const bool finished = sweep_.step(watched_, step, 1, [this](const ReplicaKey& key) {
     Partition* partition = here_.partitions->find(key.topic_id, key.index);
-    if (partition == nullptr || partition->replica()->condition().verified()) return true;
+    if (partition == nullptr || partition->replica()->condition().complete()) return true;
     const storage::Log& log = partition->log();
     if (!log.failed()) markers_.emplace_back(key, log.directory() + "/" + storage::kAdoptMarker);
     return false;

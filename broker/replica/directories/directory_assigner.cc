@@ -7,6 +7,7 @@
 #include "broker/core/shard/broker_shard.h"
 #include "broker/replica/follower/follower_shard.h"
 #include "broker/replica/partition/partition_set.h"
+#include "broker/replica/partition/replica.h"
 #include "reactor/base/log.h"
 
 namespace pelton::broker {
@@ -69,6 +70,11 @@ void DirectoryAssigner::anticipate(const std::optional<DirectoryAssignment>& mov
 void DirectoryAssigner::stop() {
   stopped_ = true;
   if (has_elections()) guard_->stop();
+}
+
+// The new copy of a refill appears without a change of the catalog, and fetches only after a check.
+void DirectoryAssigner::on_replica_added(Partition& partition) {
+  if (!partition.replica()->condition().complete()) mark({partition.topic_id(), partition.id().partition});
 }
 
 void DirectoryAssigner::on_log_opened(Partition& partition) {

@@ -33,6 +33,7 @@ class DirectoryAssigner final : private ReplicaListener {
   void stop();
 
  private:
+  void on_replica_added(Partition& partition) override;
   void on_log_opened(Partition& partition) override;
   void on_log_offline(Partition& partition) override;
   void on_condition_changed(Partition& partition) override;

@@ -84,7 +84,7 @@ ElectionVerdict ElectionGuard::judge(Partition& partition, const PartitionInfo& 
   } else if (partition.log().failed()) {
     verdict = judge_offline(partition, info, standing);
   } else {
-    if (!condition.verified()) try_verify(partition, standing);
+    if (!condition.complete()) advance_trust(partition, standing);
     verdict = condition.verified() ? judge_working(partition, info, standing, move_target)
                                    : judge_unverified(partition, standing);
   }
@@ -143,29 +143,34 @@ ElectionVerdict ElectionGuard::judge_offline(Partition& partition, const Partiti
   return judge_offline_copy(standing, copy);
 }
 
-void ElectionGuard::try_verify(Partition& partition, const ReplicaStanding& standing) {
+void ElectionGuard::advance_trust(Partition& partition, const ReplicaStanding& standing) {
   ReplicaCondition& condition = partition.replica()->condition();
-  const CopyProof proof = find_proof(standing, *condition.trust().unverified(), partition.log().next_offset(),
-                                     refills_.is_behind_replaced_copy(partition));
-  if (proof == CopyProof::kNone) return condition.trust().on_compared(is_excluded(standing));
-  if (proof == CopyProof::kRejoined) refills_.finish(partition);
-  condition.on_verified();
+  const TrustFacts facts{.state = condition.trust().state(),
+                         .moved_by_hand = condition.trust().partial()->moved_end == partition.log().next_offset(),
+                         .replaced_end = refills_.replaced_end(partition)};
+  const TrustStep step = next_trust_step(standing, facts);
+  condition.trust().on_compared();
+  if (step == TrustStep::kCatchUp) condition.on_catch_up_needed(sufficient_end(standing, facts), *partition.replica());
+  if (step == TrustStep::kVerify) condition.on_excluded();
+  if (step != TrustStep::kComplete) return adoptions_.watch({partition.topic_id(), partition.id().partition});
+  // An unclean election makes a partial copy a member of the ISR too.
+  refills_.finish(partition, /*has_rejoined=*/facts.state == Trust::State::kJoining && standing.follows());
+  condition.on_completed();
 }
 
 ElectionVerdict ElectionGuard::judge_unverified(Partition& partition, const ReplicaStanding& standing) {
-  adoptions_.watch({partition.topic_id(), partition.id().partition});
   Trust& trust = partition.replica()->condition().trust();
   const uint64_t now_ns = here_.shard.loop().now_ns();
   const bool has_leader = standing.leader != ReplicaStanding::Leader::kNone;
   trust.on_leaderless(!has_leader && is_active_broker(here_, here_.config.node_id), now_ns);
-  if (needs_operator(*trust.unverified(), now_ns)) {
+  if (needs_operator(*trust.partial(), now_ns)) {
     unverified_.tell(
         "{0} may lack committed records, because the cluster's metadata does not name this copy, and the partition has "
         "no leader. Restore the right disk, or start the brokers of the other replicas and run 'pelton-cli partition "
         "elect --unclean'. To accept this copy anyway, run 'pelton-cli log adopt {0}'",
         absolute_path(partition.log().directory()));
   }
-  return judge_unverified_copy(standing, *trust.unverified(), now_ns);
+  return judge_unverified_copy(standing, *trust.partial(), now_ns);
 }
 
 ElectionVerdict ElectionGuard::judge_uncreated(const ReplicaKey& key, const PartitionInfo& info) {

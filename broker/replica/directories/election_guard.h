@@ -37,7 +37,7 @@ class ElectionGuard {
   // `home` is the log directory of the replica's copy, if it has one.
   [[nodiscard]] ReplicaStanding standing_of(const PartitionInfo& info, const storage::LogDir* home) const;
   ElectionVerdict judge_offline(Partition& partition, const PartitionInfo& info, const ReplicaStanding& standing);
-  void try_verify(Partition& partition, const ReplicaStanding& standing);
+  void advance_trust(Partition& partition, const ReplicaStanding& standing);
   ElectionVerdict judge_unverified(Partition& partition, const ReplicaStanding& standing);
   ElectionVerdict judge_working(Partition& partition, const PartitionInfo& info, const ReplicaStanding& standing,
                                 std::optional<Uuid> move_target);

@@ -109,7 +109,7 @@ void RefillBudget::cancel(Partition& partition) {
   if (found == entries_.end() || found->second.stage > Stage::kAdmitted) return;
   reserve(found->second, 0);
   entries_.erase(found);
-  if (!partition.replica()->condition().verified()) watch(partition);
+  if (!partition.replica()->condition().complete()) watch(partition);
 }
 
 bool RefillBudget::is_measuring(const ReplicaKey& key) const {
@@ -223,7 +223,7 @@ bool RefillBudget::update(const ReplicaKey& key, Entry& entry, const FileSystemS
     entry.measure_ns = UINT64_MAX;
   }
   if (entry.kept_bytes == 0) entry.temporary = false;
-  if (partition->replica()->condition().verified()) return entry.temporary && entry.stage == Stage::kDeleting;
+  if (partition->replica()->condition().complete()) return entry.temporary && entry.stage == Stage::kDeleting;
   if (entry.min_free < 0) entry.min_free = static_cast<int64_t>(storage::headroom_bytes(space));
   limit_copy(*partition, *info, entry, static_cast<int64_t>(space.usable_bytes) - entry.min_free, copies);
   return true;
@@ -232,7 +232,7 @@ bool RefillBudget::update(const ReplicaKey& key, Entry& entry, const FileSystemS
 void RefillBudget::try_admit(Partition& partition, const PartitionInfo& info, Entry& entry,
                              const FileSystemSpace& space) {
   // Only a partial copy may be dropped in favor of the one that an earlier refill has kept.
-  entry.name_taken = entry.kept_bytes > 0 && partition.replica()->condition().verified();
+  entry.name_taken = entry.kept_bytes > 0 && partition.replica()->condition().complete();
   const bool drops_log = entry.temporary && entry.kept_bytes > 0 && !entry.name_taken;
   const int64_t needed = drops_log ? 0 : entry.log_bytes;
   const int64_t others = reserve(entry, needed);

@@ -50,7 +50,7 @@ RefillStep Refills::advance(Partition& partition, const PartitionInfo& info, con
   using enum RefillStep::Action;
   ReplicaCondition& condition = partition.replica()->condition();
   RefillFacts facts = facts_of(partition);
-  if (!facts.verified && !facts.log_failed && !condition.trust().unverified()->budgeted) {
+  if (!condition.complete() && !facts.log_failed && !condition.trust().partial()->budgeted) {
     condition.trust().on_budgeted();
     budget_.watch(partition);
   }
@@ -110,17 +110,15 @@ bool Refills::discard(Partition& partition, int32_t leader, RefillReason reason,
   return true;
 }
 
-bool Refills::is_behind_replaced_copy(Partition& partition) const {
+std::optional<int64_t> Refills::replaced_end(const Partition& partition) const {
   const auto found = replaced_.find({partition.topic_id(), partition.id().partition});
-  if (found == replaced_.end()) return false;
-  const storage::Log& log = partition.log();
-  return (partition.config().synced() ? log.durable_end() : log.written_end()).offset < found->second;
+  return found != replaced_.end() ? std::optional(found->second) : std::nullopt;
 }
 
-void Refills::finish(Partition& partition) {
+void Refills::finish(Partition& partition, bool has_rejoined) {
   replaced_.erase({partition.topic_id(), partition.id().partition});
   // If the new copy has a gap, the old files may be the last that hold those offsets.
-  if (!partition.config().compact_policy || partition.log().findings().gap_from(0)) return;
+  if (!has_rejoined || !partition.config().compact_policy || partition.log().findings().gap_from(0)) return;
   for (storage::LogDir* directory : here_.log_dirs.online()) {
     here_.partitions->remover().removal().delete_refilled(*directory, partition.id(), partition.topic_id());
   }

@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
 
 #include "broker/core/common/notices.h"
 #include "broker/core/metadata/snapshot.h"
@@ -19,12 +20,12 @@ class Refills {
 
   // Takes the next step of the rule. If the result decides, the partition may have been destroyed.
   RefillStep advance(Partition& partition, const PartitionInfo& info, const ReplicaStanding& standing);
-  // Returns whether a late fetch of a replaced copy could claim records that this copy lacks.
-  [[nodiscard]] bool is_behind_replaced_copy(Partition& partition) const;
+  // Returns the highest offset that a late fetch of a replaced copy can have, if such a copy has fetched.
+  [[nodiscard]] std::optional<int64_t> replaced_end(const Partition& partition) const;
   // Returns whether it is still unknown if the replica's refill has room.
   [[nodiscard]] bool is_undecided(const ReplicaKey& key) const { return budget_.is_measuring(key); }
-  // Call it when an unverified copy has rejoined the ISR.
-  void finish(Partition& partition);
+  // Call it when a partial copy counts as complete. Its old copy stays unless a leader has admitted it to the ISR.
+  void finish(Partition& partition, bool has_rejoined);
 
  private:
   [[nodiscard]] RefillFacts facts_of(Partition& partition) const;

@@ -114,12 +114,14 @@ void FollowedPartition::advance() {
   writeback_waiter_.unlink();
   // FollowerShard applies a large change in steps, and has yet to assign the new role.
   if (partition_.leader_epoch() > role_.leader_epoch) return fetcher_->withdraw(*this);
-  stopped_ = condition().fence().stops_fetching();
+  const bool catching_up = condition().trust().state() == Trust::State::kCatchingUp;
+  stopped_ = condition().fence().stops_fetching() || (role_.mode == FollowerMode::kIncomplete && !catching_up);
   const bool retired = partition_.retired();
   const FollowerStep step =
       next_follower_step({.mode = role_.mode,
                           .fence = condition().fence().state(),
                           .need = condition().refill().state(),
+                          .catching_up = catching_up,
                           .retired = retired,
                           .log_usable = !retired && !partition_.log().failed() && !partition_.log().truncating()});
   if (step != FollowerStep::kFetch && has_unwritten()) return fetcher_->withdraw(*this);
@@ -235,20 +237,26 @@ void FollowedPartition::acknowledge() {
 }
 
 bool FollowedPartition::is_sparing() const {
-  const std::optional<UnverifiedCopy>& copy = condition().trust().unverified();
+  const std::optional<PartialCopy>& copy = condition().trust().partial();
   const int64_t window_bytes = int64_t{fetcher_->stream_window()} * shard_.here_.config.cluster.replica_fetch_max_bytes;
   return role_.throttled ||
          (copy && copy->max_bytes && std::cmp_greater(partition_.log().size_bytes(), *copy->max_bytes - window_bytes));
 }
 
 void FollowedPartition::offer(int64_t stored_end) {
-  if (Trust& trust = condition().trust(); trust.unverified()) {
+  if (Trust& trust = condition().trust(); trust.partial()) {
     if (needs_required_end(trust, required_end_)) return fetcher_->request_epoch_end(*this);
-    const CatchUp progress = judge_catch_up(*trust.unverified(), {.end = stored_end,
-                                                                  .required_end = required_end_,
-                                                                  .leader_high_watermark = leader_high_watermark_,
-                                                                  .log_bytes = partition_.log().size_bytes()});
-    trust.on_progress(progress.behind, progress.caught_up);
+    const CatchUp progress = judge_catch_up(*trust.partial(), {.end = stored_end,
+                                                               .required_end = required_end_,
+                                                               .leader_high_watermark = leader_high_watermark_,
+                                                               .log_bytes = partition_.log().size_bytes()});
+    trust.on_progress(progress.behind);
+    // This offset would admit the replica to the ISR, so it waits until the controller can elect the replica.
+    if (role_.mode == FollowerMode::kIncomplete && progress.caught_up) {
+      fetcher_->withdraw(*this);
+      if (!condition().verified()) condition().on_caught_up(*partition_.replica());
+      return;
+    }
     if (progress.lacks_room) return pause(ns_of_ms(kSpacePollMs));
   }
   condition().fence().on_fetch();

@@ -51,7 +51,7 @@ class FollowedPartition final : public SessionMember, public ListHook<Fetcher> {
 
   void follow(Fetcher& fetcher, const Role& role);
   void unfollow();
-  // Stops or resumes the fetches as the replica's FetchFence requires.
+  // Stops or resumes the fetches as the replica's FetchFence and Trust require.
   void apply_stop();
   [[nodiscard]] Fetcher* fetcher() const { return fetcher_; }
 
@@ -133,7 +133,7 @@ class FollowedPartition final : public SessionMember, public ListHook<Fetcher> {
   int64_t backoff_ms_ = 0;
   uint64_t failing_since_ns_ = 0;
   bool failure_logged_ = false;
-  bool stopped_ = false;  // A refill has stopped the fetches.
+  bool stopped_ = false;  // A refill or the incomplete id has stopped the fetches.
   bool warming_ = false;
 
   std::shared_ptr<HeldResponse> response_;

@@ -6,12 +6,6 @@
 #include "storage/format/placeholders.h"
 
 namespace pelton::broker {
-namespace {
-
-// Unlike 0, this time is checkpointed, so a restart does not replace it with the time of the last write.
-constexpr int64_t kNeverCaughtUpMs = 1;
-
-}  // namespace
 
 bool MissedDeletions::check(Partition& partition, const Response& response, int64_t now_ms) {
   caught_up_ = false;

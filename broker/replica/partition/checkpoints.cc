@@ -5,13 +5,23 @@
 #include "storage/log/core/log_compaction.h"
 
 namespace pelton::broker {
+namespace {
+
+// The metadata names the directory of a joining copy, so only this entry tells a startup that the copy is partial.
+int64_t caught_up_ms_of(Partition& partition) {
+  if (!partition.is_replicated()) return 0;
+  const ReplicaCondition& condition = partition.replica()->condition();
+  if (condition.trust().state() == Trust::State::kJoining) return kNeverCaughtUpMs;
+  return partition.config().compact_policy ? condition.caught_up_ms() : 0;
+}
+
+}  // namespace
 
 storage::PartitionCheckpoint checkpoint_of(Partition& partition) {
   const storage::Log& log = partition.log();
-  const bool has_time = partition.is_replicated() && partition.config().compact_policy;
   return {partition.id(), log.recovery_point(), log.log_start_offset(),
           partition.high_watermark().offset, partition.topic_id(), log.home(), log.compaction().clean_end(),
-          has_time ? partition.replica()->condition().caught_up_ms() : 0, log.producers().idle_offset()};
+          caught_up_ms_of(partition), log.producers().idle_offset()};
 }
 
 std::vector<storage::PartitionCheckpoint> checkpoints_of(PartitionSet& partitions) {

@@ -86,7 +86,8 @@ Result<std::unique_ptr<Partition>, std::string> PartitionFactory::build(const To
   auto partition = std::make_unique<Partition>(here_.notices, watch_turns_, id, topic.id, info.leader_epoch,
                                                /*always_synced=*/topic.internal);
   if (here_.config.cluster.has_other_brokers()) {
-    const auto entry = origin == Origin::kFound ? home->checkpoint_of(id) : std::nullopt;
+    const auto stored = home != nullptr ? home->checkpoint_of(id) : std::nullopt;
+    const auto entry = origin == Origin::kFound ? stored : std::nullopt;
     partition->join_cluster(replicas_, entry ? entry->high_watermark : 0);
     ReplicaCondition& condition = partition->replica()->condition();
     if (entry) condition.on_caught_up_at(entry->caught_up_ms);
@@ -97,6 +98,8 @@ Result<std::unique_ptr<Partition>, std::string> PartitionFactory::build(const To
       condition.on_found_unverified(left ? std::optional(held_before(*named, id, topic.id, Origin::kNotFound))
                                          : std::nullopt);
       if (left) condition.on_caught_up_at(left->caught_up_ms);
+    } else if (stored && stored->caught_up_ms == kNeverCaughtUpMs) {  // An empty copy has no files yet.
+      condition.on_found_joining();
     }
   }
   if (home == nullptr) {

@@ -46,7 +46,7 @@ bool Replica::hides(int64_t offset, int32_t reader) const {
 
 bool Replica::admit_reader(int64_t offset, int32_t reader) {
   // An old copy may hold records that the partition has lost and replaced since.
-  if (!isr_ && !condition_.verified() && (reader < 0 || reader != partition_.leader_id())) return false;
+  if (!isr_ && !condition_.complete() && (reader < 0 || reader != partition_.leader_id())) return false;
   if (!hides(offset, reader)) return true;
   condition_.gaps().on_reader_refused();
   return false;
@@ -199,7 +199,7 @@ void Replica::adopt() {
 }
 
 void Replica::mark_adopted() {
-  if (condition_.verified()) return;
+  if (condition_.complete()) return;
   condition_.on_adopted();
   log_warn("Adopted {}: it can lead, and records that only other replicas have are lost if it does",
            partition_.log().directory());

@@ -20,7 +20,7 @@ CopyState state_of_copy(const BrokerShard& here, Partition& partition) {
     return loaders.has_no_files(partition) ? kMissing : kDamaged;
   }
   if (log.truncating()) return kBusy;
-  if (!partition.replica()->condition().verified()) return kUnverified;
+  if (!partition.replica()->condition().complete()) return kUnverified;
   const bool online =
       is_unassigned_directory(info->directory) || find_online_directory(here.log_dirs, info->directory) != nullptr;
   return online ? kElectable : kWithdrawn;

@@ -32,27 +32,30 @@ bool passes_for_current(const ReplicaStanding& standing, const OfflineCopy& copy
 
 }  // namespace
 
-bool is_excluded(const ReplicaStanding& standing) {
-  return standing.directory == kIncompleteDirectoryId && !standing.is_candidate();
+// A broker that is no candidate becomes one only through a fetch. The controller rejects those of an earlier process by
+// their broker epoch, and the incomplete id has ended every pending proposal. Without a leader, it may still choose the
+// broker as the last known one, and the metadata may have to keep naming another copy.
+TrustStep next_trust_step(const ReplicaStanding& standing, const TrustFacts& facts) {
+  using enum TrustStep;
+  if (standing.sole_replica) return kComplete;
+  // Being in the ISR is not required, because one catalog can contain both the admission and the removal.
+  if (facts.state == Trust::State::kJoining) return standing.is_candidate() ? kComplete : kWait;
+  if (facts.moved_by_hand) return kComplete;
+  if (!standing.follows() || standing.directory != kIncompleteDirectoryId) return kWait;
+  return standing.is_candidate() || facts.replaced_end ? kCatchUp : kVerify;
 }
 
-// An earlier copy may have made the broker a candidate, so that alone does not show that this one is complete. Being in
-// the ISR is not required, because one catalog can contain both the admission and the removal.
-CopyProof find_proof(const ReplicaStanding& standing, const UnverifiedCopy& copy, int64_t log_end,
-                     bool behind_replaced_copy) {
-  const bool admitted = standing.directory == kIncompleteDirectoryId && standing.is_candidate();
-  // A leader admits a follower at the high watermark, and may crash before the follower has caught up with its end.
-  const bool trusts_admission = copy.excluded && !behind_replaced_copy;
-  if (admitted && (copy.caught_up || trusts_admission)) return CopyProof::kRejoined;
-  if (copy.moved_end == log_end) return CopyProof::kMovedByHand;
-  return standing.sole_replica ? CopyProof::kSoleReplica : CopyProof::kNone;
+// A leader admits a follower at the high watermark. The leader's end may be far beyond that, so a copy that waited for
+// it would be in the ISR meanwhile without being electable.
+int64_t sufficient_end(const ReplicaStanding& standing, const TrustFacts& facts) {
+  return standing.is_candidate() ? INT64_MAX : facts.replaced_end.value_or(INT64_MAX);
 }
 
-bool needs_operator(const UnverifiedCopy& copy, uint64_t now_ns) {
+bool needs_operator(const PartialCopy& copy, uint64_t now_ns) {
   return copy.leaderless_ns && now_ns >= *copy.leaderless_ns + kLeaderlessGraceNs;
 }
 
-ElectionVerdict judge_unverified_copy(const ReplicaStanding& standing, const UnverifiedCopy& copy, uint64_t now_ns) {
+ElectionVerdict judge_unverified_copy(const ReplicaStanding& standing, const PartialCopy& copy, uint64_t now_ns) {
   const bool incomplete = standing.directory == kIncompleteDirectoryId;
   if (standing.follows() && incomplete) {
     // Only a fetch of an earlier copy can have admitted one that is behind.

@@ -22,17 +22,21 @@ struct ElectionVerdict {
   friend bool operator==(const ElectionVerdict&, const ElectionVerdict&) = default;
 };
 
-// The reason why an unverified copy may count as the current one from now on.
-enum class CopyProof : uint8_t { kNone, kRejoined, kMovedByHand, kSoleReplica };
+struct TrustFacts {
+  Trust::State state = Trust::State::kUnverified;
+  bool moved_by_hand = false;  // The log ends where a clean shutdown has left it in the named directory.
+  // An earlier copy has fetched in this process at up to this offset, and its last fetch may still arrive.
+  std::optional<int64_t> replaced_end;
+};
+enum class TrustStep : uint8_t { kWait, kCatchUp, kVerify, kComplete };
 
-// Returns whether the metadata shows that no earlier copy makes the broker a candidate any more.
-bool is_excluded(const ReplicaStanding& standing);
-// With `behind_replaced_copy`, a late fetch of an earlier copy could claim records that this one lacks.
-CopyProof find_proof(const ReplicaStanding& standing, const UnverifiedCopy& copy, int64_t log_end,
-                     bool behind_replaced_copy);
+// Returns what the metadata proves about a partial copy.
+TrustStep next_trust_step(const ReplicaStanding& standing, const TrustFacts& facts);
+// Returns the offset from which on the copy has every record that an earlier copy can have claimed.
+int64_t sufficient_end(const ReplicaStanding& standing, const TrustFacts& facts);
 // Returns whether the copy has had no leader for so long that an operator has to be told.
-bool needs_operator(const UnverifiedCopy& copy, uint64_t now_ns);
-ElectionVerdict judge_unverified_copy(const ReplicaStanding& standing, const UnverifiedCopy& copy, uint64_t now_ns);
+bool needs_operator(const PartialCopy& copy, uint64_t now_ns);
+ElectionVerdict judge_unverified_copy(const ReplicaStanding& standing, const PartialCopy& copy, uint64_t now_ns);
 
 // In the following facts, `spare` says whether other replicas that count as copies meet the minimum ISR. It is empty
 // until they have reported. Finding that out sends requests, so the caller does it only if needs_spare() is true.

@@ -10,7 +10,8 @@ namespace pelton::broker {
 // A fetch can admit the replica to the ISR, so the metadata must show first which copy is fetching.
 FollowerMode follower_mode(const FollowerAssignment& facts) {
   using enum FollowerMode;
-  if (!facts.verified) return facts.directory == kIncompleteDirectoryId ? kFetching : kWaiting;
+  if (facts.directory == kIncompleteDirectoryId) return kIncomplete;
+  if (!facts.verified) return kWaiting;
   if (facts.home && facts.directory == withdrawn_id(*facts.home)) return facts.in_isr ? kWaiting : kWithdrawn;
   // A replica that is switching directories withdraws under the id of its target.
   return facts.withdrawn ? kWaiting : kFetching;
@@ -22,6 +23,7 @@ FollowerStep next_follower_step(const FollowerFacts& facts) {
   if (facts.fence == FetchFence::State::kStopping) return kConfirmStop;
   if (facts.fence > FetchFence::State::kStopping || !facts.log_usable) return kIdle;
   if (facts.mode == FollowerMode::kWaiting || facts.need == RefillNeed::State::kMissedDeletions) return kIdle;
+  if (facts.mode == FollowerMode::kIncomplete && !facts.catching_up) return kIdle;
   return facts.mode == FollowerMode::kWithdrawn ? kFollowLogStart : kFetch;
 }
 
@@ -33,17 +35,16 @@ DiskWait disk_wait_before_fetch(const FollowerLog& log) {
 }
 
 // The high watermark alone proves too little: it may be stale, and an earlier copy may have acknowledged more.
-bool needs_required_end(const Trust& trust, int64_t required_end) {
-  return trust.state() == Trust::State::kUnverified && required_end < 0;
-}
+bool needs_required_end(const Trust& trust, int64_t required_end) { return trust.partial() && required_end < 0; }
 
-CatchUp judge_catch_up(const UnverifiedCopy& copy, const CatchUpFacts& facts) {
+CatchUp judge_catch_up(const PartialCopy& copy, const CatchUpFacts& facts) {
   const int64_t committed = facts.leader_high_watermark;
   const bool behind = facts.end < (committed >= 0 ? committed : facts.required_end);
-  return {
-      .behind = behind,
-      .caught_up = facts.required_end >= 0 && committed >= 0 && facts.end >= std::max(facts.required_end, committed),
-      .lacks_room = behind && copy.max_bytes && std::cmp_greater_equal(facts.log_bytes, *copy.max_bytes)};
+  const bool has_all =
+      facts.required_end >= 0 && committed >= 0 && facts.end >= std::max(facts.required_end, committed);
+  return {.behind = behind,
+          .caught_up = has_all || facts.end >= copy.sufficient_end,
+          .lacks_room = behind && copy.max_bytes && std::cmp_greater_equal(facts.log_bytes, *copy.max_bytes)};
 }
 
 int64_t divergence_offset(int64_t own_end, int64_t leader_end) {

@@ -13,8 +13,9 @@ namespace pelton::broker {
 
 enum class FollowerMode : uint8_t {
   kFetching,
-  kWaiting,    // The metadata has to change before the replica may do anything.
-  kWithdrawn,  // The replica stays out of the ISR. It only follows the leader's log start.
+  kIncomplete,  // The replica has the incomplete id, under which only a copy that is catching up may fetch.
+  kWaiting,     // The metadata has to change before the replica may do anything.
+  kWithdrawn,   // The replica stays out of the ISR. It only follows the leader's log start.
 };
 
 struct FollowerAssignment {
@@ -31,6 +32,7 @@ struct FollowerFacts {
   FollowerMode mode = FollowerMode::kFetching;
   FetchFence::State fence = FetchFence::State::kFetching;
   RefillNeed::State need = RefillNeed::State::kNone;
+  bool catching_up = false;  // The copy is in Trust::State::kCatchingUp.
   bool retired = false;
   bool log_usable = true;  // The log has not failed and is not being truncated.
 };
@@ -69,7 +71,7 @@ struct CatchUp {
 
 // Returns whether the follower has to request its leader's log end before it fetches.
 bool needs_required_end(const Trust& trust, int64_t required_end);
-CatchUp judge_catch_up(const UnverifiedCopy& copy, const CatchUpFacts& facts);
+CatchUp judge_catch_up(const PartialCopy& copy, const CatchUpFacts& facts);
 
 // Takes the ends that the two logs have for the diverging epoch. The follower's is -1 if it does not know the epoch.
 int64_t divergence_offset(int64_t own_end, int64_t leader_end);

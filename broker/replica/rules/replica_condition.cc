@@ -21,37 +21,32 @@ void change_state(ReplicaEvent event, State& state, State to) {
 
 }  // namespace
 
-Trust::State Trust::state() const {
-  if (!unverified_) return State::kVerified;
-  return unverified_->caught_up ? State::kCaughtUp : State::kUnverified;
+void Trust::change(ReplicaEvent event, State to) {
+  change_state(event, state_, to);
+  if (to == State::kComplete) partial_.reset();
+  if (to == State::kUnverified || (to == State::kJoining && !partial_)) partial_.emplace();
 }
 
-void Trust::on_progress(bool behind, bool caught_up) {
-  if (!unverified_) return;
-  const State before = state();
-  unverified_->behind = behind;
-  if (caught_up) unverified_->caught_up = true;
-  observe_change(ReplicaEvent::kCaughtUp, before, state());
+void Trust::on_progress(bool behind) {
+  if (partial_) partial_->behind = behind;
 }
 
-void Trust::on_compared(bool excluded) {
-  if (!unverified_) return;
-  if (excluded) unverified_->excluded = true;
-  unverified_->moved_end.reset();
+void Trust::on_compared() {
+  if (partial_) partial_->moved_end.reset();
 }
 
 void Trust::on_leaderless(bool leaderless, uint64_t now_ns) {
-  if (!unverified_) return;
-  std::optional<uint64_t>& since_ns = unverified_->leaderless_ns;
+  if (!partial_) return;
+  std::optional<uint64_t>& since_ns = partial_->leaderless_ns;
   since_ns = leaderless ? std::optional(since_ns.value_or(now_ns)) : std::nullopt;
 }
 
 void Trust::on_budgeted() {
-  if (unverified_) unverified_->budgeted = true;
+  if (partial_) partial_->budgeted = true;
 }
 
 void Trust::on_space_limit(std::optional<int64_t> max_bytes) {
-  if (unverified_) unverified_->max_bytes = max_bytes;
+  if (partial_) partial_->max_bytes = max_bytes;
 }
 
 void RefillNeed::on_copies_differ() {
@@ -131,16 +126,13 @@ void PlannedReload::on_began(uint64_t now_ns) {
 bool PlannedReload::on_log_failed() { return load_ && std::exchange(load_->expects_failure, false); }
 
 void ReplicaCondition::on_found_unverified(std::optional<int64_t> moved_end) {
-  observe_change(ReplicaEvent::kFoundUnverified, trust_.state(), Trust::State::kUnverified);
-  trust_.unverified_.emplace().moved_end = moved_end;
+  trust_.change(ReplicaEvent::kFoundUnverified, Trust::State::kUnverified);
+  trust_.partial_.emplace().moved_end = moved_end;
 }
 
+void ReplicaCondition::on_found_joining() { trust_.change(ReplicaEvent::kFoundJoining, Trust::State::kJoining); }
+
 void ReplicaCondition::on_loaded(int64_t modified_ms, uint64_t now_ns) {
-  if (trust_.unverified_) {
-    observe_change(ReplicaEvent::kProgressForgotten, trust_.state(), Trust::State::kUnverified);
-    // The load may have lost records that a leader has admitted the copy for.
-    trust_.unverified_->caught_up = trust_.unverified_->excluded = false;
-  }
   confirmed_ = false;
   if (caught_up_ms_ == 0) caught_up_ms_ = modified_ms;
   observe_change(ReplicaEvent::kSearchRestarted, gaps_.state(), GapSearch::State::kSearching);
@@ -150,20 +142,29 @@ void ReplicaCondition::on_loaded(int64_t modified_ms, uint64_t now_ns) {
   reload_ = {};
 }
 
-void ReplicaCondition::on_verified() {
-  observe_change(ReplicaEvent::kVerified, trust_.state(), Trust::State::kVerified);
-  trust_.unverified_.reset();
+void ReplicaCondition::on_catch_up_needed(int64_t sufficient_end, ConditionListener& listener) {
+  if (trust_.partial_) trust_.partial_->sufficient_end = sufficient_end;
+  if (trust_.state() != Trust::State::kUnverified) return;
+  trust_.change(ReplicaEvent::kCatchUpNeeded, Trust::State::kCatchingUp);
+  listener.on_condition_changed();
+}
+
+void ReplicaCondition::on_caught_up(ConditionListener& listener) {
+  trust_.change(ReplicaEvent::kCaughtUp, Trust::State::kJoining);
+  listener.on_condition_changed();
+}
+
+void ReplicaCondition::on_excluded() { trust_.change(ReplicaEvent::kExcluded, Trust::State::kJoining); }
+
+void ReplicaCondition::on_completed() {
+  trust_.change(ReplicaEvent::kCompleted, Trust::State::kComplete);
   restart_refill_wait();
 }
 
-void ReplicaCondition::on_adopted() {
-  observe_change(ReplicaEvent::kAdopted, trust_.state(), Trust::State::kVerified);
-  trust_.unverified_.reset();
-}
+void ReplicaCondition::on_adopted() { trust_.change(ReplicaEvent::kAdopted, Trust::State::kComplete); }
 
 void ReplicaCondition::on_withdrawn(ConditionListener& listener) {
-  observe_change(ReplicaEvent::kWithdrawn, trust_.state(), Trust::State::kUnverified);
-  trust_.unverified_.emplace();
+  trust_.change(ReplicaEvent::kWithdrawn, Trust::State::kUnverified);
   restart_refill_wait();
   listener.on_condition_changed();
 }

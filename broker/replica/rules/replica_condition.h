@@ -12,6 +12,8 @@
 
 namespace pelton::broker {
 
+enum class ReplicaEvent : uint8_t;  // transitions.h
+
 enum class Impairment : uint8_t {
   kNoResources,  // Writes lack disk space, descriptors or memory.
   kStalled,      // A write, a sync or a truncation does not return.
@@ -36,29 +38,36 @@ struct Suspicion {
   uint32_t weight = 2;  // A higher weight goes first. For a reader that repeats an offset, it counts the repeats.
 };
 
-// What is known about an unverified copy.
-struct UnverifiedCopy {
-  bool caught_up = false;  // It has fetched everything that a leader had at some time after the copy was loaded.
-  bool excluded = false;   // Since that load, the metadata has shown the incomplete id and no candidacy.
-  bool behind = true;      // It is not known to have reached its leader's high watermark.
-  bool budgeted = false;   // RefillBudget knows it.
+// A copy has never had every committed record. Unlike 0, this time is checkpointed, so a restart does not replace it.
+inline constexpr int64_t kNeverCaughtUpMs = 1;
+
+// What is known about a copy that may lack committed records, until it has joined the ISR.
+struct PartialCopy {
+  bool behind = true;                     // It is not known to have reached its leader's high watermark.
+  int64_t sufficient_end = INT64_MAX;     // A copy that catches up is verified here, even if the leader has more.
+  bool budgeted = false;                  // RefillBudget knows it.
   std::optional<int64_t> max_bytes;       // The follower pauses at this size, because its disk is short of space.
   std::optional<int64_t> moved_end;       // The log was closed cleanly at this offset, in another log directory.
   std::optional<uint64_t> leaderless_ns;  // This broker has been active without a leader since this time.
 };
 
-// Whether this copy is the one that the ISR and the eligible leader replicas refer to. A verified copy ignores the
+// Whether this copy is the one that the ISR and the eligible leader replicas refer to. A complete copy ignores the
 // public events.
 class Trust {
  public:
-  enum class State : uint8_t { kVerified, kUnverified, kCaughtUp };
+  enum class State : uint8_t {
+    kComplete,
+    kUnverified,  // The broker may be a candidate because of another copy, so this one must not be elected.
+    kCatchingUp,  // The metadata cannot verify the copy, which therefore fetches under the incomplete id.
+    kJoining,     // The copy is verified. It is a lagging follower, which only its own fetches can make a candidate.
+  };
 
-  [[nodiscard]] State state() const;
-  [[nodiscard]] const std::optional<UnverifiedCopy>& unverified() const { return unverified_; }
+  [[nodiscard]] State state() const { return state_; }
+  [[nodiscard]] const std::optional<PartialCopy>& partial() const { return partial_; }
 
-  void on_progress(bool behind, bool caught_up);
+  void on_progress(bool behind);
   // The copy has been compared with the metadata. Only the first comparison can show that it was moved by hand.
-  void on_compared(bool excluded);
+  void on_compared();
   void on_leaderless(bool leaderless, uint64_t now_ns);
   void on_budgeted();
   void on_space_limit(std::optional<int64_t> max_bytes);
@@ -66,7 +75,10 @@ class Trust {
  private:
   friend class ReplicaCondition;
 
-  std::optional<UnverifiedCopy> unverified_;
+  void change(ReplicaEvent event, State to);
+
+  State state_ = State::kComplete;
+  std::optional<PartialCopy> partial_;
 };
 
 // Whether a working follower has to copy its leader's log from the start, and when it may leave the ISR for that.
@@ -208,7 +220,9 @@ class ReplicaCondition {
   [[nodiscard]] const GapSearch& gaps() const { return gaps_; }
   [[nodiscard]] const PlannedReload& reload() const { return reload_; }
 
-  [[nodiscard]] bool verified() const { return !trust_.unverified(); }
+  // Returns whether the metadata may name this copy, so that the controller can elect it.
+  [[nodiscard]] bool verified() const { return complete() || trust_.state() == Trust::State::kJoining; }
+  [[nodiscard]] bool complete() const { return !trust_.partial(); }
   // Returns a cause while the replica should leave its work to others.
   [[nodiscard]] std::optional<Impairment> impairment() const { return impairment_; }
   [[nodiscard]] Health health() const { return impairment_ ? Health::kImpaired : Health::kWorking; }
@@ -219,9 +233,16 @@ class ReplicaCondition {
 
   // The replica has been created for a copy that the metadata does not name.
   void on_found_unverified(std::optional<int64_t> moved_end);
+  // The replica has been created for a copy that was joining when its broker stopped.
+  void on_found_joining();
   // A log has been attached, whose last write was at `modified_ms`.
   void on_loaded(int64_t modified_ms, uint64_t now_ns);
-  void on_verified();
+  void on_catch_up_needed(int64_t sufficient_end, ConditionListener& listener);
+  // The copy has reached that end, or has everything that a leader had at some time after the copy was found.
+  void on_caught_up(ConditionListener& listener);
+  // The metadata shows that no earlier copy makes the broker a candidate.
+  void on_excluded();
+  void on_completed();
   void on_adopted();
   // The leader has withdrawn, because it lacks records that it cannot copy.
   void on_withdrawn(ConditionListener& listener);

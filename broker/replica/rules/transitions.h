@@ -20,9 +20,11 @@ namespace pelton::broker {
 // Each event belongs to one machine.
 enum class ReplicaEvent : uint8_t {
   kFoundUnverified,
+  kFoundJoining,
+  kCatchUpNeeded,
   kCaughtUp,
-  kProgressForgotten,
-  kVerified,
+  kExcluded,
+  kCompleted,
   kAdopted,
   kWithdrawn,
   kCopiesDiffer,
@@ -75,13 +77,14 @@ inline constexpr auto kReplicaTransitions = [] {
   using R = PlannedReload::State;
   using H = ReplicaCondition::Health;
   return std::to_array<ReplicaTransition>({
-      {"trust: found unverified", kFoundUnverified, {T::kVerified}, T::kUnverified},
-      {"trust: caught up", kCaughtUp, {T::kUnverified}, T::kCaughtUp},
-      {"trust: loaded again", kProgressForgotten, {T::kCaughtUp}, T::kUnverified},
-      {"trust: verified after catching up", kVerified, {T::kCaughtUp}, T::kVerified},
-      {"trust: verified otherwise", kVerified, {T::kUnverified}, T::kVerified},
-      {"trust: adopted", kAdopted, {T::kUnverified, T::kCaughtUp}, T::kVerified},
-      {"trust: withdrawn", kWithdrawn, {T::kVerified}, T::kUnverified},
+      {"trust: found unverified", kFoundUnverified, {T::kComplete}, T::kUnverified},
+      {"trust: found joining", kFoundJoining, {T::kComplete}, T::kJoining},
+      {"trust: has to catch up", kCatchUpNeeded, {T::kUnverified}, T::kCatchingUp},
+      {"trust: verified by catching up", kCaughtUp, {T::kCatchingUp}, T::kJoining},
+      {"trust: verified by the metadata", kExcluded, {T::kUnverified, T::kCatchingUp}, T::kJoining},
+      {"trust: joined, moved or sole", kCompleted, {T::kUnverified, T::kCatchingUp, T::kJoining}, T::kComplete},
+      {"trust: adopted", kAdopted, {T::kUnverified, T::kCatchingUp, T::kJoining}, T::kComplete},
+      {"trust: withdrawn", kWithdrawn, {T::kComplete, T::kJoining}, T::kUnverified},
       {"refill: copies differ", kCopiesDiffer, {N::kNone}, N::kCopiesDiffer},
       {"refill: missed deletions", kMissedDeletions, {N::kNone, N::kCopiesDiffer}, N::kMissedDeletions},
       {"refill: repaired", kRepaired, {N::kCopiesDiffer}, N::kNone},

@@ -154,7 +154,7 @@ std::string Cluster::degradation() {
       if (found->leader_epoch() != state.leader_epoch) return describe(id, "has an old leader epoch");
       if (!has(state.isr, id)) return describe(id, "is not in the ISR");
       const broker::ReplicaCondition& condition = found->replica()->condition();
-      if (!condition.verified() || condition.impairment()) return describe(id, "is unverified or impaired");
+      if (!condition.complete() || condition.impairment()) return describe(id, "is unverified or impaired");
       if (found->replica()->awaits_repair()) return describe(id, "has missing segments");
       if (!controller.image().brokers.at(id).has_directory(state.directories.at(id)))
         return describe(id, "has no directory");

@@ -612,13 +612,9 @@ void refill_leads_without_the_uncommitted_tail(Script& s) {
   replace_fetching_copy(s);
   for (size_t i = 0; i < kUncommitted; ++i) s.append(1, "x");
   s.mend(2, {1});
-  s.await("a fetch at the high watermark", [&] {
-    broker::Partition* copy = s.replica(2, s.route);
-    const auto followers = s.replica(1, s.route)->replica()->isr_state()->followers();
-    return copy->log().next_offset() > 4 && std::ranges::find(followers, 2, &broker::FollowerState::id)->end_offset > 3;
-  });
+  s.await("the admission", [&] { return has(s.state().isr, 2); });
+  s.require(s.controller.is_online(s.state(), 2), "the controller can elect each member of the ISR");
   s.cut(2, {1});
-  s.await_isr({1, 2});
   if (s.world.chance(0.5)) s.await_isr({1});
   s.crash(1, CrashKind::kProcessKill);
   restart(s, {1});

@@ -29,6 +29,11 @@ void start_and_await(Script& s, int32_t id) {
   s.await("a restart", [&] { return s.machine(id).process.ready() && s.controller.is_active(id); });
 }
 
+void replace_disk(Script& s, int32_t id) {
+  s.shut_down(id);
+  s.machine(id).disk.wipe();
+}
+
 const broker::ReplicaCondition& condition_of(Script& s, int32_t id) {
   s.await("an open log", [&] { return s.replica(id, s.route) != nullptr; });
   return s.replica(id, s.route)->replica()->condition();
@@ -101,7 +106,6 @@ void new_leader_cancels_a_refill(Script& s) {
 
 // The controller is slow to admit a follower's new copy, whose log has to be loaded again meanwhile.
 void reloaded_copy_catches_up_again(Script& s) {
-  using enum broker::Trust::State;
   // A failed write takes one of several directories offline until a restart.
   int32_t id = 3;
   while (id > 1 && s.machine(id).has_two_directories) --id;
@@ -109,13 +113,12 @@ void reloaded_copy_catches_up_again(Script& s) {
   s.create();
   s.commit("a");
   if (leader != 1) s.move_leader(leader);
-  s.shut_down(id);
-  s.machine(id).disk.wipe();
+  replace_disk(s, id);
   s.quorum.interfere = [](proto::ApiKey api) -> ControllerQuorum::Interference {
     return {.request_delay_ns = api == proto::ApiKey::kAlterPartition ? 2 * kSecond : 0};
   };
   s.start(id);
-  s.await("the copy to catch up", [&] { return condition_of(s, id).trust().state() == kCaughtUp; });
+  s.await("the copy to catch up", [&] { return condition_of(s, id).verified() && s.stored(id) == "a"; });
   SimDisk::Faults& faults = s.machine(id).disk.faults;
   faults.write_error = 1;
   s.append(leader, "b");
@@ -126,10 +129,72 @@ void reloaded_copy_catches_up_again(Script& s) {
     s.crash(id, CrashKind::kProcessKill);
     s.start(id);
   }
-  s.require(condition_of(s, id).trust().state() == kUnverified, "the load ends what was known about the copy");
+  s.require(condition_of(s, id).verified() && s.stored(id).starts_with("a"), "the load keeps what was acknowledged");
   s.quorum.interfere = nullptr;
   s.mend(id, {leader});
   s.require_log("ab");
+}
+
+void delay_assignments(Script& s) {
+  s.quorum.interfere = [](proto::ApiKey api) -> ControllerQuorum::Interference {
+    return {.request_delay_ns = api == proto::ApiKey::kAssignReplicasToDirs ? 500 * kMilli : 0};
+  };
+}
+
+// Waits until the broker is in the ISR, and requires that the controller can elect it from that moment on.
+void await_electable_member(Script& s, int32_t id) {
+  s.await("the admission", [&] { return has(s.state().isr, id); });
+  s.require(s.controller.is_online(s.state(), id), "the controller can elect each member of the ISR");
+}
+
+// Broker 1 crashes as soon as a write depends on the new copy, whose broker then restarts.
+void refilled_member_can_lead(Script& s) {
+  s.create();
+  s.commit("a");
+  replace_disk(s, 3);
+  s.shut_down(2);
+  delay_assignments(s);
+  s.start(3);
+  await_electable_member(s, 3);
+  s.commit("b");
+  s.crash(1, CrashKind::kPowerLoss);
+  s.shut_down(3);
+  s.start(3);
+  s.await_leader(3);
+  s.require(s.state().recovering == 0 && s.stored(3) == "ab", "the election is clean");
+  s.quorum.interfere = nullptr;
+  for (const int32_t id : {1, 2}) s.start(id);
+  s.require_log("ab");
+}
+
+// The old copy has fetched in this process, so the new one catches up under the incomplete id.
+void replaced_copy_joins_as_electable(Script& s) {
+  s.create_differing_copies({2});
+  delay_assignments(s);
+  s.cause_refills({2});
+  s.await("the refill", [&] { return old_copies(s, 2) == 1; });
+  await_electable_member(s, 2);
+  s.require_log("abc");
+}
+
+// Broker 3 has its real directory id but none of the records, and both other brokers fail.
+void joining_copy_does_not_lead(Script& s) {
+  s.create();
+  s.commit("a");
+  replace_disk(s, 3);
+  s.cut(3, {1, 2});
+  start_and_await(s, 3);
+  s.await("the verification", [&] { return s.controller.is_online(s.state(), 3); });
+  s.shut_down(3);
+  start_and_await(s, 3);
+  s.require(condition_of(s, 3).trust().state() == broker::Trust::State::kJoining, "a restart keeps the copy partial");
+  s.require(!s.try_read(3, 0), "a partial copy serves no consumer");
+  for (const int32_t id : {1, 2}) s.crash(id, CrashKind::kPowerLoss);
+  s.run_for(3 * kSessionNs);
+  s.require(s.state().leader < 0, "a partial copy is not elected cleanly");
+  s.mend(3, {1, 2});
+  for (const int32_t id : {1, 2}) s.start(id);
+  s.require_log("a");
 }
 
 void overwrite_key_for(Script& s, uint64_t duration_ns) {
@@ -221,7 +286,8 @@ void new_disk_is_reported_before_unfencing(Script& s) {
   disk.faults.slow_work = 1;
   s.start(3);
   s.await("the unfencing", [&] { return s.controller.is_active(3); });
-  s.require(s.state().directories.at(3) == broker::kIncompleteDirectoryId, "the metadata shows the refill");
+  const bool is_refilled = s.state().directories.at(3) == broker::kIncompleteDirectoryId;
+  s.require(is_refilled || s.controller.is_online(s.state(), 3), "the metadata no longer names the old disk");
   disk.faults = {};
   s.mend(3, {1});
   s.require_log("a");
@@ -299,6 +365,9 @@ std::vector<DirectedCase> refill_cases() {
       {"repair_cancels_a_refill", repair_cancels_a_refill},
       {"new_leader_cancels_a_refill", new_leader_cancels_a_refill},
       {"reloaded_copy_catches_up_again", reloaded_copy_catches_up_again},
+      {"refilled_member_can_lead", refilled_member_can_lead},
+      {"replaced_copy_joins_as_electable", replaced_copy_joins_as_electable},
+      {"joining_copy_does_not_lead", joining_copy_does_not_lead},
       {"old_copy_goes_only_when_others_suffice", old_copy_goes_only_when_others_suffice},
       {"idle_replica_is_not_overdue", idle_replica_is_not_overdue},
       {"refill_without_an_old_copy_leaves_space", refill_without_an_old_copy_leaves_space},

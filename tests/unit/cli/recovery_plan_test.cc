@@ -58,6 +58,8 @@ TEST(RecoveryPlan, ForceNeedsARunningBroker) { EXPECT_EQ(outcome({}, true), "bro
 TEST(RecoveryPlan, OnlyBrokersThatReportCopyFromEachOther) {
   EXPECT_TRUE(keeps_records({1, 2}, {{1, {kElectable, 0, 10}}, {2, {kElectable, 0, 30}}}, 2));
   EXPECT_TRUE(keeps_records({1, 2}, {{1, {kMissing}}, {2, {kUnknown, 0, 30}}}, 2));
+  EXPECT_TRUE(keeps_records({1, 2}, {{1, {kUnverified, 0, 10}}, {2, {kElectable, 0, 30}}}, 2));
+  EXPECT_FALSE(keeps_records({1, 2}, {{1, {kUnverified, 0, 10}}, {2, {kUnknown, 0, 30}}}, 2));
   EXPECT_FALSE(keeps_records({1, 2}, {{1, {kUnknown, 0, 10}}, {2, {kElectable, 0, 30}}}, 2));
   EXPECT_FALSE(keeps_records({1, 2}, {{1, {kElectable, 0, 10}}, {2, {kUnknown, 0, 30}}}, 2));
 }

@@ -87,6 +87,9 @@ bool keeps_records(const BrokerIds& replicas, const CopiesByBroker& copies, int3
   for (const int32_t broker : replicas) {
     if (broker == best) break;
     const ReplicaCopy winner = copy_on(copies, broker);
+    // A partial copy reports this state until it has joined the ISR, although the controller may be able to elect it.
+    const bool may_win = winner.state == CopyState::kUnverified;
+    if (may_win && is_behind(winner, wanted) && wanted.state == CopyState::kUnknown) return false;
     if (!can_be_elected(winner)) continue;
     return !is_behind(winner, wanted) || (winner.state != CopyState::kUnknown && wanted.state != CopyState::kUnknown);
   }

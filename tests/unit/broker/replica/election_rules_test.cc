@@ -14,19 +14,15 @@ namespace {
 using namespace enumeration;
 using Leader = ReplicaStanding::Leader;
 
-Combinations<UnverifiedCopy> unverified_copies() {
-  using U = UnverifiedCopy;
-  return Combinations<U>()
-      .vary(&U::caught_up)
-      .vary(&U::excluded)
-      .vary(&U::behind)
-      .vary(&U::moved_end, {std::nullopt, 9, 10});
+Combinations<PartialCopy> unverified_copies() {
+  using U = PartialCopy;
+  return Combinations<U>().vary(&U::behind).vary(&U::moved_end, {std::nullopt, 9, 10});
 }
 
 TEST(ElectionRules, AnUnverifiedCopyIsNeverElectable) {
   const auto copies = unverified_copies();
   for (const ReplicaStanding& standing : all_standings()) {
-    for (const UnverifiedCopy& copy : copies) {
+    for (const PartialCopy& copy : copies) {
       const ElectionVerdict verdict = judge_unverified_copy(standing, copy, kSecondNs);
       const Uuid id = verdict.assign.value_or(standing.directory);
       ASSERT_FALSE(verdict.electable);
@@ -56,7 +52,7 @@ TEST(ElectionRules, AnUnverifiedCopyMakesWayForEligibleReplicas) {
 }
 
 TEST(ElectionRules, TheOperatorIsToldAfterFiveSecondsWithoutALeader) {
-  const UnverifiedCopy copy{.leaderless_ns = kSecondNs};
+  const PartialCopy copy{.leaderless_ns = kSecondNs};
   EXPECT_FALSE(needs_operator({}, 100 * kSecondNs));
   for (const uint64_t now_ns : {(6 * kSecondNs) - 1, 6 * kSecondNs}) {
     EXPECT_EQ(needs_operator(copy, now_ns), now_ns == 6 * kSecondNs);
@@ -64,32 +60,28 @@ TEST(ElectionRules, TheOperatorIsToldAfterFiveSecondsWithoutALeader) {
   }
 }
 
-TEST(ElectionRules, BeingACandidateAloneVerifiesNoCopy) {
-  const auto copies = unverified_copies();
-  for (const ReplicaStanding& standing : all_standings()) {
-    const bool admitted = standing.directory == kIncompleteDirectoryId && standing.is_candidate();
-    ASSERT_FALSE(admitted && is_excluded(standing));
-    for (const UnverifiedCopy& copy : copies) {
-      for (const bool behind_replaced : {false, true}) {
-        const CopyProof proof = find_proof(standing, copy, 10, behind_replaced);
-        const bool has_evidence = copy.caught_up || (copy.excluded && !behind_replaced);
-        ASSERT_EQ(proof == CopyProof::kRejoined, admitted && has_evidence);
-        ASSERT_EQ(proof == CopyProof::kNone,
-                  !(admitted && has_evidence) && copy.moved_end != 10 && !standing.sole_replica);
-      }
-    }
-  }
+Combinations<TrustFacts> all_trust_facts() {
+  using enum Trust::State;
+  return Combinations<TrustFacts>()
+      .vary(&TrustFacts::state, {kUnverified, kCatchingUp, kJoining})
+      .vary(&TrustFacts::moved_by_hand)
+      .vary(&TrustFacts::replaced_end, {std::nullopt, 10, INT64_MAX});
 }
 
-TEST(ElectionRules, AnAdmissionBeforeALoadVerifiesNoCopy) {
-  const ReplicaStanding admitted = assigned_to(kIncompleteDirectoryId, {.leader = Leader::kOther, .in_isr = true});
-  ReplicaCondition condition;
-  const auto proof = [&] { return find_proof(admitted, *condition.trust().unverified(), 10, false); };
-  condition.on_found_unverified(std::nullopt);
-  condition.trust().on_compared(/*excluded=*/true);
-  EXPECT_EQ(proof(), CopyProof::kRejoined);
-  condition.on_loaded(1, kSecondNs);
-  EXPECT_EQ(proof(), CopyProof::kNone);
+TEST(ElectionRules, TheMetadataVerifiesOnlyACopyThatNoOtherCanMakeACandidate) {
+  const auto all_facts = all_trust_facts();
+  for (const ReplicaStanding& standing : all_standings()) {
+    for (const TrustFacts& facts : all_facts) {
+      const TrustStep step = next_trust_step(standing, facts);
+      const bool joining = facts.state == Trust::State::kJoining;
+      const bool complete = standing.sole_replica || (joining ? standing.is_candidate() : facts.moved_by_hand);
+      ASSERT_EQ(step == TrustStep::kComplete, complete) << "being a candidate alone verifies no copy";
+      const bool goes_on = !complete && !joining && standing.follows() && standing.directory == kIncompleteDirectoryId;
+      ASSERT_EQ(step == TrustStep::kVerify, goes_on && !standing.in_isr && !standing.eligible && !facts.replaced_end);
+      ASSERT_EQ(sufficient_end(standing, facts), !standing.is_candidate() && facts.replaced_end == 10 ? 10 : INT64_MAX);
+      ASSERT_EQ(step == TrustStep::kVerify || step == TrustStep::kCatchUp, goes_on);
+    }
+  }
 }
 
 TEST(ElectionRules, AWorkingCopyWithdrawsOnlyToASuccessor) {

@@ -22,8 +22,9 @@ TEST(FollowerRules, ACopyFetchesOnlyUnderTheRightId) {
                                            kUnmountedId, kIncompleteDirectoryId})) {
     facts.withdrawn = is_online_id(withdrawn_id(facts.directory));
     const FollowerMode mode = follower_mode(facts);
-    const bool may_fetch = facts.verified ? !facts.withdrawn : facts.directory == kIncompleteDirectoryId;
-    ASSERT_EQ(mode == FollowerMode::kFetching, may_fetch);
+    const bool incomplete = facts.directory == kIncompleteDirectoryId;
+    ASSERT_EQ(mode == FollowerMode::kIncomplete, incomplete);
+    ASSERT_EQ(mode == FollowerMode::kFetching, facts.verified && !facts.withdrawn && !incomplete);
     ASSERT_EQ(mode == FollowerMode::kWithdrawn,
               facts.verified && !facts.in_isr && facts.directory == withdrawn_id(kHomeId));
   }
@@ -34,7 +35,9 @@ TEST(FollowerRules, NoFetchPassesTheFence) {
   using enum FetchFence::State;
   using Need = RefillNeed::State;
   for (const F& facts : Combinations<F>()
-                            .vary(&F::mode, {FollowerMode::kFetching, FollowerMode::kWaiting, FollowerMode::kWithdrawn})
+                            .vary(&F::mode, {FollowerMode::kFetching, FollowerMode::kWaiting, FollowerMode::kWithdrawn,
+                                             FollowerMode::kIncomplete})
+                            .vary(&F::catching_up)
                             .vary(&F::fence, {kNeverFetched, kFetching, kStopping, kStopped, kFenced})
                             .vary(&F::need, {Need::kNone, Need::kCopiesDiffer, Need::kMissedDeletions})
                             .vary(&F::retired)
@@ -42,7 +45,8 @@ TEST(FollowerRules, NoFetchPassesTheFence) {
     const FollowerStep step = next_follower_step(facts);
     const bool works =
         !facts.retired && facts.log_usable && facts.fence <= kFetching && facts.need != Need::kMissedDeletions;
-    ASSERT_EQ(step == FollowerStep::kFetch, works && facts.mode == FollowerMode::kFetching);
+    ASSERT_EQ(step == FollowerStep::kFetch, works && (facts.mode == FollowerMode::kFetching ||
+                                                      (facts.mode == FollowerMode::kIncomplete && facts.catching_up)));
     ASSERT_EQ(step == FollowerStep::kFollowLogStart, works && facts.mode == FollowerMode::kWithdrawn);
     ASSERT_EQ(step == FollowerStep::kConfirmStop, facts.fence == kStopping && !facts.retired);
   }
@@ -84,16 +88,18 @@ TEST(FollowerRules, ACopyCatchesUpWithBothTheLogEndAndTheHighWatermark) {
               facts.leader_high_watermark == 11 || (facts.leader_high_watermark < 0 && facts.required_end == 11));
     ASSERT_EQ(result.lacks_room, result.behind && facts.log_bytes == 100);
     ASSERT_FALSE(judge_catch_up({}, facts).lacks_room);
+    ASSERT_TRUE(judge_catch_up({.sufficient_end = 10}, facts).caught_up);
+    ASSERT_EQ(judge_catch_up({.sufficient_end = 11}, facts).caught_up, result.caught_up);
   }
 }
 
-TEST(FollowerRules, OnlyACopyThatHasNotCaughtUpRequestsTheLeadersEnd) {
+TEST(FollowerRules, OnlyAPartialCopyRequestsTheLeadersEnd) {
   ReplicaCondition condition;
   EXPECT_FALSE(needs_required_end(condition.trust(), -1));
   condition.on_found_unverified(std::nullopt);
   EXPECT_TRUE(needs_required_end(condition.trust(), -1));
   EXPECT_FALSE(needs_required_end(condition.trust(), 0));
-  condition.trust().on_progress(/*behind=*/false, /*caught_up=*/true);
+  condition.on_completed();
   EXPECT_FALSE(needs_required_end(condition.trust(), -1));
 }
 

@@ -46,13 +46,19 @@ TEST_F(ReplicaTransitions, ShortHistoriesTakeAllListedTransitionsAndNoOther) {
     };
   };
   const auto verified = [](C& c) { return c.verified(); };
+  const auto complete = [](C& c) { return c.complete(); };
+  const auto catches_up = [](C& c) { return c.trust().state() == Trust::State::kCatchingUp; };
   const auto stopped = [](C& c) { return c.fence().stops_fetching(); };
   const auto fence_is = [](Fence state) { return [=](C& c) { return c.fence().state() == state; }; };
   const Event load = [](C& c) { c.on_loaded(1, 1); };
   const std::vector<std::vector<Event>> machines = {
-      {load, when(verified, [](C& c) { c.on_found_unverified(std::nullopt); }),
+      {load, when(complete, [](C& c) { c.on_found_unverified(std::nullopt); }),
+       when(complete, [](C& c) { c.on_found_joining(); }),
        when(verified, [](C& c) { c.on_withdrawn(ignored_announcements); }),
-       [](C& c) { c.trust().on_progress(false, true); }, [](C& c) { c.on_verified(); }, [](C& c) { c.on_adopted(); }},
+       [](C& c) { c.on_catch_up_needed(1, ignored_announcements); },
+       when(catches_up, [](C& c) { c.on_caught_up(ignored_announcements); }),
+       when(std::not_fn(verified), [](C& c) { c.on_excluded(); }), [](C& c) { c.on_completed(); },
+       [](C& c) { c.on_adopted(); }},
       {[](C& c) { c.refill().on_copies_differ(); }, [](C& c) { c.refill().on_missed_deletions(ignored_announcements); },
        [](C& c) { c.refill().on_repaired(); }, [](C& c) { c.refill().on_leader_changed(); }},
       {when(std::not_fn(stopped), [](C& c) { c.fence().on_fetch(); }),
@@ -85,20 +91,31 @@ TEST_F(ReplicaTransitions, AFetchBehindTheFenceIsNotListed) {
 
 TEST(ReplicaState, AWithdrawnLeaderStartsWithoutEvidence) {
   C condition;
-  condition.trust().on_progress(/*behind=*/false, /*caught_up=*/true);
-  condition.trust().on_compared(/*excluded=*/true);
+  condition.on_found_joining();
+  condition.trust().on_progress(/*behind=*/false);
   condition.on_withdrawn(ignored_announcements);
-  const UnverifiedCopy& copy = *condition.trust().unverified();
-  EXPECT_TRUE(copy.behind && !copy.caught_up && !copy.excluded);
+  EXPECT_TRUE(!condition.verified() && condition.trust().partial()->behind);
+}
+
+TEST(ReplicaState, AVerifiedCopyKeepsItsSpaceLimitUntilItHasJoined) {
+  C condition;
+  condition.on_found_unverified(std::nullopt);
+  condition.trust().on_space_limit(7);
+  condition.on_excluded();
+  condition.on_loaded(1, 1);
+  EXPECT_TRUE(condition.verified() && !condition.complete());
+  EXPECT_EQ(condition.trust().partial()->max_bytes, 7);
+  condition.on_completed();
+  EXPECT_TRUE(condition.complete());
 }
 
 TEST(ReplicaState, OnlyTheFirstComparisonCanShowAMoveByHand) {
   C condition;
   condition.on_found_unverified(7);
   condition.on_loaded(1, 1);
-  EXPECT_EQ(condition.trust().unverified()->moved_end, 7);
-  condition.trust().on_compared(/*excluded=*/false);
-  EXPECT_EQ(condition.trust().unverified()->moved_end, std::nullopt);
+  EXPECT_EQ(condition.trust().partial()->moved_end, 7);
+  condition.trust().on_compared();
+  EXPECT_EQ(condition.trust().partial()->moved_end, std::nullopt);
 }
 
 TEST(ReplicaState, AFindingCancelsAnAcceptedLoss) {
