@@ -156,6 +156,17 @@ class Scanner {
     return std::ranges::count(limits_.epochs->entries(), epoch, &LeaderEpochEntry::epoch) > 0;
   }
 
+  // At an edge of the segment, the checkpoint represents the neighbor beyond it. Returns the epoch of the other
+  // neighbor if the checkpoint continues that epoch across the edge, or -1.
+  [[nodiscard]] int32_t epoch_across_edge(const Head& head, int32_t next_epoch) const {
+    const bool is_first = head.position == 0;
+    if (limits_.epochs == nullptr || is_first == (head.end == bytes_.size())) return proto::kNoPartitionLeaderEpoch;
+    const int32_t inside = is_first ? next_epoch : epoch_;
+    const int32_t beyond = limits_.epochs->epoch_of(is_first ? head.base_offset - 1 : head.base_offset + head.span);
+    const bool continues = beyond == inside && limits_.epochs->epoch_of(head.base_offset) == inside;
+    return continues ? inside : proto::kNoPartitionLeaderEpoch;
+  }
+
   // The CRC does not cover the leader epoch either. Earlier releases wrote none into the batches that
   // replace lost offsets.
   void settle_epoch(Head& head) {
@@ -181,7 +192,8 @@ class Scanner {
       const bool is_credible = out_of_order || is_raised || lists(next_epoch);
       if (listed == epoch_ || listed == next_epoch || (fits_between && is_credible)) right = listed;
     }
-    if (right >= 0) {
+    if (right < 0) right = epoch_across_edge(head, next_epoch);
+    if (right >= 0 && right != head.epoch) {
       head.epoch = right;
       fix(head, "leader epoch");
     }

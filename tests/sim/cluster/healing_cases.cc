@@ -626,6 +626,18 @@ void damaged_epoch_spares_rebuilt_history(Script& s) {
   require_no_log_emptied(s);
 }
 
+// The last batch of a segment gets the log's later epoch, and the first batch of another one gets the earlier epoch.
+// Neither is out of order within its segment, and the process has not recovered or appended them.
+void epoch_at_a_segment_edge_is_corrected(Script& s) {
+  write_old_records(s);
+  for (const int64_t offset : {3, 8}) {
+    s.flip_bit(2, offset, BatchField::kLeaderEpoch, 1);
+    s.await_intact(2);
+  }
+  s.require_log(kOldRecords);
+  require_no_log_emptied(s);
+}
+
 // A power loss has left a checkpoint without the epoch that the damaged batch begins.
 void damaged_batch_begins_an_unlisted_epoch(Script& s) {
   for (const std::string_view letters : {"ab", "abc"}) {
@@ -906,6 +918,7 @@ std::vector<DirectedCase> healing_cases() {
       {"damage_rewrites_no_transaction_index", damage_rewrites_no_transaction_index},
       {"lost_index_meets_damage", lost_index_meets_damage},
       {"damaged_epoch_spares_rebuilt_history", damaged_epoch_spares_rebuilt_history},
+      {"epoch_at_a_segment_edge_is_corrected", epoch_at_a_segment_edge_is_corrected},
       {"damaged_batch_begins_an_unlisted_epoch", damaged_batch_begins_an_unlisted_epoch},
       {"repair_restores_unlisted_epochs", repair_restores_unlisted_epochs},
       {"coordinator_waits_for_repair", coordinator_waits_for_repair},

@@ -159,6 +159,7 @@ foreach name : [
   'damage_rewrites_no_transaction_index',
   'lost_index_meets_damage',
   'damaged_epoch_spares_rebuilt_history',
+  'epoch_at_a_segment_edge_is_corrected',
   'damaged_batch_begins_an_unlisted_epoch',
   'repair_restores_unlisted_epochs',
   'coordinator_waits_for_repair',
