@@ -114,7 +114,10 @@ void LogDirFailures::report_full(BrokerShard& here, const storage::LogDir& direc
 
 void LogDirFailures::News::arrived(Shard& shard) {
   shard.context<BrokerShard>().partitions->fail_in(directory, error);
-  if (shard.id() == kCatalogShard) failures.tell_catalog();
+  if (shard.id() != kCatalogShard) return;
+  failures.tell_catalog();
+  // Another directory may be on the same disk. If it is idle, the controller would keep assigning partitions to it.
+  for (storage::LogDir* other : failures.directories_.online()) failures.probe(shard.context<BrokerShard>(), *other);
 }
 
 void LogDirFailures::tell_catalog() {

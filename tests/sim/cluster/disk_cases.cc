@@ -252,6 +252,14 @@ void member_exits_on_a_dead_disk(Script& s) {
   compare_replicas(s);
 }
 
+// The second directory is on the same disk and has no log, so no failed read or write of a log reveals its state.
+void dead_disk_fails_an_unused_directory(Script& s) {
+  s.shut_down(1);
+  s.machine(1).process.config().log_dirs = {"/data", "/more"};
+  restart(s, {1});
+  member_exits_on_a_dead_disk(s);
+}
+
 constexpr std::string_view kLetters = "abcdefgh";
 
 // Every segment gets two records.
@@ -695,6 +703,7 @@ constexpr DirectedCase kDiskCases[] = {
     {"failed_write", [](Script& s) { failed_disk_returns(s, /*sync_fails=*/false); }},
     {"failed_sync", [](Script& s) { failed_disk_returns(s, /*sync_fails=*/true); }},
     {"member_exits_on_a_dead_disk", member_exits_on_a_dead_disk},
+    {"dead_disk_fails_an_unused_directory", dead_disk_fails_an_unused_directory},
     {"dead_disk_leaves_the_isr", dead_disk_leaves_the_isr},
     {"missing_segment", missing_segment},
     {"empty_replica_does_not_copy_a_gap", empty_replica_does_not_copy_a_gap},

@@ -207,6 +207,7 @@ foreach name : [
   'waiting_consumer_does_not_spin',
   'consumer_passes_only_accepted_losses',
   'member_exits_on_a_dead_disk',
+  'dead_disk_fails_an_unused_directory',
   'handover_keeps_a_reassignment',
   'handover_keeps_acknowledged_records',
   'handover_needs_a_successor',
