@@ -5,9 +5,11 @@
 #include <cerrno>
 #include <functional>
 #include <string>
+#include <tuple>
 #include <vector>
 
 #include "broker/replica/partition/replica.h"
+#include "storage/format/own_files.h"
 #include "tests/sim/cluster/directed_cases.h"
 #include "tests/sim/cluster/scripted_transactions.h"
 
@@ -187,10 +189,15 @@ void skip_a_marker(Script& s) {
   for (const int32_t id : {3, 2}) s.shut_down(id);
   s.crash(1, CrashKind::kProcessKill);
   s.flip_bit(1, 1, BatchField::kRecords);
+  // With a resume point after the marker, the load would not read it. Only some seeds have written one.
+  const std::string directory = s.log_directory(1, s.route);
+  std::ignore = s.machine(1).disk.unlink(directory + "/" + storage::kResumePoint);
   s.network.reject(1, 2);
   for (const int32_t id : {1, 2}) s.start(id);
   s.await_isr({1, 2});
   s.await_leader(1);
+  s.require(s.machine(1).disk.exists(fmt::format("{}/{:020}{}", directory, 0, storage::kReplaySuffix)),
+            "the load has skipped the marker");
   s.controller.configure(ConfigOwner::kTopic, s.route.topic, {{"min.insync.replicas", "2"}});
   s.run_for(100 * kMilli);
   s.network.stop_rejecting(1, 2);

@@ -8,7 +8,10 @@
 #include <string>
 #include <utility>
 
+#include "broker/api/services/services.h"
 #include "broker/replica/partition/partition.h"
+#include "broker/replica/remote/remote_metadata.h"
+#include "broker/replica/remote/remote_tier.h"
 #include "storage/format/checkpoint.h"
 #include "storage/format/own_files.h"
 #include "storage/format/tier_marker.h"
@@ -39,6 +42,15 @@ void await_local_start(Script& s, const BrokerIds& brokers, int64_t offset) {
       return s.replica(id, s.route) != nullptr && s.replica(id, s.route)->log().local_log_start_offset() >= offset;
     });
   }
+}
+
+// A copy counts only once __remote_log_metadata lists it as finished, which is later than the upload of its objects.
+void await_finished_copies(Script& s, size_t count) {
+  s.await("the uploads", [&] {
+    const broker::RemoteMetadata& metadata = s.shard_of(1, s.route).services->remote->metadata;
+    const storage::RemoteSegments* segments = metadata.segments({s.replica(1, s.route)->topic_id(), s.route.partition});
+    return segments != nullptr && segments->finished().size() == count;
+  });
 }
 
 // Failing uploads keep writing to the metadata topic, so Script::require_log() would not find the cluster idle.
@@ -99,13 +111,18 @@ void power_loss_in_rebuild(Script& s) {
     letters += static_cast<char>('A' + letters.size());
     s.commit(letters.substr(letters.size() - 1));
     await_local_start(s, {1, 2}, std::ssize(letters));
+    bool scheduled = false;
     s.bucket.on_step = [&](Fault step, MachineId, const storage::RemotePartition&) {
-      if (step == Fault::kAtRebuildEnd && !disk.lost_power()) disk.lose_power_after(changes);
+      if (step != Fault::kAtRebuildEnd || disk.lost_power()) return;
+      disk.lose_power_after(changes);
+      scheduled = true;
     };
     s.start(3);
-    s.await("the rebuild", [&] { return disk.lost_power() || has(s.state().isr, 3); });
+    // The broker exits if it meets the dead disk in all its directories, and the disk has power again after an exit.
+    const auto interrupted = [&] { return disk.lost_power() || (scheduled && s.machine(3).process.gave_up()); };
+    s.await("the rebuild", [&] { return interrupted() || has(s.state().isr, 3); });
     s.bucket.on_step = nullptr;
-    completed = !disk.lost_power();
+    completed = !interrupted();
     s.crash(3, CrashKind::kPowerLoss);
     s.start(3);
     compare_replicas(s);
@@ -277,10 +294,10 @@ void accepted_loss_keeps_remote_records(Script& s) {
                              {"unclean.leader.election.enable", "true"}});
   s.await_leader(1);
   commit_singly(s, "abcde");
-  s.await("the uploads", [&] { return s.bucket.objects().size() == 2 * storage::kObjectKinds.size(); });
+  await_finished_copies(s, 2);
   s.shut_down(1);
   for (const int64_t base : {2, 4}) s.remove_segment(1, s.route, base);
-  const std::string marker = "/data/" + s.route.topic + "-0/" + storage::kAcceptLossMarker;
+  const std::string marker = s.log_directory(1, s.route) + "/" + storage::kAcceptLossMarker;
   s.require(s.machine(1).disk.open(marker, OpenMode::kCreate).has_value(), "the operator accepts the loss");
   s.start(1);
   s.await_leader(1);
@@ -315,7 +332,7 @@ void lose_remote_epochs(Script& s, const BrokerIds& replicas) {
   const auto restart_with = [&](std::initializer_list<const char*> empty_files) {
     s.shut_down(1);
     for (const char* name : empty_files) {
-      const std::string path = "/data/" + s.route.topic + "-0/" + name;
+      const std::string path = s.log_directory(1, s.route) + "/" + name;
       s.require(write_file_atomically(s.machine(1).disk, path, "").has_value(), "the file is written");
     }
     s.start(1);
@@ -429,7 +446,7 @@ void unclean_leader_ends_inside_copy(Script& s) {
   s.controller.configure(ConfigOwner::kBroker, "1", {{"leader.replication.throttled.rate", "1"}});
   s.shut_down(3);
   commit_singly(s, "abc");
-  s.await("the upload", [&] { return s.bucket.objects().size() == storage::kObjectKinds.size(); });
+  await_finished_copies(s, 1);
   s.start(3);
   s.await("a roll", [&] { return std::ranges::count(s.segments(3, s.route), 1) > 0; });
   s.run_for(3 * kSecond);
