@@ -1,9 +1,10 @@
-"""Selects the steps that tools/test --ci leaves out. As a program, it prints "STEP: left out: REASON" for each.
+"""Selects the steps that tools/test --ci leaves out or postpones. As a program, it prints one line for each:
+"STEP: left out: REASON" or "STEP: postponed". The postponed steps are in the order in which they should run.
 
 usage: python3 -m tests.runner.turns SHARE
 
 Each step in STEPS runs when the current change touches one of its paths, and otherwise with every fifth share. The unit
-tests under ASan only take turns, because most changes touch most modules and their build is the largest cost of a run.
+tests under ASan are expensive to build, so only one module is certain to run, and the others need spare time.
 """
 
 import sys
@@ -36,12 +37,25 @@ STEPS = {
     "benchmark programs": ("bench/load/", "bench/micro/", "bench/guest/", "tests/unit/bench/", "reactor/", "client/"),
     "installed library": (*_LIBRARY, "meson.build", "client/", "tests/library/"),
 }
-ASAN_STEPS = tuple(f"{module} under asan" for module in ("storage", "broker", "core", "client", "cli"))
+ASAN_MODULES = {
+    "storage": ("storage/", "tests/unit/storage/"),
+    "broker": ("broker/", "tests/unit/broker/"),
+    "core": ("reactor/", "proto/", "tests/unit/reactor/", "tests/unit/proto/"),
+    "client": ("client/", "tests/unit/client/"),
+    "cli": ("tools/cli/", "tests/unit/cli/"),
+}
 
 
-def asan_left_out(share: int) -> dict[str, int]:
-    """Like left_out(), for the unit tests under ASan."""
-    return {name: wait for turn, name in enumerate(ASAN_STEPS) if (wait := (turn - share) % INTERVAL)}
+def asan_order(changed: Sequence[str], share: int) -> list[str]:
+    """Returns the modules that the change touches, those with the most files first, and the module whose turn it is.
+
+    A change can break the tests of a module that it does not touch, which is why the modules also take turns.
+    """
+    sources = [path for path in changed if not path.endswith(".md")]
+    touched = {module: sum(path.startswith(paths) for path in sources) for module, paths in ASAN_MODULES.items()}
+    waits = {module: (turn - share) % INTERVAL for turn, module in enumerate(ASAN_MODULES)}
+    selected = [module for module in ASAN_MODULES if touched[module] or not waits[module]]
+    return sorted(selected, key=lambda module: (-touched[module], waits[module]))
 
 
 def left_out(changed: Sequence[str], share: int) -> dict[str, int]:
@@ -54,9 +68,17 @@ def left_out(changed: Sequence[str], share: int) -> dict[str, int]:
     }
 
 
+def report(changed: Sequence[str], share: int) -> list[str]:
+    """Returns the lines that tools/test reads."""
+    untouched = "left out: the change touches none of its paths"
+    order = asan_order(changed, share)
+    return [
+        *(f"{step}: {untouched}; changes until its turn: {wait}" for step, wait in left_out(changed, share).items()),
+        *(f"{module} under asan: {untouched}" for module in ASAN_MODULES if module not in order),
+        *(f"{module} under asan: postponed" for module in order[1:]),
+    ]
+
+
 if __name__ == "__main__":
     current = changes.paths(changes.history(processes.ROOT, int(time.time()))[-1:])
-    for step, wait in left_out(current, int(sys.argv[1])).items():
-        print(f"{step}: left out: the change touches none of its paths; changes until its turn: {wait}")
-    for step, wait in asan_left_out(int(sys.argv[1])).items():
-        print(f"{step}: left out: the modules take turns; changes until its turn: {wait}")
+    print("\n".join(report(current, int(sys.argv[1]))))

@@ -64,12 +64,6 @@ class TurnTest(unittest.TestCase):
             for step in turns.STEPS:
                 self.assertEqual(sum(step not in left_out for left_out in runs), 1, step)
 
-    def test_each_share_has_one_module_under_asan_and_every_module_has_a_turn(self):
-        due = [set(turns.ASAN_STEPS) - set(turns.asan_left_out(share)) for share in range(3, 3 + turns.INTERVAL)]
-        self.assertCountEqual(due, [{name} for name in turns.ASAN_STEPS])
-        modules = (processes.ROOT / "tools/test").read_text().partition("unit_modules=(")[2].partition(")")[0]
-        self.assertCountEqual([f"{module} under asan" for module in modules.split()], turns.ASAN_STEPS)
-
     def test_a_changed_path_selects_its_step_with_every_share(self):
         for share in range(shares.COUNT):
             self.assertNotIn("guest storage", turns.left_out(["README.md", "storage/journal/lane.cc"], share))
@@ -80,6 +74,49 @@ class TurnTest(unittest.TestCase):
         for step, paths in turns.STEPS.items():
             self.assertRegex(script, rf'run\w* \w+ "{step}"')
             self.assertEqual([path for path in paths if not any(name.startswith(path) for name in files)], [], step)
+
+
+class AsanTest(FolderTest):
+    def test_the_module_with_the_most_changed_files_comes_first_with_every_share(self):
+        changed = ["broker/a.cc", "storage/a.cc", "storage/a.h", "tests/unit/storage/a_test.cc", "broker/a.h"]
+        for share in range(shares.COUNT):
+            self.assertEqual(turns.asan_order(changed, share)[:2], ["storage", "broker"])
+
+    def test_the_module_whose_turn_it_is_comes_after_the_touched_ones_and_wins_a_tie(self):
+        self.assertEqual(turns.asan_order(["tools/cli/a.cc"], 0), ["cli", "storage"])
+        self.assertEqual(turns.asan_order(["storage/a.cc", "proto/a.cc"], 0), ["storage", "core"])
+        self.assertEqual(turns.asan_order(["storage/a.cc", "proto/a.cc"], 2), ["core", "storage"])
+
+    def test_the_modules_take_turns_if_no_source_has_changed(self):
+        changed = ["storage/README.md", "tools/test"]
+        due = [turns.asan_order(changed, share) for share in range(3, 3 + turns.INTERVAL)]
+        self.assertCountEqual(due, [[module] for module in turns.ASAN_MODULES])
+
+    def test_the_report_omits_the_first_module_and_postpones_the_others_in_order(self):
+        changed = ["client/a.cc", "client/b.cc", "client/c.cc", "broker/a.cc", "broker/b.cc", "storage/a.cc"]
+        self.assertEqual(
+            [line for line in turns.report(changed, 2) if "under asan" in line],
+            [
+                "cli under asan: left out: the change touches none of its paths",
+                "broker under asan: postponed",
+                "storage under asan: postponed",
+                "core under asan: postponed",
+            ],
+        )
+
+    def test_the_table_names_the_modules_of_the_script_and_existing_paths(self):
+        modules = (processes.ROOT / "tools/test").read_text().partition("unit_modules=(")[2].partition(")")[0]
+        self.assertCountEqual(modules.split(), turns.ASAN_MODULES)
+        for paths in turns.ASAN_MODULES.values():
+            self.assertEqual([path for path in paths if not (processes.ROOT / path).is_dir()], [])
+
+    def test_a_step_starts_only_before_its_limit_and_is_otherwise_listed(self):
+        script = """source "$0"; logs=.
+            SECONDS=0; may_start early 55 && echo early
+            SECONDS=3300; may_start late 55 && echo late
+            cat notes"""
+        ended = processes.run(["bash", "-c", script, processes.ROOT / "tools/test_steps.sh"], 60, cwd=self.root)
+        self.assertRegex(ended.stdout, r"^early\nlate: left out: no time remained after \d+ minutes\n$")
 
 
 class ScheduleTest(unittest.TestCase):
