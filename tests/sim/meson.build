@@ -108,7 +108,13 @@ if not sanitized
   test('waiting fetches', waiting_fetches_test, suite : 'sim', timeout : 300)
 endif
 
-sim_test = executable('sim_test', 'main.cc', dependencies : sim_dep, override_options : unoptimized)
+sim_test = executable(
+  'sim_test',
+  'main.cc',
+  dependencies : broker_allocator + [sim_dep],
+  link_args : broker_link_args,
+  override_options : unoptimized,
+)
 # Only tools/test --all runs 50 seeds, which also checks that every kind of fault occurs. The sanitizers make a seed
 # about ten times slower.
 test('simulation', sim_test, args : ['--seeds', sanitized ? '1-8' : '1-20'], suite : 'sim', timeout : 600)

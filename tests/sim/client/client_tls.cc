@@ -22,10 +22,11 @@ std::shared_ptr<const TlsContext> make_broker_tls(bool slow_key) {
 }
 
 ClientTls::ClientTls(int version) : in_(BIO_new(BIO_s_mem())), out_(BIO_new(BIO_s_mem())) {
-  std::unique_ptr<SSL_CTX, FreeWith<SSL_CTX_free>> context(SSL_CTX_new(TLS_client_method()));
-  SSL_CTX_set_min_proto_version(context.get(), version);
-  SSL_CTX_set_max_proto_version(context.get(), version);
-  ssl_.reset(SSL_new(context.get()));
+  // A context is expensive to create, and a client's keeps no sessions, so all connections share one.
+  static SSL_CTX* const context = SSL_CTX_new(TLS_client_method());
+  ssl_.reset(SSL_new(context));
+  SSL_set_min_proto_version(ssl_.get(), version);
+  SSL_set_max_proto_version(ssl_.get(), version);
   SSL_set_bio(ssl_.get(), in_, out_);
   SSL_set_connect_state(ssl_.get());
   shake_hands();
