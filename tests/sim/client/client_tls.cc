@@ -27,6 +27,8 @@ ClientTls::ClientTls(int version) : in_(BIO_new(BIO_s_mem())), out_(BIO_new(BIO_
   ssl_.reset(SSL_new(context));
   SSL_set_min_proto_version(ssl_.get(), version);
   SSL_set_max_proto_version(ssl_.get(), version);
+  // The machine's openssl.cnf may prefer another group, which changes the sizes of messages and can be much slower.
+  CHECK(SSL_set1_groups_list(ssl_.get(), "X25519") == 1, "the group is known");
   SSL_set_bio(ssl_.get(), in_, out_);
   SSL_set_connect_state(ssl_.get());
   shake_hands();
