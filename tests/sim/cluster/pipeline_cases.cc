@@ -30,10 +30,12 @@ void keep_writing(Script& s, uint64_t duration_ns, const std::function<void()>& 
   }
 }
 
+// One slow sync delays up to 7 commits in a row, so a few of them would decide the median of a short sample.
 uint64_t median_commit_ns(Script& s) {
+  constexpr size_t kSamples = 200;
   keep_writing(s, 20 * kRoundTripNs);
   const auto times = std::make_shared<std::vector<uint64_t>>();
-  for (; times->size() < 40; s.run_for(kWriteIntervalNs)) {
+  for (; times->size() < kSamples; s.run_for(kWriteIntervalNs)) {
     s.caller.send(1, append_request(s.route, s.batch("x"), -1), [&s, times, sent_ns = s.world.now_ns()](const auto&) {
       times->push_back(s.world.now_ns() - sent_ns);
     });
