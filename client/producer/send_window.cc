@@ -41,7 +41,7 @@ bool SendWindow::needs_new_epoch() {
 void SendWindow::restart(ProducerIdentity identity) {
   identity_ = identity;
   next_sequence_ = 0;
-  gap_ = rejected_ = false;
+  gap_ = late_gap_ = rejected_ = false;
   distrust();
   for (Batch& batch : batches_) batch.progress.sequence = proto::kNoSequence;
 }
@@ -82,7 +82,9 @@ void SendWindow::succeed(Batch& batch, uint64_t now_ns) {
 void SendWindow::fail(Batch& batch, Error error) {
   batch.progress.error = std::move(error);
   set_stage(batch, Stage::kDone);
-  if (batch.progress.sequence != proto::kNoSequence) gap_ = true;
+  if (batch.progress.sequence == proto::kNoSequence) return;
+  gap_ = true;
+  late_gap_ = late_gap_ || batch.progress.possibly_written();
 }
 
 void SendWindow::fail_all(const Error& error, bool in_flight_too) {

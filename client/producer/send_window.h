@@ -41,6 +41,10 @@ class SendWindow {
   void succeed(Batch& batch, uint64_t now_ns);
   void fail(Batch& batch, Error error);
   void fail_all(const Error& error, bool in_flight_too);
+  // Returns whether the batch may still reach the log although the broker has just rejected its sequence.
+  [[nodiscard]] bool may_arrive_late(const Batch& batch) const {
+    return late_gap_ && batch.progress.possibly_written();
+  }
   // Handles OUT_OF_ORDER_SEQUENCE_NUMBER and UNKNOWN_PRODUCER_ID. It returns whether the failure of an earlier batch
   // explains the error.
   bool reject_sequence(const Batch& batch);
@@ -69,6 +73,7 @@ class SendWindow {
   int32_t next_sequence_ = 0;
   uint64_t trusted_until_ns_ = 0;  // Until then the broker is assumed to know the producer's sequence.
   bool gap_ = false;               // A batch with a sequence has failed, and may be missing from the log.
+  bool late_gap_ = false;          // An attempt of that batch may still arrive on an abandoned connection.
   bool rejected_ = false;          // The broker has proved that no unsent batch is in the log.
 };
 

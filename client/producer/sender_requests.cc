@@ -243,7 +243,8 @@ void Sender::on_partition_response(Attempt& attempt, const proto::ProduceRespons
   if (config_.idempotent && (code == Code::kOutOfOrderSequenceNumber || code == Code::kUnknownProducerId)) {
     // The broker cannot recognize a part of a batch as a duplicate, so here the error proves nothing.
     // A transactional producer gets a new epoch only by aborting.
-    if ((batch->progress.whole_may_be_written || transactions_ != nullptr) && batch->progress.sent_alone) {
+    const bool in_doubt = batch->progress.whole_may_be_written || route.window.may_arrive_late(*batch);
+    if ((in_doubt || transactions_ != nullptr) && batch->progress.sent_alone) {
       return route.window.fail(*batch, std::move(error));
     }
     // A batch that is rejected because of its predecessor neither backs off nor uses up a retry.

@@ -155,9 +155,8 @@ void LibraryProducer::check_failure(const RecordId& id, const client::Error& err
     has_expired_record_ = true;
     return world_.count(Fault::kExpiredRecord);
   }
-  // After an expired batch, a part of a split batch is not numbered again if the whole may be in the log.
-  if (has_expired_record_ && possibly_written && error.code() == ErrorCode::kOutOfOrderSequenceNumber &&
-      producer_->metrics().at("batch-split-total") > 0)
+  // After an expired batch, a successor is not numbered again if an earlier attempt of it may reach the log.
+  if (has_expired_record_ && possibly_written && error.code() == ErrorCode::kOutOfOrderSequenceNumber)
     return world_.count(Fault::kExpiredRecord);
   bug(fmt::format("{} failed with {}: {}", to_string(id), to_string(error.code()), error.message()));
 }

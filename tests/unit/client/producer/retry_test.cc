@@ -91,6 +91,17 @@ TEST(Retry, ABatchThatFailsForGoodMovesItsSuccessorsToANewEpoch) {
   EXPECT_EQ(p.producer.metrics()["record-error-total"], 1);
 }
 
+// The first attempts of both batches may still be appended, so a new epoch could write the second batch twice.
+TEST(Retry, ABatchIsNotNumberedAgainWhileItMayArriveBehindItsPredecessor) {
+  Pipeline p({{"batch.size", "0"}, {"retries", "1"}});
+  p.broker.inject(std::deque<Fault>(3, {Fault::kReject, Code::kRequestTimedOut}));
+  p.deliver({"a", "b"});
+  EXPECT_EQ(p.outcomes.codes, (std::vector{ErrorCode::kRequestTimedOut, ErrorCode::kOutOfOrderSequenceNumber}));
+  EXPECT_EQ(p.outcomes.possibly_written, std::vector(2, true));
+  p.deliver({"later"});
+  EXPECT_EQ(p.stored(), Strings{"later"});
+}
+
 TEST(Retry, AnInvalidRecordIsNotBlamedOnTheOthersInItsBatch) {
   Pipeline p(Properties{});
   p.broker.inject({{Fault::kReject, Code::kInvalidTimestamp}});
