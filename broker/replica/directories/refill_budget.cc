@@ -258,7 +258,9 @@ void RefillBudget::limit_copy(Partition& partition, const PartitionInfo& info, E
   const bool works = !partition.log().failed();
   const int64_t size = works ? static_cast<int64_t>(partition.log().size_bytes()) : 0;
   const int64_t remaining = std::max<int64_t>(entry.kept_bytes - size, 1);
-  partition.replica()->condition().trust().on_space_limit(spare > 0 ? size + (spare / copies) + 1 : 0);
+  Trust& trust = partition.replica()->condition().trust();
+  // The copy waits for the space of its old copy, because a single response can exceed the rest.
+  trust.on_space_limit(spare > 0 && entry.stage != Stage::kDeleting ? size + (spare / copies) + 1 : 0);
   // A refill that cannot advance, or whose size is unknown, must not make others wait.
   const bool advances = works && info.leader >= 0 && (spare > 0 || entry.stage == Stage::kDeleting);
   reserve(entry, advances && entry.kept_bytes > 0 ? remaining : 0);
@@ -271,6 +273,7 @@ void RefillBudget::limit_copy(Partition& partition, const PartitionInfo& info, E
       entry.id.directory_name(), entry.home->path());
   here_.partitions->remover().removal().delete_refilled(*entry.home, entry.id, partition.topic_id());
   await_deletion(entry);
+  trust.on_space_limit(0);
 }
 
 std::optional<bool> RefillBudget::may_delete_early(Partition& partition, const PartitionInfo& info,
