@@ -7,11 +7,10 @@
 namespace pelton::broker {
 namespace {
 
-// The metadata names the directory of a joining copy, so only this entry tells a startup that the copy is partial.
 int64_t caught_up_ms_of(Partition& partition) {
   if (!partition.is_replicated()) return 0;
   const ReplicaCondition& condition = partition.replica()->condition();
-  if (condition.trust().state() == Trust::State::kJoining) return kNeverCaughtUpMs;
+  if (condition.trust().state() == Trust::State::kJoining) return kJoiningMark;
   return partition.config().compact_policy ? condition.caught_up_ms() : 0;
 }
 

@@ -8,6 +8,9 @@
 
 namespace pelton::broker {
 
+// The metadata names the directory of a joining copy, so only this caught-up time tells a startup that it is partial.
+inline constexpr int64_t kJoiningMark = 2;
+
 storage::PartitionCheckpoint checkpoint_of(Partition& partition);
 std::vector<storage::PartitionCheckpoint> checkpoints_of(PartitionSet& partitions);
 

@@ -4,6 +4,7 @@
 
 #include "broker/core/metadata/well_known.h"
 #include "broker/core/shard/broker_shard.h"
+#include "broker/replica/partition/checkpoints.h"
 #include "broker/replica/partition/replica.h"
 #include "storage/dir/log_load.h"
 #include "storage/log/files/remote_join.h"
@@ -90,15 +91,19 @@ Result<std::unique_ptr<Partition>, std::string> PartitionFactory::build(const To
     const auto entry = origin == Origin::kFound ? stored : std::nullopt;
     partition->join_cluster(replicas_, entry ? entry->high_watermark : 0);
     ReplicaCondition& condition = partition->replica()->condition();
-    if (entry) condition.on_caught_up_at(entry->caught_up_ms);
+    const auto take_time = [&](const storage::PartitionCheckpoint& line) {
+      condition.on_caught_up_at(line.caught_up_ms == kJoiningMark ? kNeverCaughtUpMs : line.caught_up_ms);
+    };
+    if (entry) take_time(*entry);
     if (!is_verified(topic, info, origin, home)) {
       const storage::LogDir* named = find_online_directory(here_.log_dirs, info.directory);
       const bool moved = origin == Origin::kFound && named != nullptr && named->clean_start();
       const auto left = moved ? named->checkpoint_of(id) : std::nullopt;
-      condition.on_found_unverified(left ? std::optional(held_before(*named, id, topic.id, Origin::kNotFound))
-                                         : std::nullopt);
-      if (left) condition.on_caught_up_at(left->caught_up_ms);
-    } else if (stored && stored->caught_up_ms == kNeverCaughtUpMs) {  // An empty copy has no files yet.
+      const bool was_complete = left && left->caught_up_ms != kJoiningMark;
+      condition.on_found_unverified(was_complete ? std::optional(held_before(*named, id, topic.id, Origin::kNotFound))
+                                                 : std::nullopt);
+      if (left) take_time(*left);
+    } else if (stored && stored->caught_up_ms == kJoiningMark) {  // An empty copy has no files yet.
       condition.on_found_joining();
     }
   }

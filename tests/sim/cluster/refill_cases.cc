@@ -185,7 +185,12 @@ void joining_copy_does_not_lead(Script& s) {
   s.cut(3, {1, 2});
   start_and_await(s, 3);
   s.await("the verification", [&] { return s.controller.is_online(s.state(), 3); });
-  s.shut_down(3);
+  if (s.world.chance(0.5)) {
+    s.shut_down(3);
+  } else {
+    s.run_for(70 * kSecond);  // An idle shard writes its checkpoints once a minute.
+    s.crash(3, CrashKind::kProcessKill);
+  }
   start_and_await(s, 3);
   s.require(condition_of(s, 3).trust().state() == broker::Trust::State::kJoining, "a restart keeps the copy partial");
   s.require(!s.try_read(3, 0), "a partial copy serves no consumer");

@@ -310,7 +310,7 @@ def missed_tombstone(context):
     cluster.until(lambda: write(b"other", _VALUES[0]) or cluster.read("t"), {_VALUES[0]}.issuperset, "compaction")
     node.start()
     await_log(node, "may have missed deletions")
-    _await_online(cluster, "t")
+    cluster.await_in_sync()
     stored = b"".join(node.stored_batches("t").values())
     expect(b"other" in stored, "the replica lacks the remaining record")
     expect(b"doomed" not in stored, "the deleted record has returned")
