@@ -151,11 +151,13 @@ bool Simulation::run_until(uint64_t timeout_ns, Done done) {
 
 void Simulation::start_broker() {
   trouble_.started(false);
-  const uint64_t known_errors = disk_.io_errors();
+  uint64_t known_errors = disk_.io_errors();
   auto started = broker_.start();
-  // The disk reports a writeback error from before a kill to the next process, which must not retry that sync.
-  if (!started && disk_.io_errors() > known_errors) {
+  // The disk reports a writeback error from before a kill to the next process, which must not retry that sync. Each
+  // file reports its error once, so several files can fail as many startups.
+  while (!started && disk_.io_errors() > known_errors) {
     crash_disk(CrashKind::kProcessKill);
+    known_errors = disk_.io_errors();
     started = broker_.start();
   }
   if (!started) violate("the broker does not start: " + started.error());
