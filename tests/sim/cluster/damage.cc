@@ -62,10 +62,21 @@ std::vector<StoredBatch> Damage::batches(int32_t broker, const Route& route) con
     proto::BatchIterator walk(as_bytes(bytes));
     while (const auto batch = walk.next()) {
       all.push_back({broker, route, path, walk.position() - batch->size(), batch->size(), batch->base_offset(),
-                     batch->next_offset()});
+                     batch->next_offset(), batch->partition_leader_epoch()});
     }
   }
   return all;
+}
+
+bool Damage::keeps_epochs_in_order(const StoredBatch& batch, uint64_t bit) const {
+  int32_t lowest = 0;
+  int32_t highest = cluster_.controller.partition(batch.route).leader_epoch;
+  for (const StoredBatch& other : batches(batch.broker, batch.route)) {
+    if (other.base_offset < batch.base_offset) lowest = other.leader_epoch;
+    if (other.base_offset > batch.base_offset) highest = std::min(highest, other.leader_epoch);
+  }
+  const auto flipped = static_cast<int32_t>(static_cast<uint32_t>(batch.leader_epoch) ^ (1U << bit));
+  return lowest <= flipped && flipped <= highest;
 }
 
 void Damage::flip_bit(const StoredBatch& batch, BatchField field, uint64_t bit) {

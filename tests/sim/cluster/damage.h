@@ -23,6 +23,7 @@ struct StoredBatch {
   size_t size = 0;
   int64_t base_offset = 0;
   int64_t next_offset = 0;
+  int32_t leader_epoch = 0;
 };
 
 class Damage {
@@ -31,6 +32,8 @@ class Damage {
 
   // Lists a replica's batches as they were written.
   [[nodiscard]] std::vector<StoredBatch> batches(int32_t broker, const Route& route) const;
+  // Returns whether the batch's leader epoch, with this bit flipped, still fits between those of its neighbors.
+  [[nodiscard]] bool keeps_epochs_in_order(const StoredBatch& batch, uint64_t bit) const;
   // Bit 0 is the lowest one of the field's last byte.
   void flip_bit(const StoredBatch& batch, BatchField field, uint64_t bit);
   void make_unreadable(const StoredBatch& batch);

@@ -572,7 +572,10 @@ storage::OffsetRange FaultSchedule::damage_batch(int32_t id, const Route& route,
   const BatchField field = std::array{kBaseOffset, kLength, kLeaderEpoch, kMagic, kRecords, kRecords}[world_.below(6)];
   // Nothing can reveal a base offset that moves within a gap of compaction.
   const uint64_t lowest = field == kBaseOffset && is_compacted(cluster_, route) ? 16 : 0;
-  damage.flip_bit(batch, field, lowest + world_.below(world_.chance(0.4) ? 8 : batch.bits_in(field) - lowest));
+  const uint64_t bit = lowest + world_.below(world_.chance(0.4) ? 8 : batch.bits_in(field) - lowest);
+  // Only the epoch file reveals an epoch that stays in order, and a power loss can take it (docs/design/verifier.md).
+  const bool may_stay_hidden = field == kLeaderEpoch && damage.keeps_epochs_in_order(batch, bit);
+  damage.flip_bit(batch, field, may_stay_hidden ? 16 + bit : bit);
   return own;
 }
 
