@@ -111,7 +111,7 @@ class Inspector {
     if (load_.after_truncation) {
       const size_t first = log_.segments.index_of(load_.recovery_point);
       found_ = {.recover_from = first, .resumes = has_point_in(first), .next_offset = log_.active().base_offset()};
-      const Result<bool> intact = tolerates_damage() ? looks_intact(first) : true;
+      const Result<bool> intact = tolerates_damage() ? is_intact(first) : true;
       if (!intact) return std::unexpected(intact.error());
       if (const auto prefix = *intact ? ValidPrefix() : survey(first); !prefix) return std::unexpected(prefix.error());
       found_.resumes = found_.resumes && *intact;
@@ -167,6 +167,14 @@ class Inspector {
     return headers_look_intact(log_.files, segment, std::min(size, segment.size()),
                                log_.segments.end_of(index, INT64_MAX), log_.epochs.history(),
                                resumes_in(segment) ? request_.resume->position : 0);
+  }
+
+  // The producer state is rebuilt from these batches, and only the CRC reveals a wrong producer or transaction marker.
+  Result<bool> is_intact(size_t index) {
+    Segment& segment = log_.segments[index];
+    const Result<ValidPrefix> valid = valid_prefix(segment, segment.base_offset());
+    if (!valid && valid.error().code != EIO) return std::unexpected(valid.error());
+    return valid && valid->position == segment.size() ? looks_intact(index) : false;
   }
 
   bool has_point_in(size_t index) const {
@@ -352,6 +360,7 @@ class Inspector {
     const auto& epochs = log_.epochs.history().entries();
     int64_t end = log_.segments[0].base_offset();
     if (!epochs.empty()) end = std::min(end, std::max(epochs.front().start_offset, request_.remote_end));
+    if (request_.start_unconfirmed) end = std::min(end, std::max(load_.log_start_offset, request_.remote_end));
     size_t last = found_.cut ? found_.cut->segment : log_.segments.size() - 1;
     for (size_t i = 0; i <= last; ++i) {
       if (i < last && log_.segments[i + 1].base_offset() <= load_.log_start_offset) {

@@ -30,7 +30,9 @@ namespace pelton::storage {
 struct InspectionRequest {
   LoadOptions load;
   bool epochs_missing = false;  // A clean shutdown is not trusted then.
-  bool accept_loss = false;     // Every segment is checked, and a refusal comes with the place to cut at.
+  // Nothing shows that the log has ever started above `load.log_start_offset`, so earlier segments are missing.
+  bool start_unconfirmed = false;
+  bool accept_loss = false;  // Every segment is checked, and a refusal comes with the place to cut at.
   // In a tiered log, the records below this offset need no local segment.
   int64_t remote_end = 0;
   // It describes the files. The batches before it are not read, and earlier indexes are trusted as after a shutdown.

@@ -54,6 +54,7 @@ class Loader {
     if (is_too_long()) return failed({E2BIG});
     const InspectionRequest request{.load = options_,
                                     .epochs_missing = epochs_missing_,
+                                    .start_unconfirmed = is_start_unconfirmed(),
                                     .accept_loss = gate_.has_marker(),
                                     .remote_end = remote_end_,
                                     .resume = resume_ && !options_.clean ? &*resume_ : nullptr};
@@ -347,11 +348,21 @@ class Loader {
     if (entries) parts_.epochs.load(*entries);
     listed_epoch_ = parts_.epochs.history().latest();
     bool has_records = parts_.segments.size() > 1 || parts_.active().size() > 0;
+    has_epoch_file_ = entries.has_value();
     epochs_missing_ = !entries && has_records;
     if (text && !entries) {
       newer_epochs_ = parse_number<int32_t>(std::string_view(*text).substr(0, text->find('\n'))).value_or(0) > 0;
     }
     return {};
+  }
+
+  // Before a replica's first sync, a power loss can take its first segment and its epoch file, and keep later segments.
+  // The replica would then join the ISR without its first records.
+  bool is_start_unconfirmed() const {
+    if (!parts_.config.replicated || !options_.at_startup || options_.clean || has_epoch_file_) return false;
+    if (gate_.has_marker() || (parts_.home != nullptr && parts_.home->inherited)) return false;
+    const int64_t start = std::max<int64_t>(options_.log_start_offset, 0);
+    return options_.durable_offset <= start && start < oldest_base() && !parts_.files.exists(parts_.path(kAdoptMarker));
   }
 
   // Finds the log start of a tiered log, and the epochs before its oldest segment. A start that is too low only brings
@@ -808,6 +819,31 @@ class Loader {
     return {};
   }
 
+  // A rise of the log start shortens the epoch file and the next resume point at once. A power loss can keep these and
+  // undo the rise. Followers would then get the first batches with the epoch 0, and no upload could include them.
+  Status restore_first_epochs() {
+    const LeaderEpochs listed = parts_.epochs.history();
+    const LeaderEpochEntry known =
+        listed.entries().empty() ? LeaderEpochEntry{INT32_MAX, parts_.offsets.next()} : listed.entries().front();
+    if (!has_batch_before(parts_, known)) return {};
+    const size_t first = parts_.segments.index_of(parts_.local_start());
+    const size_t last = parts_.segments.index_of(known.start_offset - 1);
+    Status read;
+    for (size_t i = first; read && i <= last && i + 1 < parts_.segments.size() && parts_.config.replicated; ++i) {
+      if (parts_.segments[i].damage.empty()) read = survey_if_suspect(i, 0);
+    }
+    LeaderEpochs& epochs = parts_.epochs.rewrite();
+    epochs.load({});
+    for (size_t i = first; read && i <= last; ++i) read = take_epochs_from_headers(parts_, parts_.segments[i]);
+    epochs.truncate_from_end(read ? known.start_offset : 0);
+    std::vector<LeaderEpochEntry> all = epochs.entries();
+    std::erase_if(all, [&](const LeaderEpochEntry& entry) { return entry.epoch > known.epoch; });
+    all.insert(all.end(), listed.entries().begin(), listed.entries().end());
+    epochs.load(all);
+    // A bad sector in these batches does not keep the log offline.
+    return !read && read.error().code == EIO ? Status() : read;
+  }
+
   Status scan_from(size_t first, const ResumePoint* point) {
     for (size_t i = first; i < parts_.segments.size(); ++i) {
       Segment& segment = parts_.segments[i];
@@ -881,6 +917,7 @@ class Loader {
     if (Status done = parts_.config.replicated ? correct_leader_epochs(parts_) : Status(); !done) {
       return failed(done.error());
     }
+    if (Status done = restore_first_epochs(); !done) return failed(done.error());
     if (start < oldest_base()) restore_remote_epochs();
     parts_.epochs.truncate_from_end(parts_.offsets.next());
     if (parts_.config.replicated) check_last_epoch();
@@ -912,6 +949,7 @@ class Loader {
   std::vector<LeaderEpochEntry> gap_epochs_;
   int64_t remote_end_ = 0;
   bool tier_outdated_ = false;
+  bool has_epoch_file_ = false;
   bool epochs_missing_ = false;
   bool newer_epochs_ = false;  // The leader epoch file has a version that Pelton does not know.
   bool left_gap_ = false;

@@ -40,7 +40,7 @@ struct LoadOptions {
   // If set, this receives the files of deleted segments, and the caller unlinks them.
   std::vector<std::string>* leftovers = nullptr;
   // The running broker has just cut the log and given it an empty last segment. The state is rebuilt from the recovery
-  // point on, but the batches are not checked.
+  // point on. Damage in those batches is reported, and never cuts the log.
   bool after_truncation = false;
   LoadFindings* findings = nullptr;  // If set, the load of a replicated log fills it.
   int64_t clean_end = 0;             // The checkpoint shows that the log was compacted up to this offset.

@@ -175,6 +175,14 @@ Status correct_leader_epochs(Log::Parts& parts) {
   return {};
 }
 
+bool has_batch_before(Log::Parts& parts, const LeaderEpochEntry& entry) {
+  if (parts.local_start() >= std::min(entry.start_offset, parts.offsets.next())) return false;
+  const Result<LogReader::Found> first = LogReader(parts).find_batch(parts.local_start());
+  if (!first || first->segment == nullptr || first->place.base_offset >= entry.start_offset) return false;
+  const int32_t epoch = stored_epoch_of(parts.files, *first->segment, first->place.last_offset);
+  return epoch >= 0 && epoch <= entry.epoch;
+}
+
 std::optional<OffsetRange> last_batch_of_own_epoch(Log::Parts& parts) {
   const Result<LogReader::Found> last = LogReader(parts).find_batch(parts.offsets.next() - 1);
   if (!last || last->segment == nullptr) return std::nullopt;

@@ -27,6 +27,9 @@ Status take_epochs_from_headers(Log::Parts& parts, Segment& segment, uint64_t fr
 // that are in sync would otherwise be made to truncate. One batch is not enough, because no CRC covers its epoch.
 Status correct_leader_epochs(Log::Parts& parts);
 
+// Returns whether the first local batch precedes `entry`, and has a leader epoch that could be listed before it.
+bool has_batch_before(Log::Parts& parts, const LeaderEpochEntry& entry);
+
 // Returns the offsets of the log's last batch if the batch before it is listed with another leader epoch.
 std::optional<OffsetRange> last_batch_of_own_epoch(Log::Parts& parts);
 

@@ -29,6 +29,8 @@ std::vector<DirectedCase> refill_cases();
 std::vector<DirectedCase> healing_cases();
 // Returns the part of them in which a partition recovers from an unclean election.
 std::vector<DirectedCase> recovery_cases();
+// Returns the part of them in which a load or a truncation rebuilds the state of a log.
+std::vector<DirectedCase> load_cases();
 // Returns the part of them in which a broker uses its copy of the metadata.
 std::vector<DirectedCase> metadata_cases();
 // Returns the part of them in which a leader is cut off from its followers.

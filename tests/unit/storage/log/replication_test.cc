@@ -277,6 +277,16 @@ TEST_F(Replication, AnOutdatedEpochFileIsRebuiltAfterACleanShutdown) {
   EXPECT_EQ(follow(), (Spans{{0, 0, 1}, {1, 1, 3}, {2, 2, 3}, {3, 3, 3}}));
 }
 
+TEST_F(Replication, EpochsBeforeTheFirstListedOneAreTakenFromTheBatches) {
+  const Spans expected{{0, 0, 1}, {1, 1, 1}, {2, 2, 2}, {3, 3, 3}, {4, 4, 3}, {5, 5, 3}, {6, 6, 4}, {7, 7, 4}};
+  for (const auto& [first, last, epoch] : expected) replicate(first, epoch);
+  for (const char* shortened : {"0\n2\n3 4\n4 6\n", "0\n2\n3 3\n4 6\n", "0\n1\n4 7\n"}) {
+    restart_with_epochs(shortened);
+    EXPECT_EQ(follow(), expected);
+    EXPECT_EQ(test::read_all(h_.partition("leader-epoch-checkpoint")), "0\n4\n1 0\n2 2\n3 3\n4 6\n");
+  }
+}
+
 TEST_F(Replication, AWrongEpochBelowTheFirstSegmentDoesNotSurviveRecovery) {
   h_.log->restart_at(21);
   h_.run_truncation();

@@ -1,0 +1,126 @@
+// The directed cases in which a load or a truncation rebuilds the state of a log from incomplete or damaged files.
+#include <fmt/format.h>
+
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "broker/replica/partition/partition.h"
+#include "storage/format/checkpoint.h"
+#include "tests/sim/cluster/directed_cases.h"
+#include "tests/sim/cluster/replica_checks.h"
+#include "tests/sim/cluster/scripted_transactions.h"
+#include "tests/sim/tiered/tier_checks.h"
+
+namespace pelton::sim {
+namespace {
+
+// A segment holds two letters. A tiered topic uploads nothing before require_uploads().
+void create_with_small_segments(Script& s, Configs configs = {}) {
+  configs.insert({{"internal.segment.bytes", "150"}, {"retention.ms", "-1"}});
+  if (s.tiered) configs.insert({{"remote.storage.enable", "true"}, {"local.retention.ms", "500"}});
+  s.bucket.down = s.tiered;
+  s.create(configs);
+}
+
+void commit_each_letter(Script& s, std::string_view letters) {
+  for (size_t i = 0; i < letters.size(); ++i) s.commit(letters.substr(i, 1));
+}
+
+void require_uploads(Script& s) {
+  s.bucket.down = false;
+  TierChecks checks(s.bucket, s.processes(), {});
+  s.await_none([&] { return checks.unfinished_work(); });
+}
+
+std::string epoch_file_of(Script& s, int32_t broker) {
+  return s.log_directory(broker, s.route) + "/" + storage::kLeaderEpochCheckpoint;
+}
+
+// A power loss has kept the epoch file from after a rise of the log start to 3, and has undone the rise itself.
+void log_start_returns_with_its_epochs(Script& s) {
+  create_with_small_segments(s);
+  s.shut_down(3);
+  s.move_leader(2);
+  commit_each_letter(s, "ab");
+  s.move_leader(1);
+  commit_each_letter(s, "cdefg");
+  const std::vector<storage::LeaderEpochEntry> epochs = s.replica(1, s.route)->log().leader_epochs();
+  const std::string path = epoch_file_of(s, 1);
+  s.shut_down(1);
+  const std::string shortened = storage::format_leader_epochs({{epochs.back().epoch, 3}});
+  s.require(write_file_atomically(s.machine(1).disk, path, shortened).has_value(), "the file is written");
+  s.start(1);
+  s.await_isr({1, 2});
+  s.move_leader(1);
+  s.start(3);
+  s.await_healthy();
+  s.require(stored_records(s, 3, s.route) == stored_records(s, 2, s.route), "the new copy has the original epochs");
+  if (s.tiered) return require_uploads(s);
+  s.require_log("abcdefg");
+}
+
+// Nothing of the log was synced, so a power loss may keep any subset of its files.
+void new_replica_loses_its_first_segment(Script& s) {
+  create_with_small_segments(s, {{"flush.messages", std::to_string(INT64_MAX)}});
+  s.move_leader(2);
+  s.commit("a");
+  s.move_leader(1);
+  commit_each_letter(s, "bcde");
+  s.await("the last record on broker 3", [&] { return s.stored(3) == "abcde"; });
+  SimDisk& disk = s.machine(3).disk;
+  const std::string directory = s.log_directory(3, s.route);
+  const std::string root = directory.substr(0, directory.rfind('/'));
+  s.crash(3, CrashKind::kProcessKill);
+  s.remove_segment(3, s.route, 0);
+  const auto remove = [&](const std::string& path) { s.require(disk.unlink(path).has_value(), path + " is removed"); };
+  remove(epoch_file_of(s, 3));
+  for (const std::string& name : disk.names_in(directory)) {
+    if (name.ends_with("-point.deleted")) remove(fmt::format("{}/{}", directory, name));
+  }
+  for (const std::string& name : disk.names_in(root)) {
+    const bool claims_offsets = name.starts_with(".durable-offsets") || name.ends_with("-offset-checkpoint");
+    if (claims_offsets) remove(fmt::format("{}/{}", root, name));
+  }
+  s.start(3);
+  s.await("all records on broker 3", [&] { return s.replica(3, s.route) != nullptr && s.stored(3) == "abcde"; });
+  s.await_healthy();
+  s.move_leader(3);
+  if (s.tiered) return require_uploads(s);
+  s.require(s.read(3).starts_with("ab"), "broker 3 serves the first records");
+  s.require_log("abcde");
+}
+
+// With a flipped producer id, the batch would begin a transaction that no marker ends.
+void truncation_replays_no_damaged_producer(Script& s) {
+  constexpr size_t kLastProducerIdByte = 50;
+  ScriptedTransactions producer(s);
+  s.caller.call_leader(s.route, producer.write("a"));
+  producer.finish(producer.end(/*commit=*/true));
+  s.require_log("a+");
+  s.cut(1, {2, 3});
+  s.append(1, "x");
+  s.move_leader(2);
+  const StoredBatch batch = s.batch_at(1, 0);
+  s.flip_bit(1, 0, BatchField::kRecords, (8 * (batch.size - 1 - kLastProducerIdByte)) + 6);
+  s.mend(1, {2, 3});
+  s.commit("b");
+  s.await_intact(1);
+  s.require_log("a+b");
+}
+
+}  // namespace
+
+std::vector<DirectedCase> load_cases() {
+  return {
+      {"log_start_returns_with_its_epochs", log_start_returns_with_its_epochs},
+      {.name = "tiered_log_start_returns_with_its_epochs", .run = log_start_returns_with_its_epochs, .tiered = true},
+      {"new_replica_loses_its_first_segment", new_replica_loses_its_first_segment},
+      {.name = "new_tiered_replica_loses_its_first_segment",
+       .run = new_replica_loses_its_first_segment,
+       .tiered = true},
+      {"truncation_replays_no_damaged_producer", truncation_replays_no_damaged_producer},
+  };
+}
+
+}  // namespace pelton::sim
