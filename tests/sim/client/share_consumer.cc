@@ -291,8 +291,9 @@ void ShareConsumer::on_partition(InFlight& sent, const SharePartition& partition
                                  const proto::ShareFetchResponse::PartitionData& data) {
   on_acknowledged(sent, partition, data.acknowledge_error_code);
   // As in Apache Kafka, a leader that has not yet seen the deletion of its topic fails to load the deleted state.
-  bool may_be_deleted = partition.topic->shrinks && leader_term_(link_.port(), partition) == 0;
-  if (may_be_deleted && data.error_code == wire(ErrorCode::kUnknownServerError)) {
+  // A deposed leader can also be the deposed share coordinator, whose copy lacks the initialization of the state.
+  const bool may_lack_state = describe(sent, partition).term == 0;
+  if (may_lack_state && data.error_code == wire(ErrorCode::kUnknownServerError)) {
     failed_.insert(partition);
   } else if (data.error_code != 0) {
     on_error("ShareFetch", partition, data.error_code);
