@@ -46,7 +46,8 @@ std::vector<storage::LeaderEpochEntry> epochs_from_metadata(const storage::Remot
   return epochs;
 }
 
-// A leader that has lost the epochs of its remote records uploads a history that begins after its log start.
+// An uploaded history can begin after the log start: its leader had lost the epochs of its remote records, or a later
+// leader has missed a rise of the log start.
 void add_earlier_epochs(const storage::RemoteSegments& segments, storage::RemotePrefix& prefix) {
   const storage::LeaderEpochEntry first = prefix.epochs.front();
   if (first.start_offset <= prefix.log_start_offset) return;
@@ -144,8 +145,13 @@ const storage::RemoteSegment* last_remote_segment(RemoteTier& tier, Partition& p
 void download_prefix(RemoteTier& tier, Partition& partition, const storage::RemoteSegment& segment, bool missed_before,
                      PrefixCallback done) {
   const storage::RemotePartition id{partition.id().topic, partition.topic_id(), partition.id().partition};
+  auto finish = [&tier, id, then = std::move(done)](std::optional<storage::RemotePrefix> prefix, bool is_missing) {
+    const storage::RemoteSegments* now = tier.metadata.segments({id.topic_id, id.index});
+    if (prefix && now != nullptr) add_earlier_epochs(*now, *prefix);
+    then(std::move(prefix), is_missing);
+  };
   start_download(std::make_shared<PrefixDownload>(
-      PrefixDownload{tier, id, segment, partition.log().log_start_offset(), missed_before, std::move(done)}));
+      PrefixDownload{tier, id, segment, partition.log().log_start_offset(), missed_before, std::move(finish)}));
 }
 
 void recover_prefix(RemoteTier& tier, Partition& partition, const storage::RemoteSegment& last,

@@ -7,6 +7,7 @@
 
 #include "broker/replica/partition/partition.h"
 #include "storage/format/checkpoint.h"
+#include "storage/format/own_files.h"
 #include "tests/sim/cluster/directed_cases.h"
 #include "tests/sim/cluster/replica_checks.h"
 #include "tests/sim/cluster/scripted_transactions.h"
@@ -58,6 +59,35 @@ void log_start_returns_with_its_epochs(Script& s) {
   s.require(stored_records(s, 3, s.route) == stored_records(s, 2, s.route), "the new copy has the original epochs");
   if (s.tiered) return require_uploads(s);
   s.require_log("abcdefg");
+}
+
+// The last remote segment lists no epoch for "ab", as after a rise of the log start that the next leader has missed.
+void rebuilt_follower_gets_earlier_epochs(Script& s) {
+  create_with_small_segments(s, {{"min.insync.replicas", "1"}});
+  s.bucket.down = false;
+  const auto await_remote = [&](int32_t id, int64_t end) {
+    s.await("the local deletion", [&] {
+      return s.replica(id, s.route) != nullptr && s.replica(id, s.route)->log().local_log_start_offset() >= end;
+    });
+  };
+  s.shut_down(3);
+  commit_each_letter(s, "ab");
+  await_remote(1, 2);
+  const std::string directory = s.log_directory(1, s.route);
+  s.shut_down(1);
+  for (const char* name : {storage::kTierMarker, storage::kLeaderEpochCheckpoint}) {
+    s.require(write_file_atomically(s.machine(1).disk, directory + "/" + name, "").has_value(), "the file is emptied");
+  }
+  s.start(1);
+  s.await_isr({1, 2});
+  s.move_leader(1);
+  commit_each_letter(s, "cd");
+  for (const int32_t id : {1, 2}) await_remote(id, 4);
+  s.move_leader(2);
+  s.start(3);
+  s.await_isr({1, 2, 3});
+  s.move_leader(3);
+  s.await("broker 3 to serve the first records", [&] { return s.try_read(3, 0).value_or("").starts_with("a"); });
 }
 
 // Nothing of the log was synced, so a power loss may keep any subset of its files.
@@ -115,6 +145,7 @@ std::vector<DirectedCase> load_cases() {
   return {
       {"log_start_returns_with_its_epochs", log_start_returns_with_its_epochs},
       {.name = "tiered_log_start_returns_with_its_epochs", .run = log_start_returns_with_its_epochs, .tiered = true},
+      {.name = "rebuilt_follower_gets_earlier_epochs", .run = rebuilt_follower_gets_earlier_epochs, .tiered = true},
       {"new_replica_loses_its_first_segment", new_replica_loses_its_first_segment},
       {.name = "new_tiered_replica_loses_its_first_segment",
        .run = new_replica_loses_its_first_segment,

@@ -203,6 +203,7 @@ foreach name : [
   'crash_hides_no_flipped_epoch',
   'log_start_returns_with_its_epochs',
   'tiered_log_start_returns_with_its_epochs',
+  'rebuilt_follower_gets_earlier_epochs',
   'new_replica_loses_its_first_segment',
   'new_tiered_replica_loses_its_first_segment',
   'truncation_replays_no_damaged_producer',
