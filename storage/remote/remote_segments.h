@@ -44,6 +44,8 @@ class RemoteSegments {
   [[nodiscard]] const RemoteSegment* find(EpochHistory history, int64_t offset) const;
   // Works like find(), but continues after a gap.
   [[nodiscard]] const RemoteSegment* at_or_after(EpochHistory history, int64_t offset) const;
+  // Returns a segment that holds the offset and ends in the history, or null.
+  [[nodiscard]] const RemoteSegment* find_whole(EpochHistory history, int64_t offset) const;
   // Returns the last offset of the history that a segment holds, or -1. There may be gaps before it.
   [[nodiscard]] int64_t highest_offset(EpochHistory history) const;
   // Returns the first offset at or after `from` that no segment holds. It costs one lookup per segment on the way.
@@ -79,8 +81,6 @@ class RemoteSegments {
   void unlink(const RemoteSegment& segment);
   // Returns a run of the epoch that holds the offset, or else the one that starts first after it, or null.
   [[nodiscard]] const Run* first_run(int32_t epoch, int64_t offset) const;
-  // Returns a segment that holds the offset and ends in the history, or null.
-  [[nodiscard]] const RemoteSegment* find_whole(EpochHistory history, int64_t offset) const;
 
   std::unordered_map<Uuid, RemoteSegment> by_id_;
   Ordered finished_;

@@ -22,14 +22,14 @@ bool DeletionRules::allow(const storage::RemoteSegment& segment) const {
   if (!history.empty() && last_epoch < history.front().epoch) {
     return confirmed_start > 0 && history.front().start_offset <= confirmed_start;
   }
-  // Another leader may be about to finish an unfinished copy, so finished ones must have all of its records.
+  // A leader may be about to finish an unfinished copy, so finished ones must make its upload unnecessary.
   if (segment.state != storage::RemoteState::kCopyStarted || segment.shared_end(history) <= segment.end_offset) {
     return false;
   }
   for (int64_t offset = std::max(segment.start_offset, confirmed_start); offset <= segment.end_offset;) {
-    const storage::RemoteSegment* other = segments.find(history, offset);
+    const storage::RemoteSegment* other = segments.find_whole(history, offset);
     if (other == nullptr) return false;
-    offset = std::max(other->shared_end(history), offset + 1);
+    offset = other->end_offset + 1;
   }
   return true;
 }

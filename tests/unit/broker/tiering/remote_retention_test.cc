@@ -104,6 +104,15 @@ TEST_F(RemoteRetention, AnUnfinishedCopyGoesOnlyWhenOthersHaveAllItsRecords) {
   EXPECT_TRUE(rules(0).allow(unfinished));
 }
 
+TEST_F(RemoteRetention, ACopyThatEndsInAnotherHistoryDoesNotReplaceAnUnfinishedOne) {
+  add(0, 30);
+  history_.push_back({1, 10});
+  const RemoteSegment unfinished = add(0, 10, 0, RemoteState::kCopyStarted);
+  EXPECT_FALSE(rules(0).allow(unfinished));
+  add(0, 10);
+  EXPECT_TRUE(rules(0).allow(unfinished));
+}
+
 TEST_F(RemoteRetention, ADeposedLeaderKeepsTheSegmentsOfLaterEpochs) {
   DeletionRules disabled = rules(100);
   disabled.everything = true;
