@@ -198,6 +198,16 @@ bool ShareModel::is_finished(const SharePartition& partition, const LogRecord& s
          most_deliveries(partition, stored) >= partition.group->delivery_limit;
 }
 
+// A group also passes markers and aborted records, which leave no delivery. Its start offset stems from a lost history
+// if it was above the record before that was created, or if it is above the end of the log.
+bool ShareModel::was_passed_in_lost_history(const SharePartition& partition, const LogRecord& stored, int64_t log_end) {
+  if (!may_inherit_state(partition)) return false;
+  return std::ranges::any_of(partitions_[partition].start_offsets, [&](const auto& seen) {
+    const auto [seen_ns, start_offset] = seen;
+    return start_offset > log_end || (start_offset > stored.offset && seen_ns < World::time_ns_of(stored.timestamp_ms));
+  });
+}
+
 // Replicas remove records independently, and a crash can undo a removal. A topic that shrinks may therefore still have
 // records that the group has rightly skipped, and only its last record shows that the group has kept up.
 std::string ShareModel::unfinished(const SharePartition& partition, const std::vector<LogRecord>& log) {
@@ -205,6 +215,7 @@ std::string ShareModel::unfinished(const SharePartition& partition, const std::v
     if (stored.control || !stored.id || (partition.topic->shrinks && &stored != &log.back())) continue;
     bool aborted = stored.transactional && !transactions_.is_committed(stored.id->producer);
     if ((aborted && partition.group->read_committed) || is_finished(partition, stored)) continue;
+    if (was_passed_in_lost_history(partition, stored, log.back().offset + 1)) continue;
     const Record& record = partitions_[partition].records[stored.offset];
     return fmt::format("{} offset {} is skipped or lacks its dead letter ({} deliveries, {} accepts, {} rejects)",
                        partition.to_string(), stored.offset, record.deliveries.size(), record.possible_accepts,

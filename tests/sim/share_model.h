@@ -136,6 +136,7 @@ class ShareModel {
   // Returns whether a new record may have the stored state of a lost one. A log with one replica is synced before its
   // state is stored, so that cannot happen there.
   bool may_inherit_state(const SharePartition& partition) const;
+  bool was_passed_in_lost_history(const SharePartition& partition, const LogRecord& stored, int64_t log_end);
   void check_redelivery(const SharePartition& partition, int64_t offset, const Record& record, const Delivery& next);
   static Delivery* last_delivery(Record& record, uint64_t session);
   // Returns the delivery whose lock the request has certainly found held, or null.
