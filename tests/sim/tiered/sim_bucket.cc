@@ -73,7 +73,11 @@ void SimBucket::put(const std::string& key, std::vector<uint8_t> bytes) {
         bytes = storage::encode_manifest(copy.manifest);
       }
     }
-    CHECK(find(key) == nullptr || *find(key) == bytes, "a retry writes the same bytes, because it may arrive first");
+    // A segment can be damaged between two attempts. The broker checks it after the upload and then abandons the copy.
+    const bool may_be_damaged = name->kind == storage::ObjectKind::kLog && world_.tally()[Fault::kFlippedBit] > 0;
+    const std::vector<uint8_t>* stored = find(key);
+    CHECK(stored == nullptr || *stored == bytes || (may_be_damaged && stored->size() == bytes.size()),
+          "a retry writes the same bytes, because it may arrive first");
   }
   objects_[key] = std::move(bytes);
 }
