@@ -157,6 +157,11 @@ Result<std::string> report_loss(FileSystem& files, const std::string& directory,
                      loss.empty() ? "To accept that, create the empty file " + marker : offer_marker(marker, loss));
 }
 
+std::string metadata_log_refusal(std::string_view finding, std::string_view offer) {
+  return fmt::format("{}. Restore the metadata log from a copy. {}. Changes that a snapshot contains are not lost",
+                     finding, offer);
+}
+
 Status remove_loss_report(FileSystem& files, const std::string& directory) {
   if (!has_loss_report(files, directory)) return {};
   const Status removed = files.unlink(directory + "/" + kLossReport);

@@ -55,6 +55,9 @@ Result<std::optional<Loss>> read_loss_report(FileSystem& files, const std::strin
 Result<std::string> report_loss(FileSystem& files, const std::string& directory, const std::optional<Loss>& stored,
                                 Loss loss);
 
+// Words a refusal of the metadata log, which `pelton-cli log repair` does not repair. `offer` is from report_loss().
+std::string metadata_log_refusal(std::string_view finding, std::string_view offer);
+
 // Removes the report durably, if there is one.
 Status remove_loss_report(FileSystem& files, const std::string& directory);
 

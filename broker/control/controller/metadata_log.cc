@@ -212,9 +212,7 @@ class Opener {
     if (!stored) return cannot_open(stored.error());
     const Result<std::string> offer = storage::report_loss(files(), directory(), *stored, loss);
     if (!offer) return cannot_open(offer.error());
-    return fail(fmt::format("{}. Restore the metadata log from a copy. {}. Changes that a snapshot contains are not "
-                            "lost",
-                            reason, *offer));
+    return fail(storage::metadata_log_refusal(reason, *offer));
   }
 
   std::unexpected<std::string> refuse_larger(const storage::Loss& loss) {

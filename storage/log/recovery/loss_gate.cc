@@ -47,12 +47,7 @@ Result<std::string> LossGate::refuse(const std::string& reason, const Loss& loss
   const std::string finding = knows_more ? fmt::format("{} is damaged from offset {} on, and also here: {}",
                                                        *log_.directory, report_->first_offset, reason)
                                          : reason;
-  // `pelton-cli log repair` does not repair the metadata log.
-  if (is_metadata_log()) {
-    return fmt::format(
-        "{}. {}. Restore the metadata log from a copy. {}. Changes that a snapshot contains are not lost", reason,
-        changes, *offer);
-  }
+  if (is_metadata_log()) return metadata_log_refusal(reason + ". " + changes, *offer);
   return fmt::format(
       "{}. {}. Put readable files in place, for example from a copy, or stop the broker and run 'pelton-cli log "
       "repair {}', which loses only the damaged batches and first shows them. {}{}",
