@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -44,6 +45,8 @@ struct UploadSource {
   uint64_t position = 0;
   uint64_t length = 0;
   std::shared_ptr<DiskScheduler> disk = nullptr;  // If it is set, it paces the reads.
+  // If the bytes have another CRC-32C, the upload fails with kDamaged and the store keeps what it had.
+  std::optional<uint32_t> crc = std::nullopt;
 };
 
 struct ObjectInfo {

@@ -70,6 +70,7 @@ class ShardStore final : public ObjectStore {
     ObjectRange range{source.position, source.length};
     OperationPtr operation = with_file(source.file, new_operation(OperationType::kPut, std::move(key), range));
     if (source.disk) operation->reads.emplace(std::move(source.disk), DiskWork::kTiering);
+    operation->source_crc = source.crc;
     start(std::move(operation), std::move(done));
   }
   void get(std::string key, uint64_t max_bytes, Callback<std::vector<uint8_t>> done) override {

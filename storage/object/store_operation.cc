@@ -6,6 +6,7 @@
 #include <array>
 #include <thread>
 
+#include "proto/records/crc32c.h"
 #include "reactor/base/printable.h"
 #include "reactor/linux/posix_files.h"
 
@@ -18,6 +19,15 @@ Status read_upload(StoreOperation& upload, uint64_t position, MutableBytes into)
   return pread_all(range.file, into, range.position);
 }
 
+// A driver that reads bytes a second time has the server compare them with a digest of the first reading.
+bool matches_crc(StoreOperation& upload, uint64_t position, Bytes bytes) {
+  if (position == 0) upload.summed_bytes = upload.summed_crc = 0;
+  if (position != upload.summed_bytes) return position < upload.summed_bytes;
+  upload.summed_bytes += bytes.size();
+  upload.summed_crc = proto::crc32c_extend(upload.summed_crc, bytes);
+  return upload.summed_bytes < upload.range.length || upload.summed_crc == upload.source_crc;
+}
+
 }  // namespace
 
 StoreResult<void> StoreOperation::read_source(uint64_t position, MutableBytes into) {
@@ -25,6 +35,9 @@ StoreResult<void> StoreOperation::read_source(uint64_t position, MutableBytes in
     std::copy_n(source.data() + position, into.size(), into.data());
   } else if (Status read = read_upload(*this, position, into); !read) {
     return store_failure(StoreError::Kind::kLocalFile, "cannot read the local file: " + to_string(read.error()));
+  }
+  if (source_crc && !matches_crc(*this, position, into)) {
+    return store_failure(StoreError::Kind::kDamaged, "the local file has changed since it was verified");
   }
   return heartbeat();
 }

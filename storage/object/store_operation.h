@@ -51,7 +51,8 @@ struct StoreOutput {
 struct StoreOperation {
   enum class Type : uint8_t { kPut, kGet, kGetRange, kRemove, kList };
 
-  // Reads the bytes at `position` of the object that is being uploaded.
+  // Reads the bytes at `position` of the object that is being uploaded. A read may repeat bytes, but not skip any. The
+  // first one that reaches the end after a read at position 0 checks `source_crc`.
   StoreResult<void> read_source(uint64_t position, MutableBytes into);
   // Stores the bytes at `position` of the download.
   StoreResult<void> write_target(uint64_t position, Bytes data);
@@ -67,11 +68,15 @@ struct StoreOperation {
   std::vector<uint8_t> source;
   bool uses_file = false;  // The source or the target is `file`, which is a duplicate of the caller's descriptor.
   StoreFd file;
+  std::optional<uint32_t> source_crc;
   std::optional<DiskJob> reads;                                     // If it is set, it paces the reads of `file`.
   StoreClock::time_point deadline = StoreClock::time_point::max();  // The operation counts as abandoned afterwards.
   std::move_only_function<void(StoreResult<StoreOutput>)> done;
 
-  StoreOutput output;  // Only the thread that runs the operation uses it.
+  // Only the thread that runs the operation uses these three.
+  StoreOutput output;
+  uint64_t summed_bytes = 0;
+  uint32_t summed_crc = 0;
   std::stop_source finished;
   std::atomic<StoreClock::time_point> last_heartbeat{StoreClock::now()};
 };

@@ -8,7 +8,6 @@
 #include "broker/replica/partition/partition_set.h"
 #include "reactor/base/event_log.h"
 #include "storage/file/lookup_files.h"
-#include "storage/file/paced_files.h"
 #include "storage/log/core/log_tiering.h"
 #include "storage/remote/object_names.h"
 
@@ -23,10 +22,7 @@ constinit EventKind segment_copied("remote_segment_copied", "Copied a segment to
 
 SegmentCopy::SegmentCopy(TieringTarget& target, storage::Log& log, const storage::ClosedSegment& source,
                          const storage::RemoteSegment* lost)
-    : target_(target),
-      disk_(log.home()->scheduler),
-      work_queue_(storage::paced_queue(log.home()->path(), "uploads")),
-      rewrites_(lost != nullptr) {
+    : target_(target), disk_(log.home()->scheduler), rewrites_(lost != nullptr) {
   TieringContext& context = target.context;
   context.copies.start_job();
   manifest_.partition = target.id;
@@ -58,18 +54,6 @@ void SegmentCopy::on_prepared(Result<storage::SegmentUpload> upload) {
   if (copy.is_valid()) return next_step();
   report("it has no valid leader epochs. Stop the broker and run 'pelton-cli log repair'");
   give_up();
-}
-
-// The upload has read the file again, possibly long after its verification. A damaged copy that became finished would
-// make the other replicas delete their good ones.
-void SegmentCopy::check_file() {
-  const TieringContext& context = target_.context;
-  auto files = std::make_unique<storage::PacedFiles>(context.here.shard.io(), storage::DiskWork::kTiering, disk_);
-  auto check = [paced = std::move(files), file = file_, size = segment().size_bytes, crc = file_crc_](FileSystem&) {
-    return storage::check_uploaded_file(*paced, file->fd(), size, crc);
-  };
-  auto done = [this](Status checked) { checked ? next_step() : on_unreadable(checked.error()); };
-  context.here.storage.files->work().run(work_queue_, nullptr, std::move(check), context.lifetime.guard(done));
 }
 
 void SegmentCopy::on_unreadable(SysError error) {
@@ -105,8 +89,10 @@ void SegmentCopy::run_step() {
   const RemoteTier& tier = target_.context.tier;
   const auto key = [&](storage::ObjectKind kind) { return object_key(tier.key_prefix, target_.id, segment(), kind); };
   const auto written = target_.context.lifetime.guard([this, file = file_](const storage::StoreResult<void>& result) {
-    result ? next_step()
-           : retry(result.error().message, result.error().kind == storage::StoreError::Kind::kUnavailable);
+    using enum storage::StoreError::Kind;
+    if (result) return next_step();
+    if (step_ == Step::kLog && result.error().kind == kDamaged) return on_unreadable({EBADMSG});
+    retry(result.error().message, result.error().kind == kUnavailable);
   });
   switch (step_) {
     case Step::kCheckStore:
@@ -115,10 +101,9 @@ void SegmentCopy::run_step() {
     case Step::kStart:
       return publish(storage::RemoteState::kCopyStarted);
     case Step::kLog:
-      return tier.store.put_file(key(storage::ObjectKind::kLog), {file_->fd(), 0, segment().size_bytes, disk_},
-                                 written);
-    case Step::kCheckFile:
-      return check_file();
+      // The file was verified long ago. A damaged object would make the other replicas delete their good segments.
+      return tier.store.put_file(key(storage::ObjectKind::kLog),
+                                 {file_->fd(), 0, segment().size_bytes, disk_, file_crc_}, written);
     case Step::kIndexes:
       return tier.store.put(key(storage::ObjectKind::kIndexes), indexes_, written);
     case Step::kManifest:

@@ -7,7 +7,6 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
-#include <string>
 #include <string_view>
 #include <vector>
 
@@ -50,7 +49,6 @@ class SegmentCopy {
     kCheckStore,
     kStart,
     kLog,
-    kCheckFile,
     kIndexes,
     kCheckStoreAgain,
     kUploaded,
@@ -59,7 +57,6 @@ class SegmentCopy {
   };
 
   void on_prepared(Result<storage::SegmentUpload> upload);
-  void check_file();
   void on_unreadable(SysError error);
   void run_step();
   void next_step();
@@ -77,7 +74,6 @@ class SegmentCopy {
   std::shared_ptr<storage::OpenFile> file_;
   uint32_t file_crc_ = 0;
   std::shared_ptr<storage::DiskScheduler> disk_;
-  std::string work_queue_;
   std::vector<uint8_t> indexes_;
   Step step_ = Step::kPrepare;
   Outcome outcome_ = Outcome::kRunning;

@@ -2,7 +2,7 @@
 // the end. It wakes its partition when it has ended, and must live until then.
 //
 // A PUT can take effect after its timeout. A recent segment is therefore removed twice, up to an hour apart, and
-// deletions also remove unknown objects below the log start.
+// deletions also remove unknown objects below the log start. That hour counts from a time on another broker's clock.
 #pragma once
 
 #include <cstdint>

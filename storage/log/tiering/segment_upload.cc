@@ -190,16 +190,6 @@ class UploadBuilder {
 
 }  // namespace
 
-Status check_uploaded_file(FileSystem& files, FileFd file, uint64_t size, uint32_t file_crc) {
-  BatchReader batches(files, file, 0, size);
-  uint32_t crc = 0;
-  ReadStep step = batches.next();
-  for (; step == ReadStep::kBatch; step = batches.next()) crc = proto::crc32c_extend(crc, batches.batch());
-  if (step == ReadStep::kFailed) return std::unexpected(batches.error());
-  if (step != ReadStep::kEnd || crc != file_crc) return sys_error(EBADMSG);
-  return {};
-}
-
 std::optional<ClosedSegment> LogTiering::closed_segment(int64_t offset) const {
   const SegmentList& segments = log_.segments;
   const size_t index = segments.index_of(offset);

@@ -27,7 +27,4 @@ struct SegmentUpload {
   std::array<std::vector<uint8_t>, kIndexes> indexes;
 };
 
-// Returns EBADMSG if the file no longer has the bytes that were verified. It blocks.
-Status check_uploaded_file(FileSystem& files, FileFd file, uint64_t size, uint32_t file_crc);
-
 }  // namespace pelton::storage

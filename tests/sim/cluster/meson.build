@@ -110,6 +110,7 @@ foreach name : [
   'accepted_loss_keeps_remote_records',
   'damaged_epoch_is_not_uploaded',
   'segment_is_damaged_during_upload',
+  'segment_is_damaged_during_second_upload',
   'sole_replica_loses_remote_epochs',
   'leader_loses_remote_epochs',
   'idle_log_uploads_after_crash',

@@ -273,6 +273,27 @@ void segment_is_damaged_during_upload(Script& s) {
   require_served(s, s.state().leader, "abc");
 }
 
+// The second upload has the id of a finished copy, so the replicas would trust any object that it leaves.
+void segment_is_damaged_during_second_upload(Script& s) {
+  s.controller.create_topic(
+      s.route.topic, {{1, 2, 3}},
+      {{"remote.storage.enable", "true"}, {"retention.ms", "-1"}, {"internal.segment.bytes", "150"}});
+  s.await_leader(1);
+  commit_singly(s, "abcde");
+  await_finished_copies(s, 2);
+  const auto lost = std::ranges::find_if(s.bucket.objects(), [](auto& each) { return each.first.ends_with(".log"); });
+  s.bucket.remove(std::string(lost->first));
+  bool damaged = false;
+  s.bucket.on_step = [&](Fault step, MachineId, const storage::RemotePartition&) {
+    if (step == Fault::kAtLogUpload && !std::exchange(damaged, true)) s.flip_bit(1, 0, BatchField::kRecords);
+  };
+  s.controller.configure(ConfigOwner::kTopic, s.route.topic, {{"local.retention.bytes", "1"}});
+  await_local_start(s, {1, 2, 3}, 4);
+  s.bucket.on_step = nullptr;
+  s.require(damaged, "the segment was damaged");
+  require_served(s, s.state().leader, "abcde");
+}
+
 void damaged_epoch_is_not_uploaded(Script& s) {
   create_tiered(s);
   s.commit("a");
@@ -491,6 +512,7 @@ constexpr DirectedCase kTieredCases[] = {
     {.name = "empty_leader_continues_after_remote", .run = empty_leader_continues_after_remote, .tiered = true},
     {.name = "empty_leader_outlasts_the_store", .run = empty_leader_outlasts_the_store, .tiered = true},
     {.name = "segment_is_damaged_during_upload", .run = segment_is_damaged_during_upload, .tiered = true},
+    {.name = "segment_is_damaged_during_second_upload", .run = segment_is_damaged_during_second_upload, .tiered = true},
     {.name = "damaged_epoch_is_not_uploaded", .run = damaged_epoch_is_not_uploaded, .tiered = true},
     {.name = "accepted_loss_keeps_remote_records", .run = accepted_loss_keeps_remote_records, .tiered = true},
     {.name = "accepted_damage_is_read_from_the_store", .run = accepted_damage_is_read_from_the_store, .tiered = true},

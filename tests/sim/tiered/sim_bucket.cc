@@ -1,6 +1,7 @@
 #include "tests/sim/tiered/sim_bucket.h"
 
 #include <array>
+#include <utility>
 
 #include "reactor/base/check.h"
 
@@ -67,24 +68,25 @@ void SimBucket::put(const std::string& key, std::vector<uint8_t> bytes) {
     Copy& copy = copy_of(*name);
     copy.objects.set(std::to_underlying(name->kind));
     if (name->kind == storage::ObjectKind::kManifest) {
-      copy.manifest = storage::decode_manifest(bytes).value();
+      storage::Manifest earlier = std::exchange(copy.manifest, storage::decode_manifest(bytes).value());
+      // The second upload of a lost copy has the time at which the first one finished.
+      earlier.segment.event_timestamp_ms = copy.manifest.segment.event_timestamp_ms;
+      if (find(key) != nullptr) objects_[key] = storage::encode_manifest(earlier);
       if (planted_ == TierFault::kLostAborts) {
         copy.manifest.indexes.back() = {};
         bytes = storage::encode_manifest(copy.manifest);
       }
     }
-    // A segment can be damaged between two attempts. The broker checks it after the upload and then abandons the copy.
-    const bool may_be_damaged = name->kind == storage::ObjectKind::kLog && world_.tally()[Fault::kFlippedBit] > 0;
-    const std::vector<uint8_t>* stored = find(key);
-    CHECK(stored == nullptr || *stored == bytes || (may_be_damaged && stored->size() == bytes.size()),
-          "a retry writes the same bytes, because it may arrive first");
+    CHECK(find(key) == nullptr || *find(key) == bytes, "a retry writes the same bytes, because it may arrive first");
   }
   objects_[key] = std::move(bytes);
 }
 
 void SimBucket::remove(const std::string& key) {
   world_.trace(("remove " + key).c_str());
-  if (planted_ == TierFault::kIgnoredDeletions || objects_.erase(key) == 0) return;
+  if (planted_ == TierFault::kIgnoredDeletions) return;
+  removed_.insert(key);
+  if (objects_.erase(key) == 0) return;
   if (const auto name = storage::parse_object_key(kPrefix, key)) {
     copy_of(*name).objects.reset(std::to_underlying(name->kind));
   }

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -59,6 +60,7 @@ class SimBucket {
   void remove(const std::string& key);
   // Returns null if there is no such object.
   const std::vector<uint8_t>* find(const std::string& key) const;
+  bool was_ever_removed(const std::string& key) const { return removed_.contains(key); }
   storage::ObjectPage list(const std::string& prefix, const std::string& token);
 
   const std::map<std::string, std::vector<uint8_t>>& objects() const { return objects_; }
@@ -72,6 +74,7 @@ class SimBucket {
   const TierFault planted_;
   std::map<std::string, std::vector<uint8_t>> objects_;
   std::map<std::pair<Uuid, int32_t>, Copies> copies_;
+  std::set<std::string> removed_;
   bool has_faults_ = false;
   bool damages_ = false;
   double fault_chance_ = 0;

@@ -4,6 +4,8 @@
 #include <optional>
 #include <utility>
 
+#include "proto/records/crc32c.h"
+
 namespace pelton::sim {
 namespace {
 
@@ -22,6 +24,7 @@ class SimStore final : public storage::ObjectStore {
       if (shard_.io().files().pread(source.file, bytes, source.position).value_or(0) != source.length) {
         return failure(ErrorKind::kLocalFile, "the file cannot be read");
       }
+      if (source.crc && source.crc != proto::crc32c_extend(0, bytes)) return failure(ErrorKind::kDamaged, "wrong CRC");
       return write(key, bytes, late);
     });
   }

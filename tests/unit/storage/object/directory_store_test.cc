@@ -12,6 +12,7 @@
 #include <thread>
 #include <vector>
 
+#include "proto/records/crc32c.h"
 #include "reactor/core/mailbox.h"
 #include "reactor/core/shard.h"
 #include "storage/object/directory_driver.h"
@@ -80,6 +81,34 @@ TEST(DirectoryStore, DeliversExactlyTheRange) {
   store.drain();
   EXPECT_EQ(store.blocking.get("t/0/a", content.size()).value(), Content(content.begin() + 7, content.end() - 1));
   EXPECT_TRUE(fs::is_empty(store.uploads));
+}
+
+TEST(DirectoryStore, AFileWithAnotherCrcReplacesNoObject) {
+  Store store;
+  Content content((2 * kStoreBufferBytes) + 5, 7);
+  const uint32_t crc = proto::crc32c_extend(0, content);
+  StoreFd file(create(store.dir / "local"));
+  ASSERT_TRUE(pwrite_all(file.get(), content, 0));
+  store.async->put_file("t/0/a", {file.get(), 0, content.size(), nullptr, crc}, store.expecting());
+  store.drain();
+  ASSERT_TRUE(pwrite_all(file.get(), Content{8}, 1));
+  store.async->put_file("t/0/a", {file.get(), 0, content.size(), nullptr, crc}, store.expecting(kDamaged));
+  store.drain();
+  EXPECT_EQ(store.blocking.get("t/0/a", content.size()).value(), content);
+  EXPECT_TRUE(fs::is_empty(store.uploads));
+}
+
+// The S3 driver reads each part once for its digest and once to send it, and may begin again with smaller parts.
+TEST(StoreOperation, ChecksTheCrcOfPartsThatAreReadTwice) {
+  StoreOperation upload;
+  upload.source = {1, 2, 3, 4};
+  upload.range.length = 4;
+  upload.source_crc = proto::crc32c_extend(0, upload.source);
+  Content part(2);
+  for (const uint64_t position : {0, 0, 2, 2}) EXPECT_TRUE(upload.read_source(position, part));
+  upload.source[0] = 0;
+  EXPECT_TRUE(upload.read_source(0, part));
+  EXPECT_FALSE(upload.read_source(2, part));
 }
 
 TEST(DirectoryStore, ListsInTheOrderOfKeysAcrossPages) {
