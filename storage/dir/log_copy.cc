@@ -77,7 +77,17 @@ Status LogCopy::copy_other_files(FileSystem& files, const Pass& pass) {
   for (const SegmentExtent& segment : pass.segments) wanted.insert(segment_file_name(segment.base_offset, kLogSuffix));
   // The files of closed segments sort before this name. The others change faster than modification times can show.
   const std::string first_changing = segment_file_name(pass.segments.back().base_offset, "");
+  const std::string deleted_segment = std::string(kLogSuffix) + kDeletedSuffix;
+  const std::string oldest = segment_file_name(pass.segments.front().base_offset + 1, "");
   for (const auto& [name, is_directory] : *entries) {
+    // The name of a deleted segment after the oldest one explains a gap (log_inspection.h).
+    if (name.ends_with(deleted_segment) && name > oldest) {
+      if (const Status named = copied_.contains(name) ? Status() : extend(files, name, 0); named) {
+        wanted.insert(name);
+      } else if (named.error().code != ENOENT) {
+        return named;
+      }
+    }
     // A copy of the loss marker would look newer than the records that were written after it.
     const bool skipped = is_directory || name == kPartitionMetadata || name.ends_with(kLogSuffix) ||
                          (name.ends_with(kDeletedSuffix) && name != kResumePoint) || name.ends_with(kCleanedSuffix) ||

@@ -4,6 +4,7 @@
 #include <fmt/ranges.h>
 
 #include <algorithm>
+#include <ranges>
 #include <set>
 #include <vector>
 
@@ -75,7 +76,9 @@ bool may_be_compacted(const std::map<int64_t, StoredRecord>& log, int64_t offset
 }
 
 // A power loss can undo the rename of an expired segment and keep that of its successor (docs/design/recovery.md).
+// Another replica may then copy that log with its gap.
 bool was_deleted_by_retention(Cluster& cluster, int32_t id, const Route& route, int64_t offset) {
+  if (offset < cluster.replica(id, route)->log().log_start_offset()) return true;
   std::string holder;
   for (const std::string& name : cluster.machine(id).disk.names_in(cluster.log_directory(id, route))) {
     const bool is_segment = name.ends_with(".log") || name.ends_with(".log.deleted");
@@ -126,7 +129,8 @@ void compare_partition(Cluster& cluster, const Route& route, bool tombstones_las
       auto own = log.find(at->first);
       const bool may_lack = may_miss_deletions || (compacted && may_be_compacted(all, at->first));
       if (own != log.end() ? own->second == at->second : may_lack) continue;
-      if (own == log.end() && !compacted && was_deleted_by_retention(cluster, id, route, at->first)) continue;
+      const auto has_deleted = [&](int32_t any) { return was_deleted_by_retention(cluster, any, route, at->first); };
+      if (own == log.end() && !compacted && std::ranges::any_of(std::views::keys(logs), has_deleted)) continue;
       const std::string fault = own == log.end() ? "is missing"
                                                  : fmt::format("differs, with epoch {} for {},",
                                                                own->second.leader_epoch, at->second.leader_epoch);

@@ -3,6 +3,8 @@
 
 #include <gtest/gtest.h>
 
+#include "reactor/linux/posix_files.h"
+#include "storage/dir/log_copy.h"
 #include "storage/format/transaction_index.h"
 #include "storage/log/core/log_reader.h"
 #include "storage/segment/segment.h"
@@ -279,6 +281,44 @@ TEST(Recovery, AGapStaysExplainedAfterALoadThatHasSkippedIt) {
   fs::remove(h.dir / "data/recovery-point-offset-checkpoint");
   h.start();
   ASSERT_EQ(h.load_error, "");
+  EXPECT_EQ(h.log->next_offset(), 120);
+}
+
+TEST(Recovery, AGapStaysExplainedInACopyOfTheLog) {
+  Harness h(small_segments());
+  fill(h, 60);
+  const std::string first = h.partition("00000000000000000000.log");
+  delete_oldest(h, 3);
+  h.lose_power();
+  fs::rename(first + ".deleted", first);
+  LogCopy::Pass pass{.last = true};
+  for (const auto& [name, bytes] : contents(h, /*logs_only=*/true)) {
+    pass.segments.push_back({.base_offset = std::stoll(name), .end_offset = 120, .bytes = bytes.size()});
+  }
+  fs::rename(h.dir / "data/t-0", h.dir / "source");
+  PosixFiles files;
+  fs::create_directory(h.dir / "target");
+  LogCopy copy(h.dir / "source", h.dir / "target/t-0", Uuid());
+  ASSERT_TRUE(copy.create(files) && copy.run(files, pass));
+  fs::rename(h.dir / "target/t-0", h.dir / "data/t-0");
+  fs::copy_file(h.dir / "source/partition.metadata", h.partition("partition.metadata"),
+                fs::copy_options::overwrite_existing);
+  h.start();
+  ASSERT_EQ(h.load_error, "");
+  EXPECT_EQ(h.log->next_offset(), 120);
+}
+
+// A power loss before the first sync of a log can keep any subset of its files.
+TEST(Recovery, ASingleNodeKeepsTheSegmentsAfterALostFirstOne) {
+  Harness h(small_segments());
+  fill(h, 60);
+  h.crash();
+  const int64_t second = std::stoll(std::next(contents(h, /*logs_only=*/true).begin())->first);
+  fs::remove(h.partition("00000000000000000000.log"));
+  fs::remove(h.partition("leader-epoch-checkpoint"));
+  h.start();
+  ASSERT_EQ(h.load_error, "");
+  EXPECT_EQ(h.log->log_start_offset(), second);
   EXPECT_EQ(h.log->next_offset(), 120);
 }
 
