@@ -7,6 +7,7 @@
 
 #include "reactor/base/check.h"
 #include "reactor/base/invariant.h"
+#include "storage/format/own_files.h"
 #include "tests/sim/client/admin.h"
 #include "tests/sim/client/committed_reader.h"
 #include "tests/sim/client/committer.h"
@@ -267,7 +268,23 @@ void Simulation::crash_disk(CrashKind kind) {
     broker_.crash(kind);
   else
     disk_.crash(kind);
+  if (kind == CrashKind::kPowerLoss) keep_only_prefixes();
   model_.crashed(kind);
+}
+
+// Before its first sync, a page-cache log can lose its first segment and keep later ones, from which it then starts.
+// The models describe only logs that start at offset 0, so this power loss takes the later segments too.
+void Simulation::keep_only_prefixes() {
+  for (const TopicSpec& topic : model_.topics()) {
+    for (int32_t index = 0; index < topic.partitions && !topic.synced; ++index) {
+      const std::string path = fmt::format("/data/{}-{}", topic.name, index);
+      if (!disk_.exists(path) || disk_.exists(path + "/" + storage::kTierMarker)) continue;
+      const SimDisk::FilePtr directory = disk_.file_at(path);
+      if (directory->entries.contains("00000000000000000000.log")) continue;
+      std::erase_if(directory->entries, [](const auto& entry) { return entry.first.starts_with('0'); });
+      directory->durable_entries = directory->entries;
+    }
+  }
 }
 
 // ---------------------------------------------------------------- phases

@@ -75,6 +75,7 @@ class Simulation {
   void shut_down_broker();
   void crash_broker();
   void crash_disk(CrashKind kind);
+  void keep_only_prefixes();
   bool failed() const { return !violation_.empty(); }
   void violate(const std::string& what);
 

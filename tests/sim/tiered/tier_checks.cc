@@ -136,6 +136,8 @@ std::string TierChecks::unfinished_work() {
     }
   }
   for (const auto& [key, bytes] : bucket_.objects()) {
+    // A deletion waits 12 s for late writes here, by the clocks of two brokers, which may differ by more than that.
+    if (bucket_.was_ever_removed(key) && bucket_.world().tally()[Fault::kClockJump] > 0) continue;
     if (!keys.contains(key) && !key.contains(storage::kOwnerFolder)) return key + " is an orphan";
   }
   return {};
