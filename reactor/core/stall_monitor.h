@@ -10,8 +10,7 @@
 // After a sleep of more than kStallNs, three signs show that work was waiting:
 // - The thread has been in the run queue, where it is only after a wake-up.
 // - The sleep has outlasted its deadline.
-// - A socket's last segment is old (TCP_INFO). That is only read after a stall, or after a sleep that is longer than
-//   pelton.slow.request.ms.
+// - A socket's last segment is old (TCP_INFO). The broker checks that (broker/network/net/socket_wait.h).
 #pragma once
 
 #include <array>

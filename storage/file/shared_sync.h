@@ -4,9 +4,6 @@
 // The caller syncs every path that it has not made durable, and finds any error there or in SyncPath::failure. The
 // first failed sync of the file system turns it off for good, because the kernel does not name the file.
 //
-// A shutdown tries a shared sync first. It syncs the other paths on up to 16 threads, after one syncfs if there are 256
-// or more (reactor/linux/bulk_sync.h).
-//
 // All shards and their worker threads share the object.
 #pragma once
 

@@ -7,8 +7,7 @@
 // of the live rounds, within its capacity. It is extended in small steps, because such writes delay the rounds. Above
 // its base size, it is halved when half of it has not been needed for 60 s.
 //
-// A failed creation is tried again after 60 s, unless the file system does not support O_DIRECT. At shutdown, the file
-// is removed when all its shards have closed their lanes.
+// A failed creation is tried again after 60 s, unless the file system does not support O_DIRECT.
 //
 // One shard at a time uses the object, which must not be moved to another shard or destroyed while busy() is true.
 #pragma once

@@ -9,7 +9,8 @@
 // after a failed write, and takes nothing from it until its shard has taken all unconfirmed entries back.
 // Otherwise a later entry could be acknowledged behind a gap.
 //
-// The object must not be destroyed while a shard is the writer with an operation in flight.
+// At shutdown, the file is removed when all its shards have closed their lanes. The object must not be destroyed while
+// a shard is the writer with an operation in flight.
 #pragma once
 
 #include <atomic>

@@ -5,9 +5,7 @@
 //
 // The checkpoint rounds sample the written end. A restart begins new samples, and a truncation lowers the offset. The
 // offsets are stored in idle-offset-checkpoint, for logs that have seen more than 16 producers. That file is not
-// synced, because an older offset only lacks the renewals of the last seconds. Startup limits each entry to the
-// checkpointed high watermark, which a truncation lowers durably. It ignores a file that is 5 minutes older than that
-// checkpoint, because a release that does not update the file has run since.
+// synced, because an older offset only lacks the renewals of the last seconds.
 #pragma once
 
 #include <algorithm>

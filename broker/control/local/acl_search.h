@@ -3,8 +3,7 @@
 //
 // It is the state of its request, and it keeps the ACLs that it found alive until the response has been sent.
 //
-// On a single node, DeleteAcls then goes to shard 0 and removes the matches that still exist. The search is outside the
-// catalog writer because its cost can be the number of filters times the number of ACLs.
+// The search is outside the catalog writer because its cost can be the number of filters times the number of ACLs.
 #pragma once
 
 #include <cstddef>

@@ -1,9 +1,5 @@
 // The state of one share group (KIP-932) and its members.
 //
-// If only a part of a topic's first initialization succeeds, the coordinator repeats the rest with the start offset -1.
-// The records do not distinguish that rest from added partitions, so a new coordinator starts it at 0, which skips no
-// record.
-//
 // While a new member's partitions are pending, its next heartbeat is due after 100 ms, or at the end of the assignment
 // interval. The next target waits for an initialization in flight, so that it can include those partitions, and then
 // ignores the assignment interval. It waits for at most one heartbeat interval, so a slow share coordinator cannot

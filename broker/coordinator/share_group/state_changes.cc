@@ -1,6 +1,10 @@
 // Initializes, alters and deletes a group's state in the share coordinator. Each change has three steps: a record
 // announces it, the calls follow once that record is committed, and a second record stores their outcome. The log
 // therefore lists every partition that may have state, and lists a partition as initialized only if it has state.
+//
+// If only a part of a topic's first initialization succeeds, the coordinator repeats the rest with the start offset -1.
+// The records do not distinguish that rest from added partitions, so a new coordinator starts it at 0, which skips no
+// record.
 #include <algorithm>
 #include <iterator>
 #include <map>

@@ -1,6 +1,7 @@
 // Finds out how long a stall has kept a request in its socket (docs/design/monitoring.md#slow-requests).
 //
-// The kernel's answer costs a system call, so it is only asked after a stall or a long sleep.
+// The kernel's answer costs a system call, so it is only asked after a stall, or after a sleep that is longer than
+// pelton.slow.request.ms.
 #pragma once
 
 #include <cstdint>

@@ -2,8 +2,8 @@
 //
 // With several directories, it also checks every second whether this shard's work on one of them is overdue.
 //
-// A request to move a replica that does not exist yet gets REPLICA_NOT_AVAILABLE. The broker remembers the directory
-// until it creates the replica or restarts, for up to 100,000 partitions.
+// It also remembers the directory that a request has named for a replica that does not exist yet, until the broker
+// creates the replica or restarts, for up to 100,000 partitions.
 #pragma once
 
 #include <atomic>

@@ -2,8 +2,6 @@
 //
 // Each login reads the keytab again, so a replaced file takes effect at once. The KDC is never contacted. The calls
 // block, but the destructor reads no file. One thread at a time may use an Acceptor.
-//
-// At most 16 threads run logins.
 #pragma once
 
 #include <cstdint>

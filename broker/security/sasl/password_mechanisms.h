@@ -2,9 +2,6 @@
 //
 // Each step hashes a few short messages and completes inside the call. A client cannot tell an unknown user from a
 // wrong password.
-//
-// SCRAM's final message may repeat the client's nonce, as librdkafka before 2.6.1 does, because the proof still covers
-// the server's fresh nonce.
 #pragma once
 
 #include <cstddef>

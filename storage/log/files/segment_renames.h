@@ -5,9 +5,6 @@
 // the same kind collects the result and updates the log. Until then, readers find each file under its old or its new
 // name, and no other step may change the list of closed segments.
 //
-// Retention first makes the name of the oldest remaining segment durable, because that name shows where the log ends
-// once all records are gone.
-//
 // The log's shard owns the object. If the log is destroyed, renames that have been queued still run.
 #pragma once
 
