@@ -34,29 +34,32 @@ void warn_of_future_timestamp(Log::Parts& log, Segment& segment, int64_t newest_
   uint64_t suppressed = 0;
   if (segment.future_timestamp_logged || !limiter.allow(log.storage.loop.now_ns(), suppressed)) return;
   segment.future_timestamp_logged = true;
-  log_warn("{} contains a future timestamp ({}, which is {} s from now), so retention.ms deletes neither this segment "
-           "nor later ones until that time has expired. Check the producers' clocks, limit "
-           "message.timestamp.after.max.ms, and use retention.bytes or DeleteRecords to free the space",
-           segment.path(kLogSuffix), newest_ms, (newest_ms - now_ms) / 1000);
+  log_warn(
+      "{} contains a future timestamp ({}, which is {} s from now), so retention.ms deletes neither this segment "
+      "nor later ones until that time has expired. Check the producers' clocks, limit "
+      "message.timestamp.after.max.ms, and use retention.bytes or DeleteRecords to free the space",
+      segment.path(kLogSuffix), newest_ms, (newest_ms - now_ms) / 1000);
 }
 
 void warn_of_unknown_age(Log::Parts& log, const Segment& segment, SysError error) {
   thread_local LogLimiter limiter;
   uint64_t suppressed = 0;
   if (!says_disk_failed(error) || !limiter.allow(log.storage.loop.now_ns(), suppressed)) return;
-  log_warn("Cannot read {} or its indexes: {}. retention.ms keeps the segment because its age is unknown. Check the "
-           "disk, or use {} to free the space",
-           segment.path(kLogSuffix), to_string(error),
-           log.config.remote_storage ? "local.retention.bytes" : "retention.bytes or DeleteRecords");
+  log_warn(
+      "Cannot read {} or its indexes: {}. retention.ms keeps the segment because its age is unknown. Check the "
+      "disk, or use {} to free the space",
+      segment.path(kLogSuffix), to_string(error),
+      log.config.remote_storage ? "local.retention.bytes" : "retention.bytes or DeleteRecords");
 }
 
 void warn_of_unreachable_prefix(Log::Parts& log) {
   thread_local LogLimiter limiter;
   uint64_t suppressed = 0;
   if (!limiter.allow(log.storage.loop.now_ns(), suppressed)) return;
-  log_warn("{} has offsets {} to {} only in an object store, so they cannot be read and retention deletes nothing. "
-           "Configure tiered storage, or give them up with DeleteRecords",
-           *log.directory, log.offsets.start(), log.local_start() - 1);
+  log_warn(
+      "{} has offsets {} to {} only in an object store, so they cannot be read and retention deletes nothing. "
+      "Configure tiered storage, or give them up with DeleteRecords",
+      *log.directory, log.offsets.start(), log.local_start() - 1);
 }
 
 struct RetentionLimits {
@@ -152,10 +155,12 @@ void start_deletion(Log::Parts& log, size_t count) {
   const std::vector<int64_t>& all = log.producers.snapshots();
   std::vector<int64_t> snapshots(all.begin(), std::ranges::lower_bound(all, bases.back()));
   std::optional<TierMarker> marker;
-  if (keeps_start || log.config.remote_topic) {
+  // The topic may enable tiering before the new start is durable, and a load would then miss the deleted records.
+  const bool is_needed = keeps_start || log.config.remote_topic;
+  if (is_needed || log.config.remote_system) {
     marker = TierMarker::of(keeps_start ? log.offsets.start() : bases.back(), bases.back(), log.epochs.history());
   }
-  log.renames->start([directory = log.directory, bases, snapshots, marker, keeps_start, leaves_prefix,
+  log.renames->start([directory = log.directory, bases, snapshots, marker, is_needed, keeps_start, leaves_prefix,
                       successor_durable = log.segments[count].name_durable()](NameChanges& changes) {
     FileSystem& files = *changes.files;
     // A power loss could otherwise keep a rename and undo the roll, and the log would end before its durable end.
@@ -164,7 +169,9 @@ void start_deletion(Log::Parts& log, size_t count) {
     if (!named && !is_transient(named.error())) return named;
     const Status secured = leaves_prefix ? secure_start_snapshots(files, *directory, bases) : Status();
     if (!secured) return secured;
-    const Status marked = marker ? save_tier_marker(files, *directory, *marker) : remove_tier_marker(files, *directory);
+    Status marked = marker ? save_tier_marker(files, *directory, *marker) : Status();
+    if (!marker || (!marked && !is_needed && is_transient(marked.error())))
+      marked = remove_tier_marker(files, *directory);
     return marked ? rename_expired(changes, *directory, bases, snapshots, keeps_start) : marked;
   });
 }

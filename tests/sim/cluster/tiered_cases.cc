@@ -294,6 +294,28 @@ void segment_is_damaged_during_second_upload(Script& s) {
   require_served(s, s.state().leader, "abcde");
 }
 
+// The crash keeps a deletion by ordinary retention, but neither of the two files that record the new log start.
+void tiering_begins_after_a_lost_log_start(Script& s) {
+  s.controller.create_topic(s.route.topic, {{1}}, {{"internal.segment.bytes", "150"}, {"file.delete.delay.ms", "0"}});
+  s.await_leader(1);
+  commit_singly(s, "abcde");
+  SimDisk& disk = s.machine(1).disk;
+  const std::string directory = s.log_directory(1, s.route);
+  const std::string epochs = disk.contents_of(directory + "/" + storage::kLeaderEpochCheckpoint);
+  s.controller.configure(ConfigOwner::kTopic, s.route.topic, {{"retention.bytes", "1"}});
+  s.await("the deletion", [&] { return s.log_start(1) == 4; });
+  s.crash(1, CrashKind::kProcessKill);
+  s.require(write_file_atomically(disk, directory + "/" + storage::kLeaderEpochCheckpoint, epochs).has_value(),
+            "the epochs are those from before the deletion");
+  (void)disk.unlink(storage::directory_part(directory) + "/" + storage::kLogStartOffsetCheckpoint);
+  s.controller.configure(ConfigOwner::kTopic, s.route.topic,
+                         {{"remote.storage.enable", "true"}, {"retention.bytes", "-1"}});
+  s.start(1);
+  s.await_leader(1);
+  s.commit("f");
+  s.require(s.log_start(1) == 4, "the deleted records do not count as remote ones");
+}
+
 void damaged_epoch_is_not_uploaded(Script& s) {
   create_tiered(s);
   s.commit("a");
@@ -511,6 +533,7 @@ constexpr DirectedCase kTieredCases[] = {
     {.name = "tiered_unclean_election", .run = tiered_unclean_election, .tiered = true},
     {.name = "empty_leader_continues_after_remote", .run = empty_leader_continues_after_remote, .tiered = true},
     {.name = "empty_leader_outlasts_the_store", .run = empty_leader_outlasts_the_store, .tiered = true},
+    {.name = "tiering_begins_after_a_lost_log_start", .run = tiering_begins_after_a_lost_log_start, .tiered = true},
     {.name = "segment_is_damaged_during_upload", .run = segment_is_damaged_during_upload, .tiered = true},
     {.name = "segment_is_damaged_during_second_upload", .run = segment_is_damaged_during_second_upload, .tiered = true},
     {.name = "damaged_epoch_is_not_uploaded", .run = damaged_epoch_is_not_uploaded, .tiered = true},
