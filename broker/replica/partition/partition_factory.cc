@@ -95,6 +95,10 @@ Result<std::unique_ptr<Partition>, std::string> PartitionFactory::build(const To
       condition.on_caught_up_at(line.caught_up_ms == kJoiningMark ? kNeverCaughtUpMs : line.caught_up_ms);
     };
     if (entry) take_time(*entry);
+    // A crash can precede the first checkpoint of a refill.
+    const bool may_be_new_copy = origin == Origin::kFound && !home->clean_start() &&
+                                 (!entry || entry->high_watermark <= 0) &&
+                                 std::ranges::count(info.isr, here_.config.node_id) == 0;
     if (!is_verified(topic, info, origin, home)) {
       const storage::LogDir* named = find_online_directory(here_.log_dirs, info.directory);
       const bool moved = origin == Origin::kFound && named != nullptr && named->clean_start();
@@ -103,7 +107,7 @@ Result<std::unique_ptr<Partition>, std::string> PartitionFactory::build(const To
       condition.on_found_unverified(was_complete ? std::optional(held_before(*named, id, topic.id, Origin::kNotFound))
                                                  : std::nullopt);
       if (left) take_time(*left);
-    } else if (stored && stored->caught_up_ms == kJoiningMark) {  // An empty copy has no files yet.
+    } else if ((stored && stored->caught_up_ms == kJoiningMark) || may_be_new_copy) {  // An empty one has no files yet.
       condition.on_found_joining();
     }
   }

@@ -218,6 +218,22 @@ void write_bulk_records(Script& s) {
   }
 }
 
+void crash_before_a_checkpoint_keeps_a_copy_partial(Script& s) {
+  s.create();
+  write_bulk_records(s);
+  replace_disk(s, 3);
+  s.network.set_bandwidth(1, 3, 200'000, /*shared=*/true);
+  start_and_await(s, 3);
+  s.await("the first records", [&] { return s.replica(3, s.route)->log().written_end().offset > 0; });
+  s.crash(3, CrashKind::kProcessKill);
+  s.cut(3, {1, 2});
+  start_and_await(s, 3);
+  const bool is_partial = s.replica(3, s.route)->log().next_offset() < kBulkRecords;
+  s.require(!is_partial || !condition_of(s, 3).complete(), "a partial copy does not count");
+  s.mend(3, {1, 2});
+  s.await_isr({1, 2, 3});
+}
+
 // Broker 3 returns after delete.retention.ms with room for 2/3 of its log, while broker 2 is down.
 void old_copy_goes_only_when_others_suffice(Script& s) {
   s.create({{"cleanup.policy", "compact"},
@@ -373,6 +389,7 @@ std::vector<DirectedCase> refill_cases() {
       {"refilled_member_can_lead", refilled_member_can_lead},
       {"replaced_copy_joins_as_electable", replaced_copy_joins_as_electable},
       {"joining_copy_does_not_lead", joining_copy_does_not_lead},
+      {"crash_before_a_checkpoint_keeps_a_copy_partial", crash_before_a_checkpoint_keeps_a_copy_partial},
       {"old_copy_goes_only_when_others_suffice", old_copy_goes_only_when_others_suffice},
       {"idle_replica_is_not_overdue", idle_replica_is_not_overdue},
       {"refill_without_an_old_copy_leaves_space", refill_without_an_old_copy_leaves_space},
