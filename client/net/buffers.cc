@@ -55,12 +55,15 @@ Bytes ReceiveBuffer::unread() const { return current_ ? Bytes(current_->data() +
 
 MutableBytes ReceiveBuffer::prepare(size_t frame_bytes) {
   Bytes rest = unread();
-  if (!current_ || retained_) {
+  usual_bytes_ = std::max({usual_bytes_ - (frame_bytes == 0 ? usual_bytes_ / 32 : 0), frame_bytes, kWindowBytes});
+  const auto is_oversized = [this](const auto& buffer) { return buffer->capacity() > 4 * usual_bytes_; };
+  std::erase_if(spare_, is_oversized);
+  if (!current_ || retained_ || is_oversized(current_)) {
     std::shared_ptr<GrowingBuffer> next = take_free_buffer();
     next->reserve(std::max(kWindowBytes, rest.size()));
     std::ranges::copy(rest, next->data());
     if (spare_.size() == kMaxSpareBuffers) spare_.erase(spare_.begin());
-    if (current_) spare_.push_back(std::move(current_));
+    if (current_ && !is_oversized(current_)) spare_.push_back(std::move(current_));
     current_ = std::move(next);
     retained_ = false;
   } else if (begin_ > 0 && !rest.empty()) {

@@ -92,6 +92,7 @@ class ReceiveBuffer {
   std::vector<std::shared_ptr<GrowingBuffer>> spare_;  // These were retained, and are free once nothing shares them.
   size_t begin_ = 0;
   size_t end_ = 0;
+  size_t usual_bytes_ = 0;  // It follows large frames at once, and then falls. Much larger buffers are not reused.
   bool retained_ = false;
 };
 

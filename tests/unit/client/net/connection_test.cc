@@ -293,6 +293,19 @@ TEST_F(ConnectionTest, AuthenticatesBetweenNegotiationAndReadiness) {
   EXPECT_EQ(broker_.requests(ApiKey::kMetadata), 2);
 }
 
+TEST(ReceiveBufferTest, FreesALargeBufferAfterManySmallFrames) {
+  constexpr size_t kFrameBytes = 8 << 20;
+  ReceiveBuffer buffer;
+  while (buffer.unread().size() < kFrameBytes) buffer.commit(buffer.prepare(kFrameBytes).size());
+  const std::weak_ptr<const void> large = buffer.retain();
+  buffer.consume(kFrameBytes);
+  for (int frame = 0; frame < 100; ++frame) {
+    EXPECT_TRUE(frame > 20 || !large.expired());
+    (void)buffer.prepare(0);
+  }
+  EXPECT_TRUE(large.expired());
+}
+
 TEST(ReceiveBufferTest, GrowsWithTheBytesThatArriveAndStopsAtTheEndOfTheFrame) {
   constexpr size_t kFrameBytes = 3'000'000;
   ReceiveBuffer buffer;
