@@ -4,13 +4,12 @@
 #include "proto/messages/fetch.h"
 
 #include <algorithm>
+#include <boost/unordered/unordered_flat_map.hpp>
 #include <limits>
 #include <list>
 #include <memory>
 #include <optional>
 #include <utility>
-
-#include <boost/unordered/unordered_flat_map.hpp>
 
 #include "broker/api/services/handlers.h"
 #include "broker/api/services/services.h"
@@ -207,8 +206,7 @@ void authorize_again(TopicFinder& topics, FetchSlot& slot) {
     withhold(slot, topic.error());
 }
 
-template <class SlotOrSessionPartition>
-void ask(const FetchRequest::FetchPartition& partition, SlotOrSessionPartition& cached) {
+void ask(const FetchRequest::FetchPartition& partition, FetchPosition& cached) {
   cached.fetch_offset = partition.fetch_offset;
   cached.max_bytes = partition.partition_max_bytes;
   cached.current_leader_epoch = partition.current_leader_epoch;
@@ -223,7 +221,7 @@ void update_position(const FetchState& fetch, const FetchRequest::FetchPartition
   ask(partition, cached);
   cached.stream = fetch.pipelined != nullptr ? FetchStream::probe(partition.fetch_offset) : FetchStream();
   // The follower may have discarded the responses that told it these.
-  if (fetch.pipelined != nullptr) cached.high_watermark = cached.log_start_offset = -1;
+  if (fetch.pipelined != nullptr) cached.told_high_watermark = cached.told_log_start_offset = -1;
 }
 
 void update_partition(const FetchState& fetch, const FetchRequest::FetchTopic& topic,
@@ -271,9 +269,8 @@ void begin_session(BrokerShard& here, FetchState& fetch) {
   auto needs = session_needs(*fetch.asked);
   if (!needs || needs->partitions == 0) return;
   uint64_t now = here.shard.loop().now_ns();
-  fetch.session =
-      here.services->sessions.create(here.shard.io().random(), now, needs->partitions, needs->bytes,
-                                     fetch.may_replicate);
+  fetch.session = here.services->sessions.create(here.shard.io().random(), now, needs->partitions, needs->bytes,
+                                                 fetch.may_replicate);
   if (fetch.session == nullptr) return;
   fetch.session->uses_topic_ids = fetch.by_id;
   if (needs->partitions > kMaxUnreservedPartitions) fetch.session->reserve(needs->partitions);
@@ -331,8 +328,7 @@ void copy_session(Request& request, FetchState& fetch, Passes& passes) {
   passes.each(fetch.own_slots, [&](FetchSlot& slot) {
     const SessionPartition& cached = *fetch.next_cached++;
     if (cached.topic != topic) topic = request.arena().copy(cached.topic);
-    copy_to_slot(cached, slot);
-    slot.topic = topic;
+    slot.set_position(cached, topic);
   });
 }
 
@@ -395,8 +391,8 @@ void note_told(FetchState& fetch, const FetchSlot& slot) {
   if (cached == nullptr) return;
   // A follower ignores the offsets that come with a diverging epoch.
   bool adopted = slot.error == ErrorCode::kNone && (fetch.replica < 0 || slot.diverging.leader_epoch < 0);
-  cached->high_watermark = adopted ? slot.high_watermark : -1;
-  cached->log_start_offset = adopted ? slot.log_start_offset : -1;
+  cached->told_high_watermark = adopted ? slot.high_watermark : -1;
+  cached->told_log_start_offset = adopted ? slot.log_start_offset : -1;
   if (slot.send_bytes > 0 && slot.stream.active()) {
     cached->stream.on_sent(/*knows_end=*/slot.next_offset >= 0);
     cached->fetch_offset = std::max(slot.fetch_offset, slot.next_offset);
@@ -404,8 +400,7 @@ void note_told(FetchState& fetch, const FetchSlot& slot) {
   if (slot.send_bytes > 0 && fetch.incremental) fetch.session->move_to_end(key);
 }
 
-std::span<FetchResponse::AbortedTransaction> aborted_transactions(Request& request,
-                                                                  const FetchSlot& slot) {
+std::span<FetchResponse::AbortedTransaction> aborted_transactions(Request& request, const FetchSlot& slot) {
   if (slot.send_bytes == 0) return {};
   auto told = request.arena().array<FetchResponse::AbortedTransaction>(slot.aborted.size());
   for (size_t i = 0; i < told.size(); ++i) {
@@ -439,8 +434,7 @@ void fill(Request& request, const FetchState& fetch, const FetchSlot& slot, Fetc
   }
   data.idle_offset = slot.idle_offset;
   auto& ranges = request.reply().ranges();
-  data.records =
-      proto::Records::external(slot.send_bytes, static_cast<uint32_t>(ranges.size()));
+  data.records = proto::Records::external(slot.send_bytes, static_cast<uint32_t>(ranges.size()));
   ranges.push_back({slot.slice.file, slot.slice.position, slot.send_bytes, slot.slice.home, slot.slice.copy.get()});
 }
 
@@ -470,9 +464,7 @@ class AnswerTopics {
     ++told_;
     last_ = &slot;
   }
-  std::span<FetchResponse::FetchableTopicResponse> topics() const {
-    return topics_.first(topic_count_);
-  }
+  std::span<FetchResponse::FetchableTopicResponse> topics() const { return topics_.first(topic_count_); }
   void end_step(const LeaderHints& hints) { add_leader_endpoints(hints, request_.arena(), endpoints_); }
   std::span<FetchResponse::NodeEndpoint> endpoints() const { return endpoints_; }
 
@@ -606,7 +598,7 @@ void read_and_wait(BrokerShard& here, Request& request) {
   // A client that has gone is not always noticed (its pipeline may be full): nobody waits longer than an
   // idle connection lives.
   limits.max_wait_ms = std::min(asked->max_wait_ms, fetch.most_wait_ms);
-  if (fetch.pipelined != nullptr) limits.max_wait_ms = fetch.pipelined->max_wait_ms();
+  if (fetch.pipelined != nullptr) fetch.pipelined->restrict(limits);
   if (here.config.connections_max_idle_ms > 0)
     limits.max_wait_ms = std::min(limits.max_wait_ms, here.config.connections_max_idle_ms);
   // A connection that began to end between two steps could not end this wait.
@@ -695,9 +687,7 @@ void read(BrokerShard& here, Request& request) {
   update_session(here, request);
 }
 
-ShardId next_of(BrokerShard& here) {
-  return static_cast<ShardId>((here.shard.id() + 1) % here.shard.count());
-}
+ShardId next_of(BrokerShard& here) { return static_cast<ShardId>((here.shard.id() + 1) % here.shard.count()); }
 
 // From shard to shard until one has the session, and home with it. A client that comes back by another connection
 // ends its old session so, before it waits for its eviction.

@@ -56,6 +56,7 @@ struct ClusterConfig {
   int32_t replica_fetch_min_bytes = 1;                    // replica.fetch.min.bytes
   int32_t replica_fetch_response_max_bytes = 10'485'760;  // replica.fetch.response.max.bytes
   int32_t replica_fetch_wait_max_ms = 500;                // replica.fetch.wait.max.ms
+  int64_t leader_response_bytes = -1;                     // Only tests replace the budget of resources.h.
   int32_t replica_socket_timeout_ms = 30'000;             // replica.socket.timeout.ms
   int32_t follower_stall_ms = 2000;                       // pelton.follower.stall.ms
   bool pipelines_fetches = true;                          // pelton.replica.fetch.pipelining

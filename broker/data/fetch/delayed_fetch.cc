@@ -210,7 +210,7 @@ void DelayedFetch::measure_and_watch(FetchSlot& slot) {
   const std::optional<PartitionView> view = view_for(home_, wait);
   FetchProgress progress = view ? progress_of(*view, wait) : FetchProgress();
   if (progress.segment_ended || !progress.answer_now) {
-    if (slot.throttle == FetchSlot::Throttle::kPaused) progress = {};
+    if (slot.hold != FetchSlot::Hold::kNone) progress = {};
     if (slot.remote_wait) {
       progress = {.answer_now = slot.remote_wait->ended};
       store_progressed_ = store_progressed_ || progress.answer_now;
@@ -294,7 +294,7 @@ void DelayedFetch::stop_waiting() {
 std::optional<ShelvedFetch::Wait> DelayedFetch::take_wait() {
   if (stage_ != Stage::kWaiting || watches_ != nullptr || slots_.size() != 1 || found_.awaits_store != nullptr)
     return std::nullopt;
-  if (slots_.front()->throttle == FetchSlot::Throttle::kPaused) return std::nullopt;
+  if (slots_.front()->hold != FetchSlot::Hold::kNone) return std::nullopt;
   const ShelvedFetch::Wait wait{
       .what = wait_of(*slots_.front()), .enough_bytes = enough_bytes(), .deadline_ns = timer_.deadline_ns()};
   stop_waiting();

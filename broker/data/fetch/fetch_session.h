@@ -11,6 +11,8 @@
 // however young, and no consumer takes its place while it is used.
 #pragma once
 
+#include <boost/unordered/unordered_flat_map.hpp>
+#include <boost/unordered/unordered_flat_set.hpp>
 #include <cstdint>
 #include <list>
 #include <memory>
@@ -20,10 +22,7 @@
 #include <string_view>
 #include <utility>
 
-#include <boost/unordered/unordered_flat_map.hpp>
-#include <boost/unordered/unordered_flat_set.hpp>
-
-#include "broker/data/fetch/fetch_stream.h"
+#include "broker/data/fetch/fetch_position.h"
 #include "broker/network/net/migrating_sessions.h"
 #include "proto/messages/error_code.h"
 #include "reactor/base/uuid.h"
@@ -40,23 +39,9 @@ inline constexpr int32_t kInitialEpoch = 0;
 inline constexpr int32_t kFinalEpoch = -1;
 
 // A topic is named by id (Fetch v13+) or by name; the other is empty.
-struct SessionPartition {
+struct SessionPartition : FetchPosition {
   // Never changed: the session's keys are views of the name.
   std::string topic;
-  Uuid topic_id;
-  int32_t index = 0;
-  uint32_t member = 0;  // The partition's index in the session's watches, if the session has any.
-  // asked
-  int64_t fetch_offset = 0;
-  int32_t max_bytes = 0;
-  int32_t current_leader_epoch = -1;
-  int32_t last_fetched_epoch = -1;
-  int64_t follower_log_start = -1;
-  int64_t follower_high_watermark = INT64_MAX;
-  FetchStream stream;  // While it is active, `fetch_offset` is where the last response ended.
-  // last told
-  int64_t high_watermark = -1;
-  int64_t log_start_offset = -1;
 };
 
 class FetchSession {
@@ -78,7 +63,7 @@ class FetchSession {
   ~FetchSession();
 
   int32_t id = kNoSession;
-  int32_t epoch = kInitialEpoch;   // expected of the next request
+  int32_t epoch = kInitialEpoch;  // expected of the next request
   bool uses_topic_ids = false;
   bool privileged = false;
   bool preparing = false;  // A fetch has yielded while it changes or copies the partitions. No other may resume it.
@@ -143,8 +128,8 @@ class FetchSessions final : public MigratingSessions {
   void return_borrowed(uint64_t now_ns);
 
   // nullptr and an error, or the session at the expected epoch, which it moves on.
-  std::shared_ptr<FetchSession> resume(int32_t id, int32_t epoch, bool uses_topic_ids,
-                                       uint64_t now_ns, proto::ErrorCode& error);
+  std::shared_ptr<FetchSession> resume(int32_t id, int32_t epoch, bool uses_topic_ids, uint64_t now_ns,
+                                       proto::ErrorCode& error);
   // For `partitions` of `bytes`, which the caller adds. nullptr when no slot can be had: the client goes on without
   // a session.
   std::shared_ptr<FetchSession> create(uint64_t random, uint64_t now_ns, size_t partitions, size_t bytes,

@@ -133,15 +133,17 @@ bool PartitionRead::apply_cluster_rules(bool first_read) {
     if (slot_.preferred_replica >= 0) return false;
     // The Java consumer repeats a fetch at once after an error, so a leader lets it wait for the repair instead.
     const bool waits = limits_.is_consumer() && !partition_->replica()->admit_reader(slot_.fetch_offset, -1);
-    slot_.throttle = waits ? FetchSlot::Throttle::kPaused : FetchSlot::Throttle::kNone;
+    if (waits) slot_.hold = FetchSlot::Hold::kAwaitsRepair;
     return !waits;
   }
-  slot_.throttle = slot_.stream.paused() ? FetchSlot::Throttle::kPaused : FetchSlot::Throttle::kNone;
+  if (slot_.stream.paused()) slot_.hold = FetchSlot::Hold::kStreamLimit;
   slot_.idle_offset = slot_.fetch_offset < log().producers().idle_offset() ? log().producers().idle_offset() : 0;
   if (!partition_->is_leader()) return true;  // The reader is a leader that recovers.
-  if (first_read) note_follower(owner_.isr, *partition_, slot_, limits_);
+  if (first_read && !slot_.stream.was_reported_since(limits_.postponed_ns)) {
+    note_follower(owner_.isr, *partition_, slot_, limits_);
+  }
   slot_.has_news = has_news_for_follower(partition_->high_watermark().offset, log().log_start_offset(), slot_);
-  if (!slot_.stream.paused()) slot_.throttle = throttle_for(here_, owner_.isr, *partition_, limits_.follower);
+  if (!slot_.stream.paused()) apply_throttle(here_, owner_.isr, *partition_, limits_.follower, slot_);
   return true;
 }
 
@@ -176,7 +178,7 @@ void PartitionRead::read_records(uint64_t bytes_before) {
   uint64_t left = static_cast<uint64_t>(std::max(limits_.max_bytes, 0));
   if (slot_.throttle == FetchSlot::Throttle::kLimited)
     left = std::min(left, static_cast<uint64_t>(here_.config.cluster.leader_throttled_rate));
-  bool paused = slot_.throttle == FetchSlot::Throttle::kPaused;
+  bool paused = slot_.hold != FetchSlot::Hold::kNone;
   left -= paused ? left : std::min(left, bytes_before);
   uint64_t most = std::min<uint64_t>(left, static_cast<uint64_t>(std::max(slot_.max_bytes, 0)));
   // A slice keeps its file open. While many files are open, only the first partition gets records, so that the client

@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "broker/data/fetch/delayed_fetch.h"
-#include "broker/data/fetch/session_watches.h"
 #include "broker/network/net/connection.h"
 #include "reactor/base/duration.h"
 
@@ -77,8 +76,8 @@ void PipelinedFetch::add_slot(SessionPartition& partition, const proto::FetchReq
   const PartitionInfo* info = topic != nullptr ? topic->partition(partition.index) : nullptr;
   if (info == nullptr) return;
   auto& slot = request_.make_state<FetchSlot>();
-  copy_to_slot(partition, slot);
-  slot.topic = {};
+  slot.set_position(partition, {});
+  partition.stream.on_reported(arrived_ns_);
   slot.shard = info->shard;
   slots_[used_slots_++] = &slot;
 }
@@ -101,10 +100,11 @@ void PipelinedFetch::take_turn() {
 
 uint64_t PipelinedFetch::held_ns() const { return here_.shard.loop().now_ns() - arrived_ns_; }
 
-int32_t PipelinedFetch::max_wait_ms() const {
-  if (must_respond_ || !Connection::of(request_).may_hold_fetch()) return 0;
+void PipelinedFetch::restrict(FetchLimits& limits) const {
   const int64_t left_ms = asked_.max_wait_ms - static_cast<int64_t>(held_ns() / ns_of_ms(1));
-  return static_cast<int32_t>(std::max<int64_t>(left_ms, 0));
+  const bool may_wait = !must_respond_ && Connection::of(request_).may_hold_fetch();
+  limits.max_wait_ms = static_cast<int32_t>(std::max<int64_t>(may_wait ? left_ms : 0, 0));
+  if (was_postponed_) limits.postponed_ns = arrived_ns_;
 }
 
 void PipelinedFetch::describe(proto::FetchResponse& response, bool has_waited) const {

@@ -28,8 +28,8 @@ class PipelinedFetch {
 
   // Calls `serve` when it is the request's turn, which may be at once.
   void start(Request::Continue serve);
-  // Returns how long the fetch may still wait for records.
-  [[nodiscard]] int32_t max_wait_ms() const;
+  // Sets how long the fetch may still wait for records, and which acknowledgements need no second report.
+  void restrict(FetchLimits& limits) const;
   // Adds the fields that accept the follower's offer to pipeline.
   void describe(proto::FetchResponse& response, bool has_waited) const;
 

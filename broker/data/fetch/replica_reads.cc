@@ -58,16 +58,16 @@ bool ends_inside_batch(const FetchSlot& slot, const storage::FileSlice& slice) {
          slice.first_batch_offset < slot.fetch_offset;
 }
 
-FetchSlot::Throttle throttle_for(const BrokerShard& here, const IsrShard& isr, const Partition& partition,
-                                 int32_t follower) {
-  using enum FetchSlot::Throttle;
-  if (!partition.replica()->leader_throttled()) return kNone;
-  if (partition.replica()->isr_state()->maybe_in_isr(follower)) return kNone;
+void apply_throttle(const BrokerShard& here, const IsrShard& isr, const Partition& partition, int32_t follower,
+                    ReadResult& result) {
+  using enum ReadResult::Throttle;
+  if (!partition.replica()->leader_throttled() || partition.replica()->isr_state()->maybe_in_isr(follower)) return;
   const TopicInfo* topic = here.catalog->find(partition.topic_id());
   const PartitionInfo* info = topic != nullptr ? topic->partition(partition.id().partition) : nullptr;
   const ThrottlePriority priority = info != nullptr ? throttle_priority(*info, follower) : ThrottlePriority::kAdding;
-  if (priority == ThrottlePriority::kExempt) return kCounted;
-  return isr.throttle().delay_ns(priority) > 0 ? kPaused : kLimited;
+  result.throttle = priority == ThrottlePriority::kExempt ? kCounted : kLimited;
+  if (result.throttle == kLimited && isr.throttle().delay_ns(priority) > 0)
+    result.hold = ReadResult::Hold::kRateExceeded;
 }
 
 // An offset that the session has already reported is no news, even if the follower could not adopt it.

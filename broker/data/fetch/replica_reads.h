@@ -23,8 +23,8 @@ void note_follower(IsrShard& isr, Partition& partition, const FetchSlot& slot, c
 // part of the records that a repair has replaced. Apache Kafka's followers give up unless they are told to truncate.
 bool ends_inside_batch(const FetchSlot& slot, const storage::FileSlice& slice);
 
-FetchSlot::Throttle throttle_for(const BrokerShard& here, const IsrShard& isr, const Partition& partition,
-                                 int32_t follower);
+void apply_throttle(const BrokerShard& here, const IsrShard& isr, const Partition& partition, int32_t follower,
+                    ReadResult& result);
 
 // Returns whether a follower should get a response without records, to learn of a new high watermark or log start.
 bool has_news_for_follower(int64_t high_watermark, int64_t log_start_offset, const FetchSlot& slot);

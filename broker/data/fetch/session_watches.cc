@@ -21,27 +21,12 @@ bool may_read_topic(const Request& request, Uuid topic_id) {
 }
 
 bool becomes_idle(const FetchSlot& slot, const SessionPartition& partition) {
-  return slot.caught_up && slot.error == proto::ErrorCode::kNone && partition.high_watermark == slot.high_watermark &&
-         partition.log_start_offset == slot.log_start_offset;
+  return slot.caught_up && slot.error == proto::ErrorCode::kNone &&
+         partition.told_high_watermark == slot.high_watermark &&
+         partition.told_log_start_offset == slot.log_start_offset;
 }
 
 }  // namespace
-
-void copy_to_slot(const SessionPartition& partition, FetchSlot& slot) {
-  slot.topic = partition.topic;
-  slot.topic_id = partition.topic_id;
-  slot.index = partition.index;
-  slot.fetch_offset = partition.fetch_offset;
-  slot.max_bytes = partition.max_bytes;
-  slot.current_leader_epoch = partition.current_leader_epoch;
-  slot.last_fetched_epoch = partition.last_fetched_epoch;
-  slot.follower_log_start = partition.follower_log_start;
-  slot.follower_high_watermark = partition.follower_high_watermark;
-  slot.stream = partition.stream;
-  slot.told_high_watermark = partition.high_watermark;
-  slot.told_log_start_offset = partition.log_start_offset;
-  slot.member = partition.member;
-}
 
 SessionWatches::SessionWatches(std::list<SessionPartition>& partitions, size_t shards) : idle_by_shard_(shards) {
   active_.reserve(partitions.size());
@@ -138,7 +123,8 @@ size_t SessionWatches::begin_fetch(Request& request, const Reader& reader) {
 
 FetchSlot& SessionWatches::add_slot() {
   FetchSlot& slot = *std::construct_at(&request_slots_[slots_.size()]);
-  copy_to_slot(*members_[active_[slots_.size()]].partition, slot);
+  const SessionPartition& partition = *members_[active_[slots_.size()]].partition;
+  slot.set_position(partition, partition.topic);
   slots_.push_back(&slot);
   if (slots_.size() == active_.size()) active_.clear();
   return slot;
@@ -187,7 +173,7 @@ FetchSlot* SessionWatches::add_changed(Request& request) {
 // The member knows what a lookup in the catalog and the last read have found.
 FetchSlot& SessionWatches::add_idle_slot(Request& request, Member& member) {
   auto& slot = request.make_state<FetchSlot>();
-  copy_to_slot(*member.partition, slot);
+  slot.set_position(*member.partition, member.partition->topic);
   slot.subscription = std::move(member.subscription);
   slot.topic_id = member.topic_id;
   slot.shard = std::exchange(member.shard, kNoShard);

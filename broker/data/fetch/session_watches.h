@@ -33,9 +33,6 @@
 
 namespace pelton::broker {
 
-// Copies the request parameters and the offsets that were last sent. The slot's topic refers to the partition's.
-void copy_to_slot(const SessionPartition& partition, FetchSlot& slot);
-
 class SessionWatches {
  public:
   // The parameters of a fetch that apply to all its partitions and decide what a read returns.

@@ -107,7 +107,6 @@ bool read_from_view(const BrokerShard& here, const FetchLimits& limits, FetchSlo
     slot.next_offset = view.limit.offset;
     slot.has_unread = true;
   }
-  slot.throttle = FetchSlot::Throttle::kNone;
   slot.high_watermark = view.high_watermark;
   slot.last_stable_offset = view.last_stable_offset;
   slot.log_start_offset = view.log_start_offset;

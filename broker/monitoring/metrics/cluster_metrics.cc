@@ -76,6 +76,15 @@ void write_impaired_replicas(MetricText& out, std::span<const ShardSample* const
   }
 }
 
+void write_pipeline_depths(MetricText& out, std::span<const ShardSample* const> shards) {
+  std::map<int32_t, int> leaders;
+  for (const ShardSample* shard : shards) {
+    for (const auto& [id, depth] : shard->pipeline_depths) leaders[id] = std::max(leaders[id], depth);
+  }
+  out.gauge("pelton_follower_pipeline_depth", "Fetches that this broker keeps at a leader, or 0 without pipelining.");
+  for (const auto& [id, depth] : leaders) out.sample({{"leader", fmt::format_int(id).c_str()}}, int64_t{depth});
+}
+
 void write_replica_lag(MetricText& out, std::span<const ShardSample* const> shards) {
   LagByBroker followers;
   for (const ShardSample* shard : shards) {
@@ -129,6 +138,7 @@ void write_cluster_metrics(MetricText& out, std::span<const ShardSample* const> 
   out.counter("pelton_isolation_handovers_total", "Leaderships that this broker gave up because no follower fetched.");
   write_sum(&ShardSample::isr, &IsrCounters::handovers);
   write_replica_lag(out, shards);
+  write_pipeline_depths(out, shards);
   int64_t max_lag = 0;
   for (const ShardSample* shard : shards) max_lag = std::max(max_lag, shard->followed.max_lag);
   out.gauge("kafka_follower_max_lag_records", "Largest distance from a local log end to its leader's high watermark.");

@@ -90,6 +90,7 @@ void ShardSampler::begin(BrokerShard& here) {
   sample_.membership = MembershipSample::of(here);
   sample_.isr = here.services->isr.counters();
   sample_.follower_counters = here.services->followers.counters();
+  sample_.pipeline_depths = here.services->followers.pipeline_depths();
   if (here.services->remote != nullptr) sample_.remote = here.services->remote->health.report();
   partitions_.start(here);
 }

@@ -155,6 +155,7 @@ struct ShardSample {
   LeaderSummary led;
   IsrCounters isr;
   FollowerCounters follower_counters;
+  std::map<int32_t, int> pipeline_depths;
   FollowerStatus followed;
   RequestMetrics::ByApi requests;
   std::vector<ErrorCount> errors;

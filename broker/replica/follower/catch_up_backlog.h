@@ -1,6 +1,4 @@
 // CatchUpBacklog reports to a disk's scheduler how many bytes one replica outside the ISR still has to fetch.
-//
-// Only the offsets are known, so the size of the replica's own records stands for that of the missing ones.
 #pragma once
 
 #include <cstdint>
@@ -11,6 +9,10 @@
 
 namespace pelton::broker {
 
+// Only the missing offsets are known, so the size of the replica's own records stands for that of the missing ones.
+double bytes_per_offset(const storage::Log& log);
+uint64_t bytes_of_offsets(double bytes_per_offset, int64_t offsets);
+
 class CatchUpBacklog {
  public:
   // Call it after each append.
@@ -18,8 +20,6 @@ class CatchUpBacklog {
   void clear() { backlog_.reset(); }
 
  private:
-  [[nodiscard]] uint64_t bytes_between(int64_t begin_offset, int64_t end_offset) const;
-
   std::unique_ptr<storage::DiskBacklog> backlog_;
   double bytes_per_offset_ = 0;
   int64_t leader_high_watermark_ = 0;

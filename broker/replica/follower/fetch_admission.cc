@@ -7,18 +7,9 @@
 namespace pelton::broker {
 namespace {
 
-constexpr double kAssumedRecordBytes = 1024;
-
-// The size of the replica's own records stands for that of the missing ones.
-uint64_t bytes_of_next_response(const storage::Log& log, const FetchAdmission::Demand& demand) {
-  const auto offsets = static_cast<double>(log.next_offset() - log.local_log_start_offset());
-  const double record_bytes = offsets > 0 ? static_cast<double>(log.size_bytes()) / offsets : kAssumedRecordBytes;
-  return static_cast<uint64_t>(std::min<double>(static_cast<double>(demand.lag) * record_bytes, demand.max_bytes));
-}
-
 storage::WriteGate* gate_for(storage::Log& log, const FetchAdmission::Demand& demand) {
   using enum storage::WriteClass;
-  return log.write_gate(demand.lag > 0 && !demand.awaited ? kCopy : kLive);
+  return log.write_gate(demand.lag_bytes > 0 && !demand.awaited ? kCopy : kLive);
 }
 
 }  // namespace
@@ -32,8 +23,8 @@ FetchAdmission::FetchAdmission(std::move_only_function<void()> resume)
 // A replica that keeps up may get nothing for a long time, so only the bytes of one that lags are counted in advance.
 bool FetchAdmission::admit(storage::Log& log, const Demand& demand) {
   if (admitted_ || waiter_.is_linked()) return admitted_;
-  const bool lags = demand.lag > 0;
-  const uint64_t bytes = lags ? bytes_of_next_response(log, demand) : last_bytes_;
+  const bool lags = demand.lag_bytes > 0;
+  const uint64_t bytes = lags ? std::min<uint64_t>(demand.lag_bytes, demand.max_bytes) : last_bytes_;
   storage::WriteGate* gate = bytes > 0 ? gate_for(log, demand) : nullptr;
   delayed_ = false;
   if (gate != nullptr && !pass(*gate, bytes)) return false;
@@ -44,7 +35,7 @@ bool FetchAdmission::admit(storage::Log& log, const Demand& demand) {
 
 // While a leader sends nothing, the disk drains and admits every replica. Their responses then arrive together.
 bool FetchAdmission::accept(storage::Log& log, const Demand& demand, uint64_t bytes) {
-  storage::WriteGate* gate = demand.lag > 0 && bytes > 0 && !waits() ? gate_for(log, demand) : nullptr;
+  storage::WriteGate* gate = demand.lag_bytes > 0 && bytes > 0 && !waits() ? gate_for(log, demand) : nullptr;
   const uint64_t usual_excess = uint64_t{2} * std::max(demand.max_response_bytes, 0);
   return gate == nullptr || !gate->exceeds_bound_by(usual_excess) || pass(*gate, bytes);
 }

@@ -15,7 +15,7 @@ namespace pelton::broker {
 class FetchAdmission {
  public:
   struct Demand {
-    int64_t lag = 0;  // A replica outside the ISR is this many offsets below the leader's high watermark.
+    uint64_t lag_bytes = 0;  // A replica outside the ISR is about so far below the leader's high watermark.
     bool awaited = true;
     int32_t max_bytes = 0;
     int32_t max_response_bytes = 0;

@@ -1,28 +1,39 @@
-#include "broker/replica/follower/held_responses.h"
+#include "broker/replica/follower/fetch_memory.h"
 
 #include <algorithm>
+#include <utility>
 
 namespace pelton::broker {
 
-bool HeldResponse::release() {
-  if (--users > 0) return false;
-  buffer.reset();
-  return true;
+void intrusive_ptr_release(HeldResponse* response) {
+  if (--response->users > 0) return;
+  response->unlink();
+  response->buffer.reset();
+  response->gap_markers.clear();
+  response->memory->lend(*response, 0);
+  response->memory->unused_.push_back(response);
 }
 
-std::shared_ptr<HeldResponse> HeldResponses::take() {
-  const auto unused = std::ranges::find(responses_, size_t{0}, &HeldResponse::users);
-  return unused != responses_.end() ? *unused : responses_.emplace_back(std::make_shared<HeldResponse>());
+ResponseRef FetchMemory::take() {
+  if (unused_.empty()) unused_.push_back(&responses_.emplace_back());
+  ResponseRef response(unused_.back());
+  unused_.pop_back();
+  response->memory = this;
+  return response;
 }
 
-size_t HeldResponses::count() const {
-  return responses_.size() - static_cast<size_t>(std::ranges::count(responses_, size_t{0}, &HeldResponse::users));
+void FetchMemory::lend(HeldResponse& response, int64_t bytes) {
+  borrowed_ += bytes - std::exchange(response.borrowed_bytes, bytes);
 }
 
-int64_t HeldResponses::record_bytes() const {
-  int64_t bytes = 0;
-  for (const auto& response : responses_) bytes += response->users > 0 ? response->record_bytes : 0;
-  return bytes;
+bool FetchMemory::is_hung(const storage::LogDir* disk, uint64_t now_ns) const {
+  const auto rows = awaited_.find(disk);
+  return rows != awaited_.end() && !rows->second.empty() &&
+         rows->second.front().response->received_ns + kHungNs < now_ns;
+}
+
+bool FetchMemory::has_hung_disk(uint64_t now_ns) const {
+  return std::ranges::any_of(awaited_, [&](const auto& each) { return is_hung(each.first, now_ns); });
 }
 
 }  // namespace pelton::broker

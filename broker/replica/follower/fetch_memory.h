@@ -1,44 +1,78 @@
-// HeldResponses tracks the receive buffers of one fetcher, which stay until all logs have written their batches.
+// FetchMemory is one shard's part of the budget for the responses of leaders (docs/design/follower.md#memory).
+//
+// A response stays in its receive buffer until all logs have written their batches. Half of the budget is divided among
+// the fetchers of partitions that keep up, and any fetcher may borrow from the other half. The object must outlive the
+// fetchers and the responses.
 #pragma once
 
+#include <boost/intrusive_ptr.hpp>
 #include <cstddef>
 #include <cstdint>
+#include <deque>
+#include <list>
+#include <map>
 #include <memory>
 #include <vector>
 
 #include "broker/replica/partition/partition.h"
+#include "reactor/base/intrusive_list.h"
 
 namespace pelton::broker {
 
-struct HeldResponse {
-  // Returns whether that was the last user.
-  bool release();
+class FetchMemory;
+class RowWriter;
 
-  std::shared_ptr<const void> buffer;
+// It is in the list of its fetcher while it has users.
+struct HeldResponse : ListHook<HeldResponse> {
+  FetchMemory* memory = nullptr;
   size_t users = 0;
+  std::shared_ptr<const void> buffer;
+  std::vector<std::vector<uint8_t>> gap_markers;  // They replace batches of the buffer.
   int64_t record_bytes = 0;
+  int64_t borrowed_bytes = 0;
   uint64_t sequence = 0;     // See FollowerSession::build().
   int64_t requested_ms = 0;  // The fetch was sent at this wall clock time.
+  uint64_t received_ns = 0;
 };
-
-class FollowedPartition;
+inline void intrusive_ptr_add_ref(HeldResponse* response) { ++response->users; }
+void intrusive_ptr_release(HeldResponse* response);
+using ResponseRef = boost::intrusive_ptr<HeldResponse>;
 
 // The batches of one response row, which the log has accepted and not yet written.
-struct UnwrittenRow {
-  FollowedPartition* partition = nullptr;
-  std::shared_ptr<HeldResponse> response;
+struct UnwrittenRow : ListHook<UnwrittenRow> {
+  RowWriter* writer = nullptr;
+  ResponseRef response;
   CommitWaiter waiter;
 };
 
-class HeldResponses {
+class FetchMemory {
  public:
-  // Returns one without users. The caller limits the number of the others.
-  std::shared_ptr<HeldResponse> take();
-  [[nodiscard]] size_t count() const;
-  [[nodiscard]] int64_t record_bytes() const;
+  // A disk hangs if a commit has waited this long for a write. Its partitions then accept no further rows.
+  static constexpr uint64_t kHungNs = 1'000'000'000;
+
+  explicit FetchMemory(size_t budget) : half_(static_cast<int64_t>(budget / 2)) {}
+
+  [[nodiscard]] int64_t own_bytes(size_t sharers) const { return half_ / static_cast<int64_t>(sharers); }
+  [[nodiscard]] int64_t pool_bytes() const { return half_ - borrowed_; }
+  ResponseRef take();
+  // Replaces the response's loan.
+  void lend(HeldResponse& response, int64_t bytes);
+
+  // Call it in the order of the appends, for the rows that commits wait for.
+  void watch(UnwrittenRow& row, const storage::LogDir* disk) { awaited_[disk].push_back(row); }
+  [[nodiscard]] bool is_hung(const storage::LogDir* disk, uint64_t now_ns) const;
+  [[nodiscard]] bool has_hung_disk(uint64_t now_ns) const;
+
+  std::list<UnwrittenRow> spare_rows;  // The partitions borrow these, so that an append allocates nothing.
 
  private:
-  std::vector<std::shared_ptr<HeldResponse>> responses_;
+  friend void intrusive_ptr_release(HeldResponse* response);
+
+  const int64_t half_;
+  int64_t borrowed_ = 0;
+  std::deque<HeldResponse> responses_;
+  std::vector<HeldResponse*> unused_;
+  std::map<const storage::LogDir*, IntrusiveList<UnwrittenRow, UnwrittenRow>> awaited_;
 };
 
 }  // namespace pelton::broker

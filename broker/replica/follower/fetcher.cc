@@ -38,11 +38,13 @@ constexpr size_t kRecordBytesPerUnit = 2048;
 
 }  // namespace
 
-Fetcher::Fetcher(FollowerShard& shard, int32_t leader)
+Fetcher::Fetcher(FollowerShard& shard, int32_t leader, FetchLane lane, const FetchWindow& window)
     : shard_(shard),
       here_(shard.here_),
       loop_(here_.shard.loop()),
       leader_(leader),
+      lane_(lane),
+      window_(window),
       offsets_(here_.config.node_id, [this] { advance_soon(); }) {
   connect();
 }
@@ -77,20 +79,38 @@ void Fetcher::lose_session() {
   built_calls_ = 0;
   poll_ends_ns_ = 0;
   loop_.timers().cancel(interrupt_);
-  session_.lose();
-  while (SessionMember* member = session_.any_stream()) static_cast<FollowedPartition*>(member)->end_stream();
+  must_drop_ = !leaving_.empty();
+  for (SessionMember* stream : session_.lose()) static_cast<FollowedPartition*>(stream)->restart();
 }
 
-void Fetcher::leave(FollowedPartition& partition) {
-  withdraw(partition);
-  if (--members_ == 0) shard_.collect_soon();
+void Fetcher::leave() {
+  if (--members_ > 0) return;
+  must_drop_ = session_.is_open();
+  advance_soon();
 }
+
+void Fetcher::release(FollowedPartition& partition) {
+  session_.release(partition);
+  leaving_.push_back(partition);
+  must_drop_ = true;
+}
+
+void Fetcher::hand_over() {
+  for (WorkStep step(loop_.budget()); !leaving_.empty() && FollowerSession::is_dropped(leaving_.front(), answered_);) {
+    if (step.must_yield()) return loop_.budget().defer(handing_over_);
+    FollowedPartition& partition = leaving_.front();
+    leaving_.pop_front();
+    partition.on_released();
+  }
+}
+
+bool Fetcher::is_finished() const { return members_ == 0 && (failures_ > 0 || (!must_drop_ && calls_.empty())); }
 
 bool Fetcher::failing() const { return failures_ >= kFailuresToReport; }
 
 void Fetcher::expect_partition() { expecting_since_ns_ = loop_.now_ns(); }
 
-bool Fetcher::has_spare_buffers() const { return std::cmp_less(held_.count() + 1, kResponsesInBudget); }
+bool Fetcher::has_spare_buffers() const { return std::cmp_less(held_.size() + 1, kResponsesInBudget); }
 
 void Fetcher::offer(FollowedPartition& partition) {
   session_.offer(partition);
@@ -117,34 +137,15 @@ void Fetcher::set_aside(FollowedPartition& partition) {
   advance_soon();
 }
 
-void Fetcher::list_offsets(FollowedPartition& partition) {
-  withdraw(partition);
-  offsets_.need_end(partition);
-}
-
-void Fetcher::list_start(FollowedPartition& partition) {
-  withdraw(partition);
-  offsets_.need_start(partition);
-}
-
-void Fetcher::list_remote(FollowedPartition& partition, bool last_tiered) {
-  withdraw(partition);
-  last_tiered ? offsets_.need_last_tiered(partition) : offsets_.need_local_start(partition);
-}
-
-void Fetcher::request_epoch_end(FollowedPartition& partition) {
-  withdraw(partition);
-  offsets_.need_epoch_end(partition);
-}
-
 void Fetcher::advance() {
+  if (is_finished()) return shard_.collect_soon();
   if (session_.is_pipelined() && !here_.config.cluster.pipelines_fetches) lose_session();
   if (offsets_.in_flight() || !kept_rows_.empty() || pausing_.pending()) return;
   if (!calls_.empty() && !session_.is_pipelined()) return;
   loop_.timers().cancel(wake_);
   if (loop_.now_ns() < retry_ns_) return loop_.timers().start(wake_, retry_ns_);
   if (offsets_.has_queued()) return request_offsets();
-  if (throttled_.empty() || shard_.throttle_.delay_ns(ThrottlePriority::kAdding) == 0) return fetch_when_ready();
+  if (throttled_.empty() || shard_.throttle_.delay_ns(ThrottlePriority::kAdding) == 0) return send_fetches();
   to_pause_.splice(to_pause_.end(), throttled_);
   pause_throttled();
 }
@@ -155,7 +156,7 @@ void Fetcher::request_offsets() {
   if (calls_.back().ends_waits) return;
   PipelineFacts facts = pipeline_facts();
   facts.has_news = true;
-  if (const std::optional<int32_t> max_bytes = next_pipelined_fetch(facts)) send_fetch({*max_bytes, true});
+  if (const std::optional<FetchSize> size = next_fetch(facts)) send_fetch(*size, /*ends_waits=*/true);
 }
 
 void Fetcher::pause_throttled() {
@@ -170,90 +171,91 @@ void Fetcher::pause_throttled() {
   }
   // Between the steps, partitions may have left the session to wait for another request, and advance() did nothing.
   if (session_.empty() && throttled_.empty()) return advance_soon();
-  fetch_when_ready();
-}
-
-void Fetcher::fetch_when_ready() {
-  const uint64_t now_ns = loop_.now_ns();
-  if (session_.empty()) return;
-  const uint64_t slow_ns = fetched_ns_ + ns_of_ms(kSlowStoreMs);
-  const bool awaits_disk = !storing_.empty() && now_ns < slow_ns;
-  if (awaits_disk) loop_.timers().start(wake_, slow_ns);
-  if (session_.is_pipelined()) return fill_pipeline(/*refills=*/!awaits_disk);
-  if (awaits_disk || !calls_.empty()) return;
-  if (std::cmp_greater_equal(held_.count(), kResponsesInBudget)) {
-    return loop_.timers().start(wake_, now_ns + ns_of_ms(kSlowStoreMs));
-  }
-  send_fetch({here_.config.cluster.replica_fetch_response_max_bytes});
+  send_fetches();
 }
 
 // An acknowledgement replaces the fetch that brought its records, so a response costs one request.
-void Fetcher::fill_pipeline(bool refills) {
+void Fetcher::send_fetches() {
+  if (session_.empty() && !must_drop_) return;
+  const uint64_t slow_ns = fetched_ns_ + ns_of_ms(kSlowStoreMs);
+  bool refills = storing_.empty() || loop_.now_ns() >= slow_ns;
+  if (!refills) loop_.timers().start(wake_, slow_ns);
   while (refills && !storing_.empty()) {
     FollowedPartition& slow = storing_.front();
     storing_.pop_front();
-    // It would discard its rows, and an error in them would end every fetch at once.
+    // The leader would send it the same batches again, and an error in its rows would end every fetch at once.
     if (!slow.offered()) withdraw(slow);
     expecting_since_ns_ = std::max(expecting_since_ns_, fetched_ns_);
   }
   for (PipelineFacts facts = pipeline_facts();; facts = pipeline_facts()) {
-    facts.refills = refills = refills || facts.has_news;
-    const std::optional<int32_t> max_bytes = next_pipelined_fetch(facts);
-    if (!max_bytes) break;
-    send_fetch({*max_bytes});
+    refills = refills || (facts.pipelined && facts.has_news);
+    facts.refills = refills && (!session_.empty() || facts.has_news);
+    const std::optional<FetchSize> size = next_fetch(facts);
+    if (!size) break;
+    send_fetch(*size, /*ends_waits=*/false);
   }
-  // A partition that has left this fetcher releases its buffers without notice.
+  // Memory that other fetchers or former partitions release comes without notice.
   if (calls_.empty() && refills) loop_.timers().start(wake_, loop_.now_ns() + ns_of_ms(kSlowStoreMs));
 }
 
 PipelineFacts Fetcher::pipeline_facts() const {
-  PipelineFacts facts{.in_flight = calls_.size(),
-                      .held = held_.count(),
-                      .used_bytes = held_.record_bytes(),
+  const FetchMemory& memory = shard_.memory_;
+  PipelineFacts facts{.pipelined = session_.is_pipelined(),
+                      .in_flight = calls_.size(),
                       .max_response_bytes = here_.config.cluster.replica_fetch_response_max_bytes,
-                      .window = pipeline_depth(),
+                      .own_bytes = lane_ == FetchLane::kCopy ? 0 : memory.own_bytes(shard_.live_fetchers_),
+                      .pool_bytes = memory.pool_bytes(),
+                      .last_response_bytes = last_response_bytes_,
+                      .window = allowed_depth(),
                       .partition_limit = window_.partition_limit(),
-                      .has_news = built_calls_ == calls_.size() && session_.has_news()};
-  for (const Call& call : calls_) facts.used_bytes += call.max_bytes;
+                      .has_news = built_calls_ == calls_.size() && (session_.has_news() || must_drop_)};
+  for (const Call& call : calls_) facts.used_bytes += call.response->record_bytes;
+  // What a hung disk holds cannot grow any more, and must not stop the partitions of the other disks.
+  const bool skips_old = memory.has_hung_disk(loop_.now_ns());
+  for (const HeldResponse& response : held_) {
+    if (skips_old && response.received_ns + FetchMemory::kHungNs < loop_.now_ns()) continue;
+    ++facts.held;
+    facts.used_bytes += response.record_bytes;
+  }
   return facts;
 }
 
 // No acknowledgement can be sent between the end of a SASL session and the last response.
-int Fetcher::pipeline_depth() const {
+int Fetcher::allowed_depth() const {
   const uint64_t drained_ns = loop_.now_ns() + ns_of_ms(here_.config.cluster.replica_fetch_wait_max_ms);
   return drained_ns < peer_->reauthentication_ns() ? window_.size() : 1;
 }
 
-void Fetcher::send_fetch(const Call& call) {
-  calls_.push_back(call);
+void Fetcher::send_fetch(FetchSize size, bool ends_waits) {
+  calls_.push_back({shard_.memory_.take(), ends_waits});
+  HeldResponse& response = *calls_.back().response;
+  response.record_bytes = size.max_bytes;
+  shard_.memory_.lend(response, size.borrowed ? size.max_bytes : 0);
   peer_->call<proto::FetchRequest, proto::FetchResponse>(std::bind_front(&Fetcher::build_fetch, this),
                                                          std::bind_front(&Fetcher::on_fetched, this));
 }
 
 void Fetcher::build_fetch(proto::FetchRequest& request, proto::Arena& arena, int16_t version) {
   const bool pipelined = session_.is_pipelined();
-  // The leader would send the same batches again for a partition that stayed in the session.
-  if (!storing_.empty()) expecting_since_ns_ = std::max(expecting_since_ns_, fetched_ns_);
-  while (!pipelined && !storing_.empty()) withdraw(storing_.front());
-
   const ClusterConfig& config = here_.config.cluster;
   if (version >= kFirstVersionWithReplicaState) {
     request.replica_state = {proto::BrokerId{here_.config.node_id}, here_.broker_epoch};
-    if (pipelined || config.pipelines_fetches) request.pipeline_depth = static_cast<int8_t>(pipeline_depth());
+    const bool offers = config.pipelines_fetches && window_.may_pipeline();
+    if (pipelined || offers) request.pipeline_depth = static_cast<int8_t>(allowed_depth());
   } else {
     request.replica_id = proto::BrokerId{here_.config.node_id};
   }
   Call& call = calls_[built_calls_];
   const FollowerSession::Built built = session_.build(request, arena);
-  // A new position takes effect only when it is the request's turn.
-  call.ends_waits = call.ends_waits || (built.has_positions && built_calls_ > 0);
-  call.sequence = built.sequence;
+  // A probe takes effect only when it is the request's turn.
+  call.ends_waits = std::exchange(must_drop_, false) || call.ends_waits || (built.has_probes && built_calls_ > 0);
   call.sent_ns = loop_.now_ns();
-  call.sent_ms = loop_.wall_ms();
+  call.response->sequence = built.sequence;
+  call.response->requested_ms = loop_.wall_ms();
   ++built_calls_;
   request.max_wait_ms = call.ends_waits ? 0 : max_wait_ms();
   request.min_bytes = config.replica_fetch_min_bytes;
-  request.max_bytes = call.max_bytes;
+  request.max_bytes = static_cast<int32_t>(call.response->record_bytes);
   poll_ends_ns_ = pipelined ? 0 : loop_.now_ns() + ns_of_ms(request.max_wait_ms);
   ++shard_.counters_.fetches;
 }
@@ -261,42 +263,46 @@ void Fetcher::build_fetch(proto::FetchRequest& request, proto::Arena& arena, int
 int32_t Fetcher::max_wait_ms() const {
   const int32_t longest_ms = here_.config.cluster.replica_fetch_wait_max_ms;
   const uint64_t expected_ms = (loop_.now_ns() - expecting_since_ns_) / ns_of_ms(1);
-  if (expected_ms >= kMaxExpectationMs || (session_.is_pipelined() && pipeline_depth() > 1)) return longest_ms;
+  if (expected_ms >= kMaxExpectationMs || pipeline_depth() > 1) return longest_ms;
   return std::min(longest_ms, static_cast<int32_t>(std::max(expected_ms / kExpectedWaitDivisor, kMinFetchWaitMs)));
 }
 
 void Fetcher::on_fetched(PeerResult<proto::FetchResponse>& result) {
-  const Call call = calls_.front();
+  const Call call = std::move(calls_.front());
   calls_.erase(calls_.begin());
   if (built_calls_ > 0) --built_calls_;
   poll_ends_ns_ = 0;
   loop_.timers().cancel(interrupt_);
   fetched_ns_ = loop_.now_ns();
   advance_soon();
+  const ResponseRef& response = call.response;
+  if (!result.error && result.message.error_code == 0) answered_ = response->sequence;
+  hand_over();
   if (!confirm_session(result)) return lose_session();
 
-  const std::shared_ptr<HeldResponse> response = held_.take();
-  *response = {.sequence = call.sequence, .requested_ms = call.sent_ms};
   size_t rows = 0;
+  last_response_bytes_ = 0;
   for (const auto& topic : result.message.responses) {
     rows += topic.partitions.size();
-    for (const auto& row : topic.partitions) response->record_bytes += std::ssize(row.records.bytes);
+    for (const auto& row : topic.partitions) last_response_bytes_ += std::ssize(row.records.bytes);
   }
-  if (session_.is_pipelined()) adapt_window(call, result.message, *response);
+  response->record_bytes = last_response_bytes_;
+  response->received_ns = fetched_ns_;
+  shard_.memory_.lend(*response, response->borrowed_bytes > 0 ? last_response_bytes_ : 0);
+  adapt_window(call, result.message);
   const bool is_first = kept_rows_.empty();
   const bool at_once = is_first && rows <= loop_.budget().inline_limit(kMaxRowsAppliedInline);
   for (const auto& topic : result.message.responses) {
     for (const auto& row : topic.partitions) {
-      if (at_once) {
-        apply_row(topic.topic_id, row, response);
-        continue;
-      }
-      kept_rows_.push_back({topic.topic_id, row, response});
-      ++response->users;
+      if (at_once) apply_row(topic.topic_id, row, response);
+      if (!at_once) kept_rows_.push_back({topic.topic_id, row, response});
     }
   }
-  if (response->users > 0) response->buffer = result.response->retain();
-  if (at_once) confirmed_ms_ = call.sent_ms;
+  if (response->users > 1) {
+    response->buffer = result.response->retain();
+    held_.push_back(*response);
+  }
+  if (at_once) confirmed_ms_ = response->requested_ms;
   if (!at_once && is_first) apply_kept_rows();
 }
 
@@ -319,24 +325,26 @@ bool Fetcher::confirm_session(const PeerResult<proto::FetchResponse>& result) {
   return session_.confirm(result.message.session_id, /*pipelined=*/result.message.held_us >= 0);
 }
 
-void Fetcher::adapt_window(const Call& call, const proto::FetchResponse& message, const HeldResponse& response) {
+void Fetcher::adapt_window(const Call& call, const proto::FetchResponse& message) {
   using enum FetchWindow::Use;
+  const uint64_t took_ns = loop_.now_ns() - call.sent_ns;
+  if (!session_.is_pipelined()) {
+    if (2 * last_response_bytes_ >= here_.config.cluster.replica_fetch_max_bytes) window_.on_sole_response(took_ns);
+    return;
+  }
   const bool was_ended = call.ends_waits || std::ranges::any_of(calls_, &Call::ends_waits);
   FetchWindow::Use use = message.responses.empty() && !was_ended ? kUnused : kInTime;
-  if (message.arrived_late && response.record_bytes > 0) use = kLate;
-  const uint64_t took_ns = loop_.now_ns() - call.sent_ns;
+  if (message.arrived_late && last_response_bytes_ > 0) use = kLate;
   window_.on_response(use, took_ns - std::min(took_ns, static_cast<uint64_t>(message.held_us) * 1000));
 }
 
-void Fetcher::apply_row(Uuid topic_id, const proto::FetchResponse::PartitionData& row,
-                        const std::shared_ptr<HeldResponse>& response) {
+void Fetcher::apply_row(Uuid topic_id, const proto::FetchResponse::PartitionData& row, const ResponseRef& response) {
   FollowedPartition* partition = shard_.find(topic_id, row.partition_index);
   if (partition == nullptr || partition->fetcher() != this) return;
-  const bool streamed = partition->streams();
   if (!FollowerSession::take(*partition, response->sequence)) return;
   partition->ListHook<Fetcher>::unlink();
   storing_.push_back(*partition);
-  partition->on_fetched(row, response, streamed);
+  partition->on_fetched(row, response);
   FollowerSession::end_row(*partition);
 }
 
@@ -345,13 +353,13 @@ void Fetcher::apply_kept_rows() {
   const storage::AppendQueue::Bulk bulk(*here_.storage.appends);
   WorkStep step(loop_.budget());
   for (; next_row_ < kept_rows_.size(); ++next_row_) {
-    const FetchedRow& row = kept_rows_[next_row_];
+    FetchedRow& row = kept_rows_[next_row_];
     const size_t cost = kRowCost + (row.data.records.bytes.size() / kRecordBytesPerUnit);
     if (step.must_yield(cost)) return loop_.budget().defer(applying_);
     apply_row(row.topic_id, row.data, row.response);
     const bool ends_response = next_row_ + 1 == kept_rows_.size() || kept_rows_[next_row_ + 1].response != row.response;
     if (ends_response) confirmed_ms_ = row.response->requested_ms;
-    row.response->release();
+    row.response.reset();
   }
   kept_rows_.clear();
   next_row_ = 0;

@@ -1,7 +1,7 @@
 // Fetcher runs the fetch loop of one shard against one leader, on one connection.
 //
 // A round is: fetch, write, one group sync, fetch. If the leader accepts it, the rounds overlap
-// (broker/replica/rules/pipeline_rules.h). FollowerShard owns the fetcher and destroys it when it is empty().
+// (broker/replica/rules/pipeline_rules.h). FollowerShard owns the fetcher and destroys it when it is_finished().
 //
 // Two rules keep a partition from waiting behind a long poll:
 // - If a partition joins while the leader may hold the current fetch for more than 50 ms, and no response arrives
@@ -18,7 +18,6 @@
 #include "broker/network/peer/peer.h"
 #include "broker/replica/follower/followed_partition.h"
 #include "broker/replica/follower/follower_session.h"
-#include "broker/replica/follower/held_responses.h"
 #include "broker/replica/follower/offset_requests.h"
 #include "broker/replica/rules/pipeline_rules.h"
 #include "reactor/core/loop.h"
@@ -28,11 +27,13 @@ namespace pelton::broker {
 
 class Fetcher {
  public:
-  Fetcher(FollowerShard& shard, int32_t leader);
+  Fetcher(FollowerShard& shard, int32_t leader, FetchLane lane, const FetchWindow& window);
 
   void join();
-  void leave(FollowedPartition& partition);
-  [[nodiscard]] bool empty() const { return members_ == 0; }
+  // The partition must have been withdrawn.
+  void leave();
+  // Returns whether it has no partitions, and has closed its session or failed to.
+  [[nodiscard]] bool is_finished() const;
   // Returns whether many requests in a row have failed.
   [[nodiscard]] bool failing() const;
 
@@ -46,73 +47,69 @@ class Fetcher {
   void set_aside(FollowedPartition& partition);
   // Call it when FollowedPartition::obeys_throttle() may have changed.
   void update_throttle(FollowedPartition& partition);
-  // Withdraws the partition and requests the leader's offsets for it.
-  void list_offsets(FollowedPartition& partition);
-  // Withdraws the partition and requests only the leader's log start for it.
-  void list_start(FollowedPartition& partition);
-  // Withdraws the partition and requests the leader's last tiered offset, or else its local log start.
-  void list_remote(FollowedPartition& partition, bool last_tiered);
-  // Withdraws the partition and requests the end of the current leader epoch. Unlike ListOffsets, that request needs no
-  // permission other than ClusterAction.
-  void request_epoch_end(FollowedPartition& partition);
+  // These two take a withdrawn partition. Its on_offset() gets the result of the first. The second calls on_released()
+  // when all fetches that named the partition have ended, and the leader's session has dropped it.
+  void query(FollowedPartition& partition, OffsetQuery query) { offsets_.add(partition, query); }
+  void release(FollowedPartition& partition);
+  [[nodiscard]] const FetchWindow& window() const { return window_; }
   // Returns the number of responses that one partition may have in flight.
   [[nodiscard]] int stream_window() const { return window_.partition_limit(); }
+  // Returns the number of fetches that the leader may hold, or 0 without pipelining.
+  [[nodiscard]] int pipeline_depth() const { return session_.is_pipelined() ? allowed_depth() : 0; }
   // Returns the wall clock time at which the last fetch whose response has been applied was sent.
   [[nodiscard]] int64_t confirmed_ms() const { return confirmed_ms_; }
   // A partition is likely to be offered soon, so the next requests must not wait long at the leader.
   void expect_partition();
   // Returns whether a receive buffer stays free even if a slow disk holds the next response too.
   [[nodiscard]] bool has_spare_buffers() const;
-  void on_buffer_released() { advance_soon(); }
+  void advance_soon() { loop_.at_turn_end(advance_); }
 
  private:
   using Queue = OffsetRequests::Queue;
-  // A fetch that is queued or in flight. The last three fields are set when the request is built.
+  // A fetch that is queued or in flight.
   struct Call {
-    int32_t max_bytes = 0;
+    ResponseRef response;     // Until it arrives, its `record_bytes` are the request's MaxBytes.
     bool ends_waits = false;  // The leader responds at once to it, and to the fetches before it.
-    uint64_t sequence = 0;
     uint64_t sent_ns = 0;
-    int64_t sent_ms = 0;
   };
   // Only the records of `data` stay valid after the response's callback.
   struct FetchedRow {
     Uuid topic_id;
     proto::FetchResponse::PartitionData data;
-    std::shared_ptr<HeldResponse> response;
+    ResponseRef response;
   };
 
   void connect();
   void interrupt();
   void lose_session();
   void advance();
-  void advance_soon() { loop_.at_turn_end(advance_); }
   void request_offsets();
   void pause_throttled();
-  void fetch_when_ready();
-  void fill_pipeline(bool refills);
+  void send_fetches();
   [[nodiscard]] PipelineFacts pipeline_facts() const;
-  [[nodiscard]] int pipeline_depth() const;
-  void send_fetch(const Call& call);
+  [[nodiscard]] int allowed_depth() const;
+  void send_fetch(FetchSize size, bool ends_waits);
   void build_fetch(proto::FetchRequest& request, proto::Arena& arena, int16_t version);
   [[nodiscard]] int32_t max_wait_ms() const;
   void on_fetched(PeerResult<proto::FetchResponse>& result);
   bool confirm_session(const PeerResult<proto::FetchResponse>& result);
-  void adapt_window(const Call& call, const proto::FetchResponse& message, const HeldResponse& response);
-  void apply_row(Uuid topic_id, const proto::FetchResponse::PartitionData& row,
-                 const std::shared_ptr<HeldResponse>& response);
+  void adapt_window(const Call& call, const proto::FetchResponse& message);
+  void hand_over();
+  void apply_row(Uuid topic_id, const proto::FetchResponse::PartitionData& row, const ResponseRef& response);
   void apply_kept_rows();
   void back_off();
 
   FollowerShard& shard_;
   BrokerShard& here_;
   Loop& loop_;
-  int32_t leader_;
+  const int32_t leader_;
+  const FetchLane lane_;
   size_t members_ = 0;
   std::unique_ptr<Peer> peer_;
   FollowerSession session_;
   FetchWindow window_;
-  HeldResponses held_;
+  IntrusiveList<HeldResponse, HeldResponse> held_;
+  int64_t last_response_bytes_ = 0;
   std::vector<Call> calls_;
   size_t built_calls_ = 0;
 
@@ -120,7 +117,10 @@ class Fetcher {
   Queue storing_;    // They write or sync their last rows, and the next fetch waits for them.
   Queue throttled_;  // They are offered, but the throttle may withdraw them.
   Queue to_pause_;   // They are offered, and no request is sent until the throttle has been checked for them.
+  Queue leaving_;    // They are withdrawn, and wait until the session has dropped them.
   OffsetRequests offsets_;
+  bool must_drop_ = false;  // A request has to remove partitions, and get its response at once.
+  uint64_t answered_ = 0;   // This is the sequence of the last request that the leader has accepted.
 
   std::vector<FetchedRow> kept_rows_;  // Large responses are applied in steps, and no request is sent until then.
   size_t next_row_ = 0;
@@ -135,6 +135,7 @@ class Fetcher {
   Timer interrupt_ = Timer::bind<&Fetcher::interrupt>(this);
   DeferredWork pausing_ = DeferredWork::bind<&Fetcher::pause_throttled>(this);
   DeferredWork applying_ = DeferredWork::bind<&Fetcher::apply_kept_rows>(this);
+  DeferredWork handing_over_ = DeferredWork::bind<&Fetcher::hand_over>(this);
 };
 
 }  // namespace pelton::broker

@@ -1,24 +1,17 @@
 #include "broker/replica/follower/followed_partition.h"
 
 #include <algorithm>
+#include <functional>
 #include <optional>
 #include <utility>
 
 #include "broker/core/shard/broker_shard.h"
 #include "broker/replica/follower/fetcher.h"
-#include "broker/replica/follower/remote_rebuild.h"
-#include "broker/replica/isr/replication_throttle.h"
-#include "broker/replica/partition/partition_set.h"
 #include "broker/replica/partition/replica.h"
-#include "broker/replica/remote/remote_health.h"
-#include "broker/replica/remote/remote_metadata.h"
+#include "broker/replica/rules/transitions.h"
 #include "reactor/base/duration.h"
-#include "reactor/base/event_log.h"
-#include "reactor/base/log.h"
-#include "storage/file/lookup_files.h"
 #include "storage/format/batch_order.h"
 #include "storage/format/placeholders.h"
-#include "storage/log/core/log_findings.h"
 #include "storage/log/write/catch_up.h"
 
 namespace pelton::broker {
@@ -28,19 +21,24 @@ namespace {
 constexpr int64_t kFirstPartitionBackoffMs = 4;
 constexpr int64_t kRefuseEpochsMs = 5'000;
 constexpr int64_t kReportFailureAfterMs = 10'000;
-constexpr int64_t kSpacePollMs = 100;
-// A sync that turns out to be unnecessary ends without a notification.
-constexpr int64_t kWritebackPollMs = 100;
+// Free space, the end of a hang, and a sync that turns out to be unnecessary cause no notification.
+constexpr int64_t kDiskPollMs = 100;
 constexpr int64_t kLogStartPollMs = 1'000;
-constexpr size_t kMaxRebuildDownloads = 32;
-
-constinit EventKind truncation_event{"replica_truncated", "Truncating a replica"};
-constinit EventKind rebuild_event{"replica_rebuilt", "Continuing a replica after a remote segment"};
+// The first probe of a replica outside the ISR asks for this fraction of replica.fetch.max.bytes.
+constexpr int32_t kSampleDivisor = 64;
 
 bool extends_log(const proto::FetchResponse::PartitionData& row, int64_t log_end) {
   const std::optional<proto::BatchView> first = proto::BatchIterator(row.records.bytes).next();
   return row.error_code == 0 && row.diverging_epoch.epoch < 0 && row.read_offset == log_end &&
          (!first || first->base_offset() >= log_end);
+}
+
+// An Apache Kafka leader sends a stored gap marker whole. It must not replace the records that this replica still has.
+Bytes clip_gap_marker(Bytes records, int64_t log_end, HeldResponse& response) {
+  const std::optional<proto::BatchView> first = proto::BatchIterator(records).next();
+  if (!first || !storage::is_gap_marker(*first)) return records;
+  const Bytes rest = response.gap_markers.emplace_back(storage::rest_of_gap_marker(*first, log_end));
+  return rest.empty() ? records : rest;
 }
 
 int64_t longest_partition_backoff_ms(const BrokerShard& here) {
@@ -51,611 +49,483 @@ int64_t longest_partition_backoff_ms(const BrokerShard& here) {
 
 FollowedPartition::FollowedPartition(FollowerShard& shard, Partition& partition)
     : SessionMember(partition.topic_id(), partition.id().partition), shard_(shard), partition_(partition) {
-  waiter_.owner = this;
-  waiter_.done = [](void* self, proto::ErrorCode error) { static_cast<FollowedPartition*>(self)->on_stored(error); };
-  writeback_waiter_.owner = this;
-  writeback_waiter_.done = [](void* self, proto::ErrorCode) {
-    static_cast<FollowedPartition*>(self)->on_written_back();
+  disk_waiter_.owner = this;
+  disk_waiter_.done = [](void* self, proto::ErrorCode error) {
+    static_cast<FollowedPartition*>(self)->on_stored(error);
   };
 }
 
+// ---------------------------------------------------------------- facts
+
 ReplicaCondition& FollowedPartition::condition() const { return partition_.replica()->condition(); }
-
-void FollowedPartition::follow(Fetcher& fetcher, const Role& role) {
-  const Role before = std::exchange(role_, role);
-  const bool same = before.leader_epoch == role.leader_epoch && before.mode == role.mode;
-  if (same && fetcher_ == &fetcher) {
-    if (role.awaited && (!before.awaited || role.in_isr != before.in_isr)) end_catch_up();
-    return fetcher.update_throttle(*this);
-  }
-  if (before.leader_epoch != role.leader_epoch) condition().refill().on_leader_changed();
-  unfollow();
-  if (role.awaited) end_catch_up();
-  fetcher_ = &fetcher;
-  fetcher.join();
-  advance();
-}
-
-// A write or sync in progress continues, and its end calls advance() for the next leader.
-void FollowedPartition::unfollow() {
-  if (fetcher_ == nullptr) return;
-  if (offered()) note_idle_fetches();
-  std::exchange(fetcher_, nullptr)->leave(*this);
-  if (partition_.is_leader()) end_catch_up();
-  backlog_.clear();
-  admission_.reset();
-  writeback_waiter_.unlink();
-  shard_.here_.shard.loop().timers().cancel(retry_);
-  records_ = {};
-  rebuild_wanted_.reset();
-  rebuild_attempts_ = 0;
-  leader_high_watermark_ = required_end_ = last_cut_offset_ = -1;
-  min_fetch_offset_ = backoff_ms_ = 0;
-  failure_logged_ = false;
-}
-
-// Clients may wait for the log from now on.
-void FollowedPartition::end_catch_up() {
-  backlog_.clear();
-  if (!partition_.retired()) partition_.log().catch_up().end();
-  const bool waited = admission_.waits() || writeback_waiter_.is_linked();
-  if (admission_.waits()) admission_.reset();
-  if (waited) on_written_back();
-}
-
-void FollowedPartition::on_written_back() {
-  shard_.here_.shard.loop().timers().cancel(retry_);
-  writeback_waiter_.unlink();
-  advance();
-}
-
-void FollowedPartition::advance() {
-  if (fetcher_ == nullptr || warming_ || waiter_.is_linked() || retry_.active()) return;
-  writeback_waiter_.unlink();
-  // FollowerShard applies a large change in steps, and has yet to assign the new role.
-  if (partition_.leader_epoch() > role_.leader_epoch) return fetcher_->withdraw(*this);
-  const bool catching_up = condition().trust().state() == Trust::State::kCatchingUp;
-  stopped_ = condition().fence().stops_fetching() || (role_.mode == FollowerMode::kIncomplete && !catching_up);
-  const bool retired = partition_.retired();
-  const FollowerStep step =
-      next_follower_step({.mode = role_.mode,
-                          .fence = condition().fence().state(),
-                          .need = condition().refill().state(),
-                          .catching_up = catching_up,
-                          .retired = retired,
-                          .log_usable = !retired && !partition_.log().failed() && !partition_.log().truncating()});
-  if (step != FollowerStep::kFetch && has_unwritten()) return fetcher_->withdraw(*this);
-  switch (step) {
-    case FollowerStep::kFetch:
-      return offer_when_stored();
-    case FollowerStep::kIdle:
-      backlog_.clear();
-      return fetcher_->withdraw(*this);
-    case FollowerStep::kConfirmStop:
-      // The leader serves a connection in order, so its response follows the last fetch.
-      return fetcher_->request_epoch_end(*this);
-    case FollowerStep::kFollowLogStart:
-      return stand_by();
-  }
-}
 
 FollowerLog FollowedPartition::log_facts() const {
   const storage::Log& log = partition_.log();
-  // A gap marker may lie in `clipped_marker_`, and the log is loaded again after it.
-  const bool can_queue = fetcher_->has_spare_buffers() && !condition().reload().has_new_marker() && backoff_ms_ == 0;
+  // The log is loaded again after a gap marker.
+  const bool can_queue = writer_.unwritten_rows() < 2 && fetcher_->has_spare_buffers() &&
+                         !condition().reload().has_new_marker() && leader_.backoff_ms == 0;
   return {.end = log.next_offset(),
           .written_end = log.written_end().offset,
           .durable_end = log.durable_end().offset,
-          .leader_high_watermark = leader_high_watermark_,
+          .leader_high_watermark = leader_.high_watermark,
           .synced_topic = partition_.config().synced(),
           .in_isr = role_.in_isr,
           .can_queue_write = can_queue,
           .disk_is_behind = partition_.log().catch_up().is_ahead()};
 }
 
-// Returns whether it waits. The end of that wait calls advance().
-bool FollowedPartition::wait_for_disk() {
-  const FollowerLog log = log_facts();
-  const DiskWait wait = disk_wait_before_fetch(log);
-  if (wait == DiskWait::kNone && unwritten_.size() < 2) return false;
-  if (offered()) fetcher_->withdraw(*this);
-  if (wait == DiskWait::kWriteback) {
-    wait_for_writeback();
-  } else if (has_unwritten()) {
-    return true;
-  } else if (wait == DiskWait::kWrite) {
-    waiter_.offset = log.end;
-    partition_.wait_written(waiter_);
-  } else {
-    wait_for_sync(log.end);
-  }
-  return true;
-}
-
 FetchAdmission::Demand FollowedPartition::demand() const {
   const ClusterConfig& config = shard_.here_.config.cluster;
-  return {.lag = role_.in_isr ? 0 : lag(),
+  return {.lag_bytes = role_.in_isr ? 0 : bytes_of_offsets(bytes_per_offset(partition_.log()), lag()),
           .awaited = role_.awaited,
           .max_bytes = config.replica_fetch_max_bytes,
           .max_response_bytes = config.replica_fetch_response_max_bytes};
 }
 
-// The fetcher's other partitions do not wait for one that is refused.
-bool FollowedPartition::is_admitted() {
-  if ((role_.in_isr && partition_.is_internal()) || admission_.admit(partition_.log(), demand())) return true;
-  // A new stream may still send its first response.
-  if (streams() && stream_responses_ == 0) fetcher_->withdraw(*this);
-  fetcher_->set_aside(*this);
-  return false;
+FetchLane FollowedPartition::wanted_lane() const {
+  const FetchAdmission::Demand lacks = demand();
+  const FollowerLog log{.end = partition_.log().next_offset(),
+                        .leader_high_watermark = leader_.high_watermark,
+                        .synced_topic = partition_.config().synced(),
+                        .in_isr = role_.in_isr};
+  return choose_lane({lane_, log, lacks.lag_bytes, lacks.max_bytes, leader_.rejoins});
 }
 
-void FollowedPartition::wait_for_writeback() {
-  fetcher_->set_aside(*this);
-  shard_.here_.start_timer(retry_, ns_of_ms(kWritebackPollMs));
-  partition_.wait_for_writeback(writeback_waiter_);
-}
-
-void FollowedPartition::wait_for_sync(int64_t offset) {
-  waiter_.offset = offset;
-  partition_.wait_durable(waiter_);
-  if (!waiter_.is_linked()) return;
-  partition_.log().catch_up().request_sync();
-  // The fetcher's other partitions do not wait for paced work.
-  if (fetcher_ != nullptr && waiter_.is_linked() && partition_.log().catch_up().is_ahead()) fetcher_->set_aside(*this);
-}
-
-void FollowedPartition::offer_when_stored() {
-  if (streams()) return acknowledge();
-  if (wait_for_disk() || !is_admitted()) return;
-  offered_end_ = partition_.log().next_offset();
-  offered_epoch_ = partition_.log().latest_epoch();
-  grant_ = {.acknowledged = offered_end_};
-  stream_responses_ = 0;
-  offer(offered_end_);
-}
-
-void FollowedPartition::acknowledge() {
-  // The log has dropped batches that it could not write.
-  if (partition_.log().next_offset() != offered_end_) return end_stream();
-  const bool admitted = is_admitted();
-  if (!streams()) return;
-  const FollowerLog log = log_facts();
-  const int64_t written = std::max<int64_t>(stream_responses_ - std::ssize(unwritten_), 0);
-  const StreamStep step = next_stream_step(grant_, {.log = log,
-                                                    .written_responses = written,
-                                                    .window = admission_.was_delayed() ? 1 : fetcher_->stream_window(),
-                                                    .verified = condition().verified(),
-                                                    .sparing = is_sparing(),
-                                                    .admitted = admitted});
-  const bool changed = std::exchange(grant_, step.grant) != step.grant;
-  if (changed || (owes_row_ && grant_.acknowledged == log.end)) offer(grant_.acknowledged);
-  if (!streams()) return;
-  // A leader that is short of memory reads no further acknowledgement while it holds a sole fetch.
-  if (changed && grant_.acknowledged < log.end) fetcher_->expect_partition();
-  if (step.wait == DiskWait::kWriteback) wait_for_writeback();
-  if (step.wait == DiskWait::kSync) wait_for_sync(log.durable_end + 1);
-}
-
-bool FollowedPartition::is_sparing() const {
+GrantStep FollowedPartition::apply_grant_rule(bool admitted) const {
   const std::optional<PartialCopy>& copy = condition().trust().partial();
   const int64_t window_bytes = int64_t{fetcher_->stream_window()} * shard_.here_.config.cluster.replica_fetch_max_bytes;
-  return role_.throttled ||
-         (copy && copy->max_bytes && std::cmp_greater(partition_.log().size_bytes(), *copy->max_bytes - window_bytes));
+  const bool nears_limit =
+      copy && copy->max_bytes && std::cmp_greater(partition_.log().size_bytes(), *copy->max_bytes - window_bytes);
+  return next_grant({.state = state(),
+                     .log = log_facts(),
+                     .last = stream_.grant,
+                     .written_responses = std::max<int64_t>(stream_.responses - writer_.unwritten_rows(), 0),
+                     .window = admission_.was_delayed() ? 1 : fetcher_->stream_window(),
+                     .verified = condition().verified(),
+                     .sparing = role_.throttled || nears_limit,
+                     .admitted = admitted});
 }
 
-void FollowedPartition::offer(int64_t stored_end) {
-  if (Trust& trust = condition().trust(); trust.partial()) {
-    if (needs_required_end(trust, required_end_)) return fetcher_->request_epoch_end(*this);
-    const CatchUp progress = judge_catch_up(*trust.partial(), {.end = stored_end,
-                                                               .required_end = required_end_,
-                                                               .leader_high_watermark = leader_high_watermark_,
-                                                               .log_bytes = partition_.log().size_bytes()});
-    trust.on_progress(progress.behind);
-    // This offset would admit the replica to the ISR, so it waits until the controller can elect the replica.
-    if (role_.mode == FollowerMode::kIncomplete && progress.caught_up) {
-      fetcher_->withdraw(*this);
-      if (!condition().verified()) condition().on_caught_up(*partition_.replica());
-      return;
-    }
-    if (progress.lacks_room) return pause(ns_of_ms(kSpacePollMs));
-  }
-  condition().fence().on_fetch();
-  offered_ms_ = shard_.here_.shard.loop().wall_ms();
-  owes_row_ = false;
-  fetcher_->offer(*this);
-}
-
-// The log has taken a row. Unless the stream continues, the partition names its position again when that is stored.
-void FollowedPartition::continue_stream(bool ends_in_gap) {
-  const storage::Log& log = partition_.log();
-  const StreamRow row{.next_offset = std::exchange(leader_next_offset_, -1),
-                      .log_end = log.next_offset(),
-                      .same_epoch = log.latest_epoch() == offered_epoch_,
-                      .ends_in_gap = ends_in_gap};
-  if (fetcher_ == nullptr || !continues_stream(row) || !fetcher_->continue_stream(*this)) return;
-  if (std::exchange(offered_end_, row.log_end) != row.log_end) ++stream_responses_;
-  offered_ms_ = shard_.here_.shard.loop().wall_ms();
-  owes_row_ = true;
-}
-
-void FollowedPartition::end_stream() {
-  fetcher_->withdraw(*this);
-  advance();
-}
-
-void FollowedPartition::apply_stop() {
-  if (fetcher_ != nullptr && (stopped_ || condition().fence().stops_fetching())) advance();
-}
-
-// A response omits a partition in which nothing has changed.
-void FollowedPartition::note_idle_fetches() {
-  if (fetcher_->confirmed_ms() > offered_ms_) missed_deletions_.on_idle(partition_, fetcher_->confirmed_ms());
-}
-
-void FollowedPartition::on_epoch_end(int64_t offset) {
-  if (condition().fence().state() == FetchFence::State::kStopping) {
-    return condition().fence().on_last_fetch_handled(*partition_.replica());
-  }
-  // Apache Kafka can forget an epoch without records when it moves the log to another directory.
-  if (offset < 0) return fetcher_->list_offsets(*this);
-  required_end_ = offset;
-  advance();
-}
-
-void FollowedPartition::stand_by() {
-  offered_end_ = partition_.log().next_offset();
-  offered_epoch_ = -1;
-  // The leader's log start lets DeleteRecords free space on a full disk.
-  fetcher_->list_start(*this);
-}
-
-void FollowedPartition::describe(proto::FetchRequest::FetchPartition& row) const {
-  const ClusterConfig& config = shard_.here_.config.cluster;
-  row.current_leader_epoch = role_.leader_epoch;
-  row.fetch_offset = streams() ? grant_.acknowledged : std::max(offered_end_, min_fetch_offset_);
-  if (streams()) row.response_limit = grant_.response_limit;
-  row.last_fetched_epoch = offered_epoch_;
-  row.log_start_offset = partition_.log().log_start_offset();
-  row.partition_max_bytes = config.replica_fetch_max_bytes;
-  // The leader then responds whenever its high watermark moves. Only consumers of this replica need that round trip.
-  if (config.rack_aware_reads) row.high_watermark = leader_high_watermark_;
-}
-
-// The partition learns of new metadata before this object does.
+// The partition learns of new metadata before this object does, and a failed write shortens the log.
 bool FollowedPartition::is_current() const {
   return !partition_.retired() && !partition_.is_leader() && partition_.leader_epoch() == role_.leader_epoch &&
-         !partition_.log().failed() && partition_.log().next_offset() == offered_end_;
+         !partition_.log().failed() && partition_.log().next_offset() == stream_.end;
 }
 
-void FollowedPartition::on_fetched(const proto::FetchResponse::PartitionData& row,
-                                   const std::shared_ptr<HeldResponse>& response, bool streamed) {
-  const auto error = static_cast<proto::ErrorCode>(row.error_code);
-  note_idle_fetches();
-  if (!is_current()) return back_off(proto::ErrorCode::kFencedLeaderEpoch);
-  // Only the response to a stored position may change the log in other ways than by an append.
-  if (streamed && !extends_log(row, offered_end_)) return end_stream();
-  if (error == proto::ErrorCode::kOffsetOutOfRange) return fetcher_->list_offsets(*this);
-  if (error == proto::ErrorCode::kOffsetMovedToTieredStorage && shard_.remote_ != nullptr) return on_moved_to_remote();
-  if (error != proto::ErrorCode::kNone) return back_off(error);
-  Bytes records = row.records.bytes;
-  if (row.diverging_epoch.epoch >= 0) return on_diverged(row.diverging_epoch);
-  records = clip_gap_marker(records);
-  const bool is_empty = partition_.log().log_start_offset() == offered_end_;
-  const std::optional<Bytes> ordered = storage::ordered_batches(records, offered_end_, is_empty);
-  // An adopted log can have descending epochs, so they are refused only until the leader has had time to verify them.
-  const bool waited =
-      backoff_ms_ > 0 && shard_.here_.shard.loop().now_ns() - failing_since_ns_ >= ns_of_ms(kRefuseEpochsMs);
-  if (!ordered || (!waited && storage::epochs_descend(records, is_empty ? -1 : offered_epoch_))) {
-    return back_off(proto::ErrorCode::kCorruptMessage);
-  }
-  records = *ordered;
-  if (resolve_overlap(records)) return;
-  if (!admission_.accept(partition_.log(), demand(), records.size())) return end_stream();
-  rebuild_attempts_ = 0;
-  const std::optional<int64_t> acknowledged = streamed ? std::optional(grant_.acknowledged) : std::nullopt;
-  if (missed_deletions_.check(partition_, {records, row.high_watermark, response->requested_ms, acknowledged},
-                              shard_.here_.shard.loop().wall_ms())) {
-    fetcher_->withdraw(*this);
-    return condition().refill().on_missed_deletions(*partition_.replica());
-  }
-  leader_high_watermark_ = std::max<int64_t>(row.high_watermark, -1);
-  partition_.replica()->follow(leader_high_watermark_, row.log_start_offset);
-  leader_next_offset_ = row.next_offset;
-  // A leader that has little room left in its response may send only the beginning of a batch.
-  if (proto::BatchIterator batches(records); !batches.next() && !batches.error()) {
-    if (row.records.bytes.empty()) continue_stream(/*ends_in_gap=*/false);
-    return on_stored(proto::ErrorCode::kNone);
-  }
-  records_ = records;
-  leader_idle_offset_ = row.idle_offset;
-  response_ = response;
-  ++response_->users;
-  append();
+bool FollowedPartition::has_hung_disk() const {
+  return shard_.memory_.is_hung(partition_.log().home(), shard_.here_.shard.loop().now_ns());
 }
 
-void FollowedPartition::append() {
-  BrokerShard& here = shard_.here_;
-  storage::Log& log = partition_.log();
-  if (!log.ready_for_append()) {
-    const auto resume = [](void* self) { static_cast<FollowedPartition*>(self)->on_warmed(); };
-    warming_ = !storage::run_lookup(here.storage, cold_, this, resume, [&] { log.look_at_end(); });
-    if (warming_) {
-      leader_next_offset_ = -1;  // The rows that arrive meanwhile are discarded.
-      return;
-    }
-  }
-  cold_.reset();
-  // A released disk reserve is not for records.
-  if (log.home()->short_of_space() && !partition_.may_use_reserve()) log.suspend({ENOSPC});
-  const storage::ReplicatedAppend appended =
-      log.append_replicated(std::exchange(records_, {}), role_.leader_epoch, here.shard.loop().wall_ms(),
-                            leader_high_watermark_, leader_idle_offset_);
-  if (appended.bytes == 0) {
-    // Without an error, the first batch is from a later epoch than this broker knows.
-    return on_stored(appended.error != proto::ErrorCode::kNone ? appended.error : proto::ErrorCode::kFencedLeaderEpoch);
-  }
-  // If an error followed these batches, the next response begins with its cause.
-  shard_.counters_.bytes_in += appended.bytes;
-  admission_.on_appended(appended.bytes);
-  if (role_.throttled) shard_.throttle_.record(appended.bytes);
-  if (!role_.in_isr) {
-    log.catch_up().on_appended(/*paced=*/!role_.awaited);
-    backlog_.update(log, leader_high_watermark_);
-  }
-  min_fetch_offset_ = 0;
-  partition_.replica()->watch_disk();
-  continue_stream(appended.ends_in_gap);
-  wait_written();
-  // on_stored() still sees this event, because no write succeeds inside wait_written().
-  if (appended.ends_in_gap) return condition().reload().on_marker_copied(*partition_.replica());
-  if (!role_.in_isr) advance();
+int64_t FollowedPartition::lag() const {
+  return fetcher_ == nullptr ? 0 : std::max<int64_t>(leader_.high_watermark - partition_.log().next_offset(), 0);
 }
 
-void FollowedPartition::wait_written() {
-  std::list<UnwrittenRow>& spare = shard_.spare_rows_;
-  if (spare.empty()) spare.emplace_back();
-  unwritten_.splice(unwritten_.end(), spare, spare.begin());
-  UnwrittenRow& row = unwritten_.back();
-  row.partition = this;
-  row.response = std::move(response_);
-  row.waiter.offset = partition_.log().next_offset();
-  row.waiter.owner = &row;
-  row.waiter.done = [](void* self, proto::ErrorCode error) {
-    static_cast<UnwrittenRow*>(self)->partition->on_written(*static_cast<UnwrittenRow*>(self), error);
-  };
-  partition_.wait_written(row.waiter);
+bool FollowedPartition::failing() const {
+  return leader_.failure_logged || fetcher_->failing() || condition().impairment() ||
+         (partition_.log().failed() && !partition_.log().unopened());
 }
 
-// If a write fails, the log drops the later batches too, and a response in flight no longer continues it.
-void FollowedPartition::on_written(UnwrittenRow& row, proto::ErrorCode error) {
-  if (std::exchange(row.response, nullptr)->release() && fetcher_ != nullptr) fetcher_->on_buffer_released();
-  const auto place = std::ranges::find(unwritten_, &row, [](UnwrittenRow& each) { return &each; });
-  shard_.spare_rows_.splice(shard_.spare_rows_.begin(), unwritten_, place);
-  // The next response may have been requested, or may be waiting for its append.
-  const bool ran_ahead = (offered() && !streams()) || warming_;
-  if (error == proto::ErrorCode::kNone && ran_ahead) return;
-  if (!warming_) return on_stored(error);
-  if (fetcher_ != nullptr) back_off(error);
-}
+// ---------------------------------------------------------------- states
 
-void FollowedPartition::on_warmed() {
-  warming_ = false;
-  if (!records_.empty() && is_current()) return append();
-  cold_.reset();
-  release_response();
+void FollowedPartition::enter(FollowState state) { change_state(ReplicaEvent::kFollowerStep, state_, state); }
+
+void FollowedPartition::follow(const Role& role) {
+  const Role before = std::exchange(role_, role);
+  const bool same_leader = before.leader == role.leader && before.leader_epoch == role.leader_epoch;
+  if (!same_leader || before.mode != role.mode) unfollow();
+  if (before.leader_epoch != role.leader_epoch) condition().refill().on_leader_changed();
+  if (role.in_isr) leader_.rejoins = kRejoinsOfMember;
+  if (role.awaited && (fetcher_ == nullptr || !before.awaited || role.in_isr != before.in_isr)) end_catch_up();
+  if (fetcher_ == nullptr) return join(same_leader ? lane_ : wanted_lane());
+  fetcher_->update_throttle(*this);
   advance();
 }
 
-void FollowedPartition::on_stored(proto::ErrorCode error) {
-  release_response();
-  if (error == proto::ErrorCode::kNone && has_unwritten()) return advance();
-  if (error == proto::ErrorCode::kNone && condition().reload().has_new_marker()) {
-    return partition_.replica()->reload_log();  // Only a load finds the new gap.
-  }
+void FollowedPartition::join(FetchLane lane) {
+  Fetcher* const from = std::exchange(fetcher_, &shard_.fetcher_for(role_.leader, lane, fetcher_));
+  if (from != nullptr) from->leave();
+  fetcher_->join();
+  lane_ = lane;
+  enter(FollowState::kIdle);
+  advance();
+}
+
+void FollowedPartition::on_released() {
+  if (lane_ == FetchLane::kCopy) ++leader_.rejoins;
+  join(partition_.retired() ? lane_ : wanted_lane());
+}
+
+// A write in progress continues, and its end calls advance() for the next leader.
+void FollowedPartition::unfollow() {
   if (fetcher_ == nullptr) return;
-  if (error != proto::ErrorCode::kNone) return back_off(error);
-  missed_deletions_.on_stored(partition_);
-  backoff_ms_ = 0;
-  failure_logged_ = false;
+  withdraw(FollowState::kUnassigned);
+  std::exchange(fetcher_, nullptr)->leave();
+  if (partition_.is_leader()) end_catch_up();
+  backlog_.clear();
+  admission_.reset();
+  rebuild_.reset();
+  truncation_.on_new_leader();
+  leader_ = {};
+}
+
+void FollowedPartition::withdraw(FollowState state) {
+  if (offered()) note_idle_fetches();
+  fetcher_->withdraw(*this);
+  end_wait();
+  rebuild_.cancel_download();
+  enter(state);
+}
+
+void FollowedPartition::restart() {
+  withdraw(FollowState::kIdle);
   advance();
 }
 
-void FollowedPartition::release_response() {
-  records_ = {};
-  if (response_) response_->release();
-  response_.reset();
+void FollowedPartition::query(OffsetQuery query) {
+  withdraw(FollowState::kQuerying);
+  fetcher_->query(*this, query);
 }
 
-void FollowedPartition::on_diverged(const proto::FetchResponse::EpochEndOffset& leader) {
-  if (leader.end_offset < 0) return back_off(proto::ErrorCode::kUnknownServerError);
-  const int64_t own_end = partition_.log().end_of_epoch(leader.epoch).end_offset;
-  cut(divergence_offset(own_end, leader.end_offset), /*restart=*/false, "diverged");
+void FollowedPartition::pause(uint64_t delay_ns) {
+  withdraw(FollowState::kPaused);
+  Loop& loop = shard_.here_.shard.loop();
+  loop.timers().start(timer_, shared_deadline_ns(loop.now_ns(), delay_ns));
 }
 
-// An Apache Kafka leader sends a stored gap marker whole. It must not replace the records that this replica still has.
-Bytes FollowedPartition::clip_gap_marker(Bytes records) {
-  const std::optional<proto::BatchView> first = proto::BatchIterator(records).next();
-  if (!first || !storage::is_gap_marker(*first)) return records;
-  clipped_marker_ = storage::rest_of_gap_marker(*first, offered_end_);
-  return clipped_marker_.empty() ? records : Bytes(clipped_marker_);
-}
-
-// Returns true if the first batch reaches across the end of the log, which then goes back to the start of that batch.
-bool FollowedPartition::resolve_overlap(Bytes records) {
-  const std::optional<proto::BatchView> first = proto::BatchIterator(records).next();
-  if (!first || first->base_offset() >= offered_end_) return false;
-  if (first->base_offset() < 0 || first->last_offset() < offered_end_ || first->crc() != first->computed_crc() ||
-      first->partition_leader_epoch() > role_.leader_epoch) {
-    back_off(proto::ErrorCode::kCorruptMessage);
-    return true;
-  }
-  const bool empty = partition_.log().log_start_offset() == offered_end_;
-  cut(first->base_offset(), /*restart=*/empty, "inside_batch");
-  if (empty) min_fetch_offset_ = offered_end_;
-  return true;
-}
-
-bool FollowedPartition::on_leader_end(int64_t offset) {
-  if (needs_required_end(condition().trust(), required_end_)) {
-    on_epoch_end(offset);
-    return false;
-  }
-  if (offset >= offered_end_) return true;
-  cut(offset, /*restart=*/false, "ahead_of_leader");
-  return false;
-}
-
-void FollowedPartition::on_leader_start(int64_t offset) {
-  if (role_.mode == FollowerMode::kWithdrawn) {
-    if (is_current()) partition_.raise_log_start(std::min(offset, partition_.high_watermark().offset));
-    return pause(ns_of_ms(kLogStartPollMs));
-  }
-  if (offset > offered_end_) return cut(offset, /*restart=*/true, "behind_log_start");
-  min_fetch_offset_ = 0;
-  back_off(proto::ErrorCode::kOffsetOutOfRange);
-}
-
-void FollowedPartition::on_moved_to_remote() {
-  if (shard_.remote_->metadata.segments({topic_id(), index()}) == nullptr) {
-    return back_off(proto::ErrorCode::kOffsetMovedToTieredStorage);
-  }
-  const bool skips_uploaded = shard_.here_.catalog->broker_config()->remote.follower_fetch_last_tiered_offset &&
-                              partition_.log().log_start_offset() == offered_end_;
-  if (rebuild_attempts_ == 0) rebuild_missed_object_ = false;
-  // The attempts alternate, because either segment may be damaged or end in another history than the leader's.
-  fetcher_->list_remote(*this, skips_uploaded == (rebuild_attempts_++ % 2 == 0));
-}
-
-void FollowedPartition::on_remote_offset(int64_t offset, int32_t max_epoch) {
-  if (!is_current()) return back_off(proto::ErrorCode::kFencedLeaderEpoch);
-  const storage::RemoteSegment* segment =
-      find_rebuild_segment(*shard_.remote_, partition_, max_epoch < 0 ? role_.leader_epoch : max_epoch, offset);
-  const bool busy = shard_.rebuild_downloads_ >= kMaxRebuildDownloads;
-  if (busy) --rebuild_attempts_;
-  if (busy || segment == nullptr || offset < offered_end_) {
-    return back_off(proto::ErrorCode::kOffsetMovedToTieredStorage);
-  }
-  ++shard_.rebuild_downloads_;
-  fetcher_->expect_partition();
-  rebuild_wanted_ = std::make_shared<bool>();
-  auto done = [this, &shard = shard_, wanted = std::weak_ptr(rebuild_wanted_)](auto prefix, bool missing) {
-    --shard.rebuild_downloads_;
-    if (wanted.expired()) return;
-    rebuild_missed_object_ = rebuild_missed_object_ || missing;
-    if (!prefix || !may_replace_log()) return back_off(proto::ErrorCode::kOffsetMovedToTieredStorage);
-    rebuild(std::move(*prefix));
-  };
-  download_prefix(*shard_.remote_, partition_, *segment, rebuild_missed_object_, std::move(done));
-}
-
-void FollowedPartition::rebuild(storage::RemotePrefix prefix) {
-  const int64_t offset = prefix.end_offset;
-  partition_.log().restart_after(std::move(prefix));
-  if (!partition_.log().truncating()) return back_off(proto::ErrorCode::kKafkaStorageError);
-  ++shard_.remote_->health.counters().rebuilt_replicas;
-  if (rebuild_event.admit()) {
-    rebuild_event.log({{"topic", topic()}, {"partition", index()}, {"end_offset", offered_end_}, {"offset", offset}});
-  }
-  min_fetch_offset_ = 0;
-  fetcher_->expect_partition();
-  // The backoff prevents a busy loop with a leader that rejects the result.
-  if (rebuild_attempts_ > 1) back_off(proto::ErrorCode::kOffsetMovedToTieredStorage);
-  partition_.replica()->begin_truncation(offset, [this] { advance(); });
-}
-
-void FollowedPartition::cut(int64_t offset, bool restart, std::string_view reason) {
-  if (!may_replace_log()) return back_off(proto::ErrorCode::kFencedLeaderEpoch);
-  // The source of a recovering leader has no authority over its log, and may have lost records since the comparison.
-  if (partition_.replica()->recovering() && !restart) return back_off(proto::ErrorCode::kOffsetOutOfRange);
-  storage::Log& log = partition_.log();
-  const int64_t committed = partition_.high_watermark().offset;
-  const bool confirmed = condition().confirmed();
-  const storage::KeepCut keep = keep_for_cut({.offset = offset,
-                                              .high_watermark = committed,
-                                              .confirmed = confirmed,
-                                              .damage_follows = log.findings().damage_from(offset).has_value()});
-  restart ? log.restart_at(offset) : log.truncate(offset, keep);
-  // Only epochs were dropped. The backoff prevents a busy loop with a leader that keeps rejecting this log.
-  if (!log.truncating()) return back_off(proto::ErrorCode::kOffsetOutOfRange);
-
-  ++shard_.counters_.truncations;
-  if (!restart && offset < committed) {
-    ++shard_.counters_.truncations_below_high_watermark;
-    log_error(
-        "Truncating {} to offset {}, below its high watermark {}: leader {} does not have these committed records, so "
-        "consumers lose them. They are kept in {}/*.committed-*.cut. Check the controller's log for an unclean "
-        "election",
-        partition_.id().directory_name(), offset, committed, partition_.leader_id(), log.directory());
-  }
-  if (truncation_event.admit()) {
-    truncation_event.log({{"topic", topic()},
-                          {"partition", index()},
-                          {"leader", partition_.leader_id()},
-                          {"reason", reason},
-                          {"end_offset", offered_end_},
-                          {"offset", offset}});
-    if (!restart && !confirmed && offset >= committed) {
-      log_warn(
-          "Leader {} lacks the offsets of {} from {} on, which this broker had stored before its restart. They can "
-          "have been committed only if an unclean election or an adoption has happened since, and are kept in "
-          "{}/*.unconfirmed-*.cut",
-          partition_.leader_id(), partition_.id().directory_name(), offset, log.directory());
-    }
-  }
-  min_fetch_offset_ = 0;
-  fetcher_->withdraw(*this);
-  fetcher_->expect_partition();
-  // If the leader's epochs contradict its batches, it rejects the same records each time that they have been fetched.
-  const bool repeated = std::exchange(last_cut_offset_, offset) == offset && !restart;
-  if (repeated) {
-    shard_.failures_.tell(
-        "Broker {} made {} truncate to offset {} again. Retrying; if this continues, check the leader's "
-        "leader-epoch-checkpoint against its batches",
-        partition_.leader_id(), partition_.id().directory_name(), offset);
-    pause(ns_of_ms(longest_partition_backoff_ms(shard_.here_)));
-  }
-  partition_.replica()->begin_truncation(offset, [this] { advance(); });
-}
+void FollowedPartition::on_timer() { state() == FollowState::kPaused ? restart() : advance(); }
 
 void FollowedPartition::back_off(proto::ErrorCode error) {
   const BrokerShard& here = shard_.here_;
   const uint64_t now_ns = here.shard.loop().now_ns();
-  if (backoff_ms_ == 0) {
-    failing_since_ns_ = now_ns;
+  if (leader_.backoff_ms == 0) {
+    leader_.failing_since_ns = now_ns;
     fetcher_->expect_partition();
   }
-  backoff_ms_ = std::clamp(backoff_ms_ * 3 / 2, kFirstPartitionBackoffMs, longest_partition_backoff_ms(here));
+  leader_.backoff_ms =
+      std::clamp(leader_.backoff_ms * 3 / 2, kFirstPartitionBackoffMs, longest_partition_backoff_ms(here));
   const bool corrupt = error == proto::ErrorCode::kCorruptMessage;
   const bool old_format = error == proto::ErrorCode::kUnsupportedForMessageFormat;
-  if ((corrupt || old_format || now_ns - failing_since_ns_ >= ns_of_ms(kReportFailureAfterMs)) &&
-      !std::exchange(failure_logged_, true)) {
+  if ((corrupt || old_format || now_ns - leader_.failing_since_ns >= ns_of_ms(kReportFailureAfterMs)) &&
+      !std::exchange(leader_.failure_logged, true)) {
     shard_.failures_.tell("Cannot replicate {} from broker {} at offset {}: {}. Retrying; check {}",
-                          partition_.id().directory_name(), partition_.leader_id(), offered_end_, proto::name(error),
+                          partition_.id().directory_name(), partition_.leader_id(), stream_.end, proto::name(error),
                           old_format ? "the leader's copy for messages in format v0 or v1, which Pelton cannot store"
                           : corrupt  ? "the leader's copy for damage"
                           : error == proto::ErrorCode::kOffsetMovedToTieredStorage
                               ? "this broker's tiered storage"
                               : "the logs and disks of both brokers");
   }
-  pause(ns_of_ms(backoff_ms_));
+  pause(ns_of_ms(leader_.backoff_ms));
 }
 
-void FollowedPartition::pause(uint64_t delay_ns) {
-  Loop& loop = shard_.here_.shard.loop();
-  fetcher_->withdraw(*this);
-  writeback_waiter_.unlink();
-  loop.timers().start(retry_, shared_deadline_ns(loop.now_ns(), delay_ns));
+// Clients may wait for the log from now on.
+void FollowedPartition::end_catch_up() {
+  backlog_.clear();
+  if (!partition_.retired()) partition_.log().catch_up().end();
+  if (admission_.waits()) admission_.reset();
 }
 
-bool FollowedPartition::obeys_throttle() const { return role_.throttled && (leader_high_watermark_ < 0 || lag() > 0); }
-
-int64_t FollowedPartition::lag() const {
-  return fetcher_ == nullptr ? 0 : std::max<int64_t>(leader_high_watermark_ - partition_.log().next_offset(), 0);
+// A response omits a partition in which nothing has changed.
+void FollowedPartition::note_idle_fetches() {
+  if (fetcher_->confirmed_ms() > stream_.offered_ms) missed_deletions_.on_idle(partition_, fetcher_->confirmed_ms());
 }
 
-bool FollowedPartition::failing() const {
-  return failure_logged_ || fetcher_->failing() || condition().impairment() ||
-         (partition_.log().failed() && !partition_.log().unopened());
+void FollowedPartition::advance() {
+  using enum FollowState;
+  if (state() == kUnassigned || state() == kAppending || state() == kPaused || state() == kMoving) return;
+  if (writer_.warming()) return;
+  // FollowerShard applies a large change in steps, and has yet to assign the new role.
+  if (partition_.leader_epoch() > role_.leader_epoch) return withdraw(kIdle);
+  const bool retired = partition_.retired();
+  const FollowerStep step =
+      next_follower_step({.mode = role_.mode,
+                          .fence = condition().fence().state(),
+                          .need = condition().refill().state(),
+                          .catching_up = condition().trust().state() == Trust::State::kCatchingUp,
+                          .retired = retired,
+                          .log_usable = !retired && !partition_.log().failed() && !partition_.log().truncating()});
+  switch (step != FollowerStep::kFetch && writer_.is_busy() ? FollowerStep::kIdle : step) {
+    case FollowerStep::kFetch:
+      if (state() == kQuerying) return;
+      if (wanted_lane() == lane_) return acknowledge();
+      withdraw(kMoving);
+      return fetcher_->release(*this);
+    case FollowerStep::kIdle:
+      backlog_.clear();
+      return withdraw(kIdle);
+    case FollowerStep::kConfirmStop:
+      // The leader serves a connection in order, so its response follows the last fetch.
+      return query(OffsetQuery::kEpochEnd);
+    case FollowerStep::kFollowLogStart:
+      // The leader's log start lets DeleteRecords free space on a full disk.
+      query(OffsetQuery::kStart);
+      stream_ = {.end = partition_.log().next_offset()};
+  }
+}
+
+// ---------------------------------------------------------------- requests
+
+void FollowedPartition::acknowledge() {
+  using enum FollowState;
+  const storage::Log& log = partition_.log();
+  if (offered() && log.next_offset() != stream_.end) return restart();  // The log has dropped unwritten batches.
+  if (state() == kProbing) return;
+  if (state() == kIdle) enter(kStoring);
+  if (!streams() && !writer_.is_busy() && has_hung_disk()) return pause(ns_of_ms(kDiskPollMs));
+  end_wait();
+  // An admission counts bytes in advance, so a probe asks for it only when nothing else is missing.
+  const bool admitted = (!streams() && !apply_grant_rule(true).grant) || is_admitted();
+  const GrantStep step = apply_grant_rule(admitted);
+  if (step.grant && !streams()) {
+    stream_ = {log.next_offset(), log.latest_epoch(), *step.grant, !role_.in_isr && !leader_.has_responded};
+    return offer();
+  }
+  if (step.grant) {
+    const bool changed = std::exchange(stream_.grant, *step.grant) != *step.grant;
+    const bool is_whole = step.grant->acknowledged == stream_.end;
+    // A leader that is short of memory reads no further acknowledgement while it holds a sole fetch.
+    if (changed && !is_whole) fetcher_->expect_partition();
+    if (changed || (stream_.owes_row && is_whole)) offer();
+  }
+  if (state() == kStoring || streams()) await_disk(step.wait);
+}
+
+// The fetcher's other partitions do not wait for one that is refused.
+bool FollowedPartition::is_admitted() {
+  if ((role_.in_isr && partition_.is_internal()) || admission_.admit(partition_.log(), demand())) return true;
+  // A new stream may still send its first response.
+  if (streams() && stream_.responses == 0) withdraw(FollowState::kStoring);
+  fetcher_->set_aside(*this);
+  return false;
+}
+
+void FollowedPartition::offer() {
+  if (Trust& trust = condition().trust(); trust.partial()) {
+    if (needs_required_end(trust, leader_.required_end)) return query(OffsetQuery::kEpochEnd);
+    const CatchUp progress = judge_catch_up(*trust.partial(), {.end = stream_.grant.acknowledged,
+                                                               .required_end = leader_.required_end,
+                                                               .leader_high_watermark = leader_.high_watermark,
+                                                               .log_bytes = partition_.log().size_bytes()});
+    trust.on_progress(progress.behind);
+    // This offset would admit the replica to the ISR, so it waits until the controller can elect the replica.
+    if (role_.mode == FollowerMode::kIncomplete && progress.caught_up) {
+      withdraw(FollowState::kIdle);
+      if (!condition().verified()) condition().on_caught_up(*partition_.replica());
+      return;
+    }
+    if (progress.lacks_room) return pause(ns_of_ms(kDiskPollMs));
+  }
+  condition().fence().on_fetch();
+  stream_.offered_ms = shard_.here_.shard.loop().wall_ms();
+  stream_.owes_row = false;
+  if (!streams()) enter(FollowState::kProbing);
+  fetcher_->offer(*this);
+}
+
+void FollowedPartition::describe(proto::FetchRequest::FetchPartition& row) const {
+  const ClusterConfig& config = shard_.here_.config.cluster;
+  row.current_leader_epoch = role_.leader_epoch;
+  row.fetch_offset = std::max(stream_.grant.acknowledged, streams() ? 0 : leader_.min_fetch_offset);
+  if (streams()) row.response_limit = stream_.grant.response_limit;
+  row.last_fetched_epoch = stream_.epoch;
+  row.log_start_offset = partition_.log().log_start_offset();
+  row.partition_max_bytes = config.replica_fetch_max_bytes / (stream_.is_sample ? kSampleDivisor : 1);
+  // The leader then responds whenever its high watermark moves. Only consumers of this replica need that round trip.
+  if (config.rack_aware_reads) row.high_watermark = leader_.high_watermark;
+}
+
+// The fetcher's other partitions do not wait for paced work.
+void FollowedPartition::await_disk(DiskWait wait) {
+  storage::Log& log = partition_.log();
+  if (wait == DiskWait::kWrite && !writer_.is_busy()) {
+    disk_waiter_.offset = log.next_offset();
+    partition_.wait_written(disk_waiter_);
+  } else if (wait == DiskWait::kWriteback) {
+    fetcher_->set_aside(*this);
+    shard_.here_.start_timer(timer_, ns_of_ms(kDiskPollMs));
+    partition_.wait_for_writeback(disk_waiter_);
+  } else if (wait == DiskWait::kSync) {
+    disk_waiter_.offset = log.durable_end().offset + 1;
+    partition_.wait_durable(disk_waiter_);
+    if (disk_waiter_.is_linked()) log.catch_up().request_sync();
+    if (disk_waiter_.is_linked() && log.catch_up().is_ahead()) fetcher_->set_aside(*this);
+  }
+}
+
+void FollowedPartition::end_wait() {
+  disk_waiter_.unlink();
+  shard_.here_.shard.loop().timers().cancel(timer_);
+}
+
+// ---------------------------------------------------------------- responses
+
+void FollowedPartition::on_fetched(const proto::FetchResponse::PartitionData& row, const ResponseRef& response) {
+  const bool streamed = streams();
+  const auto error = static_cast<proto::ErrorCode>(row.error_code);
+  enter(FollowState::kAppending);
+  note_idle_fetches();
+  if (!is_current()) return back_off(proto::ErrorCode::kFencedLeaderEpoch);
+  // Only the response to a probe may change the log in other ways than by an append.
+  if (streamed && !extends_log(row, stream_.end)) return restart();
+  if (error == proto::ErrorCode::kOffsetOutOfRange) return query(OffsetQuery::kEnd);
+  if (error == proto::ErrorCode::kOffsetMovedToTieredStorage) {
+    if (const std::optional<OffsetQuery> needed = rebuild_.begin_attempt()) return query(*needed);
+  }
+  if (error != proto::ErrorCode::kNone) return back_off(error);
+  const Bytes sent =
+      row.diverging_epoch.epoch < 0 ? clip_gap_marker(row.records.bytes, stream_.end, *response) : Bytes();
+  const bool is_empty = partition_.log().log_start_offset() == stream_.end;
+  const std::optional<Bytes> records = storage::ordered_batches(sent, stream_.end, is_empty);
+  // An adopted log can have descending epochs, so they are refused only until the leader has had time to verify them.
+  const bool waited = leader_.backoff_ms > 0 &&
+                      shard_.here_.shard.loop().now_ns() - leader_.failing_since_ns >= ns_of_ms(kRefuseEpochsMs);
+  if (!records || (!waited && storage::epochs_descend(sent, is_empty ? -1 : stream_.epoch))) {
+    return back_off(proto::ErrorCode::kCorruptMessage);
+  }
+  const auto needed = truncation_.find(row, *records);
+  if (!needed) return back_off(needed.error());
+  *needed ? cut(**needed) : take_records(row, *records, response, streamed);
+}
+
+void FollowedPartition::take_records(const proto::FetchResponse::PartitionData& row, Bytes records,
+                                     const ResponseRef& response, bool streamed) {
+  if (has_hung_disk() || !admission_.accept(partition_.log(), demand(), records.size())) return restart();
+  rebuild_.reset();
+  const std::optional<int64_t> acknowledged = streamed ? std::optional(stream_.grant.acknowledged) : std::nullopt;
+  if (missed_deletions_.check(partition_, {records, row.high_watermark, response->requested_ms, acknowledged},
+                              shard_.here_.shard.loop().wall_ms())) {
+    withdraw(FollowState::kIdle);
+    return condition().refill().on_missed_deletions(*partition_.replica());
+  }
+  leader_.has_responded = true;
+  leader_.high_watermark = std::max<int64_t>(row.high_watermark, -1);
+  partition_.replica()->follow(leader_.high_watermark, row.log_start_offset);
+  // A leader that has little room left in its response may send only the beginning of a batch.
+  if (proto::BatchIterator batches(records); batches.next() || batches.error()) {
+    return append({records, leader_.high_watermark, row.idle_offset, row.next_offset, response});
+  }
+  end_row(row.records.bytes.empty() ? row.next_offset : -1, /*ends_in_gap=*/false);
+  on_stored(proto::ErrorCode::kNone);
+}
+
+void FollowedPartition::append(const LeaderRow& row) {
+  const std::optional<storage::ReplicatedAppend> appended = writer_.append(row, role_.leader_epoch);
+  if (!appended) return;
+  if (appended->bytes == 0) {
+    // Without an error, the first batch is from a later epoch than this broker knows.
+    return on_stored(appended->error != proto::ErrorCode::kNone ? appended->error
+                                                                : proto::ErrorCode::kFencedLeaderEpoch);
+  }
+  // If an error followed these batches, the next response begins with its cause.
+  shard_.counters_.bytes_in += appended->bytes;
+  admission_.on_appended(appended->bytes);
+  if (role_.throttled) shard_.throttle_.record(appended->bytes);
+  if (!role_.in_isr) {
+    partition_.log().catch_up().on_appended(/*paced=*/!role_.awaited);
+    backlog_.update(partition_.log(), leader_.high_watermark);
+  }
+  leader_.min_fetch_offset = 0;
+  partition_.replica()->watch_disk();
+  end_row(row.next_offset, appended->ends_in_gap);
+  writer_.await_write(row.response, role_.awaited);
+  if (appended->ends_in_gap) return condition().reload().on_marker_copied(*partition_.replica());
+  if (!role_.in_isr) advance();
+}
+
+void FollowedPartition::on_warmed(const LeaderRow& row) {
+  if (state() != FollowState::kAppending) return advance();
+  is_current() ? append(row) : restart();
+}
+
+// A stream keeps the size of its probe, so a sample starts none.
+void FollowedPartition::end_row(int64_t next_offset, bool ends_in_gap) {
+  if (state() != FollowState::kAppending) return;
+  const storage::Log& log = partition_.log();
+  const StreamRow row{next_offset, log.next_offset(), log.latest_epoch() == stream_.epoch, ends_in_gap};
+  if (stream_.is_sample || !continues_stream(row) || !fetcher_->continue_stream(*this)) {
+    return enter(FollowState::kStoring);
+  }
+  enter(FollowState::kStreaming);
+  if (std::exchange(stream_.end, row.log_end) != row.log_end) ++stream_.responses;
+  stream_.offered_ms = shard_.here_.shard.loop().wall_ms();
+  stream_.owes_row = true;
+}
+
+void FollowedPartition::on_written(proto::ErrorCode error) {
+  if (fetcher_ != nullptr) fetcher_->advance_soon();  // It may wait for the memory.
+  on_stored(error);
+}
+
+void FollowedPartition::on_stored(proto::ErrorCode error) {
+  if (error == proto::ErrorCode::kNone && writer_.is_busy()) return advance();
+  if (error == proto::ErrorCode::kNone && condition().reload().has_new_marker()) {
+    return partition_.replica()->reload_log();  // Only a load finds the new gap.
+  }
+  if (fetcher_ == nullptr) return;
+  if (error != proto::ErrorCode::kNone) return back_off(error);
+  missed_deletions_.on_stored(partition_);
+  leader_.backoff_ms = 0;
+  leader_.failure_logged = false;
+  advance();
+}
+
+void FollowedPartition::on_offset(OffsetQuery asked, const LeaderOffset& result) {
+  using enum OffsetQuery;
+  if (result.error != proto::ErrorCode::kNone) return back_off(result.error);
+  if (asked == kEpochEnd && condition().fence().state() == FetchFence::State::kStopping) {
+    withdraw(FollowState::kIdle);
+    return condition().fence().on_last_fetch_handled(*partition_.replica());
+  }
+  if (asked <= kEnd && needs_required_end(condition().trust(), leader_.required_end)) {
+    // Apache Kafka can forget an epoch without records when it moves the log to another directory.
+    if (result.offset < 0) return query(kEnd);
+    leader_.required_end = result.offset;
+    return restart();
+  }
+  switch (asked) {
+    case kEpochEnd:
+      return restart();
+    case kEnd:
+      return result.offset >= stream_.end ? query(kStart) : cut({result.offset, "ahead_of_leader"});
+    case kStart:
+      if (role_.mode == FollowerMode::kWithdrawn) {
+        if (is_current()) partition_.raise_log_start(std::min(result.offset, partition_.high_watermark().offset));
+        return pause(ns_of_ms(kLogStartPollMs));
+      }
+      if (result.offset > stream_.end) return cut({result.offset, "behind_log_start", /*restart=*/true});
+      leader_.min_fetch_offset = 0;
+      return back_off(proto::ErrorCode::kOffsetOutOfRange);
+    case kLocalStart:
+    case kLastTiered:
+      if (!is_current()) return back_off(proto::ErrorCode::kFencedLeaderEpoch);
+      fetcher_->expect_partition();
+      rebuild_.download(result.offset - (asked == kLocalStart ? 1 : 0),
+                        result.leader_epoch < 0 ? role_.leader_epoch : result.leader_epoch,
+                        std::bind_front(&FollowedPartition::rebuild, this));
+  }
+}
+
+void FollowedPartition::cut(const Truncation::Cut& cut) {
+  if (!is_current() || writer_.is_busy()) return back_off(proto::ErrorCode::kFencedLeaderEpoch);
+  const Result<bool, proto::ErrorCode> repeated = truncation_.begin(cut);
+  if (!repeated) return back_off(repeated.error());
+  *repeated ? pause(ns_of_ms(longest_partition_backoff_ms(shard_.here_))) : withdraw(FollowState::kIdle);
+  await_truncation(cut);
+}
+
+void FollowedPartition::rebuild(std::optional<storage::RemotePrefix> prefix) {
+  if (!prefix || !is_current() || writer_.is_busy()) return back_off(proto::ErrorCode::kOffsetMovedToTieredStorage);
+  const int64_t offset = prefix->end_offset;
+  if (!rebuild_.install(std::move(*prefix))) return back_off(proto::ErrorCode::kKafkaStorageError);
+  // The backoff prevents a busy loop with a leader that rejects the result.
+  rebuild_.is_repeated() ? back_off(proto::ErrorCode::kOffsetMovedToTieredStorage) : withdraw(FollowState::kIdle);
+  await_truncation({offset});
+}
+
+void FollowedPartition::await_truncation(const Truncation::Cut& cut) {
+  leader_.min_fetch_offset = cut.min_fetch_offset;
+  fetcher_->expect_partition();
+  partition_.replica()->begin_truncation(cut.offset, [this] { advance(); });
 }
 
 }  // namespace pelton::broker

@@ -24,7 +24,6 @@ void FollowerSession::withdraw(SessionMember& member) {
   member.set_aside_ = false;
   member.ListHook<OfferedMemberTag>::unlink();
   member.ListHook<ChangedMemberTag>::unlink();
-  member.ListHook<StreamMemberTag>::unlink();
   if (std::exchange(member.in_session_, false)) forgotten_.emplace(member.topic_id_, member.index_);
 }
 
@@ -37,14 +36,12 @@ void FollowerSession::set_aside(SessionMember& member) {
 bool FollowerSession::take(SessionMember& member, uint64_t sequence) {
   if (!member.offered() || sequence < member.positioned_in_ || (member.has_news() && !member.streams())) return false;
   member.ListHook<OfferedMemberTag>::unlink();
-  member.ListHook<StreamMemberTag>::unlink();
   return true;
 }
 
 bool FollowerSession::continue_stream(SessionMember& member) {
-  if (!pipelined_ || !member.in_session_ || member.offered()) return false;
+  if (!pipelined_ || !member.in_session_) return false;
   offered_.push_back(member);
-  streams_.push_back(member);
   return true;
 }
 
@@ -64,7 +61,7 @@ FollowerSession::Built FollowerSession::build(proto::FetchRequest& request, prot
     member.in_session_ = true;
     if (member.streams()) return;
     member.positioned_in_ = sequence_;
-    built.has_positions = true;
+    built.has_probes = true;
   };
   if (!pipelined_ && (needs_full_ || !confirmed_ || id_ == 0)) {
     epoch_ = 0;  // With the old id, this epoch also closes the old session.
@@ -87,9 +84,19 @@ FollowerSession::Built FollowerSession::build(proto::FetchRequest& request, prot
   return built;
 }
 
+std::vector<SessionMember*> FollowerSession::lose() {
+  std::vector<SessionMember*> streams;
+  confirmed_ = false;
+  if (!std::exchange(pipelined_, false)) return streams;
+  for (SessionMember& member : offered_) {
+    if (member.streams()) streams.push_back(&member);
+  }
+  return streams;
+}
+
 bool FollowerSession::confirm(int32_t session_id, bool pipelined) {
-  if (!sent_full_request() && pipelined != pipelined_) return false;
   id_ = session_id;
+  if (!sent_full_request() && pipelined != pipelined_) return false;
   confirmed_ = true;
   pipelined_ = pipelined && session_id != 0;
   // A member was withdrawn and offered again while the full request was in flight.

@@ -8,7 +8,9 @@
 #include <set>
 #include <span>
 #include <utility>
+#include <vector>
 
+#include "broker/replica/rules/follow_state.h"
 #include "proto/messages/fetch.h"
 #include "proto/wire/arena.h"
 #include "reactor/base/intrusive_list.h"
@@ -18,11 +20,8 @@ namespace pelton::broker {
 
 struct OfferedMemberTag;
 struct ChangedMemberTag;
-struct StreamMemberTag;
 
-class SessionMember : public ListHook<OfferedMemberTag>,
-                      public ListHook<ChangedMemberTag>,
-                      public ListHook<StreamMemberTag> {
+class SessionMember : public ListHook<OfferedMemberTag>, public ListHook<ChangedMemberTag> {
  public:
   SessionMember(Uuid topic_id, int32_t index) : topic_id_(topic_id), index_(index) {}
   virtual ~SessionMember() = default;
@@ -30,11 +29,14 @@ class SessionMember : public ListHook<OfferedMemberTag>,
   [[nodiscard]] Uuid topic_id() const { return topic_id_; }
   [[nodiscard]] int32_t index() const { return index_; }
   [[nodiscard]] bool offered() const { return ListHook<OfferedMemberTag>::is_linked(); }
-  // Returns whether the leader continues where its last response ended, so that the member's rows only acknowledge.
-  [[nodiscard]] bool streams() const { return ListHook<StreamMemberTag>::is_linked(); }
+  [[nodiscard]] FollowState state() const { return state_; }
+  [[nodiscard]] bool streams() const { return state_ == FollowState::kStreaming; }
   // Returns whether the next request has a row for the member.
   [[nodiscard]] bool has_news() const { return ListHook<ChangedMemberTag>::is_linked(); }
   virtual void describe(proto::FetchRequest::FetchPartition& row) const = 0;
+
+ protected:
+  FollowState state_ = FollowState::kUnassigned;
 
  private:
   friend class FollowerSession;
@@ -49,8 +51,8 @@ class SessionMember : public ListHook<OfferedMemberTag>,
 class FollowerSession {
  public:
   struct Built {
-    uint64_t sequence = 0;       // It counts the requests.
-    bool has_positions = false;  // A row is more than an acknowledgement.
+    uint64_t sequence = 0;    // It counts the requests.
+    bool has_probes = false;  // A row is more than an acknowledgement.
   };
 
   // The next request has the member's current position.
@@ -59,6 +61,9 @@ class FollowerSession {
   void withdraw(SessionMember& member);
   // Withdraws a member that has applied its last row. If it is offered before the next request, it has never left.
   void set_aside(SessionMember& member);
+  // Marks a withdrawn member, for which is_dropped() becomes true with the response to the next request.
+  void release(SessionMember& member) const { member.positioned_in_ = sequence_ + 1; }
+  static bool is_dropped(const SessionMember& member, uint64_t sequence) { return sequence >= member.positioned_in_; }
   // Returns whether a row of the response to that request applies to the member. If it does, the member gets no other
   // row until it is offered or its stream continues. Without pipelining, it must be offered or withdrawn before the
   // next request is built.
@@ -69,14 +74,15 @@ class FollowerSession {
   static void end_row(SessionMember& member);
   [[nodiscard]] bool empty() const { return offered_.empty(); }
   [[nodiscard]] bool has_news() const { return !changed_.empty() || !forgotten_.empty(); }
-  SessionMember* any_stream() { return streams_.empty() ? nullptr : &streams_.front(); }
+  // A leader closes a session when its last partition is removed.
+  [[nodiscard]] bool is_open() const { return id_ != 0; }
 
   Built build(proto::FetchRequest& request, proto::Arena& arena);
   // Call it for each response without a top-level error. It returns false if the leader has begun or ceased to pipeline
   // in the middle of the session.
   bool confirm(int32_t session_id, bool pipelined);
-  // Call it after any other outcome. The next request is then a full one, before which all streams must end.
-  void lose() { confirmed_ = pipelined_ = false; }
+  // Call it after any other outcome. The next request is a full one, before which the returned streams must end.
+  std::vector<SessionMember*> lose();
   // Returns whether requests may be sent before the responses to earlier ones have arrived.
   [[nodiscard]] bool is_pipelined() const { return pipelined_; }
   [[nodiscard]] bool sent_full_request() const { return epoch_ == 0; }
@@ -85,7 +91,6 @@ class FollowerSession {
   // A served member moves to the back, so that full requests are fair even if the leader grants no session.
   IntrusiveList<SessionMember, OfferedMemberTag> offered_;
   IntrusiveList<SessionMember, ChangedMemberTag> changed_;
-  IntrusiveList<SessionMember, StreamMemberTag> streams_;
   std::set<std::pair<Uuid, int32_t>> forgotten_;
   int32_t id_ = 0;
   int32_t epoch_ = 0;  // This is the epoch of the last request.

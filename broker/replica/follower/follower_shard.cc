@@ -4,6 +4,7 @@
 #include <functional>
 #include <utility>
 
+#include "broker/core/config/resources.h"
 #include "broker/core/shard/broker_shard.h"
 #include "broker/replica/follower/fetcher.h"
 #include "broker/replica/follower/log_healer.h"
@@ -31,6 +32,7 @@ FollowerShard::FollowerShard(BrokerShard& here, PeerShard& peers, ReplicationThr
     : here_(here),
       peers_(peers),
       throttle_(throttle),
+      memory_(memory_budgets(here.config, here.shard.count()).leader_responses / here.shard.count()),
       changes_(here.shard.loop().budget(), ChangeWalk::Scope::kTopics,
                std::bind_front(&FollowerShard::on_partition_changed, this)),
       failures_(here.shard.loop(), LogLevel::kWarn, "partitions cannot be replicated on this shard"),
@@ -88,16 +90,32 @@ void FollowerShard::assign(Partition& partition) {
   }
   std::unique_ptr<FollowedPartition>& followed = partitions_[{topic->id, info->index}];
   if (!followed) followed = std::make_unique<FollowedPartition>(*this, partition);
-  std::unique_ptr<Fetcher>& fetcher = fetchers_[{source, partition.config().synced()}];
-  if (!fetcher) fetcher = std::make_unique<Fetcher>(*this, source);
   const bool in_isr = std::ranges::count(info->isr, self) > 0;
-  followed->follow(*fetcher, {.leader_epoch = info->leader_epoch,
-                              .throttled = !in_isr && topic->replication.follower_throttled.contains(info->index),
-                              .in_isr = in_isr || info->leader == self,
-                              .awaited = in_isr || info->leader == self ||
-                                         std::cmp_less(info->isr.size(), topic->replication.min_insync_replicas),
-                              .priority = throttle_priority(*info, self),
-                              .mode = mode_of(here_.log_dirs, partition, info->directory, in_isr)});
+  followed->follow({.leader = source,
+                    .leader_epoch = info->leader_epoch,
+                    .throttled = !in_isr && topic->replication.follower_throttled.contains(info->index),
+                    .in_isr = in_isr || info->leader == self,
+                    .awaited = in_isr || info->leader == self ||
+                               std::cmp_less(info->isr.size(), topic->replication.min_insync_replicas),
+                    .priority = throttle_priority(*info, self),
+                    .mode = mode_of(here_.log_dirs, partition, info->directory, in_isr)});
+}
+
+Fetcher& FollowerShard::fetcher_for(int32_t leader, FetchLane lane, const Fetcher* former) {
+  std::unique_ptr<Fetcher>& fetcher = fetchers_[{leader, lane}];
+  if (fetcher) return *fetcher;
+  const FetchWindow known = former != nullptr ? former->window() : FetchWindow();
+  fetcher =
+      std::make_unique<Fetcher>(*this, leader, lane, lane == FetchLane::kCopy ? known.for_copies() : FetchWindow());
+  if (lane != FetchLane::kCopy) ++live_fetchers_;
+  return *fetcher;
+}
+
+std::map<int32_t, int> FollowerShard::pipeline_depths() const {
+  std::map<int32_t, int> depths;
+  for (const auto& [key, fetcher] : fetchers_)
+    depths[key.first] = std::max(depths[key.first], fetcher->pipeline_depth());
+  return depths;
 }
 
 void FollowerShard::on_log_opened(Partition& partition) {
@@ -105,14 +123,10 @@ void FollowerShard::on_log_opened(Partition& partition) {
   assign(partition);
 }
 
-void FollowerShard::on_log_offline(Partition& partition) {
-  FollowedPartition* followed = find(partition.topic_id(), partition.id().partition);
-  if (followed != nullptr && followed->fetcher() != nullptr) followed->fetcher()->withdraw(*followed);
-  if (followed != nullptr) followed->apply_stop();
-}
+void FollowerShard::on_log_offline(Partition& partition) { on_condition_changed(partition); }
 
 void FollowerShard::on_condition_changed(Partition& partition) {
-  if (FollowedPartition* followed = find(partition.topic_id(), partition.id().partition)) followed->apply_stop();
+  if (FollowedPartition* followed = find(partition.topic_id(), partition.id().partition)) followed->advance();
 }
 
 void FollowerShard::on_replica_removed(Partition& partition) {
@@ -129,7 +143,8 @@ void FollowerShard::collect_soon() {
 }
 
 void FollowerShard::collect() {
-  std::erase_if(fetchers_, [](const auto& each) { return each.second->empty(); });
+  std::erase_if(fetchers_, [this](const auto& each) { return stopped_ || each.second->is_finished(); });
+  live_fetchers_ = std::ranges::count_if(fetchers_, [](auto& each) { return each.first.second != FetchLane::kCopy; });
   unchecked_removed_ = removed_.size();
   free_removed();
 }
@@ -139,7 +154,7 @@ void FollowerShard::free_removed() {
   WorkStep step(budget);
   for (; unchecked_removed_ > 0; --unchecked_removed_) {
     if (step.must_yield()) return budget.defer(freeing_);
-    if (removed_.front()->waits_for_disk()) removed_.push_back(std::move(removed_.front()));
+    if (removed_.front()->writer().is_busy()) removed_.push_back(std::move(removed_.front()));
     removed_.pop_front();
   }
   if (!removed_.empty()) collect_soon();
@@ -154,7 +169,8 @@ void FollowerShard::stop() {
 
 // Closing a log completes its writes and its truncation.
 bool FollowerShard::idle() const {
-  return removed_.empty() && std::ranges::none_of(partitions_, [](const auto& each) { return each.second->warming(); });
+  return removed_.empty() &&
+         std::ranges::none_of(partitions_, [](const auto& each) { return each.second->writer().warming(); });
 }
 
 }  // namespace pelton::broker

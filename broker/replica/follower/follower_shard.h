@@ -8,7 +8,6 @@
 #include <cstdint>
 #include <deque>
 #include <functional>
-#include <list>
 #include <map>
 #include <memory>
 #include <utility>
@@ -16,9 +15,10 @@
 #include "broker/core/common/notices.h"
 #include "broker/core/metadata/change_walk.h"
 #include "broker/core/shard/cluster_service.h"
-#include "broker/replica/follower/held_responses.h"
+#include "broker/replica/follower/fetch_memory.h"
 #include "broker/replica/isr/replication_throttle.h"
 #include "broker/replica/partition/replica_listener.h"
+#include "broker/replica/rules/follower_rules.h"
 #include "reactor/base/uuid.h"
 #include "reactor/core/timer_wheel.h"
 #include "reactor/core/work_budget.h"
@@ -55,6 +55,8 @@ class FollowerShard final : public ClusterService, private ReplicaListener {
   [[nodiscard]] const FollowerCounters& counters() const { return counters_; }
   // Adds the partition to the status if this shard follows it.
   void add_status(const Partition& partition, FollowerStatus& status) const;
+  // Returns for each leader the most fetches that it may hold on one connection, or 0 without pipelining.
+  [[nodiscard]] std::map<int32_t, int> pipeline_depths() const;
   // Returns whether every replica has the role that the shard's catalog gives it.
   [[nodiscard]] bool has_applied_catalog() const;
   // Returns the number of offsets between the end of the log and the leader's last reported high watermark.
@@ -71,6 +73,9 @@ class FollowerShard final : public ClusterService, private ReplicaListener {
  private:
   friend class Fetcher;
   friend class FollowedPartition;
+  friend class RemoteRebuild;
+  friend class RowWriter;
+  friend class Truncation;
 
   using Key = std::pair<Uuid, int32_t>;
   struct KeyHash {
@@ -85,6 +90,8 @@ class FollowerShard final : public ClusterService, private ReplicaListener {
   void on_replica_removed(Partition& partition) override;
 
   [[nodiscard]] FollowedPartition* find(Uuid topic_id, int32_t index) const;
+  // A new connection for copies learns the round trip from `former`, which may be null.
+  Fetcher& fetcher_for(int32_t leader, FetchLane lane, const Fetcher* former);
   void collect_soon();
   void collect();
   void free_removed();
@@ -95,15 +102,15 @@ class FollowerShard final : public ClusterService, private ReplicaListener {
   ReplicationThrottle throttle_;
   RemoteTier* remote_ = nullptr;
   size_t rebuild_downloads_ = 0;
-  std::list<UnwrittenRow> spare_rows_;  // The partitions borrow these, so that an append allocates nothing.
+  FetchMemory memory_;
   std::shared_ptr<const CatalogSnapshot> applied_;
   ChangeWalk changes_;
   FollowerCounters counters_;
   RepeatedNotice failures_;
   std::unique_ptr<LogHealer> healer_;
   bool stopped_ = false;
-  // The key is the leader and whether the topics are synced.
-  std::map<std::pair<int32_t, bool>, std::unique_ptr<Fetcher>> fetchers_;
+  std::map<std::pair<int32_t, FetchLane>, std::unique_ptr<Fetcher>> fetchers_;  // The key begins with the leader.
+  size_t live_fetchers_ = 0;                                                    // So many of them are not for copies.
   // An entry stays until its replica is removed, even while this broker leads.
   boost::unordered_flat_map<Key, std::unique_ptr<FollowedPartition>, KeyHash> partitions_;
   std::deque<std::unique_ptr<FollowedPartition>> removed_;  // They stay until their disk operations have ended.

@@ -1,14 +1,17 @@
 sources = files(
   'catch_up_backlog.cc',
   'fetch_admission.cc',
+  'fetch_memory.cc',
   'fetcher.cc',
   'followed_partition.cc',
   'follower_session.cc',
   'follower_shard.cc',
-  'held_responses.cc',
   'log_healer.cc',
   'offset_requests.cc',
   'missed_deletions.cc',
+  'prefix_download.cc',
   'remote_rebuild.cc',
   'repair_round.cc',
+  'row_writer.cc',
+  'truncation.cc',
 )

@@ -3,9 +3,6 @@
 // Continuing such a log would keep deleted records, and could make aborted ones look committed. A leader removes a
 // tombstone or a marker no sooner than delete.retention.ms after it was written, and the removal leaves offsets without
 // records. Both must be true of the offsets that the replica lacks.
-//
-// The time at which the replica last had every committed record comes from caught-up-time-checkpoint, or from the last
-// write after a clean shutdown. If it is unknown, the replica counts as overdue.
 #pragma once
 
 #include <cstdint>

@@ -2,16 +2,31 @@
 // results to the partitions.
 #pragma once
 
+#include <array>
+#include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <map>
+#include <string_view>
 #include <utility>
 
 #include "broker/network/peer/peer.h"
-#include "broker/replica/follower/followed_partition.h"
-#include "proto/messages/list_offsets.h"
-#include "proto/messages/offset_for_leader_epoch.h"
+#include "proto/messages/error_code.h"
+#include "reactor/base/intrusive_list.h"
 
 namespace pelton::broker {
+
+class Fetcher;
+class FollowedPartition;
+
+// They are sent in this order. Unlike ListOffsets, kEpochEnd needs no permission other than ClusterAction.
+enum class OffsetQuery : uint8_t { kEpochEnd, kEnd, kStart, kLocalStart, kLastTiered };
+
+struct LeaderOffset {
+  proto::ErrorCode error = proto::ErrorCode::kNone;
+  int64_t offset = -1;
+  int32_t leader_epoch = -1;
+};
 
 class OffsetRequests {
  public:
@@ -21,32 +36,22 @@ class OffsetRequests {
       : node_id_(node_id), on_response_(std::move(on_response)) {}
 
   // The partition must be in no other queue.
-  void need_end(FollowedPartition& partition) { need_end_.push_back(partition); }
-  void need_start(FollowedPartition& partition) { need_start_.push_back(partition); }
-  void need_local_start(FollowedPartition& partition) { need_local_start_.push_back(partition); }
-  void need_last_tiered(FollowedPartition& partition) { need_last_tiered_.push_back(partition); }
-  void need_epoch_end(FollowedPartition& partition) { need_epoch_end_.push_back(partition); }
-
+  void add(FollowedPartition& partition, OffsetQuery query);
   [[nodiscard]] bool has_queued() const;
   [[nodiscard]] bool in_flight() const { return in_flight_; }
   // Sends the next request. The peer must stay until its response.
   void send(Peer& peer);
 
  private:
-  // Moves the partitions of the next request to `listing_`.
-  void begin_listing(Queue& partitions);
-  void send_list_offsets(Peer& peer, Queue& partitions, int64_t timestamp);
-  void on_listed(const proto::ListOffsetsResponse& response, int64_t timestamp);
-  void send_epoch_request(Peer& peer);
-  void on_epoch_ends(const proto::OffsetForLeaderEpochResponse& response);
+  using Results = std::map<std::pair<std::string_view, int32_t>, LeaderOffset>;
+
+  void list_offsets(Peer& peer, OffsetQuery query);
+  void request_epoch_ends(Peer& peer);
+  void finish(OffsetQuery query, const Results& results, proto::ErrorCode if_absent);
 
   int32_t node_id_;
   std::function<void()> on_response_;
-  Queue need_end_;
-  Queue need_start_;
-  Queue need_local_start_;
-  Queue need_last_tiered_;
-  Queue need_epoch_end_;
+  std::array<Queue, size_t{std::to_underlying(OffsetQuery::kLastTiered)} + 1> queued_;
   Queue listing_;  // They are in the request in flight.
   bool in_flight_ = false;
 };

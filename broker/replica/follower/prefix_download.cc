@@ -1,4 +1,4 @@
-#include "broker/replica/follower/remote_rebuild.h"
+#include "broker/replica/follower/prefix_download.h"
 
 #include <fmt/format.h>
 

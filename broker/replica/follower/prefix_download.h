@@ -1,9 +1,4 @@
-// The steps with which a follower continues its log after a remote segment, when its leader has deleted the records
-// that it needs next (docs/design/follower.md#tiered-topics).
-//
-// The follower first tries the segment before the leader's local log start. If that fails, further attempts alternate
-// between this segment and the last tiered one, because either may be damaged or end in another history than the
-// leader's. With follower.fetch.last.tiered.offset.enable, an empty replica tries the last tiered segment first.
+// Finds a remote segment after which a log can continue, and downloads its leader epochs and producer state.
 #pragma once
 
 #include <cstdint>

@@ -6,7 +6,7 @@
 
 #include "broker/core/metadata/well_known.h"
 #include "broker/core/shard/broker_shard.h"
-#include "broker/replica/follower/remote_rebuild.h"
+#include "broker/replica/follower/prefix_download.h"
 #include "broker/replica/partition/partition_set.h"
 #include "broker/replica/partition/replica.h"
 #include "broker/replica/remote/remote_metadata.h"

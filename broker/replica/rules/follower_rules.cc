@@ -27,11 +27,11 @@ FollowerStep next_follower_step(const FollowerFacts& facts) {
   return facts.mode == FollowerMode::kWithdrawn ? kFollowLogStart : kFetch;
 }
 
-DiskWait disk_wait_before_fetch(const FollowerLog& log) {
-  using enum DiskWait;
-  if (log.written_end < log.end && !(may_run_ahead(log) && log.can_queue_write)) return kWrite;
-  if (may_run_ahead(log)) return log.disk_is_behind ? kWriteback : kNone;
-  return log.synced_topic && log.durable_end < log.end ? kSync : kNone;
+FetchLane choose_lane(const LaneFacts& facts) {
+  using enum FetchLane;
+  const bool is_far = std::cmp_greater(facts.lag_bytes >> std::min(2 * facts.rejoins, 63), facts.response_bytes);
+  if (may_run_ahead(facts.log) && (is_far || facts.current == kCopy)) return kCopy;
+  return facts.log.synced_topic ? kSynced : kPageCache;
 }
 
 // The high watermark alone proves too little: it may be stale, and an earlier copy may have acknowledged more.

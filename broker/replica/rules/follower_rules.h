@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <optional>
 
+#include "broker/replica/rules/follow_state.h"
 #include "broker/replica/rules/replica_condition.h"
 #include "reactor/base/uuid.h"
 #include "storage/log/core/log.h"
@@ -40,22 +41,22 @@ enum class FollowerStep : uint8_t { kFetch, kIdle, kConfirmStop, kFollowLogStart
 
 FollowerStep next_follower_step(const FollowerFacts& facts);
 
-struct FollowerLog {
-  int64_t end = 0;
-  int64_t written_end = 0;
-  int64_t durable_end = 0;
-  int64_t leader_high_watermark = -1;
-  bool synced_topic = true;
-  bool in_isr = true;
-  bool can_queue_write = false;  // A further response may wait behind the unwritten ones.
-  bool disk_is_behind = false;   // A sync is due, and waits for the writeback.
-};
-enum class DiskWait : uint8_t { kNone, kWrite, kWriteback, kSync };
+// The connections from one shard to one leader.
+enum class FetchLane : uint8_t { kSynced, kPageCache, kCopy };
 
-// An offset below the leader's high watermark neither commits a record nor admits this replica to the ISR.
-inline bool may_run_ahead(const FollowerLog& log) { return !log.in_isr && log.end < log.leader_high_watermark; }
-// Returns what has to end before the next fetch, whose offset acknowledges everything below it.
-DiskWait disk_wait_before_fetch(const FollowerLog& log);
+struct LaneFacts {
+  FetchLane current = FetchLane::kSynced;
+  FollowerLog log;
+  uint64_t lag_bytes = 0;
+  int32_t response_bytes = 0;  // One response has at most so much of the partition.
+  int rejoins = 0;             // So often it has left the connection for copies.
+};
+// A replica that has just left the ISR counts as one with so many, and usually catches up without a move.
+inline constexpr int kRejoinsOfMember = 2;
+
+// A replica has left kCopy before it names an offset that could admit it to the ISR, so a move delays no commit of a
+// member. It may fall behind during the move, so each return takes a lag that is 4 times as large.
+FetchLane choose_lane(const LaneFacts& facts);
 
 struct CatchUpFacts {
   int64_t end = 0;

@@ -1,5 +1,6 @@
 sources = files(
   'election_rules.cc',
+  'follow_state.cc',
   'follower_rules.cc',
   'healing_rules.cc',
   'pipeline_rules.cc',

@@ -4,6 +4,23 @@
 #include <utility>
 
 namespace pelton::broker {
+namespace {
+
+// The first responses can pass faster than the link's rate, because it allows a burst.
+constexpr int kCopyTrials = 3;
+// A copy keeps this percentage of its link busy, and may queue for kCopyQueueNs beyond that.
+constexpr uint64_t kCopyLoadPercent = 92;
+constexpr uint64_t kCopyQueueNs = 5'000'000;
+
+}  // namespace
+
+FetchWindow FetchWindow::for_copies() const {
+  FetchWindow window;
+  window.round_trip_ns_ = round_trip_ns_;
+  window.max_size_ = 1;
+  window.trials_ = kCopyTrials;
+  return window;
+}
 
 // Transfers and queues only add to a round trip. An empty response has neither, so it can also show a longer link.
 void FetchWindow::on_response(Use use, uint64_t round_trip_ns) {
@@ -13,45 +30,42 @@ void FetchWindow::on_response(Use use, uint64_t round_trip_ns) {
   size_ = std::clamp(size_, 1, limit());
 }
 
+void FetchWindow::on_sole_response(uint64_t took_ns) {
+  if (may_pipeline()) return;
+  const uint64_t transfer_ns = took_ns - std::min(took_ns, round_trip_ns_.value_or(0)) + 1;
+  const uint64_t needed = 1 + (((took_ns * kCopyLoadPercent / 100) + kCopyQueueNs) / transfer_ns);
+  trials_ = needed > 1 ? trials_ - 1 : kCopyTrials;
+  max_size_ = needed > 1 ? static_cast<int>(std::clamp<uint64_t>(needed, max_size_, kMaxSize)) : 1;
+}
+
 int FetchWindow::limit() const {
-  return static_cast<int>(std::clamp<uint64_t>(round_trip_ns_.value_or(0) / kSpacingNs, 1, kMaxSize));
+  return static_cast<int>(std::clamp<uint64_t>(round_trip_ns_.value_or(0) / kSpacingNs, 1, max_size_));
 }
 
 int FetchWindow::partition_limit() const { return std::max(limit(), 2); }
 
-std::optional<int32_t> next_pipelined_fetch(const PipelineFacts& facts) {
+std::optional<FetchSize> next_fetch(const PipelineFacts& facts) {
   if (facts.in_flight >= kMaxFetchesInFlight || facts.held >= kMaxHeldResponses) return std::nullopt;
-  const int64_t budget = kResponsesInBudget * facts.max_response_bytes;
-  // A partition with a hung disk can hold all responses of its window, and one share remains for the others.
-  const int64_t share = std::min<int64_t>(budget / (facts.partition_limit + 1), facts.max_response_bytes);
-  const bool has_room = facts.used_bytes + share <= budget;
-  // An acknowledgement never waits for memory. Its response then has at most one batch.
-  if (facts.has_news) return has_room ? static_cast<int32_t>(std::max<int64_t>(share, 1)) : 1;
-  if (!facts.refills || !has_room || std::cmp_greater_equal(facts.in_flight, facts.window)) return std::nullopt;
-  return static_cast<int32_t>(std::max<int64_t>(share, 1));
+  const bool is_due = facts.refills && std::cmp_less(facts.in_flight, facts.pipelined ? facts.window : 1);
+  const bool is_urgent = facts.pipelined && facts.has_news;
+  if (!is_due && !is_urgent) return std::nullopt;
+
+  // A partition with a slow disk can hold all responses of its window, and one share remains for the others.
+  const auto share_of = [&](int64_t budget) {
+    return std::min<int64_t>(budget / ((facts.pipelined ? facts.partition_limit : 2) + 1), facts.max_response_bytes);
+  };
+  const int64_t most = kResponsesInBudget * facts.max_response_bytes;
+  const int64_t own = std::min(facts.own_bytes, most);
+  const int64_t loan = 2 * facts.last_response_bytes >= share_of(own) ? std::min(share_of(most), facts.pool_bytes) : 0;
+  const bool borrowed = loan > share_of(own);
+  const int64_t bytes = std::max({loan, share_of(own), int64_t{1}});
+  if (facts.used_bytes + bytes <= (borrowed ? most : own)) return FetchSize{static_cast<int32_t>(bytes), borrowed};
+  return is_urgent || facts.used_bytes == 0 ? std::optional(FetchSize()) : std::nullopt;
 }
 
 // One LastFetchedEpoch has to fit every offset that the stream acknowledges.
 bool continues_stream(const StreamRow& row) {
   return row.next_offset == row.log_end && row.same_epoch && !row.ends_in_gap;
-}
-
-StreamStep next_stream_step(const StreamGrant& last, const StreamFacts& facts) {
-  using enum DiskWait;
-  const FollowerLog& log = facts.log;
-  const bool runs_ahead = may_run_ahead(log);
-  const int64_t stored = log.synced_topic && !runs_ahead ? log.durable_end : log.written_end;
-  StreamStep step{.grant = last};
-  if (runs_ahead && log.disk_is_behind) step.wait = kWriteback;
-  if (stored < log.written_end) step.wait = kSync;
-  // An unverified copy has to show that its whole log is stored at the high watermark, which a stream never does.
-  const bool stepwise = facts.sparing || (!facts.verified && !runs_ahead);
-  const bool has_advanced = stored == log.end || (!stepwise && (runs_ahead || stored > last.acknowledged));
-  if (!has_advanced || step.wait == kWriteback) return step;
-  step.grant.acknowledged = std::max(last.acknowledged, stored);
-  if (!facts.admitted) return step;
-  step.grant.response_limit = std::max(last.response_limit, facts.written_responses + (stepwise ? 1 : facts.window));
-  return step;
 }
 
 }  // namespace pelton::broker

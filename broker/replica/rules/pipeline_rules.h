@@ -1,12 +1,10 @@
-// The rules of a follower that keeps several fetches in flight (docs/design/follower.md#pipelining). Fetcher and
-// FollowedPartition gather the facts and act.
+// The rules for how many fetches a follower keeps in flight, and how large they are
+// (docs/design/follower.md#pipelining). Fetcher gathers the facts and acts.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
 #include <optional>
-
-#include "broker/replica/rules/follower_rules.h"
 
 namespace pelton::broker {
 
@@ -26,9 +24,16 @@ class FetchWindow {
   // Each fetch costs CPU time on both brokers, so the window grows only until fetches can be this close together.
   static constexpr uint64_t kSpacingNs = 250'000;
 
+  // Returns the window of a connection for copies on the same link. Where one response fills the link, further ones
+  // would only queue in front of live writes. It therefore pipelines only after on_sole_response() has shown a gain.
+  [[nodiscard]] FetchWindow for_copies() const;
+
   // `round_trip_ns` leaves out the time for which the leader has held the fetch.
   void on_response(Use use, uint64_t round_trip_ns);
+  // A large response has taken this time without pipelining.
+  void on_sole_response(uint64_t took_ns);
 
+  [[nodiscard]] bool may_pipeline() const { return trials_ == 0; }
   [[nodiscard]] int size() const { return size_; }
   // Returns the size that the window can reach on this link.
   [[nodiscard]] int limit() const;
@@ -38,30 +43,41 @@ class FetchWindow {
 
  private:
   int size_ = 1;
+  int max_size_ = kMaxSize;
+  int trials_ = 0;  // So many responses in a row still have to show a gain.
   std::optional<uint64_t> round_trip_ns_;
 };
 
 // It leaves room for acknowledgements beside a full window, to which the leader responds at once.
 inline constexpr size_t kMaxFetchesInFlight = FetchWindow::kMaxSize + 4;
-// A fetcher stops while so many responses have unwritten batches. That takes several partitions whose disk hangs.
+// A fetcher stops while so many responses have unwritten batches.
 inline constexpr size_t kMaxHeldResponses = size_t{4} * FetchWindow::kMaxSize;
-// A fetcher's memory is this many times replica.fetch.response.max.bytes.
+// A fetcher's memory is at most this many times replica.fetch.response.max.bytes.
 inline constexpr int64_t kResponsesInBudget = 3;
 
 struct PipelineFacts {
+  bool pipelined = true;  // Otherwise the window is 1, and acknowledgements wait for it too.
   size_t in_flight = 0;
   size_t held = 0;         // So many responses have unwritten batches.
   int64_t used_bytes = 0;  // This is the size of those, plus the MaxBytes of the fetches in flight.
   int32_t max_response_bytes = 0;
+  int64_t own_bytes = INT64_MAX;  // No other fetcher can use this part of the shard's budget.
+  int64_t pool_bytes = 0;         // So much can be borrowed.
+  int64_t last_response_bytes = 0;
   int window = 1;
   int partition_limit = 2;
   bool has_news = false;  // The next fetch acknowledges records, or adds or removes a partition.
   bool refills = false;   // No acknowledgement is about to replace the fetches that have ended.
 };
 
-// Returns the MaxBytes of the fetch that has to be sent now, if any.
-// An acknowledgement never waits for the fetcher's memory. If that is used up, it asks for one batch.
-std::optional<int32_t> next_pipelined_fetch(const PipelineFacts& facts);
+struct FetchSize {
+  int32_t max_bytes = 1;
+  bool borrowed = false;
+};
+
+// Returns the fetch that has to be sent now, if any. Only a fetcher whose responses are large borrows. Without memory,
+// a pipelined acknowledgement and a fetcher that holds nothing still ask for one batch, of any size.
+std::optional<FetchSize> next_fetch(const PipelineFacts& facts);
 
 // The outcome of a response row for one partition.
 struct StreamRow {
@@ -73,33 +89,5 @@ struct StreamRow {
 
 // Returns whether the responses that follow continue the log. Otherwise they are discarded.
 bool continues_stream(const StreamRow& row);
-
-// What a follower tells its leader about one partition.
-struct StreamGrant {
-  int64_t acknowledged = 0;
-  int64_t response_limit = 1;
-
-  friend bool operator==(const StreamGrant&, const StreamGrant&) = default;
-};
-
-struct StreamFacts {
-  FollowerLog log;
-  int64_t written_responses = 0;
-  int window = 1;
-  bool verified = true;
-  bool sparing = false;  // A throttle or the disk's free space allows only one response at a time.
-  bool admitted = true;  // The disk's write budget has room for a further response.
-};
-
-struct StreamStep {
-  StreamGrant grant;
-  DiskWait wait = DiskWait::kNone;  // The rule has to be applied again after this wait, and after each write.
-
-  friend bool operator==(const StreamStep&, const StreamStep&) = default;
-};
-
-// Allows the largest window of the link, or 2 responses, beyond those that are written. A throttled replica, one near
-// its space limit, and an unverified copy near the high watermark get one response at a time.
-StreamStep next_stream_step(const StreamGrant& last, const StreamFacts& facts);
 
 }  // namespace pelton::broker

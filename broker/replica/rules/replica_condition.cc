@@ -6,20 +6,6 @@
 #include "broker/replica/rules/transitions.h"
 
 namespace pelton::broker {
-namespace {
-
-template <typename State>
-void observe_change(ReplicaEvent event, State from, State to) {
-  if (from == to || replica_change_observer == nullptr) return;
-  replica_change_observer({event, std::to_underlying(from), std::to_underlying(to)});
-}
-
-template <typename State>
-void change_state(ReplicaEvent event, State& state, State to) {
-  observe_change(event, std::exchange(state, to), to);
-}
-
-}  // namespace
 
 void Trust::change(ReplicaEvent event, State to) {
   change_state(event, state_, to);

@@ -1,4 +1,5 @@
-// The transitions that the state machines of replica_condition.h may take (docs/design/replicas.md#states).
+// The transitions that the state machines of replica_condition.h and follow_state.h may take
+// (docs/design/replicas.md#states).
 //
 // Only tests check them, through the observer. A mistake in this table therefore cannot stop a released broker.
 //
@@ -13,6 +14,7 @@
 #include <string_view>
 #include <utility>
 
+#include "broker/replica/rules/follow_state.h"
 #include "broker/replica/rules/replica_condition.h"
 
 namespace pelton::broker {
@@ -43,6 +45,7 @@ enum class ReplicaEvent : uint8_t {
   kReloaded,
   kImpaired,
   kRecovered,
+  kFollowerStep,
 };
 
 // The states are values of the enumeration of the event's machine. They always differ.
@@ -54,6 +57,17 @@ struct ReplicaChange {
 
 // A test may set this before any shard runs. It is null in a broker.
 inline void (*replica_change_observer)(const ReplicaChange& change) = nullptr;
+
+template <typename State>
+void observe_change(ReplicaEvent event, State from, State to) {
+  if (from == to || replica_change_observer == nullptr) return;
+  replica_change_observer({event, std::to_underlying(from), std::to_underlying(to)});
+}
+
+template <typename State>
+void change_state(ReplicaEvent event, State& state, State to) {
+  observe_change(event, std::exchange(state, to), to);
+}
 
 struct ReplicaTransition {
   template <typename State>
@@ -76,6 +90,7 @@ inline constexpr auto kReplicaTransitions = [] {
   using G = GapSearch::State;
   using R = PlannedReload::State;
   using H = ReplicaCondition::Health;
+  using enum FollowState;
   return std::to_array<ReplicaTransition>({
       {"trust: found unverified", kFoundUnverified, {T::kComplete}, T::kUnverified},
       {"trust: found joining", kFoundJoining, {T::kComplete}, T::kJoining},
@@ -103,6 +118,24 @@ inline constexpr auto kReplicaTransitions = [] {
       {"reload: loaded", kReloaded, {R::kDue, R::kLoading}, R::kNone},
       {"health: impaired", kImpaired, {H::kWorking}, H::kImpaired},
       {"health: recovered", kRecovered, {H::kImpaired}, H::kWorking},
+      {"follower: unassigned",
+       kFollowerStep,
+       {kIdle, kStoring, kProbing, kAppending, kStreaming, kQuerying, kPaused, kMoving},
+       kUnassigned},
+      {"follower: assigned", kFollowerStep, {kUnassigned}, kIdle},
+      {"follower: a wait has ended", kFollowerStep, {kQuerying, kPaused, kMoving}, kIdle},
+      {"follower: stopped", kFollowerStep, {kStoring, kProbing, kAppending, kStreaming}, kIdle},
+      {"follower: may fetch", kFollowerStep, {kIdle}, kStoring},
+      {"follower: the stream has ended", kFollowerStep, {kAppending, kStreaming}, kStoring},
+      {"follower: stored", kFollowerStep, {kStoring}, kProbing},
+      {"follower: got a row", kFollowerStep, {kProbing, kStreaming}, kAppending},
+      {"follower: the stream continues", kFollowerStep, {kAppending}, kStreaming},
+      {"follower: queries", kFollowerStep, {kIdle, kStoring, kProbing, kAppending, kStreaming}, kQuerying},
+      {"follower: pauses",
+       kFollowerStep,
+       {kIdle, kStoring, kProbing, kAppending, kStreaming, kQuerying, kMoving},
+       kPaused},
+      {"follower: moves", kFollowerStep, {kIdle, kStoring, kProbing, kStreaming}, kMoving},
   });
 }();
 

@@ -5,7 +5,7 @@
 #include <string>
 #include <utility>
 
-#include "broker/replica/follower/remote_rebuild.h"
+#include "broker/replica/follower/prefix_download.h"
 #include "storage/file/lookup_files.h"
 #include "storage/log/files/remote_join.h"
 

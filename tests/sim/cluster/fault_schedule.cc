@@ -60,7 +60,10 @@ void FaultSchedule::spread_over_zones() {
   for (const int32_t id : kBrokerIds) change_distance(id);
 }
 
-void FaultSchedule::change_distance(int32_t id) { set_round_trip(cluster_, id, world_.between(kMilli, 30 * kMilli)); }
+void FaultSchedule::change_distance(int32_t id) {
+  set_round_trip(cluster_, id, world_.between(kMilli, 30 * kMilli));
+  set_bandwidth(cluster_, id, world_.chance(0.5) ? 0 : world_.between(500'000, 10'000'000), world_.chance(0.5));
+}
 
 void FaultSchedule::toggle_pipelining(int32_t id) {
   if (cluster_.quorum.available()) set_pipelining(cluster_, id, world_.chance(0.6));
@@ -130,6 +133,8 @@ void FaultSchedule::await_recovery() {
   cluster_.bucket.on_step = nullptr;
   cluster_.bucket.end_faults();
   cluster_.report.note("the faults have ended");
+  // Under load, a short limit keeps removing a distant follower from some ISR, as it should.
+  if (removes_stalled_ && has_zones_) set_stall_limit(cluster_, 0);
   // A lost heartbeat can still cause an election.
   cluster_.run_for(kSessionNs);
   if (cluster_.tiered) raise_throttles(cluster_);

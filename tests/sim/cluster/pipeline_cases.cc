@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "broker/api/services/services.h"
+#include "broker/data/fetch/fetch_session.h"
 #include "broker/replica/follower/follower_shard.h"
 #include "broker/replica/partition/partition.h"
 #include "tests/sim/cluster/directed_cases.h"
@@ -158,11 +159,94 @@ void responses_in_flight_are_lost(Script& s) {
   compare_replicas(s);
 }
 
+constexpr int32_t kCopies = 4;  // One of them shares its shard with the live partition.
+constexpr uint64_t kCopyBytes = 1'500'000;
+
+Route bulk_route(int32_t index) { return {"bulk", index}; }
+
+void create_bulk_topic(Script& s) {
+  s.controller.create_topic("bulk", std::vector<BrokerIds>(kCopies, {1, 2}), {{"min.insync.replicas", "1"}});
+  s.await_healthy();
+  const std::string letters(250, 'v');
+  for (int32_t index = 0; index < kCopies; ++index) {
+    while (s.replica(1, bulk_route(index))->log().size_bytes() < kCopyBytes) {
+      s.caller.call_leader(bulk_route(index), append_request(bulk_route(index), s.batch(letters), 1));
+    }
+  }
+  s.await_healthy();
+}
+
+int32_t finished_copies(Script& s) {
+  int32_t finished = 0;
+  for (int32_t index = 0; index < kCopies; ++index) finished += has(s.controller.partition(bulk_route(index)).isr, 3);
+  return finished;
+}
+
+size_t sessions_of(Script& s, int32_t id) {
+  BrokerProcess& process = s.machine(id).process;
+  size_t sum = 0;
+  for (ShardId shard = 0; shard < process.shard_count(); ++shard) sum += process.shard(shard).services->sessions.size();
+  return sum;
+}
+
+// The smallest response of a copy takes 20 ms. Neither topic waits for a sync, so only the link can delay a commit.
+void copy_spares_live_writes(Script& s) {
+  const Configs page_cache{{"flush.messages", "1000000"}};
+  s.create(page_cache);
+  create_bulk_topic(s);
+  s.controller.configure(ConfigOwner::kTopic, "bulk", page_cache);
+  set_bandwidth(s, 3, 200'000, /*shared=*/false);
+  const uint64_t quiet_ns = median_commit_ns(s);
+  for (int32_t index = 0; index < kCopies; ++index) s.controller.reassign(bulk_route(index), {1, 2, 3});
+  const uint64_t copying_ns = median_commit_ns(s);
+  s.require(finished_copies(s) < kCopies, "the writes were timed during the copy");
+  s.require(copying_ns < 2 * quiet_ns,
+            fmt::format("a commit takes {} ns, and {} ns without the copy", copying_ns, quiet_ns));
+  set_bandwidth(s, 3, 0, /*shared=*/false);
+  const size_t copying_sessions = sessions_of(s, 1);
+  s.await("the copies", [&] { return finished_copies(s) == kCopies; });
+  for (int32_t index = 0; index < kCopies; ++index) s.controller.reassign(bulk_route(index), {1, 2});
+  s.run_for(2 * kSecond);
+  s.require(sessions_of(s, 1) < copying_sessions, "the session of the copies has ended");
+  compare_replicas(s);
+}
+
+void copies_join_under_writes_and_stay(Script& s) {
+  s.create();
+  create_bulk_topic(s);
+  set_round_trip(s, 3, s.world.below(20 * kMilli));
+  set_bandwidth(s, 3, 2'000'000, s.world.chance(0.5));
+  set_pipelining(s, 3, s.world.chance(0.7));
+  for (int32_t index = 0; index < kCopies; ++index) s.controller.reassign(bulk_route(index), {1, 2, 3});
+  int32_t finished = 0;
+  const auto write_and_check = [&] {
+    const Route route = bulk_route(static_cast<int32_t>(s.world.below(kCopies)));
+    s.caller.send(1, append_request(route, s.batch("w"), 1));
+    s.require(finished_copies(s) >= finished && has(s.state().isr, 3), "no replica leaves the ISR");
+    finished = finished_copies(s);
+  };
+  for (int seconds = 0; finished < kCopies; ++seconds) {
+    s.require(seconds < 90, "the copies join the ISR, even with memory for one batch in each round trip");
+    keep_writing(s, kSecond, write_and_check);
+    if (seconds > 2) continue;
+    s.network.reject(3, 1);
+    s.network.stop_rejecting(3, 1);
+  }
+  keep_writing(s, 2 * kReplicaLagNs, write_and_check);
+  compare_replicas(s);
+}
+
 }  // namespace
 
 void set_round_trip(Cluster& cluster, int32_t id, uint64_t round_trip_ns) {
   cluster.report.note(fmt::format("broker {} is {} us away from the others", id, round_trip_ns / kMicro));
   for (const int32_t other : kBrokerIds) cluster.network.set_delay(id, other, round_trip_ns / 2);
+}
+
+void set_bandwidth(Cluster& cluster, int32_t id, uint64_t bytes_per_second, bool shared) {
+  cluster.report.note(fmt::format("broker {} receives {} bytes per second on each {}", id, bytes_per_second,
+                                  shared ? "link" : "connection"));
+  for (const int32_t other : kBrokerIds) cluster.network.set_bandwidth(other, id, bytes_per_second, shared);
 }
 
 void set_pipelining(Cluster& cluster, int32_t id, bool enabled) {
@@ -179,6 +263,8 @@ std::vector<DirectedCase> pipeline_cases() {
       {"follower_joins_and_stays_under_writes", follower_joins_and_stays_under_writes},
       {"new_partition_joins_a_pipeline", new_partition_joins_a_pipeline},
       {"responses_in_flight_are_lost", responses_in_flight_are_lost},
+      {"copy_spares_live_writes", copy_spares_live_writes},
+      {"copies_join_under_writes_and_stay", copies_join_under_writes_and_stay},
   };
 }
 

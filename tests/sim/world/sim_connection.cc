@@ -61,6 +61,10 @@ int64_t SimConnection::send(Side from, const iovec* pieces, int count) {
   auto sent = static_cast<int64_t>(bytes.size());
   Side to = other(from);
   end(to).under_way += bytes.size();
+  if (SimLink* link = end(to).link.get()) {
+    link->free_ns = std::max(link->free_ns, world_.now_ns()) + (bytes.size() * kSecond / link->bytes_per_second);
+    end(to).last_arrival_ns = std::max(end(to).last_arrival_ns, link->free_ns + delay_ns_);
+  }
   world_.trace(from == Side::kServer ? "answer bytes" : "request bytes", id_, bytes.size());
   deliver(to, [self = shared_from_this(), to, moved = std::move(bytes)] { self->arrive(to, moved); });
   return sent;

@@ -24,6 +24,12 @@ namespace pelton::sim {
 enum class Side : uint8_t { kClient = 0, kServer = 1 };
 inline Side other(Side side) { return side == Side::kClient ? Side::kServer : Side::kClient; }
 
+// One direction of a link with a limited rate. Connections that share it wait in one queue.
+struct SimLink {
+  uint64_t bytes_per_second = 0;
+  uint64_t free_ns = 0;
+};
+
 class SimConnection : public std::enable_shared_from_this<SimConnection> {
  public:
   SimConnection(World& world, uint64_t id, SocketAddress client, SocketAddress server);
@@ -66,6 +72,8 @@ class SimConnection : public std::enable_shared_from_this<SimConnection> {
   void set_blocked(Side to, bool blocked);
   // Adds this time to each direction. The buffers then grow, as TCP's do on a long link.
   void set_delay(uint64_t delay_ns);
+  // The link may be null.
+  void set_link(Side to, std::shared_ptr<SimLink> link) { end(to).link = std::move(link); }
   bool unread(Side side) const { return !end(side).arrived.empty(); }
 
   // Called when an end may have become readable or writable.
@@ -79,6 +87,7 @@ class SimConnection : public std::enable_shared_from_this<SimConnection> {
     size_t under_way = 0;        // bytes to this end that have not arrived
     size_t capacity = 0;         // of both together
     uint64_t last_arrival_ns = 0;
+    std::shared_ptr<SimLink> link;
     bool peer_finished = false;  // and everything has arrived
     bool finished = false;
     bool closed = false;

@@ -47,6 +47,7 @@ SimNetwork::ConnectionPtr SimNetwork::new_connection(SocketAddress server, Machi
   MachineId to = machine_of(server);
   auto connection = std::make_shared<SimConnection>(world_, id, std::move(client), std::move(server));
   if (from != to) apply_blocks(paths_.emplace_back(Path{connection, from, to}));
+  if (from != to) apply_links(paths_.back());
   return connection;
 }
 
@@ -68,6 +69,20 @@ void SimNetwork::unblock(MachineId from, MachineId to) {
 void SimNetwork::set_delay(MachineId one, MachineId other, uint64_t delay_ns) {
   delays_[std::minmax(one, other)] = delay_ns;
   apply_blocks();
+}
+
+void SimNetwork::set_bandwidth(MachineId from, MachineId to, uint64_t bytes_per_second, bool shared) {
+  const auto link = bytes_per_second > 0 ? std::make_shared<SimLink>(SimLink{bytes_per_second}) : nullptr;
+  links_[{from, to}] = [=] { return shared || !link ? link : std::make_shared<SimLink>(*link); };
+  for (const Path& path : paths_) apply_links(path);
+}
+
+void SimNetwork::apply_links(const Path& path) {
+  const ConnectionPtr connection = path.connection.lock();
+  const auto up = links_.find({path.client, path.server});
+  const auto down = links_.find({path.server, path.client});
+  if (connection && up != links_.end()) connection->set_link(Side::kServer, up->second());
+  if (connection && down != links_.end()) connection->set_link(Side::kClient, down->second());
 }
 
 void SimNetwork::reject(MachineId from, MachineId to) {

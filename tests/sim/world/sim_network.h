@@ -90,6 +90,8 @@ class SimNetwork {
   void unblock(MachineId from, MachineId to);
   // Sets the time that bytes need in each direction between two machines.
   void set_delay(MachineId one, MachineId other, uint64_t delay_ns);
+  // Limits the bytes from one machine to another, for each connection or for all together. A rate of 0 is no limit.
+  void set_bandwidth(MachineId from, MachineId to, uint64_t bytes_per_second, bool shared);
   // Resets the connections that `from` has opened to `to`, and refuses new ones until each call has been undone.
   void reject(MachineId from, MachineId to);
   void stop_rejecting(MachineId from, MachineId to);
@@ -106,6 +108,7 @@ class SimNetwork {
   MachineId machine_of(const SocketAddress& address) const;
   void apply_blocks(const Path& path);
   void apply_blocks();
+  void apply_links(const Path& path);
   void send_syn(const ConnectionPtr& connection, MachineId from);
   ConnectionPtr new_connection(SocketAddress server, MachineId from);
   // Returns whether a listener has taken the connection.
@@ -127,6 +130,7 @@ class SimNetwork {
   std::multiset<std::pair<MachineId, MachineId>> blocks_;
   std::multiset<std::pair<MachineId, MachineId>> rejections_;
   std::map<std::pair<MachineId, MachineId>, uint64_t> delays_;  // The lower id comes first.
+  std::map<std::pair<MachineId, MachineId>, std::function<std::shared_ptr<SimLink>()>> links_;
   std::vector<Path> paths_;  // It has the connections between different machines.
   uint64_t next_connection_ = 1;
   SocketFd next_fd_ = 1'000'000;  // far from the disk's descriptors: mixing them up shows

@@ -132,6 +132,7 @@ unit_programs += {
     'replica/fetch_admission_test.cc',
     'replica/follower_rules_test.cc',
     'replica/pipeline_rules_test.cc',
+    'replica/follow_state_test.cc',
     'replica/healing_rules_test.cc',
     'replica/recovery_rules_test.cc',
     'replica/refill_rules_test.cc',

@@ -15,7 +15,7 @@ namespace {
 
 constexpr int32_t kFetchBytes = 1 << 20;
 constexpr FetchAdmission::Demand kFarBehind{
-    .lag = 1'000'000, .awaited = true, .max_bytes = kFetchBytes, .max_response_bytes = kFetchBytes};
+    .lag_bytes = 1'000'000'000, .awaited = true, .max_bytes = kFetchBytes, .max_response_bytes = kFetchBytes};
 
 // All replicas share one log, and no sync ends until the test allows it.
 class FetchAdmissionTest : public ::testing::Test {

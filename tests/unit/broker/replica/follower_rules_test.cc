@@ -52,27 +52,23 @@ TEST(FollowerRules, NoFetchPassesTheFence) {
   }
 }
 
-TEST(FollowerRules, AFetchCommitsOnlyStoredRecords) {
+TEST(FollowerRules, TheConnectionForCopiesNeverCarriesAnOffsetThatCounts) {
+  using enum FetchLane;
   using L = FollowerLog;
+  using F = LaneFacts;
   for (const L& log : Combinations<L>({.end = 10})
-                          .vary(&L::written_end, {9, 10})
-                          .vary(&L::durable_end, {9, 10})
                           .vary(&L::leader_high_watermark, {-1, 9, 10, 11})
                           .vary(&L::synced_topic)
-                          .vary(&L::in_isr)
-                          .vary(&L::can_queue_write)
-                          .vary(&L::disk_is_behind)) {
-    const DiskWait wait = disk_wait_before_fetch(log);
-    const bool stored = log.written_end == 10 && (log.durable_end == 10 || !log.synced_topic);
-    if (log.in_isr || log.leader_high_watermark <= 10) {
-      ASSERT_EQ(wait == DiskWait::kNone, stored) << "this offset may commit a record, or admit the replica";
-      ASSERT_EQ(wait == DiskWait::kWrite, log.written_end < 10);
-      ASSERT_NE(wait, DiskWait::kWriteback);
-      continue;
+                          .vary(&L::in_isr)) {
+    for (const F& facts : Combinations<F>({.log = log, .response_bytes = 100})
+                              .vary(&F::current, {kSynced, kPageCache, kCopy})
+                              .vary(&F::lag_bytes, {1, 100, 101, 403, 404, 1'000'000})
+                              .vary(&F::rejoins, {0, 1, 40})) {
+      const bool is_behind = !log.in_isr && log.leader_high_watermark == 11;
+      const bool is_far = facts.lag_bytes > (facts.rejoins == 0 ? 100U : 403U) && facts.rejoins < 40;
+      const FetchLane live = log.synced_topic ? kSynced : kPageCache;
+      ASSERT_EQ(choose_lane(facts), is_behind && (is_far || facts.current == kCopy) ? kCopy : live);
     }
-    ASSERT_NE(wait, DiskWait::kSync);
-    ASSERT_EQ(wait == DiskWait::kWrite, log.written_end < 10 && !log.can_queue_write);
-    ASSERT_EQ(wait == DiskWait::kNone, wait != DiskWait::kWrite && !log.disk_is_behind);
   }
 }
 

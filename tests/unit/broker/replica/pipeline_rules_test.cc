@@ -5,97 +5,17 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <initializer_list>
 #include <optional>
 #include <utility>
 
-#include "broker/data/fetch/fetch_stream.h"
+#include "broker/data/fetch/fetch_position.h"
 #include "tests/unit/broker/replica/enumeration.h"
 
 namespace pelton::broker::pipeline_rules_test {
 namespace {
 
 using namespace enumeration;
-
-// Visits every log with offsets up to 3, in every role, after every earlier grant.
-template <class Visit>
-void for_each_stream(Visit visit) {
-  using L = FollowerLog;
-  using S = StreamFacts;
-  for (const L& log : Combinations<L>({.end = 3})
-                          .vary(&L::written_end, {1, 2, 3})
-                          .vary(&L::durable_end, {0, 1, 2, 3})
-                          .vary(&L::leader_high_watermark, {-1, 2, 3, 4})
-                          .vary(&L::synced_topic)
-                          .vary(&L::in_isr)
-                          .vary(&L::disk_is_behind)) {
-    if (log.durable_end > log.written_end) continue;
-    for (const S& facts : Combinations<S>({.log = log, .written_responses = log.written_end})
-                              .vary(&S::window, {2, 12})
-                              .vary(&S::verified)
-                              .vary(&S::sparing)) {
-      for (int64_t acknowledged = 0; acknowledged <= log.written_end; ++acknowledged) {
-        for (const int64_t limit : {3, 20}) visit(StreamGrant{acknowledged, limit}, facts);
-      }
-    }
-  }
-}
-
-TEST(PipelineRules, AnAcknowledgementIsDurableUnlessItCannotCommit) {
-  for_each_stream([](const StreamGrant& last, const StreamFacts& facts) {
-    const FollowerLog& log = facts.log;
-    const StreamGrant grant = next_stream_step(last, facts).grant;
-    ASSERT_GE(grant.acknowledged, last.acknowledged);
-    ASSERT_GE(grant.response_limit, last.response_limit);
-    ASSERT_LE(grant.acknowledged, log.written_end);
-    if (grant.acknowledged == last.acknowledged || !log.synced_topic || grant.acknowledged <= log.durable_end) return;
-    ASSERT_TRUE(!log.in_isr && grant.acknowledged < log.leader_high_watermark);
-  });
-}
-
-TEST(PipelineRules, AStreamWaitsForItsDiskOrContinues) {
-  for_each_stream([](const StreamGrant& last, const StreamFacts& facts) {
-    const StreamStep step = next_stream_step(last, facts);
-    if (step.wait != DiskWait::kNone || facts.log.written_end < facts.log.end) return;
-    ASSERT_EQ(step.grant.acknowledged, facts.log.end);
-    ASSERT_GT(step.grant.response_limit, facts.written_responses);
-  });
-}
-
-TEST(PipelineRules, AMemberAcknowledgesEachSyncAtOnce) {
-  for_each_stream([](const StreamGrant& last, const StreamFacts& facts) {
-    if (!facts.log.in_isr || !facts.verified || facts.sparing) return;
-    ASSERT_GE(next_stream_step(last, facts).grant.acknowledged, facts.log.durable_end);
-  });
-}
-
-TEST(PipelineRules, OnlyProgressOfTheDiskRaisesTheLimit) {
-  for_each_stream([](const StreamGrant& last, const StreamFacts& facts) {
-    const FollowerLog& log = facts.log;
-    const StreamGrant grant = next_stream_step(last, facts).grant;
-    if (grant.response_limit == last.response_limit) return;
-    ASSERT_LE(grant.response_limit, facts.written_responses + (facts.sparing ? 1 : facts.window));
-    ASSERT_TRUE(may_run_ahead(log) ? !log.disk_is_behind
-                                   : grant.acknowledged > last.acknowledged || grant.acknowledged == log.end);
-  });
-}
-
-TEST(PipelineRules, AStreamWithoutRoomInTheBudgetAcknowledgesButRequestsNothing) {
-  for_each_stream([](const StreamGrant& last, const StreamFacts& facts) {
-    StreamFacts refused = facts;
-    refused.admitted = false;
-    StreamStep expected = next_stream_step(last, facts);
-    expected.grant.response_limit = last.response_limit;
-    ASSERT_EQ(next_stream_step(last, refused), expected);
-  });
-}
-
-TEST(PipelineRules, AnUnverifiedCopyReachesTheHighWatermarkOnlyWithItsWholeLog) {
-  for_each_stream([](const StreamGrant& last, const StreamFacts& facts) {
-    const StreamGrant grant = next_stream_step(last, facts).grant;
-    if (facts.verified || may_run_ahead(facts.log) || grant == last) return;
-    ASSERT_EQ(grant.acknowledged, facts.log.end);
-  });
-}
 
 TEST(PipelineRules, AStreamContinuesOnlyAtTheEndOfTheLog) {
   using R = StreamRow;
@@ -110,33 +30,76 @@ TEST(PipelineRules, AStreamContinuesOnlyAtTheEndOfTheLog) {
   EXPECT_TRUE(continues_stream({.next_offset = 5, .log_end = 5}));
 }
 
-TEST(PipelineRules, FetchesStayInsideTheirBounds) {
+template <class Visit>
+void for_each_pipeline(Visit visit) {
   using P = PipelineFacts;
   for (const P& facts : Combinations<P>({.max_response_bytes = 1300})
-                            .vary(&P::in_flight, {0, 1, 2, 12, 15, 16})
-                            .vary(&P::held, {0, 12, 24, 48})
-                            .vary(&P::used_bytes, {0, 2600, 3600, 3601, 5000})
+                            .vary(&P::pipelined)
+                            .vary(&P::in_flight, {0, 1, 2, 15, 16})
+                            .vary(&P::held, {0, 47, 48})
+                            .vary(&P::used_bytes, {0, 100, 2600, 3600, 3601, 5000})
+                            .vary(&P::own_bytes, {0, 390, INT64_MAX})
+                            .vary(&P::pool_bytes, {-5, 0, 200, 9000})
+                            .vary(&P::last_response_bytes, {0, 1300})
                             .vary(&P::window, {1, 2})
                             .vary(&P::partition_limit, {2, 12})
                             .vary(&P::has_news)
                             .vary(&P::refills)) {
-    const std::optional<int32_t> bytes = next_pipelined_fetch(facts);
-    const bool has_place = facts.in_flight < kMaxFetchesInFlight && facts.held < kMaxHeldResponses;
-    ASSERT_TRUE(bytes || !facts.has_news || !has_place) << "an acknowledgement waits";
-    if (!bytes) continue;
-    ASSERT_TRUE(has_place);
-    ASSERT_TRUE(*bytes >= 1 && *bytes <= facts.max_response_bytes);
-    ASSERT_TRUE(facts.used_bytes + *bytes <= 3900 || (facts.has_news && *bytes == 1));
-    ASSERT_TRUE(facts.has_news || (facts.refills && std::cmp_less(facts.in_flight, facts.window)));
+    visit(facts, next_fetch(facts));
   }
+}
+
+TEST(PipelineRules, FetchesStayInsideTheirBounds) {
+  for_each_pipeline([](const PipelineFacts& facts, const std::optional<FetchSize>& size) {
+    if (!size) return;
+    const bool is_urgent = facts.pipelined && facts.has_news;
+    ASSERT_TRUE(facts.in_flight < (facts.pipelined ? kMaxFetchesInFlight : 1) && facts.held < kMaxHeldResponses);
+    ASSERT_TRUE(is_urgent || (facts.refills && std::cmp_less(facts.in_flight, facts.window)));
+    ASSERT_TRUE(size->max_bytes >= 1 && size->max_bytes <= facts.max_response_bytes);
+    if (size->max_bytes == 1 && (is_urgent || facts.used_bytes == 0)) return;
+    ASSERT_LE(facts.used_bytes + size->max_bytes, std::min<int64_t>(3900, size->borrowed ? 3900 : facts.own_bytes));
+    ASSERT_TRUE(!size->borrowed || size->max_bytes <= facts.pool_bytes);
+  });
+}
+
+TEST(PipelineRules, EveryFetcherMakesProgressWithoutMemory) {
+  for_each_pipeline([](const PipelineFacts& facts, const std::optional<FetchSize>& size) {
+    if (facts.in_flight >= kMaxFetchesInFlight || facts.held >= kMaxHeldResponses) return;
+    ASSERT_TRUE(size || !facts.pipelined || !facts.has_news) << "an acknowledgement waits";
+    ASSERT_TRUE(size || facts.in_flight > 0 || facts.used_bytes > 0 || !facts.refills);
+  });
+}
+
+TEST(PipelineRules, AFetcherKeepsItsOwnShareAndBorrowsOnlyForLargeResponses) {
+  for_each_pipeline([](const PipelineFacts& facts, const std::optional<FetchSize>& size) {
+    if (!size || facts.used_bytes > 0 || facts.own_bytes == 0) return;
+    const int64_t shares = facts.pipelined ? facts.partition_limit + 1 : 3;
+    ASSERT_GE(size->max_bytes, std::min<int64_t>(facts.own_bytes, 3900) / shares);
+    ASSERT_TRUE(!size->borrowed || (facts.last_response_bytes > 0 && facts.own_bytes < 3900));
+  });
 }
 
 TEST(PipelineRules, APartitionWithAHungDiskLeavesRoomForTheOthers) {
   for (int limit = 2; limit <= FetchWindow::kMaxSize; ++limit) {
     PipelineFacts facts{.max_response_bytes = 10 << 20, .partition_limit = limit, .refills = true};
-    for (; std::cmp_less(facts.held, limit); ++facts.held) facts.used_bytes += next_pipelined_fetch(facts).value_or(0);
-    EXPECT_GE(next_pipelined_fetch(facts).value_or(0), 1 << 20);
+    for (; std::cmp_less(facts.held, limit); ++facts.held) facts.used_bytes += next_fetch(facts).value().max_bytes;
+    EXPECT_GE(next_fetch(facts).value().max_bytes, 1 << 20);
   }
+}
+
+TEST(PipelineRules, ACopyPipelinesOnlyIfOneResponseLeavesTheLinkIdle) {
+  const auto after = [](uint64_t round_trip_ms, std::initializer_list<uint64_t> responses_ms) {
+    FetchWindow live;
+    live.on_response(FetchWindow::Use::kInTime, round_trip_ms * 1'000'000);
+    FetchWindow window = live.for_copies();
+    for (const uint64_t took_ms : responses_ms) window.on_sole_response(took_ms * 1'000'000);
+    return window.may_pipeline() ? window.partition_limit() : 0;
+  };
+  EXPECT_EQ(after(2, {102, 102, 102, 102}), 0);
+  EXPECT_EQ(after(2, {3, 3, 102, 102}), 0) << "the link has allowed a burst";
+  EXPECT_EQ(after(0, {1, 1, 1}), 2);
+  EXPECT_EQ(after(50, {150, 150, 150}), 2);
+  EXPECT_EQ(after(25, {150, 27, 27}), 12);
 }
 
 TEST(PipelineRules, TheWindowFollowsTheLoadAndTheDistance) {

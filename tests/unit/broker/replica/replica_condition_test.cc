@@ -77,7 +77,9 @@ TEST_F(ReplicaTransitions, ShortHistoriesTakeAllListedTransitionsAndNoOther) {
   rows.clear();
   for (const std::vector<Event>& events : machines) explore({}, events, 5);
   EXPECT_FALSE(rows.contains(std::nullopt));
-  EXPECT_EQ(rows.size(), kReplicaTransitions.size());
+  // A follower's steps need a leader, so `cluster_sim_test --transitions` covers them.
+  const auto steps = std::ranges::count(kReplicaTransitions, ReplicaEvent::kFollowerStep, &ReplicaTransition::event);
+  EXPECT_EQ(std::ssize(rows) + steps, std::ssize(kReplicaTransitions));
 }
 
 TEST_F(ReplicaTransitions, AFetchBehindTheFenceIsNotListed) {
