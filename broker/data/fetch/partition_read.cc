@@ -139,9 +139,7 @@ bool PartitionRead::apply_cluster_rules(bool first_read) {
   if (slot_.stream.paused()) slot_.hold = FetchSlot::Hold::kStreamLimit;
   slot_.idle_offset = slot_.fetch_offset < log().producers().idle_offset() ? log().producers().idle_offset() : 0;
   if (!partition_->is_leader()) return true;  // The reader is a leader that recovers.
-  if (first_read && !slot_.stream.was_reported_since(limits_.postponed_ns)) {
-    note_follower(owner_.isr, *partition_, slot_, limits_);
-  }
+  if (first_read) note_follower(owner_.isr, *partition_, slot_, limits_);
   slot_.has_news = has_news_for_follower(partition_->high_watermark().offset, log().log_start_offset(), slot_);
   if (!slot_.stream.paused()) apply_throttle(here_, owner_.isr, *partition_, limits_.follower, slot_);
   return true;

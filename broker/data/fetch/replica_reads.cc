@@ -41,6 +41,12 @@ ErrorCode check_reader(const BrokerShard& here, Partition& partition, const Fetc
 void note_follower(IsrShard& isr, Partition& partition, const FetchSlot& slot, const FetchLimits& limits) {
   const storage::Log& log = partition.log();
   if (slot.reader_end() < log.local_log_start_offset() || slot.reader_end() > log.written_end().offset) return;
+  if (slot.stream.was_reported_since(limits.postponed_ns)) {
+    // A late fetch of an abandoned connection may have overwritten that report.
+    const auto followers = partition.replica()->isr_state()->followers();
+    const auto known = std::ranges::find(followers, limits.follower, &FollowerState::id);
+    if (known != followers.end() && known->end_offset == slot.reader_end()) return;
+  }
   isr.on_fetch(partition, {.id = limits.follower,
                            .broker_epoch = limits.follower_epoch,
                            .end_offset = slot.reader_end(),

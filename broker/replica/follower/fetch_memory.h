@@ -1,10 +1,11 @@
 // FetchMemory is one shard's part of the budget for the responses of leaders (docs/design/follower.md#memory).
 //
-// A response stays in its receive buffer until all logs have written their batches. Half of the budget is divided among
-// the fetchers of partitions that keep up, and any fetcher may borrow from the other half. The object must outlive the
-// fetchers and the responses.
+// A response stays in its receive buffer until all logs have written their batches. The fetchers of partitions that
+// keep up divide 1/2 of the budget, those of copies 1/4, and any fetcher may borrow from the rest. The object must
+// outlive the fetchers and the responses.
 #pragma once
 
+#include <array>
 #include <boost/intrusive_ptr.hpp>
 #include <cstddef>
 #include <cstdint>
@@ -38,8 +39,13 @@ inline void intrusive_ptr_add_ref(HeldResponse* response) { ++response->users; }
 void intrusive_ptr_release(HeldResponse* response);
 using ResponseRef = boost::intrusive_ptr<HeldResponse>;
 
+// A disk operation that holds a response. The disk hangs if it is still linked at this time.
+struct DiskDeadline : ListHook<DiskDeadline> {
+  uint64_t hung_ns = 0;
+};
+
 // The batches of one response row, which the log has accepted and not yet written.
-struct UnwrittenRow : ListHook<UnwrittenRow> {
+struct UnwrittenRow : DiskDeadline {
   RowWriter* writer = nullptr;
   ResponseRef response;
   CommitWaiter waiter;
@@ -47,19 +53,19 @@ struct UnwrittenRow : ListHook<UnwrittenRow> {
 
 class FetchMemory {
  public:
-  // A disk hangs if a commit has waited this long for a write. Its partitions then accept no further rows.
+  // These limit an operation that commits wait for, and any other. The partitions of a hung disk accept no more rows.
   static constexpr uint64_t kHungNs = 1'000'000'000;
+  static constexpr uint64_t kHungInBackgroundNs = 5'000'000'000;
 
-  explicit FetchMemory(size_t budget) : half_(static_cast<int64_t>(budget / 2)) {}
+  explicit FetchMemory(size_t budget) : quarter_(static_cast<int64_t>(budget / 4)) {}
 
-  [[nodiscard]] int64_t own_bytes(size_t sharers) const { return half_ / static_cast<int64_t>(sharers); }
-  [[nodiscard]] int64_t pool_bytes() const { return half_ - borrowed_; }
+  [[nodiscard]] int64_t own_bytes(bool copies, int64_t sharers) const { return (copies ? 1 : 2) * quarter_ / sharers; }
+  [[nodiscard]] int64_t pool_bytes() const { return quarter_ - borrowed_; }
   ResponseRef take();
   // Replaces the response's loan.
   void lend(HeldResponse& response, int64_t bytes);
 
-  // Call it in the order of the appends, for the rows that commits wait for.
-  void watch(UnwrittenRow& row, const storage::LogDir* disk) { awaited_[disk].push_back(row); }
+  void watch(DiskDeadline& operation, const storage::LogDir* disk, bool commits_wait, uint64_t now_ns);
   [[nodiscard]] bool is_hung(const storage::LogDir* disk, uint64_t now_ns) const;
   [[nodiscard]] bool has_hung_disk(uint64_t now_ns) const;
 
@@ -68,11 +74,12 @@ class FetchMemory {
  private:
   friend void intrusive_ptr_release(HeldResponse* response);
 
-  const int64_t half_;
+  const int64_t quarter_;
   int64_t borrowed_ = 0;
   std::deque<HeldResponse> responses_;
   std::vector<HeldResponse*> unused_;
-  std::map<const storage::LogDir*, IntrusiveList<UnwrittenRow, UnwrittenRow>> awaited_;
+  // The index says whether commits wait, so the deadlines in each list ascend.
+  std::map<const storage::LogDir*, std::array<IntrusiveList<DiskDeadline, DiskDeadline>, 2>> watched_;
 };
 
 }  // namespace pelton::broker

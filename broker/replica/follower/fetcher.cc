@@ -33,6 +33,7 @@ constexpr int64_t kFetcherBackoffStepMs = 20;
 constexpr uint32_t kFailuresToReport = 20;
 // A response with more rows is copied and applied as long work.
 constexpr size_t kMaxRowsAppliedInline = 64;
+constexpr int64_t kSmallResponseBytes = 16 << 10;
 constexpr size_t kRowCost = 2;
 constexpr size_t kRecordBytesPerUnit = 2048;
 
@@ -61,7 +62,7 @@ void Fetcher::join() {
   ++members_;
   retry_ns_ = 0;
   expect_partition();
-  if (poll_ends_ns_ > loop_.now_ns() + ns_of_ms(kMaxJoinDelayMs) && !interrupt_.active()) {
+  if (lane_ != FetchLane::kCopy && poll_ends_ns_ > loop_.now_ns() + ns_of_ms(kMaxJoinDelayMs) && !interrupt_.active()) {
     loop_.timers().start(interrupt_, loop_.now_ns() + ns_of_ms(kInterruptGraceMs));
   }
 }
@@ -184,7 +185,7 @@ void Fetcher::send_fetches() {
     FollowedPartition& slow = storing_.front();
     storing_.pop_front();
     // The leader would send it the same batches again, and an error in its rows would end every fetch at once.
-    if (!slow.offered()) withdraw(slow);
+    if (!slow.offered()) session_.set_aside(slow);
     expecting_since_ns_ = std::max(expecting_since_ns_, fetched_ns_);
   }
   for (PipelineFacts facts = pipeline_facts();; facts = pipeline_facts()) {
@@ -200,15 +201,17 @@ void Fetcher::send_fetches() {
 
 PipelineFacts Fetcher::pipeline_facts() const {
   const FetchMemory& memory = shard_.memory_;
+  const bool copies = lane_ == FetchLane::kCopy;
   PipelineFacts facts{.pipelined = session_.is_pipelined(),
                       .in_flight = calls_.size(),
                       .max_response_bytes = here_.config.cluster.replica_fetch_response_max_bytes,
-                      .own_bytes = lane_ == FetchLane::kCopy ? 0 : memory.own_bytes(shard_.live_fetchers_),
+                      .own_bytes = memory.own_bytes(copies, shard_.fetcher_counts_[copies ? 1 : 0]),
                       .pool_bytes = memory.pool_bytes(),
                       .last_response_bytes = last_response_bytes_,
                       .window = allowed_depth(),
                       .partition_limit = window_.partition_limit(),
-                      .has_news = built_calls_ == calls_.size() && (session_.has_news() || must_drop_)};
+                      .has_news = built_calls_ == calls_.size() && (session_.has_news() || must_drop_),
+                      .drops = must_drop_};
   for (const Call& call : calls_) facts.used_bytes += call.response->record_bytes;
   // What a hung disk holds cannot grow any more, and must not stop the partitions of the other disks.
   const bool skips_old = memory.has_hung_disk(loop_.now_ns());
@@ -261,7 +264,11 @@ void Fetcher::build_fetch(proto::FetchRequest& request, proto::Arena& arena, int
 }
 
 int32_t Fetcher::max_wait_ms() const {
-  const int32_t longest_ms = here_.config.cluster.replica_fetch_wait_max_ms;
+  int32_t longest_ms = here_.config.cluster.replica_fetch_wait_max_ms;
+  // A copy that ends would otherwise replace this connection.
+  if (!session_.is_pipelined() && lane_ != FetchLane::kCopy && shard_.fetchers_.contains({leader_, FetchLane::kCopy})) {
+    longest_ms = std::min<int32_t>(longest_ms, kMaxJoinDelayMs);
+  }
   const uint64_t expected_ms = (loop_.now_ns() - expecting_since_ns_) / ns_of_ms(1);
   if (expected_ms >= kMaxExpectationMs || pipeline_depth() > 1) return longest_ms;
   return std::min(longest_ms, static_cast<int32_t>(std::max(expected_ms / kExpectedWaitDivisor, kMinFetchWaitMs)));
@@ -277,8 +284,10 @@ void Fetcher::on_fetched(PeerResult<proto::FetchResponse>& result) {
   advance_soon();
   const ResponseRef& response = call.response;
   if (!result.error && result.message.error_code == 0) answered_ = response->sequence;
-  hand_over();
-  if (!confirm_session(result)) return lose_session();
+  if (!confirm_session(result)) {
+    hand_over();
+    return lose_session();
+  }
 
   size_t rows = 0;
   last_response_bytes_ = 0;
@@ -289,7 +298,9 @@ void Fetcher::on_fetched(PeerResult<proto::FetchResponse>& result) {
   response->record_bytes = last_response_bytes_;
   response->received_ns = fetched_ns_;
   shard_.memory_.lend(*response, response->borrowed_bytes > 0 ? last_response_bytes_ : 0);
+  held_.push_back(*response);
   adapt_window(call, result.message);
+  hand_over();
   const bool is_first = kept_rows_.empty();
   const bool at_once = is_first && rows <= loop_.budget().inline_limit(kMaxRowsAppliedInline);
   for (const auto& topic : result.message.responses) {
@@ -298,10 +309,7 @@ void Fetcher::on_fetched(PeerResult<proto::FetchResponse>& result) {
       if (!at_once) kept_rows_.push_back({topic.topic_id, row, response});
     }
   }
-  if (response->users > 1) {
-    response->buffer = result.response->retain();
-    held_.push_back(*response);
-  }
+  if (response->users > 1) response->buffer = result.response->retain();
   if (at_once) confirmed_ms_ = response->requested_ms;
   if (!at_once && is_first) apply_kept_rows();
 }
@@ -335,7 +343,9 @@ void Fetcher::adapt_window(const Call& call, const proto::FetchResponse& message
   const bool was_ended = call.ends_waits || std::ranges::any_of(calls_, &Call::ends_waits);
   FetchWindow::Use use = message.responses.empty() && !was_ended ? kUnused : kInTime;
   if (message.arrived_late && last_response_bytes_ > 0) use = kLate;
-  window_.on_response(use, took_ns - std::min(took_ns, static_cast<uint64_t>(message.held_us) * 1000));
+  const uint64_t trip_ns = took_ns - std::min(took_ns, static_cast<uint64_t>(message.held_us) * 1000);
+  window_.on_response(use, trip_ns);
+  if (last_response_bytes_ <= kSmallResponseBytes) round_trip_ns_ = std::min(round_trip_ns_.value_or(trip_ns), trip_ns);
 }
 
 void Fetcher::apply_row(Uuid topic_id, const proto::FetchResponse::PartitionData& row, const ResponseRef& response) {

@@ -13,6 +13,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <vector>
 
 #include "broker/network/peer/peer.h"
@@ -51,7 +52,10 @@ class Fetcher {
   // when all fetches that named the partition have ended, and the leader's session has dropped it.
   void query(FollowedPartition& partition, OffsetQuery query) { offsets_.add(partition, query); }
   void release(FollowedPartition& partition);
-  [[nodiscard]] const FetchWindow& window() const { return window_; }
+  // Returns the shortest round trip of a small response in a pipeline.
+  [[nodiscard]] std::optional<uint64_t> round_trip_ns() const { return round_trip_ns_; }
+  // Changes the sum of the lags of its replicas, and returns it.
+  int64_t add_lag(int64_t bytes) { return lag_bytes_ += bytes; }
   // Returns the number of responses that one partition may have in flight.
   [[nodiscard]] int stream_window() const { return window_.partition_limit(); }
   // Returns the number of fetches that the leader may hold, or 0 without pipelining.
@@ -110,6 +114,8 @@ class Fetcher {
   FetchWindow window_;
   IntrusiveList<HeldResponse, HeldResponse> held_;
   int64_t last_response_bytes_ = 0;
+  int64_t lag_bytes_ = 0;
+  std::optional<uint64_t> round_trip_ns_;
   std::vector<Call> calls_;
   size_t built_calls_ = 0;
 

@@ -25,7 +25,7 @@ constexpr int64_t kReportFailureAfterMs = 10'000;
 constexpr int64_t kDiskPollMs = 100;
 constexpr int64_t kLogStartPollMs = 1'000;
 // The first probe of a replica outside the ISR asks for this fraction of replica.fetch.max.bytes.
-constexpr int32_t kSampleDivisor = 64;
+constexpr int32_t kSampleDivisor = 256;
 
 bool extends_log(const proto::FetchResponse::PartitionData& row, int64_t log_end) {
   const std::optional<proto::BatchView> first = proto::BatchIterator(row.records.bytes).next();
@@ -63,7 +63,7 @@ FollowerLog FollowedPartition::log_facts() const {
   const storage::Log& log = partition_.log();
   // The log is loaded again after a gap marker.
   const bool can_queue = writer_.unwritten_rows() < 2 && fetcher_->has_spare_buffers() &&
-                         !condition().reload().has_new_marker() && leader_.backoff_ms == 0;
+                         !condition().reload().has_new_marker() && leader_.backoff_ms == 0 && !has_hung_disk();
   return {.end = log.next_offset(),
           .written_end = log.written_end().offset,
           .durable_end = log.durable_end().offset,
@@ -82,13 +82,20 @@ FetchAdmission::Demand FollowedPartition::demand() const {
           .max_response_bytes = config.replica_fetch_response_max_bytes};
 }
 
-FetchLane FollowedPartition::wanted_lane() const {
+int64_t FollowedPartition::count_lag(int64_t bytes) {
+  return fetcher_ == nullptr ? 0 : fetcher_->add_lag(bytes - std::exchange(leader_.lag_bytes, bytes));
+}
+
+FetchLane FollowedPartition::wanted_lane() {
   const FetchAdmission::Demand lacks = demand();
+  const auto together = static_cast<double>(count_lag(static_cast<int64_t>(lacks.lag_bytes)));
+  const double responses = std::max(static_cast<double>(lacks.lag_bytes) / std::max(lacks.max_bytes, 1),
+                                    together / std::max(lacks.max_response_bytes, 1));
   const FollowerLog log{.end = partition_.log().next_offset(),
                         .leader_high_watermark = leader_.high_watermark,
                         .synced_topic = partition_.config().synced(),
                         .in_isr = role_.in_isr};
-  return choose_lane({lane_, log, lacks.lag_bytes, lacks.max_bytes, leader_.rejoins});
+  return choose_lane({lane_, log, responses, leader_.rejoins});
 }
 
 GrantStep FollowedPartition::apply_grant_rule(bool admitted) const {
@@ -152,7 +159,7 @@ void FollowedPartition::join(FetchLane lane) {
 
 void FollowedPartition::on_released() {
   if (lane_ == FetchLane::kCopy) ++leader_.rejoins;
-  join(partition_.retired() ? lane_ : wanted_lane());
+  join(leader_.target);
 }
 
 // A write in progress continues, and its end calls advance() for the next leader.
@@ -171,6 +178,7 @@ void FollowedPartition::unfollow() {
 void FollowedPartition::withdraw(FollowState state) {
   if (offered()) note_idle_fetches();
   fetcher_->withdraw(*this);
+  count_lag(0);
   end_wait();
   rebuild_.cancel_download();
   enter(state);
@@ -247,8 +255,10 @@ void FollowedPartition::advance() {
   switch (step != FollowerStep::kFetch && writer_.is_busy() ? FollowerStep::kIdle : step) {
     case FollowerStep::kFetch:
       if (state() == kQuerying) return;
-      if (wanted_lane() == lane_) return acknowledge();
+      leader_.target = wanted_lane();
+      if (leader_.target == lane_) return acknowledge();
       withdraw(kMoving);
+      if (leader_.target == FetchLane::kSynced) partition_.log().catch_up().request_sync();
       return fetcher_->release(*this);
     case FollowerStep::kIdle:
       backlog_.clear();

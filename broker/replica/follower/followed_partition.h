@@ -68,9 +68,11 @@ class FollowedPartition final : public SessionMember, public ListHook<Fetcher> {
   struct Leader {
     bool has_responded = false;
     int64_t high_watermark = -1;
-    int64_t required_end = -1;     // See CatchUpFacts.
-    int64_t min_fetch_offset = 0;  // See Truncation::Cut.
-    int rejoins = 0;               // See LaneFacts.
+    int64_t required_end = -1;              // See CatchUpFacts.
+    int64_t min_fetch_offset = 0;           // See Truncation::Cut.
+    int64_t lag_bytes = 0;                  // The fetcher has so much in its sum.
+    FetchLane target = FetchLane::kSynced;  // A move leads there.
+    int rejoins = 0;                        // See LaneFacts.
     int64_t backoff_ms = 0;
     uint64_t failing_since_ns = 0;
     bool failure_logged = false;
@@ -91,13 +93,14 @@ class FollowedPartition final : public SessionMember, public ListHook<Fetcher> {
   [[nodiscard]] ReplicaCondition& condition() const;
   [[nodiscard]] FollowerLog log_facts() const;
   [[nodiscard]] FetchAdmission::Demand demand() const;
-  [[nodiscard]] FetchLane wanted_lane() const;
   [[nodiscard]] GrantStep apply_grant_rule(bool admitted) const;
   [[nodiscard]] bool is_current() const;
   [[nodiscard]] bool has_hung_disk() const;
 
   // These change the state.
   void enter(FollowState state);
+  FetchLane wanted_lane();
+  int64_t count_lag(int64_t bytes);
   void join(FetchLane lane);
   void withdraw(FollowState state);
   void query(OffsetQuery query);

@@ -34,7 +34,7 @@ void FollowerSession::set_aside(SessionMember& member) {
 }
 
 bool FollowerSession::take(SessionMember& member, uint64_t sequence) {
-  if (!member.offered() || sequence < member.positioned_in_ || (member.has_news() && !member.streams())) return false;
+  if (!member.offered() || sequence < member.changed_in_ || (member.has_news() && !member.streams())) return false;
   member.ListHook<OfferedMemberTag>::unlink();
   return true;
 }
@@ -60,11 +60,11 @@ FollowerSession::Built FollowerSession::build(proto::FetchRequest& request, prot
     member.describe(row);
     member.in_session_ = true;
     if (member.streams()) return;
-    member.positioned_in_ = sequence_;
+    member.changed_in_ = sequence_;
     built.has_probes = true;
   };
   if (!pipelined_ && (needs_full_ || !confirmed_ || id_ == 0)) {
-    epoch_ = 0;  // With the old id, this epoch also closes the old session.
+    epoch_ = offered_.empty() ? -1 : 0;  // With the old id, both close the old session. The first opens no new one.
     request.topics = group_by_topic<Fetch::FetchTopic>(arena, offered_, topic_of, fill);
   } else {
     epoch_ = (epoch_ % std::numeric_limits<int32_t>::max()) + 1;

@@ -43,7 +43,7 @@ class SessionMember : public ListHook<OfferedMemberTag>, public ListHook<Changed
 
   Uuid topic_id_;
   int32_t index_;
-  uint64_t positioned_in_ = 0;  // The responses to earlier requests belong to an older position.
+  uint64_t changed_in_ = 0;  // This request has its last probe, or drops it. Earlier responses no longer apply.
   bool in_session_ = false;
   bool set_aside_ = false;  // It has left the session without missing a row.
 };
@@ -62,8 +62,8 @@ class FollowerSession {
   // Withdraws a member that has applied its last row. If it is offered before the next request, it has never left.
   void set_aside(SessionMember& member);
   // Marks a withdrawn member, for which is_dropped() becomes true with the response to the next request.
-  void release(SessionMember& member) const { member.positioned_in_ = sequence_ + 1; }
-  static bool is_dropped(const SessionMember& member, uint64_t sequence) { return sequence >= member.positioned_in_; }
+  void release(SessionMember& member) const { member.changed_in_ = sequence_ + 1; }
+  static bool is_dropped(const SessionMember& member, uint64_t sequence) { return sequence >= member.changed_in_; }
   // Returns whether a row of the response to that request applies to the member. If it does, the member gets no other
   // row until it is offered or its stream continues. Without pipelining, it must be offered or withdrawn before the
   // next request is built.
@@ -85,7 +85,7 @@ class FollowerSession {
   std::vector<SessionMember*> lose();
   // Returns whether requests may be sent before the responses to earlier ones have arrived.
   [[nodiscard]] bool is_pipelined() const { return pipelined_; }
-  [[nodiscard]] bool sent_full_request() const { return epoch_ == 0; }
+  [[nodiscard]] bool sent_full_request() const { return epoch_ <= 0; }
 
  private:
   // A served member moves to the back, so that full requests are fair even if the leader grants no session.

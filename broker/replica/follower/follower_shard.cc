@@ -104,10 +104,11 @@ void FollowerShard::assign(Partition& partition) {
 Fetcher& FollowerShard::fetcher_for(int32_t leader, FetchLane lane, const Fetcher* former) {
   std::unique_ptr<Fetcher>& fetcher = fetchers_[{leader, lane}];
   if (fetcher) return *fetcher;
-  const FetchWindow known = former != nullptr ? former->window() : FetchWindow();
+  const bool copies = lane == FetchLane::kCopy;
+  const std::optional<uint64_t> round_trip_ns = former != nullptr ? former->round_trip_ns() : std::nullopt;
   fetcher =
-      std::make_unique<Fetcher>(*this, leader, lane, lane == FetchLane::kCopy ? known.for_copies() : FetchWindow());
-  if (lane != FetchLane::kCopy) ++live_fetchers_;
+      std::make_unique<Fetcher>(*this, leader, lane, copies ? FetchWindow::for_copies(round_trip_ns) : FetchWindow());
+  ++fetcher_counts_[copies ? 1 : 0];
   return *fetcher;
 }
 
@@ -144,7 +145,8 @@ void FollowerShard::collect_soon() {
 
 void FollowerShard::collect() {
   std::erase_if(fetchers_, [this](const auto& each) { return stopped_ || each.second->is_finished(); });
-  live_fetchers_ = std::ranges::count_if(fetchers_, [](auto& each) { return each.first.second != FetchLane::kCopy; });
+  fetcher_counts_ = {};
+  for (const auto& [key, fetcher] : fetchers_) ++fetcher_counts_[key.second == FetchLane::kCopy ? 1 : 0];
   unchecked_removed_ = removed_.size();
   free_removed();
 }

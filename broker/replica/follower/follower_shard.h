@@ -3,6 +3,7 @@
 // It assigns each local replica to the fetcher of its leader whenever the catalog or the replica's log changes.
 #pragma once
 
+#include <array>
 #include <boost/unordered/unordered_flat_map.hpp>
 #include <cstddef>
 #include <cstdint>
@@ -110,7 +111,7 @@ class FollowerShard final : public ClusterService, private ReplicaListener {
   std::unique_ptr<LogHealer> healer_;
   bool stopped_ = false;
   std::map<std::pair<int32_t, FetchLane>, std::unique_ptr<Fetcher>> fetchers_;  // The key begins with the leader.
-  size_t live_fetchers_ = 0;                                                    // So many of them are not for copies.
+  std::array<int64_t, 2> fetcher_counts_{};                                     // The second counts those for copies.
   // An entry stays until its replica is removed, even while this broker leads.
   boost::unordered_flat_map<Key, std::unique_ptr<FollowedPartition>, KeyHash> partitions_;
   std::deque<std::unique_ptr<FollowedPartition>> removed_;  // They stay until their disk operations have ended.

@@ -14,6 +14,7 @@ std::optional<storage::ReplicatedAppend> RowWriter::append(const LeaderRow& row,
   storage::Log& log = partition_.log();
   const auto resume = [](void* self) { static_cast<RowWriter*>(self)->on_warmed(); };
   if (!log.ready_for_append() && !storage::run_lookup(here.storage, cold_, this, resume, [&] { log.look_at_end(); })) {
+    watch(warming_, /*commits_wait=*/false);
     waiting_row_ = row;
     waiting_row_->next_offset = -1;  // The rows that arrive meanwhile are discarded.
     return std::nullopt;
@@ -25,7 +26,15 @@ std::optional<storage::ReplicatedAppend> RowWriter::append(const LeaderRow& row,
                                row.idle_offset);
 }
 
+// With one disk, no partition gains if the others stop.
+void RowWriter::watch(DiskDeadline& operation, bool commits_wait) {
+  const BrokerShard& here = shard_.here_;
+  if (here.log_dirs.places().size() < 2) return;
+  shard_.memory_.watch(operation, partition_.log().home(), commits_wait, here.shard.loop().now_ns());
+}
+
 void RowWriter::on_warmed() {
+  warming_.unlink();
   const LeaderRow row = *std::exchange(waiting_row_, std::nullopt);
   owner_.on_warmed(row);
   if (!warming()) cold_.reset();
@@ -38,8 +47,7 @@ void RowWriter::await_write(ResponseRef response, bool commits_wait) {
   UnwrittenRow& row = unwritten_.back();
   row.writer = this;
   row.response = std::move(response);
-  // With one disk, no partition gains if the others stop.
-  if (commits_wait && shard_.here_.log_dirs.places().size() > 1) shard_.memory_.watch(row, partition_.log().home());
+  watch(row, commits_wait);
   row.waiter.offset = partition_.log().next_offset();
   row.waiter.owner = &row;
   row.waiter.done = [](void* self, proto::ErrorCode error) {

@@ -39,6 +39,7 @@ class RowWriter {
   [[nodiscard]] bool is_busy() const { return warming() || !unwritten_.empty(); }
 
  private:
+  void watch(DiskDeadline& operation, bool commits_wait);
   void on_warmed();
   void on_written(UnwrittenRow& row, proto::ErrorCode error);
 
@@ -46,6 +47,7 @@ class RowWriter {
   Partition& partition_;
   FollowedPartition& owner_;
   std::optional<LeaderRow> waiting_row_;
+  DiskDeadline warming_;
   std::unique_ptr<storage::ColdRead> cold_;
   std::list<UnwrittenRow> unwritten_;
 };

@@ -3,27 +3,39 @@
 #include <algorithm>
 
 namespace pelton::broker {
+namespace {
 
-GrantStep next_grant(const GrantFacts& facts) {
+int64_t safe_end(const FollowerLog& log) {
+  return log.synced_topic && !may_run_ahead(log) ? log.durable_end : log.written_end;
+}
+
+GrantStep grant_probe(const GrantFacts& facts) {
   using enum DiskWait;
   const FollowerLog& log = facts.log;
-  const bool streams = facts.state == FollowState::kStreaming;
-  if (!streams && facts.state != FollowState::kStoring) return {};
-  const bool runs_ahead = may_run_ahead(log);
-  if (runs_ahead && log.disk_is_behind) return {.wait = kWriteback};
+  if (log.written_end < log.end && !(may_run_ahead(log) && log.can_queue_write)) return {.wait = kWrite};
+  if (safe_end(log) < log.written_end) return {.wait = kSync};
+  return facts.admitted ? GrantStep{StreamGrant{.acknowledged = log.end}} : GrantStep();
+}
 
-  int64_t stored = log.synced_topic && !runs_ahead ? log.durable_end : log.written_end;
-  if (runs_ahead && !streams && log.can_queue_write) stored = log.end;
-  DiskWait wait = stored < log.end ? kWrite : kNone;
-  if (stored < log.written_end && (streams || log.written_end == log.end)) wait = kSync;
-
+GrantStep grant_in_stream(const GrantFacts& facts) {
+  using enum DiskWait;
+  const FollowerLog& log = facts.log;
+  const int64_t safe = safe_end(log);
+  const DiskWait wait = safe < log.written_end ? kSync : safe < log.end ? kWrite : kNone;
   // An unverified copy has to show that its whole log is stored at the high watermark, which a stream never does.
-  const bool stepwise = !streams || facts.sparing || (!facts.verified && !runs_ahead);
-  const bool has_advanced = stored == log.end || (!stepwise && (runs_ahead || stored > facts.last.acknowledged));
-  if (!has_advanced || (!streams && !facts.admitted)) return {.wait = wait};
-  if (!streams) return {.grant = StreamGrant{.acknowledged = stored}};
+  const bool stepwise = facts.sparing || (!facts.verified && !may_run_ahead(log));
+  const bool has_advanced = safe == log.end || (!stepwise && (may_run_ahead(log) || safe > facts.last.acknowledged));
+  if (!has_advanced) return {.wait = wait};
   const int64_t limit = facts.admitted ? facts.written_responses + (stepwise ? 1 : facts.window) : 0;
-  return {StreamGrant{std::max(facts.last.acknowledged, stored), std::max(facts.last.response_limit, limit)}, wait};
+  return {StreamGrant{std::max(facts.last.acknowledged, safe), std::max(facts.last.response_limit, limit)}, wait};
+}
+
+}  // namespace
+
+GrantStep next_grant(const GrantFacts& facts) {
+  if (facts.state != FollowState::kStoring && facts.state != FollowState::kStreaming) return {};
+  if (may_run_ahead(facts.log) && facts.log.disk_is_behind) return {.wait = DiskWait::kWriteback};
+  return facts.state == FollowState::kStoring ? grant_probe(facts) : grant_in_stream(facts);
 }
 
 }  // namespace pelton::broker

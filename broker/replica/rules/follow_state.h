@@ -1,12 +1,16 @@
 // The states of a follower, and the rule for what it may acknowledge (docs/design/follower.md#states).
 //
 // A fetch offset acknowledges every record below it. The leader may commit those records, and admit the replica to the
-// ISR. A follower therefore names only what it has *stored*:
+// ISR. A replica that is outside the ISR and below the high watermark can cause neither, so it *runs ahead* of its
+// disk. For any other, a record is *stored* when it is durable, or on a page-cache topic when it is written.
 //
-//   in the ISR, or at the leader's high watermark   what is durable, or on a page-cache topic what is written
-//   outside the ISR and below the high watermark    what is written, and with a window of one also what is queued
+//   state        may newly acknowledge                      or, if it runs ahead
+//   kStoring     the log's end, once all of it is stored    the log's end, even with one unwritten response
+//   kStreaming   whatever is stored                         whatever is written
+//   any other    nothing; kProbing repeats its offset       nothing
 //
-// The second kind of offset neither commits a record nor admits the replica, so such a replica runs ahead of its disk.
+// FollowedPartition withholds such a grant from a copy that the controller cannot elect yet, and while the disk hangs.
+// It raises the offset only for an empty log, to a leader's log start that lies inside a batch.
 #pragma once
 
 #include <cstdint>
@@ -14,11 +18,11 @@
 
 namespace pelton::broker {
 
-// Requests name the partition only in kProbing and kStreaming. transitions.h lists the changes between the states.
+// transitions.h lists the changes between the states.
 enum class FollowState : uint8_t {
   kUnassigned,  // It has no leader.
   kIdle,        // next_follower_step() forbids a fetch, for example during a truncation.
-  kStoring,     // It acknowledges nothing until the whole log is stored. It then probes.
+  kStoring,     // It waits for its disk until it may acknowledge the end of its log.
   kProbing,     // It has acknowledged the end of its log, and gets one response from there.
   kAppending,   // It applies a response, for which it may have to read the end of its log first.
   kStreaming,   // The leader continues after its last response. The follower acknowledges each part that is stored.

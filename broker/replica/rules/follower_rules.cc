@@ -1,6 +1,7 @@
 #include "broker/replica/rules/follower_rules.h"
 
 #include <algorithm>
+#include <cmath>
 #include <utility>
 
 #include "broker/core/metadata/broker_info.h"
@@ -29,7 +30,7 @@ FollowerStep next_follower_step(const FollowerFacts& facts) {
 
 FetchLane choose_lane(const LaneFacts& facts) {
   using enum FetchLane;
-  const bool is_far = std::cmp_greater(facts.lag_bytes >> std::min(2 * facts.rejoins, 63), facts.response_bytes);
+  const bool is_far = facts.lag_responses > std::pow(4, facts.rejoins);
   if (may_run_ahead(facts.log) && (is_far || facts.current == kCopy)) return kCopy;
   return facts.log.synced_topic ? kSynced : kPageCache;
 }

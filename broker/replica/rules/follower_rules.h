@@ -47,9 +47,9 @@ enum class FetchLane : uint8_t { kSynced, kPageCache, kCopy };
 struct LaneFacts {
   FetchLane current = FetchLane::kSynced;
   FollowerLog log;
-  uint64_t lag_bytes = 0;
-  int32_t response_bytes = 0;  // One response has at most so much of the partition.
-  int rejoins = 0;             // So often it has left the connection for copies.
+  // So many responses are needed for the lag of this replica, or for that of all on its connection if that is more.
+  double lag_responses = 0;
+  int rejoins = 0;  // So often it has left the connection for copies.
 };
 // A replica that has just left the ISR counts as one with so many, and usually catches up without a move.
 inline constexpr int kRejoinsOfMember = 2;

@@ -14,9 +14,9 @@ constexpr uint64_t kCopyQueueNs = 5'000'000;
 
 }  // namespace
 
-FetchWindow FetchWindow::for_copies() const {
+FetchWindow FetchWindow::for_copies(std::optional<uint64_t> round_trip_ns) {
   FetchWindow window;
-  window.round_trip_ns_ = round_trip_ns_;
+  window.round_trip_ns_ = round_trip_ns;
   window.max_size_ = 1;
   window.trials_ = kCopyTrials;
   return window;
@@ -45,7 +45,10 @@ int FetchWindow::limit() const {
 int FetchWindow::partition_limit() const { return std::max(limit(), 2); }
 
 std::optional<FetchSize> next_fetch(const PipelineFacts& facts) {
-  if (facts.in_flight >= kMaxFetchesInFlight || facts.held >= kMaxHeldResponses) return std::nullopt;
+  const bool must_drop = facts.drops && facts.in_flight == 0 && facts.refills;
+  if (facts.in_flight >= kMaxFetchesInFlight || facts.held >= kMaxHeldResponses) {
+    return must_drop ? std::optional(FetchSize()) : std::nullopt;
+  }
   const bool is_due = facts.refills && std::cmp_less(facts.in_flight, facts.pipelined ? facts.window : 1);
   const bool is_urgent = facts.pipelined && facts.has_news;
   if (!is_due && !is_urgent) return std::nullopt;
@@ -60,7 +63,7 @@ std::optional<FetchSize> next_fetch(const PipelineFacts& facts) {
   const bool borrowed = loan > share_of(own);
   const int64_t bytes = std::max({loan, share_of(own), int64_t{1}});
   if (facts.used_bytes + bytes <= (borrowed ? most : own)) return FetchSize{static_cast<int32_t>(bytes), borrowed};
-  return is_urgent || facts.used_bytes == 0 ? std::optional(FetchSize()) : std::nullopt;
+  return is_urgent || must_drop || facts.used_bytes == 0 ? std::optional(FetchSize()) : std::nullopt;
 }
 
 // One LastFetchedEpoch has to fit every offset that the stream acknowledges.

@@ -24,9 +24,9 @@ class FetchWindow {
   // Each fetch costs CPU time on both brokers, so the window grows only until fetches can be this close together.
   static constexpr uint64_t kSpacingNs = 250'000;
 
-  // Returns the window of a connection for copies on the same link. Where one response fills the link, further ones
+  // Returns the window of a connection for copies. Where one response fills the link, further ones
   // would only queue in front of live writes. It therefore pipelines only after on_sole_response() has shown a gain.
-  [[nodiscard]] FetchWindow for_copies() const;
+  static FetchWindow for_copies(std::optional<uint64_t> round_trip_ns);
 
   // `round_trip_ns` leaves out the time for which the leader has held the fetch.
   void on_response(Use use, uint64_t round_trip_ns);
@@ -67,6 +67,7 @@ struct PipelineFacts {
   int window = 1;
   int partition_limit = 2;
   bool has_news = false;  // The next fetch acknowledges records, or adds or removes a partition.
+  bool drops = false;     // A partition waits until the session has dropped it.
   bool refills = false;   // No acknowledgement is about to replace the fetches that have ended.
 };
 
@@ -76,7 +77,8 @@ struct FetchSize {
 };
 
 // Returns the fetch that has to be sent now, if any. Only a fetcher whose responses are large borrows. Without memory,
-// a pipelined acknowledgement and a fetcher that holds nothing still ask for one batch, of any size.
+// it still asks for one batch of any size, if it holds nothing or has to acknowledge in a stream or to drop a
+// partition.
 std::optional<FetchSize> next_fetch(const PipelineFacts& facts);
 
 // The outcome of a response row for one partition.

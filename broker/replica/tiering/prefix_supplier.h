@@ -1,11 +1,6 @@
 // PrefixSupplier replies to the load of a log that has lost records and requests its remote prefix
 // (storage/log/files/remote_join.h). It checks an offline log's directory every second, and must live until it is
 // idle().
-//
-// A leader that has lost the epochs of its remote records would upload a history that starts too late. A single node
-// pauses its uploads. A cluster's leader continues, because it may only have an outdated log start. A replica that
-// recovers from the store therefore adds the earlier epochs from the metadata. If it has missed a rise of the log
-// start, deleted records can come back while their segment exists.
 #pragma once
 
 #include <cstdint>

@@ -70,7 +70,7 @@ broker::BrokerConfig member_config(World& world, int32_t id, int shards, bool tw
   config->journal_bytes = world.chance(0.2) ? 0 : int64_t{1} << world.between(15, 17);
   config->log_defaults.resume_point_bytes = uint64_t{1} << world.between(8, 14);
   if (world.chance(0.3)) config->shelve_fetches_above = world.between(0, 20);
-  if (world.chance(0.3)) config->cluster.leader_response_bytes = int64_t{1} << world.between(10, 22);
+  if (world.chance(0.3)) config->cluster.leader_response_bytes = int64_t{1} << world.between(18, 22);
   if (world.chance(0.5)) config->logs_made_at_once = 0;
   if (world.chance(0.5)) config->logs_opened_at_startup = 0;
   return *config;

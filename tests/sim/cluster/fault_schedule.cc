@@ -71,6 +71,8 @@ void FaultSchedule::toggle_pipelining(int32_t id) {
 
 void FaultSchedule::run(uint64_t duration_ns) {
   using Self = FaultSchedule;
+  // After its next restart, this broker's fetchers have memory for about one batch.
+  if (world_.chance(0.2)) cluster_.machine(cluster_.any_broker()).process.config().cluster.leader_response_bytes = 4096;
   std::vector kinds = {&Self::move_leaders};
   for (auto kind :
        {&Self::crash, &Self::crash, &Self::black_out, &Self::shut_down, &Self::pause, &Self::partition_network,

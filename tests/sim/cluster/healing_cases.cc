@@ -579,6 +579,7 @@ void lost_index_meets_damage(Script& s) {
     producer.finish(producer.end(commit));
   }
   s.await("both markers", [&] { return s.stored(1) == "a-b+"; });
+  s.run_for(kSecond);  // A coordinator that stops before it has recorded the end writes the marker again.
   const std::string index = fmt::format("{}/{:020}.txnindex", s.log_directory(1, s.route), 0);
   for (const int32_t id : {3, 2, 1}) s.shut_down(id);
   s.require(s.machine(1).disk.unlink(index).has_value(), "the index is removed");

@@ -60,12 +60,12 @@ TEST(FollowerRules, TheConnectionForCopiesNeverCarriesAnOffsetThatCounts) {
                           .vary(&L::leader_high_watermark, {-1, 9, 10, 11})
                           .vary(&L::synced_topic)
                           .vary(&L::in_isr)) {
-    for (const F& facts : Combinations<F>({.log = log, .response_bytes = 100})
+    for (const F& facts : Combinations<F>({.log = log})
                               .vary(&F::current, {kSynced, kPageCache, kCopy})
-                              .vary(&F::lag_bytes, {1, 100, 101, 403, 404, 1'000'000})
+                              .vary(&F::lag_responses, {0.1, 1.0, 1.1, 4.0, 4.1, 1e6})
                               .vary(&F::rejoins, {0, 1, 40})) {
       const bool is_behind = !log.in_isr && log.leader_high_watermark == 11;
-      const bool is_far = facts.lag_bytes > (facts.rejoins == 0 ? 100U : 403U) && facts.rejoins < 40;
+      const bool is_far = facts.lag_responses > (facts.rejoins == 0 ? 1 : 4) && facts.rejoins < 40;
       const FetchLane live = log.synced_topic ? kSynced : kPageCache;
       ASSERT_EQ(choose_lane(facts), is_behind && (is_far || facts.current == kCopy) ? kCopy : live);
     }

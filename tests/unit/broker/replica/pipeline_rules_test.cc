@@ -70,6 +70,13 @@ TEST(PipelineRules, EveryFetcherMakesProgressWithoutMemory) {
   });
 }
 
+TEST(PipelineRules, AMoveNeverWaitsForMemory) {
+  for_each_pipeline([](PipelineFacts facts, const std::optional<FetchSize>& size) {
+    facts.drops = true;
+    ASSERT_EQ(next_fetch(facts).has_value(), size || (facts.in_flight == 0 && facts.refills));
+  });
+}
+
 TEST(PipelineRules, AFetcherKeepsItsOwnShareAndBorrowsOnlyForLargeResponses) {
   for_each_pipeline([](const PipelineFacts& facts, const std::optional<FetchSize>& size) {
     if (!size || facts.used_bytes > 0 || facts.own_bytes == 0) return;
@@ -89,9 +96,7 @@ TEST(PipelineRules, APartitionWithAHungDiskLeavesRoomForTheOthers) {
 
 TEST(PipelineRules, ACopyPipelinesOnlyIfOneResponseLeavesTheLinkIdle) {
   const auto after = [](uint64_t round_trip_ms, std::initializer_list<uint64_t> responses_ms) {
-    FetchWindow live;
-    live.on_response(FetchWindow::Use::kInTime, round_trip_ms * 1'000'000);
-    FetchWindow window = live.for_copies();
+    FetchWindow window = FetchWindow::for_copies(round_trip_ms * 1'000'000);
     for (const uint64_t took_ms : responses_ms) window.on_sole_response(took_ms * 1'000'000);
     return window.may_pipeline() ? window.partition_limit() : 0;
   };
