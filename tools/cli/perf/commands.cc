@@ -1,6 +1,7 @@
 #include "tools/cli/perf/commands.h"
 
 #include <fmt/format.h>
+#include <strings.h>
 
 #include <algorithm>
 #include <cerrno>
@@ -12,6 +13,8 @@
 #include <utility>
 
 #include "tools/cli/base/terminal.h"
+#include "tools/cli/connection/client_properties.h"
+#include "tools/cli/connection/profiles.h"
 #include "tools/cli/perf/render.h"
 #include "tools/cli/perf/target.h"
 #include "tools/cli/perf/tls_observer.h"
@@ -110,6 +113,16 @@ Error run_single(Arguments& arguments) {
   return comparison.run();
 }
 
+// `options` is a copy, because add_side() reports the mistakes in them.
+void report_overridden_protocol(Arguments options, const Target& target) {
+  Arguments::Pairs properties = with_canonical_names(options, options.pairs("--command-property"));
+  (void)add_stored_properties(options, properties);
+  const std::string& configured = properties["security.protocol"];
+  if (configured.empty() || ::strcasecmp(configured.c_str(), target.protocol.c_str()) == 0) return;
+  report(fmt::format("{}: using {}, because a target's prefix overrides security.protocol={}", target.label,
+                     target.protocol, configured));
+}
+
 Error run_compare(Arguments& arguments) {
   if (arguments.texts("--target").size() < 2) arguments.fail("name at least two targets, or use 'perf run'");
   if (arguments.has("--bootstrap-server")) arguments.fail("name each address as a target, without --bootstrap-server");
@@ -119,10 +132,7 @@ Error run_compare(Arguments& arguments) {
   Comparison comparison(arguments, arguments.texts("--target").size());
   for (const std::string& text : arguments.texts("--target")) {
     const Target& target = targets.emplace_back(parse_target(arguments, text));
-    if (!target.protocol.empty()) {
-      report(fmt::format("{}: using {}, because a target's prefix overrides security.protocol", target.label,
-                         target.protocol));
-    }
+    if (!target.protocol.empty()) report_overridden_protocol(arguments, target);
     const std::vector<std::string_view> words(target.options.begin(), target.options.end());
     if (Error error = comparison.add_side(target.label, options.emplace_back(Command{}, words))) {
       const std::string message = fmt::format("{}: {}", target.label, error.message());

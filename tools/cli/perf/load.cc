@@ -22,7 +22,7 @@ Duration read_seconds(Arguments& arguments, std::string_view name, std::string_v
 
 std::vector<Option> Load::options() {
   return {
-      {"--rounds", "N", "Repeat the measurement this many times (default: 3, or 6 to compare up to 5 targets)."},
+      {"--rounds", "N", "Repeat the measurement this many times (default: 3, or 8 to compare 2 targets)."},
       {"--latency-only", "", "Skip the produce and consume phases, which load the cluster fully."},
       {"--warmup", "SECONDS", "The unmeasured start of each phase (default: 2)."},
       {"--duration", "SECONDS", "The measured part of each phase (default: 5)."},

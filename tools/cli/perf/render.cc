@@ -78,7 +78,9 @@ std::string side_json(const Summary& summary, const Load& load, const Side& side
   for (const Figure& figure : summary.figures) {
     const Spread& spread = figure.sides[index];
     JsonObject range = JsonObject().real("median", spread.median).real("min", spread.min).real("max", spread.max);
-    json.raw(figure.field, range.real("ratio", spread.ratio).boolean("equal", spread.equal).text());
+    range.real("ratio", spread.ratio).boolean("equal", !spread.paired.differ);
+    if (index > 0) range.real("ratio_min", spread.paired.min).real("ratio_max", spread.paired.max);
+    json.raw(figure.field, range.text());
   }
   std::vector<std::string> rounds(side.rounds.size());
   std::ranges::transform(side.rounds, rounds.begin(), [&](const Round& round) { return round_json(load, round); });

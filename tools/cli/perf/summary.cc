@@ -39,16 +39,18 @@ Figure figure_of(const Metric& metric, const std::vector<Side>& sides) {
   for (const Side& side : sides) {
     std::vector<double> values(side.rounds.size());
     std::ranges::transform(side.rounds, values.begin(), metric.read);
+    if (figure.sides.empty()) first_values = values;
+    const PairedRatios paired = paired_ratios(first_values, values);
     std::ranges::sort(values);
     Spread spread{(values[(values.size() - 1) / 2] + values[values.size() / 2]) / 2, values.front(), values.back()};
     spread.text =
         fmt::format("{1:.{0}f} ({2:.{0}f}-{3:.{0}f})", metric.decimals, spread.median, spread.min, spread.max);
-    if (figure.sides.empty()) {
-      first_values = values;
-    } else {
+    if (!figure.sides.empty()) {
       spread.ratio = spread.median / figure.sides[0].median;
-      spread.equal = ranges_overlap(first_values, values);
-      spread.text += fmt::format(" {:.2f}x{}", spread.ratio, spread.equal ? " (uncertain)" : "");
+      spread.paired = paired;
+      const std::string range =
+          fmt::format("{:.2f}-{:.2f}{}", paired.min, paired.max, paired.differ ? "" : ", uncertain");
+      spread.text += fmt::format(" {:.2f}x ({})", spread.ratio, values.size() > 1 ? range : "1 round");
     }
     figure.sides.push_back(std::move(spread));
   }
@@ -69,7 +71,21 @@ void add_tls(Summary& summary, const std::vector<Side>& sides) {
       "The kernel encrypts for a Pelton broker if its metric pelton_tls_handshakes_total has transmit=\"kernel\".");
 }
 
+bool has_uncertain_ratio(const Figure& figure) {
+  return std::any_of(figure.sides.begin() + 1, figure.sides.end(), [](const Spread& it) { return !it.paired.differ; });
+}
+
 void add_noise(Summary& summary, size_t sides, int64_t rounds) {
+  if (sides > 1 && rounds == 1) {
+    summary.notes.push_back(
+        fmt::format("A single round cannot show that the sides differ; use --rounds {}.", default_rounds(sides)));
+    return;
+  }
+  if (std::ranges::any_of(summary.figures, has_uncertain_ratio)) {
+    summary.notes.emplace_back(
+        "An uncertain ratio shows no difference beyond the noise. To narrow its range, raise --duration and stop other "
+        "work on the machines.");
+  }
   if (const double chance = false_difference_chance(sides, rounds); chance >= kMaxFalseDifferenceChance) {
     summary.notes.push_back(
         fmt::format("With so few rounds, up to {:.3g}% of the rows show an unmarked ratio by chance; use --rounds {}.",
@@ -136,7 +152,7 @@ Summary summarize(const Origin& origin, const Load& load, const std::vector<Side
       "Each figure is the median of the rounds, with their range.{}",
       load.producers, load.consumers, load.topic.partitions, load.keys, load.record_size, load.compressible, rounds,
       to_seconds(load.warmup), to_seconds(load.duration), load.rate,
-      sides.size() > 1 ? " A ratio is uncertain if its two ranges overlap." : "");
+      sides.size() > 1 ? "\nA ratio is uncertain if its range over the rounds includes 1." : "");
   add_settings(summary, sides);
   if (!load.latency_only) {
     for (const Metric& metric : kThroughputMetrics) summary.figures.push_back(figure_of(metric, sides));

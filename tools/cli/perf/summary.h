@@ -7,6 +7,7 @@
 
 #include "tools/cli/base/format.h"
 #include "tools/cli/perf/round.h"
+#include "tools/cli/rules/perf_rounds.h"
 
 namespace pelton::cli::perf {
 
@@ -23,8 +24,8 @@ struct Spread {
   double median = 0;
   double min = 0;
   double max = 0;
-  double ratio = 1;   // This divides the median by that of the first side.
-  bool equal = true;  // The range overlaps that of the first side.
+  double ratio = 1;  // This divides the median by that of the first side, and always lies within `paired`.
+  PairedRatios paired{};
   std::string text{};
 };
 

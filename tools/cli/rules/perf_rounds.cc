@@ -1,18 +1,22 @@
 #include "tools/cli/rules/perf_rounds.h"
 
 #include <algorithm>
+#include <cmath>
+#include <vector>
 
 namespace pelton::cli::perf {
 
-bool ranges_overlap(std::span<const double> first, std::span<const double> second) {
-  return std::ranges::min(first) <= std::ranges::max(second) && std::ranges::min(second) <= std::ranges::max(first);
+PairedRatios paired_ratios(std::span<const double> first, std::span<const double> other) {
+  std::vector<double> ratios(first.size());
+  std::ranges::transform(other, first, ratios.begin(), [](double a, double b) { return a == b ? 1 : a / b; });
+  const auto [min, max] = std::ranges::minmax(ratios);
+  return {min, max, ratios.size() > 1 && (min > 1 || max < 1)};
 }
 
 double false_difference_chance(size_t sides, int64_t rounds) {
-  // Of the C(2n, n) ways to divide 2n values between two sides, 2 separate the ranges.
-  double chance = 2.0 * static_cast<double>(sides - 1);
-  for (int64_t i = 1; i <= rounds; ++i) chance *= static_cast<double>(i) / static_cast<double>(rounds + i);
-  return std::min(chance, 1.0);
+  if (rounds < 2) return 0;
+  // Either side has the higher value in each round. In 2 of these 2^n outcomes, it is always the same side.
+  return std::min(std::ldexp(2.0 * static_cast<double>(sides - 1), -static_cast<int>(rounds)), 1.0);
 }
 
 int64_t default_rounds(size_t sides) {

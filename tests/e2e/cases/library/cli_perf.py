@@ -2,6 +2,7 @@
 
 import html
 import json
+import math
 import re
 import signal
 import socket
@@ -44,7 +45,7 @@ def compare_listeners(context):
     started = [line.split(": ")[1] for line in progress.splitlines() if line.endswith(": producing")]
     order = ((1, label), (1, "tls"), (1, "saved"), (2, "saved"), (2, "tls"), (2, label))
     expect_equal(started, [f"round {n} of 2, {side}" for n, side in order], "order")
-    expect("tls: using SSL, because a target's prefix overrides" in progress, progress)
+    expect("overrides" not in progress, progress)
     result = json.loads(out)
     sides = result["sides"]
     expect_equal([side["protocol"] for side in sides], ["PLAINTEXT", "SSL", "PLAINTEXT"], "protocols")
@@ -52,7 +53,7 @@ def compare_listeners(context):
     expect(re.fullmatch(r"TLS_\w+_SHA\d+", sides[1]["tls_cipher"]), f"the cipher in {sides[1]}")
     expect(re.fullmatch(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ", result["date"]), f"the date {result['date']}")
     expect_equal(result["client_host"], socket.gethostname(), "client host")
-    for text in ("differ in acks", 'transmit="kernel"', "up to 66.7% of the rows show an unmarked ratio by chance"):
+    for text in ("differ in acks", 'transmit="kernel"', "up to 100% of the rows show an unmarked ratio by chance"):
         expect(any(text in note for note in result["notes"]), f"{result['notes']} lack {text!r}")
     for side in sides:
         expect_equal([each["latency_ms"]["count"] for each in side["rounds"]], [20, 20], "latency samples")
@@ -60,9 +61,13 @@ def compare_listeners(context):
         medians, spread = [each["latency_ms"]["p50"] for each in side["rounds"]], side["latency_p50_ms"]
         expect_equal([spread["min"], spread["max"]], sorted(medians), "range")
         expect(abs(spread["median"] - statistics.median(medians)) < 1e-4, f"the median in {spread}")
+    for side in sides[1:]:
+        pairs = zip(side["rounds"], sides[0]["rounds"], strict=True)
+        ratios = sorted(own["latency_ms"]["p50"] / first["latency_ms"]["p50"] for own, first in pairs)
+        for ratio, name in zip(ratios, ("ratio_min", "ratio_max"), strict=True):
+            expect(math.isclose(side["latency_p50_ms"][name], ratio, rel_tol=0.01, abs_tol=1e-3), f"{name} in {side}")
         for name in ("produce_mib_per_second", "consume_mib_per_second", "latency_p99_ms"):
-            first, own = sides[0][name], side[name]
-            expect_equal(own["equal"], max(first["min"], own["min"]) <= min(first["max"], own["max"]), name)
+            expect_equal(side[name]["equal"], side[name]["ratio_min"] <= 1 <= side[name]["ratio_max"], name)
     page = (folder / "page.html").read_text()
     expect("<script" not in page and label in html.unescape(page) and "http" not in page, page)
     expect(all(text in page for text in (result["date"], "TLSv1.3", sides[1]["tls_cipher"])), page)
@@ -72,7 +77,14 @@ def compare_listeners(context):
     table = " ".join(tool.text(f"perf compare a={broker.bootstrap} b={file} {latency_only}").split())
     expect("Side a b" in table and "acks all 1" in table and "replication.factor 1 1" in table, table)
     expect("client host" in table and "Latency p99 ms" in table and "MiB/s" not in table, table)
-    expect(re.search(r"Latency p99 ms [^L]*\) \d+\.\d\dx", table) and "equal" not in table, table)
+    expect(re.search(r"Latency p99 ms [^L]*\) \d+\.\d\dx \(1 round\)", table) and "equal" not in table, table)
+    expect("A single round cannot show that the sides differ" in table, table)
+    prefixed = f"a=PLAINTEXT://{broker.bootstrap} b=SSL://127.0.0.1:{port} -X ssl.ca.location={authority.certificate}"
+    (configured := folder / "ssl.properties").write_text("security.protocol=ssl\n")
+    for source in ("-X security.protocol=ssl", f"--command-config {configured}"):
+        _, progress = tool.run(f"perf compare {prefixed} {source} {latency_only}")
+        overridden = re.findall(r"(\w): using (\w+), because .* overrides security.protocol=ssl", progress)
+        expect_equal(overridden, [("a", "PLAINTEXT")], f"the overridden protocols with {source}")
     command = f"perf run -b SSL://127.0.0.1:{port} -X ssl.ca.location={authority.certificate}"
     (result,) = tool.json(f"{command} {latency_only}")
     (side,) = result["sides"]
