@@ -51,9 +51,9 @@ load_sockets_dep = declare_dependency(link_with : [load_libs['sockets'], load_op
 
 load_names = [
   'commit_probe',
-  'consumer_group_join',
   'delay_relay',
   'fan_out',
+  'freeze_probe',
   'group_rebalance',
   'handshakes',
   'idle_connections',
@@ -68,7 +68,6 @@ load_names = [
   'raw_handshake',
   'raw_many_logs',
   'session_load',
-  'share_load',
   'slow_readers',
   'start_probe',
   'topic_load',

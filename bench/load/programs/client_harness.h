@@ -1,4 +1,4 @@
-// The options, clocks and output that the C++ programs of bench/load/compare_clients share. The Go and Java programs
+// The options, clocks and output that the C++ programs of the section `clients` share. The Go and Java programs
 // in this folder take the same options and print the same JSON.
 //
 // usage: PROGRAM produce|latency|consume|fill --port n --topic name --records n [--warm-up n] [--active n]

@@ -4,7 +4,7 @@ import dataclasses
 import html
 import math
 
-from bench.load.report.manual import Document, version
+from bench.load.report.tables import Document, version
 from bench.load.suite.results import short, value
 
 

@@ -2,7 +2,7 @@
 
 from bench.load.suite import sections
 from bench.load.report.metrics import LESS, METRICS
-from bench.load.suite.results import KINDS, NAMES, overlap, short, value
+from bench.load.suite.results import NAMES, overlap, short, value
 
 _MATTERS = ("processor", "cores", "kernel", "file_system", "apache_kafka", "java", "openssl")
 
@@ -16,9 +16,11 @@ def lines(before, after, everything=False):
             told.append(f"Differs: {name.replace('_', ' ')}: "
                         f"{before['machine'].get(name)} / {after['machine'].get(name)}")
     for name in ("quick", "scale", "warm_up_gb"):
-        if before["settings"][name] != after["settings"][name]:
-            told.append(f"Differs: {name.replace('_', ' ')}: {before['settings'][name]} / {after['settings'][name]}")
-    rows = [row for name in before["summary"] for kind in KINDS for row in _rows(before, after, name, kind, everything)]
+        if before["settings"].get(name) != after["settings"].get(name):
+            told.append(f"Differs: {name.replace('_', ' ')}: "
+                        f"{before['settings'].get(name)} / {after['settings'].get(name)}")
+    rows = [row for name, kinds in before["summary"].items() for kind in kinds
+            for row in _rows(before, after, name, kind, everything)]
     if not rows:
         return [*told, "", "No difference beyond the spread of the rounds."]
     return [*told, "", "| case | | metric | A | B | B to A | |", "|---|---|---|---|---|---|---|",
@@ -32,5 +34,6 @@ def _rows(before, after, name, kind, everything):
             continue
         old, new = (value(file["summary"], name, kind, metric) for file in (before, after))
         word = "" if old == new or not about.better else "better" if (new < old) == (about.better == LESS) else "worse"
-        yield [sections.label(name), NAMES[kind], f"{about.title}, {about.unit}", short(old), short(new),
+        word = word if min(len(first["values"]), len(second["values"])) > 1 else "1 round"
+        yield [sections.label(name), NAMES.get(kind, kind), f"{about.title}, {about.unit}", short(old), short(new),
                f"{new / old:.2f}" if old else "–", word]

@@ -1,8 +1,9 @@
 """The metrics that pages show: what they are called, in which unit, and which direction is better."""
 
 import collections
+import math
 
-from bench.load.suite.results import overlap, value
+from bench.load.suite.results import differ, pairs, value
 
 Metric = collections.namedtuple("Metric", "title unit better says")
 # `better` is None for a metric that describes the load.
@@ -87,32 +88,82 @@ METRICS = {
                            "It is the longer of the client's Produce and Metadata requests."),
     "calls_per_request": Metric("System calls per request", "calls", LESS, "strace counts those of the broker."),
 }
+# The sections beyond the main run have no plots, so their metrics need no explanation.
+METRICS |= {name: Metric(title, unit, better, "") for name, (title, unit, better) in {
+    "p50_us": ("Latency, median", "µs", LESS),
+    "p99_us": ("Latency, p99", "µs", LESS),
+    "p99.9_us": ("Latency, p99.9", "µs", LESS),
+    "alone_p99_us": ("Latency without the work, p99", "µs", None),
+    "broker_cpu_s_per_gb": ("Broker CPU", "CPU s/GB", LESS),
+    "cores": ("Cores of all brokers", "", LESS),
+    "cpu_ms_per_s": ("Broker CPU", "CPU ms/s", LESS),
+    "growth_mb_per_s": ("Growth of the topic", "MB/s", LESS),
+    "join_s": ("Wait for the ISR", "s", LESS),
+    "writes_per_1000_requests": ("Writes of the volume per 1,000 requests", "", None),
+    "written_mb_per_s": ("Written to the volume", "MB/s", None),
+    "writer_mb_per_s": ("Speed of the large writer", "MB/s", MORE),
+    "recovery_s": ("Time until the latency meets its target", "s", LESS),
+    "metadata_s": ("Time until Metadata", "s", LESS),
+    "partition_s": ("Further time until a requested partition is served", "s", LESS),
+    "all_open_s": ("Time until all logs are open", "s", LESS),
+    "leader_ms": ("Stall of a partition that it leads", "ms", LESS),
+    "follower_ms": ("Stall of a partition that it follows", "ms", LESS),
+    "java_ms": ("Stall of a default Java producer", "ms", LESS),
+    "return_ms": ("Time until the restarted broker is unfenced", "ms", LESS),
+    "cpu_us_per_operation": ("Broker CPU per record", "CPU µs", LESS),
+    "switches_per_operation": ("Thread switches per record", "", LESS),
+    "usable_cores": ("Usable cores (upper bound)", "", MORE),
+    "longest_iteration_ms": ("CPU of the longest iteration", "ms", LESS),
+    "longest_stall_ms": ("Longest stall", "ms", LESS),
+    "duration_ms": ("Duration", "ms", LESS),
+    "downloads_per_byte": ("Downloads of each byte", "", LESS),
+    "in_sync_ms": ("Time until it is in sync", "ms", LESS),
+    "cpu_ns_per_record": ("Client CPU per record", "CPU ns", LESS),
+    "allocations_per_record": ("Allocations per record", "", LESS),
+}.items()}
 
 
-UNCERTAIN = "(uncertain)"
+# `verdict` is LESS or MORE, or None unless the rounds show a difference.
+Ratio = collections.namedtuple("Ratio", "short text verdict")
 _SAME = "1.0×"
 
 
-def times_text(summary, metric, *sides):
-    """Compares two sides, each a (row, kind): "3.2× less", or None unless both were measured.
+def unit(metric: str) -> str:
+    """The titles already say that a figure is CPU time."""
+    return METRICS[metric].unit.removeprefix("CPU ")
 
-    UNCERTAIN follows if the ranges of the rounds overlap."""
+
+def title(metric: str) -> str:
+    return ", ".join(filter(None, (METRICS[metric].title, unit(metric))))
+
+
+def ratio_range(paired: list[tuple[float, ...]]) -> str:
+    """Returns the range of the ratios within the rounds, or nothing if a value is not positive."""
+    if len(paired) < 2:
+        return "1 round"
+    if min(map(min, paired)) <= 0:
+        return ""
+    ratios = [first / second for first, second in paired]
+    return "–".join(f"{each:,.{2 if each < 10 else 0}f}" for each in (min(ratios), max(ratios)))
+
+
+def ratio(summary: dict, metric: str, *sides: tuple[str, str]) -> Ratio | None:
+    """Compares two sides, each a (row, kind), as in "3.2× less (2.90–3.41)". Both must have been measured."""
     ours, theirs = (value(summary, row, kind, metric) for row, kind in sides)
     if ours is None or theirs is None:
         return None
     low, high = sorted((ours, theirs))
-    factor = f"{high / low:.1f}×" if low > 0 else ""
-    if factor == _SAME or low == high:
-        return _SAME
-    doubt = UNCERTAIN if overlap(*(summary[row][kind][metric] for row, kind in sides)) else ""
-    return f"{factor} {LESS if ours < theirs else MORE} {doubt}".strip()
+    factor = _SAME if low == high else f"{high / low:.1f}×" if low > 0 and high < math.inf else ""
+    if factor == _SAME:
+        return Ratio(_SAME, _SAME, None)
+    word = LESS if ours < theirs else MORE
+    paired = pairs(summary, metric, *(sides[::-1] if word == LESS else sides))
+    verdict = word if differ(paired) and paired[0][0] > paired[0][1] else None
+    doubt = "" if verdict or len(paired) < 2 else "uncertain"
+    notes = ", ".join(filter(None, (ratio_range(paired), doubt)))
+    text = f"{factor} {word}".strip()
+    return Ratio(text if verdict else f"{text} (uncertain)", f"{text} ({notes})" if notes else text, verdict)
 
 
-def shows_a_difference(text):
-    return text != _SAME and not text.endswith(UNCERTAIN)
-
-
-def ratio_text(summary, row, metric):
-    """Compares Pelton with Apache Kafka, and says whether it may be at least as good: ("3.2× less", True)."""
-    text, better = times_text(summary, metric, (row, "pelton"), (row, "kafka")), METRICS[metric].better
-    return (text, text.endswith(better) or not shows_a_difference(text)) if text and better else None
+def is_worse(compared: Ratio, metric: str) -> bool:
+    return None not in (compared.verdict, METRICS[metric].better) and compared.verdict != METRICS[metric].better

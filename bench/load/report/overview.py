@@ -1,157 +1,107 @@
-"""Selects the figures of the README and docs/performance.md from the result sets, and renders them as Markdown."""
+"""Selects the figures of the README and docs/performance.md from the published results, and renders them."""
 
-import dataclasses
-import re
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 
-from bench.load.report import (
-    charts,
-    cluster_tables,
-    coordinator_tables,
-    core_tables,
-    introductions,
-    manual,
-    security_tables,
-    shard_tables,
-    share_tables,
-    showcase,
-    tables,
-    tail_tables,
-    tiered_tables,
-)
-from bench.load.report.manual import Document, paragraph, version
-from bench.load.report.metrics import METRICS, MORE, shows_a_difference, times_text
-from bench.load.suite import core_rows, sections
-from bench.load.suite.results import false_difference_chance, short, value
+from bench.load.report import charts, metrics, tables
+from bench.load.report.metrics import METRICS
+from bench.load.report.tables import Document, paragraph, version
+from bench.load.suite import sections
+from bench.load.suite.results import false_difference_chance, pairs, short, value
 
-_BROKERS = ("pelton", "kafka")
-_HEAD = ["Measurement", "Pelton", "Apache Kafka", "Pelton to Kafka"]
-_NOT_MEASURED = "not measured"
-_REPORT = "performance-report.md"
-# Unlike manual.REQUIRED, these rows may be absent from a published run.
-_DEFAULTS = [
-    ("defaults-produce", "cpu_s_per_gb", "Broker CPU to produce 1 GB (each broker's own defaults)"),
-    ("defaults-produce", "mb_per_s", "Produce throughput (each broker's own defaults)"),
-    ("defaults-latency", "end_to_end_us", "Mean latency of single records (each broker's own defaults)"),
-    ("sustained", "consumed_p99_us", "p99 latency of Java clients at 20 MB/s (each broker's own defaults)"),
+# A figure has a row, a metric and a label.
+Figure = tuple[str, str, str]
+
+# A published main run must have these figures.
+REQUIRED = [
+    ("produce", "cpu_s_per_gb", "Broker CPU to produce 1 GB (Kafka's perf tool, page cache)"),
+    ("produce-synced", "mb_per_s", "Synced produce throughput (Kafka's perf tool, 1 producer)"),
+    ("flat-fetch-1m", "mb_per_s", "Fetch throughput (1 MiB responses, page cache)"),
+    ("latency", "consumed_p99_us", "p99 latency from producer to consumer (page cache)"),
+    ("idle", "rss_mib", "Resident memory when idle (Kafka with a 1 GiB heap)"),
 ]
 _GAINS = [
     ("flat-synced-16x16", "mb_per_s", "Synced produce throughput (16 producers, 16 partitions)"),
     ("start-1000", "start_ms", "Startup with 1,000 partitions"),
+    ("defaults-produce", "cpu_s_per_gb", "Broker CPU to produce 1 GB (each broker's own defaults)"),
+    ("defaults-produce", "mb_per_s", "Produce throughput (each broker's own defaults)"),
+    ("defaults-latency", "end_to_end_us", "Mean latency of single records (each broker's own defaults)"),
+    ("replicas-produce", "cpu_s_per_gb", "CPU of three brokers to produce 1 GB (page cache)"),
+    ("tiered-read", "mb_per_s", "Remote read from tiered storage"),
 ]
-# These comparisons include an Apache Kafka broker. Each has a title, its tables, and the case and metric to show.
-_COMPARISONS = {
-    "cluster": ("Three brokers", cluster_tables.TABLES, ("produce", "cpu_s_per_gb")),
-    "tiered": ("Tiered storage", tiered_tables.TABLES, ("read", "mb_per_s")),
-    "coordinators": ("Coordinators", coordinator_tables.TABLES, ("transactions-16", "transactions_per_s")),
-    "share_groups": ("Share groups", share_tables.TABLES, ("produce-to-consumer", "p50_us")),
-    "security": ("Logins", security_tables.TABLES, None),
-    "latency": (
-        "Fixed rates with each broker's defaults",
-        [tail_tables.LATENCY_TABLE, tail_tables.DURATION_TABLE],
-        None,
-    ),
-    "cores": ("Configured for 16 cores", core_tables.TABLES, None),
-    "shards": ("Light loads on many shards", shard_tables.TABLES, None),
+_PERCENTILES = {"p50_us": "median", "p99_us": "p99"}
+# These are the rows of the README, with their labels and metrics.
+_HEADLINES = {
+    "paced-steady": ("One broker on a local disk, 20 MB/s", _PERCENTILES),
+    "volume-load-1000x10": ("1,000 partitions on a modelled cloud volume, 10 MB/s", _PERCENTILES),
+    "replicas-zones-single": ("Three replicas 2 ms apart, 50 records/s", _PERCENTILES),
+    "failover-kill": ("Stall after `kill -9` of the leader", {"leader_ms": "median"}),
 }
-_MORE_IS_BETTER = {"transactions_per_s", "logins_per_s", "usable_cores", "follower_usable_cores"}
-_MORE_IS_BETTER |= {name for name, about in METRICS.items() if about.better == MORE}
-_DESCRIBE_THE_LOAD = {"commits", "records_per_fetch", *(name for name, about in METRICS.items() if not about.better)}
+CHART_FILE = "performance-defaults.svg"
+CHART = charts.Chart(
+    "p99 latency from producer to consumer, in microseconds",
+    "Each broker's defaults",
+    [
+        ("paced-steady", "p99_us", "One broker, 20 MB/s, 8 partitions"),
+        ("paced-heavy", "p99_us", "One broker, 50 MB/s, 16 partitions"),
+        ("paced-wide", "p99_us", "One broker, 2 MB/s, 200 partitions"),
+        ("volume-load-1000x10", "p99_us", "Volume, 10 MB/s, 1,000 partitions"),
+        ("replicas-zones-single", "p99_us", "Three replicas, 50 records/s"),
+        ("replicas-zones-heavy", "p99_us", "Three replicas, 10 MB/s"),
+    ],
+    logarithmic=True,
+)
+_BROKERS = ("pelton", "kafka")
+_HEAD = ["Measurement", "Pelton", "Apache Kafka", "Pelton to Kafka"]
+_NOT_MEASURED = "not measured"
+# These metrics explain or repeat others.
+_DETAILS = {"fetch_mb_per_s", "average_ms", "ack_p50_us", "ack_p99_us", "start_us_per_partition", "other_max_us"}
 
 
-@dataclasses.dataclass
-class _Figure:
-    """One metric of one case, on both brokers."""
-
-    document: Document
-    row: str
-    metric: str
-    label: str
-
-    def values(self) -> list[float]:
-        """Returns Pelton's value and Apache Kafka's, or nothing unless both were measured."""
-        found = [value(self.document["summary"], self.row, kind, self.metric) for kind in _BROKERS]
-        return [] if None in found else found
-
-    def rounds(self) -> list[int]:
-        """Returns the number of rounds of each broker, or nothing unless both were measured."""
-        summary = self.document["summary"]
-        return [len(summary[self.row][kind][self.metric]["values"]) for kind in _BROKERS] if self.values() else []
-
-    def times(self) -> str:
-        return str(times_text(self.document["summary"], self.metric, *((self.row, kind) for kind in _BROKERS)))
-
-    def is_behind(self) -> bool:
-        if self.metric in _DESCRIBE_THE_LOAD or not self.values():
-            return False
-        ours, theirs = self.values()
-        if self.metric.endswith("usable_cores") and max(ours, theirs) > core_rows.CORES:
-            return False  # A bound above the configured number of cores says nothing.
-        return shows_a_difference(self.times()) and (ours < theirs) == (self.metric in _MORE_IS_BETTER)
-
-    def ratio(self) -> str:
-        text = self.times()
-        return f"**{text} (worse)**" if self.is_behind() else text
-
-    def cells(self, unit: str = "", *, ranges: bool = False) -> list[str]:
-        if not self.values():
-            return [self.label, _NOT_MEASURED, _NOT_MEASURED, ""]
-        texts = self._ranges() if ranges else [short(each) for each in self.values()]
-        return [self.label, *(f"{text} {unit}".strip() for text in texts), self.ratio()]
-
-    def cells_with_ranges(self) -> list[str]:
-        return [self.label, *self._ranges(), self.times()]
-
-    def _ranges(self) -> list[str]:
-        return [manual.cell(self.document, self.row, kind, self.metric) for kind in _BROKERS]
+def has_chart(document: Document) -> bool:
+    return any(value(document["summary"], row, "kafka", metric) for row, metric, _ in CHART.cases)
 
 
-def headlines(comparisons: dict[str, Document], docs: str = "") -> str:
-    """Returns the chart, figures and source for the README and docs/performance.md. `docs` is the path to docs/."""
-    if "latency" not in comparisons:
-        return f"{introductions.link('latency', f'{docs}benchmarking.md', '`compare_latency`')} measures the latency.\n"
-    document = showcase.chart_document(comparisons)
-    machine = document["machine"]
-    wanted = [(_Figure(document, row, metric, label), unit) for row, metric, label, unit in showcase.FIGURES]
-    figures = [(figure, unit) for figure, unit in wanted if figure.values()]
-    rounds = sorted({count for figure, _ in figures for count in figure.rounds()})
-    replicas = f"{showcase.REPLICAS} " if document["summary"].keys() & showcase.LOADS["cluster"] else ""
-    source = (
-        "Each broker has its default durability: Pelton syncs before it acknowledges, and Apache Kafka does not. "
-        f"{replicas}Pelton {version(document)}, and Apache Kafka {machine['apache_kafka']} shared {machine['cores']} "
-        f"cores ({machine['processor']}) with their clients. Parentheses show the lowest and highest of "
-        f"{' or '.join(map(str, rounds))} rounds, and a ratio is uncertain if these ranges overlap."
+def _chart(document: Document, docs: str) -> str:
+    image = f"![Latency from producer to consumer with each broker's defaults]({docs}{CHART_FILE})\n\n"
+    return image if has_chart(document) else ""
+
+
+def readme(document: Document) -> str:
+    """Returns the chart, one sentence on the method, and the rows that have been measured, in milliseconds."""
+
+    def cell(row: str, kind: str, names: Iterable[str]) -> str:
+        found = {metric: value(document["summary"], row, kind, metric) for metric in names}
+        if None in found.values():
+            return _NOT_MEASURED
+        return " / ".join(short(figure / (1000 if metric.endswith("_us") else 1)) for metric, figure in found.items())
+
+    rows = [
+        [f"{label}{': median / p99' if len(names) > 1 else ''}", *(cell(row, kind, names) for kind in _BROKERS)]
+        for row, (label, names) in _HEADLINES.items()
+        if document["summary"].get(row)
+    ]
+    method = (
+        "Latency runs from producer to consumer on one machine, and Pelton syncs before it acknowledges while Apache "
+        "Kafka does not, as is their default ([ranges and machines](docs/performance.md))."
     )
-    source += _recovery(comparisons["latency"])
-    table = _table([showcase.HEADING, *_HEAD[1:]], [figure.cells(unit, ranges=True) for figure, unit in figures])
-    chart = f"![Latency from producer to consumer with each broker's defaults]({docs}{showcase.CHART_FILE})"
-    return f"{chart}\n\n{table}\n{paragraph(source)}\n"
+    return f"{_chart(document, 'docs/')}{paragraph(method)}\n\n{_table(['Milliseconds', *_HEAD[1:3]], rows)}"
 
 
-def _recovery(document: Document) -> str:
-    seconds = _Figure(document, showcase.RECOVERY_ROW, "work_s", "").values()
-    finished = _Figure(document, showcase.RECOVERY_ROW, "work_finished", "").values()
-    if not seconds or not finished:
-        return ""
-    ours, theirs = (
-        f"{'' if done == 1 else 'more than '}{took:.1f} s" for took, done in zip(seconds, finished, strict=True)
-    )
-    return f" {showcase.RECOVERY} {ours}, and with Apache Kafka after {theirs}."
-
-
-def page_sections(document: Document, comparisons: dict[str, Document]) -> dict[str, str]:
+def page_sections(document: Document) -> dict[str, str]:
     """Returns the generated sections of docs/performance.md by name."""
-    separate = list(_comparison_figures(comparisons))
-    features = [[*figure.cells(), version(figure.document)] for figure, shown in separate if shown]
+    headlines = [
+        (row, metric, f"{label}: {rank}")
+        for row, (label, names) in _HEADLINES.items()
+        for metric, rank in names.items()
+        if document["summary"].get(row)
+    ]
     return {
-        "defaults": headlines(comparisons),
         "source": paragraph(_source(document)) + "\n",
-        "gains": _gains(document),
-        "features": _features(features, comparisons),
+        "defaults": _chart(document, "") + _figures(document, headlines),
+        "gains": _figures(document, [*REQUIRED, *_GAINS]),
         "transports": _transports(document),
-        "tls": _tls(document),
         "kernel-tls": _kernel_tls(document),
-        "behind": _behind([*_main_figures(document), *(figure for figure, _ in separate)]),
+        "behind": _figures(document, _behind(document)),
         "method": _method(document),
     }
 
@@ -159,102 +109,70 @@ def page_sections(document: Document, comparisons: dict[str, Document]) -> dict[
 def _source(document: Document) -> str:
     machine = document["machine"]
     return (
-        f"These figures are from one run of Pelton {version(document)}, against Apache Kafka "
-        f"{machine['apache_kafka']}, with clients and broker sharing {machine['cores']} cores ({machine['processor']}) "
-        f"and the loopback device. {manual.client_warm_up(document)}"
+        f"These figures are from Pelton {version(document)}, against Apache Kafka {machine['apache_kafka']}, with "
+        f"clients and brokers sharing {machine['cores']} cores ({machine['processor']}) and the loopback device."
     )
 
 
-def _gains(document: Document) -> str:
-    figures = (_Figure(document, *line) for line in (*manual.REQUIRED, *_GAINS, *_DEFAULTS))
-    return _table(_HEAD, [figure.cells(manual.unit(figure.metric)) for figure in figures])
+def _cell(document: Document, row: str, kind: str, metric: str) -> str:
+    text = tables.cell(document, row, kind, metric)
+    return f"{text} {metrics.unit(metric)}".strip() if text else _NOT_MEASURED
 
 
-def _features(rows: list[list[str]], comparisons: dict[str, Document]) -> str:
-    """Shows and links only the comparisons that have been published."""
-    links = [
-        f"- {introductions.link(name, _REPORT, title)}\n"
-        for name, (title, _) in introductions.SECTIONS.items()
-        if name in comparisons
+def _figures(document: Document, figures: Iterable[Figure]) -> str:
+    rows = [
+        [
+            tables.case_label(document, row, label),
+            *(_cell(document, row, kind, metric) for kind in _BROKERS),
+            tables.ratio_cell(document["summary"], row, metric),
+        ]
+        for row, metric, label in figures
     ]
-    text = "The report has these separate comparisons:\n\n" + "".join(links) if links else ""
-    return text + "\n" + _table([*_HEAD, "Version"], rows) if rows else text
+    return _table(_HEAD, rows)
 
 
 def _kernel_tls(document: Document) -> str:
     if not document.get("guest"):
         return ""
-    link = f"[counts its work in a virtual machine]({_REPORT}#kernel-tls-counted-in-a-virtual-machine)"
+    link = "[counts its work in a virtual machine](performance-report.md#kernel-tls-counted-in-a-virtual-machine)"
     return f"Kernel TLS has not been timed on hardware. The report\n{link}.\n"
 
 
-def _tls_label(document: Document, row: str, label: str) -> str:
-    in_kernel = document["summary"].get(f"{row}-tls", {}).get("pelton", {}).get("kernel_tls")
-    return f"{label} ({tables.encryption(in_kernel)})" if in_kernel else label
-
-
 def _transports(document: Document) -> str:
-    rows = []
+    summary, rows = document["summary"], []
     for row, cpu, label in charts.TLS_CASES:
         for metric, title in ((cpu, "broker CPU"), ("mb_per_s", "throughput")):
-            found = (
-                value(document["summary"], case, kind, metric) for kind in _BROKERS for case in (row, f"{row}-tls")
-            )
-            cells = (_NOT_MEASURED if each is None else f"{short(each)} {manual.unit(metric)}" for each in found)
-            rows.append([f"{_tls_label(document, row, label)}: {title}", *cells])
-    return _table(["Plaintext against TLS", "Pelton, plaintext", "Pelton, TLS", "Kafka, plaintext", "Kafka, TLS"], rows)
+            found = (value(summary, case, kind, metric) for kind in _BROKERS for case in (row, f"{row}-tls"))
+            cells = [_NOT_MEASURED if each is None else f"{short(each)} {metrics.unit(metric)}" for each in found]
+            compared = metrics.ratio(summary, metric, (f"{row}-tls", "pelton"), (row, "pelton"))
+            name = f"{tables.case_label(document, f'{row}-tls', label)}: {title}"
+            rows.append([name, *cells[:2], compared.text if compared else "", *cells[2:]])
+    head = ["Pelton, plaintext", "Pelton, TLS", "TLS to plaintext", "Kafka, plaintext", "Kafka, TLS"]
+    return _table(["Plaintext against TLS", *head], rows)
 
 
-def _tls(document: Document) -> str:
-    summary, rows, chance = document["summary"], [], 0.0
-    for row, cpu, label in charts.TLS_CASES:
-        cells = [_tls_label(document, row, label)]
-        for metric in (cpu, "mb_per_s"):
-            cells.append(times_text(summary, metric, (f"{row}-tls", "pelton"), (row, "pelton")) or _NOT_MEASURED)
-            sides = [summary.get(case, {}).get("pelton", {}).get(metric) for case in (row, f"{row}-tls")]
-            if all(sides):
-                chance = max(chance, false_difference_chance(*(len(side["values"]) for side in sides)))
-        rows.append(cells)
-    table = _table(["Pelton, TLS to plaintext", "Broker CPU", "Throughput"], rows)
-    caveat = f"With so few rounds, up to {100 * chance:.3g}% of the ratios can look certain by chance."
-    return f"{table}\n{caveat}\n" if chance >= 0.01 else table
-
-
-def _behind(figures: list[_Figure]) -> str:
-    rows = [[*figure.cells_with_ranges(), version(figure.document)] for figure in figures if figure.is_behind()]
-    return _table([*_HEAD, "Version"], rows)
+def _behind(document: Document) -> Iterator[Figure]:
+    for section in sections.SECTIONS:
+        for label, row in section.cases:
+            for metric in METRICS:
+                compared = metrics.ratio(document["summary"], metric, (row.name, "pelton"), (row.name, "kafka"))
+                if compared and metrics.is_worse(compared, metric) and metric not in _DETAILS:
+                    yield row.name, metric, f"{section.title}: {label}. {METRICS[metric].title}"
 
 
 def _method(document: Document) -> str:
-    settings = document["settings"]
-    text = (
-        f"The main run has up to {settings['rounds']} rounds, with `--scale {settings['scale']:g}`. "
-        f"{manual.missed_targets(document)}"
-    )
-    if absent := manual.absent_rows(document):
-        text += f" It has no results for {len(absent)} of the suite's default cases."
-    return paragraph(text) + "\n"
-
-
-def _main_figures(document: Document) -> Iterator[_Figure]:
-    for section in sections.SECTIONS:
-        for label, row in section.cases:
-            case = f"{section.title}: {tables.case_label(document, row.name, label)}"
-            for metric in manual.SHOWN_METRICS:
-                yield _Figure(document, row.name, metric, f"{case}. {manual.metric_title(metric)}")
-
-
-def _comparison_figures(comparisons: dict[str, Document]) -> Iterator[tuple[_Figure, bool]]:
-    """Yields each line of the comparisons' tables, and whether it represents its comparison on the page."""
-    for name, (title, its_tables, shown) in _COMPARISONS.items():
-        if name in comparisons:
-            for row, metric, label in (line for _, lines in its_tables for line in lines):
-                plain = re.sub(r" \(`[^`]*`\)", "", label)  # Only the report needs the name for the command line.
-                yield _Figure(comparisons[name], row, metric, f"{title}. {plain}"), (row, metric) == shown
+    outcomes = [cells[-1] for cells in tables.targets(document)]
+    missed, reached = outcomes.count("**missed**"), outcomes.count("reached")
+    summary = document["summary"]
+    counts = {len(pairs(summary, metric, *((row, kind) for kind in _BROKERS))) for row, metric, _ in REQUIRED}
+    text = f"These results miss {missed} of the {missed + reached} performance targets that have a verdict."
+    if absent := tables.absent_rows(document):
+        text += f" They lack {len(absent)} cases of a whole publication."
+    if max(counts) > 1:
+        chance = 100 * false_difference_chance(max(counts))
+        text += f" With {max(counts)} rounds, {chance:.2g}% of the ratios of equal sides look certain by chance."
+    return paragraph(f"{text} {tables.repeats(document)}") + "\n"
 
 
 def _table(head: list[str], rows: list[list[str]]) -> str:
-    if not rows:
-        return "The published results have no such figure.\n"
-    first, *others = (f"| {' | '.join(cells)} |" for cells in (head, *rows))
-    return "\n".join([first, "|---" * len(head) + "|", *others]) + "\n"
+    return str(tables.table_text([head, *rows])) if rows else "The published results have no such figure.\n"

@@ -5,10 +5,10 @@ import html
 import pathlib
 import statistics
 
-from bench.load.report import plots, tables, timeline
+from bench.load.report import metrics, plots, tables, timeline
 from bench.load.suite import sections
-from bench.load.report.metrics import METRICS, MORE, ratio_text
-from bench.load.suite.results import KINDS, NAMES, short, value
+from bench.load.report.metrics import METRICS, MORE
+from bench.load.suite.results import short, value
 
 # What the first plot compares: the cases that most readers have.
 HEADLINES = [
@@ -28,7 +28,7 @@ def html_page(document):
     body = [f"<h1>Pelton beside Apache Kafka {html.escape(machine['apache_kafka'])}</h1>",
             f'<p class="quiet">{html.escape(_one_line(machine))}</p>', short_run, _how_to_read(), _headlines(document),
             *(_section(document, section) for section in sections.SECTIONS), _goals(document),
-            _failures(document["failures"]), _machine(machine, settings)]
+            _failures(document["failures"]), "<h2>Measured on</h2>" + _table(tables.setup(document), 2)]
     style = (pathlib.Path(__file__).with_name("page.css")).read_text()
     return ('<!doctype html>\n<html lang="en"><head><meta charset="utf-8">'
             '<meta name="viewport" content="width=device-width, initial-scale=1">'
@@ -60,9 +60,9 @@ def _headlines(document):
     cases = []
     for row, metric, name in HEADLINES:
         ours, theirs = (value(document["summary"], row, kind, metric) for kind in ("pelton", "kafka"))
-        told = ratio_text(document["summary"], row, metric)
+        told = metrics.ratio(document["summary"], metric, (row, "pelton"), (row, "kafka"))
         if told and ours and theirs:
-            cases.append((name, ours / theirs if METRICS[metric].better == MORE else theirs / ours, told[0]))
+            cases.append((name, ours / theirs if METRICS[metric].better == MORE else theirs / ours, told.short))
     if not cases:
         return ""
     says = ("Pelton's figure against Apache Kafka's in the same run. "
@@ -72,7 +72,7 @@ def _headlines(document):
 
 
 def _section(document, section):
-    rows = tables.table_rows(document, section)
+    rows = tables.section_table(document, section)
     if not rows:
         return ""
     drawn = [figure for metric in section.plots
@@ -82,14 +82,18 @@ def _section(document, section):
     timelines = timeline.of(document, section.name)
     drawn += [_figure(title, timeline.CAPTION, "Lower lines are better.", plot)
               for title, plot in timeline.inline_plots(timelines)]
-    head = "".join(f"<th>{html.escape(name)}</th>"
-                   for name in ["case", "metric", *(NAMES[kind] for kind in KINDS), "Pelton to Kafka"])
-    cells = "".join("<tr>" + "".join(f'<td{" class=number" if at > 1 else ""}>{html.escape(cell)}</td>'
-                                     for at, cell in enumerate(row)) + "</tr>" for row in rows)
     return (f'<h2 id="{section.name}">{html.escape(section.title)}</h2><p>{html.escape(section.text)}</p>'
             f'<div class="plots">{"".join(drawn)}</div>{timeline.html_table(timelines)}'
-            '<details><summary>All figures: minimum / median / maximum</summary>'
-            f'<div class="wide"><table><tr>{head}</tr>{cells}</table></div></details>')
+            f'<details{"" if drawn else " open"}><summary>All figures, with their ranges</summary>{_table(rows, 2)}'
+            '</details>')
+
+
+def _table(table, first_number):
+    """The cells lose their Markdown. Those from the column `first_number` on hold numbers."""
+    head, *rows = ([html.escape(cell.replace("**", "").replace("`", "")) for cell in cells] for cells in table)
+    cells = "".join("<tr>" + "".join(f'<td{" class=number" if at >= first_number else ""}>{cell}</td>'
+                                     for at, cell in enumerate(row)) + "</tr>" for row in rows)
+    return f'<div class="wide"><table><tr><th>{"</th><th>".join(head)}</th></tr>{cells}</table></div>'
 
 
 def _bars(document, section, metric):
@@ -97,7 +101,7 @@ def _bars(document, section, metric):
     cases = []
     for name, row in _with_neighbours(section):
         kinds = {kind: (value(summary, row, kind, metric), measured[metric]["min"], measured[metric]["max"])
-                 for kind, measured in summary.get(row, {}).items() if metric in measured}
+                 for kind, measured in summary.get(row, {}).items() if metric in measured and kind in plots.ORDER}
         if kinds:
             cases.append((tables.case_label(document, row, name), kinds))
     if not cases:
@@ -157,16 +161,12 @@ def _merged(curves):
 
 
 def _goals(document):
-    goals = document["goals"]
-    if not goals:
+    table = tables.targets(document)
+    if not table:
         return ""
-    rows = "".join(f'<tr><td class="{word}">{word}</td><td>{html.escape(tables.goal_label(document, goal))}</td>'
-                   f'<td>{html.escape(goal["goal"])}</td><td class="number">{html.escape(goal["measured"])}</td></tr>'
-                   for goal in goals for word in ["reached" if goal["reached"] else "missed"])
-    reached = sum(goal["reached"] for goal in goals)
-    return (f"<h2>Targets</h2><p>This run reached {reached} of {len(goals)}.</p><details><summary>Details</summary>"
-            '<div class="wide"><table><tr><th></th><th>case</th><th>target</th><th>measured</th></tr>'
-            f'{rows}</table></div></details>')
+    reached = sum(cells[-1] == "reached" for cells in table)
+    return (f"<h2>Targets</h2><p>This run reached {reached} of {len(table) - 1}.</p><details><summary>Details</summary>"
+            f"{_table(table, 2)}</details>")
 
 
 def _failures(failures):
@@ -174,11 +174,3 @@ def _failures(failures):
         return ""
     lines = "".join(f"<li>{html.escape(failure.splitlines()[0])}</li>" for failure in failures)
     return f"<h2>Not measured</h2><ul>{lines}</ul>"
-
-
-def _machine(machine, settings):
-    told = {**machine, "rounds": settings["rounds"], "warm-up": f"{settings['warm_up_gb']:g} GB",
-            "length of the loads": f"times {settings['scale']:g}"}
-    rows = "".join(f"<tr><td>{html.escape(name.replace('_', ' '))}</td><td>{html.escape(str(fact))}</td></tr>"
-                   for name, fact in told.items())
-    return f"<h2>Measured on</h2><div class=wide><table>{rows}</table></div>"

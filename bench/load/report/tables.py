@@ -1,87 +1,183 @@
-"""Tables in Markdown: what was measured on, minimum, median and maximum of every metric, goals, and what failed."""
+"""The tables of all sections, for the terminal, results.md, the HTML report and docs/performance-report.md."""
 
-from bench.load.suite import sections
-from bench.load.report import timeline
-from bench.load.report.metrics import METRICS, ratio_text
-from bench.load.suite.results import KINDS, NAMES, short
+import textwrap
+from collections.abc import Iterable
+from typing import Any
+
+from bench.load.report import metrics, timeline
+from bench.load.report.metrics import METRICS
+from bench.load.suite import goals, host, plan, sections
+from bench.load.suite.results import NAMES, short, value
+
+# A result file, as results.write() creates it. One that merges several has them in "sources", by result set.
+Document = dict[str, Any]
+# The first row is the head.
+Table = list[list[str]]
+
+_LEGEND = (
+    "A cell has the compared value and the range of the rounds. A ratio has the range of the ratios within the rounds, "
+    "and is uncertain if that includes 1. To narrow it, raise --scale or --seconds, and stop other work on the "
+    "machine.")
 
 
-def markdown(document):
+def markdown(document: Document) -> str:
     """The whole page: for the terminal, and for build/bench/results.md."""
-    machine, settings = document["machine"], document["settings"]
-    lines = [f"# Pelton beside Apache Kafka, {machine['date']}", "", _setting(settings), "",
-             "| machine | |", "|---|---|",
-             *(f"| {name.replace('_', ' ')} | {fact} |" for name, fact in machine.items()), "",
-             "Each cell: minimum / median / maximum of the rounds. The last column compares minima of CPU, maxima of "
-             "worst cases and medians "
-             "of everything else. A ratio is uncertain if the ranges overlap."]
+    rough = "A short run: its figures are rough. " if document["settings"]["quick"] else ""
+    return f"# Pelton beside Apache Kafka\n\n{paragraph(rough + _LEGEND)}\n\n{all_figures(document)}"
+
+
+def all_figures(document: Document, is_published: bool = False) -> str:
+    parts = ["## Setup\n", table_text(setup(document))]
+    if verdicts := targets(document, is_published):
+        parts += ["## Targets\n", table_text(verdicts)]
     for section in sections.SECTIONS:
-        rows = table_rows(document, section)
-        if rows:
-            lines += ["", f"## {section.title}", "", section.text, "",
-                      "| case | metric | " + " | ".join(NAMES[kind] for kind in KINDS) + " | Pelton to Kafka |",
-                      "|---|---|" + "---|" * len(KINDS) + "---|",
-                      *("| " + " | ".join(cells) + " |" for cells in rows)]
-            lines += timeline.markdown(timeline.of(document, section.name))
-    lines += guest_table(document.get("guest")) + _goals(document) + _failures(document["failures"])
-    return "\n".join(lines) + "\n"
+        if table := section_table(document, section):
+            parts += [f"## {section.title}\n", paragraph(section.text) + "\n", table_text(table)]
+        if lines := timeline.markdown(timeline.of(document, section.name), with_chart=is_published):
+            parts.append("\n".join(lines[1:]) + "\n")
+    if lines := guest_table(document.get("guest")):
+        parts.append("\n".join(lines[1:]) + "\n")
+    gaps = [failure.splitlines()[0] for failure in document["failures"]]
+    if is_published and (absent := [f"`{row}`" for row in absent_rows(document)]):
+        gaps.append(f"These cases have no results: {', '.join(absent)}.")
+    if gaps:
+        parts += ["## Not measured\n", "".join(paragraph(f"- {gap}", "  ") + "\n" for gap in gaps)]
+    return "\n".join(parts)
 
 
-def rounds(settings):
-    return "1 round" if settings["rounds"] == 1 else f"{settings['rounds']} rounds"
+def table_text(table: Table) -> str:
+    first, *others = (f"| {' | '.join(cells)} |" for cells in table)
+    return "\n".join([first, "|---" * len(table[0]) + "|", *others]) + "\n"
 
 
-def _setting(settings):
-    size = "A short run: its figures are rough. " if settings["quick"] else ""
-    return (f"{size}{rounds(settings)}, warm-up of {settings['warm_up_gb']:g} GB on each broker, lengths of "
-            f"the loads times {settings['scale']:g}. Counts in the name of a case are not scaled.")
+def paragraph(text: str, indent: str = "") -> str:
+    return textwrap.fill(text, 120, break_on_hyphens=False, subsequent_indent=indent)
 
 
-def table_rows(document, section):
-    """Cells of every (case, metric) of a section that was measured."""
+def version(document: Document) -> str:
+    """Returns the measured version with its commit, because many builds share a version."""
+    return " and ".join(dict.fromkeys(each["machine"]["pelton"] for each in _sources(document).values()))
+
+
+def absent_rows(document: Document) -> list[str]:
+    return [row.name for row in sections.choose([], publishing=True) if not document["summary"].get(row.name)]
+
+
+def _sources(document: Document) -> dict[str, Document]:
+    return document.get("sources", {"": document})
+
+
+def setup(document: Document) -> Table:
+    """Each item has one row for each of its values. If the result sets differ in it, the rows name them."""
+    found: dict[str, dict[str, list[str]]] = {}
+    for name, source in _sources(document).items():
+        facts = {item.replace("_", " "): fact for item, fact in source["machine"].items()}
+        facts |= {"command": f"`{source['settings']['command']}`", "note": source["settings"].get("note")}
+        for item, fact in facts.items():
+            if fact is not None and (item not in ("date", "load average") or "sources" not in document):
+                names = found.setdefault(item, {}).setdefault(str(fact), [])
+                names.append("main run" if name == sections.MAIN else name)
+    everywhere = len(_sources(document))
+    return [["Item", "Value"], *(
+        [item if len(names) == everywhere else f"{item} ({', '.join(names)})", fact]
+        for item, facts in found.items() for fact, names in facts.items()), ["repeats", repeats(document)]]
+
+
+def repeats(document: Document) -> str:
+    """Says how often the host has disturbed a round. Each kind of a round has the same number of repeats."""
+    by_round = {(row, sample["round"]): sample["repeats"] for row, kinds in document["samples"].items()
+                for taken in kinds.values() for sample in taken if "repeats" in sample}
+    if not any(source["settings"].get("repeats") for source in _sources(document).values()):
+        return "No round was repeated, even if the host disturbed it."
+    return (f"Rounds that were repeated because of the host: {sum(map(bool, by_round.values()))} of {len(by_round)}. "
+            f"Repeats: {sum(by_round.values())}.")
+
+
+def targets(document: Document, with_unmeasured: bool = False) -> Table:
+    rows = []
+    for goal in sections.GOALS:
+        if verdict := goal.judge(document["summary"]):
+            rows.append([f"`{goal.row}`", verdict.goal, verdict.measured, outcome(verdict)])
+        elif with_unmeasured and goal.row in absent_rows(document):
+            rows.append([f"`{goal.row}`", goal.text, "", "not measured"])
+    return [["Case", "Target", "Measured", "Result"], *rows] if rows else []
+
+
+def outcome(verdict: goals.Verdict) -> str:
+    """Instructions are counted and not timed, so a single count decides."""
+    if verdict.rounds < 2 and verdict.row != goals.IN_GUEST:
+        return "1 round"
+    return "reached" if verdict.reached else "**missed**"
+
+
+def section_table(document: Document, section: sections.Section) -> Table:
+    """Has a column for each kind with results, and for each ratio that a row has. It is empty without results."""
     summary = document["summary"]
+    kinds = list(dict.fromkeys(
+        kind for _, row in section.cases for kind in plan.kinds_of(row) if kind in summary.get(row.name, {})))
     rows = []
     for text, row in section.cases:
-        for metric, about in METRICS.items():
-            cells = [spread(summary.get(row.name, {}).get(kind, {}).get(metric)) for kind in KINDS]
-            if any(cells):
-                told = ratio_text(summary, row.name, metric)
-                unit = f", {about.unit}" if about.unit else ""
-                rows.append([case_label(document, row.name, text), f"{about.title}{unit}",
-                             *(cell or "–" for cell in cells), told[0] if told else ""])
-    return rows
+        label = f"{case_label(document, row.name, text)} (`{row.name}`)"
+        for metric in METRICS:
+            if any(cells := [cell(document, row.name, kind, metric) for kind in kinds]):
+                rows.append([label, metrics.title(metric), *cells, *_ratios(summary, section, row.name, metric)])
+                label = ""
+    head = ["Case", "Metric", *(NAMES.get(kind, kind) for kind in kinds),
+            "Pelton to Kafka", "Pelton to baseline", "Pelton, TLS to plaintext"]
+    used = [at for at in range(len(head)) if any(cells[at] for cells in rows)]
+    return [[cells[at] for at in used] for cells in (head, *rows)] if rows else []
+
+
+def _ratios(summary: dict, section: sections.Section, row: str, metric: str) -> Iterable[str]:
+    for kind in ("kafka", "baseline"):
+        yield ratio_cell(summary, row, metric, kind)
+    plain = row.removesuffix("-tls")
+    compared = plain in section.also and metrics.ratio(summary, metric, (row, "pelton"), (plain, "pelton"))
+    yield compared.text if compared else ""
+
+
+def ratio_cell(summary: dict, row: str, metric: str, other: str = "kafka") -> str:
+    compared = metrics.ratio(summary, metric, (row, "pelton"), (row, other))
+    if not compared or not METRICS[metric].better:
+        return ""
+    return f"**{compared.text}, worse**" if metrics.is_worse(compared, metric) else compared.text
+
+
+def cell(document: Document, row: str, kind: str, metric: str) -> str:
+    compared = value(document["summary"], row, kind, metric)
+    if compared is None:
+        return ""
+    rounds = document["summary"][row][kind][metric]
+    spread = f"{_number(rounds['min'])}–{_number(rounds['max'])}" if len(rounds["values"]) > 1 else "1 round"
+    return f"{_number(compared)} ({spread})"
+
+
+def _number(number: float) -> str:
+    """Unlike short(), this does not round a few allocations in a million records to 0."""
+    return f"{number:.1e}" if 0 < number < 0.001 else short(number)
 
 
 def case_label(document, row, text):
     """With who encrypted, as the kernel told it, what there was less of than the text says, and a mark where the
-    generator was the limit."""
+    generator or the host was the limit."""
     kinds = document["summary"].get(row, {})
     here = [sample["here"] for taken in document["samples"].get(row, {}).values()
             for sample in taken if "here" in sample]
     text += f" (here: {here[0]})" if here else ""
     if "kernel_tls" in kinds.get("pelton", {}) and row.endswith("-tls"):
         text += f" ({encryption(kinds['pelton']['kernel_tls'])})"
-    if any(metrics.get("generator_limit", {"max": 0})["max"] > 0 for kind, metrics in kinds.items() if kind != "raw"):
+    if any(measured.get("generator_limit", {"max": 0})["max"] > 0 for kind, measured in kinds.items() if kind != "raw"):
         text += " (limit: the generator)"
+    if any(host.is_disturbed(sample, document["machine"]["cores"])
+           for kind, taken in document["samples"].get(row, {}).items() for sample in taken if kind != "raw"):
+        text += " (limit: the host)"
     return text
-
-
-def goal_label(document, goal):
-    return case_label(document, goal["row"], sections.label(goal["row"]))
 
 
 def encryption(in_kernel):
     if in_kernel["min"] == 1:
         return "kernel TLS"
     return "user-space TLS" if in_kernel["max"] == 0 else "kernel TLS in some rounds"
-
-
-def spread(summary):
-    if not summary:
-        return ""
-    if len(summary["values"]) == 1:
-        return short(summary["min"])
-    return " / ".join(short(summary[name]) for name in ("min", "median", "max"))
 
 
 def guest_table(counted):
@@ -94,18 +190,3 @@ def guest_table(counted):
             "| Server | " + " | ".join(sizes) + " |", "|---|" + "---|" * len(sizes),
             *(f"| {name} | " + " | ".join(short(count) for count in counts) + " |"
               for name, counts in counted["instructions_per_byte"].items())]
-
-
-def _goals(document):
-    goals = document["goals"]
-    if not goals:
-        return []
-    return ["", "## Targets", "", "| | case | target | measured |", "|---|---|---|---|",
-            *(f"| {'reached' if goal['reached'] else '**missed**'} | {goal_label(document, goal)} | {goal['goal']} | "
-              f"{goal['measured']} |" for goal in goals)]
-
-
-def _failures(failures):
-    if not failures:
-        return []
-    return ["", "## Not measured", "", *(f"- {failure.splitlines()[0]}" for failure in failures)]

@@ -1,8 +1,10 @@
 """Renders the terminal table and the chart of `bench/load/run tls`."""
 
-from bench.load.report import charts
-from bench.load.report.manual import Document
-from bench.load.suite.results import NAMES, false_difference_chance, overlap, short, value
+from bench.load.report import charts, tables
+from bench.load.report.metrics import ratio_range
+from bench.load.report.tables import Document
+from bench.load.suite import host
+from bench.load.suite.results import NAMES, differ, false_difference_chance, pairs, short, value
 from bench.load.suite.transport_rows import TRANSPORTS, row_name
 
 _LINES = [
@@ -23,8 +25,9 @@ _SERIES = (
     charts.Series("Kafka, TLS", "kafka", "user-space", opacity=0.15),
 )
 _LEGEND = """
-Each cell has the median of the rounds (for CPU, the minimum), their range, and the ratio to plaintext.
-"?" marks an uncertain ratio, whose ranges overlap. Both brokers acknowledge from the page cache.
+Each cell has the median of the rounds (for CPU, the minimum), their range, and the ratio to plaintext with
+its range within the rounds. "?" marks an uncertain ratio, which shows no difference beyond the noise. To narrow its
+range, raise --scale and stop other work on the machine. Both brokers acknowledge from the page cache.
 Latency runs from the send of a single record to its acknowledgement (produce) or its delivery (consume)."""
 _NO_KERNEL_TLS = "Kernel TLS is unavailable. Run `sudo modprobe tls` on the host, whose kernel needs CONFIG_TLS."
 
@@ -40,6 +43,11 @@ def table(document: Document) -> str:
     lines = [text, _LEGEND]
     if "*" in text:
         lines.append("* The client used a whole core, so the broker may be able to do more.")
+    if document["settings"].get("repeats"):
+        lines.append(tables.repeats(document))
+    taken = (sample for kinds in document["samples"].values() for samples in kinds.values() for sample in samples)
+    if any(map(host.is_disturbed, taken)):
+        lines.append("The host took the CPUs away during samples that count, so it limits their figures.")
     if (chance := _false_difference_chance(document)) >= 0.01:
         lines.append(f"With so few rounds, up to {100 * chance:.3g}% of the rows show an unmarked ratio by chance.")
     if document["machine"]["kernel_tls"] != "yes":
@@ -69,11 +77,10 @@ def _false_difference_chance(document: Document) -> float:
     worst = 0.0
     for kind in NAMES:
         for load, metric, _ in _LINES:
-            plain, *others = (
-                document["summary"].get(row_name(load, each), {}).get(kind, {}).get(metric) for each in TRANSPORTS
-            )
-            pairs = [(len(plain["values"]), len(other["values"])) for other in others if plain and other]
-            worst = max(worst, sum(false_difference_chance(*pair) for pair in pairs))
+            plain, *others = sides = [(row_name(load, each), kind) for each in TRANSPORTS]
+            measured = [side for side in sides if value(document["summary"], *side, metric) is not None]
+            rounds = [len(pairs(document["summary"], metric, plain, it)) for it in others if {plain, it} <= {*measured}]
+            worst = max(worst, sum(map(false_difference_chance, rounds)))
     return min(worst, 1.0)
 
 
@@ -88,5 +95,6 @@ def _cell(document: Document, kind: str, load: str, transport: str, metric: str)
     if len(rounds["values"]) > 1:
         text += f" ({short(rounds['min'])}–{short(rounds['max'])})"
     if row != plain_row and (plain := value(summary, plain_row, kind, metric)):
-        text += f"  {figure / plain:.2f}×" + ("?" if overlap(rounds, summary[plain_row][kind][metric]) else "")
+        paired = pairs(summary, metric, (row, kind), (plain_row, kind))
+        text += f"  {figure / plain:.2f}×{'' if differ(paired) else '?'} ({ratio_range(paired)})"
     return text

@@ -1,4 +1,4 @@
-"""Eight consumers that read a backlog, for bench/load/compare_background."""
+"""Eight consumers that read a backlog, for the section `background`."""
 
 import contextlib
 import json
@@ -6,10 +6,10 @@ import pathlib
 import subprocess
 import time
 
-from bench.load.suite import measure, pair, tail_work
+from bench.load.suite import measure, pair, work
 from bench.load.suite.background_writes import Span
 from bench.load.suite.context import MIB
-from bench.load.suite.tail_subjects import Subject
+from bench.load.suite.subject import Subject
 from tests.e2e.case import expect
 from tests.support import processes
 
@@ -30,7 +30,7 @@ class Backlog:
         topic_bytes = self._fetches * _BATCHES_PER_FETCH * _RECORDS_PER_BATCH * pair.RECORD
         for topic in self._topics:
             subject.create_topic(topic, 1, pair.PAGE_CACHE)
-            tail_work.fill(subject.broker.port, topic, 1, topic_bytes, _RECORDS_PER_BATCH)
+            work.fill(subject.broker.port, topic, 1, topic_bytes, _RECORDS_PER_BATCH)
 
     def segments(self) -> list[pathlib.Path]:
         return list(self._subject.log_dirs[0].glob("backlog*/*.log"))

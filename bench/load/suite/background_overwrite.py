@@ -1,10 +1,10 @@
-"""A compacted topic whose keys are overwritten at a fixed rate, for bench/load/compare_background."""
+"""A compacted topic whose keys are overwritten at a fixed rate, for the section `background`."""
 
 import time
 
-from bench.load.suite.client_rows import Sample
+from bench.load.suite.case import Sample
 from bench.load.suite.context import MIB
-from bench.load.suite.tail_subjects import Subject, segment_sizes
+from bench.load.suite.subject import Subject, segment_sizes
 from tests.e2e.case import expect_equal
 from tests.support import kafka_codec, wire
 

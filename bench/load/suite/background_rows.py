@@ -1,82 +1,61 @@
-"""The cases of bench/load/compare_background: the speed of background work, and the latency of writes beside it."""
+"""The section `background`: the speed of background work, and the latency of writes beside it.
 
-import argparse
+Each sample gets a new Pelton broker, so that no work or pacing carries over from the previous one."""
+
 import contextlib
 import dataclasses
 import pathlib
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from typing import Any
 
-from bench.load.suite import background_work, background_writes, baseline, paced_load, pair, tail_work
+from bench.load.suite import background_work, background_writes, paced_load, servers
 from bench.load.suite.background_backlog import Backlog
+from bench.load.suite.background_goals import COMPACTION_KEEPS_UP, REPLICA_KEEPS_UP, AddedDelay
 from bench.load.suite.background_overwrite import Overwrite
-from bench.load.suite.background_subjects import Subjects
 from bench.load.suite.background_work import CatchUp, Source, make_durable
 from bench.load.suite.background_writes import FEW, MANY, Span
-from bench.load.suite.client_rows import Case, Sample
-from bench.load.suite.context import MIB, Context
-from bench.load.suite.disks import IOPS, MODEL, OWN, SLOW, XFS
+from bench.load.suite.case import BROKERS, PELTONS, Case, Sample
+from bench.load.suite.context import MIB, Context, UnsupportedError
+from bench.load.suite.disks import IOPS, MODEL, OWN, SLOW, XFS, Disks
+from bench.load.suite.goals import Limit, Target
 from bench.load.suite.paced_load import STEADY, Load
-from bench.load.suite.tail_subjects import Needs, Subject
+from bench.load.suite.subject import PROMPT_WORK, SHARED, Needs, Subject, quiet_cluster, started, warm_kafka
+from bench.load.suite.work import Compaction, Deletion, Move, Work
 from tests.support import cgroups, page_cache
+from tests.support.cluster import BROKER
 
-# These kinds run by default. "baseline" is a second Pelton binary.
-KINDS = ("pelton", "unpaced", "kafka")
-_PELTONS = ("pelton", "unpaced", "baseline")
-DISKS = (OWN, XFS, MODEL)
+_PACED_OR_NOT = (*PELTONS, "unpaced")
+_DISKS = {OWN: "", XFS: " on XFS", MODEL: " on a modelled disk"}
 # Each kind of work has its class, and its size in MB on a real disk and on a slower one.
-WORKS: dict[str, tuple[type[tail_work.Work], int, int]] = {
+_WORKS: dict[str, tuple[type[Work], int, int]] = {
     "catch-up": (CatchUp, 600, 300),
-    "compaction": (tail_work.Compaction, 375, 190),
-    "move": (tail_work.Move, 600, 300),
-    "deletion": (tail_work.Deletion, 1000, 400),
+    "compaction": (Compaction, 375, 190),
+    "move": (Move, 600, 300),
+    "deletion": (Deletion, 1000, 400),
 }
+# These delays count as part of the work, which may take less than 1 s.
+_SHORT_DELAYS = dict.fromkeys(["log.segment.delete.delay.ms", "log.cleaner.backoff.ms"], 20)
 _SOURCE_PARTITIONS = 4
 _BACKLOG_MB, _MODELLED_BACKLOG_MB = 2400, 900
 _JOIN_LOAD = Load(1, 50_000, 1000, 32 * MIB, has_retention=False, interval_ms=4)
-_JOIN_BACKLOG_MB = 200
-_JOIN_POLL_S = 0.05
-_MIN_CYCLES = 3
-LIMIT_MB_PER_S = 125
+_JOIN_BACKLOG_MB, _JOIN_LIMIT_S, _JOIN_POLL_S = 200, 30, 0.05
+_OVERWRITE_CYCLES = 3
+_LIMIT_MB_PER_S = 125
 
 
-def add_options(parser: argparse.ArgumentParser) -> None:
-    for option, default, metavar, text in (
-        ("--seconds", 3, "SECONDS", "cut off catch-up, compaction, moves and deletion after this time"),
-        ("--alone", 1, "SECONDS", "run the writes without the work for at least this time"),
-        ("--scale", 1, "FACTOR", "multiply the size of the work and of the backlogs"),
-        ("--join-seconds", 30, "SECONDS", "wait this long for the replica of join-*"),
-        ("--warm-up", 12, "SECONDS", "warm up Apache Kafka for this time"),
-    ):
-        parser.add_argument(option, type=_positive, default=default, metavar=metavar, help=f"{text} ({default})")
-    text = f"let overwrite-* fill so many segments of each partition, at least {_MIN_CYCLES} ({_MIN_CYCLES})"
-    parser.add_argument("--cycles", type=int, default=_MIN_CYCLES, help=text)
-    parser.add_argument("--cold", action="store_true", help="evict the data of compaction and moves from the cache")
-    baseline.add_options(parser)
+def _leader(context: Context, _folder: pathlib.Path, held: contextlib.ExitStack) -> Any:
+    """This broker leads the topics that the measured brokers copy, and keeps them in memory."""
+    node = servers.add_member(context.site(quiet_cluster), "pelton", PROMPT_WORK)
+    return held.enter_context(contextlib.closing(node)).start()
 
 
-def _positive(text: str) -> float:
-    if not float(text) > 0:
-        raise argparse.ArgumentTypeError(f"{text} is not positive")
-    return float(text)
+def _source(context: Context, _folder: pathlib.Path, _held: contextlib.ExitStack, size: int) -> Source:
+    return Source(context.site(_leader), _SOURCE_PARTITIONS, size)
 
 
-class Bench:
-    """The state of a run."""
-
-    def __init__(self, work_dir: pathlib.Path, cleanup: contextlib.ExitStack, arguments: argparse.Namespace) -> None:
-        self.subjects, self.arguments = Subjects(work_dir, cleanup, arguments), arguments
-        self._sources: dict[int, Source] = {}
-
-    def size(self, megabytes: int) -> int:
-        return int(megabytes * 1e6 * self.arguments.scale / (4 if self.arguments.quick else 1))
-
-    def source(self, size: int) -> Source:
-        """All samples that copy this many bytes share one topic."""
-        if size not in self._sources:
-            self._sources[size] = Source(self.subjects.cluster, _SOURCE_PARTITIONS, size)
-        return self._sources[size]
+def _size(context: Context, megabytes: int) -> int:
+    return int(megabytes * context.pick(1_000_000, 250_000))
 
 
 @dataclasses.dataclass
@@ -86,58 +65,46 @@ class _Row:
     needs: Needs
 
     def __call__(self, context: Context, kind: str) -> Sample:
-        bench: Any = context.pair
-        began = time.monotonic()
-        with self._started(bench, kind) as subject, contextlib.ExitStack() as held:
-            sample = self.measure(bench, subject, held)
-        return sample | {"sample_s": time.monotonic() - began}
+        if kind == "kafka":
+            context.site(quiet_cluster).configure(BROKER, context.site(warm_kafka).id, _SHORT_DELAYS)
+        with self._started(context, kind) as subject, subject.awake(), contextlib.ExitStack() as held:
+            return self.measure(context, subject, held)
 
-    def measure(self, bench: Bench, subject: Subject, held: contextlib.ExitStack) -> Sample:
+    def measure(self, context: Context, subject: Subject, held: contextlib.ExitStack) -> Sample:
         raise NotImplementedError
 
-    def _started(self, bench: Bench, kind: str) -> contextlib.AbstractContextManager[Subject]:
-        return bench.subjects.started(kind, self.needs)
+    def _started(self, context: Context, kind: str) -> contextlib.AbstractContextManager[Subject]:
+        return started(context, kind, self.needs, _SHORT_DELAYS)
 
-    def _settle(self, bench: Bench, subject: Subject, held: contextlib.ExitStack) -> None:
+    def _settle(self, context: Context, subject: Subject, held: contextlib.ExitStack) -> None:
         """Ends the preparation, which has run at the disk's full speed."""
         make_durable(subject.log_dirs[0].parent)
-        held.enter_context(bench.subjects.disks.limited(self.needs.disk))
+        held.enter_context(context.site(Disks).limited(self.needs.disk))
 
     def _start_writes(
-        self, bench: Bench, subject: Subject, held: contextlib.ExitStack, load: Load
+        self, context: Context, subject: Subject, held: contextlib.ExitStack, load: Load
     ) -> tuple[background_writes.Writes, Span]:
         """Ends the preparation, and returns when the load has run alone."""
         topic = background_writes.prepare(subject, load, held)
-        self._settle(bench, subject, held)
+        self._settle(context, subject, held)
         writes = held.enter_context(background_writes.running(subject, load, topic))
-        return writes, writes.run_alone(bench.arguments.alone)
+        return writes, writes.run_alone(1)
 
 
 @dataclasses.dataclass
 class _Work(_Row):
-    work: type[tail_work.Work]
+    work: type[Work]
     megabytes: int
-    load: Load | None
+    load: Load
 
-    def measure(self, bench: Bench, subject: Subject, held: contextlib.ExitStack) -> Sample:
-        work = self._prepared(bench, subject, held)
-        if self.load is None:
-            self._settle(bench, subject, held)
-            return background_work.timed(work, bench.arguments.seconds).figures()
-        writes, alone = self._start_writes(bench, subject, held, self.load)
-        timing = background_work.timed(work, bench.arguments.seconds)
+    def measure(self, context: Context, subject: Subject, held: contextlib.ExitStack) -> Sample:
+        size = _size(context, self.megabytes)
+        work = CatchUp(subject, context.site(_source, size)) if self.work is CatchUp else self.work(subject, size)
+        work.prepare(held)
+        writes, alone = self._start_writes(context, subject, held, self.load)
+        timing = background_work.timed(work, context.sample_seconds(3, 3))
         writes.stop()
         return timing.figures() | writes.figures(alone, timing.work) | {"sync_max_us": writes.longest_us(timing.sync)}
-
-    def _prepared(self, bench: Bench, subject: Subject, held: contextlib.ExitStack) -> tail_work.Work:
-        """The data goes to a page-cache topic, because synced writes would start the pacing of an idle disk."""
-        size = bench.size(self.megabytes)
-        copies = self.work is CatchUp
-        work = CatchUp(subject, bench.source(size)) if copies else self.work(subject, size, pair.PAGE_CACHE)
-        work.prepare(held, bench.arguments.seconds)
-        if bench.arguments.cold:
-            page_cache.drop(subject.log_dirs[0].glob(f"{work.topic}-*/*.log"))
-        return work
 
 
 @dataclasses.dataclass
@@ -147,19 +114,19 @@ class _LimitedWork(_Work):
     limits: dict[str, int]
 
     @contextlib.contextmanager
-    def _started(self, bench: Bench, kind: str) -> Iterator[Subject]:
+    def _started(self, context: Context, kind: str) -> Iterator[Subject]:
         try:
             self._cgroup: Any = cgroups.Cgroup(io=True)
         except cgroups.Unavailable as problem:
-            raise OSError(str(problem)) from None
+            raise UnsupportedError(str(problem)) from None
         try:
-            with bench.subjects.started(kind, self.needs, self._cgroup.runner()) as subject:
+            with started(context, kind, self.needs, _SHORT_DELAYS, self._cgroup.runner()) as subject:
                 yield subject
         finally:
             self._cgroup.remove()
 
-    def _settle(self, bench: Bench, subject: Subject, held: contextlib.ExitStack) -> None:
-        super()._settle(bench, subject, held)
+    def _settle(self, context: Context, subject: Subject, held: contextlib.ExitStack) -> None:
+        super()._settle(context, subject, held)
         held.enter_context(self._cgroup.io_limited(subject.log_dirs[0].stat().st_dev, **self.limits))
 
 
@@ -167,38 +134,38 @@ class _LimitedWork(_Work):
 class _Consumers(_Row):
     is_cached: bool
 
-    def measure(self, bench: Bench, subject: Subject, held: contextlib.ExitStack) -> Sample:
-        backlog = Backlog(subject, bench.size(_MODELLED_BACKLOG_MB if self.needs.disk == MODEL else _BACKLOG_MB))
+    def measure(self, context: Context, subject: Subject, held: contextlib.ExitStack) -> Sample:
+        backlog = Backlog(subject, _size(context, _MODELLED_BACKLOG_MB if self.needs.disk == MODEL else _BACKLOG_MB))
         if self.is_cached:
             held.enter_context(page_cache.held(backlog.segments()))
         else:
             page_cache.drop(backlog.segments())
-        writes, alone = self._start_writes(bench, subject, held, MANY)
+        writes, alone = self._start_writes(context, subject, held, MANY)
         during, size = backlog.consume()
         writes.stop()
         return {"mb_per_s": size / 1e6 / (during.end - during.begin)} | writes.figures(alone, during)
 
 
 class _Overwrite(_Row):
-    def measure(self, bench: Bench, subject: Subject, held: contextlib.ExitStack) -> Sample:
+    def measure(self, context: Context, subject: Subject, held: contextlib.ExitStack) -> Sample:
         overwrite = Overwrite(subject)
-        self._settle(bench, subject, held)
-        return overwrite.run(max(bench.arguments.cycles, _MIN_CYCLES))
+        self._settle(context, subject, held)
+        return overwrite.run(_OVERWRITE_CYCLES)
 
 
 @dataclasses.dataclass
 class _Join(_Row):
     load: Load
 
-    def measure(self, bench: Bench, subject: Subject, held: contextlib.ExitStack) -> Sample:
-        source = Source(subject.cluster, 1, bench.size(_JOIN_BACKLOG_MB))
+    def measure(self, context: Context, subject: Subject, held: contextlib.ExitStack) -> Sample:
+        source = Source(context.site(_leader), 1, _size(context, _JOIN_BACKLOG_MB))
         held.callback(source.close)
-        replica, limit_s = CatchUp(subject, source), bench.arguments.join_seconds
-        writes, alone = self._start_writes(bench, subject, held, self.load)
-        with paced_load.running(_JOIN_LOAD, source.leader.port, source.topic, limit_s + 60, consume=False):
+        replica = CatchUp(subject, source)
+        writes, alone = self._start_writes(context, subject, held, self.load)
+        with paced_load.running(_JOIN_LOAD, source.leader.port, source.topic, _JOIN_LIMIT_S + 60, consume=False):
             began = time.monotonic()
             replica.start()
-            while not (joined := source.is_in_sync(subject.broker.id)) and time.monotonic() < began + limit_s:
+            while not (joined := source.is_in_sync(subject.broker.id)) and time.monotonic() < began + _JOIN_LIMIT_S:
                 time.sleep(_JOIN_POLL_S)
             during, copied = Span(began, time.monotonic()), replica.done_bytes()
             lag = source.stored_bytes() - copied
@@ -208,43 +175,62 @@ class _Join(_Row):
         return sample | writes.figures(alone, during)
 
 
-def _work_case(name: str, kinds: tuple[str, ...], work_name: str, disk: str, load: Load | None) -> Case:
-    work, large_mb, small_mb = WORKS[work_name]
-    needs = dataclasses.replace(work.needs, disk=disk)
-    return Case(name, kinds, _Work(needs, work, large_mb if disk in (OWN, XFS) else small_mb, load))
+def _case(
+    name: str, label: str, row: _Row, goals: Sequence[Any], kinds: tuple[str, ...] = _PACED_OR_NOT, extra: bool = True
+) -> Case:
+    shares = (*SHARED, _leader, _source)
+    return Case(f"background-{name}", label, kinds, row, goals, extra=extra, shares=shares, disk=row.needs.disk)
 
 
-def disk_of(case: Case) -> str:
-    return case.sample.needs.disk if isinstance(case.sample, _Row) else OWN
+def _work(name: str, disk: str, load: Load) -> _Work:
+    work, large_mb, small_mb = _WORKS[name]
+    return _Work(dataclasses.replace(work.needs, disk=disk), work, large_mb if disk in (OWN, XFS) else small_mb, load)
 
 
-# Each suffix of a name has its load, and its kinds.
-_BESIDE = {"idle": (None, _PELTONS), "2": (FEW, _PELTONS), "1000": (MANY, (*_PELTONS, "kafka"))}
-WORK_CASES = [
-    _work_case(f"{work}-{disk}-{suffix}", kinds, work, disk, load)
-    for work in WORKS
-    for disk in DISKS
-    for suffix, (load, kinds) in _BESIDE.items()
-]
-IOPS_CASES = [
-    _work_case(f"iops-{work}", ("pelton", "baseline", "kafka"), work, IOPS, STEADY) for work in ("catch-up", "deletion")
-]
-_LIMIT_BYTES = dict.fromkeys(["rbps", "wbps"], LIMIT_MB_PER_S * 1_000_000)
-LIMIT_CASES = [
-    Case(f"limit-{name}", _PELTONS, _LimitedWork(tail_work.Move.needs, tail_work.Move, WORKS["move"][1], load, limits))
-    for name, load, limits in (
-        ("bytes-2", FEW, _LIMIT_BYTES),
-        ("bytes-1000", MANY, _LIMIT_BYTES),
-        ("iops-1000", MANY, dict.fromkeys(["riops", "wiops"], 1500)),
-    )
-]
-BACKLOG_CASES = [
-    Case("backlog-cached", _PELTONS, _Consumers(Needs(), is_cached=True)),
-    *(Case(f"backlog-cold-{disk}", _PELTONS, _Consumers(Needs(disk), is_cached=False)) for disk in DISKS),
-]
-OVERWRITE_CASES = [Case(f"overwrite-{disk}", _PELTONS, _Overwrite(Needs(disk))) for disk in (OWN, MODEL)]
-JOIN_CASES = [
-    Case(f"join-{load.records_per_s}", _PELTONS, _Join(Needs(SLOW, second_broker=True), load)) for load in (FEW, MANY)
-]
-# No name begins with another one, so that each can be selected alone.
-CASES = [*WORK_CASES, *IOPS_CASES, *LIMIT_CASES, *BACKLOG_CASES, *OVERWRITE_CASES, *JOIN_CASES]
+def _speed(factor: float) -> Target:
+    return Target("", "mb_per_s", factor, "unpaced", f"speed at least {factor} of that with pacing off", ">=")
+
+
+def _beside(load: Load) -> str:
+    return f"beside {load.records_per_s:,} writes per second"
+
+
+def _work_cases() -> Iterator[Case]:
+    for disk, where in _DISKS.items():
+        for name in _WORKS:
+            many = [_speed(0.5), AddedDelay("", 2, or_below_kafka=True)]
+            label, kinds = f"{name}{where} {_beside(MANY)}", ("kafka", *_PACED_OR_NOT)
+            yield _case(f"{name}-{disk}-1000", label, _work(name, disk, MANY), many, kinds, extra=disk != OWN)
+            few = [_speed(0.4 if name == "deletion" else 0.7), AddedDelay("", 10)]
+            yield _case(f"{name}-{disk}-2", f"{name}{where} {_beside(FEW)}", _work(name, disk, FEW), few)
+    below_kafka = Target("", "p99_us", 1, "kafka", "p99 below Apache Kafka's", "<")
+    for name in ("catch-up", "deletion"):
+        label = f"{name} beside 20 MB/s on a disk with 3,000 IOPS"
+        yield _case(f"iops-{name}", label, _work(name, IOPS, STEADY), [below_kafka], BROKERS)
+
+
+def _other_cases() -> Iterator[Case]:
+    p99 = Limit("", "p99_us", 15_000, "µs", text="the producer's p99 at most 15 ms")
+    speed = Limit("", "mb_per_s", 0.65 * _LIMIT_MB_PER_S, "MB/s", ">=", "at least 0.65 of the limit")
+    rates = dict.fromkeys(["rbps", "wbps"], _LIMIT_MB_PER_S * 1_000_000)
+    for name, limit, load, limits, goals in (
+        ("bytes-2", f"{_LIMIT_MB_PER_S} MB/s", FEW, rates, [p99, speed]),
+        ("bytes-1000", f"{_LIMIT_MB_PER_S} MB/s", MANY, rates, [p99, speed]),
+        ("iops-1000", "1,500 IOPS", MANY, dict.fromkeys(["riops", "wiops"], 1500), [p99]),
+    ):
+        row = _LimitedWork(Move.needs, Move, _WORKS["move"][1], load, limits)
+        yield _case(f"limit-{name}", f"move in a cgroup with {limit} {_beside(load)}", row, goals)
+    reads = [p99, _speed(0.7)]
+    yield _case("backlog-cached", "8 consumers of a cached backlog", _Consumers(Needs(), is_cached=True), reads)
+    for disk, where in _DISKS.items():
+        label = f"8 consumers of a cold backlog{where}"
+        yield _case(f"backlog-cold-{disk}", label, _Consumers(Needs(disk), is_cached=False), reads)
+    for disk in (OWN, MODEL):
+        label = f"a compacted topic that is overwritten at 50 MB/s{_DISKS[disk]}"
+        yield _case(f"overwrite-{disk}", label, _Overwrite(Needs(disk)), [COMPACTION_KEEPS_UP])
+    for load in (FEW, MANY):
+        label, join = f"a new replica on a slow disk {_beside(load)}", _Join(Needs(SLOW, second_broker=True), load)
+        yield _case(f"join-{load.records_per_s}", label, join, [REPLICA_KEEPS_UP])
+
+
+CASES = [*_work_cases(), *_other_cases()]

@@ -1,4 +1,4 @@
-"""Times the work of bench/load/compare_background until it is durable, and adds replicas of a shared leader."""
+"""Times the work of the section `background` until it is durable, and adds replicas of a shared leader."""
 
 import contextlib
 import ctypes
@@ -8,10 +8,10 @@ import pathlib
 import time
 from typing import Any
 
-from bench.load.suite import tail_work
 from bench.load.suite.background_writes import Span
-from bench.load.suite.client_rows import Sample
-from bench.load.suite.tail_subjects import Needs, Subject, segment_sizes, wait_until
+from bench.load.suite.case import Sample
+from bench.load.suite.subject import Needs, Subject, segment_sizes, wait_until
+from bench.load.suite.work import SEGMENTS, Work, fill
 from tests.e2e.case import expect
 
 _MIN_POLL_S, _MAX_POLL_S = 0.002, 0.02
@@ -41,7 +41,7 @@ class Timing:
         }
 
 
-def timed(work: tail_work.Work, limit_s: float) -> Timing:
+def timed(work: Work, limit_s: float) -> Timing:
     """Starts the work. After `limit_s`, it is cut off at its next progress, which may come in whole segments."""
     work.start()
     wait_until(work.has_begun, "the background work did not begin", _MIN_POLL_S)
@@ -68,13 +68,13 @@ def make_durable(folder: pathlib.Path) -> None:
 
 
 class Source:
-    """A topic with default durability, which broker 1 of the cluster leads."""
+    """A topic with default durability, whose only replica is on `leader`."""
 
-    def __init__(self, cluster: Any, partitions: int, size: int) -> None:
+    def __init__(self, leader: Any, partitions: int, size: int) -> None:
         self.topic, self.partitions = f"source{time.monotonic_ns()}", partitions
-        self.leader, self._cluster = cluster.brokers[1], cluster
-        cluster.create_topic(self.topic, [[self.leader.id]] * partitions, tail_work.SEGMENTS)
-        tail_work.fill(self.leader.port, self.topic, partitions, size)
+        self.leader, self._cluster = leader, leader.cluster
+        self._cluster.create_topic(self.topic, [[self.leader.id]] * partitions, SEGMENTS)
+        fill(self.leader.port, self.topic, partitions, size)
 
     def stored_bytes(self) -> int:
         return sum(segment_sizes(self.leader.data_dir, self.topic).values())
@@ -99,7 +99,7 @@ class Source:
         self._cluster.change("AlterPartitionReassignments", 0, request, [_NO_REASSIGNMENT_IN_PROGRESS])
 
 
-class CatchUp(tail_work.Work):
+class CatchUp(Work):
     """The measured broker copies an existing topic, and joins its ISR."""
 
     needs = Needs(second_broker=True)
@@ -108,7 +108,7 @@ class CatchUp(tail_work.Work):
         super().__init__(subject, source.stored_bytes())
         self.topic, self._source = source.topic, source
 
-    def prepare(self, held: contextlib.ExitStack, _seconds: float) -> None:
+    def prepare(self, held: contextlib.ExitStack) -> None:
         self.subject.prefer_first_directory(self.topic, self._source.partitions)
         held.callback(self._remove_replicas)
 
@@ -127,5 +127,5 @@ class CatchUp(tail_work.Work):
 
     def _remove_replicas(self) -> None:
         self._source.remove_follower()
-        if self.subject.broker.kind == "kafka":
+        if self.subject.is_shared:
             wait_until(lambda: self.done_bytes() == 0, f"the replicas of {self.topic} remain")

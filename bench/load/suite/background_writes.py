@@ -1,4 +1,4 @@
-"""The measured writes of bench/load/compare_background, and their latency within spans of time."""
+"""The measured writes of the section `background`, and their latency within spans of time."""
 
 import contextlib
 import dataclasses
@@ -6,11 +6,11 @@ import math
 import time
 from collections.abc import Iterator
 
-from bench.load.suite import paced_load, tail_rows, tail_work
-from bench.load.suite.client_rows import Sample
+from bench.load.suite import paced_load, work
+from bench.load.suite.case import Sample
 from bench.load.suite.context import MIB
 from bench.load.suite.paced_load import Load
-from bench.load.suite.tail_subjects import Subject
+from bench.load.suite.subject import Subject
 
 # These loads have one partition, so that all their writes reach the same shard.
 FEW = Load(1, 2, 1000, 1024 * MIB, has_retention=False, interval_ms=500)
@@ -77,16 +77,16 @@ def percentile(ordered: list[int], rank: int) -> int:
 
 def prepare(subject: Subject, load: Load, held: contextlib.ExitStack) -> str:
     """Returns the load's topic. A new Pelton broker grows its journal first, unless the load would not make it grow."""
-    topic = tail_rows.new_topic(subject, load)
-    held.callback(subject.delete_topic, topic)
-    if load is not FEW and subject.broker.name.startswith("pelton"):
-        tail_work.fill(subject.broker.port, topic, load.partitions, _JOURNAL_WARM_UP_BYTES, records_per_batch=8)
+    topic = subject.new_topic(load)
+    held.callback(subject.discard_topic, topic)
+    if load is not FEW and not subject.is_shared:
+        work.fill(subject.broker.port, topic, load.partitions, _JOURNAL_WARM_UP_BYTES, records_per_batch=8)
     return topic
 
 
 @contextlib.contextmanager
 def running(subject: Subject, load: Load, topic: str) -> Iterator[Writes]:
-    """FEW and MANY are timed until the acknowledgement, and the loads of compare_latency until the delivery."""
+    """FEW and MANY are timed until the acknowledgement, and other loads until the delivery."""
     consume = load not in (FEW, MANY)
     with paced_load.running(load, subject.broker.port, topic, _LIMIT_S, consume, trace=True) as client:
         yield Writes(load, client)

@@ -1,63 +1,39 @@
-"""The cases of bench/load/compare_clients: the client library beside other clients, and the broker's I/O backends."""
+"""The section `clients`: the client library beside other clients, all on a Pelton broker."""
 
 import contextlib
-import dataclasses
 import functools
 import json
 import os
 import pathlib
-from collections.abc import Callable
 from typing import Any
 
-from bench.load.suite import client_programs, measure, pair, sections
+from bench.load.suite import client_programs, host, pair
+from bench.load.suite.case import Case, Sample
 from bench.load.suite.context import Context, touch_memory
-from bench.load.suite.goals import PEERS
+from bench.load.suite.goals import AgainstBest, Limit
 from tests.support import processes
 from tests.support.connection import Connection
 
-Sample = dict[str, float]
-
-BACKENDS = ("io_uring", "epoll")
-FEW, MANY = 10, 10_000
+PEERS = ("librdkafka", "franz-go", "java")
+_FEW, _MANY = "10-partitions", "10000-partitions"
+_ACTIVE_PARTITIONS = 10
 _RECORD_BYTES = 110  # A value of 100 bytes takes this much in a batch.
 
 
-class Brokers:
-    """Starts each broker on first use. "default" serves the clients, and the others are named after their backend."""
-
-    def __init__(self, work_dir: pathlib.Path, cleanup: contextlib.ExitStack) -> None:
-        self._work_dir, self._cleanup = work_dir, cleanup
-        self._started: dict[str, Any] = {}
-
-    def access(self, kind: str = "default", tls: bool = False) -> Any:
-        assert not tls
-        if kind not in self._started:
-            broker = pair.make("pelton", self._work_dir / kind)
-            self._cleanup.callback(broker.close)
-            broker.start({"pelton.io.backend": kind} if kind in BACKENDS else None)
-            if kind in BACKENDS and _has_ring(broker.pid) != (kind == "io_uring"):
-                raise AssertionError(f"the broker does not use {kind}")
-            self._started[kind] = broker
-        return self._started[kind]
-
-
-def _has_ring(pid: int) -> bool:
-    return "[io_uring]" in pathlib.Path(f"/proc/{pid}/maps").read_text()
-
-
-@dataclasses.dataclass
-class Case:
-    name: str
-    kinds: tuple[str, ...]
-    sample: Callable[[Context, str], Sample]
-    rounds: int = 3
-    waits_itself: bool = False  # The sample calls Context.await_quiet() after its own preparation.
+def _broker(_context: Context, folder: pathlib.Path, held: contextlib.ExitStack) -> Any:
+    """Each case has a new broker, so that it does not pay for the writeback of the previous one."""
+    broker = held.enter_context(contextlib.closing(pair.make("pelton", folder)))
+    broker.start()
+    return broker
 
 
 def _run(client: str, mode: str, broker: Any, topic: str, records: int, *options: object) -> Sample:
     program = client_programs.command(client, mode)
     command = [*program, mode, "--port", broker.port, "--topic", topic, "--records", records]
+    os.sync()
+    host.begin()
     result: Sample = json.loads(processes.run([*command, *options], timeout=300).stdout)
+    host.end()
     # Only the raw program rounds up to whole batches.
     if result["records"] < records or (result["records"] > records and client != "raw"):
         raise AssertionError(f"{client} completed {result['records']} of {records} records")
@@ -91,69 +67,67 @@ def _per_record(result: Sample) -> Sample:
 
 
 def _produce_cost(context: Context, client: str, topic: str, active: int = 0) -> Sample:
-    records = context.size(3_000_000, 200_000)
+    records = context.pick(3_000_000, 200_000)
     warm_up = records if client == "java" else records // 3
     touch_memory(context, (records + warm_up) * _RECORD_BYTES)
-    return _per_record(_write(client, "produce", context.access("default"), topic, records, warm_up, active))
+    return _per_record(_write(client, "produce", context.site(_broker), topic, records, warm_up, active))
 
 
 def _produce(context: Context, client: str) -> Sample:
-    with pair.topic(context.access("default"), f"produce-{client}-{context.round}", pair.PAGE_CACHE) as topic:
+    with pair.topic(context.site(_broker), f"produce-{client}-{context.round}", pair.PAGE_CACHE) as topic:
         return _produce_cost(context, client, topic)
 
 
 def _latency(context: Context, client: str) -> Sample:
-    records = context.size(10_000, 1_000)
+    records = context.pick(10_000, 1_000)
     warm_up = 3 * records if client == "java" else records // 5
-    broker = context.access("default")
+    broker = context.site(_broker)
     with pair.topic(broker, f"latency-{client}-{context.round}", pair.PAGE_CACHE) as topic:
         result = _write(client, "latency", broker, topic, records, warm_up)
     return {"ack_p50_us": result["p50_ns"] / 1e3, "ack_p99_us": result["p99_ns"] / 1e3}
 
 
 def _consume(context: Context, client: str, lz4: bool = False) -> Sample:
-    broker, topic = context.access("default"), "consume-lz4" if lz4 else "consume"
+    broker, topic = context.site(_broker), "consume-lz4" if lz4 else "consume"
     if topic not in broker.filled:
         pair.create_topic(broker, topic, pair.PAGE_CACHE)
         writer, mode = ("pelton", "fill") if lz4 else ("raw", "produce")
-        broker.filled[topic] = _write(writer, mode, broker, topic, context.size(3_000_000, 200_000), 0)["records"]
+        broker.filled[topic] = _write(writer, mode, broker, topic, context.pick(3_000_000, 200_000), 0)["records"]
     return _per_record(_run(client, "consume", broker, topic, broker.filled[topic]))
 
 
-def _partitions(context: Context, count: str) -> Sample:
-    broker, topic = context.access("default"), f"partitions-{count}"
+def _partitions(context: Context, kind: str) -> Sample:
+    broker, topic = context.site(_broker), kind
     if topic not in broker.filled:
-        pair.create_topic(broker, topic, pair.PAGE_CACHE, int(count))
+        pair.create_topic(broker, topic, pair.PAGE_CACHE, int(kind.removesuffix("-partitions")))
         broker.filled[topic] = True
-    return _produce_cost(context, "pelton", topic, active=FEW)
+    return _produce_cost(context, "pelton", topic, active=_ACTIVE_PARTITIONS)
 
 
-def _backend_case(name: str) -> Case:
-    """Repeats a case of the main suite on both backends, at half its length."""
-    [row] = sections.choose([name])
-
-    def sample(context: Context, backend: str) -> Sample:
-        return dict(row.sample(dataclasses.replace(context, scale=0.5), backend))
-
-    return Case(f"backend-{name.removeprefix('flat-')}", BACKENDS, sample)
+def _cheaper(part: int, text: str = "the cheapest peer's", peers: tuple[str, ...] = PEERS) -> AgainstBest:
+    return AgainstBest("", "cpu_ns_per_record", "<=", 1 / part, f"CPU at most 1/{part} of {text}", peers)
 
 
-CASES = [
-    Case("client-produce", ("pelton", *PEERS, "raw"), _produce),
-    Case("client-latency", ("pelton", *PEERS), _latency),
-    Case("client-consume", ("pelton", *PEERS, "raw"), _consume),
-    Case("client-consume-lz4", ("pelton", *PEERS), functools.partial(_consume, lz4=True)),
-    Case("client-partitions", (str(FEW), str(MANY)), _partitions),
-    *(_backend_case(name) for name in ("flat-produce", "flat-produce-128k", "flat-fetch-1m", "flat-fetch-4k")),
+_NO_ALLOCATION = Limit("", "allocations_per_record", 0, "allocations", text="no allocation per record")
+_FASTER = [
+    AgainstBest("", f"ack_{rank}_us", "<", 1, f"{rank} below the fastest peer's", PEERS) for rank in ("p50", "p99")
 ]
-
-
-def take_sample(case: Case, context: Context, kind: str) -> Sample:
-    """Returns the sample, with the number of cores that other processes and the host took meanwhile."""
-    if case.kinds == BACKENDS:
-        return case.sample(context, kind)
-    broker = context.access("default")
-    os.sync()
-    with measure.Window(broker, for_latency=True) as window:
-        sample = case.sample(context, kind)
-    return sample | {name: window.facts()[name] for name in ("foreign_cores", "stolen_cores")}
+_SCALES = AgainstBest(
+    "", "cpu_ns_per_record", "<=", 1.5, "CPU at 10,000 partitions at most 1.5 times that at 10", (_FEW,), ours=_MANY
+)
+_CLIENTS = ("pelton", *PEERS)
+_CONSUMER = [_cheaper(5, "librdkafka's", ("librdkafka",)), _cheaper(3)]
+CASES = [
+    Case("client-produce", "a producer", (*_CLIENTS, "raw"), _produce, [_cheaper(5), _NO_ALLOCATION]),
+    Case("client-latency", "single records", _CLIENTS, _latency, _FASTER),
+    Case("client-consume", "a consumer", (*_CLIENTS, "raw"), _consume, _CONSUMER),
+    Case("client-consume-lz4", "a consumer of lz4", _CLIENTS, functools.partial(_consume, lz4=True), [_cheaper(3)]),
+    Case(
+        "client-partitions",
+        "Pelton's producer, 10 active partitions",
+        (_FEW, _MANY),
+        _partitions,
+        [_SCALES],
+        extra=True,
+    ),
+]

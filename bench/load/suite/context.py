@@ -4,13 +4,19 @@ import contextlib
 import dataclasses
 import pathlib
 import shutil
+import tempfile
+from collections.abc import Callable, Collection
+from typing import Any
 
-from bench.load.suite import pair, quiet_disk
+from bench.load.suite import host, pair, quiet_disk
 from bench.load.suite.warm_tools import WarmTools
 from tests.support import page_cache
 
 MIB = 1 << 20
 _VIRTIO_BALLOON_F_REPORTING = 5
+# A setup starts a site, such as a broker with its topics. It receives the context, a new folder, an ExitStack that
+# closes when the site stops, and the key that tells its sites apart.
+Setup = Callable[..., Any]
 
 
 class UnsupportedError(Exception):
@@ -31,7 +37,36 @@ class Context:
     warm_for_groups: set = dataclasses.field(default_factory=set)  # process ids
     fewer: list = dataclasses.field(default_factory=list)  # what the sample has less of than its case's name says
     held: contextlib.ExitStack = dataclasses.field(default_factory=contextlib.ExitStack)  # while `pair` is up
+    seconds: float | None = None  # This replaces the length of each sample at a fixed rate.
+    disks: tuple[str, ...] = ()  # The selected cases need these disks.
+    keep: bool = False  # The folders of the sites stay.
     _tools: WarmTools = None
+    _sites: dict = dataclasses.field(default_factory=dict)
+
+    def site(self, setup: Setup, *key: object) -> Any:
+        """Returns the site of this setup and key, which starts on its first use."""
+        if (setup, key) not in self._sites:
+            with contextlib.ExitStack() as held:
+                folder = pathlib.Path(tempfile.mkdtemp(prefix=f"{setup.__name__.strip('_')}-", dir=self.work_dir))
+                if not self.keep:
+                    held.callback(shutil.rmtree, folder, ignore_errors=True)
+                self._sites[setup, key] = setup(self, folder, held, *key), held.pop_all()
+            host.begin()
+        return self._sites[setup, key][0]
+
+    def stop_sites(self, kept: Collection[Setup] = ()) -> None:
+        """Stops the latest site first, because it may use earlier ones."""
+        with contextlib.ExitStack() as stopping:
+            for setup, key in list(self._sites):
+                if setup not in kept:
+                    stopping.push(self._sites.pop((setup, key))[1])
+
+    def pick(self, full: Any, quick: Any) -> Any:
+        """Returns a size that --scale leaves alone."""
+        return quick if self.quick else full
+
+    def sample_seconds(self, full: float, quick: float) -> float:
+        return self.seconds or (quick if self.quick else full)
 
     def tools(self):
         """Returns the JVM of the perf tools, which lives as long as `pair`."""
@@ -56,7 +91,9 @@ class Context:
     def await_quiet(self):
         """Keeps earlier work out of the next measurement, and returns the seconds of the wait. A quick run does not
         wait."""
-        return 0 if self.quick else round(quiet_disk.await_quiet(self.work_dir), 1)
+        waited_s = 0 if self.quick else round(quiet_disk.await_quiet(self.work_dir), 1)
+        host.begin()
+        return waited_s
 
     def fresh_dir(self, name):
         path = self.work_dir / name

@@ -8,7 +8,7 @@ import dataclasses
 import operator
 from typing import Any
 
-from bench.load.suite.results import value
+from bench.load.suite.results import pairs, value
 
 COMPARE = {"<": operator.lt, "<=": operator.le, ">=": operator.ge}
 # This sample belongs to no row.
@@ -21,6 +21,7 @@ class Verdict:
     goal: str
     measured: str
     reached: bool
+    rounds: int  # The report gives no verdict from a single round.
 
 
 def beside_limit(figure: float, limit: float) -> str:
@@ -44,7 +45,8 @@ class Limit:
         if got is None:
             return None
         return Verdict(self.row, self.text or f"{self.metric} {self.relation} {self.limit:g} {self.unit}",
-                       f"{beside_limit(got, self.limit)} {self.unit}", COMPARE[self.relation](got, self.limit))
+                       f"{beside_limit(got, self.limit)} {self.unit}", COMPARE[self.relation](got, self.limit),
+                       len(pairs(results, self.metric, (self.row, "pelton"))))
 
 
 @dataclasses.dataclass
@@ -68,7 +70,8 @@ class AgainstBest:
         if raw is not None and "raw" not in self.others:
             bound = "ceiling" if self.relation == ">=" else "floor"
             measured += f"; the raw {bound} is {raw / min(theirs):.3g} times"
-        return Verdict(self.row, self.text, measured, COMPARE[self.relation](ratio, self.factor))
+        rounds = len(pairs(results, self.metric, *((self.row, kind) for kind in (self.ours, *self.others))))
+        return Verdict(self.row, self.text, measured, COMPARE[self.relation](ratio, self.factor), rounds)
 
 
 @dataclasses.dataclass
@@ -85,7 +88,8 @@ class Growth:
         if large is None or not small:
             return None
         ratio = large / small
-        return Verdict(self.row, self.text, f"{beside_limit(ratio, self.factor)} times", ratio <= self.factor)
+        rounds = len(pairs(results, self.metric, (self.row, "pelton"), (self.smaller_row, "pelton")))
+        return Verdict(self.row, self.text, f"{beside_limit(ratio, self.factor)} times", ratio <= self.factor, rounds)
 
 
 @dataclasses.dataclass
@@ -102,115 +106,7 @@ class Target:
         return AgainstBest(self.row, self.metric, self.relation, self.factor, self.text, (self.other,)).judge(results)
 
 
-PEERS = ("librdkafka", "franz-go", "java")
-# These are the targets of bench/load/compare_clients.
-CLIENT_GOALS = [
-    AgainstBest("client-produce", "cpu_ns_per_record", "<=", 1 / 5, "CPU at most 1/5 of the cheapest peer's", PEERS),
-    Limit("client-produce", "allocations_per_record", 0, "allocations", text="no allocation per record"),
-    AgainstBest("client-latency", "ack_p50_us", "<", 1, "p50 below the fastest peer's", PEERS),
-    AgainstBest("client-latency", "ack_p99_us", "<", 1, "p99 below the fastest peer's", PEERS),
-    AgainstBest("client-consume", "cpu_ns_per_record", "<=", 1 / 5, "CPU at most 1/5 of librdkafka's", ("librdkafka",)),
-    *(AgainstBest(row, "cpu_ns_per_record", "<=", 1 / 3, "CPU at most 1/3 of the cheapest peer's", PEERS)
-      for row in ("client-consume", "client-consume-lz4")),
-    AgainstBest("client-partitions", "cpu_ns_per_record", "<=", 1.5,
-                "CPU at 10,000 partitions at most 1.5 times that at 10", ("10",), ours="10000"),
-]
-
-KAFKA_SHORT_BACKOFF = "kafka-1ms"
-# These are the targets of bench/load/compare_coordinators.
-COORDINATOR_GOALS = [
-    *(AgainstBest(row, "transactions_per_s", ">=", 3, f"rate at least 3 times {text}", (kind,))
-      for row in ("transactions-1", "transactions-16")
-      for kind, text in (("kafka", "Apache Kafka's"), (KAFKA_SHORT_BACKOFF, "Apache Kafka's with 1 ms backoff"))),
-    *(AgainstBest("commit-to-consumer", f"{rank}_us", "<", 1, f"{rank} below the faster Apache Kafka's",
-                  ("kafka", KAFKA_SHORT_BACKOFF)) for rank in ("p50", "p99")),
-    *(goal
-      for metric, text in (("cpu_ms_to_target", "CPU until the new epoch"), ("cpu_ms_to_stable", "CPU until stable"))
-      for goal in (AgainstBest("join-large", metric, "<", 1, f"{text} below Apache Kafka's", ("kafka",)),
-                   Growth("join-large", "join-small", metric, 15, f"{text} at most 15 times that at 1/10 the size"))),
-]
-
-# These are the targets of bench/load/compare_share_groups.
-SHARE_GOALS = [
-    *(Target(row, "cpu_ns_per_record", 1 / 4, "kafka", "CPU at most 1/4 of Apache Kafka's")
-      for row in ("members-1", "members-16")),
-    Growth("members-200", "members-20", "cpu_ns_per_record", 1.5, "CPU at most 1.5 times that with 20 members"),
-    Target("produce-to-consumer", "p50_us", 1 / 2, "kafka", "p50 at most 1/2 of Apache Kafka's"),
-]
-
-# These are the targets of bench/load/compare_cluster.
-CLUSTER_GOALS = [
-    AgainstBest(row, metric, relation, factor, f"{text} Apache Kafka's", ("kafka",))
-    for rows, metric, relation, factor, text in (
-        (("produce", "produce-synced"), "cpu_s_per_gb", "<=", 1 / 2, "CPU at most 1/2 of"),
-        (("latency", "latency-synced"), "p50_us", "<=", 2 / 3, "p50 at most 2/3 of"),
-        (("latency", "latency-synced"), "p99_us", "<", 1, "p99 below"),
-        (("shutdown", "kill"), "stall_ms", "<=", 1, "stall no longer than"),
-        (("truncation",), "in_sync_ms", "<=", 1, "time until in sync no longer than"),
-        (("idle",), "cpu_ms_per_s", "<=", 1 / 10, "CPU at most 1/10 of"))
-    for row in rows
-] + [
-    *(Growth(row, "zones-single", "p50_us", 1.2, "p50 at most 1.2 times that of single records")
-      for row in ("zones-light", "zones-heavy")),
-    *(Target(row, "p99_us", 0.75, "baseline", "p99 at most 0.75 of the baseline's")
-      for row in ("zones-light", "zones-heavy")),
-    Target("zones-distant", "mb_per_s", 3, "baseline", "at least 3 times the baseline's throughput", ">="),
-    Target("zones-no-delay", "p50_us", 1.05, "baseline", "p50 at most 5% above the baseline's"),
-    Target("zones-no-delay", "cpu_us_per_record", 1.15, "baseline", "CPU at most 15% above the baseline's"),
-]
-
-# These are the targets of bench/load/compare_failover.
-FAILOVER_GOALS = [Limit("kill", f"{role}_ms", 500, "ms", text=f"a write within 500 ms of the {role}'s death")
-                  for role in ("leader", "follower")]
-
-# These are the targets of bench/load/compare_tiered.
-TIERED_GOALS = [
-    Limit("partitions-100", "downloads_per_byte", 1.3, "times", text="each byte downloaded at most 1.3 times"),
-    Target("read", "mb_per_s", 0.8, "raw", "at least 0.8 of the raw download", ">="),
-    Target("tail", "p99_us", 2, "raw", "p99 at most 2 times that beside the raw download"),
-    Growth("replica-10x", "replica-1x", "in_sync_ms", 1.5, "at most 1.5 times that with 1/10 of the remote data"),
-    AgainstBest("shards", "mb_per_s", ">=", 0.8, "on 192 shards, at least 0.8 of the rate on 8", ("8-shards",),
-                ours="192-shards"),
-]
-
-_USABLE_CORES = {"produce": 14, **{f"large-{codec}": 12 for codec in ("gzip", "snappy", "lz4", "zstd")},
-                 "topic-zstd": 12, "tls-consumers": 10, "compaction": 8}
-# These are the targets of bench/load/compare_cores.
-CORE_GOALS = [
-    *(Limit(row, "usable_cores", cores, "cores", ">=", f"at least {cores} usable cores")
-      for row, cores in _USABLE_CORES.items()),
-    Target("two-shards-gzip", "mb_per_s", 1.2, "kafka", "rate at least 1.2 times Apache Kafka's", ">="),
-    *(Target(row, "mb_per_s", 0.7, "unpaced", "rate at least 0.7 of that with pacing off", ">=")
-      for row in ("tiered-uploads", "uploads-beside-deletion")),
-]
-
-CONSUMERS = ("session", "no-session", "share")
-# These are the targets of bench/load/compare_shards.
-SHARD_GOALS = [
-    *(Growth(f"{consumer}-64", f"{consumer}-2", metric, 1.5, f"{text} at most 1.5 times that on 2 shards")
-      for consumer in CONSUMERS
-      for metric, text in (("cpu_us_per_operation", "CPU"), ("switches_per_operation", "number of thread switches"))),
-    *(Limit(row, "switches_per_operation", 12, "switches", text="at most 12 thread switches per record")
-      for row in ("session-64", "no-session-64")),
-    *(Growth(f"replicas-{load}-unequal", f"replicas-{load}-equal", "cpu_us_per_operation", 1.3,
-             "CPU at most 1.3 times that with equal numbers of shards") for load in (*CONSUMERS, "produce")),
-    Limit("fan-out-600", "usable_cores", 8, "cores", ">=", "at least 8 usable cores"),
-    Target("fan-out-600", "cpu_ms_per_s", 1.3, "baseline", "CPU at most 1.3 times the baseline's"),
-]
-
-WITH_ACLS, WITHOUT_ACLS = "acls", "no-acls"
-QUOTA_MB_PER_S = 10
-# These are the targets of bench/load/compare_security.
-SECURITY_GOALS = [
-    *(AgainstBest(f"acl-{load}", "cpu_us_per_request", "<=", 1.05, "CPU at most 1.05 times that without an authorizer",
-                  (WITHOUT_ACLS,), ours=WITH_ACLS) for load in ("produce-small", "produce", "fetch-small", "fetch")),
-    Limit("quota", "quota_error_percent", 10, "%", text="rate within 10% of the quota"),
-    Limit("quota", "during_of_before", 1.5, "times", text="another user's p99 at most 1.5 times that before"),
-    *(AgainstBest(f"login-scram-{bits}", "cpu_us_per_login", "<=", 1 / 3, "CPU at most 1/3 of Apache Kafka's",
-                  ("kafka",)) for bits in (256, 512)),
-]
-
-# These are the targets of bench/load/run. docs/performance-report.md shows the verdict on each.
+# These are the targets of the main run. Each case of the other sections has its own.
 GOALS: list[Any] = [
     Target("defaults-produce", "cpu_s_per_gb", 0.4, "kafka", "CPU at most 0.4 of Apache Kafka's"),
     Target("defaults-latency", "end_to_end_us", 0.6, "kafka", "mean latency at most 0.6 of Apache Kafka's"),

@@ -11,7 +11,7 @@ import subprocess
 import threading
 import time
 
-from bench.load.suite import kernel_tls
+from bench.load.suite import host, kernel_tls
 from tests.support import kafka_tools, processes
 
 PROGRAMS = (processes.ROOT / os.environ.get("PELTON_BUILD_DIR", "build/release") / "bench" / "load")
@@ -57,21 +57,22 @@ class Window:
         self._runs_start = worker_runs(self._broker.pid)
         self._broker_start = self._broker.cpu_seconds()
         self._children_start = self._clients_cpu()
-        self._machine_start, self._steal_start = machine_cpu()
+        self._machine_start = machine_cpu()
+        host.begin()
         self._started = time.monotonic()
         return self
 
     def __exit__(self, *_):
         self.seconds = time.monotonic() - self._started
+        host.end()
         self._stop.set()
         self._sampler.join()
         if not self._broker.alive():
             return
         self.cpu = self._broker.cpu_seconds() - self._broker_start
-        machine, steal = machine_cpu()
+        machine = machine_cpu()
         ours = self.cpu + self._clients_cpu() - self._children_start
         self.foreign_cores = (machine - self._machine_start - ours) / self.seconds
-        self.stolen_cores = (steal - self._steal_start) / self.seconds
 
     def _clients_cpu(self):
         return _children_cpu() + (self._tools.cpu_seconds() if self._tools else 0)
@@ -91,7 +92,7 @@ class Window:
         compiled = {"client_jit_share": self._tools.jit_share} if self._tools else {}
         runs = sum(count - self._runs_start.get(worker, 0) for worker, count in self._worker_runs.items())
         return {"io_workers": self.io_workers, "worker_runs": runs, "foreign_cores": round(self.foreign_cores, 2),
-                "stolen_cores": round(self.stolen_cores, 2), **encrypted, **compiled}
+                **encrypted, **compiled}
 
 
 def worker_runs(pid, others=None):
@@ -122,10 +123,10 @@ def own_threads(pid):
 
 
 def machine_cpu():
-    """Busy and stolen CPU seconds of the whole machine since boot."""
+    """Busy CPU seconds of the whole machine since boot."""
     first = pathlib.Path("/proc/stat").read_text().split("\n", 1)[0].split()[1:]
-    user, nice, system, _, _, irq, softirq, steal = (int(value) for value in first[:8])
-    return (user + nice + system + irq + softirq) / _TICK, steal / _TICK
+    user, nice, system, _, _, irq, softirq = (int(value) for value in first[:7])
+    return (user + nice + system + irq + softirq) / _TICK
 
 
 def _children_cpu():

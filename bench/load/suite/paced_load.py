@@ -1,4 +1,4 @@
-"""The fixed-rate loads of the latency comparisons, and the process of programs/paced_load.cc that sends one."""
+"""The fixed-rate loads of the suite, and the process of programs/paced_load.cc that sends one."""
 
 import contextlib
 import dataclasses
@@ -9,7 +9,7 @@ import time
 from collections.abc import Iterator, Sequence
 from typing import Any
 
-from bench.load.suite import measure
+from bench.load.suite import host, measure
 from bench.load.suite.context import MIB
 from tests.e2e.case import expect_equal
 from tests.support import kafka_codec, processes
@@ -78,11 +78,13 @@ class Client:
         self._child = child
 
     def begin(self) -> None:
+        host.begin()
         with contextlib.suppress(BrokenPipeError):  # end() reports why the program has ended.
             print(file=self._child.stdin, flush=True)
 
     def end(self) -> dict[str, Any]:
         """Stops the load, waits for its last records and returns the program's report."""
+        host.end()
         output, errors = self._child.communicate()
         if self._child.returncode != 0:
             raise AssertionError(f"paced_load ended with {self._child.returncode}: {errors.strip()}")
@@ -96,7 +98,6 @@ def running(
     topic: str,
     limit_s: float,
     consume: bool = True,
-    host: str = processes.LOOPBACK,
     trace: bool = False,
     options: Sequence[object] = (),
 ) -> Iterator[Client]:
@@ -105,7 +106,7 @@ def running(
     command += ["--records", round(load.records_per_s * load.interval_ms / 1000)]
     command += ["--interval-us", round(load.interval_ms * 1000), *options]
     command += ["--value-bytes", load.value_bytes, "--consume", int(consume), "--limit-s", int(limit_s)]
-    command += ["--host", host, "--random", int(load.is_random), *(["--trace", 1] if trace else [])]
+    command += ["--random", int(load.is_random), *(["--trace", 1] if trace else [])]
     pipe = subprocess.PIPE
     with processes.spawn(command, stdin=pipe, stdout=pipe, stderr=pipe, text=True) as child:
         try:

@@ -3,9 +3,9 @@ broker's `access`, which says how to get in by one of them."""
 
 import time
 
-from bench.load.suite import measure
+from bench.load.suite import measure, servers
 from bench.load.suite.raw_broker import RawBroker
-from tests.support import brokers, processes
+from tests.support import processes
 from tests.support.certificates import RSA_KEY, Authority, tls_settings
 from tests.support.connection import Connection
 
@@ -18,26 +18,8 @@ RECORD = 1024
 RSA, USER_SPACE = "RSA", "USERSPACE"
 
 
-def make(kind, work_dir, binary=None):
-    """`binary` replaces Pelton's default binary."""
-    broker = brokers.make(kind, work_dir)
-    if binary:
-        broker.binary = binary
-    broker.stop_limit = 120.0
-    broker.fast_jit = False  # a broker that runs for long: the optimising compiler
-    broker.start_limit = 180.0  # a machine that others load is no reason to give up
-    broker.filled = {}  # topics that rows share
-    # Files of deleted topics go at once: their memory, already known to the host, serves the next sample.
-    broker.overrides["log.segment.delete.delay.ms"] = "1000"
-    if kind == "kafka":
-        # While the disk writes gigabytes back, its heartbeats to itself can stall for longer than the usual 9 s: it
-        # then takes itself for dead, and its partitions have no leader.
-        broker.overrides["broker.session.timeout.ms"] = "120000"
-        broker.overrides["broker.heartbeat.interval.ms"] = "2000"  # its default; tests have it beat faster
-    else:
-        # On the default port, only the first of two brokers would run its metrics server.
-        broker.overrides["pelton.metrics.listener"] = f"127.0.0.1:{processes.free_port()}"
-    return Access(broker)
+def make(kind, work_dir):
+    return Access(servers.single(kind, work_dir))
 
 
 class Access:

@@ -2,9 +2,11 @@
 
 from typing import Any
 
+from bench.load.suite import goals
+from bench.load.suite.case import Case
+
 # A default run has the rows that a target needs, and these.
 ALSO_BY_DEFAULT = {
-    "sustained",
     "produce-128k",
     "json-lz4-rdkafka",
     "latency-same",
@@ -19,29 +21,33 @@ _OMITTED = {
 }
 # These samples are slow, and they hardly vary or no target needs them. --all takes them in every round too.
 _FIRST_ROUND_ONLY = {
-    *((row, "kafka") for row in ("start-empty", "start-1000", "idle", "idle-connections", "long-poll-1000")),
+    *((row, "kafka") for row in ("start-empty", "idle-connections", "long-poll-1000")),
     *(
         (row, "kafka")
         for row in ("slow-consumers", "handshakes", "produce-1000-partitions", "topics", "latency-polling")
     ),
-    *((row, kind) for row in ("waiting-10000", "rebalance-200-java", "overload") for kind in ("kafka", "pelton")),
-    *((row, "raw") for row in ("keyed", "latency", "latency-same", "latency-pinned", "latency-polling")),
-    *((row, "raw") for row in ("produce-synced", "consume-tls")),
+    *((row, kind) for row in ("waiting-10000", "rebalance-200-java") for kind in ("kafka", "pelton")),
+    ("overload", "kafka"),
     ("keyed-synced", "kafka"),
     ("idle-connections-tls", "pelton"),
 }
 
 
+def kinds_of(row: Any) -> tuple[str, ...]:
+    if isinstance(row, Case):
+        return row.kinds
+    has = {"kafka": getattr(row, "has_kafka", True), "pelton": True, "raw": row.has_raw}
+    return tuple(kind for kind in has if has[kind])
+
+
 def rounds_of(row: Any, kind: str, rounds: int, *, everything: bool = False) -> int:
     """Returns how many of a run's rounds take a sample of this row from this kind of server."""
-    if not _applies(row, kind) or (not everything and (row.name, kind) in _OMITTED):
+    if kind not in kinds_of(row) or (not everything and (row.name, kind) in _OMITTED):
         return 0
-    if getattr(row, "once", False) or (not everything and (row.name, kind) in _FIRST_ROUND_ONLY):
-        return 1
-    return rounds
+    first_only = (row.name, kind) in _FIRST_ROUND_ONLY or (kind == "raw" and not _is_judged_against_raw(row))
+    return 1 if getattr(row, "once", False) or (first_only and not everything) else rounds
 
 
-def _applies(row: Any, kind: str) -> bool:
-    if kind == "raw":
-        return bool(row.has_raw)
-    return kind == "pelton" or getattr(row, "has_kafka", True)
+def _is_judged_against_raw(row: Any) -> bool:
+    own = row.goals if isinstance(row, Case) else [goal for goal in goals.GOALS if goal.row == row.name]
+    return any(getattr(goal, "other", "") == "raw" for goal in own)

@@ -23,6 +23,11 @@ class Progress:
         needed = self.seconds.get(f"{row} {kind}", 0) + (self.seconds.get(" ".join(reserved), 0) if reserved else 0)
         return time.monotonic() - self._began + needed < self._limit
 
+    def again(self, row, kinds):
+        """Adds the samples of a round that is repeated."""
+        self._left += [(row, kind) for kind in kinds]
+        self._all += len(kinds)
+
     def done(self, row, kind, text):
         took = time.monotonic() - self._sample_began
         self._own.setdefault(f"{row} {kind}", []).append(took)
@@ -35,7 +40,7 @@ class Progress:
         count = self._all - len(self._left)
         left = f"{clock(self.seconds_left())} left" if self._left else "done"
         self._show(f"[{count:3}/{self._all}  {clock(time.monotonic() - self._began)} elapsed, {left:>10}] "
-                   f"{row:31}{kind:8}{text}")
+                   f"{row:35}{kind:11}{text}")
 
     def seconds_left(self):
         typical = statistics.mean(self.seconds.values()) if self.seconds else 0

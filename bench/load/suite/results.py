@@ -2,13 +2,13 @@
 be made again from it, and two of them compared."""
 
 import json
-import math
 import pathlib
 import statistics
 
 FORMAT = 1
 KINDS = ("kafka", "pelton", "raw")
-NAMES = {"kafka": "Apache Kafka", "pelton": "Pelton", "raw": "raw program"}
+NAMES = {"kafka": "Apache Kafka", "pelton": "Pelton", "raw": "Raw", "baseline": "Baseline", "unpaced": "Pacing off",
+         "java": "Java"}
 # Bounds, which every round has to keep.
 WORST_CASES = {"longest_call_ms", "longest_sleep_ms", "threads_more", "rss_mib_more", "rss_mib_max",
                "other_produce_max_us", "other_metadata_max_us", "other_max_us", "longest_stall_ms",
@@ -41,14 +41,29 @@ def value(summaries, row, kind, metric):
 
 
 def overlap(first, second):
-    """Returns whether the ranges of two summaries overlap, in which case the pages mark their ratio as uncertain."""
+    """Returns whether the ranges of two summaries overlap. Only this can compare two runs, which have no pairs."""
     return first["min"] <= second["max"] and second["min"] <= first["max"]
 
 
-def false_difference_chance(first_rounds, second_rounds):
-    """Returns the probability that the ranges of two sides that perform alike do not overlap. Their values can be
-    divided between them in equally likely ways, and two of these separate the ranges."""
-    return 2 / math.comb(first_rounds + second_rounds, first_rounds)
+def pairs(summaries: dict, metric: str, *sides: tuple[str, str]) -> list[tuple[float, ...]]:
+    """Returns the values of the sides, each a (row, kind), in every round that has them all."""
+    by_round = []
+    for row, kind in sides:
+        measured = summaries[row][kind]
+        values = measured[metric]["values"]
+        by_round.append(dict(zip(measured["round"]["values"] if "round" in measured else range(len(values)), values)))
+    return [tuple(side[number] for side in by_round) for number in by_round[0]
+            if all(number in side for side in by_round)]
+
+
+def differ(paired: list[tuple[float, ...]]) -> bool:
+    """Two sides differ if there are at least two rounds, and the same side has the higher value in all of them."""
+    return len(paired) > 1 and (all(a < b for a, b in paired) or all(a > b for a, b in paired))
+
+
+def false_difference_chance(rounds: int) -> float:
+    """Returns the probability that two sides differ although they perform alike."""
+    return 2 / 2**rounds if rounds > 1 else 0
 
 
 def short(number):

@@ -3,10 +3,12 @@ line here; what one sample of it is, is a row class in *_rows.py."""
 
 import dataclasses
 
-from bench.load.suite import goals, pair, plan, transport_rows
+from bench.load.suite import (background_rows, client_rows, failover_rows, goals, paced_rows, pair, plan, replica_rows,
+                              shard_rows, stall_rows, tiered_rows, transport_rows, volume_rows)
 from bench.load.suite.application_rows import Compressed, EndToEnd, Keyed, KeyedOnShards
 from bench.load.suite.broker_rows import (Calls, Idle, IdleConnections, LongPoll, Rebalance, RebalanceOfConsumers,
                                           Start, Topics)
+from bench.load.suite.case import Case
 from bench.load.suite.cold_rows import ColdCatchUp, SlowDisk
 from bench.load.suite.commit_rows import Commit
 from bench.load.suite.context import MIB
@@ -31,6 +33,12 @@ class Section:
     also: list = dataclasses.field(default_factory=list)  # rows of other sections that the plots show beside
 
 
+def _separate(name: str, title: str, text: str, cases: list[Case]) -> Section:
+    """Returns a section beyond the main run. It is published in a result set of its own."""
+    return Section(name, title, text, [(case.label, case) for case in cases])
+
+
+MAIN = "results"  # This is the name of the main run's result set.
 SECTIONS = [
     Section(
         "defaults", "Each broker with its defaults",
@@ -221,8 +229,51 @@ SECTIONS = [
           FlatOut("flat-fetch-64k-user-space-tls", "fetch", 15, 64 << 10, 20_000, tls=pair.USER_SPACE)),
          ("500 new clients a second, RSA-2048", Handshakes("handshakes-rsa", 500, 8, tls=pair.RSA))],
         ["cpu_s_per_gb", "cpu_us_per_handshake", "consumed_p99_us"]),
+    _separate(
+        "paced", "Latency at fixed rates",
+        "A native client sends every millisecond, and latency runs to its consumer. Pelton syncs before it "
+        "acknowledges, and Apache Kafka does not. Segments are small, and retention checks them every 250 ms.",
+        paced_rows.CASES),
+    _separate(
+        "background", "Background work",
+        "The work is timed until it is durable, and starts after at most 20 ms. The latency is that of small writes "
+        "beside it, which only Pelton syncs. With pacing off, Pelton has pelton.disk.step.us=-1.",
+        background_rows.CASES),
+    _separate(
+        "volume", "A cloud volume",
+        "The volume is a model with 3,000 operations and 125 MB per second, and has ext4 unless the row says "
+        "otherwise. Pelton syncs before it acknowledges, and Apache Kafka does not.",
+        volume_rows.CASES),
+    _separate(
+        "replicas", "Three replicas",
+        "Three brokers share the machine and its disk, and producers use acks=all. CPU time covers all three. Unless "
+        "the row says otherwise, Pelton syncs before it acknowledges, and Apache Kafka does not.",
+        replica_rows.CASES),
+    _separate(
+        "failover", "Failover",
+        "One of three brokers fails, and a stall is the longest time between two acknowledgements.",
+        failover_rows.CASES),
+    _separate(
+        "shards", "Light loads on many shards",
+        "Topics acknowledge from the page cache. The broker has the stated number of shards, whatever the machine has.",
+        shard_rows.CASES),
+    _separate(
+        "stalls", "Stalls beside long work",
+        "A small producer writes to an unrelated page-cache topic during each activity. The broker has 2 shards, and "
+        "its data is on a tmpfs.",
+        stall_rows.CASES),
+    _separate(
+        "tiered", "Tiered storage",
+        "A local store delays every request by 30 ms, and topics acknowledge from the page cache. Apache Kafka has "
+        "Aiven's plug-in, and the raw program only downloads the objects.",
+        tiered_rows.CASES),
+    _separate(
+        "clients", "The client library",
+        'All clients use a page-cache topic on a Pelton broker. Here the column "Pelton" is the client library.',
+        client_rows.CASES),
 ]
-
+CASES = [(section, row) for section in SECTIONS for _, row in section.cases if isinstance(row, Case)]
+GOALS = [*goals.GOALS, *(goal for _, case in CASES for goal in case.goals)]
 
 _NO_CASES = {goals.IN_GUEST: "kernel TLS, counted in a virtual machine"}
 
@@ -233,27 +284,35 @@ def label(row):
                 _NO_CASES.get(row, row))
 
 
-def choose(names, everything=False):
+def result_set(row: str) -> str:
+    """Returns the name under which the row's results are published."""
+    return next((section.name for section, case in CASES if case.name == row), MAIN)
+
+
+def choose(names, everything=False, publishing=False):
     """The rows that are so named, else those of the section so named, else those that begin so; KeyError for a name
-    that fits nothing. "latency/" is the section even where a row has its name."""
+    that fits nothing. "latency/" is the section even where a row has its name. A section leaves its extra cases out."""
     rows = [(section, row) for section in SECTIONS for _, row in section.cases]
+    usual = [(section, row) for section, row in rows if everything or not getattr(row, "extra", False)]
     if not names:
         needed, _ = goals.split([row for _, row in rows])
-        return [row for _, row in rows if everything or row.name in plan.ALSO_BY_DEFAULT or row in needed]
+        return [row for _, row in usual if everything or row.name in plan.ALSO_BY_DEFAULT or row in needed
+                or (publishing and isinstance(row, Case))]
     chosen = []
     for name in names:
         found = ([row for _, row in rows if row.name == name] or
-                 [row for section, row in rows if section.name == name.removesuffix("/")] or
+                 [row for section, row in usual if section.name == name.removesuffix("/")] or
                  [row for _, row in rows if row.name.startswith(name)])
         if not found:
             raise KeyError(name)
         chosen += [row for row in found if row not in chosen]
-    return chosen
+    # Neighbours in the catalogue share their brokers.
+    return [row for row in chosen if not isinstance(row, Case)] + [case for _, case in CASES if case in chosen]
 
 
 def listing(chosen):
     lines = []
     for section in SECTIONS:
-        rows = [f"  {row.name:32}{text}" for text, row in section.cases if row in chosen]
+        rows = [f"  {row.name:36}{text}" for text, row in section.cases if row in chosen]
         lines += [f"{section.name}: {section.title}", *rows] if rows else []
     return "\n".join(lines)

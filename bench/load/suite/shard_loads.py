@@ -1,30 +1,27 @@
-"""The loads of bench/load/compare_shards. Each warms up, and then measures the brokers for the given seconds."""
+"""The loads of the section `shards`. Each warms up, and then measures the brokers for the given seconds."""
 
 import concurrent.futures
 import contextlib
 import dataclasses
+import functools
 import itertools
 import math
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from typing import Any
 
-from bench.load.suite import cluster_rows, coordinator_rows, measure, paced_load, pair, thread_switches, usable_cores
-from bench.load.suite.client_rows import Sample
+from bench.load.suite import host, measure, paced_load, pair, replica_rows, thread_switches, usable_cores
+from bench.load.suite.case import Sample
 from tests.e2e.case import await_that, expect, expect_equal
-from tests.support import share_member, transactional
+from tests.support import share_member
 from tests.support.connection import Connection
 
 _PARTITIONS, _PER_S, _VALUE_BYTES = 64, 300, 100
 _RECORDS = paced_load.Load(_PARTITIONS, _PER_S, _VALUE_BYTES, 0, has_retention=False, interval_ms=1000 / _PER_S)
-# A transaction has several round trips, and Apache Kafka waits 20 ms if the markers of the previous one are pending.
-_TRANSACTIONS_PER_S = 40
 _FAN_OUT_CONSUMERS, _FAN_OUT_PER_S = 600, 40
 # A low-rate connection migrates to its shard after 1 s. Connections that leave a busy shard need several attempts.
 _WARM_UP_S, _FAN_OUT_WARM_UP_S = 2, 4
-_SESSION_TIMEOUT_MS = 60_000
-
-Call = Callable[[str, int, dict[str, Any]], Any]
+_GROUP_ID_NOT_FOUND = 69
 
 
 @dataclasses.dataclass
@@ -43,7 +40,7 @@ class Site:
     def topic(self, partitions: int) -> Iterator[str]:
         if self.cluster:
             assignment = [[node.id for node in self.brokers]] * partitions
-            created: Any = cluster_rows.temporary_topic(self.cluster, assignment, pair.PAGE_CACHE)
+            created: Any = replica_rows.temporary_topic(self.cluster, assignment, pair.PAGE_CACHE)
         else:
             # The name decides the shards of the partitions, so it is the same for every binary.
             created = pair.topic(self.brokers[0], f"load-{next(self._numbers)}", pair.PAGE_CACHE, partitions)
@@ -55,8 +52,14 @@ class Site:
         while True:
             group = f"group-{next(self._numbers)}"
             if not self.cluster or self.cluster.coordinator(group) is self.brokers[0]:
-                coordinator_rows.wait_for_group_coordinator(self.brokers[0], group)
+                await_that(functools.partial(self._is_loaded, group), f"group {group} has no coordinator", 60)
                 return group
+
+    def _is_loaded(self, group: str) -> bool:
+        with Connection(self.port, timeout=60) as connection:
+            connection.call("FindCoordinator", 4, {"KeyType": 0, "CoordinatorKeys": [group]})
+            [described] = connection.call("ConsumerGroupDescribe", 0, {"GroupIds": [group]})["Groups"]
+        return bool(described["ErrorCode"] == _GROUP_ID_NOT_FOUND)
 
 
 @contextlib.contextmanager
@@ -115,83 +118,6 @@ def produce(site: Site, seconds: float) -> Sample:
     return _records(site, seconds, consume=False)
 
 
-def _repeated(site: Site, seconds: float, per_s: int, operation: Callable[[int], object]) -> Sample:
-    """Runs one operation at a time, and passes it a running number. A late operation delays the following ones."""
-    numbers = itertools.count()
-
-    def run_for(length_s: float) -> float:
-        started = due = time.monotonic()
-        count = 0
-        while due < started + length_s:
-            operation(next(numbers))
-            count += 1
-            now = time.monotonic()
-            due = max(due + 1 / per_s, now)
-            time.sleep(due - now)
-        return count / (time.monotonic() - started)
-
-    run_for(_WARM_UP_S)
-    with _measured(site) as rates:
-        reached_per_s = run_for(seconds)
-    return _per_operation(rates, reached_per_s)
-
-
-@contextlib.contextmanager
-def _group_member(site: Site) -> Iterator[tuple[Call, dict[str, Any]]]:
-    """Yields the connection and the identity of the only member of a stable classic group."""
-    group = site.new_group()
-    with Connection(site.port) as connection:
-        call = transactional.checked_calls(connection)
-        join = {"GroupId": group, "SessionTimeoutMs": _SESSION_TIMEOUT_MS, "RebalanceTimeoutMs": _SESSION_TIMEOUT_MS}
-        joined = call("JoinGroup", 3, join | {"ProtocolType": "load", "Protocols": [{"Name": "none", "Metadata": b""}]})
-        member = {"GroupId": group, "MemberId": joined["MemberId"], "GenerationId": joined["GenerationId"]}
-        call("SyncGroup", 3, member | {"Assignments": [{"MemberId": joined["MemberId"], "Assignment": b""}]})
-        yield call, member
-        call("LeaveGroup", 2, member)
-
-
-def heartbeat(site: Site, seconds: float) -> Sample:
-    with _group_member(site) as (call, member):
-        return _repeated(site, seconds, _PER_S, lambda _: call("Heartbeat", 4, member))
-
-
-def offset_commit(site: Site, seconds: float) -> Sample:
-    with site.topic(_PARTITIONS) as topic, _group_member(site) as (call, member):
-
-        def commit(number: int) -> None:
-            rows = [{"PartitionIndex": number % _PARTITIONS, "CommittedOffset": number}]
-            body = {
-                "GenerationIdOrMemberEpoch": member["GenerationId"],
-                "Topics": [{"Name": topic, "Partitions": rows}],
-            }
-            call("OffsetCommit", 9, member | body)
-
-        return _repeated(site, seconds, _PER_S, commit)
-
-
-def transaction(site: Site, seconds: float) -> Sample:
-    with site.topic(_PARTITIONS) as topic, Connection(site.port) as connection:
-        transactional.wait_for_transaction_coordinators(connection)
-        producer = transactional.Producer(transactional.checked_calls(connection), topic)
-        producer.init()
-
-        def commit(number: int) -> None:
-            producer.produce(topic, number % _PARTITIONS, bytes(_VALUE_BYTES))
-            producer.end(commit=True)
-
-        sample = _repeated(site, seconds, _TRANSACTIONS_PER_S, commit)
-        transactional.wait_until_ended(connection, topic)
-    return sample
-
-
-def idle(site: Site, seconds: float) -> Sample:
-    with site.topic(_PARTITIONS):
-        time.sleep(_WARM_UP_S)
-        with _measured(site) as rates:
-            time.sleep(seconds)
-    return rates
-
-
 def _log_end(connection: Connection, topic: str) -> int:
     topics = [{"Name": topic, "Partitions": [{"PartitionIndex": 0, "Timestamp": -1}]}]
     [row] = connection.call("ListOffsets", 7, {"ReplicaId": -1, "Topics": topics})["Topics"][0]["Partitions"]
@@ -209,6 +135,7 @@ def fan_out(site: Site, seconds: float) -> Sample:
         program = pool.submit(measure.program, "fan_out", *options, "--topic", topic, timeout=seconds + 180)
         warm = _FAN_OUT_WARM_UP_S * _FAN_OUT_PER_S
         await_that(lambda: program.done() or _log_end(connection, topic) >= warm, "fan_out did not warm up", 120)
+        host.begin()
         with usable_cores.measured(broker) as times:
             time.sleep(seconds)
         ended_early, latency = program.done(), program.result()["consumed_us"]

@@ -1,4 +1,4 @@
-"""The activities of bench/load/compare_stalls. Each prepares, runs inside `measured()`, and then checks its result."""
+"""The activities of the section `stalls`. Each prepares, runs inside `measured()`, and then checks its result."""
 
 import contextlib
 import pathlib
@@ -9,13 +9,21 @@ from collections.abc import Callable, Sequence
 
 from bench.load.suite import stall_requests
 from bench.load.suite.stall_requests import Request, Topics
-from bench.load.suite.stall_subject import MEMBERS, OFFSETS, PERIODIC_JOBS, PROBE, PRODUCERS, SUBSCRIBED_TOPICS, Subject
-from bench.load.suite.tail_subjects import wait_until
+from bench.load.suite.stall_subject import (
+    MEMBERS,
+    OFFSETS,
+    PERIODIC_JOBS,
+    PROBE,
+    PRODUCERS,
+    SUBSCRIBED_TOPICS,
+    GrowingBroker,
+)
+from bench.load.suite.subject import wait_until
 from tests.e2e.case import expect, expect_equal
 from tests.support import metrics, wire
 
 Measured = Callable[[], contextlib.AbstractContextManager[None]]
-Activity = Callable[[Subject, Measured], None]
+Activity = Callable[[GrowingBroker, Measured], None]
 
 # Repeatable requests are sent this often, because a single duration of a few milliseconds is mostly noise.
 _REPEATS = 3
@@ -25,14 +33,14 @@ _LARGE_TOPIC_PARTITIONS = 4000
 _CLASSIC_MEMBERS = 5000
 
 
-def _repeat(subject: Subject, measured: Measured, request: Request) -> bytes:
+def _repeat(subject: GrowingBroker, measured: Measured, request: Request) -> bytes:
     """Returns the shortest response, which is the one that lacks entries if any does."""
     with measured():
         responses = [request.send(subject.port) for _ in range(_REPEATS)]
     return min(responses, key=len)
 
 
-def _expect_rows(subject: Subject, measured: Measured, request: Request, count: int, *path: str) -> None:
+def _expect_rows(subject: GrowingBroker, measured: Measured, request: Request, count: int, *path: str) -> None:
     """The broker may have further topics or groups of other cases."""
     rows = request.rows(_repeat(subject, measured, request), *path)
     expect(len(rows) >= count, f"{request.api} returned {len(rows)} {path[-1]} instead of {count}")
@@ -43,13 +51,13 @@ def _allow_many_connections() -> None:
     resource.setrlimit(resource.RLIMIT_NOFILE, (limit, limit))
 
 
-def idle(_subject: Subject, measured: Measured) -> None:
+def idle(_subject: GrowingBroker, measured: Measured) -> None:
     """These figures are the machine's noise."""
     with measured():
         time.sleep(1)
 
 
-def connections(subject: Subject, measured: Measured) -> None:
+def connections(subject: GrowingBroker, measured: Measured) -> None:
     """5,000 clients connect to a broker that has just started, in bursts that fit into its listen backlog."""
     request = Request.of("ApiVersions", 0, {})
     _allow_many_connections()
@@ -66,7 +74,7 @@ def connections(subject: Subject, measured: Measured) -> None:
         request.rows(response)
 
 
-def create_topic(subject: Subject, measured: Measured) -> None:
+def create_topic(subject: GrowingBroker, measured: Measured) -> None:
     """CreateTopics responds before the logs exist, so the duration includes a first record for each partition."""
     topic = Topics((subject.new_name("spare"),), _LARGE_TOPIC_PARTITIONS)
     create, write = stall_requests.create_topics(topic.names, topic.partitions), stall_requests.produce(topic)
@@ -77,7 +85,7 @@ def create_topic(subject: Subject, measured: Measured) -> None:
     subject.spare_topics.append(topic)
 
 
-def delete_topic(subject: Subject, measured: Measured) -> None:
+def delete_topic(subject: GrowingBroker, measured: Measured) -> None:
     """The duration ends when the directories are gone."""
     if subject.spare_topics:
         topic = subject.spare_topics.pop()
@@ -101,7 +109,7 @@ def _await_removal(log_dir: pathlib.Path, topic: str) -> None:
             await_absence(path)
 
 
-def delete_consumed_topic(subject: Subject, measured: Measured) -> None:
+def delete_consumed_topic(subject: GrowingBroker, measured: Measured) -> None:
     """The duration ends when the offsets of all groups have their tombstones."""
     topic = subject.create(Topics((subject.new_name("consumed"),), 500))
     groups = [subject.new_name("consumers") for _ in range(400)]
@@ -118,7 +126,7 @@ def delete_consumed_topic(subject: Subject, measured: Measured) -> None:
 
 
 def delete_records(partitions: int) -> Activity:
-    def run(subject: Subject, measured: Measured) -> None:
+    def run(subject: GrowingBroker, measured: Measured) -> None:
         topic, offset = Topics(subject.wide.names, partitions), next(subject.log_starts)
         request = stall_requests.delete_records(topic, offset)
         with measured():
@@ -129,7 +137,7 @@ def delete_records(partitions: int) -> Activity:
     return run
 
 
-def produce(subject: Subject, measured: Measured) -> None:
+def produce(subject: GrowingBroker, measured: Measured) -> None:
     topic = Topics(subject.wide.names, 2300)
     request, before = stall_requests.produce(topic), subject.end_offsets(topic)
     with contextlib.ExitStack() as opened:
@@ -143,13 +151,13 @@ def produce(subject: Subject, measured: Measured) -> None:
     expect_equal(subject.end_offsets(topic) - before, _REPEATS * len(producers) * topic.total, "the new records")
 
 
-def describe_producers(subject: Subject, measured: Measured) -> None:
+def describe_producers(subject: GrowingBroker, measured: Measured) -> None:
     topics = [{"Name": subject.topic_of_producers.names[0], "PartitionIndexes": [0]}]
     response = _repeat(subject, measured, Request.of("DescribeProducers", 0, {"Topics": topics}))
     expect_equal(len(response) // 37, PRODUCERS, "the size of the response, in producers of 37 bytes")
 
 
-def roll_segment(subject: Subject, measured: Measured) -> None:
+def roll_segment(subject: GrowingBroker, measured: Measured) -> None:
     """Two of these batches do not fit into a segment. The duration ends when the producer snapshot exists."""
     topic = subject.topic_of_producers
     request = stall_requests.produce(topic, 1, 600_000)
@@ -161,31 +169,31 @@ def roll_segment(subject: Subject, measured: Measured) -> None:
     request.rows(response, "Responses", "PartitionResponses")
 
 
-def list_groups(subject: Subject, measured: Measured) -> None:
+def list_groups(subject: GrowingBroker, measured: Measured) -> None:
     _expect_rows(subject, measured, Request.of("ListGroups", 5, {}), len(subject.groups), "Groups")
 
 
-def describe_groups(subject: Subject, measured: Measured) -> None:
+def describe_groups(subject: GrowingBroker, measured: Measured) -> None:
     request = Request.of("DescribeGroups", 6, {"Groups": subject.groups})
     _expect_rows(subject, measured, request, len(subject.groups), "Groups")
 
 
-def describe_configs(subject: Subject, measured: Measured) -> None:
+def describe_configs(subject: GrowingBroker, measured: Measured) -> None:
     response = _repeat(subject, measured, stall_requests.describe_configs(subject.many))
     expect_equal(response.count(b"cleanup.policy"), len(subject.many.names), "the described topics")
 
 
-def list_offsets(subject: Subject, measured: Measured) -> None:
+def list_offsets(subject: GrowingBroker, measured: Measured) -> None:
     request = stall_requests.list_offsets(subject.many)
     _expect_rows(subject, measured, request, subject.many.total, "Topics", "Partitions")
 
 
-def metadata(subject: Subject, measured: Measured) -> None:
+def metadata(subject: GrowingBroker, measured: Measured) -> None:
     request = Request.of("Metadata", 12, {"Topics": None})
     _expect_rows(subject, measured, request, subject.many.total + subject.wide.total, "Topics", "Partitions")
 
 
-def fetch(subject: Subject, measured: Measured) -> None:
+def fetch(subject: GrowingBroker, measured: Measured) -> None:
     """The limit on pinned files lets a response carry the records of only some partitions."""
     request = stall_requests.fetch(subject.many)
     rows = request.rows(_repeat(subject, measured, request), "Responses", "Partitions")
@@ -193,28 +201,28 @@ def fetch(subject: Subject, measured: Measured) -> None:
     expect(any(row["Records"] for row in rows), "the response has no records")
 
 
-def describe_log_dirs(subject: Subject, measured: Measured) -> None:
+def describe_log_dirs(subject: GrowingBroker, measured: Measured) -> None:
     request, count = Request.of("DescribeLogDirs", 1, {"Topics": None}), subject.many.total + subject.wide.total
     _expect_rows(subject, measured, request, count, "Results", "Topics", "Partitions")
 
 
-def commit_offsets(subject: Subject, measured: Measured) -> None:
+def commit_offsets(subject: GrowingBroker, measured: Measured) -> None:
     request = stall_requests.commit_offsets(subject.group_of_all_partitions, subject.many)
     _expect_rows(subject, measured, request, subject.many.total, "Topics", "Partitions")
 
 
-def fetch_offsets(subject: Subject, measured: Measured) -> None:
+def fetch_offsets(subject: GrowingBroker, measured: Measured) -> None:
     request = stall_requests.fetch_offsets([subject.group_of_all_partitions])
     _expect_rows(subject, measured, request, subject.many.total, "Groups", "Topics", "Partitions")
 
 
-def describe_consumer_group(subject: Subject, measured: Measured) -> None:
+def describe_consumer_group(subject: GrowingBroker, measured: Measured) -> None:
     response = _repeat(subject, measured, Request.of("ConsumerGroupDescribe", 0, {"GroupIds": [subject.large_group]}))
     expect(response.count(b"member-") >= MEMBERS, "the response lacks members")
     expect(response.count(b"many-") >= MEMBERS * SUBSCRIBED_TOPICS, "the response lacks subscriptions")
 
 
-def join_consumer_group(subject: Subject, measured: Measured) -> None:
+def join_consumer_group(subject: GrowingBroker, measured: Measured) -> None:
     """The join causes an assignment, because the previous one is older than group.consumer.assignment.interval.ms."""
     topics = subject.many.names[:SUBSCRIBED_TOPICS]
     request = stall_requests.join(subject.large_group, subject.new_name("member"), topics)
@@ -248,7 +256,7 @@ def _form_classic_group(port: int, group: str, opened: contextlib.ExitStack) -> 
     return members, join.rows(joined)[0]["GenerationId"]
 
 
-def rebalance_classic_group(subject: Subject, measured: Measured) -> None:
+def rebalance_classic_group(subject: GrowingBroker, measured: Measured) -> None:
     """Each member changes its user data, so the rebalance waits for all of them. They leave afterwards."""
     _allow_many_connections()
     subject.await_coordinators()
@@ -271,14 +279,14 @@ def rebalance_classic_group(subject: Subject, measured: Measured) -> None:
     Request.of("LeaveGroup", 3, leaving).call(subject.port, "Members")
 
 
-def scrape(subject: Subject, measured: Measured) -> None:
+def scrape(subject: GrowingBroker, measured: Measured) -> None:
     topics = subject.many
     with measured():
         page = metrics.text(subject.broker)
     expect(f'topic="{topics.names[-1]}"' in page, "the metrics page lacks the topics")
 
 
-def change_broker_config(subject: Subject, measured: Measured) -> None:
+def change_broker_config(subject: GrowingBroker, measured: Measured) -> None:
     _ = subject.many
     configs = [{"Name": "log.retention.ms", "Value": str(10**9 + next(subject.numbers))}]
     resources = [{"ResourceType": _BROKER_RESOURCE, "ResourceName": "", "Configs": configs}]
@@ -288,7 +296,7 @@ def change_broker_config(subject: Subject, measured: Measured) -> None:
     request.rows(response, "Responses")
 
 
-def periodic_jobs(subject: Subject, measured: Measured) -> None:
+def periodic_jobs(subject: GrowingBroker, measured: Measured) -> None:
     """The intervals need a restart. The broker is killed afterwards, so that its jobs do not disturb the other one."""
     _ = subject.large_group, subject.groups, subject.group_of_all_partitions, subject.topic_of_producers
     subject.broker.stop()
@@ -304,7 +312,7 @@ def periodic_jobs(subject: Subject, measured: Measured) -> None:
     subject.broker.kill9()
 
 
-# The broker grows from case to case. No name begins with another one, so that each can be selected alone.
+# The broker grows from case to case.
 ACTIVITIES: dict[str, Activity] = {
     "idle": idle,
     "connections": connections,

@@ -1,4 +1,4 @@
-"""The large requests of bench/load/compare_stalls. The Python codec is far slower than the broker, so a request is
+"""The large requests of the section `stalls`. The Python codec is far slower than the broker, so a request is
 encoded before the measurement, and its response is decoded afterwards."""
 
 import dataclasses

@@ -1,17 +1,18 @@
-"""A broker of bench/load/compare_stalls, and the topics and groups that the cases share on it."""
+"""A broker of the section `stalls`, and the topics and groups that the cases share on it."""
 
+import contextlib
 import functools
 import itertools
 import pathlib
 from collections.abc import Sequence
 
-from bench.load.suite import pair, stall_requests
-from bench.load.suite.context import MIB
+from bench.load.suite import pair, servers, stall_requests
+from bench.load.suite.context import MIB, Context
 from bench.load.suite.iteration_timer import IterationTimer
 from bench.load.suite.stall_requests import Topics
-from bench.load.suite.tail_subjects import wait_until
+from bench.load.suite.subject import in_memory, wait_until
 from tests.e2e.case import expect_equal
-from tests.support import brokers, metrics, producer_flood
+from tests.support import producer_flood
 from tests.support.connection import Connection
 
 SHARDS = 2
@@ -43,15 +44,14 @@ _MAX_CREATED_PARTITIONS = 10_000
 _WIDE_RECORDS = 100  # Each sample of DeleteRecords deletes one more.
 
 
-class Subject:
-    """Each shared topic or group is created when the first case needs it, and then stays."""
+class GrowingBroker:
+    """A site on a tmpfs. Each shared topic or group is created on its first use, and then stays."""
 
-    def __init__(self, folder: pathlib.Path, binary: pathlib.Path, overrides: dict[str, str]) -> None:
-        self.broker = brokers.Pelton(folder)
-        self.broker.binary = binary
-        self.broker.overrides |= _SETTINGS | metrics.listener() | overrides
+    def __init__(self, _context: Context, _folder: pathlib.Path, held: contextlib.ExitStack, kind: str) -> None:
+        self.broker = held.enter_context(contextlib.closing(servers.single(kind, in_memory(held))))
+        self.broker.overrides |= _SETTINGS
         self.port: int = self.broker.port
-        self.timer = IterationTimer(binary, folder)
+        self.timer = IterationTimer(self.broker.binary, self.broker.work_dir)
         self.spare_topics: list[Topics] = []  # One case creates these topics, and another one deletes them.
         self.numbers = itertools.count(1)
         self.log_starts = itertools.count(1)

@@ -56,7 +56,6 @@ class Sustained:
             **{f"consumed_{name}_us": latency for name, latency in result["latency_us"].items()},
             "records_per_s": records * 1e9 / result["wall_ns"],
             "cpu_us_per_record": window.cpu * 1e6 / records,
-            "stolen_cores": window.facts()["stolen_cores"],
             "timeline_us": result["timeline_us"],
         }
 

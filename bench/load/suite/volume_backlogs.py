@@ -1,4 +1,4 @@
-"""The cases of bench/load/compare_volume in which one writer offers more than the volume takes."""
+"""The cases of the section `volume` in which one writer offers more than the volume takes."""
 
 import concurrent.futures
 import contextlib
@@ -10,10 +10,10 @@ from typing import Any
 
 from bench.load.suite import modelled_disk, paced_load
 from bench.load.suite.background_writes import Span, latencies_us, percentile
-from bench.load.suite.client_rows import Sample
+from bench.load.suite.case import Sample
 from bench.load.suite.context import MIB
 from bench.load.suite.paced_load import Load
-from bench.load.suite.tail_subjects import Subject
+from bench.load.suite.subject import Subject
 from bench.load.suite.volume_site import LIMIT_S, TOPIC, Site
 from tests.e2e.case import expect
 from tests.support.connection import Connection

@@ -1,30 +1,25 @@
-"""The cases and targets of bench/load/compare_volume: brokers with their default durability on a cloud volume."""
+"""The section `volume`: brokers with their default durability on a cloud volume."""
 
-import argparse
 import concurrent.futures
 import contextlib
-import dataclasses
 import functools
 import math
 import time
 from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
-from bench.load.suite import baseline, measure, paced_load, pair, volume_backlogs
+from bench.load.suite import host, measure, paced_load, pair, volume_backlogs
 from bench.load.suite.background_writes import Span, latencies_us, percentile
-from bench.load.suite.client_rows import Case, Sample
-from bench.load.suite.context import MIB, Context, UnsupportedError
+from bench.load.suite.case import BROKERS, HEADLINE_ROUNDS, PELTONS, Case, Sample
+from bench.load.suite.context import MIB, Context
 from bench.load.suite.goals import Limit
 from bench.load.suite.paced_load import Load
-from bench.load.suite.tail_goals import Ratio
-from bench.load.suite.tail_subjects import Subject
-from bench.load.suite.volume_site import JVM_WARM_UP_FACTOR, LIMIT_S, PELTONS, SPARE_MIB, TOPIC, Site
+from bench.load.suite.subject import Subject
+from bench.load.suite.volume_site import LIMIT_S, MAX_MB_PER_S, SPARE_MIB, TOPIC, Site, warm_kafka
 from tests.e2e.case import expect
 from tests.support import metrics, transactional
 from tests.support.connection import Connection
 
-# These kinds run by default. "baseline" is a second Pelton binary.
-KINDS = ("kafka", "pelton")
 _STALL_S = 2
 _RECOVERY_WINDOW_S, _RECOVERY_STEP_S = 5, 0.25
 _CHECKPOINT_INTERVAL_S = 30
@@ -44,30 +39,14 @@ _LOADS = {
     "200x20": _load(200, 20),
     "1000x2": _load(1000, 2),
     "1000x10": _load(1000, 10),
-    "8x55": _load(8, 55),
-    "8x80": _load(8, 80),
+    f"8x{MAX_MB_PER_S}": _load(8, MAX_MB_PER_S),
 }
-# These are the targets for the p50 and the p99. The other loads must be no slower than on the baseline.
+# These are the targets for the p50 and the p99.
 _TARGETS_US = {"200x20": (3000, 10_000), "1000x2": (3000, 10_000), "1000x10": (3000, 15_000)}
-
-
-def add_options(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("--seconds", type=int, help="the length of a sample; the default is 90, or 10 with --quick")
-    text = f"20, or 2 with --quick; Apache Kafka gets {JVM_WARM_UP_FACTOR} times as much"
-    parser.add_argument("--warm-up", type=int, metavar="SECONDS", help=text)
-    baseline.add_options(parser)
 
 
 def _percentiles(latency_us: dict[str, float]) -> Sample:
     return {f"{rank}_us": latency_us[rank] for rank in ("p50", "p99", "p99.9", "max")}
-
-
-def _measure(site: Site, broker: Any, load: Load) -> Sample:
-    client = site.warm_up(broker, load)
-    client.begin()
-    operations = site.observe(broker)
-    report = client.end()
-    return _percentiles(report["latency_us"]) | operations | {"client_late_p99_us": report["generator"]["late_p99_us"]}
 
 
 def _create_topic(broker: Any, load: Load) -> bytes:
@@ -78,26 +57,11 @@ def _steady(name: str, site: Site) -> Sample:
     load = _LOADS[name]
     broker = site.start_broker(load)
     _create_topic(broker, load)
-    return _measure(site, broker, load)
-
-
-def _page_cache(site: Site) -> Sample:
-    load = _LOADS["8x20"]
-    broker = site.start_broker(load)
-    configs = load.configs() | {"flush.messages": 2**63 - 1}
-    Subject(broker, [broker.data_dir]).create_topic(TOPIC, load.partitions, configs)
-    return _measure(site, broker, load)
-
-
-def _replicas(name: str, site: Site) -> Sample:
-    """The client has one connection, so broker 1 leads all partitions."""
-    load = _LOADS[name]
-    cluster = site.start_cluster(load)
-    cluster.create_topic(TOPIC, [[1, 2, 3]] * load.partitions, load.configs() | {"min.insync.replicas": 2})
-    sample = _measure(site, cluster.brokers[1], load)
-    shrinks = metrics.value(cluster.brokers[1], "kafka_isr_shrinks_total")
-    expect(shrinks == 0, "a follower has left an ISR, so the figures are not those of three replicas")
-    return sample
+    client = site.warm_up(broker, load)
+    client.begin()
+    operations = site.observe(broker)
+    report = client.end()
+    return _percentiles(report["latency_us"]) | operations | {"client_late_p99_us": report["generator"]["late_p99_us"]}
 
 
 def _small_requests(shards: int, site: Site) -> Sample:
@@ -111,6 +75,7 @@ def _small_requests(shards: int, site: Site) -> Sample:
     with concurrent.futures.ThreadPoolExecutor(1) as pool:
         running = pool.submit(measure.program, *command, timeout=site.warm_up_s + site.seconds + LIMIT_S)
         time.sleep(site.warm_up_s)
+        host.begin()
         operations = site.observe(broker, _SMALL.records_per_s)
     report = running.result()
     return _percentiles(report["consumed_us"]) | operations | {"client_late_p99_us": report["generator"]["late_p99_us"]}
@@ -160,7 +125,7 @@ def _new_topic(name: str, site: Site) -> Sample:
 
 
 def _restart(loses_power: bool, name: str, site: Site) -> Sample:
-    load, log_bytes = _LOADS[name], site.context.size(_LOG_BYTES, _LOG_BYTES // 10)
+    load, log_bytes = _LOADS[name], site.context.pick(_LOG_BYTES, _LOG_BYTES // 10)
     # The rounds crash at different times between two checkpoints.
     delay_s = site.context.round % _ROUNDS * _CHECKPOINT_INTERVAL_S // _ROUNDS
     broker = site.start_broker(load, load.partitions * log_bytes + delay_s * load.bytes_per_s)
@@ -179,7 +144,7 @@ def _restart(loses_power: bool, name: str, site: Site) -> Sample:
 def _large_logs(log_mb: int, site: Site) -> Sample:
     """The logs have an aborted transaction, followed by batches of the size that the Java producer sends."""
     load = _load(4, 1)
-    batches = load.partitions * site.context.size(log_mb, log_mb // 10) * 1_000_000 // _JAVA_BATCH_BYTES
+    batches = load.partitions * site.context.pick(log_mb, log_mb // 10) * 1_000_000 // _JAVA_BATCH_BYTES
     broker = site.start_broker(load, batches * _JAVA_BATCH_BYTES)
     topic_id = _create_topic(broker, load)
     with Connection(broker.port, timeout=60) as connection:
@@ -225,83 +190,82 @@ def _await(holds: Callable[[], object], otherwise: str) -> None:
         time.sleep(waited_s / 50)
 
 
-@dataclasses.dataclass
-class _Row:
-    """A row becomes a case on each of its file systems."""
+def _sample(measure_site: Callable[[Site], Sample], file_system: str, context: Context, kind: str) -> Sample:
+    with contextlib.ExitStack() as held:
+        site = Site(context, kind, file_system, held)
+        return measure_site(site) | {"memory_mib": site.used_memory_mib()}
 
-    name: str
-    measure: Callable[[Site], Sample]
-    goals: Sequence[Limit | Ratio] = ()  # Their rows are filled in for each case.
-    kinds: tuple[str, ...] = PELTONS
-    file_systems: tuple[str, ...] = ("ext4", "xfs")
 
-    def sample(self, file_system: str, context: Context, kind: str) -> Sample:
-        try:
-            with contextlib.ExitStack() as held:
-                site = Site(context, kind, file_system, held)
-                return self.measure(site) | {"memory_mib": site.used_memory_mib()}
-        except UnsupportedError as reason:
-            raise AssertionError(reason) from None
+def _case(
+    name: str,
+    label: str,
+    measure_site: Callable[[Site], Sample],
+    goals: Sequence[Limit],
+    kinds: tuple[str, ...] = PELTONS,
+) -> Case:
+    sample = functools.partial(_sample, measure_site, "xfs" if name.startswith("xfs") else "ext4")
+    rounds = HEADLINE_ROUNDS if name == "load-1000x10" else _ROUNDS
+    extra = name not in ("load-1000x10", "flood-64-at-125", "follower-24-logs")
+    return Case(f"volume-{name}", label, kinds, sample, goals, rounds, extra, shares=(warm_kafka,))
 
 
 def _at_most(metric: str, limit: int, what: str, unit: str) -> Limit:
     return Limit("", metric, limit, unit, text=f"{what} at most {limit:,} {unit}")
 
 
-def _no_worse(metric: str, what: str) -> Ratio:
-    return Ratio("", metric, 1, "baseline", f"{what} at most the baseline's")
+def _title(name: str) -> str:
+    return f"{_LOADS[name].bytes_per_s / 1e6:g} MB/s to {_LOADS[name].partitions:,} partitions"
 
 
-_KEEPS_BANDWIDTH = _at_most("unused_percent", 15, "share of the bandwidth that the writer does not get", "%")
+def _load_cases() -> Iterator[Case]:
+    for name in _LOADS:
+        limits = dict(zip(("p50", "p99"), _TARGETS_US.get(name, ()), strict=False))
+        limits |= {"p99.9": 10_000} if name == "8x20" else {}
+        goals = [_at_most(f"{rank}_us", limit, rank, "µs") for rank, limit in limits.items()]
+        yield _case(f"load-{name}", _title(name), functools.partial(_steady, name), goals, BROKERS)
+        yield _case(f"xfs-load-{name}", f"{_title(name)} on XFS", functools.partial(_steady, name), goals)
+    small = [_at_most("journal_rounds_per_s", 2000, "journal", "rounds/s"), _at_most("p99_us", 15_000, "p99", "µs")]
+    yield _case("shards-16", "10,000 requests per second on 16 shards", functools.partial(_small_requests, 16), small)
+    for event, text, recover, limit_s in (
+        ("stall", "a stall", _stall, 10),
+        ("new-topic", "a new topic", _new_topic, 20),
+    ):
+        for name in ("200x20", "1000x10"):
+            goal = _at_most("recovery_s", limit_s, "time until the latency meets its target", "s")
+            yield _case(f"{event}-{name}", f"{_title(name)} after {text}", functools.partial(recover, name), [goal])
 
 
-def _latency_goals(name: str) -> Iterator[Limit | Ratio]:
-    for index, rank in enumerate(("p50", "p99")):
-        metric = f"{rank}_us"
-        yield _at_most(metric, _TARGETS_US[name][index], rank, "µs") if name in _TARGETS_US else _no_worse(metric, rank)
-    if name == "8x20":
-        yield _at_most("p99.9_us", 10_000, "p99.9", "µs")
-
-
-def _backlog_rows() -> Iterator[_Row]:
+def _backlog_cases() -> Iterator[Case]:
     beside = [
         _at_most("p99_us", 100_000, "p99 of small writes", "µs"),
         _at_most("failed_commits", 0, "failures", "offset commits"),
+        _at_most("unused_percent", 15, "share of the bandwidth that the writer does not get", "%"),
     ]
+    goals = [*beside, _at_most("longest_gap_us", 500_000, "longest pause of the writer's consumer", "µs")]
     for partitions, mb_per_s in ((1, 50), (1, 125), (24, 125), (64, 125), (200, 125), (1000, 125)):
-        goals = [*beside, _at_most("longest_gap_us", 500_000, "longest pause of the writer's consumer", "µs")]
-        measure_flood = functools.partial(volume_backlogs.producer, partitions, mb_per_s)
-        yield _Row(f"flood-{partitions}-at-{mb_per_s}", measure_flood, [*goals, _KEEPS_BANDWIDTH])
+        label = f"small writes beside a flood with acks=1 to {partitions:,} partitions, on {mb_per_s} MB/s"
+        flood = functools.partial(volume_backlogs.producer, partitions, mb_per_s)
+        yield _case(f"flood-{partitions}-at-{mb_per_s}", label, flood, goals)
     for partitions in (24, 240):
-        measure_follower = functools.partial(volume_backlogs.follower, partitions)
-        yield _Row(f"follower-{partitions}-logs", measure_follower, [*beside, _KEEPS_BANDWIDTH])
-    yield _Row("page-cache-8x20", _page_cache)
+        label = f"small writes beside a restarted follower of {partitions} partitions"
+        yield _case(
+            f"follower-{partitions}-logs", label, functools.partial(volume_backlogs.follower, partitions), beside
+        )
 
 
-def _rows() -> Iterator[_Row]:
-    for name in _LOADS:
-        yield _Row(f"load-{name}", functools.partial(_steady, name), [*_latency_goals(name)], ("kafka", *PELTONS))
-    yield _Row("replicas-200x20", functools.partial(_replicas, "200x20"), file_systems=("ext4",))
-    small = [_at_most("journal_rounds_per_s", 2000, "journal", "rounds/s"), _at_most("p99_us", 15_000, "p99", "µs")]
-    yield _Row("shards-16", functools.partial(_small_requests, 16), small)
-    for event, measure_recovery, limit_s in (("stall", _stall, 10), ("new-topic", _new_topic, 20)):
-        for name in ("200x20", "1000x10"):
-            goal = _at_most("recovery_s", limit_s, "time until the latency meets its target", "s")
-            yield _Row(f"{event}-{name}", functools.partial(measure_recovery, name), [goal])
-    yield from _backlog_rows()
-    metadata, partition = "time until Metadata", "further time until a requested partition is served"
-    restarts: dict[str, Sequence[Limit | Ratio]] = {
-        "8x20": [_no_worse("metadata_s", metadata), _no_worse("all_open_s", "time until all logs are open")],
-        "1000x10": [_at_most("metadata_s", 15, metadata, "s"), _at_most("partition_s", 2, partition, "s")],
-    }
-    for event, loses_power in (("kill", False), ("power-loss", True)):
-        for name, goals in restarts.items():
-            yield _Row(f"{event}-{name}", functools.partial(_restart, loses_power, name), goals)
-    quick = [_at_most("metadata_s", 2, metadata, "s"), _at_most("partition_s", 2, partition, "s")]
+def _start_cases() -> Iterator[Case]:
+    def goals(metadata_s: int) -> list[Limit]:
+        return [
+            _at_most("metadata_s", metadata_s, "time until Metadata", "s"),
+            _at_most("partition_s", 2, "further time until a requested partition is served", "s"),
+        ]
+
+    for event, text, loses_power in (("kill", "`kill -9`", False), ("power-loss", "a power loss", True)):
+        restart = functools.partial(_restart, loses_power, "1000x10")
+        yield _case(f"{event}-1000x10", f"startup after {text} under {_title('1000x10')}", restart, goals(15))
     for log_mb in (200, 2000):
-        yield _Row(f"power-loss-logs-of-{log_mb}-mb", functools.partial(_large_logs, log_mb), quick)
+        label = f"startup after a power loss with logs of {log_mb:,} MB"
+        yield _case(f"power-loss-logs-of-{log_mb}-mb", label, functools.partial(_large_logs, log_mb), goals(2))
 
 
-_ROWS = {f"{each}-{row.name}": (each, row) for each in ("ext4", "xfs") for row in _rows() if each in row.file_systems}
-CASES = [Case(name, row.kinds, functools.partial(row.sample, each), _ROUNDS) for name, (each, row) in _ROWS.items()]
-GOALS = [dataclasses.replace(goal, row=name) for name, (_, row) in _ROWS.items() for goal in row.goals]
+CASES = [*_load_cases(), *_backlog_cases(), *_start_cases()]

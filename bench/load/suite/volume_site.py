@@ -1,4 +1,4 @@
-"""The volumes, brokers and loads of one sample of bench/load/compare_volume."""
+"""The volumes, brokers and loads of one sample of the section `volume`."""
 
 import contextlib
 import dataclasses
@@ -8,16 +8,15 @@ import time
 from collections.abc import Sequence
 from typing import Any
 
-from bench.load.suite import baseline, cluster_rows, modelled_disk, paced_load, pair
+from bench.load.suite import modelled_disk, paced_load, pair, servers
 from bench.load.suite.background_work import make_durable
-from bench.load.suite.client_rows import Sample
+from bench.load.suite.case import PELTONS, Sample
 from bench.load.suite.context import MIB, Context
 from bench.load.suite.paced_load import Load
+from bench.load.suite.subject import Subject
 from tests.e2e.case import expect
 from tests.support import metrics
-from tests.support.cluster import Cluster
 
-PELTONS = ("pelton", "baseline")
 TOPIC = "load"
 _REQUESTS_PER_S = 1000
 # A journal takes a share of the free space, so a small volume would limit it.
@@ -26,27 +25,39 @@ _MAX_MEMORY_MIB = 14 * 1024
 # A volume has this much memory for the journals, the disk reserve and the file system's own data.
 SPARE_MIB = 2048
 _BYTES_PER_RECORD_BYTE = 1.07  # A record of 1 kB may have a batch header of its own.
-JVM_WARM_UP_FACTOR = 3
+MAX_MB_PER_S = 55  # No load of Apache Kafka is faster.
 LIMIT_S = 600
+
+
+def _memory_mib(size: float) -> int:
+    return int(size * _BYTES_PER_RECORD_BYTE) // MIB + SPARE_MIB
+
+
+def warm_kafka(
+    context: Context, folder: pathlib.Path, held: contextlib.ExitStack, seconds: float
+) -> tuple[Subject, modelled_disk.ModelledDisk]:
+    """One broker serves all samples. Its volume is only as large as one needs, which bounds the memory."""
+    volume = held.enter_context(modelled_disk.mounted_cloud_volume(mib=_memory_mib(MAX_MB_PER_S * 1e6 * seconds)))
+    broker = held.enter_context(contextlib.closing(pair.make("kafka", folder)))
+    broker.start(data_dir=volume.path / "data")
+    subject = Subject(broker, [broker.data_dir], is_shared=True)
+    subject.warm_up_jvm(context.pick(60, 5))
+    return subject, volume
 
 
 class Site:
     """The volumes and the brokers of one sample. The volumes run at full speed until limit() is called."""
 
     def __init__(self, context: Context, kind: str, file_system: str, held: contextlib.ExitStack) -> None:
-        arguments: Any = context.pair
         self.context, self.held = context, held
-        self._arguments, self._kind, self._file_system = arguments, kind, file_system
-        self.seconds: int = arguments.seconds or (10 if context.quick else 90)
-        warm_up_s = (2 if context.quick else 20) if arguments.warm_up is None else arguments.warm_up
-        self.warm_up_s: int = warm_up_s * (JVM_WARM_UP_FACTOR if kind == "kafka" else 1)
+        self._kind, self._file_system = kind, file_system
+        self.seconds, self.warm_up_s = round(context.sample_seconds(30, 10)), context.pick(20, 2)
         self.volumes: list[modelled_disk.ModelledDisk] = []
-        self._memory_mib = 0
+        self._memory_mib = _MAX_MEMORY_MIB
         self._folder = pathlib.Path(held.enter_context(tempfile.TemporaryDirectory(dir=context.work_dir)))
 
     def _mount(self, count: int, load: Load, more_bytes: int = 0) -> None:
-        size = load.bytes_per_s * (self.warm_up_s + self.seconds) * _BYTES_PER_RECORD_BYTE + more_bytes
-        self._memory_mib = mib = int(size) // MIB + SPARE_MIB
+        self._memory_mib = mib = _memory_mib(load.bytes_per_s * (self.warm_up_s + self.seconds) + more_bytes)
         expect(count * mib <= _MAX_MEMORY_MIB, f"the volumes would need {count * mib} MiB of memory; lower --seconds")
         for _ in range(count):
             volume = modelled_disk.mounted_cloud_volume(self._file_system, _VOLUME_MIB, mib)
@@ -59,23 +70,21 @@ class Site:
 
     def start_broker(self, load: Load, more_bytes: int = 0, settings: dict[str, int] | None = None) -> Any:
         """The volume has memory for the load during the warm-up and the sample, and for `more_bytes`."""
+        if self._kind == "kafka":
+            subject, volume = self.context.site(warm_kafka, self.warm_up_s + self.seconds)
+            self.volumes.append(volume)
+            self.held.callback(subject.discard_topic, TOPIC)
+            return subject.broker
         self._mount(1, load, more_bytes)
-        is_pelton = self._kind in PELTONS
-        binary = baseline.binary(self._arguments, self._kind) if is_pelton else None
-        broker = pair.make("pelton" if is_pelton else "kafka", self._folder, binary)
-        self.held.callback(broker.close)
-        overrides = baseline.overrides(self._arguments, self._kind) if is_pelton else {}
-        broker.start((settings or {}) | overrides, data_dir=self.volumes[0].path / "data")
+        broker = self.held.enter_context(contextlib.closing(pair.make(self._kind, self._folder)))
+        broker.start(settings, data_dir=self.volumes[0].path / "data")
         return broker
 
-    def start_cluster(self, load: Load, more_bytes: int = 0, brokers: int = 3) -> Any:
+    def start_cluster(self, load: Load, more_bytes: int, brokers: int) -> Any:
         self._mount(brokers, load, more_bytes)
-        settings = cluster_rows.BROKER_DEFAULTS | baseline.overrides(self._arguments, self._kind)
-        cluster = Cluster(self._folder, ["pelton"] * brokers, settings, session_ms=60_000)
-        self.held.callback(cluster.close)
-        for node, volume in zip(cluster.brokers.values(), self.volumes, strict=True):
-            node.binary = baseline.binary(self._arguments, self._kind)
-            node.overrides["log.dirs"] = volume.path / "data"
+        cluster = self.held.enter_context(contextlib.closing(servers.cluster(self._folder, 60_000)))
+        for volume in self.volumes:
+            servers.add_member(cluster, self._kind, {"log.dirs": volume.path / "data"})
         return cluster.start()
 
     def limit(self, volumes: Sequence[modelled_disk.ModelledDisk] = (), mb_per_s: int = 0) -> None:

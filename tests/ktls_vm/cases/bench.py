@@ -28,7 +28,8 @@ def _image_with_bench(system, folder):
     """Appends a second archive, with Python's library and the suite, to the usual initramfs."""
     library = pathlib.Path(processes.run([_PYTHON, "-c", "import os; print(os.__file__)"], timeout=60).stdout).parent
     programs = {"pelton": brokers.pelton_binary(), "python3": _PYTHON, "openssl": shutil.which("openssl")}
-    programs |= {name: measure.PROGRAMS / name for name in ("commit_probe", "latency_probe", "load_generator")}
+    names = ("commit_probe", "freeze_probe", "latency_probe", "load_generator")
+    programs |= {name: measure.PROGRAMS / name for name in names}
     programs["ctypes"] = next(library.glob("lib-dynload/_ctypes.*"))  # This brings libffi along.
     initramfs = image.build(system, programs, folder)
 
@@ -55,7 +56,7 @@ def kernel_tls_column(machine):
         chart = guest.shell("cat /checkout/build/bench/tls.svg")
     finally:
         guest.power_off()
-    figure, ratio = r" +[\d.,]+\*?", r" +(?:[\d.]+×|equal)"
+    figure, ratio = r" +[\d.,]+\*?", r" +[\d.]+×\? \(1 round\)"
     assert len(re.findall(f"(?m)^  (?:Produce|Consume) .*{figure}{figure}{ratio}{figure}{ratio}$", output)) == 8, output
     assert "modprobe" not in output, output
     assert "Pelton, kernel TLS" in chart

@@ -1,4 +1,4 @@
-"""Tests the timing and the targets of compare_background: python3 -m unittest tests/unit/bench/background_test.py"""
+"""Tests the timing and the targets of the section `background`."""
 
 import itertools
 import pathlib
@@ -8,13 +8,13 @@ import unittest.mock
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[3]))
 
-from bench.load.suite import background_goals, background_overwrite, background_rows, background_work, goals, results
+from bench.load.suite import background_overwrite, background_rows, background_work, goals, results, sections
 from bench.load.suite.background_writes import Span, latencies_us, percentile
 
 
 def reached(row: str, **kinds: dict[str, float]) -> list[bool]:
-    summary = results.summarise({row: {kind: [sample] for kind, sample in kinds.items()}})
-    return [verdict.reached for verdict in goals.judge(summary, background_goals.GOALS)]
+    summary = results.summarise({f"background-{row}": {kind: [sample] for kind, sample in kinds.items()}})
+    return [verdict.reached for verdict in goals.judge(summary, sections.GOALS)]
 
 
 def speeds(row: str, **kinds: float) -> list[bool]:
@@ -35,13 +35,9 @@ class Targets(unittest.TestCase):
         self.assertEqual(reached("limit-bytes-1000", pelton={"p99_us": 15_000, "mb_per_s": 82}), [True, True])
         self.assertEqual(reached("limit-bytes-1000", pelton={"p99_us": 15_001, "mb_per_s": 81}), [False, False])
 
-    def test_an_idle_disk_judges_pacing_off(self) -> None:
-        self.assertEqual(speeds("move-own-idle", pelton=200, unpaced=99, baseline=100), [False])
-        self.assertEqual(speeds("move-own-idle", pelton=1, unpaced=100, baseline=100), [True])
-
-    def test_the_lower_limit_counts_beside_many_writes(self) -> None:
-        for unpaced, baseline, expected in ((100, 100, True), (1000, 20, True), (101, 21, False)):
-            self.assertEqual(speeds("move-own-1000", pelton=50, unpaced=unpaced, baseline=baseline), [expected])
+    def test_half_of_the_speed_is_enough_beside_many_writes(self) -> None:
+        for unpaced, expected in ((100, True), (101, False)):
+            self.assertEqual(speeds("move-own-1000", pelton=50, unpaced=unpaced), [expected])
 
     def test_apache_kafka_excuses_a_delay_only_beside_many_writes(self) -> None:
         ours = {"p99_us": 12_000.0, "alone_p99_us": 1000.0}

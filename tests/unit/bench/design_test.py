@@ -68,6 +68,10 @@ class Plan(unittest.TestCase):
             rates = [ROWS["latency-50"].sample(run, kind)["intended_per_s"] for kind in ("pelton", "kafka", "raw")]
         self.assertEqual(rates, [500, 50, 500])
 
+    def test_the_raw_program_runs_in_every_round_only_if_a_target_divides_by_it(self) -> None:
+        for row, rounds in (("latency-synced", 3), ("tiered-read", 3), ("produce", 1), ("paced-steady", 1)):
+            self.assertEqual(plan.rounds_of(ROWS[row], "raw", 3), rounds, row)
+
     def test_all_lifts_the_limits_on_slow_samples(self) -> None:
         for row, rounds in (("cold-catch-up", 0), ("topics", 1)):
             self.assertEqual(plan.rounds_of(ROWS[row], "kafka", 3), rounds)
@@ -80,11 +84,11 @@ class Plan(unittest.TestCase):
         with (
             contextlib.redirect_stdout(io.StringIO()),
             unittest.mock.patch.object(runner, "pair"),
-            unittest.mock.patch.object(run, "_take") as take,
+            unittest.mock.patch.object(run, "_take", return_value={"mb_per_s": 1}) as take,
         ):
             run.run()
         names = [call.args[0].name for call in take.call_args_list if call.args[1] == "pelton"]
-        self.assertEqual(names, ["consume", "consume", "produce-128k", "produce-128k", "overload"])
+        self.assertEqual(names, ["consume", "consume", "produce-128k", "produce-128k", "overload", "overload"])
 
     def test_a_row_that_the_machine_cannot_run_is_skipped_with_its_reason(self) -> None:
         row = unittest.mock.Mock(own_brokers=True, has_raw=False, tls=False, once=False, warm_up_kinds=())

@@ -10,7 +10,7 @@ import unittest.mock
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[3]))
 
 from bench.load.report import comparison  # noqa: E402
-from bench.load.suite import context, goals, measure, progress, results, runner, sections  # noqa: E402
+from bench.load.suite import context, goals, host, measure, progress, results, runner, sections  # noqa: E402
 from tests.support import kernel_trace  # noqa: E402
 
 PRODUCER = """\
@@ -123,7 +123,7 @@ class Choice(unittest.TestCase):
 
     def test_every_goal_is_about_a_row(self):
         known = {row.name for row in sections.choose([], everything=True)} | {goals.IN_GUEST}
-        self.assertEqual({goal.row for goal in goals.GOALS} - known, set())
+        self.assertEqual({goal.row for goal in sections.GOALS} - known, set())
 
 
 class Sizes(unittest.TestCase):
@@ -161,7 +161,8 @@ class FakeRow:
 
 class Order(unittest.TestCase):
     def run_rows(self, *rows, minutes=1.0, earlier=None, **more):
-        settings = {"rounds": 2, "minutes": minutes, "warm_up_gb": 0} | more
+        settings = {"rounds": 2, "minutes": minutes, "warm_up_gb": 0, "all": True} | more
+        self.enterContext(unittest.mock.patch.object(host, "figures", return_value={}))
         waits = unittest.mock.patch.object(context.quiet_disk, "await_quiet", return_value=2.5)
         with contextlib.redirect_stdout(io.StringIO()), waits as self.waits:
             run = runner.Runner(settings, ["kafka", "pelton"], context.Context(None, False), rows, earlier or {})
@@ -185,15 +186,16 @@ class Order(unittest.TestCase):
     def test_a_load_is_measured_only_after_the_clients_compiler_has_settled(self):
         row, shares = FakeRow("one"), iter([0.9, 0.4, 0.05, 0.02, 0.01])
         row.warm_up_kinds, row.has_kafka, row.has_raw = ("pelton",), False, False
-        row.sample = lambda run, _: {"client_jit_share": next(shares), "round": run.round}
+        row.sample = lambda run, _: {"client_jit_share": next(shares), "topic": run.round}
         self.assertEqual(self.run_rows(row).samples["one"]["pelton"],
-                         [{"client_jit_share": 0.02, "round": 0}, {"client_jit_share": 0.01, "round": 1}])
+                         [{"client_jit_share": share, "topic": number, "round": number, "repeats": 0}
+                          for number, share in enumerate((0.02, 0.01))])
 
     def test_a_failed_sample_is_told_and_the_rest_goes_on(self):
         run = self.run_rows(FakeRow("one", fails=["kafka"]), FakeRow("two"))
         self.assertEqual(len(run.failures), 2)
-        self.assertEqual(run.samples["one"],
-                         {"kafka": [], "pelton": [{"mb_per_s": 1.0}] * 2, "raw": [{"mb_per_s": 1.0}] * 2})
+        taken = [{"mb_per_s": 1.0, "round": number, "repeats": 0} for number in range(2)]
+        self.assertEqual(run.samples["one"], {"kafka": [], "pelton": taken, "raw": taken})
         self.assertEqual(len(run.samples["two"]["kafka"]), 2)
 
     def test_nothing_begins_when_the_time_is_over(self):
@@ -244,6 +246,9 @@ class Comparison(unittest.TestCase):
         self.assertIn("No difference", same[-1])
         worse = comparison.lines(self.file([1, 2]), self.file([3, 4]))
         self.assertIn("| 1 | 3 | 3.00 | worse |", worse[-1])
+
+    def test_a_single_round_is_neither_better_nor_worse(self):
+        self.assertIn("| 1 | 3 | 3.00 | 1 round |", comparison.lines(self.file([1]), self.file([3, 4]))[-1])
 
     def test_another_kernel_is_told(self):
         self.assertIn("Differs: kernel: 6.1 / 6.18", comparison.lines(self.file([1]), self.file([1], "6.18")))

@@ -15,7 +15,7 @@ from bench.load.suite import goals, results, sections  # noqa: E402
 CURVE = [[0, 50.0], [50, 100.0], [90, 180.0], [99, 900.0], [99.9, 4000.0], [99.99, 30000.0]]
 MACHINE = {"date": "2026-01-01 12:00", "processor": "A <processor> & more", "cores": 2, "memory_gib": 8,
            "kernel": "6.1", "file_system": "ext4", "apache_kafka": "4.4.0", "pelton": "1"}
-SETTINGS = {"quick": True, "rounds": 2, "scale": 1.0, "warm_up_gb": 2.0}
+SETTINGS = {"quick": True, "rounds": 2, "scale": 1.0, "warm_up_gb": 2.0, "command": "bench/load/run"}
 
 
 def made_up(kinds=("kafka", "pelton", "raw")):

@@ -16,10 +16,10 @@ import xml.etree.ElementTree
 ROOT = pathlib.Path(__file__).resolve().parents[3]
 sys.path.insert(0, str(ROOT))
 
-from bench.load.report import charts, manual, published, showcase, transports  # noqa: E402
+from bench.load.report import overview, published, transports  # noqa: E402
 from bench.load.suite import progress, results  # noqa: E402
 
-ROWS = [row for row, _, _ in manual.REQUIRED]
+ROWS = [row for row, _, _ in overview.REQUIRED]
 TEXT_FACTS = ["date", "processor", "virtual", "kernel", "system", "file_system", "pelton", "apache_kafka", "java"]
 MACHINE = dict.fromkeys([*TEXT_FACTS, "openssl", "kernel_tls"], "yes") | {"cores": 2, "memory_gib": 8}
 MACHINE["pelton"] = "9.9.9, commit abc1234"
@@ -48,9 +48,8 @@ class Publish(unittest.TestCase):
         self.overview.write_text(OVERVIEW)
         self.samples = {
             row: {"pelton": [{metric: 111}, {metric: 111}], "kafka": [{metric: 444}, {metric: 444}]}
-            for row, metric, _ in manual.REQUIRED
+            for row, metric, _ in overview.REQUIRED
         }
-        self.samples["sustained"] = {"pelton": [{"consumed_p99_us": 111}], "kafka": [{"consumed_p99_us": 444}]}
         self.runner = unittest.mock.Mock(samples=self.samples, failures=[], guest=None)
         self.runner.progress = progress.Progress([], {})
 
@@ -60,6 +59,7 @@ class Publish(unittest.TestCase):
         script.Runner, script.check_programs, script.only_one = lambda *_: self.runner, lambda *_: None, lambda: None
         with (
             unittest.mock.patch.object(script.machine, "facts", return_value=MACHINE),
+            unittest.mock.patch.object(script.host, "watching_freezes"),
             unittest.mock.patch.object(sys, "argv", ["run", *arguments]),
             contextlib.redirect_stdout(io.StringIO()),
         ):
@@ -86,8 +86,10 @@ class Publish(unittest.TestCase):
 
     def test_marks_the_figures_in_which_pelton_is_worse(self):
         self.run_script("--publish", *ROWS)
-        self.assertIn("| 111 MB/s | 444 MB/s | **4.0× less (worse)** |", self.section("gains"))
-        self.assertIn("| 111 s/GB | 444 s/GB | 4.0× less |", self.section("gains"))
+        self.assertIn(
+            "| 111 (111–111) MB/s | 444 (444–444) MB/s | **4.0× less (4.00–4.00), worse** |", self.section("gains")
+        )
+        self.assertIn("| 111 (111–111) s/GB | 444 (444–444) s/GB | 4.0× less (4.00–4.00) |", self.section("gains"))
 
     def test_shows_raw_and_the_verdict_on_every_design_target(self):
         self.samples["latency-synced"] = {"pelton": [{"consumed_p50_us": 1000}], "raw": [{"consumed_p50_us": 500}]}
@@ -95,57 +97,71 @@ class Publish(unittest.TestCase):
         page = self.page.read_text()
         self.assertIn("| Case | Metric | Apache Kafka | Pelton | Raw | Pelton to Kafka |\n", page)
         self.assertIn("µs |  | 1,000 (1 round) | 500 (1 round) |  |\n", page)
-        self.assertIn("| `latency-synced` | p50 at most 1.2 times raw | 2 times | **missed** |", page)
+        self.assertIn("| `latency-synced` | p50 at most 1.2 times raw | 2 times | 1 round |", page)
         self.assertRegex(page, r"\| `start-1000` \|.*\| not measured \|")
-
-    def test_marks_the_ratio_of_overlapping_ranges_as_uncertain(self):
-        self.samples["produce-synced"]["pelton"].append({"mb_per_s": 444})
+        self.samples["latency-synced"] = {kind: 2 * taken for kind, taken in self.samples["latency-synced"].items()}
         self.run_script("--publish", *ROWS)
-        self.assertIn("| 111 MB/s | 444 MB/s | 4.0× less (uncertain) |", self.section("gains"))
-        self.assertRegex(self.page.read_text(), r"\(`produce-synced`\).*\| 4.0× less \(uncertain\) \|\n")
-        self.assertNotIn("synced", self.section("behind"))
+        self.assertIn("| `latency-synced` | p50 at most 1.2 times raw | 2 times | **missed** |", self.page.read_text())
+
+    def test_the_ratios_within_the_rounds_decide(self):
+        for ours, ratio, is_behind in (
+            ((87, 276), "1.4× less (1.15–1.45)", True),
+            ((111, 276), "1.3× less (0.90–1.45, uncertain)", False),
+            ((87,), "2.9× less (1 round)", False),
+        ):
+            rates = {"pelton": ours, "kafka": (100, 400)}
+            self.samples["produce-synced"] = {kind: [{"mb_per_s": it} for it in each] for kind, each in rates.items()}
+            self.run_script("--publish", *ROWS)
+            for text in (self.section("gains"), self.page.read_text()):
+                self.assertIn(f"| **{ratio}, worse** |" if is_behind else f"| {ratio} |", text)
+            self.assertEqual("synced" in self.section("behind"), is_behind)
+
+    def test_a_lost_sample_does_not_shift_the_pairs(self):
+        rates = {"pelton": {1: 2, 2: 3}, "kafka": {0: 10, 1: 20, 2: 30}}
+        samples = {kind: [{"round": at, "mb_per_s": it} for at, it in each.items()] for kind, each in rates.items()}
+        paired = results.pairs(results.summarise({"row": samples}), "mb_per_s", ("row", "pelton"), ("row", "kafka"))
+        self.assertEqual(paired, [(2, 20), (3, 30)])
 
     def test_the_tls_table_compares_with_plaintext_and_explains_a_missing_column(self):
         samples = {
             f"transport-produce-{name}": {"pelton": [{"mb_per_s": rate, "cpu_s_per_gb": each} for each in cpu]}
-            for name, rate, cpu in (("plaintext", 100, (1, 3)), ("user-space", 50, (2, 4)))
+            for name, rate, cpu in (("plaintext", 100, (1, 5)), ("user-space", 50, (2, 4)))
         }
         table = transports.table(
             {
+                "samples": samples,
                 "summary": results.summarise(samples),
                 "machine": {"kernel_tls": "no"},
                 "settings": {"quick": False},
                 "failures": [],
             }
         )
-        self.assertRegex(table, r"MB/s +100 \(100–100\) +50 \(50–50\) +0.50× +unavailable\n")
-        self.assertRegex(table, r"s/GB +1 \(1–3\) +2 \(2–4\) +2.00×\? ")
+        self.assertRegex(table, r"MB/s +100 \(100–100\) +50 \(50–50\) +0.50× \(0.50–0.50\) +unavailable\n")
+        self.assertRegex(table, r"s/GB +1 \(1–5\) +2 \(2–4\) +2.00×\? \(0.80–2.00\) ")
         self.assertIn("modprobe tls", table)
-        self.assertIn("up to 33.3% of the rows show an unmarked ratio by chance", table)
+        self.assertIn("up to 50% of the rows show an unmarked ratio by chance", table)
 
-    def test_a_false_difference_is_rarer_than_one_percent_by_default(self):
+    def test_a_false_difference_between_transports_is_rarer_than_one_percent_by_default(self):
         script = load_script()
-        for words, ratios_per_row in ((["tls"], 2), (["--quick", "tls"], 2), (["--publish"], 1)):
+        for words in (["tls"], ["--quick", "tls"]):
             with unittest.mock.patch.object(sys, "argv", ["run", *words]):
                 settings = script.settings_of(script.parse_arguments())
-            self.assertEqual(settings["alternate_rows"], "tls" in words)
-            rounds = settings["rounds"]
-            ranks = set(range(2 * rounds))
-            differs = [
-                not results.overlap(results.summary(first), results.summary(ranks - set(first)))
-                for first in itertools.combinations(ranks, rounds)
-            ]
+            self.assertTrue(settings["alternate_rows"])
+            rounds, ratios_per_row = settings["rounds"], 2
+            differs = [results.differ(outcome) for outcome in itertools.product(((1, 2), (2, 1)), repeat=rounds)]
             self.assertLess(100 * ratios_per_row * sum(differs), len(differs), words)
-            self.assertEqual(results.false_difference_chance(rounds, rounds), sum(differs) / len(differs))
+            self.assertEqual(results.false_difference_chance(rounds), sum(differs) / len(differs))
 
     def test_compares_tls_with_plaintext(self):
-        self.samples["produce-tls"] = {"pelton": [{"cpu_s_per_gb": 222}], "kafka": [{"cpu_s_per_gb": 666}]}
+        self.samples["produce-tls"] = {"pelton": [{"cpu_s_per_gb": 222}] * 2, "kafka": [{"cpu_s_per_gb": 666}] * 2}
         self.run_script("--publish", *ROWS)
-        self.assertRegex(self.page.read_text(), r"`produce-tls`.*\| 3.0× less \| 2.0× more \|\n")
-        self.assertIn("| Produce, 16 KiB batches | 2.0× more | not measured |", self.section("tls"))
-        self.assertIn("up to 66.7% of the ratios can look certain by chance", self.section("tls"))
-        self.assertIn("batches: broker CPU | 111 s/GB | 222 s/GB | 444 s/GB | 666 s/GB |", self.section("transports"))
-        self.assertIn("responses: throughput | 111 MB/s | not measured | 444 MB/s |", self.section("transports"))
+        self.assertRegex(
+            self.page.read_text(), r"`produce-tls`.*\| 3.0× less \(3.00–3.00\) \| 2.0× more \(2.00–2.00\) \|\n"
+        )
+        self.assertIn("With 2 rounds, 50% of the ratios", " ".join(self.section("method").split()))
+        cells = "broker CPU | 111 s/GB | 222 s/GB | 2.0× more (2.00–2.00) | 444 s/GB | 666 s/GB |"
+        self.assertIn(f"batches: {cells}", self.section("transports"))
+        self.assertIn("responses: throughput | 111 MB/s | not measured |  | 444 MB/s |", self.section("transports"))
         chart = xml.etree.ElementTree.parse(self.plot.with_stem("performance-tls")).getroot()
         self.assertEqual([text for text in chart.itertext() if text.isdigit()], ["111", "222", "444", "666"])
 
@@ -153,128 +169,30 @@ class Publish(unittest.TestCase):
         self.run_script("--publish", *ROWS)
         self.assertIn("own defaults) | not measured | not measured |", self.section("gains"))
         self.samples["defaults-produce"] = {
-            "pelton": [{"cpu_s_per_gb": 2, "mb_per_s": 10}],
-            "kafka": [{"cpu_s_per_gb": 6, "mb_per_s": 20}],
+            "pelton": [{"cpu_s_per_gb": 2, "mb_per_s": 10}] * 2,
+            "kafka": [{"cpu_s_per_gb": 6, "mb_per_s": 20}] * 2,
         }
         self.run_script("--publish", *ROWS)
-        self.assertIn("own defaults) | 2 s/GB | 6 s/GB | 3.0× less |", self.section("gains"))
-        self.assertIn("own defaults) | 10 MB/s | 20 MB/s | **2.0× less (worse)** |", self.section("gains"))
-
-    def publish_latency(self, few_rounds=(), work_finished=True):
-        """Publishes a run in which Pelton has the higher median and the lower p99, which differs between the cases."""
-        finished = {"work_finished": int(work_finished)}
-        samples = {
-            case.name: {
-                kind: [{"p50_us": p50, "p99_us": p99 + index, "broker_cpu_s_per_gb": 5, "work_s": p50 / 20} | finished]
-                * (4 if (case.name, kind) in few_rounds else case.rounds)
-                for kind, p50, p99 in (("pelton", 60, 200), ("kafka", 30, 800), ("raw", 10, 100))
-                if kind in case.kinds
-            }
-            for index, case in enumerate(published.LATENCY.cases)
-        }
-        settings = {"quick": False, "rounds": 5, "command": "compare_latency"}
-        results.write(self.root / "run.json", MACHINE | {"pelton": "10.0.0, commit def5678"}, settings, samples, [], [])
-        published.publish(self.root, {"latency": self.root / "run.json"})
-
-    def readme_chart(self):
-        return list(xml.etree.ElementTree.parse(self.page.parent / showcase.CHART_FILE).getroot().itertext())
-
-    def test_refuses_a_headline_figure_with_fewer_than_five_rounds(self):
-        self.run_script("--publish", *ROWS)
-        before = self.readme.read_text()
-        for row, kind in itertools.product(("light", "steady", "heavy", "wide"), ("pelton", "kafka")):
-            with self.assertRaisesRegex(ValueError, f"5 rounds of {row};"):
-                self.publish_latency(few_rounds=[(row, kind)])
-        self.assertEqual(self.readme.read_text(), before)
-        self.assertEqual(list(self.result_set.parent.iterdir()), [self.result_set])
-
-    def test_a_latency_run_replaces_the_figures_and_the_chart_of_the_readme(self):
-        self.run_script("--publish", *ROWS)
-        self.publish_latency()
-        readme = self.readme.read_text()
-        self.assertIn("| One broker, 20 MB/s: median | 60 ", readme)
-        self.assertIn("| 60 (60–60) µs | 30 (30–30) µs | **2.0× more (worse)** |", readme)
-        self.assertIn("| 200 (200–200) µs | 800 (800–800) µs | 4.0× less |", readme)
-        self.assertIn("| 5 (5–5) s/GB | 5 (5–5) s/GB | 1.0× |", readme)
-        self.assertRegex(readme, r"highest\sof\s5\srounds")
-        shared = self.section("defaults").replace("](", "](docs/")
-        self.assertEqual(readme, f"Before.\n{published.BEGIN}{shared}{published.END}After.\n")
-        names = [case.name for case in published.LATENCY.cases]
-        bars = [str(p99 + names.index(row)) for row in ("light", "steady", "heavy", "wide") for p99 in (200, 800)]
-        self.assertEqual([text for text in self.readme_chart() if text.isdigit()], ["100", *bars])
-        for text in (readme, " ".join(self.readme_chart())):
-            self.assertIn("def5678", text)
-            self.assertNotIn("abc1234", text)
-        self.assertEqual(published.stale_files(self.root), [])
-
-    def publish_cluster(self, rounds=5):
-        samples = {
-            case.name: {
-                kind: [{"p50_us": 3000, "p99_us": 4000 if kind == "pelton" else 8000}] * rounds for kind in case.kinds
-            }
-            for case in published.CLUSTER.cases
-        }
-        settings = {"quick": False, "rounds": rounds, "command": "compare_cluster"}
-        results.write(self.root / "run.json", MACHINE | {"pelton": "10.0.1, commit 0123abc"}, settings, samples, [], [])
-        published.publish(self.root, {"cluster": self.root / "run.json"})
-
-    def test_the_readme_tells_one_broker_from_three_replicas_and_times_a_recovery(self):
-        self.run_script("--publish", *ROWS)
-        self.publish_latency()
-        self.assertNotRegex(self.readme.read_text(), r"Three replicas|round\strip")
-        with self.assertRaisesRegex(ValueError, "5 rounds of zones-single, zones-heavy; run compare_cluster"):
-            self.publish_cluster(rounds=4)
-        self.publish_cluster()
-        readme = " ".join(self.readme.read_text().split())
-        self.assertIn("| Three replicas, 10 MB/s: p99 | 4,000 (4,000–4,000) µs | 8,000 (8,000–8,000) µs |", readme)
-        self.assertIn("2 ms of round trip apart", readme)
-        self.assertIn("commit def5678 and 10.0.1, commit 0123abc", readme)
-        self.assertIn("400 MB is in sync after 3.0 s, and with Apache Kafka after 1.5 s", readme)
-        self.assertLessEqual({"One broker, 20 MB/s, 8 partitions", "Three replicas, 10 MB/s"}, set(self.readme_chart()))
-        self.publish_latency(work_finished=False)
-        self.assertIn("in sync after more than 3.0 s", " ".join(self.readme.read_text().split()))
-
-    def test_a_later_main_run_keeps_the_latency_run_in_the_readme(self):
-        self.run_script("--publish", *ROWS)
-        self.publish_latency()
-        before = self.readme.read_text(), self.readme_chart()
-        self.run_script("--publish", *ROWS)
-        self.assertEqual((self.readme.read_text(), self.readme_chart()), before)
-
-    def test_lists_the_figures_of_a_latency_run_in_which_pelton_is_behind(self):
-        self.run_script("--publish", *ROWS)
-        self.publish_latency()
-        self.assertIn(" 2 MB/s to 200 partitions: p50, µs | 60 ", self.section("behind"))
-        self.assertNotIn("p99", self.section("behind"))
+        self.assertIn("own defaults) | 2 (2–2) s/GB | 6 (6–6) s/GB | 3.0× less (", self.section("gains"))
+        self.assertIn("own defaults) | 10 (10–10) MB/s | 20 (20–20) MB/s | **2.0× less (", self.section("gains"))
 
     def test_a_result_file_has_one_sample_on_each_line(self):
         text = results.to_json({"row": [{"a": 1, "b": [2, 3]}, {"a": 4}]})
         self.assertEqual(text, '{\n "row": [\n  {"a": 1, "b": [2, 3]},\n  {"a": 4}\n ]\n}')
 
-    def test_the_readme_chart_has_one_logarithmic_axis(self):
-        samples = {
-            row: {"pelton": [{"p99_us": ours}], "kafka": [{"p99_us": each} for each in (1000, 10_000, 100_000)]}
-            for row, ours in (("light", 100), ("steady", 1000))
-        }
-        document = results.read(ROOT / published.RESULT_SET) | {"summary": results.summarise(samples)}
-        root = xml.etree.ElementTree.fromstring(charts.svg(showcase.CHART, document))
-        dots = [float(each.get("cx")) for each in root.findall("{*}circle")]
-        self.assertEqual(dots, [266, 526, 396, 526])
-        self.assertIn("M396.0 112H656.0", [each.get("d") for each in root.findall("{*}path")])
-
     def test_the_readme_is_short_and_shows_the_generated_chart(self):
         readme = (ROOT / "README.md").read_text()
         self.assertLessEqual(len(readme.splitlines()), 130)
-        self.assertIn(f"](docs/{showcase.CHART_FILE})", readme.partition("\n## ")[0])
+        self.assertIn(f"](docs/{overview.CHART_FILE})", readme.partition("\n## ")[0])
 
     def test_lists_exactly_the_figures_in_which_pelton_is_behind(self):
         self.samples["slow-consumers"] = {
-            "pelton": [{"threads_more": 3, "rss_mib_more": 101, "records_per_request": 9}],
-            "kafka": [{"threads_more": 0, "rss_mib_more": 100, "records_per_request": 1}],
+            "pelton": [{"threads_more": 3, "rss_mib_more": 101, "records_per_request": 9}] * 2,
+            "kafka": [{"threads_more": 0, "rss_mib_more": 100, "records_per_request": 1}] * 2,
         }
         self.run_script("--publish", *ROWS)
         metrics = re.findall(r"\. ([^|]+) \|", self.section("behind"))
-        self.assertEqual(metrics, ["Throughput, MB/s", "Throughput, MB/s", "Additional threads"])
+        self.assertEqual(metrics, ["Throughput", "Throughput", "Additional threads"])
 
     def test_every_page_and_chart_names_the_measured_commit(self):
         self.run_script("--publish", *ROWS)
@@ -292,10 +210,9 @@ class Publish(unittest.TestCase):
 
     def test_finds_every_edited_file(self):
         self.run_script("--publish", *ROWS)
-        self.publish_latency()
         self.assertEqual(published.stale_files(self.root), [])
         for path in (self.readme, self.overview, self.page, self.plot):
-            path.write_text(path.read_text().replace("111", "99").replace("200) µs", "99) µs"))
+            path.write_text(path.read_text().replace("111", "99").replace("Latency runs", "It runs"))
         self.assertEqual(published.stale_files(self.root), [self.readme, self.overview, self.page, self.plot])
 
     def test_publishes_only_on_request(self):
@@ -311,7 +228,14 @@ class Publish(unittest.TestCase):
             self.assert_nothing_published()
 
     def test_refuses_an_unfit_run_before_measuring(self):
-        for arguments in (ROWS[1:], ["--quick", *ROWS], ["--only", "pelton", *ROWS]):
+        for arguments in (
+            ROWS[1:],
+            ["--quick", *ROWS],
+            ["--only", "pelton", *ROWS],
+            ["--override", "a=b", *ROWS],
+            ["paced-steady"],
+            ["--rounds", "3", "paced/"],
+        ):
             with self.assertRaisesRegex(SystemExit, "--publish needs"):
                 self.run_script("--publish", *arguments)
         self.runner.run.assert_not_called()

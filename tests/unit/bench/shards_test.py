@@ -1,6 +1,5 @@
-"""Tests how bench/load/compare_shards selects its cases, counts thread switches and judges its samples."""
+"""Tests how the section `shards` counts thread switches and judges its samples."""
 
-import argparse
 import os
 import pathlib
 import sys
@@ -10,19 +9,18 @@ import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[3]))
 
-from bench.load.report import shard_tables
-from bench.load.suite import goals, results, shard_rows, thread_switches
+from bench.load.suite import goals, results, sections, thread_switches, usable_cores
 from bench.load.suite.thread_switches import Switches
 
 
 def reached(metric: str, figures: dict[str, float]) -> list[bool]:
-    samples = {case: {"pelton": [{metric: figure}]} for case, figure in figures.items()}
-    return [verdict.reached for verdict in goals.judge(results.summarise(samples), goals.SHARD_GOALS)]
+    samples = {f"shards-{case}": {"pelton": [{metric: figure}]} for case, figure in figures.items()}
+    return [verdict.reached for verdict in goals.judge(results.summarise(samples), sections.GOALS)]
 
 
 class Targets(unittest.TestCase):
     def test_cpu_on_64_shards_is_judged_against_2_shards(self) -> None:
-        for consumer in goals.CONSUMERS:
+        for consumer in ("session", "no-session", "share"):
             for figure, expected in ((150, True), (151, False)):
                 figures: dict[str, float] = {f"{consumer}-2": 100, f"{consumer}-64": figure}
                 self.assertEqual(reached("cpu_us_per_operation", figures), [expected])
@@ -38,37 +36,29 @@ class Targets(unittest.TestCase):
             figures: dict[str, float] = {"replicas-session-equal": 100, "replicas-session-unequal": figure}
             self.assertEqual(reached("cpu_us_per_operation", figures), [expected])
 
-    def test_the_fan_out_needs_8_cores_and_little_more_cpu_than_the_baseline(self) -> None:
-        for cores, cpu, expected in ((8, 130, [True, True]), (7.9, 131, [False, False])):
-            kinds = {"pelton": [{"usable_cores": cores, "cpu_ms_per_s": cpu}], "baseline": [{"cpu_ms_per_s": 100}]}
-            verdicts = goals.judge(results.summarise({"fan-out-600": kinds}), goals.SHARD_GOALS)
-            self.assertEqual([verdict.reached for verdict in verdicts], expected)
+    def test_the_fan_out_needs_8_cores(self) -> None:
+        for cores, expected in ((8, True), (7.9, False)):
+            self.assertEqual(reached("usable_cores", {"fan-out-600": cores}), [expected])
 
 
-class Selection(unittest.TestCase):
-    def names(self, *prefixes: str, shards: list[int] | None = None, publish: bool = False) -> list[str]:
-        arguments = argparse.Namespace(cases=prefixes, shards=shards, publish=publish)
-        return [case.name for case in shard_rows.selected(arguments)]
+class BusiestThread(unittest.TestCase):
+    def busiest(self, process_seconds: float, first: dict[int, float], *readings: dict[int, float]) -> float:
+        times = usable_cores.ThreadTimes(first)
+        for reading in readings:
+            times.add(reading)
+        return times.busiest(process_seconds)
 
-    def test_other_numbers_of_shards_replace_the_defaults(self) -> None:
-        self.assertEqual(self.names("session"), ["session-2", "session-64"])
-        self.assertEqual(self.names("session", "fan", shards=[8, 32]), ["session-8", "session-32", "fan-out-600"])
+    def test_time_before_the_load_does_not_count(self) -> None:
+        self.assertEqual(self.busiest(5, {1: 100}, {1: 102, 2: 3}), 3)
 
-    def test_contradictory_options_are_rejected(self) -> None:
-        self.assertRaisesRegex(SystemExit, "session-64", self.names, "session-64", shards=[8])
-        self.assertRaisesRegex(SystemExit, "--publish", self.names, shards=[8], publish=True)
+    def test_a_thread_that_has_ended_counts(self) -> None:
+        self.assertEqual(self.busiest(11, {1: 0}, {1: 1, 2: 5, 3: 4}, {1: 2}), 5)
 
-    def test_the_tables_show_other_numbers_of_shards(self) -> None:
-        document = {
-            "machine": dict.fromkeys(["cores", "processor", "kernel", "pelton", "apache_kafka", "java"], "1"),
-            "settings": {"command": "compare_shards", "rounds": 1},
-            "summary": results.summarise({"session-8": {"pelton": [{"switches_per_operation": 31}]}}),
-            "goals": [],
-            "failures": [],
-        }
-        self.assertIn(
-            " 8 shards (`session-8`): thread switches per operation | 31 |\n", shard_tables.markdown(document)
-        )
+    def test_threads_that_follow_each_other_count_as_one(self) -> None:
+        self.assertEqual(self.busiest(6, {}, {1: 2}, {2: 2}, {}, {3: 2}), 6)
+
+    def test_threads_that_no_reading_saw_count_as_one(self) -> None:
+        self.assertEqual(self.busiest(10, {1: 0}, {1: 1}), 9)
 
 
 class ThreadSwitches(unittest.TestCase):

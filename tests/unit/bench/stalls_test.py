@@ -1,4 +1,4 @@
-"""Tests how bench/load/compare_stalls times iterations, checks responses and judges its samples."""
+"""Tests how the section `stalls` times iterations, checks responses and judges its samples."""
 
 import os
 import pathlib
@@ -8,7 +8,7 @@ import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[3]))
 
-from bench.load.suite import goals, results, stall_requests, stall_rows
+from bench.load.suite import goals, results, sections, stall_requests
 from bench.load.suite.context import UnsupportedError
 from bench.load.suite.iteration_timer import IterationTimer
 from tests.support import kafka_codec, processes
@@ -86,8 +86,8 @@ class Targets(unittest.TestCase):
     def test_every_round_must_keep_the_limits(self) -> None:
         for metric, limit in (("longest_iteration_ms", 5), ("longest_stall_ms", 20)):
             for worst in (limit, limit + 1):
-                samples = {"fetch": {"pelton": [{metric: figure} for figure in (1, 1, worst)]}}
-                [verdict] = goals.judge(results.summarise(samples), stall_rows.GOALS)
+                samples = {"stalls-fetch": {"pelton": [{metric: figure} for figure in (1, 1, worst)]}}
+                [verdict] = goals.judge(results.summarise(samples), sections.GOALS)
                 self.assertEqual(verdict.reached, worst == limit)
 
 

@@ -5,7 +5,7 @@ import tempfile
 import unittest
 from xml.etree import ElementTree
 
-from bench.load.report import manual, page, published, tables, timeline
+from bench.load.report import page, published, tables, timeline
 from bench.load.suite import results, sections, sustained_rows
 from tests.support import processes
 
@@ -13,8 +13,9 @@ _INTERVALS = [(10, {"p50": 1000, "p99": 2000, "p99.9": 3000}), (20, {"p50": 1000
 
 
 class Sustained(unittest.TestCase):
-    def test_the_default_run_has_it(self):
-        self.assertIn("sustained", [row.name for row in sections.choose([])])
+    def test_it_runs_only_on_request_because_its_single_round_gives_no_verdict(self):
+        self.assertNotIn("sustained", [row.name for row in sections.choose([], publishing=True)])
+        self.assertEqual([row.once for row in sections.choose(["sustained"])], [True])
 
     def test_every_partition_must_have_unlinked_a_segment(self):
         folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
@@ -32,7 +33,7 @@ class Sustained(unittest.TestCase):
         document = results.read(processes.ROOT / published.RESULT_SET)
         document["samples"]["sustained"] = {"kafka": [], "pelton": [{"consumed_p50_us": 1, "timeline_us": _INTERVALS}]}
         document["summary"] = results.summarise(document["samples"])
-        for text in (tables.markdown(document), manual.all_figures(document)):
+        for text in (tables.markdown(document), tables.all_figures(document, is_published=True)):
             self.assertIn("| 10 | 1 | 2 | 3 |\n| 20 | 1 | 10 | 50 |", text)
         self.assertIn("<td>20</td><td>1</td><td>10</td><td>50</td>", page.html_page(document))
         self.assertIn("over time, p99.9</h3>", page.html_page(document))

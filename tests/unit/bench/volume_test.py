@@ -1,9 +1,9 @@
-"""Tests how bench/load/compare_volume finds the end of an overload, and how it names its cases."""
+"""Tests how the section `volume` finds the end of an overload, and how it names its cases."""
 
 import math
 import unittest
 
-from bench.load.suite import volume_rows
+from bench.load.suite import sections, volume_rows
 from bench.load.suite.background_writes import Span
 
 
@@ -32,6 +32,5 @@ class Recovery(unittest.TestCase):
 
 class Cases(unittest.TestCase):
     def test_each_can_be_selected_alone(self) -> None:
-        names = [case.name for case in volume_rows.CASES]
-        for name in names:
-            self.assertEqual([other for other in names if other.startswith(name)], [name])
+        for case in volume_rows.CASES:
+            self.assertEqual(sections.choose([case.name]), [case])

@@ -1,0 +1,101 @@
+"""Tests how the suite measures the host's disturbances, and when it repeats a round."""
+
+import contextlib
+import io
+import pathlib
+import tempfile
+import unittest
+import unittest.mock
+
+from bench.load.report import tables
+from bench.load.suite import context, host, results, runner
+from bench.load.suite.case import Case
+
+QUIET, STOLEN, FROZEN = {"stolen_cores": 0}, {"stolen_cores": 1000}, {"frozen_share": 0.021}
+
+
+class Repeats(unittest.TestCase):
+    def take(self, *figures: dict[str, float], rounds: int = 1, repeats: int = runner.MAX_REPEATS) -> dict:
+        """The host has these figures in the successive samples, whose result is their number. Returns a document."""
+        self.taken = []
+
+        def sample(run: context.Context, kind: str) -> dict[str, float]:
+            self.taken.append((kind, run.round))
+            return {"p99_us": len(self.taken)}
+
+        case = Case("paced-steady", "", ("kafka", "pelton"), sample)
+        settings = {"rounds": rounds, "minutes": 1, "repeats": repeats}
+        with (
+            contextlib.redirect_stdout(io.StringIO()),
+            unittest.mock.patch.object(host, "figures", side_effect=figures),
+        ):
+            run = runner.Runner(settings, ["kafka", "pelton"], context.Context(None, quick=True), [case], {})
+            run.run()
+        self.assertEqual((run.failures, len(self.taken)), ([], len(figures)))
+        self.kept = {kind: [each["p99_us"] for each in taken] for kind, taken in run.samples[case.name].items()}
+        summary = results.summarise(run.samples)
+        return {"samples": run.samples, "summary": summary, "settings": settings, "machine": {"cores": 2}}
+
+    def test_a_disturbance_of_either_broker_repeats_the_round_for_both(self) -> None:
+        for first in ((STOLEN, QUIET), (QUIET, STOLEN), (FROZEN, QUIET), (QUIET, FROZEN)):
+            document = self.take(*first, QUIET, QUIET)
+            self.assertEqual(self.kept, {"kafka": [3], "pelton": [4]})
+            self.assertEqual(tables.case_label(document, "paced-steady", "x"), "x")
+
+    def test_a_repeat_has_its_own_topics_and_the_order_of_its_round(self) -> None:
+        document = self.take(QUIET, QUIET, STOLEN, QUIET, QUIET, QUIET, rounds=2)
+        self.assertEqual(self.taken[2:], [("pelton", 1), ("kafka", 1), ("pelton", 3), ("kafka", 3)])
+        self.assertIn("Rounds that were repeated because of the host: 1 of 2. Repeats: 1.", tables.repeats(document))
+
+    def test_the_third_attempt_counts_and_the_host_is_named_as_the_limit(self) -> None:
+        document = self.take(*[QUIET, FROZEN] * 4, rounds=2)
+        self.assertEqual(self.kept, {"kafka": [5, 8], "pelton": [6, 7]})
+        self.assertEqual(tables.case_label(document, "paced-steady", "x"), "x (limit: the host)")
+        self.assertIn("1 of 2. Repeats: 2.", tables.repeats(document))
+
+    def test_a_quick_run_repeats_nothing(self) -> None:
+        self.assertIn("No round was repeated", tables.repeats(self.take(STOLEN, STOLEN, repeats=0)))
+
+    def test_the_limit_of_steal_time_is_a_share_of_the_cores(self) -> None:
+        for stolen, cores, expected in ((0.1, 2, False), (0.11, 2, True), (0.11, 8, False)):
+            self.assertEqual(host.is_disturbed({"stolen_cores": stolen, "p99_us": 1e9}, cores), expected)
+
+
+class Figures(unittest.TestCase):
+    def test_only_the_last_measurement_counts(self) -> None:
+        readings = [host._Reading(*each) for each in ((0, 0, 0), (10, 5, 5), (12, 6, 5.5), (20, 9, 9))]
+        with unittest.mock.patch.object(host, "_read", side_effect=readings):
+            host.begin()
+            host.begin()
+            host.end()
+            self.assertEqual(host.figures(), {"stolen_cores": 0.5, "frozen_share": 0.25})
+
+    def test_a_probe_without_real_time_scheduling_leaves_only_the_steal_time(self) -> None:
+        with host.watching_freezes(pathlib.Path("/bin/true")):
+            host.begin()
+            self.assertEqual(list(host.figures()), ["stolen_cores"])
+
+
+class Sites(unittest.TestCase):
+    def test_a_shared_site_starts_once_and_the_others_stop_before_the_next_case(self) -> None:
+        events = []
+
+        def shared(_context: context.Context, _folder: pathlib.Path, held: contextlib.ExitStack) -> None:
+            events.append("start shared")
+            held.callback(events.append, "stop shared")
+
+        def own(run: context.Context, _folder: pathlib.Path, held: contextlib.ExitStack) -> None:
+            run.site(shared)
+            events.append("start own")
+            held.callback(events.append, "stop own")
+
+        def sample(run: context.Context, _kind: str) -> dict[str, float]:
+            run.site(own)
+            return {"mb_per_s": 1}
+
+        folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        cases = [Case(name, "", ("pelton",), sample, shares=(shared,)) for name in "ab"]
+        with contextlib.redirect_stdout(io.StringIO()):
+            runner.Runner({"rounds": 2, "minutes": 1}, ["pelton"], context.Context(folder, True), cases, {}).run()
+        self.assertEqual(events, ["start shared", *["start own", "stop own"] * 2, "stop shared"])
+        self.assertEqual(list(folder.iterdir()), [])
