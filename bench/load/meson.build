@@ -54,7 +54,6 @@ load_names = [
   'delay_relay',
   'fan_out',
   'freeze_probe',
-  'group_rebalance',
   'handshakes',
   'idle_connections',
   'latency_probe',
@@ -66,11 +65,9 @@ load_names = [
   'raw_broker',
   'raw_delivery',
   'raw_handshake',
-  'raw_many_logs',
   'session_load',
   'slow_readers',
   'start_probe',
-  'topic_load',
 ]
 load_mains = []
 foreach name : load_names

@@ -12,7 +12,6 @@ from tests.support import clients, loop_mount
 from tests.support.bad_disk import BadDisk
 
 CLIENTS = ("java", "confluent", "franz", "sarama", "kafka_python")
-FAULTS = ("crash", "hung-shard", "hung-write", "silence")
 # These are the client settings of docs/low-latency.md. The Go clients have theirs in their sources.
 _SETUP = {"request.timeout.ms": 4000, "socket.connection.setup.timeout.ms": 4000}
 _SHORT_TIMEOUTS = {

@@ -3,11 +3,9 @@
 // object: the broker's CPU for each turn.
 //
 // usage: session_load --port n --pid n --topic name [--partitions 1000] [--turns 20000] [--batches 1000]
-//          [--records 4] [--value-bytes 1024] [--live 1]
-// The topic is there, with so many partitions, all empty. With --live 1, the fetch waits at the end of the log and each
-// batch is produced meanwhile, so the CPU time covers the Produce request too.
+//          [--records 4] [--value-bytes 1024]
+// The topic is there, with so many partitions, all empty.
 #include <fmt/core.h>
-#include <unistd.h>
 
 #include <algorithm>
 #include <string>
@@ -30,7 +28,6 @@ struct Load {
   int64_t batches;
   int32_t records;
   size_t value_bytes;
-  bool live;
 };
 
 void fill(const Load& load, const Topic& topic) {
@@ -48,32 +45,11 @@ void turn(SessionConsumer& consumer) {
   if (consumer.receive() == 0) fail("a turn without records");
 }
 
-// Sends one batch to a consumer that already waits for it. Returns the nanoseconds from the send to the delivery.
-int64_t deliver(KafkaClient& producer, MutableBytes frame, SessionConsumer& consumer) {
-  constexpr useconds_t kTimeToStartWaitingUs = 500;
-  consumer.send();
-  ::usleep(kTimeToStartWaitingUs);
-  const int64_t sent = monotonic_ns();
-  producer.send_frame(frame);
-  while (consumer.receive() == 0) consumer.send();
-  const int64_t elapsed = monotonic_ns() - sent;
-  produced_at(producer.receive<proto::ProduceResponse>());
-  return elapsed;
-}
-
 void run(const Load& load, const Topic& topic) {
-  KafkaClient producer(load.port);
-  std::vector<uint8_t> frame = produce_frame(producer, topic, 0, -1, make_batch(load.records, load.value_bytes));
   FetchLimits one_batch{.max_wait_ms = 500, .min_bytes = 1, .max_bytes = 1};
   SessionConsumer consumer(load.port, topic, one_batch, load.partitions - 1);
-  if (load.live) {
-    producer.send_frame(frame);
-    consumer.seek(produced_at(producer.receive<proto::ProduceResponse>()) + load.records);
-  } else {
-    fill(load, topic);
-  }
+  fill(load, topic);
   auto timed_fetch = [&] {
-    if (load.live) return deliver(producer, frame, consumer);
     const int64_t sent = monotonic_ns();
     turn(consumer);
     return monotonic_ns() - sent;
@@ -109,8 +85,7 @@ int main(int argc, char** argv) {
             .turns = positive("--turns", 20'000),
             .batches = positive("--batches", 1000),
             .records = static_cast<int32_t>(positive("--records", 4)),
-            .value_bytes = static_cast<size_t>(positive("--value-bytes", 1024)),
-            .live = options.number("--live", 0) != 0};
+            .value_bytes = static_cast<size_t>(positive("--value-bytes", 1024))};
   std::string name = options.text("--topic", "session");
   options.done();
   run(load, find_topic(load.port, name));

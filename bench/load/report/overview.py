@@ -54,7 +54,7 @@ _BROKERS = ("pelton", "kafka")
 _HEAD = ["Measurement", "Pelton", "Apache Kafka", "Pelton to Kafka"]
 _NOT_MEASURED = "not measured"
 # These metrics explain or repeat others.
-_DETAILS = {"fetch_mb_per_s", "average_ms", "ack_p50_us", "ack_p99_us", "start_us_per_partition", "other_max_us"}
+_DETAILS = {"fetch_mb_per_s", "average_ms", "ack_p50_us", "ack_p99_us", "other_max_us"}
 
 
 def has_chart(document: Document) -> bool:

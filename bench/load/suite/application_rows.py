@@ -7,15 +7,16 @@ import pathlib
 import random
 import re
 import subprocess
+import time
 from typing import Any
 
 from bench.load.suite import client_programs, measure, pair
 from bench.load.suite.context import Context, touch_memory
 from bench.load.suite.results import KINDS
-from bench.load.suite.scaling_rows import wait_until_quiet
 from tests.support import compression, processes
 from tests.support.connection import Connection
 
+_QUIET_INTERVAL_S, _QUIET_CORES, _QUIET_LIMIT_S = 0.3, 0.02, 180
 _JSON_LINES = 20_000  # They are several times the largest batch, so that no batch repeats itself.
 _CODEC_BYTE, _CODEC_MASK = 22, 7
 
@@ -113,6 +114,16 @@ class Keyed(_Row):
         }
 
 
+def _wait_until_quiet(broker: Any) -> None:
+    deadline = time.monotonic() + _QUIET_LIMIT_S
+    while time.monotonic() < deadline:
+        used = broker.cpu_seconds()
+        time.sleep(_QUIET_INTERVAL_S)
+        if broker.cpu_seconds() - used < _QUIET_CORES * _QUIET_INTERVAL_S:
+            return
+    raise AssertionError(f"the broker is still busy without clients after {_QUIET_LIMIT_S} s")
+
+
 class KeyedOnShards(Keyed):
     """The synced keyed load runs on a Pelton broker with a given number of shards, whatever the number of cores."""
 
@@ -128,7 +139,7 @@ class KeyedOnShards(Keyed):
         with contextlib.closing(pair.make(kind, context.fresh_dir(self.name))) as broker:
             broker.start({"pelton.shards": self._shards})
             pair.warm_up_synced(broker)
-            wait_until_quiet(broker)
+            _wait_until_quiet(broker)
             return self._on_new_topic(context, broker, self.name)
 
 

@@ -1,4 +1,4 @@
-"""Rows of what a broker costs beside records: start, idling, groups, topics, waiting consumers, system calls."""
+"""Rows of what a broker costs beside records: start, idling, waiting consumers, system calls."""
 
 import contextlib
 import json
@@ -9,7 +9,7 @@ import time
 
 from bench.load.suite import heap, measure, pair
 from bench.load.suite.context import MIB, cached
-from tests.support import kafka_tools, processes
+from tests.support import processes
 
 
 @contextlib.contextmanager
@@ -117,72 +117,6 @@ class Idle:
                                                     "threads": len(broker.threads())}
 
 
-def _warm_for_groups(context, kind):
-    """Returns the broker. Apache Kafka first gets 1,400 rebalances, because its CPU time falls by more than half over
-    the first thousand. Each sample has 40 more of its own, which is enough for Pelton."""
-    broker = context.access(kind)
-    if kind == "kafka" and broker.pid not in context.warm_for_groups:
-        measure.program("group_rebalance", *broker.program_options(), "--pid", broker.pid, "--group", "warm-up",
-                        "--warmup", context.named(700, 10, "rebalances of warm-up"), "--rounds", 1, timeout=600)
-        context.warm_for_groups.add(broker.pid)
-    return broker
-
-
-class Rebalance:
-    """A group of which one member leaves, again and again: until all others are stable."""
-
-    own_brokers = False
-
-    def __init__(self, name, members, rounds, spread_ms=0):
-        """spread_ms: over which the heartbeats lie that tell the members of it."""
-        self.name, self.members, self.rounds, self.spread_ms = name, members, rounds, spread_ms
-        self.has_raw = spread_ms == 0
-
-    def sample(self, context, kind):
-        broker = _warm_for_groups(context, kind)
-        with measure.Window(broker, for_latency=True) as window:
-            result = measure.program(
-                "group_rebalance", *broker.program_options(), "--pid", broker.pid, "--members", self.members,
-                "--rounds", context.size(self.rounds, 1), "--group", f"{self.name}-{context.round}",
-                "--spread-ms", self.spread_ms, timeout=300)
-        return {"left_p50_us": result["left_us"]["p50"], "left_max_us": result["left_us"]["max"],
-                "cpu_ms_per_round": result["cpu_ms_per_round"], **window.facts()}
-
-    def raw_sample(self, _):
-        """A bare epoll responder's three answers to each member: Heartbeat, JoinGroup, SyncGroup."""
-        result = measure.program("long_poll", "bare", "--request-bytes", 150, "--answer-bytes", 130, "--wait-ms", 0,
-                                 "--consumers", self.members, "--seconds", 1, "--warm-up-s", 1)
-        return {"cpu_ms_per_round": result["cpu_us_per_answer"] * 3 * (self.members - 1) / 1000}
-
-
-class RebalanceOfConsumers:
-    """The same with Apache Kafka's consumers, a partition each: all that the broker does until they are stable, their
-    fetches and commits too. Most of the time passes until their next heartbeat."""
-
-    own_brokers = False
-    has_raw = False
-    _WARM_UP = 2  # rounds
-
-    def __init__(self, name, members, rounds):
-        self.name, self.members, self.rounds = name, members, rounds
-
-    def sample(self, context, kind):
-        broker, topic = _warm_for_groups(context, kind), f"{self.name}-{context.round}"
-        pair.create_topic(broker, topic, pair.PAGE_CACHE, self.members)
-        rounds = self._WARM_UP + context.size(self.rounds, 1)
-        group = processes.spawn(
-            kafka_tools.java(measure.JAVA_SOURCES / "GroupOfConsumers.java", broker.bootstrap, topic, self.members,
-                             rounds, heap="1g"), stdout=subprocess.PIPE, text=True)
-        marks = [(time.monotonic(), broker.cpu_seconds()) for line in group.stdout if line in ("leaves\n", "stable\n")]
-        if group.wait() != 0 or len(marks) != 2 * rounds:
-            raise AssertionError(f"the consumers exited with {group.returncode} after {len(marks) // 2} rounds")
-        pair.delete_topic(broker, topic)
-        took = [(end - began, cpu - before) for (began, before), (end, cpu) in zip(marks[::2], marks[1::2])]
-        seconds, cpu = zip(*took[self._WARM_UP:])
-        return {"left_p50_us": statistics.median(seconds) * 1e6, "left_max_us": max(seconds) * 1e6,
-                "cpu_ms_per_round": statistics.mean(cpu) * 1e3}
-
-
 class LongPoll:
     """Consumers at the end of a log, each in a long poll that ends with nothing."""
 
@@ -242,28 +176,6 @@ class IdleConnections:
         own.stop()
         return {"bytes_per_connection": result["bytes_per_connection"] + in_heap,
                 "connect_s": result["seconds"] - settle_s}
-
-
-class Topics:
-    """Many topics created in one request and one by one, and the answer that tells of many partitions."""
-
-    own_brokers = False
-    has_raw = False
-    name = "topics"
-
-    def sample(self, context, kind):
-        broker = context.access(kind)
-        created = measure.program("topic_load", "create", *broker.program_options(),
-                                  "--topics", context.named(1000, 100, "topics"), timeout=300)
-        told = measure.program("topic_load", "metadata", *broker.program_options(), "--topics", 100,
-                               "--partitions", context.named(100, 10, "partitions of each of 100"), timeout=300)
-        # Apache Kafka removes the partitions after it has told that they are gone, and makes no new one meanwhile: the
-        # next sample, whoever's it is, waits for that.
-        with pair.topic(broker, f"after-topics-{context.round}", pair.PAGE_CACHE):
-            pass
-        return {"at_once_ms": created["at_once_ms"], "one_by_one_ms": created["one_by_one_ms"],
-                "removed_ms": created["removed_ms"], "metadata_p50_us": told["metadata_us"]["p50"],
-                "created_ms": told["created_ms"]}
 
 
 class Calls:

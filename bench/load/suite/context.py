@@ -34,7 +34,6 @@ class Context:
     round: int = 0
     long_poll: dict = None  # what the last broker's sample of that row said
     saturation: dict = dataclasses.field(default_factory=dict)  # batches a second, by broker, transport and round
-    warm_for_groups: set = dataclasses.field(default_factory=set)  # process ids
     fewer: list = dataclasses.field(default_factory=list)  # what the sample has less of than its case's name says
     held: contextlib.ExitStack = dataclasses.field(default_factory=contextlib.ExitStack)  # while `pair` is up
     seconds: float | None = None  # This replaces the length of each sample at a fixed rate.

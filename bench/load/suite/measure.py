@@ -15,7 +15,6 @@ from bench.load.suite import host, kernel_tls
 from tests.support import kafka_tools, processes
 
 PROGRAMS = (processes.ROOT / os.environ.get("PELTON_BUILD_DIR", "build/release") / "bench" / "load")
-JAVA_SOURCES = pathlib.Path(__file__).resolve().parents[1] / "programs"
 # The same for both brokers. The default compilers: a perf tool runs long enough for them to pay.
 CLIENT_FLAGS = ["-XX:+UseSerialGC", "-Xshare:auto"]
 CLIENT_HEAP = "512m"

@@ -22,11 +22,8 @@ _OMITTED = {
 # These samples are slow, and they hardly vary or no target needs them. --all takes them in every round too.
 _FIRST_ROUND_ONLY = {
     *((row, "kafka") for row in ("start-empty", "idle-connections", "long-poll-1000")),
-    *(
-        (row, "kafka")
-        for row in ("slow-consumers", "handshakes", "produce-1000-partitions", "topics", "latency-polling")
-    ),
-    *((row, kind) for row in ("waiting-10000", "rebalance-200-java") for kind in ("kafka", "pelton")),
+    *((row, "kafka") for row in ("slow-consumers", "handshakes", "produce-1000-partitions", "latency-polling")),
+    *(("waiting-10000", kind) for kind in ("kafka", "pelton")),
     ("overload", "kafka"),
     ("keyed-synced", "kafka"),
     ("idle-connections-tls", "pelton"),

@@ -23,7 +23,6 @@ _BATCH_RECORDS = 120
 _ZONES_US, _REGIONS_US = 2_000, 20_000
 _SINGLE, _LIGHT, _HEAVY = Load(1, 50, 1000, 0, interval_ms=20), Load(1, 2_000, 1000, 0), Load(1, 10_000, 1000, 0)
 _WARM_UP_S, _JVM_WARM_UP_S = 2, 30
-_SESSION_MS = 9000  # This is the default of broker.session.timeout.ms.
 
 
 def three_brokers(
@@ -32,7 +31,7 @@ def three_brokers(
     held: contextlib.ExitStack,
     kind: str,
     settings: dict[str, object] | None = None,
-    session_ms: int = _SESSION_MS,
+    session_ms: int = servers.SESSION_MS,
 ) -> Any:
     """Starts and warms up a cluster. The controller gets `settings` too."""
     cluster = held.enter_context(contextlib.closing(servers.cluster(folder, session_ms, settings)))

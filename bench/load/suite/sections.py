@@ -6,17 +6,14 @@ import dataclasses
 from bench.load.suite import (background_rows, client_rows, failover_rows, goals, paced_rows, pair, plan, replica_rows,
                               shard_rows, stall_rows, tiered_rows, transport_rows, volume_rows)
 from bench.load.suite.application_rows import Compressed, EndToEnd, Keyed, KeyedOnShards
-from bench.load.suite.broker_rows import (Calls, Idle, IdleConnections, LongPoll, Rebalance, RebalanceOfConsumers,
-                                          Start, Topics)
+from bench.load.suite.broker_rows import Calls, Idle, IdleConnections, LongPoll, Start
 from bench.load.suite.case import Case
 from bench.load.suite.cold_rows import ColdCatchUp, SlowDisk
 from bench.load.suite.commit_rows import Commit
 from bench.load.suite.context import MIB
-from bench.load.suite.iops_rows import CommitWithIopsLimit
 from bench.load.suite.latency_rows import Latency, OpenLatency, OpenLatencyOnOneShard, PinnedLatency
 from bench.load.suite.overload_rows import Overload, ThrottledWrites
 from bench.load.suite.read_rows import FanOut, Session, SlowConsumers, Waiting
-from bench.load.suite.scaling_rows import SessionRecord, StartWithMany, TopicAmongMany
 from bench.load.suite.sustained_rows import Sustained
 from bench.load.suite.throughput_rows import (DEFAULT_BATCH, LARGE_BATCH, SMALL_BATCH, Consume, FlatOut, FlatOutSynced,
                                               Produce)
@@ -155,17 +152,6 @@ SECTIONS = [
          ("fetch session of 1,000 partitions", Session("session-1000", 1000, 10_000))],
         ["cpu_s_per_gb", "cpu_us_per_turn"]),
     Section(
-        "scaling", "Ten times the size",
-        "Each operation runs on a small and on a large broker. Startup follows a clean shutdown, and its first "
-        "response lists the leaders of all partitions. Every partition then gets a record, so all logs are open at the "
-        "shutdown.",
-        [*((f"one record through a session of {count:,} partitions", SessionRecord(f"record-in-{count}", count))
-           for count in (1000, 10_000)),
-         *((f"creating a topic among {count:,}", TopicAmongMany(f"topic-among-{count}", count))
-           for count in (2000, 20_000)),
-         *((f"startup with {count:,} partitions", StartWithMany(f"start-{count}", count)) for count in (5000, 50_000))],
-        ["cpu_us_per_record", "create_p50_us", "start_us_per_partition"]),
-    Section(
         "connections", "Many connections",
         "These cases measure the cost of clients that are idle, wait in long polls, or do not read their responses.",
         [("10,000 silent connections", IdleConnections("idle-connections")),
@@ -179,12 +165,6 @@ SECTIONS = [
         [("empty directory", Start("start-empty")), ("1,000 partitions", Start("start-1000", partitions=1000)),
          ("a log of 3 GB", Start("start-3gb", gigabytes=3.0)), ("idle", Idle())],
         ["start_ms", "rss_mib"]),
-    Section(
-        "control", "Groups and topics", "These cases cover the control plane.",
-        [("a group of 200 of which one leaves", Rebalance("rebalance-200", 200, 100)),
-         ("the same, heartbeats spread over 3 s", Rebalance("rebalance-200-spread", 200, 5, spread_ms=3000)),
-         ("the same with Java consumers", RebalanceOfConsumers("rebalance-200-java", 200, 20)),
-         ("1,000 topics", Topics())]),
     Section(
         "overload", "Overload",
         "Producers offer 4 times the saturating load. Every 20 ms, an unrelated client sends a Metadata request and "
@@ -214,11 +194,6 @@ SECTIONS = [
         [("a cold reader beside a tail consumer", SlowDisk("cold-slow-disk", 20)),
          ("the same, Pelton probes with mincore", SlowDisk("cold-slow-disk-mincore", 20, "mincore"))],
         ["mb_per_s", "beside_p99.9_us"]),
-    Section(
-        "iops", "A disk with 3,000 writes per second",
-        "One request at a time carries a record of 100 bytes for each of 768 partitions with flush.messages=1.",
-        [(f"{shards} shards", CommitWithIopsLimit(shards)) for shards in (2, 64)],
-        ["commit_p50_us", "unlimited_p50_us", "journal_writes_per_request", "lone_p50_us"]),
     Section(
         "tls-more", "More over TLS", "These cases repeat other sections over TLS.",
         [("synced, one producer", Produce("produce-synced-tls", pair.SYNCED, tls=True)),

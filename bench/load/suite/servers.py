@@ -18,6 +18,7 @@ _MEMBER_DEFAULTS = dict.fromkeys(
 )
 # Heavy writeback can stall Apache Kafka's heartbeats to itself for longer than its default session of 9 s.
 _SINGLE_KAFKA = {"broker.session.timeout.ms": "120000", "broker.heartbeat.interval.ms": "2000"}
+SESSION_MS = 9000  # This is the default of broker.session.timeout.ms.
 
 
 @dataclasses.dataclass
@@ -41,7 +42,9 @@ def single(kind: str, work_dir: pathlib.Path) -> Any:
     return broker
 
 
-def cluster(work_dir: pathlib.Path, session_ms: int, controller: Mapping[str, object] | None = None) -> Any:
+def cluster(
+    work_dir: pathlib.Path, session_ms: int = SESSION_MS, controller: Mapping[str, object] | None = None
+) -> Any:
     """Returns a cluster with one controller and without brokers, which has not started."""
     return Cluster(work_dir, [], controller_overrides=controller, session_ms=session_ms)
 

@@ -82,7 +82,7 @@ class Site:
 
     def start_cluster(self, load: Load, more_bytes: int, brokers: int) -> Any:
         self._mount(brokers, load, more_bytes)
-        cluster = self.held.enter_context(contextlib.closing(servers.cluster(self._folder, 60_000)))
+        cluster = self.held.enter_context(contextlib.closing(servers.cluster(self._folder)))
         for volume in self.volumes:
             servers.add_member(cluster, self._kind, {"log.dirs": volume.path / "data"})
         return cluster.start()

@@ -73,7 +73,7 @@ class Plan(unittest.TestCase):
             self.assertEqual(plan.rounds_of(ROWS[row], "raw", 3), rounds, row)
 
     def test_all_lifts_the_limits_on_slow_samples(self) -> None:
-        for row, rounds in (("cold-catch-up", 0), ("topics", 1)):
+        for row, rounds in (("cold-catch-up", 0), ("handshakes", 1)):
             self.assertEqual(plan.rounds_of(ROWS[row], "kafka", 3), rounds)
             self.assertEqual(plan.rounds_of(ROWS[row], "kafka", 3, everything=True), 3)
 

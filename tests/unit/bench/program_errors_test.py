@@ -14,12 +14,11 @@ from bench.load.suite import measure
 from tests.support import kafka_codec, processes
 
 _VERSIONS = {"ApiVersions": 4, "Metadata": 12, "CreateTopics": 7, "DeleteTopics": 6, "Fetch": 12, "Produce": 9}
-_VERSIONS |= {"FindCoordinator": 4, "Heartbeat": 4}
 _APIS = {kafka_codec.api_key(api): api for api in _VERSIONS}
 
 
 class ClusterMember(socketserver.ThreadingTCPServer):
-    """Responds like broker 1 of a cluster in which broker 2 leads every partition and coordinates every group."""
+    """Responds like broker 1 of a cluster in which broker 2 leads every partition."""
 
     daemon_threads = True
 
@@ -36,8 +35,6 @@ class ClusterMember(socketserver.ThreadingTCPServer):
             "DeleteTopics": {"Responses": [{"Name": "a"}]},
             "Fetch": {"Responses": [{"Partitions": [{"ErrorCode": 6}]}]},
             "Produce": {"Responses": [{"PartitionResponses": [{"ErrorCode": 6}]}]},
-            "FindCoordinator": {"Coordinators": [{"NodeId": 2}]},
-            "Heartbeat": {"ErrorCode": 16},
         }
 
 
@@ -83,9 +80,8 @@ class ProgramErrors(unittest.TestCase):
 
     def test_a_long_wait_names_its_error(self):
         self.broker.responses["Metadata"]["Topics"] = [{"Name": "a", "ErrorCode": 3}]
-        fetch, group = self.start("load_generator", "fetch", "--topic", "a"), self.start("group_rebalance")
+        fetch = self.start("load_generator", "fetch", "--topic", "a")
         self.assertRegex(processes.read_line(fetch, 50), "Retrying.*UNKNOWN_TOPIC_OR_PARTITION")
-        self.assertRegex(processes.read_line(group, 50), "Retrying.*NOT_COORDINATOR")
 
 
 if __name__ == "__main__":

@@ -93,11 +93,6 @@ class RawPrograms(unittest.TestCase):
         self.assertGreater(size, 1024)
         self.assertEqual(b"".join(durable[at : at + size] for at in (0, 4096, 8192)), appended)
 
-    def test_each_run_appends_one_record_to_each_of_many_logs(self) -> None:
-        for records in (2, 3):
-            measure.program("raw_many_logs", "--dir", self.folder, "--logs", 4, "--bytes", 10)
-            self.assertEqual([log.stat().st_size for log in self.folder.glob("*/0.log")], [10 * records] * 4)
-
 
 class CloudVolume(unittest.TestCase):
     def setUp(self) -> None:
