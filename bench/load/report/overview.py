@@ -6,7 +6,7 @@ from bench.load.report import charts, metrics, tables
 from bench.load.report.metrics import METRICS
 from bench.load.report.tables import Document, paragraph, version
 from bench.load.suite import sections
-from bench.load.suite.results import false_difference_chance, pairs, short, value
+from bench.load.suite.results import short, value
 
 # A figure has a row, a metric and a label.
 Figure = tuple[str, str, str]
@@ -163,15 +163,10 @@ def _behind(document: Document) -> Iterator[Figure]:
 def _method(document: Document) -> str:
     outcomes = [cells[-1] for cells in tables.targets(document)]
     missed, reached = outcomes.count("**missed**"), outcomes.count("reached")
-    summary = document["summary"]
-    counts = {len(pairs(summary, metric, *((row, kind) for kind in _BROKERS))) for row, metric, _ in REQUIRED}
     text = f"These results miss {missed} of the {missed + reached} performance targets that have a verdict."
     if absent := tables.absent_rows(document):
         text += f" They lack {len(absent)} cases of a whole publication."
-    if max(counts) > 1:
-        chance = 100 * false_difference_chance(max(counts))
-        text += f" With {max(counts)} rounds, {chance:.2g}% of the ratios of equal sides look certain by chance."
-    return paragraph(f"{text} {tables.repeats(document)}") + "\n"
+    return paragraph(f"{text}{tables.chance(document)} {tables.repeats(document)}") + "\n"
 
 
 def _table(head: list[str], rows: list[list[str]]) -> str:

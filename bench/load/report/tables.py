@@ -7,7 +7,7 @@ from typing import Any
 from bench.load.report import metrics, timeline
 from bench.load.report.metrics import METRICS
 from bench.load.suite import goals, host, plan, sections
-from bench.load.suite.results import NAMES, short, value
+from bench.load.suite.results import NAMES, false_difference_chance, short, value
 
 # A result file, as results.write() creates it. One that merges several has them in "sources", by result set.
 Document = dict[str, Any]
@@ -23,7 +23,16 @@ _LEGEND = (
 def markdown(document: Document) -> str:
     """The whole page: for the terminal, and for build/bench/results.md."""
     rough = "A short run: its figures are rough. " if document["settings"]["quick"] else ""
-    return f"# Pelton beside Apache Kafka\n\n{paragraph(rough + _LEGEND)}\n\n{all_figures(document)}"
+    legend = paragraph(rough + _LEGEND + chance(document))
+    return f"# Pelton beside Apache Kafka\n\n{legend}\n\n{all_figures(document)}"
+
+
+def chance(document: Document) -> str:
+    """Returns a sentence, with a space before it, if the usual number of rounds allows many false differences."""
+    rounds = document["settings"]["rounds"]
+    percent = 100 * false_difference_chance(rounds)
+    sentence = f" With {rounds} rounds, {percent:.2g}% of the ratios of equal sides look certain by chance."
+    return sentence if percent >= 1 else ""
 
 
 def all_figures(document: Document, is_published: bool = False) -> str:

@@ -7,7 +7,7 @@ import statistics
 import subprocess
 import time
 
-from bench.load.suite import heap, measure, pair
+from bench.load.suite import heap, host, measure, pair
 from bench.load.suite.context import MIB, cached
 from tests.support import processes
 
@@ -109,6 +109,7 @@ class Idle:
                 running.callback(broker.close)
                 broker.start(None if kind == "kafka" else {"pelton.shards": 2})
             time.sleep(2 if context.quick else 5)
+            host.begin()
             used = {kind: broker.cpu_seconds() for kind, broker in idle.items()}
             time.sleep(seconds)
             for kind, broker in idle.items():

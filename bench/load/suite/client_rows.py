@@ -121,7 +121,14 @@ CASES = [
     Case("client-produce", "a producer", (*_CLIENTS, "raw"), _produce, [_cheaper(5), _NO_ALLOCATION]),
     Case("client-latency", "single records", _CLIENTS, _latency, _FASTER),
     Case("client-consume", "a consumer", (*_CLIENTS, "raw"), _consume, _CONSUMER),
-    Case("client-consume-lz4", "a consumer of lz4", _CLIENTS, functools.partial(_consume, lz4=True), [_cheaper(3)]),
+    Case(
+        "client-consume-lz4",
+        "a consumer of lz4",
+        _CLIENTS,
+        functools.partial(_consume, lz4=True),
+        [_cheaper(3)],
+        extra=True,
+    ),
     Case(
         "client-partitions",
         "Pelton's producer, 10 active partitions",

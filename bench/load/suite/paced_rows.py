@@ -122,7 +122,7 @@ def _case(name: str, load: Load, disk: str = OWN, where: str = "", rank: str = "
 CASES = [
     _case("steady", STEADY, rank="p99.9"),
     _case("heavy", HEAVY, rank="p99"),
-    _case("wide", WIDE),
+    _case("wide", WIDE, extra=True),
     _case("iops", STEADY, IOPS, "on a disk with 3,000 IOPS"),
     _case("light", LIGHT, extra=True),
     _case("ext4", STEADY, EXT4, "on ext4 with a journal", "p99.9", extra=True),

@@ -5,15 +5,9 @@ from typing import Any
 from bench.load.suite import goals
 from bench.load.suite.case import Case
 
-# A default run has the rows that a target needs, and these.
-ALSO_BY_DEFAULT = {
-    "produce-128k",
-    "json-lz4-rdkafka",
-    "latency-same",
-    "idle-connections",
-    "latency-pinned",
-    "latency-polling",
-}
+# A publication has the rows of the main run that a target needs, and these. A default run has a few more.
+ALSO_PUBLISHED = {"produce-128k", "latency-pinned", "latency-polling"}
+ALSO_BY_DEFAULT = ALSO_PUBLISHED | {"json-lz4-rdkafka", "latency-same", "idle-connections"}
 # These samples are slow and no target needs them. --all takes them in every round.
 _OMITTED = {
     *((row, "kafka") for row in ("cold-catch-up", "idle-connections-tls", "start-3gb")),

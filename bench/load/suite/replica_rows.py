@@ -234,7 +234,7 @@ def _cases() -> Iterator[Case]:
         ("latency", "single records, page cache", functools.partial(_latency, pair.PAGE_CACHE, 2000), latency),
         ("latency-synced", "single records, synced", functools.partial(_latency, pair.SYNCED, 1000), latency),
     ):
-        yield Case(f"replicas-{name}", label, BROKERS, sample, goals, extra=goals is latency, shares=(three_brokers,))
+        yield Case(f"replicas-{name}", label, BROKERS, sample, goals, extra=name != "produce", shares=(three_brokers,))
 
 
 CASES = list(_cases())

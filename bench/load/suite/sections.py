@@ -271,7 +271,8 @@ def choose(names, everything=False, publishing=False):
     usual = [(section, row) for section, row in rows if everything or not getattr(row, "extra", False)]
     if not names:
         needed, _ = goals.split([row for _, row in rows])
-        return [row for _, row in usual if everything or row.name in plan.ALSO_BY_DEFAULT or row in needed
+        also = plan.ALSO_PUBLISHED if publishing else plan.ALSO_BY_DEFAULT
+        return [row for _, row in usual if everything or row.name in also or row in needed
                 or (publishing and isinstance(row, Case))]
     chosen = []
     for name in names:

@@ -47,7 +47,7 @@ def _case(name: str, label: str, load: Load, shards: tuple[int, ...], goals: Seq
     def sample(context: Context, kind: str) -> Sample:
         return load(context.site(_brokers, kind, *shards), context.sample_seconds(5, 2))
 
-    return Case(f"shards-{name}", label, PELTONS, sample, goals, extra=len(shards) > 1)
+    return Case(f"shards-{name}", label, PELTONS, sample, goals, extra=name.startswith(("replicas", "no-session")))
 
 
 def _cases() -> Iterator[Case]:

@@ -230,7 +230,7 @@ def _cases() -> Iterator[Case]:
     once = Limit("", "downloads_per_byte", 1.3, "times", text="each byte downloaded at most 1.3 times")
     for count, segment_mib, limits in ((100, 16, [once]), (1000, 3, [])):
         label, read = f"one consumer of {count:,} partitions", functools.partial(_read_partitions, count, segment_mib)
-        yield Case(f"tiered-partitions-{count}", label, PELTONS, read, limits, extra=not limits)
+        yield Case(f"tiered-partitions-{count}", label, PELTONS, read, limits, extra=True)
     growth = Growth("", "tiered-replica-1x", "in_sync_ms", 1.5, "at most 1.5 times that with 1/10 of the remote data")
     for factor, goals in ((1, []), (10, [growth])):
         label, add = f"a new replica, {16 * factor} remote segments", functools.partial(_new_replica, factor)

@@ -205,7 +205,7 @@ def _case(
 ) -> Case:
     sample = functools.partial(_sample, measure_site, "xfs" if name.startswith("xfs") else "ext4")
     rounds = HEADLINE_ROUNDS if name == "load-1000x10" else _ROUNDS
-    extra = name not in ("load-1000x10", "flood-64-at-125", "follower-24-logs")
+    extra = name not in ("load-1000x10", "flood-64-at-125")
     return Case(f"volume-{name}", label, kinds, sample, goals, rounds, extra, shares=(warm_kafka,))
 
 

@@ -4,6 +4,7 @@ import itertools
 import json
 import os
 import pathlib
+import signal
 import subprocess
 import sys
 import tempfile
@@ -12,7 +13,7 @@ import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[3]))
 
-from bench.load.suite import measure, modelled_disk, paced_load, pair
+from bench.load.suite import host, measure, modelled_disk, paced_load, pair
 from bench.load.suite.context import MIB, UnsupportedError
 from bench.load.suite.raw_broker import RawBroker
 from tests.support import certificates, kafka_codec, processes
@@ -92,6 +93,23 @@ class RawPrograms(unittest.TestCase):
         appended, durable, size = log.read_bytes(), journal.read_bytes(), log.stat().st_size // 3
         self.assertGreater(size, 1024)
         self.assertEqual(b"".join(durable[at : at + size] for at in (0, 4096, 8192)), appended)
+
+
+class FreezeProbe(unittest.TestCase):
+    def test_a_pause_of_the_probe_counts_as_a_freeze(self) -> None:
+        with host.watching_freezes(measure.PROGRAMS / "freeze_probe"):
+            host.begin()
+            if "frozen_share" not in host.figures():
+                self.skipTest("real-time scheduling is not permitted")
+            [probe] = host._probes
+            began = time.monotonic()
+            host.begin()
+            probe.send_signal(signal.SIGSTOP)
+            os.waitid(os.P_PID, probe.pid, os.WSTOPPED | os.WNOWAIT)
+            time.sleep(0.2)
+            probe.send_signal(signal.SIGCONT)
+            time.sleep(0.05)
+            self.assertGreater(host.figures()["frozen_share"] * (time.monotonic() - began), 0.19)
 
 
 class CloudVolume(unittest.TestCase):

@@ -167,7 +167,7 @@ class Publishing(unittest.TestCase):
         self.assertEqual(cells, ["Pelton | Apache Kafka |", *["0.6 / 2 | 0.3 / 8 |"] * 3, "130 | 9,000 |"])
         shown, _, behind = self.overview.read_text().partition(published.overview_marker("behind"))
         self.assertIn("| 600 (600–600) µs | 300 (300–300) µs | **2.0× more (2.00–2.00), worse** |", shown)
-        self.assertIn("2 MB/s to 200 partitions. Latency, median | 600 ", behind)
+        self.assertIn("50 MB/s to 16 partitions. Latency, median | 600 ", behind)
         self.assertNotIn("p99", behind)
         self.assertIn("def5678", self.page.with_name(overview.CHART_FILE).read_text())
 
