@@ -40,7 +40,7 @@ class Progress:
         count = self._all - len(self._left)
         left = f"{clock(self.seconds_left())} left" if self._left else "done"
         self._show(f"[{count:3}/{self._all}  {clock(time.monotonic() - self._began)} elapsed, {left:>10}] "
-                   f"{row:35}{kind:11}{text}")
+                   f"{row:35}{kind:10} {text}")
 
     def seconds_left(self):
         typical = statistics.mean(self.seconds.values()) if self.seconds else 0
