@@ -25,7 +25,7 @@
 
 namespace pelton {
 
-// Bytes up to which a copy costs less than the calls of a sendfile (bench/load/send_paths).
+// Bytes up to which a copy costs less than the calls of a sendfile.
 inline constexpr size_t kSmallRange = 16 * 1024;
 
 // Which way file ranges go; a sender that encrypts has only one.
