@@ -193,6 +193,7 @@ class ProduceRun {
       if (is_json_ && trim(**line).empty()) continue;
       if (!is_json_) warn_of_windows_text(**line, number);
       Error error = is_json_ ? json_parser_.parse(**line, record_) : line_parser_.parse(**line, record_);
+      if (error && trim(**line).empty()) continue;  // A blank line lacks the separators, and has nothing to lose.
       if (!error && is_json_) error = check_partition();
       if (error) return at_place(number, error);
       send(producer, deliveries, number);

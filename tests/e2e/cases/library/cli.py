@@ -126,6 +126,7 @@ def produce_failures(context):
     tool, command = topic.tool, f"produce {topic.name}"
     keyed = f"{command} --reader-property parse.key=true"
     tool.fails(keyed, "line 2: key.separator was not found", given=b"k\tkept\nbad\nk\tnot read\n")
+    tool.run(f"{command} -K :", given=b"\n \r\n\n")
     tool.run(f"{keyed} --reader-property ignore.error=true", given=b"no key\n")
     tool.fails(f"{command} --reader-property parse.headers=true", "line 1: headers.key.separator", given=b"h\tv\n")
     tool.fails(command, "1 of 1 records were not delivered: line 1", given=b"x" * 2000)
