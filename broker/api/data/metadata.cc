@@ -3,6 +3,7 @@
 #include "proto/messages/metadata.h"
 
 #include <algorithm>
+#include <boost/unordered/unordered_flat_set.hpp>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -11,8 +12,6 @@
 #include <string_view>
 #include <utility>
 #include <vector>
-
-#include <boost/unordered/unordered_flat_set.hpp>
 
 #include "broker/api/services/authorized_operations.h"
 #include "broker/api/services/handlers.h"
@@ -57,7 +56,8 @@ class AllTopics;
 struct State {
   const MetadataRequest* asked = nullptr;
   bool by_id = false;
-  TopicCreation creation;  // The missing topics that the client may create.
+  std::set<std::string_view> missing;  // The client may create these topics.
+  TopicCreation creation;
   Passes::Position position;
   Rows rows;
   AllTopics* all = nullptr;  // It is null if the request names its topics.
@@ -76,7 +76,9 @@ bool asks_by_id(const MetadataRequest& asked, int16_t version) {
 }
 
 // Topics that one request may create; clients ask again for what is still missing.
-constexpr size_t kMaxCreated = 100;
+constexpr size_t kMaxCreated = 1000;
+// Other changes of the metadata wait for at most this many.
+constexpr size_t kCreatedAtOnce = 100;
 
 void add_row(Rows& rows, const Topic& row, const TopicInfo* source = nullptr) {
   rows.topics.push_back(row);
@@ -347,9 +349,20 @@ void authorize_creation(const BrokerShard& here, const Request& request, std::st
     creation.refused[name] = ErrorCode::kTopicAuthorizationFailed;
   } else if (name != kOffsetsTopic && (is_internal_topic(name) || name == kMetadataTopic)) {
     creation.refused[name] = ErrorCode::kUnknownTopicOrPartition;  // Only the broker itself creates it.
-  } else if (creation.names.size() < kMaxCreated && check_topic_name(name).empty()) {
-    creation.names.insert(name);
+  } else if (state_of(request).missing.size() < kMaxCreated && check_topic_name(name).empty()) {
+    state_of(request).missing.insert(name);
   }
+}
+
+// If a topic is still unknown in the response, the client asks again.
+void create_next(BrokerShard& here, Request& request) {
+  State& state = state_of(request);
+  if (state.missing.empty()) return add_requested(here, request);
+  state.creation.names.clear();
+  while (!state.missing.empty() && state.creation.names.size() < kCreatedAtOnce) {
+    state.creation.names.insert(state.missing.extract(state.missing.begin()));
+  }
+  here.services->controller.create_topics(request, state.creation, create_next);
 }
 
 void create_missing(BrokerShard& here, Request& request) {
@@ -357,9 +370,7 @@ void create_missing(BrokerShard& here, Request& request) {
   Passes passes(request, state.position, state.asked->topics->size());
   passes.each(*state.asked->topics, [&](const Asked& topic) { authorize_creation(here, request, *topic.name); });
   if (!passes.finish()) return request.continue_in_order(&create_missing);
-  if (state.creation.names.empty()) return add_requested(here, request);
-  // If a topic is still unknown in the response, the client asks again.
-  here.services->controller.create_topics(request, state.creation, add_requested);
+  create_next(here, request);
 }
 
 // Names are nullable from 10 on, but may be left out only where topics can be asked for by id.

@@ -149,12 +149,13 @@ void Forwarder::create_topics(std::vector<proto::CreateTopicsRequest::CreatableT
                               std::optional<ForwardedClient> client, TopicCreation::OnFailure on_failure) {
   std::vector<std::string> names;
   std::erase_if(topics, [&](const auto& topic) {
-    bool is_full = client && in_creation_.size() >= kMaxTopicsInCreation;
+    bool is_full = client && (in_creation_.size() >= kMaxTopicsInCreation || creation_calls_ >= kMaxCreationCalls);
     if (is_full || !in_creation_.emplace(topic.name).second) return true;
     names.emplace_back(topic.name);
     return false;
   });
   if (topics.empty()) return;
+  ++creation_calls_;
   ForwardedCall call{std::move(client), EncodedCreateTopics::kApiKey, EncodedCreateTopics::kMaxVersion};
   proto::CreateTopicsRequest request{.topics = topics, .timeout_ms = here_.config.cluster.controller_timeout_ms};
   std::vector<uint8_t> body(request.size(call.version));
@@ -163,6 +164,7 @@ void Forwarder::create_topics(std::vector<proto::CreateTopicsRequest::CreatableT
   call.body = body;
   call.done = [this, created = std::move(names), kept = std::move(body),
                failed = std::move(on_failure)](ForwardOutcome outcome) {
+    --creation_calls_;
     for (const std::string& name : created) in_creation_.erase(name);
     if (!stopped_) report_creation_failures(outcome, created.front(), failed);
   };

@@ -58,7 +58,8 @@ class Forwarder final : public ClusterService {
  public:
   static constexpr size_t kMaxQueued = 1024;
   // Automatic creation can fill only a part of the queue.
-  static constexpr size_t kMaxTopicsInCreation = 256;
+  static constexpr size_t kMaxCreationCalls = 256;
+  static constexpr size_t kMaxTopicsInCreation = 2048;
   static constexpr size_t kMaxConnections = 16;
 
   Forwarder(BrokerShard& here, PeerShard& peers) : here_(here), peers_(peers) {}
@@ -102,6 +103,7 @@ class Forwarder final : public ClusterService {
   std::list<Job> jobs_;
   size_t started_ = 0;  // The jobs that have started are at the front.
   std::set<std::string, std::less<>> in_creation_;
+  size_t creation_calls_ = 0;
   bool stopped_ = false;
   Timer head_start_ = Timer::bind<&Forwarder::start_next>(this);  // It is active while the newest started job is young.
 };

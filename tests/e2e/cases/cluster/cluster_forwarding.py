@@ -10,6 +10,7 @@ from tests.e2e.case import await_log, case, expect, expect_equal
 from tests.support import kafka_tools, kraft, processes, secured, wire
 from tests.support.built import built
 from tests.support.cluster import BROKER, TOPIC, own_cluster, shared_cluster
+from tests.support.connection import Connection
 from tests.support.transactional import error_codes
 
 _PELTON = ("pelton",)
@@ -317,3 +318,15 @@ def command_line_tools(context):
     kafka_tools.run("kafka-features", *server, "downgrade", "--feature", "transaction.version=1")
     status = kafka_tools.run("kafka-metadata-quorum", *server, "describe", "--replication").stdout
     expect(status.count("Observer") == 3, status)
+
+
+@case(brokers=_PELTON)
+def one_metadata_request_creates_many_topics(context):
+    names = [context.topic(f"auto-{number}") for number in range(350)]
+    body = {"Topics": [{"TopicId": bytes(16), "Name": name} for name in names], "AllowAutoTopicCreation": True}
+    with Connection(context.own().port) as connection:
+        rows = connection.call("Metadata", 12, body)["Topics"]
+    expect_equal({row["ErrorCode"] for row in rows}, {0}, "the errors on a single node")
+    cluster = own_cluster(context, 2)
+    cluster.brokers[1].call("Metadata", 12, body)
+    cluster.until(lambda: {row["Name"] for row in cluster.metadata()["Topics"]}, set(names).issubset, "all topics")
