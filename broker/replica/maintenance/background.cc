@@ -80,11 +80,15 @@ void Background::start() {
   start_checkpoint_timer(shortened_to(delay_ms, high_watermark_interval_ms(config)));
 }
 
-void Background::start_retention_timer(int64_t delay_ms) {
-  here_.start_timer(retention_, ns_of_ms(delay_ms));
-}
+void Background::start_retention_timer(int64_t delay_ms) { here_.start_timer(retention_, ns_of_ms(delay_ms)); }
 
 void Background::on_retention() {
+  // This comes with the first check, so that log.initial.task.delay.ms holds back these checks too.
+  if (text_of(here_.config.layers, "log.retention.check.interval.ms") == nullptr) {
+    here_.partitions->retention_changed = [this](Partition& partition) {
+      if (!here_.stopping) changes_.note({partition.topic_id(), partition.id().partition});
+    };
+  }
   retention_walk_.start(here_);
   begin_retention();
 }
@@ -173,9 +177,11 @@ void Background::on_checkpoint() {
   if (here_.stopping) return;
   pending_ = all_.size();
   for (Background* each : all_) {
-    here_.calls.visit(each->here_.shard.id(), [each](BrokerShard&) { return each->collect(); }, [this, each] {
-      if (!here_.stopping && !each->interrupted_ && --pending_ == 0) end_round();
-    });
+    here_.calls.visit(
+        each->here_.shard.id(), [each](BrokerShard&) { return each->collect(); },
+        [this, each] {
+          if (!here_.stopping && !each->interrupted_ && --pending_ == 0) end_round();
+        });
   }
 }
 
@@ -266,8 +272,6 @@ void Background::Disk::on_saved(Shard&) {
   owner.log_starts_.write();
 }
 
-void Background::start_checkpoint_timer(int64_t delay_ms) {
-  here_.start_timer(checkpoint_, ns_of_ms(delay_ms));
-}
+void Background::start_checkpoint_timer(int64_t delay_ms) { here_.start_timer(checkpoint_, ns_of_ms(delay_ms)); }
 
 }  // namespace pelton::broker

@@ -19,6 +19,7 @@
 #include "broker/core/shard/disk_threads.h"
 #include "broker/replica/maintenance/producer_eviction.h"
 #include "broker/replica/maintenance/producer_expiry.h"
+#include "broker/replica/maintenance/retention_changes.h"
 #include "broker/replica/partition/partition_walk.h"
 #include "reactor/core/shard.h"
 #include "reactor/core/timer_wheel.h"
@@ -91,11 +92,15 @@ class Background {
   std::set<std::pair<Uuid, int32_t>> unfinished_;    // These partitions are checked again after a short pause.
   bool unfinished_due_ = false;
   Timer continue_retention_ = Timer::bind<&Background::continue_retention>(this);
+  RetentionChanges changes_{here_.shard.loop(), [this](Key key) {
+                              to_retain_.push_back(key);
+                              begin_retention();
+                            }};
   storage::DiskLookups lookups_;
   Timer checkpoint_;
   PartitionWalk checkpoint_walk_;
   DeferredWork drop_more_ = DeferredWork::bind<&Background::drop_stale_entries>(this);
-  bool in_round_ = false;  // The catalog's shard reads it at the end of a round.
+  bool in_round_ = false;     // The catalog's shard reads it at the end of a round.
   bool interrupted_ = false;  // The shard has begun to stop, so its entries may be incomplete.
   bool wrote_before_ = false;
   uint64_t writes_seen_ = 0;

@@ -101,11 +101,11 @@ storage::LogConfig Partition::effective(const storage::LogConfig& config, bool a
 }
 
 void Partition::set_config(const storage::LogConfig& config) {
-  retention_overdue_ = retention_overdue_ || config.retention_ms != config_.retention_ms ||
-                       config.retention_bytes != config_.retention_bytes ||
-                       config.local_retention_ms != config_.local_retention_ms ||
-                       config.local_retention_bytes != config_.local_retention_bytes ||
-                       config.delete_policy != config_.delete_policy;
+  if (config.retention_ms != config_.retention_ms || config.retention_bytes != config_.retention_bytes ||
+      config.local_retention_ms != config_.local_retention_ms ||
+      config.local_retention_bytes != config_.local_retention_bytes || config.delete_policy != config_.delete_policy) {
+    note_retention_change();
+  }
   config_ = effective(config, always_synced_);
   log_->set_config(config_);
   // Who waits for a sync waits no more when it has become enough that the batch is written.
@@ -114,8 +114,8 @@ void Partition::set_config(const storage::LogConfig& config) {
   advance_high_watermark();
 }
 
-storage::AppendResult Partition::append(MutableBytes batch, storage::AppendOrigin origin,
-                                        int64_t now_ms, int16_t transaction_version) {
+storage::AppendResult Partition::append(MutableBytes batch, storage::AppendOrigin origin, int64_t now_ms,
+                                        int16_t transaction_version) {
   if (retired_ || !leads_) return {.error = proto::ErrorCode::kNotLeaderOrFollower};
   // A released disk reserve is not for records. The catalog's writer decides what the metadata log may use it for.
   if (owner_ != nullptr && log_->home() != nullptr && log_->home()->short_of_space() && !may_use_reserve()) {
@@ -145,8 +145,7 @@ void Partition::suspect_segment(int64_t offset) {
   if (offset > first) suspect_damage({offset, /*bytes=*/1 << 20});
 }
 
-void Partition::watch_for_repeats(uint64_t reader, int64_t offset, const storage::FileSlice& slice,
-                                  uint64_t now_ns) {
+void Partition::watch_for_repeats(uint64_t reader, int64_t offset, const storage::FileSlice& slice, uint64_t now_ns) {
   if (const uint32_t repeats = repeated_reads_.note(reader, offset, now_ns)) {
     suspect_damage({offset, slice.length, repeats});
   } else if (slice.first_batch_offset > offset && slice.segment_base <= offset && !config_.compact_policy) {
@@ -214,8 +213,7 @@ std::optional<Wait> Partition::commit_delay_since(uint64_t since_ns) const {
 
 void Partition::wait_written(CommitWaiter& waiter) {
   if (retired_) return waiter.done(waiter.owner, proto::ErrorCode::kNotLeaderOrFollower);
-  if (waiter.offset <= log_->written_end().offset)
-    return waiter.done(waiter.owner, proto::ErrorCode::kNone);
+  if (waiter.offset <= log_->written_end().offset) return waiter.done(waiter.owner, proto::ErrorCode::kNone);
   wait_in(written_waiters_, waiter);
 }
 
@@ -324,8 +322,8 @@ void Partition::on_synced() {
 
 void Partition::on_suspended(SysError error) {
   if (!suspended_at_) {
-    notices_.suspended.tell("{} cannot accept writes: {}; retrying every second",
-                            id_.directory_name(), to_string(error));
+    notices_.suspended.tell("{} cannot accept writes: {}; retrying every second", id_.directory_name(),
+                            to_string(error));
   }
   int64_t end = log_->written_end().offset;
   suspended_at_ = end;
@@ -346,8 +344,10 @@ void Partition::on_log_failed(SysError error) {
                            id_.directory_name());
     }
   } else if (!retired_ && replica_ && error.code == ENODATA) {
-    notices_.failed.tell("{} is offline: the batches at its new end cannot be read (EIO). It is refilled from its "
-                         "leader; check the disk", id_.directory_name());
+    notices_.failed.tell(
+        "{} is offline: the batches at its new end cannot be read (EIO). It is refilled from its "
+        "leader; check the disk",
+        id_.directory_name());
   } else if (!retired_) {
     notices_.failed.tell("{} failed: {}; the partition is offline. Check the disk, then restart the broker",
                          id_.directory_name(), to_string(error));
@@ -406,10 +406,15 @@ void Partition::retire(proto::ErrorCode error) {
   tell_watches();
 }
 
+void Partition::note_retention_change() {
+  retention_overdue_ = true;
+  if (owner_ != nullptr && !retired_) owner_->on_retention_changed(*this);
+}
+
 void Partition::raise_log_start(int64_t offset) {
   if (offset <= log_->log_start_offset()) return;
   log_->set_log_start_offset(offset);
-  retention_overdue_ = true;
+  note_retention_change();
   find_last_stable();
   tell_watches();
 }

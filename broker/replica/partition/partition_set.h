@@ -121,6 +121,8 @@ class PartitionSet final : private PartitionOwner {
   void count_sent(Uuid topic_id, uint64_t bytes, uint64_t records);
 
   void add_listener(ReplicaListener& listener) { listeners_.push_back(&listener); }
+  // If it is set, it runs when a partition's retention or log start has changed.
+  std::function<void(Partition&)> retention_changed;
 
   // Records whether a partition of an internal topic is offline, or its coordinator cannot load it.
   void set_unusable(const Partition& partition, bool unusable);
@@ -158,6 +160,9 @@ class PartitionSet final : private PartitionOwner {
   void announce_condition(Partition& partition) override;
   void on_disk_full(Partition& partition, bool blocks_retention) override;
   void on_suspected(Partition& partition, const Suspicion& cause) override;
+  void on_retention_changed(Partition& partition) override {
+    if (retention_changed) retention_changed(partition);
+  }
   void remove(Partition& partition, proto::ErrorCode error, storage::LogRemoval::Files files);
   bool is_used_by_worker(const Partition& partition) const;
 

@@ -77,3 +77,24 @@ def limits_change(context):
             expect(time.monotonic() < end, "the files stay")
             time.sleep(0.05)
         expect_equal(len(list(folder.glob("*.log"))), 2, "segments left")
+
+
+@case(long=True, brokers=("pelton",))
+def a_change_acts_before_the_next_check(context):
+    """The check uses the configuration of its moment, so a value that was corrected deletes nothing."""
+    broker = context.own({"log.initial.task.delay.ms": 100})
+    with Connection(broker.port) as connection:
+
+        def set_retention(name, value):
+            configs = [{"Name": "retention.ms", "ConfigOperation": 0, "Value": value}]
+            resources = [{"ResourceType": 2, "ResourceName": name, "Configs": configs}]
+            response = connection.call("IncrementalAlterConfigs", 1, {"Resources": resources})
+            expect_equal(response["Responses"][0]["ErrorCode"], 0, "altering retention.ms")
+
+        time.sleep(1)  # The first periodic check has passed.
+        for name in ("corrected", "lowered"):
+            _write(connection, connection.create_topic(name), [int(time.time() * 1000)] * 5)
+        for name, value in (("corrected", "1"), ("corrected", "-1"), ("lowered", "1")):
+            set_retention(name, value)
+        _wait_for_start(connection, "lowered", 5, seconds=120)
+        expect_equal(_start(connection, "corrected"), 0, "the start of the corrected topic")
