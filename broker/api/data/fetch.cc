@@ -580,7 +580,10 @@ FetchState& begin(BrokerShard& here, Request& request, const FetchRequest& asked
                        asked.replica_state.replica_epoch >= 0 && here.config.cluster.has_other_brokers();
   fetch.may_replicate = (fetch.replica >= 0 || repairs) && authorize_broker(request);
   if (fetch.replica >= 0 || fetch.may_replicate) fetch.reads_to = ReadsTo::kLogEnd;
-  if (fetch.may_replicate && fetch.replica >= 0) here.services->isr.on_contact(fetch.replica);
+  if (fetch.may_replicate && fetch.replica >= 0) {
+    here.services->isr.on_contact(fetch.replica);
+    Connection::of(request).note_peer(fetch.replica);
+  }
   if (fetch.may_replicate && request.quota != nullptr) std::exchange(request.quota, nullptr)->exempt();
   fetch.authorized_at = here.catalog->end_offset();
   fetch.home = here.shard.id();

@@ -16,6 +16,7 @@
 #include "broker/core/request/request.h"
 #include "broker/core/shard/broker_shard.h"
 #include "broker/network/net/connection.h"
+#include "storage/format/checkpoint.h"
 
 namespace pelton::broker::api_versions_api {
 namespace {
@@ -25,9 +26,9 @@ using proto::ApiVersionsResponse;
 using proto::ErrorCode;
 using Range = ApiVersionsResponse::ApiVersion;
 
-constexpr int16_t kSoftwareFrom = 3;     // software name and version, features
-constexpr int16_t kLevelZeroFrom = 4;    // Older clients fail on a feature whose lowest level is 0.
-constexpr int16_t kClusterIdFrom = 5;    // the cluster and node the client means to reach: both or none
+constexpr int16_t kSoftwareFrom = 3;   // software name and version, features
+constexpr int16_t kLevelZeroFrom = 4;  // Older clients fail on a feature whose lowest level is 0.
+constexpr int16_t kClusterIdFrom = 5;  // the cluster and node the client means to reach: both or none
 
 Range range_of(const ApiHandler& handler, const BrokerConfig& config) {
   return {.api_key = static_cast<int16_t>(handler.key),
@@ -50,9 +51,7 @@ void refuse_version(const BrokerConfig& config, Request& request) {
   request.respond_as(response, 0);
 }
 
-bool letter_or_digit(char c) {
-  return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9');
-}
+bool letter_or_digit(char c) { return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9'); }
 
 // Letters, digits, '-' and '.', the last two not at an end.
 bool valid_software(std::string_view text) {
@@ -62,8 +61,8 @@ bool valid_software(std::string_view text) {
 
 ErrorCode check(const BrokerShard& here, const ConnectionInfo& connection, const ApiVersionsRequest& asked,
                 int16_t version) {
-  if (version >= kSoftwareFrom && (!valid_software(asked.client_software_name) ||
-                                   !valid_software(asked.client_software_version))) {
+  if (version >= kSoftwareFrom &&
+      (!valid_software(asked.client_software_name) || !valid_software(asked.client_software_version))) {
     return ErrorCode::kInvalidRequest;
   }
   if (version >= kClusterIdFrom) {
@@ -103,8 +102,7 @@ struct Features {
 }  // namespace
 
 void handle(BrokerShard& here, Request& request) {
-  if (request.version() < ApiVersionsRequest::kMinVersion ||
-      request.version() > ApiVersionsRequest::kMaxVersion) {
+  if (request.version() < ApiVersionsRequest::kMinVersion || request.version() > ApiVersionsRequest::kMaxVersion) {
     return refuse_version(here.config, request);
   }
   const auto* asked = request.decode<ApiVersionsRequest>();
@@ -117,6 +115,10 @@ void handle(BrokerShard& here, Request& request) {
   if (error == ErrorCode::kNone) {
     Connection::of(request).details().set(request.client_id(), asked->client_software_name,
                                           asked->client_software_version);
+    if (here.config.cluster.has_other_brokers() && request.client_id().starts_with(kPeerClientPrefix)) {
+      const std::string_view id = request.client_id().substr(kPeerClientPrefix.size());
+      Connection::of(request).note_peer(storage::parse_number<int32_t>(id).value_or(-1));
+    }
     for (const proto::ApiInfo& api : proto::all_apis()) {
       const ApiHandler* handler =
           find_handler(here.config, static_cast<int16_t>(api.key), request.connection().controller);

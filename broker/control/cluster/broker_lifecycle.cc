@@ -10,9 +10,11 @@
 #include "broker/core/metadata/member_features.h"
 #include "proto/messages/broker_heartbeat.h"
 #include "proto/messages/broker_registration.h"
+#include "proto/messages/describe_configs.h"
 #include "proto/messages/error_code.h"
 #include "reactor/base/duration.h"
 #include "reactor/base/log.h"
+#include "storage/format/checkpoint.h"
 
 namespace pelton::broker {
 namespace {
@@ -248,6 +250,36 @@ void BrokerLifecycle::on_heartbeat(const proto::BrokerHeartbeatResponse& respons
   if (!response.is_fenced && should_amend()) return amend_registration();
   bool waiting = leaving || (response.is_fenced && !want_fence_);
   schedule(waiting ? kEagerHeartbeatMs : here_.config.cluster.heartbeat_interval_ms);
+  if (!waiting && status_.controller_id >= 0 && status_.controller_id != described_controller_) read_session_timeout();
+}
+
+// Operators often set the key on the controllers alone, and the metadata does not show their files.
+void BrokerLifecycle::read_session_timeout() {
+  using Describe = proto::DescribeConfigsRequest;
+  static constexpr std::string_view kKey = "broker.session.timeout.ms";
+  described_controller_ = status_.controller_id;
+  auto build = [node = std::to_string(described_controller_), key = kKey,
+                resource = Describe::DescribeConfigsResource()](Describe& request, proto::Arena&, int16_t) mutable {
+    resource = {static_cast<int8_t>(ConfigResourceType::kBroker), node, std::span(&key, 1)};
+    request.resources = {&resource, 1};
+  };
+  controller_->call<Describe, proto::DescribeConfigsResponse>(std::move(build), [this](auto& result) {
+    if (result.error) described_controller_ = -1;
+    int32_t found = 0;
+    for (const auto& described : result.message.results) {
+      for (const auto& config : described.configs) {
+        if (config.name == kKey)
+          found = std::max(storage::parse_number<int32_t>(config.value.value_or("")).value_or(0), 0);
+      }
+    }
+    if (result.error || std::exchange(session_timeout_ms_, found) == found) return;
+    const int32_t timeout_ms = found > 0 ? found : here_.config.cluster.session_timeout_ms;
+    log_info("A shard that hangs for {} ms ends this broker's client connections. That is {}", timeout_ms,
+             found > 0 ? "the controller's broker.session.timeout.ms"
+                       : "this broker's own broker.session.timeout.ms, because the controller has not revealed its "
+                         "value; that needs DescribeConfigs on the cluster");
+    listener_.on_session_timeout(timeout_ms);
+  });
 }
 
 }  // namespace pelton::broker

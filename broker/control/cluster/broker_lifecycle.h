@@ -37,6 +37,8 @@ class BrokerLifecycle {
    public:
     virtual void on_registered(int64_t broker_epoch) = 0;
     virtual void on_heartbeat_ended(bool accepted) = 0;
+    // The active controller fences a silent broker after this time, as far as this broker can tell.
+    virtual void on_session_timeout(int32_t timeout_ms) = 0;
     // The controller allows the shutdown. No further heartbeat is sent.
     virtual void on_released() = 0;
     // The broker cannot continue. `reason` is one sentence for the operator.
@@ -74,6 +76,7 @@ class BrokerLifecycle {
   void send_heartbeat();
   void build_heartbeat(proto::BrokerHeartbeatRequest& request);
   void on_heartbeat(const proto::BrokerHeartbeatResponse& response);
+  void read_session_timeout();
 
   BrokerShard& here_;
   PeerShard& peers_;
@@ -92,6 +95,8 @@ class BrokerLifecycle {
   uint64_t due_ns_ = 0;                         // This is the time of the next request.
   std::optional<uint64_t> first_refusal_ns_;
   uint64_t next_amendment_ns_ = 0;
+  int32_t described_controller_ = -1;          // Its session timeout has been requested.
+  std::optional<int32_t> session_timeout_ms_;  // It is 0 if the controller has not revealed it.
   bool want_fence_ = true;
   bool stalled_ = false;
   std::string problem_;

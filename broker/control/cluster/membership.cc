@@ -220,6 +220,7 @@ class Member final : public Membership, MetadataObserver::Listener, BrokerLifecy
   }
 
   void on_heartbeat_ended(bool accepted) override { hooks_.heartbeat_ended(accepted); }
+  void on_session_timeout(int32_t timeout_ms) override { hooks_.session_timeout(timeout_ms); }
 
   void on_released() override {
     log_info("The controller has completed the controlled shutdown");

@@ -27,6 +27,8 @@ class Membership {
     std::function<void()> published;
     // A heartbeat has been accepted, or has failed.
     std::function<void(bool accepted)> heartbeat_ended;
+    // See BrokerLifecycle::Listener::on_session_timeout().
+    std::function<void(int32_t timeout_ms)> session_timeout;
 
     // Each of the remaining functions runs at most once.
 

@@ -16,13 +16,14 @@ enum class WithholdReason : uint8_t {
   kUncleanElection,
   kLastInSync,
   kNoController,
+  kStillConnected,
 };
 
 struct FailoverStatus {
   // The index is a WithholdReason.
-  static constexpr std::array<std::string_view, 7> kReasons{"already_reported", "fenced",           "listener_changed",
+  static constexpr std::array<std::string_view, 8> kReasons{"already_reported", "fenced",           "listener_changed",
                                                             "several_peers",    "unclean_election", "last_in_sync",
-                                                            "no_controller"};
+                                                            "no_controller",    "still_connected"};
 
   uint64_t watched_peers = 0;  // These peers have an established connection.
   uint64_t accepted_reports = 0;

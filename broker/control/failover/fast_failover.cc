@@ -7,6 +7,7 @@
 
 #include "broker/control/failover/election_risk.h"
 #include "broker/core/shard/broker_shard.h"
+#include "broker/core/shard/inbound_peers.h"
 #include "broker/network/peer/peer_shard.h"
 #include "proto/messages/broker_heartbeat.h"
 #include "proto/messages/describe_configs.h"
@@ -21,6 +22,9 @@ namespace {
 constexpr int64_t kMetadataGraceMs = 25;
 constexpr int64_t kClosingWatchPollMs = 100;
 constexpr int64_t kReportControllerPollMs = 50;
+constexpr int64_t kInboundPollMs = 10;
+// A fault that recurs gets a live peer fenced at most this often by each broker.
+constexpr int64_t kReportAgainMs = 180'000;
 
 constinit EventKind peer_reported_event{"peer_reported", "Reported a dead broker to the controller"};
 constinit EventKind report_withheld_event{"peer_report_withheld", "A broker seems dead, but is not reported"};
@@ -121,6 +125,7 @@ void FastFailover::follow(const BrokerInfo& broker) {
   PeerWatch::Target target{broker.epoch, {listener->host, listener->port}};
   if (peer.watch && peer.watch->target() == target) return;
   close_watch(peer);
+  peer.calm_since_ns = loop_.now_ns();
   peer.watch = std::make_unique<PeerWatch>(here_, peers_.security(), std::move(target), [this] { review_soon(); });
 }
 
@@ -138,7 +143,10 @@ bool FastFailover::should_report(Watched& peer) {
   review_at(loop_.now_ns() < due_ns ? due_ns : expires_ns);
   if (loop_.now_ns() < due_ns) return false;
 
-  if (peer.reported_epoch == peer.watch->target().epoch) return withhold(peer, kAlreadyReported);
+  const int64_t epoch = peer.watch->target().epoch;
+  if (peer.reported_epoch == epoch && refused_ns < peer.calm_since_ns + ns_of_ms(kReportAgainMs)) {
+    return withhold(peer, kAlreadyReported);
+  }
   const BrokerInfo* own = here_.catalog->find_broker(here_.config.node_id);
   if (own == nullptr || own->fenced) return withhold(peer, kFenced);
   if (refused_ns < peer.listeners_settle_ns) return withhold(peer, kListenerChanged);
@@ -149,8 +157,13 @@ bool FastFailover::should_report(Watched& peer) {
     if (other.watch->refuses()) return withhold(peer, kSeveralPeers);
     others_respond &= other.watch->confirm_alive(due_ns);
   }
-  if (loop_.now_ns() >= expires_ns) return withhold(peer, others_respond ? kNoController : kSeveralPeers);
-  if (!others_respond) return false;
+  // A proxy in front of a live peer can refuse connections too, but only a dead process ends its own.
+  const bool is_connected = here_.inbound_peers->is_connected(peer.id, epoch);
+  if (loop_.now_ns() >= expires_ns) {
+    return withhold(peer, !others_respond ? kSeveralPeers : is_connected ? kStillConnected : kNoController);
+  }
+  if (is_connected) review_at(loop_.now_ns() + ns_of_ms(kInboundPollMs));
+  if (!others_respond || is_connected) return false;
   // Nothing is reported before the controller's setting is known, and its arrival causes another review.
   if (!peer.report.unclean_default) return true;
   if (auto risk = find_election_risk(*here_.catalog, peer.id, *peer.report.unclean_default))
@@ -203,13 +216,14 @@ void FastFailover::read_unclean_default(Report& report) {
 
 void FastFailover::send_report(Watched& peer) {
   const PeerWatch::Target& target = peer.watch->target();
-  auto build = [&peer, epoch = target.epoch](proto::BrokerHeartbeatRequest& request, proto::Arena&, int16_t) {
+  auto build = [this, &peer, epoch = target.epoch](proto::BrokerHeartbeatRequest& request, proto::Arena&, int16_t) {
     request.broker_id = proto::BrokerId(peer.id);
     request.broker_epoch = epoch;
     request.current_metadata_offset = -1;  // The report must not vouch for the peer's metadata.
     request.want_fence = true;
     peer.in_flight = true;
     peer.reported_epoch = epoch;
+    peer.calm_since_ns = loop_.now_ns();
     peer.watch->discard_evidence();
   };
   auto done = [this, &peer, address = target.address.to_string()](PeerResult<proto::BrokerHeartbeatResponse>& result) {

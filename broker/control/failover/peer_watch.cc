@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "broker/core/shard/broker_shard.h"
+#include "broker/core/shard/inbound_peers.h"
 #include "proto/messages/api_versions.h"
 #include "reactor/base/backoff.h"
 #include "reactor/base/duration.h"
@@ -22,7 +23,7 @@ constexpr int64_t kWatchPingIntervalMs = 10'000;
 
 client::detail::ClientConfig watch_config(const BrokerConfig& broker) {
   client::detail::ClientConfig config;
-  config.client_id = fmt::format("pelton-broker-{}", broker.node_id);
+  config.client_id = fmt::format("{}{}", kPeerClientPrefix, broker.node_id);
   config.max_in_flight = 1;
   config.max_response_bytes = 1 << 20;
   config.request_timeout_ms = std::max(broker.cluster.session_timeout_ms, 1);

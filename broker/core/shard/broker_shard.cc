@@ -5,13 +5,13 @@
 #include "broker/core/common/descriptors.h"
 #include "broker/core/config/shared_budgets.h"
 #include "broker/core/shard/delay_history.h"
+#include "broker/core/shard/inbound_peers.h"
 #include "broker/core/shard/stall_reporter.h"
 #include "storage/producer/producer_budget.h"
 
 namespace pelton::broker {
 
-BrokerShard::BrokerShard(Shard& its_shard, const BrokerConfig& its_config,
-                         const storage::LogDirs& its_log_dirs,
+BrokerShard::BrokerShard(Shard& its_shard, const BrokerConfig& its_config, const storage::LogDirs& its_log_dirs,
                          DiskFailureListener& its_disk_failures, const std::vector<std::unique_ptr<BrokerShard>>& peers)
     : shard(its_shard),
       config(config_),
@@ -20,6 +20,7 @@ BrokerShard::BrokerShard(Shard& its_shard, const BrokerConfig& its_config,
       budgets(peers.empty()
                   ? std::shared_ptr<SharedBudgets>(new SharedBudgets(shared_budgets(its_config, its_shard.count())))
                   : peers.front()->budgets),
+      inbound_peers(peers.empty() ? std::make_shared<InboundPeers>() : peers.front()->inbound_peers),
       storage(its_shard, share_descriptors(its_shard.count()).segments),
       notices(its_shard.loop()),
       delays(std::make_unique<DelayHistory>()),

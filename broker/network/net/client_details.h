@@ -10,6 +10,8 @@
 #include <string>
 #include <string_view>
 
+#include "broker/core/shard/inbound_peers.h"
+
 namespace pelton::broker {
 
 // The bytes are those of whole requests and responses with their size fields, without TLS.
@@ -55,6 +57,8 @@ class ClientDetails {
     const uint64_t elapsed_ms = (std::max(now_ns, from.time_ns + kRateWindowNs) - from.time_ns) / 1'000'000;
     return (((traffic_.*counter - from.traffic.*counter) * 1000) + elapsed_ms - 1) / elapsed_ms;
   }
+
+  InboundPeers::Token peer;  // It is set while another broker has this connection open.
 
  private:
   static_assert(2 * kMaxTextBytes <= UINT8_MAX);

@@ -71,6 +71,8 @@ class Connection final : public FrameSink,
 
   const ConnectionInfo& info() const override { return info_; }
   BrokerShard& broker_shard() override { return here_; }
+  // The client claims to be that broker, which is therefore not reported as dead until the connection ends.
+  void note_peer(int32_t broker);
   ClientDetails& details() { return details_; }
   const ClientDetails& details() const { return details_; }
   Admission& admission() { return admission_; }

@@ -85,9 +85,17 @@ void Connection::on_read_end(ReadEnd end) {
   }
 }
 
+void Connection::note_peer(int32_t broker) {
+  const BrokerInfo* known = here_.catalog->find_broker(broker);
+  if (known == nullptr || ends() || (details_.peer != nullptr && *details_.peer == known->epoch)) return;
+  if (info_.listener == here_.config.inter_broker_listener)
+    details_.peer = here_.inbound_peers->hold(broker, known->epoch);
+}
+
 uint64_t Connection::linger_ns() const { return awaits_login() ? kShortLingerNs : kHalfClosedNs; }
 
 void Connection::note_reason(CloseReason reason, const char* why) {
+  details_.peer.reset();
   if (!reason_) reason_ = reason;
   if (why != nullptr) set_.log_end(info_, reason, why);
 }

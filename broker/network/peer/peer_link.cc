@@ -8,6 +8,7 @@
 
 #include "broker/core/config/keys.h"
 #include "broker/core/shard/broker_shard.h"
+#include "broker/core/shard/inbound_peers.h"
 #include "broker/network/peer/peer_shard.h"
 #include "reactor/base/duration.h"
 
@@ -27,7 +28,7 @@ int64_t positive_setting(const BrokerConfig& broker, std::string_view key, int64
 
 client::detail::ClientConfig link_config(const BrokerConfig& broker, int32_t target, int32_t timeout_ms) {
   client::detail::ClientConfig config;
-  config.client_id = fmt::format("pelton-broker-{}", broker.node_id);
+  config.client_id = fmt::format("{}{}", kPeerClientPrefix, broker.node_id);
   config.max_in_flight = 1;
   // A response to a follower holds at least one batch, which may be as large as the request that produced it.
   int64_t largest = int64_t{std::max(broker.socket_request_max_bytes, config.max_response_bytes)} +

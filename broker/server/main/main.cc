@@ -1,5 +1,11 @@
 // pelton: starts the broker. See --help.
 
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+#include <poll.h>
+#include <pthread.h>
+#include <unistd.h>
+
 #include <algorithm>
 #include <atomic>
 #include <chrono>
@@ -12,12 +18,6 @@
 #include <system_error>
 #include <thread>
 #include <vector>
-
-#include <fmt/format.h>
-#include <fmt/ranges.h>
-#include <poll.h>
-#include <pthread.h>
-#include <unistd.h>
 
 #include "broker/api/services/services.h"
 #include "broker/core/common/descriptors.h"
@@ -209,8 +209,11 @@ int serve(BrokerConfig config, const std::vector<std::string>& notices) {
     manager.ready(fmt::format("Ready; cluster {}, {} shards", (*server)->log_dirs().cluster_id(), config.shards));
     std::optional<HangGuard> guard;
     if (ClientSockets* sockets = (*server)->shard(kCatalogShard).services->connections.client_sockets()) {
-      guard.emplace(*sockets, std::chrono::milliseconds(config.cluster.session_timeout_ms),
-                    [&server] { return (*server)->has_controller(); });
+      const auto session = [&server, own_ms = config.cluster.session_timeout_ms] {
+        const int32_t known_ms = (*server)->session_timeout_ms();
+        return std::chrono::milliseconds(known_ms > 0 ? known_ms : own_ms);
+      };
+      guard.emplace(*sockets, session, [&server] { return (*server)->has_controller(); });
     }
     supervise(signals, manager, liveness, guard ? &*guard : nullptr);
   }

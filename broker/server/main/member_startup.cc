@@ -31,6 +31,7 @@ MemberStartup::MemberStartup(Server& server, MemberDirectories directories, bool
     if (server_.disk_space_) server_.disk_space_->note_metadata_change();
   };
   hooks.heartbeat_ended = [this](bool accepted) { server_.has_controller_ = accepted; };
+  hooks.session_timeout = [this](int32_t timeout_ms) { server_.session_timeout_ms_ = timeout_ms; };
   hooks.prepare = [this](const BrokerRegistration* previous) {
     Result<Uuid, std::string> incarnation;
     pause_.during([&] { incarnation = begin_generation(first_.shard.io(), first_.log_dirs, previous); });

@@ -8,11 +8,11 @@
 namespace pelton::broker {
 
 std::chrono::microseconds HangGuard::interval() const {
-  return std::clamp<std::chrono::microseconds>(session_ / 8, std::chrono::milliseconds(50), std::chrono::seconds(1));
+  return std::clamp<std::chrono::microseconds>(session_() / 8, std::chrono::milliseconds(50), std::chrono::seconds(1));
 }
 
 void HangGuard::update(ShardId shard, std::chrono::microseconds stalled_for) {
-  if (stalled_for >= session_) {
+  if (stalled_for >= session_()) {
     // Without a controller, no other broker takes over, and the other shards still serve their partitions.
     if (refuses_ || !has_controller_()) return;
     refuses_ = true;

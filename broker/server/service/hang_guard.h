@@ -14,8 +14,9 @@ namespace pelton::broker {
 
 class HangGuard {
  public:
-  HangGuard(ClientSockets& sockets, std::chrono::milliseconds session, std::function<bool()> has_controller)
-      : sockets_(sockets), session_(session), has_controller_(std::move(has_controller)) {}
+  HangGuard(ClientSockets& sockets, std::function<std::chrono::milliseconds()> session,
+            std::function<bool()> has_controller)
+      : sockets_(sockets), session_(std::move(session)), has_controller_(std::move(has_controller)) {}
 
   // Returns how often update() should be called.
   [[nodiscard]] std::chrono::microseconds interval() const;
@@ -24,7 +25,7 @@ class HangGuard {
 
  private:
   ClientSockets& sockets_;
-  std::chrono::milliseconds session_;
+  std::function<std::chrono::milliseconds()> session_;
   std::function<bool()> has_controller_;
   bool refuses_ = false;
   bool failure_logged_ = false;

@@ -25,9 +25,9 @@ void supervise(const sigset_t& signals, const SystemdNotify& manager, Liveness& 
   }
   // Several signs fit into one watchdog interval, so a late one alone kills nobody.
   const std::chrono::microseconds sign = manager.watchdog().value_or(std::chrono::microseconds::max()) / 4;
-  const std::chrono::microseconds round = guard != nullptr ? std::min(sign, guard->interval()) : sign;
-  const timespec pause = of(round);
   while (true) {
+    const std::chrono::microseconds round = guard != nullptr ? std::min(sign, guard->interval()) : sign;
+    const timespec pause = of(round);
     liveness.begin_round();
     if (sigtimedwait(&signals, nullptr, &pause) >= 0) return;
     if (errno != EAGAIN) continue;

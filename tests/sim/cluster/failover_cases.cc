@@ -46,6 +46,35 @@ void require_reports(Script& s, uint64_t count) {
   s.require(reports(s) == count, fmt::format("there are {} reports, but there are {}", count, reports(s)));
 }
 
+// Broker 2 is refused by broker 1, whose own connections to it end. Broker 1 is not refused, and so reports nothing.
+void fake_death_of_broker_1(Script& s) {
+  s.network.reject(2, 1);
+  s.run_for(30 * kMilli);  // The block would hold back the refusal too.
+  s.network.reject(1, 2);
+  s.network.stop_rejecting(1, 2);
+  s.network.block(1, 2);
+}
+
+void end_faked_death(Script& s) {
+  s.network.stop_rejecting(2, 1);
+  s.network.unblock(1, 2);
+}
+
+void restarted_proxy_causes_no_report(Script& s) {
+  create_watched(s);
+  for (const uint64_t outage_ns : {300 * kMilli, kSessionNs * 3 / 4}) {
+    for (const int32_t id : {2, 3}) s.network.reject(id, 1);
+    s.run_for(outage_ns);
+    for (const int32_t id : {2, 3}) s.network.stop_rejecting(id, 1);
+    await_watches(s);
+  }
+  await_withheld(s, 2, WithholdReason::kStillConnected);
+  require_reports(s, 0);
+  s.crash(1, CrashKind::kProcessKill);
+  s.await("the fencing", [&] { return !s.controller.is_active(1); });
+  s.require(s.controller.expired_sessions() == 0, "the real crash is reported");
+}
+
 // Broker 1 dies as a leader, and again under its next epoch as a follower.
 void killed_broker_is_reported(Script& s) {
   s.controller.create_topic("unreplicated", {{1}}, {{"unclean.leader.election.enable", "true"}});
@@ -85,15 +114,21 @@ void no_report_without_evidence(Script& s) {
 
 void wrong_report(Script& s) {
   create_watched(s);
-  s.network.reject(2, 1);
+  fake_death_of_broker_1(s);
   s.await_leader(2);
   s.commit("b");
-  s.network.stop_rejecting(2, 1);
+  end_faked_death(s);
   await_watches(s);
   s.network.reject(2, 1);
   await_withheld(s, 2, WithholdReason::kAlreadyReported);
   require_reports(s, 1);
   s.require(failover_of(s, 2).accepted_reports == 1, "the report is counted");
+  s.network.stop_rejecting(2, 1);
+  await_watches(s);
+  s.run_for(180 * kSecond);
+  fake_death_of_broker_1(s);
+  s.await("another report", [&] { return reports(s) == 2; });
+  end_faked_death(s);
   s.require_log("ab");
 }
 
@@ -117,7 +152,7 @@ void late_report_of_old_epoch(Script& s) {
 void late_report_of_last_replica(Script& s) {
   create_watched(s, {{"min.insync.replicas", "1"}});
   s.quorum.report_delay_ns = 8 * kSecond;
-  s.network.reject(2, 1);
+  fake_death_of_broker_1(s);
   s.cut(3, {1});
   s.append(1, "b");
   s.await_isr({1});
@@ -126,7 +161,7 @@ void late_report_of_last_replica(Script& s) {
   const int32_t epoch = s.state().leader_epoch;
   s.await("the fencing", [&] { return s.state().leader_epoch > epoch; });
   s.await_leader(1);
-  s.network.stop_rejecting(2, 1);
+  end_faked_death(s);
   s.mend(3, {1});
   s.require_log("abc");
 }
@@ -161,7 +196,7 @@ void no_report_with_unclean_elections(Script& s) {
   s.controller.configure(ConfigOwner::kBroker, "", unclean);
   s.route.topic = "default";
   create_watched(s);
-  s.network.reject(2, 1);
+  fake_death_of_broker_1(s);
   await_withheld(s, 2, WithholdReason::kUncleanElection, 2);
   require_reports(s, 0);
 }
@@ -238,7 +273,7 @@ void no_report_of_last_replica(Script& s) {
   create_watched(s);
   s.shut_down(3);
   s.run_for(kSecond);
-  s.network.reject(2, 1);
+  fake_death_of_broker_1(s);
   await_withheld(s, 2, WithholdReason::kLastInSync);
   require_reports(s, 0);
 }
@@ -259,7 +294,7 @@ void no_report_of_several_peers(Script& s) {
 void no_report_with_old_evidence(Script& s) {
   create_watched(s);
   s.cut(2, {kControllerMachine});
-  s.network.reject(2, 1);
+  fake_death_of_broker_1(s);
   await_withheld(s, 2, WithholdReason::kNoController);
   s.mend(2, {kControllerMachine});
   require_reports(s, 0);
@@ -288,6 +323,7 @@ constexpr DirectedCase kFailoverCases[] = {
     {"killed_broker_is_reported", killed_broker_is_reported, true},
     {"no_report_without_evidence", no_report_without_evidence, true},
     {"wrong_report", wrong_report, true},
+    {"restarted_proxy_causes_no_report", restarted_proxy_causes_no_report, true},
     {"late_report_of_old_epoch", late_report_of_old_epoch, true},
     {"late_report_of_last_replica", late_report_of_last_replica, true},
     {"mutual_reports", mutual_reports, true},

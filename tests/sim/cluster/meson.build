@@ -86,6 +86,7 @@ foreach name : [
   'killed_broker_is_reported',
   'no_report_without_evidence',
   'wrong_report',
+  'restarted_proxy_causes_no_report',
   'late_report_of_old_epoch',
   'late_report_of_last_replica',
   'mutual_reports',

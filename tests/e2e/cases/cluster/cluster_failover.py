@@ -103,8 +103,8 @@ def live_brokers_stay_in_the_cluster(context):
 
 @case(long=True, brokers=("pelton",))
 def brokers_that_reject_each_other(context):
-    """Each may report the other once. The partition keeps its committed records, and both brokers return."""
-    cluster = own_cluster(context, 3, start=False, session_ms=3_600_000)
+    """Each is refused by the other, but still has the other's connection, and so reports nothing."""
+    cluster = own_cluster(context, 3, {"replica.lag.time.max.ms": 5000}, start=False, session_ms=3_600_000)
     first, second, _ = cluster.brokers.values()
     with Network(cluster) as network:
         cluster.start().create_topic("orders", [[1, 2, 3]], {"min.insync.replicas": 2})
@@ -117,11 +117,11 @@ def brokers_that_reject_each_other(context):
 
         cluster.until(lambda: list(counts("pelton_failover_watched_peers")), [2, 2].__eq__, "the watches")
         with network.rejecting(first, second):
-            cluster.until(lambda: sum(counts("pelton_failover_reports_total")), bool, "a report")
             cluster.until(lambda: cluster.try_produce("orders", [b"during"])["ErrorCode"], (0).__eq__, "a commit")
-            time.sleep(15)  # The other broker's next query ends its connection too.
+            cluster.until(lambda: list(counts("pelton_failover_watched_peers")), [1, 1].__eq__, "the refusals")
+            time.sleep(1)  # A report would follow within 25 ms.
             cluster.await_brokers({1, 2, 3})
-            expect(max(counts("pelton_failover_reports_total")) == 1, "a broker has reported its peer twice")
+            expect_equal(list(counts("pelton_failover_reports_total")), [0, 0], "the reports")
         cluster.await_in_sync()
         cluster.produce("orders", [b"after"])
         expect_equal(list(dict.fromkeys(cluster.read("orders"))), [b"before", b"during", b"after"], "values")

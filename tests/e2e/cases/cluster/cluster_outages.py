@@ -197,3 +197,9 @@ def a_member_exits_when_its_only_disk_is_dead(context):
         node.start()
         cluster.await_in_sync()
         node.stop()
+
+
+@case(long=True, brokers=_PELTON)
+def the_guard_uses_the_controllers_session(context):
+    cluster = own_cluster(context, 2, {"broker.session.timeout.ms": _SESSION_MS}, session_ms=30_000)
+    await_log(cluster.brokers[1], "hangs for 30000 ms", "the controller's broker.session.timeout.ms")
