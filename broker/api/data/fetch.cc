@@ -393,7 +393,8 @@ void note_told(FetchState& fetch, const FetchSlot& slot) {
   bool adopted = slot.error == ErrorCode::kNone && (fetch.replica < 0 || slot.diverging.leader_epoch < 0);
   cached->told_high_watermark = adopted ? slot.high_watermark : -1;
   cached->told_log_start_offset = adopted ? slot.log_start_offset : -1;
-  if (slot.send_bytes > 0 && slot.stream.active()) {
+  // A later fetch without pipelining may have ended the stream, and its offset is an acknowledgement.
+  if (slot.send_bytes > 0 && slot.stream.active() && cached->stream.active()) {
     cached->stream.on_sent(/*knows_end=*/slot.next_offset >= 0);
     cached->fetch_offset = std::max(slot.fetch_offset, slot.next_offset);
   }

@@ -115,6 +115,25 @@ void sent_records_commit_nothing(Script& s) {
   compare_replicas(s);
 }
 
+// A fetch of the pipeline can still be reading when a later one, which no longer pipelines, has ended the stream.
+void end_of_pipelining_commits_nothing_early(Script& s) {
+  s.create();
+  s.controller.create_topic("other", std::vector<BrokerIds>(4, {1, 2, 3}));
+  s.await_healthy();
+  for (const int32_t id : kBrokerIds) set_round_trip(s, id, 6 * kMilli);
+  for (int step = 0; step < 6'000; ++step) {
+    if (step % 50 == 0) set_pipelining(s, 1, step % 100 == 0);
+    const Route route{"other", static_cast<int32_t>(s.world.below(4))};
+    s.caller.send(1, append_request(route, s.batch("x"), 1));
+    s.run_for(kMilli);
+    for (const int32_t id : s.controller.partition(route).isr) {
+      s.require(s.replica(1, route)->high_watermark().offset <= s.replica(id, route)->log().durable_end().offset,
+                "only durable records are committed");
+    }
+  }
+  compare_replicas(s);
+}
+
 // Each acknowledgement is several responses behind the leader's end.
 void follower_joins_and_stays_under_writes(Script& s) {
   create_with_distant_followers(s);
@@ -260,6 +279,7 @@ std::vector<DirectedCase> pipeline_cases() {
       {"commit_takes_one_round_trip", commit_takes_one_round_trip},
       {"either_side_turns_pipelining_off", either_side_turns_pipelining_off},
       {"sent_records_commit_nothing", sent_records_commit_nothing},
+      {"end_of_pipelining_commits_nothing_early", end_of_pipelining_commits_nothing_early},
       {"follower_joins_and_stays_under_writes", follower_joins_and_stays_under_writes},
       {"new_partition_joins_a_pipeline", new_partition_joins_a_pipeline},
       {"responses_in_flight_are_lost", responses_in_flight_are_lost},
