@@ -30,6 +30,7 @@ struct HeldResponse : ListHook<HeldResponse> {
   std::shared_ptr<const void> buffer;
   std::vector<std::vector<uint8_t>> gap_markers;  // They replace batches of the buffer.
   int64_t record_bytes = 0;
+  bool is_full = false;  // Its MaxBytes may have left partitions without their records.
   int64_t borrowed_bytes = 0;
   uint64_t sequence = 0;     // See FollowerSession::build().
   int64_t requested_ms = 0;  // The fetch was sent at this wall clock time.

@@ -295,6 +295,7 @@ void Fetcher::on_fetched(PeerResult<proto::FetchResponse>& result) {
     rows += topic.partitions.size();
     for (const auto& row : topic.partitions) last_response_bytes_ += std::ssize(row.records.bytes);
   }
+  response->is_full = 2 * last_response_bytes_ >= response->record_bytes;
   response->record_bytes = last_response_bytes_;
   response->received_ns = fetched_ns_;
   shard_.memory_.lend(*response, response->borrowed_bytes > 0 ? last_response_bytes_ : 0);

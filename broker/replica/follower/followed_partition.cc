@@ -402,7 +402,9 @@ void FollowedPartition::take_records(const proto::FetchResponse::PartitionData& 
   if (has_hung_disk() || !admission_.accept(partition_.log(), demand(), records.size())) return restart();
   rebuild_.reset();
   const std::optional<int64_t> acknowledged = streamed ? std::optional(stream_.grant.acknowledged) : std::nullopt;
-  if (missed_deletions_.check(partition_, {records, row.high_watermark, response->requested_ms, acknowledged},
+  const bool is_limited = streamed || stream_.is_sample || response->is_full || role_.throttled;
+  if (missed_deletions_.check(partition_,
+                              {records, row.high_watermark, response->requested_ms, acknowledged, is_limited},
                               shard_.here_.shard.loop().wall_ms())) {
     withdraw(FollowState::kIdle);
     return condition().refill().on_missed_deletions(*partition_.replica());

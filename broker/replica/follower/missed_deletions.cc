@@ -34,7 +34,7 @@ bool MissedDeletions::check(Partition& partition, const Response& response, int6
   // A leader that has restarted reports the high watermark of its checkpoint, which may be very old, until it advances.
   const bool advanced = last_high_watermark_ >= 0 && response.high_watermark > last_high_watermark_;
   last_high_watermark_ = response.high_watermark;
-  const bool is_current = !overdue || advanced || (response.records.empty() && !response.acknowledged);
+  const bool is_current = !overdue || advanced || (response.records.empty() && !response.is_limited);
   // The batches of this response may still fail to be written, so only the log counts.
   caught_up_ = is_current && response.acknowledged.value_or(log.next_offset()) >= response.high_watermark;
   if (caught_up_) {

@@ -17,9 +17,9 @@ class MissedDeletions {
   struct Response {
     Bytes records;
     int64_t high_watermark = -1;
-    int64_t requested_ms = 0;  // A response can be much older than its arrival, for example after a pause.
-    // It is set in a stream, whose log may not be stored beyond this offset, and whose empty rows do not show its end.
-    std::optional<int64_t> acknowledged;
+    int64_t requested_ms = 0;             // A response can be much older than its arrival, for example after a pause.
+    std::optional<int64_t> acknowledged;  // It is set in a stream, whose log may not be stored beyond this offset.
+    bool is_limited = false;              // A limit may have kept records back, so an empty row does not show the end.
   };
 
   // Call it for each response without an error, before its batches are appended. It returns true if the replica has to

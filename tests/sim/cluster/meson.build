@@ -189,6 +189,7 @@ foreach name : [
   'refilled_member_can_lead',
   'replaced_copy_joins_as_electable',
   'joining_copy_does_not_lead',
+  'empty_row_proves_no_catch_up',
   'crash_before_a_checkpoint_keeps_a_copy_partial',
   'old_copy_goes_only_when_others_suffice',
   'idle_replica_is_not_overdue',

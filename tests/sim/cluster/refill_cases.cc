@@ -276,6 +276,36 @@ void idle_replica_is_not_overdue(Script& s) {
   });
 }
 
+// The leader has lost its high watermarks, and its first response has room for the records of only one partition.
+void empty_row_proves_no_catch_up(Script& s) {
+  constexpr int32_t kPartitions = 4;
+  s.controller.create_topic(s.route.topic, std::vector<BrokerIds>(kPartitions, {1, 2, 3}),
+                            {{"cleanup.policy", "compact"},
+                             {"internal.segment.bytes", "300"},
+                             {"delete.retention.ms", "1000"},
+                             {"min.cleanable.dirty.ratio", "0"},
+                             {"min.insync.replicas", "2"}});
+  s.await_healthy();
+  const auto in_each_partition = [&](const auto& act) {
+    for (s.route.partition = kPartitions; s.route.partition-- > 0;) act();
+    s.route.partition = 0;
+  };
+  in_each_partition([&] { s.commit("a"); });
+  s.shut_down(3);
+  for (int round = 0; round < 12; ++round) in_each_partition([&] { s.commit(std::string(20, 'b')); });
+  s.run_for(6 * kSecond);
+  for (const int32_t id : {2, 1}) s.shut_down(id);
+  for (const char* path : {"/data", "/more"})
+    (void)s.machine(1).disk.unlink(path + std::string("/replication-offset-checkpoint"));
+  start_and_await(s, 1);
+  start_and_await(s, 3);
+  in_each_partition([&] {
+    s.await("the need for a refill", [&] {
+      return condition_of(s, 3).refill().state() == broker::RefillNeed::State::kMissedDeletions || old_copies(s, 3) > 0;
+    });
+  });
+}
+
 // The new disk of broker 3 has less room than its headroom when the leader becomes reachable.
 void refill_without_an_old_copy_leaves_space(Script& s) {
   s.create();
@@ -389,6 +419,7 @@ std::vector<DirectedCase> refill_cases() {
       {"refilled_member_can_lead", refilled_member_can_lead},
       {"replaced_copy_joins_as_electable", replaced_copy_joins_as_electable},
       {"joining_copy_does_not_lead", joining_copy_does_not_lead},
+      {"empty_row_proves_no_catch_up", empty_row_proves_no_catch_up},
       {"crash_before_a_checkpoint_keeps_a_copy_partial", crash_before_a_checkpoint_keeps_a_copy_partial},
       {"old_copy_goes_only_when_others_suffice", old_copy_goes_only_when_others_suffice},
       {"idle_replica_is_not_overdue", idle_replica_is_not_overdue},
