@@ -230,7 +230,13 @@ void FaultSchedule::add_replicas_for_refills() {
 void FaultSchedule::replace_lost_leaders() {
   for (const Route& route : cluster_.partitions()) {
     const PartitionState& state = cluster_.controller.partition(route);
-    if (state.leader >= 0 || !state.elr.empty()) continue;
+    if (state.leader >= 0) continue;
+    if (!state.elr.empty()) {
+      // A recovering leader that withdraws stays eligible, and its log asks for this election.
+      const auto is_online = [&](int32_t id) { return cluster_.controller.is_online(state, id); };
+      if (state.recovering != 0 && std::ranges::none_of(state.elr, is_online)) elect_most_complete(route);
+      continue;
+    }
     const int32_t last = state.last_known_leader.at(0);
     broker::Partition* replica = cluster_.replica(last, route);
     const bool unverified = replica != nullptr && !replica->replica()->condition().verified();
@@ -302,8 +308,13 @@ void FaultSchedule::supervise(int32_t id) {
   state.stop_deadline_ns = UINT64_MAX;
   state.may_give_up = state.disk_is_bad;
   process.vary_config();
-  if (!state.disk_is_bad) return cluster_.start(id);
-  if (!cluster_.try_start(id)) take_down(id, CrashKind::kProcessKill);
+  const Result<void, std::string> started = cluster_.try_start(id);
+  if (started) return;
+  // A sync can report a writeback error from the time at which the disk was bad.
+  if (!state.disk_is_bad && !(workload_.disks_failed && started.error().contains("(EIO)"))) {
+    cluster_.report.fail(fmt::format("broker {} does not start: {}", id, started.error()));
+  }
+  take_down(id, CrashKind::kProcessKill);
 }
 
 void FaultSchedule::after(uint64_t delay_ns, std::function<void()> action) {
