@@ -113,7 +113,10 @@ groups:
           summary: "{{ $labels.instance }} uses more than 90% of its memory limit."
 
       - alert: PeltonCpuSaturated
-        expr: rate(process_cpu_seconds_total[5m]) / pelton_cpu_limit_cores > 0.9
+        # Time spent polling is spare capacity, so only the rest of the CPU time counts.
+        expr: |
+          rate(process_cpu_seconds_total[5m]) - 0.9 * pelton_cpu_limit_cores
+          > sum without (shard) (rate(pelton_loop_busy_poll_seconds_total[5m]))
         for: 15m
         labels: {severity: warning}
         annotations:

@@ -23,6 +23,17 @@ tests:
           - {labels: '{alertname="PeltonEventLoopStalls"}', value: 1}
           - {labels: '{alertname="PeltonSlowRequests"}', value: 1}
 
+  - name: Busy polling is no shortage of CPU, and work is.
+    interval: 1m
+    input_series:
+      - {series: 'pelton_cpu_limit_cores{instance="a"}', values: 2x60}
+      - {series: 'process_cpu_seconds_total{instance="a"}', values: 0+119x60}
+      - {series: 'pelton_loop_busy_poll_seconds_total{instance="a",shard="0"}', values: &polling 0+45x30 1351+1x30}
+      - {series: 'pelton_loop_busy_poll_seconds_total{instance="a",shard="1"}', values: *polling}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 30m, exp_samples: []}
+      - {expr: *firing, eval_time: 55m, exp_samples: [{labels: '{alertname="PeltonCpuSaturated"}', value: 1}]}
+
   - name: Offline partitions are summed over the shards.
     interval: 1m
     input_series:

@@ -86,9 +86,9 @@ def _live_page(context):
 
 def _problems(query, used_labels, series):
     """Yields each selector that matches no series, and each label that the selected series lack."""
-    query, _, alternative = query.partition("\nor ")
-    if alternative:  # An aggregation applies only to its own side.
-        yield from _problems(alternative, used_labels, series)
+    query, *other_sides = re.split(r"\n(?:or|>) ", query)
+    for side in other_sides:  # An aggregation applies only to its own side.
+        yield from _problems(side, used_labels, series)
     query, _, joined = query.partition("group_left ()")
     if joined:  # The result of a join takes no labels from this side.
         yield from _problems(joined, [], series)
