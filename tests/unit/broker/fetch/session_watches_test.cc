@@ -333,7 +333,7 @@ TEST_P(SessionWatchesTest, ASmallSessionHasNoWatches) {
 std::shared_ptr<FetchSession> add_session(FetchSessions& sessions, int32_t id) {
   auto session = sessions.create(static_cast<uint64_t>(id), 0, 100, 100 * session_partition_bytes("t"));
   if (session == nullptr) return nullptr;
-  for (int32_t index = 0; index < 100; ++index) session->add({.topic = "t", .index = index});
+  for (int32_t index = 0; index < 100; ++index) session->add({{.index = index}, "t"});
   return sessions.resized(*session) ? session : nullptr;
 }
 
