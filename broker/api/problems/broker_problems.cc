@@ -182,6 +182,11 @@ void check_log_directory(const BrokerShard& here, size_t index, const DiskProbe&
 void check_process(const BrokerShard& here, ProblemList& problems) {
   if (here.config.cluster.has_other_brokers()) check_membership(here, problems);
   check_listeners(here, problems);
+  if (here.config.disk_step_us < 0) {
+    problems.add({"pacing_off", false},
+                 "Background work is not paced, because pelton.disk.step.us is -1, so it can delay producers. Remove "
+                 "that setting when the work is no longer urgent.");
+  }
   const storage::ProducerBudget& producers = *here.storage.producer_budget;
   if (!producers.admits(producers.typical_count())) {
     problems.add({"producer_memory", true},

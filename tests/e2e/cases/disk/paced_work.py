@@ -7,7 +7,8 @@ import threading
 import time
 
 from tests.e2e.case import await_equal, await_that, case, expect, expect_equal
-from tests.support import kafka_codec, log_tool, metrics
+from tests.e2e.cases.library.cli import _Tool
+from tests.support import kafka_codec, log_tool, metrics, status
 from tests.support.connection import Connection
 
 _SETTINGS = {"log.retention.check.interval.ms": 200, "log.initial.task.delay.ms": 100, "log.cleaner.backoff.ms": 100}
@@ -133,6 +134,13 @@ def nothing_is_paced_without_waiting_clients(context):
     expect_equal(metrics.value(broker, "pelton_disk_paced"), 0, "pelton_disk_paced")
 
 
+def _warns_of_pacing(broker):
+    """Returns whether the overview does, and whether cluster status does."""
+    codes = [warning["code"] for warning in status.get(broker, "overview")["warnings"]]
+    report = _Tool("--bootstrap-server", broker.bootstrap).text("cluster status")
+    return "pacing_off" in codes, "pelton.disk.step.us" in report
+
+
 @case(smoke=True, brokers=("pelton",))
 def the_key_turns_pacing_off_and_on(context):
     broker = context.own(_SETTINGS | metrics.listener())
@@ -140,6 +148,7 @@ def the_key_turns_pacing_off_and_on(context):
         for value, paced in ((-1, 0), (500, 1)):
             expect_equal(_set_broker_key(connection, "pelton.disk.step.us", value), 0, f"the error for {value}")
             await_equal(lambda: metrics.value(broker, "pelton_disk_paced"), paced, f"pelton_disk_paced with {value}")
+            await_equal(lambda: _warns_of_pacing(broker), (not paced,) * 2, f"the warnings with {value}")
         for value in (-2, 1_000_001, "1ms"):
             expect(_set_broker_key(connection, "pelton.disk.step.us", value) != 0, f"{value} is accepted")
 
