@@ -92,6 +92,9 @@ groups:
                   unless kafka_sharegroup_lag) < on (job, topic, partition) group_left ()
                  max by (job, topic, partition) (kafka_topic_partition_current_offset offset 10m)
             ) and changes(kafka_sharegroup_start_offset[10m]) == 0
+            unless on (job, topic, partition)
+              max by (job, topic, partition) (kafka_topic_partition_current_offset offset 10m)
+              <= max by (job, topic, partition) (kafka_log_start_offset)
           )
         for: 10m
         labels: {severity: warning}
@@ -340,6 +343,9 @@ groups:
               unless kafka_consumergroup_lag
             ) < on (job, topic, partition) group_left ()
             max by (job, topic, partition) (kafka_topic_partition_current_offset offset 10m)
+            unless on (job, topic, partition)
+              max by (job, topic, partition) (kafka_topic_partition_current_offset offset 10m)
+              <= max by (job, topic, partition) (kafka_log_start_offset)
           )
         for: 10m
         labels: {severity: warning}

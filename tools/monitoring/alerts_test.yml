@@ -143,6 +143,11 @@ tests:
       - {series: 'kafka_sharegroup_delivery_complete_records{group="far-busy",topic="t",partition="0"}', values: 0x30}
       - {series: 'kafka_sharegroup_start_offset{group="far-idle",topic="t",partition="0"}', values: 890x30}
       - {series: 'kafka_sharegroup_delivery_complete_records{group="far-idle",topic="t",partition="0"}', values: 10x30}
+      - {series: 'kafka_sharegroup_start_offset{group="old",topic="emptied",partition="0"}', values: 7x30}
+      - {series: 'kafka_sharegroup_delivery_complete_records{group="old",topic="emptied",partition="0"}', values: 0x30}
+      - {series: 'kafka_topic_partition_current_offset{instance="b",topic="emptied",partition="0"}', values: 900x30}
+      - {series: 'kafka_log_start_offset{instance="b",topic="emptied",partition="0"}', values: 900x30}
+      - {series: 'kafka_log_start_offset{instance="b",topic="t",partition="0"}', values: 899x30}
     alert_rule_test:
       - alertname: PeltonShareGroupStalled
         eval_time: 25m
@@ -228,6 +233,10 @@ tests:
       - {series: 'kafka_consumergroup_current_offset{consumergroup="stuck",topic="t",partition="0"}', values: 7x30}
       - {series: 'kafka_consumergroup_current_offset{consumergroup="busy",topic="t",partition="0"}', values: 0+9x30}
       - {series: 'kafka_consumergroup_current_offset{consumergroup="idle",topic="t",partition="0"}', values: 900x30}
+      - {series: 'kafka_consumergroup_current_offset{consumergroup="old",topic="emptied",partition="0"}', values: 7x30}
+      - {series: 'kafka_topic_partition_current_offset{instance="b",topic="emptied",partition="0"}', values: 900x30}
+      - {series: 'kafka_log_start_offset{instance="b",topic="emptied",partition="0"}', values: 900x30}
+      - {series: 'kafka_log_start_offset{instance="b",topic="t",partition="0"}', values: 899x30}
     alert_rule_test:
       - alertname: PeltonConsumerGroupStalledOnOtherBroker
         eval_time: 25m

@@ -1,11 +1,11 @@
 #include "broker/monitoring/metrics/metrics_page.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <map>
 #include <tuple>
 #include <utility>
-
-#include <fmt/format.h>
 
 #include "broker/coordinator/group/group_statuses.h"
 #include "broker/monitoring/metrics/cluster_metrics.h"
@@ -34,8 +34,7 @@ std::string_view api_name(int16_t key) {
 // One number a shard, under one family.
 template <class Value>
 void per_shard(MetricText& out, Shards shards, Value&& value) {
-  for (const ShardSample* shard : shards)
-    out.sample({{"shard", fmt::format_int(shard->shard).c_str()}}, value(*shard));
+  for (const ShardSample* shard : shards) out.sample({{"shard", fmt::format_int(shard->shard).c_str()}}, value(*shard));
 }
 
 void write_errors(MetricText& out, Shards shards) {
@@ -61,8 +60,7 @@ void write_requests(MetricText& out, Shards shards) {
     for (const auto& [key, metrics] : shard->requests)
       for (size_t stage = 0; stage < kStages; ++stage) all[key].stages[stage].add(metrics.stages[stage]);
   out.counter("kafka_requests_total", "Requests whose responses have been sent, by API.");
-  for (const auto& [key, metrics] : all)
-    out.sample({{"request", api_name(key)}}, metrics.of(Stage::kTotal).total());
+  for (const auto& [key, metrics] : all) out.sample({{"request", api_name(key)}}, metrics.of(Stage::kTotal).total());
   out.histogram("kafka_request_seconds",
                 "Request latency by stage: queue, local, remote, response_queue, response_send and total.");
   for (const auto& [key, metrics] : all)
@@ -107,11 +105,9 @@ void write_tls_kinds(MetricText& out, Shards shards, const TlsCounters& (*counte
     for (const auto& each : counters(*shard).kinds) kinds[{each.protocol, each.cipher, each.path}] += each.connections;
   for (const auto& [kind, count] : kinds) {
     const auto& [protocol, cipher, path] = kind;
-    out.sample({{"protocol", protocol},
-                {"cipher", cipher},
-                {"transmit", name(path)},
-                {"receive", name(TlsPath::kUserSpace)}},
-               count);
+    out.sample(
+        {{"protocol", protocol}, {"cipher", cipher}, {"transmit", name(path)}, {"receive", name(TlsPath::kUserSpace)}},
+        count);
   }
 }
 
@@ -146,7 +142,7 @@ void write_certificates(MetricText& out, Shards shards) {
 }
 
 void write_security(MetricText& out, Shards shards) {
-  auto sum = [&](uint64_t ShardCounters::*counter) {
+  auto sum = [&](uint64_t ShardCounters::* counter) {
     uint64_t count = 0;
     for (const ShardSample* shard : shards) count += shard->counters.*counter;
     return count;
@@ -224,7 +220,7 @@ void write_shards(MetricText& out, Shards shards) {
 
 // What Apache Kafka calls a purgatory, by kind of operation.
 void write_delayed(MetricText& out, Shards shards) {
-  auto per_kind = [&](uint64_t ShardSample::*fetches, uint64_t ShardSample::*produces) {
+  auto per_kind = [&](uint64_t ShardSample::* fetches, uint64_t ShardSample::* produces) {
     for (const ShardSample* shard : shards) {
       fmt::format_int id(shard->shard);
       out.sample({{"shard", id.c_str()}, {"operation", "Fetch"}}, shard->*fetches);
@@ -298,15 +294,15 @@ void write_group_counts(MetricText& out, Shards shards) {
   for (const auto& [status, count] : all) out.sample({{"type", status.first}, {"state", status.second}}, count.members);
 }
 
-HighWatermarks current_high_watermarks(Shards shards) {
-  HighWatermarks ends;
+ReadableRanges current_ranges(Shards shards) {
+  ReadableRanges ranges;
   for (const ShardSample* shard : shards)
     for (const PartitionSample& each : shard->partitions)
-      if (each.current) ends[{each.topic, each.index}] = each.high_watermark;
-  return ends;
+      if (each.current) ranges[{each.topic, each.index}] = {each.log_start, each.high_watermark};
+  return ranges;
 }
 
-void write_groups(MetricText& out, Shards shards, const HighWatermarks& ends) {
+void write_groups(MetricText& out, Shards shards, const ReadableRanges& ranges) {
   auto per_offset = [&](auto&& value) {
     for (const ShardSample* shard : shards) {
       for (const OffsetSample& each : shard->offsets) {
@@ -333,9 +329,9 @@ void write_groups(MetricText& out, Shards shards, const HighWatermarks& ends) {
   out.gauge("kafka_consumergroup_lag",
             "Records between the group's committed offset and the partition's high watermark.");
   per_offset([&](const OffsetSample& each) -> std::optional<int64_t> {
-    auto end = ends.find({each.topic, each.partition});
-    if (end == ends.end()) return std::nullopt;
-    return std::max<int64_t>(end->second - each.offset, 0);
+    auto range = ranges.find({each.topic, each.partition});
+    if (range == ranges.end()) return std::nullopt;
+    return range->second.lag_of(each.offset);
   });
   out.gauge("pelton_metrics_left_out",
             "Partitions, committed offsets and share partitions omitted from this scrape because of its size limits.");
@@ -431,9 +427,9 @@ std::string metrics_page(Shards shards, const ProcessFacts& facts, std::span<con
   write_remote_metrics(out, shards);
   write_cluster_metrics(out, shards);
   write_group_counts(out, shards);
-  const HighWatermarks ends = current_high_watermarks(shards);
-  write_groups(out, shards, ends);
-  write_share_metrics(out, shards, ends);
+  const ReadableRanges ranges = current_ranges(shards);
+  write_groups(out, shards, ranges);
+  write_share_metrics(out, shards, ranges);
   write_transactions(out, shards);
   return out.take();
 }

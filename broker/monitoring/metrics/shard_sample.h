@@ -18,6 +18,7 @@
 
 #include "broker/coordinator/group/offset_store.h"
 #include "broker/coordinator/transaction/transaction_coordinator.h"
+#include "broker/core/common/readable_range.h"
 #include "broker/core/common/request_metrics.h"
 #include "broker/core/config/config_size.h"
 #include "broker/core/shard/broker_shard.h"
@@ -72,7 +73,7 @@ struct SharePartitionSample {
 };
 
 // The key is a topic and a partition. It points into the samples of a scrape.
-using HighWatermarks = std::map<std::pair<std::string_view, int32_t>, int64_t>;
+using ReadableRanges = std::map<std::pair<std::string_view, int32_t>, ReadableRange>;
 
 struct GroupCount {
   uint64_t groups = 0;

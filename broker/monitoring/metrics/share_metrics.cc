@@ -54,7 +54,7 @@ void write_share_memory(MetricText& out, std::span<const ShardSample* const> sha
   per_shard(&ShardSample::share_state_requests_rejected);
 }
 
-void write_share_progress(MetricText& out, std::span<const ShardSample* const> shards, const HighWatermarks& ends) {
+void write_share_progress(MetricText& out, std::span<const ShardSample* const> shards, const ReadableRanges& ranges) {
   const auto write = [&](std::string_view family, std::string_view help, const auto& value) {
     out.gauge(family, help);
     for (const ShardSample* shard : shards) {
@@ -71,18 +71,19 @@ void write_share_progress(MetricText& out, std::span<const ShardSample* const> s
   write("kafka_sharegroup_delivery_complete_records", "Records above its start offset that a share group has finished.",
         [](const SharePartitionSample& each) { return each.progress.delivery_complete_count; });
   write("kafka_sharegroup_lag", "Records below the partition's high watermark that a share group has not finished.",
-        [&](const SharePartitionSample& each) {
-          const auto end = ends.find({each.topic, each.partition});
-          return end == ends.end() ? std::nullopt : std::optional(each.progress.lag(end->second));
+        [&](const SharePartitionSample& each) -> std::optional<int64_t> {
+          const auto range = ranges.find({each.topic, each.partition});
+          if (range == ranges.end()) return std::nullopt;
+          return range->second.limit_lag(each.progress.lag(range->second.end));
         });
 }
 
 }  // namespace
 
-void write_share_metrics(MetricText& out, std::span<const ShardSample* const> shards, const HighWatermarks& ends) {
+void write_share_metrics(MetricText& out, std::span<const ShardSample* const> shards, const ReadableRanges& ranges) {
   write_share_delivery(out, shards);
   write_share_memory(out, shards);
-  write_share_progress(out, shards, ends);
+  write_share_progress(out, shards, ranges);
 }
 
 }  // namespace pelton::broker

@@ -13,6 +13,6 @@
 
 namespace pelton::broker {
 
-void write_share_metrics(MetricText& out, std::span<const ShardSample* const> shards, const HighWatermarks& ends);
+void write_share_metrics(MetricText& out, std::span<const ShardSample* const> shards, const ReadableRanges& ranges);
 
 }  // namespace pelton::broker

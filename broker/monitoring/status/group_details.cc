@@ -198,7 +198,7 @@ class OffsetsQuery final : public OneGroupQuery {
       item["commit_time_ms"] = or_null(entry.commit_time_ms);
       item["start_offset"] = entry.progress ? Json(entry.progress->start_offset) : Json();
       item["delivery_complete_count"] = entry.progress ? Json(entry.progress->delivery_complete_count) : Json();
-      item["high_watermark"] = or_null(entry.high_watermark);
+      item["high_watermark"] = entry.readable ? Json(entry.readable->end) : Json();
       item["lag"] = or_null(entry.lag());
     }
     return respond(std::move(items), next);

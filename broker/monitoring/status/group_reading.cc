@@ -45,11 +45,10 @@ size_t count_offsets(const group::GroupCoordinator& coordinator, const group::Gr
   return topics == nullptr ? 0 : count(*topics, [](const auto& partitions) { return partitions.size(); });
 }
 
-// A committed offset is any number that a client chose, so the difference is guarded against overflow.
 std::optional<int64_t> OffsetList::Entry::lag() const {
-  if (high_watermark && progress) return progress->lag(*high_watermark);
-  if (!high_watermark || !committed) return std::nullopt;
-  return *high_watermark - std::clamp<int64_t>(*committed, 0, std::max<int64_t>(*high_watermark, 0));
+  if (readable && progress) return readable->limit_lag(progress->lag(readable->end));
+  if (!readable || !committed) return std::nullopt;
+  return readable->lag_of(*committed);
 }
 
 bool OffsetList::copy(const group::GroupCoordinator& coordinator, const group::Group& found,
@@ -142,7 +141,7 @@ bool OffsetList::read_partitions(BrokerShard& here, WorkStep& step) {
     Partition* partition = here.partitions->find(entry.topic->id, entry.partition->index);
     if (partition == nullptr || !has_current_offsets(here, *partition)) continue;
     const PartitionState state = PartitionState::of(partition);
-    if (state.extent) entry.high_watermark = state.extent->high_watermark;
+    if (state.extent) entry.readable = ReadableRange{state.extent->log_start, state.extent->high_watermark};
   }
   next_ = 0;
   return true;

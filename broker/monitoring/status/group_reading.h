@@ -12,6 +12,7 @@
 #include "broker/api/services/services.h"
 #include "broker/coordinator/group/group_shard.h"
 #include "broker/coordinator/runtime/coordinator_lookup.h"
+#include "broker/core/common/readable_range.h"
 #include "broker/core/shard/share_progress.h"
 #include "broker/core/shard/share_state_channel.h"
 #include "broker/monitoring/status/query.h"
@@ -77,7 +78,7 @@ class OffsetList {
     size_t owner = 0;  // The caller of copy() chooses it.
     const TopicInfo* topic = nullptr;
     const PartitionInfo* partition = nullptr;
-    std::optional<int64_t> high_watermark;
+    std::optional<ReadableRange> readable;
     // A share partition has neither of these two.
     std::optional<int64_t> committed;
     std::optional<int64_t> commit_time_ms;

@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include <utility>
+
 namespace pelton::cli::group_lag_test {
 namespace {
 
@@ -15,6 +17,18 @@ TEST(GroupLag, ACommitBeyondTheEndIsVisibleAndHidesNoOtherLag) {
   group.set_end_offsets({{kOrders, 10}, {kRefunds, 10}});
   EXPECT_EQ(group.partitions[kRefunds].lag, -5);
   EXPECT_EQ(group.total_lag(), 6);
+}
+
+TEST(GroupLag, DeletedRecordsDoNotCount) {
+  for (const auto& [start, lag] : {std::pair{0, 6}, {4, 6}, {7, 3}, {10, 0}, {12, 0}}) {
+    GroupProgress group;
+    group.partitions[kOrders].committed = 4;
+    group.partitions[kRefunds].committed = 15;
+    group.set_end_offsets({{kOrders, 10}, {kRefunds, 10}});
+    group.exclude_deleted({{kOrders, start}, {kRefunds, start}});
+    EXPECT_EQ(group.partitions[kOrders].lag, lag) << start;
+    EXPECT_EQ(group.partitions[kRefunds].lag, -5) << start;
+  }
 }
 
 TEST(GroupLag, ATotalThatLacksAPartitionIsUnknown) {

@@ -105,9 +105,15 @@ Error read_lag(client::Admin& admin, std::span<GroupProgress> groups,
       if (is_online(entry.first)) wanted.insert(entry.first);
     }
   }
-  const auto ends = admin.end_offsets(std::vector(wanted.begin(), wanted.end()));
+  const std::vector partitions(wanted.begin(), wanted.end());
+  const auto starts = admin.beginning_offsets(partitions);
+  if (!starts) return starts.error();
+  const auto ends = admin.end_offsets(partitions);
   if (!ends) return ends.error();
-  for (GroupProgress& group : groups) group.set_end_offsets(*ends);
+  for (GroupProgress& group : groups) {
+    group.set_end_offsets(*ends);
+    group.exclude_deleted(*starts);
+  }
   return {};
 }
 

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "broker/core/common/readable_range.h"
+
 namespace pelton::cli {
 
 void GroupProgress::set_end_offsets(const PartitionNumbers& ends) {
@@ -10,6 +12,14 @@ void GroupProgress::set_end_offsets(const PartitionNumbers& ends) {
     if (end == ends.end() || end->second < 0) continue;
     state.end = end->second;
     if (state.committed && !is_share_group(description)) state.lag = end->second - *state.committed;
+  }
+}
+
+void GroupProgress::exclude_deleted(const PartitionNumbers& starts) {
+  for (auto& [partition, state] : partitions) {
+    const auto start = starts.find(partition);
+    if (start == starts.end() || start->second < 0 || !state.end || !state.lag) continue;
+    state.lag = broker::ReadableRange{start->second, *state.end}.limit_lag(*state.lag);
   }
 }
 

@@ -33,6 +33,8 @@ struct GroupProgress {
   // Also computes the lag of each partition. Only the broker knows the lag of a share group, because records above the
   // start offset may be finished.
   void set_end_offsets(const PartitionNumbers& ends);
+  // Takes the records below each partition's start out of the lag. Call it after set_end_offsets().
+  void exclude_deleted(const PartitionNumbers& starts);
   // Returns nothing if the group has no offsets, or if the sum would lack a partition. A negative lag counts as 0.
   [[nodiscard]] std::optional<int64_t> total_lag(std::optional<std::string_view> topic = {}) const;
 };
