@@ -19,15 +19,27 @@ MetadataPublisher::MetadataPublisher(const MetadataReplay::Context& context, Par
                                      std::function<uint64_t(int32_t)> catch_up)
     : context_(context), producer_(producer), catch_up_(std::move(catch_up)) {}
 
+MetadataPublisher::Pending& MetadataPublisher::add(ReplicaKey key, RemoteMetadata::Published done) {
+  Pending& pending = pending_[++last_id_];
+  pending.key = key;
+  pending.done = std::move(done);
+  pending.deadline_ns = context_.here.shard.loop().now_ns() + ns_of_ms(kPublishTimeoutMs);
+  return pending;
+}
+
+void MetadataPublisher::await_replay(ReplicaKey key, RemoteMetadata::Published done) {
+  Pending& pending = add(key, std::move(done));
+  pending.stage = context_.topic != nullptr ? Stage::kCommitted : Stage::kAbandoned;
+  if (context_.topic == nullptr) return;
+  pending.index = storage::remote_metadata_partition(key.topic_id, key.index, context_.used_partitions);
+  pending.round = catch_up_(pending.index);
+}
+
 void MetadataPublisher::publish(const storage::RemotePartition& partition, storage::RemoteSegment segment,
                                 RemoteMetadata::Published done) {
-  Loop& loop = context_.here.shard.loop();
   segment.broker_id = context_.here.config.node_id;
-  segment.event_timestamp_ms = loop.wall_ms();
-  Pending& pending = pending_[++last_id_];
-  pending.key = {partition.topic_id, partition.index};
-  pending.done = std::move(done);
-  pending.deadline_ns = loop.now_ns() + ns_of_ms(kPublishTimeoutMs);
+  segment.event_timestamp_ms = context_.here.shard.loop().wall_ms();
+  Pending& pending = add({partition.topic_id, partition.index}, std::move(done));
   // Such a record would stop the replay on the brokers of Apache Kafka.
   if (segment.state == storage::RemoteState::kCopyStarted && !segment.is_valid()) {
     pending.stage = Stage::kAbandoned;

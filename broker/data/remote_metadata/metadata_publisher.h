@@ -23,6 +23,8 @@ class MetadataPublisher {
 
   void publish(const storage::RemotePartition& partition, storage::RemoteSegment segment,
                RemoteMetadata::Published done);
+  // Waits as for a record of the partition that has just been committed.
+  void await_replay(ReplicaKey key, RemoteMetadata::Published done);
   void on_round_completed(int32_t index, uint64_t round);
   // The metadata topic has been deleted or replaced, so the records in flight fail at the next poll().
   void abandon();
@@ -41,6 +43,7 @@ class MetadataPublisher {
     proto::ErrorCode error = proto::ErrorCode::kRequestTimedOut;
   };
 
+  Pending& add(ReplicaKey key, RemoteMetadata::Published done);
   void send(uint64_t id, Pending& pending);
 
   const MetadataReplay::Context& context_;

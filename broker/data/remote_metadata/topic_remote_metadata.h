@@ -10,6 +10,7 @@
 #include <memory>
 #include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "broker/core/metadata/change_walk.h"
@@ -33,6 +34,7 @@ class TopicRemoteMetadata final : public RemoteMetadata, public MetadataListener
   [[nodiscard]] std::string obstacle() const override;
   void add_listener(RemoteMetadataListener& listener) override { listeners_.push_back(&listener); }
   void publish(const storage::RemotePartition& partition, storage::RemoteSegment segment, Published done) override;
+  void catch_up(ReplicaKey key, Published done) override { publisher_.await_replay(key, std::move(done)); }
   [[nodiscard]] std::vector<storage::RemotePartition> deleted_partitions() const override;
 
   void on_catalog_applied(BrokerShard& here) override;

@@ -44,6 +44,8 @@ class RemoteMetadata {
   // bounded time, and without an error only after the record has been replayed here. Replay ignores an invalid
   // transition, so look at segments() again. After an error the record may still take effect later.
   virtual void publish(const storage::RemotePartition& partition, storage::RemoteSegment segment, Published done) = 0;
+  // Replays all records of the partition that are committed now. `done` runs within a bounded time.
+  virtual void catch_up(ReplicaKey key, Published done) = 0;
 
   // Returns the partitions of deleted topics whose remaining segments this shard has to delete. The job belongs to the
   // broker that leads their metadata partition, and to their last leader until it restarts, so two may do it at once.

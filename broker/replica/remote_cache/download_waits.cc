@@ -67,26 +67,44 @@ void DownloadWaits::finish(Download& download, const storage::StoreResult<void>&
     tier_.health.note_read(download.replica(), download.segment.id);
   } else {
     download.retry_ns = here_.shard.loop().now_ns() + ns_of_ms(is_lost_object(outcome.error()) ? 3'000 : 1'000);
-    report(download, outcome.error());
+    on_failure(download, outcome.error());
   }
   if (const auto wait = std::exchange(download.wait, nullptr)) end(download.replica(), *wait);
 }
 
-void DownloadWaits::report(const Download& download, const storage::StoreError& error) {
+bool DownloadWaits::is_informed_leader(ReplicaKey key) const {
+  const Partition* partition = here_.partitions->find(key.topic_id, key.index);
+  return partition != nullptr && partition->is_leader() && tier_.metadata.is_current(key);
+}
+
+// A deposed leader can still delete a segment. It records that before it removes the objects, so an absent object is
+// lost only if a replay that began afterwards shows no deletion.
+void DownloadWaits::on_failure(const Download& download, const storage::StoreError& error) {
+  using enum storage::StoreError::Kind;
+  const ReplicaKey key = download.replica();
+  const Uuid segment_id = download.segment.id;
+  if (error.kind != kNotFound || !is_informed_leader(key))
+    return report(key, segment_id, error, error.kind == kDamaged);
+  if (!suspected_.insert(key).second) return;
+  tier_.metadata.catch_up(key, [this, key, segment_id, error](ErrorCode outcome) {
+    suspected_.erase(key);
+    report(key, segment_id, error, outcome == ErrorCode::kNone && is_informed_leader(key));
+  });
+}
+
+void DownloadWaits::report(ReplicaKey key, Uuid segment_id, const storage::StoreError& error, bool lost) {
   // Retention or the deletion of the topic may have removed the objects during the download.
-  Partition* partition = here_.partitions->find(download.partition.topic_id, download.partition.index);
-  if (partition == nullptr || download.segment.end_offset < partition->log().log_start_offset()) return;
-  const storage::RemoteSegments* segments = tier_.metadata.segments(download.replica());
-  const storage::RemoteSegment* segment = segments != nullptr ? segments->find(download.segment.id) : nullptr;
-  if (segment == nullptr || segment->state != storage::RemoteState::kCopyFinished) return;
+  Partition* partition = here_.partitions->find(key.topic_id, key.index);
+  const storage::RemoteSegments* segments = partition != nullptr ? tier_.metadata.segments(key) : nullptr;
+  const storage::RemoteSegment* segment = segments != nullptr ? segments->find(segment_id) : nullptr;
+  if (segment == nullptr || segment->state != storage::RemoteState::kCopyFinished ||
+      segment->end_offset < partition->log().log_start_offset()) {
+    return;
+  }
   std::string message =
       fmt::format("Cannot read the remote segment with offsets {} to {} of {}: {}", segment->start_offset,
                   segment->end_offset, partition->id().directory_name(), error.message);
-  // Only a leader whose replay has caught up knows every deletion.
-  const bool may_be_deleted = error.kind == storage::StoreError::Kind::kNotFound &&
-                              (!partition->is_leader() || !tier_.metadata.is_current(download.replica()));
-  const bool lost = is_lost_object(error) && !may_be_deleted;
-  tier_.health.note_read_error(download.replica(), {.segment = segment->id, .lost = lost, .message = message});
+  tier_.health.note_read_error(key, {.segment = segment_id, .lost = lost, .message = message});
   if (lost) return tier_.health.report_lost(RemoteActivity::kFetch, std::move(message));
   tier_.health.report_error(RemoteActivity::kFetch, std::move(message));
 }

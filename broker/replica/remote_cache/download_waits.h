@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <set>
 #include <utility>
 
 #include "broker/core/metadata/replica_key.h"
@@ -56,13 +57,17 @@ class DownloadWaits {
   using Pauses = std::map<std::pair<ReplicaKey, proto::ErrorCode>, std::shared_ptr<RemoteWaitState>>;
 
   std::unexpected<RemoteWait> pause(ReplicaKey key, proto::ErrorCode error, uint64_t delay_ns);
-  void report(const Download& download, const storage::StoreError& error);
+  void on_failure(const Download& download, const storage::StoreError& error);
+  void report(ReplicaKey key, Uuid segment_id, const storage::StoreError& error, bool lost);
+  // Returns whether this broker leads, and knows the deletions of earlier leader epochs.
+  [[nodiscard]] bool is_informed_leader(ReplicaKey key) const;
   void end(ReplicaKey key, RemoteWaitState& wait);
   void end_pauses();
   void end_expired();
 
   BrokerShard& here_;
   RemoteTier& tier_;
+  std::set<ReplicaKey> suspected_;  // An object of each is absent, and the replay may still explain that.
   Pauses pauses_;
   Pauses expired_;  // They end in steps, during which their readers may pause again.
   Timer timer_ = Timer::bind<&DownloadWaits::end_pauses>(this);

@@ -436,7 +436,28 @@ void deposed_leader_raises_no_alert(Script& s) {
   s.require(checks.violation().empty(), "there is no alert, but " + checks.violation());
   while (!s.bucket.objects().empty()) s.bucket.remove(std::string(s.bucket.objects().begin()->first));
   s.await("the leader to fail a fetch", [&] { return !s.try_read(s.state().leader, 2); });
-  s.require(checks.violation().contains("alert"), "a real loss raises an alert");
+  s.await("the alert of a real loss", [&] { return checks.violation().contains("alert"); });
+}
+
+// A deposed leader can record a deletion in its successor's epoch, and remove the objects before the next poll.
+void late_deletion_raises_no_alert(Script& s) {
+  create_tiered(s);
+  commit_singly(s, "abcd");
+  await_local_start(s, {1, 2, 3}, 4);
+  broker::RemoteMetadata& metadata = s.shard_of(2, s.route).services->remote->metadata;
+  const Uuid topic_id = s.replica(2, s.route)->topic_id();
+  storage::RemoteSegment first = **metadata.segments({topic_id, s.route.partition})->finished().begin();
+  first.state = storage::RemoteState::kDeleteStarted;
+  bool recorded = false;
+  metadata.publish({s.route.topic, topic_id, s.route.partition}, first,
+                   [&](proto::ErrorCode error) { recorded = error == proto::ErrorCode::kNone; });
+  s.await("the record of the deletion", [&] { return recorded; });
+  const auto is_log = [](const auto& object) { return object.first.ends_with(".log"); };
+  s.bucket.remove(std::string(std::ranges::find_if(s.bucket.objects(), is_log)->first));
+  s.require(!s.try_read(1, 0), "the leader fails to read the deleted segment");
+  s.await("the leader to raise its log start", [&] { return s.log_start(1) > first.end_offset; });
+  const std::string violation = TierChecks(s.bucket, s.processes(), [](const auto&) { return INT64_MAX; }).violation();
+  s.require(violation.empty(), "there is no alert, but " + violation);
 }
 
 // Only compaction makes a cluster delete the copies of local records.
@@ -544,6 +565,7 @@ constexpr DirectedCase kTieredCases[] = {
     {.name = "leader_loses_remote_epochs", .run = leader_loses_remote_epochs, .tiered = true},
     {.name = "idle_log_uploads_after_crash", .run = idle_log_uploads_after_crash, .tiered = true},
     {.name = "deposed_leader_raises_no_alert", .run = deposed_leader_raises_no_alert, .tiered = true},
+    {.name = "late_deletion_raises_no_alert", .run = late_deletion_raises_no_alert, .tiered = true},
     {.name = "disabled_with_shorter_follower", .run = disabled_with_shorter_follower, .tiered = true},
     {.name = "rebuild_misses_an_object", .run = rebuild_misses_an_object, .tiered = true},
     {.name = "unclean_leader_ends_inside_copy", .run = unclean_leader_ends_inside_copy, .tiered = true},
