@@ -3,6 +3,7 @@
 #include <fmt/ranges.h>
 
 #include <algorithm>
+#include <ranges>
 #include <vector>
 
 #include "broker/core/shard/broker_shard.h"
@@ -43,6 +44,14 @@ void log_isr_change(EventKind& kind, const Partition& partition, const std::vect
             {"high_watermark", partition.high_watermark().offset}});
 }
 
+// The members need no broker epoch, because they are in the ISR already.
+std::vector<IsrMember> reversed_members(std::span<const int32_t> isr) {
+  std::vector<IsrMember> members;
+  members.reserve(isr.size());
+  for (const int32_t id : std::views::reverse(isr)) members.push_back({.id = id});
+  return members;
+}
+
 }  // namespace
 
 IsrSender::IsrSender(BrokerShard& here, PeerShard& peers, IsrCounters& counters)
@@ -78,7 +87,10 @@ void IsrSender::build(AlterPartitionRequest& request, proto::Arena& arena) {
   while (!queued_.empty() && sent_.size() < rows.size()) {
     const Key key = queued_.extract(queued_.begin()).value();
     const Partition* partition = find_pending(key);
-    if (partition == nullptr) continue;
+    if (partition == nullptr) {
+      unanswered_.erase(key);
+      continue;
+    }
     const IsrState& state = *partition->replica()->isr_state();
     if (topic_count == 0 || topics[topic_count - 1].topic_id != key.first) {
       topics[topic_count++] = {.topic_id = key.first, .partitions = rows.subspan(sent_.size(), 0)};
@@ -86,21 +98,39 @@ void IsrSender::build(AlterPartitionRequest& request, proto::Arena& arena) {
     auto& of_topic = topics[topic_count - 1].partitions;
     of_topic = {of_topic.data(), of_topic.size() + 1};
     of_topic.back().partition_index = key.second;
-    fill(state, of_topic.back(), arena);
+    if (is_withdrawing(key, state.version())) {
+      fill(state.version(), reversed_members(state.isr()), of_topic.back(), arena);
+      sent_.emplace(key, Sent{.version = state.version()});
+      continue;
+    }
+    fill(state.version(), state.proposal(), of_topic.back(), arena);
     sent_.emplace(
         key, Sent{state.version(), std::ssize(state.proposal()) - std::ssize(state.isr()), state.pending_removal()});
   }
   request.topics = topics.first(topic_count);
 }
 
-void IsrSender::fill(const IsrState& state, AlterPartitionRequest::PartitionData& row, proto::Arena& arena) const {
-  row.leader_epoch = state.version().leader_epoch;
-  row.partition_epoch = state.version().partition_epoch;
-  row.new_isr_with_epochs = arena.array<AlterPartitionRequest::BrokerState>(state.proposal().size());
-  std::ranges::transform(state.proposal(), row.new_isr_with_epochs.begin(), [this](const IsrMember& member) {
+void IsrSender::fill(IsrVersion version, std::span<const IsrMember> members, AlterPartitionRequest::PartitionData& row,
+                     proto::Arena& arena) const {
+  row.leader_epoch = version.leader_epoch;
+  row.partition_epoch = version.partition_epoch;
+  row.new_isr_with_epochs = arena.array<AlterPartitionRequest::BrokerState>(members.size());
+  std::ranges::transform(members, row.new_isr_with_epochs.begin(), [this](const IsrMember& member) {
     const int64_t epoch = member.id == here_.config.node_id ? here_.broker_epoch : member.broker_epoch;
     return AlterPartitionRequest::BrokerState{proto::BrokerId(member.id), epoch};
   });
+}
+
+bool IsrSender::is_withdrawing(const Key& key, IsrVersion version) const {
+  const auto found = unanswered_.find(key);
+  return found != unanswered_.end() && found->second.version == version && found->second.withdrawing;
+}
+
+bool IsrSender::begin_withdrawal(const Key& key, IsrVersion version, proto::ErrorCode error) {
+  if (error != proto::ErrorCode::kIneligibleReplica && error != proto::ErrorCode::kOperationNotAttempted) return false;
+  const auto found = unanswered_.find(key);
+  return found != unanswered_.end() && found->second.version == version &&
+         !std::exchange(found->second.withdrawing, true);
 }
 
 void IsrSender::on_response(const PeerResult<AlterPartitionResponse>& result) {
@@ -111,12 +141,17 @@ void IsrSender::on_response(const PeerResult<AlterPartitionResponse>& result) {
     for (const auto& topic : result.message.topics) {
       for (const auto& row : topic.partitions) {
         auto sent = sent_.find({topic.topic_id, row.partition_index});
-        if (sent != sent_.end() && settle(sent->first, sent->second, row)) sent_.erase(sent);
+        if (sent == sent_.end() || !settle(sent->first, sent->second, row)) continue;
+        unanswered_.erase(sent->first);
+        sent_.erase(sent);
       }
     }
   }
   const bool failed = result.error || !sent_.empty();
-  for (const auto& [key, sent] : std::exchange(sent_, {})) queued_.insert(key);
+  for (const auto& [key, sent] : std::exchange(sent_, {})) {
+    queued_.insert(key);
+    if (sent.growth > 0 && !is_withdrawing(key, sent.version)) unanswered_[key] = {.version = sent.version};
+  }
   calling_ = false;
   backoff_ns_ = failed ? next_backoff(backoff_ns_, kMinBackoffNs, kMaxBackoffNs) : 0;
   if (!failed) return send();
@@ -144,6 +179,7 @@ bool IsrSender::settle(const Key& key, const Sent& sent, const AlterPartitionRes
   // The metadata may have overtaken the response.
   IsrState* state = partition->replica()->isr_state();
   if (state == nullptr || state->proposal().empty() || state->version() != sent.version) return true;
+  if (begin_withdrawal(key, sent.version, error)) return false;
   const auto outcome = state->on_response(error, isr, row.partition_epoch, here_.shard.loop().now_ns());
   partition->replica()->update();
   return outcome != IsrState::Outcome::kRetry;

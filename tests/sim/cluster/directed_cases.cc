@@ -90,6 +90,33 @@ void wiped_while_admission_is_pending(Script& s) {
   s.require_log("abc");
 }
 
+// The controller rejects the repetition of a proposal while the follower is fenced, and gets the first attempt later.
+void late_admission_after_a_rejection(Script& s) {
+  constexpr uint64_t kDelayNs = 8 * kSecond;
+  s.create();
+  s.cut(3, {1});
+  s.append(1, "a");
+  s.await_isr({1, 2});
+  bool pending = false;
+  s.quorum.interfere = [&](ApiKey api) -> ControllerQuorum::Interference {
+    if (api != ApiKey::kAlterPartition || std::exchange(pending, true)) return {};
+    return {.request_delay_ns = kDelayNs};
+  };
+  s.mend(3, {1});
+  s.await("the proposal", [&] { return pending; });
+  s.cut(3, {1, kControllerMachine});
+  s.append(1, "b");
+  s.await("the commit", [&] { return s.replica(1, s.route)->high_watermark().offset == 2; });
+  s.mend(3, {kControllerMachine});
+  for (uint64_t waited_ns = 0; waited_ns < kDelayNs; waited_ns += 10 * kMilli) {
+    s.run_for(10 * kMilli);
+    s.require(!has(s.state().isr, 3), "a replica that lacks a committed record stays out of the ISR");
+  }
+  s.quorum.interfere = nullptr;
+  s.mend(3, {1});
+  s.require_log("ab");
+}
+
 // The logs of brokers 1 and 2 get interleaved epochs, so finding their common prefix takes several rounds (KIP-279).
 void alternating_leaders(Script& s) {
   s.create();
@@ -508,6 +535,7 @@ constexpr DirectedCase kDirectedCases[] = {
     {"isolated_leader", isolated_leader},
     {"lost_alter_partition_response", lost_alter_partition_response},
     {"wiped_while_admission_is_pending", wiped_while_admission_is_pending},
+    {"late_admission_after_a_rejection", late_admission_after_a_rejection},
     {"alternating_leaders", alternating_leaders},
     {"unclean_election", unclean_election},
     {"last_replica_loses_page_cache", last_replica_loses_page_cache},

@@ -44,6 +44,7 @@ foreach name : [
   'isolated_leader',
   'lost_alter_partition_response',
   'wiped_while_admission_is_pending',
+  'late_admission_after_a_rejection',
   'alternating_leaders',
   'unclean_election',
   'last_replica_loses_page_cache',
