@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "broker/replica/partition/replica.h"
+#include "broker/replica/rules/reported_copy.h"
 #include "storage/log/core/log_findings.h"
 #include "storage/log/write/sync_queue.h"
 #include "tests/sim/cluster/pipeline_cases.h"
@@ -259,7 +260,8 @@ void FaultSchedule::elect_most_complete(const Route& route) {
       !cluster_.replica(copies[0], route)->replica()->condition().verified()) {
     return cluster_.adopt(copies[0], route);
   }
-  const int32_t best = std::ranges::max(before.replicas, {}, [&](int32_t id) -> std::pair<int32_t, int64_t> {
+  const auto is_behind = [](const auto& end, const auto& other) { return other.is_ahead_of(end); };
+  const int32_t best = std::ranges::max(before.replicas, is_behind, [&](int32_t id) -> broker::LogEnd {
     broker::Partition* replica = cluster_.replica(id, route);
     if (replica == nullptr || !replica->replica()->condition().verified()) return {-1, -1};
     return {replica->log().latest_epoch(), replica->log().next_offset()};
