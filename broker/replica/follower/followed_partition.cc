@@ -326,6 +326,7 @@ void FollowedPartition::offer() {
     if (progress.lacks_room) return pause(ns_of_ms(kDiskPollMs));
   }
   condition().fence().on_fetch();
+  if (offered()) note_idle_fetches();
   stream_.offered_ms = shard_.here_.shard.loop().wall_ms();
   stream_.owes_row = false;
   if (!streams()) enter(FollowState::kProbing);
