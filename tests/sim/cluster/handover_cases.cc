@@ -81,6 +81,7 @@ void handover_acknowledges_no_lost_record(Script& s) {
   s.await("the decision", [&] { return isr_counter(s, 1, &broker::IsrCounters::handovers) == 1; });
   s.require(s.caller.call(1, append_request(s.route, s.batch("y"), 1)).error == proto::ErrorCode::kNotLeaderOrFollower,
             "a write with acks=1 fails during the handover");
+  s.await_leader(2);  // Until it knows, broker 2 would store the uncommitted record that waits on its connection.
   s.mend(1, {2, 3});
   s.require_log("a");
 }
