@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <optional>
 #include <string>
+#include <tuple>
 #include <vector>
 
 #include "broker/core/shard/broker_shard.h"
@@ -296,7 +297,7 @@ void empty_row_proves_no_catch_up(Script& s) {
   s.run_for(6 * kSecond);
   for (const int32_t id : {2, 1}) s.shut_down(id);
   for (const char* path : {"/data", "/more"})
-    (void)s.machine(1).disk.unlink(path + std::string("/replication-offset-checkpoint"));
+    std::ignore = s.machine(1).disk.unlink(path + std::string("/replication-offset-checkpoint"));
   start_and_await(s, 1);
   start_and_await(s, 3);
   in_each_partition([&] {

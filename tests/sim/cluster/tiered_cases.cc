@@ -6,6 +6,7 @@
 #include <iterator>
 #include <optional>
 #include <string>
+#include <tuple>
 #include <utility>
 
 #include "broker/api/services/services.h"
@@ -307,7 +308,7 @@ void tiering_begins_after_a_lost_log_start(Script& s) {
   s.crash(1, CrashKind::kProcessKill);
   s.require(write_file_atomically(disk, directory + "/" + storage::kLeaderEpochCheckpoint, epochs).has_value(),
             "the epochs are those from before the deletion");
-  (void)disk.unlink(storage::directory_part(directory) + "/" + storage::kLogStartOffsetCheckpoint);
+  std::ignore = disk.unlink(storage::directory_part(directory) + "/" + storage::kLogStartOffsetCheckpoint);
   s.controller.configure(ConfigOwner::kTopic, s.route.topic,
                          {{"remote.storage.enable", "true"}, {"retention.bytes", "-1"}});
   s.start(1);
