@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "broker/core/shard/broker_shard.h"
+#include "broker/replica/follower/followed_partition.h"
 #include "broker/replica/follower/follower_shard.h"
 #include "broker/replica/follower/prefix_download.h"
 #include "broker/replica/remote/remote_health.h"
