@@ -13,12 +13,14 @@ import shutil
 import tempfile
 import time
 
-from tests.e2e.case import Skip, expect
+from tests.e2e.case import Skip, expect, expect_equal
 from tests.support import metrics, processes
 
 RULES = processes.ROOT / "tools/monitoring/alerts.yml"
 # A busy or full test machine raises these alerts with good reason, because one delay between two scrapes recurs.
 MACHINE_ALERTS = {"PeltonEventLoopStalls", "PeltonSlowRequests", "PeltonDiskAlmostFull"}
+_DELAYS = {"PeltonEventLoopStalls": "pelton_loop_stalls_total", "PeltonSlowRequests": "pelton_slow_requests_total"}
+_QUIET_ATTEMPTS = 4
 _MINUTES_BEFORE = 20
 _MINUTES_AFTER = 70  # The longest `for` of a rule is 1 hour.
 _NO_PROMTOOL = "promtool is not installed (package prometheus)"
@@ -81,12 +83,48 @@ def firing(*scrapes, once=False, moving=()):
 
 def expect_firing(wanted, *scrapes, **options):
     """Checks that an alert, or each of a list, fires. Without promtool it prints the reason, and the case continues."""
-    if shutil.which("promtool") is None:
-        print(f"Alerts are not checked, because {_NO_PROMTOOL}.")
+    if not _has_promtool():
         return
     found = firing(*scrapes, **options)
     silent = {wanted} - found if isinstance(wanted, str) else set(wanted) - found
     expect(not silent, f"{sorted(silent)} did not fire; the firing alerts are {sorted(found)}")
+
+
+def expect_quiet(work, *brokers, seconds=1):
+    """Calls work() repeatedly, and checks that no alert fires on two scrapes that are `seconds` apart.
+
+    It measures again if the machine has delayed a broker. If that happens each time, or if the machine's disk is almost
+    full, it prints which of MACHINE_ALERTS it ignores. It returns the two scrapes.
+    """
+    for _ in range(_QUIET_ATTEMPTS):
+        work()
+        first, end = scrape(*brokers), time.monotonic() + seconds
+        work()
+        while time.monotonic() < end:
+            work()
+        last = scrape(*brokers)
+        ignored = {alert for alert, name in _DELAYS.items() if total(last, name) > total(first, name)}
+        if not ignored:
+            break
+    if any(usage.free < 0.11 * usage.total for usage in (shutil.disk_usage(each.work_dir) for each in brokers)):
+        ignored.add("PeltonDiskAlmostFull")
+    if ignored:
+        print(f"{sorted(ignored)} may fire, because the machine is busy or its disk is full.")
+    if _has_promtool():
+        expect_equal(firing(first, last) - ignored, set(), "the alerts of a healthy state")
+    return first, last
+
+
+def total(pages, name):
+    """Returns the sum of a family's samples in a scrape."""
+    return sum(value for page in pages.values() for key, value in _samples(page, {name}).items() if key != "up")
+
+
+def _has_promtool():
+    if shutil.which("promtool") is None:
+        print(f"Alerts are not checked, because {_NO_PROMTOOL}.")
+        return False
+    return True
 
 
 def _samples(page, families):
