@@ -11,7 +11,7 @@ import time
 from tests.e2e.case import Impossible, await_equal, await_log, await_that, case, expect, expect_equal
 from tests.e2e.cases.disk.bad_disk import mounted_disk
 from tests.e2e.cases.disk.replica_moves import move
-from tests.support import log_tool, metrics
+from tests.support import alerts, log_tool, metrics
 from tests.support.cluster import own_cluster
 from tests.support.kafka_codec import batch
 from tests.support.known_log import KnownLog, SlowReader
@@ -74,6 +74,7 @@ def old_copy_does_not_lead(context):
     cluster.move_leader("elected", 1)
     expect_equal(cluster.read("elected"), _VALUES, "the records")
 
+    healthy = alerts.scrape(other)
     other.stop()  # An unclean leader would otherwise copy what it lacks.
     expect("adopted-0 was adopted\n" in log_tool.run("adopt", node.data_dir / "adopted-0"), "the output")
     cluster.await_leader("adopted", 1)
@@ -83,6 +84,7 @@ def old_copy_does_not_lead(context):
     (kept,) = (other.data_dir / "adopted-0").glob("*.committed-*.cut")
     expect_equal(log_tool.run("dump", kept).count("batch offsets="), 20, "kept batches")
     expect_equal(metrics.value(other, "pelton_committed_truncations_total"), 1, "truncations")
+    alerts.expect_firing("PeltonCommittedRecordsTruncated", healthy, alerts.scrape(other), once=True)
 
 
 @case(brokers=_PELTON)
@@ -258,6 +260,7 @@ def missing_segments(context):
     expect("is offline" not in node.log_file.read_text(), "a successful repair logs an error")
     await_log(node, "alone-0: segments with offsets")
     expect(0 < len(cluster.read("alone")) < len(_VALUES), "the sole replica serves what it has")
+    alerts.expect_firing("PeltonSegmentsMissing", alerts.scrape(node))
 
 
 @case(long=True, brokers=_PELTON)

@@ -1,13 +1,17 @@
 """The metrics, the readiness probe and the status page of brokers in a cluster."""
 
 import contextlib
+import os
 import re
+import time
 
 from tests.e2e.case import Skip, await_log, case, expect, expect_equal
 from tests.e2e.cases.monitoring.monitoring_files import check_cluster_queries
 from tests.e2e.cases.monitoring.status_page import Page
-from tests.support import browser, console, metrics, processes, status
+from tests.support import alerts, browser, console, metrics, processes, status
 from tests.support.cluster import own_cluster, shared_cluster
+
+_METADATA_TOPIC_ID = (1).to_bytes(16)
 
 
 def _await(cluster, look, wanted, what):
@@ -97,6 +101,9 @@ def degraded(context):
     ]
     for name, labels, wanted in symptoms:
         _await_metric(cluster, node, name, wanted, **labels)
+    names = ["PeltonDown", "PeltonBrokersFenced", "PeltonPartitionsWithoutLeader"]
+    names += ["PeltonUnderReplicated", "PeltonUnderMinIsr"]
+    alerts.expect_firing(names, alerts.scrape(*cluster.brokers.values()))
     expect_equal(metrics.select(metrics.page(node), "kafka_replica_lag_seconds", replica="3"), {}, "outside the ISR")
     codes = {"brokers_fenced", "partitions_leaderless", "under_min_isr", "under_replicated"}
     _await(cluster, lambda: _warnings(node), codes, "the warnings")
@@ -114,8 +121,12 @@ def degraded(context):
     _await(cluster, lambda: status.request(lost, "/ready")[::2], (503, b"starting\n"), "the readiness of a new broker")
     expect_equal((status.request(lost, "/health")[0], _warnings(lost)), (200, {"joining"}), "a broker that is joining")
     _await_metric(cluster, lost, "kafka_broker_state", 1, state="starting")
+    earlier = alerts.scrape(node, lost)
     _await(cluster, lambda: _warnings(node), codes | {"controller_unreachable"}, "the warnings")
     expect_equal(status.request(node, "/ready")[0], 200, "readiness without a controller")
+    names = ["PeltonControllerUnreachable", "PeltonBrokerNotRunning"]
+    time.sleep(0.5)  # The age of the metadata grows between the two scrapes.
+    alerts.expect_firing(names, earlier, alerts.scrape(node, lost), moving=["kafka_metadata_age_seconds"])
     cluster.controllers[0].start()
     _await(cluster, lambda: status.request(lost, "/ready")[0], 200, "readiness")
     for name, labels, _ in symptoms:
@@ -130,6 +141,34 @@ def _await_voters(cluster, node, wanted):
         return {int(dict(labels)["voter"]): value for labels, value in samples.items()}
 
     _await(cluster, look, wanted, "the controllers that are up")
+
+
+def _return_outdated_and_stuck(cluster, node, voter):
+    """Sends the requests of a controller that is down, as if it ran Apache Kafka 4.2 and could not store a record."""
+    registration = {
+        "ControllerId": voter.id,
+        "IncarnationId": os.urandom(16),
+        "Listeners": [{"Name": "CONTROLLER", "Host": voter.host, "Port": voter.port}],
+        "Features": [{"Name": "metadata.version", "MinSupportedVersion": 7, "MaxSupportedVersion": 29}],
+    }
+    cluster.change("ControllerRegistration", 0, registration)
+    _await_metric(cluster, node, "pelton_unsafe_controllers", 1)
+    quota = [{"Key": "producer_byte_rate", "Value": 1e6, "Remove": False}]  # Each quota is one metadata record.
+    entries = [{"Entity": [{"EntityType": "client-id", "EntityName": f"c{n}"}], "Ops": quota} for n in range(1100)]
+    cluster.change("AlterClientQuotas", 1, {"Entries": entries})
+
+    def fetch_from_the_start():
+        leader = cluster.active_controller()
+        topics = [{"TopicName": "__cluster_metadata", "Partitions": [{"PartitionIndex": 0}]}]
+        epoch = leader.call("DescribeQuorum", 2, {"Topics": topics})["Topics"][0]["Partitions"][0]["LeaderEpoch"]
+        row = {"Partition": 0, "CurrentLeaderEpoch": epoch, "FetchOffset": 0, "LastFetchedEpoch": 0}
+        topics = [{"TopicId": _METADATA_TOPIC_ID, "Partitions": [row]}]
+        leader.call("Fetch", 13, {"ClusterId": cluster.id, "ReplicaId": voter.id, "Topics": topics})
+        page = metrics.page(node)
+        up, lag = (_sum([page], f"kafka_quorum_voter_{name}", voter=str(voter.id)) for name in ("up", "lag_records"))
+        return up * lag
+
+    cluster.until(fetch_from_the_start, lambda lag: lag > 1000, "a lagging controller", interval=0.5)
 
 
 @case(long=True, brokers=("pelton",))
@@ -160,6 +199,9 @@ def controllers(context):
     first.resume()
     _await_voters(cluster, node, all_up | {second.id: 0})
     await_log(node, "Reached an active controller after", f"Controller {first.id} is up again")
+    alerts.expect_firing(["PeltonControllerDown", "PeltonQuorumAtRisk"], alerts.scrape(node))
+    _return_outdated_and_stuck(cluster, node, second)
+    alerts.expect_firing(["PeltonControllerLagging", "PeltonUnsafeControllers"], alerts.scrape(node))
 
 
 @case(long=True, brokers=("pelton",))

@@ -3,7 +3,7 @@
 import contextlib
 
 from tests.e2e.case import case, expect, expect_equal
-from tests.support import metrics
+from tests.support import alerts, metrics
 from tests.support.cluster import own_cluster
 from tests.support.cluster_load import PLAIN, Load
 from tests.support.cluster_network import Network
@@ -95,6 +95,9 @@ def leader_without_followers(context):
         for name in ("pelton_isolation_handovers_total", "pelton_isolated_partitions"):
             with network.inside(old):
                 cluster.until(lambda name=name: metrics.value(old, name), lambda value: value > 0, name)
+        with network.inside(old):
+            isolated = alerts.scrape(old)
         network.heal()
         cluster.await_in_sync()
         expect_equal(cluster.read("early"), [b"acknowledged"], "values that were written with acks=1")
+    alerts.expect_firing("PeltonLeaderIsolated", isolated)

@@ -4,7 +4,7 @@ import contextlib
 import socket
 
 from tests.e2e.case import await_equal, await_log, await_that, case, expect, expect_equal
-from tests.support import kafka_tools, metrics, processes, wire
+from tests.support import alerts, kafka_tools, metrics, processes, wire
 from tests.support.certificates import Authority
 from tests.support.connection import Connection
 from tests.support.tls_client import TlsClient
@@ -175,9 +175,11 @@ def who_waited_is_not_taken_over(context):
     with contextlib.ExitStack() as opened:
         clients = [opened.enter_context(wire.connect(first)) for _ in range(5)]
         await_equal(lambda: metrics.value(broker, "pelton_listener_connections_waiting", listener="NEW"), 4, "waiting")
+        full = alerts.scrape(broker)
         _set(broker, f"NEW://127.0.0.1:{second}")
         expect(all(map(wire.closed_by_peer, clients)), "a client of the old port is kept")
         await_that(lambda: _answers(second), "the new port does not answer")
+    alerts.expect_firing("PeltonConnectionsWaiting", full)
 
 
 @case(smoke=True, brokers=("pelton",))

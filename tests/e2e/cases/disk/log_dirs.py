@@ -13,7 +13,7 @@ import uuid
 
 from tests.e2e.case import await_log, case, expect, expect_equal
 from tests.e2e.cases.disk.bad_disk import mounted_disk
-from tests.support import kafka_tools, metrics, page_cache
+from tests.support import alerts, kafka_tools, metrics, page_cache
 from tests.support.connection import Connection
 from tests.support.kafka_codec import batch
 from tests.support.known_log import KnownLog, SlowReader, read_whole
@@ -124,6 +124,7 @@ def one_fails(context):
             clients = [_Client(broker.port, topic_id, number) for number in good]
             first, other = sorted(bad)
             waiting.send("Fetch", 17, _fetch(topic_id, other, 1, max_wait=10 * _LIMIT * 1000))
+            healthy = alerts.scrape(broker) if context.kind == "pelton" else None
             disk.order("eio-write", "eio-sync")
             expect_equal(connection.produce(topic_id, first, _RECORD)["ErrorCode"], _STORAGE_ERROR, "a failing disk")
             _wait_for_leaders(connection, name, _rows(good, bad))
@@ -141,7 +142,7 @@ def one_fails(context):
             expect_equal(_directories(connection, later)[good_path][1], {0, 1, 2}, "a new topic")
         if context.kind == "pelton":
             await_log(broker, "and its partitions are offline")
-            _check_alarms(broker)
+            _check_alarms(broker, healthy)
             _check_dump(broker, len(bad))
         broker.kill9()
         disk.order()
@@ -246,7 +247,7 @@ def one_fails_at_a_search_by_time(context):
             _wait_for_leaders(connection, name, _rows({good}, {bad}))
 
 
-def _check_alarms(broker):
+def _check_alarms(broker, healthy):
     """What a monitor is told: the directory, its two partitions, and the errors that clients got."""
     page = metrics.page(broker)
     offline = [metrics.total(page, name) for name in ("kafka_offline_log_directories", "kafka_offline_replicas")]
@@ -254,6 +255,8 @@ def _check_alarms(broker):
     for api, least in (("Produce", 2), ("Fetch", 1)):
         errors = metrics.total(page, "kafka_request_errors_total", request=api, error="KAFKA_STORAGE_ERROR")
         expect(errors >= least, f"{errors} errors in answers to {api}")
+    wanted = ["PeltonLogDirectoryOffline", "PeltonPartitionsOffline", "PeltonStorageErrors"]
+    alerts.expect_firing(wanted, healthy, alerts.scrape(broker), once=True)
 
 
 @case(brokers=("pelton",))

@@ -6,7 +6,7 @@ import shutil
 import time
 
 from tests.e2e.case import await_equal, await_log, await_that, case, expect, expect_equal
-from tests.support import kafka_codec, metrics, sasl, transactional
+from tests.support import alerts, kafka_codec, metrics, sasl, transactional
 from tests.support.connection import Connection, batches
 from tests.support.secured import Secured, set_quotas
 
@@ -201,6 +201,7 @@ def transactions(context):
 def logins_and_throttling(context):
     """Logins and throttle times add up, and the records that a quota withholds do not count as sent."""
     site = Secured(context.own_unstarted(), mechanisms=[sasl.PLAIN]).start(metrics.listener())
+    healthy = alerts.scrape(site.broker)
     expect(not site.can_log_in("alice", secret="wrong"), "a wrong password was accepted")
     with site.admin() as admin, site.connect("alice") as first, site.connect("alice") as second:
         topic = admin.create_topic("t")
@@ -210,6 +211,7 @@ def logins_and_throttling(context):
         responses = [each.call("Fetch", 17, {"SessionEpoch": -1, "Topics": rows}) for each in (first, second)]
     expect_equal([len(response["Responses"]) for response in responses], [1, 0], "topics in the responses")
     expect_equal(_traffic(site.broker, "t")[2:], [len(_BATCH), 10], "bytes and records out")
+    alerts.expect_firing(["PeltonLoginsFailing", "PeltonClientsThrottled"], healthy, alerts.scrape(site.broker))
     page = metrics.page(site.broker)
     logins = [metrics.total(page, "pelton_sasl_authentications_total", result=each) for each in ("success", "failure")]
     expect_equal(logins, [2, 1], "successful and failed logins")

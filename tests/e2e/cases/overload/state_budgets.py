@@ -4,7 +4,7 @@ import concurrent.futures
 
 from tests.e2e import records
 from tests.e2e.case import await_log, await_that, case, expect, expect_equal
-from tests.support import clients, kafka_codec, metrics
+from tests.support import alerts, clients, kafka_codec, metrics
 from tests.support.connection import Connection
 from tests.support.producer_flood import backdate, first_batch, flood, mark_idle
 from tests.support.share_member import ShareMember
@@ -38,9 +38,11 @@ def recent_producers(context):
     with Connection(broker.port) as connection:
         hot = connection.create_topic("hot")
         connection.create_topic("quiet")
+    healthy = alerts.scrape(broker)
     expect_equal(flood(broker.port, "hot", range(1000), timestamp=0), {0: 700, _NOT_ENOUGH_REPLICAS: 300}, "hot")
     expect_equal(flood(broker.port, "quiet", range(50)), {0: 50}, "quiet")
     expect_equal((_charged(broker), _rejected(broker)), (750, 300), "the metrics")
+    alerts.expect_firing("PeltonProducerMemoryFull", healthy, alerts.scrape(broker), once=True)
     await_log(broker, "raise pelton.producers.max.bytes")
     for restarts, end in enumerate((broker.kill9, broker.stop), 1):
         end()
@@ -159,7 +161,9 @@ def assignments(context):
     settings = {"pelton.shards": 1, "pelton.groups.max.bytes": 1 << 20, "group.initial.rebalance.delay.ms": 0}
     join = {"SessionTimeoutMs": 60_000, "RebalanceTimeoutMs": 60_000, "ProtocolType": "test"}
     join["Protocols"] = [{"Name": "p", "Metadata": b""}]
-    with Connection(context.own(settings).port) as connection:
+    broker = context.measured(settings)
+    healthy = alerts.scrape(broker)
+    with Connection(broker.port) as connection:
         call_when_ready(connection, "FindCoordinator", 6, {"CoordinatorKeys": ["a"]})
         members = {group: call_when_ready(connection, "JoinGroup", 3, join | {"GroupId": group}) for group in "abcd"}
 
@@ -170,6 +174,7 @@ def assignments(context):
 
         codes = [sync("a", 600_000), sync("b", 600_000), sync("c", 600_000), sync("d", 100)]
         expect_equal(codes, [0, 0, _COORDINATOR_NOT_AVAILABLE, 0], "SyncGroup")
+    alerts.expect_firing("PeltonCoordinatorMemoryFull", healthy, alerts.scrape(broker), once=True)
 
 
 @case(brokers=_PELTON)

@@ -9,7 +9,7 @@ import ssl
 import time
 
 from tests.e2e.case import await_log, await_that, case, expect, expect_equal
-from tests.support import brokers, certificates, clients, kafka_tools, metrics, processes, status, wire
+from tests.support import alerts, brokers, certificates, clients, kafka_tools, metrics, processes, status, wire
 from tests.support.connection import Connection
 from tests.support.secret_volume import SecretVolume
 
@@ -150,12 +150,14 @@ def bad_pair(context):
         warnings = status.get(served.broker, "overview")["warnings"]
         return [each for each in warnings if each["code"] == "certificate_rejected"]
 
+    healthy = alerts.scrape(served.broker)
     for count, (told, content) in enumerate(mistakes.items(), 1):
         keystore.write_text(content)
         await_that(lambda: served.metric("pelton_tls_reload_failures_total") == count, f"no failure {count}", _LIMIT)
         await_log(served.broker, told)
         expect(served.serves(good), f"the old certificate is gone: {told}")
         await_that(lambda: told in str(rejections()), f"no warning says {told!r}")
+    alerts.expect_firing("PeltonCertificateRejected", healthy, alerts.scrape(served.broker), once=True)
     _replace(keystore, good)
     await_that(lambda: not rejections(), "the warning outlasts the return of the old file")
     keystore.write_text("")

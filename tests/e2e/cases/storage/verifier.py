@@ -4,7 +4,7 @@ import subprocess
 import time
 
 from tests.e2e.case import Impossible, await_equal, await_log, await_that, case, expect, expect_equal
-from tests.support import log_tool, metrics, page_cache, processes, status
+from tests.support import alerts, log_tool, metrics, page_cache, processes, status
 from tests.support.built import built
 from tests.support.connection import Connection
 from tests.support.kafka_codec import batch
@@ -48,6 +48,7 @@ def findings_are_repairable(context):
     before = [path.read_bytes() for path in broker.segments("rot")]
     _await_damaged(broker, len(places))
     expect_equal(metrics.value(broker, "pelton_damaged_offsets"), len(places), "damaged offsets")
+    alerts.expect_firing("PeltonLogDamaged", alerts.scrape(broker))
     await_log(broker, "log repair")
     await_equal(lambda: status.items(broker, "disks")[0]["damaged_partitions"], len(places), "the status page's count")
     warnings = {each["code"]: each["message"] for each in status.get(broker, "overview")["warnings"]}

@@ -8,7 +8,7 @@ import subprocess
 import time
 
 from tests.e2e.case import Impossible, await_equal, await_log, await_that, case, expect, expect_equal
-from tests.support import brokers, kafka_codec, log_tool, metrics, status, tiered
+from tests.support import alerts, brokers, kafka_codec, log_tool, metrics, status, tiered
 from tests.support.cluster import own_cluster
 from tests.support.connection import Connection
 from tests.support.tiered import EARLIEST, EARLIEST_LOCAL, LATEST, LATEST_TIERED, Topic
@@ -67,6 +67,7 @@ def wrong_store(context):
     """An empty mount point gets no segment and costs none, and a leader replaces an object that it misses."""
     broker = tiered.own_broker(context)
     old, doomed = _uploaded(broker, "old", _KEEP_LOCAL), _uploaded(broker, "doomed")
+    healthy = alerts.scrape(broker)
     broker.stop()
     _test_store(broker, 0)
     real = broker.bucket.rename(f"{broker.bucket}-unmounted")
@@ -81,6 +82,7 @@ def wrong_store(context):
     for name, text in (("new", _WRONG_STORE), ("doomed", _WRONG_STORE), ("old", "Cannot ")):
         _await_error(broker, name, text)
     await_that(lambda: metrics.value(broker, "pelton_remote_store_mismatches_total") > 0, "no alert is raised")
+    alerts.expect_firing("PeltonRemoteStoreMismatch", healthy, alerts.scrape(broker), once=True)
     expect_equal([topic.offset(EARLIEST_LOCAL) for topic in (old, new)], [0, 0], "the local starts")
     expect_equal(old.objects() + new.objects(), [], "the objects in the wrong store")
 
@@ -408,7 +410,7 @@ def retention_during_an_outage(context):
 
 
 @contextlib.contextmanager
-def _small_disk(context):
+def small_disk(context):
     disk = context.folder("disk")
     if subprocess.run(["mount", "-t", "tmpfs", "-o", "size=32m", "none", disk], check=False).returncode != 0:
         raise Impossible("no file system can be mounted")
@@ -440,7 +442,7 @@ _RARE_RETENTION = {"log.retention.check.interval.ms": 3_600_000}
 
 @case(long=True, brokers=_PELTON)
 def outage_fills_the_disk(context):
-    with _small_disk(context) as disk:
+    with small_disk(context) as disk:
         broker = tiered.own_broker(context, _RARE_RETENTION | {"log.dirs": disk / "data"})
         _uploaded(broker, "earlier", _KEEP_LOCAL)
         topic = Topic(broker, "orders")
@@ -466,7 +468,7 @@ def outage_fills_all_disks_of_a_cluster(context):
     )
     enabled = {"remote.log.storage.system.enable": "true"}
     cluster = own_cluster(context, 2, settings, controller_overrides=enabled, start=False)
-    with _small_disk(context) as first, _small_disk(context) as second:
+    with small_disk(context) as first, small_disk(context) as second:
         for node, disk in zip(cluster.brokers.values(), (first, second), strict=True):
             node.overrides["log.dirs"] = disk / "data"
         cluster.start()
