@@ -312,6 +312,10 @@ void FetchSessions::put(std::shared_ptr<FetchSession> session, uint64_t now_ns) 
   if (make_room(now_ns, rank, session->bytes(), total_)) insert(std::move(session), now_ns);
 }
 
+void FetchSessions::abandon(int32_t id) {
+  if (const FetchSession* session = find(id); session != nullptr && session->privileged) close(id);
+}
+
 void FetchSessions::count_watches(Entry& entry) {
   const auto& watches = entry.session->watches_;
   watch_bytes_ -= entry.watch_bytes;

@@ -144,6 +144,7 @@ class FetchSessions final : public MigratingSessions {
   bool close(int32_t id);
   std::shared_ptr<FetchSession> take(int32_t id) override;
   void put(std::shared_ptr<FetchSession> session, uint64_t now_ns) override;
+  void abandon(int32_t id) override;
 
   // Returns the standing watches for a fetch that has just resumed the session, and creates them if necessary. Returns
   // null if the session is small, if another fetch is using it, or if there is no memory for them.

@@ -108,6 +108,7 @@ class Connection final : public FrameSink,
   // For Request: see works_on and uses_session.
   void note_target(ShardId shard, Request::Work work) override;
   void note_session(int32_t session_id) override { session_id_ = session_id; }
+  int32_t session_id() const { return session_id_; }
   void hold_requests() override;
   void release_requests() override;
   void release_frame(Request& request) override;

@@ -48,8 +48,8 @@ void Connection::move_if_ready() {
   // More bytes are arriving, so the connection tries again later.
   if (!reader_.can_hand_over() || !stream_->can_move()) return update_reading();
   state_ = State::kDetached;
-  set_.hand_over(affinity_.destination(), socket_, stream_->take_tls(), reader_.unread(), *this, session_id_,
-                 authenticator_ ? authenticator_->session() : SaslSession{}, admission_);
+  set_.hand_over(affinity_.destination(), socket_, stream_->take_tls(), reader_.unread(), *this,
+                 std::exchange(session_id_, 0), authenticator_ ? authenticator_->session() : SaslSession{}, admission_);
   reader_.stop();
 }
 

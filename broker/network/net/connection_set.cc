@@ -254,6 +254,7 @@ struct ConnectionSet::HandOver {
   std::vector<uint8_t> unread;
   ConnectionInfo info;
   ClientDetails details;
+  int32_t session_id;
   std::shared_ptr<FetchSession> session;
   SaslSession sasl;
   Admission& admission;
@@ -269,6 +270,7 @@ struct ConnectionSet::HandOver {
     auto stream = make_stream(broker.shard.loop(), socket, std::move(tls), set.send_options_);
     Connection& connection = set.add(socket, std::move(stream), std::move(info), admission, sasl);
     connection.details() = std::move(details);
+    connection.note_session(session_id);
     connection.quota() = std::move(quota);
     if (attachment) attachment->on_arrive(broker);
     connection.attachment() = std::move(attachment);
@@ -297,7 +299,7 @@ void ConnectionSet::hand_over(ShardId to, SocketFd socket, std::unique_ptr<TlsSe
   if (connection.attachment()) connection.attachment()->on_leave(here_);
   if (connection.grown_buffer()) connection.grown_buffer()->detach();
   HandOver travelling{socket, std::move(tls), {unread.begin(), unread.end()},
-                      connection.info(), connection.details(), sessions_.take(session_id), sasl,
+                      connection.info(), connection.details(), session_id, sessions_.take(session_id), sasl,
                       admission, std::move(connection.quota()), std::move(connection.attachment()),
                       connection.affinity().depart(), std::move(connection.grown_buffer()), all_sets_};
   // A shard that stops may have said already that it has no connections; the one that offers waits for the answer.
@@ -371,6 +373,7 @@ void ConnectionSet::remove(Arrival& arrival) {
 
 void ConnectionSet::remove(Connection& connection) {
   if (connection.attachment()) connection.attachment()->on_close(here_);
+  sessions_.abandon(connection.session_id());
   tls_connections_.ends(connection.info().tls.get());
   --open_;
   here_.open_connections.store(open_, std::memory_order_relaxed);

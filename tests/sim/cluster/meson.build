@@ -243,6 +243,7 @@ foreach name : [
   'new_partition_joins_a_pipeline',
   'responses_in_flight_are_lost',
   'copy_spares_live_writes',
+  'lost_first_response_leaves_no_session',
   'copies_join_under_writes_and_stay',
   'removed_replica_waits_for_a_copy',
   'removed_replica_keeps_its_gap',

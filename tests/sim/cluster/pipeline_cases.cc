@@ -230,6 +230,23 @@ void copy_spares_live_writes(Script& s) {
   compare_replicas(s);
 }
 
+// The first response of each copy outlasts the follower's timeout, so it never learns the id of those sessions.
+void lost_first_response_leaves_no_session(Script& s) {
+  s.create();
+  create_bulk_topic(s);
+  s.run_for(2 * kSecond);
+  const size_t shards = s.machine(3).process.shard_count();
+  const size_t before = sessions_of(s, 1);
+  set_bandwidth(s, 3, 20'000, /*shared=*/false);
+  for (int32_t index = 0; index < kCopies; ++index) s.controller.reassign(bulk_route(index), {1, 2, 3});
+  s.run_for(40 * kSecond);
+  s.require(finished_copies(s) == 0, "no copy has finished");
+  s.require(sessions_of(s, 1) <= before + (2 * shards), "the attempts of a copy do not add up sessions");
+  set_bandwidth(s, 3, 0, /*shared=*/false);
+  s.await("the copies", [&] { return finished_copies(s) == kCopies; });
+  compare_replicas(s);
+}
+
 void copies_join_under_writes_and_stay(Script& s) {
   s.create();
   create_bulk_topic(s);
@@ -284,6 +301,7 @@ std::vector<DirectedCase> pipeline_cases() {
       {"new_partition_joins_a_pipeline", new_partition_joins_a_pipeline},
       {"responses_in_flight_are_lost", responses_in_flight_are_lost},
       {"copy_spares_live_writes", copy_spares_live_writes},
+      {"lost_first_response_leaves_no_session", lost_first_response_leaves_no_session},
       {"copies_join_under_writes_and_stay", copies_join_under_writes_and_stay},
   };
 }
