@@ -180,7 +180,12 @@ Status Segment::note_append(const proto::BatchView& batch, int32_t index_interva
   }
   size_ += batch.size();
   bytes_since_index_entry_ += batch.size();
+  note_records(batch);
   return {};
+}
+
+void Segment::note_records(const proto::BatchView& batch) {
+  records_end = batch.control() ? records_end.value_or(batch.base_offset()) : batch.next_offset();
 }
 
 void Segment::skip_to(uint64_t position) {
@@ -198,7 +203,8 @@ Segment::Standing Segment::standing() const {
           offset_index_.file().appended(),
           time_index_.file().appended(),
           transaction_index_.file().appended(),
-          aborts_checksum};
+          aborts_checksum,
+          records_end};
 }
 
 void Segment::go_back(const Standing& before) {
@@ -210,6 +216,7 @@ void Segment::go_back(const Standing& before) {
   time_index_.file().forget_after(before.time_entries);
   transaction_index_.file().forget_after(before.transaction_entries);
   aborts_checksum = before.aborts_checksum;
+  records_end = before.records_end;
   size_ = written_;
 }
 
@@ -286,6 +293,7 @@ Status Segment::reset_for_scan(bool transactions) {
   if (Status done = offset_index_.file().reset(path(kOffsetIndexSuffix)); !done) return done;
   if (Status done = time_index_.file().reset(path(kTimeIndexSuffix)); !done) return done;
   size_ = 0;
+  records_end.reset();
   largest_ = last_time_entry_ = {-1, base_offset_};
   timestamps_loaded_ = timestamps_confirmed_ = true;
   index_misled_ = false;
@@ -310,6 +318,7 @@ Status Segment::resume_scan(const ResumePoint& point) {
     if (Status cut = indexes[i]->cut(path(kIndexSuffixes[i]), kept.stored.end, kept.unwritten); !cut) return cut;
   }
   size_ = point.position;
+  records_end.reset();
   bytes_since_index_entry_ = point.bytes_since_index_entry;
   largest_ = point.largest_timestamp;
   last_time_entry_ = point.last_time_entry;
@@ -325,6 +334,7 @@ Status Segment::truncate(uint64_t size) {
   if (!fd) return std::unexpected(fd.error());
   if (Status cut = files_.truncate(*fd, size); !cut) return cut;
   size_ = written_ = size;
+  records_end.reset();
   return {};
 }
 
@@ -421,6 +431,7 @@ Result<std::optional<int64_t>> Segment::next_offset() {
   for (; step == ReadStep::kBatch; step = headers.next()) {
     next = headers.header().next_offset();
     any = true;
+    note_records(headers.header());
   }
   if (step == ReadStep::kFailed) return std::unexpected(headers.error());
   if (step == ReadStep::kBad || !any) return std::optional<int64_t>();

@@ -79,6 +79,7 @@ class Segment : public ListHook<DescriptorTag> {
     uint32_t time_entries = 0;
     uint32_t transaction_entries = 0;
     std::optional<uint32_t> aborts_checksum;
+    std::optional<int64_t> records_end;
   };
   // The writes for the transaction index, the offset index and the time index, in this order.
   using IndexWrites = std::array<std::optional<IndexWrite>, 3>;
@@ -197,6 +198,9 @@ class Segment : public ListHook<DescriptorTag> {
   std::shared_ptr<TransactionCheck> transaction_check;
   // This is checksum_of_aborts() of the entries that the transaction index should have, if they are known.
   std::optional<uint32_t> aborts_checksum;
+  // Only transaction markers follow this offset. If the scan of the segment's end began with a marker, an earlier one
+  // may precede it. It is empty until a batch has been appended or next_offset() has seen one.
+  std::optional<int64_t> records_end;
   bool future_timestamp_logged = false;
   bool compaction_stop_logged = false;
   // Only replicated logs set these three. The spans ascend, and lookups of other offsets do not touch them.
@@ -236,6 +240,7 @@ class Segment : public ListHook<DescriptorTag> {
     void add_time_entry();
   };
 
+  void note_records(const proto::BatchView& batch);
   Result<bool> indexes_plausible();
   Result<bool> none_newer(uint64_t position, int64_t timestamp);
   Result<std::optional<uint64_t>> position_of(const TimeIndexEntry& entry);

@@ -76,11 +76,39 @@ groups:
         expr: |
           count without (partition, group) (
             min_over_time(kafka_consumergroup_lag[10m]) > 0 and changes(kafka_consumergroup_current_offset[10m]) == 0
+            unless kafka_consumergroup_current_offset
+              >= on (job, instance, topic, partition) group_left () pelton_records_end_offset
           )
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "Group {{ $labels.consumergroup }} lags in {{ $labels.topic }} and commits no progress."
+
+      # This keeps the end that a partition had when a member got it. The group may have started there.
+      - record: pelton:uncommitted_since_offset
+        expr: |
+          pelton:uncommitted_since_offset and last_over_time(pelton_consumergroup_uncommitted[5m])
+          or pelton_consumergroup_uncommitted * on (job, topic, partition) group_left ()
+            max by (job, topic, partition) (kafka_topic_partition_current_offset)
+
+      - alert: PeltonConsumerGroupNeverCommitted
+        expr: |
+          count without (partition, group) (
+            (pelton:uncommitted_since_offset and pelton_consumergroup_uncommitted)
+              < on (job, topic, partition) group_left ()
+              max by (job, topic, partition) (pelton_records_end_offset or kafka_topic_partition_current_offset)
+          )
+        for: 20m
+        labels: {severity: warning}
+        annotations:
+          summary: "Records have arrived in {{ $labels.topic }}, and group {{ $labels.consumergroup }} commits none."
+
+      - alert: PeltonMetricsLeftOut
+        expr: sum without (shard) (pelton_metrics_left_out - pelton_metrics_abandoned_left_out) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} omits {{ $value }} partitions or offsets, which can raise no lag alert."
 
       - alert: PeltonShareGroupStalled
         # A share coordinator reports no lag for a partition of which it has no replica, so the leader supplies the end.
@@ -346,6 +374,8 @@ groups:
             unless on (job, topic, partition)
               max by (job, topic, partition) (kafka_topic_partition_current_offset offset 10m)
               <= max by (job, topic, partition) (kafka_log_start_offset)
+            unless kafka_consumergroup_current_offset
+              >= on (job, topic, partition) group_left () max by (job, topic, partition) (pelton_records_end_offset)
           )
         for: 10m
         labels: {severity: warning}

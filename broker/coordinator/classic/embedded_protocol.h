@@ -31,6 +31,9 @@ struct EmbeddedAssignment {
   bool has_user_data = false;
 };
 
+// Monitoring decodes no larger assignment, because that work cannot be divided. It holds about 16,000 partitions.
+inline constexpr size_t kMaxViewedBytes = size_t{64} << 10;
+
 // Both functions omit partitions that the catalog does not have. They read a version above the latest as the latest.
 std::optional<EmbeddedSubscription> read_subscription(Bytes metadata, const CatalogSnapshot& catalog);
 // Empty bytes are an empty assignment.

@@ -2,6 +2,7 @@ sources = files(
   'cluster_metrics.cc',
   'disk_sampler.cc',
   'disk_work_metrics.cc',
+  'group_sampler.cc',
   'liveness.cc',
   'metric_text.cc',
   'metrics_page.cc',

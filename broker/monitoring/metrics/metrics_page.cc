@@ -283,7 +283,7 @@ void write_group_counts(MetricText& out, Shards shards) {
   GroupCounts all;
   for (group::GroupStatus status : group::all_group_statuses()) all[{to_string(status.type), status.state}] = {};
   for (const ShardSample* shard : shards) {
-    for (const auto& [status, count] : shard->groups_by_status) {
+    for (const auto& [status, count] : shard->groups.by_status) {
       all[status].groups += count.groups;
       all[status].members += count.members;
     }
@@ -305,18 +305,21 @@ ReadableRanges current_ranges(Shards shards) {
 void write_groups(MetricText& out, Shards shards, const ReadableRanges& ranges) {
   auto per_offset = [&](auto&& value) {
     for (const ShardSample* shard : shards) {
-      for (const OffsetSample& each : shard->offsets) {
-        if (auto number = value(each))
-          out.sample({{"group", each.group},
-                      {"consumergroup", each.group},
+      for (const auto& [group, offsets] : shard->groups.offsets) {
+        for (const OffsetSample& each : offsets) {
+          const std::optional<int64_t> number = value(each);
+          if (!number) continue;
+          out.sample({{"group", group.name},
+                      {"consumergroup", group.name},
                       {"topic", each.topic},
                       {"partition", fmt::format_int(each.partition).c_str()}},
                      *number);
+        }
       }
     }
   };
   out.gauge("kafka_groups", "Groups coordinated by the shard, including empty groups.");
-  per_shard(out, shards, [](const ShardSample& s) { return s.groups; });
+  per_shard(out, shards, [](const ShardSample& s) { return s.groups.count; });
   out.gauge("pelton_group_memory_bytes", "Memory used by group members and committed offsets.");
   per_shard(out, shards, [](const ShardSample& s) { return s.group_memory_used; });
   out.gauge("pelton_group_memory_limit_bytes", "Group memory limit. Above it, new members and offsets are rejected.");
@@ -330,12 +333,18 @@ void write_groups(MetricText& out, Shards shards, const ReadableRanges& ranges) 
             "Records between the group's committed offset and the partition's high watermark.");
   per_offset([&](const OffsetSample& each) -> std::optional<int64_t> {
     auto range = ranges.find({each.topic, each.partition});
-    if (range == ranges.end()) return std::nullopt;
-    return range->second.lag_of(each.offset);
+    if (range == ranges.end() || !each.offset) return std::nullopt;
+    return range->second.lag_of(*each.offset);
   });
+  out.gauge("pelton_consumergroup_uncommitted",
+            "1 for a partition that a member of the group has, and for which the group has no committed offset.");
+  per_offset([](const OffsetSample& each) { return each.offset ? std::nullopt : std::optional(1); });
   out.gauge("pelton_metrics_left_out",
             "Partitions, committed offsets and share partitions omitted from this scrape because of its size limits.");
-  per_shard(out, shards, [](const ShardSample& s) { return s.left_out; });
+  per_shard(out, shards, [](const ShardSample& s) { return s.left_out + s.groups.left_out; });
+  out.gauge("pelton_metrics_abandoned_left_out",
+            "The part of pelton_metrics_left_out from groups that have had no member and no commit for an hour.");
+  per_shard(out, shards, [](const ShardSample& s) { return s.groups.abandoned_left_out; });
 }
 
 void write_transactions(MetricText& out, Shards shards) {

@@ -25,7 +25,6 @@ namespace pelton::broker {
 namespace {
 
 constexpr size_t kPartitionSampleCost = 2;
-constexpr size_t kGroupSampleCost = 4;
 
 }  // namespace
 
@@ -122,7 +121,7 @@ void ShardSampler::take_process(BrokerShard& here) {
 bool ShardSampler::take_some(BrokerShard& here) {
   WorkStep step(here.shard.loop().budget());
   return take_topics(here, step) && take_transactions(here, step) && take_partitions(here, step) &&
-         take_offsets(here, step) && take_share_partitions(here, step);
+         groups_.take_some(here, step) && take_share_partitions(here, step);
 }
 
 bool ShardSampler::take_topics(BrokerShard& here, WorkStep& step) {
@@ -188,52 +187,10 @@ void ShardSampler::take_partition(const BrokerShard& here, Partition& partition)
                                 .log_end = log.written_end().offset,
                                 .high_watermark = partition.high_watermark().offset,
                                 .last_stable = partition.last_stable().offset,
+                                .records_end = std::min(log.records_end(), partition.high_watermark().offset),
                                 .bytes = log.size_bytes(),
                                 .leads = partition.is_leader(),
                                 .current = has_current_offsets(here, partition)});
-}
-
-bool ShardSampler::take_offsets(BrokerShard& here, WorkStep& step) {
-  for (;; ++coordinator_, group_.reset(), next_topic_.reset()) {
-    group::GroupShard::Listed listed = here.services->groups.list_from(coordinator_);
-    if (listed.index < 0) return true;
-    if (listed.index != std::exchange(coordinator_, listed.index)) group_ = next_topic_ = std::nullopt;
-    while (listed.coordinator != nullptr) {
-      const group::TopicOffsets* topics = next_topic_ ? listed.coordinator->offsets().find(*group_) : nullptr;
-      if (topics != nullptr && !take_group_offsets(*topics, step)) return false;
-      next_topic_.reset();
-      const group::Group* next = listed.coordinator->next_group(group_);
-      if (next == nullptr) break;
-      if (step.must_yield(kGroupSampleCost)) return false;
-      count_group(*next);
-      group_ = next->id();
-      next_topic_ = "";
-    }
-  }
-}
-
-void ShardSampler::count_group(const group::Group& each) {
-  ++sample_.groups;
-  group::GroupStatus status = each.status();
-  GroupCount& count = sample_.groups_by_status[{to_string(status.type), status.state}];
-  ++count.groups;
-  count.members += each.member_count();
-}
-
-bool ShardSampler::take_group_offsets(const group::TopicOffsets& topics, WorkStep& step) {
-  for (const auto& [topic, partitions] : std::ranges::subrange(topics.lower_bound(*next_topic_), topics.end())) {
-    size_t taken = std::min(partitions.size(), limits_.offsets - sample_.offsets.size());
-    taken = std::min(taken, limits_.group_name_bytes / std::max<size_t>(group_->size(), 1));
-    if (step.must_yield(1 + taken)) {
-      next_topic_ = topic;
-      return false;
-    }
-    limits_.group_name_bytes -= taken * group_->size();
-    sample_.left_out += partitions.size() - taken;
-    for (const auto& [partition, committed] : std::views::take(partitions, static_cast<std::ptrdiff_t>(taken)))
-      sample_.offsets.push_back({*group_, topic, partition, committed.offset});
-  }
-  return true;
 }
 
 bool ShardSampler::take_share_partitions(BrokerShard& here, WorkStep& step) {

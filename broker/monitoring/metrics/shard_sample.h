@@ -16,7 +16,6 @@
 #include <utility>
 #include <vector>
 
-#include "broker/coordinator/group/offset_store.h"
 #include "broker/coordinator/transaction/transaction_coordinator.h"
 #include "broker/core/common/readable_range.h"
 #include "broker/core/common/request_metrics.h"
@@ -25,6 +24,7 @@
 #include "broker/core/shard/share_progress.h"
 #include "broker/core/shard/share_state_channel.h"
 #include "broker/data/share/share_counters.h"
+#include "broker/monitoring/metrics/group_sampler.h"
 #include "broker/monitoring/metrics/replication_summary.h"
 #include "broker/network/listener/tls_watch.h"
 #include "broker/network/net/connection_limits.h"
@@ -42,10 +42,6 @@
 
 namespace pelton::broker {
 
-namespace group {
-class Group;
-}
-
 struct PartitionSample {
   std::string topic;
   int32_t index = 0;
@@ -53,16 +49,10 @@ struct PartitionSample {
   int64_t log_end = 0;
   int64_t high_watermark = 0;
   int64_t last_stable = 0;
+  int64_t records_end = 0;  // Only transaction markers lie between this offset and the high watermark.
   uint64_t bytes = 0;
   bool leads = true;
   bool current = true;  // It is false for a follower outside the ISR.
-};
-
-struct OffsetSample {
-  std::string group;
-  std::string topic;
-  int32_t partition = 0;
-  int64_t offset = 0;
 };
 
 struct SharePartitionSample {
@@ -74,13 +64,6 @@ struct SharePartitionSample {
 
 // The key is a topic and a partition. It points into the samples of a scrape.
 using ReadableRanges = std::map<std::pair<std::string_view, int32_t>, ReadableRange>;
-
-struct GroupCount {
-  uint64_t groups = 0;
-  uint64_t members = 0;
-};
-// The key is the type and the state of the groups. Both texts are static.
-using GroupCounts = std::map<std::pair<std::string_view, std::string_view>, GroupCount>;
 
 struct DiskWorkSample {
   std::string directory;  // It is the first log directory on the disk.
@@ -170,11 +153,9 @@ struct ShardSample {
   std::optional<RemoteReport> remote;
   std::vector<std::pair<size_t, TieringStatus>> tiered;  // The number is a position in `partitions`.
   uint64_t tiered_loading = 0;
-  std::vector<OffsetSample> offsets;
   std::vector<SharePartitionSample> share_partitions;
-  uint64_t groups = 0;
-  GroupCounts groups_by_status;
-  uint64_t left_out = 0;  // partitions and offsets beyond the limits
+  GroupsSample groups;
+  uint64_t left_out = 0;  // It counts the partitions and share partitions beyond the limits.
 };
 
 // How many series of one shard a scrape may hold.
@@ -182,7 +163,7 @@ struct SampleLimits {
   size_t partitions = 0;
   size_t offsets = 0;  // It applies to committed offsets, and separately to share partitions.
   size_t topics = 10'000;
-  size_t group_name_bytes = 4 << 20;  // Each offset repeats the name of its group, which may have 32 KiB.
+  size_t group_name_bytes = 4 << 20;  // So does this. Each repeats the name of its group, which may have 32 KiB.
 };
 
 class ShardSampler {
@@ -200,9 +181,6 @@ class ShardSampler {
   bool take_transactions(BrokerShard& here, WorkStep& step);
   bool take_partitions(BrokerShard& here, WorkStep& step);
   void take_partition(const BrokerShard& here, Partition& partition);
-  bool take_offsets(BrokerShard& here, WorkStep& step);
-  void count_group(const group::Group& each);
-  bool take_group_offsets(const group::TopicOffsets& topics, WorkStep& step);
   bool take_share_partitions(BrokerShard& here, WorkStep& step);
   void take_share_partition(const share::ShareKey& key, share::ShareProgress progress);
 
@@ -213,9 +191,7 @@ class ShardSampler {
   int32_t transaction_coordinator_ = 0;  // It is -1 when all have been visited.
   std::string next_transactional_id_;
   PartitionWalk partitions_;
-  int32_t coordinator_ = 0;
-  std::optional<std::string> group_;       // This is the last group that was counted.
-  std::optional<std::string> next_topic_;  // It is set while the offsets of that group are incomplete.
+  GroupSampler groups_{limits_.offsets, limits_.group_name_bytes, sample_.groups};
   int32_t share_coordinator_ = 0;
   share::ShareKey next_share_key_;
 };

@@ -111,8 +111,6 @@ class MembersQuery final : public OneGroupQuery {
 
  private:
   static constexpr size_t kMaxListedPartitions = 32;
-  // Decoding a classic assignment cannot be divided. This size holds about 16,000 partitions.
-  static constexpr size_t kMaxDecodedBytes = 64 * 1024;
 
   struct Row {
     Row(std::string_view member_id, const group::MemberView& member)
@@ -165,7 +163,7 @@ class MembersQuery final : public OneGroupQuery {
     if (member.assignment) {
       step.add_cost(member.assignment->size() / 16);
       row.assign(*member.assignment);
-    } else if (const auto& bytes = member.embedded_assignment; bytes && bytes->size() <= kMaxDecodedBytes) {
+    } else if (const auto& bytes = member.embedded_assignment; bytes && bytes->size() <= group::kMaxViewedBytes) {
       step.add_cost(bytes->size() / 16);
       if (const auto decoded = group::read_assignment(*bytes, *catalog_)) row.assign(decoded->partitions);
     }

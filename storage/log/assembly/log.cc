@@ -115,6 +115,9 @@ uint64_t Log::bytes_between(const LogPosition& from, const LogPosition& to) cons
 int64_t Log::log_start_offset() const { return parts_->offsets.start(); }
 int64_t Log::local_log_start_offset() const { return parts_->local_start(); }
 int64_t Log::next_offset() const { return parts_->offsets.next(); }
+int64_t Log::records_end() const {
+  return parts_->segments.empty() ? next_offset() : parts_->active().records_end.value_or(next_offset());
+}
 const LogPosition& Log::written_end() const { return parts_->offsets.written_end(); }
 
 // The batch shares its entry with the unwritten batches before it, so it waits only if all of them do.

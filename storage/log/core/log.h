@@ -221,6 +221,8 @@ class Log {
   const LogPosition& written_end() const;    // readers may go no further than this
   const LogPosition& durable_end() const;    // on stable storage, in the journal or in the segments
   const LogPosition& synced_end() const;     // on stable storage in the segments
+  // Only transaction markers lie between this offset and next_offset(). It reads nothing, so it may miss some of them.
+  int64_t records_end() const;
   uint64_t size_bytes() const;
   bool failed() const;
   // What the disk said to an append that was refused in this turn; nullopt: none was, or not for that.

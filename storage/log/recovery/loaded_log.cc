@@ -1,5 +1,6 @@
 #include "storage/log/recovery/loaded_log.h"
 
+#include <tuple>
 #include <utility>
 
 #include "storage/file/lookup_files.h"
@@ -7,9 +8,11 @@
 namespace pelton::storage {
 
 void LoadedLog::take_from(Log::Parts& log) {
+  // A recovery that has resumed at the end of the log has seen no batch. An error only leaves the offset unknown.
+  if (!log.active().records_end) std::ignore = log.active().next_offset();
   for (const auto& segment : log.segments) {
     segments.push_back({segment->base_offset(), segment->size(), segment->transactions_checked,
-                        segment->aborts_checksum, segment->damage});
+                        segment->aborts_checksum, segment->damage, segment->records_end});
   }
   epochs = log.epochs.history();
   producers = std::move(log.producers);
@@ -31,6 +34,7 @@ void LoadedLog::move_into(Log::Parts& log) {
     segment->transactions_checked = info.transactions_checked;
     segment->aborts_checksum = info.aborts_checksum;
     segment->damage = info.damage;
+    segment->records_end = info.records_end;
     log.segments.push_back(std::move(segment));
   }
   log.epochs.replace(std::move(epochs));

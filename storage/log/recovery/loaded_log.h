@@ -26,6 +26,7 @@ struct LoadedLog {
     bool transactions_checked = false;
     std::optional<uint32_t> aborts_checksum;
     std::vector<DamagedSpan> damage;
+    std::optional<int64_t> records_end;
   };
 
   // Takes the state from the worker's log, whose index entries must be in their files.

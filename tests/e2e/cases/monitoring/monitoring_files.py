@@ -6,7 +6,17 @@ import shutil
 
 from tests.e2e.case import Skip, await_that, case, expect, expect_equal
 from tests.e2e.cases.monitoring.share_and_streams import consume_as_share_group
-from tests.support import certificates, kafka_codec, metrics, processes, sasl, share_member, tiered, transactional
+from tests.support import (
+    certificates,
+    kafka_codec,
+    metrics,
+    processes,
+    sasl,
+    share_member,
+    status,
+    tiered,
+    transactional,
+)
 from tests.support.secured import Secured
 
 _FOLDER = processes.ROOT / "tools/monitoring"
@@ -53,7 +63,7 @@ def _queries(with_cluster=True):
             queries.append((selector, [label]))
     for group in yaml.safe_load((_FOLDER / "alerts.yml").read_text())["groups"]:
         for rule in group["rules"] if with_cluster or group["name"] != "pelton-cluster" else ():
-            queries.append((rule["expr"], re.findall(r"\$labels\.(\w+)", rule["annotations"]["summary"])))
+            queries.append((rule["expr"], re.findall(r"\$labels\.(\w+)", str(rule.get("annotations")))))
     return [(re.sub(r"\$\w+", lambda name: _VARIABLES[name[0]], query), labels) for query, labels in queries]
 
 
@@ -79,8 +89,15 @@ def _live_page(context):
         topics = [{"Name": "orders", "Partitions": [{"PartitionIndex": 0, "CommittedOffset": 0}]}]
         call("OffsetCommit", 8, {"GroupId": "group", "GenerationIdOrMemberEpoch": -1, "Topics": topics})
         consume_as_share_group(connection, "workers", "jobs")
+        status.join_classic_group(connection, "new", "orders", [0])
+        transactional.wait_for_transaction_coordinators(connection)
+        producer = transactional.Producer(call, "tx")
+        producer.init()
+        producer.produce("orders", 0)
+        producer.end(True)
         connection.create_topic("archive", configs=tiered.TOPIC)
-    await_that(lambda: "kafka_remote_log_segments{" in metrics.text(site.broker), "the tiered topic has no series")
+    for name in ("kafka_remote_log_segments", "pelton_records_end_offset"):
+        await_that(lambda name=name: name + "{" in metrics.text(site.broker), f"{name} has no series")
     return metrics.text(site.broker)
 
 

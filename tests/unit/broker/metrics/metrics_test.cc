@@ -156,8 +156,9 @@ TEST(MetricsPageTest, LagIsFromTheCommittedOffsetToTheHighWatermarkOfAnyShard) {
   ShardSample owner, coordinator;
   coordinator.shard = 1;
   owner.partitions.push_back({.topic = "t", .index = 3, .high_watermark = 100});
-  coordinator.offsets.push_back({"g", "t", 3, 40});
-  coordinator.offsets.push_back({"g", "t", 4, 40});   // a partition that is not there (any more)
+  auto& offsets = coordinator.groups.offsets[{.name = "g"}];
+  offsets.push_back({"t", 3, 40});
+  offsets.push_back({"t", 4, 40});   // a partition that is not there (any more)
   const ShardSample* shards[] = {&owner, &coordinator};
   std::string page = metrics_page(shards, {.cluster_id = "c", .node_id = 1});
   const std::string labels = R"({group="g",consumergroup="g",topic="t",partition=)";
@@ -169,8 +170,8 @@ TEST(MetricsPageTest, LagIsFromTheCommittedOffsetToTheHighWatermarkOfAnyShard) {
 TEST(MetricsPageTest, GroupsAreSummedByTypeAndStateAndTransactionsAreCountedByShard) {
   ShardSample first, second;
   second.shard = 1;
-  first.groups_by_status[{"consumer", "Stable"}] = {.groups = 1, .members = 2};
-  second.groups_by_status[{"consumer", "Stable"}] = {.groups = 3, .members = 7};
+  first.groups.by_status[{"consumer", "Stable"}] = {.groups = 1, .members = 2};
+  second.groups.by_status[{"consumer", "Stable"}] = {.groups = 3, .members = 7};
   second.transactions = {.ids = 5, .open = 4, .commits = 3, .aborts = 2, .timeouts = 1};
   const ShardSample* shards[] = {&first, &second};
   std::string page = metrics_page(shards, {.cluster_id = "c", .node_id = 1});
