@@ -17,6 +17,12 @@ LoopStall late_start(uint64_t ended_ns, uint64_t duration_ns, std::optional<uint
 
 }  // namespace
 
+void StallMonitor::note_freeze(TimeSpan gap) {
+  if (observer_ == nullptr) return;
+  const TimeSpan freeze = observer_->last_freeze(gap.to_ns).within(gap);
+  if (freeze.length_ns() > 0) freezes_[freeze_count_++ % freezes_.size()] = freeze;
+}
+
 void StallMonitor::sample(uint64_t now_ns) {
   if (observer_ != nullptr) sample_ = observer_->thread_times();
   sampled_ns_ = now_ns;
@@ -96,8 +102,9 @@ void StallMonitor::report_late_start(uint64_t duration_ns, bool while_waiting) {
   publish(stall, duration_ns);
 }
 
-void StallMonitor::publish(const LoopStall& stall, uint64_t lost_ns) {
+void StallMonitor::publish(LoopStall stall, uint64_t lost_ns) {
   last_stall_end_ns_ = stall.began_ns + stall.duration_ns;
+  stall.frozen_ns = frozen_between(stall.began_ns, last_stall_end_ns_);
   recent_[stalls_++ % recent_.size()] = {stall.began_ns, last_stall_end_ns_, lost_ns};
   observer_->on_stall(stall);
 }
@@ -109,9 +116,20 @@ uint64_t StallMonitor::lost_between(uint64_t from_ns, uint64_t to_ns) const {
         std::min(time_between(std::max(stall.began_ns, from_ns), std::min(stall.ended_ns, to_ns)), stall.lost_ns);
   }
   const uint64_t running_ns = time_between(std::max(began_ns_, from_ns), to_ns);
-  if (observer_ == nullptr || running_ns <= kStallNs || !sample_.run_queue_ns) return lost_ns;
-  const uint64_t no_core_ns = time_between(*sample_.run_queue_ns, observer_->thread_times().run_queue_ns.value_or(0));
-  return lost_ns + std::min(no_core_ns, running_ns);
+  if (observer_ != nullptr && running_ns > kStallNs && sample_.run_queue_ns) {
+    const uint64_t no_core_ns = time_between(*sample_.run_queue_ns, observer_->thread_times().run_queue_ns.value_or(0));
+    lost_ns += std::min(no_core_ns, running_ns);
+  }
+  // A long freeze is a stall too.
+  return std::max(lost_ns, frozen_between(from_ns, to_ns));
+}
+
+uint64_t StallMonitor::frozen_between(uint64_t from_ns, uint64_t to_ns) const {
+  uint64_t frozen_ns = 0;
+  for (const TimeSpan& freeze : freezes_) frozen_ns += freeze.within({from_ns, to_ns}).length_ns();
+  const TimeSpan running{std::max(ended_ns_, from_ns), to_ns};
+  if (observer_ == nullptr || running.length_ns() <= kMinFreezeNs) return frozen_ns;
+  return frozen_ns + observer_->last_freeze(to_ns).within(running).length_ns();
 }
 
 uint64_t StallMonitor::stalled_between(uint64_t from_ns, uint64_t to_ns) const {

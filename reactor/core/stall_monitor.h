@@ -11,8 +11,12 @@
 // - The thread has been in the run queue, where it is only after a wake-up.
 // - The sleep has outlasted its deadline.
 // - A socket's last segment is old (TCP_INFO). The broker checks that (broker/network/net/socket_wait.h).
+//
+// A freeze is a time in which the machine did not run the process. It can be shorter than a stall. The observer finds
+// it, and it counts for this loop as far as the loop was inside one pause or one iteration.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <cstddef>
 #include <cstdint>
@@ -20,6 +24,7 @@
 #include <string_view>
 #include <utility>
 
+#include "reactor/base/duration.h"
 #include "reactor/core/work_name.h"
 
 namespace pelton {
@@ -28,6 +33,16 @@ namespace pelton {
 struct ThreadTimes {
   uint64_t cpu_ns = 0;
   std::optional<uint64_t> run_queue_ns;  // The thread was runnable without a core. Not every kernel reports that.
+};
+
+struct TimeSpan {
+  [[nodiscard]] uint64_t length_ns() const { return time_between(from_ns, to_ns); }
+  [[nodiscard]] TimeSpan within(TimeSpan other) const {
+    return {std::max(from_ns, other.from_ns), std::min(to_ns, other.to_ns)};
+  }
+
+  uint64_t from_ns = 0;
+  uint64_t to_ns = 0;
 };
 
 struct LoopStall {
@@ -39,6 +54,7 @@ struct LoopStall {
   std::optional<uint64_t> no_core_ns;
   std::optional<uint64_t> asleep_ns;
   bool while_waiting = false;  // The loop had asked to be woken, and has woken late.
+  uint64_t frozen_ns = 0;      // This part of the duration lies in a freeze.
 };
 
 // The loop's thread calls these methods.
@@ -48,6 +64,9 @@ class StallObserver {
   virtual uint64_t coarse_now_ns() = 0;
   virtual ThreadTimes thread_times() = 0;
   virtual void on_stall(const LoopStall& stall) = 0;
+  // Work has begun to wait for something, which a freeze could be mistaken for.
+  virtual void watch_for_freezes() = 0;
+  virtual TimeSpan last_freeze(uint64_t now_ns) = 0;
 
  protected:
   ~StallObserver() = default;
@@ -56,6 +75,7 @@ class StallObserver {
 class StallMonitor {
  public:
   static constexpr uint64_t kStallNs = 10'000'000;
+  static constexpr uint64_t kMinFreezeNs = 2'000'000;
   // The thread's times are sampled after this much work, or this much time. Both bound the error of a report, because
   // the sample before a stall is older than its start.
   static constexpr uint64_t kSampleAfterWorkNs = 2'000'000;
@@ -81,6 +101,7 @@ class StallMonitor {
   void begin_iteration(uint64_t now_ns, std::optional<uint64_t> deadline_ns) {
     pause_ns_ = observer_ != nullptr && ended_ns_ != 0 ? now_ns - ended_ns_ : 0;
     began_ns_ = ended_ns_ = now_ns;
+    if (pause_ns_ > kMinFreezeNs) note_freeze({now_ns - pause_ns_, now_ns});
     if (pause_ns_ > kStallNs) examine_pause(deadline_ns);
   }
   // Returns how long the loop has not run before this iteration. It is 0 without an observer.
@@ -91,8 +112,13 @@ class StallMonitor {
   [[nodiscard]] bool follows_stall() const { return began_ns_ < last_stall_end_ns_ + kStallNs && stalls_ > 0; }
   // Returns the part of this time in which the loop could not attend to its work, including the running iteration. A
   // sleep in a system call does not count, because it is a wait for something else.
-  // A request's wait of more than 10 ms loses this time, as far as the last 16 stalls show it.
+  // A request's wait loses this time, as far as the last 16 stalls and the last 16 freezes show it.
   [[nodiscard]] uint64_t lost_between(uint64_t from_ns, uint64_t to_ns) const;
+  // Returns the part of this time that lies in a freeze, including the running iteration.
+  [[nodiscard]] uint64_t frozen_between(uint64_t from_ns, uint64_t to_ns) const;
+  void watch_for_freezes() const {
+    if (observer_ != nullptr) observer_->watch_for_freezes();
+  }
   // Returns the part of this time that lies in any stall.
   [[nodiscard]] uint64_t stalled_between(uint64_t from_ns, uint64_t to_ns) const;
   // Counts the stalls between iterations.
@@ -101,6 +127,7 @@ class StallMonitor {
   void end_iteration(uint64_t began_ns, uint64_t ended_ns) {
     ended_ns_ = ended_ns;
     add_busy_time(ended_ns - began_ns);
+    if (ended_ns - began_ns > kMinFreezeNs) note_freeze({began_ns, ended_ns});
     if (ended_ns - began_ns > kStallNs) {
       report(began_ns, ended_ns);
     } else {
@@ -131,11 +158,12 @@ class StallMonitor {
     tick_ns_ = tick_ns;
     kind_ = kind;
   }
+  void note_freeze(TimeSpan gap);
   void sample(uint64_t now_ns);
   void report(uint64_t began_ns, uint64_t ended_ns);
   void examine_pause(std::optional<uint64_t> deadline_ns);
   void report_late_start(uint64_t duration_ns, bool while_waiting);
-  void publish(const LoopStall& stall, uint64_t lost_ns);
+  void publish(LoopStall stall, uint64_t lost_ns);
 
   StallObserver* observer_ = nullptr;
   uintptr_t kind_ = 0;  // It identifies the function that ran last in this iteration, and is 0 before the first.
@@ -154,6 +182,8 @@ class StallMonitor {
   uint64_t late_starts_ = 0;
   size_t stalls_ = 0;
   std::array<RecentStall, 16> recent_{};
+  size_t freeze_count_ = 0;
+  std::array<TimeSpan, 16> freezes_{};
 };
 
 }  // namespace pelton

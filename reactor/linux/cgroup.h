@@ -21,6 +21,9 @@ struct CgroupLimits {
 // read, because the kernel applies it to the affinity mask (see allowed_cores()).
 CgroupLimits read_cgroup_limits(const std::string& root = "");
 
+// Returns the time for which the CPU quotas of the process's cgroup and its visible ancestors have stopped threads.
+uint64_t read_cgroup_throttled_ns(const std::string& root = "");
+
 // Returns the limits of io.max and blkio.throttle.* for the disk that holds the file system with this st_dev. Each is
 // the lowest one that applies. The process's cgroups and the disk are looked up only once, by this call.
 std::unique_ptr<IoLimitSource> open_cgroup_io_limits(uint64_t device, const std::string& root = "");

@@ -1,6 +1,7 @@
 sources = files(
   'bulk_sync.cc',
   'cgroup.cc',
+  'cpu_losses.cc',
   'deferred_discards.cc',
   'direct_read.cc',
   'disk_id.cc',

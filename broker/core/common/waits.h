@@ -70,11 +70,12 @@ struct Wait {
 class Waits {
  public:
   Waits() = default;
-  Waits(const Wait& first, uint64_t now_ns) : current_(first), since_ns_(now_ns) {}
+  Waits(const Wait& first, uint64_t now_ns) : current_(first), since_ns_(now_ns) { watch(first); }
 
   void begin(const Wait& next, uint64_t now_ns) {
     count_as(current_, now_ns);
     current_ = next;
+    watch(next);
   }
   // Counts the time since the last call for `wait` instead of the current wait, which then goes on.
   void count_as(const Wait& wait, uint64_t now_ns) {
@@ -88,7 +89,8 @@ class Waits {
   }
   // Adds a wait that lies within these times on this shard, without the time that the shard has lost.
   void offer_during(const Wait& wait, uint64_t duration_ns, uint64_t from_ns, uint64_t to_ns) {
-    if (duration_ns > StallMonitor::kStallNs && wait.cause != WaitCause::kShard && watched_shard.monitor != nullptr) {
+    if (duration_ns > StallMonitor::kMinFreezeNs && wait.cause != WaitCause::kShard &&
+        watched_shard.monitor != nullptr) {
       const uint64_t lost_ns = std::min(watched_shard.monitor->lost_between(from_ns, to_ns), duration_ns);
       offer({WaitCause::kShard, watched_shard.id, wait.partition}, lost_ns);
       duration_ns -= lost_ns;
@@ -117,6 +119,12 @@ class Waits {
   [[nodiscard]] uint64_t intended_ns() const { return intended_ns_; }
 
  private:
+  static void watch(const Wait& wait) {
+    if (wait.cause == WaitCause::kOther || wait.cause == WaitCause::kShard || wait.cause == WaitCause::kIntended)
+      return;
+    if (watched_shard.monitor != nullptr) watched_shard.monitor->watch_for_freezes();
+  }
+
   Wait current_;
   Wait longest_;
   uint64_t since_ns_ = 0;

@@ -70,6 +70,8 @@ SlowRequest describe_slow_request(BrokerShard& home, const Request& request, uin
           .counted_ns = counted_time_ns(request, sent_ns),
           .intended_ns = request.waits().intended_ns(),
           .unread_ns = request.times().unread_ns + request.times().stalled_ns,
+          .frozen_ns = home.shard.loop().monitor().frozen_between(request.times().received - request.times().stalled_ns,
+                                                                  sent_ns),
           .throttle_ms = request.throttle_ms(),
           .stage_ns = stages};
 }
@@ -90,6 +92,7 @@ void log_slow_request(const Request& request, const SlowRequest& slow) {
   for (size_t i = 0; i < kStages; ++i) fields.emplace_back(kStageFields[i], slow.stage_ns[i] / 1000);
   fields.insert(fields.end(), {{"intended_us", slow.intended_ns / 1000},
                                {"unread_us", slow.unread_ns / 1000},
+                               {"frozen_us", slow.frozen_ns / 1000},
                                {"throttle_ms", slow.throttle_ms}});
   slow_request_event.log({{"api", slow.api}, {"counted_us", slow.counted_ns / 1000}, {"waited_for", slow.waited_for}},
                          fields);

@@ -24,7 +24,7 @@ BrokerShard::BrokerShard(Shard& its_shard, const BrokerConfig& its_config, const
       storage(its_shard, share_descriptors(its_shard.count()).segments),
       notices(its_shard.loop()),
       delays(std::make_unique<DelayHistory>()),
-      stall_reporter(std::make_unique<StallReporter>(its_shard, *delays)),
+      stall_reporter(std::make_unique<StallReporter>(its_shard, *delays, config_.slow_request_ms)),
       config_(its_config),
       peers_(peers) {
   shard.set_context(this);

@@ -47,6 +47,7 @@ struct SlowRequest {
   uint64_t counted_ns = 0;  // This time has exceeded pelton.slow.request.ms.
   uint64_t intended_ns = 0;
   uint64_t unread_ns = 0;
+  uint64_t frozen_ns = 0;
   int32_t throttle_ms = 0;
   std::array<uint64_t, kStages> stage_ns{};
 };

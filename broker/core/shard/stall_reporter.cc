@@ -1,34 +1,15 @@
 #include "broker/core/shard/stall_reporter.h"
 
 #include <algorithm>
-#include <vector>
 
 #include "broker/core/common/waits.h"
-#include "reactor/base/event_log.h"
+#include "broker/core/shard/freeze_watch.h"
+#include "reactor/base/duration.h"
 
 namespace pelton::broker {
-namespace {
-
-constinit EventKind loop_stall_event{"loop_stall", "The event loop stalled"};
-
-void log_stall(ShardId shard, const StalledIteration& iteration) {
-  const LoopStall& stall = iteration.stall;
-  std::vector<EventField> off_cpu;
-  if (stall.asleep_ns) off_cpu.emplace_back("asleep_us", *stall.asleep_ns / 1000);
-  if (stall.no_core_ns) off_cpu.emplace_back("no_core_us", *stall.no_core_ns / 1000);
-  loop_stall_event.log({{"shard", shard},
-                        {"duration_us", stall.duration_ns / 1000},
-                        {"cause", iteration.cause},
-                        {"work", stall.work},
-                        {"api", iteration.api},
-                        {"client_id", iteration.client_id.view()},
-                        {"cpu_us", stall.cpu_ns / 1000}},
-                       off_cpu);
-}
-
-}  // namespace
 
 std::string_view cause_of_stall(const LoopStall& stall) {
+  if (2 * stall.frozen_ns > stall.duration_ns && 2 * stall.no_core_ns.value_or(0) < stall.duration_ns) return "paused";
   if (!stall.no_core_ns || !stall.asleep_ns) return stall.cpu_ns >= stall.duration_ns / 2 ? "computing" : "off_cpu";
   if (stall.cpu_ns >= std::max(*stall.no_core_ns, *stall.asleep_ns)) return "computing";
   if (*stall.no_core_ns >= *stall.asleep_ns) return "no_core";
@@ -39,6 +20,19 @@ StallReporter::~StallReporter() {
   shard_.loop().monitor().set_observer(nullptr);
   if (watched_shard.monitor == &shard_.loop().monitor()) watched_shard = {};
 }
+
+void StallReporter::start(FreezeWatch& watch) {
+  watch_ = &watch;
+  shard_.loop().monitor().set_observer(this);
+}
+
+// Most of a freeze that makes a request slow then lies after the watch's deadline. The default costs 8 wake-ups a
+// second.
+void StallReporter::watch_for_freezes() {
+  watch_->keep_watching(std::max(ns_of_ms(slow_request_ms_) / 4, ns_of_ms(1)));
+}
+
+TimeSpan StallReporter::last_freeze(uint64_t now_ns) { return watch_->last_freeze(now_ns); }
 
 // The monitor calls this on the shard's thread, from its first iteration on.
 ThreadTimes StallReporter::thread_times() {
@@ -59,7 +53,7 @@ void StallReporter::on_stall(const LoopStall& stall) {
     iteration.client_id = longest_.client_id;
   }
   history_.stalls.add(iteration, stall.began_ns + stall.duration_ns, shard_.loop().wall_ms());
-  if (loop_stall_event.admit()) log_stall(shard_.id(), iteration);
+  watch_->add_stall(shard_.id(), iteration);
 }
 
 }  // namespace pelton::broker

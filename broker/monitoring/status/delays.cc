@@ -39,6 +39,7 @@ void add_delay_fields(const SlowRequest& request, Json& item) {
   item["counted_us"] = request.counted_ns / 1000;
   item["intended_us"] = request.intended_ns / 1000;
   item["unread_us"] = request.unread_ns / 1000;
+  item["frozen_us"] = request.frozen_ns / 1000;
   item["throttle_ms"] = request.throttle_ms;
   for (size_t i = 0; i < kStages; ++i) item[std::string(kStageFields[i])] = request.stage_ns[i] / 1000;
 }

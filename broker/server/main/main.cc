@@ -222,6 +222,7 @@ int serve(BrokerConfig config, const std::vector<std::string>& notices) {
   *stopping = true;
   stopping->notify_one();
   threads->join();
+  (*server)->end_stall_log();
   warn_about_kept_journals(io_pointers.front()->files(), (*server)->log_dirs());
   bool clean = (*server)->stopped_clean();
   log_info("Stopped{}", clean ? "" : "; the next startup will run recovery");

@@ -11,6 +11,7 @@
 #include "broker/core/common/helper_context.h"
 #include "broker/core/config/resources.h"
 #include "broker/core/shard/disk_threads.h"
+#include "broker/core/shard/freeze_watch.h"
 #include "broker/core/shard/stall_reporter.h"
 #include "broker/monitoring/status/http_listener.h"
 #include "broker/network/listener/listen_error.h"
@@ -62,6 +63,8 @@ Server::~Server() {
   for (const auto& each : broker_shards_) shard(each->shard.id()).drop_pins();
 }
 
+void Server::end_stall_log() { freeze_watch_.reset(); }
+
 Result<std::unique_ptr<Server>, std::string> Server::open(const BrokerConfig& config,
                                                           const std::vector<Io*>& ios,
                                                           const Options& options) {
@@ -86,7 +89,8 @@ Result<void, std::string> Server::start_up(const Options& options) {
     broker_shards_.push_back(std::make_unique<ServerShard>(*shard, config_, *log_dirs_, *log_dir_failures_,
                                                            broker_shards_, links_, options.transaction_channel));
   if (options.has_threads) {
-    for (const auto& shard : broker_shards_) shard->stall_reporter->start();
+    freeze_watch_ = std::make_unique<FreezeWatch>();
+    for (const auto& shard : broker_shards_) shard->stall_reporter->start(*freeze_watch_);
   }
   use_journals(opened->journals.options, options.max_journal_groups.value_or(journal_groups_for(shards_.size())));
   disk_pacing_ = std::make_unique<DiskPacing>(broker_shards_, options.min_disk_step_bytes);

@@ -40,6 +40,7 @@ class ChangePlanner;
 class ProducerIdAllocator;
 class TokenSweeper;
 class DiskPacing;
+class FreezeWatch;
 class OverrideWarnings;
 class MemberStartup;  // member_startup.h
 
@@ -93,6 +94,8 @@ class Server {
   void request_stop();
   // After the loops have ended: everything was written and the clean-shutdown marker too.
   bool stopped_clean() const { return stop_.clean(); }
+  // Logs the stalls of the last interval. The threads of the shards must have ended.
+  void end_stall_log();
 
  private:
   Server(const BrokerConfig& config, const std::vector<Io*>& ios, const Options& options);
@@ -112,6 +115,7 @@ class Server {
   std::vector<std::unique_ptr<Shard>> shards_;
   ShardLinks links_;
   std::unique_ptr<LogDirFailures> log_dir_failures_;
+  std::unique_ptr<FreezeWatch> freeze_watch_;
   std::vector<std::unique_ptr<BrokerShard>> broker_shards_;
   std::unique_ptr<TlsWatch> tls_watch_;   // on the catalog's shard; before the helpers, which work in it
   std::unique_ptr<Listening> listening_;  // likewise

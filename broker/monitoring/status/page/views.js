@@ -272,7 +272,7 @@ function durations(item, names) {
 }
 
 function slowRequestCells(item) {
-  const stages = ["unread", "queue", "local", "remote", "response_queue", "response_send", "intended"];
+  const stages = ["unread", "queue", "local", "remote", "response_queue", "response_send", "intended", "frozen"];
   const partition = item.topic && visible(item.topic + (item.partition === null ? "" : `-${item.partition}`));
   const cause = `${words(item.waited_for)} ${item.follower ?? item.other_shard ?? ""}`.trim();
   return {

@@ -27,7 +27,10 @@ def _await_logged(broker, route, item):
 
     def logged():
         lines = [json.loads(line) for line in broker.log_file.read_bytes().split(b"\n")[:-1]]
-        return matching(lines, wanted | {"event": _EVENTS[route]})
+        events = matching(lines, {"event": _EVENTS[route]})
+        # The log has only the longest stall of an interval.
+        longer = [event for event in events if event.get("count", 0) > 1 and event["duration_us"] > item["duration_us"]]
+        return matching(events, wanted) or longer
 
     await_that(logged, f"the log has no event with {wanted}")
 

@@ -14,7 +14,7 @@ _PELTON = ("pelton",)
 _JSON = {"pelton.log.format": "json"}
 _BURST = 500
 # A busy machine can add these events to any log.
-_DELAYS = {"slow_request", "loop_stall"}
+_DELAYS = {"slow_request", "loop_stall", "machine_freeze"}
 _CLIENT = {"principal": "User:ANONYMOUS", "client_id": "script"}
 _SHORT_SESSIONS = {
     "group.min.session.timeout.ms": 1,

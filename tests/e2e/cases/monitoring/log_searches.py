@@ -54,7 +54,9 @@ def guides_find_their_lines(context):
     searches = _searches()
     expect_equal({guide for guide, _ in searches}, set(_WANTED), "the guides that search the log")
     for log_format in ("text", "json"):
-        log_file = _broker_with_faults(context, log_format).log_file
+        broker = _broker_with_faults(context, log_format)
+        broker.stop()  # This ends the interval whose longest stall is logged.
+        log_file = broker.log_file
         for guide, command in searches:
 
             def finds_all(guide=guide, command=(*command, log_file)):

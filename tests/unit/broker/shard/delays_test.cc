@@ -4,6 +4,7 @@
 #include <cstdint>
 
 #include "broker/core/common/waits.h"
+#include "broker/core/shard/stall_log.h"
 #include "broker/core/shard/stall_reporter.h"
 #include "broker/network/net/client_details.h"
 #include "reactor/base/duration.h"
@@ -23,6 +24,14 @@ TEST(Delays, NamesEveryCauseOfAStall) {
   EXPECT_EQ(cause(0, 40, 60, true), "paused");
   EXPECT_EQ(cause_of_stall({.duration_ns = 100, .cpu_ns = 49}), "off_cpu");
   EXPECT_EQ(cause_of_stall({.duration_ns = 100, .cpu_ns = 50}), "computing");
+  EXPECT_EQ(cause_of_stall({.duration_ns = 100, .no_core_ns = 0, .asleep_ns = 100, .frozen_ns = 60}), "paused");
+  EXPECT_EQ(cause_of_stall({.duration_ns = 100, .no_core_ns = 100, .asleep_ns = 0, .frozen_ns = 60}), "no_core");
+}
+
+TEST(Delays, NamesTheCounterThatExplainsAFreeze) {
+  EXPECT_EQ(cause_of_freezes(100, {.steal_ns = 180, .throttled_ns = 10}), "steal_time");
+  EXPECT_EQ(cause_of_freezes(100, {.steal_ns = 10, .throttled_ns = 60}), "cgroup_throttling");
+  EXPECT_EQ(cause_of_freezes(100, {.steal_ns = 10}), "unknown");
 }
 
 TEST(Delays, NamesEveryWait) {

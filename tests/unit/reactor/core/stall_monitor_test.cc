@@ -24,10 +24,13 @@ class Machine final : public test::TestIo, public StallObserver {
     return times;
   }
   void on_stall(const LoopStall& stall) override { stalls.push_back(stall); }
+  void watch_for_freezes() override {}
+  TimeSpan last_freeze(uint64_t /*now_ns*/) override { return freeze; }
 
   uint64_t clock_ns = ns_of_ms(1000);
   ThreadTimes times{.run_queue_ns = 0};
   int samples = 0;
+  TimeSpan freeze;
   std::vector<LoopStall> stalls;
 };
 
@@ -191,6 +194,33 @@ TEST_F(StallMonitorTest, ABlockedCallIsNotLostTime) {
   complete(work);
   EXPECT_EQ(loop_.monitor().lost_between(began_ns, machine_.clock_ns), ns_of_ms(5));
   EXPECT_EQ(loop_.monitor().stalled_between(began_ns, machine_.clock_ns), ns_of_ms(205));
+}
+
+TEST_F(StallMonitorTest, AFreezeIsLostTimeInASleepAndInABlockedCall) {
+  StallMonitor& monitor = loop_.monitor();
+  Work idle{.machine = machine_};
+  complete(idle);
+  const uint64_t began_ns = machine_.clock_ns;
+  machine_.freeze = {began_ns + ns_of_ms(1), began_ns + ns_of_ms(8)};
+  machine_.clock_ns += ns_of_ms(9);
+  complete(idle);
+  EXPECT_EQ(monitor.lost_between(began_ns, machine_.clock_ns), ns_of_ms(7));
+  EXPECT_TRUE(machine_.stalls.empty());
+
+  machine_.freeze = {machine_.clock_ns, machine_.clock_ns + ns_of_ms(11)};
+  Work blocked{.machine = machine_, .asleep_ns = ns_of_ms(12)};
+  complete(blocked);
+  EXPECT_EQ(monitor.lost_between(began_ns, machine_.clock_ns), ns_of_ms(18));
+  ASSERT_EQ(machine_.stalls.size(), 1U);
+  EXPECT_EQ(machine_.stalls[0].frozen_ns, ns_of_ms(11));
+}
+
+TEST_F(StallMonitorTest, ALoopThatHasRunWasNotFrozen) {
+  Work work{.machine = machine_, .cpu_ns = ns_of_ms(1)};
+  const uint64_t began_ns = machine_.clock_ns;
+  machine_.freeze = {began_ns, began_ns + ns_of_ms(8)};
+  for (int i = 0; i < 9; ++i) complete(work);
+  EXPECT_EQ(loop_.monitor().lost_between(began_ns, machine_.clock_ns), 0U);
 }
 
 TEST(ThreadClocksTest, TheThreadsTimesRise) {

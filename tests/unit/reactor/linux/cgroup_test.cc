@@ -12,6 +12,7 @@
 #include <string>
 #include <vector>
 
+#include "reactor/linux/cpu_losses.h"
 #include "reactor/linux/writeback_pressure.h"
 
 namespace pelton {
@@ -33,6 +34,7 @@ class CgroupTest : public testing::Test {
     put("/proc/self/mountinfo", "22 1 8:1 / / rw - ext4 /dev/sda1 rw\n" + mounts);
   }
   [[nodiscard]] CgroupLimits limits() const { return read_cgroup_limits(root_); }
+  [[nodiscard]] CpuLosses losses() const { return read_cpu_losses(root_); }
   void expect_limits(std::optional<double> cpu_quota, std::optional<uint64_t> memory_bytes) const {
     EXPECT_EQ(limits().cpu_quota, cpu_quota);
     EXPECT_EQ(limits().memory_bytes, memory_bytes);
@@ -57,6 +59,19 @@ class CgroupTest : public testing::Test {
  private:
   std::string root_ = testing::TempDir() + "/cgroup-XXXXXX";
 };
+
+TEST_F(CgroupTest, ReadsStealTimeAndThrottlingOfBothVersions) {
+  EXPECT_EQ(losses().steal_ns + losses().throttled_ns, 0U);
+  put("/proc/stat", "cpu  709513 872045 299734 297101 284187 0 15851 43 0 0\ncpu0 1 2 3 4 5 6 7 8 9 10\n");
+  EXPECT_EQ(losses().steal_ns, 430'000'000U);
+  describe("0::/pod/broker\n", kV2Mount);
+  put("/sys/fs/cgroup/pod/cpu.stat", "usage_usec 900\nnr_throttled 4\nthrottled_usec 70\n");
+  put("/sys/fs/cgroup/pod/broker/cpu.stat", "usage_usec 900\nnr_throttled 0\nthrottled_usec 0\n");
+  EXPECT_EQ(losses().throttled_ns, 70'000U);
+  describe("1:cpu,cpuacct:/broker\n", "31 23 0:27 / /sys/fs/cgroup/cpu rw - cgroup cgroup rw,cpu,cpuacct\n");
+  put("/sys/fs/cgroup/cpu/broker/cpu.stat", "nr_periods 9\nnr_throttled 4\nthrottled_time 5000\n");
+  EXPECT_EQ(losses().throttled_ns, 5000U);
+}
 
 TEST_F(CgroupTest, MissingFilesMeanNoLimit) {
   expect_limits({}, {});

@@ -1,0 +1,67 @@
+// FreezeWatch is a thread that notices freezes of the whole process, and writes the StallLog.
+//
+// A shard cannot tell a freeze from a slow disk: it sleeps through both, or loses the time inside a write. This thread
+// only sleeps for short periods, so it is late only if the machine does not run it. It does that for one to two seconds
+// after the last call of keep_watching(), and has no periodic wake-up otherwise.
+//
+// One instance serves all shards, and any thread may call it.
+#pragma once
+
+#include <atomic>
+#include <condition_variable>
+#include <cstdint>
+#include <mutex>
+#include <optional>
+#include <thread>
+
+#include "broker/core/shard/stall_log.h"
+#include "reactor/core/stall_monitor.h"
+#include "reactor/linux/cpu_losses.h"
+
+namespace pelton::broker {
+
+class FreezeWatch {
+ public:
+  FreezeWatch() : thread_([this] { run(); }) {}
+  FreezeWatch(const FreezeWatch&) = delete;
+  FreezeWatch& operator=(const FreezeWatch&) = delete;
+  // It logs the interval that has begun.
+  ~FreezeWatch();
+
+  // The thread will sleep for `period_ns` at a time. It notices the freezes that last more than two periods.
+  void keep_watching(uint64_t period_ns) {
+    if (wanted_period_ns_.load(std::memory_order_relaxed) != period_ns) request(period_ns);
+  }
+  // Returns the last freeze. It ends at `now_ns` if the thread has not run again yet.
+  [[nodiscard]] TimeSpan last_freeze(uint64_t now_ns) const;
+  void add_stall(ShardId shard, const StalledIteration& iteration);
+
+ private:
+  using Lock = std::unique_lock<std::mutex>;
+
+  void request(uint64_t period_ns);
+  void run();
+  void sleep_until(Lock& lock, uint64_t due_ns);
+  void renew(Lock& lock, uint64_t now_ns);
+  void write_log(Lock& lock);
+  static CpuLosses read_losses(Lock& lock);
+
+  // Each of these two groups has a cache line, because shards read the first in every request.
+  alignas(64) std::atomic<uint64_t> wanted_period_ns_{0};  // The thread resets it every second.
+  alignas(64) std::atomic<uint64_t> due_ns_{0};            // It is 0 while the thread does not sleep for a period.
+  std::atomic<uint64_t> period_ns_{0};
+  std::atomic<uint64_t> frozen_from_ns_{0};
+  std::atomic<uint64_t> frozen_to_ns_{0};
+
+  std::mutex mutex_;
+  std::condition_variable wake_;
+  bool stopping_ = false;
+  StallLog log_;
+
+  // Only the thread uses these.
+  uint64_t renew_ns_ = 0;
+  std::optional<CpuLosses> baseline_;  // It was read up to a second before the log's interval, or at its start.
+  std::thread thread_;
+};
+
+}  // namespace pelton::broker
