@@ -4,12 +4,13 @@
 #include "proto/messages/fetch.h"
 
 #include <algorithm>
-#include <boost/unordered/unordered_flat_map.hpp>
 #include <limits>
 #include <list>
 #include <memory>
 #include <optional>
 #include <utility>
+
+#include <boost/unordered/unordered_flat_map.hpp>
 
 #include "broker/api/services/handlers.h"
 #include "broker/api/services/services.h"
@@ -269,8 +270,9 @@ void begin_session(BrokerShard& here, FetchState& fetch) {
   auto needs = session_needs(*fetch.asked);
   if (!needs || needs->partitions == 0) return;
   uint64_t now = here.shard.loop().now_ns();
-  fetch.session = here.services->sessions.create(here.shard.io().random(), now, needs->partitions, needs->bytes,
-                                                 fetch.may_replicate);
+  fetch.session =
+      here.services->sessions.create(here.shard.io().random(), now, needs->partitions, needs->bytes,
+                                     fetch.may_replicate);
   if (fetch.session == nullptr) return;
   fetch.session->uses_topic_ids = fetch.by_id;
   if (needs->partitions > kMaxUnreservedPartitions) fetch.session->reserve(needs->partitions);
@@ -401,7 +403,8 @@ void note_told(FetchState& fetch, const FetchSlot& slot) {
   if (slot.send_bytes > 0 && fetch.incremental) fetch.session->move_to_end(key);
 }
 
-std::span<FetchResponse::AbortedTransaction> aborted_transactions(Request& request, const FetchSlot& slot) {
+std::span<FetchResponse::AbortedTransaction> aborted_transactions(Request& request,
+                                                                  const FetchSlot& slot) {
   if (slot.send_bytes == 0) return {};
   auto told = request.arena().array<FetchResponse::AbortedTransaction>(slot.aborted.size());
   for (size_t i = 0; i < told.size(); ++i) {
@@ -435,7 +438,8 @@ void fill(Request& request, const FetchState& fetch, const FetchSlot& slot, Fetc
   }
   data.idle_offset = slot.idle_offset;
   auto& ranges = request.reply().ranges();
-  data.records = proto::Records::external(slot.send_bytes, static_cast<uint32_t>(ranges.size()));
+  data.records =
+      proto::Records::external(slot.send_bytes, static_cast<uint32_t>(ranges.size()));
   ranges.push_back({slot.slice.file, slot.slice.position, slot.send_bytes, slot.slice.home, slot.slice.copy.get()});
 }
 
@@ -465,7 +469,9 @@ class AnswerTopics {
     ++told_;
     last_ = &slot;
   }
-  std::span<FetchResponse::FetchableTopicResponse> topics() const { return topics_.first(topic_count_); }
+  std::span<FetchResponse::FetchableTopicResponse> topics() const {
+    return topics_.first(topic_count_);
+  }
   void end_step(const LeaderHints& hints) { add_leader_endpoints(hints, request_.arena(), endpoints_); }
   std::span<FetchResponse::NodeEndpoint> endpoints() const { return endpoints_; }
 
@@ -691,7 +697,9 @@ void read(BrokerShard& here, Request& request) {
   update_session(here, request);
 }
 
-ShardId next_of(BrokerShard& here) { return static_cast<ShardId>((here.shard.id() + 1) % here.shard.count()); }
+ShardId next_of(BrokerShard& here) {
+  return static_cast<ShardId>((here.shard.id() + 1) % here.shard.count());
+}
 
 // From shard to shard until one has the session, and home with it. A client that comes back by another connection
 // ends its old session so, before it waits for its eviction.

@@ -3,7 +3,6 @@
 #include "proto/messages/metadata.h"
 
 #include <algorithm>
-#include <boost/unordered/unordered_flat_set.hpp>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -12,6 +11,8 @@
 #include <string_view>
 #include <utility>
 #include <vector>
+
+#include <boost/unordered/unordered_flat_set.hpp>
 
 #include "broker/api/services/authorized_operations.h"
 #include "broker/api/services/handlers.h"

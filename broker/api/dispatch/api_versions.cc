@@ -26,9 +26,9 @@ using proto::ApiVersionsResponse;
 using proto::ErrorCode;
 using Range = ApiVersionsResponse::ApiVersion;
 
-constexpr int16_t kSoftwareFrom = 3;   // software name and version, features
-constexpr int16_t kLevelZeroFrom = 4;  // Older clients fail on a feature whose lowest level is 0.
-constexpr int16_t kClusterIdFrom = 5;  // the cluster and node the client means to reach: both or none
+constexpr int16_t kSoftwareFrom = 3;     // software name and version, features
+constexpr int16_t kLevelZeroFrom = 4;    // Older clients fail on a feature whose lowest level is 0.
+constexpr int16_t kClusterIdFrom = 5;    // the cluster and node the client means to reach: both or none
 
 Range range_of(const ApiHandler& handler, const BrokerConfig& config) {
   return {.api_key = static_cast<int16_t>(handler.key),
@@ -51,7 +51,9 @@ void refuse_version(const BrokerConfig& config, Request& request) {
   request.respond_as(response, 0);
 }
 
-bool letter_or_digit(char c) { return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9'); }
+bool letter_or_digit(char c) {
+  return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9');
+}
 
 // Letters, digits, '-' and '.', the last two not at an end.
 bool valid_software(std::string_view text) {
@@ -61,8 +63,8 @@ bool valid_software(std::string_view text) {
 
 ErrorCode check(const BrokerShard& here, const ConnectionInfo& connection, const ApiVersionsRequest& asked,
                 int16_t version) {
-  if (version >= kSoftwareFrom &&
-      (!valid_software(asked.client_software_name) || !valid_software(asked.client_software_version))) {
+  if (version >= kSoftwareFrom && (!valid_software(asked.client_software_name) ||
+                                   !valid_software(asked.client_software_version))) {
     return ErrorCode::kInvalidRequest;
   }
   if (version >= kClusterIdFrom) {
@@ -102,7 +104,8 @@ struct Features {
 }  // namespace
 
 void handle(BrokerShard& here, Request& request) {
-  if (request.version() < ApiVersionsRequest::kMinVersion || request.version() > ApiVersionsRequest::kMaxVersion) {
+  if (request.version() < ApiVersionsRequest::kMinVersion ||
+      request.version() > ApiVersionsRequest::kMaxVersion) {
     return refuse_version(here.config, request);
   }
   const auto* asked = request.decode<ApiVersionsRequest>();

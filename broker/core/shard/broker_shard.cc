@@ -11,7 +11,8 @@
 
 namespace pelton::broker {
 
-BrokerShard::BrokerShard(Shard& its_shard, const BrokerConfig& its_config, const storage::LogDirs& its_log_dirs,
+BrokerShard::BrokerShard(Shard& its_shard, const BrokerConfig& its_config,
+                         const storage::LogDirs& its_log_dirs,
                          DiskFailureListener& its_disk_failures, const std::vector<std::unique_ptr<BrokerShard>>& peers)
     : shard(its_shard),
       config(config_),

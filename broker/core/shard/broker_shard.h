@@ -29,16 +29,16 @@
 #include "storage/log/core/shard_storage.h"
 
 namespace pelton {
-class HelperThreads;  // reactor/workers/helper_threads.h
+class HelperThreads;     // reactor/workers/helper_threads.h
 }
 
 namespace pelton::broker {
 
 // Subsystems of higher layers. ServerShard owns them, and only code in their layer or above can call them.
-struct Services;     // api/services/services.h
-class AuditLog;      // security/auth/audit_log.h
-class Authorizer;    // security/auth/authorizer.h
-class PartitionSet;  // replica/partition/partition_set.h
+struct Services;         // api/services/services.h
+class AuditLog;          // security/auth/audit_log.h
+class Authorizer;        // security/auth/authorizer.h
+class PartitionSet;      // replica/partition/partition_set.h
 
 class InboundPeers;
 struct SharedBudgets;
@@ -47,21 +47,21 @@ class StallReporter;  // stall_reporter.h
 
 struct ShardCounters {
   uint64_t requests = 0;
-  uint64_t requests_hopped = 0;  // requests, or parts of requests, sent to another shard
+  uint64_t requests_hopped = 0;       // requests, or parts of requests, sent to another shard
   uint64_t connections_accepted = 0;
   uint64_t connections_moved_here = 0;
   uint64_t bytes_in = 0;
   uint64_t bytes_out = 0;
   uint64_t bytes_from_files = 0;
-  uint64_t logins = 0;  // SASL authentications that succeeded, the first of each connection.
+  uint64_t logins = 0;                // SASL authentications that succeeded, the first of each connection.
   uint64_t reauthentications = 0;
   uint64_t failed_logins = 0;
-  uint64_t denials = 0;  // Authorizations that failed, apart from those that filter a list.
+  uint64_t denials = 0;               // Authorizations that failed, apart from those that filter a list.
   uint64_t throttled_requests = 0;
-  uint64_t throttle_ms = 0;  // The sum of their throttle times.
+  uint64_t throttle_ms = 0;           // The sum of their throttle times.
   std::array<uint64_t, kWaitNames.size()> slow_requests{};
   TlsCounters tls;
-  CloseCounts connections_closed{};  // those that never became one too
+  CloseCounts connections_closed{};           // those that never became one too
 };
 
 struct BrokerShard {
@@ -92,18 +92,18 @@ struct BrokerShard {
   RequestMetrics request_metrics;
   const std::unique_ptr<DelayHistory> delays;
   const std::unique_ptr<StallReporter> stall_reporter;
-  uint64_t requests_in_flight = 0;  // of its connections: begun, and their answers have not left
+  uint64_t requests_in_flight = 0;          // of its connections: begun, and their answers have not left
   // What waits for something else than its shard (in Apache Kafka: in a purgatory): fetches for data, produces with
   // acks=all until their batches are committed; and the partitions that they watch, each by itself.
   uint64_t delayed_fetches = 0;
   uint64_t delayed_produces = 0;
   uint64_t fetch_watches = 0;
   uint64_t produce_watches = 0;
-  uint64_t unsent_bytes = 0;  // in memory, of answers that have not left
+  uint64_t unsent_bytes = 0;                // in memory, of answers that have not left
   // All that other shards read: for choosing where a connection goes.
   std::atomic<size_t> open_connections{0};
   std::atomic<size_t> member_connections{0};  // those of them whose last work was a coordinator's
-  bool stopping = false;                      // waits end with what there is
+  bool stopping = false;                    // waits end with what there is
 
   // peers: those of all shards by id, this one included; complete before the loops run.
   BrokerShard(Shard& its_shard, const BrokerConfig& its_config, const storage::LogDirs& its_log_dirs,

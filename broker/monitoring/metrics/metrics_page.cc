@@ -1,11 +1,11 @@
 #include "broker/monitoring/metrics/metrics_page.h"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <map>
 #include <tuple>
 #include <utility>
+
+#include <fmt/format.h>
 
 #include "broker/coordinator/group/group_statuses.h"
 #include "broker/monitoring/metrics/cluster_metrics.h"
@@ -34,7 +34,8 @@ std::string_view api_name(int16_t key) {
 // One number a shard, under one family.
 template <class Value>
 void per_shard(MetricText& out, Shards shards, Value&& value) {
-  for (const ShardSample* shard : shards) out.sample({{"shard", fmt::format_int(shard->shard).c_str()}}, value(*shard));
+  for (const ShardSample* shard : shards)
+    out.sample({{"shard", fmt::format_int(shard->shard).c_str()}}, value(*shard));
 }
 
 void write_errors(MetricText& out, Shards shards) {
@@ -60,7 +61,8 @@ void write_requests(MetricText& out, Shards shards) {
     for (const auto& [key, metrics] : shard->requests)
       for (size_t stage = 0; stage < kStages; ++stage) all[key].stages[stage].add(metrics.stages[stage]);
   out.counter("kafka_requests_total", "Requests whose responses have been sent, by API.");
-  for (const auto& [key, metrics] : all) out.sample({{"request", api_name(key)}}, metrics.of(Stage::kTotal).total());
+  for (const auto& [key, metrics] : all)
+    out.sample({{"request", api_name(key)}}, metrics.of(Stage::kTotal).total());
   out.histogram("kafka_request_seconds",
                 "Request latency by stage: queue, local, remote, response_queue, response_send and total.");
   for (const auto& [key, metrics] : all)
@@ -105,9 +107,11 @@ void write_tls_kinds(MetricText& out, Shards shards, const TlsCounters& (*counte
     for (const auto& each : counters(*shard).kinds) kinds[{each.protocol, each.cipher, each.path}] += each.connections;
   for (const auto& [kind, count] : kinds) {
     const auto& [protocol, cipher, path] = kind;
-    out.sample(
-        {{"protocol", protocol}, {"cipher", cipher}, {"transmit", name(path)}, {"receive", name(TlsPath::kUserSpace)}},
-        count);
+    out.sample({{"protocol", protocol},
+                {"cipher", cipher},
+                {"transmit", name(path)},
+                {"receive", name(TlsPath::kUserSpace)}},
+               count);
   }
 }
 
@@ -142,7 +146,7 @@ void write_certificates(MetricText& out, Shards shards) {
 }
 
 void write_security(MetricText& out, Shards shards) {
-  auto sum = [&](uint64_t ShardCounters::* counter) {
+  auto sum = [&](uint64_t ShardCounters::*counter) {
     uint64_t count = 0;
     for (const ShardSample* shard : shards) count += shard->counters.*counter;
     return count;
@@ -220,7 +224,7 @@ void write_shards(MetricText& out, Shards shards) {
 
 // What Apache Kafka calls a purgatory, by kind of operation.
 void write_delayed(MetricText& out, Shards shards) {
-  auto per_kind = [&](uint64_t ShardSample::* fetches, uint64_t ShardSample::* produces) {
+  auto per_kind = [&](uint64_t ShardSample::*fetches, uint64_t ShardSample::*produces) {
     for (const ShardSample* shard : shards) {
       fmt::format_int id(shard->shard);
       out.sample({{"shard", id.c_str()}, {"operation", "Fetch"}}, shard->*fetches);

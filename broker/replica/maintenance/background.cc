@@ -80,7 +80,9 @@ void Background::start() {
   start_checkpoint_timer(shortened_to(delay_ms, high_watermark_interval_ms(config)));
 }
 
-void Background::start_retention_timer(int64_t delay_ms) { here_.start_timer(retention_, ns_of_ms(delay_ms)); }
+void Background::start_retention_timer(int64_t delay_ms) {
+  here_.start_timer(retention_, ns_of_ms(delay_ms));
+}
 
 void Background::on_retention() {
   // This comes with the first check, so that log.initial.task.delay.ms holds back these checks too.
@@ -177,11 +179,9 @@ void Background::on_checkpoint() {
   if (here_.stopping) return;
   pending_ = all_.size();
   for (Background* each : all_) {
-    here_.calls.visit(
-        each->here_.shard.id(), [each](BrokerShard&) { return each->collect(); },
-        [this, each] {
-          if (!here_.stopping && !each->interrupted_ && --pending_ == 0) end_round();
-        });
+    here_.calls.visit(each->here_.shard.id(), [each](BrokerShard&) { return each->collect(); }, [this, each] {
+      if (!here_.stopping && !each->interrupted_ && --pending_ == 0) end_round();
+    });
   }
 }
 
@@ -272,6 +272,8 @@ void Background::Disk::on_saved(Shard&) {
   owner.log_starts_.write();
 }
 
-void Background::start_checkpoint_timer(int64_t delay_ms) { here_.start_timer(checkpoint_, ns_of_ms(delay_ms)); }
+void Background::start_checkpoint_timer(int64_t delay_ms) {
+  here_.start_timer(checkpoint_, ns_of_ms(delay_ms));
+}
 
 }  // namespace pelton::broker

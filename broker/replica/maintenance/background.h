@@ -100,7 +100,7 @@ class Background {
   Timer checkpoint_;
   PartitionWalk checkpoint_walk_;
   DeferredWork drop_more_ = DeferredWork::bind<&Background::drop_stale_entries>(this);
-  bool in_round_ = false;     // The catalog's shard reads it at the end of a round.
+  bool in_round_ = false;  // The catalog's shard reads it at the end of a round.
   bool interrupted_ = false;  // The shard has begun to stop, so its entries may be incomplete.
   bool wrote_before_ = false;
   uint64_t writes_seen_ = 0;

@@ -20,15 +20,9 @@ int64_t caught_up_ms_of(Partition& partition) {
 
 storage::PartitionCheckpoint checkpoint_of(Partition& partition) {
   const storage::Log& log = partition.log();
-  return {partition.id(),
-          log.recovery_point(),
-          log.log_start_offset(),
-          partition.high_watermark().offset,
-          partition.topic_id(),
-          log.home(),
-          log.compaction().clean_end(),
-          caught_up_ms_of(partition),
-          log.producers().idle_offset()};
+  return {partition.id(), log.recovery_point(), log.log_start_offset(),
+          partition.high_watermark().offset, partition.topic_id(), log.home(), log.compaction().clean_end(),
+          caught_up_ms_of(partition), log.producers().idle_offset()};
 }
 
 std::vector<storage::PartitionCheckpoint> checkpoints_of(PartitionSet& partitions) {

@@ -114,8 +114,8 @@ void Partition::set_config(const storage::LogConfig& config) {
   advance_high_watermark();
 }
 
-storage::AppendResult Partition::append(MutableBytes batch, storage::AppendOrigin origin, int64_t now_ms,
-                                        int16_t transaction_version) {
+storage::AppendResult Partition::append(MutableBytes batch, storage::AppendOrigin origin,
+                                        int64_t now_ms, int16_t transaction_version) {
   if (retired_ || !leads_) return {.error = proto::ErrorCode::kNotLeaderOrFollower};
   // A released disk reserve is not for records. The catalog's writer decides what the metadata log may use it for.
   if (owner_ != nullptr && log_->home() != nullptr && log_->home()->short_of_space() && !may_use_reserve()) {
@@ -145,7 +145,8 @@ void Partition::suspect_segment(int64_t offset) {
   if (offset > first) suspect_damage({offset, /*bytes=*/1 << 20});
 }
 
-void Partition::watch_for_repeats(uint64_t reader, int64_t offset, const storage::FileSlice& slice, uint64_t now_ns) {
+void Partition::watch_for_repeats(uint64_t reader, int64_t offset, const storage::FileSlice& slice,
+                                  uint64_t now_ns) {
   if (const uint32_t repeats = repeated_reads_.note(reader, offset, now_ns)) {
     suspect_damage({offset, slice.length, repeats});
   } else if (slice.first_batch_offset > offset && slice.segment_base <= offset && !config_.compact_policy) {
@@ -213,7 +214,8 @@ std::optional<Wait> Partition::commit_delay_since(uint64_t since_ns) const {
 
 void Partition::wait_written(CommitWaiter& waiter) {
   if (retired_) return waiter.done(waiter.owner, proto::ErrorCode::kNotLeaderOrFollower);
-  if (waiter.offset <= log_->written_end().offset) return waiter.done(waiter.owner, proto::ErrorCode::kNone);
+  if (waiter.offset <= log_->written_end().offset)
+    return waiter.done(waiter.owner, proto::ErrorCode::kNone);
   wait_in(written_waiters_, waiter);
 }
 
@@ -322,8 +324,8 @@ void Partition::on_synced() {
 
 void Partition::on_suspended(SysError error) {
   if (!suspended_at_) {
-    notices_.suspended.tell("{} cannot accept writes: {}; retrying every second", id_.directory_name(),
-                            to_string(error));
+    notices_.suspended.tell("{} cannot accept writes: {}; retrying every second",
+                            id_.directory_name(), to_string(error));
   }
   int64_t end = log_->written_end().offset;
   suspended_at_ = end;
@@ -344,10 +346,8 @@ void Partition::on_log_failed(SysError error) {
                            id_.directory_name());
     }
   } else if (!retired_ && replica_ && error.code == ENODATA) {
-    notices_.failed.tell(
-        "{} is offline: the batches at its new end cannot be read (EIO). It is refilled from its "
-        "leader; check the disk",
-        id_.directory_name());
+    notices_.failed.tell("{} is offline: the batches at its new end cannot be read (EIO). It is refilled from its "
+                         "leader; check the disk", id_.directory_name());
   } else if (!retired_) {
     notices_.failed.tell("{} failed: {}; the partition is offline. Check the disk, then restart the broker",
                          id_.directory_name(), to_string(error));

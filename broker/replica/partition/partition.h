@@ -141,7 +141,9 @@ class Partition final : public storage::LogObserver {
   void watch(PartitionWatch& watch) { watches_.push_back(watch); }
   // As well when the log's end moved.
   void watch_log_end(PartitionWatch& watch) { log_end_watches_.push_back(watch); }
-  void watch_standing(StandingWatch& watch, bool log_end) { (log_end ? log_end_watches_ : watches_).push_front(watch); }
+  void watch_standing(StandingWatch& watch, bool log_end) {
+    (log_end ? log_end_watches_ : watches_).push_front(watch);
+  }
 
   // Records below `offset`, which is not above the high watermark, are gone for readers.
   void raise_log_start(int64_t offset);
@@ -236,7 +238,7 @@ class Partition final : public storage::LogObserver {
   std::unique_ptr<RemoteHole> remote_hole_;
   storage::LogPosition high_watermark_;
   storage::LogPosition last_stable_;
-  PartitionOwner* owner_ = nullptr;        // The metadata log has none.
+  PartitionOwner* owner_ = nullptr;  // The metadata log has none.
   TopicTraffic* topic_traffic_ = nullptr;  // The metadata log has neither of these.
   TopicTraffic* shard_traffic_ = nullptr;
   PartialReads partial_reads_;
@@ -248,7 +250,7 @@ class Partition final : public storage::LogObserver {
   Waiters synced_waiters_;
   Waiters writeback_waiters_;
   Waiters resigned_waiters_;  // They fail with kNotLeaderOrFollower as soon as their bytes are written.
-  Waiters warming_waiters_;   // to append
+  Waiters warming_waiters_;  // to append
   PartitionWatches watches_;
   PartitionWatches log_end_watches_;
 };

@@ -1,11 +1,5 @@
 // pelton: starts the broker. See --help.
 
-#include <fmt/format.h>
-#include <fmt/ranges.h>
-#include <poll.h>
-#include <pthread.h>
-#include <unistd.h>
-
 #include <algorithm>
 #include <atomic>
 #include <chrono>
@@ -18,6 +12,12 @@
 #include <system_error>
 #include <thread>
 #include <vector>
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+#include <poll.h>
+#include <pthread.h>
+#include <unistd.h>
 
 #include "broker/api/services/services.h"
 #include "broker/core/common/descriptors.h"

@@ -24,8 +24,8 @@
 
 namespace pelton::broker {
 
-class Background;  // background.h
-class Compactor;   // compactor.h
+class Background;    // background.h
+class Compactor;     // compactor.h
 class CompactionScheduler;
 class DiskThreads;   // shard/disk_threads.h
 class HttpListener;  // status/http_listener.h
@@ -42,13 +42,13 @@ class TokenSweeper;
 class DiskPacing;
 class FreezeWatch;
 class OverrideWarnings;
-class MemberStartup;  // member_startup.h
+class MemberStartup;   // member_startup.h
 
 class Server {
  public:
   struct Options {
-    bool has_threads = true;  // simulation has one thread only, and no helpers
-    bool shuffle = false;     // debug order of completions
+    bool has_threads = true;      // simulation has one thread only, and no helpers
+    bool shuffle = false;         // debug order of completions
     // Starts the process's stop when the metadata log or the membership fails or no log directory is left;
     // from any thread.
     void (*give_up)() = nullptr;
@@ -63,7 +63,8 @@ class Server {
   };
 
   // One Io for each shard. The error is one sentence for the user.
-  static Result<std::unique_ptr<Server>, std::string> open(const BrokerConfig& config, const std::vector<Io*>& ios,
+  static Result<std::unique_ptr<Server>, std::string> open(const BrokerConfig& config,
+                                                           const std::vector<Io*>& ios,
                                                            const Options& options);
   ~Server();
 
@@ -117,13 +118,13 @@ class Server {
   std::unique_ptr<LogDirFailures> log_dir_failures_;
   std::unique_ptr<FreezeWatch> freeze_watch_;
   std::vector<std::unique_ptr<BrokerShard>> broker_shards_;
-  std::unique_ptr<TlsWatch> tls_watch_;   // on the catalog's shard; before the helpers, which work in it
+  std::unique_ptr<TlsWatch> tls_watch_;  // on the catalog's shard; before the helpers, which work in it
   std::unique_ptr<Listening> listening_;  // likewise
   std::unique_ptr<LogVerifier> verifier_;
   std::vector<std::unique_ptr<Compactor>> compactors_;
   std::unique_ptr<CompactionScheduler> compaction_scheduler_;  // Its threads work in the compactors.
   std::vector<std::unique_ptr<Background>> background_;
-  std::vector<Background*> backgrounds_;   // by shard id, for the rounds they do together
+  std::vector<Background*> backgrounds_;  // by shard id, for the rounds they do together
   std::unique_ptr<DiskSpace> disk_space_;  // It outlives the disk threads, which work in it.
   std::unique_ptr<HelperThreads> helpers_;
   std::unique_ptr<DiskThreads> disk_threads_;
@@ -134,9 +135,9 @@ class Server {
   std::unique_ptr<ProducerIdAllocator> producer_ids_;
   std::unique_ptr<TokenSweeper> token_sweeper_;  // It is null unless delegation tokens are enabled.
   std::unique_ptr<CatalogWriter> catalog_writer_;
-  std::unique_ptr<StoreOwnership> ownership_;            // It is null unless the broker enables tiering.
-  std::unique_ptr<CatalogBackup> backup_;                // It is null unless a single node enables it.
-  std::unique_ptr<MemberStartup> member_;                // Only a member of a cluster creates it.
+  std::unique_ptr<StoreOwnership> ownership_;  // It is null unless the broker enables tiering.
+  std::unique_ptr<CatalogBackup> backup_;  // It is null unless a single node enables it.
+  std::unique_ptr<MemberStartup> member_;  // Only a member of a cluster creates it.
   std::unique_ptr<ConnectionLimits> connection_limits_;  // on the catalog's shard
   std::unique_ptr<OverrideWarnings> override_warnings_;
   std::unique_ptr<DiskPacing> disk_pacing_;

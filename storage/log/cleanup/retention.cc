@@ -34,32 +34,29 @@ void warn_of_future_timestamp(Log::Parts& log, Segment& segment, int64_t newest_
   uint64_t suppressed = 0;
   if (segment.future_timestamp_logged || !limiter.allow(log.storage.loop.now_ns(), suppressed)) return;
   segment.future_timestamp_logged = true;
-  log_warn(
-      "{} contains a future timestamp ({}, which is {} s from now), so retention.ms deletes neither this segment "
-      "nor later ones until that time has expired. Check the producers' clocks, limit "
-      "message.timestamp.after.max.ms, and use retention.bytes or DeleteRecords to free the space",
-      segment.path(kLogSuffix), newest_ms, (newest_ms - now_ms) / 1000);
+  log_warn("{} contains a future timestamp ({}, which is {} s from now), so retention.ms deletes neither this segment "
+           "nor later ones until that time has expired. Check the producers' clocks, limit "
+           "message.timestamp.after.max.ms, and use retention.bytes or DeleteRecords to free the space",
+           segment.path(kLogSuffix), newest_ms, (newest_ms - now_ms) / 1000);
 }
 
 void warn_of_unknown_age(Log::Parts& log, const Segment& segment, SysError error) {
   thread_local LogLimiter limiter;
   uint64_t suppressed = 0;
   if (!says_disk_failed(error) || !limiter.allow(log.storage.loop.now_ns(), suppressed)) return;
-  log_warn(
-      "Cannot read {} or its indexes: {}. retention.ms keeps the segment because its age is unknown. Check the "
-      "disk, or use {} to free the space",
-      segment.path(kLogSuffix), to_string(error),
-      log.config.remote_storage ? "local.retention.bytes" : "retention.bytes or DeleteRecords");
+  log_warn("Cannot read {} or its indexes: {}. retention.ms keeps the segment because its age is unknown. Check the "
+           "disk, or use {} to free the space",
+           segment.path(kLogSuffix), to_string(error),
+           log.config.remote_storage ? "local.retention.bytes" : "retention.bytes or DeleteRecords");
 }
 
 void warn_of_unreachable_prefix(Log::Parts& log) {
   thread_local LogLimiter limiter;
   uint64_t suppressed = 0;
   if (!limiter.allow(log.storage.loop.now_ns(), suppressed)) return;
-  log_warn(
-      "{} has offsets {} to {} only in an object store, so they cannot be read and retention deletes nothing. "
-      "Configure tiered storage, or give them up with DeleteRecords",
-      *log.directory, log.offsets.start(), log.local_start() - 1);
+  log_warn("{} has offsets {} to {} only in an object store, so they cannot be read and retention deletes nothing. "
+           "Configure tiered storage, or give them up with DeleteRecords",
+           *log.directory, log.offsets.start(), log.local_start() - 1);
 }
 
 struct RetentionLimits {

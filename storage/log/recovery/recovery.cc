@@ -1,9 +1,9 @@
 #include "storage/log/recovery/recovery.h"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <limits>
+
+#include <fmt/format.h>
 
 #include "reactor/base/log.h"
 #include "storage/file/lookup_files.h"
@@ -390,8 +390,8 @@ class Loader {
     }
     start = tier_->log_start_offset = std::max(start, std::min(tier_->log_start_offset, oldest_base()));
     tier_->update(listed, oldest_base());
-    tier_outdated_ =
-        *stored ? !files_.has_tier_guard || (*stored)->epochs.latest() < tier_->epochs.latest() : start < oldest_base();
+    tier_outdated_ = *stored ? !files_.has_tier_guard || (*stored)->epochs.latest() < tier_->epochs.latest()
+                             : start < oldest_base();
     return {};
   }
 
@@ -415,10 +415,9 @@ class Loader {
 
   Status renew_tier_marker() {
     if (distrusted_start_ && parts_.home != nullptr) {
-      log_warn(
-          "{}: {} is missing, so a release without tiered storage may have raised the log start to {}. The log "
-          "starts at offset {} again and keeps its remote segments; repeat any DeleteRecords request",
-          *parts_.directory, kTierGuard, *distrusted_start_, options_.log_start_offset);
+      log_warn("{}: {} is missing, so a release without tiered storage may have raised the log start to {}. The log "
+               "starts at offset {} again and keeps its remote segments; repeat any DeleteRecords request",
+               *parts_.directory, kTierGuard, *distrusted_start_, options_.log_start_offset);
       parts_.home->lower_checkpoints(directory_name(), {INT64_MAX, options_.log_start_offset, INT64_MAX});
       if (Status lowered = parts_.home->sync_checkpoints(); !lowered) return lowered;
     }
@@ -647,8 +646,8 @@ class Loader {
       done = parts_.home->sync_checkpoints();
     }
     if (!done) return done;
-    done =
-        left_gap_ ? parts_.files.rename(marker, parts_.active().path(kAcceptedGapSuffix)) : parts_.files.unlink(marker);
+    done = left_gap_ ? parts_.files.rename(marker, parts_.active().path(kAcceptedGapSuffix))
+                     : parts_.files.unlink(marker);
     if (!done) return done;
     log_info("Removed {} after checking every batch of the partition", marker);
     return parts_.files.sync_directory(*parts_.directory);
@@ -899,10 +898,9 @@ class Loader {
       // Everything that is left was deleted by raising the log start. The snapshots go first: a start that finds no
       // segments would believe them.
       // A wrong number in the checkpoint looks the same, so the records are kept.
-      log_warn(
-          "{}: the log ends at offset {}, but {} gives {} as its start. It continues empty, and its records are "
-          "kept in files named *{}; delete those if the start is right",
-          *parts_.directory, parts_.offsets.next(), kLogStartOffsetCheckpoint, start, kCutSuffix);
+      log_warn("{}: the log ends at offset {}, but {} gives {} as its start. It continues empty, and its records are "
+               "kept in files named *{}; delete those if the start is right",
+               *parts_.directory, parts_.offsets.next(), kLogStartOffsetCheckpoint, start, kCutSuffix);
       parts_.producers.discard(parts_);
       for (auto& segment : parts_.segments) {
         std::string name = segment->path(kLogSuffix);
@@ -965,6 +963,8 @@ class Loader {
 
 }  // namespace
 
-Loaded load_log_parts(Log::Parts& parts, const LoadOptions& options) { return Loader(parts, options).run(); }
+Loaded load_log_parts(Log::Parts& parts, const LoadOptions& options) {
+  return Loader(parts, options).run();
+}
 
 }  // namespace pelton::storage
