@@ -123,6 +123,8 @@ groups:
             unless on (job, topic, partition)
               max by (job, topic, partition) (kafka_topic_partition_current_offset offset 10m)
               <= max by (job, topic, partition) (kafka_log_start_offset)
+            unless kafka_sharegroup_start_offset
+              >= on (job, topic, partition) group_left () max by (job, topic, partition) (pelton_records_end_offset)
           )
         for: 10m
         labels: {severity: warning}

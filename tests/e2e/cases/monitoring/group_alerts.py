@@ -29,7 +29,7 @@ def _records(count):
 
 
 def _await_total(broker, name, wanted):
-    await_equal(lambda: metrics.total(metrics.page(broker), name), wanted, name)
+    await_equal(lambda: sum(metrics.select(metrics.page(broker), name).values()), wanted, name)
 
 
 @case(brokers=_PELTON)
@@ -50,7 +50,7 @@ def transaction_markers(context):
         _expect_alerts({_STALLED}, "the group stops before a record", alerts.scrape(broker))
         status.commit(connection, "g", "t", {0: 2})
     _expect_alerts(set(), "only markers follow", alerts.scrape(broker))
-    for end in (broker.stop, broker.kill):
+    for end in (broker.stop, broker.kill9):
         end()
         broker.start()
         _await_total(broker, "kafka_consumergroup_lag", 2)
