@@ -227,7 +227,6 @@ CgroupLimits read_cgroup_limits(const std::string& root) {
   return limits;
 }
 
-// The controller is in only one hierarchy. In v1, the limits of a cgroup do not apply to its children.
 uint64_t read_cgroup_throttled_ns(const std::string& root) {
   uint64_t throttled_ns = 0;
   for (const std::string& directory : cgroup_directories(root, ""))
@@ -237,6 +236,7 @@ uint64_t read_cgroup_throttled_ns(const std::string& root) {
   return throttled_ns;
 }
 
+// The controller is in only one hierarchy. In v1, the limits of a cgroup do not apply to its children.
 std::unique_ptr<IoLimitSource> open_cgroup_io_limits(uint64_t device, const std::string& root) {
   const std::vector<std::string> v1 = cgroup_directories(root, "blkio");
   const std::string disk = whole_disk(root, device);

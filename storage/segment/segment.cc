@@ -433,6 +433,7 @@ Result<std::optional<int64_t>> Segment::next_offset() {
     any = true;
     note_records(headers.header());
   }
+  if (step != ReadStep::kEnd) records_end.reset();
   if (step == ReadStep::kFailed) return std::unexpected(headers.error());
   if (step == ReadStep::kBad || !any) return std::optional<int64_t>();
   return next;

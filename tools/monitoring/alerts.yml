@@ -84,24 +84,28 @@ groups:
         annotations:
           summary: "Group {{ $labels.consumergroup }} lags in {{ $labels.topic }} and commits no progress."
 
-      # This keeps the end that a partition had when a member got it. The group may have started there.
+      # This keeps the highest offset at which a new member may have started, because other clients raise it later.
       - record: pelton:uncommitted_since_offset
         expr: |
-          pelton:uncommitted_since_offset and last_over_time(pelton_consumergroup_uncommitted[5m])
-          or pelton_consumergroup_uncommitted * on (job, topic, partition) group_left ()
-            max by (job, topic, partition) (kafka_topic_partition_current_offset)
+          pelton:uncommitted_since_offset
+            and on (job, consumergroup, topic, partition) last_over_time(pelton_consumergroup_uncommitted[5m])
+          or max by (job, consumergroup, topic, partition)
+            (pelton_consumergroup_uncommitted and pelton_consumergroup_uncommitted offset 1m)
+            * on (job, topic, partition) group_left () max by (job, topic, partition) (pelton_listed_end_offset)
 
       - alert: PeltonConsumerGroupNeverCommitted
+        # Exclude the groups that never commit on purpose.
         expr: |
-          count without (partition, group) (
-            (pelton:uncommitted_since_offset and pelton_consumergroup_uncommitted)
+          count without (partition) (
+            (pelton:uncommitted_since_offset
+              and on (job, consumergroup, topic, partition) pelton_consumergroup_uncommitted)
               < on (job, topic, partition) group_left ()
               max by (job, topic, partition) (pelton_records_end_offset or kafka_topic_partition_current_offset)
           )
         for: 20m
         labels: {severity: warning}
         annotations:
-          summary: "Records have arrived in {{ $labels.topic }}, and group {{ $labels.consumergroup }} commits none."
+          summary: "Records wait in {{ $labels.topic }}, and group {{ $labels.consumergroup }} has committed none."
 
       - alert: PeltonMetricsLeftOut
         expr: sum without (shard) (pelton_metrics_left_out - pelton_metrics_abandoned_left_out) > 0

@@ -78,7 +78,7 @@ bool asks_by_id(const MetadataRequest& asked, int16_t version) {
 
 // Topics that one request may create; clients ask again for what is still missing.
 constexpr size_t kMaxCreated = 1000;
-// Other changes of the metadata wait for at most this many.
+// The topics are created in steps of this size, so that other changes of the metadata can run between them.
 constexpr size_t kCreatedAtOnce = 100;
 
 void add_row(Rows& rows, const Topic& row, const TopicInfo* source = nullptr) {

@@ -250,21 +250,21 @@ void BrokerLifecycle::on_heartbeat(const proto::BrokerHeartbeatResponse& respons
   if (!response.is_fenced && should_amend()) return amend_registration();
   bool waiting = leaving || (response.is_fenced && !want_fence_);
   schedule(waiting ? kEagerHeartbeatMs : here_.config.cluster.heartbeat_interval_ms);
-  if (!waiting && status_.controller_id >= 0 && status_.controller_id != described_controller_) read_session_timeout();
+  if (!waiting && status_.controller_id >= 0 && status_.controller_epoch != described_epoch_) read_session_timeout();
 }
 
 // Operators often set the key on the controllers alone, and the metadata does not show their files.
 void BrokerLifecycle::read_session_timeout() {
   using Describe = proto::DescribeConfigsRequest;
   static constexpr std::string_view kKey = "broker.session.timeout.ms";
-  described_controller_ = status_.controller_id;
-  auto build = [node = std::to_string(described_controller_), key = kKey,
+  described_epoch_ = status_.controller_epoch;
+  auto build = [node = std::to_string(status_.controller_id), key = kKey,
                 resource = Describe::DescribeConfigsResource()](Describe& request, proto::Arena&, int16_t) mutable {
     resource = {static_cast<int8_t>(ConfigResourceType::kBroker), node, std::span(&key, 1)};
     request.resources = {&resource, 1};
   };
   controller_->call<Describe, proto::DescribeConfigsResponse>(std::move(build), [this](auto& result) {
-    if (result.error) described_controller_ = -1;
+    if (result.error) described_epoch_ = -1;
     int32_t found = 0;
     for (const auto& described : result.message.results) {
       for (const auto& config : described.configs) {

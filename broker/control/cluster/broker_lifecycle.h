@@ -95,7 +95,7 @@ class BrokerLifecycle {
   uint64_t due_ns_ = 0;                         // This is the time of the next request.
   std::optional<uint64_t> first_refusal_ns_;
   uint64_t next_amendment_ns_ = 0;
-  int32_t described_controller_ = -1;          // Its session timeout has been requested.
+  int32_t described_epoch_ = -1;               // The session timeout of this epoch's controller has been requested.
   std::optional<int32_t> session_timeout_ms_;  // It is 0 if the controller has not revealed it.
   bool want_fence_ = true;
   bool stalled_ = false;

@@ -28,6 +28,7 @@ struct MembershipStatus {
   bool fenced = true;  // This is what the published metadata shows.
   int64_t broker_epoch = -1;
   int32_t controller_id = -1;       // It is -1 while no active controller is known.
+  int32_t controller_epoch = -1;    // It rises with each election, also if the same controller has restarted.
   int64_t applied_end = 0;          // Every shard has applied the metadata below this offset.
   int64_t fenced_end = 0;           // The broker has not been fenced in the metadata from this offset on.
   int64_t high_watermark = 0;       // This is the highest one that a controller has reported.

@@ -175,7 +175,7 @@ bool MetadataObserver::must_check_history() const {
 }
 
 void MetadataObserver::check_history(const proto::FetchResponse& response) {
-  if (leader_epoch_ < std::max(confirmed_epoch_, copy_.last_change().epoch)) return on_outdated_leader();
+  if (leader_epoch_ < std::max(status_.controller_epoch, copy_.last_change().epoch)) return on_outdated_leader();
   const History history = judge_history(copy_.last_change(), *only_partition(response.responses));
   if (history == History::kLost) return fail_for_lost_history();
   if (history == History::kUnknown && copy_.refused()) {
@@ -241,7 +241,8 @@ void MetadataObserver::confirm_leader() {
   outage_.end(status_.last_fetch_ns);
   status_.controller_id = leader_id_;
   listener_.on_controller(address_);
-  if (std::exchange(confirmed_epoch_, leader_epoch_) == leader_epoch_ || !controller_changed_event.admit()) return;
+  if (std::exchange(status_.controller_epoch, leader_epoch_) == leader_epoch_ || !controller_changed_event.admit())
+    return;
   controller_changed_event.log(
       {{"controller", leader_id_}, {"address", address_.to_string()}, {"epoch", leader_epoch_}});
 }

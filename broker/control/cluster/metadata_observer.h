@@ -82,8 +82,7 @@ class MetadataObserver {
   size_t next_controller_ = 0;  // It counts the configured addresses that have been tried.
   int32_t leader_id_ = -1;
   int32_t leader_epoch_ = 0;
-  int32_t confirmed_epoch_ = -1;  // This is the epoch of the last leader that has served the log.
-  int32_t outdated_epoch_ = -1;   // A leader has served this lower epoch since outdated_since_ns_.
+  int32_t outdated_epoch_ = -1;  // A leader has served this lower epoch since outdated_since_ns_.
   uint64_t outdated_since_ns_ = 0;
   bool history_checked_ = false;  // No request has failed since the last check.
   int64_t failures_ = 0;          // It counts the requests since the last successful one.

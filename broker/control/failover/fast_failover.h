@@ -45,7 +45,7 @@ class FastFailover {
     Report report;
     bool in_flight = false;
     int64_t reported_epoch = -1;
-    uint64_t calm_since_ns = 0;  // This is the time of the last report, or of the peer's return after it.
+    uint64_t calm_since_ns = 0;  // It is set by each report, and whenever the peer becomes active.
     std::string listeners;       // This is the dynamic value of the broker's key `listeners`.
     uint64_t listeners_settle_ns = 0;
   };

@@ -107,6 +107,9 @@ class Group {
   // GroupMap::erase() calls it, so that the group can respond to its waiters and leave its protocol's indexes.
   virtual void before_erase() = 0;
 
+  // Each scrape that finds members sets it, because only classic groups store the time at which they became empty.
+  mutable int64_t seen_with_members_ms = 0;
+
  protected:
   Group(GroupType type, std::string id) : type_(type), id_(std::move(id)) {}
 

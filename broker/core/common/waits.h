@@ -67,15 +67,23 @@ struct Wait {
   PartitionRef partition;
 };
 
+// Call it when a wait begins, or may begin. A freeze must not be mistaken for a slow disk or a slow peer. The
+// heartbeats of idle consumers wait for their coordinator, so that wait starts no watch.
+inline void watch_for_freezes(WaitCause cause) {
+  using enum WaitCause;
+  if (cause == kOther || cause == kShard || cause == kIntended || cause == kCoordinator) return;
+  if (watched_shard.monitor != nullptr) watched_shard.monitor->watch_for_freezes();
+}
+
 class Waits {
  public:
   Waits() = default;
-  Waits(const Wait& first, uint64_t now_ns) : current_(first), since_ns_(now_ns) { watch(first); }
+  Waits(const Wait& first, uint64_t now_ns) : current_(first), since_ns_(now_ns) { watch_for_freezes(first.cause); }
 
   void begin(const Wait& next, uint64_t now_ns) {
     count_as(current_, now_ns);
     current_ = next;
-    watch(next);
+    watch_for_freezes(next.cause);
   }
   // Counts the time since the last call for `wait` instead of the current wait, which then goes on.
   void count_as(const Wait& wait, uint64_t now_ns) {
@@ -119,12 +127,6 @@ class Waits {
   [[nodiscard]] uint64_t intended_ns() const { return intended_ns_; }
 
  private:
-  static void watch(const Wait& wait) {
-    if (wait.cause == WaitCause::kOther || wait.cause == WaitCause::kShard || wait.cause == WaitCause::kIntended)
-      return;
-    if (watched_shard.monitor != nullptr) watched_shard.monitor->watch_for_freezes();
-  }
-
   Wait current_;
   Wait longest_;
   uint64_t since_ns_ = 0;

@@ -73,7 +73,7 @@ struct BrokerShard {
   const storage::LogDirs& log_dirs;
   DiskFailureListener& disk_failures;
   const std::shared_ptr<SharedBudgets> budgets;       // All shards of the broker have the same object.
-  const std::shared_ptr<InboundPeers> inbound_peers;  // So do they here.
+  const std::shared_ptr<InboundPeers> inbound_peers;  // All shards of the broker have the same object.
   storage::ShardStorage storage;
   Notices notices;  // before those that tell
 

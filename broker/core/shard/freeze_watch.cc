@@ -15,6 +15,8 @@ namespace {
 using Clock = std::chrono::steady_clock;
 
 constexpr uint64_t kRenewalNs = ns_of_ms(1000);
+// An ordinary wake-up of the thread takes less.
+constexpr uint64_t kWakeUpNs = 500'000;
 
 uint64_t clock_ns() { return static_cast<uint64_t>(std::chrono::nanoseconds(Clock::now().time_since_epoch()).count()); }
 
@@ -35,17 +37,27 @@ FreezeWatch::~FreezeWatch() {
   thread_.join();
 }
 
-// A thread that is watching finds the request by itself.
-void FreezeWatch::request(uint64_t period_ns) {
+void FreezeWatch::keep_watching(uint64_t period_ns, uint64_t now_ns) {
+  if (const uint64_t due_ns = due_ns_; due_ns != 0 && now_ns > due_ns + kWakeUpNs && shard_ran_ns_ < due_ns) {
+    shard_ran_ns_ = now_ns;
+  }
+  if (wanted_period_ns_ == period_ns) return;
   wanted_period_ns_ = period_ns;
+  // A thread that is watching finds the request by itself.
   if (period_ns_ == period_ns) return;
   const std::scoped_lock lock(mutex_);
   wake_.notify_one();
 }
 
+TimeSpan FreezeWatch::delay_since(uint64_t due_ns, uint64_t now_ns) const {
+  const uint64_t ran_ns = shard_ran_ns_;
+  return {due_ns, ran_ns > due_ns ? std::min(ran_ns, now_ns) : now_ns};
+}
+
 // A freeze that is recorded between the last two loads has its start after the old end, so the result is empty.
 TimeSpan FreezeWatch::last_freeze(uint64_t now_ns) const {
-  if (const TimeSpan delay{due_ns_, now_ns}; delay.from_ns != 0 && is_freeze(delay, period_ns_)) return delay;
+  if (const TimeSpan delay = delay_since(due_ns_, now_ns); delay.from_ns != 0 && is_freeze(delay, period_ns_))
+    return delay;
   const uint64_t to_ns = frozen_to_ns_;
   return {frozen_from_ns_, to_ns};
 }
@@ -66,7 +78,7 @@ void FreezeWatch::run() {
     if ((wanted_ns != 0 && wanted_ns != period_ns_) || (period_ns_ != 0 && now_ns >= renew_ns_)) {
       renew(lock, now_ns);
     } else if (log_due_ns && !baseline_) {
-      baseline_ = read_losses(lock);
+      read_baseline(lock);
     } else if (log_due_ns && now_ns >= *log_due_ns) {
       write_log(lock);
     } else if (period_ns_ != 0) {
@@ -84,7 +96,7 @@ void FreezeWatch::run() {
 void FreezeWatch::sleep_until(Lock& lock, uint64_t due_ns) {
   due_ns_ = due_ns;
   wake_.wait_until(lock, time_of(due_ns));
-  if (const TimeSpan delay{due_ns, clock_ns()}; is_freeze(delay, period_ns_)) {
+  if (const TimeSpan delay = delay_since(due_ns, clock_ns()); is_freeze(delay, period_ns_)) {
     frozen_from_ns_ = delay.from_ns;
     frozen_to_ns_ = delay.to_ns;
     log_.add_freeze(delay);
@@ -95,23 +107,24 @@ void FreezeWatch::sleep_until(Lock& lock, uint64_t due_ns) {
 void FreezeWatch::renew(Lock& lock, uint64_t now_ns) {
   period_ns_ = wanted_period_ns_.exchange(0);
   renew_ns_ = now_ns + kRenewalNs;
-  if (period_ns_ != 0 && !log_.due_ns()) baseline_ = read_losses(lock);
+  if (period_ns_ != 0 && !log_.due_ns()) read_baseline(lock);
 }
 
 void FreezeWatch::write_log(Lock& lock) {
   const StallLog ended = std::exchange(log_, {});
-  const CpuLosses now = read_losses(lock);
+  lock.unlock();
+  const CpuLosses now = read_cpu_losses();
   const CpuLosses before = baseline_.value_or(now);
   ended.write(clock_ns(),
               {time_between(before.steal_ns, now.steal_ns), time_between(before.throttled_ns, now.throttled_ns)});
   baseline_ = now;
+  lock.lock();
 }
 
-CpuLosses FreezeWatch::read_losses(Lock& lock) {
+void FreezeWatch::read_baseline(Lock& lock) {
   lock.unlock();
-  const CpuLosses losses = read_cpu_losses();
+  baseline_ = read_cpu_losses();
   lock.lock();
-  return losses;
 }
 
 }  // namespace pelton::broker

@@ -29,9 +29,8 @@ class FreezeWatch {
   ~FreezeWatch();
 
   // The thread will sleep for `period_ns` at a time. It notices the freezes that last more than two periods.
-  void keep_watching(uint64_t period_ns) {
-    if (wanted_period_ns_.load(std::memory_order_relaxed) != period_ns) request(period_ns);
-  }
+  // The call also shows that a shard has run at `now_ns`, which ends a freeze even if the thread still has no core.
+  void keep_watching(uint64_t period_ns, uint64_t now_ns);
   // Returns the last freeze. It ends at `now_ns` if the thread has not run again yet.
   [[nodiscard]] TimeSpan last_freeze(uint64_t now_ns) const;
   void add_stall(ShardId shard, const StalledIteration& iteration);
@@ -39,16 +38,17 @@ class FreezeWatch {
  private:
   using Lock = std::unique_lock<std::mutex>;
 
-  void request(uint64_t period_ns);
+  [[nodiscard]] TimeSpan delay_since(uint64_t due_ns, uint64_t now_ns) const;
   void run();
   void sleep_until(Lock& lock, uint64_t due_ns);
   void renew(Lock& lock, uint64_t now_ns);
   void write_log(Lock& lock);
-  static CpuLosses read_losses(Lock& lock);
+  void read_baseline(Lock& lock);
 
-  // Each of these two groups has a cache line, because shards read the first in every request.
+  // Shards read these in every request, and rarely write them.
   alignas(64) std::atomic<uint64_t> wanted_period_ns_{0};  // The thread resets it every second.
-  alignas(64) std::atomic<uint64_t> due_ns_{0};            // It is 0 while the thread does not sleep for a period.
+  std::atomic<uint64_t> due_ns_{0};                        // It is 0 while the thread does not sleep for a period.
+  std::atomic<uint64_t> shard_ran_ns_{0};                  // A shard first ran at this time while the thread was late.
   std::atomic<uint64_t> period_ns_{0};
   std::atomic<uint64_t> frozen_from_ns_{0};
   std::atomic<uint64_t> frozen_to_ns_{0};

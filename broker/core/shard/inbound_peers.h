@@ -17,10 +17,12 @@ class InboundPeers {
   // A connection holds it until it ends. Its value is the broker's epoch.
   using Token = std::shared_ptr<const int64_t>;
 
-  // The broker must be registered, which bounds the table. Tokens of its other epochs stop counting.
+  // The broker must be registered, which bounds the table. Tokens of its earlier epochs stop counting.
+  // It returns null for an earlier epoch, which a shard with older metadata may still have.
   Token hold(int32_t broker, int64_t epoch) {
     const std::scoped_lock lock(mutex_);
     Token token = tokens_[broker].lock();
+    if (token != nullptr && *token > epoch) return nullptr;
     if (token == nullptr || *token != epoch) tokens_[broker] = token = std::make_shared<const int64_t>(epoch);
     return token;
   }

@@ -29,7 +29,7 @@ void StallReporter::start(FreezeWatch& watch) {
 // Most of a freeze that makes a request slow then lies after the watch's deadline. The default costs 8 wake-ups a
 // second.
 void StallReporter::watch_for_freezes() {
-  watch_->keep_watching(std::max(ns_of_ms(slow_request_ms_) / 4, ns_of_ms(1)));
+  watch_->keep_watching(std::max(ns_of_ms(slow_request_ms_) / 4, ns_of_ms(1)), shard_.loop().now_ns());
 }
 
 TimeSpan StallReporter::last_freeze(uint64_t now_ns) { return watch_->last_freeze(now_ns); }

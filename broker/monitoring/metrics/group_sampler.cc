@@ -14,6 +14,23 @@ namespace {
 constexpr size_t kGroupCost = 4;
 constexpr size_t kMemberCost = 4;
 
+std::vector<std::pair<Uuid, int32_t>> partitions_of(const group::MemberView& member, const CatalogSnapshot& catalog,
+                                                    WorkStep& step) {
+  std::vector<std::pair<Uuid, int32_t>> all;
+  const auto append = [&](const auto& assignment) {
+    for (const auto& [topic_id, partitions] : assignment) {
+      for (const int32_t partition : partitions) all.emplace_back(topic_id, partition);
+    }
+  };
+  if (member.assignment) {
+    append(*member.assignment);
+  } else if (const auto& bytes = member.embedded_assignment; bytes && bytes->size() <= group::kMaxViewedBytes) {
+    step.add_cost(bytes->size() / 16);
+    if (const auto decoded = group::read_assignment(*bytes, catalog)) append(decoded->partitions);
+  }
+  return all;
+}
+
 }  // namespace
 
 bool GroupSampler::take_some(BrokerShard& here, WorkStep& step) {
@@ -44,6 +61,7 @@ bool GroupSampler::take_some(BrokerShard& here, WorkStep& step) {
 
 void GroupSampler::count(const group::Group& found) {
   ++sample_.count;
+  if (!found.empty()) found.seen_with_members_ms = *now_ms_;
   const group::GroupStatus status = found.status();
   GroupCount& same = sample_.by_status[{to_string(status.type), status.state}];
   ++same.groups;
@@ -65,30 +83,21 @@ bool GroupSampler::read_commits(const group::OffsetStore& store, WorkStep& step)
 
 bool GroupSampler::read_members(const group::Group& found, const group::OffsetStore& store,
                                 const CatalogSnapshot& catalog, WorkStep& step) {
-  const auto add_uncommitted = [&](const auto& assignment) {
-    for (const auto& [topic_id, partitions] : assignment) {
+  for (;;) {
+    for (auto& assigned = reading_->assigned; !assigned.empty(); assigned.pop_back()) {
+      if (step.must_yield()) return false;
+      const auto [topic_id, partition] = assigned.back();
       const TopicInfo* topic = catalog.find(topic_id);
-      if (topic == nullptr) continue;
-      step.add_cost(partitions.size());
-      for (const int32_t partition : partitions) {
-        if (store.find(*group_, topic->name, partition) != nullptr) continue;
-        if (reading_->uncommitted.contains({topic_id, partition})) continue;
-        if (add(topic->name, partition, std::nullopt)) reading_->uncommitted.emplace(topic_id, partition);
-      }
+      if (topic == nullptr || store.find(*group_, topic->name, partition) != nullptr) continue;
+      if (reading_->uncommitted.contains(assigned.back())) continue;
+      if (add(topic->name, partition, std::nullopt)) reading_->uncommitted.insert(assigned.back());
     }
-  };
-  for (auto id = found.next_member_id(reading_->last_member); id; id = found.next_member_id(id)) {
+    const std::optional<std::string_view> id = found.next_member_id(reading_->last_member);
+    if (!id) return true;
     if (step.must_yield(kMemberCost)) return false;
     reading_->last_member = *id;
-    const group::MemberView member = found.view_member(*id);
-    if (member.assignment) {
-      add_uncommitted(*member.assignment);
-    } else if (const auto& bytes = member.embedded_assignment; bytes && bytes->size() <= group::kMaxViewedBytes) {
-      step.add_cost(bytes->size() / 16);
-      if (const auto decoded = group::read_assignment(*bytes, catalog)) add_uncommitted(decoded->partitions);
-    }
+    reading_->assigned = partitions_of(found.view_member(*id), catalog, step);
   }
-  return true;
 }
 
 // Returns false if this group alone has reached the limit.
@@ -102,7 +111,8 @@ bool GroupSampler::add(std::string_view topic, int32_t partition, std::optional<
 void GroupSampler::finish(const group::Group& found, WorkStep& step) {
   if (reading_->offsets.empty()) return;
   const int64_t emptied_ms = found.offset_retention().value_or(group::OffsetRetention{}).since_ms.value_or(0);
-  const int64_t active_ms = std::clamp<int64_t>(std::max(reading_->active_ms, emptied_ms), 0, *now_ms_);
+  const int64_t active_ms =
+      std::clamp<int64_t>(std::max({reading_->active_ms, emptied_ms, found.seen_with_members_ms}), 0, *now_ms_);
   GroupRank rank{found.empty() ? *now_ms_ - active_ms : -1, *group_};
   leave_out(rank, reading_->left_out);
   offsets_ += reading_->offsets.size();

@@ -73,6 +73,7 @@ class GroupSampler {
     uint64_t left_out = 0;
     std::optional<group::OffsetCursor> cursor = group::OffsetCursor{};  // It is empty after the last committed offset.
     std::optional<std::string> last_member;
+    std::vector<std::pair<Uuid, int32_t>> assigned;  // These partitions of that member are still to be looked up.
     std::set<std::pair<Uuid, int32_t>> uncommitted;  // Two members can list the same partition.
   };
 

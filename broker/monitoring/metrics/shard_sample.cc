@@ -187,6 +187,7 @@ void ShardSampler::take_partition(const BrokerShard& here, Partition& partition)
                                 .log_end = log.written_end().offset,
                                 .high_watermark = partition.high_watermark().offset,
                                 .last_stable = partition.last_stable().offset,
+                                .listed_end = std::max(partition.listed_end(), log.log_start_offset()),
                                 .records_end = std::min(log.records_end(), partition.high_watermark().offset),
                                 .bytes = log.size_bytes(),
                                 .leads = partition.is_leader(),

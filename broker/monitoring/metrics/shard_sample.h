@@ -49,6 +49,7 @@ struct PartitionSample {
   int64_t log_end = 0;
   int64_t high_watermark = 0;
   int64_t last_stable = 0;
+  int64_t listed_end = 0;
   int64_t records_end = 0;  // Only transaction markers lie between this offset and the high watermark.
   uint64_t bytes = 0;
   bool leads = true;

@@ -87,6 +87,8 @@ void write_partition_metrics(MetricText& out, std::span<const ShardSample* const
         &PartitionSample::last_stable);
   write("kafka_topic_partition_current_offset", "The partition's high watermark, under kafka_exporter's name.",
         &PartitionSample::high_watermark, /*leaders_only=*/true);
+  write("pelton_listed_end_offset", "The highest offset at which a consumer without a commit may have started.",
+        &PartitionSample::listed_end, /*leaders_only=*/true);
   out.gauge("pelton_records_end_offset", "The offset after the last record, if only transaction markers follow it.");
   for (const ShardSample* shard : shards) {
     for (const PartitionSample& each : shard->partitions) {

@@ -46,7 +46,7 @@ void Partition::update_producer_clock() {
 }
 
 void Partition::apply_metadata(const TopicInfo& topic, const PartitionInfo& info) {
-  leader_id_ = info.leader;
+  if (std::exchange(leader_id_, info.leader) != info.leader && log_) listed_end_ = log_->written_end().offset;
   const int64_t min_isr = std::min<int64_t>(topic.replication.min_insync_replicas, std::ssize(info.replicas));
   can_commit_ = leader_id_ >= 0 && std::ssize(info.isr) >= min_isr;
   update_producer_clock();
@@ -71,6 +71,7 @@ void Partition::attach(std::unique_ptr<storage::Log> log, const storage::LogConf
   config_ = effective(config, always_synced_);
   log_->set_config(config_);
   retention_overdue_ = false;
+  listed_end_ = log_->written_end().offset;
   if (replica_) {
     update_producer_clock();
     replica_->note_findings();

@@ -114,6 +114,9 @@ class Partition final : public storage::LogObserver {
 
   const storage::LogPosition& high_watermark() const { return high_watermark_; }
   const storage::LogPosition& last_stable() const { return last_stable_; }
+  // No consumer that has chosen to start at the end, or at a time, has started above this offset.
+  int64_t listed_end() const { return listed_end_; }
+  void note_listed_end() { listed_end_ = high_watermark_.offset; }
 
   // Appends a validated batch as leader. The bytes stay until the waiter for it has run.
   // A caller that waits for the commit checks under_min_isr() first.
@@ -238,6 +241,7 @@ class Partition final : public storage::LogObserver {
   std::unique_ptr<RemoteHole> remote_hole_;
   storage::LogPosition high_watermark_;
   storage::LogPosition last_stable_;
+  int64_t listed_end_ = 0;  // An earlier leader or process may have listed any offset that it had.
   PartitionOwner* owner_ = nullptr;  // The metadata log has none.
   TopicTraffic* topic_traffic_ = nullptr;  // The metadata log has neither of these.
   TopicTraffic* shard_traffic_ = nullptr;

@@ -203,3 +203,7 @@ def a_member_exits_when_its_only_disk_is_dead(context):
 def the_guard_uses_the_controllers_session(context):
     cluster = own_cluster(context, 2, {"broker.session.timeout.ms": _SESSION_MS}, session_ms=30_000)
     await_log(cluster.brokers[1], "hangs for 30000 ms", "the controller's broker.session.timeout.ms")
+    (controller,) = cluster.controllers
+    controller.stop()
+    controller.start({"broker.session.timeout.ms": 20_000})
+    await_log(cluster.brokers[1], "hangs for 20000 ms", "the controller's broker.session.timeout.ms")

@@ -31,6 +31,15 @@ def _wake_ups(broker):
     raise AssertionError("the broker has no thread named freeze-watch")
 
 
+def _await_idle_watch(broker):
+    def wake_ups_in_a_while():
+        before = _wake_ups(broker)
+        time.sleep(0.5)
+        return _wake_ups(broker) - before
+
+    await_equal(wake_ups_in_a_while, 0, "the wake-ups of an idle broker")
+
+
 @case(brokers=_PELTON)
 def short_pause(context):
     """The broker is stopped for less than a stall while it waits for a sync, and no timer of a shard is due."""
@@ -38,6 +47,7 @@ def short_pause(context):
         broker.start(context.overrides | metrics.listener() | _SETTINGS, data_dir=disk.path / "data")
         with Connection(broker.port) as connection:
             topic = {"TopicId": connection.create_topic("t"), "PartitionData": [{"Index": 0, "Records": _RECORDS}]}
+            _await_idle_watch(broker)  # The requests must start the watch, and not the creation of the topic.
 
             def frozen_requests():
                 disk.order("held-sync", "held-write")
@@ -57,13 +67,7 @@ def short_pause(context):
                 ]
 
             await_that(frozen_requests, "no request has waited for a freeze of less than 10 ms")
-
-        def wake_ups_in_a_while():
-            before = _wake_ups(broker)
-            time.sleep(0.5)
-            return _wake_ups(broker) - before
-
-        await_equal(wake_ups_in_a_while, 0, "the wake-ups of an idle broker")
+        _await_idle_watch(broker)
         broker.stop()
         expect(_events(broker, "machine_freeze"), "the log has no freeze")
 

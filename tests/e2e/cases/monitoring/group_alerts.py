@@ -71,7 +71,12 @@ def member_without_a_commit(context):
         status.join_consumer_group(connection, "modern", "m" * 22, "t")
         _await_total(broker, name, 3)
         joined = alerts.scrape(broker)
-        _expect_alerts(set(), "nothing has arrived", joined)
+        _expect_alerts({_NEVER_COMMITTED}, "no client has asked for the end", joined)
+        latest = {"Name": "t", "Partitions": [{"PartitionIndex": 0, "Timestamp": -1}]}
+        connection.call("ListOffsets", 7, {"ReplicaId": -1, "Topics": [latest]})
+        _expect_alerts({_NEVER_COMMITTED}, "a client asks for the end later", joined, alerts.scrape(broker))
+        joined = alerts.scrape(broker)
+        _expect_alerts(set(), "the members start at the end, and nothing has arrived", joined)
         connection.produce(topic_id, 0, _records(1000))
         _expect_alerts({_NEVER_COMMITTED}, "records have arrived", joined, alerts.scrape(broker))
         call = transactional.checked_calls(connection)
