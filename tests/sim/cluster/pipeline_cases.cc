@@ -32,7 +32,7 @@ void keep_writing(Script& s, uint64_t duration_ns, const std::function<void()>& 
 }
 
 // One slow sync delays up to 7 commits in a row, so a few of them would decide the median of a short sample.
-uint64_t median_commit_ns(Script& s) {
+std::vector<uint64_t> sorted_commit_times(Script& s) {
   constexpr size_t kSamples = 200;
   keep_writing(s, 20 * kRoundTripNs);
   const auto times = std::make_shared<std::vector<uint64_t>>();
@@ -42,7 +42,17 @@ uint64_t median_commit_ns(Script& s) {
     });
   }
   std::ranges::sort(*times);
-  return (*times)[times->size() / 2];
+  return *times;
+}
+
+uint64_t median_commit_ns(Script& s) {
+  const std::vector<uint64_t> times = sorted_commit_times(s);
+  return times[times.size() / 2];
+}
+
+uint64_t lower_quartile_commit_ns(Script& s) {
+  const std::vector<uint64_t> times = sorted_commit_times(s);
+  return times[times.size() / 4];
 }
 
 // Returns the time that a commit took before the links were delayed, which is that of the disks.
@@ -208,16 +218,17 @@ size_t sessions_of(Script& s, int32_t id) {
   return sum;
 }
 
-// The smallest response of a copy takes 20 ms. Neither topic waits for a sync, so only the link can delay a commit.
+// The smallest response of a copy takes 20 ms, and a shared connection would delay every commit. Neither topic waits
+// for a sync, but slow writes of the simulated disks can still delay half of the commits.
 void copy_spares_live_writes(Script& s) {
   const Configs page_cache{{"flush.messages", "1000000"}};
   s.create(page_cache);
   create_bulk_topic(s);
   s.controller.configure(ConfigOwner::kTopic, "bulk", page_cache);
   set_bandwidth(s, 3, 200'000, /*shared=*/false);
-  const uint64_t quiet_ns = median_commit_ns(s);
+  const uint64_t quiet_ns = lower_quartile_commit_ns(s);
   for (int32_t index = 0; index < kCopies; ++index) s.controller.reassign(bulk_route(index), {1, 2, 3});
-  const uint64_t copying_ns = median_commit_ns(s);
+  const uint64_t copying_ns = lower_quartile_commit_ns(s);
   s.require(finished_copies(s) < kCopies, "the writes were timed during the copy");
   s.require(copying_ns < 2 * quiet_ns,
             fmt::format("a commit takes {} ns, and {} ns without the copy", copying_ns, quiet_ns));
