@@ -78,6 +78,9 @@ void RepairRound::advance() {
       return fetch(*info);
     case kWait:
       return continue_after(wait_ms_);
+    case kNeedsRefill:
+      if (info->leader >= 0 && info->leader != context_.here.config.node_id) outcome_.refill_epoch = info->leader_epoch;
+      [[fallthrough]];
     case kPostponed:
       outcome_.state = GapSearch::State::kBlocked;
       return continue_after(0);

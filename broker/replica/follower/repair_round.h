@@ -32,8 +32,8 @@ class RepairRound {
  public:
   struct Outcome {
     GapSearch::State state = GapSearch::State::kNoCopy;  // It applies to the ranges that remain.
-    std::optional<int32_t> refill_epoch;                 // The leader of this epoch has one of them in another form.
-    std::vector<int32_t> holders;                        // These brokers may have one of them.
+    std::optional<int32_t> refill_epoch;  // Only a refill from this epoch's leader can restore one of them.
+    std::vector<int32_t> holders;         // These brokers may have one of them.
   };
 
   // The round gives up the ranges inside `accepted` that no replica supplies.

@@ -343,6 +343,10 @@ std::optional<LogRepair::Step> LogRepair::splice() {
     return Step::kRestart;
   }
   replays_ = adds_epochs_ || needs_replay();
+  if (replays_ && accepted_ == OffsetRange() && lacks_start_snapshot()) {
+    end_segment();
+    return Step::kNeedsRefill;
+  }
   if (replays_ && !may_reload_ && holes_.empty()) {
     end_segment();
     return Step::kPostponed;
@@ -361,6 +365,13 @@ bool LogRepair::needs_replay() const {
            const std::optional<ProducerEntry> known = parts_.producers.state().find(producer.first);
            return !known || (!known->empty() && known->last().last_offset < producer.second);
          });
+}
+
+// A replay would then forget the producers and the open transactions of the remote records (start_snapshots.h).
+bool LogRepair::lacks_start_snapshot() const {
+  if (!parts_.has_remote_prefix()) return false;
+  const std::vector<int64_t>& snapshots = parts_.producers.snapshots();
+  return snapshots.empty() || snapshots.front() > (gap_ ? gap_->begin : base_offset_);
 }
 
 void LogRepair::install() {

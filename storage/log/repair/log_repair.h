@@ -32,10 +32,11 @@ namespace pelton::storage {
 class LogRepair {
  public:
   enum class Step : uint8_t {
-    kWork,       // Run take_job(), in the log's queue if job_writes(). After an error, call abandon_segment().
-    kFetch,      // Pass batches to take() until it has enough. If no replica has them, call skip_range().
-    kWait,       // Call next() again after a short pause.
-    kPostponed,  // A segment was left for a later pass. Call next() again.
+    kWork,         // Run take_job(), in the log's queue if job_writes(). After an error, call abandon_segment().
+    kFetch,        // Pass batches to take() until it has enough. If no replica has them, call skip_range().
+    kWait,         // Call next() again after a short pause.
+    kPostponed,    // A segment was left for a later pass. Call next() again.
+    kNeedsRefill,  // A segment was left, because its replay would lack a snapshot. Call next() again.
     kDone,
     kRestart,  // The segments have changed, so the findings need another pass.
     kReload,   // Restored batches change the producer state, which only a load rebuilds.
@@ -87,6 +88,7 @@ class LogRepair {
   [[nodiscard]] bool segment_changed() const;
   [[nodiscard]] bool is_stand_in() const;
   [[nodiscard]] bool needs_replay() const;
+  [[nodiscard]] bool lacks_start_snapshot() const;
   bool begin_survey();
   void begin_segment(int64_t offset);
   void begin_gap(OffsetRange gap);

@@ -105,6 +105,7 @@ foreach name : [
   'store_outage',
   'power_loss_in_rebuild',
   'oldest_local_segment_missing',
+  'start_snapshot_is_lost_with_its_segment',
   'tiered_unclean_election',
   'empty_leader_continues_after_remote',
   'empty_leader_outlasts_the_store',

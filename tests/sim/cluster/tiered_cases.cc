@@ -17,6 +17,7 @@
 #include "storage/format/own_files.h"
 #include "storage/format/tier_marker.h"
 #include "storage/log/core/log_tiering.h"
+#include "storage/segment/segment.h"
 #include "tests/sim/cluster/directed_cases.h"
 #include "tests/sim/cluster/replica_checks.h"
 #include "tests/sim/tiered/tier_checks.h"
@@ -148,6 +149,40 @@ void oldest_local_segment_missing(Script& s) {
   s.move_leader(3);
   s.bucket.down = false;
   require_remote_log(s, uploaded + "cdefg");
+}
+
+// Only the lost snapshot has producer 7, whose batch is in the store. A replay of the repaired segment would forget it.
+void start_snapshot_is_lost_with_its_segment(Script& s) {
+  const auto produce = [&](std::string_view letter, int64_t id, int32_t sequence) {
+    const proto::BatchOptions options{.producer_id = id, .producer_epoch = 0, .base_sequence = sequence};
+    s.caller.call_leader(s.route, append_request(s.route, s.batch(letter, options), -1));
+  };
+  create_tiered(s);
+  produce("a", 7, 0);
+  s.commit("b");
+  await_local_start(s, {1, 2, 3}, 2);
+  s.bucket.down = true;
+  produce("c", 8, 0);
+  commit_singly(s, "defg");
+  const int32_t damaged = s.world.chance(0.5) ? 1 : 3;
+  const std::string directory = s.replica(damaged, s.route)->log().directory();
+  s.shut_down(damaged);
+  s.remove_segment(damaged, s.route, 2);
+  // Without the later snapshots, the repair restores the newest batch of producer 8, and needs a replay.
+  for (const int64_t offset : {2, 4, 6, 7}) {
+    std::ignore = s.machine(damaged).disk.unlink(directory + "/" + storage::segment_file_name(offset, ".snapshot"));
+  }
+  s.start(damaged);
+  s.run_for(4 * kSecond);
+  s.await("the end of the repair, or the start of a refill", [&] {
+    broker::Partition* replica = s.replica(damaged, s.route);
+    return replica != nullptr && !replica->log().failed() && !replica->log().findings().needs_repair();
+  });
+  s.bucket.down = false;
+  s.await_healthy();
+  s.move_leader(damaged);
+  produce("a", 7, 0);
+  require_remote_log(s, "abcdefg");
 }
 
 void ignore_remote_segments(Script& s, int32_t broker) {
@@ -552,6 +587,7 @@ constexpr DirectedCase kTieredCases[] = {
     {.name = "store_outage", .run = store_outage, .tiered = true},
     {.name = "power_loss_in_rebuild", .run = power_loss_in_rebuild, .tiered = true},
     {.name = "oldest_local_segment_missing", .run = oldest_local_segment_missing, .tiered = true},
+    {.name = "start_snapshot_is_lost_with_its_segment", .run = start_snapshot_is_lost_with_its_segment, .tiered = true},
     {.name = "tiered_unclean_election", .run = tiered_unclean_election, .tiered = true},
     {.name = "empty_leader_continues_after_remote", .run = empty_leader_continues_after_remote, .tiered = true},
     {.name = "empty_leader_outlasts_the_store", .run = empty_leader_outlasts_the_store, .tiered = true},
