@@ -16,6 +16,7 @@
 #include "storage/format/checkpoint.h"
 #include "storage/format/own_files.h"
 #include "storage/format/tier_marker.h"
+#include "storage/log/core/log_findings.h"
 #include "storage/log/core/log_tiering.h"
 #include "storage/segment/segment.h"
 #include "tests/sim/cluster/directed_cases.h"
