@@ -501,8 +501,12 @@ void throttled_reassignment(Script& s, int32_t partitions) {
           {{"leader.replication.throttled.rate", rate}, {"follower.replication.throttled.rate", rate}});
     }
   };
+  // A reassignment that ends moves the leader, and the write is then repeated.
+  proto::BatchOptions idempotent{.producer_id = 7, .producer_epoch = 0, .base_sequence = 0};
   auto write_to_filled = [&](const std::string& letters) {
-    for (s.route.partition = 0; s.route.partition < kFilled; ++s.route.partition) s.commit(letters);
+    for (s.route.partition = 0; s.route.partition < kFilled; ++s.route.partition)
+      s.caller.call_leader(s.route, append_request(s.route, s.batch(letters, idempotent), -1));
+    idempotent.base_sequence += static_cast<int32_t>(letters.size());
     s.route.partition = 0;
   };
   s.await_healthy();

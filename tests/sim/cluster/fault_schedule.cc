@@ -582,8 +582,11 @@ storage::OffsetRange FaultSchedule::damage_batch(int32_t id, const Route& route,
   if (batches.empty()) return {};
   const StoredBatch& batch = batches[world_.below(batches.size())];
   const storage::OffsetRange own{batch.base_offset, batch.next_offset};
-  const bool has_third_copy = cluster_.controller.partition(route).replicas.size() > 2;
-  const storage::OffsetRange at_risk = has_third_copy ? own : offsets_in_pages_of(batch, damage.batches(id, route));
+  const storage::OffsetRange pages = offsets_in_pages_of(batch, damage.batches(id, route));
+  // The last page also hides the batches that are appended later, which a third replica may never get.
+  const bool has_third_copy =
+      cluster_.controller.partition(route).replicas.size() > 2 && pages.end < replica.high_watermark().offset;
+  const storage::OffsetRange at_risk = has_third_copy ? own : pages;
   if (world_.chance(0.2) && !ranges_overlap(at_risk, spared)) {
     damage.make_unreadable(batch);
     return at_risk;
