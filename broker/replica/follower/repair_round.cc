@@ -79,6 +79,11 @@ void RepairRound::advance() {
     case kWait:
       return continue_after(wait_ms_);
     case kNeedsRefill:
+      context_.failed.tell(
+          "Cannot repair {} in place, because its oldest producer snapshot is missing too. It is refilled once the "
+          "other replicas meet min.insync.replicas, so start their brokers or lower that setting. If none is intact, "
+          "{} keeps the records that a replica has, but forgets the producers of the remote records",
+          partition_.log().directory(), accept_loss_command(partition_));
       if (info->leader >= 0 && info->leader != context_.here.config.node_id) outcome_.refill_epoch = info->leader_epoch;
       [[fallthrough]];
     case kPostponed:

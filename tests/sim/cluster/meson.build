@@ -106,6 +106,7 @@ foreach name : [
   'power_loss_in_rebuild',
   'oldest_local_segment_missing',
   'start_snapshot_is_lost_with_its_segment',
+  'start_snapshot_is_lost_at_minimum_isr',
   'tiered_unclean_election',
   'empty_leader_continues_after_remote',
   'empty_leader_outlasts_the_store',

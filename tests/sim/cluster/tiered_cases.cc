@@ -27,12 +27,12 @@ namespace pelton::sim {
 namespace {
 
 // A segment holds two letters.
-void create_tiered(Script& s) {
+void create_tiered(Script& s, const char* min_isr = "1") {
   s.create({{"remote.storage.enable", "true"},
             {"retention.ms", "-1"},
             {"local.retention.ms", "500"},
             {"internal.segment.bytes", "150"},
-            {"min.insync.replicas", "1"}});
+            {"min.insync.replicas", min_isr}});
 }
 
 void commit_singly(Script& s, std::string_view letters) {
@@ -152,18 +152,18 @@ void oldest_local_segment_missing(Script& s) {
   require_remote_log(s, uploaded + "cdefg");
 }
 
-// Only the lost snapshot has producer 7, whose batch is in the store. A replay of the repaired segment would forget it.
-void start_snapshot_is_lost_with_its_segment(Script& s) {
-  const auto produce = [&](std::string_view letter, int64_t id, int32_t sequence) {
-    const proto::BatchOptions options{.producer_id = id, .producer_epoch = 0, .base_sequence = sequence};
-    s.caller.call_leader(s.route, append_request(s.route, s.batch(letter, options), -1));
-  };
-  create_tiered(s);
-  produce("a", 7, 0);
+void produce_as(Script& s, std::string_view letter, int64_t producer_id) {
+  const proto::BatchOptions options{.producer_id = producer_id, .producer_epoch = 0, .base_sequence = 0};
+  s.caller.call_leader(s.route, append_request(s.route, s.batch(letter, options), -1));
+}
+
+// Only the lost snapshot has producer 7, whose batch is in the store. Returns the damaged broker.
+int32_t lose_start_snapshot_with_its_segment(Script& s) {
+  produce_as(s, "a", 7);
   s.commit("b");
   await_local_start(s, {1, 2, 3}, 2);
   s.bucket.down = true;
-  produce("c", 8, 0);
+  produce_as(s, "c", 8);
   commit_singly(s, "defg");
   const int32_t damaged = s.world.chance(0.5) ? 1 : 3;
   const std::string directory = s.replica(damaged, s.route)->log().directory();
@@ -175,6 +175,11 @@ void start_snapshot_is_lost_with_its_segment(Script& s) {
   }
   s.start(damaged);
   s.run_for(4 * kSecond);
+  return damaged;
+}
+
+// A replay of the repaired segment would forget producer 7.
+void require_retry_is_stored_once(Script& s, int32_t damaged) {
   s.await("the end of the repair, or the start of a refill", [&] {
     broker::Partition* replica = s.replica(damaged, s.route);
     return replica != nullptr && !replica->log().failed() && !replica->log().findings().needs_repair();
@@ -182,8 +187,22 @@ void start_snapshot_is_lost_with_its_segment(Script& s) {
   s.bucket.down = false;
   s.await_healthy();
   s.move_leader(damaged);
-  produce("a", 7, 0);
+  produce_as(s, "a", 7);
   require_remote_log(s, "abcdefg");
+}
+
+void start_snapshot_is_lost_with_its_segment(Script& s) {
+  create_tiered(s);
+  require_retry_is_stored_once(s, lose_start_snapshot_with_its_segment(s));
+}
+
+// No refill can start until the operator does what the message says.
+void start_snapshot_is_lost_at_minimum_isr(Script& s) {
+  create_tiered(s, "3");
+  const int32_t damaged = lose_start_snapshot_with_its_segment(s);
+  s.require(s.replica(damaged, s.route)->log().findings().needs_repair(), "the repair waits");
+  s.controller.configure(ConfigOwner::kTopic, s.route.topic, {{"min.insync.replicas", "2"}});
+  require_retry_is_stored_once(s, damaged);
 }
 
 void ignore_remote_segments(Script& s, int32_t broker) {
@@ -589,6 +608,7 @@ constexpr DirectedCase kTieredCases[] = {
     {.name = "power_loss_in_rebuild", .run = power_loss_in_rebuild, .tiered = true},
     {.name = "oldest_local_segment_missing", .run = oldest_local_segment_missing, .tiered = true},
     {.name = "start_snapshot_is_lost_with_its_segment", .run = start_snapshot_is_lost_with_its_segment, .tiered = true},
+    {.name = "start_snapshot_is_lost_at_minimum_isr", .run = start_snapshot_is_lost_at_minimum_isr, .tiered = true},
     {.name = "tiered_unclean_election", .run = tiered_unclean_election, .tiered = true},
     {.name = "empty_leader_continues_after_remote", .run = empty_leader_continues_after_remote, .tiered = true},
     {.name = "empty_leader_outlasts_the_store", .run = empty_leader_outlasts_the_store, .tiered = true},
