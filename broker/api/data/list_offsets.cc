@@ -160,8 +160,8 @@ bool look_up(BrokerShard& here, OffsetSlot& slot, Partition* partition, int64_t 
     slot.end = log.written_end().offset;
   } else {
     slot.end_uncertain = is_end_uncertain(*partition);
+    if (slot.timestamp == kLatest || slot.is_by_time()) partition->note_listed_end();
   }
-  if (slot.timestamp == kLatest || slot.is_by_time()) partition->note_listed_end();
   switch (slot.timestamp) {
     case kLatest:
       if (slot.end_uncertain) slot.error = ErrorCode::kOffsetNotAvailable;

@@ -6,6 +6,7 @@
 
 #include "broker/api/services/handlers.h"
 #include "broker/api/services/services.h"
+#include "broker/core/common/waits.h"
 #include "broker/core/request/request.h"
 #include "broker/core/request/request_events.h"
 #include "broker/core/shard/broker_shard.h"
@@ -225,6 +226,7 @@ void append_all(ProduceOrder::Place& place) {
   auto& fan_out = state.request.make_state<FanOut<ProduceSlot>>(state.home, state.request, &append_slot,
                                                                 &answer_produce, &release_batches);
   if (has_refusals) report_refusals(state, fan_out, muted_ns);
+  watch_for_freezes(WaitCause::kDisk);
   begin_commit_gather(state);
   fan_out.start(state.slots);
 }

@@ -57,7 +57,6 @@ class FanOut {
 
     void run(BrokerShard& where) {
       here = &where;
-      watch_for_freezes(WaitCause::kDisk);
       pending = 1;  // held until every slot has been started
       if (!where.connection_order.is_free(place.connection)) return where.connection_order.defer(place);
       start_slots();
