@@ -167,6 +167,14 @@ class Scanner {
     return continues ? inside : proto::kNoPartitionLeaderEpoch;
   }
 
+  // If the epochs alternate at a leader change, either this batch or the next one differs from both of its neighbors.
+  // Returns whether the checkpoint and the batch after those two show that it is the next one.
+  [[nodiscard]] bool is_confirmed_beyond(const Head& head, const Head& next) const {
+    if (limits_.epochs == nullptr || limits_.epochs->epoch_of(head.base_offset) != head.epoch) return false;
+    const std::optional<Head> later = head_at(bytes_, next.end);
+    return !later || !later->plausible || later->epoch >= head.epoch;
+  }
+
   // The CRC does not cover the leader epoch either. Earlier releases wrote none into the batches that
   // replace lost offsets.
   void settle_epoch(Head& head) {
@@ -180,7 +188,8 @@ class Scanner {
     const int32_t next_epoch = next && next->plausible ? next->epoch : proto::kNoPartitionLeaderEpoch;
     // Two witnesses must agree: both neighbors, or one of them and the checkpoint. The checkpoint counts only if it
     // does not know the batch's epoch, or if that epoch is out of order.
-    int32_t right = epoch_ == next_epoch ? epoch_ : proto::kNoPartitionLeaderEpoch;
+    const bool neighbors_agree = next && epoch_ == next_epoch && !is_confirmed_beyond(head, *next);
+    int32_t right = neighbors_agree ? epoch_ : proto::kNoPartitionLeaderEpoch;
     const bool out_of_order = head.epoch < epoch_ || (next_epoch >= 0 && head.epoch > next_epoch);
     if (right < 0 && limits_.epochs != nullptr && next_epoch != head.epoch && (out_of_order || !lists(head.epoch))) {
       const int32_t listed = limits_.epochs->epoch_of(head.base_offset);

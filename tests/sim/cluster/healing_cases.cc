@@ -248,6 +248,28 @@ void crash_hides_no_flipped_epoch(Script& s) {
   }
 }
 
+// The flip makes the epochs alternate, so an intact batch differs from both of its neighbors too.
+void flipped_epoch_spares_its_neighbor(Script& s) {
+  for (const auto& [offset, letters] :
+       {std::pair<int64_t, std::string_view>(1, "abcde"), {4, "abcde"}, {4, "abcdef"}}) {
+    s.route = {fmt::format("{}{}", letters, offset)};
+    s.create();
+    for (const char letter : letters) {
+      if (letter == 'd') {
+        s.move_leader(2);
+        s.move_leader(1);
+      }
+      s.commit({&letter, 1});
+    }
+    s.shut_down(3);
+    s.start(3);
+    s.await_healthy();
+    s.flip_bit(3, offset, BatchField::kLeaderEpoch, 1);
+    s.await_intact(3);
+    s.require_log(letters);
+  }
+}
+
 // The epochs stay in order, so a follower would copy either flip.
 void follower_copies_no_shifted_epoch(Script& s) {
   for (const int64_t offset : {1, 2}) {
@@ -893,6 +915,7 @@ std::vector<DirectedCase> healing_cases() {
       {"truncation_meets_a_bad_sector", truncation_meets_a_bad_sector},
       {"only_batch_of_an_epoch_is_corrected", only_batch_of_an_epoch_is_corrected},
       {"crash_hides_no_flipped_epoch", crash_hides_no_flipped_epoch},
+      {"flipped_epoch_spares_its_neighbor", flipped_epoch_spares_its_neighbor},
       {"follower_copies_no_shifted_epoch", follower_copies_no_shifted_epoch},
       {"last_batch_gets_an_impossible_epoch", last_batch_gets_an_impossible_epoch},
       {"truncation_exposes_an_impossible_epoch", truncation_exposes_an_impossible_epoch},

@@ -214,6 +214,7 @@ foreach name : [
   'replay_keeps_the_epochs_of_a_gap',
   'truncation_meets_a_bad_sector',
   'crash_hides_no_flipped_epoch',
+  'flipped_epoch_spares_its_neighbor',
   'log_start_returns_with_its_epochs',
   'tiered_log_start_returns_with_its_epochs',
   'rebuilt_follower_gets_earlier_epochs',
