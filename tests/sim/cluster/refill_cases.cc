@@ -225,7 +225,10 @@ void crash_before_a_checkpoint_keeps_a_copy_partial(Script& s) {
   replace_disk(s, 3);
   s.network.set_bandwidth(1, 3, 200'000, /*shared=*/true);
   start_and_await(s, 3);
-  s.await("the first records", [&] { return s.replica(3, s.route)->log().written_end().offset > 0; });
+  s.await("the first records", [&] {
+    broker::Partition* replica = s.replica(3, s.route);
+    return replica != nullptr && replica->log().written_end().offset > 0;
+  });
   s.crash(3, CrashKind::kProcessKill);
   s.cut(3, {1, 2});
   start_and_await(s, 3);
