@@ -5,6 +5,7 @@
 #include "broker/core/common/waits.h"
 #include "broker/core/shard/freeze_watch.h"
 #include "reactor/base/duration.h"
+#include "reactor/base/log.h"
 
 namespace pelton::broker {
 
@@ -53,7 +54,7 @@ void StallReporter::on_stall(const LoopStall& stall) {
     iteration.client_id = longest_.client_id;
   }
   history_.stalls.add(iteration, stall.began_ns + stall.duration_ns, shard_.loop().wall_ms());
-  watch_->add_stall(shard_.id(), iteration);
+  if (log_enabled(LogLevel::kInfo)) watch_->add_stall(shard_.id(), iteration);
 }
 
 }  // namespace pelton::broker
