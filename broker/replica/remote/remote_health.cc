@@ -19,7 +19,7 @@ void RemoteHealth::report_error(RemoteActivity activity, std::string message) {
 
 void RemoteHealth::report_lost(RemoteActivity activity, std::string message) {
   // An isolated broker does not learn of the segments that a new leader deletes.
-  if (loop_.now_ns() >= in_contact_until_ns_) return report_error(activity, std::move(message));
+  if (!is_in_contact_at(loop_.now_ns())) return report_error(activity, std::move(message));
   if (may_log(loss_quiet_until_ns_)) log_error("{}", message);
   ++report_.counters.lost_objects;
   report_.last_loss = message;

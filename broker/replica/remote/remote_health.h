@@ -55,6 +55,8 @@ class RemoteHealth {
 
   RemoteCounters& counters() { return report_.counters; }
   [[nodiscard]] const RemoteReport& report() const { return report_; }
+  // Returns whether the broker has heard from a controller later than one session before this time.
+  [[nodiscard]] bool is_in_contact_at(uint64_t time_ns) const { return time_ns < in_contact_until_ns_; }
 
   void report_success(RemoteActivity activity);
   // Also logs the message, at a limited rate. It says what failed and for which partition, and has no final period.

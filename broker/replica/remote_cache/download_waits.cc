@@ -77,19 +77,34 @@ bool DownloadWaits::is_informed_leader(ReplicaKey key) const {
   return partition != nullptr && partition->is_leader() && tier_.metadata.is_current(key);
 }
 
-// A deposed leader can still delete a segment. It records that before it removes the objects, so an absent object is
-// lost only if a replay that began afterwards shows no deletion.
 void DownloadWaits::on_failure(const Download& download, const storage::StoreError& error) {
   using enum storage::StoreError::Kind;
   const ReplicaKey key = download.replica();
-  const Uuid segment_id = download.segment.id;
   if (error.kind != kNotFound || !is_informed_leader(key))
-    return report(key, segment_id, error, error.kind == kDamaged);
+    return report(key, download.segment.id, error, error.kind == kDamaged);
   if (!suspected_.insert(key).second) return;
-  tier_.metadata.catch_up(key, [this, key, segment_id, error](ErrorCode outcome) {
-    suspected_.erase(key);
-    report(key, segment_id, error, outcome == ErrorCode::kNone && is_informed_leader(key));
-  });
+  absences_.push_back({key, download.segment.id, error, here_.shard.loop().now_ns()});
+  explain_absences();
+}
+
+// Another leader, earlier or later, may have deleted the segment. It records that before it removes the objects. An
+// absent object is therefore lost only if this broker still leads after its next contact with a controller, and a
+// replay that began afterwards shows no deletion.
+void DownloadWaits::explain_absences() {
+  const uint64_t session_ns = ns_of_ms(here_.config.cluster.session_timeout_ms);
+  for (WorkStep step(here_.shard.loop().budget()); !absences_.empty();) {
+    // An isolated broker stops waiting, because it reports no loss anyway.
+    const bool awaits_contact = tier_.health.is_in_contact_at(here_.shard.loop().now_ns()) &&
+                                !tier_.health.is_in_contact_at(absences_.front().found_ns + session_ns);
+    if (awaits_contact || step.must_yield(WorkBudget::kExpensive)) return here_.start_timer(absence_timer_, kRetryNs);
+    const Absence absence = std::move(absences_.front());
+    absences_.pop_front();
+    tier_.metadata.catch_up(absence.key, [this, absence](ErrorCode outcome) {
+      suspected_.erase(absence.key);
+      report(absence.key, absence.segment_id, absence.error,
+             outcome == ErrorCode::kNone && is_informed_leader(absence.key));
+    });
+  }
 }
 
 void DownloadWaits::report(ReplicaKey key, Uuid segment_id, const storage::StoreError& error, bool lost) {

@@ -121,6 +121,7 @@ foreach name : [
   'idle_log_uploads_after_crash',
   'deposed_leader_raises_no_alert',
   'late_deletion_raises_no_alert',
+  'newly_isolated_leader_raises_no_alert',
   'disabled_with_shorter_follower',
   'rebuild_misses_an_object',
   'unclean_leader_ends_inside_copy',

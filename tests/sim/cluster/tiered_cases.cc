@@ -495,6 +495,21 @@ void deposed_leader_raises_no_alert(Script& s) {
   s.await("the alert of a real loss", [&] { return checks.violation().contains("alert"); });
 }
 
+// An election needs no expired session, so a successor can delete objects just after the leader's last contact.
+void newly_isolated_leader_raises_no_alert(Script& s) {
+  create_tiered(s);
+  commit_singly(s, "abcd");
+  await_local_start(s, {1, 2, 3}, 4);
+  s.cut(1, {kControllerMachine});
+  s.run_for(100 * kMilli);
+  const auto is_log = [](const auto& object) { return object.first.ends_with(".log"); };
+  s.bucket.remove(std::string(std::ranges::find_if(s.bucket.objects(), is_log)->first));
+  s.require(!s.try_read(1, 0), "the leader fails to read the segment");
+  s.run_for(2 * kSessionNs);
+  const std::string violation = TierChecks(s.bucket, s.processes(), [](const auto&) { return INT64_MAX; }).violation();
+  s.require(violation.empty(), "there is no alert, but " + violation);
+}
+
 // A deposed leader can record a deletion in its successor's epoch, and remove the objects before the next poll.
 void late_deletion_raises_no_alert(Script& s) {
   create_tiered(s);
@@ -624,6 +639,7 @@ constexpr DirectedCase kTieredCases[] = {
     {.name = "idle_log_uploads_after_crash", .run = idle_log_uploads_after_crash, .tiered = true},
     {.name = "deposed_leader_raises_no_alert", .run = deposed_leader_raises_no_alert, .tiered = true},
     {.name = "late_deletion_raises_no_alert", .run = late_deletion_raises_no_alert, .tiered = true},
+    {.name = "newly_isolated_leader_raises_no_alert", .run = newly_isolated_leader_raises_no_alert, .tiered = true},
     {.name = "disabled_with_shorter_follower", .run = disabled_with_shorter_follower, .tiered = true},
     {.name = "rebuild_misses_an_object", .run = rebuild_misses_an_object, .tiered = true},
     {.name = "unclean_leader_ends_inside_copy", .run = unclean_leader_ends_inside_copy, .tiered = true},
