@@ -73,7 +73,8 @@ void FaultSchedule::toggle_pipelining(int32_t id) {
 void FaultSchedule::run(uint64_t duration_ns) {
   using Self = FaultSchedule;
   // After its next restart, this broker's fetchers have memory for about one batch.
-  if (world_.chance(0.2)) cluster_.machine(cluster_.any_broker()).process.config().cluster.leader_response_bytes = 4096;
+  starves_fetchers_ = world_.chance(0.2);
+  if (starves_fetchers_) cluster_.machine(cluster_.any_broker()).process.config().cluster.leader_response_bytes = 4096;
   std::vector kinds = {&Self::move_leaders};
   for (auto kind :
        {&Self::crash, &Self::crash, &Self::black_out, &Self::shut_down, &Self::pause, &Self::partition_network,
@@ -138,6 +139,10 @@ void FaultSchedule::await_recovery() {
   cluster_.report.note("the faults have ended");
   // Under load, a short limit keeps removing a distant follower from some ISR, as it should.
   if (removes_stalled_ && has_zones_) set_stall_limit(cluster_, 0);
+  // One batch in each round trip to a distant leader is less than the clients write.
+  if (starves_fetchers_ && has_zones_) {
+    for (const int32_t id : kBrokerIds) set_round_trip(cluster_, id, kMilli);
+  }
   // A lost heartbeat can still cause an election.
   cluster_.run_for(kSessionNs);
   if (cluster_.tiered) raise_throttles(cluster_);

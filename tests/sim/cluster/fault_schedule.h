@@ -114,6 +114,7 @@ class FaultSchedule {
   SimDisk::FilePtr backup_;
   int32_t backed_up_broker_ = 0;
   bool removes_stalled_ = false;
+  bool starves_fetchers_ = false;
   bool has_zones_ = false;
   bool refilling_ = false;
   uint64_t next_handover_ns_ = 0;
