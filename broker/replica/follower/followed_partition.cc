@@ -380,7 +380,7 @@ void FollowedPartition::on_fetched(const proto::FetchResponse::PartitionData& ro
   if (streamed && !extends_log(row, stream_.end)) return restart();
   if (error == proto::ErrorCode::kOffsetOutOfRange) return query(OffsetQuery::kEnd);
   if (error == proto::ErrorCode::kOffsetMovedToTieredStorage) {
-    if (const std::optional<OffsetQuery> needed = rebuild_.begin_attempt()) return query(*needed);
+    if (const std::optional<OffsetQuery> needed = rebuild_.begin_attempt(row.log_start_offset)) return query(*needed);
   }
   if (error != proto::ErrorCode::kNone) return back_off(error);
   const Bytes sent =

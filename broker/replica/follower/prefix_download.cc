@@ -141,17 +141,20 @@ const storage::RemoteSegment* last_remote_segment(RemoteTier& tier, Partition& p
   return last != nullptr && last->end_offset >= partition.log().log_start_offset() ? last : nullptr;
 }
 
-// The replica keeps its own log start, which the next fetch raises to the leader's.
-void download_prefix(RemoteTier& tier, Partition& partition, const storage::RemoteSegment& segment, bool missed_before,
-                     PrefixCallback done) {
+// The prefix stores the leader's log start. Below it, records may have expired without an upload, and a replica that
+// returned to its own start after a power loss would take them for lost.
+void download_prefix(RemoteTier& tier, Partition& partition, const storage::RemoteSegment& segment,
+                     int64_t leader_log_start, bool missed_before, PrefixCallback done) {
   const storage::RemotePartition id{partition.id().topic, partition.topic_id(), partition.id().partition};
   auto finish = [&tier, id, then = std::move(done)](std::optional<storage::RemotePrefix> prefix, bool is_missing) {
     const storage::RemoteSegments* now = tier.metadata.segments({id.topic_id, id.index});
     if (prefix && now != nullptr) add_earlier_epochs(*now, *prefix);
     then(std::move(prefix), is_missing);
   };
-  start_download(std::make_shared<PrefixDownload>(
-      PrefixDownload{tier, id, segment, partition.log().log_start_offset(), missed_before, std::move(finish)}));
+  const int64_t log_start =
+      std::max(partition.log().log_start_offset(), std::min(leader_log_start, segment.end_offset + 1));
+  start_download(
+      std::make_shared<PrefixDownload>(PrefixDownload{tier, id, segment, log_start, missed_before, std::move(finish)}));
 }
 
 void recover_prefix(RemoteTier& tier, Partition& partition, const storage::RemoteSegment& last,

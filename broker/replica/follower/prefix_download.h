@@ -24,8 +24,8 @@ using PrefixCallback = std::function<void(std::optional<storage::RemotePrefix>, 
 
 // `done` gets nothing after an error, which has then been reported. The partition need not outlive the call.
 // A follower may not have replayed a recent deletion, so a missing object counts as lost only if `missed_before`.
-void download_prefix(RemoteTier& tier, Partition& partition, const storage::RemoteSegment& segment, bool missed_before,
-                     PrefixCallback done);
+void download_prefix(RemoteTier& tier, Partition& partition, const storage::RemoteSegment& segment,
+                     int64_t leader_log_start, bool missed_before, PrefixCallback done);
 
 // Works like download_prefix() for a replica that has no leader to follow, and also finds its log start. If the right
 // store has lost the segment's indexes, the prefix comes without producer state.

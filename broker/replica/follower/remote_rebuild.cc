@@ -19,7 +19,8 @@ constinit EventKind rebuild_event{"replica_rebuilt", "Continuing a replica after
 
 }  // namespace
 
-std::optional<OffsetQuery> RemoteRebuild::begin_attempt() {
+std::optional<OffsetQuery> RemoteRebuild::begin_attempt(int64_t leader_log_start) {
+  leader_log_start_ = leader_log_start;
   RemoteTier* tier = shard_.remote_;
   if (tier == nullptr || tier->metadata.segments({partition_.topic_id(), partition_.id().partition}) == nullptr) {
     return std::nullopt;
@@ -45,7 +46,7 @@ void RemoteRebuild::download(int64_t offset, int32_t max_epoch,
     missed_object_ = missed_object_ || missing;
     then(std::move(prefix));
   };
-  download_prefix(*shard_.remote_, partition_, *segment, missed_object_, std::move(finish));
+  download_prefix(*shard_.remote_, partition_, *segment, leader_log_start_, missed_object_, std::move(finish));
 }
 
 bool RemoteRebuild::install(storage::RemotePrefix prefix) {

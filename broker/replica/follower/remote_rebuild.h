@@ -24,7 +24,7 @@ class RemoteRebuild {
   RemoteRebuild(FollowerShard& shard, Partition& partition) : shard_(shard), partition_(partition) {}
 
   // Returns the offset that the leader has to name for the next attempt, or nothing if no remote segments are known.
-  std::optional<OffsetQuery> begin_attempt();
+  std::optional<OffsetQuery> begin_attempt(int64_t leader_log_start);
   // The leader's record at `offset` has at most `max_epoch`. `done` gets nothing after a failure, perhaps at once.
   void download(int64_t offset, int32_t max_epoch, std::function<void(std::optional<storage::RemotePrefix>)> done);
   void cancel_download() { wanted_.reset(); }
@@ -37,6 +37,7 @@ class RemoteRebuild {
  private:
   FollowerShard& shard_;
   Partition& partition_;
+  int64_t leader_log_start_ = -1;
   uint32_t attempts_ = 0;
   bool missed_object_ = false;    // One of those attempts has not found its object.
   std::shared_ptr<bool> wanted_;  // A download holds it weakly.

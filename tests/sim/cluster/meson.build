@@ -104,6 +104,7 @@ foreach name : [
   'no_report_after_listener_change',
   'store_outage',
   'power_loss_in_rebuild',
+  'rebuild_stores_the_log_start',
   'oldest_local_segment_missing',
   'start_snapshot_is_lost_with_its_segment',
   'start_snapshot_is_lost_at_minimum_isr',

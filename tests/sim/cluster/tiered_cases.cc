@@ -135,6 +135,27 @@ void power_loss_in_rebuild(Script& s) {
   require_remote_log(s, letters);
 }
 
+// The replica fetches nothing after its rebuild, and may have to lead from what that has stored.
+void rebuild_stores_the_log_start(Script& s) {
+  create_tiered(s);
+  commit_singly(s, "abcd");
+  compare_replicas(s);
+  s.shut_down(3);
+  s.caller.call_leader(s.route, delete_records_request(s.route, 3));
+  commit_singly(s, "efgh");
+  await_local_start(s, {1, 2}, 8);
+  s.bucket.on_step = [&](Fault step, MachineId, const storage::RemotePartition&) {
+    if (step == Fault::kAtRebuildEnd) s.cut(3, {1, 2});
+  };
+  s.start(3);
+  await_local_start(s, {3}, 8);
+  s.bucket.on_step = nullptr;
+  s.crash(3, CrashKind::kPowerLoss);
+  s.start(3);
+  s.await("an open log", [&] { return s.replica(3, s.route) != nullptr; });
+  s.require(s.log_start(3) == 3, "the replica has the leader's log start");
+}
+
 // The segment was never uploaded, so only the other replicas have its records.
 void oldest_local_segment_missing(Script& s) {
   create_tiered(s);
@@ -621,6 +642,7 @@ void stale_replica_raises_no_alert(Script& s) {
 constexpr DirectedCase kTieredCases[] = {
     {.name = "store_outage", .run = store_outage, .tiered = true},
     {.name = "power_loss_in_rebuild", .run = power_loss_in_rebuild, .tiered = true},
+    {.name = "rebuild_stores_the_log_start", .run = rebuild_stores_the_log_start, .tiered = true},
     {.name = "oldest_local_segment_missing", .run = oldest_local_segment_missing, .tiered = true},
     {.name = "start_snapshot_is_lost_with_its_segment", .run = start_snapshot_is_lost_with_its_segment, .tiered = true},
     {.name = "start_snapshot_is_lost_at_minimum_isr", .run = start_snapshot_is_lost_at_minimum_isr, .tiered = true},
