@@ -132,7 +132,8 @@ bool PartitionRead::apply_cluster_rules(bool first_read) {
     slot_.preferred_replica = preferred_read_replica(here_, *partition_, slot_, limits_);
     if (slot_.preferred_replica >= 0) return false;
     // The Java consumer repeats a fetch at once after an error, so a leader lets it wait for the repair instead.
-    const bool waits = limits_.is_consumer() && !partition_->replica()->admit_reader(slot_.fetch_offset, -1);
+    const bool waits = limits_.is_consumer() && !partition_->replica()->admit_consumer(
+                                                    slot_.fetch_offset, limits_.reads_to == ReadsTo::kLastStable);
     if (waits) slot_.hold = FetchSlot::Hold::kAwaitsRepair;
     return !waits;
   }

@@ -31,7 +31,10 @@ ErrorCode check_reader(const BrokerShard& here, Partition& partition, const Fetc
   const bool for_leader = supplies_leader(partition, limits.follower);
   if (!serves_reads(partition, limits.leader_only && !for_leader)) return ErrorCode::kNotLeaderOrFollower;
   if (limits.is_consumer() && partition.is_leader()) return ErrorCode::kNone;  // PartitionRead may let it wait.
-  if (!partition.replica()->admit_reader(slot.fetch_offset, limits.follower)) return ErrorCode::kNotLeaderOrFollower;
+  const bool admitted = limits.is_consumer() ? partition.replica()->admit_consumer(
+                                                   slot.fetch_offset, limits.reads_to == ReadsTo::kLastStable)
+                                             : partition.replica()->admit_reader(slot.fetch_offset, limits.follower);
+  if (!admitted) return ErrorCode::kNotLeaderOrFollower;
   if (limits.follower < 0 || for_leader) return ErrorCode::kNone;
   const ErrorCode error = partition.replica()->isr_state()->check_follower(limits.follower, limits.follower_epoch,
                                                                            *here.catalog->brokers());

@@ -146,7 +146,7 @@ bool SharePartition::has_records(Partition& partition, uint64_t min_bytes) {
   if (*next == empty_offset_ && upper.offset == empty_limit_.offset && upper.position == empty_limit_.position)
     return false;
   // Offsets in a gap of this replica must not be archived while another replica may still have them.
-  if (partition.is_replicated() && !partition.replica()->admit_reader(*next, -1)) return false;
+  if (partition.is_replicated() && !partition.replica()->admit_consumer(*next, settings_.read_committed)) return false;
   // The size is known only for new records in the newest segment. All others count as enough.
   if (min_bytes <= 1 || *next != undelivered_.offset || undelivered_.segment_base != upper.segment_base) return true;
   return upper.position - undelivered_.position >= min_bytes;

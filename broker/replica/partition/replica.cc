@@ -52,6 +52,11 @@ bool Replica::admit_reader(int64_t offset, int32_t reader) {
   return false;
 }
 
+bool Replica::admit_consumer(int64_t offset, bool read_committed) {
+  const std::optional<storage::OffsetRange> missing = partition_.log().findings().missing_from(offset);
+  return admit_reader(offset, -1) && (!read_committed || !missing || admit_reader(missing->begin, -1));
+}
+
 int64_t Replica::next_awaited_offset(int64_t offset) const {
   const std::optional<storage::OffsetRange> gap = partition_.log().findings().gap_from(offset);
   return gap && hides(gap->begin, -1) ? gap->begin : INT64_MAX;

@@ -41,6 +41,8 @@ class Replica final : public ListHook<ReplicaShard>, public ConditionListener {
   [[nodiscard]] bool hides(int64_t offset, int32_t reader) const;
   // Returns false if the copy is unverified or hides the offset. In the second case, it notes that a reader waits.
   [[nodiscard]] bool admit_reader(int64_t offset, int32_t reader);
+  // A read_committed consumer also waits before missing segments, which may have the abort markers of its records.
+  [[nodiscard]] bool admit_consumer(int64_t offset, bool read_committed);
   // Returns the start of the next range for which a consumer at `offset` has to wait, or INT64_MAX.
   [[nodiscard]] int64_t next_awaited_offset(int64_t offset) const;
   // Returns whether the log has a missing or damaged range that another replica may still supply.

@@ -37,6 +37,12 @@ bool stops_compaction(Log::Parts& log, Segment& segment) {
   return true;
 }
 
+// An aborted record would then replace a committed one. Only another replica can supply missing segments.
+bool may_mistake_aborted_records(Log::Parts& log) {
+  return log.findings.has_uncertain_transactions() || (log.config.replicated && log.findings.missing_from(0) &&
+                                                       log.producers.state().map().has_transactional_producer());
+}
+
 // Transactions that begin before `end` and were aborted behind it.
 Status find_aborted_behind(const SegmentList& segments, int64_t end, std::vector<AbortedTransaction>& aborted) {
   for (size_t i = segments.index_of(end); i < segments.size(); ++i) {
@@ -101,7 +107,7 @@ void LogCompaction::forget_durable_markers() {
 
 // A removed segment may be put back, so the tombstones after it have to stay.
 std::optional<CompactionPlan> LogCompaction::plan(int64_t now_ms, const LogPosition& stable) {
-  if (log_.findings.has_uncertain_transactions() && !has_unfinished_swap()) return std::nullopt;
+  if (may_mistake_aborted_records(log_) && !has_unfinished_swap()) return std::nullopt;
   std::optional<CompactionPlan> plan = next_plan(now_ms, stable);
   for (size_t i = 0; plan && i < plan->segments.size(); ++i) {
     const CompactionPlan::Source& source = plan->segments[i];

@@ -46,12 +46,13 @@ TransactionRequest offset_request(const Route& route, int64_t timestamp) {
 }
 
 TransactionRequest read_request(const Route& route, int64_t offset, const std::function<void(Bytes)>& on_records,
-                                int32_t max_wait_ms) {
+                                int32_t max_wait_ms, bool read_committed) {
   return [=](Link& link, TransactionHandler handler) {
     proto::FetchRequest::FetchPartition partition{
         .partition = route.partition, .fetch_offset = offset, .partition_max_bytes = 1 << 20};
     proto::FetchRequest::FetchTopic topic{.topic = route.topic, .partitions = {&partition, 1}};
     proto::FetchRequest request{.max_wait_ms = max_wait_ms, .min_bytes = 1, .topics = {&topic, 1}};
+    request.isolation_level = read_committed ? 1 : 0;
     call_with<proto::FetchResponse>(link, request, 12, std::move(handler), [on_records](const auto& response) {
       const auto& result = only_entry(only_entry(response.responses).partitions);
       on_records(result.records.bytes);

@@ -18,7 +18,7 @@ TransactionRequest offset_request(const Route& route, int64_t timestamp);
 inline TransactionRequest latest_offset_request(const Route& route) { return offset_request(route, -1); }
 // `on_records` runs before the handler. The offset in the response is the high watermark.
 TransactionRequest read_request(const Route& route, int64_t offset, const std::function<void(Bytes)>& on_records,
-                                int32_t max_wait_ms = 0);
+                                int32_t max_wait_ms = 0, bool read_committed = false);
 // An offset of -1 stands for the high watermark.
 TransactionRequest delete_records_request(const Route& route, int64_t offset);
 TransactionRequest move_log_request(const Route& route, const std::string& directory);

@@ -561,6 +561,37 @@ void restored_marker_is_replayed(Script& s) {
   require_no_log_emptied(s);
 }
 
+// Without the abort marker, the second "a" would be served as committed, and would replace the first in a compaction.
+void missing_marker_commits_nothing(Script& s) {
+  ScriptedTransactions producer(s);
+  s.controller.configure(ConfigOwner::kTopic, s.route.topic,
+                         {{"internal.segment.bytes", "100"}, {"min.insync.replicas", "1"}});
+  s.run_for(kSecond);
+  s.commit("a");
+  s.caller.call_leader(s.route, producer.write("a"));
+  producer.finish(producer.end(false));
+  s.await("the marker", [&] { return s.stored(1) == "aa-"; });
+  for (const char* letter : {"b", "c"}) s.commit(letter);
+  for (const int32_t id : {3, 2, 1}) s.shut_down(id);
+  s.remove_segment(1, s.route, 2);
+  s.start(1);
+  s.await_leader(1);
+  const auto serves_committed = [&](int64_t offset) {
+    bool has_records = false;
+    const auto collect = [&](Bytes records) { has_records = !records.empty(); };
+    s.caller.call(s.state().leader, read_request(s.route, offset, collect, 0, /*read_committed=*/true));
+    return has_records;
+  };
+  s.await("the records after the gap", [&] { return serves_committed(3); });
+  s.require(s.try_read(1, 1) == "a" && !serves_committed(1), "only a read_committed consumer waits before the gap");
+  s.controller.configure(ConfigOwner::kTopic, s.route.topic, {{"cleanup.policy", "compact"}});
+  s.run_for(10 * kSecond);
+  s.require(s.stored(1) == "aabc", "the committed record stays");
+  for (const int32_t id : {2, 3}) s.start(id);
+  s.await_healthy();
+  s.await("the end of the wait", [&] { return serves_committed(0); });
+}
+
 // After a clean restart, the first reader compares the transaction index with the batches.
 void damage_rewrites_no_transaction_index(Script& s) {
   constexpr size_t kProducerIdEnd = 51;
@@ -939,6 +970,7 @@ std::vector<DirectedCase> healing_cases() {
       {"accepted_loss_lets_a_coordinator_load", accepted_loss_lets_a_coordinator_load},
       {"compacted_copies_differ", compacted_copies_differ},
       {"restored_marker_is_replayed", restored_marker_is_replayed},
+      {"missing_marker_commits_nothing", missing_marker_commits_nothing},
       {"damage_rewrites_no_transaction_index", damage_rewrites_no_transaction_index},
       {"lost_index_meets_damage", lost_index_meets_damage},
       {"damaged_epoch_spares_rebuilt_history", damaged_epoch_spares_rebuilt_history},

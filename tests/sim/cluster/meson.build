@@ -166,6 +166,7 @@ foreach name : [
   'damage_without_a_copy',
   'compacted_copies_differ',
   'restored_marker_is_replayed',
+  'missing_marker_commits_nothing',
   'damage_rewrites_no_transaction_index',
   'lost_index_meets_damage',
   'damaged_epoch_spares_rebuilt_history',
