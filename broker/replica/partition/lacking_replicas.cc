@@ -113,6 +113,10 @@ std::string describe_lack(Partition& partition) {
       cause = "Their readers wait while they are copied from another replica, which normally needs no action";
       break;
   }
+  if (log.findings().missing_from(0)) {
+    if (search.state() != GapSearch::State::kNoCopy) cause += ". Consumers with read_committed wait before them too";
+    if (partition.config().compact_policy) cause += ". This log is not compacted meanwhile";
+  }
   return fmt::format("{}. {}. To give these records up, run {}", records, cause, accept_loss_command(partition));
 }
 

@@ -37,10 +37,10 @@ bool stops_compaction(Log::Parts& log, Segment& segment) {
   return true;
 }
 
-// An aborted record would then replace a committed one. Only another replica can supply missing segments.
-bool may_mistake_aborted_records(Log::Parts& log) {
-  return log.findings.has_uncertain_transactions() || (log.config.replicated && log.findings.missing_from(0) &&
-                                                       log.producers.state().map().has_transactional_producer());
+// An aborted record would then replace a committed one. Missing segments may have its marker, also if its producer has
+// expired since. Only a replicated log can get them back while it runs.
+bool may_mistake_aborted_records(const Log::Parts& log) {
+  return log.findings.has_uncertain_transactions() || (log.config.replicated && log.findings.missing_from(0));
 }
 
 // Transactions that begin before `end` and were aborted behind it.

@@ -368,11 +368,11 @@ bool LogRepair::needs_replay() const {
 }
 
 // A replay would then forget the producers and the open transactions of the remote records (start_snapshots.h).
-// Only a gap matters, because a load that has skipped damage has already replayed that segment.
+// A segment that only needs a rewrite lacks no records, so no refill would follow.
 bool LogRepair::lacks_start_snapshot() const {
-  if (!gap_ || !parts_.has_remote_prefix()) return false;
+  if ((!gap_ && segment().damage.empty()) || !parts_.has_remote_prefix()) return false;
   const std::vector<int64_t>& snapshots = parts_.producers.snapshots();
-  return snapshots.empty() || snapshots.front() > gap_->begin;
+  return snapshots.empty() || snapshots.front() > (gap_ ? gap_->begin : base_offset_);
 }
 
 void LogRepair::install() {

@@ -36,7 +36,7 @@ class LogRepair {
     kFetch,        // Pass batches to take() until it has enough. If no replica has them, call skip_range().
     kWait,         // Call next() again after a short pause.
     kPostponed,    // A segment was left for a later pass. Call next() again.
-    kNeedsRefill,  // A gap was left, because its replay would lack a snapshot. Call next() again.
+    kNeedsRefill,  // A segment was left, because its replay would lack a snapshot. Call next() again.
     kDone,
     kRestart,  // The segments have changed, so the findings need another pass.
     kReload,   // Restored batches change the producer state, which only a load rebuilds.

@@ -16,6 +16,7 @@
 #include "storage/format/leader_epochs.h"
 #include "storage/format/transaction_index.h"
 #include "storage/log/core/log_findings.h"
+#include "storage/producer/producer_map.h"
 #include "tests/sim/cluster/directed_cases.h"
 #include "tests/sim/cluster/replica_checks.h"
 #include "tests/sim/cluster/scripted_transactions.h"
@@ -584,6 +585,9 @@ void missing_marker_commits_nothing(Script& s) {
   };
   s.await("the records after the gap", [&] { return serves_committed(3); });
   s.require(s.try_read(1, 1) == "a" && !serves_committed(1), "only a read_committed consumer waits before the gap");
+  s.controller.configure(ConfigOwner::kBroker, "", {{"producer.id.expiration.ms", "1000"}});
+  s.run_for(11 * 60 * kSecond);
+  s.require(!s.replica(1, s.route)->log().producers().map().has_transactional_producer(), "the producer has expired");
   s.controller.configure(ConfigOwner::kTopic, s.route.topic, {{"cleanup.policy", "compact"}});
   s.run_for(10 * kSecond);
   s.require(s.stored(1) == "aabc", "the committed record stays");
