@@ -109,7 +109,9 @@ Status LogDir::sync_pending(bool shared) {
     if (!entry.is_directory && entry.name.starts_with(kDurableMarks)) paths.push_back({state_->path(entry.name)});
   }
   if (shared) state_->shared_sync->sync({&paths, 1});
-  return state_->files.sync_paths(paths);
+  Status synced = state_->files.sync_paths(paths);
+  if (!synced) state_->note_failed_sync();
+  return synced;
 }
 
 const std::vector<FoundPartition>& LogDir::partitions() const { return state_->partitions; }
@@ -301,9 +303,7 @@ Status LogDir::settle() {
   if (!state_->unsettled.exchange(false)) return {};
   if (Status saved = state_->save_log_starts(); !saved) return saved;
   // Only a file's own sync is sure to report a writeback error from before this process started.
-  Status synced = sync_pending(/*shared=*/false);
-  if (!synced) state_->note_failed_sync();
-  return synced;
+  return sync_pending(/*shared=*/false);
 }
 
 Status LogDir::mark_clean_shutdown(int64_t broker_epoch) {

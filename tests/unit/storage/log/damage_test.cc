@@ -364,6 +364,21 @@ TEST(FailedSync, OfRecoveryIsRememberedToo) {
   EXPECT_EQ(h.io.fs.log_writes, std::vector<uint64_t>{durable});
 }
 
+// The partition.metadata of an empty log is first synced at the stop. A later sync would succeed without writing it.
+TEST(FailedSync, OfACleanStopIsRememberedToo) {
+  Harness h;
+  ASSERT_TRUE(h.log->close().has_value());
+  h.save_checkpoints();
+  h.io.fs.sync_error = EIO;
+  EXPECT_FALSE(h.log_dir->mark_clean_shutdown().has_value());
+  h.crash();
+  h.io.fs.sync_error = 0;
+  h.io.fs.written.clear();
+  h.start();
+  EXPECT_EQ(h.load_error, "");
+  EXPECT_EQ(std::ranges::count(h.io.fs.written, h.partition("partition.metadata")), 1);
+}
+
 TEST(FailedSync, OfAFormattingLeavesNothingThatLooksFormatted) {
   pelton::test::TempDir temp;
   test::TestIo io;
