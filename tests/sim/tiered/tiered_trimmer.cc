@@ -187,10 +187,16 @@ void TieredTrimmer::read_from(int64_t offset) {
 }
 
 int64_t TieredTrimmer::check_batches(Bytes bytes, int64_t offset) {
+  // A power loss can undo the deletion of one segment and keep that of the next. A fetch skips such a gap, or gets
+  // empty batches for it if no record follows.
+  while (const auto first = proto::BatchIterator(bytes).next()) {
+    if (first->count() > 0 || first->next_offset() > first_kept(topic_.route.topic)) break;
+    offset = std::max(offset, first->next_offset());
+    bytes = bytes.subspan(first->size());
+  }
   const auto batches = read_batches(bytes);
   if (!batches) breach(batches.error());
   for (const FetchedBatch& batch : batches.value_or(std::vector<FetchedBatch>())) {
-    // A power loss can undo the deletion of one segment and keep that of the next.
     if (batch.base_offset < offset || batch.base_offset > std::max(offset, first_kept(topic_.route.topic))) {
       breach(fmt::format("a fetch returns offset {} instead of {}", batch.base_offset, offset));
     }
