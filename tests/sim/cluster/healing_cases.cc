@@ -15,6 +15,7 @@
 #include "storage/format/checkpoint.h"
 #include "storage/format/leader_epochs.h"
 #include "storage/format/transaction_index.h"
+#include "storage/log/core/active_producers.h"
 #include "storage/log/core/log_findings.h"
 #include "storage/producer/producer_map.h"
 #include "tests/sim/cluster/directed_cases.h"
