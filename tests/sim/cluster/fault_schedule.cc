@@ -137,8 +137,8 @@ void FaultSchedule::await_recovery() {
   cluster_.bucket.on_step = nullptr;
   cluster_.bucket.end_faults();
   cluster_.report.note("the faults have ended");
-  // Under load, a short limit keeps removing a distant follower from some ISR, as it should.
-  if (removes_stalled_ && has_zones_) set_stall_limit(cluster_, 0);
+  // Under load, a short limit keeps removing a follower from some ISR, as it should. A healthy sync takes up to 150 ms.
+  if (removes_stalled_) set_stall_limit(cluster_, has_zones_ ? 0 : 400 * kMilli);
   // One batch in each round trip to a distant leader is less than the clients write.
   if (starves_fetchers_ && has_zones_) {
     for (const int32_t id : kBrokerIds) set_round_trip(cluster_, id, kMilli);
