@@ -143,13 +143,27 @@ size_t TransactionCoordinator::memory_of(std::string_view id, const TransactionM
   return sizeof(Entry) + 2 * kNodeBytes + id.size() + 2 * partitions;
 }
 
+// Another replica may have an uncommitted Complete record for a transaction that is ending here. As the next
+// coordinator it would send no marker, so nothing would fence this coordinator's late marker. Unless each transaction
+// has its own epoch, that marker could end the next one. Committing any record first removes that Complete record.
 void TransactionCoordinator::loaded() {
   active_ = std::make_shared<bool>();
   uint64_t now_ns = environment_.now_ns();
+  std::vector<Entry*> inherited;
   for (auto& [id, entry] : entries_) {
-    if (entry.metadata.ending()) entry.unmarked = entry.metadata.partitions;
-    environment_.timers().start(entry.timer, entry.metadata.ending() ? now_ns : deadline_of(entry));
+    const bool ending = entry.metadata.ending();
+    if (ending) entry.unmarked = entry.metadata.partitions;
+    if (ending && entry.metadata.client_version < kEpochBumpVersion && context_.has_other_brokers()) {
+      inherited.push_back(&entry);
+    } else {
+      environment_.timers().start(entry.timer, ending ? now_ns : deadline_of(entry));
+    }
   }
+  if (inherited.empty()) return;
+  records_.clear();
+  add_transaction_tombstone(records_, "");
+  writer_.write_each(records_);
+  resume_markers_when_confirmed(std::move(inherited));
 }
 
 void TransactionCoordinator::unloaded(ErrorCode error) {

@@ -147,6 +147,7 @@ class TransactionCoordinator final : public coordinator::StateMachine {
 
   // transaction_markers.cc
   void send_markers_when_prepared(Entry& entry);
+  void resume_markers_when_confirmed(std::vector<Entry*> inherited);
   void send_markers(Entry& entry);
   void on_markers(Entry& entry, const std::vector<proto::ErrorCode>& errors);
   void retry_markers(Entry& entry);

@@ -37,6 +37,14 @@ void TransactionCoordinator::send_markers_when_prepared(Entry& entry) {
   });
 }
 
+void TransactionCoordinator::resume_markers_when_confirmed(std::vector<Entry*> inherited) {
+  when_committed("", [this, entries = std::move(inherited), active = std::weak_ptr(active_)](ErrorCode error) mutable {
+    if (active.expired()) return;
+    if (error != ErrorCode::kNone) return resume_markers_when_confirmed(std::move(entries));
+    for (Entry* entry : entries) start_timer(entry->timer, 0);
+  });
+}
+
 void TransactionCoordinator::send_markers(Entry& entry) {
   if (entry.unmarked.empty()) return complete(entry);
   const TransactionMetadata& metadata = entry.metadata;

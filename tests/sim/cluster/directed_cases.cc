@@ -414,6 +414,51 @@ void late_markers_and_batches(Script& s) {
   s.require_log("a+b+c-");
 }
 
+// Broker 3 coordinates for a moment without the Complete record that broker 2 keeps. With transaction version 1, a
+// marker from that time would fit the producer's next transaction.
+void interim_coordinator_sends_no_marker(Script& s) {
+  s.controller.create_topic(s.route.topic, {{2, 1}});
+  s.caller.create_internal_topics();
+  TransactionIdentity identity{.id = "interim"};
+  const Route state = transaction_route(identity.id);
+  s.controller.configure(ConfigOwner::kTopic, state.topic, {{"min.insync.replicas", "1"}});
+  s.controller.reassign(state, {2, 3});
+  s.await("the reassignment", [&] { return s.controller.partition(state).replicas.size() == 2; });
+  s.controller.elect(state, {.preferred = 2});
+  s.await_healthy();
+  const TransactionResponse started = s.caller.call_leader(state, init_producer_request(identity.id, 60'000));
+  identity.producer_id = started.producer_id;
+  identity.epoch = started.epoch;
+  const auto write = [&](const char* letter, int32_t sequence) {
+    s.caller.call_leader(state, add_partition_request(identity, s.route.topic, 0));
+    const std::vector<uint8_t> batch = s.batch(letter, {.producer_id = identity.producer_id,
+                                                        .producer_epoch = identity.epoch,
+                                                        .base_sequence = sequence,
+                                                        .transactional = true});
+    s.caller.call_leader(s.route, produce_request(identity, s.route.topic, 0, batch));
+  };
+  write("a", 0);
+  s.cut(2, {1});
+  s.caller.call_leader(state, end_transaction_request(identity, true));
+  const int64_t prepared = s.replica(2, state)->log().next_offset();
+  s.await("the Prepare record", [&] { return s.replica(3, state)->high_watermark().offset >= prepared; });
+  s.cut(2, {3});
+  s.mend(2, {1});
+  s.await("the Complete record", [&] { return s.replica(2, state)->log().next_offset() > prepared; });
+  s.controller.elect(state, {.preferred = 3});
+  s.await("the interim coordinator", [&] { return s.replica(3, state)->is_leader(); });
+  s.cut(3, {kControllerMachine});
+  s.await("its successor", [&] { return s.controller.partition(state).leader == 2; });
+  write("b", 1);
+  s.mend(2, {3});
+  s.run_for(3 * kSecond);
+  s.caller.call_leader(state, end_transaction_request(identity, false));
+  s.mend(3, {kControllerMachine});
+  s.await("the abort marker", [&] { return s.stored(2).ends_with('-'); });
+  compare_replicas(s);
+  s.require(s.stored(2).ends_with("+b-"), fmt::format("the second transaction is aborted in '{}'", s.stored(2)));
+}
+
 // Broker 2 still takes itself for the coordinator, and knows an old epoch of the producer or nothing.
 void deposed_coordinator_rejects_nobody(Script& s) {
   using enum proto::ErrorCode;
@@ -554,6 +599,7 @@ constexpr DirectedCase kDirectedCases[] = {
     {"coordinator_failover", coordinator_failover},
     {"deposed_coordinator_rejects_nobody", deposed_coordinator_rejects_nobody},
     {"late_markers_and_batches", late_markers_and_batches},
+    {"interim_coordinator_sends_no_marker", interim_coordinator_sends_no_marker},
     {"silent_connections", silent_connections},
     {"throttled_reassignment", [](Script& s) { throttled_reassignment(s, 100); }},
     {"reassignment_of_10000_partitions", [](Script& s) { throttled_reassignment(s, 10'000); }},

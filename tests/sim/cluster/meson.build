@@ -57,6 +57,7 @@ foreach name : [
   'coordinator_failover',
   'deposed_coordinator_rejects_nobody',
   'late_markers_and_batches',
+  'interim_coordinator_sends_no_marker',
   'silent_connections',
   'throttled_reassignment',
   'unmounted_disk',
