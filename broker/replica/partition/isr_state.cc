@@ -128,6 +128,17 @@ void IsrState::on_fetch(const FollowerFetch& fetch, const IsrContext& context) {
   follower->copying_ns = copying ? std::optional(now_ns) : std::nullopt;
   follower->fetched_ns = now_ns;
   follower->leader_end_at_fetch = leader_end_;
+  follower->divergence.reset();
+}
+
+storage::EpochEnd IsrState::settle_divergence(int32_t id, Divergence found) {
+  const auto follower = std::ranges::find(followers_, id, &FollowerState::id);
+  if (follower == followers_.end()) return found.leader;
+  std::optional<Divergence>& reported = follower->divergence;
+  if (found.leader.leader_epoch >= 0) reported = found;
+  const bool stands = reported && reported->follower.leader_epoch == found.follower.leader_epoch &&
+                      reported->follower.end_offset == found.follower.end_offset;
+  return stands ? reported->leader : found.leader;
 }
 
 bool IsrState::is_being_copied(uint64_t since_ns) const {

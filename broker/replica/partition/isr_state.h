@@ -20,6 +20,7 @@
 #include "broker/replica/rules/handover.h"
 #include "broker/replica/rules/unreached_ends.h"
 #include "proto/messages/error_code.h"
+#include "storage/file/log_types.h"
 
 namespace pelton::broker {
 
@@ -34,6 +35,12 @@ struct FollowerFetch {
   bool continues_stream = false;
 };
 
+// The leader's response to a follower whose log has diverged.
+struct Divergence {
+  storage::EpochEnd follower;
+  storage::EpochEnd leader;
+};
+
 // The offsets are -1 until the follower has fetched in the current leader epoch.
 struct FollowerState : FollowerFetch {
   // The follower had all of the leader's records at this time. It is not updated while the partition is idle.
@@ -44,6 +51,7 @@ struct FollowerState : FollowerFetch {
   // This is the time of the last fetch, from a fetch with an empty log until the follower is in sync.
   std::optional<uint64_t> copying_ns;
   Probation probation;
+  std::optional<Divergence> divergence;  // It was reported after the last fetch that counted.
 };
 
 // The removal of a follower that alone has held back a commit.
@@ -102,6 +110,9 @@ class IsrState {
   [[nodiscard]] bool is_overtaken(const FollowerFetch& fetch) const;
   // Records a fetch that has just arrived, whose offset is in the log and does not diverge.
   void on_fetch(const FollowerFetch& fetch, const IsrContext& context);
+  // Takes the divergence that the log shows now, and returns the one to report. A reported one stands even if retention
+  // has removed its evidence, because the follower is going to truncate while its earlier fetches are still in flight.
+  storage::EpochEnd settle_divergence(int32_t id, Divergence found);
 
   // Returns how far the high watermark may advance if the leader holds `own_end`, or -1 if it must stand still.
   [[nodiscard]] int64_t committed_end(int64_t own_end, const IsrContext& context) const;

@@ -245,6 +245,7 @@ foreach name : [
   'commit_takes_one_round_trip',
   'either_side_turns_pipelining_off',
   'sent_records_commit_nothing',
+  'fetch_in_flight_still_diverges',
   'end_of_pipelining_commits_nothing_early',
   'follower_joins_and_stays_under_writes',
   'new_partition_joins_a_pipeline',

@@ -14,6 +14,7 @@
 #include "broker/data/fetch/fetch_session.h"
 #include "broker/replica/follower/follower_shard.h"
 #include "broker/replica/partition/partition.h"
+#include "proto/messages/fetch.h"
 #include "tests/sim/cluster/directed_cases.h"
 #include "tests/sim/cluster/replica_checks.h"
 
@@ -122,6 +123,39 @@ void sent_records_commit_nothing(Script& s) {
   s.crash(3, CrashKind::kPowerLoss);
   s.start(3);
   s.await_healthy();
+  compare_replicas(s);
+}
+
+// The follower truncates after the first response, so the next fetch of its pipeline must not admit it to the ISR.
+void fetch_in_flight_still_diverges(Script& s) {
+  s.create();
+  s.cut(1, {2, 3});
+  s.append(1, "x");
+  const int32_t diverged_epoch = s.state().leader_epoch;
+  s.move_leader(2);
+  s.commit("a");
+  s.await_isr({2, 3});
+  const TransactionRequest fetch = [&](Link& link, TransactionHandler handler) {
+    proto::FetchRequest::FetchPartition row{
+        .current_leader_epoch = s.state().leader_epoch, .fetch_offset = 1, .last_fetched_epoch = diverged_epoch};
+    proto::FetchRequest::FetchTopic topic{.topic = s.route.topic, .partitions = {&row, 1}};
+    proto::FetchRequest request;
+    request.replica_id = proto::BrokerId{1};
+    request.topics = {&topic, 1};
+    call_with<proto::FetchResponse>(link, request, 12, std::move(handler), [](const auto& response) {
+      const auto& result = only_entry(only_entry(response.responses).partitions);
+      return TransactionResponse{.offset = result.diverging_epoch.end_offset};
+    });
+  };
+  s.require(s.caller.call(2, fetch).offset == 0, "the logs diverge at offset 0");
+  s.caller.send(2, delete_records_request(s.route, 1));
+  s.await("the new log start", [&] { return s.log_start(2) == 1; });
+  s.require(s.caller.call(2, fetch).offset == 0, "the same fetch gets the same response");
+  s.run_for(kSecond);
+  s.require(!has(s.state().isr, 1), "that fetch has not counted");
+  s.mend(1, {2, 3});
+  s.await_healthy();
+  s.require(s.log_start(1) == 1, "the follower continues at the leader's log start");
   compare_replicas(s);
 }
 
@@ -307,6 +341,7 @@ std::vector<DirectedCase> pipeline_cases() {
       {"commit_takes_one_round_trip", commit_takes_one_round_trip},
       {"either_side_turns_pipelining_off", either_side_turns_pipelining_off},
       {"sent_records_commit_nothing", sent_records_commit_nothing},
+      {"fetch_in_flight_still_diverges", fetch_in_flight_still_diverges},
       {"end_of_pipelining_commits_nothing_early", end_of_pipelining_commits_nothing_early},
       {"follower_joins_and_stays_under_writes", follower_joins_and_stays_under_writes},
       {"new_partition_joins_a_pipeline", new_partition_joins_a_pipeline},
