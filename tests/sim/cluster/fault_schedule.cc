@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <array>
+#include <map>
 #include <optional>
 #include <string>
 #include <utility>
@@ -73,8 +74,8 @@ void FaultSchedule::toggle_pipelining(int32_t id) {
 void FaultSchedule::run(uint64_t duration_ns) {
   using Self = FaultSchedule;
   // After its next restart, this broker's fetchers have memory for about one batch.
-  starves_fetchers_ = world_.chance(0.2);
-  if (starves_fetchers_) cluster_.machine(cluster_.any_broker()).process.config().cluster.leader_response_bytes = 4096;
+  if (world_.chance(0.2)) starved_ = StarvedBroker{.broker = cluster_.any_broker()};
+  if (starved_) cluster_.machine(starved_->broker).process.config().cluster.leader_response_bytes = 4096;
   std::vector kinds = {&Self::move_leaders};
   for (auto kind :
        {&Self::crash, &Self::crash, &Self::black_out, &Self::shut_down, &Self::pause, &Self::partition_network,
@@ -139,10 +140,7 @@ void FaultSchedule::await_recovery() {
   cluster_.report.note("the faults have ended");
   // Under load, a short limit keeps removing a follower from some ISR, as it should. A healthy sync takes up to 150 ms.
   if (removes_stalled_) set_stall_limit(cluster_, has_zones_ ? 0 : 400 * kMilli);
-  // One batch in each round trip to a distant leader is less than the clients write.
-  if (starves_fetchers_ && has_zones_) {
-    for (const int32_t id : kBrokerIds) set_round_trip(cluster_, id, kMilli);
-  }
+  if (starved_) starved_->ends.clear();
   // A lost heartbeat can still cause an election.
   cluster_.run_for(kSessionNs);
   if (cluster_.tiered) raise_throttles(cluster_);
@@ -152,9 +150,32 @@ void FaultSchedule::await_recovery() {
       supervise(id);
       restart_after_late_error(id);
     }
+    relieve_starved_broker();
     act_as_operator();
     return defect();
   });
+}
+
+// Its fetchers must make progress, but one batch in each response can be less than the clients write. The broker gets
+// its memory back only after each replica that has stayed outside the ISR has grown.
+void FaultSchedule::relieve_starved_broker() {
+  if (!starved_ || world_.now_ns() < starved_->next_check_ns) return;
+  const int32_t id = starved_->broker;
+  starved_->next_check_ns = world_.now_ns() + 5 * kSecond;
+  const std::map<Route, int64_t> before = std::exchange(starved_->ends, {});
+  int grown = 0;
+  int stuck = 0;
+  for (const Route& route : cluster_.partitions()) {
+    broker::Partition* replica = cluster_.replica(id, route);
+    if (replica == nullptr || has(cluster_.controller.partition(route).isr, id)) continue;
+    const int64_t end = starved_->ends[route] = replica->log().next_offset();
+    if (before.contains(route)) ++(end > before.at(route) ? grown : stuck);
+  }
+  if (grown == 0 || stuck > 0) return;
+  cluster_.report.note(fmt::format("broker {} gets more memory for its fetchers", id));
+  cluster_.machine(id).process.config().cluster.leader_response_bytes = -1;
+  starved_.reset();
+  take_down(id, CrashKind::kProcessKill);
 }
 
 // The broker keeps running after such an error, and its log asks for a restart. Each file reports its error once, so
@@ -653,7 +674,7 @@ void FaultSchedule::remove_segments(int32_t id) {
   if (!may_lose_files()) return;
   std::map<Route, int64_t> committed;
   for (const Route& route : cluster_.partitions()) {
-    const broker::Partition* replica = cluster_.replica(id, route);
+    broker::Partition* replica = cluster_.replica(id, route);
     if (replica != nullptr) committed[route] = replica->high_watermark().offset;
   }
   lose_files(id, CrashKind::kProcessKill);

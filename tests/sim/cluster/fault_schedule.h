@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <utility>
@@ -45,6 +46,7 @@ class FaultSchedule {
   void await_recovery();
   void note_stall_removals(int32_t id);
   void restart_after_late_error(int32_t id);
+  void relieve_starved_broker();
   void act_as_operator();
   void add_replicas_for_refills();
   void hand_over_blocked_leaders();
@@ -114,7 +116,12 @@ class FaultSchedule {
   SimDisk::FilePtr backup_;
   int32_t backed_up_broker_ = 0;
   bool removes_stalled_ = false;
-  bool starves_fetchers_ = false;
+  struct StarvedBroker {
+    int32_t broker = 0;
+    uint64_t next_check_ns = 0;
+    std::map<Route, int64_t> ends;  // These replicas were outside the ISR at the last check.
+  };
+  std::optional<StarvedBroker> starved_;
   bool has_zones_ = false;
   bool refilling_ = false;
   uint64_t next_handover_ns_ = 0;
