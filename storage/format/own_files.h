@@ -58,6 +58,8 @@ inline constexpr const char* kCutSuffix = ".cut";
 inline constexpr const char* kUnknownVersionSuffix = ".unknown-version";
 // An empty file with a segment's name and this suffix records that the operator accepted the gap before the segment.
 inline constexpr const char* kAcceptedGapSuffix = ".accepted-gap";
+// An empty file with a segment's name and this suffix records that the gap before the segment is no torn tail.
+inline constexpr const char* kKnownGapSuffix = ".known-gap";
 // An empty file with a segment's name and this suffix makes loads recover from that segment on, because the producer
 // snapshots and the transaction indexes were built without some of its batches.
 inline constexpr const char* kReplaySuffix = ".replay";

@@ -195,6 +195,7 @@ class Clearing {
       std::string_view suffix = std::string_view(name).substr(kOffsetDigits);
       if (suffix == kSnapshotSuffix) found.snapshots.push_back(*offset);
       if (suffix == kReplaySuffix) found.replays.push_back(*offset);
+      if (suffix == kKnownGapSuffix) found.known_gaps.push_back(*offset);
       if (suffix != kLogSuffix) continue;
       found.segments.push_back({*offset, names_.contains(segment_file_name(*offset, kOffsetIndexSuffix)),
                                 names_.contains(segment_file_name(*offset, kTimeIndexSuffix))});

@@ -28,6 +28,7 @@ struct PartitionFiles {
   std::vector<int64_t> snapshots;      // ascending
   std::vector<int64_t> deleted;        // base offsets of .log.deleted files, ascending
   std::vector<int64_t> replays;        // These segments have a kReplaySuffix file. The offsets ascend.
+  std::vector<int64_t> known_gaps;     // These segments have a kKnownGapSuffix file. The offsets ascend.
   bool finished_swap = false;
   bool has_tier_marker = false;
   bool has_tier_guard = false;

@@ -653,9 +653,23 @@ class Loader {
     return parts_.files.sync_directory(*parts_.directory);
   }
 
+  // Without a durable mark behind it, the next load would take a gap for a torn tail and cut the log there. A full disk
+  // may have no room for that mark, so these files are empty. The next load repeats a failed change.
+  void update_known_gaps(const std::vector<OffsetRange>& gaps) {
+    const auto path_of = [&](int64_t base) { return parts_.path(segment_file_name(base, kKnownGapSuffix)); };
+    for (const int64_t base : files_.known_gaps) {
+      if (!std::ranges::binary_search(gaps, base, {}, &OffsetRange::end)) (void)parts_.files.unlink(path_of(base));
+    }
+    for (const OffsetRange& gap : gaps) {
+      if (std::ranges::binary_search(files_.known_gaps, gap.end)) continue;
+      (void)write_file_atomically(parts_.files, path_of(gap.end), "");
+    }
+  }
+
   // An empty segment takes the place of missing oldest ones. The log start would otherwise rise, and followers would
   // then delete their copies of those records.
   Loaded mark_gaps(const std::vector<OffsetRange>& gaps) {
+    update_known_gaps(gaps);
     if (gaps.empty()) return {};
     // A gap marker has to stay alone in its segment.
     if (gaps.back().end > parts_.active().base_offset()) {

@@ -78,7 +78,7 @@ Result<std::optional<LogPosition>> end_of_batches_below(FileSystem& files, Segme
 
 bool accompanies_segment(std::string_view suffix) {
   return suffix == kOffsetIndexSuffix || suffix == kTimeIndexSuffix || suffix == kTransactionIndexSuffix ||
-         suffix == kSnapshotSuffix || suffix == kAcceptedGapSuffix;
+         suffix == kSnapshotSuffix || suffix == kAcceptedGapSuffix || suffix == kKnownGapSuffix;
 }
 
 }  // namespace

@@ -34,6 +34,20 @@ void require_uploads(Script& s) {
   s.await_none([&] { return checks.unfinished_work(); });
 }
 
+void remove_durable_marks(Script& s, int32_t broker) {
+  SimDisk& disk = s.machine(broker).disk;
+  const std::string directory = s.log_directory(broker, s.route);
+  const std::string root = directory.substr(0, directory.rfind('/'));
+  const auto remove = [&](const std::string& path) { s.require(disk.unlink(path).has_value(), path + " is removed"); };
+  for (const std::string& name : disk.names_in(directory)) {
+    if (name.ends_with("-point.deleted")) remove(fmt::format("{}/{}", directory, name));
+  }
+  for (const std::string& name : disk.names_in(root)) {
+    const bool claims_offsets = name.starts_with(".durable-offsets") || name.ends_with("-offset-checkpoint");
+    if (claims_offsets) remove(fmt::format("{}/{}", root, name));
+  }
+}
+
 std::string epoch_file_of(Script& s, int32_t broker) {
   return s.log_directory(broker, s.route) + "/" + storage::kLeaderEpochCheckpoint;
 }
@@ -91,27 +105,21 @@ void rebuilt_follower_gets_earlier_epochs(Script& s) {
 }
 
 // Nothing of the log was synced, so a power loss may keep any subset of its files.
-void new_replica_loses_its_first_segment(Script& s) {
+void lose_first_segment_and_marks(Script& s) {
   create_with_small_segments(s, {{"flush.messages", std::to_string(INT64_MAX)}});
   s.move_leader(2);
   s.commit("a");
   s.move_leader(1);
   commit_each_letter(s, "bcde");
   s.await("the last record on broker 3", [&] { return s.stored(3) == "abcde"; });
-  SimDisk& disk = s.machine(3).disk;
-  const std::string directory = s.log_directory(3, s.route);
-  const std::string root = directory.substr(0, directory.rfind('/'));
   s.crash(3, CrashKind::kProcessKill);
   s.remove_segment(3, s.route, 0);
-  const auto remove = [&](const std::string& path) { s.require(disk.unlink(path).has_value(), path + " is removed"); };
-  remove(epoch_file_of(s, 3));
-  for (const std::string& name : disk.names_in(directory)) {
-    if (name.ends_with("-point.deleted")) remove(fmt::format("{}/{}", directory, name));
-  }
-  for (const std::string& name : disk.names_in(root)) {
-    const bool claims_offsets = name.starts_with(".durable-offsets") || name.ends_with("-offset-checkpoint");
-    if (claims_offsets) remove(fmt::format("{}/{}", root, name));
-  }
+  s.require(s.machine(3).disk.unlink(epoch_file_of(s, 3)).has_value(), "the epoch file is removed");
+  remove_durable_marks(s, 3);
+}
+
+void new_replica_loses_its_first_segment(Script& s) {
+  lose_first_segment_and_marks(s);
   s.start(3);
   s.await("all records on broker 3", [&] { return s.replica(3, s.route) != nullptr && s.stored(3) == "abcde"; });
   s.await_healthy();
@@ -119,6 +127,27 @@ void new_replica_loses_its_first_segment(Script& s) {
   if (s.tiered) return require_uploads(s);
   s.require(s.read(3).starts_with("ab"), "broker 3 serves the first records");
   s.require_log("abcde");
+}
+
+// The first load puts an empty segment before the gap. The second must not take what follows for a torn tail, although
+// no mark says that it is durable.
+void second_load_keeps_the_records_after_a_gap(Script& s) {
+  lose_first_segment_and_marks(s);
+  s.cut(3, {1, 2});
+  s.start(3);
+  s.require(s.stored(3) == "cde", "the first load keeps the later segments");
+  s.crash(3, CrashKind::kProcessKill);
+  remove_durable_marks(s, 3);
+  s.start(3);
+  s.require(s.stored(3) == "cde", "the second load keeps them too");
+  const std::string marker = fmt::format("{}/{:020}{}", s.log_directory(3, s.route), 2, storage::kKnownGapSuffix);
+  s.require(s.machine(3).disk.exists(marker), "a file has recorded the gap");
+  s.mend(3, {1, 2});
+  s.await_intact(3);
+  s.require_log("abcde");
+  s.shut_down(3);
+  s.start(3);
+  s.require(s.stored(3) == "abcde" && !s.machine(3).disk.exists(marker), "a load without the gap removes that file");
 }
 
 // With a flipped producer id, the batch would begin a transaction that no marker ends.
@@ -150,6 +179,7 @@ std::vector<DirectedCase> load_cases() {
       {.name = "new_tiered_replica_loses_its_first_segment",
        .run = new_replica_loses_its_first_segment,
        .tiered = true},
+      {"second_load_keeps_the_records_after_a_gap", second_load_keeps_the_records_after_a_gap},
       {"truncation_replays_no_damaged_producer", truncation_replays_no_damaged_producer},
   };
 }

@@ -224,6 +224,7 @@ foreach name : [
   'rebuilt_follower_gets_earlier_epochs',
   'new_replica_loses_its_first_segment',
   'new_tiered_replica_loses_its_first_segment',
+  'second_load_keeps_the_records_after_a_gap',
   'truncation_replays_no_damaged_producer',
   'blocked_leader_waits_for_the_operator',
   'blocked_leader_frees_its_reader',
