@@ -124,8 +124,8 @@ bool PartitionRead::check_divergence() {
   } else if (end.leader_epoch < slot_.last_fetched_epoch || end.end_offset < slot_.reader_end()) {
     slot_.diverging = end;
   }
-  if (limits_.follower >= 0 && slot_.error == ErrorCode::kNone && partition_->is_replicated() &&
-      partition_->is_leader()) {
+  const bool may_count = first_read_ && limits_.follower >= 0 && slot_.error == ErrorCode::kNone;
+  if (may_count && partition_->is_replicated() && partition_->is_leader()) {
     slot_.diverging = partition_->replica()->isr_state()->settle_divergence(
         limits_.follower, {.follower = {slot_.last_fetched_epoch, slot_.reader_end()}, .leader = slot_.diverging});
   }

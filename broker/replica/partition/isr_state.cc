@@ -69,6 +69,7 @@ void IsrState::start(int64_t epoch_start, int64_t leader_end, uint64_t now_ns) {
     const FollowerState before = std::exchange(follower, {{.id = follower.id}});
     follower.copying_ns = before.copying_ns;
     follower.probation = before.probation;
+    follower.divergence = before.divergence;
     if (in_isr(follower.id)) follower.caught_up_ns = now_ns;
   }
 }

@@ -110,8 +110,8 @@ class IsrState {
   [[nodiscard]] bool is_overtaken(const FollowerFetch& fetch) const;
   // Records a fetch that has just arrived, whose offset is in the log and does not diverge.
   void on_fetch(const FollowerFetch& fetch, const IsrContext& context);
-  // Takes the divergence that the log shows now, and returns the one to report. A reported one stands even if retention
-  // has removed its evidence, because the follower is going to truncate while its earlier fetches are still in flight.
+  // Takes what the log shows now, and returns what to report. A reported divergence stands even if retention has
+  // removed its evidence, because the follower is going to truncate while its earlier fetches are still in flight.
   storage::EpochEnd settle_divergence(int32_t id, Divergence found);
 
   // Returns how far the high watermark may advance if the leader holds `own_end`, or -1 if it must stand still.
