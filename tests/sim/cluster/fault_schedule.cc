@@ -156,8 +156,8 @@ void FaultSchedule::await_recovery() {
   });
 }
 
-// Its fetchers must make progress, but one batch in each response can be less than the clients write. The broker gets
-// its memory back only after each replica that has stayed outside the ISR has grown.
+// Starved fetchers must make progress, but one batch in each response can be less than the clients write. The broker
+// gets its memory back only if each replica that has stayed outside the ISR has appended batches and still lags.
 void FaultSchedule::relieve_starved_broker() {
   if (!starved_ || world_.now_ns() < starved_->next_check_ns) return;
   const int32_t id = starved_->broker;
@@ -167,9 +167,14 @@ void FaultSchedule::relieve_starved_broker() {
   int stuck = 0;
   for (const Route& route : cluster_.partitions()) {
     broker::Partition* replica = cluster_.replica(id, route);
-    if (replica == nullptr || has(cluster_.controller.partition(route).isr, id)) continue;
+    const PartitionState& state = cluster_.controller.partition(route);
+    if (!has(state.replicas, id) || has(state.isr, id)) continue;
+    broker::Partition* leader = state.leader < 0 ? nullptr : cluster_.replica(state.leader, route);
+    if (replica == nullptr || leader == nullptr) return;
     const int64_t end = starved_->ends[route] = replica->log().next_offset();
-    if (before.contains(route)) ++(end > before.at(route) ? grown : stuck);
+    if (!before.contains(route)) continue;
+    const bool has_appended = end > std::max(before.at(route), replica->log().local_log_start_offset());
+    ++(has_appended && end < leader->high_watermark().offset ? grown : stuck);
   }
   if (grown == 0 || stuck > 0) return;
   cluster_.report.note(fmt::format("broker {} gets more memory for its fetchers", id));
