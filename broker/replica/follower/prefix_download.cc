@@ -74,13 +74,30 @@ struct PrefixDownload {
     done(std::move(prefix), false);
   }
 
+  // Retention or another leader may have deleted the segment meanwhile.
+  [[nodiscard]] bool is_needed() const {
+    const storage::RemoteSegments* all = tier.metadata.segments({partition.topic_id, partition.index});
+    const storage::RemoteSegment* now = all != nullptr ? all->find(segment.id) : nullptr;
+    return now != nullptr && now->state == storage::RemoteState::kCopyFinished;
+  }
+
+  // A deletion is recorded before its objects are removed, so a replay that begins now shows it.
+  void report_absence(std::string message) const {
+    auto report = [self = *this, text = std::move(message)](proto::ErrorCode outcome) {
+      if (self.is_needed() && outcome == proto::ErrorCode::kNone) {
+        self.tier.health.report_lost(RemoteActivity::kRebuild, text);
+      } else if (self.is_needed()) {
+        self.tier.health.report_error(RemoteActivity::kRebuild, text);
+      }
+      self.done(std::nullopt, true);
+    };
+    tier.metadata.catch_up({partition.topic_id, partition.index}, std::move(report));
+  }
+
   void fail(const storage::StoreError& error) const {
     std::string message = fmt::format("Cannot continue {}-{} after the remote segment at offset {}: {}",
                                       partition.topic, partition.index, segment.start_offset, error.message);
-    // Retention may have deleted the segment meanwhile.
-    const storage::RemoteSegments* all = tier.metadata.segments({partition.topic_id, partition.index});
-    const storage::RemoteSegment* now = all != nullptr ? all->find(segment.id) : nullptr;
-    const bool needed = now != nullptr && now->state == storage::RemoteState::kCopyFinished;
+    const bool needed = is_needed();
     const bool lost = needed && (error.kind == Kind::kNotFound || error.kind == Kind::kDamaged);
     // A segment of size 0 stands for an accepted gap, and may have no objects.
     if (lost && (tolerates_loss || segment.size_bytes == 0) && log_start <= segment.end_offset) {
@@ -88,11 +105,13 @@ struct PrefixDownload {
           "{}. The log continues without producer state, so transactions that were open at offset {} may appear "
           "committed",
           message, segment.end_offset + 1);
+      const storage::RemoteSegments* all = tier.metadata.segments({partition.topic_id, partition.index});
       return done(storage::RemotePrefix{log_start, segment.end_offset + 1, epochs_from_metadata(*all, segment),
                                         storage::encode_producer_snapshot(storage::ProducerState())},
                   false);
     }
-    if (needed && ((error.kind == Kind::kNotFound && missed_before) || error.kind == Kind::kDamaged)) {
+    if (needed && error.kind == Kind::kNotFound && missed_before) return report_absence(std::move(message));
+    if (needed && error.kind == Kind::kDamaged) {
       tier.health.report_lost(RemoteActivity::kRebuild, std::move(message));
     } else if (needed) {
       tier.health.report_error(RemoteActivity::kRebuild, std::move(message));

@@ -23,7 +23,7 @@ const storage::RemoteSegment* last_remote_segment(RemoteTier& tier, Partition& p
 using PrefixCallback = std::function<void(std::optional<storage::RemotePrefix>, bool object_is_missing)>;
 
 // `done` gets nothing after an error, which has then been reported. The partition need not outlive the call.
-// A follower may not have replayed a recent deletion, so a missing object counts as lost only if `missed_before`.
+// A missing object counts as lost only if `missed_before`, and if a new replay of the metadata shows no deletion.
 void download_prefix(RemoteTier& tier, Partition& partition, const storage::RemoteSegment& segment,
                      int64_t leader_log_start, bool missed_before, PrefixCallback done);
 

@@ -126,6 +126,7 @@ foreach name : [
   'newly_isolated_leader_raises_no_alert',
   'disabled_with_shorter_follower',
   'rebuild_misses_an_object',
+  'rebuild_replays_before_an_alert',
   'unclean_leader_ends_inside_copy',
   'stale_replica_raises_no_alert',
   'late_fetch_admits_no_empty_replica',

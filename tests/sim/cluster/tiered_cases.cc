@@ -593,6 +593,32 @@ void rebuild_misses_an_object(Script& s) {
   s.await("the alert for a real loss", [&] { return checks.violation().contains("alert"); });
 }
 
+// Until broker 3 reaches the leader of the remote metadata again, a deletion may explain the missing objects.
+void rebuild_replays_before_an_alert(Script& s) {
+  create_tiered(s);
+  s.shut_down(3);
+  s.commit("a");
+  await_local_start(s, {1, 2}, 1);
+  for (const Route& route : s.partitions()) {
+    if (route != s.route) s.controller.elect(route, {.preferred = 2});
+  }
+  const auto objects = s.bucket.objects();
+  bool is_cut = false;
+  s.bucket.on_step = [&](Fault, MachineId, const storage::RemotePartition&) {
+    if (std::exchange(is_cut, true)) return;
+    for (const auto& [key, bytes] : objects) s.bucket.remove(key);
+    s.cut(3, {2});
+  };
+  s.start(3);
+  s.await("the first download", [&] { return is_cut; });
+  s.bucket.on_step = nullptr;
+  s.run_for(2 * kSecond);
+  TierChecks checks(s.bucket, s.processes(), [](const auto&) { return INT64_MAX; });
+  s.require(!checks.violation().contains("alert"), "outdated metadata raises no alert");
+  s.mend(3, {2});
+  s.await("the alert for a real loss", [&] { return checks.violation().contains("alert"); });
+}
+
 // Broker 3 has rolled after "a", and the only copy holds "ab". No follower could continue in the middle of that copy.
 void unclean_leader_ends_inside_copy(Script& s) {
   create_tiered(s);
@@ -664,6 +690,7 @@ constexpr DirectedCase kTieredCases[] = {
     {.name = "newly_isolated_leader_raises_no_alert", .run = newly_isolated_leader_raises_no_alert, .tiered = true},
     {.name = "disabled_with_shorter_follower", .run = disabled_with_shorter_follower, .tiered = true},
     {.name = "rebuild_misses_an_object", .run = rebuild_misses_an_object, .tiered = true},
+    {.name = "rebuild_replays_before_an_alert", .run = rebuild_replays_before_an_alert, .tiered = true},
     {.name = "unclean_leader_ends_inside_copy", .run = unclean_leader_ends_inside_copy, .tiered = true},
     {.name = "stale_replica_raises_no_alert", .run = stale_replica_raises_no_alert, .tiered = true},
 };
