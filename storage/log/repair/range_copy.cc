@@ -86,7 +86,12 @@ CopyProgress RangeCopy::take_batch(const proto::BatchView& batch, const LeaderEp
 // A replica with a batch of that epoch has the same records as this log up to there, because one leader supplied both.
 bool RangeCopy::take_epoch(const proto::BatchView& batch, const LeaderEpochs& epochs) {
   const int32_t epoch = batch.partition_leader_epoch();
-  if (epoch < 0 || epoch == epoch_to_stamp(epochs, batch.last_offset())) return true;
+  if (epoch < 0) return true;
+  if (epoch == epoch_to_stamp(epochs, batch.last_offset())) {
+    // Epoch 0 also matches before the first listed epoch.
+    adds_epochs_ = adds_epochs_ || epochs.epoch_of(batch.last_offset()) < 0;
+    return true;
+  }
   const int32_t after = epochs.epoch_of(target_.offsets.end);
   if (epoch <= epochs.epoch_of(target_.offsets.end - 1) || epoch > after) return false;
   adds_epochs_ = true;

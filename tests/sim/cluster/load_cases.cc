@@ -105,11 +105,11 @@ void rebuilt_follower_gets_earlier_epochs(Script& s) {
 }
 
 // Nothing of the log was synced, so a power loss may keep any subset of its files.
-void lose_first_segment_and_marks(Script& s) {
+void lose_first_segment_and_marks(Script& s, bool moves_leader = true) {
   create_with_small_segments(s, {{"flush.messages", std::to_string(INT64_MAX)}});
-  s.move_leader(2);
+  if (moves_leader) s.move_leader(2);
   s.commit("a");
-  s.move_leader(1);
+  if (moves_leader) s.move_leader(1);
   commit_each_letter(s, "bcde");
   s.await("the last record on broker 3", [&] { return s.stored(3) == "abcde"; });
   s.crash(3, CrashKind::kProcessKill);
@@ -127,6 +127,15 @@ void new_replica_loses_its_first_segment(Script& s) {
   if (s.tiered) return require_uploads(s);
   s.require(s.read(3).starts_with("ab"), "broker 3 serves the first records");
   s.require_log("abcde");
+}
+
+// Epoch 0 is also what a batch gets if no epoch is listed for it, so its repair must still extend the list.
+void repair_restores_the_start_of_epoch_0(Script& s) {
+  lose_first_segment_and_marks(s, /*moves_leader=*/false);
+  s.start(3);
+  s.await("all records on broker 3", [&] { return s.replica(3, s.route) != nullptr && s.stored(3) == "abcde"; });
+  s.await_healthy();
+  require_uploads(s);
 }
 
 // The first load puts an empty segment before the gap. The second must not take what follows for a torn tail, although
@@ -180,6 +189,7 @@ std::vector<DirectedCase> load_cases() {
        .run = new_replica_loses_its_first_segment,
        .tiered = true},
       {"second_load_keeps_the_records_after_a_gap", second_load_keeps_the_records_after_a_gap},
+      {.name = "repair_restores_the_start_of_epoch_0", .run = repair_restores_the_start_of_epoch_0, .tiered = true},
       {"truncation_replays_no_damaged_producer", truncation_replays_no_damaged_producer},
   };
 }
