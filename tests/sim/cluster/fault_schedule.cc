@@ -679,7 +679,7 @@ void FaultSchedule::remove_segments(int32_t id) {
   if (!may_lose_files()) return;
   std::map<Route, int64_t> committed;
   for (const Route& route : cluster_.partitions()) {
-    broker::Partition* replica = cluster_.replica(id, route);
+    const broker::Partition* replica = cluster_.replica(id, route);
     if (replica != nullptr) committed[route] = replica->high_watermark().offset;
   }
   lose_files(id, CrashKind::kProcessKill);
