@@ -68,12 +68,13 @@ std::vector<StoredBatch> Damage::batches(int32_t broker, const Route& route) con
   return all;
 }
 
-bool Damage::keeps_epochs_in_order(const StoredBatch& batch, uint64_t bit) const {
+bool Damage::keeps_epochs_in_order(const StoredBatch& batch, uint64_t bit, bool compacted) const {
   int32_t lowest = 0;
   int32_t highest = cluster_.controller.partition(batch.route).leader_epoch;
   for (const StoredBatch& other : batches(batch.broker, batch.route)) {
     if (other.base_offset < batch.base_offset) lowest = other.leader_epoch;
-    if (other.base_offset > batch.base_offset) highest = std::min(highest, other.leader_epoch);
+    const bool may_vanish = compacted && other.leader_epoch == batch.leader_epoch;
+    if (other.base_offset > batch.base_offset && !may_vanish) highest = std::min(highest, other.leader_epoch);
   }
   const auto flipped = static_cast<int32_t>(static_cast<uint32_t>(batch.leader_epoch) ^ (1U << bit));
   return lowest <= flipped && flipped <= highest;

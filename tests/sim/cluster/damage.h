@@ -33,7 +33,8 @@ class Damage {
   // Lists a replica's batches as they were written.
   [[nodiscard]] std::vector<StoredBatch> batches(int32_t broker, const Route& route) const;
   // Returns whether the batch's leader epoch, with this bit flipped, still fits between those of its neighbors.
-  [[nodiscard]] bool keeps_epochs_in_order(const StoredBatch& batch, uint64_t bit) const;
+  // Compaction may remove every later batch of the same epoch, and then the next epoch's first batch is the neighbor.
+  [[nodiscard]] bool keeps_epochs_in_order(const StoredBatch& batch, uint64_t bit, bool compacted) const;
   // Bit 0 is the lowest one of the field's last byte.
   void flip_bit(const StoredBatch& batch, BatchField field, uint64_t bit);
   void make_unreadable(const StoredBatch& batch);

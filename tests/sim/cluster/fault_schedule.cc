@@ -624,11 +624,12 @@ storage::OffsetRange FaultSchedule::damage_batch(int32_t id, const Route& route,
   }
   using enum BatchField;
   const BatchField field = std::array{kBaseOffset, kLength, kLeaderEpoch, kMagic, kRecords, kRecords}[world_.below(6)];
+  const bool compacted = is_compacted(cluster_, route);
   // Nothing can reveal a base offset that moves within a gap of compaction.
-  const uint64_t lowest = field == kBaseOffset && is_compacted(cluster_, route) ? 16 : 0;
+  const uint64_t lowest = field == kBaseOffset && compacted ? 16 : 0;
   const uint64_t bit = lowest + world_.below(world_.chance(0.4) ? 8 : batch.bits_in(field) - lowest);
   // Only the epoch file reveals an epoch that stays in order, and a power loss can take it (docs/design/verifier.md).
-  const bool may_stay_hidden = field == kLeaderEpoch && damage.keeps_epochs_in_order(batch, bit);
+  const bool may_stay_hidden = field == kLeaderEpoch && damage.keeps_epochs_in_order(batch, bit, compacted);
   damage.flip_bit(batch, field, may_stay_hidden ? 16 + bit : bit);
   return own;
 }
