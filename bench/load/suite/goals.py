@@ -26,8 +26,9 @@ class Verdict:
 
 def beside_limit(figure: float, limit: float) -> str:
     """Returns the figure with 3 significant digits, or with more if rounding would take it to or past the limit."""
-    texts = [f"{figure:.{digits}g}" for digits in range(3, 7)]
-    return next((text for text in texts if (float(text) - limit) * (figure - limit) > 0), texts[-1])
+    rounded = [float(f"{figure:.{digits}g}") for digits in range(3, 7)]
+    shown = next((each for each in rounded if (each - limit) * (figure - limit) > 0), rounded[-1])
+    return f"{shown:,.15g}"
 
 
 @dataclasses.dataclass

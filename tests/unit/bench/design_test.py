@@ -37,6 +37,10 @@ class Targets(unittest.TestCase):
             self.assertEqual(verdict.reached, expected)
             self.assertEqual(verdict.measured, f"{ours / 100} times; the raw floor is {raw / 100} times")
 
+    def test_a_figure_has_no_exponent_and_stays_on_its_side_of_the_limit(self) -> None:
+        for figure, limit, text in ((2441, 3000, "2,440"), (2999, 3000, "2,999"), (1_234_567, 5, "1,230,000")):
+            self.assertEqual(goals.beside_limit(figure, limit), text)
+
     def test_a_lower_bound(self) -> None:
         for ours, expected in ((100, True), (99, False)):
             self.assertEqual(reached("mb_per_s", {"flat-fetch-1m": {"pelton": [ours], "kafka": [100]}}), [expected])
