@@ -156,15 +156,17 @@ class Scanner {
     return std::ranges::count(limits_.epochs->entries(), epoch, &LeaderEpochEntry::epoch) > 0;
   }
 
-  // At an edge of the segment, the checkpoint represents the neighbor beyond it. Returns the epoch of the other
-  // neighbor if the checkpoint continues that epoch across the edge, or -1.
-  [[nodiscard]] int32_t epoch_across_edge(const Head& head, int32_t next_epoch) const {
-    const bool is_first = head.position == 0;
-    if (limits_.epochs == nullptr || is_first == (head.end == bytes_.size())) return proto::kNoPartitionLeaderEpoch;
-    const int32_t inside = is_first ? next_epoch : epoch_;
-    const int32_t beyond = limits_.epochs->epoch_of(is_first ? head.base_offset - 1 : head.base_offset + head.span);
-    const bool continues = beyond == inside && limits_.epochs->epoch_of(head.base_offset) == inside;
-    return continues ? inside : proto::kNoPartitionLeaderEpoch;
+  // At an edge of the segment, the checkpoint represents the neighbor beyond it. The other neighbor must be a batch,
+  // because the checkpoint alone proves nothing.
+  [[nodiscard]] bool is_out_of_order(const Head& head, int32_t next_epoch) const {
+    int32_t before = epoch_;
+    int32_t after = next_epoch;
+    if (limits_.epochs != nullptr && head.position == 0 && next_epoch >= 0) {
+      before = limits_.epochs->epoch_of(head.base_offset - 1);
+    } else if (limits_.epochs != nullptr && head.end == bytes_.size() && epoch_ >= 0) {
+      after = limits_.epochs->epoch_of(head.base_offset + head.span);
+    }
+    return head.epoch < before || (after >= 0 && head.epoch > after);
   }
 
   // If the epochs alternate at a leader change, either this batch or the next one differs from both of its neighbors.
@@ -190,7 +192,7 @@ class Scanner {
     // does not know the batch's epoch, or if that epoch is out of order.
     const bool neighbors_agree = next && epoch_ == next_epoch && !is_confirmed_beyond(head, *next);
     int32_t right = neighbors_agree ? epoch_ : proto::kNoPartitionLeaderEpoch;
-    const bool out_of_order = head.epoch < epoch_ || (next_epoch >= 0 && head.epoch > next_epoch);
+    const bool out_of_order = is_out_of_order(head, next_epoch);
     if (right < 0 && limits_.epochs != nullptr && next_epoch != head.epoch && (out_of_order || !lists(head.epoch))) {
       const int32_t listed = limits_.epochs->epoch_of(head.base_offset);
       // No neighbor shares the epoch of a batch that is the only one of its epoch in the segment.
@@ -201,7 +203,6 @@ class Scanner {
       const bool is_credible = out_of_order || is_raised || lists(next_epoch);
       if (listed == epoch_ || listed == next_epoch || (fits_between && is_credible)) right = listed;
     }
-    if (right < 0) right = epoch_across_edge(head, next_epoch);
     if (right >= 0 && right != head.epoch) {
       head.epoch = right;
       fix(head, "leader epoch");

@@ -697,6 +697,26 @@ void epoch_at_a_segment_edge_is_corrected(Script& s) {
   require_no_log_emptied(s);
 }
 
+// Each segment has its own epoch. The flips give listed epochs, which only the adjacent segments contradict.
+void next_segment_reveals_a_flipped_epoch(Script& s) {
+  s.create({{"internal.segment.bytes", "150"}});
+  for (const std::string_view letters : {"ab", "cd", "ef", "gh"}) {
+    for (const char letter : letters) s.commit({&letter, 1});
+    s.move_leader(3);
+    s.move_leader(1);
+  }
+  s.shut_down(2);
+  s.start(2);
+  s.await_healthy();
+  s.require(s.segments(2, s.route) == std::vector<int64_t>{0, 2, 4, 6}, "each segment has two batches");
+  for (const int64_t offset : {1, 4}) {
+    s.flip_bit(2, offset, BatchField::kLeaderEpoch, 2);
+    s.await_intact(2);
+  }
+  s.require_log("abcdefgh");
+  require_no_log_emptied(s);
+}
+
 // A power loss has left a checkpoint without the epoch that the damaged batch begins.
 void damaged_batch_begins_an_unlisted_epoch(Script& s) {
   for (const std::string_view letters : {"ab", "abc"}) {
@@ -950,6 +970,7 @@ std::vector<DirectedCase> healing_cases() {
       {"truncation_keeps_damaged_batches", truncation_keeps_damaged_batches},
       {"truncation_meets_a_bad_sector", truncation_meets_a_bad_sector},
       {"only_batch_of_an_epoch_is_corrected", only_batch_of_an_epoch_is_corrected},
+      {"next_segment_reveals_a_flipped_epoch", next_segment_reveals_a_flipped_epoch},
       {"crash_hides_no_flipped_epoch", crash_hides_no_flipped_epoch},
       {"flipped_epoch_spares_its_neighbor", flipped_epoch_spares_its_neighbor},
       {"follower_copies_no_shifted_epoch", follower_copies_no_shifted_epoch},

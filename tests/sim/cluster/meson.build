@@ -218,6 +218,7 @@ foreach name : [
   'power_loss_during_a_handover',
   'replay_keeps_the_epochs_of_a_gap',
   'truncation_meets_a_bad_sector',
+  'next_segment_reveals_a_flipped_epoch',
   'crash_hides_no_flipped_epoch',
   'flipped_epoch_spares_its_neighbor',
   'log_start_returns_with_its_epochs',
