@@ -68,16 +68,21 @@ std::vector<StoredBatch> Damage::batches(int32_t broker, const Route& route) con
   return all;
 }
 
-bool Damage::keeps_epochs_in_order(const StoredBatch& batch, uint64_t bit, bool compacted) const {
+bool Damage::may_hide_epoch(const StoredBatch& batch, uint64_t bit, bool compacted) const {
+  const int32_t latest = cluster_.controller.partition(batch.route).leader_epoch;
   int32_t lowest = 0;
-  int32_t highest = cluster_.controller.partition(batch.route).leader_epoch;
+  int32_t highest = latest;
+  bool is_alone = true;
+  int32_t previous = -1;
   for (const StoredBatch& other : batches(batch.broker, batch.route)) {
+    const bool begins_epoch = std::exchange(previous, other.leader_epoch) != other.leader_epoch;
+    if (compacted && !begins_epoch) continue;
     if (other.base_offset < batch.base_offset) lowest = other.leader_epoch;
-    const bool may_vanish = compacted && other.leader_epoch == batch.leader_epoch;
-    if (other.base_offset > batch.base_offset && !may_vanish) highest = std::min(highest, other.leader_epoch);
+    if (other.base_offset > batch.base_offset) highest = std::min(highest, other.leader_epoch);
+    if (other.base_offset != batch.base_offset && other.path == batch.path) is_alone = false;
   }
   const auto flipped = static_cast<int32_t>(static_cast<uint32_t>(batch.leader_epoch) ^ (1U << bit));
-  return lowest <= flipped && flipped <= highest;
+  return is_alone ? 0 <= flipped && flipped <= latest : lowest <= flipped && flipped <= highest;
 }
 
 void Damage::flip_bit(const StoredBatch& batch, BatchField field, uint64_t bit) {

@@ -32,9 +32,9 @@ class Damage {
 
   // Lists a replica's batches as they were written.
   [[nodiscard]] std::vector<StoredBatch> batches(int32_t broker, const Route& route) const;
-  // Returns whether the batch's leader epoch, with this bit flipped, still fits between those of its neighbors.
-  // Compaction may remove every later batch of the same epoch, and then the next epoch's first batch is the neighbor.
-  [[nodiscard]] bool keeps_epochs_in_order(const StoredBatch& batch, uint64_t bit, bool compacted) const;
+  // Returns whether the batch's leader epoch, with this bit flipped, may contradict none of its neighbors. A segment's
+  // only batch has none, and compaction is sure to keep only the first batch of each epoch.
+  [[nodiscard]] bool may_hide_epoch(const StoredBatch& batch, uint64_t bit, bool compacted) const;
   // Bit 0 is the lowest one of the field's last byte.
   void flip_bit(const StoredBatch& batch, BatchField field, uint64_t bit);
   void make_unreadable(const StoredBatch& batch);

@@ -629,7 +629,7 @@ storage::OffsetRange FaultSchedule::damage_batch(int32_t id, const Route& route,
   const uint64_t lowest = field == kBaseOffset && compacted ? 16 : 0;
   const uint64_t bit = lowest + world_.below(world_.chance(0.4) ? 8 : batch.bits_in(field) - lowest);
   // Only the epoch file reveals an epoch that stays in order, and a power loss can take it (docs/design/verifier.md).
-  const bool may_stay_hidden = field == kLeaderEpoch && damage.keeps_epochs_in_order(batch, bit, compacted);
+  const bool may_stay_hidden = field == kLeaderEpoch && damage.may_hide_epoch(batch, bit, compacted);
   damage.flip_bit(batch, field, may_stay_hidden ? 16 + bit : bit);
   return own;
 }
