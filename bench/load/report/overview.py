@@ -44,7 +44,7 @@ CHART = charts.Chart(
         ("paced-steady", "p99_us", "One broker, 20 MB/s, 8 partitions"),
         ("paced-heavy", "p99_us", "One broker, 50 MB/s, 16 partitions"),
         ("paced-wide", "p99_us", "One broker, 2 MB/s, 200 partitions"),
-        ("volume-load-1000x10", "p99_us", "Volume, 10 MB/s, 1,000 partitions"),
+        ("volume-load-1000x10", "p99_us", "Modelled volume, 1,000 partitions"),
         ("replicas-zones-single", "p99_us", "Three replicas, 50 records/s"),
         ("replicas-zones-heavy", "p99_us", "Three replicas, 10 MB/s"),
     ],
@@ -53,6 +53,8 @@ CHART = charts.Chart(
 _BROKERS = ("pelton", "kafka")
 _HEAD = ["Measurement", "Pelton", "Apache Kafka", "Pelton to Kafka"]
 _NOT_MEASURED = "not measured"
+_DEFAULT_DIRTY_EXPIRY = "3000"
+_UNCERTAIN = "†"
 # These metrics explain or repeat others.
 _DETAILS = {"fetch_mb_per_s", "average_ms", "ack_p50_us", "ack_p99_us", "other_max_us"}
 
@@ -73,7 +75,14 @@ def readme(document: Document) -> str:
         found = {metric: value(document["summary"], row, kind, metric) for metric in names}
         if None in found.values():
             return _NOT_MEASURED
-        return " / ".join(short(figure / (1000 if metric.endswith("_us") else 1)) for metric, figure in found.items())
+        return " / ".join(
+            short(figure / (1000 if metric.endswith("_us") else 1)) + (mark(row, metric) if kind == "pelton" else "")
+            for metric, figure in found.items()
+        )
+
+    def mark(row: str, metric: str) -> str:
+        compared = metrics.ratio(document["summary"], metric, (row, "pelton"), (row, "kafka"))
+        return _UNCERTAIN if compared and compared.verdict is None else ""
 
     rows = [
         [f"{label}{': median / p99' if len(names) > 1 else ''}", *(cell(row, kind, names) for kind in _BROKERS)]
@@ -84,7 +93,21 @@ def readme(document: Document) -> str:
         "Latency runs from producer to consumer on one machine, and Pelton syncs before it acknowledges while Apache "
         "Kafka does not, as is their default ([ranges and machines](docs/performance.md))."
     )
-    return f"{_chart(document, 'docs/')}{paragraph(method)}\n\n{_table(['Milliseconds', *_HEAD[1:3]], rows)}"
+    table = _table(["Milliseconds", *_HEAD[1:3]], rows)
+    doubt = f"{_UNCERTAIN} The rounds show no certain difference." if _UNCERTAIN in table else ""
+    notes = paragraph(f"{doubt} {_host_tuning(document, 'docs/')}".strip())
+    return f"{_chart(document, 'docs/')}{paragraph(method)}\n\n{table}" + (f"\n{notes}\n" if notes else "")
+
+
+def _host_tuning(document: Document, docs: str) -> str:
+    machine = document.get("sources", {}).get("volume", {}).get("machine", {})
+    expiry = machine.get("dirty_expire_centisecs") or _DEFAULT_DIRTY_EXPIRY
+    if expiry == _DEFAULT_DIRTY_EXPIRY:
+        return ""
+    return (
+        f"The host had `vm.dirty_expire_centisecs={expiry}` for the modelled volume. The kernel's default "
+        f"[raises Pelton's p99]({docs}low-latency.md#cloud-volumes) there."
+    )
 
 
 def page_sections(document: Document) -> dict[str, str]:
@@ -96,7 +119,7 @@ def page_sections(document: Document) -> dict[str, str]:
         if document["summary"].get(row)
     ]
     return {
-        "source": paragraph(_source(document)) + "\n",
+        "source": paragraph(f"{_source(document)} {_host_tuning(document, '')}".strip()) + "\n",
         "defaults": _chart(document, "") + _figures(document, headlines),
         "gains": _figures(document, [*REQUIRED, *_GAINS]),
         "transports": _transports(document),

@@ -31,7 +31,7 @@ def chance(document: Document) -> str:
     """Returns a sentence, with a space before it, if the usual number of rounds allows many false differences."""
     rounds = document["settings"]["rounds"]
     percent = 100 * false_difference_chance(rounds)
-    sentence = f" With {rounds} rounds, {percent:.2g}% of the ratios of equal sides look certain by chance."
+    sentence = f" If two brokers are equally fast, one still wins all {rounds} rounds in {percent:.2g}% of the rows."
     return sentence if percent >= 1 else ""
 
 

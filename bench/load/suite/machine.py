@@ -21,6 +21,7 @@ def facts(work_dir, with_kafka=True):
         "kernel": os.uname().release,
         "system": _first(r'PRETTY_NAME="(.*)"', "/etc/os-release") or "?",
         "file_system": file_system(work_dir),
+        "dirty_expire_centisecs": _first(r"(\d+)", "/proc/sys/vm/dirty_expire_centisecs"),
         "kernel_tls": "yes" if kernel_tls.is_available() else "no",
         "load_average": round(os.getloadavg()[0], 1),
         "pelton": _pelton(),

@@ -158,7 +158,7 @@ class Publish(unittest.TestCase):
         self.assertRegex(
             self.page.read_text(), r"`produce-tls`.*\| 3.0× less \(3.00–3.00\) \| 2.0× more \(2.00–2.00\) \|\n"
         )
-        self.assertIn("With 3 rounds, 25% of the ratios", " ".join(self.section("method").split()))
+        self.assertIn("wins all 3 rounds in 25% of the rows", " ".join(self.section("method").split()))
         cells = "broker CPU | 111 s/GB | 222 s/GB | 2.0× more (2.00–2.00) | 444 s/GB | 666 s/GB |"
         self.assertIn(f"batches: {cells}", self.section("transports"))
         self.assertIn("responses: throughput | 111 MB/s | not measured |  | 444 MB/s |", self.section("transports"))

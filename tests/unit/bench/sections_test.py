@@ -6,6 +6,7 @@ import subprocess
 import sys
 import tempfile
 import unittest
+import unittest.mock
 import xml.etree.ElementTree
 from typing import Any
 
@@ -170,6 +171,17 @@ class Publishing(unittest.TestCase):
         self.assertIn("50 MB/s to 16 partitions. Latency, median | 600 ", behind)
         self.assertNotIn("p99", behind)
         self.assertIn("def5678", self.page.with_name(overview.CHART_FILE).read_text())
+
+    def test_the_readme_names_an_uncertain_figure_and_a_tuned_host(self) -> None:
+        samples = samples_of("volume")
+        for kind, p50, p99s in (("pelton", 600, [2000] * 5 + [9000]), ("kafka", 900, [8000] * 6)):
+            samples["volume-load-1000x10"][kind] = [{"p50_us": p50, "p99_us": p99} for p99 in p99s]
+        for expiry, is_tuned in (("3000", False), ("60000", True)):
+            with unittest.mock.patch.dict(MACHINE, dirty_expire_centisecs=expiry):
+                self.publish(samples)
+            self.assertIn("| 0.6 / 2† | 0.9 / 8 |\n\n† The rounds show no certain", self.readme.read_text())
+            for page in (self.readme, self.overview):
+                self.assertEqual("vm.dirty_expire_centisecs" in page.read_text(), is_tuned)
 
     def test_a_later_main_run_keeps_the_figures_of_the_readme(self) -> None:
         self.publish(samples_of("paced"))
