@@ -345,7 +345,9 @@ class Inspector {
     const Segment& segment = log_.segments[index];
     // No crash removes durable data, so find_gaps() judges such a gap in a replicated log.
     if (log_.config.replicated && segment.base_offset() <= load_.durable_offset) return false;
-    if (log_.config.replicated && std::ranges::binary_search(files_.known_gaps, segment.base_offset())) return false;
+    // A partial repair can put further segments into a known gap.
+    const bool is_known = !files_.known_gaps.empty() && segment.base_offset() <= files_.known_gaps.back();
+    if (log_.config.replicated && is_known) return false;
     // A replica would never fetch the records of a hole again, and only durable data is compacted.
     bool compacted = log_.config.compact_policy && (!log_.config.replicated || next < load_.durable_offset);
     if (compacted || index <= log_.segments.index_of(load_.recovery_point)) return false;

@@ -654,22 +654,24 @@ class Loader {
   }
 
   // Without a durable mark behind it, the next load would take a gap for a torn tail and cut the log there. A full disk
-  // may have no room for that mark, so these files are empty. The next load repeats a failed change.
-  void update_known_gaps(const std::vector<OffsetRange>& gaps) {
+  // may have no room for that mark, so these files are empty. A file goes only once those that replace it exist.
+  Status update_known_gaps(const std::vector<OffsetRange>& gaps) {
     const auto path_of = [&](int64_t base) { return parts_.path(segment_file_name(base, kKnownGapSuffix)); };
+    for (const OffsetRange& gap : gaps) {
+      if (std::ranges::binary_search(files_.known_gaps, gap.end)) continue;
+      if (Status wrote = write_file_atomically(parts_.files, path_of(gap.end), ""); !wrote) return wrote;
+    }
     for (const int64_t base : files_.known_gaps) {
       if (!std::ranges::binary_search(gaps, base, {}, &OffsetRange::end)) (void)parts_.files.unlink(path_of(base));
     }
-    for (const OffsetRange& gap : gaps) {
-      if (std::ranges::binary_search(files_.known_gaps, gap.end)) continue;
-      (void)write_file_atomically(parts_.files, path_of(gap.end), "");
-    }
+    return {};
   }
 
   // An empty segment takes the place of missing oldest ones. The log start would otherwise rise, and followers would
   // then delete their copies of those records.
   Loaded mark_gaps(const std::vector<OffsetRange>& gaps) {
-    update_known_gaps(gaps);
+    if (options_.after_truncation) return {};  // Such a load does not look for gaps.
+    const Status recorded = update_known_gaps(gaps);
     if (gaps.empty()) return {};
     // A gap marker has to stay alone in its segment.
     if (gaps.back().end > parts_.active().base_offset()) {
@@ -677,6 +679,8 @@ class Loader {
       if (Loaded created = start_empty(gaps.back().end); !created) return created;
     }
     if (gaps.front().begin < oldest_base()) {
+      // Only the empty segment makes this gap look like a torn tail. The other gaps are no worse off than before.
+      if (!recorded) return failed(recorded.error());
       if (Loaded created = start_empty(gaps.front().begin); !created) return created;
       parts_.active().set_name_durable();  // Without the file, the next load finds the same gap.
       parts_.segments.move_last_to_front();

@@ -159,6 +159,37 @@ void second_load_keeps_the_records_after_a_gap(Script& s) {
   s.require(s.stored(3) == "abcde" && !s.machine(3).disk.exists(marker), "a load without the gap removes that file");
 }
 
+void truncation_keeps_a_known_gap(Script& s) {
+  lose_first_segment_and_marks(s);
+  s.cut(3, {1, 2});
+  s.start(3);
+  s.await("an open log", [&] { return s.replica(3, s.route) != nullptr; });
+  storage::Log& log = s.replica(3, s.route)->log();
+  log.truncate(4);
+  s.await("the end of the truncation", [&] { return !log.truncating(); });
+  s.crash(3, CrashKind::kProcessKill);
+  remove_durable_marks(s, 3);
+  s.start(3);
+  s.require(s.stored(3) == "cd", "the load keeps the records after the gap");
+  s.mend(3, {1, 2});
+  s.require_log("abcde");
+}
+
+// The files are those that a repair leaves if it has copied only "cd" into a gap that ended before "e".
+void partly_repaired_gap_stays_known(Script& s) {
+  lose_first_segment_and_marks(s);
+  const std::string directory = s.log_directory(3, s.route);
+  for (const auto& [base, suffix] : {std::pair(0, ".log"), {4, storage::kKnownGapSuffix}}) {
+    const std::string path = fmt::format("{}/{:020}{}", directory, base, suffix);
+    s.require(write_file_atomically(s.machine(3).disk, path, "").has_value(), path + " is written");
+  }
+  s.cut(3, {1, 2});
+  s.start(3);
+  s.require(s.stored(3) == "cde", "the load keeps the records after the gap");
+  s.mend(3, {1, 2});
+  s.require_log("abcde");
+}
+
 // With a flipped producer id, the batch would begin a transaction that no marker ends.
 void truncation_replays_no_damaged_producer(Script& s) {
   constexpr size_t kLastProducerIdByte = 50;
@@ -190,6 +221,8 @@ std::vector<DirectedCase> load_cases() {
        .tiered = true},
       {"second_load_keeps_the_records_after_a_gap", second_load_keeps_the_records_after_a_gap},
       {.name = "repair_restores_the_start_of_epoch_0", .run = repair_restores_the_start_of_epoch_0, .tiered = true},
+      {"truncation_keeps_a_known_gap", truncation_keeps_a_known_gap},
+      {"partly_repaired_gap_stays_known", partly_repaired_gap_stays_known},
       {"truncation_replays_no_damaged_producer", truncation_replays_no_damaged_producer},
   };
 }

@@ -228,6 +228,8 @@ foreach name : [
   'new_tiered_replica_loses_its_first_segment',
   'second_load_keeps_the_records_after_a_gap',
   'repair_restores_the_start_of_epoch_0',
+  'truncation_keeps_a_known_gap',
+  'partly_repaired_gap_stays_known',
   'truncation_replays_no_damaged_producer',
   'blocked_leader_waits_for_the_operator',
   'blocked_leader_frees_its_reader',
