@@ -210,6 +210,13 @@ class PartitionChecker {
     });
   }
 
+  // Returns whether a broker has found that the offsets missing after this segment are no torn tail.
+  [[nodiscard]] bool precedes_known_gap(size_t index) const {
+    return std::ranges::any_of(names_, [&](const std::string& name) {
+      return offset_in_name(name, storage::kKnownGapSuffix) > plan_.segments[index].base_offset;
+    });
+  }
+
   // Decides which holes of a segment are damage, and which one begins the torn tail of a crash.
   void judge(size_t index, BatchScan scan, const std::vector<uint64_t>& sizes) {
     SegmentPlan& segment = plan_.segments[index];
@@ -233,7 +240,7 @@ class PartitionChecker {
       const bool at_end = hole.end == sizes[index];
       const bool padding = at_end && !last && hole.first_offset == following;
       if (is_recovered(index) && hole.first_offset >= durable_end_ && !hole.undecodable && !padding &&
-          (end_known || (at_end && last))) {
+          (end_known || (at_end && last)) && !precedes_known_gap(index)) {
         std::erase_if(scan.fixes, [&](const HeaderFix& fix) { return fix.edit.begin >= hole.begin; });
         cut_tail(index, hole, sizes);
         break;

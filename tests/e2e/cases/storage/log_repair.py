@@ -237,6 +237,23 @@ def leftovers_are_not_damage(context):
     expect_equal(offsets(broker, topic_id), list(range(1, 20)), "remaining offsets")
 
 
+@case(brokers=_PELTON)
+def known_gap_is_no_torn_tail(context):
+    """A replica's gap lies above its recovery point. The repair keeps the segments after it if a load has found it."""
+    broker = context.own(_NO_JOURNAL)
+    topic_id = _plant(broker, "gap", [_plain_log()])
+    for pattern in (".kafka_cleanshutdown", ".durable-offsets-*", "gap-0/*-point.deleted", f"gap-0/{10:020}.*"):
+        for path in broker.data_dir.glob(pattern):
+            path.unlink()
+    _set_checkpoint(broker, _RECOVERY_POINTS, "gap 0", 0)
+    _expect_in(log_tool.run("verify", broker.data_dir), "truncate the log at offset 10")
+    segment(broker, "gap-0", 20, ".known-gap").touch()
+    _expect_in(log_tool.run("verify", broker.data_dir, code=DAMAGE), "give up offsets 10 to 19")
+    log_tool.repair(broker.data_dir)
+    broker.start()
+    expect_equal(offsets(broker, topic_id), [*range(10), *range(20, 30)], "remaining offsets")
+
+
 def _journaled(context):
     """Returns a killed broker whose journal has the last batches of two partitions, and the ID of their topic."""
     broker = context.own({"pelton.shards": 1})
