@@ -528,6 +528,9 @@ void silent_connections(Script& s) {
   transact("b", 15 * kSecond, "a probe replaces each unused connection");
   s.await_healthy();
   transact("c", 15 * kSecond, "the new connections work");
+  // The coordinator would rightly repeat a marker whose response is lost.
+  s.await("a committed marker", [&] { return s.replica(1, s.route)->high_watermark().offset == 6; });
+  s.run_for(100 * kMilli);
   silence();
   transact("d", 25 * kSecond, "a request that gets no response is repeated");
   s.require_log("a+b+c+d+");
