@@ -24,6 +24,7 @@ class Chart:
     series: tuple[Series, ...] = (Series("Pelton", "pelton"), Series("Apache Kafka", "kafka"))
     better: str = "lower is better"
     logarithmic: bool = False  # All cases then share one axis, and show the ranges of their rounds.
+    divisor: int = 1  # This converts the unit of the metrics to that of the title.
 
 
 _CPU = "cpu_s_per_gb"
@@ -116,7 +117,9 @@ def _measured_cases(chart: Chart, document: Document) -> list[_Case]:
         if all(value(summary, *side, metric) for side in sides):
             rounds = [summary[name][kind][metric] for name, kind in sides]
             figures = [value(summary, *side, metric) for side in sides]
-            cases.append((label, [(it, each["min"], each["max"]) for it, each in zip(figures, rounds, strict=True)]))
+            spans = [(it, each["min"], each["max"]) for it, each in zip(figures, rounds, strict=True)]
+            unit = chart.divisor
+            cases.append((label, [(it / unit, low / unit, high / unit) for it, low, high in spans]))
     return cases
 
 

@@ -38,7 +38,7 @@ _HEADLINES = {
 }
 CHART_FILE = "performance-defaults.svg"
 CHART = charts.Chart(
-    "p99 latency from producer to consumer, in microseconds",
+    "p99 latency from producer to consumer, in milliseconds",
     "Each broker's defaults",
     [
         ("paced-steady", "p99_us", "One broker, 20 MB/s, 8 partitions"),
@@ -49,6 +49,7 @@ CHART = charts.Chart(
         ("replicas-zones-heavy", "p99_us", "Three replicas, 10 MB/s"),
     ],
     logarithmic=True,
+    divisor=1000,
 )
 _BROKERS = ("pelton", "kafka")
 _HEAD = ["Measurement", "Pelton", "Apache Kafka", "Pelton to Kafka"]

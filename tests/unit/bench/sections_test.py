@@ -200,6 +200,8 @@ class Publishing(unittest.TestCase):
         root = xml.etree.ElementTree.fromstring(charts.svg(overview.CHART, document))
         self.assertEqual([float(each.get("cx")) for each in root.findall("{*}circle")], [266, 526, 396, 526])
         self.assertIn("M396.0 112H656.0", [each.get("d") for each in root.findall("{*}path")])
+        ticks = [each.text for each in root.findall("{*}text") if each.get("text-anchor") == "middle"]
+        self.assertEqual(ticks, ["0.1", "1", "10", "100"], "the axis is in milliseconds")
 
     def test_a_few_allocations_are_not_shown_as_none(self) -> None:
         self.publish(samples_of("clients", figure=2e-6))
