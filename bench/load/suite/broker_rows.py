@@ -112,10 +112,11 @@ class Idle:
             host.begin()
             used = {kind: broker.cpu_seconds() for kind, broker in idle.items()}
             time.sleep(seconds)
+            host.end()
             for kind, broker in idle.items():
                 self._taken[kind, context.round] = {"idle_cpu_ms": (broker.cpu_seconds() - used[kind]) * 1000,
                                                     "rss_mib": broker.rss_bytes() / MIB,
-                                                    "threads": len(broker.threads())}
+                                                    "threads": len(broker.threads())} | host.figures()
 
 
 class LongPoll:

@@ -136,16 +136,19 @@ class Runner:
 
     def _take_round(self, row, number, kinds):
         """Repeats the round for all kinds while the host disturbs one of them. The last attempt counts, whatever its
-        figures. If that is disturbed too, the load probably causes it, so later rounds of the row are not repeated."""
-        limit = 0 if row.name in self._limited_by_host else self.settings.get("repeats", 0)
+        figures. If that is disturbed too, the load probably causes it, so later rounds of the row are not repeated.
+        The raw program may be so fast that only it meets the host's limit, which must not end the brokers' repeats."""
+        limit = self.settings.get("repeats", 0)
         for repeats in range(limit + 1):
             self.context.round = number + repeats * self._count_of_rounds(row)  # Rows name their topics after it.
             samples = {kind: sample | {"round": number, "repeats": repeats}
                        for kind in kinds if (sample := self._take_in_time(row, number, kind))}
-            if not any(map(host.is_disturbed, samples.values())):
+            disturbed = [kind for kind, sample in samples.items()
+                         if host.is_disturbed(sample) and (row.name, kind) not in self._limited_by_host]
+            if not disturbed:
                 break
             if repeats == limit or not all(self._has_time_for(row, kind) for kind in kinds):
-                self._limited_by_host.add(row.name)
+                self._limited_by_host |= {(row.name, kind) for kind in (disturbed if disturbed == ["raw"] else kinds)}
                 break
             print(f"{row.name}: repeating round {number + 1}, because the host took the CPUs away", flush=True)
             self.progress.again(row.name, kinds)
@@ -184,7 +187,7 @@ class Runner:
             self.context.fewer.clear()
             own_program = kind == "raw" and hasattr(row, "raw_sample")
             sample = row.raw_sample(self.context) if own_program else row.sample(self.context, kind)
-            sample = sample | host.figures()
+            sample = sample | {name: figure for name, figure in host.figures().items() if name not in sample}
         except UnsupportedError as reason:
             return self.progress.left_out(row.name, kind, f"skipped: {reason}")
         except Exception as problem:  # a failed sample is a result: the other rows go on

@@ -15,7 +15,9 @@ QUIET, STOLEN, FROZEN = {"stolen_cores": 0}, {"stolen_cores": 1000}, {"frozen_sh
 
 
 class Repeats(unittest.TestCase):
-    def take(self, *figures: dict[str, float], rounds: int = 1, repeats: int = runner.MAX_REPEATS) -> dict:
+    def take(
+        self, *figures: dict[str, float], rounds: int = 1, repeats: int = runner.MAX_REPEATS, has_raw: bool = False
+    ) -> dict:
         """The host has these figures in the successive samples, whose result is their number. Returns a document."""
         self.taken = []
 
@@ -23,8 +25,8 @@ class Repeats(unittest.TestCase):
             self.taken.append((kind, run.round))
             return {"p99_us": len(self.taken)}
 
-        case = Case("paced-steady", "", ("kafka", "pelton"), sample)
-        settings = {"rounds": rounds, "minutes": 1, "repeats": repeats}
+        case = Case("paced-steady", "", ("kafka", "pelton", *["raw"] * has_raw), sample)
+        settings = {"all": True, "rounds": rounds, "minutes": 1, "repeats": repeats}
         with (
             contextlib.redirect_stdout(io.StringIO()),
             unittest.mock.patch.object(host, "figures", side_effect=figures),
@@ -52,6 +54,11 @@ class Repeats(unittest.TestCase):
         self.assertEqual(self.kept, {"kafka": [5, 8], "pelton": [6, 7]})
         self.assertEqual(tables.case_label(document, "paced-steady", "x"), "x (limit: the host)")
         self.assertIn("1 of 2. Repeats: 2.", tables.repeats(document))
+
+    def test_a_limit_of_the_raw_program_does_not_end_the_repeats_of_the_brokers(self) -> None:
+        only_raw = (QUIET, QUIET, STOLEN)
+        self.take(*only_raw * 3, QUIET, FROZEN, STOLEN, *only_raw, rounds=2, has_raw=True)
+        self.assertEqual(self.kept, {"kafka": [7, 14], "pelton": [8, 13], "raw": [9, 15]})
 
     def test_a_quick_run_repeats_nothing(self) -> None:
         self.assertIn("No round was repeated", tables.repeats(self.take(STOLEN, STOLEN, repeats=0)))
