@@ -140,7 +140,8 @@ def ratio(summary: dict, metric: str, *sides: tuple[str, str]) -> Ratio | None:
     low, high = sorted((ours, theirs))
     factor = _SAME if low == high else f"{high / low:.1f}×" if low > 0 and high < math.inf else ""
     if factor == _SAME:
-        return Ratio(_SAME, _SAME, None)
+        spread = ratio_range(pairs(summary, metric, *sides))
+        return Ratio(_SAME, f"{_SAME} ({spread})" if spread else _SAME, None)
     word = LESS if ours < theirs else MORE
     paired = pairs(summary, metric, *(sides[::-1] if word == LESS else sides))
     verdict = word if differ(paired) and paired[0][0] > paired[0][1] else None

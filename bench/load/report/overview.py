@@ -31,7 +31,7 @@ _GAINS = [
 _PERCENTILES = {"p50_us": "median", "p99_us": "p99"}
 # These are the rows of the README, with their labels and metrics.
 _HEADLINES = {
-    "paced-steady": ("One broker on a local disk, 20 MB/s", _PERCENTILES),
+    "paced-steady": ("One broker on a local disk, 20 MB/s, with fast retention", _PERCENTILES),
     "volume-load-1000x10": ("1,000 partitions on a modelled cloud volume, 10 MB/s", _PERCENTILES),
     "replicas-zones-single": ("Three replicas 2 ms apart, 50 records/s", _PERCENTILES),
     "failover-kill": ("Stall after `kill -9` of the leader", {"leader_ms": "median"}),
@@ -97,17 +97,29 @@ def readme(document: Document) -> str:
     table = _table(["Milliseconds", *_HEAD[1:3]], rows)
     doubt = f"{_UNCERTAIN} The rounds show no certain difference." if _UNCERTAIN in table else ""
     notes = paragraph(f"{doubt} {_host_tuning(document, 'docs/')}".strip())
-    return f"{_chart(document, 'docs/')}{paragraph(method)}\n\n{table}" + (f"\n{notes}\n" if notes else "")
+    after = "".join(f"\n{text}\n" for text in (notes, _slow_disk(document)) if text)
+    return f"{_chart(document, 'docs/')}{paragraph(method)}\n\n{table}{after}"
+
+
+def _slow_disk(document: Document) -> str:
+    row, metric = "paced-iops", "p50_us"
+    compared = metrics.ratio(document["summary"], metric, (row, "pelton"), (row, "kafka"))
+    if not compared or not metrics.is_worse(compared, metric):
+        return ""
+    ours, theirs = (short(value(document["summary"], row, kind, metric) / 1000) for kind in _BROKERS)
+    return paragraph(
+        "With few partitions on a slow disk, [Apache Kafka is ahead](docs/performance.md#where-pelton-is-behind) in "
+        f"the median: {theirs} ms against Pelton's {ours} ms."
+    )
 
 
 def _host_tuning(document: Document, docs: str) -> str:
-    machine = document.get("sources", {}).get("volume", {}).get("machine", {})
-    expiry = machine.get("dirty_expire_centisecs") or _DEFAULT_DIRTY_EXPIRY
-    if expiry == _DEFAULT_DIRTY_EXPIRY:
+    found = {source["machine"].get("dirty_expire_centisecs") for source in tables.sources(document).values()}
+    if not (tuned := sorted(found - {None, _DEFAULT_DIRTY_EXPIRY})):
         return ""
     return (
-        f"The host had `vm.dirty_expire_centisecs={expiry}` for the modelled volume. The kernel's default "
-        f"[raises Pelton's p99]({docs}low-latency.md#cloud-volumes) there."
+        f"{'All' if len(found) == 1 else 'Some'} runs had `vm.dirty_expire_centisecs={' or '.join(tuned)}`. The "
+        f"kernel's default raises Pelton's p99 with [many partitions]({docs}low-latency.md#cloud-volumes)."
     )
 
 
@@ -185,11 +197,9 @@ def _behind(document: Document) -> Iterator[Figure]:
 
 
 def _method(document: Document) -> str:
-    outcomes = [cells[-1] for cells in tables.targets(document)]
-    missed, reached = outcomes.count("**missed**"), outcomes.count("reached")
-    text = f"These results miss {missed} of the {missed + reached} performance targets that have a verdict."
+    text = tables.tally(document)
     if absent := tables.absent_rows(document):
-        text += f" They lack {len(absent)} cases of a whole publication."
+        text += f" The results lack {len(absent)} cases of a whole publication."
     return paragraph(f"{text}{tables.chance(document)} {tables.repeats(document)}") + "\n"
 
 

@@ -46,8 +46,8 @@ def _how_to_read():
             '<li><i style="background:var(--kafka)"></i>Apache Kafka</li>'
             '<li><i style="background:var(--raw)"></i>raw: a minimal program that does only the necessary I/O</li>'
             '</ul><p class="quiet">They alternated in one run. Bars show the minimum of the rounds for CPU, since '
-            'other work on the machine only adds to it, and the median for everything else; the thin line reaches from '
-            'the lowest round to the highest.</p>')
+            'other work on the machine only adds to it, the maximum for worst cases, and the median for everything '
+            'else; the thin line reaches from the lowest round to the highest.</p>')
 
 
 def _figure(title, says, better, drawing):
@@ -164,8 +164,7 @@ def _goals(document):
     table = tables.targets(document)
     if not table:
         return ""
-    reached = sum(cells[-1] == "reached" for cells in table)
-    return (f"<h2>Targets</h2><p>This run reached {reached} of {len(table) - 1}.</p><details><summary>Details</summary>"
+    return (f"<h2>Targets</h2><p>{tables.tally(document)}</p><details><summary>Details</summary>"
             f"{_table(table, 2)}</details>")
 
 

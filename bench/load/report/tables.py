@@ -7,7 +7,7 @@ from typing import Any
 from bench.load.report import metrics, timeline
 from bench.load.report.metrics import METRICS
 from bench.load.suite import goals, host, plan, sections
-from bench.load.suite.results import NAMES, false_difference_chance, short, value
+from bench.load.suite.results import NAMES, false_difference_chance, short, single_rounds, value
 
 # A result file, as results.write() creates it. One that merges several has them in "sources", by result set.
 Document = dict[str, Any]
@@ -65,28 +65,28 @@ def paragraph(text: str, indent: str = "") -> str:
 
 def version(document: Document) -> str:
     """Returns the measured version with its commit, because many builds share a version."""
-    return " and ".join(dict.fromkeys(each["machine"]["pelton"] for each in _sources(document).values()))
+    return " and ".join(dict.fromkeys(each["machine"]["pelton"] for each in sources(document).values()))
 
 
 def absent_rows(document: Document) -> list[str]:
     return [row.name for row in sections.choose([], publishing=True) if not document["summary"].get(row.name)]
 
 
-def _sources(document: Document) -> dict[str, Document]:
+def sources(document: Document) -> dict[str, Document]:
     return document.get("sources", {"": document})
 
 
 def setup(document: Document) -> Table:
     """Each item has one row for each of its values. If the result sets differ in it, the rows name them."""
     found: dict[str, dict[str, list[str]]] = {}
-    for name, source in _sources(document).items():
+    for name, source in sources(document).items():
         facts = {item.replace("_", " "): fact for item, fact in source["machine"].items()}
         facts |= {"command": f"`{source['settings']['command']}`", "note": source["settings"].get("note")}
         for item, fact in facts.items():
             if fact is not None and (item not in ("date", "load average") or "sources" not in document):
                 names = found.setdefault(item, {}).setdefault(str(fact), [])
                 names.append("main run" if name == sections.MAIN else name)
-    everywhere = len(_sources(document))
+    everywhere = len(sources(document))
     return [["Item", "Value"], *(
         [item if len(names) == everywhere else f"{item} ({', '.join(names)})", fact]
         for item, facts in found.items() for fact, names in facts.items()), ["repeats", repeats(document)]]
@@ -96,27 +96,26 @@ def repeats(document: Document) -> str:
     """Says how often the host has disturbed a round. Each kind of a round has the same number of repeats."""
     by_round = {(row, sample["round"]): sample["repeats"] for row, kinds in document["samples"].items()
                 for taken in kinds.values() for sample in taken if "repeats" in sample}
-    if not any(source["settings"].get("repeats") for source in _sources(document).values()):
+    if not any(source["settings"].get("repeats") for source in sources(document).values()):
         return "No round was repeated, even if the host disturbed it."
     return (f"Rounds that were repeated because of the host: {sum(map(bool, by_round.values()))} of {len(by_round)}. "
             f"Repeats: {sum(by_round.values())}.")
 
 
 def targets(document: Document, with_unmeasured: bool = False) -> Table:
-    rows = []
+    rows, rounds = [], single_rounds(document["summary"])
     for goal in sections.GOALS:
         if verdict := goal.judge(document["summary"]):
-            rows.append([f"`{goal.row}`", verdict.goal, verdict.measured, outcome(verdict)])
+            rows.append([f"`{goal.row}`", verdict.goal, verdict.measured, goals.outcome(goal, rounds)])
         elif with_unmeasured and goal.row in absent_rows(document):
             rows.append([f"`{goal.row}`", goal.text, "", "not measured"])
     return [["Case", "Target", "Measured", "Result"], *rows] if rows else []
 
 
-def outcome(verdict: goals.Verdict) -> str:
-    """Instructions are counted and not timed, so a single count decides."""
-    if verdict.rounds < 2 and verdict.row != goals.IN_GUEST:
-        return "1 round"
-    return "reached" if verdict.reached else "**missed**"
+def tally(document: Document) -> str:
+    outcomes = [cells[-1] for cells in targets(document)[1:]]
+    reached, missed = outcomes.count(goals.REACHED), outcomes.count(goals.MISSED)
+    return f"Performance targets: {reached} reached, {missed} missed, {len(outcomes) - reached - missed} undecided."
 
 
 def section_table(document: Document, section: sections.Section) -> Table:

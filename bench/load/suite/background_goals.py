@@ -1,4 +1,4 @@
-"""The targets of the section `background` that are no plain limit or ratio. All compare the medians of the rounds."""
+"""The targets of the section `background` that are no plain limit or ratio."""
 
 import dataclasses
 from collections.abc import Callable
@@ -6,7 +6,7 @@ from typing import Any
 
 from bench.load.suite import background_overwrite
 from bench.load.suite.goals import Verdict, beside_limit
-from bench.load.suite.results import pairs, short, value
+from bench.load.suite.results import short, value
 
 _OVERWRITTEN_MB_PER_S = background_overwrite.BYTES_PER_S / 1e6
 
@@ -34,7 +34,7 @@ class AddedDelay:
         if self.or_below_kafka and (kafka := value(results, self.row, "kafka", "p99_us")):
             measured += f"; Apache Kafka has {short(kafka)} µs"
             reached = reached or during < kafka
-        return Verdict(self.row, self.text, measured, reached, len(pairs(results, "p99_us", (self.row, "pelton"))))
+        return Verdict(self.row, self.text, measured, reached)
 
 
 @dataclasses.dataclass
@@ -52,8 +52,7 @@ class KeepsUp:
         if any(None in each for each in figures):
             return None
         ours, unpaced = (self.outcome(*each) for each in figures)
-        measured, rounds = f"{ours[1]}; with pacing off, {unpaced[1]}", len(pairs(results, self.metrics[0], *sides))
-        return Verdict(self.row, self.text, measured, ours[0] or not unpaced[0], rounds)
+        return Verdict(self.row, self.text, f"{ours[1]}; with pacing off, {unpaced[1]}", ours[0] or not unpaced[0])
 
 
 def _compaction(growth: float, rate: float) -> tuple[bool, str]:

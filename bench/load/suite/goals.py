@@ -8,11 +8,12 @@ import dataclasses
 import operator
 from typing import Any
 
-from bench.load.suite.results import pairs, value
+from bench.load.suite.results import WORST_CASES, value
 
 COMPARE = {"<": operator.lt, "<=": operator.le, ">=": operator.ge}
 # This sample belongs to no row.
 IN_GUEST = "kernel-tls-in-a-guest"
+REACHED, MISSED = "reached", "**missed**"
 
 
 @dataclasses.dataclass
@@ -21,7 +22,6 @@ class Verdict:
     goal: str
     measured: str
     reached: bool
-    rounds: int  # The report gives no verdict from a single round.
 
 
 def beside_limit(figure: float, limit: float) -> str:
@@ -46,8 +46,7 @@ class Limit:
         if got is None:
             return None
         return Verdict(self.row, self.text or f"{self.metric} {self.relation} {self.limit:g} {self.unit}",
-                       f"{beside_limit(got, self.limit)} {self.unit}", COMPARE[self.relation](got, self.limit),
-                       len(pairs(results, self.metric, (self.row, "pelton"))))
+                       f"{beside_limit(got, self.limit)} {self.unit}", COMPARE[self.relation](got, self.limit))
 
 
 @dataclasses.dataclass
@@ -71,8 +70,7 @@ class AgainstBest:
         if raw is not None and "raw" not in self.others:
             bound = "ceiling" if self.relation == ">=" else "floor"
             measured += f"; the raw {bound} is {raw / min(theirs):.3g} times"
-        rounds = len(pairs(results, self.metric, *((self.row, kind) for kind in (self.ours, *self.others))))
-        return Verdict(self.row, self.text, measured, COMPARE[self.relation](ratio, self.factor), rounds)
+        return Verdict(self.row, self.text, measured, COMPARE[self.relation](ratio, self.factor))
 
 
 @dataclasses.dataclass
@@ -89,8 +87,7 @@ class Growth:
         if large is None or not small:
             return None
         ratio = large / small
-        rounds = len(pairs(results, self.metric, (self.row, "pelton"), (self.smaller_row, "pelton")))
-        return Verdict(self.row, self.text, f"{beside_limit(ratio, self.factor)} times", ratio <= self.factor, rounds)
+        return Verdict(self.row, self.text, f"{beside_limit(ratio, self.factor)} times", ratio <= self.factor)
 
 
 @dataclasses.dataclass
@@ -140,3 +137,13 @@ def split(rows):
 
 def judge(results, goals=GOALS):
     return [verdict for goal in goals if (verdict := goal.judge(results)) is not None]
+
+
+def outcome(goal: Any, rounds: list[dict]) -> str:
+    """Judges each of the single_rounds(). One round suffices to miss a worst case, or to count instructions."""
+    reached = [verdict.reached for each in rounds if (verdict := goal.judge(each))]
+    if len(reached) < 2 and goal.row != IN_GUEST:
+        return "1 round"
+    if any(reached) and not all(reached) and getattr(goal, "metric", None) not in WORST_CASES:
+        return f"uncertain: reached in {sum(reached)} of {len(reached)} rounds"
+    return REACHED if all(reached) else MISSED

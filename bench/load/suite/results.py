@@ -47,13 +47,25 @@ def overlap(first, second):
 
 def pairs(summaries: dict, metric: str, *sides: tuple[str, str]) -> list[tuple[float, ...]]:
     """Returns the values of the sides, each a (row, kind), in every round that has them all."""
-    by_round = []
-    for row, kind in sides:
-        measured = summaries[row][kind]
-        values = measured[metric]["values"]
-        by_round.append(dict(zip(measured["round"]["values"] if "round" in measured else range(len(values)), values)))
+    by_round = [_by_round(summaries[row][kind], metric) for row, kind in sides]
     return [tuple(side[number] for side in by_round) for number in by_round[0]
             if all(number in side for side in by_round)]
+
+
+def single_rounds(summaries: dict) -> list[dict]:
+    """Returns summaries of the same form for each round alone."""
+    rounds: dict[int, dict] = {}
+    for row, kinds in summaries.items():
+        for kind, measured in kinds.items():
+            for metric in measured:
+                for number, figure in _by_round(measured, metric).items():
+                    rounds.setdefault(number, {}).setdefault(row, {}).setdefault(kind, {})[metric] = summary([figure])
+    return list(rounds.values())
+
+
+def _by_round(measured: dict, metric: str) -> dict[int, float]:
+    values = measured[metric]["values"]
+    return dict(zip(measured["round"]["values"] if "round" in measured else range(len(values)), values))
 
 
 def differ(paired: list[tuple[float, ...]]) -> bool:

@@ -77,6 +77,18 @@ class Verdicts(unittest.TestCase):
         verdicts = goals.judge(results.summarise({"overload": {"pelton": rounds}}))
         self.assertEqual([verdict.reached for verdict in verdicts], [False])
 
+    def test_a_target_is_uncertain_if_its_rounds_disagree(self):
+        def outcome(samples):
+            summary = results.summarise(samples)
+            [goal] = [each for each in goals.GOALS if each.judge(summary)]
+            return goals.outcome(goal, results.single_rounds(summary))
+
+        for ours, expected in (((1, 2, 4), "reached"), ((2, 3, 5), "**missed**"), ((1,), "1 round"),
+                               ((1, 3, 5), "uncertain: reached in 1 of 3 rounds")):
+            self.assertEqual(outcome({"consume": {"pelton": cpu(*ours), "kafka": cpu(4, 8, 16)}}), expected)
+        worst_cases = [{"rss_mib_max": mib} for mib in (50, 97, 50)]
+        self.assertEqual(outcome({"overload": {"pelton": worst_cases}}), "**missed**")
+
     def test_ratio_at_its_limit_and_beyond(self):
         for ours, expected in ((2.0, True), (2.1, False)):
             self.assertEqual([verdict.reached for verdict in goals.judge(summaries(cpu(ours), cpu(8.0)))], [expected])

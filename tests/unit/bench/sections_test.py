@@ -1,6 +1,7 @@
 """Tests the selection, the targets and the publication of the sections beyond the main run."""
 
 import pathlib
+import re
 import shutil
 import subprocess
 import sys
@@ -176,12 +177,29 @@ class Publishing(unittest.TestCase):
         samples = samples_of("volume")
         for kind, p50, p99s in (("pelton", 600, [2000] * 5 + [9000]), ("kafka", 900, [8000] * 6)):
             samples["volume-load-1000x10"][kind] = [{"p50_us": p50, "p99_us": p99} for p99 in p99s]
-        for expiry, is_tuned in (("3000", False), ("60000", True)):
-            with unittest.mock.patch.dict(MACHINE, dirty_expire_centisecs=expiry):
+        main = results.read(self.root / published.RESULT_SET)
+        for of_main, of_volume, runs in (
+            ("3000", "3000", []),
+            ("3000", "60000", ["Some"]),
+            ("60000", "3000", ["Some"]),
+            ("60000", "60000", ["All"]),
+        ):
+            main["machine"]["dirty_expire_centisecs"] = of_main
+            (self.root / published.RESULT_SET).write_text(results.to_json(main) + "\n")
+            with unittest.mock.patch.dict(MACHINE, dirty_expire_centisecs=of_volume):
                 self.publish(samples)
             self.assertIn("| 0.6 / 2† | 0.9 / 8 |\n\n† The rounds show no certain", self.readme.read_text())
             for page in (self.readme, self.overview):
-                self.assertEqual("vm.dirty_expire_centisecs" in page.read_text(), is_tuned)
+                self.assertEqual(re.findall(r"(\w+)\sruns\shad\s`vm.dirty_expire_centisecs=", page.read_text()), runs)
+
+    def test_the_readme_has_the_figures_of_a_slow_disk_if_apache_kafka_is_ahead(self) -> None:
+        samples = samples_of("paced")
+        for ours, is_behind in ((2000, True), (500, False)):
+            for kind, p50 in (("pelton", ours), ("kafka", 600)):
+                samples["paced-iops"][kind] = [{"p50_us": p50}] * len(samples["paced-iops"][kind])
+            self.publish(samples)
+            self.assertEqual("Apache Kafka is ahead" in self.readme.read_text(), is_behind)
+            self.assertEqual("0.6 ms against Pelton's 2 ms" in " ".join(self.readme.read_text().split()), is_behind)
 
     def test_a_later_main_run_keeps_the_figures_of_the_readme(self) -> None:
         self.publish(samples_of("paced"))
