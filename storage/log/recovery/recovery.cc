@@ -359,7 +359,7 @@ class Loader {
   // Before a replica's first sync, a power loss can take its first segment and its epoch file, and keep later segments.
   // The replica would then join the ISR without its first records.
   bool is_start_unconfirmed() const {
-    if (!parts_.config.replicated || !options_.at_startup || options_.clean || has_epoch_file_) return false;
+    if (!parts_.config.replicated || options_.clean || has_epoch_file_) return false;
     if (gate_.has_marker() || (parts_.home != nullptr && parts_.home->inherited)) return false;
     const int64_t start = std::max<int64_t>(options_.log_start_offset, 0);
     return options_.durable_offset <= start && start < oldest_base() && !parts_.files.exists(parts_.path(kAdoptMarker));

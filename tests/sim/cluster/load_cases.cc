@@ -159,6 +159,25 @@ void second_load_keeps_the_records_after_a_gap(Script& s) {
   s.require(s.stored(3) == "abcde" && !s.machine(3).disk.exists(marker), "a load without the gap removes that file");
 }
 
+// A directory in the place of the temporary file keeps the load from recording the gap.
+void failed_load_does_not_hide_a_gap(Script& s) {
+  lose_first_segment_and_marks(s);
+  SimDisk& disk = s.machine(3).disk;
+  const std::string directory = s.log_directory(3, s.route);
+  const std::string obstacle = fmt::format("{}/{:020}{}.tmp", directory, 2, storage::kKnownGapSuffix);
+  s.require(disk.make_directory(obstacle).has_value(), obstacle + " is created");
+  s.cut(3, {1, 2});
+  s.start(3);
+  s.run_for(5 * kSecond);
+  s.require(s.replica(3, s.route) == nullptr, "the log stays closed");
+  s.require(!disk.exists(fmt::format("{}/{:020}.log", directory, 0)), "the failed load creates no first segment");
+  s.require(disk.remove_directory(obstacle).has_value(), obstacle + " is removed");
+  s.require(s.stored(3) == "cde" && s.log_start(3) == 0, "the repeated load finds the gap");
+  s.mend(3, {1, 2});
+  s.await("all records on broker 3", [&] { return s.replica(3, s.route) != nullptr && s.stored(3) == "abcde"; });
+  s.require_log("abcde");
+}
+
 void truncation_keeps_a_known_gap(Script& s) {
   lose_first_segment_and_marks(s);
   s.cut(3, {1, 2});
@@ -221,6 +240,7 @@ std::vector<DirectedCase> load_cases() {
        .tiered = true},
       {"second_load_keeps_the_records_after_a_gap", second_load_keeps_the_records_after_a_gap},
       {.name = "repair_restores_the_start_of_epoch_0", .run = repair_restores_the_start_of_epoch_0, .tiered = true},
+      {"failed_load_does_not_hide_a_gap", failed_load_does_not_hide_a_gap},
       {"truncation_keeps_a_known_gap", truncation_keeps_a_known_gap},
       {"partly_repaired_gap_stays_known", partly_repaired_gap_stays_known},
       {"truncation_replays_no_damaged_producer", truncation_replays_no_damaged_producer},

@@ -228,6 +228,7 @@ foreach name : [
   'new_tiered_replica_loses_its_first_segment',
   'second_load_keeps_the_records_after_a_gap',
   'repair_restores_the_start_of_epoch_0',
+  'failed_load_does_not_hide_a_gap',
   'truncation_keeps_a_known_gap',
   'partly_repaired_gap_stays_known',
   'truncation_replays_no_damaged_producer',
