@@ -103,8 +103,7 @@ def readme(document: Document) -> str:
 
 def _slow_disk(document: Document) -> str:
     row, metric = "paced-iops", "p50_us"
-    compared = metrics.ratio(document["summary"], metric, (row, "pelton"), (row, "kafka"))
-    if not compared or not metrics.is_worse(compared, metric):
+    if not _is_behind(document, row, metric):
         return ""
     ours, theirs = (short(value(document["summary"], row, kind, metric) / 1000) for kind in _BROKERS)
     return paragraph(
@@ -187,17 +186,21 @@ def _transports(document: Document) -> str:
     return _table(["Plaintext against TLS", *head], rows)
 
 
+def _is_behind(document: Document, row: str, metric: str) -> bool:
+    compared = metrics.ratio(document["summary"], metric, (row, "pelton"), (row, "kafka"))
+    return compared is not None and metrics.is_worse(compared, metric)
+
+
 def _behind(document: Document) -> Iterator[Figure]:
     for section in sections.SECTIONS:
         for label, row in section.cases:
             for metric in METRICS:
-                compared = metrics.ratio(document["summary"], metric, (row.name, "pelton"), (row.name, "kafka"))
-                if compared and metrics.is_worse(compared, metric) and metric not in _DETAILS:
+                if metric not in _DETAILS and _is_behind(document, row.name, metric):
                     yield row.name, metric, f"{section.title}: {label}. {METRICS[metric].title}"
 
 
 def _method(document: Document) -> str:
-    text = tables.tally(document)
+    text = tables.tally(tables.targets(document))
     if absent := tables.absent_rows(document):
         text += f" The results lack {len(absent)} cases of a whole publication."
     return paragraph(f"{text}{tables.chance(document)} {tables.repeats(document)}") + "\n"

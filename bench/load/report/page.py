@@ -164,7 +164,7 @@ def _goals(document):
     table = tables.targets(document)
     if not table:
         return ""
-    return (f"<h2>Targets</h2><p>{tables.tally(document)}</p><details><summary>Details</summary>"
+    return (f"<h2>Targets</h2><p>{tables.tally(table)}</p><details><summary>Details</summary>"
             f"{_table(table, 2)}</details>")
 
 

@@ -112,8 +112,8 @@ def targets(document: Document, with_unmeasured: bool = False) -> Table:
     return [["Case", "Target", "Measured", "Result"], *rows] if rows else []
 
 
-def tally(document: Document) -> str:
-    outcomes = [cells[-1] for cells in targets(document)[1:]]
+def tally(verdicts: Table) -> str:
+    outcomes = [cells[-1] for cells in verdicts[1:]]
     reached, missed = outcomes.count(goals.REACHED), outcomes.count(goals.MISSED)
     return f"Performance targets: {reached} reached, {missed} missed, {len(outcomes) - reached - missed} undecided."
 
