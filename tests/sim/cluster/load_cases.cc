@@ -8,6 +8,7 @@
 #include "broker/replica/partition/partition.h"
 #include "storage/format/checkpoint.h"
 #include "storage/format/own_files.h"
+#include "storage/segment/segment.h"
 #include "tests/sim/cluster/directed_cases.h"
 #include "tests/sim/cluster/replica_checks.h"
 #include "tests/sim/cluster/scripted_transactions.h"
@@ -104,6 +105,10 @@ void rebuilt_follower_gets_earlier_epochs(Script& s) {
   s.await("broker 3 to serve the first records", [&] { return s.try_read(3, 0).value_or("").starts_with("a"); });
 }
 
+std::string segment_file_of(Script& s, int32_t broker, int64_t base_offset, const char* suffix) {
+  return s.log_directory(broker, s.route) + "/" + storage::segment_file_name(base_offset, suffix);
+}
+
 // Nothing of the log was synced, so a power loss may keep any subset of its files.
 void lose_first_segment_and_marks(Script& s, bool moves_leader = true) {
   create_with_small_segments(s, {{"flush.messages", std::to_string(INT64_MAX)}});
@@ -149,7 +154,7 @@ void second_load_keeps_the_records_after_a_gap(Script& s) {
   remove_durable_marks(s, 3);
   s.start(3);
   s.require(s.stored(3) == "cde", "the second load keeps them too");
-  const std::string marker = fmt::format("{}/{:020}{}", s.log_directory(3, s.route), 2, storage::kKnownGapSuffix);
+  const std::string marker = segment_file_of(s, 3, 2, storage::kKnownGapSuffix);
   s.require(s.machine(3).disk.exists(marker), "a file has recorded the gap");
   s.mend(3, {1, 2});
   s.await_intact(3);
@@ -163,14 +168,13 @@ void second_load_keeps_the_records_after_a_gap(Script& s) {
 void failed_load_does_not_hide_a_gap(Script& s) {
   lose_first_segment_and_marks(s);
   SimDisk& disk = s.machine(3).disk;
-  const std::string directory = s.log_directory(3, s.route);
-  const std::string obstacle = fmt::format("{}/{:020}{}.tmp", directory, 2, storage::kKnownGapSuffix);
+  const std::string obstacle = segment_file_of(s, 3, 2, storage::kKnownGapSuffix) + ".tmp";
   s.require(disk.make_directory(obstacle).has_value(), obstacle + " is created");
   s.cut(3, {1, 2});
   s.start(3);
   s.run_for(5 * kSecond);
   s.require(s.replica(3, s.route) == nullptr, "the log stays closed");
-  s.require(!disk.exists(fmt::format("{}/{:020}.log", directory, 0)), "the failed load creates no first segment");
+  s.require(!disk.exists(segment_file_of(s, 3, 0, ".log")), "the failed load creates no first segment");
   s.require(disk.remove_directory(obstacle).has_value(), obstacle + " is removed");
   s.require(s.stored(3) == "cde" && s.log_start(3) == 0, "the repeated load finds the gap");
   s.mend(3, {1, 2});
@@ -197,9 +201,8 @@ void truncation_keeps_a_known_gap(Script& s) {
 // The files are those that a repair leaves if it has copied only "cd" into a gap that ended before "e".
 void partly_repaired_gap_stays_known(Script& s) {
   lose_first_segment_and_marks(s);
-  const std::string directory = s.log_directory(3, s.route);
   for (const auto& [base, suffix] : {std::pair(0, ".log"), {4, storage::kKnownGapSuffix}}) {
-    const std::string path = fmt::format("{}/{:020}{}", directory, base, suffix);
+    const std::string path = segment_file_of(s, 3, base, suffix);
     s.require(write_file_atomically(s.machine(3).disk, path, "").has_value(), path + " is written");
   }
   s.cut(3, {1, 2});
