@@ -15,8 +15,11 @@ from tests.compatibility import (
     stored_cluster,
     stored_data,
     stored_idle,
+    stored_journal_states,
+    stored_loss_reports,
     stored_losses,
     stored_profiles,
+    stored_replicas,
     stored_restored,
     stored_resumed,
 )
@@ -25,7 +28,10 @@ from tests.compatibility import (
 _MODULES = {
     "acceptance.tar.xz": stored_acceptance,
     "cluster_losses.tar.xz": stored_losses,
+    "cluster_replicas.tar.xz": stored_replicas,
     "idle.tar.xz": stored_idle,
+    "journals.tar.xz": stored_journal_states,
+    "loss_reports.tar.xz": stored_loss_reports,
     "profiles.tar.xz": stored_profiles,
     "restored.tar.xz": stored_restored,
     "resumed.tar.xz": stored_resumed,

@@ -1,4 +1,4 @@
-"""Checks that an unpacked archive has the files that format versions 4 and 6 have added.
+"""Checks that an unpacked archive has the files that format versions 4, 6 and 7 have added.
 
 Several of them depend on timing, and a broker opens a directory without them too. write_stored_data therefore runs
 these checks before it saves an archive, and each case runs them before it starts a broker.
@@ -11,12 +11,14 @@ from tests.compatibility import stored_gap, stored_journals, stored_metadata_cop
 from tests.e2e.case import expect, expect_equal
 from tests.support import kafka_codec, log_tool
 
-RESUME_POINT = "pelton-resume-point.deleted"
+RESUME_POINT, PREVIOUS_POINT = "pelton-resume-point.deleted", "pelton-previous-point.deleted"
 # The fields are the version, the CRC, the offset, and the segment's base offset and position. Eight more numbers
 # precede the indexes (storage/format/resume_point.h).
 _POINT = struct.Struct(">hIqqq64x")
 # The fields are the size of an index file up to the point, and the length of the entries that were still in memory.
 _INDEX_PREFIX = struct.Struct(">8xq8xq")
+# The fields are the version, the producer id, the first and the last offset, and the last stable offset.
+_ABORTED = struct.Struct(">hqqqq")
 
 
 def _expect_caches(log_dir):
@@ -43,7 +45,24 @@ def check_cluster(cluster):
     expect(first <= second, f"the metadata copy of broker 2 ends at {second}, before that of broker 1 at {first}")
 
 
-def check_resume_point(folder):
+def point_offset(path):
+    return _POINT.unpack_from(path.read_bytes())[2]
+
+
+def _expect_aborts_checksums(folder, listed, offset, position):
+    """The list has a checksum for each segment, which covers the aborted transactions before the point."""
+    wanted = []
+    for segment in sorted(folder.glob("*.log")):
+        index = segment.with_suffix(".txnindex")
+        entries = _ABORTED.iter_unpack(index.read_bytes() if index.exists() else b"")
+        covered = b"".join(_ABORTED.pack(*entry) for entry in entries if entry[3] < offset)
+        wanted.append([int(segment.stem), segment.stat().st_size, kafka_codec.crc32c(covered)])
+    wanted[-1][1] = position
+    expect_equal(int.from_bytes(listed[:8]), len(wanted), "number of checksums in the point")
+    expect_equal([list(each) for each in struct.iter_unpack(">qqq", listed[8:])], wanted, "checksums in the point")
+
+
+def check_resume_point(folder, format_version):
     """The partition's point lies inside a later segment than the first, and none of its parts is empty."""
     expect((folder / RESUME_POINT).exists(), f"{folder} has no resume point")
     data = (folder / RESUME_POINT).read_bytes()
@@ -61,6 +80,10 @@ def check_resume_point(folder):
     # An epoch has two numbers. The snapshot's length, version and CRC precede its number of producers.
     (producers,) = struct.unpack_from(">14xi", data, point.tell() + 16 * epochs)
     expect(producers > 1, f"the point has only {producers} producers")
+    if format_version >= 7:
+        point.seek(16 * epochs, io.SEEK_CUR)
+        point.seek(int.from_bytes(point.read(8)), io.SEEK_CUR)
+        _expect_aborts_checksums(folder, point.read(), offset, position)
 
 
 def check_confirmed_loss(marker):

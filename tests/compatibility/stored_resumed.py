@@ -2,7 +2,8 @@
 
 resumed.tar.xz holds a single node after kill -9. The second segment of its only topic has a resume point
 (docs/design/recovery.md#resume-points). An idempotent producer and committed, aborted and open transactions precede the
-point, so a recovery knows them only from that file. Further batches follow the point.
+point, so a recovery knows them only from that file. Further batches follow the point. Since format version 7, the point
+also has the checksums of the transaction indexes.
 """
 
 import contextlib
@@ -25,6 +26,7 @@ _SETTINGS = stored_security.SETTINGS | {
 }
 # A log saves a point after 16 MiB. These batches hold zeros, which take almost no space in the archive.
 _FILLER_BATCHES, _FILLER_BYTES = 17, 1_000_000
+_PRODUCER_ID_BYTE = 7  # This position is in the first entry of a transaction index.
 _STORAGE_ERROR = 56
 
 
@@ -68,13 +70,13 @@ def write(work_dir, environment):
             _write_history(client, "after the point")
         await_that((_folder(work_dir) / stored_contents.RESUME_POINT).exists, "the log has no resume point")
         broker.kill9()
-    stored_contents.check_resume_point(_folder(work_dir))
+    stored_contents.check_resume_point(_folder(work_dir), state.format_version)
     return state, [broker.data_dir]
 
 
 def _check_state(archive, work_dir):
     state = stored_data.unpack(archive, work_dir)
-    stored_contents.check_resume_point(_folder(work_dir))
+    stored_contents.check_resume_point(_folder(work_dir), state.format_version)
     with contextlib.closing(brokers.Pelton(work_dir)) as broker:
         for stop in (broker.kill9, broker.stop, broker.close):
             with Connection(broker.start(state.settings).port) as connection:
@@ -94,8 +96,18 @@ def _error_after_damage(archive, work_dir, keeps_point):
         return link.fetch(state.topic_id(_TOPIC), 0, end, max_wait=0)["ErrorCode"]
 
 
+def _check_wrong_index(archive, work_dir):
+    """An aborted transaction before the point gets another producer id in the index. Its records must stay hidden."""
+    state = stored_data.unpack(archive, work_dir)
+    log_tool.flip(max(_folder(work_dir).glob("*.txnindex")), _PRODUCER_ID_BYTE)
+    with contextlib.closing(brokers.Pelton(work_dir)) as broker, Connection(broker.start(state.settings).port) as link:
+        compare(link, state)
+
+
 def check_archive(archive, work_dir):
     """The whole state returns. A recovery does not see damage before the point, but as a control does without it."""
     _check_state(archive, work_dir / "intact")
     expect_equal(_error_after_damage(archive, work_dir / "damaged", True), 0, "error code with the point")
     expect_equal(_error_after_damage(archive, work_dir / "control", False), _STORAGE_ERROR, "error code without it")
+    if stored_data.read_state(archive).format_version >= 7:
+        _check_wrong_index(archive, work_dir / "wrong-index")

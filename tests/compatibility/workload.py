@@ -17,7 +17,7 @@ from tests.e2e.case import await_equal, await_that
 from tests.support import compression, journals, sasl, share_member, streams_member, tiered
 from tests.support.secured import acl
 
-FORMAT_VERSION = 6
+FORMAT_VERSION = 7
 BROKER_RESOURCE, CLIENT_METRICS_RESOURCE, GROUP_RESOURCE = 4, 16, 32
 THOUSAND_YEARS_MS = 1000 * 365 * 86_400_000
 # A producer expires at most 25 days after the timestamp of its last batch, so these batches are dated 2500.
