@@ -9,6 +9,7 @@ from tests.compatibility import (
     back_changes,
     back_keys,
     stored_cluster,
+    stored_contents,
     stored_data,
     stored_tiering,
     stored_tokens,
@@ -25,7 +26,6 @@ from tests.support.connection import Connection
 
 _MANY_PARTITIONS = 300
 _STORAGE_ERROR = 56
-_PREVIOUS_POINT = "pelton-previous-point.deleted"  # Only cluster_resume_points() leaves this file.
 # A new key is set to its default. Add a value here if it has none, or if another value changes what is stored.
 _NEW_KEY_VALUES: dict[str, str] = {}
 # No release knows this key, so the test has an unknown key even if this tree adds none.
@@ -154,7 +154,7 @@ def _offline_partitions(work_dir):
 
 def single_node(work_dir):
     """Every new name in own_files.h must occur, so a new kind of file fails here until a step leaves it behind."""
-    files = _whole_state(work_dir / "whole") | _offline_partitions(work_dir / "offline") | {_PREVIOUS_POINT}
+    files = _whole_state(work_dir / "whole") | _offline_partitions(work_dir / "offline")
     unseen = [name for name in back_changes.new_file_names(work_dir) if not any(name in file for file in files)]
     expect_equal(unseen, [], "new kinds of files that the release has never found; extend this test")
 
@@ -215,12 +215,22 @@ def cluster_state(work_dir):
         _expect_no_refill(cluster)
 
 
+def _await_points_after(points, offset):
+    def are_saved():
+        with contextlib.suppress(FileNotFoundError):  # A new point first renames the one before it.
+            return all(stored_contents.point_offset(path) > offset for path in points)
+        return False
+
+    await_that(are_saved, f"the replica has not saved two points after offset {offset}")
+
+
 def cluster_resume_points(work_dir):
-    """The release cannot read a point with the checksums of transaction indexes, and does not know a previous point."""
+    """Each version reads the other's point with the checksums of transaction indexes, and keeps its previous point."""
     with contextlib.closing(Cluster(work_dir, ["pelton"] * 3)) as cluster:
         topic_id = cluster.start().create_topic("t", [[1, 2, 3]])
         node = cluster.brokers[1]
-        current, previous = node.binary, node.log_dirs()[0] / "t-0" / _PREVIOUS_POINT
+        current, folder = node.binary, node.log_dirs()[0] / "t-0"
+        points = [folder / stored_contents.PREVIOUS_POINT, folder / stored_contents.RESUME_POINT]
         with cluster.coordinator("abort in t", transaction=True).connect() as coordinator:
             producer = transactional.Producer(transactional.checked_calls(coordinator), "abort in t")
             producer.init()
@@ -231,12 +241,13 @@ def cluster_resume_points(work_dir):
             producer.end(commit=False)
             transactional.wait_until_ended(coordinator, producer.name)
         for binary in (released.broker_binary(), current):
+            start = cluster.offsets("t")[1]
             for _ in range(36):
                 cluster.produce("t", [bytes(1_000_000)])
-            if node.binary == current:
-                await_that(previous.exists, "the replica keeps no previous point")
+            _await_points_after(points, start)
             end = cluster.offsets("t")[1]
             _stop_cleanly(node, node.log_dirs())
+            saved = [path.read_bytes() for path in points]
             _start_without_recovery(node, binary)
             cluster.await_in_sync()
             cluster.move_leader("t", node.id)
@@ -244,9 +255,8 @@ def cluster_resume_points(work_dir):
                 fetched = leader.fetch(topic_id, 0, 0, isolation=transactional.READ_COMMITTED)
             expect_equal([each["FirstOffset"] for each in fetched["AbortedTransactions"]], [0], "aborted transactions")
             expect_equal(fetched["HighWatermark"], end, "the end of the log")
-            expect(
-                binary == current or not previous.exists(), "the release has left a point that it will not keep true"
-            )
+            expect([path.read_bytes() for path in points] == saved, f"{binary} has changed the points")
+            expect(f"Ignoring {points[1]}" not in node.log_file.read_text(), f"{binary} cannot read the point")
         _expect_no_refill(cluster)
 
 

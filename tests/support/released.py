@@ -7,7 +7,7 @@ import shutil
 from tests.e2e.case import Impossible
 from tests.support import cache, processes
 
-_COMMIT = "c3a3dc82"
+_COMMIT = "555b7a0d"
 
 
 def source(folder, path="."):
