@@ -8,6 +8,7 @@
 
 #include "broker/control/controller/registration.h"
 #include "broker/core/metadata/member_features.h"
+#include "broker/network/peer/peer_shard.h"
 #include "proto/messages/broker_heartbeat.h"
 #include "proto/messages/broker_registration.h"
 #include "proto/messages/describe_configs.h"
@@ -203,8 +204,10 @@ void BrokerLifecycle::on_amended(const proto::BrokerRegistrationResponse& respon
 void BrokerLifecycle::send_heartbeat() {
   controller_->call<proto::BrokerHeartbeatRequest, proto::BrokerHeartbeatResponse>(
       [this](auto& request, proto::Arena&, int16_t) { build_heartbeat(request); },
-      [this](auto& result) {
-        listener_.on_heartbeat_ended(!result.error && result.message.error_code == 0);
+      [this, sent_ns = here_.shard.loop().now_ns()](auto& result) {
+        const bool accepted = !result.error && result.message.error_code == 0;
+        if (accepted) peers_.controller_contact().on_heartbeat_accepted(sent_ns, here_.shard.loop().now_ns());
+        listener_.on_heartbeat_ended(accepted);
         result.error ? retry("The controller did not respond to a heartbeat") : on_heartbeat(result.message);
       });
 }
@@ -272,8 +275,10 @@ void BrokerLifecycle::read_session_timeout() {
           found = std::max(storage::parse_number<int32_t>(config.value.value_or("")).value_or(0), 0);
       }
     }
-    if (result.error || std::exchange(session_timeout_ms_, found) == found) return;
+    if (result.error) return;
     const int32_t timeout_ms = found > 0 ? found : here_.config.cluster.session_timeout_ms;
+    peers_.controller_contact().on_session_timeout(described_epoch_, ns_of_ms(timeout_ms), found > 0);
+    if (std::exchange(session_timeout_ms_, found) == found) return;
     log_info("A shard that hangs for {} ms ends this broker's client connections. That is {}", timeout_ms,
              found > 0 ? "the controller's broker.session.timeout.ms"
                        : "this broker's own broker.session.timeout.ms, because the controller has not revealed its "

@@ -16,6 +16,7 @@
 #include "broker/control/failover/fast_failover.h"
 #include "broker/control/publication/publication.h"
 #include "broker/core/metadata/unsupported_state.h"
+#include "broker/network/peer/peer_shard.h"
 #include "reactor/base/duration.h"
 #include "reactor/base/event_log.h"
 #include "reactor/core/work_budget.h"
@@ -212,9 +213,11 @@ class Member final : public Membership, MetadataObserver::Listener, BrokerLifecy
     on_metadata();
   }
 
-  // A broker in a controlled shutdown waits until all others have reported the offset of its new leaders.
   void note_applied(int64_t end_offset) {
+    if (end_offset >= status_.high_watermark)
+      peers_[kCatalogShard].controller_contact().on_applied(observer_.high_watermark_ns());
     if (std::exchange(status_.applied_end, end_offset) == end_offset) return;
+    // A broker in a controlled shutdown waits until all others have reported the offset of its new leaders.
     auto is_leaving = [](const auto& entry) { return entry.second.shutting_down && !entry.second.fenced; };
     if (std::ranges::any_of(*here_.catalog->brokers(), is_leaving)) lifecycle_.hurry();
   }

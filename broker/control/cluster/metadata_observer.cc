@@ -119,6 +119,7 @@ void MetadataObserver::fetch() {
   auto build = [this, topic = Fetch::FetchTopic(), partition = Fetch::FetchPartition()](Fetch& request, proto::Arena&,
                                                                                         int16_t version) mutable {
     constexpr int16_t kWithReplicaState = 15;
+    fetch_sent_ns_ = here_.shard.loop().now_ns();
     partition.current_leader_epoch = leader_epoch_;
     partition.fetch_offset = log_.fetch_position().end_offset;
     partition.last_fetched_epoch = log_.fetch_position().epoch;
@@ -153,6 +154,7 @@ void MetadataObserver::on_fetched(const proto::FetchResponse& response) {
   }
   confirm_leader();
   status_.high_watermark = std::max(status_.high_watermark, partition->high_watermark);
+  high_watermark_ns_ = fetch_sent_ns_;
   SnapshotName snapshot{partition->snapshot_id.end_offset, partition->snapshot_id.epoch};
   if (partition->diverging_epoch.epoch >= 0) {
     if (log_.fetch_position().end_offset == log_.applied_end()) return fail_for_lost_history();
@@ -200,6 +202,7 @@ void MetadataObserver::on_outdated_leader() {
 }
 
 void MetadataObserver::on_rejected(const proto::FetchResponse& response) {
+  peers_.controller_contact().on_fetch_failed();
   history_checked_ = false;
   const auto* partition = response.error_code == 0 ? only_partition(response.responses) : nullptr;
   auto error = static_cast<proto::ErrorCode>(partition != nullptr ? partition->error_code : response.error_code);
@@ -240,6 +243,7 @@ void MetadataObserver::confirm_leader() {
   status_.last_fetch_ns = here_.shard.loop().now_ns();
   outage_.end(status_.last_fetch_ns);
   status_.controller_id = leader_id_;
+  peers_.controller_contact().on_fetched(leader_epoch_, status_.last_fetch_ns);
   listener_.on_controller(address_);
   if (std::exchange(status_.controller_epoch, leader_epoch_) == leader_epoch_ || !controller_changed_event.admit())
     return;
@@ -299,6 +303,7 @@ void MetadataObserver::try_next_controller(const std::string& problem) {
   outage_.note(address_.to_string(), problem, here_.shard.loop().now_ns());
   problem_ = outage_.reasons();
   status_.controller_id = -1;
+  peers_.controller_contact().on_fetch_failed();
   history_checked_ = false;
   log_.roll_back();
   const auto& all = static_config_.cluster.controllers;

@@ -49,6 +49,8 @@ class MetadataObserver {
   // Returns null while a batch is partly applied. A snapshot replaces the object, so the caller must not keep it.
   CatalogReplay* state() { return log_.state(); }
   [[nodiscard]] bool caught_up() const;
+  // Returns a time by which no more had been committed than MembershipStatus::high_watermark.
+  [[nodiscard]] uint64_t high_watermark_ns() const { return high_watermark_ns_; }
   // Returns why the requests fail, or an empty text if the last one succeeded.
   [[nodiscard]] const std::string& problem() const { return problem_; }
 
@@ -84,6 +86,8 @@ class MetadataObserver {
   int32_t leader_epoch_ = 0;
   int32_t outdated_epoch_ = -1;  // A leader has served this lower epoch since outdated_since_ns_.
   uint64_t outdated_since_ns_ = 0;
+  uint64_t fetch_sent_ns_ = 0;
+  uint64_t high_watermark_ns_ = 0;
   bool history_checked_ = false;  // No request has failed since the last check.
   int64_t failures_ = 0;          // It counts the requests since the last successful one.
   bool stopped_ = false;

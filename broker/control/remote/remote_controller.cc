@@ -109,7 +109,10 @@ void RemoteController::assign_directories(std::vector<DirectoryAssignment> assig
   assignments_ = std::move(assignments);
   std::ranges::sort(assignments_);
   assigner_->call<Assign, Assigned>(
-      [this](Assign& request, proto::Arena& arena, int16_t /*version*/) {
+      [this, period = peers_.controller_contact().period()](Assign& request, proto::Arena& arena, int16_t /*version*/) {
+        // The request may have waited for its connection. The caller decides again, with the next controller's
+        // metadata.
+        if (period == 0 || period != peers_.controller_contact().period()) assignments_.clear();
         build_assignments(here_, assignments_, request, arena);
       },
       [this, then = std::move(done)](PeerResult<Assigned>& result) {

@@ -1,4 +1,5 @@
 sources = files(
+  'controller_contact.cc',
   'name_watch.cc',
   'peer.cc',
   'peer_link.cc',

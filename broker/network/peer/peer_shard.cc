@@ -41,6 +41,8 @@ PeerShard::VersionRange PeerShard::controller_versions(proto::ApiKey key) const 
   return source.controller_versions_.at(static_cast<size_t>(key)).load(std::memory_order_relaxed);
 }
 
+ControllerContact& PeerShard::controller_contact() const { return all_[kCatalogShard].contact_; }
+
 void PeerShard::set_controller_versions(const client::detail::BrokerVersions& versions) {
   for (const proto::ApiInfo& api : proto::all_apis()) {
     auto [min, max] = versions.range(api.key);
