@@ -11,6 +11,7 @@
 #include "broker/api/services/services.h"
 #include "broker/core/common/copy_rule.h"
 #include "broker/core/shard/broker_shard.h"
+#include "broker/replica/partition/false_eligibility.h"
 #include "broker/replica/partition/lacking_replicas.h"
 #include "broker/replica/recovery/copy_report.h"
 #include "storage/log/core/log_findings.h"
@@ -22,6 +23,28 @@ const char* explain_impairment(Impairment cause) {
   if (cause == Impairment::kNoResources) return "it lacks disk space, file descriptors or memory";
   if (cause == Impairment::kStalled) return "its disk has not completed a write or sync for several seconds";
   return cause == Impairment::kUnreadable ? "its records cannot be read" : "its log has failed";
+}
+
+std::string explain_eligibility(const storage::TopicPartition& id, const FalseEligibility& found) {
+  if (found.kind == FalseEligibility::Kind::kEmptied) {
+    return fmt::format(
+        "{} has no leader, because a reassignment has ended before broker {} had copied the records. The broker of the "
+        "previous replica keeps them in a -stray directory. Copy that as docs/log-directories.md describes, because an "
+        "unclean election would give them up.",
+        id.directory_name(), found.broker);
+  }
+  if (found.kind == FalseEligibility::Kind::kBlocking) {
+    return fmt::format(
+        "{} has no leader, because the controller waits for broker {}, which it lists as an eligible leader replica "
+        "although that broker has no complete copy. Start the brokers of all replicas, and run 'pelton-cli partition "
+        "elect --unclean {}', which elects the most complete one.",
+        id.directory_name(), found.broker, id.topic);
+  }
+  return fmt::format(
+      "The controller lists broker {} as an eligible leader replica of {}, although that replica was removed. After a "
+      "crash, the partition will need an unclean election. Give it as many replicas as partition 0 has, or lower the "
+      "topic's min.insync.replicas to its number of replicas.",
+      found.broker, id.directory_name());
 }
 
 bool is_copy(const BrokerShard& here, Partition& partition) {
@@ -40,9 +63,11 @@ bool may_hide_lack(Partition& partition) {
 }  // namespace
 
 bool ReplicaProblems::visit(const BrokerShard& here, WorkStep& step) {
-  if (!here.services->troubled_replicas.step(sweep_, step, [this](Partition& each) { check_troubled(each); })) {
-    return false;
-  }
+  const auto check = [&](Partition& each) {
+    check_troubled(each);
+    check_eligibility(here, each);
+  };
+  if (!here.services->troubled_replicas.step(sweep_, step, check)) return false;
   here.partitions->lacking().for_each([this](Partition& each) { check_lacking(each); });
   offline_ += here.partitions->uncreated();
   unopened_ += here.partitions->opener().unopened();
@@ -77,6 +102,15 @@ void ReplicaProblems::check_troubled(Partition& partition) {
                                     "them. Free space, start their brokers, add a replica, or lower that setting.",
                                     path));
   }
+}
+
+void ReplicaProblems::check_eligibility(const BrokerShard& here, const Partition& partition) {
+  const FalseEligibility found = find_false_eligibility(here, partition);
+  if (found.kind == FalseEligibility::Kind::kNone || found.kind == FalseEligibility::Kind::kRemovable) return;
+  const ProblemKind kind =
+      partition.leader_id() < 0 ? ProblemKind{"election_blocked", true} : ProblemKind{"false_eligibility", false};
+  if (!problems_.has_room(kind)) return problems_.count(kind);
+  problems_.add(kind, explain_eligibility(partition.id(), found));
 }
 
 void ReplicaProblems::check_lacking(Partition& partition) {

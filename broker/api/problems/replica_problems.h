@@ -27,6 +27,7 @@ class ReplicaProblems {
 
  private:
   void check_troubled(Partition& partition);
+  void check_eligibility(const BrokerShard& here, const Partition& partition);
   void check_lacking(Partition& partition);
 
   ProblemList& problems_;

@@ -37,7 +37,7 @@ DirectoryAssigner::DirectoryAssigner(BrokerShard& here, PeerShard& peers, Contro
       changes_(here.shard.loop().budget(), ChangeWalk::Scope::kPartitions,
                std::bind_front(&DirectoryAssigner::on_partition_changed, this)) {
   if (!has_elections()) return;
-  guard_ = std::make_unique<ElectionGuard>(here, peers);
+  guard_ = std::make_unique<ElectionGuard>(here, peers, std::bind_front(&DirectoryAssigner::mark, this));
   here.partitions->add_listener(*this);
 }
 

@@ -4,9 +4,11 @@
 #include <filesystem>
 #include <string>
 #include <system_error>
+#include <utility>
 #include <vector>
 
 #include "broker/core/shard/broker_shard.h"
+#include "broker/network/peer/peer_shard.h"
 #include "broker/replica/partition/partition_set.h"
 #include "broker/replica/partition/replica.h"
 #include "reactor/base/duration.h"
@@ -24,11 +26,12 @@ std::string absolute_path(const std::string& path) {
 
 }  // namespace
 
-ElectionGuard::ElectionGuard(BrokerShard& here, PeerShard& peers)
+ElectionGuard::ElectionGuard(BrokerShard& here, PeerShard& peers, OtherCopies::Responded recheck)
     : here_(here),
+      peers_(peers),
       health_(here),
       adoptions_(here),
-      others_(here, peers),
+      others_(here, peers, std::move(recheck)),
       refills_(here, others_),
       removed_(here, others_),
       unverified_(here.shard.loop(), LogLevel::kError,
@@ -67,7 +70,9 @@ void ElectionGuard::stop() {
     Partition* partition = here_.partitions->find(key.topic_id, key.index);
     if (partition == nullptr || partition->replica()->condition().verified()) continue;
     const PartitionInfo* info = here_.catalog->find_partition(partition->id().topic, key.index);
-    if (info == nullptr || info->directory != kIncompleteDirectoryId || !is_candidate(*info)) continue;
+    if (info == nullptr || !is_candidate(*info)) continue;
+    // If the metadata still names this copy, the next startup would take it for the current one.
+    if (info->directory != kIncompleteDirectoryId && !standing_of(*info, partition->log().home()).names_copy) continue;
     for (storage::LogDir* directory : here_.log_dirs.online()) storage::LogRemoval::withhold_broker_epoch(*directory);
     return;
   }
@@ -96,16 +101,31 @@ ElectionVerdict ElectionGuard::judge_working(Partition& partition, const Partiti
                                              const ReplicaStanding& standing, std::optional<Uuid> move_target) {
   WorkingCopy copy{.directory = move_target.value_or(partition.log().home()->directory_id()),
                    .impaired = partition.replica()->condition().impairment().has_value()};
-  const IsrState* led = partition.replica()->isr_state();
-  if (!copy.impaired && led != nullptr && led->handing_over()) copy.handover = advance_handover(partition, info);
+  IsrState* led = partition.replica()->isr_state();
+  if (led != nullptr && led->handing_over() && (!copy.impaired || led->handover() == Handover::kToEligibleReplica)) {
+    copy.handover = advance_handover(partition, info);
+  }
+  if (needs_response(standing, copy)) {
+    const std::optional<bool> responds =
+        others_.successor_responds({partition.topic_id(), info.index}, &partition, info);
+    copy.successor_responds = responds == true;
+    // All writes wait for their commit during a handover.
+    if (responds == false && led != nullptr) led->set_handover(Handover::kNone);
+  }
   return judge_working_copy(standing, copy);
 }
 
 HandoverStep ElectionGuard::advance_handover(Partition& leader, const PartitionInfo& info) {
   IsrState& state = *leader.replica()->isr_state();
+  if (state.handover() == Handover::kToEligibleReplica) {
+    const bool stands = state.handover_period() == peers_.controller_contact().period() &&
+                        state.has_eligible_successor(*here_.catalog->brokers());
+    if (!stands) state.set_handover(Handover::kNone);
+    return stands ? HandoverStep::kYield : HandoverStep::kGiveUp;
+  }
   HandoverFacts facts{
       .forced = state.handover() == Handover::kWithdraw || state.handover() == Handover::kToIntactCopy,
-      .isr_has_acknowledged = state.isr_has_acknowledged(leader.high_watermark().offset),
+      .isr_has_acknowledged = state.successors_have_acknowledged(leader.high_watermark().offset),
       .uncommitted_damage = leader.replica()->has_uncommitted_damage(),
       // The controller may have accepted a smaller ISR than the metadata shows, or may be about to.
       .members = std::min(state.isr().size(), state.proposal().empty() ? SIZE_MAX : state.proposal().size()),
@@ -146,6 +166,7 @@ ElectionVerdict ElectionGuard::judge_offline(Partition& partition, const Partiti
 void ElectionGuard::advance_trust(Partition& partition, const ReplicaStanding& standing) {
   ReplicaCondition& condition = partition.replica()->condition();
   const TrustFacts facts{.state = condition.trust().state(),
+                         .behind = condition.trust().partial()->behind,
                          .moved_by_hand = condition.trust().partial()->moved_end == partition.log().next_offset(),
                          .replaced_end = refills_.replaced_end(partition)};
   const TrustStep step = next_trust_step(standing, facts);
@@ -163,7 +184,13 @@ ElectionVerdict ElectionGuard::judge_unverified(Partition& partition, const Repl
   const uint64_t now_ns = here_.shard.loop().now_ns();
   const bool has_leader = standing.leader != ReplicaStanding::Leader::kNone;
   trust.on_leaderless(!has_leader && is_active_broker(here_, here_.config.node_id), now_ns);
-  if (needs_operator(*trust.partial(), now_ns)) {
+  if (needs_operator(*trust.partial(), now_ns) && standing.sole_replica) {
+    unverified_.tell(
+        "{0} became the only replica before it had copied the records, so it does not lead. The broker of the previous "
+        "replica keeps them in a -stray directory, which you can copy here (docs/log-directories.md). To give them up "
+        "instead, run 'pelton-cli log adopt {0}'",
+        absolute_path(partition.log().directory()));
+  } else if (needs_operator(*trust.partial(), now_ns)) {
     unverified_.tell(
         "{0} may lack committed records, because the cluster's metadata does not name this copy, and the partition has "
         "no leader. Restore the right disk, or start the brokers of the other replicas and run 'pelton-cli partition "
@@ -176,7 +203,10 @@ ElectionVerdict ElectionGuard::judge_unverified(Partition& partition, const Repl
 ElectionVerdict ElectionGuard::judge_uncreated(const ReplicaKey& key, const PartitionInfo& info) {
   const uint64_t now_ns = here_.shard.loop().now_ns();
   const uint64_t since_ns = uncreated_since_ns_.try_emplace(key, now_ns).first->second;
-  return judge_uncreated_copy(standing_of(info, nullptr), now_ns - since_ns);
+  const ReplicaStanding standing = standing_of(info, nullptr);
+  UncreatedCopy copy{.waited_ns = now_ns - since_ns};
+  if (needs_response(standing, copy)) copy.successor_responds = others_.successor_responds(key, nullptr, info) == true;
+  return judge_uncreated_copy(standing, copy);
 }
 
 }  // namespace pelton::broker

@@ -18,7 +18,8 @@ namespace pelton::broker {
 
 class ElectionGuard {
  public:
-  ElectionGuard(BrokerShard& here, PeerShard& peers);
+  // `recheck` is called when the verdict on a replica may have changed.
+  ElectionGuard(BrokerShard& here, PeerShard& peers, OtherCopies::Responded recheck);
 
   // An unopened log counts as offline. `move_target` is set if it is about to switch directories. The call may destroy
   // the partition, in order to refill it.
@@ -45,6 +46,7 @@ class ElectionGuard {
   std::optional<bool> is_spare(Partition& partition, const PartitionInfo& info);
 
   BrokerShard& here_;
+  PeerShard& peers_;
   ReplicaHealth health_;
   Adoptions adoptions_;
   std::map<ReplicaKey, uint64_t> uncreated_since_ns_;

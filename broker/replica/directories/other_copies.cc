@@ -13,6 +13,12 @@ namespace {
 constexpr uint64_t kRefreshReportsNs = 2'000'000'000;
 // It covers a refresh in which one query times out.
 constexpr uint64_t kReportLifetimeNs = 8'000'000'000;
+// It covers the time until the next refresh has begun.
+constexpr uint64_t kResponseLifetimeNs = 3'000'000'000;
+
+bool is_working(const CopyReport& report) {
+  return report.state == CopyState::kElectable || report.state == CopyState::kUnknown;
+}
 
 }  // namespace
 
@@ -62,6 +68,24 @@ std::optional<bool> OtherCopies::successor_is_intact(Partition& partition, const
   return found != reports.current.end() && found->second.state == CopyState::kElectable && found->second.intact;
 }
 
+std::optional<bool> OtherCopies::successor_responds(const ReplicaKey& key, Partition* partition,
+                                                    const PartitionInfo& info) {
+  if (partition != nullptr) {
+    count_copies(*partition, info);
+  } else {
+    tally(key, here_.catalog->find(key.topic_id)->name, info);
+  }
+  Reports& reports = reports_.at(key);
+  const bool responds = is_successor(here_, info, reports.responder) &&
+                        here_.shard.loop().now_ns() < reports.responded_ns + kResponseLifetimeNs;
+  reports.awaits_responder = !responds;
+  if (responds) return true;
+  const auto works = [&](const auto& each) { return is_successor(here_, info, each.first) && is_working(each.second); };
+  const bool all_failed =
+      here_.shard.loop().now_ns() < reports.expires_ns && std::ranges::none_of(reports.current, works);
+  return all_failed ? std::optional(false) : std::nullopt;
+}
+
 std::optional<OtherCopies::Tally> OtherCopies::tally(const ReplicaKey& key, const std::string& topic,
                                                      const PartitionInfo& info) {
   return tally_with(
@@ -72,7 +96,7 @@ std::optional<OtherCopies::Tally> OtherCopies::tally_with(const ReplicaKey& key,
                                                           const Query& query) {
   const uint64_t now_ns = here_.shard.loop().now_ns();
   Reports& reports = reports_[key];
-  if (reports.pending == 0 && now_ns >= reports.refresh_ns) refresh(reports, info, query);
+  if (reports.pending == 0 && now_ns >= reports.refresh_ns) refresh(key, reports, info, query);
   if (now_ns >= reports.expires_ns) return std::nullopt;
   Tally sum;
   for (const auto& [id, report] : reports.current) {
@@ -81,13 +105,18 @@ std::optional<OtherCopies::Tally> OtherCopies::tally_with(const ReplicaKey& key,
   return sum;
 }
 
-void OtherCopies::refresh(Reports& reports, const PartitionInfo& info, const Query& query) {
+void OtherCopies::refresh(const ReplicaKey& key, Reports& reports, const PartitionInfo& info, const Query& query) {
   reports.refresh_ns = here_.shard.loop().now_ns() + kRefreshReportsNs;
   if (!expiry_.active()) here_.start_timer(expiry_, kReportLifetimeNs);
   for (const int32_t id : info.isr) {
     if (!is_successor(here_, info, id)) continue;
     ++reports.pending;
-    query(id, [this, &reports, id](const CopyReport& report) {
+    query(id, [this, key, &reports, id](const CopyReport& report) {
+      if (is_working(report)) {
+        reports.responder = id;
+        reports.responded_ns = here_.shard.loop().now_ns();
+        if (std::exchange(reports.awaits_responder, false)) responded_(key);
+      }
       reports.collected.emplace_back(id, report);
       if (--reports.pending > 0) return;
       reports.current = std::exchange(reports.collected, {});

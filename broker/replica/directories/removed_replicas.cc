@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "broker/core/shard/broker_shard.h"
+#include "broker/replica/partition/false_eligibility.h"
 #include "broker/replica/partition/partition_set.h"
 #include "broker/replica/recovery/copy_report.h"
 #include "storage/dir/log_removal.h"
@@ -15,6 +16,12 @@
 #include "storage/log/core/log_findings.h"
 
 namespace pelton::broker {
+namespace {
+
+// A copy that has caught up can become the only one a moment before it is verified.
+constexpr uint64_t kVerificationGraceNs = 5'000'000'000;
+
+}  // namespace
 
 RemovedReplicas::RemovedReplicas(BrokerShard& here, OtherCopies& others)
     : here_(here),
@@ -78,6 +85,12 @@ bool RemovedReplicas::check(const ReplicaKey& key, const PartitionInfo* info) {
 RemovedReplicas::Fate RemovedReplicas::decide(const ReplicaKey& key, Entry& entry, const PartitionInfo& info) {
   // A replica that cannot report may have copied the gap.
   if (entry.had_gap) return Fate::kKeep;
+  // Whatever an operator accepts later would pass for a copy.
+  const uint64_t now_ns = here_.shard.loop().now_ns();
+  entry.irreplaceable_ns =
+      has_only_incomplete_replica(info) ? std::optional(entry.irreplaceable_ns.value_or(now_ns)) : std::nullopt;
+  if (entry.irreplaceable_ns)
+    return now_ns < *entry.irreplaceable_ns + kVerificationGraceNs ? Fate::kUndecided : Fate::kKeep;
   OtherCopies::Tally tally = others_.tally(key, entry.id.topic, info).value_or(OtherCopies::Tally{});
   Partition* returned = here_.partitions->find(key.topic_id, key.index);
   if (returned != nullptr && std::ranges::count(info.isr, here_.config.node_id) > 0) {
@@ -101,8 +114,7 @@ void RemovedReplicas::keep(storage::LogDir& home, const ReplicaKey& key, const E
         "records, which 'pelton-cli log dump' reads. Delete it when 'pelton-cli cluster status' reports no missing "
         "records in that partition, or when you no longer need them",
         name, path,
-        had_gap ? "it has missing or damaged records"
-                : "all remaining in-sync replicas have missing or damaged records");
+        had_gap ? "it has missing or damaged records" : "all remaining replicas have missing or damaged records");
   };
   storage::keep_old_copy(here_.storage, home, entry.id,
                          home.path() + "/" + storage::reassigned_directory_name(entry.id, key.topic_id),

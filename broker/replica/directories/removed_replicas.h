@@ -9,6 +9,7 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <vector>
 
 #include "broker/core/common/notices.h"
@@ -37,6 +38,8 @@ class RemovedReplicas final : private ReplicaListener {
     int64_t delete_delay_ms = 0;
     uint64_t bytes = 0;
     bool had_gap = false;
+    // Since this time, the only remaining replica has been incomplete.
+    std::optional<uint64_t> irreplaceable_ns;
     bool reported = false;  // The wait for the other replicas has been logged.
   };
 

@@ -4,7 +4,9 @@
 #include <functional>
 #include <utility>
 
+#include "broker/network/peer/peer_shard.h"
 #include "broker/replica/isr/isr_sender.h"
+#include "broker/replica/partition/false_eligibility.h"
 #include "broker/replica/partition/partition_set.h"
 #include "broker/replica/partition/replica.h"
 #include "reactor/base/duration.h"
@@ -32,7 +34,7 @@ IsrShard::IsrShard(BrokerShard& here, PeerShard& peers, ReplicationThrottle thro
       contacts_(contacts),
       isolated_(here.shard.loop(), LogLevel::kWarn, "partitions get no fetches from their followers on this shard"),
       changes_(here.shard.loop().budget(), ChangeWalk::Scope::kTopics,
-               std::bind_front(&IsrShard::check_if_recovering, this)),
+               std::bind_front(&IsrShard::on_topic_changed, this)),
       laggards_(here, std::move(query), std::bind_front(&IsrShard::submit, this)),
       stall_limit_ns_(laggards_.limit_ns()) {}
 
@@ -68,13 +70,27 @@ void IsrShard::on_config_changed() {
 
 void IsrShard::on_catalog_applied(BrokerShard& here) {
   if (stopped_) return;
-  // A follower outside the ISR stops holding back the high watermark when it is fenced.
-  if (std::exchange(brokers_, here.catalog->brokers()) != here.catalog->brokers()) check_after(0);
+  if (const auto before = std::exchange(brokers_, here.catalog->brokers()); before != brokers_) {
+    if (before) note_unfenced(*before, *brokers_);
+    // A follower outside the ISR stops holding back the high watermark when it is fenced.
+    check_after(0);
+  }
   changes_.follow(here.catalog);
 }
 
-void IsrShard::check_if_recovering(const TopicInfo& topic, const PartitionInfo& info) {
-  if (stopped_ || !info.extra || info.extra->leader_recovery_state == 0) return;
+// A broker that returns may reach the controller well before it reaches its leaders.
+void IsrShard::note_unfenced(const BrokersById& before, const BrokersById& after) {
+  for (const auto& [id, broker] : after) {
+    const auto known = before.find(id);
+    const bool was_running = known != before.end() && !known->second.fenced && known->second.epoch == broker.epoch;
+    if (!broker.fenced && !was_running) on_contact(id);
+  }
+}
+
+// These states need a step of the leader that no fetch would cause.
+void IsrShard::on_topic_changed(const TopicInfo& topic, const PartitionInfo& info) {
+  if (stopped_ || !info.extra) return;
+  if (info.extra->leader_recovery_state == 0 && info.extra->eligible_leader_replicas.empty()) return;
   if (Partition* partition = here_.partitions->find_current(topic.id, info.index)) check(*partition);
 }
 
@@ -99,41 +115,50 @@ void IsrShard::check_some() {
   }
   WorkBudget& budget = here_.shard.loop().budget();
   WorkStep step(budget);
-  walk_.step(here_, step, kIsrCheckCost, [this](Partition& partition) { check(partition); });
+  walk_.step(here_, step, kIsrCheckCost,
+             [this](Partition& partition) { isolated_in_walk_ += check(partition) ? 1 : 0; });
   if (!walk_.finished()) return budget.defer(rest_);
   counters_.isolated_partitions = isolated_in_walk_;
   if (!timer_.active()) check_after(std::max(isr_context(here_).max_lag_ns / 2, kMinCheckIntervalNs));
 }
 
-void IsrShard::check(Partition& partition) {
+bool IsrShard::check(Partition& partition) {
   // Followers cannot catch up with an offline log. They must stay in the ISR, so that one of them can be elected.
-  if (!partition.is_leader() || partition.log().failed()) return;
+  if (!partition.is_leader() || partition.log().failed()) return false;
   IsrState& state = *partition.replica()->isr_state();
   const IsrContext context = isr_context(here_);
   if (laggards_.limit_ns() == 0) state.forget_probations();
-  if (state.propose_recovery(context) || (!check_isolation(partition) && state.propose_shrink(context)))
+  const bool has_false_eligibility =
+      find_false_eligibility(here_, partition).kind == FalseEligibility::Kind::kRemovable;
+  if (state.propose_recovery(context) || state.propose_shrink(context) ||
+      (has_false_eligibility && state.propose_repetition(context))) {
     submit(partition);
+  }
   partition.replica()->update();
   laggards_.watch(partition);
+  return check_isolation(partition);
 }
 
 bool IsrShard::check_isolation(Partition& partition) {
   IsrState& state = *partition.replica()->isr_state();
-  const Isolation isolation = judge_isolation(state, partition.high_watermark().offset, contacts_, isr_context(here_),
-                                              ns_of_ms(here_.config.cluster.session_timeout_ms));
-  if (isolation == Isolation::kNone) return false;
-  if (isolation == Isolation::kSuspected) return true;
-  ++isolated_in_walk_;
+  // The period is read first, so that a horizon never passes for that of a later period.
+  const uint32_t period = peers_.controller_contact().period();
+  const Isolation isolation =
+      judge_isolation(state, contacts_, isr_context(here_),
+                      {.high_watermark = partition.high_watermark().offset,
+                       .horizon = peers_.controller_contact().horizon(),
+                       .fetch_wait_ns = ns_of_ms(here_.config.cluster.replica_fetch_wait_max_ms)});
+  if (isolation == Isolation::kNone || state.handing_over()) return isolation != Isolation::kNone;
   const bool hands_over = isolation == Isolation::kHandOver;
-  if (state.handover() == IsrState::Handover::kWithdraw) return hands_over;
   isolated_.tell(
       "No follower of {} fetches from this broker, although the controller lists them as running. {}. Check the "
       "network between the brokers and this broker's inter-broker listener",
       partition.id().directory_name(),
-      hands_over ? "An in-sync follower takes over" : "This broker keeps leading without them");
-  if (!hands_over) return false;
+      hands_over ? "A follower with every committed record takes over" : "This broker keeps leading without them");
+  if (!hands_over) return true;
   ++counters_.handovers;
-  partition.replica()->hand_over(IsrState::Handover::kWithdraw);
+  state.set_handover_period(period);
+  partition.replica()->hand_over(Handover::kToEligibleReplica);
   return true;
 }
 

@@ -40,7 +40,8 @@ class IsrShard final : public ClusterService {
   // Records a follower's progress in a partition that this broker leads.
   void on_fetch(Partition& partition, const FollowerFetch& fetch);
   // Proposes the change that a partition needs, if this broker leads it.
-  void check(Partition& partition);
+  // Returns whether the leader is isolated from its followers.
+  bool check(Partition& partition);
   void on_config_changed() override;
   void on_catalog_applied(BrokerShard& here) override;
   void stop() override;
@@ -51,8 +52,8 @@ class IsrShard final : public ClusterService {
  private:
   void check_after(uint64_t delay_ns);
   void check_some();
-  void check_if_recovering(const TopicInfo& topic, const PartitionInfo& info);
-  // Returns whether the ISR must stay as it is, so that a follower can take over.
+  void note_unfenced(const BrokersById& before, const BrokersById& after);
+  void on_topic_changed(const TopicInfo& topic, const PartitionInfo& info);
   bool check_isolation(Partition& partition);
   void submit(const Partition& partition);
 

@@ -6,12 +6,14 @@
 #include <cstddef>
 #include <cstdint>
 
+#include "broker/network/peer/controller_contact.h"
+
 namespace pelton::broker {
 
 class IsrState;
 struct IsrContext;
 
-// The time at which each other broker last sent any Fetch request to this one. Any thread may use it.
+// The time at which each other broker last sent any Fetch request to this one, or was unfenced. Any thread may use it.
 class FollowerContacts {
  public:
   void record(int32_t broker, uint64_t now_ns);
@@ -26,12 +28,17 @@ class FollowerContacts {
 
 enum class Isolation : uint8_t {
   kNone,
-  kSuspected,  // The leader keeps its ISR, because it hands over if the silence lasts.
   kHandOver,
-  kKeepLeading,  // The leader is isolated, but a handover would lose records or would not help.
+  kKeepLeading,  // The leader is isolated, but a handover would lose records or might not help.
 };
 
-[[nodiscard]] Isolation judge_isolation(const IsrState& state, int64_t high_watermark, const FollowerContacts& contacts,
-                                        const IsrContext& context, uint64_t session_timeout_ns);
+struct IsolationFacts {
+  int64_t high_watermark = 0;
+  FencingHorizon horizon;
+  uint64_t fetch_wait_ns = 0;  // A follower that waits for its response is silent for this long.
+};
+
+[[nodiscard]] Isolation judge_isolation(const IsrState& state, const FollowerContacts& contacts,
+                                        const IsrContext& context, const IsolationFacts& facts);
 
 }  // namespace pelton::broker

@@ -28,7 +28,10 @@ void IsrState::apply(const PartitionInfo& info, int32_t min_insync_replicas, uin
   if (info.leader_epoch == version_.leader_epoch && info.partition_epoch < version_.partition_epoch) return;
   const IsrVersion newest{info.leader_epoch, info.partition_epoch};
   const bool changed = newest != version_;
-  if (newest.leader_epoch != version_.leader_epoch) handover_ = Handover::kNone;
+  if (newest.leader_epoch != version_.leader_epoch) {
+    handover_ = Handover::kNone;
+    met_minimum_ = false;
+  }
   version_ = newest;
   recovering_ = info.extra && info.extra->leader_recovery_state != 0;
   adding_ = info.extra ? info.extra->adding_replicas.size() : 0;
@@ -36,9 +39,13 @@ void IsrState::apply(const PartitionInfo& info, int32_t min_insync_replicas, uin
   for (const int32_t id : info.replicas) {
     if (id != leader_ && find(id) == nullptr) followers_.emplace_back().id = id;
   }
-  directories_.clear();
-  for (const FollowerState& follower : followers_) directories_.push_back(directory_of(info, follower.id));
+  directories_.resize(followers_.size());
+  for (size_t i = 0; i < followers_.size(); ++i) {
+    const Uuid directory = directory_of(info, followers_[i].id);
+    if (std::exchange(directories_[i], directory) != directory) started_ns_ = now_ns;
+  }
   set_isr(info.isr, now_ns);
+  if (info.extra) eligible_ = info.extra->eligible_leader_replicas;
   if (changed) end_proposal();
 }
 
@@ -57,7 +64,13 @@ void IsrState::set_isr(std::span<const int32_t> members, uint64_t now_ns) {
     follower.earlier_ends.clear();
   }
   isr_.assign(members.begin(), members.end());
-  if (isr_.size() < 2) handover_ = Handover::kNone;
+  eligible_.clear();
+  met_minimum_ = met_minimum_ || !under_min_isr();
+  if (handover_ == Handover::kToEligibleReplica) {
+    if (isr_.size() > 1) handover_ = Handover::kWithdraw;
+  } else if (isr_.size() < 2) {
+    handover_ = Handover::kNone;
+  }
 }
 
 void IsrState::start(int64_t epoch_start, int64_t leader_end, uint64_t now_ns) {
@@ -85,10 +98,15 @@ void IsrState::on_written(int64_t leader_end, uint64_t now_ns) {
 
 void IsrState::on_acknowledged(int64_t end) { acknowledged_end_ = std::max(acknowledged_end_, end); }
 
-bool IsrState::isr_has_acknowledged(int64_t high_watermark) const {
+bool IsrState::successors_have_acknowledged(int64_t high_watermark) const {
   return std::ranges::all_of(followers_, [&](const FollowerState& follower) {
-    return !in_isr(follower.id) || std::max(follower.end_offset, high_watermark) >= acknowledged_end_;
+    return !lists_broker(isr_.size() > 1 ? isr_ : eligible_, follower.id) ||
+           std::max(follower.end_offset, high_watermark) >= acknowledged_end_;
   });
+}
+
+bool IsrState::has_eligible_successor(const BrokersById& brokers) const {
+  return isr_.size() == 1 && std::ranges::any_of(eligible_, [&](int32_t id) { return is_available(id, brokers); });
 }
 
 ErrorCode IsrState::check_follower(int32_t id, int64_t broker_epoch, const BrokersById& brokers) const {
@@ -190,8 +208,16 @@ bool IsrState::propose_shrink(const IsrContext& context) {
   return true;
 }
 
-bool IsrState::propose_recovery(const IsrContext& context) {
-  if (!recovering_ || !may_propose(context)) return false;
+bool IsrState::propose_recovery(const IsrContext& context) { return recovering_ && propose_unchanged(context); }
+
+bool IsrState::propose_repetition(const IsrContext& context) {
+  if (repeated_epoch_ == version_.partition_epoch || !propose_unchanged(context)) return false;
+  repeated_epoch_ = version_.partition_epoch;
+  return true;
+}
+
+bool IsrState::propose_unchanged(const IsrContext& context) {
+  if (!may_propose(context)) return false;
   for (const int32_t member : isr_) add_to_proposal(member);
   return true;
 }

@@ -102,7 +102,10 @@ class IsrState {
   // A producer that does not wait for the commit takes the records below this offset for stored.
   void on_acknowledged(int64_t end);
   // The leader leaves the partition to its followers. That ends with the leader epoch, or when the ISR has none left.
+  // Handover::kToEligibleReplica instead becomes kWithdraw when a follower joins, because its request may be in flight.
   void set_handover(Handover kind) { handover_ = kind; }
+  // Records the ControllerContact::period() whose metadata the handover relies on.
+  void set_handover_period(uint32_t period) { handover_period_ = period; }
 
   // Returns the error for a fetch by this incarnation of a broker.
   [[nodiscard]] proto::ErrorCode check_follower(int32_t id, int64_t broker_epoch, const BrokersById& brokers) const;
@@ -124,6 +127,8 @@ class IsrState {
   bool propose_shrink(const IsrContext& context);
   // After an unclean election, this proposes the unchanged ISR, because every proposal ends the recovery state.
   bool propose_recovery(const IsrContext& context);
+  // Proposes the unchanged ISR, once in each partition epoch, so that the controller reviews the eligible replicas.
+  bool propose_repetition(const IsrContext& context);
   // Returns the proposed ISR, which is empty if none is pending. The leader's broker epoch is left to the caller.
   [[nodiscard]] std::span<const IsrMember> proposal() const { return proposal_; }
   // Handles the controller's response to the pending proposal.
@@ -147,10 +152,16 @@ class IsrState {
 
   [[nodiscard]] IsrVersion version() const { return version_; }
   [[nodiscard]] int64_t epoch_start() const { return epoch_start_; }
+  // Returns the last time at which the followers got a new reason to fetch: a new epoch, log or directory.
   [[nodiscard]] uint64_t started_ns() const { return started_ns_; }
-  // Returns whether every member of the ISR has the records that were acknowledged before their commit.
-  [[nodiscard]] bool isr_has_acknowledged(int64_t high_watermark) const;
+  // Returns whether every possible successor has the records that were acknowledged before their commit.
+  [[nodiscard]] bool successors_have_acknowledged(int64_t high_watermark) const;
+  // Returns whether the leader is alone in the ISR, and the controller could elect an eligible leader replica instead.
+  [[nodiscard]] bool has_eligible_successor(const BrokersById& brokers) const;
+  // Returns whether the ISR has had its minimum size in this leader epoch.
+  [[nodiscard]] bool has_met_minimum() const { return met_minimum_; }
   [[nodiscard]] Handover handover() const { return handover_; }
+  [[nodiscard]] uint32_t handover_period() const { return handover_period_; }
   [[nodiscard]] bool handing_over() const { return handover_ != Handover::kNone; }
   // Returns whether the follower's broker is active and its directory is online.
   [[nodiscard]] bool is_available(int32_t id, const BrokersById& brokers) const;
@@ -177,13 +188,17 @@ class IsrState {
   [[nodiscard]] bool may_propose(const IsrContext& context) const;
   void set_isr(std::span<const int32_t> members, uint64_t now_ns);
   void add_to_proposal(int32_t id);
+  bool propose_unchanged(const IsrContext& context);
   void end_proposal();
 
   int32_t leader_;
   IsrVersion version_;
   int32_t min_insync_replicas_ = 1;
   bool recovering_ = false;
+  bool met_minimum_ = false;
   Handover handover_ = Handover::kNone;
+  uint32_t handover_period_ = 0;
+  int32_t repeated_epoch_ = -1;
   size_t adding_ = 0;
   int64_t epoch_start_ = 0;
   int64_t leader_end_ = 0;
@@ -191,6 +206,7 @@ class IsrState {
   uint64_t started_ns_ = 0;
   uint64_t next_proposal_ns_ = 0;
   std::vector<int32_t> isr_;
+  std::vector<int32_t> eligible_;  // It is empty while a response of the controller is ahead of the metadata.
   std::vector<Uuid> directories_;  // It is parallel to `followers_`.
   std::vector<IsrMember> proposal_;
   std::optional<StallRemoval> removal_;

@@ -3,6 +3,7 @@ sources = files(
   'commit_probe.cc',
   'directory_choice.cc',
   'earlier_writes.cc',
+  'false_eligibility.cc',
   'isr_state.cc',
   'lacking_replicas.cc',
   'log_opener.cc',

@@ -1,10 +1,12 @@
 #include "broker/replica/partition/partition_factory.h"
 
 #include <algorithm>
+#include <vector>
 
 #include "broker/core/metadata/well_known.h"
 #include "broker/core/shard/broker_shard.h"
 #include "broker/replica/partition/checkpoints.h"
+#include "broker/replica/partition/partition_set.h"
 #include "broker/replica/partition/replica.h"
 #include "storage/dir/log_load.h"
 #include "storage/log/files/remote_join.h"
@@ -20,6 +22,21 @@ std::string advice_on_lost_disk(const BrokerShard& here, Uuid directory) {
       ". If that disk is lost for good, set directory.id={} in the meta.properties of its replacement and restart. "
       "Its partitions then start empty, and tiered ones keep their remote records",
       directory.to_string());
+}
+
+// The controller can keep a removed replica eligible, and takes it for complete when a reassignment adds it again.
+bool is_added_as_candidate(const BrokerShard& here, const TopicInfo& topic, const PartitionInfo& info) {
+  const auto has_self = [&](const std::vector<int32_t>& ids) {
+    return std::ranges::count(ids, here.config.node_id) > 0;
+  };
+  // One catalog can contain both the start and the end of the reassignment.
+  const TopicInfo* before = here.partitions->loaded() ? here.partitions->applied()->find(topic.id) : nullptr;
+  const PartitionInfo* earlier = before != nullptr ? before->partition(info.index) : nullptr;
+  const bool added =
+      (earlier != nullptr && !has_self(earlier->replicas)) || (info.extra && has_self(info.extra->adding_replicas));
+  const bool eligible =
+      info.extra && (has_self(info.extra->eligible_leader_replicas) || has_self(info.extra->last_known_elr));
+  return added && (eligible || has_self(info.isr));
 }
 
 }  // namespace
@@ -66,7 +83,8 @@ PartitionFactory::Place PartitionFactory::place_missing(const TopicInfo& topic, 
 // Returns whether the metadata refers to the copy in `home`, and not to one that has held more records elsewhere.
 bool PartitionFactory::is_verified(const TopicInfo& topic, const PartitionInfo& info, Origin origin,
                                    const storage::LogDir* home) const {
-  if (info.replicas.size() == 1) return true;
+  if (origin == Origin::kNew && is_added_as_candidate(here_, topic, info)) return false;
+  if (info.replicas.size() == 1) return info.directory != kIncompleteDirectoryId;
   if (origin == Origin::kNew) {
     return info.directory != kIncompleteDirectoryId && !discarded_.contains({topic.id, info.index});
   }

@@ -134,6 +134,7 @@ void Replica::apply(const TopicInfo& topic, const PartitionInfo& info) {
 }
 
 bool Replica::may_be_behind(const PartitionInfo& info) const {
+  if (!condition_.verified()) return true;
   if (info.replicas.size() < 2) return false;
   if (info.extra && info.extra->leader_recovery_state != 0) return true;
   // Without eligible leader replicas, the last member stays in the ISR after a crash, and its election counts as clean.

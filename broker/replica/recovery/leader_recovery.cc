@@ -94,10 +94,10 @@ void LeaderRecovery::check() {
 bool LeaderRecovery::advance(Partition& partition, Attempt& attempt) {
   Replica& replica = *partition.replica();
   if (!replica.recovering()) return true;
-  // ElectionGuard takes the leadership from such a replica.
+  // ElectionGuard takes the leadership from such a replica, unless it is adopted first. A load starts a new attempt.
   if (!replica.condition().verified() || partition.log().failed()) {
     copy_from(partition, -1);
-    return true;
+    return partition.log().failed();
   }
   const PartitionInfo* info = metadata_of(here_, partition);
   if (info == nullptr || info->leader_epoch != partition.leader_epoch() || replica.truncating()) return false;

@@ -26,6 +26,14 @@ ElectionVerdict withdraw_to(Uuid id, const ReplicaStanding& standing) {
 // cannot get past a damaged batch, though.
 bool awaits_followers(const HandoverFacts& facts) { return !facts.isr_has_acknowledged && !facts.uncommitted_damage; }
 
+bool steps_back(const ReplicaStanding& standing, const WorkingCopy& copy) {
+  return (copy.impaired || copy.handover == HandoverStep::kWithdraw) && standing.has_successor();
+}
+
+bool steps_back(const ReplicaStanding& standing, const UncreatedCopy& copy) {
+  return copy.waited_ns >= kUncreatedGraceNs && standing.directory_online && standing.has_successor();
+}
+
 bool passes_for_current(const ReplicaStanding& standing, const OfflineCopy& copy) {
   return copy.home && !copy.verified && standing.names_copy;
 }
@@ -37,7 +45,8 @@ bool passes_for_current(const ReplicaStanding& standing, const OfflineCopy& copy
 // broker as the last known one, and the metadata may have to keep naming another copy.
 TrustStep next_trust_step(const ReplicaStanding& standing, const TrustFacts& facts) {
   using enum TrustStep;
-  if (standing.sole_replica) return kComplete;
+  // A reassignment may have removed the complete replicas, because the controller has taken this one for complete.
+  if (standing.sole_replica) return facts.behind && facts.state != Trust::State::kJoining ? kWait : kComplete;
   // Being in the ISR is not required, because one catalog can contain both the admission and the removal.
   if (facts.state == Trust::State::kJoining) return standing.is_candidate() ? kComplete : kWait;
   if (facts.moved_by_hand) return kComplete;
@@ -84,9 +93,13 @@ HandoverStep next_handover_step(const HandoverFacts& facts) {
   return *facts.spare ? kWithdraw : kGiveUp;
 }
 
+bool needs_response(const ReplicaStanding& standing, const WorkingCopy& copy) {
+  return steps_back(standing, copy) && standing.in_isr;
+}
+
 ElectionVerdict judge_working_copy(const ReplicaStanding& standing, const WorkingCopy& copy) {
-  const bool steps_back = copy.impaired || copy.handover == HandoverStep::kWithdraw;
-  if (steps_back && standing.has_successor()) return withdraw_to(withdrawn_id(copy.directory), standing);
+  const bool is_replaced = steps_back(standing, copy) && (!standing.in_isr || copy.successor_responds);
+  if (is_replaced || copy.handover == HandoverStep::kYield) return withdraw_to(withdrawn_id(copy.directory), standing);
   // A successor can become active or catch up without a change of this partition.
   return {.electable = true, .check_again = copy.impaired || copy.handover.has_value()};
 }
@@ -108,10 +121,12 @@ ElectionVerdict judge_offline_copy(const ReplicaStanding& standing, const Offlin
   return withdraw_to(standing.directory, standing);
 }
 
-ElectionVerdict judge_uncreated_copy(const ReplicaStanding& standing, uint64_t waited_ns) {
-  if (waited_ns < kUncreatedGraceNs || !standing.directory_online || !standing.has_successor()) {
-    return {.check_again = true};
-  }
+bool needs_response(const ReplicaStanding& standing, const UncreatedCopy& copy) {
+  return steps_back(standing, copy) && standing.in_isr;
+}
+
+ElectionVerdict judge_uncreated_copy(const ReplicaStanding& standing, const UncreatedCopy& copy) {
+  if (!steps_back(standing, copy) || (standing.in_isr && !copy.successor_responds)) return {.check_again = true};
   return {.assign = offline_id(standing.directory)};
 }
 

@@ -24,6 +24,7 @@ struct ElectionVerdict {
 
 struct TrustFacts {
   Trust::State state = Trust::State::kUnverified;
+  bool behind = true;          // The copy is not known to have reached a leader's high watermark.
   bool moved_by_hand = false;  // The log ends where a clean shutdown has left it in the named directory.
   // An earlier copy has fetched in this process at up to this offset, and its last fetch may still arrive.
   std::optional<int64_t> replaced_end;
@@ -49,7 +50,8 @@ struct HandoverFacts {
   size_t min_isr = 0;
   std::optional<bool> spare;
 };
-enum class HandoverStep : uint8_t { kWait, kWithdraw, kGiveUp };
+// With kYield, the leader is alone in the ISR, and withdraws in favor of the eligible leader replicas.
+enum class HandoverStep : uint8_t { kWait, kWithdraw, kYield, kGiveUp };
 
 bool needs_spare(const HandoverFacts& facts);
 HandoverStep next_handover_step(const HandoverFacts& facts);
@@ -59,8 +61,12 @@ struct WorkingCopy {
   Uuid directory;  // This is the id of its log directory, or of the target of a move that is about to switch.
   bool impaired = false;
   std::optional<HandoverStep> handover;  // It is set for a leader that hands over.
+  bool successor_responds = false;
 };
 
+// The metadata lists a dead broker as running until a controller has fenced it. A copy that can still serve therefore
+// leaves the ISR only if another member has just responded. The caller queries them only if needs_response() is true.
+bool needs_response(const ReplicaStanding& standing, const WorkingCopy& copy);
 ElectionVerdict judge_working_copy(const ReplicaStanding& standing, const WorkingCopy& copy);
 
 // A copy whose log has failed or has not been opened.
@@ -76,6 +82,12 @@ struct OfflineCopy {
 bool needs_spare(const ReplicaStanding& standing, const OfflineCopy& copy);
 ElectionVerdict judge_offline_copy(const ReplicaStanding& standing, const OfflineCopy& copy);
 
-ElectionVerdict judge_uncreated_copy(const ReplicaStanding& standing, uint64_t waited_ns);
+struct UncreatedCopy {
+  uint64_t waited_ns = 0;
+  bool successor_responds = false;
+};
+
+bool needs_response(const ReplicaStanding& standing, const UncreatedCopy& copy);
+ElectionVerdict judge_uncreated_copy(const ReplicaStanding& standing, const UncreatedCopy& copy);
 
 }  // namespace pelton::broker

@@ -11,6 +11,7 @@ enum class Handover : uint8_t {
   kKeepMinIsr,    // The leader withdraws if other members that count as copies meet the minimum ISR, or else stays.
   kToIntactCopy,  // The leader withdraws if the next leader reports an intact copy, or else stays.
   kWithdraw,
+  kToEligibleReplica,  // The leader is alone in its ISR, and an eligible leader replica follows it. It stays eligible.
 };
 
 }  // namespace pelton::broker

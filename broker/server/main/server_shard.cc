@@ -184,7 +184,8 @@ void ServerShard::create_request_path(ShardLinks& links, coordinator::Transactio
   metadata_listeners.push_back(groups_.get());
   transactions_ = std::make_unique<transaction::TransactionShard>(*this, channel);
   metadata_listeners.push_back(transactions_.get());
-  troubled_replicas_ = std::make_unique<TroubledReplicas>(*partitions_);
+  troubled_replicas_ = std::make_unique<TroubledReplicas>(*this);
+  metadata_listeners.push_back(troubled_replicas_.get());
   if (shard.id() == kCatalogShard) problem_finder_ = std::make_unique<ProblemFinder>(*this);
   services_ = std::make_unique<Services>(*sasl_, *quotas_, *connections_, *controller_, *peer_shard_, *isr_,
                                          *followers_, *directories_, *sessions_, *produce_, *groups_, *transactions_,

@@ -331,8 +331,20 @@ TEST_F(IsrStateTest, AStalledFollowerOutsideTheIsrIsIgnoredWithoutAProposal) {
   EXPECT_EQ(committed(), 10);
 }
 
+TEST_F(IsrStateTest, RepeatsTheIsrOnceInEachPartitionEpoch) {
+  lead({1});
+  ASSERT_TRUE(state_.propose_repetition(context()));
+  EXPECT_EQ(proposal(), (Members{{1}}));
+  EXPECT_EQ(state_.on_response(ErrorCode::kNone, std::array{1}, info_.partition_epoch, now_ns_), kAccepted);
+  EXPECT_FALSE(state_.propose_repetition(context()));
+  publish({1});
+  EXPECT_TRUE(state_.propose_repetition(context()));
+}
+
 class IsolationTest : public IsrStateTest {
  protected:
+  static constexpr uint64_t kFetchWaitNs = 500'000'000;
+
   // The followers in the ISR fetch once, and then miss a write.
   void cut_off(const std::vector<int32_t>& isr, int32_t min_isr = 2) {
     min_isr_ = min_isr;
@@ -340,63 +352,116 @@ class IsolationTest : public IsrStateTest {
     for (const int32_t id : isr) fetch(id, 10);
     write(20);
     now_ns_ += kLagNs;
+    horizon_ = {.dead_since_ns = now_ns_ - (kLagNs / 2), .exact = true};
   }
-  [[nodiscard]] Isolation judge(uint64_t session_ns = kLagNs / 3) const {
-    return judge_isolation(state_, 10, contacts_, context(), session_ns);
+  void shrink(const std::vector<int32_t>& eligible) {
+    info_.extra = std::make_shared<PartitionExtra>(PartitionExtra{.eligible_leader_replicas = eligible});
+    publish({1});
+  }
+  [[nodiscard]] Isolation judge() const {
+    return judge_isolation(state_, contacts_, context(),
+                           {.high_watermark = 10, .horizon = horizon_, .fetch_wait_ns = kFetchWaitNs});
   }
 
   FollowerContacts contacts_;
+  FencingHorizon horizon_;
 };
+
+TEST_F(IsolationTest, ShrinksTheIsrFirst) {
+  cut_off({1, 2, 3});
+  EXPECT_EQ(judge(), Isolation::kNone);
+  shrink({2, 3});
+  EXPECT_EQ(judge(), Isolation::kHandOver);
+}
 
 TEST_F(IsolationTest, AnyFetchOfAnyFollowerRestartsTheSilence) {
   cut_off({1, 2, 3});
+  shrink({2, 3});
   contacts_.record(4, now_ns_);
   EXPECT_EQ(judge(), Isolation::kHandOver);
   contacts_.record(3, now_ns_);
+  now_ns_ += kLagNs - 1;
+  horizon_.dead_since_ns = now_ns_;
   EXPECT_EQ(judge(), Isolation::kNone);
-  now_ns_ += kLagNs / 2;
-  EXPECT_EQ(judge(), Isolation::kSuspected);
+  ++now_ns_;
+  EXPECT_EQ(judge(), Isolation::kHandOver);
 }
 
-TEST_F(IsolationTest, WaitsForTheSessionsOfDeadFollowersWithinABound) {
+TEST_F(IsolationTest, AReturningDirectoryRestartsTheSilence) {
   cut_off({1, 2, 3});
-  EXPECT_EQ(judge(kLagNs), Isolation::kSuspected);
-  EXPECT_EQ(judge(2 * kLagNs), Isolation::kNone);
+  const Uuid directory{{7}};
+  brokers_[2].log_dirs = {directory};
+  info_.extra = std::make_shared<PartitionExtra>(
+      PartitionExtra{.eligible_leader_replicas = {2, 3}, .directories = {Uuid{}, directory, Uuid{}}});
+  publish({1});
+  EXPECT_EQ(judge(), Isolation::kNone);
+}
+
+TEST_F(IsolationTest, WaitsUntilTheControllerWouldHaveFencedDeadFollowers) {
+  cut_off({1, 2, 3});
+  shrink({2, 3});
+  for (const uint64_t dead_since_ns : {uint64_t{0}, kFetchWaitNs}) {
+    horizon_.dead_since_ns = dead_since_ns;
+    EXPECT_EQ(judge(), Isolation::kNone);
+  }
+  ++horizon_.dead_since_ns;
+  EXPECT_EQ(judge(), Isolation::kHandOver);
+  horizon_.exact = false;
+  EXPECT_EQ(judge(), Isolation::kKeepLeading);
+}
+
+TEST_F(IsolationTest, NeedsTwoSilentFollowersThatRun) {
+  cut_off({1, 2, 3});
+  shrink({2, 3});
   brokers_[2].fenced = true;
   EXPECT_EQ(judge(), Isolation::kKeepLeading);
   brokers_[3].fenced = true;
   EXPECT_EQ(judge(), Isolation::kNone);
 }
 
-TEST_F(IsolationTest, KeepsAcknowledgedRecordsThatAnyMemberLacks) {
+TEST_F(IsolationTest, KeepsAcknowledgedRecordsThatAnyEligibleReplicaLacks) {
   cut_off({1, 2, 3});
   state_.on_acknowledged(15);
   fetch(2, 15);
+  shrink({2, 3});
   EXPECT_EQ(judge(), Isolation::kKeepLeading);
-  fetch(3, 15);
+  shrink({2});
   EXPECT_EQ(judge(), Isolation::kHandOver);
 }
 
-TEST_F(IsolationTest, AMinimumOfOneNeedsTwoSilentFollowers) {
-  cut_off({1, 2, 3}, 1);
-  EXPECT_EQ(judge(), Isolation::kHandOver);
-  publish({1, 2});
-  EXPECT_EQ(judge(), Isolation::kKeepLeading);
-}
-
-TEST_F(IsolationTest, AnIncompleteIsrNeedsEnoughFollowersAndAnEarlierFetch) {
-  info_.replicas = {1, 2, 3, 4};
+TEST_F(IsolationTest, NeedsAnEligibleReplica) {
   cut_off({1, 2, 3});
-  EXPECT_EQ(judge(), Isolation::kHandOver);
-  state_.set_handover(IsrState::Handover::kWithdraw);
+  shrink({});
+  EXPECT_EQ(judge(), Isolation::kKeepLeading);
+  shrink({4});
+  EXPECT_EQ(judge(), Isolation::kKeepLeading);
+}
+
+TEST_F(IsolationTest, KeepsLeadingWithAMinimumOfOne) {
+  cut_off({1, 2, 3}, 1);
+  shrink({2, 3});
+  EXPECT_EQ(judge(), Isolation::kKeepLeading);
+}
+
+TEST_F(IsolationTest, ASuccessorThatNoFollowerHasReachedKeepsLeading) {
+  cut_off({1, 2, 3});
+  ++info_.leader_epoch;
+  shrink({2, 3});
+  EXPECT_EQ(judge(), Isolation::kKeepLeading);
+}
+
+TEST_F(IsolationTest, OnlyAHandoverToEligibleReplicasOutlastsTheShrink) {
+  cut_off({1, 2, 3});
+  state_.set_handover(Handover::kWithdraw);
   publish({1, 2});
   EXPECT_TRUE(state_.handing_over());
-  EXPECT_EQ(judge(), Isolation::kKeepLeading);
-  publish({1});
+  shrink({2});
   EXPECT_FALSE(state_.handing_over());
-  lead({1, 2, 3});
-  now_ns_ += kLagNs;
-  EXPECT_EQ(judge(), Isolation::kKeepLeading);
+  state_.set_handover(Handover::kToEligibleReplica);
+  shrink({2});
+  EXPECT_EQ(state_.handover(), Handover::kToEligibleReplica);
+  publish({1, 2});
+  EXPECT_EQ(state_.handover(), Handover::kWithdraw);
 }
 
 }  // namespace

@@ -64,6 +64,7 @@ Combinations<TrustFacts> all_trust_facts() {
   using enum Trust::State;
   return Combinations<TrustFacts>()
       .vary(&TrustFacts::state, {kUnverified, kCatchingUp, kJoining})
+      .vary(&TrustFacts::behind)
       .vary(&TrustFacts::moved_by_hand)
       .vary(&TrustFacts::replaced_end, {std::nullopt, 10, INT64_MAX});
 }
@@ -74,7 +75,11 @@ TEST(ElectionRules, TheMetadataVerifiesOnlyACopyThatNoOtherCanMakeACandidate) {
     for (const TrustFacts& facts : all_facts) {
       const TrustStep step = next_trust_step(standing, facts);
       const bool joining = facts.state == Trust::State::kJoining;
-      const bool complete = standing.sole_replica || (joining ? standing.is_candidate() : facts.moved_by_hand);
+      if (standing.sole_replica) {
+        ASSERT_EQ(step, joining || !facts.behind ? TrustStep::kComplete : TrustStep::kWait);
+        continue;
+      }
+      const bool complete = joining ? standing.is_candidate() : facts.moved_by_hand;
       ASSERT_EQ(step == TrustStep::kComplete, complete) << "being a candidate alone verifies no copy";
       const bool goes_on = !complete && !joining && standing.follows() && standing.directory == kIncompleteDirectoryId;
       ASSERT_EQ(step == TrustStep::kVerify, goes_on && !standing.in_isr && !standing.eligible && !facts.replaced_end);
@@ -84,16 +89,19 @@ TEST(ElectionRules, TheMetadataVerifiesOnlyACopyThatNoOtherCanMakeACandidate) {
   }
 }
 
-TEST(ElectionRules, AWorkingCopyWithdrawsOnlyToASuccessor) {
+TEST(ElectionRules, AWorkingCopyLeavesTheIsrOnlyToASuccessorThatResponds) {
   using enum HandoverStep;
   const auto copies = Combinations<WorkingCopy>({.directory = kHomeId})
                           .vary(&WorkingCopy::impaired)
-                          .vary(&WorkingCopy::handover, {std::nullopt, kWait, kWithdraw, kGiveUp});
+                          .vary(&WorkingCopy::handover, {std::nullopt, kWait, kWithdraw, kYield, kGiveUp})
+                          .vary(&WorkingCopy::successor_responds);
   for (const ReplicaStanding& standing : all_standings()) {
     for (const WorkingCopy& copy : copies) {
       const ElectionVerdict verdict = judge_working_copy(standing, copy);
       const bool wants_to_leave = copy.impaired || copy.handover == kWithdraw;
-      ASSERT_EQ(verdict.electable, !wants_to_leave || !standing.has_successor());
+      const bool may_leave = standing.has_successor() && (copy.successor_responds || !standing.in_isr);
+      ASSERT_EQ(verdict.electable, copy.handover != kYield && (!wants_to_leave || !may_leave));
+      ASSERT_EQ(needs_response(standing, copy), wants_to_leave && standing.has_successor() && standing.in_isr);
       if (verdict.electable) {
         ASSERT_TRUE(!wants_to_leave || verdict.check_again);
         continue;
@@ -148,8 +156,12 @@ TEST(ElectionRules, AnOfflineCopyWithdrawsUnlessItReloads) {
 
 TEST(ElectionRules, AnUncreatedLogWithdrawsAfterThreeSeconds) {
   for (const ReplicaStanding& standing : all_standings()) {
-    ASSERT_EQ(judge_uncreated_copy(standing, (3 * kSecondNs) - 1), ElectionVerdict{.check_again = true});
-    const ElectionVerdict verdict = judge_uncreated_copy(standing, 3 * kSecondNs);
+    ASSERT_EQ(judge_uncreated_copy(standing, {(3 * kSecondNs) - 1, true}), ElectionVerdict{.check_again = true});
+    const ElectionVerdict verdict = judge_uncreated_copy(standing, {3 * kSecondNs, true});
+    const UncreatedCopy unconfirmed{.waited_ns = 3 * kSecondNs};
+    ASSERT_EQ(needs_response(standing, unconfirmed), verdict.assign && standing.in_isr);
+    ASSERT_EQ(judge_uncreated_copy(standing, unconfirmed),
+              standing.in_isr ? ElectionVerdict{.check_again = true} : verdict);
     ASSERT_EQ(verdict.assign.has_value(), standing.directory_online && standing.has_successor());
     if (!verdict.assign) continue;
     const bool unassigned = standing.directory == kUnassignedDirectoryId;
