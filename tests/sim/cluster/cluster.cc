@@ -12,6 +12,7 @@
 #include "broker/replica/partition/replica.h"
 #include "storage/format/checkpoint.h"
 #include "storage/format/own_files.h"
+#include "tests/sim/cluster/replica_checks.h"
 #include "tests/sim/cluster/transition_checks.h"
 #include "tests/sim/share_workload.h"
 #include "tests/sim/tiered/tiered_settings.h"
@@ -106,6 +107,7 @@ Cluster::Cluster(uint64_t seed, bool verbose, bool with_fast_failover, bool with
       report(world, seed, verbose),
       bucket(world, planted) {
   check_transitions(report);
+  controller.on_leader_withdrawn = [this](const Route& route, int32_t id) { check_handover(*this, route, id); };
   auto rotation = static_cast<int>(world.below(3));
   for (int32_t id : kBrokerIds)
     machines_.emplace_back(world, network, id, 1 + (id + rotation) % 3, fast_failover, tiered ? &bucket : nullptr);

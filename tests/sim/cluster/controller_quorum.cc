@@ -246,6 +246,8 @@ void ControllerQuorum::serve_describe_configs(Session& session) {
   auto request = decode<proto::DescribeConfigsRequest>(session);
   Response::DescribeConfigsResourceResult allowed{.name = "unclean.leader.election.enable", .value = "true"};
   Response::DescribeConfigsResourceResult forbidden{.name = allowed.name, .value = "false"};
+  const std::string session_ms = std::to_string(controller_.session_ns / kMilli);
+  Response::DescribeConfigsResourceResult session_timeout{.name = "broker.session.timeout.ms", .value = session_ms};
   std::vector<Response::DescribeConfigsResult> results;
   for (const auto& resource : request.resources) {
     Response::DescribeConfigsResult& result = results.emplace_back();
@@ -257,6 +259,9 @@ void ControllerQuorum::serve_describe_configs(Session& session) {
       result.error_code = wire(ErrorCode::kClusterAuthorizationFailed);
     } else if (is_topic ? !controller_.image().topics.contains(name) : name != std::to_string(session.node)) {
       result.error_code = wire(is_topic ? ErrorCode::kUnknownTopicOrPartition : ErrorCode::kInvalidRequest);
+    } else if (resource.configuration_keys &&
+               std::ranges::count(*resource.configuration_keys, session_timeout.name) > 0) {
+      result.configs = {&session_timeout, 1};
     } else {
       const bool unclean = is_topic ? controller_.allows_unclean(name) : controller_.unclean_by_default();
       result.configs = {unclean ? &allowed : &forbidden, 1};

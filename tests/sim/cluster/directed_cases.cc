@@ -617,8 +617,8 @@ std::vector<DirectedCase> directed_cases() {
   std::ranges::copy(tiered_cases(), std::back_inserter(all));
   std::ranges::copy(stall_cases(), std::back_inserter(all));
   std::ranges::copy(load_cases(), std::back_inserter(all));
-  for (auto cases :
-       {refill_cases, healing_cases, recovery_cases, metadata_cases, handover_cases, min_isr_cases, pipeline_cases}) {
+  for (auto cases : {refill_cases, healing_cases, recovery_cases, metadata_cases, handover_cases, eligibility_cases,
+                     min_isr_cases, pipeline_cases}) {
     std::ranges::copy(cases(), std::back_inserter(all));
   }
   return all;

@@ -35,6 +35,8 @@ std::vector<DirectedCase> load_cases();
 std::vector<DirectedCase> metadata_cases();
 // Returns the part of them in which a leader is cut off from its followers.
 std::vector<DirectedCase> handover_cases();
+// Returns the part of them in which a removed replica stays eligible to lead.
+std::vector<DirectedCase> eligibility_cases();
 // Returns the part of them in which a leader is damaged at the minimum ISR.
 std::vector<DirectedCase> min_isr_cases();
 // Returns the part of them in which followers keep several fetches in flight.

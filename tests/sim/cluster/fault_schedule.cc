@@ -100,7 +100,8 @@ void FaultSchedule::run(uint64_t duration_ns) {
     cluster_.bucket.on_step = std::bind_front(&Self::on_store_step, this);
   }
   // These faults last long, so fewer seeds have them.
-  for (auto kind : {&Self::hang_disk, &Self::unmount, &Self::stay_away, &Self::cut_off_from_peers}) {
+  for (auto kind :
+       {&Self::hang_disk, &Self::unmount, &Self::stay_away, &Self::cut_off_from_peers, &Self::lose_other_hosts}) {
     if (!world_.chance(0.2)) continue;
     kinds.push_back(kind);
     after(world_.between(kSecond, duration_ns), [this, kind] { (this->*kind)(cluster_.any_broker()); });
@@ -266,7 +267,12 @@ void FaultSchedule::replace_lost_leaders() {
     if (!state.elr.empty()) {
       // A recovering leader that withdraws stays eligible, and its log asks for this election.
       const auto is_online = [&](int32_t id) { return cluster_.controller.is_online(state, id); };
-      if (state.recovering != 0 && std::ranges::none_of(state.elr, is_online)) elect_most_complete(route);
+      // So does `pelton-cli cluster status` if the controller waits for brokers that have no complete copy.
+      const auto lacks_copy = [&](int32_t id) {
+        return !has(state.replicas, id) || state.directories.at(id) == broker::kIncompleteDirectoryId;
+      };
+      const bool has_withdrawn = state.recovering != 0 && std::ranges::none_of(state.elr, is_online);
+      if (has_withdrawn || std::ranges::all_of(state.elr, lacks_copy)) elect_most_complete(route);
       continue;
     }
     const int32_t last = state.last_known_leader.at(0);
@@ -375,6 +381,25 @@ void FaultSchedule::black_out(int32_t) {
   if (refilling_) return;
   world_.count(Fault::kBlackout);
   for (int32_t id : kBrokerIds) take_down(id, CrashKind::kPowerLoss);
+}
+
+// Each host runs a broker and a controller, so the quorum returns with the first of them, and renews all sessions.
+void FaultSchedule::lose_other_hosts(int32_t id) {
+  // The broker may be about to hand over.
+  const bool was_cut_off = world_.chance(0.4);
+  if (was_cut_off) cut_off_from_peers(id);
+  after(was_cut_off ? world_.below(3 * kReplicaLagNs) : 0, [this, id] {
+    if (refilling_ || !cluster_.quorum.available()) return;
+    world_.count(Fault::kLostHosts);
+    cluster_.quorum.begin_outage(ControllerQuorum::Outage::kNoLeader);
+    uint64_t absence_ns = world_.between(kSecond, 3 * kReplicaLagNs);
+    after(absence_ns, [this] { cluster_.quorum.end_outage(); });
+    for (const int32_t other : {1 + (id % 3), 1 + ((id + 1) % 3)}) {
+      take_down(other, CrashKind::kPowerLoss);
+      brokers_[other].restart_ns = world_.now_ns() + absence_ns;
+      absence_ns += draw_duration();
+    }
+  });
 }
 
 void FaultSchedule::shut_down(int32_t id) {

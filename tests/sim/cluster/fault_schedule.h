@@ -66,6 +66,7 @@ class FaultSchedule {
 
   void crash(int32_t id);
   void black_out(int32_t);
+  void lose_other_hosts(int32_t id);
   void shut_down(int32_t id);
   void pause(int32_t id);
   void partition_network(int32_t id);

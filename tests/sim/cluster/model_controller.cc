@@ -89,7 +89,7 @@ proto::BrokerHeartbeatResponse ModelController::handle(const proto::BrokerHeartb
   if (broker == nullptr) return {.error_code = wire(ErrorCode::kStaleBrokerEpoch)};
   if (request.current_metadata_offset >= log_.high_watermark())
     report_.fail("a broker has applied uncommitted metadata");
-  broker->session_end_ns = world_.now_ns() + kSessionNs;
+  broker->session_end_ns = world_.now_ns() + session_ns;
   broker->reported_offset = request.current_metadata_offset;
   proto::BrokerHeartbeatResponse response{.is_caught_up = broker->reported_offset >= broker->record_offset};
   if (request.want_shut_down || (broker->record.in_controlled_shutdown && !broker->record.fenced)) {
@@ -158,7 +158,7 @@ void ModelController::expire_sessions() {
 
 void ModelController::restart_sessions() {
   for (auto& [id, broker] : image_.brokers)
-    broker.session_end_ns = broker.record.fenced ? 0 : world_.now_ns() + kSessionNs;
+    broker.session_end_ns = broker.record.fenced ? 0 : world_.now_ns() + session_ns;
 }
 
 // The blocks are far smaller than Apache Kafka's, so that brokers exhaust them.
@@ -193,8 +193,10 @@ void ModelController::assign_default_directories(PartitionState& state) const {
 void ModelController::review_partitions(int32_t broker, const Election& election) {
   for (auto& [name, topic] : image_.topics) {
     for (int32_t index = 0; PartitionState next : topic.partitions) {
-      if (has(next.isr, broker) && !(is_active(broker) && is_online(next, broker))) std::erase(next.isr, broker);
-      change({name, index++}, std::move(next), election);
+      const Route route{name, index++};
+      const bool leaves = has(next.isr, broker) && !(is_active(broker) && is_online(next, broker));
+      if (leaves) std::erase(next.isr, broker);
+      if (leaves || next.leader < 0 || has(next.elr, election.crashed)) change(route, std::move(next), election);
     }
   }
 }
@@ -217,6 +219,8 @@ void ModelController::change(const Route& route, PartitionState next, const Elec
   PartitionState& state = topic.partitions.at(static_cast<size_t>(route.partition));
   auto configured = topic.configs.find("min.insync.replicas");
   size_t min_isr = configured == topic.configs.end() ? ClusterImage::kDefaultMinIsr : std::stoul(configured->second);
+  // Apache Kafka takes the replication factor of every partition from the first one.
+  min_isr = std::min(min_isr, topic.partitions.front().replicas.size());
   assign_default_directories(next);
   Election allowed = election;
   allowed.any_replica |= allows_unclean(route.topic);
@@ -301,11 +305,17 @@ proto::AssignReplicasToDirsResponse ModelController::handle(const proto::AssignR
     return {.error_code = wire(ErrorCode::kStaleBrokerEpoch)};
   auto assign = [this, id = request.broker_id.value](const TopicState* topic, int32_t index, Uuid directory) {
     if (topic == nullptr) return ErrorCode::kUnknownTopicId;
-    PartitionState next = partition({topic->name, index});
-    if (!has(next.replicas, id)) return ErrorCode::kNotLeaderOrFollower;
+    const Route route{topic->name, index};
+    if (!has(partition(route).replicas, id)) return ErrorCode::kNotLeaderOrFollower;
+    // Apache Kafka completes a reassignment with the ISR that the partition had before the request.
+    if (partition(route).reassigning()) change(route, partition(route));
+    PartitionState next = partition(route);
+    if (!has(next.replicas, id)) return ErrorCode::kNone;
+    const bool has_led = next.leader == id;
     next.directories[id] = directory;
     if (!is_online(next, id)) std::erase(next.isr, id);
-    change({topic->name, index}, std::move(next));
+    change(route, std::move(next));
+    if (has_led && partition(route).leader != id) on_leader_withdrawn(route, id);
     return ErrorCode::kNone;
   };
   Response response{.directories = arena_.array<Response::DirectoryData>(request.directories.size())};

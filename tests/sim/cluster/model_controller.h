@@ -38,8 +38,11 @@ class ModelController {
   ModelController(World& world, const Report& report, QuorumLog& log);
 
   std::function<void(const Route&)> on_unclean_election = [](const Route&) {};
-  int32_t held_fenced = -1;      // Every heartbeat of this broker fences it.
-  bool unclean_in_file = false;  // The controllers' files allow unclean elections.
+  // It is called after a directory assignment has ended this broker's leadership.
+  std::function<void(const Route&, int32_t broker)> on_leader_withdrawn = [](const Route&, int32_t) {};
+  uint64_t session_ns = kSessionNs;  // Brokers learn of a change from the next active controller.
+  int32_t held_fenced = -1;          // Every heartbeat of this broker fences it.
+  bool unclean_in_file = false;      // The controllers' files allow unclean elections.
 
   const ClusterImage& image() const { return image_; }
   const PartitionState& partition(const Route& route) const;

@@ -45,8 +45,9 @@ bool apply_partition_rules(const PartitionState& old, PartitionState& next, size
   BrokerIds dropped = without(old.replicas, next.replicas);
   for (int32_t id : dropped) next.directories.erase(id);
 
-  next.elr = without(united(old.elr, old.isr), united(united(next.isr, dropped), {election.crashed}));
-  if (next.isr.size() >= std::min(min_isr, old.replicas.size())) next.elr.clear();
+  // As in Apache Kafka, this includes the replicas that a reassignment has just removed.
+  next.elr = without(united(old.elr, old.isr), united(next.isr, {election.crashed}));
+  if (next.isr.size() >= min_isr) next.elr.clear();
 
   next.leader = first_of(united({election.preferred, old.leader}, next.replicas),
                          [&](int32_t id) { return has(next.isr.empty() ? next.elr : next.isr, id) && can_lead(id); });

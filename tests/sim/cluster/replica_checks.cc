@@ -9,9 +9,11 @@
 #include <vector>
 
 #include "broker/replica/partition/partition.h"
+#include "broker/replica/partition/replica.h"
 #include "proto/records/batch.h"
 #include "storage/log/core/active_producers.h"
 #include "storage/log/core/log_compaction.h"
+#include "storage/log/core/log_findings.h"
 #include "storage/producer/producer_map.h"
 
 namespace pelton::sim {
@@ -188,6 +190,19 @@ void compare_replicas(Cluster& cluster, bool tombstones_lasted) {
   }
 }
 
+void check_handover(Cluster& cluster, const Route& route, int32_t former_leader) {
+  broker::Partition* leader = cluster.replica(former_leader, route);
+  // Otherwise, the request may be a late one from a time at which the disk was not intact.
+  if (leader == nullptr || !leader->is_leader() || !leader->replica()->isr_state()->handing_over()) return;
+  if (leader->replica()->condition().impairment() || leader->log().findings().gap_from(0)) return;
+  const PartitionState& state = cluster.controller.partition(route);
+  const auto runs = [&](int32_t id) { return cluster.machine(id).process.running(); };
+  if (has(state.elr, former_leader) || std::ranges::any_of(state.isr, runs)) return;
+  cluster.report.fail(fmt::format("broker {} has left {}-{} to dead brokers ({})", former_leader, route.topic,
+                                  route.partition, state.to_string()),
+                      kPromiseBroken);
+}
+
 CommitWatch::Committed& CommitWatch::committed(const Route& route) {
   return committed_[{cluster_.controller.image().topics.at(route.topic).id, route.partition}];
 }
@@ -210,6 +225,8 @@ void CommitWatch::check() {
       }
       const bool eligible = has(state.elr, id) && cluster_.controller.is_online(state, id);
       if (!has(state.isr, id) && !eligible) continue;
+      // The controller can take a new replica for complete. Such a copy never leads, and withdraws at once.
+      if (has(state.adding, id) && !replica->replica()->condition().verified() && !replica->is_leader()) continue;
       int64_t end = (synced ? replica->log().durable_end() : replica->log().written_end()).offset;
       if (end >= known.end) continue;
       cluster_.report.fail(fmt::format("{}-{} is committed up to {}, but ends at {} on broker {} ({})", route.topic,

@@ -25,6 +25,10 @@ std::map<int64_t, StoredRecord> stored_records(Cluster& cluster, int32_t broker,
 // or the same values for all keys of a compacted topic. A deleted key may differ unless `tombstones_lasted`.
 void compare_replicas(Cluster& cluster, bool tombstones_lasted = true);
 
+// Requires that a leader with an intact copy has not left its partition to dead brokers: either it can be elected
+// again, or a member of the ISR runs. Call it when the controller has accepted the leader's withdrawal.
+void check_handover(Cluster& cluster, const Route& route, int32_t former_leader);
+
 // Requires that every replica that the controller could elect cleanly reaches the highest high watermark so far. On a
 // synced topic, only records on stable storage count.
 class CommitWatch {

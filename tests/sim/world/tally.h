@@ -82,6 +82,7 @@ enum class Fault : size_t {
   // Only the cluster simulation has the next kinds.
   kBrokerCrash,
   kBlackout,
+  kLostHosts,
   kControlledShutdown,
   kPause,
   kNetworkPartition,
@@ -176,7 +177,8 @@ inline constexpr std::array<std::string_view, static_cast<size_t>(Fault::kCount)
     "shared syncs", "writeback steps", "steps that shrink a deleted file",
     "expired locks", "renewed locks", "stale acknowledgements", "dropped share sessions", "rejected records",
     "records at the delivery limit",
-    "broker crashes", "power losses of all brokers", "controlled shutdowns", "pauses", "network partitions",
+    "broker crashes", "power losses of all brokers", "power losses of two hosts",
+    "controlled shutdowns", "pauses", "network partitions",
     "lost controller responses", "bad disks", "wiped brokers", "clock jumps", "controller outages",
     "metadata divergences", "fetched snapshots", "ISR shrinks", "rejected ISR changes", "elections from the ELR",
     "unclean elections", "reassignments", "cancelled reassignments", "moves between log directories",
