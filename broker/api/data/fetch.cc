@@ -589,7 +589,7 @@ FetchState& begin(BrokerShard& here, Request& request, const FetchRequest& asked
   if (fetch.replica >= 0 || fetch.may_replicate) fetch.reads_to = ReadsTo::kLogEnd;
   if (fetch.may_replicate && fetch.replica >= 0) {
     here.services->isr.on_contact(fetch.replica);
-    Connection::of(request).note_peer(fetch.replica);
+    Connection::of(request).note_peer(fetch.replica, asked.max_wait_ms);
   }
   if (fetch.may_replicate && request.quota != nullptr) std::exchange(request.quota, nullptr)->exempt();
   fetch.authorized_at = here.catalog->end_offset();

@@ -157,8 +157,8 @@ bool FastFailover::should_report(Watched& peer) {
     if (other.watch->refuses()) return withhold(peer, kSeveralPeers);
     others_respond &= other.watch->confirm_alive(due_ns);
   }
-  // A proxy in front of a live peer can refuse connections too, but only a dead process ends its own.
-  const bool is_connected = here_.inbound_peers->is_connected(peer.id, epoch);
+  // A proxy in front of a live peer can refuse connections too, but a live peer keeps using its own.
+  const bool is_connected = here_.inbound_peers->is_connected(peer.id, epoch, loop_.now_ns());
   if (loop_.now_ns() >= expires_ns) {
     return withhold(peer, !others_respond ? kSeveralPeers : is_connected ? kStillConnected : kNoController);
   }

@@ -20,6 +20,7 @@ constexpr int64_t kMinWatchProbeDelayMs = 10;
 constexpr int64_t kMaxWatchProbeDelayMs = 1'000;
 // Requests keep the connection in the tables of firewalls, and reveal one that was dropped without notice.
 constexpr int64_t kWatchPingIntervalMs = 10'000;
+static_assert(ns_of_ms(kWatchPingIntervalMs) < InboundPeer::kMaxSilenceNs, "pings must show that a broker runs");
 
 client::detail::ClientConfig watch_config(const BrokerConfig& broker) {
   client::detail::ClientConfig config;

@@ -124,6 +124,7 @@ void Connection::count_frame(size_t frame_bytes) {
   ClientTraffic& traffic = details_.traffic(here_.shard.loop().now_ns());
   ++traffic.requests;
   traffic.bytes_in += proto::kFrameSizeBytes + frame_bytes;
+  if (details_.peer != nullptr) details_.peer->note_request(here_.shard.loop().now_ns());
 }
 
 // Ends the connection and returns null if the listener does not serve the request.

@@ -71,8 +71,9 @@ class Connection final : public FrameSink,
 
   const ConnectionInfo& info() const override { return info_; }
   BrokerShard& broker_shard() override { return here_; }
-  // The client claims to be that broker, which is therefore not reported as dead until the connection ends.
-  void note_peer(int32_t broker);
+  // The client claims to be that broker, which is therefore not reported as dead while it uses the connection.
+  // `wait_ms` is the time for which the present request may wait.
+  void note_peer(int32_t broker, int32_t wait_ms = 0);
   ClientDetails& details() { return details_; }
   const ClientDetails& details() const { return details_; }
   Admission& admission() { return admission_; }

@@ -1,4 +1,5 @@
 // The part of Connection that migrates it to another shard or ends it.
+#include <algorithm>
 #include <cerrno>
 #include <memory>
 #include <utility>
@@ -8,6 +9,7 @@
 #include "broker/network/net/connection_set.h"
 #include "broker/network/net/foreign_protocol.h"
 #include "broker/network/net/socket_growth.h"
+#include "reactor/base/duration.h"
 #include "reactor/linux/posix_sockets.h"
 #include "reactor/tls/tls_session.h"
 
@@ -85,11 +87,14 @@ void Connection::on_read_end(ReadEnd end) {
   }
 }
 
-void Connection::note_peer(int32_t broker) {
+void Connection::note_peer(int32_t broker, int32_t wait_ms) {
   const BrokerInfo* known = here_.catalog->find_broker(broker);
-  if (known == nullptr || ends() || (details_.peer != nullptr && *details_.peer == known->epoch)) return;
-  if (info_.listener == here_.config.inter_broker_listener)
+  if (known == nullptr || ends()) return;
+  if (details_.peer == nullptr || details_.peer->epoch() != known->epoch) {
+    if (info_.listener != here_.config.inter_broker_listener) return;
     details_.peer = here_.inbound_peers->hold(broker, known->epoch);
+  }
+  details_.peer->note_request(here_.shard.loop().now_ns() + ns_of_ms(std::max(wait_ms, 0)));
 }
 
 uint64_t Connection::linger_ns() const { return awaits_login() ? kShortLingerNs : kHalfClosedNs; }

@@ -2,9 +2,11 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <map>
 #include <span>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "broker/api/services/services.h"
 #include "broker/control/cluster/membership_status.h"
@@ -73,6 +75,56 @@ void restarted_proxy_causes_no_report(Script& s) {
   s.crash(1, CrashKind::kProcessKill);
   s.await("the fencing", [&] { return !s.controller.is_active(1); });
   s.require(s.controller.expired_sessions() == 0, "the real crash is reported");
+}
+
+// Returns the open connections from other brokers to this one.
+std::vector<SimNetwork::ConnectionPtr> peer_connections_to(Script& s, int32_t id) {
+  std::map<uint64_t, SimNetwork::ConnectionPtr> found;
+  for (int i = 0; i < 2'000; ++i) {
+    const SimNetwork::ConnectionPtr connection = s.network.any_dialed();
+    if (connection->address(Side::kServer).port == broker_port(id)) found[connection->id()] = connection;
+  }
+  std::vector<SimNetwork::ConnectionPtr> connections;
+  connections.reserve(found.size());
+  for (const auto& [key, connection] : found) connections.push_back(connection);
+  return connections;
+}
+
+// Broker 1 follows no partition, so only its watches use its connections.
+void quiet_peer_causes_no_report(Script& s) {
+  create_watched(s);
+  for (uint64_t count = 1; count <= 3; ++count) {
+    s.run_for(s.world.between(15 * kSecond, 25 * kSecond));
+    s.network.reject(2, 1);
+    await_withheld(s, 2, WithholdReason::kStillConnected, count);
+    s.network.stop_rejecting(2, 1);
+    await_watches(s);
+  }
+  require_reports(s, 0);
+}
+
+// Brokers 2 and 3 each keep a connection of broker 1 that a middlebox has reset. They age out just after the crash.
+void half_open_connection_ages_out(Script& s) {
+  create_watched(s);
+  const uint64_t began_ns = s.world.now_ns();
+  // The new connection of a watch carries requests now, and then none for 10 s.
+  for (const int32_t id : {2, 3}) {
+    s.network.reject(1, id);
+    s.network.stop_rejecting(1, id);
+  }
+  await_watches(s);
+  for (const int32_t id : {2, 3}) {
+    for (const SimNetwork::ConnectionPtr& connection : peer_connections_to(s, id)) {
+      connection->cut();
+      connection->reset(Side::kClient);
+    }
+  }
+  s.run_for(began_ns + (14'750 * kMilli) - s.world.now_ns());
+  s.crash(1, CrashKind::kProcessKill);
+  s.run_for(200 * kMilli);
+  s.require(reports(s) == 0, "the connections still count");
+  s.await("the fencing", [&] { return !s.controller.is_active(1); });
+  s.require(s.controller.expired_sessions() == 0, "the crash is reported");
 }
 
 // Broker 1 dies as a leader, and again under its next epoch as a follower.
@@ -324,6 +376,8 @@ constexpr DirectedCase kFailoverCases[] = {
     {"no_report_without_evidence", no_report_without_evidence, true},
     {"wrong_report", wrong_report, true},
     {"restarted_proxy_causes_no_report", restarted_proxy_causes_no_report, true},
+    {"quiet_peer_causes_no_report", quiet_peer_causes_no_report, true},
+    {"half_open_connection_ages_out", half_open_connection_ages_out, true},
     {"late_report_of_old_epoch", late_report_of_old_epoch, true},
     {"late_report_of_last_replica", late_report_of_last_replica, true},
     {"mutual_reports", mutual_reports, true},

@@ -140,6 +140,7 @@ unit_programs += {
     'replica/refill_rules_test.cc',
     'replica/replica_condition_test.cc',
     'shard/delays_test.cc',
+    'shard/inbound_peers_test.cc',
     'shard/shard_calls_test.cc',
     'tiering/chunk_layout_test.cc',
     'tiering/reader_shares_test.cc',
