@@ -28,6 +28,7 @@ void BrokerVersions::assign(const proto::ApiVersionsResponse& response) {
     auto index = static_cast<uint16_t>(api.api_key);
     if (index < ranges_.size()) ranges_[index] = {api.min_version, api.max_version};
   }
+  numbered_markers_ = response.numbered_markers;
   transaction_version_ = 0;
   for (const auto& feature : response.finalized_features) {
     if (feature.name == "transaction.version") transaction_version_ = feature.max_version_level;

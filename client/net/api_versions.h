@@ -29,11 +29,13 @@ class BrokerVersions {
   // Returns whether the broker serves this API only while it is the controller, as in a cluster with ZooKeeper.
   [[nodiscard]] bool needs_controller(proto::ApiKey key) const;
   [[nodiscard]] int16_t transaction_version() const { return transaction_version_; }
+  [[nodiscard]] bool takes_numbered_markers() const { return numbered_markers_; }
   [[nodiscard]] Range range(proto::ApiKey key) const { return ranges_.at(static_cast<size_t>(key)); }
 
  private:
   std::array<Range, 256> ranges_;
   int16_t transaction_version_ = 0;
+  bool numbered_markers_ = false;
 };
 
 }  // namespace pelton::client::detail

@@ -121,6 +121,7 @@ void handle(BrokerShard& here, Request& request) {
     if (here.config.cluster.has_other_brokers() && request.client_id().starts_with(kPeerClientPrefix)) {
       const std::string_view id = request.client_id().substr(kPeerClientPrefix.size());
       Connection::of(request).note_peer(storage::parse_number<int32_t>(id).value_or(-1));
+      response.numbered_markers = true;
     }
     for (const proto::ApiInfo& api : proto::all_apis()) {
       const ApiHandler* handler =

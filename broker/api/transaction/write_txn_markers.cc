@@ -67,7 +67,15 @@ bool may_write_markers(const Request& request) {
 
 ErrorCode check_marker(bool allowed, const WriteTxnMarkersRequest::WritableTxnMarker& marker) {
   if (!allowed) return ErrorCode::kClusterAuthorizationFailed;
-  return marker.producer_id.value < 0 || marker.producer_epoch < 0 ? ErrorCode::kInvalidRequest : ErrorCode::kNone;
+  if (marker.producer_id.value < 0 || marker.producer_epoch < 0 || marker.sequence < -1) {
+    return ErrorCode::kInvalidRequest;
+  }
+  const auto has_epochs = [](const auto& topic) {
+    return topic.leader_epochs.size() == topic.partition_indexes.size() &&
+           std::ranges::all_of(topic.leader_epochs, [](int32_t epoch) { return epoch >= 0; });
+  };
+  return marker.sequence < 0 || std::ranges::all_of(marker.topics, has_epochs) ? ErrorCode::kNone
+                                                                               : ErrorCode::kInvalidRequest;
 }
 
 // The sender addresses partitions, so an unavailable group coordinator is reported as a partition without a leader.
@@ -77,12 +85,17 @@ ErrorCode translate_marker_error(ErrorCode error) {
   return unavailable ? ErrorCode::kNotLeaderOrFollower : error;
 }
 
+// The partitions of one marker that are meant for the same leader epoch.
+struct MarkerTargets {
+  std::vector<coordinator::TransactionPartition> partitions;
+  std::vector<PartitionResult*> rows;
+};
+
 void start_marker(BrokerShard& here, MarkersState& state, const WriteTxnMarkersRequest::WritableTxnMarker& marker,
                   MarkerResult& result) {
   proto::Arena& arena = state.request.arena();
   ErrorCode rejection = check_marker(state.allowed, marker);
-  std::vector<coordinator::TransactionPartition> partitions;
-  std::vector<PartitionResult*> rows;
+  std::map<int32_t, MarkerTargets> by_epoch;
   auto topics = arena.array<TopicResult>(marker.topics.size());
   for (size_t t = 0; t < topics.size(); ++t) {
     const auto& topic = marker.topics[t];
@@ -96,8 +109,9 @@ void start_marker(BrokerShard& here, MarkersState& state, const WriteTxnMarkersR
         // The name of an unknown topic may be long, so it is not copied for each partition.
         row.error_code = proto::wire(ErrorCode::kUnknownTopicOrPartition);
       } else {
-        partitions.push_back({std::string(topic.name), row.partition_index});
-        rows.push_back(&row);
+        MarkerTargets& targets = by_epoch[marker.sequence < 0 ? -1 : topic.leader_epochs[p]];
+        targets.partitions.push_back({std::string(topic.name), row.partition_index});
+        targets.rows.push_back(&row);
       }
     }
     topics[t].name = topic.name;
@@ -105,18 +119,22 @@ void start_marker(BrokerShard& here, MarkersState& state, const WriteTxnMarkersR
   }
   result.producer_id = marker.producer_id;
   result.topics = topics;
-  if (partitions.empty()) return;
-  ++state.pending;
-  here.services->transaction_channel.serve_markers(
-      {.producer_id = marker.producer_id.value,
-       .producer_epoch = marker.producer_epoch,
-       .coordinator_epoch = marker.coordinator_epoch,
-       .transaction_version = marker.transaction_version,
-       .commit = marker.transaction_result},
-      std::move(partitions), [&state, rows = std::move(rows)](const std::vector<ErrorCode>& errors) {
-        for (size_t i = 0; i < rows.size(); ++i) rows[i]->error_code = proto::wire(translate_marker_error(errors[i]));
-        state.finish_one();
-      });
+  for (auto& [leader_epoch, targets] : by_epoch) {
+    ++state.pending;
+    here.services->transaction_channel.serve_markers(
+        {.producer_id = marker.producer_id.value,
+         .producer_epoch = marker.producer_epoch,
+         .coordinator_epoch = marker.coordinator_epoch,
+         .transaction_version = marker.transaction_version,
+         .commit = marker.transaction_result,
+         .repeated = marker.repeated,
+         .leader_epoch = leader_epoch,
+         .sequence = marker.sequence},
+        std::move(targets.partitions), [&state, rows = std::move(targets.rows)](const std::vector<ErrorCode>& errors) {
+          for (size_t i = 0; i < rows.size(); ++i) rows[i]->error_code = proto::wire(translate_marker_error(errors[i]));
+          state.finish_one();
+        });
+  }
 }
 
 }  // namespace

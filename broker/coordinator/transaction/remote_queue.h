@@ -33,6 +33,7 @@ struct RemoteCall {
   RemoteHeader header;
   coordinator::TransactionPartition partition;
   coordinator::TransactionPartition route;
+  int32_t leader_epoch = -1;        // A marker is meant for this epoch of its partition.
   coordinator::ErrorCallback done;  // It is null once it has been taken to be called.
   // A call keeps this retriable error unless a response has a result for it.
   proto::ErrorCode error = proto::ErrorCode::kCoordinatorNotAvailable;

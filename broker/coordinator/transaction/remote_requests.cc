@@ -77,6 +77,22 @@ void build_request(const RemoteBatch& batch, proto::Arena& arena, proto::WriteTx
   }
 }
 
+void add_marker_identities(const RemoteBatch& batch, proto::Arena& arena, proto::WriteTxnMarkersRequest& request) {
+  auto next = request.markers.begin();
+  for (const auto& [key, entry] : batch.entries) {
+    auto& built = *next++;
+    auto call = entry.begin();
+    const coordinator::Marker& marker = call->second.header.marker;
+    if (!marker.numbered()) continue;
+    built.sequence = marker.sequence;
+    built.repeated = marker.repeated;
+    for (auto& topic : built.topics) {
+      topic.leader_epochs = arena.array<int32_t>(topic.partition_indexes.size());
+      for (int32_t& epoch : topic.leader_epochs) epoch = (call++)->second.leader_epoch;
+    }
+  }
+}
+
 void read_response(const proto::AddPartitionsToTxnResponse& response, RemoteBatch& batch) {
   if (response.error_code != 0) {
     for (auto& [key, entry] : batch.entries) {

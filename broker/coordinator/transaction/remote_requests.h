@@ -11,6 +11,8 @@ namespace pelton::broker::transaction {
 // The request points into the batch and the arena.
 void build_request(const RemoteBatch& batch, proto::Arena& arena, proto::AddPartitionsToTxnRequest& request);
 void build_request(const RemoteBatch& batch, proto::Arena& arena, proto::WriteTxnMarkersRequest& request);
+// Adds Pelton's own fields to the numbered markers of a request that was built from this batch.
+void add_marker_identities(const RemoteBatch& batch, proto::Arena& arena, proto::WriteTxnMarkersRequest& request);
 
 // Results that belong to no call are ignored.
 void read_response(const proto::AddPartitionsToTxnResponse& response, RemoteBatch& batch);

@@ -1,11 +1,13 @@
 #include "broker/coordinator/transaction/remote_sender.h"
 
+#include <type_traits>
 #include <utility>
 #include <vector>
 
 #include "broker/coordinator/transaction/remote_requests.h"
 #include "broker/coordinator/transaction/transaction_metadata.h"
 #include "broker/core/shard/broker_shard.h"
+#include "client/net/api_versions.h"
 #include "reactor/base/duration.h"
 
 namespace pelton::broker::transaction {
@@ -39,6 +41,9 @@ void RemoteSender::start(Lane& lane) {
     loop.timers().cancel(lane.deadline);
     if (!lane.batch.slow) loop.timers().start(lane.deadline, loop.now_ns() + ns_of_ms(kOverdueMs));
     build_request(lane.batch, arena, request);
+    if constexpr (std::is_same_v<Request, proto::WriteTxnMarkersRequest>) {
+      if (lane.peer->versions().takes_numbered_markers()) add_marker_identities(lane.batch, arena, request);
+    }
   };
   lane.peer->call<Request, Response>(build, [this, &lane](PeerResult<Response>& result) {
     if (!result.error) read_response(result.message, lane.batch);
@@ -73,7 +78,7 @@ void RemoteSender::finish(Lane& lane) {
   }
 }
 
-// A request that is given up may still arrive. Only an epoch keeps its marker from ending the next transaction.
+// A request that is given up may still arrive. On every kind of broker, only an epoch makes its marker harmless.
 bool RemoteSender::may_repeat(const Lane& lane, const RemoteCall& call) const {
   if (kind_ == Kind::kAdditions || !lane.sent_ns) return true;
   return call.header.marker.transaction_version >= kEpochBumpVersion &&

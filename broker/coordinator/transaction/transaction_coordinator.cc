@@ -113,6 +113,8 @@ bool TransactionCoordinator::replay(const coordinator::ReplayedRecord& record) {
   Entry& entry = found->second;
   entry.id = found->first;
   entry.metadata = std::move(*metadata);
+  // Each transaction adds 1 to the sequence and more to the offset, so another load in this epoch never lowers it.
+  if (!active_) entry.marker_sequence = record.offset;
   entry.charge.set(memory_of(entry.id, entry.metadata));
   attach(entry);
   return true;
@@ -154,6 +156,7 @@ void TransactionCoordinator::loaded() {
     const bool ending = entry.metadata.ending();
     if (ending) entry.unmarked = entry.metadata.partitions;
     if (ending && entry.metadata.client_version < kEpochBumpVersion && context_.has_other_brokers()) {
+      entry.marker_attempts = 1;  // The previous coordinator may have sent markers.
       inherited.push_back(&entry);
     } else {
       environment_.timers().start(entry.timer, ending ? now_ns : deadline_of(entry));

@@ -127,6 +127,7 @@ class TransactionCoordinator final : public coordinator::StateMachine {
     TransactionMetadata metadata;
     bool batching = false;                       // Calls are parked until the latest addition is committed.
     uint32_t marker_attempts = 0;                // It counts the first failed attempts of a transaction.
+    int64_t marker_sequence = 0;                 // It never exceeds the offset of the id's latest record.
     std::vector<TransactionPartition> unmarked;  // These partitions still need the marker.
     std::vector<PendingCall> parked;
     MemoryCharge charge;

@@ -33,6 +33,7 @@ void TransactionCoordinator::send_markers_when_prepared(Entry& entry) {
     // The wait has timed out, but the record is in the log and can still be committed.
     if (error != ErrorCode::kNone) return send_markers_when_prepared(entry);
     entry.unmarked = entry.metadata.partitions;
+    ++entry.marker_sequence;
     send_markers(entry);
   });
 }
@@ -53,6 +54,11 @@ void TransactionCoordinator::send_markers(Entry& entry) {
                              .coordinator_epoch = writer_.leader_epoch(),
                              .transaction_version = metadata.client_version,
                              .commit = metadata.state == TransactionState::kPrepareCommit};
+  // An epoch for each transaction fences a late marker, and the markers of a single node keep their order.
+  if (metadata.client_version < kEpochBumpVersion && context_.has_other_brokers()) {
+    marker.sequence = entry.marker_sequence;
+    marker.repeated = entry.marker_attempts > 0;
+  }
   context_.channel().write_markers(
       marker, entry.unmarked, [this, &entry, active = std::weak_ptr(active_)](const std::vector<ErrorCode>& errors) {
         if (!active.expired()) on_markers(entry, errors);

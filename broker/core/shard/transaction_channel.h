@@ -40,6 +40,12 @@ struct Marker {
   int32_t coordinator_epoch = -1;
   int16_t transaction_version = 0;
   bool commit = false;
+  // The remaining fields keep a late copy from ending a later transaction with the same producer epoch.
+  bool repeated = false;      // An earlier attempt may still be on its way.
+  int32_t leader_epoch = -1;  // The partition takes a numbered marker only in this epoch. The channel sets it.
+  int64_t sequence = -1;      // Within a coordinator epoch, it rises with each transaction of the producer.
+
+  [[nodiscard]] bool numbered() const { return sequence >= 0; }
 
   friend bool operator==(const Marker&, const Marker&) = default;
 };

@@ -14,6 +14,7 @@ namespace pelton::broker {
 
 struct PendingMarker : ListHook<MarkerWriter> {
   BrokerShard* here = nullptr;
+  const MarkerWriter* writer = nullptr;
   TransactionVerifier* verifier = nullptr;
   Uuid topic_id;
   int32_t index = 0;
@@ -52,9 +53,14 @@ void on_marker_committed(void* owner, ErrorCode error) {
   pending.partition->wait_synced(pending.waiter);
 }
 
-// Returns whether the append has failed. Otherwise the marker is finished by its waiter.
+// Returns whether the marker has its result. Otherwise it is finished by its waiter.
 bool append_marker(PendingMarker& pending, Partition& partition) {
   const coordinator::Marker& marker = pending.marker;
+  // While the marker waited for the end of the log, a copy may have been committed or the leader may have changed.
+  if (auto result = pending.writer->result_without_write(partition, marker)) {
+    pending.error = *result;
+    return true;
+  }
   if (pending.expected && partition.log().producers().find(marker.producer_id) != pending.expected) {
     pending.error = ErrorCode::kConcurrentTransactions;
     return true;
@@ -89,6 +95,7 @@ PendingMarker& MarkerWriter::add(Partition& partition, const coordinator::Marker
   pending_.push_back(*new PendingMarker());
   PendingMarker& pending = pending_.back();
   pending.here = &here_;
+  pending.writer = this;
   pending.verifier = &verifier_;
   pending.topic_id = partition.topic_id();
   pending.index = partition.id().partition;
@@ -110,6 +117,16 @@ ErrorCode MarkerWriter::append_now(Partition& partition, const coordinator::Mark
   ErrorCode error = pending.error;
   finish_marker(pending);
   return error;
+}
+
+// The producer's next transaction begins only after a copy has succeeded. No other copy names a later leader epoch than
+// that one, so it is either in the history or meant for another epoch. Until then, a second write ends nothing.
+std::optional<ErrorCode> MarkerWriter::result_without_write(const Partition& partition,
+                                                            const coordinator::Marker& marker) const {
+  if (!marker.numbered()) return std::nullopt;
+  if (marker.leader_epoch != partition.leader_epoch()) return ErrorCode::kNotLeaderOrFollower;
+  if (history_.covers(partition.topic_id(), partition.id().partition, marker)) return ErrorCode::kNone;
+  return std::nullopt;
 }
 
 coordinator::Marker abort_marker_for(const storage::ActiveProducer& producer) {

@@ -9,6 +9,7 @@
 #include <optional>
 
 #include "broker/core/shard/transaction_channel.h"
+#include "broker/data/produce/marker_history.h"
 #include "broker/replica/partition/partition.h"
 #include "reactor/base/intrusive_list.h"
 
@@ -32,11 +33,18 @@ class MarkerWriter {
   // Appends the marker inside the call, and returns the error of that append. The end of the log must be in memory.
   proto::ErrorCode append_now(Partition& partition, const coordinator::Marker& marker);
 
+  // Returns the result of a numbered marker that must not be appended, because it could end a later transaction.
+  [[nodiscard]] std::optional<proto::ErrorCode> result_without_write(const Partition& partition,
+                                                                     const coordinator::Marker& marker) const;
+  // Add each numbered marker before its success is reported.
+  MarkerHistory& history() { return history_; }
+
  private:
   PendingMarker& add(Partition& partition, const coordinator::Marker& marker);
 
   BrokerShard& here_;
   TransactionVerifier& verifier_;
+  MarkerHistory history_;
   IntrusiveList<PendingMarker, MarkerWriter> pending_;  // The list owns its elements.
 };
 

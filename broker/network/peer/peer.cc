@@ -36,6 +36,8 @@ void Peer::set_max_in_flight(int32_t requests) { link_.set_max_in_flight(request
 
 uint64_t Peer::reauthentication_ns() const { return link_.reauthentication_ns(); }
 
+const client::detail::BrokerVersions& Peer::versions() const { return link_.versions(); }
+
 bool Peer::enqueue(std::unique_ptr<PeerCall> call) { return link_.enqueue(std::move(call)); }
 
 void Peer::probe_if_unused() {

@@ -79,6 +79,8 @@ class Peer {
   void set_max_in_flight(int32_t requests);
   // See client::detail::Connection::reauthentication_ns().
   [[nodiscard]] uint64_t reauthentication_ns() const;
+  // Returns what the other node supports. It is valid inside a `build` function.
+  [[nodiscard]] const client::detail::BrokerVersions& versions() const;
 
  private:
   template <class Request, class Response, class Build, class Done>

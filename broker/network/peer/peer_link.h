@@ -26,6 +26,7 @@ class PeerLink final : private client::detail::ConnectionListener {
   [[nodiscard]] size_t pending() const { return queue_.size() + in_flight_.size(); }
   void set_max_in_flight(int32_t requests) { config_.max_in_flight = requests; }
   [[nodiscard]] uint64_t reauthentication_ns() const { return connection_.reauthentication_ns(); }
+  [[nodiscard]] const client::detail::BrokerVersions& versions() const { return connection_.versions(); }
   // Drops the connection if the target has restarted, or has another address now, or none.
   void follow_target();
   [[nodiscard]] bool connected() const { return connection_.active() && !connecting_; }

@@ -71,9 +71,11 @@ void ClusterTransactionChannel::write_markers(const coordinator::Marker& marker,
   std::vector<size_t> local_positions;
   for (size_t i = 0; i < partitions.size(); ++i) {
     if (transaction::RemoteSender* sender = sender_for(partitions[i], Kind::kMarkers)) {
+      const PartitionInfo& info = *broker().catalog->find_partition(partitions[i].topic, partitions[i].index);
       sender->send({.header = {.marker = marker},
                     .partition = partitions[i],
                     .route = partitions[i],
+                    .leader_epoch = info.leader_epoch,
                     .done = [results, i](ErrorCode error) { results->set(i, error); },
                     .error = ErrorCode::kNetworkException});
     } else {

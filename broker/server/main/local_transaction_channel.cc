@@ -44,7 +44,7 @@ void LocalTransactionChannel::write_markers(const coordinator::Marker& marker,
   if (partitions.empty())
     return here_.calls.post(here_.shard.id(), [done = std::move(done)](BrokerShard&) mutable { done({}); });
   struct Targets {
-    std::vector<ReplicaKey> keys;
+    std::vector<std::pair<ReplicaKey, coordinator::Marker>> markers;
     std::vector<size_t> positions;  // These are indexes into `partitions`.
   };
   std::map<ShardId, Targets> by_shard;
@@ -52,7 +52,9 @@ void LocalTransactionChannel::write_markers(const coordinator::Marker& marker,
   for (size_t i = 0; i < partitions.size(); ++i) {
     const TopicInfo* topic = here_.catalog->find(partitions[i].topic);
     if (const PartitionInfo* info = topic == nullptr ? nullptr : topic->partition(partitions[i].index)) {
-      by_shard[info->shard].keys.push_back({topic->id, info->index});
+      coordinator::Marker addressed = marker;
+      if (marker.numbered() && marker.leader_epoch < 0) addressed.leader_epoch = info->leader_epoch;
+      by_shard[info->shard].markers.emplace_back(ReplicaKey{topic->id, info->index}, addressed);
       by_shard[info->shard].positions.push_back(i);
     } else {
       auto fail = [results, i](BrokerShard&) { results->set(i, ErrorCode::kUnknownTopicOrPartition); };
@@ -60,14 +62,15 @@ void LocalTransactionChannel::write_markers(const coordinator::Marker& marker,
     }
   }
   for (auto& [shard, targets] : by_shard) {
-    auto write = [marker, keys = std::move(targets.keys)](BrokerShard& there, auto reply) {
+    auto write = [markers = std::move(targets.markers)](BrokerShard& there, auto reply) {
       // The markers are appended in one step, so that a later call cannot overtake them. Only the writes wait.
       constexpr size_t kMaxOrdinaryMarkers = 64;
       std::optional<storage::AppendQueue::Bulk> bulk;
-      if (keys.size() > kMaxOrdinaryMarkers) bulk.emplace(*there.storage.appends);
-      auto written = std::make_shared<MarkerResults>(keys.size(), reply);
-      for (size_t i = 0; i < keys.size(); ++i) {
-        write_local_marker(there, keys[i].topic_id, keys[i].index, marker,
+      if (markers.size() > kMaxOrdinaryMarkers) bulk.emplace(*there.storage.appends);
+      auto written = std::make_shared<MarkerResults>(markers.size(), reply);
+      for (size_t i = 0; i < markers.size(); ++i) {
+        const auto& [key, addressed] = markers[i];
+        write_local_marker(there, key.topic_id, key.index, addressed,
                            [written, i](ErrorCode error) { written->set(i, error); });
       }
     };
@@ -114,15 +117,21 @@ void write_marker_now(BrokerShard& here, Uuid topic_id, int32_t index, const coo
                       coordinator::ErrorCallback done, const std::optional<storage::ActiveProducer>& expected) {
   Partition* partition = here.partitions->find(topic_id, index);
   if (partition == nullptr || !partition->is_leader()) return done(ErrorCode::kNotLeaderOrFollower);
+  MarkerWriter& writer = here.services->produce.markers();
+  if (marker.numbered()) {
+    done = [&writer, topic_id, index, marker, report = std::move(done)](ErrorCode error) mutable {
+      if (error == ErrorCode::kNone) writer.history().add(topic_id, index, marker);
+      report(error);
+    };
+  }
+  if (auto result = writer.result_without_write(*partition, marker)) return done(*result);
   if (partition->under_min_isr()) return done(ErrorCode::kNotEnoughReplicas);
   if (partition->id().topic == kTransactionsTopic && !partition->log().failed()) {
     // The coordinator counts on being the only writer of this log, so a marker that would end nothing is omitted.
     auto producer = partition->log().producers().find(marker.producer_id);
     if (!producer || producer->transaction_first_offset < 0) return done(ErrorCode::kNone);
   }
-  if (partition->id().topic != kOffsetsTopic) {
-    return here.services->produce.markers().write(*partition, marker, std::move(done), expected);
-  }
+  if (partition->id().topic != kOffsetsTopic) return writer.write(*partition, marker, std::move(done), expected);
   if (expected && partition->log().producers().find(marker.producer_id) != expected) {
     return done(ErrorCode::kConcurrentTransactions);
   }

@@ -1,4 +1,5 @@
 // The directed cases of fast failover: right, wrong, late and mutual reports, and each reason for withholding one.
+// The cases at the end have transaction markers that outlive their connection, coordinator or leader.
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -10,6 +11,7 @@
 
 #include "broker/api/services/services.h"
 #include "broker/control/cluster/membership_status.h"
+#include "broker/replica/partition/partition.h"
 #include "tests/sim/cluster/directed_cases.h"
 
 namespace pelton::sim {
@@ -371,6 +373,117 @@ void no_report_after_listener_change(Script& s) {
   require_reports(s, 0);
 }
 
+// A producer of transaction version 1. Broker 2 is its coordinator, and broker 1 leads its partition and its group.
+class Version1Producer {
+ public:
+  explicit Version1Producer(Script& s) : s_(s) {
+    s.caller.create_internal_topics();
+    s.controller.elect(coordinator(), {.preferred = 2});
+    s.controller.elect(group(), {.preferred = 1});
+    s.await_healthy();
+    const TransactionResponse started =
+        s.caller.call_leader(coordinator(), init_producer_request(identity_.id, 60'000));
+    identity_.producer_id = started.producer_id;
+    identity_.epoch = started.epoch;
+  }
+
+  [[nodiscard]] Route coordinator() const { return transaction_route(identity_.id); }
+  [[nodiscard]] Route group() const { return group_route(identity_.id); }
+
+  void write(const char* letter) {
+    s_.caller.call_leader(coordinator(), add_partition_request(identity_, s_.route.topic, 0));
+    const std::vector<uint8_t> batch = s_.batch(letter, {.producer_id = identity_.producer_id,
+                                                         .producer_epoch = identity_.epoch,
+                                                         .base_sequence = sequence_++,
+                                                         .transactional = true});
+    s_.caller.call_leader(s_.route, produce_request(identity_, s_.route.topic, 0, batch));
+  }
+  void commit_offset(int64_t offset) {
+    s_.caller.call_leader(coordinator(), add_offsets_request(identity_));
+    s_.caller.call_leader(group(), commit_offset_request(identity_, s_.route.topic, offset));
+  }
+  int64_t stable_offset() {
+    return s_.caller.call_leader(group(), stable_offset_request(identity_.id, s_.route.topic)).offset;
+  }
+  void end(bool commit) { s_.caller.call_leader(coordinator(), end_transaction_request(identity_, commit)); }
+  // Commits while the bytes to one side of broker 1's connections are held, and then resets those for the senders.
+  std::vector<SimNetwork::ConnectionPtr> commit_and_reset(Side held) {
+    std::vector<SimNetwork::ConnectionPtr> connections = peer_connections_to(s_, 1);
+    for (const auto& connection : connections) connection->set_blocked(held, true);
+    end(true);
+    s_.run_for(500 * kMilli);
+    for (const auto& connection : connections) connection->reset(Side::kClient);
+    return connections;
+  }
+
+ private:
+  Script& s_;
+  TransactionIdentity identity_{.id = "version-1"};
+  int32_t sequence_ = 0;
+};
+
+// The commit markers of "b" arrive after their repetition, a further transaction and `meanwhile`, inside a transaction
+// that is aborted.
+void deliver_late_markers(Script& s, void (*meanwhile)(Script&, const Version1Producer&)) {
+  s.create();
+  Version1Producer producer(s);
+  producer.commit_offset(1);
+  producer.end(true);
+  // This transaction leaves the connection in use, so that no probe precedes the next markers.
+  producer.write("a");
+  producer.end(true);
+  producer.write("b");
+  producer.commit_offset(2);
+  const std::vector<SimNetwork::ConnectionPtr> connections = producer.commit_and_reset(Side::kServer);
+  producer.write("c");
+  producer.end(true);
+  producer.write("d");
+  meanwhile(s, producer);
+  s.await_healthy();
+  producer.commit_offset(3);
+  for (const auto& connection : connections) connection->set_blocked(Side::kServer, false);
+  s.run_for(kSecond);
+  producer.end(false);
+  s.await("the abort marker", [&] { return s.stored(1).ends_with('-'); });
+  s.require_log("a+b+c+d-");
+  s.require(producer.stable_offset() == 2, "the aborted offset is not committed");
+}
+
+void late_marker_ends_nothing(Script& s) {
+  deliver_late_markers(s, [](Script&, const Version1Producer&) {});
+}
+
+void late_marker_of_earlier_leader_epoch(Script& s) {
+  deliver_late_markers(s, [](Script& script, const Version1Producer& producer) {
+    for (const int32_t id : {3, 1}) {
+      script.await_healthy();
+      script.controller.elect(producer.group(), {.preferred = id});
+      script.move_leader(id);
+    }
+  });
+}
+
+// The new coordinator is the partitions' leader, and has sent them no marker that would fence the late one.
+void late_marker_of_earlier_coordinator(Script& s) {
+  deliver_late_markers(s, [](Script& script, const Version1Producer& producer) {
+    script.await_healthy();
+    script.controller.elect(producer.coordinator(), {.preferred = 1});
+  });
+}
+
+// The partition has one replica, so it commits the marker whose response is lost.
+void repeated_marker_is_written_once(Script& s) {
+  s.controller.create_topic(s.route.topic, {{1}});
+  Version1Producer producer(s);
+  producer.write("a");
+  producer.end(true);
+  producer.write("b");
+  producer.commit_and_reset(Side::kClient);
+  s.require(s.replica(1, s.route)->high_watermark().offset == 4, "the first marker is committed");
+  producer.write("c");
+  s.require(s.stored(1) == "a+b+c", fmt::format("the repetition is not written, but the log is '{}'", s.stored(1)));
+}
+
 constexpr DirectedCase kFailoverCases[] = {
     {"killed_broker_is_reported", killed_broker_is_reported, true},
     {"no_report_without_evidence", no_report_without_evidence, true},
@@ -392,6 +505,10 @@ constexpr DirectedCase kFailoverCases[] = {
     {"no_report_with_old_evidence", no_report_with_old_evidence, true},
     {"no_report_while_fenced", no_report_while_fenced, true},
     {"no_report_after_listener_change", no_report_after_listener_change, true},
+    {"late_marker_ends_nothing", late_marker_ends_nothing},
+    {"late_marker_of_earlier_leader_epoch", late_marker_of_earlier_leader_epoch},
+    {"late_marker_of_earlier_coordinator", late_marker_of_earlier_coordinator},
+    {"repeated_marker_is_written_once", repeated_marker_is_written_once},
 };
 
 }  // namespace

@@ -130,6 +130,7 @@ unit_programs += {
     'partition/false_eligibility_test.cc',
     'partition/isr_state_test.cc',
     'partition/repeated_reads_test.cc',
+    'produce/marker_history_test.cc',
     'replica/election_rules_test.cc',
     'replica/fetch_admission_test.cc',
     'replica/follower_rules_test.cc',

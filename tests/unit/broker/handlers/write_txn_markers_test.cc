@@ -42,13 +42,15 @@ class WriteTxnMarkersTest : public ::testing::Test {
   std::vector<ErrorCode> end(int64_t producer, bool commit, int32_t coordinator_epoch = 1, int16_t epoch = 0,
                              int8_t transaction_version = 0, std::string_view name = "t") {
     int32_t indexes[] = {0, 1};
-    WriteTxnMarkersRequest::WritableTxnMarkerTopic topic{.name = name, .partition_indexes = indexes};
+    WriteTxnMarkersRequest::WritableTxnMarkerTopic topic{
+        .name = name, .partition_indexes = indexes, .leader_epochs = leader_epochs_};
     WriteTxnMarkersRequest::WritableTxnMarker marker{.producer_id = proto::ProducerId(producer),
                                                      .producer_epoch = epoch,
                                                      .transaction_result = commit,
                                                      .topics = {&topic, 1},
                                                      .coordinator_epoch = coordinator_epoch,
-                                                     .transaction_version = transaction_version};
+                                                     .transaction_version = transaction_version,
+                                                     .sequence = sequence_};
     WriteTxnMarkersRequest request;
     request.markers = {&marker, 1};
     auto answer = broker_.call<WriteTxnMarkersResponse>(request, transaction_version > 0 ? 2 : 1);
@@ -64,6 +66,8 @@ class WriteTxnMarkersTest : public ::testing::Test {
 
   test::ServedBroker broker_;
   std::deque<std::vector<uint8_t>> batches_;
+  int64_t sequence_ = -1;
+  std::vector<int32_t> leader_epochs_;
 };
 
 using Errors = std::vector<ErrorCode>;
@@ -121,6 +125,42 @@ TEST_F(WriteTxnMarkersTest, LateOnesAreRefused) {
   EXPECT_EQ(end(7, true, 5, 4, 2)[0], ErrorCode::kNone);
   EXPECT_EQ(end(7, true, 5, 4, 2)[0], ErrorCode::kNone) << "sent again";
   EXPECT_EQ(end(7, true, 4, 4)[0], ErrorCode::kTransactionCoordinatorFenced);
+}
+
+TEST_F(WriteTxnMarkersTest, ANumberedMarkerIsWrittenOnce) {
+  leader_epochs_ = {broker_.partition("t", 0).leader_epoch(), broker_.partition("t", 1).leader_epoch()};
+  sequence_ = 5;
+  write(7, 0);
+  end(7, true);
+  write(7, 0, 0, 1);
+  EXPECT_EQ(end(7, true), (Errors{ErrorCode::kNone, ErrorCode::kNone}));
+  EXPECT_EQ(broker_.partition("t").log().next_offset(), 3);
+  sequence_ = 6;
+  end(7, false);
+  EXPECT_EQ(stable(0), 4);
+}
+
+TEST_F(WriteTxnMarkersTest, ARejectedMarkerIsNotRemembered) {
+  leader_epochs_ = {broker_.partition("t", 0).leader_epoch(), broker_.partition("t", 1).leader_epoch()};
+  sequence_ = 5;
+  write(7, 0, 3);
+  EXPECT_EQ(end(7, true, 1, 2)[0], ErrorCode::kInvalidProducerEpoch);
+  EXPECT_EQ(end(7, true, 1, 3)[0], ErrorCode::kNone);
+  EXPECT_EQ(stable(0), 2);
+}
+
+TEST_F(WriteTxnMarkersTest, ANumberedMarkerNeedsTheLeaderEpochOfEachPartition) {
+  const int32_t epoch = broker_.partition("t").leader_epoch();
+  sequence_ = 5;
+  for (const std::vector<int32_t>& invalid : {std::vector<int32_t>{}, {epoch}, {epoch, -1}, {epoch, epoch, epoch}}) {
+    leader_epochs_ = invalid;
+    EXPECT_EQ(end(7, true), (Errors{ErrorCode::kInvalidRequest, ErrorCode::kInvalidRequest}));
+  }
+  leader_epochs_ = {epoch + 1, epoch};
+  EXPECT_EQ(end(7, true), (Errors{ErrorCode::kNotLeaderOrFollower, ErrorCode::kNone}));
+  EXPECT_EQ(broker_.partition("t").log().next_offset(), 0);
+  sequence_ = -2;
+  EXPECT_EQ(end(7, true)[1], ErrorCode::kInvalidRequest);
 }
 
 TEST_F(WriteTxnMarkersTest, WhatIsNotThere) {

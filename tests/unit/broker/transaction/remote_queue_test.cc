@@ -113,6 +113,33 @@ TEST(RemoteQueue, OnlyTheCallsOfAMovedPartitionAreRemoved) {
   EXPECT_EQ(indexes(queue.take()), Indexes{1});
 }
 
+TEST(RemoteRequests, OnlyNumberedMarkersGetAnIdentityAndOnlyOnRequest) {
+  RemoteQueue queue;
+  queue.push(marker(1, 0));
+  for (int32_t index : {0, 1}) {
+    RemoteCall call = marker(2, index);
+    call.header.marker.sequence = 9;
+    call.header.marker.repeated = true;
+    call.leader_epoch = 4 + index;
+    queue.push(std::move(call));
+  }
+  const RemoteBatch batch = queue.take();
+  proto::Arena arena(proto::Arena::limit_for(0));
+  proto::WriteTxnMarkersRequest request;
+  build_request(batch, arena, request);
+  const auto is_plain = [](const auto& built) {
+    return built.sequence == -1 && !built.repeated && built.topics[0].leader_epochs.empty();
+  };
+  ASSERT_EQ(request.markers.size(), 2u);
+  EXPECT_TRUE(is_plain(request.markers[1]));
+  add_marker_identities(batch, arena, request);
+  EXPECT_TRUE(is_plain(request.markers[0]));
+  EXPECT_EQ(request.markers[1].sequence, 9);
+  EXPECT_TRUE(request.markers[1].repeated);
+  const auto epochs = request.markers[1].topics[0].leader_epochs;
+  EXPECT_EQ(Indexes(epochs.begin(), epochs.end()), (Indexes{4, 5}));
+}
+
 TEST(RemoteRequests, AnAdditionSucceedsOnlyByItsOwnResult) {
   using Response = proto::AddPartitionsToTxnResponse;
   RemoteQueue queue;

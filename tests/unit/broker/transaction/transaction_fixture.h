@@ -75,6 +75,7 @@ class TransactionFixture : public testing::Test,
   const TransactionConfig& config() const override { return settings; }
   int16_t feature_level() const override { return level; }
   bool exists(const TransactionPartition& partition) const override { return partition.topic != "deleted"; }
+  bool has_other_brokers() const override { return clustered; }
   coordinator::TransactionChannel& channel() override { return remote; }
 
   // Replaces the coordinator as a crash would: records that are not committed are lost.
@@ -138,6 +139,7 @@ class TransactionFixture : public testing::Test,
 
   TransactionConfig settings;
   int16_t level = 2;
+  bool clustered = false;
   int32_t leader_epoch = 0;
   coordinator::Disk disk;
   coordinator::ManualEnvironment environment;

@@ -27,6 +27,42 @@ class TransactionProgress : public TransactionFixture {
   }
 };
 
+TEST_F(TransactionProgress, MarkersOfVersion2AreNotNumbered) {
+  clustered = true;
+  prepare_commit();
+  EXPECT_FALSE(remote.markers.at(0).marker.numbered());
+}
+
+TEST_F(TransactionProgress, TheSequenceOfMarkersRisesWithEachTransactionAndSurvivesALoad) {
+  clustered = true;
+  level = 1;
+  const Producer producer = init();
+  const auto next_marker = [&] {
+    run(AddCall{producer, 0, {{"t", 0}}});
+    begin(EndCall{producer, 0, true});
+    commit();
+    return remote.markers.at(0).marker;
+  };
+  const coordinator::Marker first = next_marker();
+  EXPECT_TRUE(first.numbered() && !first.repeated);
+  remote.finish_markers({ErrorCode::kNetworkException});
+  advance(1'000);
+  EXPECT_EQ(remote.markers.at(0).marker.sequence, first.sequence);
+  EXPECT_TRUE(remote.markers.at(0).marker.repeated);
+  settle();
+  const coordinator::Marker second = next_marker();
+  EXPECT_TRUE(second.sequence > first.sequence && !second.repeated);
+
+  remote.markers.clear();
+  load();
+  commit();
+  advance(1'000);
+  const coordinator::Marker inherited = remote.markers.at(0).marker;
+  EXPECT_TRUE(inherited.sequence >= second.sequence && inherited.repeated);
+  settle();
+  EXPECT_GT(next_marker().sequence, inherited.sequence);
+}
+
 TEST_F(TransactionProgress, MarkersAndTheResponseWaitForThePrepareRecord) {
   auto ended = begin(EndCall{open(), 2, true});
   runtime->flush();
