@@ -106,7 +106,7 @@ void ReplicaProblems::check_troubled(Partition& partition) {
 
 void ReplicaProblems::check_eligibility(const BrokerShard& here, const Partition& partition) {
   const FalseEligibility found = find_false_eligibility(here, partition);
-  if (found.kind == FalseEligibility::Kind::kNone || found.kind == FalseEligibility::Kind::kRemovable) return;
+  if (found.kind < FalseEligibility::Kind::kLasting) return;
   const ProblemKind kind =
       partition.leader_id() < 0 ? ProblemKind{"election_blocked", true} : ProblemKind{"false_eligibility", false};
   if (!problems_.has_room(kind)) return problems_.count(kind);

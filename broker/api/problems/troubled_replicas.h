@@ -23,8 +23,8 @@ class TroubledReplicas final : public MetadataListener, private ReplicaListener 
  public:
   explicit TroubledReplicas(BrokerShard& here)
       : here_(here),
-        changes_(here.shard.loop().budget(), ChangeWalk::Scope::kTopics,
-                 std::bind_front(&TroubledReplicas::on_topic_changed, this)) {
+        changes_(here.shard.loop().budget(), ChangeWalk::Scope::kPartitions,
+                 std::bind_front(&TroubledReplicas::on_partition_changed, this)) {
     here.partitions->add_listener(*this);
   }
 
@@ -53,7 +53,7 @@ class TroubledReplicas final : public MetadataListener, private ReplicaListener 
            find_false_eligibility(here_, partition).kind != FalseEligibility::Kind::kNone;
   }
 
-  void on_topic_changed(const TopicInfo& topic, const PartitionInfo& info) {
+  void on_partition_changed(const TopicInfo& topic, const PartitionInfo& info) {
     if (info.shard != here_.shard.id() || find_false_eligibility(topic, info).kind == FalseEligibility::Kind::kNone)
       return;
     if (Partition* partition = here_.partitions->find(topic.id, info.index)) on_condition_changed(*partition);

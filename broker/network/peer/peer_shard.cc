@@ -43,6 +43,8 @@ PeerShard::VersionRange PeerShard::controller_versions(proto::ApiKey key) const 
 
 ControllerContact& PeerShard::controller_contact() const { return all_[kCatalogShard].contact_; }
 
+FollowerContacts& PeerShard::follower_contacts() const { return all_[kCatalogShard].follower_contacts_; }
+
 void PeerShard::set_controller_versions(const client::detail::BrokerVersions& versions) {
   for (const proto::ApiInfo& api : proto::all_apis()) {
     auto [min, max] = versions.range(api.key);

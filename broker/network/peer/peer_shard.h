@@ -12,6 +12,7 @@
 
 #include "broker/core/shard/cluster_service.h"
 #include "broker/network/peer/controller_contact.h"
+#include "broker/network/peer/follower_contacts.h"
 #include "broker/network/peer/peer.h"
 #include "broker/network/peer/peer_security.h"
 #include "reactor/core/timer_wheel.h"
@@ -34,8 +35,9 @@ class PeerShard final : public ClusterService {
   // Returns the versions of an API at the controller to which the catalog's shard connected last. The range is empty
   // if the controller lacks the API.
   [[nodiscard]] VersionRange controller_versions(proto::ApiKey key) const;
-  // All shards get the object of the catalog's shard.
+  // All shards get these two objects of the catalog's shard.
   [[nodiscard]] ControllerContact& controller_contact() const;
+  [[nodiscard]] FollowerContacts& follower_contacts() const;
 
   void on_catalog_applied(BrokerShard& here) override;
   // Closes every connection. All later calls fail.
@@ -64,6 +66,7 @@ class PeerShard final : public ClusterService {
   // The index is the API key. Other shards read the array of the catalog's shard.
   std::array<std::atomic<VersionRange>, 256> controller_versions_;
   ControllerContact contact_;
+  FollowerContacts follower_contacts_;
   std::shared_ptr<const void> followed_brokers_;
   std::vector<std::unique_ptr<PeerLink>> links_;
   std::map<std::pair<int32_t, client::ErrorCode>, uint64_t> next_report_ns_;

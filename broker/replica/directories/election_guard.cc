@@ -36,7 +36,8 @@ ElectionGuard::ElectionGuard(BrokerShard& here, PeerShard& peers, OtherCopies::R
       removed_(here, others_),
       unverified_(here.shard.loop(), LogLevel::kError,
                   "replicas on this shard cannot lead before they have rejoined the ISR or were adopted with "
-                  "'pelton-cli log adopt'") {}
+                  "'pelton-cli log adopt'"),
+      unanswered_(here.shard.loop(), LogLevel::kWarn, "handovers on this shard have found no running successor") {}
 
 ReplicaStanding ElectionGuard::standing_of(const PartitionInfo& info, const storage::LogDir* home) const {
   using enum ReplicaStanding::Leader;
@@ -110,18 +111,27 @@ ElectionVerdict ElectionGuard::judge_working(Partition& partition, const Partiti
         others_.successor_responds({partition.topic_id(), info.index}, &partition, info);
     copy.successor_responds = responds == true;
     // All writes wait for their commit during a handover.
-    if (responds == false && led != nullptr) led->set_handover(Handover::kNone);
+    if (responds == false && copy.handover && !led->withdrawal_sent()) {
+      led->set_handover(Handover::kNone);
+      unanswered_.tell("{} keeps its leadership, because its successor does not respond. Check that broker",
+                       partition.id().directory_name());
+    }
   }
-  return judge_working_copy(standing, copy);
+  const ElectionVerdict verdict = judge_working_copy(standing, copy);
+  if (verdict.assign && led != nullptr) led->on_withdrawal_sent();
+  return verdict;
 }
 
 HandoverStep ElectionGuard::advance_handover(Partition& leader, const PartitionInfo& info) {
   IsrState& state = *leader.replica()->isr_state();
   if (state.handover() == Handover::kToEligibleReplica) {
-    const bool stands = state.handover_period() == peers_.controller_contact().period() &&
-                        state.has_eligible_successor(*here_.catalog->brokers());
-    if (!stands) state.set_handover(Handover::kNone);
-    return stands ? HandoverStep::kYield : HandoverStep::kGiveUp;
+    const ControllerContact& contact = peers_.controller_contact();
+    const bool has_successor = state.has_eligible_successor(*here_.catalog->brokers());
+    if (has_successor && state.handover_period() == contact.period()) return HandoverStep::kYield;
+    // Only the next controller's metadata shows whether the previous one has accepted the withdrawal.
+    if (has_successor && contact.horizon().dead_since_ns == 0) return HandoverStep::kWait;
+    state.set_handover(Handover::kNone);
+    return HandoverStep::kGiveUp;
   }
   HandoverFacts facts{
       .forced = state.handover() == Handover::kWithdraw || state.handover() == Handover::kToIntactCopy,

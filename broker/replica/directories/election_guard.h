@@ -54,6 +54,7 @@ class ElectionGuard {
   Refills refills_;
   RemovedReplicas removed_;
   RepeatedNotice unverified_;
+  RepeatedNotice unanswered_;
 };
 
 }  // namespace pelton::broker

@@ -5,6 +5,7 @@
 
 #include "broker/core/common/copy_rule.h"
 #include "broker/core/shard/broker_shard.h"
+#include "broker/network/peer/peer_shard.h"
 #include "broker/replica/partition/replica.h"
 
 namespace pelton::broker {
@@ -16,8 +17,12 @@ constexpr uint64_t kReportLifetimeNs = 8'000'000'000;
 // It covers the time until the next refresh has begun.
 constexpr uint64_t kResponseLifetimeNs = 3'000'000'000;
 
-bool is_working(const CopyReport& report) {
-  return report.state == CopyState::kElectable || report.state == CopyState::kUnknown;
+// Returns the broker that leads once this one has left the ISR, or -1. The controller keeps a leader, and otherwise
+// elects the first member of the ISR in the order of the assignment.
+int32_t next_leader(const BrokerShard& here, const PartitionInfo& info) {
+  if (is_successor(here, info, info.leader)) return info.leader;
+  const auto first = std::ranges::find_if(info.replicas, [&](int32_t id) { return is_successor(here, info, id); });
+  return first != info.replicas.end() ? *first : -1;
 }
 
 }  // namespace
@@ -56,34 +61,37 @@ std::optional<size_t> OtherCopies::count_copies(Partition& partition, const Part
   return found ? std::optional(found->copies) : std::nullopt;
 }
 
-// The controller elects the first member of the ISR in the order of the assignment.
 std::optional<bool> OtherCopies::successor_is_intact(Partition& partition, const PartitionInfo& info) {
-  const auto successor = std::ranges::find_if(info.replicas, [&](int32_t id) { return is_successor(here_, info, id); });
-  if (successor == info.replicas.end()) return false;
+  const int32_t successor = next_leader(here_, info);
+  if (successor < 0) return false;
   if (!count_copies(partition, info)) return std::nullopt;
   const Reports& reports = reports_.at({partition.topic_id(), info.index});
   const uint64_t received_ns = reports.expires_ns - kReportLifetimeNs;
   if (here_.shard.loop().now_ns() > received_ns + kRefreshReportsNs) return std::nullopt;
-  const auto found = std::ranges::find(reports.current, *successor, &BrokerReports::value_type::first);
+  const auto found = std::ranges::find(reports.current, successor, &BrokerReports::value_type::first);
   return found != reports.current.end() && found->second.state == CopyState::kElectable && found->second.intact;
 }
 
 std::optional<bool> OtherCopies::successor_responds(const ReplicaKey& key, Partition* partition,
                                                     const PartitionInfo& info) {
+  const int32_t successor = next_leader(here_, info);
+  if (successor < 0) return false;
+  const uint64_t now_ns = here_.shard.loop().now_ns();
+  // A broker that lacks descriptors, or whose connections are blocked in one direction, can send no query.
+  const uint64_t fetched_ns = peers_.follower_contacts().last_fetch_ns(successor);
+  if (fetched_ns > 0 && now_ns < fetched_ns + kResponseLifetimeNs) return true;
+  Reports& reports = reports_[key];
+  if (std::exchange(reports.successor, successor) != successor ||
+      now_ns >= reports.successor_ns + kResponseLifetimeNs) {
+    reports.successor_works.reset();
+    reports.refresh_ns = 0;
+  }
   if (partition != nullptr) {
     count_copies(*partition, info);
   } else {
     tally(key, here_.catalog->find(key.topic_id)->name, info);
   }
-  Reports& reports = reports_.at(key);
-  const bool responds = is_successor(here_, info, reports.responder) &&
-                        here_.shard.loop().now_ns() < reports.responded_ns + kResponseLifetimeNs;
-  reports.awaits_responder = !responds;
-  if (responds) return true;
-  const auto works = [&](const auto& each) { return is_successor(here_, info, each.first) && is_working(each.second); };
-  const bool all_failed =
-      here_.shard.loop().now_ns() < reports.expires_ns && std::ranges::none_of(reports.current, works);
-  return all_failed ? std::optional(false) : std::nullopt;
+  return reports.successor_works;
 }
 
 std::optional<OtherCopies::Tally> OtherCopies::tally(const ReplicaKey& key, const std::string& topic,
@@ -112,10 +120,10 @@ void OtherCopies::refresh(const ReplicaKey& key, Reports& reports, const Partiti
     if (!is_successor(here_, info, id)) continue;
     ++reports.pending;
     query(id, [this, key, &reports, id](const CopyReport& report) {
-      if (is_working(report)) {
-        reports.responder = id;
-        reports.responded_ns = here_.shard.loop().now_ns();
-        if (std::exchange(reports.awaits_responder, false)) responded_(key);
+      if (id == reports.successor) {
+        const bool works = report.state == CopyState::kElectable || report.state == CopyState::kUnknown;
+        reports.successor_ns = here_.shard.loop().now_ns();
+        if (std::exchange(reports.successor_works, works) != works) responded_(key);
       }
       reports.collected.emplace_back(id, report);
       if (--reports.pending > 0) return;

@@ -34,7 +34,7 @@ class OtherCopies {
   using Responded = std::function<void(const ReplicaKey& key)>;
 
   OtherCopies(BrokerShard& here, PeerShard& peers, Responded responded)
-      : here_(here), responded_(std::move(responded)), queries_(here, peers) {}
+      : here_(here), peers_(peers), responded_(std::move(responded)), queries_(here, peers) {}
 
   // Returns how many successors count as copies in the partition's leader epoch, or nothing if the call has to be
   // repeated.
@@ -42,8 +42,9 @@ class OtherCopies {
   // Returns whether the replica that the controller would elect next has just reported an intact copy, or nothing if
   // the call has to be repeated. A replica that cannot report does not count.
   std::optional<bool> successor_is_intact(Partition& partition, const PartitionInfo& info);
-  // Returns whether a successor has just reported a working replica, or nothing if the queries have not ended. The
-  // first such report then calls `responded`. `partition` is null if this broker has not created its log.
+  // Returns whether the replica that would lead without this one has just fetched from this broker or reported a
+  // working copy, or nothing if its query has not ended. Such a report then calls `responded`. `partition` is null if
+  // this broker has not created its log.
   std::optional<bool> successor_responds(const ReplicaKey& key, Partition* partition, const PartitionInfo& info);
   // Sums up the reports of the successors in any leader epoch. This broker need not have a replica.
   std::optional<Tally> tally(const ReplicaKey& key, const std::string& topic, const PartitionInfo& info);
@@ -58,10 +59,10 @@ class OtherCopies {
     BrokerReports collected;
     size_t pending = 0;
     uint64_t refresh_ns = 0;
-    // This is the last report of a working replica, even if other queries are still pending.
-    int32_t responder = -1;
-    uint64_t responded_ns = 0;
-    bool awaits_responder = false;
+    // The last report of this broker counts even while other queries are pending.
+    int32_t successor = -1;
+    std::optional<bool> successor_works;
+    uint64_t successor_ns = 0;
   };
   using Query = std::function<void(int32_t broker, CopyQueries::Done done)>;
 
@@ -70,6 +71,7 @@ class OtherCopies {
   void expire();
 
   BrokerShard& here_;
+  PeerShard& peers_;
   Responded responded_;
   std::map<ReplicaKey, Reports> reports_;
   CopyQueries queries_;

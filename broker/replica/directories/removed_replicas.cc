@@ -108,13 +108,21 @@ RemovedReplicas::Fate RemovedReplicas::decide(const ReplicaKey& key, Entry& entr
 }
 
 void RemovedReplicas::keep(storage::LogDir& home, const ReplicaKey& key, const Entry& entry) {
-  const auto report = [this, name = entry.id.directory_name(), had_gap = entry.had_gap](const std::string& path) {
+  const auto report = [this, name = entry.id.directory_name(), had_gap = entry.had_gap,
+                       is_only_copy = entry.irreplaceable_ns.has_value()](const std::string& path) {
+    if (is_only_copy) {
+      return kept_.tell(
+          "{} is no longer assigned to this broker, but {} has the only copy of its records. Copy it to the broker of "
+          "the new replica as docs/log-directories.md describes, and delete it when that replica serves them",
+          name, path);
+    }
     kept_.tell(
         "{} is no longer assigned to this broker, but {} is kept, because {}. It may hold the only copy of some "
         "records, which 'pelton-cli log dump' reads. Delete it when 'pelton-cli cluster status' reports no missing "
         "records in that partition, or when you no longer need them",
         name, path,
-        had_gap ? "it has missing or damaged records" : "all remaining replicas have missing or damaged records");
+        had_gap ? "it has missing or damaged records"
+                : "all remaining in-sync replicas have missing or damaged records");
   };
   storage::keep_old_copy(here_.storage, home, entry.id,
                          home.path() + "/" + storage::reassigned_directory_name(entry.id, key.topic_id),

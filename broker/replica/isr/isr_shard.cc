@@ -6,6 +6,7 @@
 
 #include "broker/network/peer/peer_shard.h"
 #include "broker/replica/isr/isr_sender.h"
+#include "broker/replica/isr/leader_isolation.h"
 #include "broker/replica/partition/false_eligibility.h"
 #include "broker/replica/partition/partition_set.h"
 #include "broker/replica/partition/replica.h"
@@ -26,12 +27,10 @@ bool goes_back(const IsrState& state, const FollowerFetch& fetch) {
 
 }  // namespace
 
-IsrShard::IsrShard(BrokerShard& here, PeerShard& peers, ReplicationThrottle throttle, FollowerContacts& contacts,
-                   IntactQuery query)
+IsrShard::IsrShard(BrokerShard& here, PeerShard& peers, ReplicationThrottle throttle, IntactQuery query)
     : here_(here),
       peers_(peers),
       throttle_(throttle),
-      contacts_(contacts),
       isolated_(here.shard.loop(), LogLevel::kWarn, "partitions get no fetches from their followers on this shard"),
       changes_(here.shard.loop().budget(), ChangeWalk::Scope::kTopics,
                std::bind_front(&IsrShard::on_topic_changed, this)),
@@ -40,7 +39,7 @@ IsrShard::IsrShard(BrokerShard& here, PeerShard& peers, ReplicationThrottle thro
 
 IsrShard::~IsrShard() = default;
 
-void IsrShard::on_contact(int32_t broker) { contacts_.record(broker, here_.shard.loop().now_ns()); }
+void IsrShard::on_contact(int32_t broker) { peers_.follower_contacts().record(broker, here_.shard.loop().now_ns()); }
 
 void IsrShard::on_fetch(Partition& partition, const FollowerFetch& fetch) {
   IsrState& state = *partition.replica()->isr_state();
@@ -89,7 +88,7 @@ void IsrShard::note_unfenced(const BrokersById& before, const BrokersById& after
 
 // These states need a step of the leader that no fetch would cause.
 void IsrShard::on_topic_changed(const TopicInfo& topic, const PartitionInfo& info) {
-  if (stopped_ || !info.extra) return;
+  if (stopped_ || !info.extra || info.leader != here_.config.node_id) return;
   if (info.extra->leader_recovery_state == 0 && info.extra->eligible_leader_replicas.empty()) return;
   if (Partition* partition = here_.partitions->find_current(topic.id, info.index)) check(*partition);
 }
@@ -144,7 +143,7 @@ bool IsrShard::check_isolation(Partition& partition) {
   // The period is read first, so that a horizon never passes for that of a later period.
   const uint32_t period = peers_.controller_contact().period();
   const Isolation isolation =
-      judge_isolation(state, contacts_, isr_context(here_),
+      judge_isolation(state, peers_.follower_contacts(), isr_context(here_),
                       {.high_watermark = partition.high_watermark().offset,
                        .horizon = peers_.controller_contact().horizon(),
                        .fetch_wait_ns = ns_of_ms(here_.config.cluster.replica_fetch_wait_max_ms)});

@@ -8,7 +8,6 @@
 #include "broker/core/metadata/change_walk.h"
 #include "broker/core/shard/cluster_service.h"
 #include "broker/replica/isr/laggard_watch.h"
-#include "broker/replica/isr/leader_isolation.h"
 #include "broker/replica/isr/replication_throttle.h"
 #include "broker/replica/partition/partition_walk.h"
 #include "reactor/core/work_budget.h"
@@ -31,8 +30,7 @@ struct IsrCounters {
 
 class IsrShard final : public ClusterService {
  public:
-  IsrShard(BrokerShard& here, PeerShard& peers, ReplicationThrottle throttle, FollowerContacts& contacts,
-           IntactQuery query);
+  IsrShard(BrokerShard& here, PeerShard& peers, ReplicationThrottle throttle, IntactQuery query);
   ~IsrShard() override;
 
   // Records that a Fetch request of this broker has arrived, whichever partitions it names.
@@ -60,7 +58,6 @@ class IsrShard final : public ClusterService {
   BrokerShard& here_;
   PeerShard& peers_;
   ReplicationThrottle throttle_;
-  FollowerContacts& contacts_;
   RepeatedNotice isolated_;
   uint64_t isolated_in_walk_ = 0;
   std::shared_ptr<const BrokersById> brokers_;

@@ -5,22 +5,6 @@
 #include "broker/replica/partition/isr_state.h"
 
 namespace pelton::broker {
-namespace {
-
-// Shards write an entry at most this often, so that they do not contend for its cache line.
-constexpr uint64_t kContactResolutionNs = 100'000'000;
-
-}  // namespace
-
-void FollowerContacts::record(int32_t broker, uint64_t now_ns) {
-  std::atomic<uint64_t>& entry = fetched_ns_[static_cast<size_t>(broker) % kEntries];
-  if (now_ns < entry.load(std::memory_order_relaxed) + kContactResolutionNs) return;
-  entry.store(now_ns, std::memory_order_relaxed);
-}
-
-uint64_t FollowerContacts::last_fetch_ns(int32_t broker) const {
-  return fetched_ns_[static_cast<size_t>(broker) % kEntries].load(std::memory_order_relaxed);
-}
 
 Isolation judge_isolation(const IsrState& state, const FollowerContacts& contacts, const IsrContext& context,
                           const IsolationFacts& facts) {

@@ -10,6 +10,15 @@
 
 namespace pelton::broker {
 
+bool is_being_added(const PartitionInfo& info, int32_t broker) {
+  return info.extra && std::ranges::count(info.extra->adding_replicas, broker) > 0;
+}
+
+bool is_isr_or_eligible(const PartitionInfo& info, int32_t broker) {
+  return std::ranges::count(info.isr, broker) > 0 ||
+         (info.extra && std::ranges::count(info.extra->eligible_leader_replicas, broker) > 0);
+}
+
 bool has_only_incomplete_replica(const PartitionInfo& info) {
   return info.leader < 0 && info.replicas.size() == 1 && info.directory == kIncompleteDirectoryId;
 }
@@ -37,7 +46,7 @@ FalseEligibility find_false_eligibility(const TopicInfo& topic, const PartitionI
   }
   const bool may_end =
       info.isr.size() < info.replicas.size() || (first.extra && !first.extra->removing_replicas.empty());
-  return may_end ? FalseEligibility{} : FalseEligibility{.kind = kLasting, .broker = *removed};
+  return {.kind = may_end ? kPassing : kLasting, .broker = *removed};
 }
 
 FalseEligibility find_false_eligibility(const BrokerShard& here, const Partition& partition) {

@@ -12,8 +12,10 @@ struct BrokerShard;
 class Partition;
 
 struct FalseEligibility {
+  // The kinds from kLasting on need an operator.
   enum class Kind : uint8_t {
     kNone,
+    kPassing,    // The broker has no replica, but a follower or a reassignment is about to end that.
     kRemovable,  // The broker has no replica, and the controller drops it at the next request of the leader.
     kLasting,    // The broker has no replica, but the controller keeps it until the partition has more of them.
     kBlocking,   // The partition has no leader, and every eligible broker is such a one.
@@ -26,6 +28,10 @@ struct FalseEligibility {
 
 [[nodiscard]] FalseEligibility find_false_eligibility(const TopicInfo& topic, const PartitionInfo& info);
 [[nodiscard]] FalseEligibility find_false_eligibility(const BrokerShard& here, const Partition& partition);
+// Returns whether a reassignment is adding this broker.
+[[nodiscard]] bool is_being_added(const PartitionInfo& info, int32_t broker);
+// Returns whether the controller would take this broker's replica for complete.
+[[nodiscard]] bool is_isr_or_eligible(const PartitionInfo& info, int32_t broker);
 // Returns whether the partition has no leader, and only a replica that is marked as incomplete.
 [[nodiscard]] bool has_only_incomplete_replica(const PartitionInfo& info);
 

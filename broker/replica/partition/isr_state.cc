@@ -30,7 +30,8 @@ void IsrState::apply(const PartitionInfo& info, int32_t min_insync_replicas, uin
   const bool changed = newest != version_;
   if (newest.leader_epoch != version_.leader_epoch) {
     handover_ = Handover::kNone;
-    met_minimum_ = false;
+    met_minimum_ = withdrawal_sent_ = false;
+    for (FollowerState& follower : followers_) follower.was_member = false;
   }
   version_ = newest;
   recovering_ = info.extra && info.extra->leader_recovery_state != 0;
@@ -53,6 +54,7 @@ void IsrState::apply(const PartitionInfo& info, int32_t min_insync_replicas, uin
 void IsrState::set_isr(std::span<const int32_t> members, uint64_t now_ns) {
   for (FollowerState& follower : followers_) {
     const bool member = lists_broker(members, follower.id);
+    follower.was_member = follower.was_member || member;
     if (member == in_isr(follower.id)) continue;
     if (member) {
       follower.copying_ns.reset();
@@ -82,6 +84,7 @@ void IsrState::start(int64_t epoch_start, int64_t leader_end, uint64_t now_ns) {
     const FollowerState before = std::exchange(follower, {{.id = follower.id}});
     follower.copying_ns = before.copying_ns;
     follower.probation = before.probation;
+    follower.was_member = before.was_member;
     follower.divergence = before.divergence;
     if (in_isr(follower.id)) follower.caught_up_ns = now_ns;
   }
@@ -106,7 +109,11 @@ bool IsrState::successors_have_acknowledged(int64_t high_watermark) const {
 }
 
 bool IsrState::has_eligible_successor(const BrokersById& brokers) const {
-  return isr_.size() == 1 && std::ranges::any_of(eligible_, [&](int32_t id) { return is_available(id, brokers); });
+  const auto is_doubtful = [&](const FollowerState& each) {
+    return !each.was_member && lists_broker(eligible_, each.id);
+  };
+  return isr_.size() == 1 && std::ranges::none_of(followers_, is_doubtful) &&
+         std::ranges::any_of(eligible_, [&](int32_t id) { return is_available(id, brokers); });
 }
 
 ErrorCode IsrState::check_follower(int32_t id, int64_t broker_epoch, const BrokersById& brokers) const {
@@ -239,6 +246,7 @@ IsrState::Outcome IsrState::on_response(ErrorCode error, std::span<const int32_t
     case ErrorCode::kIneligibleReplica:
     case ErrorCode::kOperationNotAttempted:
       end_proposal();
+      repeated_epoch_ = -1;
       next_proposal_ns_ = now_ns + kRejectionBackoffNs;
       return Outcome::kRejected;
     // An earlier attempt may have succeeded, so only the metadata can show which ISR is committed.

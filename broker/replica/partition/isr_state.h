@@ -51,6 +51,7 @@ struct FollowerState : FollowerFetch {
   // This is the time of the last fetch, from a fetch with an empty log until the follower is in sync.
   std::optional<uint64_t> copying_ns;
   Probation probation;
+  bool was_member = false;               // It has been in the ISR in this leader epoch.
   std::optional<Divergence> divergence;  // It was reported after the last fetch that counted.
 };
 
@@ -104,6 +105,8 @@ class IsrState {
   // The leader leaves the partition to its followers. That ends with the leader epoch, or when the ISR has none left.
   // Handover::kToEligibleReplica instead becomes kWithdraw when a follower joins, because its request may be in flight.
   void set_handover(Handover kind) { handover_ = kind; }
+  // From now on, the controller may end this leadership at any time.
+  void on_withdrawal_sent() { withdrawal_sent_ = true; }
   // Records the ControllerContact::period() whose metadata the handover relies on.
   void set_handover_period(uint32_t period) { handover_period_ = period; }
 
@@ -157,10 +160,12 @@ class IsrState {
   // Returns whether every possible successor has the records that were acknowledged before their commit.
   [[nodiscard]] bool successors_have_acknowledged(int64_t high_watermark) const;
   // Returns whether the leader is alone in the ISR, and the controller could elect an eligible leader replica instead.
+  // All of those must have been in this leader's ISR, because the controller can be wrong about others.
   [[nodiscard]] bool has_eligible_successor(const BrokersById& brokers) const;
   // Returns whether the ISR has had its minimum size in this leader epoch.
   [[nodiscard]] bool has_met_minimum() const { return met_minimum_; }
   [[nodiscard]] Handover handover() const { return handover_; }
+  [[nodiscard]] bool withdrawal_sent() const { return withdrawal_sent_; }
   [[nodiscard]] uint32_t handover_period() const { return handover_period_; }
   [[nodiscard]] bool handing_over() const { return handover_ != Handover::kNone; }
   // Returns whether the follower's broker is active and its directory is online.
@@ -196,6 +201,7 @@ class IsrState {
   int32_t min_insync_replicas_ = 1;
   bool recovering_ = false;
   bool met_minimum_ = false;
+  bool withdrawal_sent_ = false;
   Handover handover_ = Handover::kNone;
   uint32_t handover_period_ = 0;
   int32_t repeated_epoch_ = -1;

@@ -1,11 +1,11 @@
 #include "broker/replica/partition/partition_factory.h"
 
 #include <algorithm>
-#include <vector>
 
 #include "broker/core/metadata/well_known.h"
 #include "broker/core/shard/broker_shard.h"
 #include "broker/replica/partition/checkpoints.h"
+#include "broker/replica/partition/false_eligibility.h"
 #include "broker/replica/partition/partition_set.h"
 #include "broker/replica/partition/replica.h"
 #include "storage/dir/log_load.h"
@@ -24,19 +24,16 @@ std::string advice_on_lost_disk(const BrokerShard& here, Uuid directory) {
       directory.to_string());
 }
 
-// The controller can keep a removed replica eligible, and takes it for complete when a reassignment adds it again.
-bool is_added_as_candidate(const BrokerShard& here, const TopicInfo& topic, const PartitionInfo& info) {
-  const auto has_self = [&](const std::vector<int32_t>& ids) {
-    return std::ranges::count(ids, here.config.node_id) > 0;
-  };
+// The controller can keep a removed replica eligible, and takes it for complete when a reassignment adds it again. A
+// log that is found may stem from before the removal.
+bool is_added_as_candidate(const BrokerShard& here, const TopicInfo& topic, const PartitionInfo& info, bool is_new) {
+  const int32_t self = here.config.node_id;
   // One catalog can contain both the start and the end of the reassignment.
   const TopicInfo* before = here.partitions->loaded() ? here.partitions->applied()->find(topic.id) : nullptr;
   const PartitionInfo* earlier = before != nullptr ? before->partition(info.index) : nullptr;
-  const bool added =
-      (earlier != nullptr && !has_self(earlier->replicas)) || (info.extra && has_self(info.extra->adding_replicas));
-  const bool eligible =
-      info.extra && (has_self(info.extra->eligible_leader_replicas) || has_self(info.extra->last_known_elr));
-  return added && (eligible || has_self(info.isr));
+  const bool added = is_being_added(info, self) || (earlier != nullptr && !has_local_replica(here.config, *earlier));
+  const bool led_last = is_new && info.extra && std::ranges::count(info.extra->last_known_elr, self) > 0;
+  return added && (is_isr_or_eligible(info, self) || led_last);
 }
 
 }  // namespace
@@ -83,7 +80,7 @@ PartitionFactory::Place PartitionFactory::place_missing(const TopicInfo& topic, 
 // Returns whether the metadata refers to the copy in `home`, and not to one that has held more records elsewhere.
 bool PartitionFactory::is_verified(const TopicInfo& topic, const PartitionInfo& info, Origin origin,
                                    const storage::LogDir* home) const {
-  if (origin == Origin::kNew && is_added_as_candidate(here_, topic, info)) return false;
+  if (is_added_as_candidate(here_, topic, info, origin == Origin::kNew)) return false;
   if (info.replicas.size() == 1) return info.directory != kIncompleteDirectoryId;
   if (origin == Origin::kNew) {
     return info.directory != kIncompleteDirectoryId && !discarded_.contains({topic.id, info.index});

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "broker/core/shard/broker_shard.h"
+#include "broker/replica/partition/false_eligibility.h"
 #include "broker/replica/rules/healing_rules.h"
 #include "reactor/base/duration.h"
 #include "reactor/base/log.h"
@@ -110,6 +111,11 @@ void Replica::apply(const TopicInfo& topic, const PartitionInfo& info) {
   if (stopped_) return;
   const BrokerShard& here = shard_.here_;
   const bool new_epoch = std::exchange(partition_.leader_epoch_, info.leader_epoch) != info.leader_epoch;
+  // One catalog can remove the replica and add it again, and the log then stays. PartitionFactory judges the first one.
+  const bool was_added = std::exchange(being_added_, is_being_added(info, here.config.node_id));
+  if (being_added_ && !was_added && partition_epoch_ >= 0 && is_isr_or_eligible(info, here.config.node_id)) {
+    condition_.on_added_again();
+  }
   const bool changed = std::exchange(partition_epoch_, info.partition_epoch) != info.partition_epoch;
   leader_throttled_ = topic.replication.leader_throttled.contains(info.index);
   min_insync_replicas_ = topic.replication.min_insync_replicas;

@@ -118,6 +118,7 @@ class Replica final : public ListHook<ReplicaShard>, public ConditionListener {
   int32_t led_epoch_ = -1;  // This is the last leader epoch in which this object has led.
   int32_t recovery_source_ = -1;
   bool recovering_ = false;
+  bool being_added_ = false;
   bool leader_throttled_ = false;
   bool stopped_ = false;
   bool truncating_ = false;

@@ -65,7 +65,7 @@ struct WorkingCopy {
 };
 
 // The metadata lists a dead broker as running until a controller has fenced it. A copy that can still serve therefore
-// leaves the ISR only if another member has just responded. The caller queries them only if needs_response() is true.
+// leaves the ISR only if its successor has just responded. The caller checks that only if needs_response() is true.
 bool needs_response(const ReplicaStanding& standing, const WorkingCopy& copy);
 ElectionVerdict judge_working_copy(const ReplicaStanding& standing, const WorkingCopy& copy);
 

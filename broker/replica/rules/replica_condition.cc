@@ -155,6 +155,10 @@ void ReplicaCondition::on_withdrawn(ConditionListener& listener) {
   listener.on_condition_changed();
 }
 
+void ReplicaCondition::on_added_again() {
+  if (verified()) trust_.change(ReplicaEvent::kWithdrawn, Trust::State::kUnverified);
+}
+
 void ReplicaCondition::restart_refill_wait() {
   refill_.leave_ns_.reset();
   refill_.postponed_ = false;

@@ -246,6 +246,8 @@ class ReplicaCondition {
   void on_adopted();
   // The leader has withdrawn, because it lacks records that it cannot copy.
   void on_withdrawn(ConditionListener& listener);
+  // A reassignment has removed the replica and adds it again, while the controller still takes it for complete.
+  void on_added_again();
   // Only the first cause is announced.
   void on_impaired(Impairment cause, ConditionListener& listener);
   void on_recovered(ConditionListener& listener);

@@ -142,7 +142,7 @@ void ServerShard::create_replication(ShardLinks& links) {
   local_leader_ = std::make_unique<LocalLeader>(*this);
   links.leaders.add(*local_leader_);
   isr_ = std::make_unique<IsrShard>(*this, *peer_shard_, ReplicationThrottle(*this, Kind::kLeader, links.leader_clock),
-                                    links.follower_contacts, make_intact_query(*this, *peer_shard_));
+                                    make_intact_query(*this, *peer_shard_));
   followers_ = std::make_unique<FollowerShard>(*this, *peer_shard_,
                                                ReplicationThrottle(*this, Kind::kFollower, links.follower_clock));
   if (links.tiered) {

@@ -9,7 +9,6 @@
 
 #include "broker/api/services/services.h"
 #include "broker/core/shard/broker_shard.h"
-#include "broker/replica/isr/leader_isolation.h"
 #include "broker/replica/isr/replication_throttle.h"
 #include "broker/server/tiered/tiered_storage.h"
 
@@ -40,7 +39,6 @@ struct ShardLinks {
   ThrottleClock leader_clock;
   ThrottleClock follower_clock;
   ThrottleClock move_clock;
-  FollowerContacts follower_contacts;
   std::shared_ptr<TieredStorage> tiered;  // It is null unless the broker enables tiering.
 };
 

@@ -1,6 +1,7 @@
 // The directed cases in which the controller keeps a removed replica eligible to lead
 // (docs/design/replicas.md#false-eligibility).
 #include <algorithm>
+#include <functional>
 #include <string>
 #include <vector>
 
@@ -118,6 +119,51 @@ void returning_replica_is_not_elected_after_a_restart(Script& s) {
   require_records_after_an_unclean_election(s);
 }
 
+// Broker 2 misses both its removal and its return, so it keeps a log that lacks "b".
+void old_log_is_not_elected(Script& s, const std::function<void()>& leave, const std::function<void()>& come_back) {
+  s.route.partition = 1;
+  s.controller.create_topic(s.route.topic, {{3, 1}, {1, 2}});
+  s.await_healthy();
+  s.commit("a");
+  leave();
+  s.await_isr({1});
+  s.controller.reassign(s.route, {1});
+  s.commit("b");
+  s.controller.reassign(s.route, {1, 2});
+  crash_broker_1(s);
+  come_back();
+  s.await("the withdrawal", [&] {
+    broker::Partition* old = s.replica(2, s.route);
+    s.require(old == nullptr || !old->is_leader(), "the old log does not lead");
+    return s.state().directories.at(2) == broker::kIncompleteDirectoryId && s.state().leader < 0;
+  });
+  require_records_after_an_unclean_election(s);
+}
+
+void old_log_is_not_elected_after_a_restart(Script& s) {
+  old_log_is_not_elected(s, [&] { s.shut_down(2); }, [&] { s.start(2); });
+}
+
+void old_log_is_not_elected_after_an_absence(Script& s) {
+  old_log_is_not_elected(s, [&] { s.cut(2, {1, kControllerMachine}); }, [&] { s.mend(2, {1, kControllerMachine}); });
+}
+
+// The controller lists broker 2 as eligible, although it has never been in this leader's ISR.
+void no_handover_to_a_falsely_eligible_replica(Script& s) {
+  remove_broker_2(s);
+  const int32_t epoch = s.state().leader_epoch;
+  // Without its assignment, broker 2 stays electable, as an Apache Kafka broker would.
+  s.quorum.interfere = [](proto::ApiKey api) -> ControllerQuorum::Interference {
+    const bool is_assignment = api == proto::ApiKey::kAssignReplicasToDirs;
+    return {.request_delay_ns = is_assignment ? 6 * kReplicaLagNs : 0};
+  };
+  s.cut(1, {2, 3});
+  s.controller.reassign(s.route, {1, 2, 3});
+  s.run_for(5 * kReplicaLagNs);
+  s.require(s.state().leader_epoch == epoch && !s.replica(1, s.route)->replica()->isr_state()->handing_over(),
+            "broker 1 keeps leading");
+}
+
 // The controller elects broker 2 in the record that adds it.
 void elect_the_empty_replica(Script& s, const BrokerIds& target) {
   remove_broker_2(s);
@@ -174,6 +220,9 @@ std::vector<DirectedCase> eligibility_cases() {
       {"returning_replica_catches_up", returning_replica_catches_up},
       {"returning_replica_is_not_elected", returning_replica_is_not_elected},
       {"returning_replica_is_not_elected_after_a_restart", returning_replica_is_not_elected_after_a_restart},
+      {"old_log_is_not_elected_after_a_restart", old_log_is_not_elected_after_a_restart},
+      {"old_log_is_not_elected_after_an_absence", old_log_is_not_elected_after_an_absence},
+      {"no_handover_to_a_falsely_eligible_replica", no_handover_to_a_falsely_eligible_replica},
       {"elected_empty_replica_withdraws", elected_empty_replica_withdraws},
       {"only_copy_outlasts_its_reassignment", only_copy_outlasts_its_reassignment},
   };

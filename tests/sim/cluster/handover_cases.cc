@@ -181,6 +181,22 @@ void handover_ends_with_its_controller(Script& s) {
   s.append(1, "y");
 }
 
+// The controller accepts the withdrawal and fails before broker 1 has learned of that.
+void accepted_handover_outlasts_its_controller(Script& s) {
+  s.create();
+  s.commit("a");
+  delay_assignments(s, 200 * kMilli);
+  s.cut(1, {2, 3});
+  send_uncommitted(s, 1);
+  s.await("the decision", [&] { return handovers(s) == 1; });
+  s.run_for(100 * kMilli);
+  s.cut(1, {kControllerMachine});
+  s.await_leader(2);
+  s.run_for(4 * kSecond);
+  s.require(s.caller.call(1, append_request(s.route, s.batch("y"), 1)).error != proto::ErrorCode::kNone,
+            "broker 1 acknowledges no record that it will truncate");
+}
+
 // No evidence can rule this out, so the leader has to stay eligible.
 void leader_returns_if_its_successors_die(Script& s) {
   s.create({{"flush.messages", "1000000"}});
@@ -226,6 +242,28 @@ void full_leader_needs_a_live_successor(Script& s) {
     s.await("the impairment", [&] { return s.replica(1, s.route)->replica()->condition().impairment().has_value(); });
   });
   s.require(s.read(1) == "a", "the leader serves reads");
+}
+
+void full_leader_hands_over_without_a_query(Script& s) {
+  s.create();
+  s.commit("a");
+  for (const int32_t follower : {2, 3}) s.network.reject(1, follower);
+  s.machine(1).disk.set_space(0);
+  s.caller.send(1, append_request(s.route, s.batch(std::string(1000, 'x')), -1));
+  s.await_leader(2);
+}
+
+// Broker 3 responds, but the controller would elect broker 2.
+void handover_needs_the_first_successor(Script& s) {
+  s.controller.session_ns = 10 * kSecond;
+  s.create();
+  s.commit("a");
+  s.run_for(kSecond);
+  s.crash(2, CrashKind::kPowerLoss);
+  s.run_for(4 * kSecond);
+  s.require(s.hand_over(1, s.route) == proto::ErrorCode::kNone, "the leader accepts the request");
+  s.run_for(3 * kSecond);
+  require_first_leader(s);
 }
 
 void operators_handover_needs_a_live_successor(Script& s) {
@@ -291,6 +329,9 @@ std::vector<DirectedCase> handover_cases() {
       {"no_handover_with_a_minimum_of_one", no_handover_with_a_minimum_of_one},
       {"full_leader_needs_a_live_successor", full_leader_needs_a_live_successor},
       {"operators_handover_needs_a_live_successor", operators_handover_needs_a_live_successor},
+      {"accepted_handover_outlasts_its_controller", accepted_handover_outlasts_its_controller},
+      {"full_leader_hands_over_without_a_query", full_leader_hands_over_without_a_query},
+      {"handover_needs_the_first_successor", handover_needs_the_first_successor},
       {"no_handover_while_a_follower_fetches", no_handover_while_a_follower_fetches},
   };
 }

@@ -30,13 +30,13 @@ TEST(FalseEligibility, TheFirstPartitionDecidesWhetherTheLeaderCanEndIt) {
   EXPECT_EQ(kind_of(moved, moved), kRemovable);
   EXPECT_EQ(kind_of(moved, replicated), kLasting);
   EXPECT_EQ(kind_of(moved, replicated, 1), kRemovable);
-  EXPECT_EQ(kind_of(moved, with_extra(replicated, {.removing_replicas = {2}})), kNone);
+  EXPECT_EQ(kind_of(moved, with_extra(replicated, {.removing_replicas = {2}})), kPassing);
 }
 
 TEST(FalseEligibility, AFollowerThatMayJoinEndsItByItself) {
   const PartitionInfo lagging =
       with_extra({.leader = 1, .replicas = {1, 3}, .isr = {1}}, {.eligible_leader_replicas = {2, 3}});
-  EXPECT_EQ(kind_of(lagging, lagging), kNone);
+  EXPECT_EQ(kind_of(lagging, lagging), kPassing);
 }
 
 TEST(FalseEligibility, ItBlocksAnElectionUnlessACompleteCopyIsEligible) {

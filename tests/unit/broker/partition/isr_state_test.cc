@@ -390,7 +390,7 @@ TEST_F(IsolationTest, AnyFetchOfAnyFollowerRestartsTheSilence) {
 TEST_F(IsolationTest, AReturningDirectoryRestartsTheSilence) {
   cut_off({1, 2, 3});
   const Uuid directory{{7}};
-  brokers_[2].log_dirs = {directory};
+  brokers_[2].directories = {directory};
   info_.extra = std::make_shared<PartitionExtra>(
       PartitionExtra{.eligible_leader_replicas = {2, 3}, .directories = {Uuid{}, directory, Uuid{}}});
   publish({1});
@@ -435,6 +435,14 @@ TEST_F(IsolationTest, NeedsAnEligibleReplica) {
   EXPECT_EQ(judge(), Isolation::kKeepLeading);
   shrink({4});
   EXPECT_EQ(judge(), Isolation::kKeepLeading);
+}
+
+TEST_F(IsolationTest, DistrustsAnEligibleReplicaThatWasNeverInItsIsr) {
+  cut_off({1, 2});
+  shrink({2, 3});
+  EXPECT_EQ(judge(), Isolation::kKeepLeading);
+  shrink({2});
+  EXPECT_EQ(judge(), Isolation::kHandOver);
 }
 
 TEST_F(IsolationTest, KeepsLeadingWithAMinimumOfOne) {
