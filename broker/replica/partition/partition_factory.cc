@@ -116,7 +116,7 @@ Result<std::unique_ptr<Partition>, std::string> PartitionFactory::build(const To
                                  std::ranges::count(info.isr, here_.config.node_id) == 0;
     if (!is_verified(topic, info, origin, home)) {
       const storage::LogDir* named = find_online_directory(here_.log_dirs, info.directory);
-      const bool moved = origin == Origin::kFound && named != nullptr && named->clean_start();
+      const bool moved = origin == Origin::kFound && named != nullptr && named != home && named->clean_start();
       const auto left = moved ? named->checkpoint_of(id) : std::nullopt;
       const bool was_complete = left && left->caught_up_ms != kJoiningMark;
       condition.on_found_unverified(was_complete ? std::optional(held_before(*named, id, topic.id, Origin::kNotFound))

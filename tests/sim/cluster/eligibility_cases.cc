@@ -164,19 +164,21 @@ void no_handover_to_a_falsely_eligible_replica(Script& s) {
             "broker 1 keeps leading");
 }
 
-// The controller elects broker 2 in the record that adds it.
+// The controller elects broker 2 before that broker's withdrawal arrives.
 void elect_the_empty_replica(Script& s, const BrokerIds& target) {
   remove_broker_2(s);
-  s.cut(1, {kControllerMachine});
-  s.await("the fencing", [&] { return !s.controller.is_active(1); });
+  s.quorum.interfere = [&s](proto::ApiKey api) -> ControllerQuorum::Interference {
+    return {.request_delay_ns = api == proto::ApiKey::kAssignReplicasToDirs && s.state().leader == 1 ? 2 * kSecond : 0};
+  };
+  s.cut(1, {2, kControllerMachine});
   s.controller.reassign(s.route, target);
-  s.require(s.state().leader == 2, "the controller elects the empty replica");
+  s.await("the election of the empty replica", [&] { return s.state().leader == 2; });
   s.await("the withdrawal", [&] {
     broker::Partition* empty = s.replica(2, s.route);
     s.require(empty == nullptr || !empty->is_leader(), "the empty replica does not lead");
     return s.state().leader < 0;
   });
-  s.mend(1, {kControllerMachine});
+  s.mend(1, {2, kControllerMachine});
 }
 
 void elected_empty_replica_withdraws(Script& s) {

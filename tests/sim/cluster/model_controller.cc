@@ -228,7 +228,8 @@ void ModelController::change(const Route& route, PartitionState next, const Elec
     // Apache Kafka judges a replica by the directory that it had before this change.
     return has(next.replicas, id) && is_active(id) && is_online(next, id) && is_online(state, id);
   });
-  if (next == state) return;
+  // Apache Kafka rejects a reassignment that would elect a replica which it adds, because that has no directory yet.
+  if (next == state || (next.leader >= 0 && !has(state.replicas, next.leader))) return;
   if (has(state.elr, next.leader)) world_.count(Fault::kElrElection);
   if (report_.verbose()) report_.note(fmt::format("{}-{}: {}", route.topic, route.partition, next.to_string()));
   add_change_record(records_, topic, route.partition, next);

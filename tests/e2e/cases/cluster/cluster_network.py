@@ -89,8 +89,10 @@ def leader_without_followers(context):
         cluster.produce("early", [b"acknowledged"], acks=1)
         result = cluster.try_produce("probe", [b"undecided"], node=old)
         expect_equal(result["ErrorCode"], _NOT_LEADER_OR_FOLLOWER, "error of the write that waited")
-        cluster.produce("probe", [b"after"], node=cluster.await_leader("probe", 2))
+        # The successor is alone in the ISR at first.
+        successor = cluster.await_leader("probe", 2)
         cluster.await_isr("probe", {1, 2, 3})
+        cluster.produce("probe", [b"after"], node=successor)
         cluster.await_isr("early", {1})
         for name in ("pelton_isolation_handovers_total", "pelton_isolated_partitions"):
             with network.inside(old):
