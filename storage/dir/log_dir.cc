@@ -39,7 +39,7 @@ Status write_again(FileSystem& files, const std::string& path) {
 
 }  // namespace
 
-std::vector<SyncPath> paths_to_settle(Log::Parts& log, const LoadOptions& load) {
+std::vector<SyncPath> paths_to_settle(Log::Parts& log, const LogClaims& load) {
   UnsyncedFiles& unsynced = log.storage.files->unsynced();
   if (!load.clean) unsynced.add({.path = *log.directory, .is_directory = true});
   std::vector<SyncPath> changed = unsynced.take(*log.directory);
@@ -179,13 +179,13 @@ Result<std::unique_ptr<Log>, LoadError> LogDir::load_log(ShardStorage& storage, 
   }
   // Consumers may have read everything that was written, so those offsets must not be assigned again.
   int64_t required = replaced != nullptr ? std::max(durable, replaced->written_end().offset) : durable;
-  LoadOptions load{clean, checkpoint.recovery_point, checkpoint.log_start_offset, required, state_->sync_failed};
+  LoadOptions load{{clean, checkpoint.recovery_point, checkpoint.log_start_offset, required, state_->sync_failed}};
   LoadFindings findings;
   load.findings = &findings;
-  load.clean_end = checkpoint.clean_end;
+  load.claims.clean_end = checkpoint.clean_end;
   parts->producers.set_idle_offset(checkpoint.idle_offset);
   load.max_leader_epoch = max_leader_epoch;
-  load.at_startup = replaced == nullptr;
+  load.claims.at_startup = replaced == nullptr;
   if (!clean) state_->unsettled = true;
   // Whose partition it is has to be on disk too: without that its records are a stray's.
   if (state_->sync_failed && !topic_id.is_zero()) {
@@ -200,7 +200,7 @@ Result<std::unique_ptr<Log>, LoadError> LogDir::load_log(ShardStorage& storage, 
     return std::unexpected(
         LoadError{.text = loaded.error(), .cause = parts->state.failure(), .sync_failed = sync_failed});
   }
-  if (std::vector<SyncPath> paths = paths_to_settle(*parts, load); !paths.empty()) {
+  if (std::vector<SyncPath> paths = paths_to_settle(*parts, load.claims); !paths.empty()) {
     sync_later(std::move(paths));
     state_->unsettled = true;
   }

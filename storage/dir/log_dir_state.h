@@ -21,11 +21,11 @@ namespace pelton::storage {
 // Of a partition, in the table of durable offsets.
 std::string mark_name(Uuid topic_id, int32_t partition);
 
-struct LoadOptions;
+struct LogClaims;
 
 // Returns what has to be durable before the loaded log is served. That is nothing if it was closed cleanly and loading
 // has changed no file. The files that every recovery writes again can wait for the next roll or the shutdown.
-std::vector<SyncPath> paths_to_settle(Log::Parts& log, const LoadOptions& load);
+std::vector<SyncPath> paths_to_settle(Log::Parts& log, const LogClaims& load);
 
 struct LogDir::State {
   State(Io& io_, const LogDirOptions& options_) : io(io_), files(io_.files()), options(options_) {}

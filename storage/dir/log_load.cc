@@ -130,16 +130,16 @@ Result<std::unique_ptr<Log::Parts>, LoadError> LogLoad::load_parts(ShardStorage&
   auto parts = std::make_unique<Log::Parts>(scratch, observer, home_.path(), id_.directory_name(), topic_id_, config_);
   parts->home = &home_;
   parts->producers.set_idle_offset(idle_offset_);
-  const LoadOptions options{.clean = clean,
-                            .recovery_point = recovery_point_,
-                            .log_start_offset = log_start_offset_,
-                            .durable_offset = required_offset_,
-                            .sync_failed = home_.state_->sync_failed,
+  const LoadOptions options{.claims = {.clean = clean,
+                                       .recovery_point = recovery_point_,
+                                       .log_start_offset = log_start_offset_,
+                                       .durable_offset = required_offset_,
+                                       .sync_failed = home_.state_->sync_failed,
+                                       .clean_end = home_.checkpoint_of(id_).value_or(PartitionCheckpoint{}).clean_end,
+                                       .at_startup = first_load_},
                             .leftovers = &leftovers_,
                             .findings = &findings_,
-                            .clean_end = home_.checkpoint_of(id_).value_or(PartitionCheckpoint{}).clean_end,
                             .max_leader_epoch = max_leader_epoch_,
-                            .at_startup = first_load_,
                             .max_scan_bytes = closed_cleanly_ ? UINT64_MAX : max_scan_bytes_};
   if (auto loaded = load_log_parts(*parts, options); !loaded) {
     return std::unexpected(LoadError{.text = std::move(loaded.error()), .cause = parts->state.failure()});

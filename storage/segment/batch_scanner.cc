@@ -7,7 +7,6 @@
 #include <utility>
 
 #include "proto/records/crc32c.h"
-#include "storage/format/placeholders.h"
 #include "storage/segment/kept_files.h"
 
 namespace pelton::storage {
@@ -27,7 +26,6 @@ struct Head {
   int32_t epoch = 0;
   uint32_t crc = 0;
   bool plausible = false;
-  bool placeholder = false;
 };
 
 std::optional<Head> head_at(SegmentWindow& bytes, uint64_t position) {
@@ -110,7 +108,6 @@ class Scanner {
     if (!valid) return stop(fmt::format("an unknown variant of message format v2 ({})", to_string(valid.error())));
     const bool decodable =
         !options_.decode_records || head.count == 0 || proto::check_records(*valid, proto::BatchOrigin::kLog, SIZE_MAX);
-    head.placeholder = is_placeholder(*valid);
     if (head.base_offset != scan_.next_offset && !settle_base_offset(head)) {
       if (options_.only_valid_prefix) return stop();
       return drop(head.end, "the batch has a base offset that contradicts its neighbors", head.count);
@@ -253,12 +250,7 @@ class Scanner {
   }
 
   void accept(const Head& head) {
-    if (in_hole()) {
-      scan_.holes.back().end_offset = head.base_offset;
-    } else if (head.base_offset > scan_.next_offset) {
-      scan_.compacted = true;
-    }
-    if (head.count < head.span && !head.placeholder) scan_.compacted = true;
+    if (in_hole()) scan_.holes.back().end_offset = head.base_offset;
     scan_.epochs.add(head.epoch, head.base_offset, head.base_offset + head.span - 1);
     scan_.next_offset = head.base_offset + head.span;
     scan_.records += head.count;
@@ -328,6 +320,14 @@ uint64_t skip_damage(SegmentWindow& bytes, uint64_t position, int64_t min_offset
         head->end == bytes.size() || (next && next->plausible && next->base_offset >= head->base_offset + head->span);
     if ((followed || (damaged && at == damaged->end)) && crc_matches(bytes, *head, head->end)) return at;
   }
+}
+
+bool is_padding(SegmentWindow& bytes, uint64_t position) {
+  bool zeros = true;
+  bytes.for_each_part(position, bytes.size(), [&](Bytes part) {
+    zeros = zeros && std::ranges::all_of(part, [](uint8_t byte) { return byte == 0; });
+  });
+  return zeros && !bytes.failed();
 }
 
 std::string other_format(SegmentWindow& bytes, uint64_t position, int64_t min_offset) {

@@ -67,7 +67,6 @@ struct BatchScan {
   int32_t epoch = proto::kNoPartitionLeaderEpoch;  // This is the leader epoch of the last valid batch that has one.
   int64_t records = 0;
   EpochRuns epochs;
-  bool compacted = false;  // Offsets are missing within or between valid batches.
   // If this is not empty, the scan has ended at an intact batch with this format, which Pelton cannot read.
   std::string foreign;
 };
@@ -82,6 +81,9 @@ std::string describe_damage(SegmentWindow& bytes, uint64_t position);
 // A record's value can contain a batch, so the bytes are searched only if the damaged header leads nowhere. A batch
 // that the search finds must also be followed by another header or the end of the file.
 uint64_t skip_damage(SegmentWindow& bytes, uint64_t position, int64_t min_offset, int64_t end_offset);
+
+// Returns whether only zeros follow. With log.preallocate, a crash of Apache Kafka can undo the trimming of a segment.
+bool is_padding(SegmentWindow& bytes, uint64_t position);
 
 // Describes a message at `position` that may be intact and whose format is not v2, or returns an empty string. The
 // checksum of a future format is unknown, so its offset and length only have to be plausible.

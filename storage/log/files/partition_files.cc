@@ -87,7 +87,9 @@ class Clearing {
       swap_ends_[*base] = swap->end;
     }
     if (Status done = finish_swaps(); !done) return std::unexpected(done.error());
-    return collected();
+    PartitionFiles found = classify_partition_files(names_);
+    found.finished_swap = !swap_ends_.empty();
+    return found;
   }
 
  private:
@@ -181,28 +183,6 @@ class Clearing {
     return remove_all(doomed);
   }
 
-  PartitionFiles collected() const {
-    PartitionFiles found;
-    found.finished_swap = !swap_ends_.empty();
-    found.has_tier_marker = names_.contains(kTierMarker);
-    found.has_tier_guard = names_.contains(kTierGuard);
-    found.has_prefix_request = names_.contains(kPrefixRequest);
-    found.has_resume_point = names_.contains(kResumePoint);
-    for (const std::string& name : names_) {
-      std::optional<int64_t> offset = offset_of(name);
-      if (!offset) continue;
-      if (is_deleted_log(name)) found.deleted.push_back(*offset);
-      std::string_view suffix = std::string_view(name).substr(kOffsetDigits);
-      if (suffix == kSnapshotSuffix) found.snapshots.push_back(*offset);
-      if (suffix == kReplaySuffix) found.replays.push_back(*offset);
-      if (suffix == kKnownGapSuffix) found.known_gaps.push_back(*offset);
-      if (suffix != kLogSuffix) continue;
-      found.segments.push_back({*offset, names_.contains(segment_file_name(*offset, kOffsetIndexSuffix)),
-                                names_.contains(segment_file_name(*offset, kTimeIndexSuffix))});
-    }
-    return found;
-  }
-
   FileSystem& files_;
   const std::string& directory_;
   std::set<std::string, std::less<>> names_;
@@ -210,6 +190,28 @@ class Clearing {
 };
 
 }  // namespace
+
+PartitionFiles classify_partition_files(const std::set<std::string, std::less<>>& names) {
+  PartitionFiles found{.has_tier_marker = names.contains(kTierMarker),
+                       .has_tier_guard = names.contains(kTierGuard),
+                       .has_prefix_request = names.contains(kPrefixRequest),
+                       .has_resume_point = names.contains(kResumePoint),
+                       .has_adopt_marker = names.contains(kAdoptMarker)};
+  for (const std::string& name : names) {
+    std::optional<int64_t> offset = offset_of(name);
+    if (!offset) continue;
+    const auto has = [&](const char* suffix) { return names.contains(segment_file_name(*offset, suffix)); };
+    std::string_view suffix = std::string_view(name).substr(kOffsetDigits);
+    if (suffix == kDeletedLogSuffix) found.deleted.push_back(*offset);
+    if (suffix == kSnapshotSuffix) found.snapshots.push_back(*offset);
+    if (suffix == kReplaySuffix) found.replays.push_back(*offset);
+    if (suffix == kKnownGapSuffix) found.known_gaps.push_back(*offset);
+    if (suffix == kAcceptedGapSuffix) found.accepted_gaps.push_back(*offset);
+    if (suffix == kOffsetIndexSuffix && !has(kLogSuffix)) found.lone_indexes.push_back(*offset);
+    if (suffix == kLogSuffix) found.segments.push_back({*offset, has(kOffsetIndexSuffix), has(kTimeIndexSuffix)});
+  }
+  return found;
+}
 
 Result<PartitionFiles> collect_partition_files(FileSystem& files, const std::string& directory) {
   return Clearing(files, directory).run();

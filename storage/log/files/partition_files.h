@@ -9,7 +9,9 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -29,15 +31,20 @@ struct PartitionFiles {
   std::vector<int64_t> deleted;        // base offsets of .log.deleted files, ascending
   std::vector<int64_t> replays;        // These segments have a kReplaySuffix file. The offsets ascend.
   std::vector<int64_t> known_gaps;     // These segments have a kKnownGapSuffix file. The offsets ascend.
+  std::vector<int64_t> accepted_gaps;  // These segments have a kAcceptedGapSuffix file. The offsets ascend.
+  std::vector<int64_t> lone_indexes;   // These offsets have an offset index, but no segment. They ascend.
   bool finished_swap = false;
   bool has_tier_marker = false;
   bool has_tier_guard = false;
   bool has_prefix_request = false;
   bool has_resume_point = false;
+  bool has_adopt_marker = false;
   // Says which .swap file is damaged, and where. If it is set, no segment was touched and the lists are empty.
   std::optional<std::string> damaged_swap;
 };
 
+// Sorts the names of a directory's files, and touches none of them.
+PartitionFiles classify_partition_files(const std::set<std::string, std::less<>>& names);
 Result<PartitionFiles> collect_partition_files(FileSystem& files, const std::string& directory);
 
 }  // namespace pelton::storage

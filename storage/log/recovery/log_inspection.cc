@@ -1,7 +1,5 @@
 #include "storage/log/recovery/log_inspection.h"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <map>
 #include <mutex>
@@ -9,19 +7,15 @@
 #include <unordered_map>
 
 #include "reactor/base/log.h"
-#include "storage/format/own_files.h"
 #include "storage/format/placeholders.h"
 #include "storage/format/resume_point.h"
 #include "storage/log/files/log_events.h"
 #include "storage/log/replay/segment_scan.h"
 #include "storage/segment/batch_scanner.h"
 #include "storage/segment/damage_survey.h"
-#include "storage/segment/kept_files.h"
 
 namespace pelton::storage {
 namespace {
-
-constexpr size_t kInspectedBytes = size_t{256} << 10;
 
 // Where the valid batches of a segment end.
 struct ValidPrefix {
@@ -29,20 +23,6 @@ struct ValidPrefix {
   int64_t next_offset = 0;
   std::string unknown_format;  // Describes the intact batch at `position`. Empty if there is damage or nothing.
 };
-
-// Calls visit(Bytes) for consecutive pieces of a file until it returns false. Returns whether it never did.
-template <class Visit>
-Result<bool> all_pieces(FileSystem& files, FileFd file, uint64_t position, uint64_t end, Visit visit) {
-  std::vector<uint8_t> buffer(std::min<uint64_t>(end - position, kInspectedBytes));
-  while (position < end) {
-    MutableBytes piece = MutableBytes(buffer).first(std::min<uint64_t>(end - position, buffer.size()));
-    Result<size_t> got = files.pread(file, piece, position);
-    if (!got) return std::unexpected(got.error());
-    if (*got < piece.size() || !visit(Bytes(piece))) return false;
-    position += piece.size();
-  }
-  return true;
-}
 
 // Describes the batch at `at` if it is intact and its magic is not 2.
 Result<std::string> other_magic(FileSystem& files, Segment& segment, const ValidPrefix& at) {
@@ -104,12 +84,12 @@ class RefusedPlaces {
 
 class Inspector {
  public:
-  Inspector(Log::Parts& log, PartitionFiles& files, const InspectionRequest& request)
-      : log_(log), files_(files), request_(request), load_(request.load), deleted_(files.deleted) {}
+  Inspector(Log::Parts& log, const Expected& expected, std::optional<int64_t> check_from)
+      : log_(log), expected_(expected), files_(expected.evidence->files), check_from_(check_from) {}
 
-  Result<Inspection> run() {
-    if (load_.after_truncation) {
-      const size_t first = log_.segments.index_of(load_.recovery_point);
+  Result<Inspection> run(const std::optional<Loss>& reported) {
+    if (after_truncation()) {
+      const size_t first = log_.segments.index_of(expected_.recovery_point);
       found_ = {.recover_from = first, .resumes = has_point_in(first), .next_offset = log_.active().base_offset()};
       const Result<bool> intact = tolerates_damage() ? is_intact(first) : true;
       if (!intact) return std::unexpected(intact.error());
@@ -117,33 +97,69 @@ class Inspector {
       found_.resumes = found_.resumes && *intact;
       return std::move(found_);
     }
-    Status done = request_.accept_loss ? check_from(log_.segments.index_of(request_.check_from)) : check_as_needed();
-    if (done && log_.config.replicated && !found_.refusal) done = find_gaps();
+    Status done = check_from_ ? check_from(log_.segments.index_of(*check_from_)) : check_as_needed();
+    if (done && log_.config.replicated && stop_ != Remedy::kRefuse) done = find_gaps();
     if (!done) return std::unexpected(done.error());
+    if (stop_ == Remedy::kRefuse || (stop_ && check_from_)) {
+      LogHole& last = found_.holes[stop_at_];
+      const bool repeats = reported && reported->covers({last.first_offset, last.first_offset + 1});
+      last.log_end = repeats ? reported->end_offset : end_of_files(last);
+    }
     // A survey reads the whole segment, and may have found damage before the point.
     if (found_.resumes) {
-      const bool cuts_point = found_.cut && found_.next_offset < request_.resume->offset;
+      const bool cuts_point = stop_ && found_.next_offset < expected_.resume->offset;
       found_.resumes = !cuts_point && log_.segments[*found_.recover_from].damage.empty();
     }
     return std::move(found_);
   }
 
  private:
+  bool after_truncation() const { return expected_.evidence->claims.after_truncation; }
+  Remedy judge(const LogHole& hole) const { return judge_hole(expected_, hole, role_of(log_.config), std::nullopt); }
+
+  // Returns whether the hole ends the log.
+  bool add(LogHole hole) {
+    const Remedy remedy = judge(hole);
+    found_.holes.push_back(std::move(hole));
+    if (remedy < Remedy::kCut) return false;
+    stop_ = remedy;
+    stop_at_ = found_.holes.size() - 1;
+    return true;
+  }
+
+  void add_bytes(size_t index, const ValidPrefix& at, bool scanned) {
+    add({.kind = at.unknown_format.empty() ? LogHole::Kind::kBytes : LogHole::Kind::kForeignFormat,
+         .segment = index,
+         .position = at.position,
+         .first_offset = at.next_offset,
+         .scanned = scanned,
+         .format = at.unknown_format});
+    Segment& segment = log_.segments[index];
+    if (stop_ != Remedy::kRefuse || at.position == 0) return;
+    if (const Result<int64_t> modified = segment.modified_ms()) {
+      RefusedPlaces::of_process().put(segment.path(kLogSuffix),
+                                      {segment.size(), *modified, {at.position, at.next_offset, {}}});
+    }
+  }
+
   Status check_as_needed() {
-    if (Status checked = check_formats(); !checked || found_.refusal) return checked;
-    bool clean = load_.clean && !request_.epochs_missing;
+    if (Status checked = check_formats(); !checked || stop_) return checked;
+    // The leader epochs of a log with records are rebuilt from its batches.
+    bool clean =
+        expected_.clean && (expected_.evidence->epochs || (log_.segments.size() == 1 && log_.active().size() == 0));
+    bool damaged_end = false;
     if (clean) {
       Result<std::optional<int64_t>> next = indexed_end(log_.active());
       if (!next) return std::unexpected(next.error());
-      clean = *next && **next >= load_.durable_offset && !has_raised_end(**next);
-      if (!*next) damaged_end_ = true;
+      clean = *next && **next >= expected_.durable_end && !has_raised_end(**next);
+      damaged_end = !*next;
       found_.next_offset = next->value_or(0);
     }
-    size_t first = clean ? log_.segments.size() : log_.segments.index_of(load_.recovery_point);
-    if (Status checked = check_indexes_before(first); !checked || found_.refusal || clean) return checked;
+    size_t first = clean ? log_.segments.size() : log_.segments.index_of(expected_.recovery_point);
+    if (Status checked = check_indexes_before(first); !checked || stop_ || clean) return checked;
     found_.resumes = has_point_in(first);
     if (Status checked = check_from(first); !checked) return checked;
-    if (damaged_end_ && !found_.refusal && !found_.cut) {
+    if (damaged_end && !stop_) {
       log_warn("Rebuilding the indexes of {}, which do not lead to its end", log_.active().path(kLogSuffix));
     }
     return {};
@@ -153,20 +169,20 @@ class Inspector {
   // the checkpoint may be stale, and a recovery could then cut records that a clean shutdown has stored.
   bool has_raised_end(int64_t end) {
     Segment& segment = log_.active();
-    const int64_t durable = load_.durable_offset;
+    const int64_t durable = expected_.durable_end;
     if (end == durable || durable <= segment.base_offset()) return false;
     const Result<ValidPrefix> valid = follow_batches(log_.files, segment, {0, segment.base_offset(), {}}, durable);
     return valid && valid->next_offset < durable;
   }
 
   // Another replica can replace what is damaged.
-  bool tolerates_damage() const { return log_.config.replicated && !request_.accept_loss; }
+  bool tolerates_damage() const { return log_.config.replicated && !check_from_; }
 
   Result<bool> looks_intact(size_t index, uint64_t size = UINT64_MAX) {
     Segment& segment = log_.segments[index];
     return headers_look_intact(log_.files, segment, std::min(size, segment.size()),
                                log_.segments.end_of(index, INT64_MAX), log_.epochs.history(),
-                               resumes_in(segment) ? request_.resume->position : 0);
+                               resumes_in(segment) ? expected_.resume->position : 0);
   }
 
   // The producer state is rebuilt from these batches, and only the CRC reveals a wrong producer or transaction marker.
@@ -178,11 +194,11 @@ class Inspector {
   }
 
   bool has_point_in(size_t index) const {
-    return request_.resume != nullptr && request_.resume->segment_base == log_.segments[index].base_offset();
+    return expected_.resume != nullptr && expected_.resume->segment_base == log_.segments[index].base_offset();
   }
 
   bool resumes_in(const Segment& segment) const {
-    return found_.resumes && segment.base_offset() == request_.resume->segment_base;
+    return found_.resumes && segment.base_offset() == expected_.resume->segment_base;
   }
 
   Result<std::optional<int64_t>> indexed_end(Segment& segment) const {
@@ -195,13 +211,13 @@ class Inspector {
   // ENODATA means that unreadable bytes hide the end of the log.
   Result<ValidPrefix> survey(size_t index) {
     Segment& segment = log_.segments[index];
-    const int64_t durable = load_.after_truncation ? log_.active().base_offset() : load_.durable_offset;
+    const int64_t durable = expected_.durable_end;
     const int64_t end = log_.segments.end_of(index, INT64_MAX);
     DamageSurvey found{.path = segment.path(kLogSuffix),
                        .size = segment.size(),
                        .limits = {segment.base_offset(), end, log_.segments.end_of(index, durable)},
                        .epochs = log_.epochs.history(),
-                       .epochs_may_lag = !load_.clean && !load_.after_truncation};
+                       .epochs_may_lag = !expected_.clean && !after_truncation()};
     if (index > 0) {
       found.epoch_before = stored_epoch_of(log_.files, log_.segments[index - 1], segment.base_offset() - 1);
     }
@@ -214,13 +230,14 @@ class Inspector {
     for (const DamagedSpan& span : found.spans) {
       const bool is_last = span.end == segment.size();
       if (is_last && !found.foreign.empty()) return ValidPrefix{span.begin, span.first_offset, found.foreign};
-      // Elections and followers rely on the end of the log and its epoch, so a lost tail must not pass for damage.
-      const bool has_end = !is_last || end <= durable || span.has_headers || (load_.clean && !span.cut_short);
-      const bool was_durable = span.first_offset < std::min(span.end_offset, durable) && span.end_offset <= durable;
-      if (span.corrected_front.empty() && !(was_durable && has_end)) {
-        if (span.may_be_intact) return sys_error(ENODATA);
-        return ValidPrefix{span.begin, span.first_offset, {}};
-      }
+      const Remedy remedy =
+          judge({.first_offset = span.first_offset,
+                 .end_offset = span.end_offset,
+                 .bounded = !is_last || end <= durable || span.has_headers || (expected_.clean && !span.cut_short),
+                 .correctable = !span.corrected_front.empty(),
+                 .unreadable = span.may_be_intact});
+      if (remedy == Remedy::kRetry) return sys_error(ENODATA);
+      if (remedy != Remedy::kHeal) return ValidPrefix{span.begin, span.first_offset, {}};
       segment.damage.push_back(span);
       prefix.next_offset = std::max(prefix.next_offset, span.end_offset);
     }
@@ -229,7 +246,7 @@ class Inspector {
 
   Result<ValidPrefix> look_past_damage(size_t index, Result<ValidPrefix> prefix) {
     if (!prefix) return prefix.error().code == EIO ? survey(index) : prefix;
-    if (prefix->next_offset < load_.durable_offset && prefix->position < log_.segments[index].size()) {
+    if (prefix->next_offset < expected_.durable_end && prefix->position < log_.segments[index].size()) {
       return survey(index);
     }
     // A wrong epoch in a valid batch would corrupt the history that recovery builds.
@@ -250,7 +267,7 @@ class Inspector {
       if (!format) return std::unexpected(format.error());
       if (format->empty()) continue;
       front.unknown_format = std::move(*format);
-      refuse(*segment, front);
+      add_bytes(log_.segments.index_of(segment->base_offset()), front, /*scanned=*/false);
       break;
     }
     return {};
@@ -258,14 +275,12 @@ class Inspector {
 
   // These segments were on stable storage as a whole.
   Status check_indexes_before(size_t end) {
-    for (size_t i = 0; i < end && i < files_.segments.size() && !found_.refusal; ++i) {
+    for (size_t i = 0; i < end && !stop_; ++i) {
       Segment& segment = log_.segments[i];
       bool missing = !files_.segments[i].has_offset_index || !files_.segments[i].has_time_index;
-      const bool trusted = load_.clean || request_.resume != nullptr;
+      const bool trusted = expected_.clean || expected_.resume != nullptr;
       if (segment.size() == 0 || (!missing && (trusted || indexes_sound(log_.files, segment)))) continue;
-      Result<bool> whole = check_segment(i, segment.base_offset());
-      if (!whole) return std::unexpected(whole.error());
-      if (!*whole) refuse(segment, prefix_);
+      if (Status checked = check_segment(i, segment.base_offset(), /*scanned=*/false); !checked) return checked;
       found_.reindex.push_back(i);
     }
     return {};
@@ -275,62 +290,50 @@ class Inspector {
     found_.recover_from = first;
     int64_t& next = found_.next_offset;
     next = log_.segments[first].base_offset();
-    for (size_t i = first; i < log_.segments.size() && !found_.cut; ++i) {
-      Segment& segment = log_.segments[i];
-      if (i > first && lost_before(i, next)) {
-        found_.cut = LogCut{i - 1, prefix_.position};
-        break;
+    for (size_t i = first; i < log_.segments.size() && !stop_; ++i) {
+      const int64_t base = log_.segments[i].base_offset();
+      if (base > next) {
+        const LogHole gap{LogHole::Kind::kGap, i - 1, log_.segments[i - 1].size(), next, base, 0, /*scanned=*/true};
+        // find_gaps() adds the others, because it also sees the gap markers.
+        if ((judge(gap) >= Remedy::kCut || !log_.config.replicated) && add(gap)) break;
       }
-      Result<bool> whole = check_segment(i, std::max(next, segment.base_offset()));
-      if (!whole) return std::unexpected(whole.error());
-      next = prefix_.next_offset;
-      if (*whole) continue;
-      found_.cut = LogCut{i, prefix_.position};
-      if (next < load_.durable_offset || !prefix_.unknown_format.empty()) refuse(segment, prefix_);
+      if (Status checked = check_segment(i, std::max(next, base), /*scanned=*/true); !checked) return checked;
+      next = ends_[i];
     }
-    // Records before the log start offset may be gone, because they were deleted.
-    if (!found_.refusal && std::max(next, load_.log_start_offset) < load_.durable_offset) {
-      found_.refused_offset = next;
-      found_.refusal =
-          fmt::format("{}: the log ends at offset {}, although everything before offset {} was on stable storage",
-                      *log_.directory, next, load_.durable_offset);
-    }
+    if (!stop_) add({LogHole::Kind::kShortEnd, log_.segments.size() - 1, log_.active().size(), next});
     return {};
   }
 
-  // Sets prefix_, and returns whether the segment holds nothing but valid batches and padding.
-  Result<bool> check_segment(size_t index, int64_t first_offset) {
+  // Sets ends_[index], and adds the hole at which the valid batches end.
+  Status check_segment(size_t index, int64_t first_offset, bool scanned) {
     Segment& segment = log_.segments[index];
-    log_segment_recovery(log_, index, resumes_in(segment) ? request_.resume->position : 0);
+    log_segment_recovery(log_, index, resumes_in(segment) ? expected_.resume->position : 0);
     Result<ValidPrefix> prefix = valid_prefix(segment, first_offset);
     if (tolerates_damage()) prefix = look_past_damage(index, std::move(prefix));
     if (!prefix) return std::unexpected(prefix.error());
-    prefix_ = std::move(*prefix);
-    ends_[index] = prefix_.next_offset;
-    if (prefix_.position == segment.size()) return true;
-    // With log.preallocate, Apache Kafka trims a segment when it rolls, and a crash can undo that. No record is missing
-    // if the next segment continues at the next offset.
-    bool continued = index + 1 < log_.segments.size() && log_.segments[index + 1].base_offset() == prefix_.next_offset;
-    if (!continued) return false;
+    ends_[index] = prefix->next_offset;
+    if (prefix->position == segment.size()) return {};
     Result<FileFd> fd = segment.file();
     if (!fd) return std::unexpected(fd.error());
-    Result<bool> zeros = all_pieces(log_.files, *fd, prefix_.position, segment.size(), [](Bytes piece) {
-      return std::ranges::all_of(piece, [](uint8_t byte) { return byte == 0; });
-    });
-    if (zeros && *zeros) found_.padded.emplace_back(index, prefix_.position);
-    return zeros;
+    FileWindow bytes(log_.files, *fd, segment.size());
+    if (log_.segments.end_of(index, -1) == prefix->next_offset && is_padding(bytes, prefix->position)) {
+      add({LogHole::Kind::kPadding, index, prefix->position, prefix->next_offset});
+    } else if (bytes.status()) {
+      add_bytes(index, *prefix, scanned);
+    }
+    return bytes.status();
   }
 
   Result<ValidPrefix> valid_prefix(Segment& segment, int64_t first_offset) {
-    const int64_t end = log_.segments.end_of(log_.segments.index_of(segment.base_offset()), load_.durable_offset);
+    const int64_t end = log_.segments.end_of(log_.segments.index_of(segment.base_offset()), expected_.durable_end);
     if (resumes_in(segment)) {
-      return follow_batches(log_.files, segment, {request_.resume->position, request_.resume->offset, {}}, end);
+      return follow_batches(log_.files, segment, {expected_.resume->position, expected_.resume->offset, {}}, end);
     }
     if (std::optional<RefusedPlace> known = RefusedPlaces::of_process().take(segment.path(kLogSuffix))) {
       const RefusedPlace& place = *known;
       // The result may only repeat a refusal. A cut always rests on a full check.
-      bool repeats = !request_.accept_loss && place.prefix.next_offset < load_.durable_offset &&
-                     place.size == segment.size() && segment.modified_ms().value_or(-1) == place.modified_ms;
+      bool repeats = !check_from_ && place.prefix.next_offset < expected_.durable_end && place.size == segment.size() &&
+                     segment.modified_ms().value_or(-1) == place.modified_ms;
       if (repeats) {
         Result<ValidPrefix> again = follow_batches(log_.files, segment, place.prefix, end, place.prefix.position + 1);
         if (!again || again->position == place.prefix.position) return again;
@@ -339,46 +342,28 @@ class Inspector {
     return follow_batches(log_.files, segment, {0, first_offset, {}}, end);
   }
 
-  // Whether records are missing before this segment. Compaction leaves gaps too, and so does deletion when a power loss
-  // undoes only the first of its renames. Gaps before the log start offset or the recovery point do not matter.
-  bool lost_before(size_t index, int64_t next) {
-    const Segment& segment = log_.segments[index];
-    // No crash removes durable data, so find_gaps() judges such a gap in a replicated log.
-    if (log_.config.replicated && segment.base_offset() <= load_.durable_offset) return false;
-    // A partial repair can put further segments into a known gap.
-    const bool is_known = !files_.known_gaps.empty() && segment.base_offset() <= files_.known_gaps.back();
-    if (log_.config.replicated && is_known) return false;
-    // A replica would never fetch the records of a hole again, and only durable data is compacted.
-    bool compacted = log_.config.compact_policy && (!log_.config.replicated || next < load_.durable_offset);
-    if (compacted || index <= log_.segments.index_of(load_.recovery_point)) return false;
-    if (segment.base_offset() - next > kMaxGapInSegment) return false;
-    if (segment.base_offset() <= std::max(next, load_.log_start_offset)) return false;
-    size_t deleted =
-        std::erase_if(files_.deleted, [&](int64_t base) { return base >= next && base < segment.base_offset(); });
-    return deleted == 0 && !log_.files.exists(segment.path(kAcceptedGapSuffix));
-  }
-
   Status find_gaps() {
-    // Retention raises the start of the first leader epoch at once, but the checkpointed log start only later.
-    const auto& epochs = log_.epochs.history().entries();
-    int64_t end = log_.segments[0].base_offset();
-    if (!epochs.empty()) end = std::min(end, std::max(epochs.front().start_offset, request_.remote_end));
-    if (request_.start_unconfirmed) end = std::min(end, std::max(load_.log_start_offset, request_.remote_end));
-    size_t last = found_.cut ? found_.cut->segment : log_.segments.size() - 1;
-    for (size_t i = 0; i <= last; ++i) {
-      if (i < last && log_.segments[i + 1].base_offset() <= load_.log_start_offset) {
+    int64_t end = expected_.local_start;
+    const size_t last = stop_ ? found_.holes[stop_at_].segment : log_.segments.size() - 1;
+    const auto add_gap = [&](int64_t next_base) {
+      const bool covers_marker = !found_.gap_markers.empty() && found_.gap_markers.back().end > end;
+      if (end >= next_base) return;
+      add({.kind = LogHole::Kind::kGap, .first_offset = end, .end_offset = next_base, .covers_marker = covers_marker});
+    };
+    for (size_t i = 0; i <= last && stop_ != Remedy::kRefuse; ++i) {
+      if (i < last && log_.segments[i + 1].base_offset() <= expected_.log_start) {
         end = log_.segments[i + 1].base_offset();
         continue;
       }
       Result<bool> is_marker = note_gap_marker(log_.segments[i]);
       if (!is_marker) return std::unexpected(is_marker.error());
       if (*is_marker) {
-        if (i == last) note_gap(end, found_.next_offset);
+        if (i == last) add_gap(found_.next_offset);
         continue;
       }
-      note_gap(end, log_.segments[i].base_offset());
+      add_gap(log_.segments[i].base_offset());
       if (i == last) break;
-      if (Status found = find_end(i); !found || found_.refusal) return found;
+      if (Status found = find_end(i); !found) return found;
       end = ends_[i];
     }
     return {};
@@ -404,86 +389,46 @@ class Inspector {
     Result<std::optional<int64_t>> next = indexed_end(segment);
     if (!next && next.error().code != EBADMSG) return std::unexpected(next.error());
     // A wrong base offset in the last batch looks like a gap. Apache Kafka's compaction leaves too many to check.
-    const bool expects_gaps = log_.config.compact_policy && log_.home != nullptr && log_.home->inherited;
+    const bool expects_gaps = log_.config.compact_policy && expected_.evidence->inherited;
     if (next && *next &&
         (**next == log_.segments[index + 1].base_offset() || expects_gaps || looks_intact(index).value_or(false))) {
       ends_[index] = **next;
       return {};
     }
-    Result<bool> whole = check_segment(index, segment.base_offset());
-    if (!whole) return std::unexpected(whole.error());
-    if (!*whole) refuse(segment, prefix_);
     found_.reindex.push_back(index);
-    return {};
+    return check_segment(index, segment.base_offset(), /*scanned=*/false);
   }
 
-  // Pelton's compaction and replication leave their gaps inside segments, unless the offsets would not fit.
-  void note_gap(int64_t end_before, int64_t next_base) {
-    OffsetRange gap{std::max(end_before, load_.log_start_offset), next_base};
-    if (gap.begin >= gap.end || log_.files.exists(log_.path(segment_file_name(next_base, kAcceptedGapSuffix)))) return;
-    const bool has_marker = !found_.gap_markers.empty() && found_.gap_markers.back().end > gap.begin;
-    if ((log_.config.compact_policy || gap.end <= load_.clean_end) && !has_marker) {
-      bool left_index = log_.files.exists(log_.path(segment_file_name(end_before, kOffsetIndexSuffix)));
-      bool was_emptied = log_.files.exists(log_.path(segment_file_name(end_before, kLogSuffix)));
-      bool inherited = log_.home != nullptr && log_.home->inherited && (!left_index || was_emptied);
-      if (inherited && !log_.config.compact_policy) found_.after_compacted_gaps.push_back(next_base);
-      if (inherited || gap.end - gap.begin > kMaxGapInSegment) return;
-    }
-    auto is_inside = [&](int64_t base) { return base >= end_before && base < gap.end; };
-    if (log_.config.delete_policy && std::ranges::any_of(deleted_, is_inside)) {
-      std::erase_if(files_.deleted, is_inside);
-      return;
-    }
-    found_.gaps.push_back(gap);
-  }
-
-  void refuse(Segment& segment, const ValidPrefix& at) {
-    std::string path = segment.path(kLogSuffix);
-    found_.refused_offset = at.next_offset;
-    if (at.unknown_format.empty()) {
-      found_.refusal = fmt::format(
-          "{}: bytes {} to {} (from offset {}) are not valid batches, although everything before offset {} was on "
-          "stable storage",
-          path, at.position, segment.size(), at.next_offset, load_.durable_offset);
-    } else {
-      found_.refusal = fmt::format(
-          "{}: the batch at position {} (from offset {}) is intact, but Pelton cannot read {}. The broker that wrote "
-          "it can copy the records to a new topic in message format v2",
-          path, at.position, at.next_offset, at.unknown_format);
-    }
-    Result<int64_t> modified = segment.modified_ms();
-    if (!modified || at.position == 0) return;
-    RefusedPlaces::of_process().put(path, {segment.size(), *modified, {at.position, at.next_offset, {}}});
+  // Returns the offset after the last batch of the log's files, including the batches that follow the hole.
+  int64_t end_of_files(const LogHole& hole) {
+    if (hole.kind == LogHole::Kind::kShortEnd) return hole.first_offset;
+    Segment& last = log_.active();
+    const int64_t indexed = last.next_offset().value_or(std::nullopt).value_or(-1);
+    if (indexed > hole.first_offset) return indexed;
+    ScanCursor from{0, last.base_offset()};
+    if (hole.segment + 1 == log_.segments.size()) from = {hole.position, hole.first_offset};
+    const Result<FileFd> fd = last.file();
+    if (!fd) return from.next_offset;
+    // After a read error, the batches before it give the end.
+    FileWindow bytes(log_.files, *fd, last.size());
+    return scan_batches(bytes, {.base_offset = last.base_offset()}, {.from = from}).next_offset;
   }
 
   Log::Parts& log_;
-  PartitionFiles& files_;
-  const InspectionRequest& request_;
-  const LoadOptions& load_;
-  const std::vector<int64_t> deleted_;  // These are the base offsets of all .log.deleted files.
-  std::map<size_t, int64_t> ends_;      // Maps a segment to the offset after its last valid batch.
+  const Expected& expected_;
+  const PartitionFiles& files_;
+  const std::optional<int64_t> check_from_;
+  std::map<size_t, int64_t> ends_;  // Maps a segment to the offset after its last valid batch.
   Inspection found_;
-  ValidPrefix prefix_;        // The result for the segment that was checked last.
-  bool damaged_end_ = false;  // After a clean shutdown, the offset index did not lead to the end of the log.
+  std::optional<Remedy> stop_;  // The hole at `stop_at_` ends the log in this way, unless the operator accepts a loss.
+  size_t stop_at_ = 0;
 };
 
 }  // namespace
 
-Result<Inspection> inspect_log(Log::Parts& log, PartitionFiles& files, const InspectionRequest& request) {
-  return Inspector(log, files, request).run();
-}
-
-int64_t find_end_of_files(Log::Parts& log, const Inspection& found) {
-  Segment& last = log.active();
-  const int64_t indexed = last.next_offset().value_or(std::nullopt).value_or(-1);
-  if (indexed > found.next_offset || (indexed == found.next_offset && !found.cut)) return indexed;
-  ScanCursor from{0, last.base_offset()};
-  if (found.cut && found.cut->segment + 1 == log.segments.size()) from = {found.cut->position, found.next_offset};
-  const Result<FileFd> fd = last.file();
-  if (!fd) return from.next_offset;
-  // After a read error, the batches before it give the end.
-  FileWindow bytes(log.files, *fd, last.size());
-  return scan_batches(bytes, {.base_offset = last.base_offset()}, {.from = from}).next_offset;
+Result<Inspection> inspect_log(Log::Parts& log, const Expected& expected, std::optional<int64_t> check_from,
+                               const std::optional<Loss>& reported) {
+  return Inspector(log, expected, check_from).run(reported);
 }
 
 }  // namespace pelton::storage

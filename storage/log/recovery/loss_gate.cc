@@ -2,8 +2,6 @@
 
 #include <fmt/format.h>
 
-#include <algorithm>
-
 #include "storage/format/log_dir_names.h"
 #include "storage/format/own_files.h"
 
@@ -21,15 +19,8 @@ Status LossGate::read() {
 
 void LossGate::notice_removed_marker() { has_marker_ = has_marker_ && log_.files.exists(log_.path(kAcceptLossMarker)); }
 
-std::optional<Loss> LossGate::repeated_refusal(const Loss& loss) const {
-  return !has_marker_ && report_ && report_->covers(loss) ? report_ : std::nullopt;
-}
-
-Loss LossGate::loss_from(int64_t first_offset, int64_t durable_offset, const Inspection& found) const {
-  if (const auto known = repeated_refusal({first_offset, first_offset + 1})) return {first_offset, known->end_offset};
-  // A refused batch in an unknown format has at least one offset.
-  const int64_t min_end = std::max(durable_offset, found.refusal ? first_offset + 1 : first_offset);
-  return {first_offset, std::max(min_end, find_end_of_files(log_, found))};
+std::optional<Loss> LossGate::accepted() const {
+  return has_marker_ ? std::optional(report_.value_or(Loss{0, INT64_MAX})) : std::nullopt;
 }
 
 Result<std::string> LossGate::refuse(const std::string& reason, const Loss& loss, bool finished_swap) const {

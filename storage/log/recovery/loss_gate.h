@@ -1,4 +1,4 @@
-// LossGate decides whether one load of a log may give up records, and words the refusal if it may not.
+// LossGate knows which loss one load of a log may accept, and words its refusal.
 // storage/segment/loss_marker.h has the rules for the marker and the report. It blocks, like the load.
 #pragma once
 
@@ -7,7 +7,6 @@
 #include <string>
 
 #include "storage/log/core/log_parts.h"
-#include "storage/log/recovery/log_inspection.h"
 #include "storage/segment/loss_marker.h"
 
 namespace pelton::storage {
@@ -20,12 +19,11 @@ class LossGate {
   Status read();
   void notice_removed_marker();
   [[nodiscard]] bool has_marker() const { return has_marker_; }
-  [[nodiscard]] bool accepts_any_loss() const { return has_marker_ && !report_; }
-  [[nodiscard]] bool accepts(const Loss& loss) const { return has_marker_ && (!report_ || report_->covers(loss)); }
-  // Returns the report if this load only repeats the refusal of `loss`, so that it need not read the segments again.
-  [[nodiscard]] std::optional<Loss> repeated_refusal(const Loss& loss) const;
-  // Returns what a cut at `first_offset` loses.
-  Loss loss_from(int64_t first_offset, int64_t durable_offset, const Inspection& found) const;
+  // Returns the loss that the marker accepts, if there is a marker.
+  [[nodiscard]] std::optional<Loss> accepted() const;
+  [[nodiscard]] bool accepts(const Loss& loss) const { return has_marker_ && accepted()->covers(loss); }
+  // Returns the report unless a marker acts on it. A load that only repeats that refusal need not read as much again.
+  [[nodiscard]] std::optional<Loss> standing_report() const { return has_marker_ ? std::nullopt : report_; }
 
   // Stores the report, and returns the message for the operator. `loss` is empty if the damage has no known offset.
   Result<std::string> refuse(const std::string& reason, const Loss& loss, bool finished_swap) const;

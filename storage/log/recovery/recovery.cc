@@ -9,9 +9,7 @@
 #include "storage/file/lookup_files.h"
 #include "storage/format/checkpoint.h"
 #include "storage/format/own_files.h"
-#include "storage/format/tier_marker.h"
 #include "storage/journal/journal_replay.h"
-#include "storage/log/files/partition_files.h"
 #include "storage/log/files/remote_join.h"
 #include "storage/log/files/resume_point_file.h"
 #include "storage/log/recovery/log_inspection.h"
@@ -42,37 +40,24 @@ class Loader {
   Loader(Log::Parts& parts, const LoadOptions& options) : parts_(parts), options_(options), gate_(parts) {}
 
   Loaded run() {
-    if (Status read = options_.after_truncation ? Status() : gate_.read(); !read) return failed(read.error());
-    if (Loaded known = has_accepted_loss() ? await_remote_prefix() : Loaded(); !known) return known;
-    if (Loaded replayed = finish_replay(); !replayed) return replayed;
-    if (Loaded joined = has_reply_ ? join_remote() : Loaded(); !joined) return joined;
-    if (Loaded opened = open_segments(); !opened) return opened;
-    if (Loaded read = load_epochs(); !read) return read;
-    if (Status read = load_tier_marker(); !read) return failed(read.error());
-    use_resume_point();
-    include_replays();
+    if (Loaded prepared = prepare_files(); !prepared) return prepared;
     if (is_too_long()) return failed({E2BIG});
-    const InspectionRequest request{.load = options_,
-                                    .epochs_missing = epochs_missing_,
-                                    .start_unconfirmed = is_start_unconfirmed(),
-                                    .accept_loss = gate_.has_marker(),
-                                    .remote_end = remote_end_,
-                                    .resume = resume_ && !options_.clean ? &*resume_ : nullptr};
-    Result<Inspection> found = inspect_log(parts_, files_, request);
+    Result<Inspection> found = inspect(gate_.has_marker() ? std::optional(0) : std::nullopt);
     if (!found) return failed(found.error());
-    if (Loaded allowed = check_loss(*found); !allowed) return allowed;
+    const bool replays_oldest = found->recover_from == 0U && !found->resumes;
+    if (Status read = replays_oldest ? check_start_snapshot(*found) : Status(); !read) return failed(read.error());
+    plan_ = plan_load(expected_, found->holes, role_of(parts_.config), gate_.accepted());
+    if (plan_.remedy == Remedy::kRefuse) return refuse_plan();
     // A later load with tiering on then finds the remote records.
     if (gate_.has_marker() && parts_.config.remote_topic && !parts_.config.remote_system) {
       if (Status asked = request_remote_prefix(parts_.files, *parts_.directory); !asked) return failed(asked.error());
     }
-    const bool replays_oldest = found->recover_from == 0U && !found->resumes;
-    if (Loaded known = replays_oldest ? check_start_snapshot() : Loaded(); !known) return known;
     if (Status dropped = drop_unused_resume_point(*found); !dropped) return failed(dropped.error());
     parts_.offsets.note_found_end(found->next_offset);
-    if (Status trimmed = remove_padding(*found); !trimmed) return failed(trimmed.error());
+    if (Status trimmed = remove_padding(); !trimmed) return failed(trimmed.error());
     Loaded repaired = found->recover_from ? recover(*found) : rebuild_indexes(*found);
     if (!repaired) return repaired;
-    if (Loaded marked = mark_gaps(found->gaps); !marked) return marked;
+    if (Loaded marked = mark_gaps(plan_.gaps); !marked) return marked;
     if (Status saved = renew_tier_marker(); !saved) return failed(saved.error());
     if (Loaded settled = settle(); !settled) return settled;
     if (Status ended = end_replays(); !ended) return failed(ended.error());
@@ -87,6 +72,49 @@ class Loader {
   }
 
  private:
+  bool after_truncation() const { return options_.claims.after_truncation; }
+  const PartitionFiles& files() const { return evidence_.files; }
+
+  // Finishes what earlier work has left, so that the log has a segment. The evidence is constant afterwards.
+  Loaded prepare_files() {
+    if (Status read = after_truncation() ? Status() : gate_.read(); !read) return failed(read.error());
+    if (Loaded known = has_accepted_loss() ? await_remote_prefix() : Loaded(); !known) return known;
+    if (Loaded replayed = finish_replay(); !replayed) return replayed;
+    if (Loaded joined = has_reply_ ? join_remote() : Loaded(); !joined) return joined;
+    if (Loaded read = read_files(); !read) return read;
+    // A tiered log syncs its directory before a deletion, so it cannot lose the name of its newest segment.
+    const bool lost_newest = files().segments.empty() && !files().deleted.empty() && !files().has_tier_marker;
+    if (Loaded back = lost_newest ? bring_back_last() : Loaded(); !back) return back;
+    if (Loaded known = expected_.needs_store && !has_reply_ ? await_remote_prefix() : Loaded(); !known) return known;
+    return files().segments.empty() ? create_first_segment() : Loaded();
+  }
+
+  // Reads the evidence, and opens the segments.
+  Loaded read_files() {
+    Result<PartitionFiles> listed = collect_partition_files(parts_.files, *parts_.directory);
+    if (!listed) return failed(listed.error());
+    if (listed->damaged_swap) return refused_swap(*listed->damaged_swap);
+    LogClaims claims = options_.claims;
+    claims.clean = claims.clean && journal_end_ == 0;
+    claims.durable_offset = std::max(claims.durable_offset, journal_end_);
+    const bool inherited = parts_.home != nullptr && parts_.home->inherited;
+    std::string path;
+    Evidence known{claims, parts_.config, inherited, gate_.has_marker(), std::move(*listed)};
+    Result<Evidence> read = read_evidence(parts_.files, *parts_.directory, std::move(known), path);
+    if (!read) parts_.state.note_load_error(read.error());
+    if (!read) return std::unexpected(sentence(path, read.error()));
+    evidence_ = std::move(*read);
+    expected_ = expect(evidence_);
+    parts_.epochs.load(evidence_.epochs.value_or(std::vector<LeaderEpochEntry>()));
+    listed_epoch_ = parts_.epochs.history().latest();
+    parts_.producers.note_found_snapshots(files().snapshots);
+    return open_listed_segments();
+  }
+
+  Result<Inspection> inspect(std::optional<int64_t> check_from) {
+    return inspect_log(parts_, expected_, check_from, gate_.standing_report());
+  }
+
   std::unexpected<std::string> failed(SysError error) const {
     if (error.code == EBADMSG) return refused(*parts_.directory + ": a segment holds bytes that are not valid batches");
     return failed_call(error);
@@ -98,20 +126,42 @@ class Loader {
     return std::unexpected(sentence(*parts_.directory, error));
   }
 
-  Loaded check_loss(const Inspection& found) {
-    // Without a marker, a cut that is not refused removes a torn tail.
-    if ((!found.refusal && !(gate_.has_marker() && found.cut)) || gate_.accepts_any_loss()) return {};
-    const int64_t first_offset = found.refusal ? found.refused_offset : found.next_offset;
-    const Loss loss = gate_.loss_from(first_offset, options_.durable_offset, found);
-    if (gate_.accepts(loss)) return {};
-    const std::string damage = fmt::format("{} is damaged at offset {}", *parts_.directory, loss.first_offset);
-    return refused(found.refusal.value_or(damage), loss);
+  std::string describe(const LogHole& hole) const {
+    using enum LogHole::Kind;
+    const std::string path = parts_.segments[hole.segment].path(kLogSuffix);
+    if (hole.kind == kForeignFormat) {
+      return fmt::format(
+          "{}: the batch at position {} (from offset {}) is intact, but Pelton cannot read {}. The broker that wrote "
+          "it can copy the records to a new topic in message format v2",
+          path, hole.position, hole.first_offset, hole.format);
+    }
+    if (hole.scanned && hole.first_offset >= expected_.durable_end) {
+      return fmt::format("{} is damaged at offset {}", *parts_.directory, hole.first_offset);
+    }
+    return fmt::format("{}, although everything before offset {} was on stable storage",
+                       hole.kind == kBytes
+                           ? fmt::format("{}: bytes {} to {} (from offset {}) are not valid batches", path,
+                                         hole.position, parts_.segments[hole.segment].size(), hole.first_offset)
+                           : fmt::format("{}: the log ends at offset {}", *parts_.directory, hole.first_offset),
+                       expected_.durable_end);
+  }
+
+  Loaded refuse_plan() {
+    if (plan_.stop->kind != LogHole::Kind::kStartSnapshot) return refused(describe(*plan_.stop), plan_.loss);
+    // This refusal offers no loss of records, so its marker must not accept one.
+    const Result<std::string> warning = gate_.limit_marker();
+    if (!warning) return failed(warning.error());
+    parts_.state.note_load_error({EBADMSG});
+    return std::unexpected(fmt::format(
+        "{} is damaged, and the earlier segments are only in the object store. Put a copy in place, or create the "
+        "empty file {} to take the store's. Without it, transactions that were open at offset {} may appear "
+        "committed{}",
+        parts_.segments[0].path(kSnapshotSuffix), parts_.path(kAcceptLossMarker), oldest_base(), *warning));
   }
 
   std::unexpected<std::string> refused(const std::string& reason, const Loss& loss = {}) const {
     // The load that follows a failed truncation reports the loss.
-    const Result<std::string> text =
-        options_.after_truncation ? reason : gate_.refuse(reason, loss, files_.finished_swap);
+    const Result<std::string> text = after_truncation() ? reason : gate_.refuse(reason, loss, files().finished_swap);
     if (!text) return failed_call(text.error());
     parts_.state.note_load_error({EBADMSG});
     return std::unexpected(*text);
@@ -133,28 +183,10 @@ class Loader {
     return segment;
   }
 
-  bool may_join_remote() const { return parts_.config.remote_storage && !options_.after_truncation; }
-
   bool has_accepted_loss() const {
-    return may_join_remote() && (gate_.has_marker() || parts_.files.exists(parts_.path(kPrefixRequest)) ||
-                                 (parts_.config.replicated && parts_.files.exists(parts_.path(kAdoptMarker))));
-  }
-
-  bool is_known_to_be_empty(int64_t start) const {
-    const auto marker = read_tier_marker(parts_.files, *parts_.directory);
-    if (!marker || (*marker && (*marker)->local_start_offset > start)) return false;
-    return remembers_its_records(parts_.files, directory_part(*parts_.directory));
-  }
-
-  // Returns whether a single node has lost all that it knew about the remote records, and nothing refuses the load.
-  bool has_lost_remote_history() const {
-    if (!may_join_remote() || parts_.config.replicated || has_reply_) return false;
-    const int64_t start = std::max<int64_t>(options_.log_start_offset, 0);
-    if (files_.segments.empty()) return options_.durable_offset <= start && !is_known_to_be_empty(start);
-    if (files_.has_tier_marker || files_.segments.front().base_offset <= start) return false;
-    const auto text = read_file(parts_.files, parts_.path(kLeaderEpochCheckpoint), kMaxCheckpointBytes);
-    const auto entries = parse_leader_epochs(text.value_or(""));
-    return !entries || entries->empty();
+    return parts_.config.remote_storage && !after_truncation() &&
+           (gate_.has_marker() || parts_.files.exists(parts_.path(kPrefixRequest)) ||
+            (parts_.config.replicated && parts_.files.exists(parts_.path(kAdoptMarker))));
   }
 
   Loaded await_remote_prefix() {
@@ -174,12 +206,12 @@ class Loader {
     if (Status dropped = invalidate_resume_point(parts_.files, *parts_.directory); !dropped) {
       return failed(dropped.error());
     }
-    const int64_t start = std::max<int64_t>(options_.log_start_offset, 0);
-    const Loss local{prefix_ ? prefix_->end_offset : start, options_.durable_offset};
-    const bool may_lose_records = !joins_for_marker() || gate_.accepts(local);
-    const Status joined =
-        join_remote_prefix(parts_.files, *parts_.directory, prefix_,
-                           {start, offset_after_loss(start), parts_.config.replicated, may_lose_records});
+    const int64_t start = std::max<int64_t>(options_.claims.log_start_offset, 0);
+    const Loss local{prefix_ ? prefix_->end_offset : start, std::max(options_.claims.durable_offset, journal_end_)};
+    const bool replicated = parts_.config.replicated;
+    const Status joined = join_remote_prefix(parts_.files, *parts_.directory, prefix_,
+                                             {start, std::max(start, replicated ? 0 : local.end_offset), replicated,
+                                              !joins_for_marker() || gate_.accepts(local)});
     if (joined) return {};
     if (joined.error().code != ECANCELED) return failed(joined.error());
     return refused_before_join(fmt::format("{}: the object store ends at offset {}, and no local batch continues there",
@@ -200,7 +232,7 @@ class Loader {
 
   // A repair that does not know the topic leaves a request in any log. It stays while the broker has tiering off.
   Status remove_request() {
-    const bool done = has_reply_ || (files_.has_prefix_request && !parts_.config.remote_topic);
+    const bool done = has_reply_ || (files().has_prefix_request && !parts_.config.remote_topic);
     return done ? remove_prefix_request(parts_.files, *parts_.directory) : Status();
   }
 
@@ -218,48 +250,34 @@ class Loader {
       parts_.state.note_load_error(end.error().cause);
       return std::unexpected(end.error().text);
     }
-    if (*end > 0) options_.clean = false;
-    // The entries are used up, so this load cannot be left to a later one.
-    if (*end > 0) options_.max_scan_bytes = UINT64_MAX;
-    options_.durable_offset = std::max(options_.durable_offset, *end);
+    journal_end_ = std::max(journal_end_, *end);
     return {};
   }
 
   // The journal's entries cannot be taken back once they are given up, so the whole loss is checked before that.
   Loaded check_journal_loss(const JournalReplay::Fault& fault) {
-    if (gate_.accepts_any_loss()) return {};
-    options_.durable_offset = std::max(options_.durable_offset, fault.end_offset);
-    Loss loss{std::max<int64_t>(options_.log_start_offset, 0), options_.durable_offset};
-    if (Loaded listed = list_segments(); !listed) return listed;
-    if (Loaded opened = open_listed_segments(); !opened) return opened;
+    if (gate_.accepts({0, INT64_MAX})) return {};
+    if (Loaded read = read_files(); !read) return read;
     const int64_t remote_end = prefix_ ? prefix_->end_offset : 0;
-    if (const std::optional<Loss> known = gate_.repeated_refusal({fault.first_offset, fault.end_offset})) {
+    Loss loss{expected_.log_start, std::max(expected_.durable_end, fault.end_offset)};
+    if (const auto known = gate_.standing_report(); known && known->covers({fault.first_offset, fault.end_offset})) {
       loss = *known;
     } else if (!parts_.segments.empty()) {
       if (is_too_long()) return failed({E2BIG});
-      const InspectionRequest request{.load = options_,
-                                      .accept_loss = true,
-                                      .check_from = gate_.has_marker() ? remote_end : options_.recovery_point};
-      const Result<Inspection> found = inspect_log(parts_, files_, request);
+      const Result<Inspection> found = inspect(gate_.has_marker() ? remote_end : expected_.recovery_point);
       if (!found) return failed(found.error());
-      loss = gate_.loss_from(std::min(found->next_offset, fault.first_offset), options_.durable_offset, *found);
+      const LoadPlan plan = plan_load(expected_, found->holes, role_of(parts_.config), Loss{});
+      loss = {std::min(found->next_offset, fault.first_offset),
+              std::max({loss.end_offset, plan.loss.end_offset, found->next_offset})};
     }
-    parts_.segments.clear();
     loss.first_offset = std::max(loss.first_offset, remote_end);
-    if (gate_.accepts(loss)) return {};
-    return refused_before_join(fault.text, loss);
-  }
-
-  Loaded list_segments() {
-    Result<PartitionFiles> found = collect_partition_files(parts_.files, *parts_.directory);
-    if (!found) return failed(found.error());
-    if (found->damaged_swap) return refused_swap(*found->damaged_swap);
-    files_ = std::move(*found);
-    return {};
+    journal_end_ = fault.end_offset;
+    return gate_.accepts(loss) ? Loaded() : refused_before_join(fault.text, loss);
   }
 
   Loaded open_listed_segments() {
-    for (const SegmentFiles& names : files_.segments) {
+    parts_.segments.clear();
+    for (const SegmentFiles& names : files().segments) {
       auto segment = make_segment(names.base_offset);
       Result<FileFd> fd = segment->file();
       if (!fd) return failed(fd.error());
@@ -268,56 +286,42 @@ class Loader {
       if (*size > std::numeric_limits<int32_t>::max()) return failed({EFBIG});
       segment->set_size(*size);
       segment->set_name_durable();  // LogDir::settle() sees to it
+      if (evidence_.resume) segment->aborts_checksum = evidence_.resume->aborts_checksum(names.base_offset, *size);
       parts_.segments.push_back(std::move(segment));
     }
     return {};
   }
 
-  Loaded open_segments() {
-    if (Loaded listed = list_segments(); !listed) return listed;
-    // A tiered log syncs its directory before a deletion, so it cannot lose the name of its newest segment.
-    if (files_.segments.empty() && !files_.deleted.empty() && !files_.has_tier_marker) {
-      if (Loaded back = bring_back_last(); !back) return back;
-    }
-    if (Loaded known = has_lost_remote_history() ? await_remote_prefix() : Loaded(); !known) return known;
-    parts_.producers.note_found_snapshots(files_.snapshots);
-    if (Loaded opened = open_listed_segments(); !opened) return opened;
-    if (!parts_.segments.empty()) return {};
-    int64_t start = std::max<int64_t>(options_.log_start_offset, 0);
-    if (options_.durable_offset <= start) return start_empty(start);
-    std::string reason = fmt::format("{}: there are no segment files, although offsets {} to {} were on stable storage",
-                                     *parts_.directory, start, options_.durable_offset - 1);
-    if (const Loss loss{start, options_.durable_offset}; !gate_.accepts(loss)) return refused(reason, loss);
-    log_warn("{}; the log continues at offset {}", reason, offset_after_loss(start));
-    return start_empty(offset_after_loss(start));
-  }
-
-  // A replica must not skip lost offsets: it would never fetch them again, and its followers could not reach its end.
-  // Leader epochs reveal the shorter log to followers and consumers, as after an unclean election.
-  int64_t offset_after_loss(int64_t end) const {
-    return parts_.config.replicated ? end : std::max(end, options_.durable_offset);
+  Loaded create_first_segment() {
+    const LogHole all{.kind = LogHole::Kind::kShortEnd, .first_offset = expected_.log_start};
+    const LoadPlan plan = plan_load(expected_, {&all, 1}, role_of(parts_.config), gate_.accepted());
+    const std::string reason =
+        fmt::format("{}: there are no segment files, although offsets {} to {} were on stable storage",
+                    *parts_.directory, expected_.log_start, expected_.durable_end - 1);
+    if (plan.remedy == Remedy::kRefuse) return refused(reason, plan.loss);
+    if (plan.stop) log_warn("{}; the log continues at offset {}", reason, plan.continued_at);
+    const Loaded created = start_empty(plan.stop ? plan.continued_at : expected_.log_start);
+    if (!created) return created;
+    evidence_.files.segments.push_back({oldest_base()});
+    expected_ = expect(evidence_);
+    return {};
   }
 
   // Everything was deleted, and the name of the empty segment behind it is lost: the last one says where the log
   // ends.
   Loaded bring_back_last() {
-    int64_t base = files_.deleted.back();
-    std::string name = parts_.path(segment_file_name(base, kLogSuffix));
+    std::string name = parts_.path(segment_file_name(files().deleted.back(), kLogSuffix));
     if (Status renamed = parts_.files.rename(name + kDeletedSuffix, name); !renamed) return failed(renamed.error());
-    files_.deleted.pop_back();
-    files_.segments.push_back({base, false, false});
-    return {};
+    return read_files();
   }
 
-  // When their names are on stable storage; those that tell of a gap stay as long as it is there.
+  std::string deleted_path(int64_t base) { return parts_.path(segment_file_name(base, kLogSuffix)) + kDeletedSuffix; }
+
+  // When their names are on stable storage.
   void delete_leftovers() {
     std::vector<std::string> doomed;
-    for (int64_t base : files_.deleted) {
-      // This load may have skipped the gap, but a later one can start from an older recovery point.
-      const bool may_explain_gap = base > oldest_base() && base < parts_.active().base_offset();
-      if (may_explain_gap && !parts_.config.compact_policy) continue;
-      doomed.push_back(parts_.path(segment_file_name(base, kLogSuffix)) + kDeletedSuffix);
-    }
+    doomed.reserve(plan_.leftovers.size());
+    for (int64_t base : plan_.leftovers) doomed.push_back(deleted_path(base));
     if (options_.leftovers != nullptr) {
       *options_.leftovers = std::move(doomed);
     } else {
@@ -334,109 +338,42 @@ class Loader {
     return {};
   }
 
-  // A partition that has records has leader epochs, and Apache Kafka and we write them: a missing or
-  // damaged file is made again from the batches.
-  Loaded load_epochs() {
-    std::string path = parts_.path(kLeaderEpochCheckpoint);
-    Result<std::string> text = read_file(parts_.files, path, kMaxCheckpointBytes);
-    if (!text && text.error().code != ENOENT && text.error().code != EFBIG) {
-      parts_.state.note_load_error(text.error());
-      return std::unexpected(sentence(path, text.error()));
-    }
-    std::optional<std::vector<LeaderEpochEntry>> entries;
-    if (text) entries = parse_leader_epochs(*text);
-    if (entries) parts_.epochs.load(*entries);
-    listed_epoch_ = parts_.epochs.history().latest();
-    bool has_records = parts_.segments.size() > 1 || parts_.active().size() > 0;
-    has_epoch_file_ = entries.has_value();
-    epochs_missing_ = !entries && has_records;
-    if (text && !entries) {
-      newer_epochs_ = parse_number<int32_t>(std::string_view(*text).substr(0, text->find('\n'))).value_or(0) > 0;
-    }
-    return {};
-  }
-
-  // Before a replica's first sync, a power loss can take its first segment and its epoch file, and keep later segments.
-  // The replica would then join the ISR without its first records.
-  bool is_start_unconfirmed() const {
-    if (!parts_.config.replicated || options_.clean || has_epoch_file_) return false;
-    if (gate_.has_marker() || (parts_.home != nullptr && parts_.home->inherited)) return false;
-    const int64_t start = std::max<int64_t>(options_.log_start_offset, 0);
-    return options_.durable_offset <= start && start < oldest_base() && !parts_.files.exists(parts_.path(kAdoptMarker));
-  }
-
-  // Finds the log start of a tiered log, and the epochs before its oldest segment. A start that is too low only brings
-  // deleted records back, but one that is too high makes the leader delete remote segments.
-  Status load_tier_marker() {
-    if (!files_.has_tier_marker && !parts_.config.remote_topic) return {};
-    Result<std::optional<TierMarker>> stored = read_tier_marker(parts_.files, *parts_.directory);
-    if (!stored) return std::unexpected(stored.error());
-    if (!parts_.config.remote_topic && *stored && (*stored)->log_start_offset == (*stored)->local_start_offset)
-      return {};
-    tier_ = stored->value_or(TierMarker());
-    // Apache Kafka deletes uploaded segments without updating the marker.
-    if (parts_.home != nullptr && parts_.home->inherited) {
-      remote_end_ = INT64_MAX;
-    } else if (*stored || files_.has_tier_guard) {
-      remote_end_ = tier_->local_start_offset;
-    }
-    int64_t& start = options_.log_start_offset;
-    const LeaderEpochs& listed = parts_.epochs.history();
-    if (!*stored) {
-      // Apache Kafka has tiered the log, or nothing has yet. Both keep the leader epochs from the log start on.
-      if (!listed.entries().empty()) tier_->log_start_offset = listed.entries().front().start_offset;
-    } else if (!files_.has_tier_guard && !options_.after_truncation && start > tier_->log_start_offset) {
-      distrusted_start_ = std::exchange(start, tier_->log_start_offset);
-    }
-    start = tier_->log_start_offset = std::max(start, std::min(tier_->log_start_offset, oldest_base()));
-    tier_->update(listed, oldest_base());
-    tier_outdated_ = *stored ? !files_.has_tier_guard || (*stored)->epochs.latest() < tier_->epochs.latest()
-                             : start < oldest_base();
-    return {};
-  }
-
   // A recovery of the oldest segment needs the transactions that began in the object store (start_snapshots.h).
-  Loaded check_start_snapshot() {
-    if (!tier_ || options_.log_start_offset >= oldest_base()) return {};
-    const std::string path = parts_.path(segment_file_name(oldest_base(), kSnapshotSuffix));
-    const Result<std::string> text = read_file(parts_.files, path, kMaxSnapshotBytes);
-    if (!text) return text.error().code == ENOENT ? Loaded() : failed(text.error());
-    if (gate_.has_marker() || is_producer_snapshot(as_bytes(*text))) return {};
-    // This refusal offers no loss of records, so its marker must not accept one.
-    const Result<std::string> warning = gate_.limit_marker();
-    if (!warning) return failed(warning.error());
-    parts_.state.note_load_error({EBADMSG});
-    return std::unexpected(fmt::format(
-        "{} is damaged, and the earlier segments are only in the object store. Put a copy in place, or create the "
-        "empty file {} to take the store's. Without it, transactions that were open at offset {} may appear "
-        "committed{}",
-        path, parts_.path(kAcceptLossMarker), oldest_base(), *warning));
+  Status check_start_snapshot(Inspection& found) {
+    if (!expected_.tier) return {};
+    const auto text = read_file(parts_.files, parts_.segments[0].path(kSnapshotSuffix), kMaxSnapshotBytes);
+    if (!text) return text.error().code == ENOENT ? Status() : std::unexpected(text.error());
+    if (is_producer_snapshot(as_bytes(*text))) return {};
+    found.holes.push_back({LogHole::Kind::kStartSnapshot, 0, 0, oldest_base()});
+    return {};
   }
 
   Status renew_tier_marker() {
-    if (distrusted_start_ && parts_.home != nullptr) {
+    if (expected_.log_start < options_.claims.log_start_offset && parts_.home != nullptr) {
       log_warn("{}: {} is missing, so a release without tiered storage may have raised the log start to {}. The log "
                "starts at offset {} again and keeps its remote segments; repeat any DeleteRecords request",
-               *parts_.directory, kTierGuard, *distrusted_start_, options_.log_start_offset);
-      parts_.home->lower_checkpoints(directory_name(), {INT64_MAX, options_.log_start_offset, INT64_MAX});
+               *parts_.directory, kTierGuard, options_.claims.log_start_offset, expected_.log_start);
+      parts_.home->lower_checkpoints(directory_name(), {INT64_MAX, expected_.log_start, INT64_MAX});
       if (Status lowered = parts_.home->sync_checkpoints(); !lowered) return lowered;
     }
-    if (!tier_outdated_) return {};
-    tier_->local_start_offset = oldest_base();
-    return save_tier_marker(parts_.files, *parts_.directory, *tier_);
+    if (!expected_.tier_outdated) return {};
+    TierMarker marker = *expected_.tier;
+    marker.local_start_offset = oldest_base();
+    return save_tier_marker(parts_.files, *parts_.directory, marker);
   }
 
   // Recovery may have rebuilt the epochs from the local batches alone.
   void restore_remote_epochs() {
-    const LeaderEpochs all = tier_->followed_by(parts_.epochs.history(), oldest_base());
+    const LeaderEpochs all = expected_.tier->followed_by(parts_.epochs.history(), oldest_base());
     if (all.entries() != parts_.epochs.history().entries()) parts_.epochs.rewrite().load(all.entries());
   }
 
   std::string directory_name() const { return parts_.directory->substr(parts_.directory->rfind('/') + 1); }
 
-  Status remove_padding(const Inspection& found) {
-    for (const auto& [index, size] : found.padded) {
-      Segment& segment = parts_.segments[index];
+  Status remove_padding() {
+    for (const LogHole& zeros : plan_.padding) {
+      Segment& segment = parts_.segments[zeros.segment];
+      const uint64_t size = zeros.position;
       log_warn("{}: removing {} bytes of zero padding from position {}; no record is affected",
                segment.path(kLogSuffix), segment.size() - size, size);
       if (Status cut = segment.truncate(size); !cut) return cut;
@@ -458,9 +395,9 @@ class Loader {
   Loaded recover(const Inspection& found) {
     size_t first = *found.recover_from;
     int64_t first_base = parts_.segments[first].base_offset();
-    save_gap_epochs(found.gaps);
+    save_gap_epochs(plan_.gaps);
     // The state before the first batch that is scanned.
-    const int64_t start = std::min(std::max(options_.log_start_offset, oldest_base()), first_base);
+    const int64_t start = std::min(std::max(expected_.log_start, oldest_base()), first_base);
     if (found.resumes) {
       parts_.epochs.rewrite().load(resume_->epochs);
       parts_.offsets.reset(start, {resume_->offset, first_base, resume_->position});
@@ -474,50 +411,20 @@ class Loader {
     }
     if (Loaded rebuilt = rebuild_indexes(found); !rebuilt) return rebuilt;
     if (Status kept = keep_newer_files(first); !kept) return failed(kept.error());
-    if (Status done = found.cut ? cut_log(*found.cut, found.next_offset) : Status(); !done) {
-      return failed(done.error());
-    }
+    const std::string reason = plan_.stop ? describe(*plan_.stop) : "";
+    if (Status cut = plan_.stop ? cut_log(*plan_.stop, found.next_offset) : Status(); !cut) return failed(cut.error());
     parts_.offsets.note_found_end(found.next_offset);
-    if (found.refusal) {
-      if (Loaded skipped = skip_lost_offsets(*found.refusal); !skipped) return skipped;
-    }
+    if (Loaded done = plan_.remedy == Remedy::kCutAccepted ? skip_lost_offsets(reason) : Loaded(); !done) return done;
     if (Loaded marked = mark_skipped_damage(first); !marked) return marked;
-    const ResumePoint* from = found.resumes ? &*resume_ : nullptr;
-    if (Status scanned = scan_from(first, from); !scanned) return failed(scanned.error());
+    if (Status scanned = scan_from(first, found.resumes ? resume_ : nullptr); !scanned) return failed(scanned.error());
     note_aborts(first);
     return finish_from(first);
   }
 
-  void include_replays() {
-    if (options_.after_truncation) files_.replays.clear();
-    const auto first = std::ranges::lower_bound(files_.replays, oldest_base());
-    if (first == files_.replays.end()) return;
-    options_.clean = false;
-    options_.recovery_point = std::min(options_.recovery_point, *first);
-  }
-
-  // A clean load does not start at the point, so it need not compare it with the files.
-  void use_resume_point() {
-    const bool in_doubt = options_.sync_failed || gate_.has_marker() || !files_.replays.empty();
-    if (!files_.has_resume_point || in_doubt || !(options_.at_startup || options_.after_truncation)) return;
-    resume_ = read_resume_point(parts_.files, *parts_.directory);
-    if (!resume_) return log_warn("Ignoring {}, which is damaged or unreadable", parts_.path(kResumePoint));
-    if (!options_.clean && !describes_files(*resume_, parts_.files, *parts_.directory)) {
-      log_info("Recovering whole segments, because they have changed since {}", parts_.path(kResumePoint));
-      return resume_.reset();
-    }
-    for (auto& segment : parts_.segments) {
-      segment->aborts_checksum = resume_->aborts_checksum(segment->base_offset(), segment->size());
-    }
-    if (options_.clean) return;
-    options_.recovery_point = std::max(options_.recovery_point, resume_->segment_base);
-    options_.durable_offset = std::max(options_.durable_offset, resume_->offset);
-  }
-
   // Returns what a recovery from `recovery_point` has to read.
-  uint64_t bytes_to_scan(int64_t recovery_point) const {
+  uint64_t bytes_to_scan(int64_t recovery_point, const ResumePoint* point) const {
     LogPosition from{.segment_base = parts_.segments.holding(recovery_point).base_offset()};
-    if (resume_ && resume_->segment_base >= from.segment_base) from = {0, resume_->segment_base, resume_->position};
+    if (point != nullptr && point->segment_base >= from.segment_base) from = {0, point->segment_base, point->position};
     uint64_t bytes = 0;
     for (size_t i = parts_.segments.index_of(from.segment_base); i < parts_.segments.size(); ++i) {
       bytes += parts_.segments[i].size();
@@ -525,25 +432,26 @@ class Loader {
     return bytes - std::min(bytes, from.position);
   }
 
-  // A load that has used up a marker or a reply is not repeated.
+  // A load that has used up a marker, a reply or the journal's entries is not repeated.
   bool is_too_long() const {
-    if (options_.max_scan_bytes == UINT64_MAX || options_.clean || gate_.has_marker() || has_reply_) return false;
-    return bytes_to_scan(options_.recovery_point) > options_.max_scan_bytes;
+    if (expected_.clean || gate_.has_marker() || has_reply_ || journal_end_ > 0) return false;
+    return bytes_to_scan(expected_.recovery_point, expected_.resume) > options_.max_scan_bytes;
   }
 
   // A recovery may change the segments that it reads from their beginning.
   Status drop_unused_resume_point(const Inspection& found) {
+    const std::optional<ResumePoint>& point = evidence_.resume;
     const bool precedes_scan =
-        resume_ && (!found.recover_from || resume_->segment_base < parts_.segments[*found.recover_from].base_offset());
-    if (!files_.has_resume_point || found.resumes || precedes_scan) return {};
-    resume_.reset();
-    return invalidate_resume_point(parts_.files, *parts_.directory);
+        point && (!found.recover_from || point->segment_base < parts_.segments[*found.recover_from].base_offset());
+    if (found.resumes || precedes_scan) resume_ = &*point;
+    return resume_ != nullptr || !files().has_resume_point ? Status()
+                                                           : invalidate_resume_point(parts_.files, *parts_.directory);
   }
 
   // Without a new point, a second crash would repeat this recovery.
   Status renew_resume_point(const Inspection& found) {
-    const int64_t unsynced = found.recover_from ? options_.recovery_point : parts_.offsets.next();
-    parts_.bytes_after_resume_point = bytes_to_scan(unsynced);
+    const int64_t unsynced = found.recover_from ? expected_.recovery_point : parts_.offsets.next();
+    parts_.bytes_after_resume_point = bytes_to_scan(unsynced, resume_);
     if (parts_.bytes_after_resume_point < parts_.config.resume_point_bytes || skipped_damage_) return {};
     return save_resume_point(parts_, unsynced);
   }
@@ -554,7 +462,7 @@ class Loader {
       const Segment& segment = parts_.segments[i];
       if (segment.damage.empty()) continue;
       skipped_damage_ = true;
-      if (std::erase(files_.replays, segment.base_offset()) > 0) continue;
+      if (std::ranges::binary_search(files().replays, segment.base_offset())) continue;
       Status marked = write_file_atomically(parts_.files, segment.path(kReplaySuffix), "");
       if (!marked) return failed(marked.error());
     }
@@ -564,11 +472,13 @@ class Loader {
 
   // The markers stay until the rebuilt files are durable.
   Status end_replays() {
-    if (files_.replays.empty()) return {};
+    if (files().replays.empty()) return {};
     for (const SyncPath& path : parts_.storage.files->unsynced().take(*parts_.directory)) {
       if (Status synced = sync_once(parts_.files, path); !synced) return synced;
     }
-    for (const int64_t base : files_.replays) {
+    for (const int64_t base : files().replays) {
+      const Segment& segment = parts_.segments.holding(base);
+      if (segment.base_offset() == base && !segment.damage.empty()) continue;
       Status removed = parts_.files.unlink(parts_.path(segment_file_name(base, kReplaySuffix)));
       if (!removed) return removed;
     }
@@ -590,7 +500,7 @@ class Loader {
   }
 
   // Later segments go first, so that a load that fails in between leaves the damage to be found again.
-  Status cut_log(const LogCut& at, int64_t next_offset) {
+  Status cut_log(const LogHole& at, int64_t next_offset) {
     Segment& segment = parts_.segments[at.segment];
     std::string path = segment.path(kLogSuffix);
     while (parts_.segments.size() > at.segment + 1) {
@@ -609,7 +519,7 @@ class Loader {
     log_warn("Truncating {} at position {}: {} bytes from offset {} on are not valid batches. {}", path, at.position,
              segment.size() - at.position, next_offset,
              gate_.has_marker() ? fmt::format("They are kept in a file named *{}", kCutSuffix)
-                                : fmt::format("They lie above the recovery point {}", options_.durable_offset));
+                                : fmt::format("They lie above the recovery point {}", expected_.durable_end));
     return segment.truncate(at.position);
   }
 
@@ -621,18 +531,15 @@ class Loader {
     return {};
   }
 
-  // A single node does not give acknowledged offsets to other records. The checkpoints and the consumers' committed
-  // offsets therefore stay true.
   Loaded skip_lost_offsets(const std::string& reason) {
-    bool skips = offset_after_loss(parts_.offsets.next()) > parts_.offsets.next();
     log_warn("Accepting a loss of records: {}. The log keeps the records before offset {} and continues at offset {}",
-             reason, parts_.offsets.next(), offset_after_loss(parts_.offsets.next()));
-    if (!skips) return {};
+             reason, parts_.offsets.next(), plan_.continued_at);
+    if (plan_.continued_at <= parts_.offsets.next()) return {};
     Result<FileFd> fd = parts_.active().file();
     if (Status synced = fd ? parts_.files.sync(*fd) : std::unexpected(fd.error()); !synced) {
       return failed(synced.error());
     }
-    parts_.offsets.note_found_end(options_.durable_offset);
+    parts_.offsets.note_found_end(plan_.continued_at);
     left_gap_ = true;
     return start_empty(parts_.offsets.next());
   }
@@ -641,7 +548,7 @@ class Loader {
   Status consume_marker() {
     std::string marker = parts_.path(kAcceptLossMarker);
     Status done = parts_.files.sync_directory(*parts_.directory);
-    if (const int64_t end = parts_.offsets.next(); done && end < options_.durable_offset && parts_.home != nullptr) {
+    if (const int64_t end = parts_.offsets.next(); done && end < expected_.durable_end && parts_.home != nullptr) {
       parts_.home->lower_checkpoints(directory_name(), {end, parts_.offsets.start(), end});
       done = parts_.home->sync_checkpoints();
     }
@@ -658,10 +565,10 @@ class Loader {
   Status update_known_gaps(const std::vector<OffsetRange>& gaps) {
     const auto path_of = [&](int64_t base) { return parts_.path(segment_file_name(base, kKnownGapSuffix)); };
     for (const OffsetRange& gap : gaps) {
-      if (std::ranges::binary_search(files_.known_gaps, gap.end)) continue;
+      if (std::ranges::binary_search(files().known_gaps, gap.end)) continue;
       if (Status wrote = write_file_atomically(parts_.files, path_of(gap.end), ""); !wrote) return wrote;
     }
-    for (const int64_t base : files_.known_gaps) {
+    for (const int64_t base : files().known_gaps) {
       if (!std::ranges::binary_search(gaps, base, {}, &OffsetRange::end)) (void)parts_.files.unlink(path_of(base));
     }
     return {};
@@ -670,7 +577,7 @@ class Loader {
   // An empty segment takes the place of missing oldest ones. The log start would otherwise rise, and followers would
   // then delete their copies of those records.
   Loaded mark_gaps(const std::vector<OffsetRange>& gaps) {
-    if (options_.after_truncation) return {};  // Such a load does not look for gaps.
+    if (after_truncation()) return {};  // Such a load does not look for gaps.
     const Status recorded = update_known_gaps(gaps);
     if (gaps.empty()) return {};
     // A gap marker has to stay alone in its segment.
@@ -703,11 +610,11 @@ class Loader {
       return removed;
     }
     // The checkpoint entry that explains these gaps does not outlast a crash. The next load repeats a failed write.
-    for (const int64_t base : found.after_compacted_gaps) {
+    for (const int64_t base : plan_.compacted_gaps) {
       (void)write_file_atomically(parts_.files, parts_.path(segment_file_name(base, kAcceptedGapSuffix)), "");
     }
     LoadFindings& findings = *options_.findings;
-    findings.gaps = found.gaps;
+    findings.gaps = plan_.gaps;
     findings.gap_markers = found.gap_markers;
     findings.skipped_damage = skipped_damage_ && parts_.producers.state().map().has_transactional_producer();
     findings.damage.clear();
@@ -727,7 +634,7 @@ class Loader {
     }
     findings.adopted = findings.adopted || has_marker || gate_.has_marker();
     // A recovery or a journal replay may have written to the segment.
-    if (parts_.config.compact_policy && options_.clean) {
+    if (parts_.config.compact_policy && expected_.clean) {
       findings.modified_ms = parts_.active().modified_ms().value_or(0);
     }
     return {};
@@ -784,7 +691,7 @@ class Loader {
                         .limits = {segment.base_offset(), end, end},
                         .epochs = listed,
                         .epochs_may_lag = true};
-    if (files_.replays.empty()) survey.epoch_after = stored_epoch_of(parts_.files, parts_.segments[index + 1], end);
+    if (files().replays.empty()) survey.epoch_after = stored_epoch_of(parts_.files, parts_.segments[index + 1], end);
     if (index > 0) {
       survey.epoch_before = stored_epoch_of(parts_.files, parts_.segments[index - 1], segment.base_offset() - 1);
     }
@@ -817,11 +724,11 @@ class Loader {
   // written without waiting for the disk): then they are looked up in the headers, from the resume point on.
   Loaded find_old_epochs(size_t first) {
     // A scan of the whole log needs no entry. A wrong one below the first segment would hide all lower epochs.
-    Result<bool> known = first == 0 || epochs_missing_ ? false : epochs_reach(first);
+    Result<bool> known = first == 0 || !evidence_.epochs ? false : epochs_reach(first);
     if (!known && !(parts_.config.replicated && known.error().code == EIO)) return failed(known.error());
     if (known.value_or(false)) return {};
     const ResumePoint none;
-    const ResumePoint& point = resume_ && !options_.clean ? *resume_ : none;
+    const ResumePoint& point = resume_ != nullptr && !expected_.clean ? *resume_ : none;
     const size_t begin = parts_.segments.index_of(point.segment_base);
     for (size_t i = begin; i < first && parts_.config.replicated; ++i) {
       const Status surveyed = survey_if_suspect(i, i == begin ? point.position : 0);
@@ -884,8 +791,8 @@ class Loader {
       if (i + 1 < parts_.segments.size()) {
         if (Status finished = segment.finish(); !finished) return failed(finished.error());
       }
-      if (!options_.sync_failed) continue;
-      Status wrote = write_again(parts_.files, segment, options_.durable_offset);
+      if (!options_.claims.sync_failed) continue;
+      Status wrote = write_again(parts_.files, segment, expected_.durable_end);
       if (wrote && i + 1 == parts_.segments.size()) wrote = set_size_again(segment);
       if (!wrote) return failed(wrote.error());
     }
@@ -911,7 +818,7 @@ class Loader {
   }
 
   Loaded settle() {
-    int64_t start = tier_ ? options_.log_start_offset : std::max(options_.log_start_offset, oldest_base());
+    const int64_t start = plan_.log_start;
     if (start > parts_.offsets.next()) {
       // Everything that is left was deleted by raising the log start. The snapshots go first: a start that finds no
       // segments would believe them.
@@ -945,7 +852,8 @@ class Loader {
     if (!parts_.producers.loaded()) {
       if (Status loaded = parts_.producers.load(parts_); !loaded) return failed(loaded.error());
     }
-    if (newer_epochs_) {
+    // The file has a version that Pelton does not know.
+    if (!evidence_.epochs && parse_number<int32_t>(evidence_.epochs_version).value_or(0) > 0) {
       if (Status kept = keep_newer(parts_.files, parts_.path(kLeaderEpochCheckpoint)); !kept) {
         return failed(kept.error());
       }
@@ -958,20 +866,16 @@ class Loader {
   }
 
   Log::Parts& parts_;
-  LoadOptions options_;
+  const LoadOptions& options_;
   LossGate gate_;
-  PartitionFiles files_;
-  std::optional<TierMarker> tier_;  // It is set for a tiered log.
+  int64_t journal_end_ = 0;  // The journal has had records up to this offset, which its first replay has postponed.
   std::optional<RemotePrefix> prefix_;
-  std::optional<ResumePoint> resume_;
   bool has_reply_ = false;  // The broker has reported `prefix_`, which may be empty.
-  std::optional<int64_t> distrusted_start_;
+  Evidence evidence_;
+  Expected expected_;
+  LoadPlan plan_;
+  const ResumePoint* resume_ = nullptr;  // This point stays valid after the load.
   std::vector<LeaderEpochEntry> gap_epochs_;
-  int64_t remote_end_ = 0;
-  bool tier_outdated_ = false;
-  bool has_epoch_file_ = false;
-  bool epochs_missing_ = false;
-  bool newer_epochs_ = false;  // The leader epoch file has a version that Pelton does not know.
   bool left_gap_ = false;
   bool skipped_damage_ = false;
   int32_t listed_epoch_ = -1;  // This is the last epoch in leader-epoch-checkpoint.

@@ -1,13 +1,8 @@
 // Recovery: from the files of a partition directory to a log that can be read and appended.
 //
-// Loading has two steps. The inspection (log_inspection.h) only reads. If it finds damage in data that was on stable
-// storage, or a batch in an unknown format, the log does not open and keeps its files. Otherwise a torn tail is
-// truncated and logged, and indexes, producer state and leader epochs are rebuilt where they are in doubt.
-//
-// A replicated log opens despite damage between valid batches, and reports it in its findings.
-//
-// A file named kAcceptLossMarker in the partition's directory lets one load go ahead despite such damage, unless the
-// loss is larger than the one that a refusal has reported (storage/segment/loss_marker.h).
+// A load reads the evidence (log_evidence.h), finds the holes (log_inspection.h), and carries out their plan
+// (load_plan.h). A log that is refused keeps its files. Otherwise indexes, producer state and leader epochs are rebuilt
+// where they are in doubt.
 //
 // Nothing is synced here: what was read may be in the page cache only. It counts as synced all the same, since
 // LogDir::settle() or LogLoad::sync() syncs it before the log is served. The exception is a log that gets a new resume
@@ -28,25 +23,16 @@
 #include <vector>
 
 #include "storage/log/core/log_parts.h"
+#include "storage/log/recovery/log_evidence.h"
 
 namespace pelton::storage {
 
 struct LoadOptions {
-  bool clean = false;
-  int64_t recovery_point = 0;
-  int64_t log_start_offset = 0;
-  int64_t durable_offset = 0;  // The log must reach this offset, which is not below the recovery point.
-  bool sync_failed = false;    // in the run before: what is after the durable offset has to be written again
+  LogClaims claims;
   // If set, this receives the files of deleted segments, and the caller unlinks them.
   std::vector<std::string>* leftovers = nullptr;
-  // The running broker has just cut the log and given it an empty last segment. The state is rebuilt from the recovery
-  // point on. Damage in those batches is reported, and never cuts the log.
-  bool after_truncation = false;
-  LoadFindings* findings = nullptr;  // If set, the load of a replicated log fills it.
-  int64_t clean_end = 0;             // The checkpoint shows that the log was compacted up to this offset.
+  LoadFindings* findings = nullptr;      // If set, the load of a replicated log fills it.
   int32_t max_leader_epoch = INT32_MAX;  // The partition has had no later leader epoch.
-  // This is the log's first load in this process. A later one, except after a truncation, ignores the resume point.
-  bool at_startup = false;
   // A recovery that would read more than this fails with E2BIG before it begins.
   uint64_t max_scan_bytes = UINT64_MAX;
 };

@@ -279,10 +279,10 @@ Status LogCutter::rebuild() {
   Log::Parts log(workspace.storage, observer, directory_.substr(0, slash), directory_.substr(slash + 1), topic_id_,
                  config_);
   log.producers.set_idle_offset(idle_offset_);
-  const LoadOptions options{.recovery_point = limits_.recovery_point,
-                            .log_start_offset = limits_.log_start_offset,
+  const LoadOptions options{.claims = {.recovery_point = limits_.recovery_point,
+                                       .log_start_offset = limits_.log_start_offset,
+                                       .after_truncation = true},
                             .leftovers = &leftovers_,
-                            .after_truncation = true,
                             .max_leader_epoch = last_epoch_ < 0 ? INT32_MAX : last_epoch_};
   if (const auto loaded = load_log_parts(log, options); !loaded) {
     if (!is_transient(log.state.failure())) log_error("Cannot load a log after its truncation: {}", loaded.error());

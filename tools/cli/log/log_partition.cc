@@ -14,6 +14,7 @@
 #include "storage/format/log_dir_names.h"
 #include "storage/format/own_files.h"
 #include "storage/format/tier_marker.h"
+#include "storage/log/recovery/load_plan.h"
 #include "storage/producer/producer_snapshot.h"
 #include "storage/segment/kept_files.h"
 #include "tools/cli/log/log_identity.h"
@@ -25,6 +26,8 @@ namespace pelton::cli::logs {
 namespace {
 
 using Kind = Finding::Kind;
+using storage::LogHole;
+using storage::Remedy;
 
 class PartitionChecker {
  public:
@@ -33,10 +36,7 @@ class PartitionChecker {
         id_(storage::parse_partition_directory(name).value_or(storage::TopicPartition{})),
         plan_{.name = name, .path = directory.path + "/" + name},
         topic_(directory.topic(id_.topic)),
-        is_metadata_(name == storage::kMetadataLog),
-        clean_(directory.clean && !directory.left_offline.contains(name)),
-        recovery_point_(directory.checkpoint(storage::kRecoveryPointCheckpoint, name).value_or(0)),
-        log_start_(directory.checkpoint(storage::kLogStartOffsetCheckpoint, name).value_or(0)) {}
+        is_metadata_(name == storage::kMetadataLog) {}
 
   Outcome<PartitionPlan> run() {
     const Outcome<bool> used = check_identity(directory_, plan_);
@@ -56,7 +56,12 @@ class PartitionChecker {
 
   // Returns whether the broker's recovery checks and reindexes the segment at `index`.
   [[nodiscard]] bool is_recovered(size_t index) const {
-    return !clean_ && (index + 1 >= plan_.segments.size() || plan_.segments[index + 1].base_offset > recovery_point_);
+    return !expected_.clean &&
+           (index + 1 >= plan_.segments.size() || plan_.segments[index + 1].base_offset > expected_.recovery_point);
+  }
+
+  [[nodiscard]] Remedy remedy_for(const LogHole& hole) const {
+    return storage::judge_hole(expected_, hole, storage::Role::kRepair, std::nullopt);
   }
 
   Outcome<> check_log() {
@@ -69,8 +74,8 @@ class PartitionChecker {
       if (const auto base = offset_in_name(name, storage::kLogSuffix)) plan_.segments.push_back({*base, path_of(name)});
     }
     if (Outcome<> swapped = check_swaps(); !swapped) return swapped;
-    if (Outcome<> replayed = find_durable_end(); !replayed) return replayed;
-    if (Outcome<> read = read_epochs(); !read) return read;
+    if (Outcome<> replayed = add_journal(); !replayed) return replayed;
+    if (Outcome<> read = read_evidence(); !read) return read;
     std::optional<IndexChecker> indexes(plan_);
     if (Outcome<> scanned = scan_segments(*indexes); !scanned || plan_.has(Kind::kUnrepairable)) return scanned;
     check_end();
@@ -93,7 +98,8 @@ class PartitionChecker {
     check_epochs(indexes->epochs());
     if (plan_.has(Kind::kDamage)) refuse_if_unsafe(rewrites);
     // Apache Kafka trusts the clean-shutdown marker even for a partition that it lists, and would not recover that one.
-    const bool unrecovered = directory_.clean && !clean_ && !is_metadata_ && swaps_.empty() && !plan_.findings.empty();
+    const bool unrecovered =
+        directory_.clean && !expected_.clean && !is_metadata_ && swaps_.empty() && !plan_.findings.empty();
     plan_.needed = !plan_.has(Kind::kUnrepairable) && (plan_.has(Kind::kDamage) || unrecovered);
     return done;
   }
@@ -140,16 +146,12 @@ class PartitionChecker {
     return {};
   }
 
-  Outcome<> find_durable_end() {
-    marked_end_ = directory_.mark(plan_.topic_id, id_.partition).value_or(0);
-    if (const auto entries = directory_.journaled.find({plan_.topic_id, plan_.name});
-        entries != directory_.journaled.end()) {
-      const Outcome<int64_t> end = overlay_journal(plan_, entries->second);
-      if (!end) return std::unexpected(end.error());
-      marked_end_ = std::max(marked_end_, *end);
-      clean_ = false;
-    }
-    durable_end_ = std::max(recovery_point_, marked_end_);
+  Outcome<> add_journal() {
+    const auto entries = directory_.journaled.find({plan_.topic_id, plan_.name});
+    if (entries == directory_.journaled.end()) return {};
+    const Outcome<int64_t> end = overlay_journal(plan_, entries->second);
+    if (!end) return std::unexpected(end.error());
+    journal_end_ = *end;
     for (const SegmentPlan& segment : plan_.segments) {
       if (segment.journal.empty()) continue;
       plan_.note(segment.source.empty() && !segment.begun_in_journal ? Kind::kDamage : Kind::kLeftover,
@@ -170,7 +172,7 @@ class PartitionChecker {
       const SegmentPlan& segment = plan_.segments[i];
       const bool last = i + 1 == plan_.segments.size();
       const int64_t limit = last ? INT64_MAX : plan_.segments[i + 1].base_offset;
-      const SegmentLimits limits{segment.base_offset, limit, last ? durable_end_ : limit,
+      const SegmentLimits limits{segment.base_offset, limit, last ? expected_.durable_end : limit,
                                  !is_recovered(i) && epochs_ ? &*epochs_ : nullptr};
       Outcome<SegmentBytes> bytes = segment.replayed();
       if (!bytes) return std::unexpected(bytes.error());
@@ -185,68 +187,61 @@ class PartitionChecker {
       // The indexes of an intact partition are checked while the segment is in the page cache.
       intact = intact && scan->holes.empty() && scan->fixes.empty();
       if (Outcome<> checked = intact ? check_indexes(indexes, segment, *bytes) : Outcome<>(); !checked) return checked;
-      compacted_ = compacted_ || scan->compacted;
       runs.add(scan->epochs);
       sizes.push_back(bytes->size());
       scans.push_back(std::move(*scan));
     }
     // Only the checkpoint knows where an epoch began among lost offsets.
-    plan_.epochs = epochs_ && runs.agree_with(*epochs_, log_start_) ? *epochs_ : runs.epochs();
+    plan_.epochs = epochs_ && runs.agree_with(*epochs_, expected_.log_start) ? *epochs_ : runs.epochs();
     for (size_t i = 0; i < scans.size() && !plan_.segments[i].removed; ++i) judge(i, std::move(scans[i]), sizes);
     return {};
   }
 
-  // Returns whether the segment after `index` should have continued at `next`.
-  [[nodiscard]] bool misses_offsets(size_t index, int64_t next) const {
-    const int64_t following = plan_.segments[index + 1].base_offset;
-    const bool compacts = (topic_ != nullptr && topic_->compacted) || compacted_ || !swaps_.empty() ||
-                          directory_.checkpoint(storage::kCleanerCheckpoint, plan_.name);
-    if (following <= std::max(next, log_start_) || compacts) return false;
-    if (topic_ == nullptr && !is_recovered(index)) return false;
-    if (files().exists(plan_.file(following, storage::kAcceptedGapSuffix))) return false;
-    return std::ranges::none_of(names_, [&](const std::string& name) {
-      const auto deleted = offset_in_name(name, std::string(storage::kLogSuffix) + storage::kDeletedSuffix);
-      return deleted && *deleted >= next && *deleted < following;
-    });
+  // Adds the offsets that are missing after a segment to its holes.
+  void add_missing_offsets(size_t index, BatchScan& scan, uint64_t size) {
+    const bool last = index + 1 == plan_.segments.size();
+    const int64_t following = last ? expected_.durable_end : plan_.segments[index + 1].base_offset;
+    if (following - plan_.segments[index].base_offset > INT32_MAX) return;
+    if (!scan.holes.empty() && scan.holes.back().end == size) {
+      scan.holes.back().end_offset = std::max(scan.holes.back().end_offset, following);
+    } else {
+      scan.holes.push_back({size, size, scan.next_offset, following, std::nullopt,
+                            last ? "the log ends too early" : "the next segment does not continue this one"});
+    }
   }
 
-  // Returns whether a broker has found that the offsets missing after this segment are no torn tail.
-  [[nodiscard]] bool precedes_known_gap(size_t index) const {
-    return std::ranges::any_of(names_, [&](const std::string& name) {
-      return offset_in_name(name, storage::kKnownGapSuffix) > plan_.segments[index].base_offset;
-    });
+  [[nodiscard]] LogHole describe(size_t index, const Hole& hole, uint64_t size) const {
+    const bool last = index + 1 == plan_.segments.size();
+    LogHole::Kind kind = LogHole::Kind::kBytes;
+    if (hole.begin == size) kind = last ? LogHole::Kind::kShortEnd : LogHole::Kind::kGap;
+    if (hole.begin < size && hole.end == size && !last && hole.first_offset == plan_.segments[index + 1].base_offset) {
+      Outcome<SegmentBytes> bytes = plan_.segments[index].replayed();
+      if (bytes && storage::is_padding(*bytes, hole.begin)) kind = LogHole::Kind::kPadding;
+    }
+    return {.kind = kind,
+            .first_offset = hole.first_offset,
+            .end_offset = hole.end_offset,
+            // Recovery does not decode records, so it never cuts a batch with a valid CRC.
+            .scanned = is_recovered(index) && !hole.undecodable,
+            .bounded = hole.end < size || !last};
   }
 
-  // Decides which holes of a segment are damage, and which one begins the torn tail of a crash.
+  // Carries out the table's verdict on each hole of a segment.
   void judge(size_t index, BatchScan scan, const std::vector<uint64_t>& sizes) {
     SegmentPlan& segment = plan_.segments[index];
-    const bool last = index + 1 == plan_.segments.size();
-    const int64_t following = last ? durable_end_ : plan_.segments[index + 1].base_offset;
-    const bool fits = following - segment.base_offset <= INT32_MAX;
-    const bool ends_in_hole = !scan.holes.empty() && scan.holes.back().end == sizes[index];
-    if (!ends_in_hole && fits &&
-        (last ? std::max(scan.next_offset, log_start_) < following : misses_offsets(index, scan.next_offset))) {
-      scan.holes.push_back({sizes[index], sizes[index], scan.next_offset, following, std::nullopt,
-                            last ? "the log ends too early" : "the next segment does not continue this one"});
-    } else if (ends_in_hole && fits) {
-      scan.holes.back().end_offset = std::max(scan.holes.back().end_offset, following);
-    }
+    add_missing_offsets(index, scan, sizes[index]);
     end_ = scan.next_offset;
     plan_.records += scan.records;
-    // Without a checkpoint entry or a mark, valid batches after a hole may well have been acknowledged.
-    const bool end_known = directory_.checkpoint(storage::kRecoveryPointCheckpoint, plan_.name) ||
-                           directory_.mark(plan_.topic_id, id_.partition);
     for (Hole& hole : scan.holes) {
-      const bool at_end = hole.end == sizes[index];
-      const bool padding = at_end && !last && hole.first_offset == following;
-      if (is_recovered(index) && hole.first_offset >= durable_end_ && !hole.undecodable && !padding &&
-          (end_known || (at_end && last)) && !precedes_known_gap(index)) {
+      const Remedy remedy = remedy_for(describe(index, hole, sizes[index]));
+      if (remedy == Remedy::kIgnore) continue;
+      if (remedy == Remedy::kCut) {
         std::erase_if(scan.fixes, [&](const HeaderFix& fix) { return fix.edit.begin >= hole.begin; });
         cut_tail(index, hole, sizes);
         break;
       }
       end_ = std::max(end_, hole.end_offset);
-      drop(segment, std::move(hole), padding && is_recovered(index) ? Kind::kLeftover : Kind::kDamage);
+      drop(segment, std::move(hole), remedy == Remedy::kTrim && is_recovered(index) ? Kind::kLeftover : Kind::kDamage);
     }
     for (const HeaderFix& fix : scan.fixes) {
       plan_.note(Kind::kDamage, log_file(segment),
@@ -288,37 +283,40 @@ class PartitionChecker {
 
   void check_end() {
     if (plan_.segments.empty()) {
-      const bool deleted = std::ranges::any_of(names_, [](const auto& name) { return name.ends_with(".log.deleted"); });
-      end_ = std::max(log_start_, durable_end_);
-      if ((deleted && !tier_) || durable_end_ <= log_start_) return;
-      const Loss loss{durable_end_ - log_start_, durable_end_ - log_start_, 0, false};
-      plan_.segments.push_back({.base_offset = durable_end_});
+      end_ = std::max(expected_.log_start, expected_.durable_end);
+      const LogHole all{.kind = LogHole::Kind::kShortEnd, .first_offset = expected_.log_start};
+      if ((!evidence_.files.deleted.empty() && !tier_) || remedy_for(all) == Remedy::kIgnore) return;
+      const Loss loss{expected_.durable_end - expected_.log_start, expected_.durable_end - expected_.log_start, 0,
+                      false};
+      plan_.segments.push_back({.base_offset = expected_.durable_end});
       // A log that begins after its checkpointed start would look like a new loss, but a higher start would make the
       // leader of a tiered log delete the remote segments.
       if (may_be_tiered()) {
-        plan_.replacements[plan_.file(durable_end_, storage::kAcceptedGapSuffix)] = "";
+        plan_.replacements[plan_.file(expected_.durable_end, storage::kAcceptedGapSuffix)] = "";
       } else {
-        plan_.checkpoints.emplace_back(storage::kLogStartOffsetCheckpoint, durable_end_);
+        plan_.checkpoints.emplace_back(storage::kLogStartOffsetCheckpoint, expected_.durable_end);
       }
       plan_.loss.add(loss);
       plan_.note(Kind::kDamage, plan_.path, "there are no segment files",
-                 fmt::format("give up offsets {} to {} ({}){}", log_start_, durable_end_ - 1, loss.text(),
-                             tier_ ? ", except those in the object store" : ""));
+                 fmt::format("give up offsets {} to {} ({}){}", expected_.log_start, expected_.durable_end - 1,
+                             loss.text(), tier_ ? ", except those in the object store" : ""));
       return;
     }
-    if (std::max(end_, log_start_) < marked_end_) {
+    if (std::max(end_, expected_.log_start) < marked_end_) {
       plan_.note(Kind::kUnrepairable, plan_.path,
                  fmt::format("the log ends at offset {}, too far before its durable mark {}", end_, marked_end_),
                  fmt::format("restore its segments, or create the empty file {} in it", storage::kAcceptLossMarker));
-    } else if (std::max(end_, log_start_) < recovery_point_) {
+    } else if (std::max(end_, expected_.log_start) < evidence_.claims.recovery_point) {
       plan_.checkpoints.emplace_back(storage::kRecoveryPointCheckpoint, end_);
       plan_.note(Kind::kDamage, plan_.path,
-                 fmt::format("the recovery point {} is more than a segment beyond the log's end", recovery_point_),
+                 fmt::format("the recovery point {} is more than a segment beyond the log's end",
+                             evidence_.claims.recovery_point),
                  fmt::format("set it to {}", end_));
     }
-    if (log_start_ <= end_) return;
-    const std::string problem = fmt::format("the log start offset {} is beyond the log's end {}", log_start_, end_);
-    if (clean_ && log_start_ > durable_end_) {
+    if (expected_.log_start <= end_) return;
+    const std::string problem =
+        fmt::format("the log start offset {} is beyond the log's end {}", expected_.log_start, end_);
+    if (expected_.clean && expected_.log_start > expected_.durable_end) {
       int64_t start = plan_.segments.front().base_offset;
       // Apache Kafka writes no tier marker, and keeps the leader epochs of the remote records.
       if (may_be_tiered() && epochs_ && !epochs_->entries().empty()) {
@@ -369,28 +367,49 @@ class PartitionChecker {
       const bool valid = bytes && storage::decode_producer_snapshot(as_bytes(*bytes));
       if (valid && *offset <= end_) continue;
       plan_.replacements[path_of(name)] = std::nullopt;
-      plan_.note(valid || (!clean_ && *offset >= recovery_point_) ? Kind::kLeftover : Kind::kDamage, path_of(name),
-                 valid ? "the producer snapshot is beyond the log's end" : "the producer snapshot is damaged",
-                 "remove it; the producer state is then rebuilt from the batches");
+      plan_.note(
+          valid || (!expected_.clean && *offset >= evidence_.claims.recovery_point) ? Kind::kLeftover : Kind::kDamage,
+          path_of(name), valid ? "the producer snapshot is beyond the log's end" : "the producer snapshot is damaged",
+          "remove it; the producer state is then rebuilt from the batches");
     }
     return {};
   }
 
-  Outcome<> read_epochs() {
-    const std::string path = path_of(storage::kLeaderEpochCheckpoint);
-    const Result<std::string> text = read_file(files(), path, storage::kMaxCheckpointBytes);
-    if (!text && text.error().code != ENOENT) return file_error(path, text.error());
-    if (text.value_or("").empty()) epochs_.emplace();
-    if (const auto entries = storage::parse_leader_epochs(text.value_or(""))) epochs_.emplace().load(*entries);
-    const auto marker = storage::read_tier_marker(files(), plan_.path);
-    if (!marker) return file_error(path_of(storage::kTierMarker), marker.error());
-    tier_ = *marker;
-    if (!tier_ && topic_ != nullptr && topic_->tiered) tier_.emplace();
+  Outcome<> read_evidence() {
+    const auto checkpoint = [this](const char* file) { return directory_.checkpoint(file, plan_.name); };
+    const std::optional<int64_t> recovery_point = checkpoint(storage::kRecoveryPointCheckpoint);
+    const std::optional<int64_t> clean_end = checkpoint(storage::kCleanerCheckpoint);
+    const std::optional<int64_t> mark = directory_.mark(plan_.topic_id, id_.partition);
+    marked_end_ = std::max(mark.value_or(0), journal_end_.value_or(0));
+    storage::Evidence known{
+        .claims = {.clean = directory_.clean && !directory_.left_offline.contains(plan_.name) && !journal_end_,
+                   .recovery_point = recovery_point.value_or(0),
+                   .log_start_offset = checkpoint(storage::kLogStartOffsetCheckpoint).value_or(0),
+                   .durable_offset = std::max(recovery_point.value_or(0), marked_end_),
+                   .clean_end = clean_end.value_or(0)},
+        .files = storage::classify_partition_files({names_.begin(), names_.end()}),
+        .policy_unknown = topic_ == nullptr,
+        .end_unknown = !recovery_point && !mark};
+    known.config.replicated = directory_.of_member;
+    known.config.compact_policy = !swaps_.empty() || (topic_ != nullptr ? topic_->compacted : clean_end.has_value());
+    known.config.remote_topic = topic_ != nullptr && topic_->tiered;
+    // The interrupted compaction and the journal have changed the list.
+    known.files.segments.clear();
+    for (const SegmentPlan& segment : plan_.segments) known.files.segments.push_back({segment.base_offset});
+    std::string path;
+    Result<storage::Evidence> read = storage::read_evidence(files(), plan_.path, std::move(known), path);
+    if (!read) return file_error(path, read.error());
+    evidence_ = std::move(*read);
+    expected_ = storage::expect(evidence_);
+    if (evidence_.epochs || evidence_.epochs_version.empty()) epochs_.emplace();
+    if (evidence_.epochs) epochs_->load(*evidence_.epochs);
+    tier_ = evidence_.tier_marker;
+    if (!tier_ && evidence_.config.remote_topic) tier_.emplace();
     return {};
   }
 
   void check_epochs(const EpochRuns& actual) {
-    if (epochs_ && actual.agree_with(*epochs_, log_start_)) return;
+    if (epochs_ && actual.agree_with(*epochs_, expected_.log_start)) return;
     const std::string path = path_of(storage::kLeaderEpochCheckpoint);
     storage::LeaderEpochs rebuilt = actual.epochs();
     if (tier_ && !plan_.segments.empty()) {
@@ -404,13 +423,13 @@ class PartitionChecker {
       }
     }
     // The store has the leader epochs that no local file has any more.
-    if (may_be_tiered() && !plan_.segments.empty() && plan_.segments.front().base_offset > log_start_ &&
+    if (may_be_tiered() && !plan_.segments.empty() && plan_.segments.front().base_offset > expected_.log_start &&
         (!tier_ || tier_->epochs.entries().empty())) {
       plan_.replacements[path_of(storage::kPrefixRequest)] = "";
     }
     plan_.replacements[path] = storage::format_leader_epochs(rebuilt.entries());
-    plan_.note(clean_ ? Kind::kDamage : Kind::kLeftover, path, "the file is missing or does not match the batches",
-               "rebuild it");
+    plan_.note(expected_.clean ? Kind::kDamage : Kind::kLeftover, path,
+               "the file is missing or does not match the batches", "rebuild it");
   }
 
   const LogDirectory& directory_;
@@ -418,13 +437,11 @@ class PartitionChecker {
   PartitionPlan plan_;
   const Catalog::Topic* topic_;
   bool is_metadata_;
-  bool clean_;
-  bool compacted_ = false;
-  int64_t recovery_point_;
-  int64_t log_start_;
-  int64_t marked_end_ = 0;   // A durable mark or the commit journal reaches this offset. Both have checksums.
-  int64_t durable_end_ = 0;  // Offsets below this one may have been acknowledged.
-  int64_t end_ = 0;          // The repaired log ends here.
+  storage::Evidence evidence_;
+  storage::Expected expected_;
+  std::optional<int64_t> journal_end_;
+  int64_t marked_end_ = 0;  // A durable mark or the commit journal reaches this offset. Both have checksums.
+  int64_t end_ = 0;         // The repaired log ends here.
   std::vector<std::string> names_;
   std::vector<int64_t> swaps_;
   std::optional<storage::LeaderEpochs> epochs_;  // It is missing if the file cannot be parsed.
