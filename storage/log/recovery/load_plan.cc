@@ -97,7 +97,9 @@ bool is_explained_by_compaction(const Evidence& evidence, const LogHole& gap) {
 }
 
 bool lacks_no_record(const Expected& expected, const LogHole& hole) {
-  if (hole.kind == HoleKind::kStartSnapshot) return !expected.tier || expected.log_start >= hole.first_offset;
+  if (hole.kind == HoleKind::kStartSnapshot) {
+    return !(expected.tier || expected.evidence->policy_unknown) || expected.log_start >= hole.first_offset;
+  }
   const int64_t first = std::max(hole.first_offset, expected.log_start);
   if (hole.kind == HoleKind::kShortEnd) return first >= expected.durable_end;
   return hole.kind == HoleKind::kGap &&

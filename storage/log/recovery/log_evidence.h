@@ -35,7 +35,7 @@ struct Evidence {
   bool accepting = false;  // The operator accepts a loss, so no shortcut is trusted.
   PartitionFiles files;
   // Only `pelton-cli log` can lack these facts.
-  bool policy_unknown = false;  // The topic may be compacted, whatever `config` says.
+  bool policy_unknown = false;  // The topic may be compacted or tiered, whatever `config` says.
   bool end_unknown = false;     // The log has neither a checkpoint entry nor a durable mark.
 
   // read_evidence() adds the rest.

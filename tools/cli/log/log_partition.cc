@@ -358,6 +358,17 @@ class PartitionChecker {
     }
   }
 
+  // Returns whether the damaged snapshot has to stay, because a load accepts a missing one without asking the store.
+  bool leave_to_store(int64_t offset, const std::string& name) {
+    if (!may_be_tiered() || plan_.segments.empty() || offset != plan_.segments.front().base_offset) return false;
+    if (remedy_for({.kind = LogHole::Kind::kStartSnapshot, .first_offset = offset}) != Remedy::kAskStore) return false;
+    if (!evidence_.files.has_prefix_request) plan_.replacements[path_of(storage::kPrefixRequest)] = "";
+    plan_.note(evidence_.files.has_prefix_request ? Kind::kLeftover : Kind::kDamage, path_of(name),
+               "the producer snapshot at the oldest segment is damaged",
+               "let the broker replace it, from the object store if the topic is tiered");
+    return true;
+  }
+
   Outcome<> check_snapshots() {
     for (const std::string& name : names_) {
       const std::optional<int64_t> offset = offset_in_name(name, storage::kSnapshotSuffix);
@@ -365,7 +376,7 @@ class PartitionChecker {
       const Result<std::string> bytes = read_file(files(), path_of(name), storage::kMaxSnapshotBytes);
       if (!bytes && bytes.error().code != EFBIG) return file_error(path_of(name), bytes.error());
       const bool valid = bytes && storage::decode_producer_snapshot(as_bytes(*bytes));
-      if (valid && *offset <= end_) continue;
+      if (valid ? *offset <= end_ : leave_to_store(*offset, name)) continue;
       plan_.replacements[path_of(name)] = std::nullopt;
       plan_.note(
           valid || (!expected_.clean && *offset >= evidence_.claims.recovery_point) ? Kind::kLeftover : Kind::kDamage,

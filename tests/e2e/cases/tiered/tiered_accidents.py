@@ -338,6 +338,23 @@ def lost_leader_epochs(context):
 
 
 @case(brokers=_PELTON)
+def repair_keeps_a_damaged_start_snapshot(context):
+    """A load would accept a missing snapshot, and forget the transactions that began in the store."""
+    broker = tiered.own_broker(context)
+    topic = _uploaded(broker, "orders")
+    broker.stop()
+    snapshot = broker.data_dir / f"orders-0/{8:020}.snapshot"
+    intact = snapshot.read_bytes()
+    log_tool.flip(snapshot, 3)
+    log_tool.run("repair", snapshot.parent, "--execute")
+    expect(snapshot.exists(), "the repair has removed the snapshot")
+    log_tool.run("verify", snapshot.parent)
+    broker.start()
+    _expect_offsets(topic, [*range(10)])
+    expect_equal(snapshot.read_bytes(), intact, "the snapshot from the store")
+
+
+@case(brokers=_PELTON)
 def loss_report_counts_only_local_records(context):
     """Unreported damage in uploaded records is no loss. A missing segment that was not uploaded is one."""
     broker = tiered.own_broker(context)
