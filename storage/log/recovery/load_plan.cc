@@ -44,8 +44,8 @@ void expect_durable_end(const Evidence& evidence, int64_t oldest, Expected& expe
   if (evidence.resume && !expected.clean) {
     expected.resume = &*evidence.resume;
     expected.recovery_point = std::max(expected.recovery_point, evidence.resume->segment_base);
-    expected.durable_end = std::max(expected.durable_end, evidence.resume->offset);
   }
+  expected.durable_end = std::max(expected.durable_end, evidence.point_offset);
   const int64_t newest = evidence.files.segments.back().base_offset;
   if (evidence.claims.after_truncation) expected.durable_end = newest;
   // A truncation keeps these files, and the log may have grown again since.

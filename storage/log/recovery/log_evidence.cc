@@ -13,16 +13,20 @@
 namespace pelton::storage {
 namespace {
 
-// A clean load does not start at the point, so it need not compare it with the files.
-std::optional<ResumePoint> read_usable_point(FileSystem& files, const std::string& directory, const Evidence& known) {
-  const LogClaims& claims = known.claims;
-  const bool in_doubt = claims.sync_failed || known.accepting || !known.files.replays.empty();
-  if (!known.files.has_resume_point || in_doubt || !(claims.at_startup || claims.after_truncation)) return std::nullopt;
+// The point was saved after a sync, so it shows what was durable even to a load that has to read whole segments.
+void read_point(FileSystem& files, const std::string& directory, Evidence& evidence) {
+  const LogClaims& claims = evidence.claims;
+  const bool in_doubt = claims.sync_failed || evidence.accepting || !evidence.files.replays.empty();
+  const bool may_resume = !in_doubt && (claims.at_startup || claims.after_truncation);
   std::optional<ResumePoint> point = read_resume_point(files, directory);
-  if (!point) log_warn("Ignoring {}/{}, which is damaged or unreadable", directory, kResumePoint);
-  if (!point || claims.clean || describes_files(*point, files, directory)) return point;
-  log_info("Recovering whole segments, because they have changed since {}/{}", directory, kResumePoint);
-  return std::nullopt;
+  if (!point) return log_warn("Ignoring {}/{}, which is damaged or unreadable", directory, kResumePoint);
+  // A clean load does not start at the point, so it normally need not compare it with the files.
+  const bool matters = (may_resume && !claims.clean) || point->offset > claims.durable_offset;
+  if (matters && !describes_files(*point, files, directory)) {
+    return log_info("Ignoring {}/{}, because the segments have changed since", directory, kResumePoint);
+  }
+  evidence.point_offset = point->offset;
+  if (may_resume) evidence.resume = std::move(point);
 }
 
 }  // namespace
@@ -43,7 +47,7 @@ Result<Evidence> read_evidence(FileSystem& files, const std::string& directory, 
     known.tier_marker = std::move(*marker);
   }
   if (known.claims.after_truncation) known.files.replays.clear();
-  known.resume = read_usable_point(files, directory, known);
+  if (known.files.has_resume_point) read_point(files, directory, known);
   if (known.config.remote_storage && known.files.segments.empty()) {
     known.remembers_records = remembers_its_records(files, directory_part(directory));
   }

@@ -42,7 +42,8 @@ struct Evidence {
   std::optional<std::vector<LeaderEpochEntry>> epochs;  // They are unset if their file is missing or damaged.
   std::string epochs_version;                           // This is the first line of that file.
   std::optional<TierMarker> tier_marker;
-  std::optional<ResumePoint> resume;  // After a crash, it is set only if it describes the files.
+  int64_t point_offset = 0;           // The resume point shows that the log was durable up to this offset.
+  std::optional<ResumePoint> resume;  // It is set if the load may also skip what precedes that point.
   bool remembers_records = true;      // See remembers_its_records().
 };
 

@@ -397,7 +397,8 @@ class PartitionChecker {
                    .recovery_point = recovery_point.value_or(0),
                    .log_start_offset = checkpoint(storage::kLogStartOffsetCheckpoint).value_or(0),
                    .durable_offset = std::max(recovery_point.value_or(0), marked_end_),
-                   .clean_end = clean_end.value_or(0)},
+                   .clean_end = clean_end.value_or(0),
+                   .at_startup = true},
         .files = storage::classify_partition_files({names_.begin(), names_.end()}),
         .policy_unknown = topic_ == nullptr,
         .end_unknown = !recovery_point && !mark};
