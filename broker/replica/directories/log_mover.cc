@@ -86,7 +86,8 @@ void LogMover::on_log_opened(Partition& partition) {
       continue;
     }
     if (storage::LogMove::has_future_name(partition.id())) move(partition, *future.home);
-    if (!future.has_segments || !partition.log().findings().gap_from(0)) {
+    if (!future.has_segments ||
+        !(partition.log().findings().gap_from(0) || partition.log().findings().missing_from(0))) {
       storage::LogMove::delete_copy(here_.storage, *future.home, future.id, future.path);
       continue;
     }

@@ -122,8 +122,10 @@ std::string describe_lack(Partition& partition) {
 
 void LackingReplicas::on_condition_changed(Partition& partition) {
   const ReplicaKey key{partition.topic_id(), partition.id().partition};
-  if (!partition.retired() &&
-      (partition.log().findings().needs_repair() || !partition.log().findings().damage().empty())) {
+  const auto is_lacking = [](const storage::LogFindings& found) {
+    return found.needs_repair() || found.missing_from(0) || !found.damage().empty();
+  };
+  if (!partition.retired() && is_lacking(partition.log().findings())) {
     candidates_[key] = &partition;
   } else {
     candidates_.erase(key);

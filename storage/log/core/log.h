@@ -107,7 +107,7 @@ enum class TransactionStanding {
   kUnknown,     // the coordinator has to know of the partition
 };
 
-// What the load of a replicated log has found out. LogFindings keeps the ranges up to date.
+// What a load has found out. LogFindings keeps the ranges up to date. A single node has only gaps and damage.
 struct LoadFindings {
   std::vector<OffsetRange> gaps;  // The segments with these offsets are missing. The ranges ascend.
   std::vector<OffsetRange> gap_markers;  // These segments lie inside the gaps and hold only a gap marker.

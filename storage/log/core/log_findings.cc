@@ -38,8 +38,9 @@ std::optional<OffsetRange> LogFindings::damage_from(int64_t offset) const {
 }
 
 std::optional<OffsetRange> LogFindings::gap_from(int64_t offset) const {
+  if (!log_.config.replicated) return std::nullopt;
   const std::optional<OffsetRange> missing = missing_from(offset);
-  const std::optional<OffsetRange> damaged = log_.config.replicated ? damage_from(offset) : std::nullopt;
+  const std::optional<OffsetRange> damaged = damage_from(offset);
   return !missing || (damaged && damaged->begin < missing->begin) ? damaged : missing;
 }
 

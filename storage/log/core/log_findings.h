@@ -21,7 +21,7 @@ class LogFindings {
   // These three return the first range that reaches beyond `offset`, without the offsets before the local log start.
   [[nodiscard]] std::optional<OffsetRange> missing_from(int64_t offset) const;
   [[nodiscard]] std::optional<OffsetRange> damage_from(int64_t offset) const;
-  // This one covers both kinds, but damage only in a replicated log.
+  // This one covers both kinds, but only in a replicated log, where they await a repair.
   [[nodiscard]] std::optional<OffsetRange> gap_from(int64_t offset) const;
   [[nodiscard]] bool needs_repair() const { return gap_from(0) || !found_.rewrites.empty(); }
   // Returns whether aborted and committed records may be mistaken for each other until a repair.

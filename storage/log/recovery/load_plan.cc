@@ -54,6 +54,9 @@ void expect_durable_end(const Evidence& evidence, int64_t oldest, Expected& expe
 
 // Returns the first offset that the log is known to have held, or INT64_MAX.
 int64_t first_held_offset(const Evidence& evidence, const Expected& expected) {
+  // A crash can hide that retention has deleted segments, and only a replica has a leader that then corrects the error.
+  const bool is_current = (expected.clean || !evidence.claims.at_startup) && !evidence.inherited;
+  if (!evidence.config.replicated && (!is_current || expected.tier || evidence.is_metadata_log)) return INT64_MAX;
   // Retention raises the start of the first leader epoch at once, but the checkpointed log start only later.
   if (evidence.epochs) return evidence.epochs->empty() ? INT64_MAX : evidence.epochs->front().start_offset;
   // Before a replica's first sync, a power loss can take its first segment and its epoch file, and keep later segments.
@@ -111,13 +114,11 @@ bool lacks_no_record(const Expected& expected, const LogHole& hole) {
 // has to be a prefix of what was written.
 bool is_settled_gap(const Expected& expected, const LogHole& gap) {
   const Evidence& evidence = *expected.evidence;
-  // A single node cannot repair the gap, so it does not rebuild producers and transactions across it.
-  const int64_t settled = evidence.config.replicated ? expected.durable_end : expected.recovery_point;
   // Only durable records are compacted.
   const bool may_be_compacted =
       evidence.config.compact_policy && (gap.first_offset < expected.durable_end || !evidence.config.replicated);
-  return !gap.scanned || gap.end_offset <= std::max(settled, expected.known_gaps_end) || may_be_compacted ||
-         gap.end_offset - gap.first_offset > kMaxGapInSegment || has_deleted_segment(evidence, gap);
+  return !gap.scanned || gap.end_offset <= std::max(expected.durable_end, expected.known_gaps_end) ||
+         may_be_compacted || gap.end_offset - gap.first_offset > kMaxGapInSegment || has_deleted_segment(evidence, gap);
 }
 
 // Elections and followers rely on the end of the log and its epoch, so a lost tail must not pass for damage.
@@ -154,7 +155,6 @@ Expected expect(const Evidence& evidence) {
   const int64_t remote_end = expect_tiered_start(evidence, oldest, expected);
   expect_durable_end(evidence, oldest, expected);
   expected.local_start = std::min(oldest, std::max(first_held_offset(evidence, expected), remote_end));
-  if (!evidence.config.replicated) expected.local_start = oldest;
   return expected;
 }
 
@@ -172,8 +172,9 @@ Remedy judge_hole(const Expected& expected, const LogHole& hole, Role role, cons
   if (hole.kind == HoleKind::kStartSnapshot) return accepted || repairs ? kAskStore : kRefuse;
   if (hole.kind == HoleKind::kForeignFormat) return is_accepted ? kCutAccepted : kRefuse;
   if (hole.kind == HoleKind::kGap && is_settled_gap(expected, hole)) {
-    if (is_explained_by_compaction(*expected.evidence, hole) || role == Role::kSingleNode) return kIgnore;
-    return repairs ? kPlaceholder : kHeal;
+    if (is_explained_by_compaction(*expected.evidence, hole)) return kIgnore;
+    // The replay of the metadata log knows whether a snapshot covers the gap.
+    return repairs ? kPlaceholder : expected.evidence->is_metadata_log ? kIgnore : kReport;
   }
   if (role == Role::kReplica && !accepted && can_heal_bytes(expected, hole)) return kHeal;
   if (hole.unreadable) return kRetry;
@@ -194,13 +195,13 @@ LoadPlan plan_load(const Expected& expected, std::span<const LogHole> holes, Rol
     const Remedy remedy = judge_hole(expected, hole, role, accepted);
     const bool is_gap = hole.kind == HoleKind::kGap;
     if (remedy == Remedy::kTrim) plan.padding.push_back(hole);
-    if (remedy == Remedy::kHeal && is_gap) {
+    if (remedy == Remedy::kReport) {
       plan.gaps.push_back({std::max(hole.first_offset, expected.log_start), hole.end_offset});
     }
     if (remedy == Remedy::kIgnore && is_gap && hole.end_offset > expected.log_start) {
       std::erase_if(plan.leftovers, [&](int64_t base) { return is_in_gap(hole, base); });
       const bool needs_note = !evidence.config.compact_policy && !lacks_no_record(expected, hole);
-      if (needs_note && role == Role::kReplica) plan.compacted_gaps.push_back(hole.end_offset);
+      if (needs_note && !evidence.is_metadata_log) plan.compacted_gaps.push_back(hole.end_offset);
     }
     if (remedy < Remedy::kCut || remedy <= plan.remedy) continue;
     plan.stop = hole;

@@ -65,7 +65,8 @@ enum class Remedy : uint8_t {
   kIgnore,
   kTrim,
   kAskStore,
-  kHeal,         // The log is served, and another replica supplies the records.
+  kReport,       // The log is served, and the gap counts as missing records. A replica then copies them.
+  kHeal,         // The log is served, and another replica replaces the damaged bytes.
   kPlaceholder,  // Empty batches take the place of the records.
   // The remaining ones end the log at the hole, and ascend in gravity.
   kCut,

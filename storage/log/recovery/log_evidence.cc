@@ -6,6 +6,7 @@
 #include "reactor/base/log.h"
 #include "storage/file/unsynced_files.h"
 #include "storage/format/checkpoint.h"
+#include "storage/format/log_dir_names.h"
 #include "storage/format/own_files.h"
 #include "storage/log/files/remote_join.h"
 #include "storage/segment/stored_points.h"
@@ -46,6 +47,7 @@ Result<Evidence> read_evidence(FileSystem& files, const std::string& directory, 
     if (!marker) return std::unexpected(marker.error());
     known.tier_marker = std::move(*marker);
   }
+  known.is_metadata_log = directory.ends_with(std::string("/") + kMetadataLog);
   if (known.claims.after_truncation) known.files.replays.clear();
   if (known.files.has_resume_point) read_point(files, directory, known);
   if (known.config.remote_storage && known.files.segments.empty()) {

@@ -44,7 +44,8 @@ struct Evidence {
   std::optional<TierMarker> tier_marker;
   int64_t point_offset = 0;           // The resume point shows that the log was durable up to this offset.
   std::optional<ResumePoint> resume;  // It is set if the load may also skip what precedes that point.
-  bool remembers_records = true;      // See remembers_its_records().
+  bool is_metadata_log = false;
+  bool remembers_records = true;  // See remembers_its_records().
 };
 
 // It only reads, and blocks. After an error, `unreadable` has the path of the file.

@@ -98,7 +98,7 @@ class Inspector {
       return std::move(found_);
     }
     Status done = check_from_ ? check_from(log_.segments.index_of(*check_from_)) : check_as_needed();
-    if (done && log_.config.replicated && stop_ != Remedy::kRefuse) done = find_gaps();
+    if (done && !expected_.evidence->is_metadata_log && stop_ != Remedy::kRefuse) done = find_gaps();
     if (!done) return std::unexpected(done.error());
     if (stop_ == Remedy::kRefuse || (stop_ && check_from_)) {
       LogHole& last = found_.holes[stop_at_];
@@ -295,7 +295,7 @@ class Inspector {
       if (base > next) {
         const LogHole gap{LogHole::Kind::kGap, i - 1, log_.segments[i - 1].size(), next, base, 0, /*scanned=*/true};
         // find_gaps() adds the others, because it also sees the gap markers.
-        if ((judge(gap) >= Remedy::kCut || !log_.config.replicated) && add(gap)) break;
+        if ((judge(gap) >= Remedy::kCut || expected_.evidence->is_metadata_log) && add(gap)) break;
       }
       if (Status checked = check_segment(i, std::max(next, base), /*scanned=*/true); !checked) return checked;
       next = ends_[i];
@@ -371,7 +371,7 @@ class Inspector {
 
   // Returns whether the segment holds only a gap marker.
   Result<bool> note_gap_marker(Segment& segment) {
-    if (segment.size() != proto::kBatchHeaderSize || !segment.damage.empty()) return false;
+    if (!log_.config.replicated || segment.size() != proto::kBatchHeaderSize || !segment.damage.empty()) return false;
     Result<FileFd> fd = segment.file();
     if (!fd) return std::unexpected(fd.error());
     HeaderReader headers(log_.files, *fd, 0, segment.size());
@@ -387,12 +387,19 @@ class Inspector {
     if (ends_.contains(index)) return {};
     Segment& segment = log_.segments[index];
     Result<std::optional<int64_t>> next = indexed_end(segment);
-    if (!next && next.error().code != EBADMSG) return std::unexpected(next.error());
+    if (!next && next.error().code != EBADMSG && next.error().code != EIO) return std::unexpected(next.error());
     // A wrong base offset in the last batch looks like a gap. Apache Kafka's compaction leaves too many to check.
-    const bool expects_gaps = log_.config.compact_policy && expected_.evidence->inherited;
+    const bool expects_gaps = log_.config.compact_policy && (expected_.evidence->inherited || !log_.config.replicated);
     if (next && *next &&
         (**next == log_.segments[index + 1].base_offset() || expects_gaps || looks_intact(index).value_or(false))) {
       ends_[index] = **next;
+      return {};
+    }
+    // Damage in an old segment leaves a single node's partition online. Readers and the verifier report it.
+    if (!log_.config.replicated) {
+      const Result<ValidPrefix> valid = valid_prefix(segment, segment.base_offset());
+      const bool is_whole = valid && valid->position == segment.size();
+      ends_[index] = is_whole ? valid->next_offset : log_.segments[index + 1].base_offset();
       return {};
     }
     found_.reindex.push_back(index);

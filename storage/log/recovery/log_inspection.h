@@ -2,8 +2,8 @@
 //
 // The first batch of every segment is checked for its format. After a clean shutdown, only the end of the last segment
 // is read besides. Otherwise every batch from the resume point on, or from the segment of the recovery point, is
-// checked for size, magic, CRC and ascending offsets, and so is every earlier segment whose indexes need rebuilding. In
-// a replicated log, the end of every segment is read too, in order to find segments that are missing, and the damage
+// checked for size, magic, CRC and ascending offsets, and so is every earlier segment whose indexes need rebuilding.
+// The end of every segment is read too, in order to find segments that are missing. In a replicated log, the damage
 // that can be healed is recorded in Segment::damage. The search ends at a hole that ends the log.
 //
 // Owner shard: the log's. Blocking.

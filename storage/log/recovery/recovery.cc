@@ -592,29 +592,36 @@ class Loader {
       parts_.active().set_name_durable();  // Without the file, the next load finds the same gap.
       parts_.segments.move_last_to_front();
     }
-    log_error(
-        "{}: segments with offsets {} to {} are missing{}. They are copied from another replica if it has them, and "
-        "consumers wait while one may have them. Otherwise put the files back and restart the broker, or accept the "
-        "loss with 'pelton-cli partition accept-loss {}', or by creating the empty file {} before a restart",
-        *parts_.directory, gaps.front().begin, gaps.front().end - 1,
-        gaps.size() > 1 ? fmt::format(", and so are {} later ranges", gaps.size() - 1) : "",
-        partition_argument(*parts_.directory), parts_.path(segment_file_name(gaps.front().end, kAcceptedGapSuffix)));
+    const std::string remedy =
+        parts_.config.replicated
+            ? fmt::format("They are copied from another replica if it has them, and consumers wait while one may have "
+                          "them. Otherwise put the files back and restart the broker, or accept the loss with "
+                          "'pelton-cli partition accept-loss {}'",
+                          partition_argument(*parts_.directory))
+            : fmt::format("Consumers skip them. Put the files back and restart the broker, or stop it and accept the "
+                          "loss with 'pelton-cli log repair {}'",
+                          *parts_.directory);
+    log_error("{}: segments with offsets {} to {} are missing{}. {}, or by creating the empty file {} before a restart",
+              *parts_.directory, gaps.front().begin, gaps.front().end - 1,
+              gaps.size() > 1 ? fmt::format(", and so are {} later ranges", gaps.size() - 1) : "", remedy,
+              parts_.path(segment_file_name(gaps.front().end, kAcceptedGapSuffix)));
     return {};
   }
 
   // An adoption counts for one load, because the copy may be outdated at a later one.
   Status note_findings(const Inspection& found) {
-    if (options_.findings == nullptr || !parts_.config.replicated) return {};
-    bool has_marker = parts_.files.exists(parts_.path(kAdoptMarker));
-    if (Status removed = has_marker ? parts_.files.unlink(parts_.path(kAdoptMarker)) : Status(); !removed) {
-      return removed;
-    }
+    if (options_.findings == nullptr) return {};
     // The checkpoint entry that explains these gaps does not outlast a crash. The next load repeats a failed write.
     for (const int64_t base : plan_.compacted_gaps) {
       (void)write_file_atomically(parts_.files, parts_.path(segment_file_name(base, kAcceptedGapSuffix)), "");
     }
     LoadFindings& findings = *options_.findings;
     findings.gaps = plan_.gaps;
+    if (!parts_.config.replicated) return {};
+    bool has_marker = parts_.files.exists(parts_.path(kAdoptMarker));
+    if (Status removed = has_marker ? parts_.files.unlink(parts_.path(kAdoptMarker)) : Status(); !removed) {
+      return removed;
+    }
     findings.gap_markers = found.gap_markers;
     findings.skipped_damage = skipped_damage_ && parts_.producers.state().map().has_transactional_producer();
     findings.damage.clear();

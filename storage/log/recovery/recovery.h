@@ -31,7 +31,7 @@ struct LoadOptions {
   LogClaims claims;
   // If set, this receives the files of deleted segments, and the caller unlinks them.
   std::vector<std::string>* leftovers = nullptr;
-  LoadFindings* findings = nullptr;      // If set, the load of a replicated log fills it.
+  LoadFindings* findings = nullptr;      // If set, the load fills it.
   int32_t max_leader_epoch = INT32_MAX;  // The partition has had no later leader epoch.
   // A recovery that would read more than this fails with E2BIG before it begins.
   uint64_t max_scan_bytes = UINT64_MAX;

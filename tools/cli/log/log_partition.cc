@@ -76,6 +76,7 @@ class PartitionChecker {
     if (Outcome<> swapped = check_swaps(); !swapped) return swapped;
     if (Outcome<> replayed = add_journal(); !replayed) return replayed;
     if (Outcome<> read = read_evidence(); !read) return read;
+    add_missing_oldest();
     std::optional<IndexChecker> indexes(plan_);
     if (Outcome<> scanned = scan_segments(*indexes); !scanned || plan_.has(Kind::kUnrepairable)) return scanned;
     check_end();
@@ -161,6 +162,16 @@ class PartitionChecker {
                  "write them into the segment");
     }
     return {};
+  }
+
+  // An empty segment stands for the missing oldest ones. In a tiered log, it could hide remote records.
+  void add_missing_oldest() {
+    if (plan_.segments.empty() || may_be_tiered()) return;
+    const LogHole gap{.kind = LogHole::Kind::kGap,
+                      .first_offset = std::max(expected_.local_start, expected_.log_start),
+                      .end_offset = plan_.segments.front().base_offset};
+    if (gap.end_offset - gap.first_offset > INT32_MAX || remedy_for(gap) != Remedy::kPlaceholder) return;
+    plan_.segments.insert(plan_.segments.begin(), {.base_offset = gap.first_offset});
   }
 
   Outcome<> scan_segments(IndexChecker& indexes) {
@@ -399,6 +410,7 @@ class PartitionChecker {
                    .durable_offset = std::max(recovery_point.value_or(0), marked_end_),
                    .clean_end = clean_end.value_or(0),
                    .at_startup = true},
+        .inherited = directory_.kafka_epoch != -1,
         .files = storage::classify_partition_files({names_.begin(), names_.end()}),
         .policy_unknown = topic_ == nullptr,
         .end_unknown = !recovery_point && !mark};
