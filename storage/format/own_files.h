@@ -47,6 +47,9 @@ inline constexpr const char* kStoreClaimFile = "pelton-store-claim";
 inline constexpr const char* kStoreUsedFile = "pelton-store-used";
 // This file means that a topic may be absent from the catalog although nobody has deleted it.
 inline constexpr const char* kKeepRemoteObjects = "keep-remote-objects";
+// A single node keeps this empty file from the takeover of a crashed Apache Kafka until it has shut down cleanly. Until
+// then, the recovery points may lie before gaps that Apache Kafka's compaction has left.
+inline constexpr const char* kInheritedMarker = "pelton-inherited";
 
 // These files are stored in a partition's directory.
 

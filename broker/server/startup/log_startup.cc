@@ -11,6 +11,7 @@
 #include "broker/replica/partition/partition_set.h"
 #include "broker/server/startup/takeover.h"
 #include "reactor/base/log.h"
+#include "storage/format/own_files.h"
 
 namespace pelton::broker {
 namespace {
@@ -31,6 +32,15 @@ Result<JournalStartup, std::string> inspect_and_replay(Shard& first, const Broke
   if (!accepted) return std::unexpected(accepted.error());
   opened.metadata = std::move(*accepted);
   return replay_journals(files, config, opened.metadata.get(), directories);
+}
+
+void note_inheritance(FileSystem& files, storage::LogDir& directory, bool kafka_ran_last) {
+  const std::string marker = directory.path() + "/" + storage::kInheritedMarker;
+  const bool has_marker = files.exists(marker);
+  directory.inherited = kafka_ran_last || has_marker;
+  if (!directory.inherited || has_marker != directory.clean_start()) return;
+  const Status changed = has_marker ? files.unlink(marker) : write_file_atomically(files, marker, "");
+  if (!changed) log_warn("Cannot update {}: {}", marker, to_string(changed.error()));
 }
 
 }  // namespace
@@ -55,8 +65,10 @@ Result<OpenedLogDirs, std::string> open_log_dirs(Shard& first, const BrokerConfi
                                           inspect, expected_topic_id, config.cluster.enabled});
   if (!directories) return std::unexpected("cannot use the data directory (log.dirs): " + directories.error());
   opened.directories = std::move(*directories);
-  for (storage::LogDir* each : opened.directories->online())
+  for (storage::LogDir* each : opened.directories->online()) {
     each->continue_replay(opened.journals.unfinished[each->path()]);
+    if (!config.cluster.enabled) note_inheritance(first.io().files(), *each, opened.journals.options.kafka_epoch >= 0);
+  }
   return opened;
 }
 

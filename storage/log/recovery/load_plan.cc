@@ -114,9 +114,12 @@ bool lacks_no_record(const Expected& expected, const LogHole& hole) {
 // has to be a prefix of what was written.
 bool is_settled_gap(const Expected& expected, const LogHole& gap) {
   const Evidence& evidence = *expected.evidence;
-  // Only durable records are compacted.
+  // Only durable records are compacted. A single node can lack the evidence for that if its files come from elsewhere.
+  const bool is_foreign = evidence.inherited || evidence.end_unknown || !evidence.claims.at_startup;
   const bool may_be_compacted =
-      evidence.config.compact_policy && (gap.first_offset < expected.durable_end || !evidence.config.replicated);
+      evidence.config.compact_policy &&
+      (evidence.config.replicated ? gap.first_offset < expected.durable_end
+                                  : is_foreign || gap.end_offset <= evidence.claims.clean_end);
   return !gap.scanned || gap.end_offset <= std::max(expected.durable_end, expected.known_gaps_end) ||
          may_be_compacted || gap.end_offset - gap.first_offset > kMaxGapInSegment || has_deleted_segment(evidence, gap);
 }
@@ -207,6 +210,8 @@ LoadPlan plan_load(const Expected& expected, std::span<const LogHole> holes, Rol
     plan.stop = hole;
     plan.remedy = remedy;
     plan.loss = loss_of_cut(expected, hole);
+    // A copy of Apache Kafka's files that no checkpoint describes looks like a torn tail.
+    plan.keeps_bytes = accepted || (is_gap && evidence.config.compact_policy && role == Role::kSingleNode);
     // A replica would never fetch skipped offsets, and its followers could not reach its end. Leader epochs reveal the
     // shorter log instead. On a single node, the checkpoints and the consumers' offsets stay true.
     plan.continued_at = std::max(hole.first_offset, role == Role::kReplica ? 0 : expected.durable_end);

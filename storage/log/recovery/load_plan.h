@@ -82,6 +82,7 @@ struct LoadPlan {
   std::optional<LogHole> stop;  // This is the first of the holes with the gravest remedy that ends the log.
   Remedy remedy = Remedy::kIgnore;
   Loss loss;                 // A cut there loses these offsets.
+  bool keeps_bytes = false;  // They go to *.cut files.
   int64_t continued_at = 0;  // After such a cut, the log continues at this offset.
   int64_t log_start = 0;
   std::vector<OffsetRange> gaps;  // These are served as missing records.

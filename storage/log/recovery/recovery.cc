@@ -507,18 +507,18 @@ class Loader {
       Segment& later = parts_.active();
       std::string name = later.path(kLogSuffix);
       log_warn("{} segment {} ({} bytes from offset {}), because the log is cut at offset {} in {}",
-               gate_.has_marker() ? "Setting aside" : "Deleting", name, later.size(), later.base_offset(), next_offset,
+               plan_.keeps_bytes ? "Setting aside" : "Deleting", name, later.size(), later.base_offset(), next_offset,
                path);
-      Status removed = gate_.has_marker() ? keep_segment(parts_.files, name) : parts_.files.unlink(name);
+      Status removed = plan_.keeps_bytes ? keep_segment(parts_.files, name) : parts_.files.unlink(name);
       if (removed) removed = remove_indexes(later);
       if (!removed) return removed;
       parts_.segments.pop_back();
     }
     if (at.position >= segment.size()) return {};
-    if (Status kept = gate_.has_marker() ? keep_tail(parts_.files, segment, at.position) : Status(); !kept) return kept;
+    if (Status kept = plan_.keeps_bytes ? keep_tail(parts_.files, segment, at.position) : Status(); !kept) return kept;
     log_warn("Truncating {} at position {}: {} bytes from offset {} on are not valid batches. {}", path, at.position,
              segment.size() - at.position, next_offset,
-             gate_.has_marker() ? fmt::format("They are kept in a file named *{}", kCutSuffix)
+             plan_.keeps_bytes ? fmt::format("They are kept in a file named *{}", kCutSuffix)
                                 : fmt::format("They lie above the recovery point {}", expected_.durable_end));
     return segment.truncate(at.position);
   }

@@ -410,7 +410,7 @@ class PartitionChecker {
                    .durable_offset = std::max(recovery_point.value_or(0), marked_end_),
                    .clean_end = clean_end.value_or(0),
                    .at_startup = true},
-        .inherited = directory_.kafka_epoch != -1,
+        .inherited = directory_.kafka_epoch != -1 || files().exists(directory_.path + "/" + storage::kInheritedMarker),
         .files = storage::classify_partition_files({names_.begin(), names_.end()}),
         .policy_unknown = topic_ == nullptr,
         .end_unknown = !recovery_point && !mark};
