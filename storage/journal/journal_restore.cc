@@ -42,9 +42,8 @@ class Restorer {
   Restorer(FileSystem& files, const std::string& directory) : files_(files), directory_(directory) {}
 
   RestoreOutcome run(std::span<const JournaledBatches> entries) {
-    const Result<bool> marker = confirm_loss_marker(files_, directory_);
-    has_loss_marker_ = marker.value_or(false) && !has_loss_report(files_, directory_);
-    Result<RestoreKind> kind = marker ? list_segments() : std::unexpected(marker.error());
+    has_loss_marker_ = files_.exists(directory_ + "/" + kAcceptLossMarker) && !has_loss_report(files_, directory_);
+    Result<RestoreKind> kind = list_segments();
     while (kind == RestoreKind::kRestored && outcome_.done < entries.size()) {
       kind = restore(entries[outcome_.done]);
       if (kind == RestoreKind::kRestored) ++outcome_.done;

@@ -10,10 +10,9 @@
 #include <vector>
 
 #include "reactor/base/log.h"
-#include "reactor/base/printable.h"
 #include "storage/format/checkpoint.h"
 #include "storage/format/own_files.h"
-#include "storage/segment/segment.h"
+#include "storage/segment/partition_contents.h"
 
 namespace pelton::storage {
 namespace {
@@ -23,44 +22,18 @@ constexpr std::string_view kConfirmedLoss = "Pelton has begun to apply this acce
 constexpr std::string_view kLossReportVersion = "0\n";
 constexpr size_t kMaxLossReportBytes = 64;
 
-// A marker is kSettled if a report limits it, or if it has passed the check of times before.
-enum class MarkerState : uint8_t { kAbsent, kNew, kSettled, kOutdated };
-
-struct MarkerFinding {
-  MarkerState state = MarkerState::kAbsent;
-  std::string later_segment;  // This segment makes the marker outdated.
-
-  [[nodiscard]] bool applies() const { return state == MarkerState::kNew || state == MarkerState::kSettled; }
-};
-
-Result<MarkerFinding> inspect_marker(FileSystem& files, const std::string& directory) {
-  const std::string marker = directory + "/" + kAcceptLossMarker;
-  if (!files.exists(marker)) return MarkerFinding{MarkerState::kAbsent};
-  if (has_loss_report(files, directory) ||
-      read_file(files, marker, kConfirmedLoss.size() + 1).value_or("") == kConfirmedLoss) {
-    return MarkerFinding{MarkerState::kSettled};
-  }
-  const Result<int64_t> dated_ms = files.modified_ms(marker);
-  if (!dated_ms) return std::unexpected(dated_ms.error());
-  // A tool can date a file in the future, but it cannot set the time of that change.
-  const int64_t created_ms = std::min(*dated_ms, files.changed_ms(marker).value_or(0));
-  const Result<std::vector<DirectoryEntry>> entries = files.list(directory);
-  if (!entries) return std::unexpected(entries.error());
-  for (const DirectoryEntry& entry : *entries) {
-    if (!entry.name.ends_with(kLogSuffix)) continue;
-    const Result<int64_t> modified_ms = files.modified_ms(directory + "/" + entry.name);
-    if (!modified_ms) return std::unexpected(modified_ms.error());
-    if (*modified_ms > created_ms) return MarkerFinding{MarkerState::kOutdated, entry.name};
-  }
-  return MarkerFinding{MarkerState::kNew};
+// Parses two offsets with the separator between them.
+Loss parse_offsets(std::string_view text, char separator) {
+  const size_t middle = text.find(separator);
+  if (middle == std::string_view::npos) return {};
+  const auto first = parse_number<int64_t>(text.substr(0, middle));
+  const auto end = parse_number<int64_t>(text.substr(middle + 1));
+  return first && end ? Loss{*first, *end} : Loss{};
 }
 
 Loss parse_loss_report(std::string_view text) {
-  const size_t space = text.find(' ');
-  if (!text.starts_with(kLossReportVersion) || !text.ends_with('\n') || space == std::string_view::npos) return {};
-  const auto first = parse_number<int64_t>(text.substr(0, space).substr(kLossReportVersion.size()));
-  const auto end = parse_number<int64_t>(text.substr(0, text.size() - 1).substr(space + 1));
-  return first && end ? Loss{*first, *end} : Loss{};
+  if (!text.starts_with(kLossReportVersion) || !text.ends_with('\n')) return {};
+  return parse_offsets(text.substr(0, text.size() - 1).substr(kLossReportVersion.size()), ' ');
 }
 
 Loss cover_both(const Loss& one, const Loss& other) {
@@ -75,37 +48,80 @@ std::string offer_marker(const std::string& marker, const Loss& loss) {
         "names them and refuses again",
         marker);
   }
-  return fmt::format(
-      "To continue without the records from offset {} to the end of the log at offset {}, create the "
-      "empty file {}",
-      loss.first_offset, loss.end_offset, marker);
+  return fmt::format("To continue without the records from offset {} to the end of the log{}, create the empty file {}",
+                     loss.first_offset,
+                     loss.end_offset == INT64_MAX ? "" : fmt::format(" at offset {}", loss.end_offset), marker);
+}
+
+Status create_empty_file(FileSystem& files, const std::string& path) {
+  return files.exists(path) ? Status() : write_new_file(files, path, "");
+}
+
+// A full disk takes no text, so empty files named <kLossReport>.<first>-<end> then widen the report.
+Result<std::vector<std::string>> list_additions(FileSystem& files, const std::string& directory) {
+  const Result<std::vector<DirectoryEntry>> entries = files.list(directory);
+  if (!entries) return std::unexpected(entries.error());
+  std::vector<std::string> names;
+  for (const DirectoryEntry& entry : *entries) {
+    if (entry.name.starts_with(std::string(kLossReport) + ".")) names.push_back(entry.name);
+  }
+  return names;
+}
+
+Status remove_additions(FileSystem& files, const std::string& directory) {
+  const Result<std::vector<std::string>> names = list_additions(files, directory);
+  if (!names) return std::unexpected(names.error());
+  for (const std::string& name : *names) {
+    if (Status removed = files.unlink(fmt::format("{}/{}", directory, name)); !removed) return removed;
+  }
+  return {};
+}
+
+Result<std::optional<Loss>> read_loss_report(FileSystem& files, const std::string& directory) {
+  if (!has_loss_report(files, directory)) return std::nullopt;
+  const Result<std::string> text = read_file(files, directory + "/" + kLossReport, kMaxLossReportBytes);
+  const int error = text ? 0 : text.error().code;
+  if (!text && error != EFBIG && error != EIO && error != EACCES) return std::unexpected(text.error());
+  const Result<std::vector<std::string>> names = list_additions(files, directory);
+  if (!names) return std::unexpected(names.error());
+  Loss loss = parse_loss_report(text.value_or(""));
+  for (const std::string& name : *names) loss = cover_both(loss, parse_offsets(name.substr(name.rfind('.') + 1), '-'));
+  return loss;
+}
+
+Status write_loss_report(FileSystem& files, const std::string& directory, const Loss& loss) {
+  const std::string path = directory + "/" + kLossReport;
+  // Software that does not know the additions leaves them behind.
+  Status done = files.exists(path) ? Status() : remove_additions(files, directory);
+  if (!done) return done;
+  done = write_file_atomically(files, path,
+                               fmt::format("{}{} {}\n", kLossReportVersion, loss.first_offset, loss.end_offset));
+  if (done) return done;
+  std::ignore = files.unlink(path + ".tmp");
+  if (done.error().code != ENOSPC && done.error().code != EDQUOT) return done;
+  done = create_empty_file(files, fmt::format("{}.{}-{}", path, loss.first_offset, loss.end_offset));
+  if (done) done = create_empty_file(files, path);
+  return done ? files.sync_directory(directory) : done;
 }
 
 }  // namespace
 
-Result<bool> loss_marker_applies(FileSystem& files, const std::string& directory) {
-  const Result<MarkerFinding> found = inspect_marker(files, directory);
-  if (!found) return std::unexpected(found.error());
-  return found->applies();
+Result<LossAcceptance> read_loss_acceptance(FileSystem& files, const std::string& directory) {
+  const std::string marker = directory + "/" + kAcceptLossMarker;
+  const Result<std::optional<Loss>> report = read_loss_report(files, directory);
+  if (!report) return std::unexpected(report.error());
+  if (!files.exists(marker)) return LossAcceptance{.report = *report};
+  const bool applies = *report || read_file(files, marker, kConfirmedLoss.size() + 1).value_or("") == kConfirmedLoss ||
+                       !holds_records(files, directory);
+  return LossAcceptance{.has_marker = applies, .has_void_marker = !applies, .report = *report};
 }
 
-Result<bool> confirm_loss_marker(FileSystem& files, const std::string& directory) {
-  const Result<MarkerFinding> found = inspect_marker(files, directory);
-  if (!found) return std::unexpected(found.error());
+Status accept_any_loss(FileSystem& files, const std::string& directory) {
   const std::string marker = directory + "/" + kAcceptLossMarker;
-  if (found->state == MarkerState::kNew) {
-    // A full disk must not keep the marker from applying.
-    if (const Status wrote = replace_file_unsynced(files, marker, kConfirmedLoss); !wrote) {
-      log_warn("Cannot update {}: {}. Create it again if the partition stays offline", marker,
-               to_string(wrote.error()));
-    }
-  }
-  if (found->state != MarkerState::kOutdated) return found->applies();
-  const std::string reason = fmt::format(
-      "{} has a later modification time and may hold newer records. If that time is in the future, touch the segment",
-      printable(found->later_segment));
-  if (Status removed = discard_loss_marker(files, directory, reason); !removed) return std::unexpected(removed.error());
-  return false;
+  if (write_file_atomically(files, marker, kConfirmedLoss)) return remove_loss_report(files, directory);
+  std::ignore = files.unlink(marker + ".tmp");
+  const Status created = create_empty_file(files, marker);
+  return created ? files.sync_directory(directory) : created;
 }
 
 Status discard_loss_marker(FileSystem& files, const std::string& directory, std::string_view reason) {
@@ -122,39 +138,24 @@ bool has_loss_report(FileSystem& files, const std::string& directory) {
   return files.exists(directory + "/" + kLossReport);
 }
 
-Result<std::optional<Loss>> read_loss_report(FileSystem& files, const std::string& directory) {
-  if (!has_loss_report(files, directory)) return std::nullopt;
-  const Result<std::string> text = read_file(files, directory + "/" + kLossReport, kMaxLossReportBytes);
-  const int error = text ? 0 : text.error().code;
-  if (!text && error != EFBIG && error != EIO && error != EACCES) return std::unexpected(text.error());
-  return parse_loss_report(text.value_or(""));
-}
-
-Result<std::string> report_loss(FileSystem& files, const std::string& directory, const std::optional<Loss>& stored,
-                                Loss loss) {
+Result<std::string> report_loss(FileSystem& files, const std::string& directory, Loss loss) {
   const std::string marker = directory + "/" + kAcceptLossMarker;
-  if (stored && stored->covers(loss)) {
-    const bool began_earlier = !stored->empty() && (loss.empty() || stored->first_offset < loss.first_offset);
-    return (began_earlier ? "An earlier check has found a larger loss. " : "") + offer_marker(marker, *stored);
+  const Result<std::optional<Loss>> report = read_loss_report(files, directory);
+  if (!report) return std::unexpected(report.error());
+  const Loss stored = report->value_or(Loss{});
+  if (*report && stored.covers(loss)) {
+    const bool began_earlier = !stored.empty() && (loss.empty() || stored.first_offset < loss.first_offset);
+    return (began_earlier ? "An earlier check has found a larger loss. " : "") + offer_marker(marker, stored);
   }
   if (files.exists(marker)) {
     const Status removed = discard_loss_marker(files, directory, "this loss had not been reported");
     if (!removed) return std::unexpected(removed.error());
   }
-  if (stored) loss = cover_both(*stored, loss);
-  const std::string path = directory + "/" + kLossReport;
-  const Status wrote = write_file_atomically(
-      files, path, fmt::format("{}{} {}\n", kLossReportVersion, loss.first_offset, loss.end_offset));
+  loss = cover_both(stored, loss);
+  const Status wrote = write_loss_report(files, directory, loss);
   if (wrote) return offer_marker(marker, loss);
-  std::ignore = files.unlink(path + ".tmp");
-  if (stored && wrote.error().code != ENOSPC && wrote.error().code != EDQUOT) return std::unexpected(wrote.error());
-  // The smaller report would reject every marker until the disk has room.
-  if (const Status removed = stored ? remove_loss_report(files, directory) : Status(); !removed) {
-    return std::unexpected(removed.error());
-  }
-  return fmt::format("This report cannot be stored ({}), so an acceptance also cuts the log at any earlier damage. {}",
-                     to_string(wrote.error()),
-                     loss.empty() ? "To accept that, create the empty file " + marker : offer_marker(marker, loss));
+  return fmt::format("This report cannot be stored ({}), and no loss is accepted until it can. {}",
+                     to_string(wrote.error()), offer_marker(marker, loss));
 }
 
 std::string metadata_log_refusal(std::string_view finding, std::string_view offer) {
@@ -164,7 +165,8 @@ std::string metadata_log_refusal(std::string_view finding, std::string_view offe
 
 Status remove_loss_report(FileSystem& files, const std::string& directory) {
   if (!has_loss_report(files, directory)) return {};
-  const Status removed = files.unlink(directory + "/" + kLossReport);
+  Status removed = remove_additions(files, directory);
+  if (removed) removed = files.unlink(directory + "/" + kLossReport);
   return removed ? files.sync_directory(directory) : removed;
 }
 

@@ -4,14 +4,9 @@
 // the report first removes the marker durably, so a marker is never older than its report. The report never shrinks,
 // because a later refusal reads less than the load that has widened it. It is removed before the log takes records.
 //
-// Without a report, the marker accepts any loss. A partition that is online ignores it and goes on taking records,
-// which the operator has not given up. Such a marker is therefore removed if it is older than a segment. The times of
-// the files decide that, because clients choose the timestamps of records. A power loss can undo a segment's
-// modification time together with its last records, so the marker is also removed before the journal restores such
-// records. A marker that is removed by mistake loses nothing, and the operator can create it again.
-//
-// A journal replay and a load modify segments too, and a crash can interrupt them. A marker that has passed the check
-// of times therefore gets a line of text, and is not checked again. The load removes it before the log takes records.
+// Without a report, the marker is void. There are two exceptions: a directory without records has nothing to lose, and
+// a marker with a certain line of text accepts any loss. An unclean election writes that line, and so did releases
+// 0.5.0 and 0.6.0 when they began to apply a marker.
 //
 // All functions block, so they run at startup or on a worker thread.
 #pragma once
@@ -36,24 +31,31 @@ struct Loss {
   }
 };
 
-// Returns whether `directory` has a marker that applies. Call it before modifying a segment of a log that is not open.
-Result<bool> confirm_loss_marker(FileSystem& files, const std::string& directory);
+struct LossAcceptance {
+  bool has_marker = false;
+  bool has_void_marker = false;
+  std::optional<Loss> report;  // An unusable report is an empty loss.
 
-// Returns what confirm_loss_marker() would return, and changes no file.
-Result<bool> loss_marker_applies(FileSystem& files, const std::string& directory);
+  // Returns the loss that the marker accepts, if there is a marker.
+  [[nodiscard]] std::optional<Loss> accepted() const {
+    return has_marker ? std::optional(report.value_or(Loss{0, INT64_MAX})) : std::nullopt;
+  }
+  [[nodiscard]] bool accepts(const Loss& loss) const { return has_marker && (!report || report->covers(loss)); }
+};
+
+Result<LossAcceptance> read_loss_acceptance(FileSystem& files, const std::string& directory);
+
+// Durably creates a marker that needs no report. On a full disk, the marker accepts only the reported loss.
+Status accept_any_loss(FileSystem& files, const std::string& directory);
 
 // Removes the marker durably, and logs a warning in which `reason` follows the word "because".
 Status discard_loss_marker(FileSystem& files, const std::string& directory, std::string_view reason);
 
 bool has_loss_report(FileSystem& files, const std::string& directory);
 
-// Returns the loss that a marker may accept, or nullopt if no report limits it. An unusable report is an empty loss.
-Result<std::optional<Loss>> read_loss_report(FileSystem& files, const std::string& directory);
-
-// Durably widens the report, which read_loss_report() has returned as `stored`, so that it covers `loss`. Returns the
-// sentence that offers the marker to the operator. If the disk has no room for the report, that sentence says so.
-Result<std::string> report_loss(FileSystem& files, const std::string& directory, const std::optional<Loss>& stored,
-                                Loss loss);
+// Durably widens the stored report so that it covers `loss`. Returns the sentence that offers the marker to the
+// operator. If the report cannot be stored, that sentence says so.
+Result<std::string> report_loss(FileSystem& files, const std::string& directory, Loss loss);
 
 // Words a refusal of the metadata log, which `pelton-cli log repair` does not repair. `offer` is from report_loss().
 std::string metadata_log_refusal(std::string_view finding, std::string_view offer);

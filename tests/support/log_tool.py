@@ -116,3 +116,9 @@ def append(broker, topic_id, partition=0):
             time.sleep(0.05)
     assert response["ErrorCode"] == 0, response
     return response["BaseOffset"]
+
+
+def accept_any_loss(folder):
+    """Leaves the files of a refusal that has reported all offsets as lost, and of the operator who accepts that."""
+    (folder / "pelton-loss-report.deleted").write_text(f"0\n0 {2**63 - 1}\n")
+    (folder / "accept-data-loss").touch()

@@ -175,7 +175,7 @@ class Opener {
     reader.accept_loss = accept_loss;
     if (auto done = reader.read(); !done) return reader.loss ? refuse(done.error(), *reader.loss) : fail(done.error());
     const storage::Loss lost{replay_.end_offset(), log().next_offset()};
-    if (accept_loss && report_ && !report_->covers(lost)) return refuse_larger(lost);
+    if (accept_loss && !acceptance_.accepts(lost)) return refuse_larger(lost);
     if (Status removed = storage::remove_loss_report(files(), directory()); !removed) {
       return cannot_open(removed.error());
     }
@@ -208,9 +208,7 @@ class Opener {
   }
 
   std::unexpected<std::string> refuse(const std::string& reason, const storage::Loss& loss) {
-    const auto stored = storage::read_loss_report(files(), directory());
-    if (!stored) return cannot_open(stored.error());
-    const Result<std::string> offer = storage::report_loss(files(), directory(), *stored, loss);
+    const Result<std::string> offer = storage::report_loss(files(), directory(), loss);
     if (!offer) return cannot_open(offer.error());
     return fail(storage::metadata_log_refusal(reason, *offer));
   }
@@ -225,17 +223,15 @@ class Opener {
   // Returns whether the operator accepts a loss. The load compares its cut with the report, but the catalog also loses
   // everything after a gap. A replay looks for one before the load cuts anything.
   Result<bool, std::string> check_acceptance() {
-    if (!files().exists(directory() + "/" + storage::kAcceptLossMarker)) return false;
-    const Result<bool> accepted = storage::confirm_loss_marker(files(), directory());
-    if (!accepted) return cannot_open(accepted.error());
-    const auto report = storage::read_loss_report(files(), directory());
-    if (!report) return cannot_open(report.error());
-    report_ = *report;
-    if (!*accepted || !report_) return *accepted;
+    const Result<storage::LossAcceptance> found = storage::read_loss_acceptance(files(), directory());
+    if (!found) return cannot_open(found.error());
+    acceptance_ = *found;
+    if (!found->has_marker || !found->report) return found->has_marker;
     CatalogReplay readable(here_.shard.count(), here_.config);
-    if (auto read = replay_metadata_files(files(), directory(), {}, readable); !read) return fail(read.error());
-    const storage::Loss loss{readable.end_offset(), report_->end_offset};
-    if (report_->covers(loss)) return true;
+    const auto read = replay_metadata_files(files(), directory(), {.tolerate_missing_start = true}, readable);
+    if (!read) return fail(read.error());
+    const storage::Loss loss{readable.end_offset(), found->report->end_offset};
+    if (found->accepts(loss)) return true;
     return refuse_larger(loss);
   }
 
@@ -293,7 +289,7 @@ class Opener {
   CatalogReplay& replay_;
   storage::TopicPartition id_{std::string(kMetadataTopic), 0};
   OpenedMetadataLog opened_;
-  std::optional<storage::Loss> report_;  // It limits what the marker accepts.
+  storage::LossAcceptance acceptance_;
 };
 
 }  // namespace
@@ -305,7 +301,7 @@ Result<OpenedMetadataLog, std::string> open_metadata_log(BrokerShard& here, Cata
 Result<void, ReplayFault> replay_metadata_log(FileSystem& files, storage::Log& log, CatalogReplay& replay) {
   Reader reader(files, log, replay);
   auto done = reader.read();
-  if (reader.loss) done.error() += "; " + metadata_loss_remedy(log.directory());
+  if (reader.loss) done.error() += fmt::format("; {}", kMetadataLossRemedy);
   if (!done) return std::unexpected(ReplayFault{done.error(), reader.fault_is_transient});
   return {};
 }

@@ -15,7 +15,6 @@
 #include "storage/format/checkpoint.h"
 #include "storage/format/own_files.h"
 #include "storage/segment/kept_files.h"
-#include "storage/segment/loss_marker.h"
 #include "storage/segment/segment.h"
 
 namespace pelton::broker {
@@ -112,10 +111,11 @@ class MetadataFilesReader {
     auto first = std::ranges::upper_bound(segments_, from);
     if (first != segments_.begin()) --first;
     if (first != segments_.end() && follows_gap(*first)) {
-      if (accepts_loss(files_, directory_)) return {};
-      return std::unexpected(
-          fmt::format("{}: the log starts at offset {} and no snapshot covers the records before it; {}", directory_,
-                      *first, metadata_loss_remedy(directory_)));
+      found_.damage = fmt::format("{}: the log starts at offset {} and no snapshot covers the records before it",
+                                  directory_, *first);
+      found_.damage_before_snapshot = state_.end_offset();
+      if (options_.tolerate_missing_start) return {};
+      return std::unexpected(fmt::format("{}; {}", found_.damage, kMetadataLossRemedy));
     }
     for (auto base = first; base != segments_.end() && found_.damage.empty(); ++base) {
       if (Outcome done = read_segment(*base, from); !done) return done;
@@ -144,7 +144,7 @@ class MetadataFilesReader {
     if (step == storage::ReadStep::kFailed) return unreadable(path, batches.error());
     if (step == storage::ReadStep::kEnd) return {};
     found_.damage = fmt::format("{} has no valid batch for offset {} at byte {}", path, next, position);
-    found_.damage_before_snapshot = next < snapshot_.end_offset;
+    if (next < snapshot_.end_offset) found_.damage_before_snapshot = next;
     return {};
   }
 
@@ -204,17 +204,6 @@ std::optional<SnapshotName> parse_repair_name(std::string_view file) {
 
 bool is_accepted_gap(FileSystem& files, const std::string& directory, int64_t offset) {
   return files.exists(directory + "/" + storage::segment_file_name(offset, storage::kAcceptedGapSuffix));
-}
-
-bool accepts_loss(FileSystem& files, const std::string& directory) {
-  return storage::loss_marker_applies(files, directory).value_or(false);
-}
-
-std::string metadata_loss_remedy(const std::string& directory) {
-  return fmt::format(
-      "restore the metadata log from a copy, or create the empty file {}/{}, newer than every segment, to continue "
-      "without all metadata changes from the damage on that no snapshot contains",
-      directory, storage::kAcceptLossMarker);
 }
 
 Result<MetadataFiles, std::string> replay_metadata_files(FileSystem& files, const std::string& directory,

@@ -21,16 +21,17 @@ std::optional<SnapshotName> parse_repair_name(std::string_view file);
 
 // Returns whether the operator has accepted the loss of the records that are missing directly before `offset`.
 bool is_accepted_gap(FileSystem& files, const std::string& directory, int64_t offset);
-// Returns whether the operator asks this startup to continue without the records that it cannot read.
-bool accepts_loss(FileSystem& files, const std::string& directory);
-// Returns the end of a message about missing or damaged records: what the operator can do, and what that loses.
-std::string metadata_loss_remedy(const std::string& directory);
+// This ends a message about missing or damaged records that stores no report.
+inline constexpr std::string_view kMetadataLossRemedy =
+    "restore the metadata log from a copy, or start the broker, which reports the loss and how to accept it";
 
 struct MetadataFilesOptions {
   // Batches from this offset on are not replayed, unless the snapshot contains them.
   int64_t end_offset = std::numeric_limits<int64_t>::max();
   // Also checks the batches that the snapshot replaces. Recovery would truncate the log at damage in those.
   bool verify_whole_log = false;
+  // A log that begins after its snapshot then counts as damage before the snapshot, and is no error.
+  bool tolerate_missing_start = false;
 };
 
 struct MetadataFiles {
@@ -40,7 +41,7 @@ struct MetadataFiles {
   std::vector<uint8_t> leader_change;
   // This describes where invalid bytes ended the replay. It is empty if the replay reached the end.
   std::string damage;
-  bool damage_before_snapshot = false;
+  std::optional<int64_t> damage_before_snapshot;  // This is the first offset that a cut there would lose.
 };
 
 // Replays the newest snapshot in `directory`, and the log after it up to the first invalid batch, into the empty

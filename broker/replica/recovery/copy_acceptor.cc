@@ -24,14 +24,6 @@ constexpr size_t kMaxAcceptorDownloads = 32;
 // Logs load one by one. If none has loaded for this long, the others have failed and report their real state again.
 constexpr uint64_t kAwaitAcceptedLoadNs = 30'000'000'000;
 
-// An unclean election accepts whatever this copy has lost, so no report may limit the marker.
-Status write_loss_marker(FileSystem& files, const std::string& directory) {
-  if (const Status removed = storage::remove_loss_report(files, directory); !removed) return removed;
-  const std::string path = directory + "/" + storage::kAcceptLossMarker;
-  const Status wrote = files.exists(path) ? Status() : storage::write_new_file(files, path, "");
-  return wrote ? files.sync_directory(directory) : wrote;
-}
-
 // The directory appears whole, because a sole replica would lead with any part of it. Startup removes `scratch`.
 Status create_accepted_log(FileSystem& files, const std::string& directory, const std::string& scratch) {
   if (files.exists(directory)) return sys_error(EEXIST);
@@ -41,7 +33,7 @@ Status create_accepted_log(FileSystem& files, const std::string& directory, cons
     }
   }
   Status done = files.make_directory(scratch);
-  if (done) done = write_loss_marker(files, scratch);
+  if (done) done = storage::accept_any_loss(files, scratch);
   return done ? files.rename(scratch, directory) : done;
 }
 
@@ -161,7 +153,7 @@ void CopyAcceptor::write_marker(Partition& partition, CopyState state) {
   std::string scratch =
       partition.log().home()->path() + "/" + storage::deleted_directory_name(partition.id(), key.topic_id);
   auto work = [directory, scratch, state](FileSystem& files) {
-    if (state == CopyState::kDamaged) return write_loss_marker(files, directory);
+    if (state == CopyState::kDamaged) return storage::accept_any_loss(files, directory);
     return create_accepted_log(files, directory, scratch);
   };
   auto done = [this, key, directory](Status outcome) {

@@ -19,6 +19,7 @@
 #include "reactor/base/printable.h"
 #include "storage/format/checkpoint.h"
 #include "storage/format/log_dir_names.h"
+#include "storage/segment/loss_marker.h"
 
 namespace pelton::broker {
 namespace {
@@ -60,10 +61,12 @@ class Inspection {
   Result<std::unique_ptr<CatalogReplay>, std::string> run() {
     // Apache Kafka stores no recovery point for its metadata log, so recovery could truncate any part of it.
     bool unvouched = home_.marks_files.empty() && !files_.exists(home_.path + "/" + storage::kCleanShutdownMarker);
-    auto read = replay_metadata_files(files_, log_path_, {.verify_whole_log = unvouched}, *state_);
+    auto read = replay_metadata_files(files_, log_path_,
+                                      {.verify_whole_log = unvouched, .tolerate_missing_start = true}, *state_);
     if (!read) return std::unexpected(read.error());
     log_ = std::move(*read);
-    Outcome accepted = check_metadata();
+    Outcome accepted = log_.damage_before_snapshot ? check_acceptance(*log_.damage_before_snapshot) : Outcome();
+    if (accepted) accepted = check_metadata();
     if (accepted) accepted = check_lost_metadata();
     for (const storage::LogDirSurvey& directory : directories_) {
       if (accepted) accepted = check_subdirectories(directory);
@@ -157,10 +160,22 @@ class Inspection {
     return std::nullopt;
   }
 
-  Outcome check_lost_metadata() {
-    if (log_.damage_before_snapshot && !accepts_loss(files_, log_path_)) {
-      return std::unexpected(fmt::format("{}; no file was changed; {}", log_.damage, metadata_loss_remedy(log_path_)));
+  Outcome check_acceptance(int64_t first_lost) {
+    const Result<storage::LossAcceptance> found = storage::read_loss_acceptance(files_, log_path_);
+    if (found && found->accepts({first_lost, first_lost + 1})) return {};
+    // A directory that only Apache Kafka has used gets no file unasked.
+    if (found && !found->has_void_marker && !found->report && home_.marks_files.empty()) {
+      return std::unexpected(fmt::format(
+          "{}; no file was changed; restore the metadata log from a copy, or create the empty file {}/{} to have the "
+          "loss reported",
+          log_.damage, log_path_, storage::kAcceptLossMarker));
     }
+    const Result<std::string> offer = storage::report_loss(files_, log_path_, {first_lost, INT64_MAX});
+    if (!offer) return std::unexpected(fmt::format("cannot open {}: {}", log_path_, to_string(offer.error())));
+    return std::unexpected(storage::metadata_log_refusal(log_.damage, *offer));
+  }
+
+  Outcome check_lost_metadata() {
     // With Pelton's durable marks, recovery itself distinguishes damage from the torn tail of a crash.
     bool unexplained = !log_.damage.empty() && (home_.marks_files.empty() || served_by_pelton_up_to() == 0);
     if (!log_.empty && !unexplained) return {};

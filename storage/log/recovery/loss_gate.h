@@ -15,20 +15,17 @@ class LossGate {
  public:
   explicit LossGate(Log::Parts& log) : log_(log) {}
 
-  // Reads the marker and the report.
+  // Reads the marker and the report, and removes a void marker.
   Status read();
   void notice_removed_marker();
-  [[nodiscard]] bool has_marker() const { return has_marker_; }
-  // Returns the loss that the marker accepts, if there is a marker.
-  [[nodiscard]] std::optional<Loss> accepted() const;
-  [[nodiscard]] bool accepts(const Loss& loss) const { return has_marker_ && accepted()->covers(loss); }
+  [[nodiscard]] bool has_marker() const { return found_.has_marker; }
+  [[nodiscard]] std::optional<Loss> accepted() const { return found_.accepted(); }
+  [[nodiscard]] bool accepts(const Loss& loss) const { return found_.accepts(loss); }
   // Returns the report unless a marker acts on it. A load that only repeats that refusal need not read as much again.
-  [[nodiscard]] std::optional<Loss> standing_report() const { return has_marker_ ? std::nullopt : report_; }
+  [[nodiscard]] std::optional<Loss> standing_report() const { return has_marker() ? std::nullopt : found_.report; }
 
   // Stores the report, and returns the message for the operator. `loss` is empty if the damage has no known offset.
   Result<std::string> refuse(const std::string& reason, const Loss& loss, bool finished_swap) const;
-  // Keeps the marker from accepting a loss that has not been reported. Returns a warning if that is impossible.
-  Result<std::string> limit_marker() const;
   // Call it before the log takes records.
   Status remove_report() const;
 
@@ -36,8 +33,7 @@ class LossGate {
   [[nodiscard]] bool is_metadata_log() const;
 
   Log::Parts& log_;
-  bool has_marker_ = false;
-  std::optional<Loss> report_;
+  LossAcceptance found_;
 };
 
 }  // namespace pelton::storage

@@ -148,15 +148,14 @@ class Loader {
 
   Loaded refuse_plan() {
     if (plan_.stop->kind != LogHole::Kind::kStartSnapshot) return refused(describe(*plan_.stop), plan_.loss);
-    // This refusal offers no loss of records, so its marker must not accept one.
-    const Result<std::string> warning = gate_.limit_marker();
-    if (!warning) return failed(warning.error());
+    // This refusal offers no loss of records, so its report lets the marker accept none.
+    if (const auto offer = report_loss(parts_.files, *parts_.directory, {}); !offer) return failed(offer.error());
     parts_.state.note_load_error({EBADMSG});
     return std::unexpected(fmt::format(
         "{} is damaged, and the earlier segments are only in the object store. Put a copy in place, or create the "
         "empty file {} to take the store's. Without it, transactions that were open at offset {} may appear "
-        "committed{}",
-        parts_.segments[0].path(kSnapshotSuffix), parts_.path(kAcceptLossMarker), oldest_base(), *warning));
+        "committed",
+        parts_.segments[0].path(kSnapshotSuffix), parts_.path(kAcceptLossMarker), oldest_base()));
   }
 
   std::unexpected<std::string> refused(const std::string& reason, const Loss& loss = {}) const {

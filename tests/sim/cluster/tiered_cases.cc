@@ -18,6 +18,7 @@
 #include "storage/format/tier_marker.h"
 #include "storage/log/core/log_findings.h"
 #include "storage/log/core/log_tiering.h"
+#include "storage/segment/loss_marker.h"
 #include "storage/segment/segment.h"
 #include "tests/sim/cluster/directed_cases.h"
 #include "tests/sim/cluster/replica_checks.h"
@@ -417,8 +418,8 @@ void accepted_loss_keeps_remote_records(Script& s) {
   await_finished_copies(s, 2);
   s.shut_down(1);
   for (const int64_t base : {2, 4}) s.remove_segment(1, s.route, base);
-  const std::string marker = s.log_directory(1, s.route) + "/" + storage::kAcceptLossMarker;
-  s.require(s.machine(1).disk.open(marker, OpenMode::kCreate).has_value(), "the operator accepts the loss");
+  s.require(storage::accept_any_loss(s.machine(1).disk, s.log_directory(1, s.route)).has_value(),
+            "the loss is accepted");
   s.start(1);
   s.await_leader(1);
   s.commit("f");

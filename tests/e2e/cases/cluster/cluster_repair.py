@@ -79,7 +79,7 @@ def an_accepted_loss_leaves_no_gap(context):
         os.truncate(path, positions(path)[5])
     segment(node, "empty-0").unlink()
     for topic in ("short", "empty", "alone"):
-        (node.data_dir / f"{topic}-0" / "accept-data-loss").touch()
+        log_tool.accept_any_loss(node.data_dir / f"{topic}-0")
     node.start()
     node.kill9()
     node.start()

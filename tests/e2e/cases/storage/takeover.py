@@ -1,6 +1,5 @@
 """Log directories with state that Pelton does not support are refused unchanged, or are opened with a warning."""
 
-import os
 import shutil
 import time
 
@@ -304,8 +303,8 @@ def damaged_metadata_snapshot(context):
 
 
 @case(brokers=("pelton",))
-def outdated_acceptance_of_a_metadata_loss(context):
-    """Recovery would truncate the log at the damage, which only a marker that is newer than the segment allows."""
+def unreported_acceptance_of_a_metadata_loss(context):
+    """Recovery would truncate the log at the damage, which a marker allows only after a report."""
     directory = _kafka_directory(context)
     (directory.path / ".kafka_cleanshutdown").unlink()
     (directory.metadata / "quorum-state").unlink()
@@ -315,9 +314,13 @@ def outdated_acceptance_of_a_metadata_loss(context):
     log_tool.flip(directory.log.path, 70)
     damaged = directory.log.path.read_bytes()
     marker = directory.metadata / "accept-data-loss"
+    _expect_refusal(context, [directory.path], "has no valid batch for offset 0", f"{marker} to have the loss reported")
     marker.touch()
-    os.utime(marker, (time.time() - 60,) * 2)
-    _expect_refusal(context, [directory.path], "has no valid batch for offset 0", str(marker))
+    try:
+        _start(context, directory.path)
+    except AssertionError as refusal:
+        expect("from offset 0 to the end of the log" in str(refusal), str(refusal))
+    expect(directory.log.path.read_bytes() == damaged and not marker.exists(), "the first marker has been applied")
     marker.touch()
     broker = _start(context, directory.path)
     with Connection(broker.port) as connection:

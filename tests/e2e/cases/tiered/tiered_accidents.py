@@ -202,7 +202,7 @@ def accepted_losses(context):
         if way == "repair":
             log_tool.run("repair", folder, "--execute")
         else:
-            (folder / "accept-data-loss").touch()
+            log_tool.accept_any_loss(folder)
     shutil.rmtree(broker.data_dir / "accept.files-0")
     broker.start()
     await_log(broker, "To continue without the records that were not uploaded")
@@ -297,7 +297,7 @@ def lost_metadata(context):
     broker.stop()
     for path, size in sizes.items():
         path.write_bytes(path.read_bytes()[:size])
-        path.with_name("accept-data-loss").touch()
+        log_tool.accept_any_loss(path.parent)
     for path in kept.objects()[6:9]:
         path.unlink()
     broker.start()

@@ -510,7 +510,7 @@ def backup_before_metadata_loss(context):
     path = _await_backup(broker)
     broker.stop()
     before = path.read_bytes()
-    (broker.data_dir / "__cluster_metadata-0" / "accept-data-loss").touch()
+    log_tool.accept_any_loss(broker.data_dir / "__cluster_metadata-0")
     _await_backup(broker.start())
     broker.stop()
     _await_backup(broker.start())

@@ -23,6 +23,7 @@
 #include "storage/log/core/active_producers.h"
 #include "storage/log/write/append_queue.h"
 #include "storage/segment/descriptor_cache.h"
+#include "storage/segment/loss_marker.h"
 #include "tests/unit/storage/harness.h"
 
 namespace pelton::storage::test {
@@ -476,6 +477,7 @@ TEST_F(JournalTest, AnAcceptedLossReusesNoJournaledOffset) {
   commit();
   lose_power();
   std::filesystem::resize_file(segment(), 20);
+  write_all(h.partition(kLossReport), "0\n0 2\n");
   write_all(h.partition(kAcceptLossMarker), "");
   ASSERT_TRUE(replay());
   EXPECT_EQ((*load())->next_offset(), 2);
@@ -525,24 +527,18 @@ TEST_F(JournalTest, RewritingEqualRecordsDoesNotOutdateAnAcceptedLoss) {
   const std::string written = read_all(segment());
   lose_power();
   write_all(segment(), written);
-  const std::string marker = h.partition(kAcceptLossMarker);
-  const auto hour_ago = std::filesystem::last_write_time(segment()) - std::chrono::hours(1);
-  write_all(marker, "");
-  for (const std::string& path : {segment(), marker}) std::filesystem::last_write_time(path, hour_ago);
+  ASSERT_TRUE(accept_any_loss(h.io.fs, h.partition("")));
   ASSERT_TRUE(replay());
-  ASSERT_GT(std::filesystem::last_write_time(segment()), hour_ago);
   testing::internal::CaptureStderr();
   EXPECT_EQ((*load())->next_offset(), 2);
   EXPECT_THAT(testing::internal::GetCapturedStderr(), HasSubstr("after checking every batch"));
 }
 
-TEST_F(JournalTest, AnOutdatedAcceptanceGivesUpNoJournaledRecords) {
+TEST_F(JournalTest, AnAcceptanceWithoutAReportGivesUpNoJournaledRecords) {
   commit();
   lose_power();
   std::filesystem::resize_file(segment(), 20);
-  const std::string marker = h.partition(kAcceptLossMarker);
-  write_all(marker, "");
-  std::filesystem::last_write_time(marker, std::filesystem::last_write_time(segment()) - std::chrono::hours(1));
+  write_all(h.partition(kAcceptLossMarker), "");
   ASSERT_TRUE(replay());
   EXPECT_THAT(load().error().text, HasSubstr("holds offsets 1 to 1"));
   EXPECT_EQ(live_entries(), 1U);

@@ -2,11 +2,12 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include <chrono>
 #include <filesystem>
 #include <string>
 
 #include "storage/format/own_files.h"
+#include "storage/log/core/log_findings.h"
+#include "storage/segment/loss_marker.h"
 #include "tests/unit/storage/log/damaged_logs.h"
 
 namespace pelton::storage::loss_report_test {
@@ -44,10 +45,7 @@ struct DamagedLog : test::Harness {
     write_all(segment_of(offset), bytes);
   }
   void tear_record(int64_t offset) const { fs::resize_file(segment_of(offset), position_of(offset) + 70); }
-  void accept(std::chrono::seconds ahead = {}) const {
-    write_all(marker(), "");
-    fs::last_write_time(marker(), fs::last_write_time(marker()) + ahead);
-  }
+  void accept() const { write_all(marker(), ""); }
   [[nodiscard]] std::string marker() const { return partition(kAcceptLossMarker); }
   // Starts after a kill, and returns the refusal.
   std::string start_again() {
@@ -76,8 +74,7 @@ struct DamagedLog : test::Harness {
 TEST(LossReport, TheReportedLossIsAccepted) {
   DamagedLog h;
   h.refuse_198(false);
-  // The report takes the place of the check of times.
-  h.accept(-std::chrono::hours(1));
+  h.accept();
   ASSERT_EQ(h.start_again(), "");
   EXPECT_EQ(h.kept_records(), 198);
   EXPECT_EQ(h.log->next_offset(), 200);
@@ -120,19 +117,38 @@ TEST(LossReport, NamesTheRecordsAboveTheDurableOffsetToo) {
   EXPECT_EQ(h.kept_records(), 5);
 }
 
-TEST(LossReport, AMarkerThatIsDatedAheadCutsNoLaterRecords) {
+TEST(LossReport, AMarkerWithoutAReportCutsNothing) {
   DamagedLog h;
-  h.flip_record(5);
-  h.accept(std::chrono::minutes(1));
-  // The clock of a file system advances in ticks.
-  do write_all(h.dir / "clock", "tick");
-  while (h.io.fs.modified_ms(h.dir / "clock").value() <= h.io.fs.changed_ms(h.marker()).value());
-  h.write(50);
   h.stop();
-  EXPECT_THAT(test::logged_by([&] { h.start(); }), HasSubstr("has a later modification time"));
-  ASSERT_EQ(h.load_error, "");
-  EXPECT_EQ(h.kept_records(), 250);
+  h.flip_record(5);
+  const auto before = partition_contents(h);
+  h.accept();
+  EXPECT_THAT(test::logged_by([&] { h.start(); }), HasSubstr("without accepting a loss"));
+  EXPECT_EQ(h.kept_records(), 200);
+  h.stop();
+  h.tear_record(198);
+  h.accept();
+  EXPECT_THAT(h.start_again(), HasSubstr(offer(198, 200)));
   EXPECT_FALSE(fs::exists(h.marker()));
+  EXPECT_EQ(partition_contents(h).size(), before.size());
+}
+
+TEST(LossReport, AnUncleanElectionAcceptsMoreThanTheReport) {
+  DamagedLog h;
+  h.config.replicated = true;
+  h.refuse_198(true);
+  ASSERT_TRUE(accept_any_loss(h.io.fs, fs::path(h.marker()).parent_path()));
+  ASSERT_EQ(h.start_again(), "");
+  EXPECT_EQ(h.kept_records(), 5);
+  EXPECT_TRUE(h.log->findings().adopted());
+}
+
+TEST(LossReport, AMarkerWithoutAReportAdoptsNoCopy) {
+  DamagedLog h;
+  h.config.replicated = true;
+  h.accept();
+  ASSERT_EQ(h.start_again(), "");
+  EXPECT_FALSE(h.log->findings().adopted());
 }
 
 TEST(LossReport, AReportDoesNotCoverLaterRecords) {
@@ -145,7 +161,7 @@ TEST(LossReport, AReportDoesNotCoverLaterRecords) {
   longer.flip_record(198);
   write_all(longer.partition(kLossReport), report);
   const auto before = partition_contents(longer);
-  longer.accept(std::chrono::minutes(1));
+  longer.accept();
   EXPECT_THAT(longer.start_again(), testing::AllOf(HasSubstr(kLarger), HasSubstr(offer(198, 250))));
   EXPECT_TRUE(partition_contents(longer) == before);
 }
@@ -208,15 +224,25 @@ TEST(LossReport, ACrashDuringTheSecondRefusalAcceptsNothing) {
 
 TEST(LossReport, AFullDiskLeavesAWayOut) {
   DamagedLog h;
+  // Only empty files can be created.
+  h.io.fs.full = h.partition(kLossReport) + ".tmp";
   h.refuse_198(true);
-  h.io.fs.full = h.partition(kLossReport);
   h.accept();
-  EXPECT_THAT(h.start_again(), testing::AllOf(HasSubstr(offer(5, 200)), HasSubstr("cannot be stored")));
-  EXPECT_THAT(h.start_again(), HasSubstr("also cuts the log at any earlier damage"));
-  h.io.fs.full = h.marker();
+  EXPECT_THAT(h.start_again(), testing::AllOf(HasSubstr(kLarger), HasSubstr(offer(5, 200))));
   h.accept();
   ASSERT_EQ(h.start_again(), "");
   EXPECT_EQ(h.kept_records(), 5);
+  for (const auto& [name, bytes] : partition_contents(h)) EXPECT_FALSE(name.starts_with(kLossReport)) << name;
+}
+
+TEST(LossReport, AReportThatCannotBeStoredAcceptsNothing) {
+  DamagedLog h;
+  h.io.fs.full = h.partition(kLossReport);
+  h.refuse_198(true);
+  const auto before = partition_contents(h);
+  h.accept();
+  EXPECT_THAT(h.start_again(), testing::AllOf(HasSubstr(offer(5, 200)), HasSubstr("cannot be stored")));
+  EXPECT_TRUE(partition_contents(h) == before);
 }
 
 }  // namespace

@@ -14,6 +14,7 @@
 #include "storage/log/core/active_producers.h"
 #include "storage/log/core/log_findings.h"
 #include "storage/producer/producer_snapshot.h"
+#include "storage/segment/loss_marker.h"
 #include "storage/segment/stored_points.h"
 #include "tests/unit/storage/harness.h"
 #include "tests/unit/storage/log/damaged_logs.h"
@@ -182,7 +183,7 @@ TEST_P(ResumePointTest, EverythingIsScannedIfTheFilesAreInDoubt) {
       [&](Harness& h) { flip_last(h, 1); },
       [&](Harness& h) { flip_last(h, 2); },
       [](Harness& h) { std::filesystem::remove(test::file_of(h, 0, kOffsetIndexSuffix)); },
-      [](Harness& h) { write_all(h.partition(kAcceptLossMarker), ""); },
+      [](Harness& h) { ASSERT_TRUE(accept_any_loss(h.io.fs, h.partition(""))); },
       [](Harness& h) { write_all(test::file_of(h, 0, kReplaySuffix), ""); },
       [](Harness& h) { h.log->note_failed_sync(); },
   };

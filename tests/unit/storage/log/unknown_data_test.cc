@@ -230,6 +230,7 @@ TEST(AcceptedLoss, GivesReadersPlaceholdersUntilABatchFollows) {
   Harness h(test::ten_batches_per_segment());
   fill_and_stop(h, Stop::kClean);
   fs::remove(file_of(h, 30, ".log"));
+  expect_refusal(h, "the log ends at offset 30");
   write_all(h.partition(kAcceptLossMarker), "");
   h.start();
   ASSERT_EQ(h.load_error, "");
@@ -248,51 +249,11 @@ TEST(AcceptedLoss, GivesReadersPlaceholdersUntilABatchFollows) {
   EXPECT_FALSE(h.log->cover_gap_at_end(30, h.log->written_end()));
 }
 
-// Creates the marker before the last write to the newest segment.
-void accept_loss_too_early(Harness& h) {
-  write_all(h.partition(kAcceptLossMarker), "");
-  const auto written = fs::last_write_time(file_of(h, 30, ".log"));
-  fs::last_write_time(h.partition(kAcceptLossMarker), written - std::chrono::seconds(1));
-}
-
-TEST(AcceptedLoss, CutsNoRecordsThatWereWrittenAfterTheMarker) {
+TEST(AcceptedLoss, NeedsNoReportIfAnEarlierReleaseHasConfirmedTheMarker) {
   Harness h(test::ten_batches_per_segment());
   fill_and_stop(h, Stop::kClean);
   flip_byte(file_of(h, 10, ".log"), 70);
-  const auto before = partition_contents(h);
-  accept_loss_too_early(h);
-  const std::string logged = logged_by([&] { h.start(); });
-  ASSERT_EQ(h.load_error, "");
-  EXPECT_TRUE(logged.contains("without accepting a loss")) << logged;
-  EXPECT_EQ(fetched_offset(h, kLogEnd - 1), kLogEnd - 1);
-  h.stop();
-  EXPECT_TRUE(partition_contents(h) == before);
-}
-
-TEST(AcceptedLoss, NeedsANewMarkerIfTheLogIsRefusedAfterLaterWrites) {
-  Harness h(test::ten_batches_per_segment());
-  test::fill_four_segments(h);
-  h.crash();
-  flip_byte(file_of(h, 10, ".log"), 70);
-  accept_loss_too_early(h);
-  h.start();
-  EXPECT_TRUE(h.load_error.contains("create the empty file")) << h.load_error;
-  EXPECT_FALSE(fs::exists(h.partition(kAcceptLossMarker)));
-  h.crash();
-  write_all(h.partition(kAcceptLossMarker), "");
-  h.start();
-  ASSERT_EQ(h.load_error, "");
-  EXPECT_TRUE(fs::exists(file_of(h, 30, ".log.cut")));
-}
-
-TEST(AcceptedLoss, OutlastsTheWritesOfALoadThatFailed) {
-  Harness h(test::ten_batches_per_segment());
-  fill_and_stop(h, Stop::kClean);
-  flip_byte(file_of(h, 10, ".log"), 70);
-  write_all(h.partition(kAcceptLossMarker), "");
-  ASSERT_EQ(confirm_loss_marker(h.io.fs, fs::path(h.partition(kAcceptLossMarker)).parent_path()), true);
-  const auto confirmed = fs::last_write_time(h.partition(kAcceptLossMarker));
-  fs::last_write_time(file_of(h, 10, ".log"), confirmed + std::chrono::seconds(1));
+  write_all(h.partition(kAcceptLossMarker), "Pelton has begun to apply this acceptance of a loss.\n");
   h.start();
   ASSERT_EQ(h.load_error, "");
   EXPECT_TRUE(fs::exists(file_of(h, 30, ".log.cut")));
