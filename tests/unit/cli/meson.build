@@ -7,3 +7,9 @@ unit_programs += {
              'name_warnings_test.cc', 'retention_change_test.cc', 'whole_number_test.cc'],
   'uses' : declare_dependency(link_with : cli_rules_lib, dependencies : client_uses),
 }
+unit_programs += {
+  'name' : 'cli_log',
+  'folder' : 'cli',
+  'files' : ['damaged_logs_test.cc'],
+  'uses' : declare_dependency(link_with : [cli_log_lib, cli_records_lib], dependencies : [client_dep, broker_dep]),
+}

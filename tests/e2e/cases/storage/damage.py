@@ -7,7 +7,7 @@ import subprocess
 import time
 
 from tests.e2e.case import Impossible, await_equal, await_log, await_that, case, expect, expect_equal
-from tests.support import kafka_tools, log_tool
+from tests.support import kafka_tools, log_tool, status
 from tests.support.connection import Connection, batches
 from tests.support.kafka_codec import batch
 
@@ -322,33 +322,25 @@ def advice_to_accept_a_loss(context):
 
 
 @case(brokers=("pelton",))
-def accepted_loss_spares_later_records(context):
-    """A marker in a partition that is online cuts nothing at the next startup, unless it is created again."""
+def marker_without_a_report_cuts_nothing(context):
+    """The partition is online despite its damage, so neither an old nor a new marker applies at a startup."""
     broker = context.own()
-    with Connection(broker.port) as connection:
-        topic_id = connection.create_topic("later", 1)
-        _write(connection, topic_id, 0, 5)
-    segment = broker.data_dir / "later-0" / f"{0:020}.log"
-    with segment.open("r+b") as file:
-        file.seek(segment.stat().st_size // 2)  # This is in the third batch.
-        file.write(b"!")
+    topic_id = log_tool.fill(broker, "online", count=200)
+    segment = log_tool.segment(broker, "online-0")
+    _damage_record(segment, 5)
     marker = segment.with_name("accept-data-loss")
     marker.touch()
     with Connection(broker.port) as connection:
-        while segment.stat().st_mtime_ns < marker.stat().st_mtime_ns + 1_000_000:
-            _write(connection, topic_id, 0, 1)
-    broker.stop()
-    before = segment.read_bytes()
-    broker.start()
-    await_log(broker, f"Removed {marker} without accepting a loss", segment.name)
-    expect_equal(segment.read_bytes(), before, "the segment")
-    with Connection(broker.port) as connection:
-        _write(connection, topic_id, 0, 1)
-    broker.kill9()  # The replay of the journal then modifies the segment.
-    marker.touch()
-    broker.start()
-    with Connection(broker.port) as connection:
-        expect_equal(_count(connection, topic_id, 0), 2, "batches before the damage")
+        _write(connection, topic_id, 0, 50)
+    for end in (250, 251):
+        broker.stop()
+        before = segment.read_bytes()
+        if end > 250:
+            marker.touch()
+        broker.log_file.write_text("")
+        await_log(broker.start(), f"Removed {marker} without accepting a loss")
+        expect_equal(log_tool.append(broker, topic_id), end, "the next offset")
+        expect(segment.read_bytes().startswith(before), "the segment was cut")
 
 
 def _damage_record(segment, offset):
@@ -393,21 +385,57 @@ def accepted_loss_is_no_larger_than_reported(context):
 
 
 @case(brokers=("pelton",))
-def marker_dated_ahead_spares_later_records(context):
+def missing_segments_are_reported(context):
+    """The other records stay available, and the report lasts until the files are back or their loss is accepted."""
     broker = context.own()
-    topic_id = log_tool.fill(broker, "ahead", count=200)
-    segment = log_tool.segment(broker, "ahead-0")
-    _damage_record(segment, 5)
-    marker = segment.with_name("accept-data-loss")
-    marker.touch()
-    os.utime(marker, (time.time() + 1,) * 2)
-    time.sleep(0.05)  # The clock of a file system advances in ticks.
-    with Connection(broker.port) as connection:
-        _write(connection, topic_id, 0, 50)
+    topic_id = log_tool.fill(broker, "gaps", partitions=3, count=200, configs={"internal.segment.bytes": "10000"})
     broker.stop()
-    await_that(lambda: time.time() > marker.stat().st_mtime, "the marker's date does not pass")
-    before = segment.read_bytes()
+    removed, kept = [], []
+    for partition, index in enumerate((1, 1, 0)):
+        segments = sorted((broker.data_dir / f"gaps-{partition}").glob("*.log"))
+        first, end = (int(path.stem) for path in segments[index : index + 2])
+        removed.append((segments[index], segments[index].read_bytes(), f"offsets {first} to {end - 1}"))
+        kept.append([*range(first), *range(end, 200)])
+        for path in segments[index].parent.glob(f"{first:020}.*"):
+            path.unlink()
+
+    def problems():
+        warnings = status.get(broker, "overview")["warnings"]
+        return [each["message"] for each in warnings if each["code"] == "records_missing"]
+
+    for stop in (broker.kill9, broker.stop):
+        broker.start()
+        await_equal(lambda: len(problems()), 3, "the number of reports")
+        for partition, (path, _, offsets) in enumerate(removed):
+            expect(any(f"{offsets} of {path.parent} are missing" in text for text in problems()), f"{problems()}")
+            expect_equal(log_tool.offsets(broker, topic_id, partition), kept[partition], "the remaining offsets")
+        stop()
+    removed[0][0].write_bytes(removed[0][1])
+    log_tool.run("repair", broker.data_dir, "--execute")
     broker.start()
-    await_log(broker, f"Removed {marker} without accepting a loss", "has a later modification time")
-    expect_equal(log_tool.append(broker, topic_id), 250, "the next offset")
-    expect(segment.read_bytes().startswith(before), "the segment was cut")
+    for partition, offsets in enumerate(([*range(200)], *kept[1:])):
+        expect_equal(log_tool.offsets(broker, topic_id, partition), offsets, "the offsets after the remedy")
+    expect_equal(problems(), [], "the reports after the remedy")
+
+
+@case(brokers=("pelton",))
+def compacted_log_keeps_a_prefix_after_a_power_loss(context):
+    """Only the newest segment has reached the disk."""
+    broker = context.own()
+    configs = {"cleanup.policy": "compact", "flush.messages": str(2**63 - 1), "internal.segment.bytes": "10000"}
+    topic_id = log_tool.fill(broker, "cached", count=0, configs=configs | {"min.cleanable.dirty.ratio": "1"})
+    broker.stop()
+    before = {path: path.read_bytes() for path in broker.data_dir.iterdir() if path.is_file()}
+    with Connection(broker.start().port) as connection:
+        _write(connection, topic_id, 0, 15, size=1000)
+    broker.kill9()
+    for path in broker.data_dir.iterdir():
+        if path.is_file():
+            path.unlink()
+    for path, data in before.items():
+        if "shutdown" not in path.name:
+            path.write_bytes(data)
+    first, second = sorted((broker.data_dir / "cached-0").glob("*.log"))
+    os.truncate(first, log_tool.positions(first)[3])
+    expect_equal(log_tool.offsets(broker.start(), topic_id), [0, 1, 2], "the offsets")
+    expect(not second.exists(), "the segment after the gap is still in use")
