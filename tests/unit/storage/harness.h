@@ -57,7 +57,7 @@ class FaultyFiles final : public FileSystem {
   Result<size_t> pread(FileFd fd, MutableBytes into, uint64_t position) override {
     ++calls;
     ++reads;
-    if (!unreadable.empty() && paths[fd].ends_with(unreadable)) {
+    if ((!unreadable.empty() && paths[fd].ends_with(unreadable)) || has_bad_block(fd, position, into.size())) {
       ++unread;
       return sys_error(EIO);
     }
@@ -85,6 +85,7 @@ class FaultyFiles final : public FileSystem {
     ++calls;
     if (paths[fd].ends_with(".log")) log_writes.push_back(position);
     written.push_back(paths[fd]);
+    if (Status allowed = check_blocks(fd, {pieces, static_cast<size_t>(count)}, position); !allowed) return allowed;
     if (no_space(paths[fd])) {
       iovec part{pieces[0].iov_base, pieces[0].iov_len / 2};
       (void)files_.pwritev(fd, &part, 1, position);
@@ -105,7 +106,10 @@ class FaultyFiles final : public FileSystem {
     ++calls;
     return files_.size(fd);
   }
-  Status truncate(FileFd fd, uint64_t size) override { return files_.truncate(fd, size); }
+  Status truncate(FileFd fd, uint64_t size) override {
+    std::erase_if(bad_blocks, [&](uint64_t block) { return paths[fd].ends_with(".log") && block >= size; });
+    return files_.truncate(fd, size);
+  }
   Status sync(FileFd) override {
     ++syncs;
     return sync_error == 0 ? Status() : sys_error(sync_error);
@@ -169,6 +173,9 @@ class FaultyFiles final : public FileSystem {
   int directory_sync_error = 0;
   std::string unreadable;  // files whose name ends so give EIO
   int unread = 0;          // how often
+  // The 4 KiB blocks at these positions of any segment give EIO until they are written whole or cut off.
+  std::set<uint64_t> bad_blocks;
+  bool no_growth = false;  // A write beyond the end of its file gives ENOSPC.
   std::vector<uint64_t> log_writes;  // their positions
   std::vector<std::string> written;  // files, by every write
   int calls = 0;
@@ -185,6 +192,19 @@ class FaultyFiles final : public FileSystem {
   std::map<FileFd, std::string> paths;
 
  private:
+  bool has_bad_block(FileFd fd, uint64_t position, uint64_t length) {
+    const auto bad = bad_blocks.lower_bound(position - (position % kDirectAlignment));
+    return bad != bad_blocks.end() && *bad < position + length && paths[fd].ends_with(".log");
+  }
+  // The kernel reads a block before it writes a part of it.
+  Status check_blocks(FileFd fd, std::span<const iovec> pieces, uint64_t position) {
+    uint64_t end = position;
+    for (const iovec& piece : pieces) end += piece.iov_len;
+    if (no_growth && end > files_.size(fd).value_or(0)) return sys_error(ENOSPC);
+    if (!has_bad_block(fd, position, end - position)) return {};
+    std::erase_if(bad_blocks, [&](uint64_t block) { return position <= block && block + kDirectAlignment <= end; });
+    return has_bad_block(fd, position, end - position) ? sys_error(EIO) : Status();
+  }
   bool no_descriptor() {
     if (no_descriptors) ++unopened;
     return no_descriptors;
