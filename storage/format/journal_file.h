@@ -9,8 +9,8 @@
 //                  and for each kept log: uint64 log key, uint64 the first live sequence of that log.
 //                  Version 4 is written only for more than 250 kept logs. Its count is 0, and is followed by the uint64
 //                  position, the uint32 count and the uint32 CRC-32C of a kept list.
-//   Kept list      The two fields of each kept log, padded with zeros. It starts at a block boundary after the live
-//                  rounds, and is durable before a control block refers to it.
+//   Kept list      The two fields of each kept log, padded with zeros. It takes whole blocks that no live round
+//                  has, and is durable before a control block refers to it.
 //   Round          uint32 CRC-32C of the rest without the padding, "PJRD", journal ID, uint64 sequence,
 //                  uint32 length including this header, and entries.
 //   Entry          Topic ID (16 bytes), int64 base offset of the segment, uint32 position in the segment,
@@ -102,7 +102,7 @@ struct JournalRelease {
 };
 
 // Returns the place for the kept list of the control block that follows one with the list `current`. The two lists do
-// not overlap, so a torn write leaves the current one intact. No live round may lie after `rounds_end`.
+// not overlap, so a torn write leaves the current one intact. The place is at or after `rounds_end`.
 JournalExtent place_kept_list(size_t kept_logs, JournalExtent current, uint64_t rounds_end);
 // `into` must have the length that place_kept_list() has returned.
 void encode_kept_list(const std::vector<KeptLog>& kept, MutableBytes into);

@@ -72,6 +72,7 @@ Status JournalReader::find_rounds(const JournalControl& control) {
     live_from = std::min(live_from, log.live_from);
   }
   uint64_t live_rounds = 0;
+  uint64_t rounds_end = kJournalRingStart;
   for (uint64_t at = kJournalRingStart; at + kJournalRoundHeader <= summary_.size; at += kJournalBlock) {
     Result<Bytes> bytes = read(at, kJournalRoundHeader);
     if (!bytes) return std::unexpected(bytes.error());
@@ -87,9 +88,11 @@ Status JournalReader::find_rounds(const JournalControl& control) {
     summary_.next_sequence = std::max(summary_.next_sequence, header->sequence + 1);
     rounds_.push_back({header->sequence, static_cast<uint32_t>(at), header->length});
     note_releases(header->sequence, *bytes);
-    summary_.rounds_end = at + padded_round_size(header->length);
-    at = summary_.rounds_end - kJournalBlock;
+    if (at > rounds_end) summary_.unused.push_back({.position = rounds_end, .length = at - rounds_end});
+    rounds_end = at + padded_round_size(header->length);
+    at = rounds_end - kJournalBlock;
   }
+  summary_.unused.push_back({.position = rounds_end, .length = summary_.size - std::min(summary_.size, rounds_end)});
   // Only one round is written at a time, so a crash cannot leave a gap.
   if (live_rounds != summary_.next_sequence - control.live_from) summary_.damaged = true;
   std::ranges::stable_sort(rounds_, {}, &Round::sequence);
@@ -120,16 +123,24 @@ bool JournalReader::is_live(const JournalEntry& entry, Place place) const {
 }
 
 Status JournalReader::for_each_entry(const std::function<void(const JournalEntry&)>& visit) {
+  return for_each_stored_entry(
+      [&](const JournalEntry& entry, Bytes /*stored*/, uint32_t /*position*/) { visit(entry); });
+}
+
+Status JournalReader::for_each_stored_entry(const std::function<void(const JournalEntry&, Bytes, uint32_t)>& visit) {
   for (const Round& round : rounds_) {
     const Result<Bytes> bytes = read(round.position, round.length);
     if (!bytes) return std::unexpected(bytes.error());
     if (!is_intact_round(*bytes)) return sys_error(EIO);
     for (Bytes rest = bytes->subspan(kJournalRoundHeader); !rest.empty();) {
       if (take_journal_release(rest)) continue;
+      const size_t begin = bytes->size() - rest.size();
       std::optional<JournalEntry> entry = take_journal_entry(rest);
       if (!entry) break;
       entry->sequence = round.sequence;
-      if (is_live(*entry, {round.sequence, bytes->size() - rest.size()})) visit(*entry);
+      const size_t end = bytes->size() - rest.size();
+      if (!is_live(*entry, {round.sequence, end})) continue;
+      visit(*entry, bytes->subspan(begin, end - begin), round.position + static_cast<uint32_t>(begin));
     }
   }
   piece_ = std::vector<uint8_t>();

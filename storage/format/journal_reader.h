@@ -21,8 +21,9 @@ struct JournalSummary {
   std::optional<JournalControl> control;  // It is missing if the creation of the file never finished.
   uint64_t size = 0;
   uint64_t next_sequence = 0;
-  uint64_t rounds_end = kJournalRingStart;  // No round that has a live entry lies after this position.
-  bool damaged = false;                     // Something other than the newest round is unreadable.
+  // These blocks hold no round that is needed. The extents ascend, and the last one may be empty.
+  std::vector<JournalExtent> unused;
+  bool damaged = false;  // Something other than the newest round is unreadable.
 };
 
 class JournalReader {
@@ -33,6 +34,8 @@ class JournalReader {
   [[nodiscard]] const JournalSummary& summary() const { return summary_; }
   // Visits the live entries in the order in which they were written. The bytes of an entry last only for the call.
   Status for_each_entry(const std::function<void(const JournalEntry&)>& visit);
+  // Also passes the encoded entry and its position in the file.
+  Status for_each_stored_entry(const std::function<void(const JournalEntry&, Bytes stored, uint32_t position)>& visit);
 
  private:
   struct Round {

@@ -16,6 +16,11 @@
 namespace pelton::storage {
 namespace {
 
+// A repair of the file system can leave a file in the place of a directory, or the reverse.
+bool shows_no_metadata(SysError error) {
+  return error.code == ENOENT || error.code == EFBIG || error.code == ENOTDIR || error.code == EISDIR;
+}
+
 Status set_directory_aside(FileSystem& files, const std::string& directory, Uuid unique) {
   const std::string parent = directory_part(directory) + "/";
   const std::optional<TopicPartition> id = parse_partition_directory(directory.substr(parent.size()));
@@ -31,9 +36,7 @@ Status set_directory_aside(FileSystem& files, const std::string& directory, Uuid
   if (renamed && has_records) {
     log_warn(
         "{} has no partition.metadata with its topic's ID, which a power loss soon after the topic's creation can "
-        "cause. "
-        "It is renamed to {}, and rebuilt from the commit journal. Keep the renamed directory until the partition is "
-        "online",
+        "cause. It is rebuilt from the commit journal. Keep the original as {} until the partition is online",
         printable(directory), printable(path));
   }
   return renamed;
@@ -44,7 +47,7 @@ Status set_directory_aside(FileSystem& files, const std::string& directory, Uuid
 Result<std::vector<SyncPath>> restore_begun_log(FileSystem& files, const std::string& directory, Uuid topic_id) {
   const std::string metadata = directory + "/" + kPartitionMetadata;
   const Result<std::string> stored = read_file(files, metadata, kMaxSmallFileBytes);
-  if (!stored && stored.error().code != ENOENT && stored.error().code != EFBIG) return std::unexpected(stored.error());
+  if (!stored && !shows_no_metadata(stored.error())) return std::unexpected(stored.error());
   const bool intact = stored && parse_partition_metadata(*stored) == topic_id;
   Status done = !intact && files.exists(directory) ? set_directory_aside(files, directory, topic_id) : Status();
   if (done && !intact) done = files.make_directory(directory);

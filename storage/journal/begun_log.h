@@ -12,8 +12,8 @@
 
 namespace pelton::storage {
 
-// Makes `directory` name the topic in its partition.metadata, and returns the paths that the caller must sync. Another
-// directory in its place becomes a stray if it has records, and is deleted otherwise. The call blocks.
+// Makes `directory` name the topic in its partition.metadata, and returns the paths that the caller must sync. Anything
+// else in its place becomes a stray, unless it is a directory without records, which is deleted. The call blocks.
 Result<std::vector<SyncPath>> restore_begun_log(FileSystem& files, const std::string& directory, Uuid topic_id);
 
 }  // namespace pelton::storage

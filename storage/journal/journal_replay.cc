@@ -9,6 +9,7 @@
 #include <string_view>
 #include <utility>
 
+#include "proto/records/crc32c.h"
 #include "reactor/base/log.h"
 #include "reactor/base/printable.h"
 #include "storage/file/open_file.h"
@@ -24,8 +25,7 @@
 namespace pelton::storage {
 namespace {
 
-// The entries are written into their segments whenever this many bytes have been read.
-constexpr uint64_t kReplayPieceBytes = uint64_t{16} << 20;
+bool lacks_space(SysError error) { return error.code == ENOSPC || error.code == EDQUOT; }
 
 // The marks only improve the detection of damage, so a failure to write them is ignored.
 void write_replay_marks(FileSystem& files, const std::string& directory, const std::vector<DurableMark>& marks) {
@@ -33,7 +33,8 @@ void write_replay_marks(FileSystem& files, const std::string& directory, const s
   while (files.exists(fmt::format("{}/{}{}", directory, kDurableMarks, number))) ++number;
   const auto file = DurableMarks::create(files, fmt::format("{}/{}{}", directory, kDurableMarks, number));
   if (!file) return;
-  for (const DurableMark& mark : marks) (*file)->add(mark);
+  for (const DurableMark& mark : marks) (*file)->reserve(mark);
+  (*file)->flush();
 }
 
 Status write_journal_control(FileSystem& files, const std::string& path, const JournalControl& control) {
@@ -93,33 +94,40 @@ Result<bool, std::string> set_aside_after_kafka(FileSystem& files, const std::st
 }
 
 // Moves the entries that do not belong into the log to a file, where the operator can find them.
-Status give_up_entries(FileSystem& files, const std::string& directory, std::span<const JournaledBatches> entries,
+Status give_up_entries(FileSystem& files, const std::string& directory, StoredEntries rest, int64_t end_offset,
                        std::string_view reason) {
-  const Result<std::string> path = keep_entries(files, directory, entries);
+  const Result<std::string> path = keep_entries(files, directory, rest);
   if (!path) return std::unexpected(path.error());
   log_warn("Offsets {} to {} of the commit journal are not replayed, because {}. The batches are kept in {}",
-           entries.front().base_offset, entries.back().next_offset - 1, reason, *path);
+           rest.entries.front().base_offset, end_offset - 1, reason, *path);
   return {};
+}
+
+void sort_entries(std::vector<StoredEntry>& entries) {
+  std::ranges::stable_sort(entries, {}, &StoredEntry::base_offset);
 }
 
 constexpr std::string_view kSupersededReason = "a broker that ignores the journal has changed the partition";
 
 }  // namespace
 
-// One call of replay(). It writes the entries in pieces, until a partition meets an obstacle. All entries of such
-// partitions are then read again, and are either written, given up or postponed.
+// One call of replay(). It lists the entries of all journals by partition, and then visits each partition once. Its
+// entries are either written, given up or postponed.
 class JournalReplay::Pass {
  public:
-  Pass(FileSystem& files, const std::string& directory, const Context& context)
-      : files_(files), directory_(directory), context_(context) {}
+  Pass(FileSystem& files, const std::string& directory, const Context& context, std::vector<std::string>& journal_paths)
+      : files_(files), directory_(directory), context_(context), journal_paths_(journal_paths) {}
 
-  Result<void, std::string> replay_file(const std::string& path) {
+  Result<void, std::string> read_file(const std::string& path) {
     Result<JournalReader> reader = JournalReader::open(files_, path);
     if (!reader) return unreadable_journal(path, reader.error());
     const JournalSummary& found = reader->summary();
-    File file{.path = path, .control = found.control.value_or(JournalControl{}), .damaged = found.damaged};
-    // The unused blocks of the ring need no free space. Those of a damaged file may hold records, so they stay.
-    file.rounds_end = file.damaged ? padded_round_size(found.size) : found.rounds_end;
+    File file{.index = static_cast<uint16_t>(journal_paths_.size()),
+              .control = found.control.value_or(JournalControl{}),
+              .set_aside = found.damaged,
+              .unused = found.unused};
+    // Any block of a damaged file may hold records.
+    if (found.damaged) file.unused = {{.position = padded_round_size(found.size)}};
     file.control.live_from = found.next_sequence;
     file.control.kept.clear();
     if (context_.kafka_epoch >= 0 && context_.kafka_epoch != file.control.kafka_epoch) {
@@ -128,43 +136,64 @@ class JournalReplay::Pass {
       if (*aside) return {};
     }
     size_t entries = 0;
-    const Status read = reader->for_each_entry([&](const JournalEntry& entry) {
+    const Status read = reader->for_each_stored_entry([&](const JournalEntry& entry, Bytes stored, uint32_t position) {
       ++entries;
-      add_to_piece(entry, file);
+      add_entry(entry, stored, position, file);
     });
     if (!read) return unreadable_journal(path, read.error());
-    write_piece();
-    if (file.damaged) {
+    if (found.damaged) {
       log_error(
           "The commit journal {0} is damaged. {2} readable entries are replayed, and after that it is kept as {0}{1}. "
           "After a power loss, acknowledged records may be missing and their offsets may be used again; check the disk",
           path, kUnreplayedSuffix, entries);
+    } else if (context_.emptied && entries > 0) {
+      file.set_aside = true;
+      log_warn(
+          "The commit journal {0} is left in a log directory that has been emptied, so it rebuilds no partition. When "
+          "no partition waits for its records, it is renamed to {0}{1}, and you can delete it",
+          path, kUnreplayedSuffix);
     }
+    journal_paths_.push_back(path);
     journals.push_back(std::move(file));
-    readers_.push_back(std::move(*reader));
     return {};
   }
 
   // Call after the last file. It fills in the results.
-  Result<void, std::string> conclude() {
-    if (auto read = read_blocked(); !read) return read;
-    readers_.clear();
+  Status write_and_sync() {
+    std::vector<Progress*> all;
+    all.reserve(progress_.size());
+    for (auto& [key, progress] : progress_) all.push_back(&progress);
+    // A begun log may replace the directory of a deleted topic, whose entries must not follow it there.
+    files_.for_each_in_parallel(all.size(), [&](size_t index) { prepare(*all[index]); });
+    files_.for_each_in_parallel(all.size(), [&](size_t index) { write(*all[index]); });
+    std::map<std::string, bool> changed;  // The value is SyncPath::is_directory.
     for (auto& [key, progress] : progress_) {
-      const bool waits = progress.state == State::kBlocked && !resolve(progress);
-      const std::string_view name = progress.partition.name;
-      missing_bytes += progress.missing_bytes;
-      for (const auto& [path, is_directory] : progress.paths) paths_.emplace(path, is_directory);
-      const auto index = parse_number<int32_t>(name.substr(name.rfind('-') + 1));
-      if (index && progress.synced >= 0) marks.push_back({progress.partition.topic_id, *index, progress.synced});
-      if (waits) postponed[key] = std::move(progress.partition);
+      const bool waits = !resolve(progress);
+      Partition& partition = progress.partition;
+      missing_bytes += progress.outcome.missing_bytes;
+      for (const SyncPath& each : progress.outcome.paths) changed.emplace(each.path, each.is_directory);
+      const auto index = parse_number<int32_t>(std::string_view(partition.name).substr(partition.name.rfind('-') + 1));
+      if (index && progress.synced >= 0) marks.push_back({partition.topic_id, *index, progress.synced});
+      if (waits) postponed[key] = std::move(partition);
     }
-    return {};
+    std::vector<SyncPath> paths;
+    paths.reserve(changed.size());
+    for (const auto& [path, is_directory] : changed) paths.push_back({.path = path, .is_directory = is_directory});
+    return paths.empty() ? Status() : files_.sync_paths(paths);
   }
 
-  Status sync() {
-    std::vector<SyncPath> paths;
-    for (const auto& [path, is_directory] : paths_) paths.push_back({.path = path, .is_directory = is_directory});
-    return paths.empty() ? Status() : files_.sync_paths(paths);
+  // A log must not change while it has live entries, so all partitions of a file that cannot be retired wait for that.
+  // The entries of a deleted topic may stay live.
+  void postpone_all(File& file) {
+    std::erase_if(file.control.kept, [&](const KeptLog& log) {
+      return !postponed.contains(log.key) && is_deleted(progress_.at(log.key).partition);
+    });
+    for (const KeptLog& log : file.control.kept) {
+      const auto [waiting, added] = postponed.try_emplace(log.key, std::move(progress_.at(log.key).partition));
+      if (!added) continue;
+      // Its entries in the earlier files have been retired.
+      std::erase_if(waiting->second.entries, [&](const StoredEntry& entry) { return entry.file < file.index; });
+    }
   }
 
   [[nodiscard]] size_t partitions() const { return progress_.size(); }
@@ -175,57 +204,34 @@ class JournalReplay::Pass {
   uint64_t missing_bytes = 0;
 
  private:
-  enum class State : uint8_t { kWriting, kBlocked, kDeleted };
-  using Paths = std::map<std::string, bool>;  // The value is SyncPath::is_directory.
-
   struct Progress {
-    void note_paths(std::span<const SyncPath> changed) {
-      for (const SyncPath& each : changed) paths.emplace(each.path, each.is_directory);
-    }
-
-    Partition partition;    // It has the entries of the current piece, or all entries if the partition is blocked.
+    Partition partition;
     std::string directory;  // It is empty unless the partition has been found.
-    State state = State::kWriting;
-    size_t files_seen = 0;  // The last file with an entry of the partition has this number, counted from 1.
-    int64_t synced = -1;    // After the sync of `paths`, the log is durable up to here.
-    uint64_t missing_bytes = 0;
-    Paths paths;
-    Status creation;
+    Result<std::vector<SyncPath>> creation;
+    RestoreOutcome outcome;
+    int64_t synced = -1;  // After the sync of the outcome's paths, the log is durable up to here.
   };
 
-  void add_to_piece(const JournalEntry& entry, File& file) {
+  void add_entry(const JournalEntry& entry, Bytes stored, uint32_t position, File& file) {
     const uint64_t key = journal_key(entry.target.topic_id, entry.target.directory_name);
-    Progress& progress = progress_[key];
-    if (progress.files_seen == 0) {
-      progress.partition = {.topic_id = entry.target.topic_id, .name = std::string(entry.target.directory_name)};
+    Partition& partition = progress_[key].partition;
+    if (partition.entries.empty()) {
+      partition = {.topic_id = entry.target.topic_id, .name = std::string(entry.target.directory_name)};
     }
-    if (std::exchange(progress.files_seen, journals.size() + 1) <= journals.size()) {
+    if (partition.entries.empty() || partition.entries.back().file != file.index) {
       file.control.kept.push_back({key, entry.sequence});
     }
-    if (progress.state != State::kWriting) return;
-    std::vector<JournaledBatches>& entries = progress.partition.entries;
-    if (entries.empty()) piece_.push_back(&progress);
-    if (entries.empty() || !entries.back().extend(entry)) entries.push_back(JournaledBatches::of(entry));
-    piece_bytes_ += entry.batches.size();
-    if (piece_bytes_ >= kReplayPieceBytes) write_piece();
+    partition.end_offset = std::max(partition.end_offset, entry.next_offset);
+    partition.entries.push_back({.base_offset = entry.base_offset,
+                                 .position = position,
+                                 .length = static_cast<uint32_t>(stored.size()),
+                                 .crc = proto::crc32c(stored),
+                                 .file = file.index,
+                                 .begins = entry.target.begins});
   }
 
-  void write_piece() {
-    // A begun log may replace the directory of a deleted topic, whose entries must not follow it there.
-    files_.for_each_in_parallel(piece_.size(), [this](size_t index) { begin_log(*piece_[index]); });
-    files_.for_each_in_parallel(piece_.size(), [this](size_t index) {
-      Progress& progress = *piece_[index];
-      if (write(progress).kind != RestoreOutcome::Kind::kRestored) {
-        progress.state = progress.directory.empty() && is_deleted(progress) ? State::kDeleted : State::kBlocked;
-      }
-      progress.partition.entries = std::vector<JournaledBatches>();
-    });
-    piece_.clear();
-    piece_bytes_ = 0;
-  }
-
-  [[nodiscard]] bool is_deleted(const Progress& progress) const {
-    return context_.topic_exists && !context_.topic_exists(progress.partition.topic_id);
+  [[nodiscard]] bool is_deleted(const Partition& partition) const {
+    return context_.topic_exists && !context_.topic_exists(partition.topic_id);
   }
 
   // Returns the partition's directory, or nothing.
@@ -240,87 +246,79 @@ class JournalReplay::Pass {
   }
 
   // Several threads call this and write() at once, for different partitions.
-  void begin_log(Progress& progress) const {
-    const Partition& partition = progress.partition;
-    if (partition.entries.front().begins != JournalBegins::kLog || is_deleted(progress)) return;
+  void prepare(Progress& progress) const {
+    Partition& partition = progress.partition;
+    sort_entries(partition.entries);
+    if (partition.entries.front().begins != JournalBegins::kLog || is_deleted(partition)) return;
     std::string directory = locate(partition);
+    if (directory.empty() && context_.emptied) return;
     if (directory.empty()) directory = directory_ + "/" + partition.name;
-    const Result<std::vector<SyncPath>> paths = restore_begun_log(files_, directory, partition.topic_id);
-    progress.creation = paths ? Status() : std::unexpected(paths.error());
-    if (paths) progress.note_paths(*paths);
+    progress.creation = restore_begun_log(files_, directory, partition.topic_id);
   }
 
-  RestoreOutcome write(Progress& progress) const {
-    const std::vector<JournaledBatches>& entries = progress.partition.entries;
+  void write(Progress& progress) const {
     progress.directory = locate(progress.partition);
-    if (!progress.creation) return {.kind = RestoreOutcome::Kind::kFailed};
-    if (progress.directory.empty()) return {.kind = RestoreOutcome::Kind::kDamaged};
-    RestoreOutcome outcome = restore_entries(files_, progress.directory, entries);
-    progress.note_paths(outcome.paths);
-    progress.missing_bytes += outcome.missing_bytes;
-    if (outcome.done > 0) progress.synced = std::max(progress.synced, entries[outcome.done - 1].next_offset);
-    return outcome;
+    if (!progress.creation) {
+      progress.outcome.kind = RestoreOutcome::Kind::kFailed;
+      return;
+    }
+    progress.outcome = progress.directory.empty()
+                           ? RestoreOutcome{.kind = RestoreOutcome::Kind::kDamaged}
+                           : restore_entries(files_, progress.directory, {journal_paths_, progress.partition.entries});
+    std::ranges::move(*progress.creation, std::back_inserter(progress.outcome.paths));
   }
 
-  Result<void, std::string> read_blocked() {
-    if (std::ranges::none_of(progress_, [](const auto& each) { return each.second.state == State::kBlocked; })) {
-      return {};
-    }
-    for (size_t i = 0; i < readers_.size(); ++i) {
-      const Status read = readers_[i].for_each_entry([this](const JournalEntry& entry) {
-        Progress& progress = progress_.at(journal_key(entry.target.topic_id, entry.target.directory_name));
-        if (progress.state == State::kBlocked) progress.partition.entries.push_back(JournaledBatches::of(entry));
-      });
-      if (!read) return unreadable_journal(journals[i].path, read.error());
-    }
-    return {};
-  }
-
-  // Returns whether the entries of a blocked partition need nothing more than the sync.
+  // Returns whether the partition's entries need nothing more than the sync.
   bool resolve(Progress& progress) const {
-    std::vector<JournaledBatches>& entries = progress.partition.entries;
-    std::ranges::sort(entries, {}, &JournaledBatches::base_offset);
+    const Partition& partition = progress.partition;
+    const RestoreOutcome& outcome = progress.outcome;
+    if (progress.directory.empty() && is_deleted(partition)) return true;
+    const auto rest = std::span(partition.entries).subspan(outcome.done);
+    if (outcome.kind == RestoreOutcome::Kind::kSuperseded) {
+      return give_up_entries(files_, progress.directory, {journal_paths_, rest}, partition.end_offset,
+                             kSupersededReason)
+          .has_value();
+    }
     // The log was synced up to its first entry when that was written.
-    progress.synced = entries.front().base_offset;
-    begin_log(progress);
+    progress.synced = std::max(partition.entries.front().base_offset, outcome.done_offset);
+    // The broker must not take a partition without a directory for an empty one.
+    if (progress.directory.empty() && partition.entries.front().begins == JournalBegins::kLog) {
+      progress.synced = partition.end_offset;
+    }
     if (!progress.creation) {
       log_error(
           "Cannot create {}/{} for the records in the commit journal: {}. The journal keeps them. Check the disk and "
           "its free space, and restart the broker",
-          directory_, printable(progress.partition.name), to_string(progress.creation.error()));
-      progress.synced = entries.back().next_offset;  // The broker must not take the partition for an empty one.
-    }
-    const RestoreOutcome outcome = write(progress);
-    const auto rest = std::span(entries).subspan(outcome.done);
-    if (outcome.kind == RestoreOutcome::Kind::kSuperseded) {
-      progress.synced = -1;
-      return give_up_entries(files_, progress.directory, rest, kSupersededReason).has_value();
+          directory_, printable(partition.name), to_string(progress.creation.error()));
+      progress.synced = partition.end_offset;
     }
     if (rest.empty()) return true;
     // The partition is there, so metadata that lacks its topic may be incomplete.
     if (outcome.kind == RestoreOutcome::Kind::kFailed) return false;
-    if (context_.topic_exists) return is_deleted(progress);
-    return progress.directory.empty() && !files_.exists(directory_ + "/" + progress.partition.name);
+    if (context_.topic_exists) return is_deleted(partition);
+    return progress.directory.empty() && !files_.exists(directory_ + "/" + partition.name);
   }
 
   FileSystem& files_;
   const std::string& directory_;
   const Context& context_;
-  std::vector<JournalReader> readers_;  // There is one for each of `journals`.
+  std::vector<std::string>& journal_paths_;
   std::map<uint64_t, Progress> progress_;
-  std::vector<Progress*> piece_;  // These partitions have entries that have been read but not written.
-  uint64_t piece_bytes_ = 0;
-  Paths paths_;
 };
 
 // Durably ends the life of the file's entries, except for those of the waiting partitions.
-Status JournalReplay::retire(FileSystem& files, File& file, const Partitions& waiting) {
+Status JournalReplay::retire(FileSystem& files, File& file, const Partitions& waiting) const {
   JournalControl control = file.control;
   std::erase_if(control.kept, [&](const KeptLog& log) { return !waiting.contains(log.key); });
-  control.kept_list = place_kept_list(control.kept.size(), file.control.kept_list, file.rounds_end);
+  // The unused blocks of the ring need no free space.
+  for (const JournalExtent& unused : file.unused) {
+    control.kept_list = place_kept_list(control.kept.size(), file.control.kept_list, unused.position);
+    if (control.kept_list.end() <= unused.end()) break;
+  }
   ++control.generation;
-  Status retired = control.kept.empty() ? drop_journal(files, file.path, file.damaged)
-                                        : write_journal_control(files, file.path, control);
+  const std::string& path = paths_[file.index];
+  Status retired =
+      control.kept.empty() ? drop_journal(files, path, file.set_aside) : write_journal_control(files, path, control);
   if (retired) file.control = std::move(control);
   return retired;
 }
@@ -329,34 +327,43 @@ Result<void, std::string> JournalReplay::replay(FileSystem& files, const std::st
                                                 const Context& context) {
   const Result<std::vector<DirectoryEntry>> names = files.list(directory);
   if (!names) return std::unexpected(sentence(directory, names.error()));
-  Pass pass(files, directory, context);
+  Pass pass(files, directory, context, paths_);
   for (const DirectoryEntry& entry : *names) {
     if (entry.is_directory || !is_journal_file(entry.name)) continue;
-    if (auto read = pass.replay_file(directory + "/" + entry.name); !read) return read;
+    if (auto read = pass.read_file(directory + "/" + entry.name); !read) return read;
   }
-  if (auto concluded = pass.conclude(); !concluded) return concluded;
-  if (const Status synced = pass.sync(); !synced) {
+  if (const Status synced = pass.write_and_sync(); !synced) {
     write_replay_marks(files, directory, {{.topic_id = {}, .partition = -1}});  // See DurableMark::tells_failed_sync.
-    return std::unexpected(fmt::format("{}: cannot sync the records that were replayed from the commit journal: {}",
-                                       directory, to_string(synced.error())));
+    return std::unexpected(
+        fmt::format("{}: cannot sync the records that were replayed from the commit journal: {}. The journal keeps "
+                    "them; check the disk and its free space, and try again",
+                    directory, to_string(synced.error())));
   }
   if (!pass.marks.empty()) write_replay_marks(files, directory, pass.marks);
-  if (!pass.postponed.empty()) marks_[directory] = std::move(pass.marks);
   for (File& file : pass.journals) {
     const Status retired = retire(files, file, pass.postponed);
-    if (!retired) return std::unexpected(sentence(file.path, retired.error()));
-    if (!file.control.kept.empty()) files_.push_back(std::move(file));
+    if (retired) continue;
+    const std::string text = "the commit journal cannot be updated: " + sentence(paths_[file.index], retired.error());
+    if (!lacks_space(retired.error())) return std::unexpected(text + "; check the disk, and try again");
+    log_warn("Some partitions load only when the disk has space, because {}", text);
+    pass.postpone_all(file);
   }
   if (pass.partitions() > 0) {
     log_info("Replayed the commit journals of {}: {} partitions, {} bytes restored, {} partitions postponed", directory,
              pass.partitions(), pass.missing_bytes, pass.postponed.size());
   }
+  if (!pass.postponed.empty()) marks_[directory] = std::move(pass.marks);
+  for (File& file : pass.journals) {
+    if (!file.control.kept.empty()) files_.push_back(std::move(file));
+  }
   for (auto& [key, partition] : pass.postponed) {
     // The partition has entries in the journals of two directories if it was moved between them.
     const auto [known, added] = waiting_.try_emplace(key, std::move(partition));
     if (added) continue;
-    std::ranges::move(pass.postponed[key].entries, std::back_inserter(known->second.entries));
-    std::ranges::sort(known->second.entries, {}, &JournaledBatches::base_offset);
+    const Partition& other = pass.postponed[key];
+    std::ranges::copy(other.entries, std::back_inserter(known->second.entries));
+    sort_entries(known->second.entries);
+    known->second.end_offset = std::max(known->second.end_offset, other.end_offset);
   }
   return {};
 }
@@ -376,13 +383,16 @@ Result<int64_t, JournalReplay::Fault> JournalReplay::finish(FileSystem& files, c
   const auto failed = [&](SysError error) {
     const SysError shown = error.code == ENODATA ? SysError{EIO} : error;
     return std::unexpected(
-        Fault{fmt::format("{}: cannot replay the commit journal: {}", directory, to_string(shown)), error});
+        Fault{fmt::format("{}: cannot replay the commit journal: {}. The journal keeps the records; check the "
+                          "partition's files and the disk",
+                          directory, to_string(shown)),
+              error});
   };
   if (partition.sync_error != 0) return failed({partition.sync_error});
   Result<std::vector<SyncPath>> paths;
   if (partition.entries.front().begins == JournalBegins::kLog) paths = restore_begun_log(files, directory, topic_id);
   if (!paths) return failed(paths.error());
-  const RestoreOutcome outcome = restore_entries(files, directory, partition.entries);
+  const RestoreOutcome outcome = restore_entries(files, directory, {paths_, partition.entries});
   if (outcome.kind == RestoreOutcome::Kind::kFailed) return failed(outcome.error);
   std::ranges::copy(outcome.paths, std::back_inserter(*paths));
   const auto rest = std::span(partition.entries).subspan(outcome.done);
@@ -391,22 +401,26 @@ Result<int64_t, JournalReplay::Fault> JournalReplay::finish(FileSystem& files, c
     return std::unexpected(
         Fault{fmt::format("{}: the commit journal holds offsets {} to {}, but records before them are missing or "
                           "damaged. A repair keeps the journal's records",
-                          directory, rest.front().base_offset, rest.back().next_offset - 1),
+                          directory, rest.front().base_offset, partition.end_offset - 1),
               {EBADMSG},
               rest.front().base_offset,
-              rest.back().next_offset});
+              partition.end_offset});
   }
-  const int64_t end = superseded ? 0 : partition.entries.back().next_offset;
+  const int64_t end = superseded ? 0 : partition.end_offset;
   Status done = files.sync_paths(*paths);
   if (done && !rest.empty()) {
-    done = give_up_entries(files, directory, rest, superseded ? kSupersededReason : "the loss was accepted");
+    done = give_up_entries(files, directory, {paths_, rest}, partition.end_offset,
+                           superseded ? kSupersededReason : "the loss was accepted");
   }
   auto node = waiting_.extract(found);
   for (File& file : files_) {
-    if (done && std::ranges::count(file.control.kept, key, &KeptLog::key) > 0) done = retire(files, file, waiting_);
+    if (!done || std::ranges::count(file.control.kept, key, &KeptLog::key) == 0) continue;
+    done = retire(files, file, waiting_);
+    // If a later file fails, the next attempt must not read this one.
+    if (done) std::erase_if(partition.entries, [&](const StoredEntry& entry) { return entry.file == file.index; });
   }
   if (done) return end;
-  if (is_fsync_error(done.error()) && done.error().code != ENOSPC) partition.sync_error = done.error().code;
+  if (is_fsync_error(done.error()) && !lacks_space(done.error())) partition.sync_error = done.error().code;
   waiting_.insert(std::move(node));
   return failed(done.error());
 }

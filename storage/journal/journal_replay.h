@@ -4,7 +4,7 @@
 // partition cannot be written, its journals stay with only those entries live. Every load of that partition then tries
 // again, and fails until they are written or the operator accepts the loss.
 //
-// The entries are read and written in pieces. Only those of partitions that meet an obstacle are held in memory whole.
+// Only the places of the entries are held in memory. Each partition reads its own entries back when it is written.
 //
 // All methods block. The starting thread calls replay(), and afterwards any thread may call finish().
 #pragma once
@@ -29,8 +29,10 @@ class JournalReplay {
   struct Context {
     std::vector<std::string> log_directories;  // A partition may have been moved to any of them.
     int64_t kafka_epoch = -1;                  // The epoch of the broker's registration if Apache Kafka wrote it.
-    // It is null in a cluster, which has no metadata yet. Entries are then dropped if their directory is gone.
+    // If it is null, entries are dropped when their partition's directory is gone.
     std::function<bool(Uuid topic_id)> topic_exists;
+    // Only hidden files are left in the log directory. No log is begun in it, and its journals are set aside.
+    bool emptied = false;
   };
   struct Fault {
     std::string text;
@@ -56,24 +58,26 @@ class JournalReplay {
   struct Partition {
     Uuid topic_id;
     std::string name;
-    std::vector<JournaledBatches> entries;
+    std::vector<StoredEntry> entries;
+    int64_t end_offset = 0;
     int sync_error = 0;  // A failed sync is never retried.
   };
   using Partitions = std::map<uint64_t, Partition>;  // The key is journal_key().
   struct File {
-    std::string path;
-    JournalControl control;  // Its kept logs are all the logs that have live entries in the file.
-    bool damaged = false;
-    uint64_t rounds_end = 0;  // A kept list may be written from here on.
+    uint16_t index = 0;                 // The file's path has this index in `paths_`.
+    JournalControl control;             // Its kept logs are all the logs that have live entries in the file.
+    bool set_aside = false;             // The file is renamed instead of being removed.
+    std::vector<JournalExtent> unused;  // A kept list may be written into these blocks, or after the last of them.
   };
   class Pass;
 
-  static Status retire(FileSystem& files, File& file, const Partitions& waiting);
+  Status retire(FileSystem& files, File& file, const Partitions& waiting) const;
 
   std::mutex mutex_;
   Partitions waiting_;
   std::map<std::string, std::vector<DurableMark>> marks_;
-  std::vector<File> files_;  // These journals have entries of waiting partitions.
+  std::vector<std::string> paths_;  // These are all journals that have been read.
+  std::vector<File> files_;         // These journals have entries of waiting partitions.
 };
 
 }  // namespace pelton::storage

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "proto/records/batch.h"
+#include "proto/records/crc32c.h"
 #include "storage/file/batch_reader.h"
 #include "storage/file/open_file.h"
 #include "storage/format/checkpoint.h"
@@ -27,6 +28,64 @@ using RestoreKind = RestoreOutcome::Kind;
 constexpr uint64_t kFirstLookBackBytes = uint64_t{16} << 10;
 constexpr uint64_t kMaxLookBackBytes = uint64_t{4} << 20;
 
+// Entries that continue each other are written together, in pieces of about this size.
+constexpr size_t kPieceBytes = size_t{1} << 20;
+constexpr uint64_t kFileBlockBytes = 4096;
+
+// Reads entries back from their journals.
+class PieceReader {
+ public:
+  struct Piece {
+    JournaledBatches batches;
+    size_t entries = 0;
+  };
+
+  PieceReader(FileSystem& files, StoredEntries stored) : files_(files), stored_(stored) {}
+
+  [[nodiscard]] size_t entries() const { return stored_.entries.size(); }
+
+  // Returns the entry `first`, extended by those that continue it until it has `min_bytes`.
+  Result<Piece> read(size_t first, size_t min_bytes) {
+    Piece piece;
+    for (const StoredEntry& stored : stored_.entries.subspan(first)) {
+      const Result<JournalEntry> entry = read_entry(stored);
+      if (!entry) return std::unexpected(entry.error());
+      if (piece.entries == 0) {
+        piece.batches = JournaledBatches::of(*entry);
+      } else if (!piece.batches.extend(*entry)) {
+        break;
+      }
+      ++piece.entries;
+      if (piece.batches.bytes.size() >= min_bytes) break;
+    }
+    return piece;
+  }
+
+ private:
+  Result<JournalEntry> read_entry(const StoredEntry& stored) {
+    if (!file_ || open_index_ != stored.file) {
+      Result<OpenFile> file = OpenFile::open(files_, stored_.journals[stored.file], OpenMode::kRead);
+      if (!file) return std::unexpected(file.error());
+      file_.emplace(std::move(*file));
+      open_index_ = stored.file;
+    }
+    bytes_.resize(stored.length);
+    const Result<size_t> got = files_.pread(file_->fd(), bytes_, stored.position);
+    if (!got) return std::unexpected(got.error());
+    Bytes rest = Bytes(bytes_).first(*got);
+    const std::optional<JournalEntry> entry =
+        proto::crc32c(rest) == stored.crc ? take_journal_entry(rest) : std::nullopt;
+    if (!entry) return sys_error(EIO);
+    return *entry;
+  }
+
+  FileSystem& files_;
+  StoredEntries stored_;
+  std::optional<OpenFile> file_;
+  uint16_t open_index_ = 0;
+  std::vector<uint8_t> bytes_;
+};
+
 Status write_batches(FileSystem& files, FileFd file, Bytes batches, uint64_t position) {
   const iovec piece{const_cast<uint8_t*>(batches.data()), batches.size()};
   return files.pwritev(file, &piece, 1, position);
@@ -39,15 +98,13 @@ std::unexpected<SysError> segment_read_error(SysError error) {
 
 class Restorer {
  public:
-  Restorer(FileSystem& files, const std::string& directory) : files_(files), directory_(directory) {}
+  Restorer(FileSystem& files, const std::string& directory, StoredEntries stored)
+      : files_(files), directory_(directory), pieces_(files, stored) {}
 
-  RestoreOutcome run(std::span<const JournaledBatches> entries) {
+  RestoreOutcome run() {
     has_loss_marker_ = files_.exists(directory_ + "/" + kAcceptLossMarker) && !has_loss_report(files_, directory_);
     Result<RestoreKind> kind = list_segments();
-    while (kind == RestoreKind::kRestored && outcome_.done < entries.size()) {
-      kind = restore(entries[outcome_.done]);
-      if (kind == RestoreKind::kRestored) ++outcome_.done;
-    }
+    while (kind == RestoreKind::kRestored && outcome_.done < pieces_.entries()) kind = restore_piece();
     outcome_.kind = kind.value_or(RestoreKind::kFailed);
     if (!kind) outcome_.error = kind.error();
     return std::move(outcome_);
@@ -62,6 +119,20 @@ class Restorer {
       if (base && *base >= 0 && entry.name == segment_file_name(*base, kLogSuffix)) segments_.insert(*base);
     }
     return RestoreKind::kRestored;
+  }
+
+  Result<RestoreKind> restore_piece() {
+    const Result<PieceReader::Piece> piece = pieces_.read(outcome_.done, piece_bytes_);
+    if (!piece) return std::unexpected(piece.error());
+    const Result<RestoreKind> kind = restore(piece->batches);
+    if (kind == RestoreKind::kRestored) {
+      outcome_.done += piece->entries;
+      outcome_.done_offset = std::max(outcome_.done_offset, piece->batches.next_offset);
+    } else if (kind && piece->entries > 1) {
+      piece_bytes_ = 0;  // The obstacle may concern only some of the entries, so they are tried one by one.
+      return RestoreKind::kRestored;
+    }
+    return kind;
   }
 
   Status open_segment(int64_t base) {
@@ -113,8 +184,8 @@ class Restorer {
     if (Status opened = open_segment(entry.segment_base); !opened) return std::unexpected(opened.error());
     present_.resize(entry.bytes.size());
     const Result<size_t> got = files_.pread(file_->fd(), present_, entry.position);
-    if (!got) return segment_read_error(got.error());
-    present_.resize(*got);
+    if (!got && got.error().code != EIO) return std::unexpected(got.error());
+    present_.resize(got.value_or(0));
     if (present_ != entry.bytes) {
       const Result<RestoreKind> checked = check_place(entry, unconnected);
       if (checked != RestoreKind::kRestored) return checked;
@@ -124,10 +195,27 @@ class Restorer {
       }
     }
     // Equal bytes are written too. After a failed sync they may be in pages that are clean but not on the disk.
-    const Status wrote = write_batches(files_, file_->fd(), entry.bytes, entry.position);
+    const Status wrote =
+        got ? write_batches(files_, file_->fd(), entry.bytes, entry.position) : write_unreadable(entry);
     if (!wrote) return std::unexpected(wrote.error());
     walked_ = {entry.next_offset, open_base_, entry.position + entry.bytes.size()};
     return RestoreKind::kRestored;
+  }
+
+  // The kernel reads a block before it writes a part of it. The write therefore ends with a whole block if the next
+  // entries fill that block, and a partial last block of the file is cut off first.
+  Status write_unreadable(const JournaledBatches& entry) {
+    const uint64_t block_end = (entry.position + entry.bytes.size() + kFileBlockBytes - 1) & ~(kFileBlockBytes - 1);
+    Result<PieceReader::Piece> piece = pieces_.read(outcome_.done, block_end - entry.position);
+    const Result<uint64_t> size = piece ? files_.size(file_->fd()) : std::unexpected(piece.error());
+    if (!size) return std::unexpected(size.error());
+    std::vector<uint8_t>& bytes = piece->batches.bytes;
+    bytes.resize(std::min<uint64_t>(bytes.size(), block_end - entry.position));
+    const uint64_t last_block = *size & ~(kFileBlockBytes - 1);
+    const bool covers_last_block = entry.position <= last_block && *size <= entry.position + bytes.size();
+    Status done = covers_last_block ? files_.truncate(file_->fd(), last_block) : Status();
+    if (done) done = write_batches(files_, file_->fd(), bytes, entry.position);
+    return done ? done : segment_read_error(done.error());
   }
 
   // Looks backwards for the header of a batch that ends at `place`, so that the rest of the segment need not be read.
@@ -136,7 +224,8 @@ class Restorer {
     for (uint64_t bytes = kFirstLookBackBytes; bytes <= kMaxLookBackBytes && before.size() < place.position;
          bytes *= 16) {
       before.resize(std::min(bytes, place.position));
-      if (files_.pread(file_->fd(), before, place.position - before.size()) != before.size()) return false;
+      const Result<size_t> got = files_.pread(file_->fd(), before, place.position - before.size());
+      if (got != before.size()) return !got && got.error().code == EIO;
       for (size_t size = proto::kBatchHeaderSize; size <= before.size(); ++size) {
         const Bytes batch = Bytes(before).last(size);
         if (proto::peek_batch_size(batch) == size && proto::BatchView(batch).next_offset() == place.offset) return true;
@@ -176,17 +265,21 @@ class Restorer {
     const Result<RestoreKind> reached = reach({entry.base_offset, open_base_, entry.position}, *size, unconnected);
     if (reached != RestoreKind::kRestored) return reached;
     const Bytes bytes(entry.bytes);
+    uint64_t missing_bytes = 0;
+    bool readable = true;  // A read that fails can take seconds, so the first one ends the search.
     for (size_t at = 0; at < bytes.size(); at += proto::BatchView(bytes.subspan(at)).size()) {
       const proto::BatchView batch(bytes.subspan(at));
       const bool present =
           at + batch.size() <= present_.size() &&
           std::ranges::equal(Bytes(present_).subspan(at, batch.size()), bytes.subspan(at, batch.size()));
       if (present) continue;
-      const Result<bool> other = holds_other_batch(batch, entry.position + at, *size);
-      if (!other) return std::unexpected(other.error());
-      if (*other) return RestoreKind::kSuperseded;
-      outcome_.missing_bytes += batch.size();
+      const Result<bool> other = readable ? holds_other_batch(batch, entry.position + at, *size) : false;
+      if (!other && other.error().code != EIO) return std::unexpected(other.error());
+      if (other.value_or(false)) return RestoreKind::kSuperseded;
+      if (!other) readable = false;
+      missing_bytes += batch.size();
     }
+    outcome_.missing_bytes += missing_bytes;
     return RestoreKind::kRestored;
   }
 
@@ -194,7 +287,7 @@ class Restorer {
   Result<bool> holds_other_batch(const proto::BatchView& batch, uint64_t position, uint64_t size) {
     BatchReader reader(files_, file_->fd(), position, size, proto::kBatchHeaderSize);
     const ReadStep step = reader.next();
-    if (step == ReadStep::kFailed) return segment_read_error(reader.error());
+    if (step == ReadStep::kFailed) return std::unexpected(reader.error());
     if (step != ReadStep::kBatch) return false;
     const proto::BatchView found(reader.batch());
     return found.crc() != batch.crc() && found.crc() == found.computed_crc();
@@ -202,6 +295,8 @@ class Restorer {
 
   FileSystem& files_;
   const std::string& directory_;
+  PieceReader pieces_;
+  size_t piece_bytes_ = kPieceBytes;
   RestoreOutcome outcome_;
   bool has_loss_marker_ = false;
   std::set<int64_t> segments_;
@@ -231,17 +326,26 @@ bool JournaledBatches::extend(const JournalEntry& entry) {
   return true;
 }
 
-RestoreOutcome restore_entries(FileSystem& files, const std::string& directory,
-                               std::span<const JournaledBatches> entries) {
-  return Restorer(files, directory).run(entries);
+RestoreOutcome restore_entries(FileSystem& files, const std::string& directory, StoredEntries stored) {
+  return Restorer(files, directory, stored).run();
 }
 
-Result<std::string> keep_entries(FileSystem& files, const std::string& directory,
-                                 std::span<const JournaledBatches> entries) {
-  std::string batches;
-  for (const JournaledBatches& entry : entries) batches += as_text(entry.bytes);
-  std::string path = directory + "/" + segment_file_name(entries.front().base_offset, ".journal") + kCutSuffix;
-  if (Status kept = write_file_atomically(files, path, batches); !kept) return std::unexpected(kept.error());
+Result<std::string> keep_entries(FileSystem& files, const std::string& directory, StoredEntries stored) {
+  std::string path = directory + "/" + segment_file_name(stored.entries.front().base_offset, ".journal") + kCutSuffix;
+  const Result<OpenFile> file = OpenFile::open(files, path + ".tmp", OpenMode::kCreate);
+  Status done = file ? files.truncate(file->fd(), 0) : std::unexpected(file.error());
+  PieceReader pieces(files, stored);
+  for (uint64_t next = 0, position = 0; done && next < pieces.entries();) {
+    const Result<PieceReader::Piece> piece = pieces.read(next, kPieceBytes);
+    if (!piece) return std::unexpected(piece.error());
+    done = write_batches(files, file->fd(), piece->batches.bytes, position);
+    next += piece->entries;
+    position += piece->batches.bytes.size();
+  }
+  if (done) done = files.sync(file->fd());
+  if (done) done = files.rename(path + ".tmp", path);
+  if (done) done = files.sync_directory(directory);
+  if (!done) return std::unexpected(done.error());
   return path;
 }
 

@@ -6,7 +6,9 @@
 //
 // A missing segment is created only for an entry that begins it, and only where the previous segment ends.
 //
-// These functions block and keep no state.
+// Bytes that give EIO contradict no entry, so an entry is written over them and after them.
+//
+// These functions block and keep no state. They hold about 1 MiB of entries in memory at a time.
 #pragma once
 
 #include <cstdint>
@@ -33,6 +35,22 @@ struct JournaledBatches {
   JournalBegins begins = JournalBegins::kNothing;
 };
 
+// A live entry that is still in its journal file.
+struct StoredEntry {
+  int64_t base_offset = 0;
+  uint32_t position = 0;
+  uint32_t length = 0;
+  uint32_t crc = 0;   // The CRC-32C of those bytes when their round was checked.
+  uint16_t file = 0;  // An index into StoredEntries::journals.
+  JournalBegins begins = JournalBegins::kNothing;
+};
+
+// The entries of one partition, sorted by offset.
+struct StoredEntries {
+  std::span<const std::string> journals;
+  std::span<const StoredEntry> entries;
+};
+
 struct RestoreOutcome {
   enum class Kind {
     kRestored,    // The segments have all entries that are not below the oldest segment.
@@ -44,16 +62,14 @@ struct RestoreOutcome {
   Kind kind = Kind::kRestored;
   SysError error;
   size_t done = 0;              // This many entries, from the first on, need nothing more than the sync.
+  int64_t done_offset = 0;      // Those entries end here.
   uint64_t missing_bytes = 0;   // The segments lacked these bytes.
   std::vector<SyncPath> paths;  // The caller must sync these paths.
 };
 
-// `entries` must be sorted by offset.
-RestoreOutcome restore_entries(FileSystem& files, const std::string& directory,
-                               std::span<const JournaledBatches> entries);
+RestoreOutcome restore_entries(FileSystem& files, const std::string& directory, StoredEntries stored);
 
 // Durably saves the batches in a file named *.cut in the partition's directory, and returns its path.
-Result<std::string> keep_entries(FileSystem& files, const std::string& directory,
-                                 std::span<const JournaledBatches> entries);
+Result<std::string> keep_entries(FileSystem& files, const std::string& directory, StoredEntries stored);
 
 }  // namespace pelton::storage

@@ -18,6 +18,7 @@ unit_programs += {
     'file/write_budget_test.cc',
     'format/formats_test.cc',
     'format/leader_epochs_test.cc',
+    'journal/journal_replay_test.cc',
     'journal/journal_space_test.cc',
     'log/cold_read_test.cc',
     'log/consumer_read_test.cc',
