@@ -77,13 +77,18 @@ MemberDirectories::Outcome MemberDirectories::inspect(FileSystem& files, const B
     }
   }
   for (const auto& [directory, member_file] : readable) {
-    auto marker = read_file(files, directory.path + "/" + storage::kCleanShutdownMarker, storage::kMaxCheckpointBytes);
-    if (marker) markers_[directory.path] = *marker;
     const auto is_partition = [](const std::string& name) {
       return storage::parse_partition_directory(name).has_value();
     };
-    inherited_ = inherited_ || member_file.contains(kInheritedLine) ||
-                 (member_file.empty() && std::ranges::any_of(directory.subdirectories, is_partition));
+    const bool has_partitions = std::ranges::any_of(directory.subdirectories, is_partition);
+    // A member writes its file before any journal or mark. If only those hidden files are left, the directory has been
+    // emptied, even if it has been formatted again.
+    if (member_file.empty() && !has_partitions && (directory.has_journals || !directory.marks_files.empty())) {
+      directory.blank = true;
+    }
+    auto marker = read_file(files, directory.path + "/" + storage::kCleanShutdownMarker, storage::kMaxCheckpointBytes);
+    if (marker && !directory.blank) markers_[directory.path] = *marker;
+    inherited_ = inherited_ || member_file.contains(kInheritedLine) || (member_file.empty() && has_partitions);
     if (epoch_after(member_file, kKafkaEpochKey) == kafka_epoch_) continue;
     // As a follower, Apache Kafka may have truncated logs below their durable marks.
     for (const std::string& file : directory.marks_files) {

@@ -28,7 +28,8 @@ class MemberDirectories {
  public:
   using Outcome = Result<void, std::string>;
 
-  // Call before the journals are replayed. The first of `directories` may hold a metadata log.
+  // Call before the journals are replayed. The first of `directories` may hold a metadata log. A directory that
+  // has been emptied is marked as blank.
   Outcome inspect(FileSystem& files, const BrokerConfig& config, std::span<storage::LogDirSurvey> directories);
   [[nodiscard]] int64_t kafka_epoch() const { return kafka_epoch_; }
   // Returns the broker epoch of the last shutdown if that left every log of every directory complete, or else -1.

@@ -1,10 +1,12 @@
 #include "broker/server/startup/journal_startup.h"
 
+#include <algorithm>
 #include <cerrno>
 #include <utility>
 
 #include "broker/control/controller/registration.h"
 #include "storage/file/open_file.h"
+#include "storage/format/log_dir_names.h"
 
 namespace pelton::broker {
 namespace {
@@ -15,6 +17,23 @@ namespace {
 int64_t epoch_of_apache_kafka(const CatalogReplay* metadata, int32_t node_id) {
   const BrokerRegistration* registration = metadata != nullptr ? metadata->broker(node_id) : nullptr;
   return registration != nullptr && registrant_of(*registration) == Registrant::kApacheKafka ? registration->epoch : -1;
+}
+
+// A partition would keep the startup from formatting an emptied directory, so the replay must not create one there.
+storage::JournalReplay::Context context_for(const storage::LogDirSurvey& directory, const BrokerConfig& config,
+                                            storage::JournalReplay::Context context) {
+  if (config.cluster.enabled) {
+    context.emptied = directory.blank;
+    // The replicas are refilled, so they must not get these entries at a later startup.
+    if (context.emptied) context.topic_exists = nullptr;
+  } else {
+    // An operator accepts the loss of a disk with an empty meta.properties.
+    const auto is_partition = [](const std::string& name) {
+      return storage::parse_partition_directory(name).has_value();
+    };
+    context.emptied = !directory.properties && std::ranges::none_of(directory.subdirectories, is_partition);
+  }
+  return context;
 }
 
 Result<JournalStartup, std::string> replay_in_context(FileSystem& files, const BrokerConfig& config,
@@ -34,7 +53,7 @@ Result<JournalStartup, std::string> replay_in_context(FileSystem& files, const B
     if (!locked && locked.error().code == EWOULDBLOCK)
       return std::unexpected(storage::directory_in_use(directory.path));
     const storage::OpenFile lock(files, locked.value_or(-1));
-    auto replayed = replay->replay(files, directory.path, context);
+    auto replayed = replay->replay(files, directory.path, context_for(directory, config, context));
     if (!replayed && &directory == &directories.front() && !config.cluster.enabled)
       return std::unexpected(replayed.error());
     if (!replayed) directory.withheld = std::move(replayed.error());

@@ -95,6 +95,62 @@ void remounted_copy_leads(Script& s) {
   s.require_log("a");
 }
 
+// Does what `rm -rf dir/*` does, which leaves the hidden files. The operator may then format the directory again.
+void empty_directories(Script& s, int32_t id) {
+  SimDisk& disk = s.machine(id).disk;
+  const SimDisk::FilePtr root = disk.back_up();
+  for (const auto& [name, directory] : root->entries) {
+    std::erase_if(directory->entries, [](const auto& entry) { return !entry.first.starts_with('.'); });
+  }
+  disk.restore(root);
+  if (s.world.chance(0.5)) return;
+  const broker::BrokerConfig& config = s.machine(id).process.config();
+  const std::string owner = fmt::format("version=1\nnode.id={}\ncluster.id={}\n", id, config.cluster_id);
+  for (const std::string& path : config.log_dirs) {
+    s.require(write_file_atomically(disk, path + "/meta.properties", owner).has_value(), "the directory is formatted");
+  }
+}
+
+void emptied_directory_is_refilled(Script& s) {
+  s.create();
+  s.shut_down(2);
+  s.machine(2).process.config().journal_bytes = int64_t{1} << 17;
+  restart(s, {2});
+  s.await_healthy();
+  s.commit("a");
+  s.run_for(kSecond);
+  // The journal begins this log.
+  s.route = {"new"};
+  s.create();
+  s.commit("b");
+  s.crash(2, CrashKind::kProcessKill);
+  empty_directories(s, 2);
+  s.start(2);
+  s.require(s.log_directory(2, s.route).empty(), "the journal rebuilds no log");
+  s.await_healthy();
+  s.require_log("b");
+  s.crash(2, CrashKind::kPowerLoss);
+  s.start(2);
+  s.await_healthy();
+  s.move_leader(2);
+  s.require_log("b");
+  s.route = {"topic"};
+  s.require_log("a");
+}
+
+void emptied_directory_is_not_eligible(Script& s) {
+  s.create({{"min.insync.replicas", "2"}});
+  s.commit("a");
+  shut_down_all(s);
+  empty_directories(s, 1);
+  const int32_t leader_epoch = s.state().leader_epoch;
+  restart(s, {1});
+  s.require(s.state().leader_epoch == leader_epoch && !has(s.state().elr, 1), "the marker of the shutdown is void");
+  restart(s, {2, 3});
+  s.await_healthy();
+  s.require_log("a");
+}
+
 // The broker reports the copy on its second disk as failed. That must not vouch for the copy on its first disk.
 void failed_copy_vouches_for_no_other(Script& s) {
   s.create({{"min.insync.replicas", "1"}});
@@ -691,6 +747,8 @@ constexpr DirectedCase kDiskCases[] = {
     {"restored_backup", [](Script& s) { old_copy_does_not_lead(s, /*unmounted=*/false); }},
     {"old_copy_is_adopted", old_copy_is_adopted},
     {"remounted_copy_leads", remounted_copy_leads},
+    {"emptied_directory_is_refilled", emptied_directory_is_refilled},
+    {"emptied_directory_is_not_eligible", emptied_directory_is_not_eligible},
     {"failed_copy_vouches_for_no_other", failed_copy_vouches_for_no_other},
     {"killed_while_waiting_for_controller", killed_while_waiting_for_controller},
     {"full_disk_hands_over", full_disk_hands_over},

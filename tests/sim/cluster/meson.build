@@ -71,6 +71,8 @@ foreach name : [
   'restored_backup',
   'old_copy_is_adopted',
   'remounted_copy_leads',
+  'emptied_directory_is_refilled',
+  'emptied_directory_is_not_eligible',
   'failed_copy_vouches_for_no_other',
   'killed_while_waiting_for_controller',
   'full_disk_hands_over',

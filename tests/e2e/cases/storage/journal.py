@@ -146,12 +146,28 @@ def new_partitions(context):
     for repairs in (False, True):
         broker = context.own(_SETTINGS)
         topic = _lose_new_topic(broker)
+        (broker.data_dir / f"{topic.name}-0").write_text("e2fsck has left this file")
         report = log_tool.run("verify", broker.data_dir)
         expect_equal(report.count("rebuild the directory from the journal"), _PARTITIONS, f"leftovers in {report}")
         if repairs:
             log_tool.run("repair", broker.data_dir, "--execute")
             expect_equal(journals.live(broker.data_dir), [], "journals after the repair")
         topic.check(broker.start())
+
+
+@case(brokers=("pelton",))
+def emptied_directory(context):
+    """After `rm -rf dir/*` the broker starts without topics, and the hidden journal is set aside."""
+    broker = context.own(_SETTINGS)
+    _lose_new_topic(broker)
+    for path in broker.data_dir.glob("[!.]*"):
+        if path.is_dir():
+            shutil.rmtree(path)
+        else:
+            path.unlink()
+    broker.start()
+    expect_equal(list(broker.data_dir.glob("new-*")), [], "directories of the removed topic")
+    expect_equal((len(journals.live(broker.data_dir)), len(journals.set_aside(broker.data_dir))), (0, 1), "journals")
 
 
 @case(brokers=("pelton",))
