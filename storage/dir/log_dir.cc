@@ -97,7 +97,7 @@ void LogDir::sync_later(std::vector<SyncPath> paths) {
   std::ranges::move(paths, std::back_inserter(pending_));
 }
 
-// Syncs the pending paths, the checkpoints, the durable marks and the log directory itself.
+// Syncs the pending paths, the durable marks and the log directory itself.
 Status LogDir::sync_pending(bool shared) {
   Result<std::vector<DirectoryEntry>> entries = state_->files.list(path());
   if (!entries) return std::unexpected(entries.error());
@@ -247,8 +247,11 @@ void LogDir::continue_replay(std::shared_ptr<JournalReplay> replay) {
 }
 
 void LogDir::all_loaded() {
-  for (const std::string& file : state_->old_marks) (void)state_->files.unlink(file);
-  state_->old_marks.clear();
+  const bool needed = state_->needs_old_marks();
+  std::unique_lock guard(state_->checkpoints_mutex);
+  std::ranges::move(std::exchange(state_->old_marks, {}), std::back_inserter(state_->kept_marks));
+  guard.unlock();
+  if (!needed) state_->drop_kept_marks();
 }
 
 void LogDir::delete_log(ShardStorage& storage, std::unique_ptr<Log> log, const TopicPartition& id) {
@@ -279,15 +282,13 @@ Status LogDir::set_aside(const TopicPartition& id) {
   // Gone from what was found, whatever its name is now: a topic of that name and another id gets a new directory.
   state_->take_out(id);
   state_->unsettled = true;
-  Status forgotten = forget({id});
-  if (!forgotten) {
-    // create_log() has to know that there is a line; that topic has nothing to do with where the old one ended.
-    std::lock_guard guard(state_->checkpoints_mutex);
-    PartitionCheckpoint& line = state_->checkpoints[id];
-    line.id = id;
-    line.recovery_point = 0;
+  // The next forget() or create_log() rewrites the files, once for all strays.
+  std::lock_guard guard(state_->checkpoints_mutex);
+  if (const auto line = state_->checkpoints.extract(id)) {
+    state_->note_gone(line.mapped());
+    state_->lines_unsaved = true;
   }
-  return renamed ? forgotten : renamed;
+  return renamed;
 }
 
 bool LogDir::discard_unfinished(const FoundPartition& found) {
@@ -300,8 +301,10 @@ bool LogDir::discard_unfinished(const FoundPartition& found) {
 }
 
 Status LogDir::settle() {
-  if (!state_->unsettled.exchange(false)) return {};
-  if (Status saved = state_->save_log_starts(); !saved) return saved;
+  const bool changed = state_->unsettled.exchange(false);
+  // The new marks have to be durable before all_loaded() removes the old ones.
+  if (!changed && state_->old_marks.empty()) return {};
+  if (Status saved = changed ? state_->save_log_starts() : Status(); !saved) return saved;
   // Only a file's own sync is sure to report a writeback error from before this process started.
   return sync_pending(/*shared=*/false);
 }

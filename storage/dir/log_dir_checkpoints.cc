@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "storage/dir/log_dir_state.h"
+#include "storage/file/file_replacement.h"
 #include "storage/format/checkpoint.h"
 #include "storage/format/own_files.h"
 
@@ -24,13 +25,6 @@ namespace {
 
 bool is_of_empty_log(const PartitionCheckpoint& line) {
   return line.recovery_point == 0 && line.log_start_offset == 0 && line.high_watermark == 0 && line.clean_end == 0;
-}
-
-std::vector<SyncPath> checkpoint_paths_in(const std::string& directory) {
-  return {{.path = directory + "/" + kRecoveryPointCheckpoint},
-          {.path = directory + "/" + kHighWatermarkCheckpoint},
-          {.path = directory + "/" + kCleanerCheckpoint},
-          {.path = directory, .is_directory = true}};
 }
 
 // Returns whether the log start has changed. A client may have been given a later one since `next` was collected.
@@ -44,7 +38,7 @@ bool replace_checkpoint(PartitionCheckpoint& line, const PartitionCheckpoint& ne
 
 }  // namespace
 
-std::vector<SyncPath> LogDir::checkpoint_paths() const { return checkpoint_paths_in(path()); }
+std::vector<SyncPath> LogDir::checkpoint_paths() const { return {{.path = path(), .is_directory = true}}; }
 
 std::optional<PartitionCheckpoint> LogDir::checkpoint_of(const TopicPartition& id) const {
   const std::lock_guard guard(state_->checkpoints_mutex);
@@ -160,7 +154,7 @@ Status LogDir::State::write_checkpoints() {
     if (line.idle_offset > 0) idle.push_back({line.id.topic, line.id.partition, line.idle_offset});
   });
   const auto save = [&](const char* name, const std::vector<OffsetCheckpointEntry>& entries) {
-    return replace_file_unsynced(files, path(name), format_offset_checkpoint(entries));
+    return replace_file_synced(files, path(name), format_offset_checkpoint(entries));
   };
   Status saved = save(kRecoveryPointCheckpoint, recovery);
   if (saved) saved = save(kHighWatermarkCheckpoint, watermark);
@@ -221,9 +215,9 @@ Status LogDir::State::forget_earlier(const TopicPartition& id) {
   const std::lock_guard saving(saving_mutex);
   Status gone = save_log_starts();
   if (gone) gone = write_checkpoints();
-  if (gone) gone = files.sync_paths(checkpoint_paths_in(options.path));
+  if (gone) gone = files.sync_directory(options.path);
   guard.lock();
-  if (!gone) stale_lines.insert(id);  // The files may have been written, but they are not synced.
+  if (!gone) stale_lines.insert(id);  // The files may have been replaced, but their names are not synced.
   return gone;
 }
 

@@ -1,6 +1,9 @@
 // LogDir::State: opening and formatting a data directory, its checkpoints.
 #include <algorithm>
 #include <cstring>
+#include <mutex>
+#include <unordered_set>
+#include <utility>
 
 #include <fmt/format.h>
 
@@ -250,14 +253,17 @@ template <class Set>
 Result<bool, std::string> LogDir::State::read_checkpoint(const char* name, std::string_view effect, Set set) {
   Result<std::string> text = read_file(files, path(name), kMaxCheckpointBytes);
   if (is_unreadable(text)) return open_failure(path(name), text.error());
-  // Apache Kafka creates these files empty, and fills them when it has entries.
+  const std::string_view file = name;
+  // Apache Kafka creates these files empty, and fills the cleaner's only after a compaction.
+  if (text && text->empty() && file != kCleanerCheckpoint) {
+    log_warn("{} is empty, so its entries may have been lost. For every partition, {}", path(name), effect);
+  }
   if (text ? text->empty() : text.error().code == ENOENT) return false;
   auto entries = text ? parse_offset_checkpoint(*text) : std::nullopt;
   bool damaged = !entries;
   if (damaged) {
     // A compacted offset that is too high would let compaction drop a tombstone before the records that it deletes.
     // Such an idle offset would let a replay forget recent producers.
-    const std::string_view file = name;
     bool salvage = text && file != kCleanerCheckpoint && file != kIdleOffsetCheckpoint;
     entries = salvage_offset_checkpoint(salvage ? *text : std::string_view());
     log_warn("{} is damaged and will be rewritten; {} of its entries are used. For any other partition, {}", path(name),
@@ -288,7 +294,7 @@ Result<void, std::string> LogDir::State::read_checkpoints() {
   read = read_checkpoint(kCaughtUpCheckpoint, "the time of the last write to the log is used instead",
                          [](PartitionCheckpoint& line, int64_t ms) { line.caught_up_ms = ms; });
   if (!read) return Failure(read.error());
-  // This file is not synced, and other releases ignore it. A truncation or a deletion leaves a lower high watermark.
+  // Other releases ignore this file. A truncation or a deletion leaves a lower high watermark.
   // Both files are written together, so a much older one is from before a downgrade and may describe other records.
   const Result<int64_t> idle_ms = files.modified_ms(path(kIdleOffsetCheckpoint));
   const int64_t watermarks_ms = files.modified_ms(path(kHighWatermarkCheckpoint)).value_or(0);
@@ -327,6 +333,7 @@ Result<void, std::string> LogDir::State::read_marks(const std::vector<DirectoryE
       offset = std::max(offset, mark.offset);
     }
   }
+  first_new_marks = next_marks;
   return {};
 }
 
@@ -335,6 +342,33 @@ void LogDir::State::open_marks(DirectorySync& sync) {
   if (sync.marks) return;
   auto marks = DurableMarks::create(files, path(kDurableMarks + std::to_string(next_marks++)));
   if (marks) sync.marks = std::move(*marks);
+}
+
+bool LogDir::State::needs_old_marks() {
+  std::unordered_set<std::string> needed;
+  for (const FoundPartition& found : partitions) {
+    const auto mark = durable_offsets.find(mark_name(found.topic_id, found.id.partition));
+    const std::lock_guard guard(checkpoints_mutex);
+    const auto line = checkpoints.find(found.id);
+    const int64_t recovery_point = line == checkpoints.end() ? 0 : line->second.recovery_point;
+    if (mark != durable_offsets.end() && mark->second > recovery_point) needed.insert(mark->first);
+  }
+  for (int32_t number = first_new_marks; number < next_marks && !needed.empty(); ++number) {
+    const auto marks = DurableMarks::read(files, path(kDurableMarks + std::to_string(number)));
+    if (!marks) continue;
+    for (const DurableMark& mark : *marks) needed.erase(mark_name(mark.topic_id, mark.partition));
+  }
+  return !needed.empty();
+}
+
+void LogDir::State::drop_kept_marks() {
+  std::unique_lock guard(checkpoints_mutex);
+  const std::vector<std::string> kept = kept_marks;
+  guard.unlock();
+  for (const std::string& file : kept) (void)files.unlink(file);
+  // Another thread must not sync the directory before the files are gone, so it may repeat the unlinks until here.
+  guard.lock();
+  kept_marks.clear();
 }
 
 void LogDir::State::note_failed_sync() {

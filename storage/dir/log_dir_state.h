@@ -56,6 +56,10 @@ struct LogDir::State {
   void read_last_clean_shutdown();
   // Its file, when this shard has none yet.
   void open_marks(DirectorySync& sync);
+  // Returns whether the old marks show more of a partition than its checkpoint does, and no new file has its mark.
+  bool needs_old_marks();
+  // Call it before the sync of the log directory that makes a lower offset durable.
+  void drop_kept_marks();
   // For the next start, when no shard has marks yet.
   void note_failed_sync();
   // Returns whether the file is damaged. `effect` tells the operator what the loss of an entry means.
@@ -113,6 +117,7 @@ struct LogDir::State {
   // What earlier runs noted: the directory's files, and the offsets by "<topic id>-<partition>".
   std::vector<std::string> old_marks;
   std::unordered_map<std::string, int64_t> durable_offsets;
+  int32_t first_new_marks = 0;  // The files of this run are numbered from here up to next_marks.
   std::atomic<int32_t> next_marks{0};
   bool sync_failed = false;  // in an earlier run
 
@@ -136,6 +141,7 @@ struct LogDir::State {
   bool lines_unsaved = false;          // they were noted since the files were written
   uint64_t round = 1;                  // It counts the checkpoint rounds.
   size_t lines_in_round = 0;           // The entries that the periodic round in progress has passed.
+  std::vector<std::string> kept_marks;  // These old files have outlived the startup, because the disk was full.
   std::set<std::string> offline_logs;  // of this run: the next clean stop does not vouch for them
   // These entries have left `checkpoints`, but may still be in the files that write_checkpoints() writes.
   std::set<TopicPartition> stale_lines;

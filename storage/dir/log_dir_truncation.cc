@@ -33,13 +33,12 @@ Status LogDir::sync_checkpoints() {
   std::unique_lock guard(state_->checkpoints_mutex);
   const bool has_stale_starts = state_->last_stale_version > state_->starts_in_file;
   guard.unlock();
-  // Periodic checkpoints are not synced, so the disk may hold higher entries even if nothing has changed here.
-  for (const SyncPath& each : checkpoint_paths()) {
-    if (const Status synced = sync_once(state_->files, each); !synced) {
-      guard.lock();
-      state_->lines_unsaved = true;  // The next call must write new files instead of repeating this sync.
-      return synced;
-    }
+  state_->drop_kept_marks();
+  // A periodic checkpoint does not sync its renames, so the disk may hold higher entries even if nothing has changed.
+  if (const Status synced = sync_once(state_->files, {.path = path(), .is_directory = true}); !synced) {
+    guard.lock();
+    state_->lines_unsaved = true;  // The next call must write new files instead of repeating this sync.
+    return synced;
   }
   if (!has_stale_starts) return {};
   // The log starts come last. Only a recovery from the lowered recovery point finds the epochs below an old start.

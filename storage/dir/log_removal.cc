@@ -239,6 +239,7 @@ Status LogRemoval::erase_offsets(FileSystem& files, LogDir& home, const std::deq
   std::ranges::transform(entries, std::back_inserter(ids), &Entry::id);
   if (const Status forgotten = home.forget(ids); !forgotten) return forgotten;
   if (const Status saved = home.state_->save_log_starts(); !saved) return saved;
+  home.state_->drop_kept_marks();
   std::vector<SyncPath> paths = home.checkpoint_paths();
   const Result<std::vector<DirectoryEntry>> names = files.list(home.path());
   if (!names) return std::unexpected(names.error());

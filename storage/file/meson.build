@@ -5,6 +5,7 @@ sources = files(
   'disk_job.cc',
   'disk_scheduler.cc',
   'file_removal.cc',
+  'file_replacement.cc',
   'limit_pace.cc',
   'lookup_files.cc',
   'paced_files.cc',

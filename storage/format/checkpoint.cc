@@ -36,6 +36,12 @@ std::optional<OffsetCheckpointEntry> parse_offset_line(std::string_view line) {
   return OffsetCheckpointEntry{std::string(topic), *partition, *offset};
 }
 
+// Reads nothing if the size differs.
+bool file_has_text(FileSystem& files, const std::string& path, std::string_view text) {
+  const Result<OpenFile> file = OpenFile::open(files, path, OpenMode::kRead);
+  return file && files.size(file->fd()) == text.size() && read_file(files, path, text.size()) == text;
+}
+
 }  // namespace
 
 template <class T>
@@ -137,15 +143,17 @@ std::set<std::string> parse_clean_shutdown(std::string_view text) {
 }
 
 Status replace_file_unsynced(FileSystem& files, const std::string& path, std::string_view text) {
-  std::string temporary = path + ".tmp";
+  // The same bytes are written in place, where no power loss can damage them.
+  const bool in_place = !text.empty() && file_has_text(files, path, text);
+  const std::string written = in_place ? path : path + ".tmp";
   {
-    Result<OpenFile> file = OpenFile::open(files, temporary, OpenMode::kCreate);
+    Result<OpenFile> file = OpenFile::open(files, written, OpenMode::kCreate);
     if (!file) return std::unexpected(file.error());
-    if (Status cut = files.truncate(file->fd(), 0); !cut) return cut;
+    if (Status cut = in_place ? Status() : files.truncate(file->fd(), 0); !cut) return cut;
     iovec piece{const_cast<char*>(text.data()), text.size()};
     if (Status wrote = files.pwritev(file->fd(), &piece, 1, 0); !wrote) return wrote;
   }
-  return files.rename(temporary, path);
+  return in_place ? Status() : files.rename(written, path);
 }
 
 Status write_new_file(FileSystem& files, const std::string& path, std::string_view text) {

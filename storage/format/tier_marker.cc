@@ -5,6 +5,7 @@
 #include <tuple>
 #include <utility>
 
+#include "storage/file/file_replacement.h"
 #include "storage/file/unsynced_files.h"
 #include "storage/format/checkpoint.h"
 #include "storage/format/own_files.h"
@@ -63,13 +64,7 @@ Status save_tier_marker(FileSystem& files, const std::string& directory, const T
   const std::string guard = directory + "/" + kTierGuard;
   const std::string text = marker.text();
   Status saved = files.exists(guard) ? Status() : write_new_file(files, guard, "");
-  if (saved && read_file(files, path, text.size()).value_or("") != text) {
-    const std::string temporary = path + ".tmp";
-    std::ignore = files.unlink(temporary);
-    saved = write_new_file(files, temporary, text);
-    if (saved) saved = sync_once(files, {.path = temporary});
-    if (saved) saved = files.rename(temporary, path);
-  }
+  if (saved && read_file(files, path, text.size()).value_or("") != text) saved = replace_file_synced(files, path, text);
   return saved ? sync_once(files, {.path = directory, .is_directory = true}) : saved;
 }
 

@@ -4,15 +4,14 @@
 
 #include <cerrno>
 #include <cstddef>
-#include <tuple>
 #include <utility>
 
 #include "broker/core/shard/broker_shard.h"
 #include "broker/data/remote_metadata/metadata_batches.h"
 #include "reactor/base/log.h"
 #include "storage/file/directory_work.h"
+#include "storage/file/file_replacement.h"
 #include "storage/file/lookup_files.h"
-#include "storage/file/open_file.h"
 #include "storage/format/own_files.h"
 
 namespace pelton::broker {
@@ -24,17 +23,9 @@ constexpr int32_t kSnapshotReadBytes = 256 << 10;
 constexpr const char* kSnapshotLoadLane = "remote-metadata-load";
 constexpr const char* kSnapshotUpdateLane = "remote-metadata-update";
 
-Status replace_snapshot_file(FileSystem& files, const std::string& path, std::vector<uint8_t> bytes) {
+Status replace_snapshot_file(FileSystem& files, const std::string& path, Bytes bytes) {
   if (bytes.size() > kMaxReplaySnapshotBytes) return sys_error(EFBIG);
-  const std::string temporary = path + ".tmp";
-  const auto file = storage::OpenFile::open(files, temporary, OpenMode::kCreate);
-  if (!file) return std::unexpected(file.error());
-  const iovec piece{bytes.data(), bytes.size()};
-  Status outcome = files.truncate(file->fd(), 0);
-  if (outcome) outcome = files.pwritev(file->fd(), &piece, 1, 0);
-  if (outcome) outcome = files.rename(temporary, path);
-  if (!outcome) std::ignore = files.unlink(temporary);
-  return outcome;
+  return storage::replace_file_synced(files, path, as_text(bytes));
 }
 
 }  // namespace

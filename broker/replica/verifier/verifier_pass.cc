@@ -8,6 +8,7 @@
 
 #include "reactor/base/backoff.h"
 #include "reactor/base/duration.h"
+#include "storage/file/file_replacement.h"
 #include "storage/file/lookup_files.h"
 #include "storage/format/own_files.h"
 
@@ -104,7 +105,7 @@ void VerifierPass::save() {
   places.insert(places.end(), rechecks_.begin(), rechecks_.end());
   const std::string path = directory_.path() + "/" + storage::kVerifierCheckpoint;
   auto write = [path, text = fmt::format("{}\n{}", finished_ms_, storage::format_offset_checkpoint(places))](
-                   FileSystem& files) { return storage::replace_file_unsynced(files, path, text); };
+                   FileSystem& files) { return storage::replace_file_synced(files, path, text); };
   auto written = [this, path](Status outcome) {
     saving_ = false;
     if (!outcome)

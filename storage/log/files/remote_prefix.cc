@@ -2,22 +2,13 @@
 
 #include <string_view>
 
-#include "storage/file/unsynced_files.h"
+#include "storage/file/file_replacement.h"
 #include "storage/format/checkpoint.h"
 #include "storage/format/tier_marker.h"
 #include "storage/producer/producer_snapshot.h"
 #include "storage/segment/segment.h"
 
 namespace pelton::storage {
-namespace {
-
-// The caller syncs the directory.
-Status replace_and_sync(FileSystem& files, const std::string& path, std::string_view text) {
-  const Status wrote = replace_file_unsynced(files, path, text);
-  return wrote ? sync_once(files, {.path = path}) : wrote;
-}
-
-}  // namespace
 
 std::optional<RemotePrefix> parse_remote_prefix(int64_t log_start_offset, int64_t end_offset, Bytes epoch_checkpoint,
                                                 Bytes producer_snapshot) {
@@ -33,17 +24,18 @@ Status write_remote_prefix(FileSystem& files, const std::string& directory, cons
   LeaderEpochs history;
   history.load(prefix.epochs);
   const TierMarker marker = TierMarker::of(prefix.log_start_offset, prefix.end_offset, history);
-  Status wrote = replace_and_sync(files, directory + "/" + segment_file_name(prefix.end_offset, kSnapshotSuffix),
-                                  as_text(prefix.producer_snapshot));
+  Status wrote = replace_file_synced(files, directory + "/" + segment_file_name(prefix.end_offset, kSnapshotSuffix),
+                                     as_text(prefix.producer_snapshot));
   if (!wrote) return wrote;
-  wrote =
-      replace_and_sync(files, directory + "/" + kLeaderEpochCheckpoint, format_leader_epochs(marker.epochs.entries()));
+  const std::string epochs = format_leader_epochs(marker.epochs.entries());
+  wrote = replace_file_synced(files, directory + "/" + kLeaderEpochCheckpoint, epochs);
   return wrote ? save_tier_marker(files, directory, marker) : wrote;
 }
 
 Status create_log_after(FileSystem& files, const std::string& directory, Uuid topic_id, const RemotePrefix& prefix) {
   Status done = files.exists(directory) ? Status() : files.make_directory(directory);
-  if (done) done = replace_and_sync(files, directory + "/" + kPartitionMetadata, format_partition_metadata(topic_id));
+  const std::string metadata = format_partition_metadata(topic_id);
+  if (done) done = replace_file_synced(files, directory + "/" + kPartitionMetadata, metadata);
   if (done) done = write_remote_prefix(files, directory, prefix);
   if (done) done = write_new_file(files, directory + "/" + segment_file_name(prefix.end_offset, kLogSuffix), "");
   if (done) done = files.sync_directory(directory);

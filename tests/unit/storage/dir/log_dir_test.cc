@@ -13,6 +13,7 @@
 #include "storage/format/log_dir_names.h"
 #include "storage/log/write/log_deletion.h"
 #include "tests/unit/storage/harness.h"
+#include "tests/unit/storage/log/damaged_logs.h"
 
 namespace pelton::storage::log_dir_test {
 namespace {
@@ -92,13 +93,18 @@ TEST(LogDir, AStartSettlesByOneSync) {
   h.settle();
   h.restart();
   int before = h.io.fs.bulk_syncs;
+  h.io.fs.bulk_synced.clear();
   ASSERT_TRUE(h.log_dir->settle());
-  EXPECT_EQ(h.io.fs.bulk_syncs, before) << "a clean stop has synced everything";
+  EXPECT_EQ(h.io.fs.bulk_syncs, before + 1);
+  const std::string data = h.dir / "data";
+  EXPECT_EQ(h.io.fs.bulk_synced, (std::set{data, data + "/.durable-offsets-0", data + "/.durable-offsets-1"}))
+      << "a clean stop has synced everything but the new marks";
   h.crash();
   h.start();
   before = h.io.fs.bulk_syncs;
   int files = h.io.fs.syncs;
   ASSERT_TRUE(h.log_dir->settle());
+  h.log_dir->all_loaded();
   ASSERT_TRUE(h.log_dir->settle());
   EXPECT_EQ(h.io.fs.bulk_syncs, before + 1);
   EXPECT_EQ(h.io.fs.syncs, files);
@@ -162,6 +168,44 @@ TEST(LogDir, WhatIsSetAsideMakesRoomForATopicOfThatName) {
   ASSERT_TRUE(created.has_value()) << to_string(created.error());
   h.log = std::move(*created);
   EXPECT_EQ(h.log->next_offset(), 0);
+}
+
+TEST(LogDir, StraysShareOneRewriteOfTheCheckpoints) {
+  Harness h;
+  std::vector<PartitionCheckpoint> strays;
+  for (int32_t index = 0; index < 20; ++index) {
+    strays.push_back({{"stray", index}, 5, 0, 5});
+    fs::create_directory(h.dir / ("data/" + strays.back().id.directory_name()));
+  }
+  ASSERT_TRUE(test::write_checkpoints(*h.log_dir, strays));
+  h.io.fs.written.clear();
+  for (const PartitionCheckpoint& stray : strays) ASSERT_TRUE(h.log_dir->set_aside(stray.id));
+  ASSERT_TRUE(h.log_dir->forget({}));
+  EXPECT_EQ(h.io.fs.written.size(), 2U);
+  EXPECT_EQ(read_all(h.dir / "data/recovery-point-offset-checkpoint"), "0\n0\n");
+}
+
+TEST(LogDir, AnEmptyCheckpointIsReported) {
+  Harness h;
+  h.stop();
+  write_all(h.dir / "data/cleaner-offset-checkpoint", "");
+  EXPECT_EQ(test::logged_by([&] { h.start(); }), "") << "Apache Kafka leaves this file empty";
+  h.crash();
+  write_all(h.dir / "data/recovery-point-offset-checkpoint", "");
+  EXPECT_TRUE(test::logged_by([&] { h.start(); }).contains("recovery-point-offset-checkpoint is empty"));
+}
+
+TEST(LogDir, ACheckpointWhoseSyncFailsReplacesNothing) {
+  Harness h;
+  const std::string file = h.dir / "data/recovery-point-offset-checkpoint";
+  ASSERT_TRUE(test::write_checkpoints(*h.log_dir, {{h.id, 30, 0, 30}}));
+  h.io.fs.sync_error = EIO;
+  EXPECT_FALSE(test::write_checkpoints(*h.log_dir, {{h.id, 40, 0, 40}}));
+  EXPECT_EQ(read_all(file), "0\n1\nt 0 30\n");
+  EXPECT_FALSE(fs::exists(file + ".tmp")) << "the next attempt must not sync this file again";
+  h.io.fs.sync_error = 0;
+  EXPECT_TRUE(h.log_dir->save_checkpoints());
+  EXPECT_EQ(read_all(file), "0\n1\nt 0 40\n");
 }
 
 TEST(LogDir, OtherDirectoriesAreLeftAlone) {
