@@ -73,6 +73,7 @@ sources = files(
   'backpressure_test.cc',
   'disk_test.cc',
   'earlier_writes_test.cc',
+  'evidence_crash_test.cc',
   'fetch_messages_test.cc',
   'io_test.cc',
   'journal_crash_test.cc',

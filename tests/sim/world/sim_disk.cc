@@ -13,6 +13,13 @@ namespace {
 
 // What the start-up's and shutdown's own syncs take.
 constexpr uint64_t kBlockingSyncNs = 50 * kMicro;
+// This share of the power losses keeps every name and no unsynced byte.
+constexpr double kOnlyNamesChance = 0.25;
+
+// These files are replaced without a sync (docs/design/recovery.md#replacing-a-file).
+bool is_rebuilt_from_batches(const std::string& name) {
+  return name == "leader-epoch-checkpoint" || name.ends_with(".txnindex");
+}
 
 std::vector<std::string> parts_of(const std::string& path) {
   std::vector<std::string> parts;
@@ -365,6 +372,11 @@ Status SimDisk::rename(const std::string& from, const std::string& to) {
   if (target->file != nullptr && target->file->is_directory() && !target->file->entries.empty())
     return sys_error(ENOTEMPTY);
   if (target->file != nullptr) give_space_back(target->file->size());
+  const bool risks_bytes = target->file != nullptr && target->file->durable_size() > 0 && source->file->dirty();
+  if (risks_bytes && checks_replacements && !faults.sync_lies && !is_rebuilt_from_batches(target->name)) {
+    std::fprintf(stderr, "%s is renamed over %s before its sync\n", from.c_str(), to.c_str());
+    CHECK(false, "a durable file was replaced by one that is not durable");
+  }
   change(source->file, source->directory, source->name, target->directory, target->name);
   if (to.ends_with(".log.swap")) world_.count(Fault::kSegmentMerge);
   world_.trace("rename", source->file->id());
@@ -668,12 +680,12 @@ void SimDisk::collect(const FilePtr& file, bool durable, std::vector<FilePtr>& o
     collect(inner, durable, out);
 }
 
-void SimDisk::lose_changes() {
+void SimDisk::lose_changes(bool keeps_all) {
   bool journal = world_.chance(0.5);
   if (faults.loses_page_cache) changes_.clear();
   size_t kept = world_.below(changes_.size() + 1);
   for (size_t i = 0; i < changes_.size(); ++i) {
-    bool survives = journal ? i < kept : world_.chance(0.5);
+    bool survives = keeps_all || (journal ? i < kept : world_.chance(0.5));
     if (survives) apply(changes_[i]);
   }
   changes_.clear();
@@ -687,7 +699,8 @@ void SimDisk::crash(CrashKind kind) {
   io_errors_ = 0;
   world_.trace(kind == CrashKind::kPowerLoss ? "power loss" : "process kill");
   if (kind == CrashKind::kProcessKill) return;
-  lose_changes();
+  const bool only_names = faults.keeps_only_names || world_.chance(kOnlyNamesChance);
+  lose_changes(only_names);
   std::vector<FilePtr> files;
   collect(root_, true, files);
   std::set<uint64_t> seen;  // a file may have two names when half a rename survived
@@ -696,7 +709,7 @@ void SimDisk::crash(CrashKind kind) {
     if (file->is_directory()) {
       file->entries = file->durable_entries;
     } else {
-      if (file->lose_power(world_, faults.loses_page_cache)) world_.count(Fault::kTornWrites);
+      if (file->lose_power(world_, only_names || faults.loses_page_cache)) world_.count(Fault::kTornWrites);
       file->error_told = true;
     }
   }

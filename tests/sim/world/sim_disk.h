@@ -3,7 +3,8 @@
 // What is written is seen by everybody at once. After the process dies it is all still there; after a
 // power loss only what was synced is sure: each other block of 512 bytes, each size and each change of
 // a directory is there or not as the world draws. Changes of directories are lost from the newest on
-// (a journal), or each for itself.
+// (a journal), or each for itself. Some power losses keep all of them and no unsynced byte, as XFS does when it has
+// written its log: a file that was renamed without a sync is then empty.
 //
 // While it is in trouble, reads, writes and syncs fail with EIO as the world draws; a full disk takes what still
 // has room and refuses the rest. A failed write may have done a part of its work.
@@ -51,14 +52,17 @@ class SimDisk : public FileSystem {
     double slow_work = 0.0;    // This is the chance that an asynchronous write or a task takes up to seconds.
     bool no_direct_io = false;  // Opening a file with kDurableWrite fails with EINVAL.
     bool durable_write_lies = false;  // A kDurableWrite reports success and reaches only the page cache.
-    // If set, these two replace the world's draws at a power loss. The first applies to newest_durable_write().
+    // If set, these replace the world's draws at a power loss. The first applies to newest_durable_write().
     std::function<bool(uint64_t sector)> sector_arrives;
     bool loses_page_cache = false;
+    bool keeps_only_names = false;
   };
 
   explicit SimDisk(World& world);
 
   Faults faults;
+  // Renaming an unsynced file over a durable one aborts the run, unless a load rebuilds that file from the batches.
+  bool checks_replacements = true;
   // A FileSystemSync makes only the paths durable that covers() has accepted, so it hides no missing sync.
   struct Sharing {
     size_t min_paths = 0;  // With 0, the disk has no FileSystemSync.
@@ -221,7 +225,7 @@ class SimDisk : public FileSystem {
   static void apply(const Change& change);
   template <class Which>
   void make_durable(Which&& which);
-  void lose_changes();
+  void lose_changes(bool keeps_all);
   static void collect(const FilePtr& file, bool durable, std::vector<FilePtr>& out);
 
   World& world_;

@@ -47,6 +47,7 @@ class SimFile {
   bool dirty() const { return !dirty_.empty() || size_written_ != 0; }
 
   // --- bytes, as the device has them ---
+  uint64_t durable_size() const { return durable_size_; }
   SyncPromise begin_sync() const;
   void finish_sync(const SyncPromise& promise);
   // Makes only this range durable, and the size if the range needs it, as a write with O_DSYNC does.
