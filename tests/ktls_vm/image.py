@@ -12,7 +12,7 @@ _INIT = pathlib.Path(__file__).resolve().parent / "init"
 # What the guest may need, with what those need: disk, network, kernel TLS and its ciphers.
 _MODULES = ("virtio_pci", "virtio_blk", "virtio_net", "tls", "aesni-intel", "gcm", "chacha20poly1305",
             "chacha-x86_64", "poly1305-x86_64", "crc32c-intel", "ghash-clmulni-intel",
-            "ext4", "crc32c_generic", "ctr", "chacha")
+            "ext4", "xfs", "crc32c_generic", "ctr", "chacha")
 
 
 def build(kernel, programs, work_dir, newer_libraries=None):

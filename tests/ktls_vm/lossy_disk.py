@@ -3,7 +3,8 @@ written since the last flush. Killing QEMU alone loses nothing of that, since it
 
 The image holds every write at once. Beside it is what each write since the last flush replaced, so that they can be
 taken back. A write survives whole, not at all, or in some of its sectors; those that survive keep their order.
-Two blocks of ext4's own are never torn: the guest's kernel would not mount the disk again."""
+Two blocks of ext4's own are never torn: the guest's kernel would not mount the disk again. XFS gets sectors of
+4 KiB, because it does not replay its log into a block whose first sector is new."""
 
 import os
 import pathlib
@@ -14,7 +15,7 @@ import threading
 from tests.support import processes, wire
 
 _DISK_BYTES = 512 << 20
-_SECTOR = 512
+SECTORS = {"ext4": 512, "xfs": 4096}
 _TORN = 0.2  # of the writes that do not survive whole
 _OPTION_MAGIC, _REPLY_MAGIC = 0x49484156454F5054, 0x3E889045565A9
 _EXPORT_NAME, _ABORT, _GO = 1, 2, 7
@@ -26,13 +27,14 @@ _SUPERBLOCK_END = 2048
 _COMMIT_BLOCK = struct.pack(">II", 0xC03B3998, 2)  # how it begins: the journal's magic number, the block's type
 
 
-def make_image(folder, content=None):
-    """An ext4 file system, with the files of a folder."""
+def make_image(folder, content=None, file_system="ext4"):
+    """Returns the image of a new file system. Only ext4 takes the files of the folder `content`."""
     image = pathlib.Path(folder) / "disk"
     with open(image, "wb") as file:
         file.truncate(_DISK_BYTES)
     files = ["-d", content] if content else []
-    processes.run(["mkfs.ext4", "-q", "-E", "lazy_itable_init=0,lazy_journal_init=0", *files, image], timeout=60)
+    options = {"ext4": ["-E", "lazy_itable_init=0,lazy_journal_init=0"], "xfs": ["-s", f"size={SECTORS['xfs']}"]}
+    processes.run([f"mkfs.{file_system}", "-q", *options[file_system], *files, image], timeout=60)
     return image
 
 
@@ -45,7 +47,8 @@ def _ext4_needs_whole(position, data):
 class LossyDisk:
     """One image, one connection after another. `chance` decides what a power loss leaves."""
 
-    def __init__(self, image, chance):
+    def __init__(self, image, chance, sector=SECTORS["ext4"]):
+        self._sector = sector
         self._socket_path = pathlib.Path(f"{image}.socket")
         self._file = os.open(image, os.O_RDWR)
         self._size = os.fstat(self._file).st_size
@@ -89,9 +92,9 @@ class LossyDisk:
         return len(writes), whole
 
     def _tear(self, position, data):
-        for start in range(0, len(data), _SECTOR):
+        for start in range(0, len(data), self._sector):
             if self._chance.random() < 0.5:
-                os.pwrite(self._file, data[start:start + _SECTOR], position + start)
+                os.pwrite(self._file, data[start:start + self._sector], position + start)
 
     def close(self):
         self._listener.close()

@@ -18,15 +18,18 @@ _WHOLE_EVERY = 25  # The logs are read from their beginning after so many rounds
 _JOURNAL_BYTES = 96 << 10
 _WRITES_TO_WRAP = 2 * _JOURNAL_BYTES // 4096
 _WRAPS_TO_OBSERVE = 3  # Reading the metrics of a busy guest takes seconds, so later rounds skip it.
+# Every round replaces the checkpoint files shortly before its power loss.
+_SETTINGS = {"pelton.journal.bytes": _JOURNAL_BYTES, "log.flush.offset.checkpoint.interval.ms": 500}
 
 
 class Rounds:
     """boot(disk's socket) makes a guest; settings are the broker's; note() takes a line for each power loss."""
 
-    def __init__(self, boot, work_dir, seed, settings, note):
-        self._boot, self._settings, self._note = boot, {"pelton.journal.bytes": _JOURNAL_BYTES} | settings, note
+    def __init__(self, boot, work_dir, seed, settings, note, file_system):
+        self._boot, self._settings, self._note, self._file_system = boot, _SETTINGS | settings, note, file_system
         self._chance = random.Random(seed)
-        self._disk = lossy_disk.LossyDisk(lossy_disk.make_image(work_dir), self._chance)
+        image = lossy_disk.make_image(work_dir, file_system=file_system)
+        self._disk = lossy_disk.LossyDisk(image, self._chance, lossy_disk.SECTORS[file_system])
         self.ledger = Ledger()
         self.restored = []  # These are the bytes that each restart took from the journals.
         self.wraps = 0  # This counts the rounds in which a journal has certainly wrapped.
@@ -36,7 +39,9 @@ class Rounds:
         """So many power losses; after each of them what was acknowledged is compared."""
         for number in range(rounds + 1):
             guest = self._boot(self._disk.connect())
-            guest.shell("mount -t ext4 /dev/vda /disk")
+            guest.shell(f"mount -t {self._file_system} /dev/vda /disk")
+            empty = guest.shell("find /disk -maxdepth 2 -name '*-checkpoint' -size 0")
+            assert not empty, f"power loss {number} has left empty checkpoint files:\n{empty}"
             broker = GuestBroker(guest).start(self._settings)
             try:
                 if number > 0:

@@ -10,9 +10,9 @@ _ROUNDS_UNTIL_LOSS = 4
 _ROUNDS_FOR_COVERAGE = 10  # Fewer rounds may miss a replay, a wrap or a roll by chance.
 
 
-def losses(machine):
+def losses(machine, file_system="ext4"):
     """What was acknowledged (acks=all, offsets, topics) or shown to a consumer is there after every restart."""
-    rounds = _rounds(machine, {})
+    rounds = _rounds(machine, {}, file_system)
     rounds.play(machine.rounds)
     acknowledged = rounds.ledger.acknowledged()
     machine.note(f"{machine.rounds} power losses, {acknowledged} batches and "
@@ -22,6 +22,11 @@ def losses(machine):
                 f"{rounds.wraps} rounds, {rolls} rolls")
     machine.note(coverage)
     assert machine.rounds < _ROUNDS_FOR_COVERAGE or (replays and rounds.wraps and rolls), f"too little: {coverage}"
+
+
+def losses_on_xfs(machine):
+    """Unlike ext4, XFS can make a rename durable before the data of the renamed file."""
+    losses(machine, "xfs")
 
 
 def page_cache_loses(machine):
@@ -34,10 +39,10 @@ def page_cache_loses(machine):
     raise AssertionError(f"nothing was lost in {_ROUNDS_UNTIL_LOSS} power losses without flushes")
 
 
-CASES = [losses, page_cache_loses]
+CASES = [losses, losses_on_xfs, page_cache_loses]
 
 
-def _rounds(machine, settings):
+def _rounds(machine, settings, file_system="ext4"):
     seed = time.time_ns() % 1_000_000
     machine.note(f"seed {seed}")
-    return Rounds(machine.resume, machine.folder("disk"), seed, settings, machine.note)
+    return Rounds(machine.resume, machine.folder("disk"), seed, settings, machine.note, file_system)
