@@ -83,9 +83,6 @@ Status PointDraft::write(FileSystem& files, const std::string& directory) {
     if (!sample) return std::unexpected(sample.error());
     stored = *sample;
   }
-  // No check reads the segments of a log without transactions.
-  const bool has_aborts = std::ranges::any_of(point_.aborts_checksums, &SegmentChecksum::checksum);
-  if (!has_aborts && !producers_.has_transactional_producer()) point_.aborts_checksums.clear();
   point_.producer_snapshot = encode_producer_snapshot(producers_);
   const std::vector<uint8_t> bytes = encode_resume_point(point_);
   point_.producer_snapshot = std::vector<uint8_t>();

@@ -283,15 +283,6 @@ TEST_P(ResumePointTest, APreviousPointIsVoidWithoutTheNewest) {
   EXPECT_FALSE(std::filesystem::exists(h_.partition(kPreviousResumePoint)));
 }
 
-TEST_P(ResumePointTest, OnlyALogWithTransactionsStoresChecksums) {
-  for (int i = 0; i < 100; ++i) h_.append({.value_bytes = 1000, .producer_id = 7, .producer_epoch = 0, .sequence = i});
-  for (int i = 0; i < 5; ++i) h_.settle();
-  ASSERT_TRUE(has_point(h_));
-  EXPECT_TRUE(stored_point(h_).aborts_checksums.empty());
-  fill(h_, 100);
-  EXPECT_EQ(stored_point(h_).aborts_checksums.size(), 1U);
-}
-
 TEST(HeaderWalk, OnlyALongWalkOverSmallBatchesLoadsAhead) {
   for (const size_t value_bytes : {16'000, 200'000}) {
     Harness h;

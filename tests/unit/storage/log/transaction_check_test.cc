@@ -174,6 +174,22 @@ TEST_F(TransactionCheckTest, AfterACrashTheChecksumsOfThePointReplaceThePass) {
   EXPECT_EQ(expect_aborts(expected), 0);
 }
 
+TEST_F(TransactionCheckTest, AFirstTransactionAfterThePointNeedsNoPass) {
+  h_.config.resume_point_bytes = kPointDistance;
+  h_.log->set_config(h_.config);
+  fill(2 * kTransactionCheckBudget);
+  roll();
+  for (int i = 0; i < 4; ++i) fill(kPointDistance);
+  for (int i = 0; i < 5; ++i) h_.settle();
+  const int64_t first = h_.log->next_offset();
+  write_two_transactions();
+  h_.crash();
+  start();
+  h_.io.fs.bytes_read = 0;
+  EXPECT_EQ(expect_aborts({{4, first, first + 1, first + 2}}), 0);
+  EXPECT_LT(h_.io.fs.bytes_read, 1000U);
+}
+
 TEST_F(TransactionCheckTest, AfterAShutdownThePassStartsAtThePoint) {
   const Aborts expected = write_segments_with_points();
   stop();
