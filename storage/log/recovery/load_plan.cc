@@ -35,6 +35,14 @@ int64_t expect_tiered_start(const Evidence& evidence, int64_t oldest, Expected& 
   return stored || evidence.files.has_tier_guard ? stored.value_or(TierMarker()).local_start_offset : 0;
 }
 
+// A log can roll at its checkpointed recovery point, which then does not cover the snapshot and indexes of that roll.
+int64_t resumed_scan_start(const Evidence& evidence, int64_t recovery_point) {
+  const int64_t base = evidence.resume ? evidence.resume->segment_base : 0;
+  const auto next = std::ranges::upper_bound(evidence.files.segments, base, {}, &SegmentFiles::base_offset);
+  const bool rolled_there = next != evidence.files.segments.end() && next->base_offset == recovery_point;
+  return rolled_there && !evidence.claims.after_truncation ? base : std::max(recovery_point, base);
+}
+
 void expect_durable_end(const Evidence& evidence, int64_t oldest, Expected& expected) {
   if (const auto replay = std::ranges::lower_bound(evidence.files.replays, oldest);
       replay != evidence.files.replays.end()) {
@@ -43,7 +51,7 @@ void expect_durable_end(const Evidence& evidence, int64_t oldest, Expected& expe
   }
   if (evidence.resume && !expected.clean) {
     expected.resume = &*evidence.resume;
-    expected.recovery_point = std::max(expected.recovery_point, evidence.resume->segment_base);
+    expected.recovery_point = resumed_scan_start(evidence, expected.recovery_point);
   }
   expected.durable_end = std::max(expected.durable_end, evidence.point_offset);
   const int64_t newest = evidence.files.segments.back().base_offset;

@@ -283,6 +283,28 @@ TEST_P(ResumePointTest, APreviousPointIsVoidWithoutTheNewest) {
   EXPECT_FALSE(std::filesystem::exists(h_.partition(kPreviousResumePoint)));
 }
 
+// The checkpoint names the base offset of the new segment, although the files of the roll are not durable yet.
+TEST_P(ResumePointTest, ARollAtTheRecoveryPointIsRecoveredFromThePoint) {
+  Harness scanned(config());
+  for (Harness* each : {&h_, &scanned}) {
+    fill(*each);
+    each->save_checkpoints();
+    each->log->set_config(config(/*segment_bytes=*/2000));
+    fill(*each, 1);
+    ASSERT_EQ(each->log->written_end().segment_base, kBatches);
+    each->lose_power();
+    write_all(test::file_of(*each, kBatches, kSnapshotSuffix), "");
+  }
+  std::filesystem::remove(scanned.partition(kResumePoint));
+  std::filesystem::remove(scanned.dir / "data/recovery-point-offset-checkpoint");
+  EXPECT_GT(start(scanned), kLogBytes);
+  h_.io.fs.reads = 0;
+  EXPECT_LT(start(h_), kResumedBytes);
+  EXPECT_LT(h_.io.fs.reads, 200);
+  ASSERT_EQ(h_.load_error, "");
+  EXPECT_EQ(differing_files(h_, scanned), "");
+}
+
 TEST(HeaderWalk, OnlyALongWalkOverSmallBatchesLoadsAhead) {
   for (const size_t value_bytes : {16'000, 200'000}) {
     Harness h;
