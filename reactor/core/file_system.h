@@ -139,8 +139,6 @@ class FileSystem {
   virtual Result<std::vector<DirectoryEntry>> list(const std::string& path) = 0;
   // Modification time in ms since the epoch.
   virtual Result<int64_t> modified_ms(const std::string& path) = 0;
-  // Returns the time of the inode's last change (st_ctim), which no tool can set.
-  virtual Result<int64_t> changed_ms(const std::string& path) { return modified_ms(path); }
   // Of the file system that holds `path`.
   virtual Result<FileSystemSpace> space(const std::string& path) = 0;
   // Takes an exclusive advisory lock that dies with the process; EWOULDBLOCK when held by another.

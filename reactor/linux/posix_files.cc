@@ -309,12 +309,6 @@ Result<int64_t> PosixFiles::modified_ms(const std::string& path) {
   return int64_t{info.st_mtim.tv_sec} * 1000 + info.st_mtim.tv_nsec / 1'000'000;
 }
 
-Result<int64_t> PosixFiles::changed_ms(const std::string& path) {
-  struct stat info;
-  if (::stat(path.c_str(), &info) != 0) return last_sys_error();
-  return int64_t{info.st_ctim.tv_sec} * 1000 + info.st_ctim.tv_nsec / 1'000'000;
-}
-
 Result<FileSystemSpace> PosixFiles::space(const std::string& path) {
   struct statfs info;
   if (::statfs(path.c_str(), &info) != 0) return last_sys_error();

@@ -86,7 +86,6 @@ class LookupFiles final : public FileSystem {
   Status remove_directory(const std::string& path) override { return files_.remove_directory(path); }
   Status sync_paths(std::span<const SyncPath> paths) override { return files_.sync_paths(paths); }
   Result<std::vector<DirectoryEntry>> list(const std::string& path) override { return files_.list(path); }
-  Result<int64_t> changed_ms(const std::string& path) override { return files_.changed_ms(path); }
   Result<FileSystemSpace> space(const std::string& path) override { return files_.space(path); }
   Result<FileFd> lock(const std::string& path) override { return files_.lock(path); }
 

@@ -63,7 +63,6 @@ class PacedFiles final : public FileSystem {
   bool exists(const std::string& path) override { return files_.exists(path); }
   Result<std::vector<DirectoryEntry>> list(const std::string& path) override { return files_.list(path); }
   Result<int64_t> modified_ms(const std::string& path) override { return files_.modified_ms(path); }
-  Result<int64_t> changed_ms(const std::string& path) override { return files_.changed_ms(path); }
   Result<FileSystemSpace> space(const std::string& path) override { return files_.space(path); }
   Result<FileFd> lock(const std::string& path) override { return files_.lock(path); }
 

@@ -148,7 +148,6 @@ class FaultyFiles final : public FileSystem {
     return files_.list(path);
   }
   Result<int64_t> modified_ms(const std::string& path) override { return files_.modified_ms(path); }
-  Result<int64_t> changed_ms(const std::string& path) override { return files_.changed_ms(path); }
   Result<FileSystemSpace> space(const std::string& path) override {
     return reported_space ? *reported_space : files_.space(path);
   }
