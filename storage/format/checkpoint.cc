@@ -156,6 +156,11 @@ Status replace_file_unsynced(FileSystem& files, const std::string& path, std::st
   return in_place ? Status() : files.rename(written, path);
 }
 
+Status unlink_unless_absent(FileSystem& files, const std::string& path) {
+  const Status removed = files.unlink(path);
+  return removed || removed.error().code == ENOENT ? Status() : removed;
+}
+
 Status write_new_file(FileSystem& files, const std::string& path, std::string_view text) {
   Result<OpenFile> file = OpenFile::open(files, path, OpenMode::kCreateNew);
   if (!file) return std::unexpected(file.error());

@@ -67,6 +67,7 @@ std::optional<T> parse_number(std::string_view text);
 Status replace_file_unsynced(FileSystem& files, const std::string& path, std::string_view text);
 // Makes a file that is not there (EEXIST), without waiting for the disk. A stop at a bad time leaves it empty.
 Status write_new_file(FileSystem& files, const std::string& path, std::string_view text);
+Status unlink_unless_absent(FileSystem& files, const std::string& path);
 
 // What went wrong with a file or directory, for the user.
 std::string sentence(const std::string& path, SysError error);

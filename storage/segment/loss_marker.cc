@@ -11,6 +11,7 @@
 
 #include "reactor/base/log.h"
 #include "storage/format/checkpoint.h"
+#include "storage/format/log_dir_names.h"
 #include "storage/format/own_files.h"
 #include "storage/segment/partition_contents.h"
 
@@ -156,6 +157,29 @@ Result<std::string> report_loss(FileSystem& files, const std::string& directory,
   if (wrote) return offer_marker(marker, loss);
   return fmt::format("This report cannot be stored ({}), and no loss is accepted until it can. {}",
                      to_string(wrote.error()), offer_marker(marker, loss));
+}
+
+Result<std::string> refuse_log(FileSystem& files, const std::string& directory, const LossAcceptance& found,
+                               const Refusal& refusal) {
+  const auto& [reason, loss, finished_swap, tiered] = refusal;
+  Result<std::string> offer = report_loss(files, directory, loss);
+  if (!offer) return offer;
+  if (!loss.empty()) *offer += fmt::format("; the removed bytes are then kept in files named *{}", kCutSuffix);
+  const char* changes = finished_swap ? "Only an interrupted compaction was finished" : "No file was modified";
+  const Loss reported = found.report.value_or(Loss{});
+  if (found.has_marker && !found.accepts(loss)) {
+    changes = reported.empty() ? "The stored report is unusable or names no loss, so this one was not accepted"
+                               : "That loss is larger than the reported one, so it was not accepted";
+  }
+  if (directory.ends_with(std::string("/") + kMetadataLog)) return metadata_log_refusal(reason + ". " + changes, *offer);
+  // This load has read less than the one that widened the report. The message must not begin with the smaller loss.
+  const bool knows_more = !reported.empty() && !loss.empty() && reported.first_offset < loss.first_offset;
+  return fmt::format(
+      "{}{}. {}. Put readable files in place, for example from a copy, or stop the broker and run 'pelton-cli log "
+      "repair {}', which loses only the damaged batches and first shows them. {}{}",
+      knows_more ? fmt::format("{} is damaged from offset {} on, and also here: ", directory, reported.first_offset)
+                 : "",
+      reason, changes, directory, *offer, tiered ? ". Both ways keep the records in the object store" : "");
 }
 
 std::string metadata_log_refusal(std::string_view finding, std::string_view offer) {

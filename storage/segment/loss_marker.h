@@ -41,6 +41,8 @@ struct LossAcceptance {
     return has_marker ? std::optional(report.value_or(Loss{0, INT64_MAX})) : std::nullopt;
   }
   [[nodiscard]] bool accepts(const Loss& loss) const { return has_marker && (!report || report->covers(loss)); }
+  // Returns the report unless a marker acts on it. A load that only repeats that refusal need not read as much again.
+  [[nodiscard]] std::optional<Loss> standing_report() const { return has_marker ? std::nullopt : report; }
 };
 
 Result<LossAcceptance> read_loss_acceptance(FileSystem& files, const std::string& directory);
@@ -56,6 +58,17 @@ bool has_loss_report(FileSystem& files, const std::string& directory);
 // Durably widens the stored report so that it covers `loss`. Returns the sentence that offers the marker to the
 // operator. If the report cannot be stored, that sentence says so.
 Result<std::string> report_loss(FileSystem& files, const std::string& directory, Loss loss);
+
+struct Refusal {
+  std::string reason;
+  Loss loss;  // It is empty if the damage has no known offset.
+  bool finished_swap = false;
+  bool tiered = false;
+};
+
+// Stores the report of a load that was given `found`, and returns the message for the operator.
+Result<std::string> refuse_log(FileSystem& files, const std::string& directory, const LossAcceptance& found,
+                               const Refusal& refusal);
 
 // Words a refusal of the metadata log, which `pelton-cli log repair` does not repair. `offer` is from report_loss().
 std::string metadata_log_refusal(std::string_view finding, std::string_view offer);

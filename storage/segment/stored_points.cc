@@ -45,8 +45,7 @@ Status lower_resume_point(FileSystem& files, const std::string& directory, const
     return {};
   }
   for (const char* name : {kPreviousResumePoint, kResumePoint}) {
-    const Status removed = files.unlink(directory + "/" + name);
-    if (!removed && removed.error().code != ENOENT) return removed;
+    if (const Status removed = unlink_unless_absent(files, directory + "/" + name); !removed) return removed;
   }
   return {};
 }

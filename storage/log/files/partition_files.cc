@@ -217,4 +217,11 @@ Result<PartitionFiles> collect_partition_files(FileSystem& files, const std::str
   return Clearing(files, directory).run();
 }
 
+Status remove_indexes(FileSystem& files, const std::string& stem) {
+  for (const char* suffix : {kOffsetIndexSuffix, kTimeIndexSuffix, kTransactionIndexSuffix}) {
+    if (const Status removed = unlink_unless_absent(files, stem + suffix); !removed) return removed;
+  }
+  return {};
+}
+
 }  // namespace pelton::storage

@@ -47,4 +47,7 @@ struct PartitionFiles {
 PartitionFiles classify_partition_files(const std::set<std::string, std::less<>>& names);
 Result<PartitionFiles> collect_partition_files(FileSystem& files, const std::string& directory);
 
+// `stem` is the path of a segment without its suffix.
+Status remove_indexes(FileSystem& files, const std::string& stem);
+
 }  // namespace pelton::storage

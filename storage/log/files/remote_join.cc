@@ -16,6 +16,7 @@
 #include "storage/format/placeholders.h"
 #include "storage/format/tier_marker.h"
 #include "storage/log/core/log.h"
+#include "storage/log/files/partition_files.h"
 #include "storage/producer/producer_snapshot.h"
 #include "storage/segment/kept_files.h"
 
@@ -24,11 +25,6 @@ namespace {
 
 // Any other reply has the log start, the end offset, the leader epochs and the producer snapshot, separated by NUL.
 constexpr std::string_view kNoPrefixReply = "none\n";
-
-Status unlink_unless_absent(FileSystem& files, const std::string& path) {
-  const Status removed = files.unlink(path);
-  return removed || removed.error().code == ENOENT ? Status() : removed;
-}
 
 Result<std::vector<int64_t>> list_segment_bases(FileSystem& files, const std::string& directory) {
   const auto entries = files.list(directory);
@@ -79,7 +75,7 @@ class RemoteJoin {
     if (done) done = files_.sync_directory(directory_);
     for (const int64_t base : copied) {
       if (done) done = keep_segment(files_, path(base, kLogSuffix));
-      if (done) done = remove_indexes(base);
+      if (done) done = remove_indexes(files_, path(base, ""));
     }
     if (!done) return done;
     log_warn("{}: the records before offset {} are served from the object store{}", directory_, end_,
@@ -148,7 +144,7 @@ class RemoteJoin {
     std::vector<uint8_t> placeholders;
     append_placeholders(base, resume, history_, placeholders);
     const std::string temporary = target + ".tmp";
-    Status done = remove_indexes(base);
+    Status done = remove_indexes(files_, path(base, ""));
     if (done) done = unlink_unless_absent(files_, temporary);
     if (done) done = write_new_file(files_, temporary, as_text(placeholders));
     if (!done) return done;
@@ -164,13 +160,6 @@ class RemoteJoin {
     const Result<uint64_t> size = file ? files_.size(file->fd()) : std::unexpected(file.error());
     if (!size) return std::unexpected(size.error());
     return copy_range(files_, file->fd(), tail_->position, *size, target, position);
-  }
-
-  Status remove_indexes(int64_t base) {
-    for (const char* suffix : {kOffsetIndexSuffix, kTimeIndexSuffix, kTransactionIndexSuffix}) {
-      if (const Status removed = unlink_unless_absent(files_, path(base, suffix)); !removed) return removed;
-    }
-    return {};
   }
 
   Status save_marker(int64_t local_start) {

@@ -56,7 +56,7 @@ void expect_durable_end(const Evidence& evidence, int64_t oldest, Expected& expe
   expected.durable_end = std::max(expected.durable_end, evidence.point_offset);
   const int64_t newest = evidence.files.segments.back().base_offset;
   if (evidence.claims.after_truncation) expected.durable_end = newest;
-  // A truncation keeps these files, and the log may have grown again since.
+  // A .known-gap file can outlive a truncation below it, so it counts only up to the newest segment.
   if (!evidence.files.known_gaps.empty()) expected.known_gaps_end = std::min(evidence.files.known_gaps.back(), newest);
 }
 
@@ -100,14 +100,14 @@ bool is_explained_by_deletion(const Evidence& evidence, const LogHole& gap) {
 // Pelton leaves its gaps inside segments, unless the offsets would not fit. Apache Kafka's compaction leaves them
 // between segments, but then it leaves no index.
 bool is_explained_by_compaction(const Evidence& evidence, const LogHole& gap) {
-  const bool compacts = evidence.config.compact_policy || (evidence.policy_unknown && !gap.scanned);
+  const bool compacts = evidence.config.compact_policy || (evidence.policy_unknown && !gap.may_be_torn);
   if (gap.covers_marker || (!compacts && gap.end_offset > evidence.claims.clean_end)) return false;
   if (gap.end_offset - gap.first_offset > kMaxGapInSegment) return true;
   const bool may_be_kafkas = evidence.inherited || !evidence.config.replicated || evidence.policy_unknown;
   return may_be_kafkas && !std::ranges::binary_search(evidence.files.lone_indexes, gap.first_offset);
 }
 
-bool lacks_no_record(const Expected& expected, const LogHole& hole) {
+bool is_harmless(const Expected& expected, const LogHole& hole) {
   if (hole.kind == HoleKind::kStartSnapshot) {
     return !(expected.tier || expected.evidence->policy_unknown) || expected.log_start >= hole.first_offset;
   }
@@ -128,7 +128,7 @@ bool is_settled_gap(const Expected& expected, const LogHole& gap) {
       evidence.config.compact_policy &&
       (evidence.config.replicated ? gap.first_offset < expected.durable_end
                                   : is_foreign || gap.end_offset <= evidence.claims.clean_end);
-  return !gap.scanned || gap.end_offset <= std::max(expected.durable_end, expected.known_gaps_end) ||
+  return !gap.may_be_torn || gap.end_offset <= std::max(expected.durable_end, expected.known_gaps_end) ||
          may_be_compacted || gap.end_offset - gap.first_offset > kMaxGapInSegment || has_deleted_segment(evidence, gap);
 }
 
@@ -141,7 +141,7 @@ bool can_heal_bytes(const Expected& expected, const LogHole& hole) {
 bool is_torn_tail(const Expected& expected, const LogHole& hole) {
   const int64_t first =
       hole.kind == HoleKind::kGap ? std::max(hole.first_offset, expected.log_start) : hole.first_offset;
-  return hole.scanned && first >= std::max(expected.durable_end, expected.known_gaps_end);
+  return hole.may_be_torn && first >= std::max(expected.durable_end, expected.known_gaps_end);
 }
 
 Loss loss_of_cut(const Expected& expected, const LogHole& hole) {
@@ -177,7 +177,7 @@ Remedy judge_hole(const Expected& expected, const LogHole& hole, Role role, cons
   const bool repairs = role == Role::kRepair;
   const bool is_accepted = accepted && accepted->covers(loss_of_cut(expected, hole));
 
-  if (lacks_no_record(expected, hole)) return kIgnore;
+  if (is_harmless(expected, hole)) return kIgnore;
   if (hole.kind == HoleKind::kPadding) return kTrim;
   // Without that snapshot, transactions that were aborted after they had begun in the store could appear committed.
   if (hole.kind == HoleKind::kStartSnapshot) return accepted || repairs ? kAskStore : kRefuse;
@@ -211,10 +211,10 @@ LoadPlan plan_load(const Expected& expected, std::span<const LogHole> holes, Rol
     }
     if (remedy == Remedy::kIgnore && is_gap && hole.end_offset > expected.log_start) {
       std::erase_if(plan.leftovers, [&](int64_t base) { return is_in_gap(hole, base); });
-      const bool needs_note = !evidence.config.compact_policy && !lacks_no_record(expected, hole);
+      const bool needs_note = !evidence.config.compact_policy && !is_harmless(expected, hole);
       if (needs_note && !evidence.is_metadata_log) plan.compacted_gaps.push_back(hole.end_offset);
     }
-    if (remedy < Remedy::kCut || remedy <= plan.remedy) continue;
+    if (!ends_log(remedy) || remedy <= plan.remedy) continue;
     plan.stop = hole;
     plan.remedy = remedy;
     plan.loss = loss_of_cut(expected, hole);

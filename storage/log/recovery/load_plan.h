@@ -1,8 +1,8 @@
 // The pure rules for what a damaged log means (docs/design/recovery.md#loading-a-log).
 //
 // expect() derives from the evidence what a log must contain. A *hole* is any range without valid batches, and
-// judge_hole() is the one table for them. The broker's load and `pelton-cli log` only find holes and carry out the
-// plan.
+// judge_hole() is the one table for them. The broker's load finds the holes and carries out plan_load().
+// `pelton-cli log` finds them too, and follows judge_hole() for each, because a repair continues after a hole.
 #pragma once
 
 #include <cstddef>
@@ -51,7 +51,7 @@ struct LogHole {
   int64_t first_offset = 0;
   int64_t end_offset = 0;
   int64_t log_end = 0;         // This is the offset after the last batch of the log's files.
-  bool scanned = false;        // It lies in the part of the log that a crash can have left half-written.
+  bool may_be_torn = false;    // It lies in the part of the log that a crash can have left half-written.
   bool bounded = false;        // Valid batches or headers show where it ends.
   bool correctable = false;    // The CRC and the neighbors reveal the right header.
   bool unreadable = false;     // A read has failed, so the bytes may be intact.
@@ -74,6 +74,8 @@ enum class Remedy : uint8_t {
   kRetry,
   kRefuse,  // A replica is then refilled, and a repair is left to the operator.
 };
+
+inline bool ends_log(Remedy remedy) { return remedy >= Remedy::kCut; }
 
 // `accepted` is set if the operator's marker is present, and has the loss that it may accept.
 Remedy judge_hole(const Expected& expected, const LogHole& hole, Role role, const std::optional<Loss>& accepted);

@@ -121,18 +121,18 @@ class Inspector {
   bool add(LogHole hole) {
     const Remedy remedy = judge(hole);
     found_.holes.push_back(std::move(hole));
-    if (remedy < Remedy::kCut) return false;
+    if (!ends_log(remedy)) return false;
     stop_ = remedy;
     stop_at_ = found_.holes.size() - 1;
     return true;
   }
 
-  void add_bytes(size_t index, const ValidPrefix& at, bool scanned) {
+  void add_bytes(size_t index, const ValidPrefix& at, bool may_be_torn) {
     add({.kind = at.unknown_format.empty() ? LogHole::Kind::kBytes : LogHole::Kind::kForeignFormat,
          .segment = index,
          .position = at.position,
          .first_offset = at.next_offset,
-         .scanned = scanned,
+         .may_be_torn = may_be_torn,
          .format = at.unknown_format});
     Segment& segment = log_.segments[index];
     if (stop_ != Remedy::kRefuse || at.position == 0) return;
@@ -213,17 +213,7 @@ class Inspector {
     Segment& segment = log_.segments[index];
     const int64_t durable = expected_.durable_end;
     const int64_t end = log_.segments.end_of(index, INT64_MAX);
-    DamageSurvey found{.path = segment.path(kLogSuffix),
-                       .size = segment.size(),
-                       .limits = {segment.base_offset(), end, log_.segments.end_of(index, durable)},
-                       .epochs = log_.epochs.history(),
-                       .epochs_may_lag = !expected_.clean && !after_truncation()};
-    if (index > 0) {
-      found.epoch_before = stored_epoch_of(log_.files, log_.segments[index - 1], segment.base_offset() - 1);
-    }
-    if (files_.replays.empty()) {
-      found.epoch_after = end == INT64_MAX ? -1 : stored_epoch_of(log_.files, log_.segments[index + 1], end);
-    }
+    DamageSurvey found = survey_of(log_, expected_, index, !expected_.clean && !after_truncation());
     if (Status surveyed = found.step(log_.files); !surveyed) return std::unexpected(surveyed.error());
     segment.damage.clear();
     ValidPrefix prefix{segment.size(), found.cursor->next_offset, {}};
@@ -267,7 +257,7 @@ class Inspector {
       if (!format) return std::unexpected(format.error());
       if (format->empty()) continue;
       front.unknown_format = std::move(*format);
-      add_bytes(log_.segments.index_of(segment->base_offset()), front, /*scanned=*/false);
+      add_bytes(log_.segments.index_of(segment->base_offset()), front, /*may_be_torn=*/false);
       break;
     }
     return {};
@@ -280,7 +270,7 @@ class Inspector {
       bool missing = !files_.segments[i].has_offset_index || !files_.segments[i].has_time_index;
       const bool trusted = expected_.clean || expected_.resume != nullptr;
       if (segment.size() == 0 || (!missing && (trusted || indexes_sound(log_.files, segment)))) continue;
-      if (Status checked = check_segment(i, segment.base_offset(), /*scanned=*/false); !checked) return checked;
+      if (Status checked = check_segment(i, segment.base_offset(), /*may_be_torn=*/false); !checked) return checked;
       found_.reindex.push_back(i);
     }
     return {};
@@ -293,11 +283,12 @@ class Inspector {
     for (size_t i = first; i < log_.segments.size() && !stop_; ++i) {
       const int64_t base = log_.segments[i].base_offset();
       if (base > next) {
-        const LogHole gap{LogHole::Kind::kGap, i - 1, log_.segments[i - 1].size(), next, base, 0, /*scanned=*/true};
+        const LogHole gap{.kind = LogHole::Kind::kGap, .segment = i - 1, .position = log_.segments[i - 1].size(),
+          .first_offset = next, .end_offset = base, .may_be_torn = true};
         // find_gaps() adds the others, because it also sees the gap markers.
-        if ((judge(gap) >= Remedy::kCut || expected_.evidence->is_metadata_log) && add(gap)) break;
+        if ((ends_log(judge(gap)) || expected_.evidence->is_metadata_log) && add(gap)) break;
       }
-      if (Status checked = check_segment(i, std::max(next, base), /*scanned=*/true); !checked) return checked;
+      if (Status checked = check_segment(i, std::max(next, base), /*may_be_torn=*/true); !checked) return checked;
       next = ends_[i];
     }
     if (!stop_) add({LogHole::Kind::kShortEnd, log_.segments.size() - 1, log_.active().size(), next});
@@ -305,7 +296,7 @@ class Inspector {
   }
 
   // Sets ends_[index], and adds the hole at which the valid batches end.
-  Status check_segment(size_t index, int64_t first_offset, bool scanned) {
+  Status check_segment(size_t index, int64_t first_offset, bool may_be_torn) {
     Segment& segment = log_.segments[index];
     log_segment_recovery(log_, index, resumes_in(segment) ? expected_.resume->position : 0);
     Result<ValidPrefix> prefix = valid_prefix(segment, first_offset);
@@ -319,7 +310,7 @@ class Inspector {
     if (log_.segments.end_of(index, -1) == prefix->next_offset && is_padding(bytes, prefix->position)) {
       add({LogHole::Kind::kPadding, index, prefix->position, prefix->next_offset});
     } else if (bytes.status()) {
-      add_bytes(index, *prefix, scanned);
+      add_bytes(index, *prefix, may_be_torn);
     }
     return bytes.status();
   }
@@ -403,7 +394,7 @@ class Inspector {
       return {};
     }
     found_.reindex.push_back(index);
-    return check_segment(index, segment.base_offset(), /*scanned=*/false);
+    return check_segment(index, segment.base_offset(), /*may_be_torn=*/false);
   }
 
   // Returns the offset after the last batch of the log's files, including the batches that follow the hole.
@@ -432,6 +423,21 @@ class Inspector {
 };
 
 }  // namespace
+
+DamageSurvey survey_of(Log::Parts& log, const Expected& expected, size_t index, bool epochs_may_lag) {
+  Segment& segment = log.segments[index];
+  const int64_t end = log.segments.end_of(index, INT64_MAX);
+  DamageSurvey survey{.path = segment.path(kLogSuffix),
+                      .size = segment.size(),
+                      .limits = {segment.base_offset(), end, log.segments.end_of(index, expected.durable_end)},
+                      .epochs = log.epochs.history(),
+                      .epochs_may_lag = epochs_may_lag};
+  if (index > 0) survey.epoch_before = stored_epoch_of(log.files, log.segments[index - 1], segment.base_offset() - 1);
+  if (expected.evidence->files.replays.empty()) {
+    survey.epoch_after = end == INT64_MAX ? -1 : stored_epoch_of(log.files, log.segments[index + 1], end);
+  }
+  return survey;
+}
 
 Result<Inspection> inspect_log(Log::Parts& log, const Expected& expected, std::optional<int64_t> check_from,
                                const std::optional<Loss>& reported) {

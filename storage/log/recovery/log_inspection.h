@@ -16,6 +16,7 @@
 
 #include "storage/log/core/log_parts.h"
 #include "storage/log/recovery/load_plan.h"
+#include "storage/segment/damage_survey.h"
 
 namespace pelton::storage {
 
@@ -30,6 +31,8 @@ struct Inspection {
 };
 
 inline Role role_of(const LogConfig& config) { return config.replicated ? Role::kReplica : Role::kSingleNode; }
+
+DamageSurvey survey_of(Log::Parts& log, const Expected& expected, size_t index, bool epochs_may_lag);
 
 // With `check_from`, every batch from the segment with that offset on is checked, and none is healed. `reported` lets a
 // repeated refusal take the end of the log from its report.

@@ -3,6 +3,5 @@ sources = files(
   'load_plan.cc',
   'log_evidence.cc',
   'log_inspection.cc',
-  'loss_gate.cc',
   'recovery.cc',
 )

@@ -13,13 +13,13 @@
 #include "storage/log/files/remote_join.h"
 #include "storage/log/files/resume_point_file.h"
 #include "storage/log/recovery/log_inspection.h"
-#include "storage/log/recovery/loss_gate.h"
 #include "storage/log/replay/segment_scan.h"
 #include "storage/log/replay/transaction_check.h"
 #include "storage/log/write/log_deletion.h"
 #include "storage/producer/producer_snapshot.h"
 #include "storage/segment/damage_survey.h"
 #include "storage/segment/kept_files.h"
+#include "storage/segment/loss_marker.h"
 #include "storage/segment/segment_rewrite.h"
 #include "storage/segment/stored_points.h"
 
@@ -37,19 +37,19 @@ std::string partition_argument(const std::string& directory) {
 
 class Loader {
  public:
-  Loader(Log::Parts& parts, const LoadOptions& options) : parts_(parts), options_(options), gate_(parts) {}
+  Loader(Log::Parts& parts, const LoadOptions& options) : parts_(parts), options_(options) {}
 
   Loaded run() {
     if (Loaded prepared = prepare_files(); !prepared) return prepared;
     if (is_too_long()) return failed({E2BIG});
-    Result<Inspection> found = inspect(gate_.has_marker() ? std::optional(0) : std::nullopt);
+    Result<Inspection> found = inspect(has_marker() ? std::optional(0) : std::nullopt);
     if (!found) return failed(found.error());
     const bool replays_oldest = found->recover_from == 0U && !found->resumes;
     if (Status read = replays_oldest ? check_start_snapshot(*found) : Status(); !read) return failed(read.error());
-    plan_ = plan_load(expected_, found->holes, role_of(parts_.config), gate_.accepted());
+    plan_ = plan_load(expected_, found->holes, role_of(parts_.config), acceptance_.accepted());
     if (plan_.remedy == Remedy::kRefuse) return refuse_plan();
     // A later load with tiering on then finds the remote records.
-    if (gate_.has_marker() && parts_.config.remote_topic && !parts_.config.remote_system) {
+    if (has_marker() && parts_.config.remote_topic && !parts_.config.remote_system) {
       if (Status asked = request_remote_prefix(parts_.files, *parts_.directory); !asked) return failed(asked.error());
     }
     if (Status dropped = drop_unused_resume_point(*found); !dropped) return failed(dropped.error());
@@ -61,9 +61,12 @@ class Loader {
     if (Status saved = renew_tier_marker(); !saved) return failed(saved.error());
     if (Loaded settled = settle(); !settled) return settled;
     if (Status ended = end_replays(); !ended) return failed(ended.error());
-    if (Status consumed = gate_.has_marker() ? consume_marker() : Status(); !consumed) return failed(consumed.error());
+    if (Status consumed = has_marker() ? consume_marker() : Status(); !consumed) return failed(consumed.error());
     if (Status removed = remove_request(); !removed) return failed(removed.error());
-    if (Status removed = gate_.remove_report(); !removed) return failed(removed.error());
+    // The replay of the metadata log can still refuse it, so that report is removed later (metadata_log.cc).
+    if (acceptance_.report && !evidence_.is_metadata_log) {
+      if (Status removed = remove_loss_report(parts_.files, *parts_.directory); !removed) return failed(removed.error());
+    }
     if (Status saved = renew_resume_point(*found); !saved) return failed(saved.error());
     if (Status noted = note_findings(*found); !noted) return failed(noted.error());
     delete_leftovers();
@@ -74,10 +77,11 @@ class Loader {
  private:
   bool after_truncation() const { return options_.claims.after_truncation; }
   const PartitionFiles& files() const { return evidence_.files; }
+  bool has_marker() const { return acceptance_.has_marker; }
 
-  // Finishes what earlier work has left, so that the log has a segment. The evidence is constant afterwards.
+  // Finishes what earlier work has left, so that the log has a segment. The evidence is constant once this returns.
   Loaded prepare_files() {
-    if (Status read = after_truncation() ? Status() : gate_.read(); !read) return failed(read.error());
+    if (Status read = after_truncation() ? Status() : read_acceptance(); !read) return failed(read.error());
     if (Loaded known = has_accepted_loss() ? await_remote_prefix() : Loaded(); !known) return known;
     if (Loaded replayed = finish_replay(); !replayed) return replayed;
     if (Loaded joined = has_reply_ ? join_remote() : Loaded(); !joined) return joined;
@@ -87,6 +91,16 @@ class Loader {
     if (Loaded back = lost_newest ? bring_back_last() : Loaded(); !back) return back;
     if (Loaded known = expected_.needs_store && !has_reply_ ? await_remote_prefix() : Loaded(); !known) return known;
     return files().segments.empty() ? create_first_segment() : Loaded();
+  }
+
+  Status read_acceptance() {
+    const Result<LossAcceptance> found = read_loss_acceptance(parts_.files, *parts_.directory);
+    if (!found) return std::unexpected(found.error());
+    acceptance_ = *found;
+    if (!found->has_void_marker) return {};
+    // The object store may have what the log lacks, and taking that loses nothing.
+    Status asked = parts_.config.remote_topic ? request_remote_prefix(parts_.files, *parts_.directory, true) : Status();
+    return asked ? discard_loss_marker(parts_.files, *parts_.directory, "no loss has been reported") : asked;
   }
 
   // Reads the evidence, and opens the segments.
@@ -99,7 +113,7 @@ class Loader {
     claims.durable_offset = std::max(claims.durable_offset, journal_end_);
     const bool inherited = parts_.home != nullptr && parts_.home->inherited;
     std::string path;
-    Evidence known{claims, parts_.config, inherited, gate_.has_marker(), std::move(*listed)};
+    Evidence known{claims, parts_.config, inherited, has_marker(), std::move(*listed)};
     Result<Evidence> read = read_evidence(parts_.files, *parts_.directory, std::move(known), path);
     if (!read) parts_.state.note_load_error(read.error());
     if (!read) return std::unexpected(sentence(path, read.error()));
@@ -112,7 +126,7 @@ class Loader {
   }
 
   Result<Inspection> inspect(std::optional<int64_t> check_from) {
-    return inspect_log(parts_, expected_, check_from, gate_.standing_report());
+    return inspect_log(parts_, expected_, check_from, acceptance_.standing_report());
   }
 
   std::unexpected<std::string> failed(SysError error) const {
@@ -135,7 +149,7 @@ class Loader {
           "it can copy the records to a new topic in message format v2",
           path, hole.position, hole.first_offset, hole.format);
     }
-    if (hole.scanned && hole.first_offset >= expected_.durable_end) {
+    if (hole.may_be_torn && hole.first_offset >= expected_.durable_end) {
       return fmt::format("{} is damaged at offset {}", *parts_.directory, hole.first_offset);
     }
     return fmt::format("{}, although everything before offset {} was on stable storage",
@@ -160,7 +174,9 @@ class Loader {
 
   std::unexpected<std::string> refused(const std::string& reason, const Loss& loss = {}) const {
     // The load that follows a failed truncation reports the loss.
-    const Result<std::string> text = after_truncation() ? reason : gate_.refuse(reason, loss, files().finished_swap);
+    const Refusal refusal{reason, loss, files().finished_swap, parts_.config.remote_storage};
+    const Result<std::string> text =
+        after_truncation() ? reason : refuse_log(parts_.files, *parts_.directory, acceptance_, refusal);
     if (!text) return failed_call(text.error());
     parts_.state.note_load_error({EBADMSG});
     return std::unexpected(*text);
@@ -184,12 +200,12 @@ class Loader {
 
   bool has_accepted_loss() const {
     return parts_.config.remote_storage && !after_truncation() &&
-           (gate_.has_marker() || parts_.files.exists(parts_.path(kPrefixRequest)) ||
+           (has_marker() || parts_.files.exists(parts_.path(kPrefixRequest)) ||
             (parts_.config.replicated && parts_.files.exists(parts_.path(kAdoptMarker))));
   }
 
   Loaded await_remote_prefix() {
-    const Status asked = request_remote_prefix(parts_.files, *parts_.directory, gate_.has_marker());
+    const Status asked = request_remote_prefix(parts_.files, *parts_.directory, has_marker());
     if (!asked) return failed(asked.error());
     const Result<bool> replied = read_prefix_reply(parts_.files, *parts_.directory, prefix_);
     if (!replied) return failed(replied.error());
@@ -210,7 +226,7 @@ class Loader {
     const bool replicated = parts_.config.replicated;
     const Status joined = join_remote_prefix(parts_.files, *parts_.directory, prefix_,
                                              {start, std::max(start, replicated ? 0 : local.end_offset), replicated,
-                                              !joins_for_marker() || gate_.accepts(local)});
+                                              !joins_for_marker() || acceptance_.accepts(local)});
     if (joined) return {};
     if (joined.error().code != ECANCELED) return failed(joined.error());
     return refused_before_join(fmt::format("{}: the object store ends at offset {}, and no local batch continues there",
@@ -220,7 +236,7 @@ class Loader {
 
   // The operator or a journal replay may have removed the marker since the request.
   bool joins_for_marker() const {
-    return has_reply_ && (gate_.has_marker() || is_request_of_loss_marker(parts_.files, *parts_.directory));
+    return has_reply_ && (has_marker() || is_request_of_loss_marker(parts_.files, *parts_.directory));
   }
 
   // The marker's request goes too, so that the next load does not wait for the store.
@@ -240,7 +256,7 @@ class Loader {
     JournalReplay& replay = *parts_.home->unfinished_replay;
     auto end = replay.finish(parts_.files, *parts_.directory, parts_.topic_id, /*accept_loss=*/false);
     // Restored records can outdate the marker.
-    gate_.notice_removed_marker();
+    acceptance_.has_marker = has_marker() && parts_.files.exists(parts_.path(kAcceptLossMarker));
     if (!end && end.error().end_offset > 0) {
       if (Loaded allowed = check_journal_loss(end.error()); !allowed) return allowed;
       end = replay.finish(parts_.files, *parts_.directory, parts_.topic_id, /*accept_loss=*/true);
@@ -255,15 +271,15 @@ class Loader {
 
   // The journal's entries cannot be taken back once they are given up, so the whole loss is checked before that.
   Loaded check_journal_loss(const JournalReplay::Fault& fault) {
-    if (gate_.accepts({0, INT64_MAX})) return {};
+    if (acceptance_.accepts({0, INT64_MAX})) return {};
     if (Loaded read = read_files(); !read) return read;
     const int64_t remote_end = prefix_ ? prefix_->end_offset : 0;
     Loss loss{expected_.log_start, std::max(expected_.durable_end, fault.end_offset)};
-    if (const auto known = gate_.standing_report(); known && known->covers({fault.first_offset, fault.end_offset})) {
+    if (const auto known = acceptance_.standing_report(); known && known->covers({fault.first_offset, fault.end_offset})) {
       loss = *known;
     } else if (!parts_.segments.empty()) {
       if (is_too_long()) return failed({E2BIG});
-      const Result<Inspection> found = inspect(gate_.has_marker() ? remote_end : expected_.recovery_point);
+      const Result<Inspection> found = inspect(has_marker() ? remote_end : expected_.recovery_point);
       if (!found) return failed(found.error());
       const LoadPlan plan = plan_load(expected_, found->holes, role_of(parts_.config), Loss{});
       loss = {std::min(found->next_offset, fault.first_offset),
@@ -271,7 +287,7 @@ class Loader {
     }
     loss.first_offset = std::max(loss.first_offset, remote_end);
     journal_end_ = fault.end_offset;
-    return gate_.accepts(loss) ? Loaded() : refused_before_join(fault.text, loss);
+    return acceptance_.accepts(loss) ? Loaded() : refused_before_join(fault.text, loss);
   }
 
   Loaded open_listed_segments() {
@@ -293,7 +309,7 @@ class Loader {
 
   Loaded create_first_segment() {
     const LogHole all{.kind = LogHole::Kind::kShortEnd, .first_offset = expected_.log_start};
-    const LoadPlan plan = plan_load(expected_, {&all, 1}, role_of(parts_.config), gate_.accepted());
+    const LoadPlan plan = plan_load(expected_, {&all, 1}, role_of(parts_.config), acceptance_.accepted());
     const std::string reason =
         fmt::format("{}: there are no segment files, although offsets {} to {} were on stable storage",
                     *parts_.directory, expected_.log_start, expected_.durable_end - 1);
@@ -331,7 +347,7 @@ class Loader {
   Loaded start_empty(int64_t offset) {
     auto segment = make_segment(offset);
     // Indexes may be left from a segment of this name that was removed.
-    if (Status removed = remove_indexes(*segment); !removed) return failed(removed.error());
+    if (Status removed = remove_indexes(parts_.files, segment->path("")); !removed) return failed(removed.error());
     if (Status created = segment->create(); !created) return failed(created.error());
     parts_.segments.push_back(std::move(segment));
     return {};
@@ -343,7 +359,7 @@ class Loader {
     const auto text = read_file(parts_.files, parts_.segments[0].path(kSnapshotSuffix), kMaxSnapshotBytes);
     if (!text) return text.error().code == ENOENT ? Status() : std::unexpected(text.error());
     if (is_producer_snapshot(as_bytes(*text))) return {};
-    found.holes.push_back({LogHole::Kind::kStartSnapshot, 0, 0, oldest_base()});
+    found.holes.push_back({.kind = LogHole::Kind::kStartSnapshot, .first_offset = oldest_base()});
     return {};
   }
 
@@ -433,7 +449,7 @@ class Loader {
 
   // A load that has used up a marker, a reply or the journal's entries is not repeated.
   bool is_too_long() const {
-    if (expected_.clean || gate_.has_marker() || has_reply_ || journal_end_ > 0) return false;
+    if (expected_.clean || has_marker() || has_reply_ || journal_end_ > 0) return false;
     return bytes_to_scan(expected_.recovery_point, expected_.resume) > options_.max_scan_bytes;
   }
 
@@ -509,7 +525,7 @@ class Loader {
                plan_.keeps_bytes ? "Setting aside" : "Deleting", name, later.size(), later.base_offset(), next_offset,
                path);
       Status removed = plan_.keeps_bytes ? keep_segment(parts_.files, name) : parts_.files.unlink(name);
-      if (removed) removed = remove_indexes(later);
+      if (removed) removed = remove_indexes(parts_.files, later.path(""));
       if (!removed) return removed;
       parts_.segments.pop_back();
     }
@@ -520,14 +536,6 @@ class Loader {
              plan_.keeps_bytes ? fmt::format("They are kept in a file named *{}", kCutSuffix)
                                 : fmt::format("They lie above the recovery point {}", expected_.durable_end));
     return segment.truncate(at.position);
-  }
-
-  Status remove_indexes(const Segment& segment) {
-    for (const char* suffix : {kOffsetIndexSuffix, kTimeIndexSuffix, kTransactionIndexSuffix}) {
-      Status removed = parts_.files.unlink(segment.path(suffix));
-      if (!removed && removed.error().code != ENOENT) return removed;
-    }
-    return {};
   }
 
   Loaded skip_lost_offsets(const std::string& reason) {
@@ -617,8 +625,8 @@ class Loader {
     LoadFindings& findings = *options_.findings;
     findings.gaps = plan_.gaps;
     if (!parts_.config.replicated) return {};
-    bool has_marker = parts_.files.exists(parts_.path(kAdoptMarker));
-    if (Status removed = has_marker ? parts_.files.unlink(parts_.path(kAdoptMarker)) : Status(); !removed) {
+    const bool adopts = parts_.files.exists(parts_.path(kAdoptMarker));
+    if (Status removed = adopts ? parts_.files.unlink(parts_.path(kAdoptMarker)) : Status(); !removed) {
       return removed;
     }
     findings.gap_markers = found.gap_markers;
@@ -638,7 +646,7 @@ class Loader {
       log_error("{} is damaged at offset {}. It is repaired from another replica if one has these records",
                 *parts_.directory, findings.damage.front().begin);
     }
-    findings.adopted = findings.adopted || has_marker || gate_.has_marker();
+    findings.adopted = findings.adopted || adopts || has_marker();
     // A recovery or a journal replay may have written to the segment.
     if (parts_.config.compact_policy && expected_.clean) {
       findings.modified_ms = parts_.active().modified_ms().value_or(0);
@@ -692,15 +700,7 @@ class Loader {
     const int64_t end = parts_.segments[index + 1].base_offset();
     const LeaderEpochs& listed = parts_.epochs.history();
     if (headers_look_intact(parts_.files, segment, segment.size(), end, listed, from).value_or(false)) return {};
-    DamageSurvey survey{.path = segment.path(kLogSuffix),
-                        .size = segment.size(),
-                        .limits = {segment.base_offset(), end, end},
-                        .epochs = listed,
-                        .epochs_may_lag = true};
-    if (files().replays.empty()) survey.epoch_after = stored_epoch_of(parts_.files, parts_.segments[index + 1], end);
-    if (index > 0) {
-      survey.epoch_before = stored_epoch_of(parts_.files, parts_.segments[index - 1], segment.base_offset() - 1);
-    }
+    DamageSurvey survey = survey_of(parts_, expected_, index, /*epochs_may_lag=*/true);
     const Status surveyed = survey.step(parts_.files);
     segment.damage = std::move(survey.spans);
     return surveyed;
@@ -837,7 +837,7 @@ class Loader {
         std::string name = segment->path(kLogSuffix);
         Status removed = segment->size() > 0 ? keep_segment(parts_.files, name) : parts_.files.unlink(name);
         if (!removed) return failed(removed.error());
-        (void)remove_indexes(*segment);
+        (void)remove_indexes(parts_.files, segment->path(""));
       }
       parts_.segments.clear();
       // The epochs of the offsets up to the start are unknown, and a wrong one would look like a diverged log.
@@ -873,7 +873,7 @@ class Loader {
 
   Log::Parts& parts_;
   const LoadOptions& options_;
-  LossGate gate_;
+  LossAcceptance acceptance_;
   int64_t journal_end_ = 0;  // The journal has had records up to this offset, which its first replay has postponed.
   std::optional<RemotePrefix> prefix_;
   bool has_reply_ = false;  // The broker has reported `prefix_`, which may be empty.

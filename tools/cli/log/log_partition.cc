@@ -233,7 +233,7 @@ class PartitionChecker {
             .first_offset = hole.first_offset,
             .end_offset = hole.end_offset,
             // Recovery does not decode records, so it never cuts a batch with a valid CRC.
-            .scanned = is_recovered(index) && !hole.undecodable,
+            .may_be_torn = is_recovered(index) && !hole.undecodable,
             .bounded = hole.end < size || !last};
   }
 
