@@ -23,7 +23,13 @@ cli_rules_lib = static_library(
 )
 
 # These folders handle every record, so they are built without the cold options.
-sources = cli_base_sources + cli_records_sources + cli_perf_sources
+sources = cli_base_sources
+cli_base_lib = static_library(
+  'cli_base',
+  folder_units ? custom_target(input : sources, output : 'cli_base.cc', kwargs : unit_of) : sources,
+  dependencies : client_dep,
+)
+sources = cli_records_sources + cli_perf_sources
 cli_records_lib = static_library(
   'cli_records',
   folder_units ? custom_target(input : sources, output : 'cli_records.cc', kwargs : unit_of) : sources,
@@ -67,6 +73,7 @@ cli_console_lib = static_library(
 )
 
 cli_libs = [
-  cli_apply_lib, cli_cluster_lib, cli_console_lib, cli_log_lib, cli_records_lib, cli_restore_lib, cli_rules_lib,
+  cli_apply_lib, cli_base_lib, cli_cluster_lib, cli_console_lib, cli_log_lib, cli_records_lib, cli_restore_lib,
+  cli_rules_lib,
 ]
 cli_sources = cli_connection_sources + cli_admin_sources + cli_security_sources + cli_main_sources

@@ -94,7 +94,7 @@ class DamagedLogs : public testing::TestWithParam<std::tuple<Kind, Damage>> {
                            (name == kLeaderEpochCheckpoint && (proofs & kEpochs) == 0);
       if (!omitted) write_all(path, bytes);
     }
-    if ((proofs & kClean) != 0) write_all(data_ / kCleanShutdownMarker, R"({"version":0,"brokerEpoch":-1})");
+    if ((proofs & kClean) != 0) mark_clean();
     if ((proofs & kCheckpoint) != 0)
       write_all(data_ / kRecoveryPointCheckpoint, fmt::format("0\n1\nt 0 {}\n", kRecoveryPoint));
     damage(segment);
@@ -103,6 +103,8 @@ class DamagedLogs : public testing::TestWithParam<std::tuple<Kind, Damage>> {
     return std::max({(proofs & kCheckpoint) != 0 ? kRecoveryPoint : 0, (proofs & kMarks) != 0 ? kMark : 0,
                      point && describes_files(*point, h_.io.fs, directory) ? point->offset : 0});
   }
+
+  void mark_clean() const { write_all(data_ / kCleanShutdownMarker, R"({"version":0,"brokerEpoch":-1})"); }
 
   // Returns nothing if the load is refused.
   std::optional<Loaded> load() {
@@ -119,6 +121,7 @@ class DamagedLogs : public testing::TestWithParam<std::tuple<Kind, Damage>> {
     EXPECT_TRUE(directory.has_value()) << directory.error();
     directory->catalog = logs::Catalog{.topics = {{"t", {h_.topic_id, h_.config.compact_policy}}}};
     directory->kafka_epoch = -1;
+    directory->inherited = false;
     directory->of_member = h_.config.replicated;
     const auto plan = logs::check_partition(*directory, "t-0");
     EXPECT_TRUE(plan.has_value()) << plan.error();
@@ -160,12 +163,15 @@ class DamagedLogs : public testing::TestWithParam<std::tuple<Kind, Damage>> {
     if (lacks_middle && durable >= 2 * kSegmentBatches && !h_.config.compact_policy) {
       EXPECT_EQ(loaded, (Loaded{kEnd, {{segment, segment + kSegmentBatches}}}));
     }
-    // A load after a clean shutdown reads less than the one after the crash that follows it here.
-    const std::optional<Loaded> again = load();
-    EXPECT_EQ(intact_offsets(durable), durable_offsets);
-    if ((proofs & kClean) != 0 && loaded) return;
+    if ((proofs & kClean) != 0) mark_clean();
+    std::optional<Loaded> again = load();
+    // A rebuild of indexes also reveals damage that is otherwise left to the verifier.
+    if (again && loaded) again->has_damage |= loaded->has_damage;
     EXPECT_EQ(again, loaded);
     EXPECT_TRUE(files_in(data_, kLogSuffix) == after);
+    // This load follows a crash in any case, so it may read other parts of the log.
+    load();
+    EXPECT_EQ(intact_offsets(durable), durable_offsets);
   }
 
   void check_repair(int proofs, int64_t segment) {

@@ -11,5 +11,5 @@ unit_programs += {
   'name' : 'cli_log',
   'folder' : 'cli',
   'files' : ['damaged_logs_test.cc'],
-  'uses' : declare_dependency(link_with : [cli_log_lib, cli_records_lib], dependencies : [client_dep, broker_dep]),
+  'uses' : declare_dependency(link_with : [cli_base_lib, cli_log_lib], dependencies : [client_dep, broker_dep]),
 }
