@@ -82,6 +82,7 @@ const std::string& LogDir::cluster_id() const { return state_->properties.cluste
 int32_t LogDir::node_id() const { return state_->properties.node_id; }
 Uuid LogDir::directory_id() const { return state_->properties.directory_id; }
 bool LogDir::clean_start() const { return state_->clean; }
+bool LogDir::clean_start_of_every_log() const { return state_->clean && state_->left_offline.empty(); }
 bool LogDir::offline() const { return state_->offline.load(std::memory_order_acquire); }
 bool LogDir::take_offline() { return !state_->offline.exchange(true); }
 bool LogDir::short_of_space() const { return state_->short_of_space.load(); }
@@ -186,6 +187,7 @@ Result<std::unique_ptr<Log>, LoadError> LogDir::load_log(ShardStorage& storage, 
   parts->producers.set_idle_offset(checkpoint.idle_offset);
   load.max_leader_epoch = max_leader_epoch;
   load.claims.at_startup = replaced == nullptr;
+  load.claims.was_served = replaced != nullptr && !replaced->offline();
   if (!clean) state_->unsettled = true;
   // Whose partition it is has to be on disk too: without that its records are a stray's.
   if (state_->sync_failed && !topic_id.is_zero()) {

@@ -91,6 +91,8 @@ class LogDir final : public LogHome {
   Uuid directory_id() const;
   // The last stop was clean. The marker is removed by open: a crash from now on is unclean.
   bool clean_start() const;
+  // That stop also left no partition offline or unrecovered.
+  bool clean_start_of_every_log() const;
   // Durably removes the clean-shutdown marker that LogDirOptions::keep_marker has left. Call it before a log is loaded.
   Status remove_marker();
   // Durably gives the directory a new id, so that no assignment in a cluster's metadata names it. Startup only.

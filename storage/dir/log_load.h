@@ -99,6 +99,7 @@ class LogLoad {
   int32_t max_leader_epoch_;
   std::shared_ptr<ProducerBudget> producer_budget_;
   bool first_load_;  // It is false if the log has been open or offline in this process.
+  bool was_served_;
   bool closed_cleanly_;
   int64_t recovery_point_;
   int64_t log_start_offset_;

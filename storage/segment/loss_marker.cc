@@ -171,7 +171,8 @@ Result<std::string> refuse_log(FileSystem& files, const std::string& directory, 
     changes = reported.empty() ? "The stored report is unusable or names no loss, so this one was not accepted"
                                : "That loss is larger than the reported one, so it was not accepted";
   }
-  if (directory.ends_with(std::string("/") + kMetadataLog)) return metadata_log_refusal(reason + ". " + changes, *offer);
+  if (directory.ends_with(std::string("/") + kMetadataLog))
+    return metadata_log_refusal(reason + ". " + changes, *offer);
   // This load has read less than the one that widened the report. The message must not begin with the smaller loss.
   const bool knows_more = !reported.empty() && !loss.empty() && reported.first_offset < loss.first_offset;
   return fmt::format(

@@ -410,8 +410,11 @@ void Simulation::verify() {
 void Simulation::check_nothing_was_set_aside() {
   for (const std::string& name : disk_.names_in("/data")) {
     if (name.ends_with(".unreplayed")) violate(name + " was not replayed");
-    for (const std::string& file : disk_.names_in("/data/" + name))
+    for (const std::string& file : disk_.names_in("/data/" + name)) {
+      // The internal topics are compacted, so they keep the unsynced segments that follow a lost tail.
+      if (name.starts_with("__") && file.ends_with(".log.cut")) continue;
       if (file.ends_with(".cut")) violate(fmt::format("recovery has put records aside in {}/{}", name, file));
+    }
   }
 }
 

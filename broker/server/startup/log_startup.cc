@@ -38,8 +38,11 @@ void note_inheritance(FileSystem& files, storage::LogDir& directory, bool kafka_
   const std::string marker = directory.path() + "/" + storage::kInheritedMarker;
   const bool has_marker = files.exists(marker);
   directory.inherited = kafka_ran_last || has_marker;
-  if (!directory.inherited || has_marker != directory.clean_start()) return;
-  const Status changed = has_marker ? files.unlink(marker) : write_file_atomically(files, marker, "");
+  // Each log has to be recovered once as Apache Kafka's, however many starts that takes.
+  const bool recovered = directory.clean_start_of_every_log();
+  Status changed;
+  if (has_marker && recovered) changed = files.unlink(marker);
+  if (!has_marker && kafka_ran_last && !recovered) changed = write_file_atomically(files, marker, "");
   if (!changed) log_warn("Cannot update {}: {}", marker, to_string(changed.error()));
 }
 

@@ -31,16 +31,16 @@ bool stops_compaction(Log::Parts& log, Segment& segment) {
   Result<OpenFile> file = OpenFile::open(log.files, segment.path(kLogSuffix), OpenMode::kRead);
   if (file || file.error().code != ENOENT) return false;
   if (!std::exchange(segment.compaction_stop_logged, true)) {
-    log_warn("Compaction stops before {}, which was removed. Put the file back, or restart the broker to continue "
-             "without its records", segment.path(kLogSuffix));
+    log_warn("Compaction stops before {}, which was removed. Put the file back, or restart the broker, which then "
+             "says how to continue without its records", segment.path(kLogSuffix));
   }
   return true;
 }
 
 // An aborted record would then replace a committed one. Missing segments may have its marker, also if its producer has
-// expired since. Only a replicated log can get them back while it runs.
+// expired since. They may be put back or copied until an operator accepts their loss.
 bool may_mistake_aborted_records(const Log::Parts& log) {
-  return log.findings.has_uncertain_transactions() || (log.config.replicated && log.findings.missing_from(0));
+  return log.findings.has_uncertain_transactions() || log.findings.missing_from(0);
 }
 
 // Transactions that begin before `end` and were aborted behind it.

@@ -63,7 +63,7 @@ void expect_durable_end(const Evidence& evidence, int64_t oldest, Expected& expe
 // Returns the first offset that the log is known to have held, or INT64_MAX.
 int64_t first_held_offset(const Evidence& evidence, const Expected& expected) {
   // A crash can hide that retention has deleted segments, and only a replica has a leader that then corrects the error.
-  const bool is_current = (expected.clean || !evidence.claims.at_startup) && !evidence.inherited;
+  const bool is_current = (expected.clean || evidence.claims.was_served) && !evidence.inherited && !evidence.accepting;
   if (!evidence.config.replicated && (!is_current || expected.tier || evidence.is_metadata_log)) return INT64_MAX;
   // Retention raises the start of the first leader epoch at once, but the checkpointed log start only later.
   if (evidence.epochs) return evidence.epochs->empty() ? INT64_MAX : evidence.epochs->front().start_offset;
@@ -100,11 +100,13 @@ bool is_explained_by_deletion(const Evidence& evidence, const LogHole& gap) {
 // Pelton leaves its gaps inside segments, unless the offsets would not fit. Apache Kafka's compaction leaves them
 // between segments, but then it leaves no index.
 bool is_explained_by_compaction(const Evidence& evidence, const LogHole& gap) {
-  const bool compacts = evidence.config.compact_policy || (evidence.policy_unknown && !gap.may_be_torn);
+  const bool may_be_kafkas = evidence.inherited || !evidence.config.replicated;
+  const bool compacts =
+      evidence.config.compact_policy || (evidence.policy_unknown && may_be_kafkas && !gap.may_be_torn);
   if (gap.covers_marker || (!compacts && gap.end_offset > evidence.claims.clean_end)) return false;
   if (gap.end_offset - gap.first_offset > kMaxGapInSegment) return true;
-  const bool may_be_kafkas = evidence.inherited || !evidence.config.replicated || evidence.policy_unknown;
-  return may_be_kafkas && !std::ranges::binary_search(evidence.files.lone_indexes, gap.first_offset);
+  return (may_be_kafkas || evidence.policy_unknown) &&
+         !std::ranges::binary_search(evidence.files.lone_indexes, gap.first_offset);
 }
 
 bool is_harmless(const Expected& expected, const LogHole& hole) {
@@ -123,11 +125,11 @@ bool is_harmless(const Expected& expected, const LogHole& hole) {
 bool is_settled_gap(const Expected& expected, const LogHole& gap) {
   const Evidence& evidence = *expected.evidence;
   // Only durable records are compacted. A single node can lack the evidence for that if its files come from elsewhere.
-  const bool is_foreign = evidence.inherited || evidence.end_unknown || !evidence.claims.at_startup;
+  const bool from_elsewhere = evidence.inherited || evidence.end_unknown || evidence.claims.was_served;
   const bool may_be_compacted =
       evidence.config.compact_policy &&
       (evidence.config.replicated ? gap.first_offset < expected.durable_end
-                                  : is_foreign || gap.end_offset <= evidence.claims.clean_end);
+                                  : from_elsewhere || gap.end_offset <= evidence.claims.clean_end);
   return !gap.may_be_torn || gap.end_offset <= std::max(expected.durable_end, expected.known_gaps_end) ||
          may_be_compacted || gap.end_offset - gap.first_offset > kMaxGapInSegment || has_deleted_segment(evidence, gap);
 }
@@ -202,17 +204,23 @@ LoadPlan plan_load(const Expected& expected, std::span<const LogHole> holes, Rol
   const Evidence& evidence = *expected.evidence;
   const std::vector<SegmentFiles>& segments = evidence.files.segments;
   LoadPlan plan{.log_start = expected.log_start, .leftovers = evidence.files.deleted};
+  int64_t last_compacted = 0;
   for (const LogHole& hole : holes) {
     const Remedy remedy = judge_hole(expected, hole, role, accepted);
     const bool is_gap = hole.kind == HoleKind::kGap;
     if (remedy == Remedy::kTrim) plan.padding.push_back(hole);
     if (remedy == Remedy::kReport) {
       plan.gaps.push_back({std::max(hole.first_offset, expected.log_start), hole.end_offset});
+      plan.known_gaps.push_back(hole.end_offset);
     }
     if (remedy == Remedy::kIgnore && is_gap && hole.end_offset > expected.log_start) {
-      std::erase_if(plan.leftovers, [&](int64_t base) { return is_in_gap(hole, base); });
-      const bool needs_note = !evidence.config.compact_policy && !is_harmless(expected, hole);
-      if (needs_note && !evidence.is_metadata_log) plan.compacted_gaps.push_back(hole.end_offset);
+      if (is_harmless(expected, hole) || evidence.is_metadata_log) {
+        std::erase_if(plan.leftovers, [&](int64_t base) { return is_in_gap(hole, base); });
+      } else if (evidence.config.compact_policy) {
+        last_compacted = hole.end_offset;
+      } else {
+        plan.compacted_gaps.push_back(hole.end_offset);
+      }
     }
     if (!ends_log(remedy) || remedy <= plan.remedy) continue;
     plan.stop = hole;
@@ -223,6 +231,10 @@ LoadPlan plan_load(const Expected& expected, std::span<const LogHole> holes, Rol
     // A replica would never fetch skipped offsets, and its followers could not reach its end. Leader epochs reveal the
     // shorter log instead. On a single node, the checkpoints and the consumers' offsets stay true.
     plan.continued_at = std::max(hole.first_offset, role == Role::kReplica ? 0 : expected.durable_end);
+  }
+  // A single node would cut the log at Apache Kafka's gaps once its durable end is lost, as in a copy of the directory.
+  if (role == Role::kSingleNode && last_compacted > (plan.known_gaps.empty() ? 0 : plan.known_gaps.back())) {
+    plan.known_gaps.push_back(last_compacted);
   }
   if (segments.empty()) return plan;
   // The start stays before missing oldest segments, because followers would otherwise delete their copies of them.

@@ -26,6 +26,7 @@ struct LogClaims {
   int64_t clean_end = 0;  // The checkpoint shows that the log was compacted up to this offset.
   // This is the log's first load in this process. A later one, except after a truncation, ignores the resume point.
   bool at_startup = false;
+  bool was_served = false;  // This process has served the log, so no crash lies between these claims and its files.
 };
 
 struct Evidence {

@@ -283,8 +283,12 @@ class Inspector {
     for (size_t i = first; i < log_.segments.size() && !stop_; ++i) {
       const int64_t base = log_.segments[i].base_offset();
       if (base > next) {
-        const LogHole gap{.kind = LogHole::Kind::kGap, .segment = i - 1, .position = log_.segments[i - 1].size(),
-          .first_offset = next, .end_offset = base, .may_be_torn = true};
+        const LogHole gap{.kind = LogHole::Kind::kGap,
+                          .segment = i - 1,
+                          .position = log_.segments[i - 1].size(),
+                          .first_offset = next,
+                          .end_offset = base,
+                          .may_be_torn = true};
         // find_gaps() adds the others, because it also sees the gap markers.
         if ((ends_log(judge(gap)) || expected_.evidence->is_metadata_log) && add(gap)) break;
       }
@@ -391,6 +395,7 @@ class Inspector {
       const Result<ValidPrefix> valid = valid_prefix(segment, segment.base_offset());
       const bool is_whole = valid && valid->position == segment.size();
       ends_[index] = is_whole ? valid->next_offset : log_.segments[index + 1].base_offset();
+      if (is_whole) found_.reindex.push_back(index);
       return {};
     }
     found_.reindex.push_back(index);

@@ -64,8 +64,9 @@ class Loader {
     if (Status consumed = has_marker() ? consume_marker() : Status(); !consumed) return failed(consumed.error());
     if (Status removed = remove_request(); !removed) return failed(removed.error());
     // The replay of the metadata log can still refuse it, so that report is removed later (metadata_log.cc).
-    if (acceptance_.report && !evidence_.is_metadata_log) {
-      if (Status removed = remove_loss_report(parts_.files, *parts_.directory); !removed) return failed(removed.error());
+    const bool ends_report = acceptance_.report && !evidence_.is_metadata_log;
+    if (Status removed = ends_report ? remove_loss_report(parts_.files, *parts_.directory) : Status(); !removed) {
+      return failed(removed.error());
     }
     if (Status saved = renew_resume_point(*found); !saved) return failed(saved.error());
     if (Status noted = note_findings(*found); !noted) return failed(noted.error());
@@ -275,7 +276,8 @@ class Loader {
     if (Loaded read = read_files(); !read) return read;
     const int64_t remote_end = prefix_ ? prefix_->end_offset : 0;
     Loss loss{expected_.log_start, std::max(expected_.durable_end, fault.end_offset)};
-    if (const auto known = acceptance_.standing_report(); known && known->covers({fault.first_offset, fault.end_offset})) {
+    const std::optional<Loss> known = acceptance_.standing_report();
+    if (known && known->covers({fault.first_offset, fault.end_offset})) {
       loss = *known;
     } else if (!parts_.segments.empty()) {
       if (is_too_long()) return failed({E2BIG});
@@ -569,14 +571,14 @@ class Loader {
 
   // Without a durable mark behind it, the next load would take a gap for a torn tail and cut the log there. A full disk
   // may have no room for that mark, so these files are empty. A file goes only once those that replace it exist.
-  Status update_known_gaps(const std::vector<OffsetRange>& gaps) {
+  Status update_known_gaps() {
     const auto path_of = [&](int64_t base) { return parts_.path(segment_file_name(base, kKnownGapSuffix)); };
-    for (const OffsetRange& gap : gaps) {
-      if (std::ranges::binary_search(files().known_gaps, gap.end)) continue;
-      if (Status wrote = write_file_atomically(parts_.files, path_of(gap.end), ""); !wrote) return wrote;
+    for (const int64_t base : plan_.known_gaps) {
+      if (std::ranges::binary_search(files().known_gaps, base)) continue;
+      if (Status wrote = write_file_atomically(parts_.files, path_of(base), ""); !wrote) return wrote;
     }
     for (const int64_t base : files().known_gaps) {
-      if (!std::ranges::binary_search(gaps, base, {}, &OffsetRange::end)) (void)parts_.files.unlink(path_of(base));
+      if (!std::ranges::binary_search(plan_.known_gaps, base)) (void)parts_.files.unlink(path_of(base));
     }
     return {};
   }
@@ -585,7 +587,7 @@ class Loader {
   // then delete their copies of those records.
   Loaded mark_gaps(const std::vector<OffsetRange>& gaps) {
     if (after_truncation()) return {};  // Such a load does not look for gaps.
-    const Status recorded = update_known_gaps(gaps);
+    const Status recorded = update_known_gaps();
     if (gaps.empty()) return {};
     // A gap marker has to stay alone in its segment.
     if (gaps.back().end > parts_.active().base_offset()) {
@@ -605,9 +607,9 @@ class Loader {
                           "them. Otherwise put the files back and restart the broker, or accept the loss with "
                           "'pelton-cli partition accept-loss {}'",
                           partition_argument(*parts_.directory))
-            : fmt::format("Consumers skip them. Put the files back and restart the broker, or stop it and accept the "
+            : fmt::format("Consumers skip them{}. Put the files back and restart the broker, or stop it and accept the "
                           "loss with 'pelton-cli log repair {}'",
-                          *parts_.directory);
+                          parts_.config.compact_policy ? ", and the log is not compacted" : "", *parts_.directory);
     log_error("{}: segments with offsets {} to {} are missing{}. {}, or by creating the empty file {} before a restart",
               *parts_.directory, gaps.front().begin, gaps.front().end - 1,
               gaps.size() > 1 ? fmt::format(", and so are {} later ranges", gaps.size() - 1) : "", remedy,

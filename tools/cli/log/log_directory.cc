@@ -67,6 +67,7 @@ class DirectoryReader {
     }
     directory_.of_member = files().exists(path_of(storage::kMemberFile));
     if (done) done = read_metadata(metadata_directory);
+    directory_.inherited = directory_.kafka_epoch != -1 || files().exists(path_of(storage::kInheritedMarker));
     if (done && directory_.of_member) done = read_member_file();
     for (const DirectoryEntry& entry : *entries) {
       if (done && !entry.is_directory && storage::is_journal_file(entry.name)) done = read_journal(entry.name);
@@ -167,8 +168,11 @@ class DirectoryReader {
   Outcome<> read_member_file() {
     const Result<std::string> text = read_file(files(), path_of(storage::kMemberFile), storage::kMaxSmallFileBytes);
     if (!text) return file_error(path_of(storage::kMemberFile), text.error());
+    const int64_t stored = broker::epoch_after(*text, broker::kKafkaEpochKey);
+    directory_.inherited =
+        text->contains(broker::kInheritedLine) || std::max(stored, directory_.kafka_epoch.value_or(-1)) >= 0;
     if (!directory_.kafka_epoch) return {};
-    if (const int64_t stored = broker::epoch_after(*text, broker::kKafkaEpochKey); *directory_.kafka_epoch > stored) {
+    if (*directory_.kafka_epoch > stored) {
       // Apache Kafka ran last, and may have truncated logs below their durable marks.
       directory_.marks.clear();
     } else {

@@ -50,6 +50,7 @@ struct LogDirectory {
   std::map<std::pair<Uuid, int32_t>, int64_t> marks;
   std::optional<Catalog> catalog;  // It is missing if the metadata log is elsewhere, outdated or damaged.
   bool of_member = false;          // The directory belongs to a broker of a cluster, so other replicas may exist.
+  bool inherited = false;          // Apache Kafka may have written some of its logs.
   // Apache Kafka last ran on the directory with this broker epoch, or never if it is -1. It is unset if unknown.
   std::optional<int64_t> kafka_epoch;
   std::vector<std::string> journals;

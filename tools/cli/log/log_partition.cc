@@ -410,7 +410,7 @@ class PartitionChecker {
                    .durable_offset = std::max(recovery_point.value_or(0), marked_end_),
                    .clean_end = clean_end.value_or(0),
                    .at_startup = true},
-        .inherited = directory_.kafka_epoch != -1 || files().exists(directory_.path + "/" + storage::kInheritedMarker),
+        .inherited = directory_.inherited,
         .files = storage::classify_partition_files({names_.begin(), names_.end()}),
         .policy_unknown = topic_ == nullptr,
         .end_unknown = !recovery_point && !mark};
@@ -425,6 +425,7 @@ class PartitionChecker {
     if (!read) return file_error(path, read.error());
     evidence_ = std::move(*read);
     expected_ = storage::expect(evidence_);
+    if (evidence_.point_offset > evidence_.claims.durable_offset) plan_.proven_end = evidence_.point_offset;
     if (evidence_.epochs || evidence_.epochs_version.empty()) epochs_.emplace();
     if (evidence_.epochs) epochs_->load(*evidence_.epochs);
     tier_ = evidence_.tier_marker;

@@ -70,6 +70,7 @@ struct PartitionPlan {
   Replacements replacements;
   // These checkpoint files get another offset for the partition.
   std::vector<std::pair<std::string, int64_t>> checkpoints;
+  int64_t proven_end = 0;  // Only the resume point, which a repair removes, shows that the log was durable up to here.
   Loss loss;
   int64_t records = 0;  // These are in valid batches.
   bool needed = false;  // If this is false, the partition is left to the broker's recovery.

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <cstdint>
 #include <map>
 #include <ranges>
 #include <set>
@@ -21,14 +22,19 @@
 namespace pelton::cli::logs {
 namespace {
 
-Replacements new_checkpoints(const LogDirectory& directory, const std::vector<PartitionPlan>& plans) {
+enum class Stage : uint8_t { kBeforeRepair, kAfterRepair };
+
+Replacements new_checkpoints(const LogDirectory& directory, const std::vector<PartitionPlan>& plans, Stage stage) {
   auto offsets = directory.checkpoints;
   std::set<std::string> changed = directory.damaged_checkpoints;
   for (const PartitionPlan& plan : plans) {
-    for (const auto& [file, offset] : plan.checkpoints) {
+    const auto set = [&](const std::string& file, int64_t offset) {
       offsets[file][plan.name] = offset;
       changed.insert(file);
-    }
+    };
+    if (plan.proven_end > 0) set(storage::kRecoveryPointCheckpoint, plan.proven_end);
+    if (stage == Stage::kBeforeRepair) continue;
+    for (const auto& [file, offset] : plan.checkpoints) set(file, offset);
   }
   Replacements replacements;
   for (const std::string& file : changed) {
@@ -173,8 +179,9 @@ Outcome<> repair_partition(const PartitionPlan& plan) {
 
 Outcome<> execute_repair(const LogDirectory& directory, const std::vector<PartitionPlan>& plans,
                          const KeptOriginal& on_kept) {
-  const Replacements checkpoints = new_checkpoints(directory, plans);
+  const Replacements checkpoints = new_checkpoints(directory, plans, Stage::kAfterRepair);
   Outcome<> done = keep_originals(directory, plans, checkpoints, on_kept);
+  if (done) done = apply_replacements(new_checkpoints(directory, plans, Stage::kBeforeRepair));
   for (const PartitionPlan& plan : plans) {
     if (done) done = remove_file(plan.path + "/" + storage::kResumePoint);
     if (done) done = write_journal_entries(plan);

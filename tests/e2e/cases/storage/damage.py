@@ -418,10 +418,8 @@ def missing_segments_are_reported(context):
     expect_equal(problems(), [], "the reports after the remedy")
 
 
-@case(brokers=("pelton",))
-def compacted_log_keeps_a_prefix_after_a_power_loss(context):
-    """Only the newest segment has reached the disk."""
-    broker = context.own()
+def _leave_gap_in_compacted_log(broker):
+    """Leaves the files of a power loss in which only the newest segment has reached the disk."""
     configs = {"cleanup.policy": "compact", "flush.messages": str(2**63 - 1), "internal.segment.bytes": "10000"}
     topic_id = log_tool.fill(broker, "cached", count=0, configs=configs | {"min.cleanable.dirty.ratio": "1"})
     broker.stop()
@@ -437,5 +435,26 @@ def compacted_log_keeps_a_prefix_after_a_power_loss(context):
             path.write_bytes(data)
     first, second = sorted((broker.data_dir / "cached-0").glob("*.log"))
     os.truncate(first, log_tool.positions(first)[3])
+    return topic_id, second
+
+
+@case(brokers=("pelton",))
+def compacted_log_keeps_a_prefix_after_a_power_loss(context):
+    broker = context.own()
+    topic_id, second = _leave_gap_in_compacted_log(broker)
     expect_equal(log_tool.offsets(broker.start(), topic_id), [0, 1, 2], "the offsets")
     expect(not second.exists(), "the segment after the gap is still in use")
+
+
+@case(brokers=("pelton",))
+def inherited_log_keeps_its_gaps(context):
+    """Apache Kafka's compaction may have left the same files, and its recovery points may be far behind."""
+    broker = context.own()
+    topic_id, second = _leave_gap_in_compacted_log(broker)
+    marker = broker.data_dir / "pelton-inherited"
+    marker.touch()
+    for stop, keeps_marker in ((broker.kill9, True), (broker.stop, True), (broker.stop, False)):
+        offsets = log_tool.offsets(broker.start(), topic_id)
+        expect_equal(offsets, [0, 1, 2, *range(int(second.stem), 15)], "the offsets")
+        expect_equal(marker.exists(), keeps_marker, "the presence of the marker")
+        stop()

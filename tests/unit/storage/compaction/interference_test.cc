@@ -72,8 +72,11 @@ TEST_F(InterferenceTest, ThePlanStopsAtARemovedSegmentUntilItIsBack) {
   EXPECT_EQ(plan().value().end, 3);
 }
 
-TEST_F(InterferenceTest, ARestartContinuesWithoutARemovedSegment) {
+TEST_F(InterferenceTest, CompactionContinuesOnceTheLossOfARemovedSegmentIsAccepted) {
   fs::remove(file(1));
+  h.restart();
+  EXPECT_FALSE(plan());
+  test::write_all(file(2, ".accepted-gap"), "");
   h.restart();
   ASSERT_EQ(h.load_error, "");
   compact();

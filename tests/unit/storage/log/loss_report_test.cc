@@ -241,7 +241,7 @@ TEST(LossReport, AReportThatCannotBeStoredAcceptsNothing) {
   h.refuse_198(true);
   const auto before = partition_contents(h);
   h.accept();
-  EXPECT_THAT(h.start_again(), testing::AllOf(HasSubstr(offer(5, 200)), HasSubstr("cannot be stored")));
+  EXPECT_THAT(h.start_again(), testing::AllOf(HasSubstr(offer(198, 200)), HasSubstr("cannot be stored")));
   EXPECT_TRUE(partition_contents(h) == before);
 }
 

@@ -177,8 +177,9 @@ TEST(Recovery, SegmentsBehindALostTailAreDropped) {
     fs::resize_file(h.partition(logs[1]), static_cast<uintmax_t>(size - size / batches));
     h.start();
     ASSERT_EQ(h.load_error, "");
-    EXPECT_EQ(fs::exists(h.partition(logs[2])), compact) << "compaction leaves such gaps";
-    EXPECT_EQ(h.log->next_offset(), compact ? 120 : next_base - 2);
+    EXPECT_FALSE(fs::exists(h.partition(logs[2])));
+    EXPECT_EQ(fs::exists(h.partition(logs[2] + ".cut")), compact) << "Apache Kafka's compaction leaves such gaps";
+    EXPECT_EQ(h.log->next_offset(), next_base - 2);
   }
 }
 
@@ -306,6 +307,37 @@ TEST(Recovery, AGapStaysExplainedInACopyOfTheLog) {
   h.start();
   ASSERT_EQ(h.load_error, "");
   EXPECT_EQ(h.log->next_offset(), 120);
+}
+
+// A directory that is copied elsewhere has neither a checkpoint entry nor a durable mark.
+TEST(Recovery, AGapOfKafkasCompactionOutlastsTheDurableEnd) {
+  LogConfig config = small_segments();
+  config.compact_policy = true;
+  config.delete_policy = false;
+  Harness h(config);
+  fill(h, 60);
+  h.stop();
+  const int64_t second = std::stoll(std::next(contents(h, /*logs_only=*/true).begin())->first);
+  for (const char* suffix : {".log", ".index", ".timeindex"}) {
+    fs::remove(h.partition(segment_file_name(second, suffix)));
+  }
+  const std::string leftover = h.partition(segment_file_name(second, ".log.deleted"));
+  write_all(leftover, "");
+  for (int start = 0; start < 3; ++start) {
+    h.start();
+    ASSERT_EQ(h.load_error, "");
+    EXPECT_EQ(h.log->next_offset(), 120);
+    EXPECT_TRUE(h.log->findings().gaps().empty());
+    for (int step = 0; step < 10; ++step) {
+      h.io.time_ns += 100'000'000;
+      h.settle();
+    }
+    h.crash();
+    for (const auto& entry : fs::directory_iterator(h.dir / "data")) {
+      if (entry.is_regular_file() && entry.path().filename() != "meta.properties") fs::remove(entry.path());
+    }
+  }
+  EXPECT_FALSE(fs::exists(leftover));
 }
 
 // A power loss before the first sync of a log can keep any subset of its files.
