@@ -29,8 +29,8 @@ std::string explain_eligibility(const storage::TopicPartition& id, const FalseEl
   if (found.kind == FalseEligibility::Kind::kEmptied) {
     return fmt::format(
         "{} has no leader, because a reassignment has ended before broker {} had copied the records. The broker of the "
-        "previous replica keeps them in a -stray directory. Copy that as docs/log-directories.md describes, because an "
-        "unclean election would give them up.",
+        "previous replica keeps them in a -stray directory. Copy that as 'A reassignment has left only an empty replica' "
+        "in docs/log-directories.md describes, because an unclean election would give them up.",
         id.directory_name(), found.broker);
   }
   if (found.kind == FalseEligibility::Kind::kBlocking) {
@@ -42,8 +42,8 @@ std::string explain_eligibility(const storage::TopicPartition& id, const FalseEl
   }
   return fmt::format(
       "The controller lists broker {} as an eligible leader replica of {}, although that replica was removed. After a "
-      "crash, the partition will need an unclean election. Give it as many replicas as partition 0 has, or lower the "
-      "topic's min.insync.replicas to its number of replicas.",
+      "crash, the partition will need an unclean election. Give it as many replicas as partition 0 has. Do not change "
+      "min.insync.replicas before that, because the controller can then refuse that broker's next registration.",
       found.broker, id.directory_name());
 }
 

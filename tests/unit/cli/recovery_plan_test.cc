@@ -64,5 +64,11 @@ TEST(RecoveryPlan, OnlyBrokersThatReportCopyFromEachOther) {
   EXPECT_FALSE(keeps_records({1, 2}, {{1, {kElectable, 0, 10}}, {2, {kUnknown, 0, 30}}}, 2));
 }
 
+TEST(RecoveryPlan, AnOnlyReplicaThatWasNeverFilledNeedsForce) {
+  const CopiesByBroker copies{{2, {.state = client::CopyState::kUnverified, .end_offset = 0}}};
+  EXPECT_TRUE(plan_recovery({2}, copies, /*force=*/false).refusal.contains("-stray"));
+  EXPECT_EQ(plan_recovery({2}, copies, /*force=*/true).refusal, "");
+}
+
 }  // namespace
 }  // namespace pelton::cli::recovery_plan_test
