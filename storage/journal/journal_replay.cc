@@ -282,9 +282,7 @@ class JournalReplay::Pass {
     // The log was synced up to its first entry when that was written.
     progress.synced = std::max(partition.entries.front().base_offset, outcome.done_offset);
     // The broker must not take a partition without a directory for an empty one.
-    if (progress.directory.empty() && partition.entries.front().begins == JournalBegins::kLog) {
-      progress.synced = partition.end_offset;
-    }
+    if (progress.directory.empty()) progress.synced = partition.end_offset;
     if (!progress.creation) {
       log_error(
           "Cannot create {}/{} for the records in the commit journal: {}. The journal keeps them. Check the disk and "

@@ -124,6 +124,7 @@ void TieredPartition::update() {
   const int64_t deletable_end =
       remote_end_ <= log.durable_end().offset ? remote_end_ : end_of_reached_copies(*target_.segments(), log);
   const bool relies_on_copies = partition->config().remote_storage && !cleaner_.copies_in_doubt();
+  partition->log().tiering().on_listed_in_store(deletable_end);
   partition->set_remote_end(confirmer_.update(*partition, relies_on_copies ? deletable_end : -1));
   // The copy may end in the active segment, which an idle page-cache topic would never sync.
   if (deletable_end < remote_end_ && remote_end_ <= log.written_end().offset &&

@@ -1,13 +1,25 @@
 #include "storage/log/core/log_tiering.h"
 
 #include <algorithm>
+#include <optional>
+#include <tuple>
 
 #include "storage/log/core/log_parts.h"
 
 namespace pelton::storage {
 
 void LogTiering::on_found_in_store(int64_t end_offset) {
-  if (log_.access.may(Activity::kUpdate)) remote_end_ = end_offset;
+  if (!log_.access.may(Activity::kUpdate)) return;
+  remote_end_ = end_offset;
+  if (log_.config.replicated) return;
+  for (const OffsetRange& gap : log_.findings.gaps()) std::ignore = on_local_loss(gap);
+}
+
+bool LogTiering::may_replace_missing(int64_t offset) const {
+  const LogConfig& config = log_.config;
+  if (config.replicated || !config.remote_storage || config.remote_copy_disabled) return false;
+  const std::optional<OffsetRange> gap = log_.findings.missing_from(offset);
+  return gap && gap->begin <= offset && gap->end <= listed_end_;
 }
 
 // Readers get the range from the store once the local segments are gone.

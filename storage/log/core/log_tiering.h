@@ -33,9 +33,13 @@ class LogTiering {
   [[nodiscard]] int64_t expired_end() const { return expired_end_; }
   // Local retention drops the uploaded segments below this offset, because the store has records that they lack.
   [[nodiscard]] int64_t superseded_end() const { return superseded_end_; }
+  // Returns whether a single node lacks the segment with this offset, and the store has it or may have it.
+  [[nodiscard]] bool may_replace_missing(int64_t offset) const;
 
   // It is ignored during a truncation.
   void on_found_in_store(int64_t end_offset);
+  // The metadata lists copies up to here, which may not have been confirmed yet.
+  void on_listed_in_store(int64_t end_offset) { listed_end_ = end_offset; }
   void on_retention_scanned(int64_t expired_end) { expired_end_ = expired_end; }
   // No replica can supply these offsets. Returns true if nothing is lost, because the store has their segments.
   [[nodiscard]] bool on_local_loss(OffsetRange offsets);
@@ -60,6 +64,7 @@ class LogTiering {
  private:
   Log::Parts& log_;
   int64_t remote_end_ = -1;
+  int64_t listed_end_ = INT64_MAX;
   int64_t expired_end_ = 0;
   int64_t superseded_end_ = 0;
   // It saves the next upload a replay from the start if the segments have no producer snapshots.

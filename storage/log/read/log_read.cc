@@ -47,8 +47,10 @@ Result<LogReader::Found> LogReader::find_batch(int64_t offset) {
   }
   for (size_t i = log_.segments.index_of(offset); i < log_.segments.size(); ++i) {
     if (i + 1 < log_.segments.size() && log_.segments[i].removed()) {
-      if (!log_.config.replicated || !log_.segments[i].damage.empty() || log_.segments[i].size() == 0) continue;
-      return suspect(log_.segments[i], offset, {EBADMSG});
+      if (!log_.segments[i].damage.empty() || log_.segments[i].size() == 0) continue;
+      if (log_.config.replicated) return suspect(log_.segments[i], offset, {EBADMSG});
+      log_.observer.report_damage({log_.segments[i].base_offset(), log_.segments[i + 1].base_offset()});
+      continue;
     }
     Result<std::optional<BatchPlace>> place = log_.segments[i].locate(offset, log_.segments[i].written());
     if (!place) return suspect(log_.segments[i], offset, place.error());
@@ -66,7 +68,9 @@ Result<FileSlice, ErrorCode> LogReader::read(int64_t offset, uint32_t max_bytes,
     return std::unexpected(ErrorCode::kOffsetOutOfRange);
   }
   // The record is in the object store. The reader must neither skip it nor reset its position.
-  if (offset < log_.local_start()) return std::unexpected(ErrorCode::kKafkaStorageError);
+  if (offset < log_.local_start() || log_.tiering.may_replace_missing(offset)) {
+    return std::unexpected(ErrorCode::kKafkaStorageError);
+  }
   FileSlice slice;
   if (offset >= upper.offset || offset >= log_.offsets.written_end().offset) return slice;
   Result<Found> found = find_batch(offset);

@@ -62,9 +62,13 @@ void expect_durable_end(const Evidence& evidence, int64_t oldest, Expected& expe
 
 // Returns the first offset that the log is known to have held, or INT64_MAX.
 int64_t first_held_offset(const Evidence& evidence, const Expected& expected) {
-  // A crash can hide that retention has deleted segments, and only a replica has a leader that then corrects the error.
-  const bool is_current = (expected.clean || evidence.claims.was_served) && !evidence.inherited && !evidence.accepting;
-  if (!evidence.config.replicated && (!is_current || expected.tier || evidence.is_metadata_log)) return INT64_MAX;
+  if (!evidence.config.replicated) {
+    if (evidence.inherited || evidence.accepting || expected.tier || evidence.is_metadata_log) return INT64_MAX;
+    // A crash can hide that retention has deleted segments, but retention leaves no index without its segment.
+    const auto lone = std::ranges::lower_bound(evidence.files.lone_indexes, expected.log_start);
+    const bool was_durable = evidence.epochs && lone != evidence.files.lone_indexes.end() && *lone < expected.durable_end;
+    if (!expected.clean && !evidence.claims.was_served) return was_durable ? *lone : INT64_MAX;
+  }
   // Retention raises the start of the first leader epoch at once, but the checkpointed log start only later.
   if (evidence.epochs) return evidence.epochs->empty() ? INT64_MAX : evidence.epochs->front().start_offset;
   // Before a replica's first sync, a power loss can take its first segment and its epoch file, and keep later segments.
@@ -105,8 +109,20 @@ bool is_explained_by_compaction(const Evidence& evidence, const LogHole& gap) {
       evidence.config.compact_policy || (evidence.policy_unknown && may_be_kafkas && !gap.may_be_torn);
   if (gap.covers_marker || (!compacts && gap.end_offset > evidence.claims.clean_end)) return false;
   if (gap.end_offset - gap.first_offset > kMaxGapInSegment) return true;
+  // A load puts an empty segment without indexes in the place of missing oldest ones.
+  const auto at_gap = std::ranges::lower_bound(evidence.files.segments, gap.first_offset, {}, &SegmentFiles::base_offset);
+  if (at_gap != evidence.files.segments.end() && at_gap->base_offset == gap.first_offset && !at_gap->has_offset_index) {
+    return false;
+  }
   return (may_be_kafkas || evidence.policy_unknown) &&
          !std::ranges::binary_search(evidence.files.lone_indexes, gap.first_offset);
+}
+
+// The file names only the end of the gap, which may have grown since it was reported.
+bool is_accepted_gap(const Evidence& evidence, const LogHole& gap) {
+  const auto reported = evidence.reported_gap_starts.find(gap.end_offset);
+  return std::ranges::binary_search(evidence.files.accepted_gaps, gap.end_offset) &&
+         (reported == evidence.reported_gap_starts.end() || reported->second <= gap.first_offset);
 }
 
 bool is_harmless(const Expected& expected, const LogHole& hole) {
@@ -117,7 +133,7 @@ bool is_harmless(const Expected& expected, const LogHole& hole) {
   if (hole.kind == HoleKind::kShortEnd) return first >= expected.durable_end;
   return hole.kind == HoleKind::kGap &&
          (first >= hole.end_offset || is_explained_by_deletion(*expected.evidence, hole) ||
-          std::ranges::binary_search(expected.evidence->files.accepted_gaps, hole.end_offset));
+          is_accepted_gap(*expected.evidence, hole));
 }
 
 // Returns whether the segments after a gap are valid without it. Otherwise a crash may have left it, and the log then
@@ -199,42 +215,72 @@ Remedy judge_hole(const Expected& expected, const LogHole& hole, Role role, cons
   return is_accepted ? kCutAccepted : kRefuse;
 }
 
+namespace {
+
+// Adds the gaps that the log is served with, and the files that keep their explanation.
+void plan_gaps(const Expected& expected, std::span<const LogHole> holes, Role role, LoadPlan& plan) {
+  const Evidence& evidence = *expected.evidence;
+  std::optional<OffsetRange> last_compacted;
+  for (const LogHole& hole : holes) {
+    if (hole.kind != HoleKind::kGap || hole.end_offset <= expected.log_start) continue;
+    const OffsetRange gap{hole.first_offset, hole.end_offset};
+    const Remedy remedy = judge_hole(expected, hole, role, std::nullopt);
+    if (remedy == Remedy::kReport) plan.gaps.push_back({std::max(gap.begin, expected.log_start), gap.end});
+    if (remedy == Remedy::kReport || (is_accepted_gap(evidence, hole) && !evidence.is_metadata_log)) {
+      plan.known_gaps.push_back(gap);
+    }
+    if (remedy != Remedy::kIgnore) continue;
+    std::erase(plan.void_acceptances, gap.end);
+    if (is_harmless(expected, hole) || evidence.is_metadata_log) {
+      std::erase_if(plan.leftovers, [&](int64_t base) { return is_in_gap(hole, base); });
+    } else if (evidence.config.compact_policy) {
+      last_compacted = gap;
+    } else {
+      plan.compacted_gaps.push_back(gap.end);
+    }
+  }
+  // A single node would cut the log at Apache Kafka's gaps once its durable end is lost, as in a copy of the directory.
+  if (role == Role::kSingleNode && last_compacted &&
+      (plan.known_gaps.empty() || plan.known_gaps.back().end < last_compacted->end)) {
+    plan.known_gaps.push_back(*last_compacted);
+  }
+}
+
+// Other files may accept a gap that this load does not look for, such as one in the object store.
+std::vector<int64_t> acceptances_between_segments(const Expected& expected) {
+  const Evidence& evidence = *expected.evidence;
+  if (evidence.files.segments.empty() || evidence.claims.after_truncation || evidence.is_metadata_log || expected.tier) {
+    return {};
+  }
+  std::vector<int64_t> ends = evidence.files.accepted_gaps;
+  const int64_t first = std::max(evidence.files.segments.front().base_offset, expected.log_start);
+  std::erase_if(ends, [&](int64_t end) { return end <= first || !std::ranges::binary_search(evidence.files.segments, end, {}, &SegmentFiles::base_offset); });
+  return ends;
+}
+
+}  // namespace
+
 LoadPlan plan_load(const Expected& expected, std::span<const LogHole> holes, Role role,
                    const std::optional<Loss>& accepted) {
   const Evidence& evidence = *expected.evidence;
   const std::vector<SegmentFiles>& segments = evidence.files.segments;
-  LoadPlan plan{.log_start = expected.log_start, .leftovers = evidence.files.deleted};
-  int64_t last_compacted = 0;
+  LoadPlan plan{.log_start = expected.log_start,
+                .void_acceptances = acceptances_between_segments(expected),
+                .leftovers = evidence.files.deleted};
+  plan_gaps(expected, holes, role, plan);
   for (const LogHole& hole : holes) {
     const Remedy remedy = judge_hole(expected, hole, role, accepted);
-    const bool is_gap = hole.kind == HoleKind::kGap;
     if (remedy == Remedy::kTrim) plan.padding.push_back(hole);
-    if (remedy == Remedy::kReport) {
-      plan.gaps.push_back({std::max(hole.first_offset, expected.log_start), hole.end_offset});
-      plan.known_gaps.push_back(hole.end_offset);
-    }
-    if (remedy == Remedy::kIgnore && is_gap && hole.end_offset > expected.log_start) {
-      if (is_harmless(expected, hole) || evidence.is_metadata_log) {
-        std::erase_if(plan.leftovers, [&](int64_t base) { return is_in_gap(hole, base); });
-      } else if (evidence.config.compact_policy) {
-        last_compacted = hole.end_offset;
-      } else {
-        plan.compacted_gaps.push_back(hole.end_offset);
-      }
-    }
     if (!ends_log(remedy) || remedy <= plan.remedy) continue;
     plan.stop = hole;
     plan.remedy = remedy;
     plan.loss = loss_of_cut(expected, hole);
     // A copy of Apache Kafka's files that no checkpoint describes looks like a torn tail.
-    plan.keeps_bytes = accepted || (is_gap && evidence.config.compact_policy && role == Role::kSingleNode);
+    plan.keeps_bytes =
+        accepted || (hole.kind == HoleKind::kGap && evidence.config.compact_policy && role == Role::kSingleNode);
     // A replica would never fetch skipped offsets, and its followers could not reach its end. Leader epochs reveal the
     // shorter log instead. On a single node, the checkpoints and the consumers' offsets stay true.
     plan.continued_at = std::max(hole.first_offset, role == Role::kReplica ? 0 : expected.durable_end);
-  }
-  // A single node would cut the log at Apache Kafka's gaps once its durable end is lost, as in a copy of the directory.
-  if (role == Role::kSingleNode && last_compacted > (plan.known_gaps.empty() ? 0 : plan.known_gaps.back())) {
-    plan.known_gaps.push_back(last_compacted);
   }
   if (segments.empty()) return plan;
   // The start stays before missing oldest segments, because followers would otherwise delete their copies of them.

@@ -9,6 +9,7 @@
 #include "storage/format/log_dir_names.h"
 #include "storage/format/own_files.h"
 #include "storage/log/files/remote_join.h"
+#include "storage/segment/segment.h"
 #include "storage/segment/stored_points.h"
 
 namespace pelton::storage {
@@ -46,6 +47,10 @@ Result<Evidence> read_evidence(FileSystem& files, const std::string& directory, 
     Result<std::optional<TierMarker>> marker = read_tier_marker(files, directory);
     if (!marker) return std::unexpected(marker.error());
     known.tier_marker = std::move(*marker);
+  }
+  for (const int64_t end : known.files.known_gaps) {
+    const auto note = read_file(files, directory + "/" + segment_file_name(end, kKnownGapSuffix), kMaxSmallFileBytes);
+    if (const auto start = parse_number<int64_t>(note.value_or(""))) known.reported_gap_starts[end] = *start;
   }
   known.is_metadata_log = directory.ends_with(std::string("/") + kMetadataLog);
   if (known.claims.after_truncation) known.files.replays.clear();

@@ -98,7 +98,7 @@ class Inspector {
       return std::move(found_);
     }
     Status done = check_from_ ? check_from(log_.segments.index_of(*check_from_)) : check_as_needed();
-    if (done && !expected_.evidence->is_metadata_log && stop_ != Remedy::kRefuse) done = find_gaps();
+    if (done && !expected_.evidence->is_metadata_log && !is_refused()) done = find_gaps();
     if (!done) return std::unexpected(done.error());
     if (stop_ == Remedy::kRefuse || (stop_ && check_from_)) {
       LogHole& last = found_.holes[stop_at_];
@@ -115,6 +115,8 @@ class Inspector {
 
  private:
   bool after_truncation() const { return expected_.evidence->claims.after_truncation; }
+  // With `check_from_`, the operator may have accepted the loss.
+  bool is_refused() const { return stop_ == Remedy::kRefuse && !check_from_; }
   Remedy judge(const LogHole& hole) const { return judge_hole(expected_, hole, role_of(log_.config), std::nullopt); }
 
   // Returns whether the hole ends the log.
@@ -345,7 +347,7 @@ class Inspector {
       if (end >= next_base) return;
       add({.kind = LogHole::Kind::kGap, .first_offset = end, .end_offset = next_base, .covers_marker = covers_marker});
     };
-    for (size_t i = 0; i <= last && stop_ != Remedy::kRefuse; ++i) {
+    for (size_t i = 0; i <= last && !is_refused(); ++i) {
       if (i < last && log_.segments[i + 1].base_offset() <= expected_.log_start) {
         end = log_.segments[i + 1].base_offset();
         continue;

@@ -570,15 +570,23 @@ class Loader {
   }
 
   // Without a durable mark behind it, the next load would take a gap for a torn tail and cut the log there. A full disk
-  // may have no room for that mark, so these files are empty. A file goes only once those that replace it exist.
+  // may have no room for that mark, so the names of these files suffice. Their text is the first offset of the gap.
+  // A file goes only once those that replace it exist.
   Status update_known_gaps() {
     const auto path_of = [&](int64_t base) { return parts_.path(segment_file_name(base, kKnownGapSuffix)); };
-    for (const int64_t base : plan_.known_gaps) {
-      if (std::ranges::binary_search(files().known_gaps, base)) continue;
-      if (Status wrote = write_file_atomically(parts_.files, path_of(base), ""); !wrote) return wrote;
+    for (const int64_t end : plan_.void_acceptances) {
+      const std::string path = parts_.path(segment_file_name(end, kAcceptedGapSuffix));
+      if (parts_.files.unlink(path)) log_warn("Removed {}, because no reported gap matches it", path);
+    }
+    for (const OffsetRange& gap : plan_.known_gaps) {
+      const auto noted = evidence_.reported_gap_starts.find(gap.end);
+      if (noted != evidence_.reported_gap_starts.end() && noted->second <= gap.begin) continue;
+      if (write_file_atomically(parts_.files, path_of(gap.end), std::to_string(gap.begin))) continue;
+      if (Status wrote = write_file_atomically(parts_.files, path_of(gap.end), ""); !wrote) return wrote;
     }
     for (const int64_t base : files().known_gaps) {
-      if (!std::ranges::binary_search(plan_.known_gaps, base)) (void)parts_.files.unlink(path_of(base));
+      if (std::ranges::binary_search(plan_.known_gaps, base, {}, &OffsetRange::end)) continue;
+      (void)parts_.files.unlink(path_of(base));
     }
     return {};
   }
@@ -607,12 +615,13 @@ class Loader {
                           "them. Otherwise put the files back and restart the broker, or accept the loss with "
                           "'pelton-cli partition accept-loss {}'",
                           partition_argument(*parts_.directory))
-            : fmt::format("Consumers skip them{}. Put the files back and restart the broker, or stop it and accept the "
-                          "loss with 'pelton-cli log repair {}'",
+            : fmt::format("Consumers skip them{}{}. Put the files back, also over empty ones, and restart the broker, or "
+                          "stop it and accept the loss with 'pelton-cli log repair {} --execute'",
+                          parts_.config.remote_storage ? " unless the object store has them" : "",
                           parts_.config.compact_policy ? ", and the log is not compacted" : "", *parts_.directory);
     log_error("{}: segments with offsets {} to {} are missing{}. {}, or by creating the empty file {} before a restart",
               *parts_.directory, gaps.front().begin, gaps.front().end - 1,
-              gaps.size() > 1 ? fmt::format(", and so are {} later ranges", gaps.size() - 1) : "", remedy,
+              gaps.size() > 1 ? fmt::format(", in the first of {} gaps", gaps.size()) : "", remedy,
               parts_.path(segment_file_name(gaps.front().end, kAcceptedGapSuffix)));
     return {};
   }

@@ -109,8 +109,8 @@ class PartitionChecker {
     if (is_metadata_ && (rewrites || !plan_.checkpoints.empty())) {
       plan_.note(Kind::kUnrepairable, plan_.path,
                  "each record of the metadata log depends on the earlier ones, so its segments are not repaired",
-                 fmt::format("restore it from a copy, or create the empty file {} in it and start the broker, which "
-                             "drops all metadata changes from the damage on",
+                 fmt::format("restore it from a copy, or start the broker, and create the empty file {} after its "
+                             "report. The next start drops all metadata changes from the damage on",
                              storage::kAcceptLossMarker));
     } else if (!swaps_.empty()) {
       plan_.note(Kind::kUnrepairable, plan_.path, "the interrupted compaction has to be finished first",
@@ -419,7 +419,10 @@ class PartitionChecker {
     known.config.remote_topic = topic_ != nullptr && topic_->tiered;
     // The interrupted compaction and the journal have changed the list.
     known.files.segments.clear();
-    for (const SegmentPlan& segment : plan_.segments) known.files.segments.push_back({segment.base_offset});
+    for (const SegmentPlan& segment : plan_.segments) {
+      known.files.segments.push_back(
+          {segment.base_offset, files().exists(plan_.file(segment.base_offset, storage::kOffsetIndexSuffix))});
+    }
     std::string path;
     Result<storage::Evidence> read = storage::read_evidence(files(), plan_.path, std::move(known), path);
     if (!read) return file_error(path, read.error());

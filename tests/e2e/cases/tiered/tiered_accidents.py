@@ -355,6 +355,17 @@ def repair_keeps_a_damaged_start_snapshot(context):
 
 
 @case(brokers=_PELTON)
+def store_replaces_a_missing_local_segment(context):
+    broker = tiered.own_broker(context)
+    topic = _uploaded(broker, "orders", _KEEP_LOCAL)
+    broker.stop()
+    second = sorted((broker.data_dir / "orders-0").glob("*.log"))[1]
+    _empty(second.parent, f"{second.stem}.*")
+    broker.start()
+    _expect_offsets(topic, [*range(10)])
+
+
+@case(brokers=_PELTON)
 def loss_report_counts_only_local_records(context):
     """Unreported damage in uploaded records is no loss. A missing segment that was not uploaded is one."""
     broker = tiered.own_broker(context)

@@ -340,6 +340,67 @@ TEST(Recovery, AGapOfKafkasCompactionOutlastsTheDurableEnd) {
   EXPECT_FALSE(fs::exists(leftover));
 }
 
+std::vector<int64_t> segment_bases(Harness& h) {
+  std::vector<int64_t> bases;
+  for (const auto& [name, bytes] : contents(h, /*logs_only=*/true)) bases.push_back(std::stoll(name));
+  return bases;
+}
+
+TEST(Recovery, AnAcceptedGapCoversOnlyWhatWasReported) {
+  Harness h(small_segments());
+  fill(h, 60);
+  const std::vector<int64_t> bases = segment_bases(h);
+  const auto gaps_after = [&](size_t removed, size_t accepted) {
+    h.stop();
+    if (removed > 0) fs::remove(h.partition(segment_file_name(bases[removed], ".log")));
+    if (accepted > 0) write_all(h.partition(segment_file_name(bases[accepted], ".accepted-gap")), "");
+    h.start();
+    return h.log->findings().gaps();
+  };
+  using Gaps = std::vector<OffsetRange>;
+  EXPECT_EQ(gaps_after(0, 3), Gaps());
+  EXPECT_EQ(gaps_after(2, 0), (Gaps{{bases[2], bases[3]}})) << "the file was older than the gap";
+  EXPECT_EQ(gaps_after(0, 3), Gaps());
+  EXPECT_EQ(gaps_after(1, 0), (Gaps{{bases[1], bases[3]}}));
+  EXPECT_EQ(gaps_after(0, 0), (Gaps{{bases[1], bases[3]}}));
+  EXPECT_EQ(gaps_after(0, 3), Gaps());
+}
+
+TEST(Recovery, AnOldestSegmentThatHasLeftItsIndexStaysReported) {
+  for (const bool compact : {false, true}) {
+    LogConfig config = small_segments();
+    config.compact_policy = compact;
+    config.delete_policy = !compact;
+    Harness h(config);
+    fill(h, 60);
+    const std::vector<int64_t> bases = segment_bases(h);
+    h.crash();
+    fs::remove(h.partition(segment_file_name(0, ".log")));
+    for (int start = 0; start < 3; ++start) {
+      h.start();
+      ASSERT_EQ(h.load_error, "");
+      EXPECT_EQ(h.log->findings().gaps(), (std::vector<OffsetRange>{{0, bases[1]}})) << compact << start;
+      h.stop();
+    }
+  }
+}
+
+TEST(Recovery, ALoadThatAcceptsALossReportsEarlierGaps) {
+  Harness h(small_segments());
+  fill(h, 60);
+  const std::vector<int64_t> bases = segment_bases(h);
+  h.stop();
+  fs::remove(h.partition(segment_file_name(bases[1], ".log")));
+  fs::resize_file(h.partition(segment_file_name(bases.back(), ".log")), 70);
+  h.start();
+  ASSERT_NE(h.load_error, "");
+  h.crash();
+  write_all(h.partition("accept-data-loss"), "");
+  h.start();
+  ASSERT_EQ(h.load_error, "");
+  EXPECT_EQ(h.log->findings().gaps(), (std::vector<OffsetRange>{{bases[1], bases[2]}}));
+}
+
 // A power loss before the first sync of a log can keep any subset of its files.
 TEST(Recovery, ASingleNodeKeepsTheSegmentsAfterALostFirstOne) {
   Harness h(small_segments());
