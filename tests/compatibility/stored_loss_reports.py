@@ -104,7 +104,7 @@ def _enlarge_losses(broker):
 
 
 def check_archive(archive, work_dir):
-    """The reported losses are accepted, and larger ones are not. As a control, those are accepted without the report of
+    """The reported losses are accepted, and larger ones are not. As a control, those are accepted with a wider report of
     _PLAIN and without the origin of the request."""
     with _unpacked(archive, work_dir / "reported") as (state, broker):
         _file(broker, _PLAIN, _MARKER).touch()
@@ -122,6 +122,6 @@ def check_archive(archive, work_dir):
 
     with _unpacked(archive, work_dir / "control") as (state, broker):
         _enlarge_losses(broker)
-        _file(broker, _PLAIN, _REPORT).unlink()
+        _file(broker, _PLAIN, _REPORT).write_text(f"0\n{_LAST_BASE} {_WRITTEN}\n")
         _file(broker, _TIERED, _REQUEST).write_bytes(b"")
         _expect_accepted(broker.start(), state, _LAST_BASE)

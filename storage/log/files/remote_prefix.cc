@@ -3,6 +3,7 @@
 #include <string_view>
 
 #include "storage/file/file_replacement.h"
+#include "storage/file/unsynced_files.h"
 #include "storage/format/checkpoint.h"
 #include "storage/format/tier_marker.h"
 #include "storage/producer/producer_snapshot.h"

@@ -136,12 +136,19 @@ bool is_harmless(const Expected& expected, const LogHole& hole) {
           is_accepted_gap(*expected.evidence, hole));
 }
 
+// Somebody has copied the segments alone, because a broker also leaves indexes, epochs or a durable offset.
+bool has_only_segments(const Evidence& evidence) {
+  return evidence.claims.durable_offset == 0 && !evidence.epochs && evidence.files.lone_indexes.empty() &&
+         std::ranges::none_of(evidence.files.segments, &SegmentFiles::has_offset_index);
+}
+
 // Returns whether the segments after a gap are valid without it. Otherwise a crash may have left it, and the log then
 // has to be a prefix of what was written.
 bool is_settled_gap(const Expected& expected, const LogHole& gap) {
   const Evidence& evidence = *expected.evidence;
   // Only durable records are compacted. A single node can lack the evidence for that if its files come from elsewhere.
-  const bool from_elsewhere = evidence.inherited || evidence.end_unknown || evidence.claims.was_served;
+  const bool from_elsewhere = 
+      evidence.inherited || evidence.end_unknown || evidence.claims.was_served || has_only_segments(evidence);
   const bool may_be_compacted =
       evidence.config.compact_policy &&
       (evidence.config.replicated ? gap.first_offset < expected.durable_end

@@ -187,6 +187,7 @@ def returning_replica_replaces_a_stopping_one(context):
     _await_status(cluster, "a reassignment has ended before broker 2 had copied the records", 4)
     expect_equal(_describe(cluster, 1)["LeaderId"], -1, "the leader")
 
+    await_log(old, "has the only copy of its records")
     (stray,) = [path for directory in old.log_dirs() for path in directory.glob("orders-1.*-stray")]
     new.stop()
     target = new.log_dirs()[0] / "orders-1"

@@ -7,7 +7,7 @@ import subprocess
 import time
 
 from tests.e2e.case import Impossible, await_equal, await_log, await_that, case, expect, expect_equal
-from tests.support import kafka_tools, log_tool, status
+from tests.support import kafka_tools, log_tool, metrics, status
 from tests.support.connection import Connection, batches
 from tests.support.kafka_codec import batch
 
@@ -387,7 +387,7 @@ def accepted_loss_is_no_larger_than_reported(context):
 @case(brokers=("pelton",))
 def missing_segments_are_reported(context):
     """The other records stay available, and the report lasts until the files are back or their loss is accepted."""
-    broker = context.own()
+    broker = context.own(metrics.listener())
     topic_id = log_tool.fill(broker, "gaps", partitions=3, count=200, configs={"internal.segment.bytes": "10000"})
     broker.stop()
     removed, kept = [], []

@@ -6,6 +6,7 @@
 #include "reactor/linux/posix_files.h"
 #include "storage/dir/log_copy.h"
 #include "storage/format/transaction_index.h"
+#include "storage/log/core/log_findings.h"
 #include "storage/log/core/log_reader.h"
 #include "storage/segment/segment.h"
 #include "tests/unit/storage/harness.h"
