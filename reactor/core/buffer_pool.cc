@@ -50,7 +50,8 @@ std::optional<Buffer> BufferPool::acquire(size_t size, size_t limit) {
   if (size > kLargest) return std::nullopt;
   size_t index = class_of(std::max(size, kSmallest));
   size_t bytes = class_size(index);
-  if (bytes > limit - std::min(used_bytes(), limit)) {
+  const size_t others = other_bytes_ != nullptr && used_bytes() > 0 ? other_bytes_->load() : 0;
+  if (bytes > limit - std::min(used_bytes() + others, limit)) {
     lowest_refused_limit_ = std::min(lowest_refused_limit_, limit_bytes());
     return std::nullopt;
   }

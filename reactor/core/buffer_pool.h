@@ -8,6 +8,7 @@
 #pragma once
 
 #include <array>
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
@@ -64,6 +65,8 @@ class BufferPool {
   BufferPool& operator=(const BufferPool&) = delete;
   ~BufferPool();
   void draw_from(SharedBudget& budget) { account_.draw_from(budget); }
+  // These bytes count against the limit too. No waiter is woken when they fall, so they never block an idle pool.
+  void share_limit_with(const std::atomic<size_t>& bytes) { other_bytes_ = &bytes; }
 
   // nullopt: the limit is reached (or size is beyond kLargest, or the kernel has no memory).
   std::optional<Buffer> acquire(size_t size) { return acquire(size, limit_bytes()); }
@@ -87,6 +90,7 @@ class BufferPool {
 
   Loop& loop_;
   BudgetAccount account_;
+  const std::atomic<size_t>* other_bytes_ = nullptr;
   size_t keep_;
   size_t lowest_refused_limit_ = SIZE_MAX;  // It is reset when the waiters are woken.
   size_t kept_ = 0;

@@ -115,6 +115,8 @@ class FileSystem {
   // Writes the dirty pages of a range and waits for them (sync_file_range). That makes nothing durable. An error is
   // reported only once, so it must be treated like that of a sync: the next sync of the file can succeed.
   virtual Status write_back(FileFd fd, uint64_t position, uint64_t length) = 0;
+  // Only starts those writes. Its error must be treated in the same way, and a later sync reports those of the writes.
+  virtual Status start_write_back(FileFd /*fd*/, uint64_t /*position*/, uint64_t /*length*/) { return {}; }
   // Frees about `bytes` at the end of a file that is open for writing, and returns how many it has freed. It frees none
   // unless the file has no name and no other opener, and the bytes that sockets still hold stay as they are. After a
   // result of 0, closing the file frees the rest. The call blocks.

@@ -230,10 +230,17 @@ Status PosixFiles::truncate(FileFd fd, uint64_t to) {
 Status PosixFiles::sync(FileFd fd) { return status_of(::fdatasync(fd)); }
 
 // A sandbox may lack the call, which says nothing about the file. The kernel then writes the pages when it likes.
-Status PosixFiles::write_back(FileFd fd, uint64_t position, uint64_t length) {
-  const int result = ::sync_file_range(fd, static_cast<off_t>(position), static_cast<off_t>(length),
-                                       SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER);
+static Status sync_range(FileFd fd, uint64_t position, uint64_t length, unsigned flags) {
+  const int result = ::sync_file_range(fd, static_cast<off_t>(position), static_cast<off_t>(length), flags);
   return result != 0 && (errno == ENOSYS || errno == EPERM) ? Status() : status_of(result);
+}
+
+Status PosixFiles::write_back(FileFd fd, uint64_t position, uint64_t length) {
+  return sync_range(fd, position, length, SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER);
+}
+
+Status PosixFiles::start_write_back(FileFd fd, uint64_t position, uint64_t length) {
+  return sync_range(fd, position, length, SYNC_FILE_RANGE_WRITE);
 }
 
 uint64_t PosixFiles::shrink_unlinked(FileFd fd, uint64_t bytes) {

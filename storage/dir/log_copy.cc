@@ -38,6 +38,7 @@ Status LogCopy::run(FileSystem& files, const Pass& pass) {
   Status done = create(files);
   while (done && pass.start_over && !copied_.empty()) done = remove(files, std::string(copied_.begin()->first));
   if (done) done = copy_segments(files, pass);
+  if (done && pass.tail) done = add_tail(files, *pass.tail);
   if (done && progress_.caught_up) done = copy_other_files(files, pass);
   return done && pass.last ? files.sync_directory(to_) : done;
 }
@@ -68,6 +69,15 @@ Status LogCopy::copy_segments(FileSystem& files, const Pass& pass) {
   }
   progress_.caught_up = true;
   return {};
+}
+
+Status LogCopy::add_tail(FileSystem& files, const JournaledBatches& tail) {
+  const std::string path = to_ + "/" + segment_file_name(tail.segment_base, kLogSuffix);
+  const Result<OpenFile> copy = OpenFile::open(files, path, OpenMode::kReadWrite);
+  if (!copy) return std::unexpected(copy.error());
+  const iovec piece{const_cast<uint8_t*>(tail.bytes.data()), tail.bytes.size()};
+  const Status wrote = files.pwritev(copy->fd(), &piece, 1, tail.position);
+  return wrote ? files.sync(copy->fd()) : wrote;
 }
 
 Status LogCopy::copy_other_files(FileSystem& files, const Pass& pass) {

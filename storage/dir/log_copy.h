@@ -5,12 +5,14 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "reactor/base/uuid.h"
 #include "reactor/core/file_system.h"
+#include "storage/journal/journal_restore.h"
 
 namespace pelton::storage {
 
@@ -26,6 +28,7 @@ class LogCopy {
     uint64_t max_bytes = UINT64_MAX;
     bool start_over = false;
     bool last = false;  // No file changes any more, so the pass also copies the small files of the active segment.
+    std::optional<JournaledBatches> tail;  // The last pass adds these batches, which the source could not store.
   };
   struct Progress {
     uint64_t bytes_in_pass = 0;
@@ -50,6 +53,7 @@ class LogCopy {
   };
 
   Status copy_segments(FileSystem& files, const Pass& pass);
+  Status add_tail(FileSystem& files, const JournaledBatches& tail);
   Status copy_other_files(FileSystem& files, const Pass& pass);
   Status copy_if_changed(FileSystem& files, const std::string& name);
   Status extend(FileSystem& files, const std::string& name, uint64_t end);

@@ -12,6 +12,7 @@
 #include "storage/log/recovery/loaded_log.h"
 #include "storage/log/recovery/recovery.h"
 #include "storage/log/write/log_deletion.h"
+#include "storage/log/write/log_tail.h"
 #include "storage/log/write/sync_queue.h"
 
 namespace pelton::storage {
@@ -88,7 +89,8 @@ LogLoad::LogLoad(const Log& old, TopicPartition id, const LogConfig& config, int
       idle_offset_(old.producers().idle_offset()),
       durable_offset_(old.offline() ? old.next_offset() : old.synced_end().offset),
       // Consumers may have read everything that was written, so those offsets must not be assigned again.
-      required_offset_(std::max(durable_offset_, old.written_end().offset)) {
+      required_offset_(std::max(durable_offset_, old.written_end().offset)),
+      tail_(copy_tail(*old.parts_)) {
   config_.segment_jitter_ms = 0;  // The random numbers belong to the shard, so finish() draws the jitter.
 }
 
@@ -140,6 +142,7 @@ Result<std::unique_ptr<Log::Parts>, LoadError> LogLoad::load_parts(ShardStorage&
                                        .at_startup = first_load_,
                                        .was_served = was_served_},
                             .leftovers = &leftovers_,
+                            .tail = tail_ ? &*tail_ : nullptr,
                             .findings = &findings_,
                             .max_leader_epoch = max_leader_epoch_,
                             .max_scan_bytes = closed_cleanly_ ? UINT64_MAX : max_scan_bytes_};

@@ -14,6 +14,7 @@
 #include <cerrno>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -22,6 +23,7 @@
 #include "storage/dir/load_error.h"
 #include "storage/dir/log_dir.h"
 #include "storage/dir/partition_repair.h"
+#include "storage/journal/journal_restore.h"
 #include "storage/log/core/shard_storage.h"
 
 namespace pelton::storage {
@@ -106,6 +108,7 @@ class LogLoad {
   int64_t idle_offset_;
   int64_t durable_offset_;
   int64_t required_offset_;  // The log must reach this offset.
+  std::optional<JournaledBatches> tail_;
 
   uint64_t max_scan_bytes_ = UINT64_MAX;
   bool unchanged_ = false;

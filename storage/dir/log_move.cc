@@ -9,8 +9,10 @@
 #include "storage/format/log_dir_names.h"
 #include "storage/log/core/log_parts.h"
 #include "storage/log/core/pending_appends.h"
+#include "storage/log/write/append_jobs.h"
 #include "storage/log/write/append_queue.h"
 #include "storage/log/write/log_deletion.h"
+#include "storage/log/write/log_tail.h"
 #include "storage/log/write/resume_points.h"
 #include "storage/log/write/sync_queue.h"
 #include "storage/log/write/writeback.h"
@@ -88,7 +90,7 @@ LogCopy::Pass LogMove::next_pass() const {
   LogCopy::Pass pass;
   for (const auto& segment : log_.segments) {
     if (!pass.segments.empty()) pass.segments.back().end_offset = segment->base_offset();
-    pass.segments.push_back({segment->base_offset(), log_.offsets.written_end().offset, segment->written()});
+    pass.segments.push_back({segment->base_offset(), log_.offsets.file_end().offset, segment->file_end()});
   }
   return pass;
 }
@@ -130,7 +132,13 @@ bool LogMove::drained() {
   if (journal.direct_until != INT64_MAX) direct_until_ = std::exchange(journal.direct_until, INT64_MAX);
   Writeback::make_way(log_);
   if (log_.pending && (log_.pending->blocked() || log_.pending->has_job())) return false;
-  return log_.storage.syncs->may_change_below(log_, INT64_MAX) && !log_.sync.in_flight() &&
+  if (log_.has_tail() && !log_.tail.stuck && !log_.state.failed()) {
+    start_save_job(log_);
+    return false;
+  }
+  // The entries of a stuck tail stay live until the target has taken over.
+  const int64_t released_end = log_.has_tail() ? log_.offsets.file_end().offset : INT64_MAX;
+  return log_.storage.syncs->may_change_below(log_, released_end) && !log_.sync.in_flight() &&
          !log_.ListHook<SyncTag>::is_linked() && !log_.ListHook<JournalTag>::is_linked();
 }
 
@@ -141,6 +149,7 @@ void LogMove::finish(int64_t high_watermark, Done done) {
   holds_syncs_ = true;
   LogCopy::Pass last = next_pass();
   last.last = true;
+  last.tail = copy_tail(log_);
   const PartitionCheckpoint line{.id = id_,
                                  .recovery_point = log_.offsets.written_end().offset,
                                  .log_start_offset = log_.offsets.start(),
@@ -207,6 +216,7 @@ void LogMove::on_renamed(Status outcome) {
 void LogMove::switch_log() {
   ShardStorage& storage = log_.storage;
   storage.syncs->forget(log_);
+  drop_tail(log_);
   storage.files->unsynced().forget(source_path_);
   if (log_.sync.mark()) {
     log_.sync.directory()->marks->set(*log_.sync.mark(), 0);

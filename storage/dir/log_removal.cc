@@ -15,6 +15,7 @@
 #include "storage/journal/journal_replay.h"
 #include "storage/log/core/log_parts.h"
 #include "storage/log/write/log_deletion.h"
+#include "storage/log/write/log_tail.h"
 #include "storage/log/write/sync_queue.h"
 
 namespace pelton::storage {
@@ -177,7 +178,13 @@ LogRemoval::LogRemoval(ShardStorage& storage, Done done) : storage_(storage), do
 LogRemoval::~LogRemoval() = default;
 
 void LogRemoval::remove(std::unique_ptr<Log> log, const TopicPartition& id, Files files) {
-  const Log::Parts& parts = *log->parts_;
+  Log::Parts& parts = *log->parts_;
+  if (files != Files::kDelete && parts.has_tail()) {
+    // A copy that is kept should have every record. The rename follows this job.
+    storage_.files->work().run(
+        *parts.directory, nullptr,
+        [write = TailWrite(parts, false)](FileSystem& disk) mutable { return write.perform(disk); }, nullptr);
+  }
   if (parts.sync.mark()) parts.sync.directory()->marks->set(*parts.sync.mark(), 0);
   add(*log->home(),
       {id, log->topic_id(), log->has_files() ? files : Files::kGone, log->file_delete_delay_ms(), log->size_bytes()});

@@ -13,6 +13,7 @@
 #include <utility>
 
 #include "reactor/core/file_system.h"
+#include "storage/file/byte_budget.h"
 
 namespace pelton::storage {
 
@@ -34,13 +35,14 @@ class SegmentPin {
   Segment* segment_ = nullptr;
 };
 
+struct CountedCopy;  // file_slice.cc
+
 // Bytes in a window (read_windows.h), which this pins; released on any shard. Without `pins`, the slice owns its bytes.
+// The last pin frees a `counted` copy.
 struct ReleaseCopy {
-  void operator()(const uint8_t* bytes) const {
-    if (pins == nullptr) return delete[] bytes;
-    pins->fetch_sub(1, std::memory_order_release);
-  }
+  void operator()(const uint8_t* bytes) const;
   std::atomic<uint32_t>* pins = nullptr;
+  CountedCopy* counted = nullptr;
 };
 using SliceCopy = std::unique_ptr<const uint8_t, ReleaseCopy>;
 
@@ -51,8 +53,14 @@ struct FileSlice {
   FileSlice share() const {
     if (copy) copy.get_deleter().pins->fetch_add(1, std::memory_order_relaxed);
     return {file, home, segment_base, position, length, first_batch_bytes, first_batch_offset,
-            SegmentPin(&pin.segment()), nullptr, SliceCopy(copy.get(), copy.get_deleter())};
+            SegmentPin(&pin.segment()), nullptr, SliceCopy(copy.get(), copy.get_deleter()), file_bytes};
   }
+  // Sets `copy` to shareable memory for the bytes after `file_bytes`, and returns it. The budget outlives the copy.
+  MutableBytes make_copy(ByteBudget& budget);
+  // Keeps only a part of the range.
+  void narrow(uint64_t new_position, uint32_t new_length);
+  // Fills the first `length` bytes of `into` and returns their number, which is lower if the file is short. It blocks.
+  Result<size_t> read(FileSystem& files, MutableBytes into) const;
 
   FileFd file = -1;
   LogDir* home = nullptr;  // the data directory that the file lies in
@@ -64,7 +72,8 @@ struct FileSlice {
   SegmentPin pin;
   // A slice of a downloaded segment has this instead of `pin` and `home`. Any shard may release it.
   std::shared_ptr<const void> cache_pin;
-  SliceCopy copy;  // its `length` bytes; null: they are in the file alone
+  SliceCopy copy;  // its bytes after the first `file_bytes`; null: they are in the file alone
+  uint32_t file_bytes = 0;
 };
 
 }  // namespace pelton::storage

@@ -102,7 +102,33 @@ Result<int64_t> LookupFiles::modified_ms(const std::string& path) {
 
 bool LookupFiles::exists(const std::string& path) { return in_memory(path) && files_.exists(path); }
 
+void LookupFiles::set_tail(FileFd fd, const FileTail* tail) {
+  if (tail != nullptr) {
+    tails_[fd] = tail;
+  } else {
+    tails_.erase(fd);
+  }
+}
+
+const FileTail* LookupFiles::tail_of(FileFd fd) const {
+  const auto found = tails_.find(fd);
+  return found != tails_.end() ? found->second : nullptr;
+}
+
+Status LookupFiles::load(FileFd fd, uint64_t position, uint64_t length) {
+  if (const FileTail* tail = tail_of(fd)) length = tail->bytes_in_file(position, length);
+  return scope_ == nullptr && length > 0 ? files_.load(fd, position, length) : Status();
+}
+
 Result<size_t> LookupFiles::pread(FileFd fd, MutableBytes into, uint64_t position) {
+  const FileTail* tail = tail_of(fd);
+  if (tail == nullptr) return read_file_part(fd, into, position);
+  const size_t in_file = tail->bytes_in_file(position, into.size());
+  const Result<size_t> got = in_file > 0 ? read_file_part(fd, into.first(in_file), position) : 0;
+  return got == in_file ? in_file + tail->read(position, into) : got;
+}
+
+Result<size_t> LookupFiles::read_file_part(FileFd fd, MutableBytes into, uint64_t position) {
   if (scope_ == nullptr) return files_.pread(fd, into, position);
   if (scope_->missing_) return sys_error(EAGAIN);  // the lookup is given up
   int64_t got = io_.try_read(fd, into, position);

@@ -14,6 +14,7 @@
 
 #include "reactor/core/io.h"
 #include "storage/file/directory_work.h"
+#include "storage/file/file_tail.h"
 #include "storage/file/unsynced_files.h"
 
 namespace pelton::storage {
@@ -47,11 +48,12 @@ class LookupFiles final : public FileSystem {
   Result<FileFd> open(const std::string& path, OpenMode mode) override;
   Result<int64_t> modified_ms(const std::string& path) override;
   bool exists(const std::string& path) override;
+  // It also reads the tail that set_tail() has given the file.
   Result<size_t> pread(FileFd fd, MutableBytes into, uint64_t position) override;
+  // `tail` is null for a file that has none any more, or that is about to be closed.
+  void set_tail(FileFd fd, const FileTail* tail);
   // It does nothing inside a lookup, for which ColdRead reads ahead.
-  Status load(FileFd fd, uint64_t position, uint64_t length) override {
-    return scope_ == nullptr ? files_.load(fd, position, length) : Status();
-  }
+  Status load(FileFd fd, uint64_t position, uint64_t length) override;
   // Later, while a piece of it is being read.
   void close(FileFd fd) override;
   void give_back(FileFd fd);
@@ -101,6 +103,8 @@ class LookupFiles final : public FileSystem {
     std::string from;
     std::string to;
   };
+  const FileTail* tail_of(FileFd fd) const;
+  Result<size_t> read_file_part(FileFd fd, MutableBytes into, uint64_t position);
   const Rename* rename_of(const std::string& path) const;
   Result<FileFd> open_name(const std::string& path, OpenMode mode);
   Result<FileFd> open_at_once(const std::string& path, OpenMode mode);
@@ -115,6 +119,7 @@ class LookupFiles final : public FileSystem {
   UnsyncedFiles unsynced_;
   DirectoryWork work_;
   std::unordered_map<std::string, Rename> renames_;
+  std::unordered_map<FileFd, const FileTail*> tails_;
   uint64_t failed_syncs_ = 0;
   class ReadsAtOnce* scope_ = nullptr;
   struct Opened {

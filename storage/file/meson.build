@@ -6,6 +6,8 @@ sources = files(
   'disk_scheduler.cc',
   'file_removal.cc',
   'file_replacement.cc',
+  'file_slice.cc',
+  'file_tail.cc',
   'limit_pace.cc',
   'lookup_files.cc',
   'paced_files.cc',

@@ -1,6 +1,7 @@
 #include "storage/format/index_file.h"
 
 #include <algorithm>
+#include <tuple>
 
 #include "reactor/base/check.h"
 #include "storage/file/open_file.h"
@@ -71,6 +72,8 @@ Status IndexWrite::perform(FileSystem& files) {
   if (!bytes.empty()) {
     iovec piece{bytes.data(), bytes.size()};
     if (Status wrote = files.pwritev(file->fd(), &piece, 1, position); !wrote) return wrote;
+    // An index is checked before it is trusted, so an error costs no record.
+    if (starts_writeback) std::ignore = files.start_write_back(file->fd(), position, bytes.size());
   }
   written = true;
   return {};

@@ -32,6 +32,7 @@ struct IndexWrite {
   std::vector<uint8_t> bytes;
   uint64_t position = 0;
   bool replaces = false;  // The file's earlier content is discarded.
+  bool starts_writeback = false;
   bool written = false;
   bool was_short = false;  // The file ended before `position`.
 };

@@ -20,9 +20,6 @@ namespace {
 constexpr size_t kJournalNameDigits = 16;
 constexpr uint32_t kControlMagic = 0x504a4342;  // "PJCB"
 constexpr uint32_t kRoundMagic = 0x504a5244;    // "PJRD"
-// The version after each of these has a kept list.
-constexpr uint16_t kOldJournalVersion = 1;
-constexpr uint16_t kJournalVersion = 3;
 constexpr uint32_t kBeginsBit = uint32_t{1} << 31;
 constexpr size_t kKeptLogBytes = 16;
 constexpr size_t kEntryFixedBytes = kJournalReleaseBytes;
@@ -118,11 +115,12 @@ void encode_journal_control(const JournalControl& control, MutableBytes block) {
   std::ranges::fill(block, 0);
   JournalOut out{block.data() + kJournalCrcBytes};
   out.put(kControlMagic);
-  out.put(static_cast<uint16_t>((control.old_format ? kOldJournalVersion : kJournalVersion) + (has_list ? 1 : 0)));
+  out.put(static_cast<uint16_t>(control.version + (has_list ? 1 : 0)));
   out.put(control.id);
   out.put(control.generation);
   out.put(control.kafka_epoch);
   out.put(control.live_from);
+  if (control.overlaps()) out.put(control.void_from);
   out.put(static_cast<uint16_t>(has_list ? 0 : control.kept.size()));
   if (has_list) {
     std::vector<uint8_t> list(control.kept_list.length);
@@ -154,30 +152,33 @@ void encode_journal_release(JournalRelease release, uint8_t* into) {
   store_be(into + sizeof(Uuid), release.offset);
 }
 
-void seal_journal_round(Uuid id, uint64_t sequence, uint8_t* round, size_t length) {
+void seal_journal_round(const JournalRoundHeader& header, uint8_t* round) {
   JournalOut out{round + kJournalCrcBytes};
   out.put(kRoundMagic);
-  out.put(id);
-  out.put(sequence);
-  out.put(static_cast<uint32_t>(length));
-  store_be(round, journal_crc(Bytes(round, length)));
-  std::memset(round + length, 0, padded_round_size(length) - length);
+  out.put(header.id);
+  out.put(header.sequence);
+  out.put(header.length);
+  out.put(header.acknowledged_end);
+  store_be(round, journal_crc(Bytes(round, header.length)));
+  std::memset(round + header.length, 0, padded_round_size(header.length) - header.length);
 }
 
 Result<std::optional<JournalControlBlock>> parse_journal_control(Bytes block) {
   JournalIn in{block.data()};
   if (in.get<uint32_t>() != journal_crc(block) || in.get<uint32_t>() != kControlMagic) return std::nullopt;
   const auto version = in.get<uint16_t>();
-  if (version < kOldJournalVersion || version > kJournalVersion + 1) return sys_error(ENOTSUP);
+  if (version == 0 || version > kJournalVersion + 1) return sys_error(ENOTSUP);
   JournalControlBlock parsed;
   JournalControl& control = parsed.control;
-  control.old_format = version < kJournalVersion;
+  const bool has_list = version % 2 == 0;
+  control.version = has_list ? version - 1 : version;
   control.id = in.get_id();
   control.generation = in.get<uint64_t>();
   control.kafka_epoch = in.get<int64_t>();
   control.live_from = in.get<uint64_t>();
+  if (control.overlaps()) control.void_from = in.get<uint64_t>();
   const size_t count = in.get<uint16_t>();
-  if (version == kOldJournalVersion || version == kJournalVersion) {
+  if (!has_list) {
     if (count > kMaxKeptLogsInControl) return std::nullopt;
     for (size_t i = 0; i < count; ++i) control.kept.push_back({in.get<uint64_t>(), in.get<uint64_t>()});
     return parsed;
@@ -196,10 +197,12 @@ bool parse_kept_list(Bytes list, JournalControlBlock& block) {
   return true;
 }
 
-std::optional<JournalRoundHeader> parse_round_header(Bytes header) {
+std::optional<JournalRoundHeader> parse_round_header(Bytes header, const JournalControl& control) {
   JournalIn in{header.data() + kJournalCrcBytes};
   if (in.get<uint32_t>() != kRoundMagic) return std::nullopt;
-  return JournalRoundHeader{.id = in.get_id(), .sequence = in.get<uint64_t>(), .length = in.get<uint32_t>()};
+  JournalRoundHeader parsed{.id = in.get_id(), .sequence = in.get<uint64_t>(), .length = in.get<uint32_t>()};
+  parsed.acknowledged_end = control.overlaps() ? std::min(in.get<uint64_t>(), parsed.sequence) : parsed.sequence;
+  return parsed;
 }
 
 bool is_intact_round(Bytes round) {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <utility>
 
 namespace pelton::storage {
 namespace {
@@ -27,7 +28,7 @@ Result<JournalReader> JournalReader::open(FileSystem& files, const std::string& 
   } else if (*size >= kJournalRingStart + kJournalBlock) {
     const Result<Bytes> header = reader.read(kJournalRingStart, kJournalRoundHeader);
     if (!header) return std::unexpected(header.error());
-    summary.damaged = parse_round_header(*header).has_value();
+    summary.damaged = parse_round_header(*header, {}).has_value();
   }
   return reader;
 }
@@ -65,27 +66,28 @@ Status JournalReader::read_control(uint64_t position) {
 }
 
 Status JournalReader::find_rounds(const JournalControl& control) {
-  uint64_t oldest = summary_.next_sequence = control.live_from;
+  header_size_ = control.round_header_size();
+  uint64_t oldest = control.live_from;
   for (const KeptLog& log : control.kept) {
     oldest = std::min(oldest, log.live_from);
     uint64_t& live_from = kept_.try_emplace(log.key, log.live_from).first->second;
     live_from = std::min(live_from, log.live_from);
   }
-  uint64_t live_rounds = 0;
+  uint64_t acknowledged_end = control.live_from;
   uint64_t rounds_end = kJournalRingStart;
   for (uint64_t at = kJournalRingStart; at + kJournalRoundHeader <= summary_.size; at += kJournalBlock) {
     Result<Bytes> bytes = read(at, kJournalRoundHeader);
     if (!bytes) return std::unexpected(bytes.error());
-    const std::optional<JournalRoundHeader> header = parse_round_header(*bytes);
-    if (!header || header->id != control.id || header->sequence < oldest) continue;
+    const std::optional<JournalRoundHeader> header = parse_round_header(*bytes, control);
+    if (!header || header->id != control.id) continue;
+    if (header->sequence < oldest || header->sequence >= control.void_from) continue;
     // Rounds are written only into blocks that the file already has, so something else has shortened it.
     if (padded_round_size(header->length) > summary_.size - at) summary_.damaged = true;
     if (header->length > kMaxJournalRoundBytes) continue;
     bytes = read(at, header->length);
     if (!bytes) return std::unexpected(bytes.error());
     if (bytes->size() < header->length || !is_intact_round(*bytes)) continue;
-    if (header->sequence >= control.live_from) ++live_rounds;
-    summary_.next_sequence = std::max(summary_.next_sequence, header->sequence + 1);
+    acknowledged_end = std::max(acknowledged_end, header->acknowledged_end);
     rounds_.push_back({header->sequence, static_cast<uint32_t>(at), header->length});
     note_releases(header->sequence, *bytes);
     if (at > rounds_end) summary_.unused.push_back({.position = rounds_end, .length = at - rounds_end});
@@ -93,14 +95,28 @@ Status JournalReader::find_rounds(const JournalControl& control) {
     at = rounds_end - kJournalBlock;
   }
   summary_.unused.push_back({.position = rounds_end, .length = summary_.size - std::min(summary_.size, rounds_end)});
-  // Only one round is written at a time, so a crash cannot leave a gap.
-  if (live_rounds != summary_.next_sequence - control.live_from) summary_.damaged = true;
   std::ranges::stable_sort(rounds_, {}, &Round::sequence);
+  drop_unacknowledged(control, acknowledged_end);
   return {};
 }
 
+// A crash can leave gaps only among the rounds that were in flight, and no round after a gap was acknowledged.
+void JournalReader::drop_unacknowledged(const JournalControl& control, uint64_t acknowledged_end) {
+  const auto from = [this](uint64_t sequence) {
+    return std::ranges::lower_bound(rounds_, sequence, {}, &Round::sequence);
+  };
+  auto next = from(acknowledged_end);
+  if (std::cmp_not_equal(next - from(control.live_from), acknowledged_end - control.live_from)) summary_.damaged = true;
+  uint64_t& end = summary_.next_sequence = acknowledged_end;
+  for (; next != rounds_.end() && next->sequence == end; ++next) ++end;
+  rounds_.erase(next, rounds_.end());
+  for (auto& [key, releases] : releases_) {
+    std::erase_if(releases, [&](const Release& release) { return release.place.first >= end; });
+  }
+}
+
 void JournalReader::note_releases(uint64_t sequence, Bytes round) {
-  for (Bytes rest = round.subspan(kJournalRoundHeader); !rest.empty();) {
+  for (Bytes rest = round.subspan(header_size_); !rest.empty();) {
     if (const std::optional<JournalRelease> release = take_journal_release(rest)) {
       releases_[release->key].push_back({{sequence, round.size() - rest.size()}, release->offset});
     } else if (!take_journal_entry(rest)) {
@@ -132,7 +148,7 @@ Status JournalReader::for_each_stored_entry(const std::function<void(const Journ
     const Result<Bytes> bytes = read(round.position, round.length);
     if (!bytes) return std::unexpected(bytes.error());
     if (!is_intact_round(*bytes)) return sys_error(EIO);
-    for (Bytes rest = bytes->subspan(kJournalRoundHeader); !rest.empty();) {
+    for (Bytes rest = bytes->subspan(header_size_); !rest.empty();) {
       if (take_journal_release(rest)) continue;
       const size_t begin = bytes->size() - rest.size();
       std::optional<JournalEntry> entry = take_journal_entry(rest);

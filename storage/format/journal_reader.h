@@ -20,10 +20,10 @@ namespace pelton::storage {
 struct JournalSummary {
   std::optional<JournalControl> control;  // It is missing if the creation of the file never finished.
   uint64_t size = 0;
-  uint64_t next_sequence = 0;
+  uint64_t next_sequence = 0;  // No round from this one on counts.
   // These blocks hold no round that is needed. The extents ascend, and the last one may be empty.
   std::vector<JournalExtent> unused;
-  bool damaged = false;  // Something other than the newest round is unreadable.
+  bool damaged = false;  // Something is unreadable that no crash explains.
 };
 
 class JournalReader {
@@ -56,6 +56,7 @@ class JournalReader {
   Result<Bytes> read(uint64_t position, uint64_t length);
   Status read_control(uint64_t position);
   Status find_rounds(const JournalControl& control);
+  void drop_unacknowledged(const JournalControl& control, uint64_t acknowledged_end);
   void note_releases(uint64_t sequence, Bytes round);
   [[nodiscard]] bool is_live(const JournalEntry& entry, Place place) const;
 
@@ -65,6 +66,7 @@ class JournalReader {
   uint64_t piece_position_ = 0;
   JournalSummary summary_;
   std::vector<Round> rounds_;
+  size_t header_size_ = 0;
   // The key of these two is journal_key(). The first one has the first live sequence of each kept log.
   std::unordered_map<uint64_t, uint64_t> kept_;
   std::unordered_map<uint64_t, std::vector<Release>> releases_;

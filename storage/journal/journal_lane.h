@@ -81,7 +81,7 @@ class alignas(64) JournalLane {
   size_t available() const { return refused_ ? 0 : queued(); }
   void take(MutableBytes into);
   uint64_t taken() const { return taken_; }
-  void confirm_taken() { durable_ = taken_.load(); }
+  void confirm(uint64_t position) { durable_ = position; }
   // Nothing is available from now until discard(), because later entries would not connect to their logs.
   void refuse(Shard* from);
 

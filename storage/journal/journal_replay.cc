@@ -70,29 +70,6 @@ std::unexpected<std::string> unreadable_journal(const std::string& path, SysErro
                   path, to_string(error)));
 }
 
-// Keeps a journal that has entries under another name, and returns whether it has any.
-Result<bool, std::string> set_aside_after_kafka(FileSystem& files, const std::string& path, JournalReader& reader) {
-  std::map<std::string, std::pair<int64_t, int64_t>> ranges;
-  const Status read = reader.for_each_entry([&](const JournalEntry& entry) {
-    const std::string name(entry.target.directory_name);
-    auto& range = ranges.try_emplace(name, entry.base_offset, entry.next_offset).first->second;
-    range = {std::min(range.first, entry.base_offset), std::max(range.second, entry.next_offset)};
-  });
-  if (!read) return unreadable_journal(path, read.error());
-  if (ranges.empty()) return false;
-  log_warn(
-      "Apache Kafka has run since the commit journal {0} was written, so it is not replayed and is kept as {0}{1}. "
-      "If Pelton was only killed, no record is missing and you can delete that file",
-      path, kUnreplayedSuffix);
-  for (const auto& [name, range] : ranges) {
-    log_warn("{}{} holds offsets {} to {} of {}", path, kUnreplayedSuffix, range.first, range.second - 1,
-             printable(name));
-  }
-  const Status kept = drop_journal(files, path, /*keep_aside=*/true);
-  if (!kept) return std::unexpected(sentence(path, kept.error()));
-  return true;
-}
-
 // Moves the entries that do not belong into the log to a file, where the operator can find them.
 Status give_up_entries(FileSystem& files, const std::string& directory, StoredEntries rest, int64_t end_offset,
                        std::string_view reason) {
@@ -129,18 +106,18 @@ class JournalReplay::Pass {
     // Any block of a damaged file may hold records.
     if (found.damaged) file.unused = {{.position = padded_round_size(found.size)}};
     file.control.live_from = found.next_sequence;
+    file.control.void_from = std::min(file.control.void_from, found.next_sequence);
     file.control.kept.clear();
-    if (context_.kafka_epoch >= 0 && context_.kafka_epoch != file.control.kafka_epoch) {
-      const Result<bool, std::string> aside = set_aside_after_kafka(files_, path, *reader);
-      if (!aside) return std::unexpected(aside.error());
-      if (*aside) return {};
-    }
+    const bool precedes_kafka = context_.kafka_epoch >= 0 && context_.kafka_epoch != file.control.kafka_epoch;
+    std::map<uint64_t, Progress> outdated;
     size_t entries = 0;
     const Status read = reader->for_each_stored_entry([&](const JournalEntry& entry, Bytes stored, uint32_t position) {
       ++entries;
-      add_entry(entry, stored, position, file);
+      add_entry(entry, stored, position, file, precedes_kafka ? outdated : progress_);
     });
     if (!read) return unreadable_journal(path, read.error());
+    journal_paths_.push_back(path);
+    if (!outdated.empty()) return set_aside_after_kafka(path, outdated);
     if (found.damaged) {
       log_error(
           "The commit journal {0} is damaged. {2} readable entries are replayed, and after that it is kept as {0}{1}. "
@@ -153,7 +130,6 @@ class JournalReplay::Pass {
           "no partition waits for its records, it is renamed to {0}{1}, and you can delete it",
           path, kUnreplayedSuffix);
     }
-    journal_paths_.push_back(path);
     journals.push_back(std::move(file));
     return {};
   }
@@ -212,9 +188,39 @@ class JournalReplay::Pass {
     int64_t synced = -1;  // After the sync of the outcome's paths, the log is durable up to here.
   };
 
-  void add_entry(const JournalEntry& entry, Bytes stored, uint32_t position, File& file) {
+  // The entries may no longer fit the logs. Without space for a partition's batches, the journal still has them.
+  Result<void, std::string> set_aside_after_kafka(const std::string& path, std::map<uint64_t, Progress>& outdated) {
+    size_t lacking = 0;
+    for (auto& [key, progress] : outdated) {
+      Partition& partition = progress.partition;
+      sort_entries(partition.entries);
+      const std::string directory = locate(partition);
+      if (is_deleted(partition)) continue;
+      const size_t present =
+          directory.empty() ? 0 : count_present_entries(files_, directory, {journal_paths_, partition.entries});
+      const auto rest = std::span(partition.entries).subspan(present);
+      if (rest.empty()) continue;
+      ++lacking;
+      const Result<std::string> saved =
+          directory.empty() ? sys_error(ENOENT) : keep_entries(files_, directory, {journal_paths_, rest});
+      log_error(
+          "{} lacks the records that Pelton had stored at offsets {} to {} before it was killed or lost power, because "
+          "Apache Kafka has run since and does not read the commit journal. They are kept in {}. Produce them again "
+          "unless another replica had them or compaction has removed them",
+          printable(partition.name), rest.front().base_offset, partition.end_offset - 1,
+          saved.value_or(path + kUnreplayedSuffix));
+    }
+    log_warn(
+        "Apache Kafka has run since the commit journal {0} was written, so it is not replayed and is kept as {0}{1}{2}",
+        path, kUnreplayedSuffix, lacking == 0 ? ". The segments have all of its records, so you can delete it" : "");
+    const Status kept = drop_journal(files_, path, /*keep_aside=*/true);
+    return kept ? Result<void, std::string>() : std::unexpected(sentence(path, kept.error()));
+  }
+
+  static void add_entry(const JournalEntry& entry, Bytes stored, uint32_t position, File& file,
+                        std::map<uint64_t, Progress>& all) {
     const uint64_t key = journal_key(entry.target.topic_id, entry.target.directory_name);
-    Partition& partition = progress_[key].partition;
+    Partition& partition = all[key].partition;
     if (partition.entries.empty()) {
       partition = {.topic_id = entry.target.topic_id, .name = std::string(entry.target.directory_name)};
     }

@@ -42,10 +42,11 @@ class PieceReader {
 
   PieceReader(FileSystem& files, StoredEntries stored) : files_(files), stored_(stored) {}
 
-  [[nodiscard]] size_t entries() const { return stored_.entries.size(); }
+  [[nodiscard]] size_t entries() const { return stored_.in_memory != nullptr ? 1 : stored_.entries.size(); }
 
   // Returns the entry `first`, extended by those that continue it until it has `min_bytes`.
   Result<Piece> read(size_t first, size_t min_bytes) {
+    if (stored_.in_memory != nullptr) return Piece{*stored_.in_memory, 1};
     Piece piece;
     for (const StoredEntry& stored : stored_.entries.subspan(first)) {
       const Result<JournalEntry> entry = read_entry(stored);
@@ -108,6 +109,22 @@ class Restorer {
     outcome_.kind = kind.value_or(RestoreKind::kFailed);
     if (!kind) outcome_.error = kind.error();
     return std::move(outcome_);
+  }
+
+  size_t count_present() {
+    size_t count = 0;
+    for (const bool listed = list_segments() && !segments_.empty(); listed && count < pieces_.entries(); ++count) {
+      const Result<PieceReader::Piece> piece = pieces_.read(count, 0);
+      if (!piece) break;
+      const JournaledBatches& entry = piece->batches;
+      if (entry.next_offset <= *segments_.begin()) continue;
+      present_.resize(entry.bytes.size());
+      if (!open_segment(entry.segment_base) || files_.pread(file_->fd(), present_, entry.position) != present_.size() ||
+          present_ != entry.bytes) {
+        break;
+      }
+    }
+    return count;
   }
 
  private:
@@ -328,6 +345,10 @@ bool JournaledBatches::extend(const JournalEntry& entry) {
 
 RestoreOutcome restore_entries(FileSystem& files, const std::string& directory, StoredEntries stored) {
   return Restorer(files, directory, stored).run();
+}
+
+size_t count_present_entries(FileSystem& files, const std::string& directory, StoredEntries stored) {
+  return Restorer(files, directory, stored).count_present();
 }
 
 Result<std::string> keep_entries(FileSystem& files, const std::string& directory, StoredEntries stored) {

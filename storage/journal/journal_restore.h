@@ -49,6 +49,7 @@ struct StoredEntry {
 struct StoredEntries {
   std::span<const std::string> journals;
   std::span<const StoredEntry> entries;
+  const JournaledBatches* in_memory = nullptr;  // If it is set, these batches are the only entry.
 };
 
 struct RestoreOutcome {
@@ -68,6 +69,9 @@ struct RestoreOutcome {
 };
 
 RestoreOutcome restore_entries(FileSystem& files, const std::string& directory, StoredEntries stored);
+
+// Returns how many entries, from the first on, are in their segments or below the oldest one. It changes no file.
+size_t count_present_entries(FileSystem& files, const std::string& directory, StoredEntries stored);
 
 // Durably saves the batches in a file named *.cut in the partition's directory, and returns its path.
 Result<std::string> keep_entries(FileSystem& files, const std::string& directory, StoredEntries stored);

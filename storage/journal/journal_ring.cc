@@ -23,6 +23,8 @@ constexpr uint64_t kGrowthFactor = 8;
 constexpr uint64_t kCapacityPerLog = uint64_t{1} << 20;
 constexpr uint64_t kShrinkAfterNs = 60'000'000'000;
 constexpr uint64_t kMeasureLimitNs = 1'000'000'000;
+constexpr uint64_t kAgeRoundsNs = 30'000'000'000;
+constexpr uint64_t kErasurePauseNs = 10'000'000;
 // A journal takes at most 1/32 of the free space, and it is not worth having if that is less than one step.
 constexpr uint64_t kFreeSpaceShare = 32;
 constexpr uint64_t kCreateAgainNs = 60'000'000'000;
@@ -41,36 +43,46 @@ uint64_t size_of_shares(uint64_t bytes, size_t shares) {
 
 }  // namespace
 
-void JournalRing::Write::start(uint8_t* bytes, size_t length, uint64_t position) {
-  piece_ = {bytes, length};
-  position_ = position;
+void JournalRing::Write::start(JournalRing& ring, uint8_t* bytes, JournalExtent place, Done done) {
+  ring_ = &ring;
+  done_ = std::move(done);
+  piece_ = {bytes, place.length};
+  position_ = place.position;
+  submit();
+}
+
+void JournalRing::Write::submit() {
   op_.pieces = &piece_;
   op_.count = 1;
-  ring_.loop_->io().write(ring_.file_, position, op_);
+  ring_->loop_->io().write(ring_->file_, position_, op_);
 }
 
 void JournalRing::Write::on_done(int32_t result) {
-  const iovec piece = std::exchange(piece_, {});
   const auto wrote = static_cast<size_t>(std::max(result, 0));
-  if (wrote == piece.iov_len) {
-    (ring_.*done_)({});
-  } else if (wrote > 0 && wrote % kJournalBlock == 0) {
-    start(static_cast<uint8_t*>(piece.iov_base) + wrote, piece.iov_len - wrote, position_ + wrote);
-  } else {
-    (ring_.*done_)(sys_error(result < 0 ? -result : EIO));
+  if (wrote > 0 && wrote < piece_.iov_len && wrote % kJournalBlock == 0) {
+    piece_ = {static_cast<uint8_t*>(piece_.iov_base) + wrote, piece_.iov_len - wrote};
+    position_ += wrote;
+    return submit();
   }
+  const bool is_whole = wrote == std::exchange(piece_, {}).iov_len;
+  std::exchange(done_, nullptr)(is_whole ? Status() : sys_error(result < 0 ? -result : EIO));
 }
 
-JournalRing::JournalRing(std::string directory, JournalOptions options, size_t max_shares, Listener& listener)
-    : directory_(std::move(directory)), options_(options), max_shares_(max_shares), listener_(listener) {}
+JournalRing::JournalRing(std::string directory, JournalOptions options, size_t max_shares, size_t journals_on_disk,
+                         Listener& listener)
+    : directory_(std::move(directory)),
+      options_(options),
+      max_shares_(max_shares),
+      listener_(listener),
+      depth_(journals_on_disk) {}
 
 JournalRing::~JournalRing() {
   if (file_ >= 0) loop_->io().files().close(file_);
 }
 
 bool JournalRing::busy() const {
-  return state_ == State::kCreating || removing_ || round_.in_flight() || control_write_.in_flight() ||
-         list_write_.in_flight() || growth_.in_flight() || resizing();
+  return state_ == State::kCreating || removing_ || writing_round() || control_write_.in_flight() ||
+         zeros_.in_flight() || resizing();
 }
 
 void JournalRing::create() {
@@ -91,9 +103,9 @@ void JournalRing::create() {
 int32_t JournalRing::create_file(FileSystem& files) {
   const Result<FileSystemSpace> space = files.space(directory_);
   if (!space) return -space.error().code;
-  const uint64_t wanted = size_of_shares(std::max(options_.max_bytes, options_.grown_bytes), max_shares_);
+  measured_bytes_ = space->usable_bytes;
   file_size_ = std::min<uint64_t>(size_of_shares(options_.max_bytes, 1), kGrowthStep);
-  max_size_ = std::min(wanted, whole_blocks(space->usable_bytes / kFreeSpaceShare));
+  max_size_ = std::min(largest_size(), whole_blocks(measured_bytes_ / kFreeSpaceShare));
   if (max_size_ < file_size_) return -ENOSPC;
   const Result<FileFd> created = files.open(path_, OpenMode::kCreateNew);
   if (!created) return -created.error().code;
@@ -134,6 +146,8 @@ void JournalRing::on_created(int32_t result) {
     space_.extend(file_size_);
     wanted_size_ = file_size_;
     limit_ = max_size_;
+    usable_bytes_ = measured_bytes_;
+    aged_ns_ = measured_ns_ = loop_->now_ns();
     growth_failed_ = false;
     cut_sequence_ = next_sequence_;
     durable_list_ = {};
@@ -150,6 +164,10 @@ void JournalRing::on_created(int32_t result) {
 }
 
 uint64_t JournalRing::base_size() const { return std::min(limit_, size_of_shares(options_.max_bytes, shares_)); }
+
+uint64_t JournalRing::largest_size() const {
+  return size_of_shares(std::max(options_.max_bytes, options_.grown_bytes), max_shares_);
+}
 
 uint64_t JournalRing::capacity() const {
   if (options_.grown_bytes <= options_.max_bytes) return base_size();
@@ -188,33 +206,57 @@ void JournalRing::fit(bool is_full) {
   if (is_full && space_.live() > space_.size() / 4) {
     wanted_size_ = std::max(wanted_size_, std::min(capacity(), space_.size() + kMaxJournalRoundBytes));
   }
-  if (growth_.in_flight() || resizing()) return;
+  if (zeros_.in_flight() || resizing()) return;
   // A kept list lies after the rounds.
   shortens_ = control_.kept.empty() && durable_list_.length == 0 && space_.shorten(wanted_size_);
-  const uint64_t age_ns = loop_->now_ns() - std::min(loop_->now_ns(), measured_ns_);
-  const bool is_outdated =
-      wanted_size_ > base_size() ? age_ns >= kMeasureLimitNs : limit_ < max_size_ && age_ns >= kCreateAgainNs;
-  if (shortens_ || is_outdated) {
+  if (shortens_ || loop_->now_ns() >= measured_ns_ + kMeasureLimitNs) {
     file_size_ = space_.size();
     measured_ns_ = loop_->now_ns();
     loop_->io().run_task(resize_.on_disk(directory_));
   } else if (space_.size() < wanted_size_) {
     growth_end_ = std::min(wanted_size_, space_.size() + (above_base_size() ? kLongGrowthStep : kGrowthStep));
-    growth_.start(journal_zeros(), growth_end_ - space_.size(), space_.size());
+    zeros_.start(*this, journal_zeros(), {space_.size(), growth_end_ - space_.size()},
+                 [this](Status wrote) { on_grown(wrote); });
+  } else {
+    erase_stale_rounds();
   }
+}
+
+// The steps follow each other at once only while no round waits behind them. A step that fails is not repeated.
+void JournalRing::erase_stale_rounds() {
+  const uint64_t now_ns = loop_->now_ns();
+  if (now_ns >= aged_ns_ + kAgeRoundsNs) {
+    aged_ns_ = now_ns;
+    space_.age();
+  }
+  if (erased_sequence_ != next_sequence_ && now_ns < erased_ns_ + kErasurePauseNs) return;
+  const uint64_t step = std::clamp<uint64_t>(whole_blocks(space_.size() / 8), kJournalBlock, kGrowthStep);
+  const std::optional<JournalExtent> blocks = space_.take_stale(step);
+  if (!blocks) return;
+  erased_ns_ = now_ns;
+  erased_sequence_ = next_sequence_;
+  zeros_.start(*this, journal_zeros(), *blocks, [this, erased = *blocks](Status /*wrote*/) {
+    space_.on_erased(erased);
+    listener_.on_ring_changed();
+  });
 }
 
 // Only released rounds are cut off, so it does not matter whether that succeeds or is durable.
 int32_t JournalRing::resize_file(FileSystem& files) {
   if (shortens_) std::ignore = files.truncate(file_, file_size_);
   const Result<FileSystemSpace> space = files.space(directory_);
-  if (space) share_of_disk_ = whole_blocks((space->usable_bytes + file_size_) / kFreeSpaceShare);
+  if (space) measured_bytes_ = space->usable_bytes;
   return space ? 0 : -space.error().code;
 }
 
 // The base size stays, so that a disk that fills up does not lose its journal.
 void JournalRing::on_resized(int32_t result) {
-  if (result == 0 && !growth_failed_) limit_ = std::clamp(share_of_disk_, base_size(), max_size_);
+  usable_bytes_ = measured_bytes_;
+  if (result == 0 && !growth_failed_) {
+    const uint64_t share = whole_blocks((usable_bytes_ + file_size_) / kFreeSpaceShare);
+    if (control_.kept_list.length + durable_list_.length == 0) max_size_ = std::clamp(share, max_size_, largest_size());
+    limit_ = std::clamp(share, base_size(), max_size_);
+  }
   listener_.on_ring_changed();
 }
 
@@ -229,16 +271,54 @@ void JournalRing::on_grown(Status wrote) {
   listener_.on_ring_changed();
 }
 
-void JournalRing::write_round(uint8_t* round, size_t length) {
-  const size_t bytes = padded_round_size(length);
-  CHECK(bytes <= room() && !round_.in_flight());
-  seal_journal_round(control_.id, next_sequence_++, round, length);
-  round_.start(round, bytes, space_.take(bytes, wanted_size_));
+// A light load uses only the first buffer.
+JournalRing::Round& JournalRing::free_round() {
+  return *std::ranges::find(rounds_, std::optional<uint64_t>(), &Round::sequence);
 }
 
-void JournalRing::on_round_written(Status wrote) {
-  if (!wrote) note_failed_write(wrote.error());
-  listener_.on_round_done(wrote.has_value());
+uint8_t* JournalRing::next_round() {
+  std::unique_ptr<JournalBlock[]>& buffer = free_round().buffer;
+  if (!buffer) buffer = std::make_unique_for_overwrite<JournalBlock[]>(kMaxJournalRoundBytes / kJournalBlock);
+  return reinterpret_cast<uint8_t*>(buffer.get());
+}
+
+void JournalRing::free_buffers() {
+  for (Round& round : rounds_) {
+    if (!round.sequence) round.buffer.reset();
+  }
+}
+
+void JournalRing::write_round(size_t length) {
+  const size_t bytes = padded_round_size(length);
+  CHECK(bytes <= room() && may_start_round());
+  uint8_t* buffer = next_round();
+  Round& round = free_round();
+  round.overlaps = writing_round();
+  round.sequence = next_sequence_++;
+  round.place = space_.take(bytes, wanted_size_);
+  seal_journal_round({control_.id, *round.sequence, static_cast<uint32_t>(length), open_sequence_}, buffer);
+  depth_.on_started(loop_->now_ns());
+  round.began_ns = loop_->io().now_ns();
+  round.write.start(*this, buffer, round.place, [this, &round](Status wrote) {
+    const uint64_t now_ns = loop_->now_ns();
+    depth_.on_ended(round.overlaps, now_ns - std::min(now_ns, round.began_ns), now_ns);
+    round.failed = !wrote;
+    if (!wrote) note_failed_write(wrote.error());
+    end_rounds();
+  });
+}
+
+void JournalRing::end_rounds() {
+  while (writing_round()) {
+    Round& round = *std::ranges::find(rounds_, std::optional(open_sequence_), &Round::sequence);
+    if (round.write.in_flight()) break;
+    round.sequence.reset();
+    space_.on_round_ended(round.place);
+    const uint64_t sequence = open_sequence_++;
+    if (round.failed) control_.void_from = std::min(control_.void_from, sequence);
+    listener_.on_round_done(sequence, sequence < control_.void_from);
+  }
+  listener_.on_ring_changed();
 }
 
 void JournalRing::note_failed_write(SysError error) {
@@ -251,7 +331,7 @@ void JournalRing::note_failed_write(SysError error) {
 }
 
 void JournalRing::cut() {
-  cut_sequence_ = next_sequence_;
+  cut_sequence_ = open_sequence_;
   space_.cut();
 }
 
@@ -267,7 +347,7 @@ void JournalRing::release(std::vector<KeptLog> kept) {
   list_blocks_.resize(control_.kept_list.length / kJournalBlock);
   const MutableBytes list(reinterpret_cast<uint8_t*>(list_blocks_.data()), control_.kept_list.length);
   encode_kept_list(control_.kept, list);
-  list_write_.start(list.data(), list.size(), control_.kept_list.position);
+  control_write_.start(*this, list.data(), control_.kept_list, [this](Status wrote) { on_list_written(wrote); });
 }
 
 void JournalRing::on_list_written(Status wrote) {
@@ -277,7 +357,8 @@ void JournalRing::on_list_written(Status wrote) {
     return;
   }
   encode_journal_control(control_, control_block_->bytes);
-  control_write_.start(control_block_->bytes.data(), kJournalBlock, control_.position());
+  control_write_.start(*this, control_block_->bytes.data(), {control_.position(), kJournalBlock},
+                       [this](Status written) { on_control_written(written); });
 }
 
 void JournalRing::on_control_written(Status wrote) {

@@ -7,6 +7,9 @@
 // of the live rounds, within its capacity. It is extended in small steps, because such writes delay the rounds. Above
 // its base size, it is halved when half of it has not been needed for 60 s.
 //
+// Released rounds hold records that may have been deleted since. Those that no later round has overwritten after 30 to
+// 80 s are overwritten with zeros.
+//
 // A failed creation is tried again after 60 s, unless the file system does not support O_DIRECT.
 //
 // One shard at a time uses the object, which must not be moved to another shard or destroyed while busy() is true.
@@ -14,7 +17,9 @@
 
 #include <array>
 #include <cstdint>
+#include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -22,6 +27,7 @@
 #include "storage/file/unsynced_files.h"
 #include "storage/format/journal_file.h"
 #include "storage/journal/journal_space.h"
+#include "storage/journal/round_depth.h"
 
 namespace pelton::storage {
 
@@ -40,7 +46,8 @@ class JournalRing {
  public:
   class Listener {
    public:
-    virtual void on_round_done(bool durable) = 0;
+    // Rounds end in order, and none after one that has failed is durable. A call of on_ring_changed() follows.
+    virtual void on_round_done(uint64_t sequence, bool durable) = 0;
     // Reports whether release() or remove() has succeeded.
     virtual void on_release_done(bool released) = 0;
     // Something else has ended, so that busy() or exists() may have changed.
@@ -50,7 +57,8 @@ class JournalRing {
     ~Listener() = default;
   };
 
-  JournalRing(std::string directory, JournalOptions options, size_t max_shares, Listener& listener);
+  JournalRing(std::string directory, JournalOptions options, size_t max_shares, size_t journals_on_disk,
+              Listener& listener);
   ~JournalRing();
   JournalRing(const JournalRing&) = delete;
   JournalRing& operator=(const JournalRing&) = delete;
@@ -67,12 +75,16 @@ class JournalRing {
 
   // Starts to create the file, unless it exists or a recent attempt has failed.
   void create();
-  // Starts the next step towards the size that the live rounds need. With `is_full`, that is larger than the file.
+  // Starts the next step towards the size that the live rounds need, or else of the erasure. With `is_full`, that size
+  // is larger than the file.
   void fit(bool is_full);
   [[nodiscard]] bool may_grow() const { return writable() && !stopped_ && space_.size() < capacity(); }
   // Returns the size that the latest step of the growth leads to.
   [[nodiscard]] uint64_t growth_end() const { return growth_end_; }
   [[nodiscard]] bool above_base_size() const { return writable() && space_.size() > base_size(); }
+  [[nodiscard]] bool has_stale_rounds() const { return writable() && space_.has_stale(); }
+  // While the journal is in use, this is measured every second.
+  [[nodiscard]] uint64_t usable_bytes() const { return usable_bytes_; }
   // No further write starts in the background, and no file is created.
   void stop_growing() { stopped_ = true; }
   bool exists() const { return state_ == State::kOpen || state_ == State::kBroken; }
@@ -83,7 +95,8 @@ class JournalRing {
   bool busy() const;
   // release() must wait while this is true.
   [[nodiscard]] bool resizing() const { return resize_.done.pending(); }
-  bool writing_round() const { return round_.in_flight(); }
+  [[nodiscard]] bool writing_round() const { return open_sequence_ < next_sequence_; }
+  [[nodiscard]] bool may_start_round() const { return depth_.admits(next_sequence_ - open_sequence_, loop_->now_ns()); }
 
   // Returns the largest length of the next round, or 0 unless the file is writable.
   uint64_t room() const { return writable() ? space_.room() : 0; }
@@ -91,15 +104,20 @@ class JournalRing {
   [[nodiscard]] uint64_t coming_bytes() const;
   // Sequences continue in the next file.
   uint64_t next_sequence() const { return next_sequence_; }
-  // Seals and writes a round that fits into room(). Only one may be in flight.
-  void write_round(uint8_t* round, size_t length);
+  // Returns the first round that has not ended.
+  [[nodiscard]] uint64_t open_sequence() const { return open_sequence_; }
+  // Returns the memory for the next round. Call it only if may_start_round() is true.
+  uint8_t* next_round();
+  // Seals and writes that round, which must fit into room().
+  void write_round(size_t length);
+  void free_buffers();
 
   [[nodiscard]] bool past_quarter_of_base() const { return space_.since_cut() >= base_size() / 4; }
   [[nodiscard]] bool past_quarter_of_capacity() const { return space_.since_cut() >= capacity() / 4; }
   // Rises from 0 to 1 while the live rounds grow from 1/2 to 3/4 of the capacity.
   double checkpoint_urgency() const;
   bool has_rounds_since_cut() const { return space_.since_cut() > 0; }
-  // Separates the rounds so far from later ones.
+  // Separates the rounds that have ended from later ones.
   void cut();
   // Durably ends the life of the entries before the cut, except for those of `kept`.
   void release(std::vector<KeptLog> kept);
@@ -112,19 +130,29 @@ class JournalRing {
   // One write, which is continued if it is short.
   class Write {
    public:
-    using Done = void (JournalRing::*)(Status);
-    Write(JournalRing& ring, Done done) : ring_(ring), done_(done) {}
-    void start(uint8_t* bytes, size_t length, uint64_t position);
+    using Done = std::move_only_function<void(Status)>;
+    void start(JournalRing& ring, uint8_t* bytes, JournalExtent place, Done done);
     bool in_flight() const { return piece_.iov_len > 0; }
 
    private:
+    void submit();
     void on_done(int32_t result);
 
-    JournalRing& ring_;
+    JournalRing* ring_ = nullptr;
     Done done_;
     iovec piece_{};
     uint64_t position_ = 0;
     WriteOp op_{Completion::bind<&Write::on_done>(this)};
+  };
+
+  struct Round {
+    Write write;
+    std::unique_ptr<JournalBlock[]> buffer;
+    std::optional<uint64_t> sequence;  // It is unset while the object is free.
+    JournalExtent place;
+    uint64_t began_ns = 0;
+    bool overlaps = false;
+    bool failed = false;
   };
 
   int32_t create_file(FileSystem& files);
@@ -135,12 +163,15 @@ class JournalRing {
   Status sync_name(FileSystem& files);
   void note_failed_directory_sync();
   [[nodiscard]] uint64_t base_size() const;
+  [[nodiscard]] uint64_t largest_size() const;
   uint64_t capacity() const;
   void choose_size();
   int32_t resize_file(FileSystem& files);
   void on_resized(int32_t result);
   void on_grown(Status wrote);
-  void on_round_written(Status wrote);
+  void erase_stale_rounds();
+  Round& free_round();
+  void end_rounds();
   void on_list_written(Status wrote);
   void on_control_written(Status wrote);
   void note_failed_write(SysError error);
@@ -163,8 +194,8 @@ class JournalRing {
   std::string path_;
   FileFd file_ = -1;
   uint64_t file_size_ = 0;  // The task gives the file this size.
-  uint64_t max_size_ = 0;   // No round ever lies after this position.
-  uint64_t share_of_disk_ = 0;
+  uint64_t max_size_ = 0;   // No round lies after this position. It rises only while no kept list lies there.
+  uint64_t measured_bytes_ = 0;
   bool shortens_ = false;
   int directory_error_ = 0;
   JournalControl control_;
@@ -177,15 +208,20 @@ class JournalRing {
   uint64_t growth_end_ = 0;
   uint64_t needed_ns_ = 0;    // More than half of the wanted size was last needed at this time.
   uint64_t measured_ns_ = 0;  // The limit is from this time.
+  uint64_t usable_bytes_ = 0;
+  uint64_t aged_ns_ = 0;
+  uint64_t erased_ns_ = 0;        // The latest step of the erasure began at this time,
+  uint64_t erased_sequence_ = 0;  // and before this round.
   uint64_t next_sequence_ = 0;
+  uint64_t open_sequence_ = 0;
   uint64_t cut_sequence_ = 0;
   JournalExtent durable_list_;  // The newest durable control block refers to this kept list.
   std::vector<JournalBlock> list_blocks_;
 
-  Write round_{*this, &JournalRing::on_round_written};
-  Write list_write_{*this, &JournalRing::on_list_written};
-  Write control_write_{*this, &JournalRing::on_control_written};
-  Write growth_{*this, &JournalRing::on_grown};
+  RoundDepth depth_;
+  std::array<Round, RoundDepth::kMaxRounds> rounds_;
+  Write control_write_;  // It writes the kept list, and then the control block.
+  Write zeros_;          // It extends the file or erases rounds.
   FileTask creation_ = FileTask::bind<&JournalRing::create_file, &JournalRing::on_created>(this);
   FileTask resize_ = FileTask::bind<&JournalRing::resize_file, &JournalRing::on_resized>(this);
   FileTask removal_ = FileTask::bind<&JournalRing::remove_file, &JournalRing::on_removed>(this);

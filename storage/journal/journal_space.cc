@@ -8,66 +8,95 @@
 
 namespace pelton::storage {
 
-void JournalSpace::Rounds::add(JournalExtent extent) {
+void JournalSpace::Extents::add(JournalExtent extent) {
   bytes += extent.length;
-  if (!extents.empty() && extents.back().end() == extent.position) {
-    extents.back().length += extent.length;
-  } else {
-    extents.push_back(extent);
+  auto next = std::ranges::lower_bound(list, extent.position, {}, &JournalExtent::position);
+  if (next != list.end() && next->position == extent.end()) {
+    extent.length += next->length;
+    next = list.erase(next);
   }
+  if (next != list.begin() && std::prev(next)->end() == extent.position) {
+    std::prev(next)->length += extent.length;
+  } else {
+    list.insert(next, extent);
+  }
+}
+
+void JournalSpace::Extents::remove(JournalExtent extent) {
+  auto at = std::ranges::upper_bound(list, extent.position, {}, &JournalExtent::end);
+  while (at != list.end() && at->position < extent.end()) {
+    const JournalExtent met = *at;
+    bytes -= std::min(met.end(), extent.end()) - std::max(met.position, extent.position);
+    at = list.erase(at);
+    if (met.position < extent.position) at = std::next(list.insert(at, {met.position, extent.position - met.position}));
+    if (met.end() > extent.end()) at = list.insert(at, {extent.end(), met.end() - extent.end()});
+  }
+}
+
+void JournalSpace::Extents::take_from(Extents& other) {
+  for (const JournalExtent& extent : std::exchange(other, {}).list) add(extent);
 }
 
 uint64_t JournalSpace::room() const {
-  return free_.empty() ? 0 : std::ranges::max(free_, {}, &JournalExtent::length).length;
+  return free_.list.empty() ? 0 : std::ranges::max(free_.list, {}, &JournalExtent::length).length;
 }
 
-void JournalSpace::add_free(JournalExtent extent) {
-  auto next = std::ranges::lower_bound(free_, extent.position, {}, &JournalExtent::position);
-  if (next != free_.end() && next->position == extent.end()) {
-    extent.length += next->length;
-    next = free_.erase(next);
-  }
-  if (next != free_.begin() && std::prev(next)->end() == extent.position) {
-    std::prev(next)->length += extent.length;
-  } else {
-    free_.insert(next, extent);
-  }
+void JournalSpace::take_out(JournalExtent extent) {
+  free_.remove(extent);
+  for (Extents& stale : stale_) stale.remove(extent);
 }
 
 void JournalSpace::extend(uint64_t size) {
-  add_free({.position = size_, .length = size - size_});
+  free_.add({.position = size_, .length = size - size_});
   size_ = size;
 }
 
 bool JournalSpace::shorten(uint64_t size) {
-  if (size >= size_ || free_.empty() || free_.back().position > size || free_.back().end() < size_) return false;
-  free_.back().length = size - free_.back().position;
-  if (free_.back().length == 0) free_.pop_back();
+  if (size >= size_ || free_.list.empty() || free_.list.back().position > size || free_.list.back().end() < size_) {
+    return false;
+  }
+  take_out({.position = size, .length = size_ - size});
   size_ = size;
   return true;
 }
 
-uint64_t JournalSpace::take(uint64_t bytes, uint64_t preferred_end) {
+JournalExtent JournalSpace::take(uint64_t bytes, uint64_t preferred_end) {
   const auto fits = [bytes](const JournalExtent& extent) { return extent.length >= bytes; };
-  auto chosen = std::ranges::find_if(free_, [&](const JournalExtent& extent) {
+  auto chosen = std::ranges::find_if(free_.list, [&](const JournalExtent& extent) {
     return fits(extent) && extent.position >= head_ && extent.position + bytes <= preferred_end;
   });
-  if (chosen == free_.end()) chosen = std::ranges::find_if(free_, fits);
-  CHECK(chosen != free_.end());
-  const uint64_t position = chosen->position;
-  since_cut_.add({.position = position, .length = bytes});
-  head_ = chosen->position += bytes;
-  chosen->length -= bytes;
-  if (chosen->length == 0) free_.erase(chosen);
-  return position;
+  if (chosen == free_.list.end()) chosen = std::ranges::find_if(free_.list, fits);
+  CHECK(chosen != free_.list.end());
+  const JournalExtent round{.position = chosen->position, .length = bytes};
+  take_out(round);
+  head_ = round.end();
+  return round;
 }
 
-void JournalSpace::cut() {
-  for (const JournalExtent& extent : std::exchange(since_cut_, {}).extents) before_cut_.add(extent);
-}
+void JournalSpace::cut() { before_cut_.take_from(since_cut_); }
 
 void JournalSpace::release() {
-  for (const JournalExtent& extent : std::exchange(before_cut_, {}).extents) add_free(extent);
+  for (const JournalExtent& extent : before_cut_.list) stale_.front().add(extent);
+  free_.take_from(before_cut_);
+}
+
+bool JournalSpace::has_stale() const {
+  return std::ranges::any_of(stale_, [](const Extents& stale) { return stale.bytes > 0; });
+}
+
+void JournalSpace::age() {
+  stale_[2].take_from(stale_[1]);
+  stale_[1].take_from(stale_[0]);
+}
+
+std::optional<JournalExtent> JournalSpace::take_stale(uint64_t max_bytes) {
+  if (stale_.back().list.empty()) return std::nullopt;
+  // The rounds reach the end of the file last.
+  const JournalExtent last = stale_.back().list.back();
+  const uint64_t length = std::min(last.length, max_bytes);
+  const JournalExtent blocks{.position = last.end() - length, .length = length};
+  take_out(blocks);
+  return blocks;
 }
 
 }  // namespace pelton::storage

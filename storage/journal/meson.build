@@ -6,5 +6,6 @@ sources = files(
   'journal_restore.cc',
   'journal_ring.cc',
   'journal_space.cc',
+  'round_depth.cc',
   'shared_journal.cc',
 )

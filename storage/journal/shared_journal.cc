@@ -22,7 +22,9 @@ void store_if_changed(std::atomic<T>& shared, T value) {
 }  // namespace
 
 SharedJournal::SharedJournal(std::string directory, JournalOptions options, size_t shards, size_t journals_on_disk)
-    : journals_on_disk_(journals_on_disk), members_(shards), ring_(std::move(directory), options, shards, *this) {}
+    : journals_on_disk_(journals_on_disk),
+      members_(shards),
+      ring_(std::move(directory), options, shards, journals_on_disk, *this) {}
 
 JournalLane& SharedJournal::attach(JournalLane::Owner owner) {
   const size_t index = next_lane_++;
@@ -57,7 +59,7 @@ void SharedJournal::run(JournalLane& caller) {
   ring_.move_to(*caller.owner.loop, *caller.owner.unsynced);
   size_t served = calls_;
   step();
-  if (ring_.writing_round()) return;
+  if (ring_.writing_round() && (flush_wanted_ || !ring_.may_start_round())) return;
   if (ring_.busy()) return await_flush(caller, served);
   writer_ = nullptr;
   if (calls_.compare_exchange_strong(served, 0)) return;
@@ -65,8 +67,8 @@ void SharedJournal::run(JournalLane& caller) {
   caller.owner.client->schedule_run();
 }
 
-// A round must not wait for the write of a control block or for the file's growth. Each side stores before it loads, so
-// either the writer sees the call, or the caller sees the waiting writer.
+// A round must not wait for a write that it may overlap. Each side stores before it loads, so either the writer sees
+// the call, or the caller sees the waiting writer.
 void SharedJournal::await_flush(JournalLane& writer, size_t served) {
   awaits_flush_ = &writer;
   if (calls_ != served) writer.owner.client->schedule_run();
@@ -81,12 +83,9 @@ void SharedJournal::step() {
   ring_.set_logs(std::max(logs_.load(), logs_at_cut_));
   for (Member& member : members_) take_requests(member);
   update_room();
-  // A cut lies between two rounds, so a shard knows the result of every entry before it.
-  if (!ring_.writing_round()) {
-    if (phase_ == Phase::kNone && !ring_.creating() && checkpoint_due()) begin_checkpoint();
-    if (std::exchange(space_wanted_, false) && phase_ == Phase::kNone) ring_.create();
-    if (std::exchange(flush_wanted_, false)) write_round();
-  }
+  if (phase_ == Phase::kNone && !ring_.creating() && checkpoint_due()) begin_checkpoint();
+  if (std::exchange(space_wanted_, false) && phase_ == Phase::kNone) ring_.create();
+  if (ring_.may_start_round() && std::exchange(flush_wanted_, false)) write_round();
   if (phase_ == Phase::kSyncing && unsynced_lanes_ == 0 && !ring_.resizing()) release_entries();
   if (phase_ != Phase::kReleasing) ring_.fit(std::exchange(growth_wanted_, false));
   update_room();
@@ -110,7 +109,7 @@ void SharedJournal::take_requests(Member& member) {
   }
   if (requests & JournalLane::kCheckpoint) checkpoint_wanted_ = member.wants_checkpoint = true;
   if (requests & JournalLane::kSynced) --unsynced_lanes_;
-  if ((requests & JournalLane::kTrim) && !ring_.has_rounds_since_cut()) round_.reset();
+  if ((requests & JournalLane::kTrim) && !ring_.has_rounds_since_cut()) ring_.free_buffers();
   if (requests & JournalLane::kClose) {
     member.closing = member.wants_checkpoint = true;
     ring_.stop_growing();
@@ -126,6 +125,8 @@ void SharedJournal::update_room() {
   store_if_changed(coming_room_, of_round(ring_.coming_bytes()));
   store_if_changed(ring_urgency_, std::floor(ring_.checkpoint_urgency() * kUrgencyLevels) / kUrgencyLevels);
   store_if_changed(above_base_size_, ring_.above_base_size());
+  store_if_changed(has_stale_rounds_, ring_.has_stale_rounds());
+  store_if_changed(usable_bytes_, ring_.usable_bytes());
   if (std::exchange(grown_to_, ring_.growth_end()) < ring_.growth_end()) note_progress(now_ns());
 }
 
@@ -137,36 +138,39 @@ void SharedJournal::write_round() {
     Member& member = members_[index];
     const size_t bytes = member.lane.available();
     if (bytes == 0) continue;
-    if (kJournalRoundHeader + bytes > room_) {
+    if (kJournalRoundHeader + bytes > room_ && member.rounds == 0) {
       member.lane.refuse(here());
     } else if (length + bytes > room_) {
       if (!std::exchange(flush_wanted_, true)) first_member_ = index;
     } else {
-      if (!round_) round_ = std::make_unique_for_overwrite<JournalBlock[]>(kMaxJournalRoundBytes / kJournalBlock);
-      member.lane.take({reinterpret_cast<uint8_t*>(round_.get()) + length, bytes});
-      member.in_round = member.has_new_entries = true;
+      if (member.rounds++ == 0) member.open_position = member.lane.taken();
+      member.lane.take({ring_.next_round() + length, bytes});
+      member.round_ends[ring_.next_sequence() % RoundDepth::kMaxRounds] = member.lane.taken();
       length += bytes;
     }
   }
   if (length == kJournalRoundHeader) return;
   ++rounds_;
   writer_.load()->owner.client->on_round_started(padded_round_size(length));
-  ring_.write_round(reinterpret_cast<uint8_t*>(round_.get()), length);
+  ring_.write_round(length);
 }
 
-void SharedJournal::on_round_done(bool durable) {
+void SharedJournal::on_round_done(uint64_t sequence, bool durable) {
   if (abandoned_) return;
   if (!durable) checkpoint_wanted_ = true;
   for (Member& member : members_) {
-    if (!std::exchange(member.in_round, false)) continue;
+    const uint64_t end = std::exchange(member.round_ends[sequence % RoundDepth::kMaxRounds], 0);
+    if (end == 0) continue;
+    --member.rounds;
+    member.open_position = end;
+    member.has_new_entries = true;
     if (durable) {
-      member.lane.confirm_taken();
+      member.lane.confirm(end);
       member.lane.notify(here(), 0);
     } else {
       member.lane.refuse(here());
     }
   }
-  on_ring_changed();
 }
 
 bool SharedJournal::checkpoint_due() const {
@@ -176,6 +180,7 @@ bool SharedJournal::checkpoint_due() const {
   return space_wanted_ || ring_.past_quarter_of_capacity() || (rested && ring_.past_quarter_of_base());
 }
 
+// The cut lies before the rounds in flight, so a shard knows the result of every entry before it.
 // A shard without live entries takes no part, so it is not woken and cannot delay the checkpoint.
 void SharedJournal::begin_checkpoint() {
   checkpoint_wanted_ = false;
@@ -189,7 +194,7 @@ void SharedJournal::begin_checkpoint() {
     member.has_new_entries = member.wants_checkpoint = false;
     if (!member.in_checkpoint) continue;
     ++unsynced_lanes_;
-    member.lane.cut = {member.lane.taken(), ring_.next_sequence()};
+    member.lane.cut = {member.rounds > 0 ? member.open_position : member.lane.taken(), ring_.open_sequence()};
     member.lane.notify(here(), JournalLane::kCut);
   }
 }

@@ -7,12 +7,13 @@
 //
 // Other shards can use up the space after an entry has been published. The writer then refuses the lane, as it does
 // after a failed write, and takes nothing from it until its shard has taken all unconfirmed entries back.
-// Otherwise a later entry could be acknowledged behind a gap.
+// Otherwise a later entry could be acknowledged behind a gap. The refusal waits for the lane's earlier rounds.
 //
 // At shutdown, the file is removed when all its shards have closed their lanes. The object must not be destroyed while
 // a shard is the writer with an operation in flight.
 #pragma once
 
+#include <array>
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
@@ -59,6 +60,9 @@ class SharedJournal final : JournalRing::Listener {
   size_t logs_on_disk() const { return logs_ * journals_on_disk_; }
   // Returns whether the file will shrink if the shards keep requesting kTrim.
   bool above_base_size() const { return above_base_size_; }
+  // Returns whether it has rounds to erase, which needs that request every few seconds.
+  [[nodiscard]] bool has_stale_rounds() const { return has_stale_rounds_; }
+  [[nodiscard]] uint64_t usable_bytes() const { return usable_bytes_; }
   // Somebody waits for the checkpoint in progress, or for the one that has been requested. Any shard may call it.
   void hurry() { hurried_ = true; }
   // Returns a value from 0 to 1. At 1, the syncs of the checkpoint are not spread.
@@ -70,7 +74,10 @@ class SharedJournal final : JournalRing::Listener {
   // The writer's state for one lane.
   struct Member {
     JournalLane lane;
-    bool in_round = false;
+    // The lane's entries in a round in flight end at this position, or it is 0. The round's sequence gives the index.
+    std::array<uint64_t, RoundDepth::kMaxRounds> round_ends{};
+    size_t rounds = 0;             // This many rounds in flight have its entries,
+    uint64_t open_position = 0;    // which begin here.
     bool has_new_entries = false;  // A round since the last cut has some of its entries.
     bool in_checkpoint = false;    // It stays set while the lane has live entries before the last cut.
     bool wants_checkpoint = false;
@@ -90,13 +97,13 @@ class SharedJournal final : JournalRing::Listener {
   bool checkpoint_due() const;
   void begin_checkpoint();
   void release_entries();
-  void on_round_done(bool durable) override;
+  void on_round_done(uint64_t sequence, bool durable) override;
   void on_release_done(bool released) override;
   void on_ring_changed() override;
 
   std::atomic<size_t> calls_{0};  // It counts the unserved calls of run(), and is above 0 while there is a writer.
   std::atomic<JournalLane*> writer_{nullptr};
-  std::atomic<JournalLane*> awaits_flush_{nullptr};  // The writer, while it is busy but has no round in flight.
+  std::atomic<JournalLane*> awaits_flush_{nullptr};  // The writer, while it is busy but could start a round.
   std::atomic<JournalLane*> gathering_{nullptr};
   std::atomic<size_t> next_lane_{0};
   std::atomic<size_t> room_{0};
@@ -104,6 +111,8 @@ class SharedJournal final : JournalRing::Listener {
   std::atomic<uint64_t> progress_ns_{0};
   std::atomic<size_t> logs_{0};
   std::atomic<bool> above_base_size_{false};
+  std::atomic<bool> has_stale_rounds_{false};
+  std::atomic<uint64_t> usable_bytes_{0};
   std::atomic<uint64_t> rounds_{0};
   std::atomic<double> ring_urgency_{0};
   std::atomic<bool> hurried_{false};
@@ -114,7 +123,6 @@ class SharedJournal final : JournalRing::Listener {
   // Apart from the lanes, only the writer uses the rest.
   std::vector<Member> members_;
   JournalRing ring_;
-  std::unique_ptr<JournalBlock[]> round_;
   size_t first_member_ = 0;  // The next round starts with this member, so that full rounds starve no lane.
   size_t open_lanes_ = 0;
   size_t logs_at_cut_ = 0;

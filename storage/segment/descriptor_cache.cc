@@ -49,7 +49,12 @@ void DescriptorCache::adopt(Segment& segment, FileFd file) {
   segment.used_in_sweep_ = generation_;
   by_use_.push_back(segment);
   ++open_files_;
+  if (segment.tail_) note_tail(segment);
   start_sweep();
+}
+
+void DescriptorCache::note_tail(const Segment& segment) {
+  if (segment.file_ >= 0) files_.set_tail(segment.file_, segment.tail_.get());
 }
 
 void DescriptorCache::close(Segment& segment) {
@@ -73,6 +78,7 @@ void DescriptorCache::close_superseded() {
 FileFd DescriptorCache::release(Segment& segment) {
   by_use_.erase(by_use_.iterator_to(segment));
   --open_files_;
+  if (segment.tail_) files_.set_tail(segment.file_, nullptr);
   return std::exchange(segment.file_, -1);
 }
 

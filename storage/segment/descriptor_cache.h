@@ -40,6 +40,8 @@ class DescriptorCache {
   Result<FileFd> get(Segment& segment);
   // Takes a file just opened or created.
   void adopt(Segment& segment, FileFd file);
+  // Lets the lookups in the segment's file see its present tail.
+  void note_tail(const Segment& segment);
   // Closes the file now. Nothing pins it.
   void close(Segment& segment);
   // The next get() opens the file again. The present descriptor stays open as long as the segment is pinned.

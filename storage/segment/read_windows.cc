@@ -11,7 +11,7 @@ namespace pelton::storage {
 static_assert(kSmallRange <= ReadWindow::kBytes / 4);
 
 static bool is_short_tail(const FileSlice& slice) {
-  return slice.pin.segment().written() - slice.position <= ReadWindows::kMaxTailSlice;
+  return slice.pin.segment().file_end() - slice.position <= ReadWindows::kMaxTailSlice;
 }
 
 // What the file said is hostile here too: at anything but batches the caller's own lookup takes over, and tells. No
@@ -56,7 +56,7 @@ void ReadWindow::begin_at(uint64_t position) {
 }
 
 void ReadWindows::copy(FileSlice& slice) {
-  if (slice.length == 0 || slice.length > kSmallRange) return;
+  if (slice.length == 0 || slice.length > kSmallRange || slice.copy) return;
   Segment& segment = slice.pin.segment();
   ReadWindow* window = segment.window();
   if (window == nullptr || !window->holds(slice.position, slice.length)) window = fill(segment, slice);
@@ -85,7 +85,7 @@ ReadWindow* ReadWindows::fill(Segment& segment, const FileSlice& slice) {
   uint32_t wanted = own != nullptr && own->holds(slice.position, 0) ? 2 * own->size_ : 0;
   if (&pool == &tails_) wanted = kMaxTailSlice;  // Appends continue a window only if it reaches the written end.
   uint64_t length =
-      std::min<uint64_t>(std::clamp(wanted, slice.length, window->capacity_), segment.written() - slice.position);
+      std::min<uint64_t>(std::clamp(wanted, slice.length, window->capacity_), segment.file_end() - slice.position);
   if (own != nullptr) own->detach();
   window->detach();
   if (io_.try_read(slice.file, {window->bytes_.get(), length}, slice.position) != static_cast<int64_t>(length))

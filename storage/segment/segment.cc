@@ -62,6 +62,11 @@ void Segment::move_to(std::shared_ptr<const std::string> directory) {
   descriptors_.supersede(*this);
 }
 
+void Segment::set_tail(std::shared_ptr<FileTail> tail) {
+  tail_ = std::move(tail);
+  descriptors_.note_tail(*this);
+}
+
 std::string Segment::path(std::string_view suffix) const {
   bool is_swap = std::ranges::find(swap_names_, suffix) != swap_names_.end();
   return *directory_ + "/" + segment_file_name(base_offset_, suffix) + (is_swap ? kSwapSuffix : "");

@@ -2,7 +2,7 @@
 //
 // Owner shard: the log's; only the pin count is touched by others. Lifetime: owned by the log; a segment
 // the log has dropped lives on in the descriptor cache until its last pin is gone.
-// Invariants: bytes below written() are in the file and never change in place; size() counts what is
+// Invariants: bytes below written() are in the file or in its tail, and never change in place; size() counts what is
 // queued too; the file is not longer than written().
 #pragma once
 
@@ -19,6 +19,7 @@
 #include "reactor/base/intrusive_list.h"
 #include "storage/file/batch_reader.h"
 #include "storage/file/file_slice.h"
+#include "storage/file/file_tail.h"
 #include "storage/file/log_config.h"
 #include "storage/format/leader_epochs.h"
 #include "storage/format/offset_index.h"
@@ -96,6 +97,10 @@ class Segment : public ListHook<DescriptorTag> {
   uint64_t size() const { return size_; }
   uint64_t written() const { return written_; }
   void set_written(uint64_t position) { written_ = position; }
+  // The bytes from here on are only in the tail. The shard's lookups read them there, but other threads cannot.
+  uint64_t file_end() const { return tail_ ? tail_->begin() : written_; }
+  const std::shared_ptr<FileTail>& tail() const { return tail_; }
+  void set_tail(std::shared_ptr<FileTail> tail);
   // The file's size, found at load.
   void set_size(uint64_t size) { size_ = written_ = size; }
   std::string path(std::string_view suffix) const;
@@ -280,6 +285,7 @@ class Segment : public ListHook<DescriptorTag> {
   std::optional<int64_t> first_batch_timestamp_;
   int64_t roll_jitter_ms_ = 0;
 
+  std::shared_ptr<FileTail> tail_;
   ReadWindow* window_ = nullptr;
   FileFd file_ = -1;
   uint64_t used_in_sweep_ = 0;

@@ -95,13 +95,13 @@ def set_version(journal, number):
 
 def void_releases(journal):
     """Gives each release the offset 0, so that it ends no entry."""
-    data = bytearray(journal.read_bytes())
+    data, header = bytearray(journal.read_bytes()), journals.round_header_size(version(journal))
     for start in range(2 * _BLOCK, len(data), _BLOCK):
         magic, length = _ROUND.unpack_from(data, start)
         if magic != b"PJRD":
             continue
-        for release in _parse(data[start + _ROUND.size : start + length], Release):
-            struct.pack_into(">q", data, start + _ROUND.size + release.start + _OFFSET_POSITION, 0)
+        for release in _parse(data[start + header : start + length], Release):
+            struct.pack_into(">q", data, start + header + release.start + _OFFSET_POSITION, 0)
         _seal(data, start, length)
     journal.write_bytes(data)
 

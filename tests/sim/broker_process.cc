@@ -142,6 +142,7 @@ Result<void, std::string> BrokerProcess::start() {
   if (has_crashed_with_resume_point(disk_)) world_.count(Fault::kCrashWithResumePoint);
   world_.trace("start", ++starts_);
   config_.grown_journal_bytes = starts_ % 3 == 2 ? 4 * config_.journal_bytes : 0;
+  config_.tail_bytes = starts_ % 4 == 3 ? 16 << 10 : 1 << 20;
   auto process = std::make_unique<Process>();
   std::vector<Io*> ios;
   for (int shard = 0; shard < config_.shards; ++shard) {
@@ -185,6 +186,7 @@ void BrokerProcess::crash(CrashKind kind) {
   CHECK(running());
   hopped_ += hopped_now();
   if (has_unopened_logs()) world_.count(Fault::kEndWithUnopenedLogs);
+  if (ready() && shard(0).storage.tail_budget->used > 0) world_.count(Fault::kCrashWithTail);
   for (auto& io : alive_->ios) io->interrupt_tasks();
   disconnect(*alive_, kind);
   disk_.crash(kind);

@@ -52,6 +52,7 @@ struct Shards final : storage::LogObserver {
     for (ShardId id = 0; id < count; ++id) {
       Node& node = nodes.emplace_back(id, world, disk, network, mailboxes, setup.shape);
       if (!directory) directory = storage::LogDir::open(node.io, {.path = "/data"}).value();
+      node.store->tail_budget->limit = uint64_t{16} << 20;
       node.store->syncs->use_journals(setup.options);
       node.store->syncs->share_journals(groups, node.shard);
       node.log = directory->create_log(*node.store, *this, {"t", id}, kTopic, config).value();

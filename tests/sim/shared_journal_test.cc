@@ -88,6 +88,7 @@ TEST(SharedJournals, AnUnfinishedGatheringDelaysNoOtherAppendAndEndsByItself) {
 TEST(SharedJournals, AppendsThatReuseTheOffsetsOfAFailedWriteAreNotGathered) {
   Shards all(2, 1);
   Node& node = all.nodes[0];
+  node.store->tail_budget->limit = 0;
   all.disk.set_space(0);
   for (int i = 0; i < 5; ++i) node.log->gather_commit(all.append(node));
   all.run_until([&] { return node.log->next_offset() == 1; });

@@ -1,13 +1,32 @@
 """What was measured on: everything that a figure depends on and that the machine tells."""
 
+import contextlib
 import os
 import pathlib
 import re
 import subprocess
 import time
+from collections.abc import Iterator
 
 from bench.load.suite import kernel_tls
 from tests.support import brokers, kafka_tools
+
+DEFAULT_DIRTY_EXPIRY = "3000"
+_DIRTY_EXPIRY = pathlib.Path("/proc/sys/vm/dirty_expire_centisecs")
+
+
+@contextlib.contextmanager
+def default_writeback(setting: pathlib.Path = _DIRTY_EXPIRY) -> Iterator[None]:
+    """Gives the block the kernel's default, which users have, and then restores the host's value."""
+    hosts = setting.read_text().strip()
+    with contextlib.ExitStack() as restoring:
+        if hosts != DEFAULT_DIRTY_EXPIRY:
+            try:
+                setting.write_text(DEFAULT_DIRTY_EXPIRY)
+                restoring.callback(setting.write_text, hosts)
+            except OSError as error:
+                print(f"This run has vm.{setting.name}={hosts} instead of {DEFAULT_DIRTY_EXPIRY}: {error}", flush=True)
+        yield
 
 
 def facts(work_dir, with_kafka=True):
@@ -21,7 +40,7 @@ def facts(work_dir, with_kafka=True):
         "kernel": os.uname().release,
         "system": _first(r'PRETTY_NAME="(.*)"', "/etc/os-release") or "?",
         "file_system": file_system(work_dir),
-        "dirty_expire_centisecs": _first(r"(\d+)", "/proc/sys/vm/dirty_expire_centisecs"),
+        "dirty_expire_centisecs": _first(r"(\d+)", _DIRTY_EXPIRY),
         "kernel_tls": "yes" if kernel_tls.is_available() else "no",
         "load_average": round(os.getloadavg()[0], 1),
         "pelton": _pelton(),

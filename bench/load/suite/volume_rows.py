@@ -39,10 +39,18 @@ _LOADS = {
     "200x20": _load(200, 20),
     "1000x2": _load(1000, 2),
     "1000x10": _load(1000, 10),
+    "1000x35": _load(1000, 35),
     f"8x{MAX_MB_PER_S}": _load(8, MAX_MB_PER_S),
 }
-# These are the targets for the p50 and the p99.
-_TARGETS_US = {"200x20": (3000, 10_000), "1000x2": (3000, 10_000), "1000x10": (3000, 15_000)}
+_STEADY_TARGETS_US = {
+    "8x20": {"p50": 1800, "p99": 3500, "p99.9": 10_000},
+    "200x20": {"p50": 2000, "p99": 6000, "p99.9": 15_000},
+    "1000x2": {"p50": 3000, "p99": 10_000},
+    "1000x10": {"p50": 2200, "p99": 6000, "p99.9": 15_000},
+    "1000x35": {"p99": 20_000},
+}
+# A load has recovered at this p50 and this p99.
+_TARGETS_US = {"200x20": (3000, 10_000), "1000x10": (3000, 15_000)}
 
 
 def _percentiles(latency_us: dict[str, float]) -> Sample:
@@ -219,8 +227,7 @@ def _title(name: str) -> str:
 
 def _load_cases() -> Iterator[Case]:
     for name in _LOADS:
-        limits = dict(zip(("p50", "p99"), _TARGETS_US.get(name, ()), strict=False))
-        limits |= {"p99.9": 10_000} if name == "8x20" else {}
+        limits = _STEADY_TARGETS_US.get(name, {})
         goals = [_at_most(f"{rank}_us", limit, rank, "µs") for rank, limit in limits.items()]
         yield _case(f"load-{name}", _title(name), functools.partial(_steady, name), goals, BROKERS)
         yield _case(f"xfs-load-{name}", f"{_title(name)} on XFS", functools.partial(_steady, name), goals)
@@ -262,7 +269,8 @@ def _start_cases() -> Iterator[Case]:
 
     for event, text, loses_power in (("kill", "`kill -9`", False), ("power-loss", "a power loss", True)):
         restart = functools.partial(_restart, loses_power, "1000x10")
-        yield _case(f"{event}-1000x10", f"startup after {text} under {_title('1000x10')}", restart, goals(15))
+        label = f"startup after {text} under {_title('1000x10')}"
+        yield _case(f"{event}-1000x10", label, restart, goals(15 if loses_power else 5))
     for log_mb in (200, 2000):
         label = f"startup after a power loss with logs of {log_mb:,} MB"
         yield _case(f"power-loss-logs-of-{log_mb}-mb", label, functools.partial(_large_logs, log_mb), goals(2))

@@ -440,7 +440,8 @@ void fill(Request& request, const FetchState& fetch, const FetchSlot& slot, Fetc
   auto& ranges = request.reply().ranges();
   data.records =
       proto::Records::external(slot.send_bytes, static_cast<uint32_t>(ranges.size()));
-  ranges.push_back({slot.slice.file, slot.slice.position, slot.send_bytes, slot.slice.home, slot.slice.copy.get()});
+  const storage::FileSlice& slice = slot.slice;
+  ranges.push_back({slice.file, slice.position, slot.send_bytes, slice.home, slice.copy.get(), slice.file_bytes});
 }
 
 // The answer's topics: consecutive partitions of one topic share an entry, as in Apache Kafka.

@@ -29,7 +29,8 @@ std::string explain_eligibility(const storage::TopicPartition& id, const FalseEl
   if (found.kind == FalseEligibility::Kind::kEmptied) {
     return fmt::format(
         "{} has no leader, because a reassignment has ended before broker {} had copied the records. The broker of the "
-        "previous replica keeps them in a -stray directory. Copy that as 'A reassignment has left only an empty replica' "
+        "previous replica keeps them in a -stray directory. Copy that as 'A reassignment has left only an empty "
+        "replica' "
         "in docs/log-directories.md describes, because an unclean election would give them up.",
         id.directory_name(), found.broker);
   }

@@ -153,7 +153,7 @@ void add_records(BrokerShard& here, Request& request, const ShareSlot& slot, Sha
   const storage::FileSlice& slice = slot.slice;
   auto& ranges = request.reply().ranges();
   data.records = proto::Records::external(slice.length, static_cast<uint32_t>(ranges.size()));
-  ranges.push_back({slice.file, slice.position, slice.length, slice.home, slice.copy.get()});
+  ranges.push_back({slice.file, slice.position, slice.length, slice.home, slice.copy.get(), slice.file_bytes});
   here.partitions->count_sent(slot.id.topic_id, slice.length, static_cast<uint64_t>(slot.records));
 }
 

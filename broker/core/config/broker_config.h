@@ -158,6 +158,7 @@ struct BrokerConfig {
   std::string send_path = "auto";               // pelton.fetch.send.path: auto, sendfile, splice, copy
   int32_t busy_poll_us = 0;                     // pelton.busy.poll.us
   int64_t journal_bytes = 33'554'432;           // pelton.journal.bytes
+  int64_t tail_bytes = -1;                      // Only tests set the budget for tails.
   int64_t grown_journal_bytes = 0;              // It replaces the default of that key while many logs are active.
   int32_t recovery_threads = 2;                 // num.recovery.threads.per.data.dir
   std::string io_backend = "auto";              // pelton.io.backend: auto, io_uring, epoll

@@ -232,6 +232,7 @@ MemoryBudgets memory_budgets(const BrokerConfig& config, size_t shards, const Ho
   budgets.producers = configured(config.producers_max_bytes, memory / 8);
   budgets.share_partitions = memory / 8;
   budgets.leader_responses = configured(config.cluster.leader_response_bytes, memory / (tight ? 16 : 8));
+  budgets.tails = config.tail_bytes >= 0 ? config.tail_bytes : std::min(256 * kMebibyte, memory / (tight ? 32 : 16));
   budgets.fetch_sessions = fixed(64 * kMebibyte, 32);  // 64 MiB hold about 300,000 partitions.
   budgets.subscriptions = fixed(128 * kMebibyte, 32);  // 128 MiB hold about 200,000.
   budgets.compaction_keys = configured(config.log_cleaner_dedupe_bytes, 0);

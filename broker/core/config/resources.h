@@ -43,6 +43,7 @@ struct MemoryBudgets {
   size_t fetch_sessions = 0;
   size_t subscriptions = 0;
   size_t leader_responses = 0;
+  size_t tails = 0;
   size_t compaction_keys = 0;
   size_t worker_output = 0;
   size_t dirty_pages = 0;  // Above this, worker threads write the appends. It is 0 without a limit.

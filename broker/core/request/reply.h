@@ -27,7 +27,8 @@ struct ReplyRange {
   uint64_t position = 0;
   uint32_t length = 0;
   storage::LogDir* home = nullptr;  // the data directory that it lies in: who is to blame when it cannot be read
-  const uint8_t* copy = nullptr;    // the same bytes, where the request holds them in memory
+  const uint8_t* copy = nullptr;    // the bytes after the first `file_bytes`, where the request holds them in memory
+  uint32_t file_bytes = 0;
 };
 
 class Reply {

@@ -40,7 +40,7 @@ void SourceReader::look_up() {
   if (slice->length == 0) return finish(proto::ErrorCode::kNone);
   auto copy = [this, range = std::move(*slice)](FileSystem& files) -> Status {
     batches_.resize(range.length);
-    const Result<size_t> length = files.pread(range.file, batches_, range.position);
+    const Result<size_t> length = range.read(files, batches_);
     if (!length) return std::unexpected(length.error());
     batches_.resize(*length);
     return {};

@@ -197,6 +197,8 @@ bool append_admitted(ProduceSlot& slot, Partition& partition) {
     ++here.produce_watches;
     start_timeout(slot);
     partition.wait_committed(slot.waiter);
+  } else if (slot.acks == 1) {
+    partition.wait_in_file(slot.waiter);
   } else {
     // acks=0 waits too: the batch lies in the request's frame until it is written.
     partition.wait_written(slot.waiter);

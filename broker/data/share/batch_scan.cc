@@ -103,16 +103,10 @@ storage::FileSlice BatchScan::take_slice(int64_t first_offset, int64_t last_offs
     return static_cast<size_t>(holder - batches_.begin());
   };
   const size_t first = index_of(first_offset);
-  const uint64_t skipped = places_[first].position - slice_.position;
-  slice_.position = places_[first].position;
-  slice_.length = static_cast<uint32_t>(places_[index_of(last_offset)].end - slice_.position);
-  slice_.first_batch_bytes = static_cast<uint32_t>(places_[first].end - slice_.position);
+  const uint64_t position = places_[first].position;
+  slice_.narrow(position, static_cast<uint32_t>(places_[index_of(last_offset)].end - position));
+  slice_.first_batch_bytes = static_cast<uint32_t>(places_[first].end - position);
   slice_.first_batch_offset = batches_[first].first_offset;
-  if (slice_.copy && skipped > 0) {
-    auto rest = std::make_unique_for_overwrite<uint8_t[]>(slice_.length);
-    std::copy_n(slice_.copy.get() + skipped, slice_.length, rest.get());
-    slice_.copy = storage::SliceCopy(rest.release());
-  }
   return std::exchange(slice_, {});
 }
 

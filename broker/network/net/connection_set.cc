@@ -52,6 +52,8 @@ ConnectionSet::ConnectionSet(BrokerShard& here, const Sharded<ConnectionSet>& al
     client_sockets_ = std::make_unique<ClientSockets>(here.config.socket_listen_backlog);
   }
   send_options_.buffers = &read_buffers_;
+  here.storage.copied_tails.limit = budgets_of(here).read_buffers / 2;
+  read_buffers_.share_limit_with(here.storage.copied_tails.used);
   send_options_.turns = &send_turns_;
   if (here.config.send_path == "sendfile") send_options_.path = SendPath::kSendfile;
   if (here.config.send_path == "splice") send_options_.path = SendPath::kSplice;

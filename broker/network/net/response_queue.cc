@@ -155,11 +155,9 @@ void ResponseQueue::send(Request& request) {
     at = hole.at;
     const ReplyRange& range = reply.ranges()[hole.token];
     here_.counters.bytes_from_files += range.length;
-    if (range.copy != nullptr) {
-      sender.push(Bytes(range.copy, range.length));
-    } else {
-      sender.push(range.file, range.position, range.length);
-    }
+    const uint32_t in_file = range.copy != nullptr ? std::min(range.file_bytes, range.length) : range.length;
+    if (in_file > 0) sender.push(range.file, range.position, in_file);
+    if (in_file < range.length) sender.push(Bytes(range.copy, range.length - in_file));
   }
   sender.push(bytes.subspan(at));
   sender.end_reply(request.sending());

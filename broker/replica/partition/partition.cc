@@ -220,6 +220,15 @@ void Partition::wait_written(CommitWaiter& waiter) {
   wait_in(written_waiters_, waiter);
 }
 
+void Partition::wait_in_file(CommitWaiter& waiter) {
+  if (retired_) return waiter.done(waiter.owner, proto::ErrorCode::kNotLeaderOrFollower);
+  // The first copy of a repeated batch may be in the tail.
+  const bool in_tail = waiter.offset > log_->file_end().offset && waiter.offset <= log_->written_end().offset;
+  if (in_tail) return wait_synced(waiter);
+  log_->write_to_file(waiter.offset);
+  wait_written(waiter);
+}
+
 void Partition::wait_synced(CommitWaiter& waiter) {
   if (!retired_ && !log_->failed() && waiter.offset > log_->durable_end().offset) log_->request_sync();
   wait_durable(waiter);
@@ -258,7 +267,7 @@ void Partition::end_all(Waiters& waiters, proto::ErrorCode error) {
 void Partition::advance_high_watermark() {
   probe_stored();
   if (replica_) return replica_->update();
-  const storage::LogPosition& to = synced_policy() ? log_->durable_end() : log_->written_end();
+  const storage::LogPosition& to = synced_policy() ? log_->durable_end() : log_->file_end();
   if (to.offset <= high_watermark_.offset) return;
   high_watermark_ = to;
   find_last_stable();

@@ -129,7 +129,8 @@ class Partition final : public storage::LogObserver {
   void wait_warm(CommitWaiter& waiter);
   void warmed();
   void wait_committed(CommitWaiter& waiter);  // acks=all
-  void wait_written(CommitWaiter& waiter);    // acks=1 and acks=0 (for the bytes' sake)
+  void wait_written(CommitWaiter& waiter);    // The log no longer needs the caller's bytes.
+  void wait_in_file(CommitWaiter& waiter);    // With acks=1, a batch must survive the end of the process.
   // Syncs the log up to the waiter's offset, whatever flush.messages specifies. That offset must have been written.
   void wait_synced(CommitWaiter& waiter);
   // Waits for the journal write or sync that follows every write on a synced topic.

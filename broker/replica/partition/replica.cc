@@ -275,7 +275,7 @@ void Replica::update() {
   if (truncating_ || partition_.retired() || partition_.log().failed()) return;
   note_written();
   const storage::Log& log = partition_.log();
-  const int64_t own_end = (partition_.synced_policy() ? log.durable_end() : log.written_end()).offset;
+  const int64_t own_end = (partition_.synced_policy() ? log.durable_end() : log.file_end()).offset;
   const int64_t committed =
       isr_ ? isr_->committed_end(own_end, isr_context(shard_.here_)) : std::min(own_end, leader_high_watermark_);
   if (committed > partition_.high_watermark_.offset) {

@@ -114,7 +114,9 @@ void Server::use_journals(storage::JournalOptions journals, size_t max_groups) {
   for (const auto& place : log_dirs_->places())
     if (place.directory) paths.push_back(place.directory->path());
   const auto groups = std::make_shared<storage::JournalGroups>(paths, journals, shards_.size(), max_groups);
+  const auto tails = std::make_shared<storage::ByteBudget>(memory_budgets(config_, shards_.size()).tails);
   for (auto& here : broker_shards_) {
+    here->storage.tail_budget = tails;
     here->storage.syncs->use_journals(journals);
     here->storage.syncs->share_journals(groups, here->shard);
   }

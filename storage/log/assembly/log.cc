@@ -120,6 +120,9 @@ int64_t Log::records_end() const {
 }
 const LogPosition& Log::written_end() const { return parts_->offsets.written_end(); }
 
+const LogPosition& Log::file_end() const { return parts_->offsets.file_end(); }
+void Log::write_to_file(int64_t end_offset) { parts_->tail.goal = std::max(parts_->tail.goal, end_offset); }
+
 // The batch shares its entry with the unwritten batches before it, so it waits only if all of them do.
 void Log::gather_commit(const AppendResult& batch) {
   int64_t& until = parts_->sync.journal().gathered_until;

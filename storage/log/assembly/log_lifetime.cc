@@ -3,11 +3,14 @@
 #include <string>
 #include <vector>
 
+#include "reactor/base/log.h"
 #include "storage/file/directory_work.h"
 #include "storage/file/lookup_files.h"
 #include "storage/log/core/log_parts.h"
 #include "storage/log/truncation/log_truncation.h"
+#include "storage/log/write/append_jobs.h"
 #include "storage/log/write/append_queue.h"
+#include "storage/log/write/log_tail.h"
 #include "storage/log/write/resume_points.h"
 #include "storage/log/write/sync_queue.h"
 
@@ -29,6 +32,7 @@ Log::Parts::~Parts() {
   storage.loop.timers().cancel(sync.flush_timer());
   storage.syncs->forget(*this);
   storage.appends->abandon(*this);
+  drop_tail(*this);
   if (sync.mark()) sync.directory()->marks->release(*sync.mark());
   segments.stop_keeping_open();
   segments.retire_oldest(segments.size());
@@ -57,6 +61,10 @@ Status Log::Parts::close() {
   const Status written = storage.appends->write(*this);
   resume_points.reset();
   storage.files->work().finish(*directory);
+  if (has_tail() && !state.failed()) {
+    start_save_job(*this);
+    storage.files->work().finish(*directory);
+  }
   while (truncation && truncation->in_flight()) {
     sync.directory()->cuts->finish_round();
     storage.files->work().finish(*directory);
@@ -73,6 +81,13 @@ Status Log::Parts::close() {
   if (state.failed()) return std::unexpected(state.failure());
   if (state.closed()) return {};
   if (int32_t result = storage.files->unsynced().failure_of(*directory); result < 0) return sys_error(-result);
+  if (has_tail() || SyncQueue::keeps_entries(*this)) {
+    log_error(
+        "{} lacks the records from offset {} on, which could not be written to it. The commit journal keeps them, "
+        "so free some space and start this release again. Do not delete the .journal.* files",
+        *directory, sync.end().offset);
+    return sys_error(ENOSPC);
+  }
   if (!written) return written;
   if (Status synced = sync_all(); !synced) {
     if (sync.directory()->marks) sync.directory()->marks->note_failed_sync();

@@ -91,16 +91,17 @@ int64_t LogCompaction::durable_outcomes_end() {
 
 void LogCompaction::note_late_marker(const CompletedTransaction& completed) {
   forget_durable_markers();
-  if (late_markers_.empty() || late_markers_.back().end_offset <= log_.tail().base_offset())
+  if (late_markers_.empty() || late_markers_.back().end_offset <= log_.newest_segment().base_offset())
     late_markers_.push_back({.first_offset = completed.first.offset});
   LateMarkers& markers = late_markers_.back();
   markers.first_offset = std::min(markers.first_offset, completed.first.offset);
   markers.end_offset = completed.last_offset + 1;
 }
 
-// A rollback or a truncation may have removed a marker, so the log can end before it.
+// A rollback or a truncation may have removed a marker, so the log can end before it. A round reads it from the file.
 void LogCompaction::forget_durable_markers() {
-  const int64_t durable = later_of(log_.sync.end(), log_.sync.journal().durable).offset;
+  const int64_t durable =
+      std::min(later_of(log_.sync.end(), log_.sync.journal().durable).offset, log_.offsets.file_end().offset);
   std::erase_if(late_markers_,
                 [&](const LateMarkers& it) { return std::min(it.end_offset, log_.offsets.next()) <= durable; });
 }
@@ -172,7 +173,7 @@ std::optional<CompactionPlan> LogCompaction::next_plan(int64_t now_ms, const Log
   plan.merge_only = false;
   for (size_t i = plan.segments.size(); i < log_.segments.size(); ++i) {
     int64_t end = log_.segments.end_of(i, log_.offsets.next());
-    plan.later_segments.push_back({log_.segments[i].base_offset(), log_.segments[i].written(), end});
+    plan.later_segments.push_back({log_.segments[i].base_offset(), log_.segments[i].file_end(), end});
   }
   plan.producers = log_.producers.state().map();
   plan.snapshots = log_.producers.snapshots();

@@ -15,6 +15,7 @@
 #include "storage/log/files/start_snapshots.h"
 #include "storage/log/write/append_queue.h"
 #include "storage/log/write/log_deletion.h"
+#include "storage/log/write/log_tail.h"
 #include "storage/log/write/sync_queue.h"
 
 namespace pelton::storage {
@@ -102,7 +103,7 @@ SegmentAge age_of(Log::Parts& log, Segment& segment, const RetentionLimits& limi
 // A segment whose .log file keeps its name stays, with all that come after it. Other files that cannot be renamed are
 // unlinked at once, because a later topic of the same name could own that name by the end of the delay.
 Status rename_expired(NameChanges& changes, const std::string& directory, const std::vector<int64_t>& bases,
-                      const std::vector<int64_t>& snapshots, bool keeps_log_start) {
+                      const std::vector<int64_t>& snapshots, bool in_order) {
   Status ordered;
   auto doom = [&](int64_t offset, const char* suffix) {
     std::string name = directory + "/" + segment_file_name(offset, suffix);
@@ -111,7 +112,7 @@ Status rename_expired(NameChanges& changes, const std::string& directory, const 
     if (renamed) changes.doomed.push_back(name + kDeletedSuffix);
     if (!renamed && renamed.error().code != ENOENT) (void)changes.unlink(name);
     // A power loss could otherwise leave a hole in the local segments, which readers would skip.
-    if (keeps_log_start && suffix == kLogSuffix) {
+    if (in_order && suffix == kLogSuffix) {
       ordered = sync_once(*changes.files, {.path = directory, .is_directory = true});
     }
     return Status();
@@ -129,6 +130,10 @@ Status rename_expired(NameChanges& changes, const std::string& directory, const 
     if (offset < bases[changes.progress]) (void)doom(offset, kSnapshotSuffix);
   }
   return {};
+}
+
+bool has_tail_below(const Log::Parts& log, int64_t base) {
+  return log.has_tail() && log.offsets.file_end().segment_base < base;
 }
 
 void start_deletion(Log::Parts& log, size_t count) {
@@ -157,7 +162,8 @@ void start_deletion(Log::Parts& log, size_t count) {
   if (is_needed || log.config.remote_system) {
     marker = TierMarker::of(keeps_start ? log.offsets.start() : bases.back(), bases.back(), log.epochs.history());
   }
-  log.renames->start([directory = log.directory, bases, snapshots, marker, is_needed, keeps_start, leaves_prefix,
+  log.renames->start([directory = log.directory, bases, snapshots, marker, is_needed, leaves_prefix,
+                      in_order = keeps_start || has_tail_below(log, bases.back()),
                       successor_durable = log.segments[count].name_durable()](NameChanges& changes) {
     FileSystem& files = *changes.files;
     // A power loss could otherwise keep a rename and undo the roll, and the log would end before its durable end.
@@ -169,7 +175,7 @@ void start_deletion(Log::Parts& log, size_t count) {
     Status marked = marker ? save_tier_marker(files, *directory, *marker) : Status();
     if (!marker || (!marked && !is_needed && is_transient(marked.error())))
       marked = remove_tier_marker(files, *directory);
-    return marked ? rename_expired(changes, *directory, bases, snapshots, keeps_start) : marked;
+    return marked ? rename_expired(changes, *directory, bases, snapshots, in_order) : marked;
   });
 }
 
@@ -184,6 +190,7 @@ int end_deletion(Log::Parts& log) {
   log_deleted_segments(log, std::span(renames->deletion_reasons).first(changes.progress));
   uint64_t bytes = 0;
   for (size_t i = 0; i < changes.progress; ++i) bytes += log.segments[i].size();
+  if (has_tail_below(log, log.segments[changes.progress].base_offset())) drop_tail(log);
   log.segments.retire_oldest(changes.progress);
   int64_t first = log.segments[0].base_offset();
   log.producers.forget_snapshots(INT64_MIN, first);
@@ -343,7 +350,9 @@ int Retention::step(Log::Parts& log, Gaps gaps, int64_t now_ms, int64_t high_wat
     if (!roll_outcome_) log.suspend_or_fail(roll_outcome_.error());
     if (--count == 0 || log.state.failed()) return 0;
   }
-  if (!log.storage.syncs->may_change_below(log, log.segments[count].base_offset())) return 1;
+  // A stuck tail is deleted with its segment. A replay drops its entries, which are then below the oldest segment.
+  const int64_t first_kept = log.segments[count].base_offset();
+  if (!has_tail_below(log, first_kept) && !log.storage.syncs->may_change_below(log, first_kept)) return 1;
   if (!roll_outcome_) roll_ = Roll::kNone;  // The deletion may make room for the roll.
   start_deletion(log, count);
   log.renames->deletion_reasons = std::move(reasons);

@@ -3,7 +3,7 @@
 //
 // Owner shard: one, for its whole life. Lifetime: owned by the broker's partition; outlives its pins
 // and its pending writes (close first).
-// Invariants: log start <= synced end <= written end <= next offset. Published bytes never change in
+// Invariants: synced end <= file end <= written end <= next offset. Published bytes never change in
 // place. The file size never exceeds the written bytes.
 #pragma once
 
@@ -219,6 +219,7 @@ class Log {
   int64_t local_log_start_offset() const;
   int64_t next_offset() const;               // includes what is queued but not yet written
   const LogPosition& written_end() const;    // readers may go no further than this
+  const LogPosition& file_end() const;       // the later batches are only in memory and in the journal
   const LogPosition& durable_end() const;    // on stable storage, in the journal or in the segments
   const LogPosition& synced_end() const;     // on stable storage in the segments
   // Only transaction markers lie between this offset and next_offset(). It reads nothing, so it may miss some of them.
@@ -278,6 +279,8 @@ class Log {
   // Lets the journal entry of the batch that has just been appended wait for the rest of its request on other shards.
   // The caller must arrange a call of JournalGroups::end_gathering() after the batch has been written.
   void gather_commit(const AppendResult& batch);
+  // The queued batches below `end_offset` do not wait in memory for a checkpoint. on_written() finds them in the file.
+  void write_to_file(int64_t end_offset);
   // The file that is appended to is never closed to make room for others.
   void keep_open();
   // Writes what is queued without waiting for the turn's end; start-up only.

@@ -27,7 +27,9 @@ class LogInvariants final : public OffsetObserver {
   void check_order() const {
     const int64_t written = log_.offsets.written_end().offset;
     expect_invariant(log_.local_start() <= log_.offsets.next(), "no log start passes the next offset");
-    expect_invariant(log_.sync.end().offset <= written, "the synced end does not pass the written end");
+    const int64_t in_file = log_.offsets.file_end().offset;
+    expect_invariant(log_.sync.end().offset <= in_file, "the synced end does not pass the file end");
+    expect_invariant(in_file == written || (in_file < written && log_.has_tail()), "only a tail follows the file end");
     expect_invariant(log_.sync.journal().durable.offset <= written, "the durable end does not pass the written end");
     expect_invariant(written <= log_.offsets.next(), "the written end does not pass the next offset");
     expect_invariant(log_.offsets.start() >= start_, "only a cut lowers the log start");

@@ -24,6 +24,7 @@
 #include "storage/log/core/segment_list.h"
 #include "storage/log/core/shard_storage.h"
 #include "storage/log/core/sync_state.h"
+#include "storage/log/core/tail_state.h"
 #include "storage/log/core/writeback_state.h"
 
 namespace pelton::storage {
@@ -73,8 +74,8 @@ struct Log::Parts : ListHook<DirtyTag>,
   // Returns whether the queued rolls leave memory for another one.
   bool may_roll() const;
   // Returns the segment that takes the next batch. It is ahead of active() while a roll is queued.
-  Segment& tail();
-  // Queues the end of tail() and the creation of the next segment, which joins `segments` when its file exists.
+  Segment& newest_segment();
+  // Queues the end of newest_segment() and the creation of the next segment, which joins `segments` when its file exists.
   void start_roll();
   bool rolling() const;
   // Makes a segment whose file has been created the active one.
@@ -99,6 +100,7 @@ struct Log::Parts : ListHook<DirtyTag>,
   void set_log_start_offset(int64_t offset);
 
   Segment& active() const { return segments.active(); }
+  bool has_tail() const { return access.is_active(Activity::kTail); }
   int64_t local_start() const {
     return state.offline() ? offsets.start() : std::max(offsets.start(), segments[0].base_offset());
   }
@@ -121,6 +123,7 @@ struct Log::Parts : ListHook<DirtyTag>,
   LeaderEpochFile epochs;
   ProducerLog producers;
   SyncState sync;
+  TailState tail;
   WritebackState writeback;
   UnwrittenShare unwritten;
   Retention retention;

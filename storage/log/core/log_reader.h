@@ -49,6 +49,7 @@ class LogReader {
 
  private:
   Result<bool> visit_segment(size_t index, int64_t from, void* visitor, VisitBatch visit);
+  void copy_from_tail(FileSlice& slice, bool needed);
   uint64_t readable_end(const Segment& segment, const LogPosition& upper) const;
   Result<int64_t> upper_bound_of(size_t index, uint64_t position);
   Result<TimestampSearch, proto::ErrorCode> make_search(Segment& segment, uint64_t position, uint64_t end,

@@ -26,6 +26,7 @@ enum class Activity : uint8_t {
   kRenames,     // A step of retention, compaction or repair renames segment files, until its result is collected.
   kSwap,        // A merged segment is replacing its sources, in several steps of renames.
   kSwitch,      // A move copies the rest of the log and renames its directory.
+  kTail,        // Some written batches are not in the file yet. A batch asks for this before it joins them.
 
   // These only ask.
   kRead,
@@ -97,30 +98,31 @@ class SegmentAccess {
   unsigned active_ = 0;
 };
 
-// The columns are a stopped log, kCreation, kTruncation, kCut, kRenames, kSwap and kSwitch. An activity gives up at an
-// x. At a w, it arranges its own next attempt.
+// The columns are a stopped log, kCreation, kTruncation, kCut, kRenames, kSwap, kSwitch and kTail. An activity gives up
+// at an x. At a w, it arranges its own next attempt.
 inline constexpr std::array<SegmentAccess::Rule, SegmentAccess::kActivities> SegmentAccess::kRules = {
-    "x x x x x x x",  // kCreation
-    "x . x x . . .",  // kTruncation
-    "x w . x . . w",  // kCut
-    "x . x x w . w",  // kRenames
-    "x . x x . x w",  // kSwap
-    ". w w w w w x",  // kSwitch
-    ". . x x . . .",  // kRead
-    ". . x x . . .",  // kUpdate
-    "x . . x . . .",  // kBookkeeping
-    "x . x x . . .",  // kAppend
-    ". . . . . . w",  // kWrite
-    "x w . x . . .",  // kSync
-    "x w . x . . w",  // kDirectory
-    "x . x x . . w",  // kWriteback
-    "x . x x . . w",  // kRetention
-    "x w x x w . w",  // kRetentionScan
-    "x . x x . . .",  // kCompaction
-    "x w x x . . .",  // kUpload
-    "x . w x w . w",  // kVerification
-    "x . x x w w w",  // kRepair
-    ". w w w . w .",  // kCopy
+    "x x x x x x x .",  // kCreation
+    "x . x x . . . .",  // kTruncation
+    "x w . x . . w w",  // kCut
+    "x . x x w . w .",  // kRenames
+    "x . x x . x w .",  // kSwap
+    ". w w w w w x .",  // kSwitch
+    "x x x x . . x .",  // kTail
+    ". . x x . . . .",  // kRead
+    ". . x x . . . .",  // kUpdate
+    "x . . x . . . .",  // kBookkeeping
+    "x . x x . . . .",  // kAppend
+    ". . . . . . w .",  // kWrite
+    "x w . x . . . .",  // kSync
+    "x w . x . . w .",  // kDirectory
+    "x . x x . . w .",  // kWriteback
+    "x . x x . . w .",  // kRetention
+    "x w x x w . w .",  // kRetentionScan
+    "x . x x . . . .",  // kCompaction
+    "x w x x . . . .",  // kUpload
+    "x . w x w . w .",  // kVerification
+    "x . x x w w w w",  // kRepair
+    ". w w w . w . .",  // kCopy
 };
 
 }  // namespace pelton::storage

@@ -12,6 +12,7 @@
 
 #include "reactor/base/latency.h"
 #include "reactor/core/shard.h"
+#include "storage/file/byte_budget.h"
 
 namespace pelton::storage {
 
@@ -52,6 +53,10 @@ struct ShardStorage {
   StorageCounters counters;
   // It has no limit unless the owner replaces it before the first log is created.
   std::shared_ptr<ProducerBudget> producer_budget;
+  // The tails of all shards share it. Its limit is 0 unless the owner replaces it before the first append.
+  std::shared_ptr<ByteBudget> tail_budget = std::make_shared<ByteBudget>();
+  // It counts what slices have copied from the tails of this shard.
+  ByteBudget copied_tails{.limit = SIZE_MAX / 2};
   // If it is set, it runs inside the appends and loads that add producers, so it must not change a log.
   std::function<void()> on_producers_added;
   // The shard sets it before it finishes its jobs at shutdown. Long jobs that only a reader needs then do not start.

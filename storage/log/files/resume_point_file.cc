@@ -45,13 +45,14 @@ bool PointDraft::is_due(Log::Parts& log) {
   const uint64_t distance = log.config.resume_point_bytes;
   const uint64_t producers_per_step = LogConfig{}.resume_point_bytes / kPointDistancePerProducer;
   const uint64_t wanted = std::max(distance, distance * log.producers.state().size() / producers_per_step);
-  return log.bytes_after_resume_point >= wanted && !log.tail().indexes_suspect() && !log.tail().has_rebuilt_indexes();
+  return log.bytes_after_resume_point >= wanted && !log.newest_segment().indexes_suspect() &&
+         !log.newest_segment().has_rebuilt_indexes();
 }
 
 PointDraft::PointDraft(Log::Parts& log, Bytes last_header, uint64_t position)
-    : point_(log.tail().resume_point()),
+    : point_(log.newest_segment().resume_point()),
       producers_(log.producers.state().map()),
-      counted_aborts_(log.tail().transaction_index().file().opened()),
+      counted_aborts_(log.newest_segment().transaction_index().file().opened()),
       keeps_previous_(log.config.replicated) {
   point_.offset = log.offsets.next();
   // The checksum comes from memory, because compaction may replace the segment before write() runs.
@@ -65,7 +66,7 @@ PointDraft::PointDraft(Log::Parts& log, Bytes last_header, uint64_t position)
   for (size_t i = log.segments.size() - std::min(log.segments.size(), kMaxChecksums); i < log.segments.size(); ++i) {
     add_checksum(log.segments[i]);
   }
-  if (log.rolling()) add_checksum(log.tail());
+  if (log.rolling()) add_checksum(log.newest_segment());
 }
 
 Status PointDraft::write(FileSystem& files, const std::string& directory) {

@@ -4,6 +4,7 @@
 #include "storage/log/core/log_parts.h"
 #include "storage/log/read/offset_order.h"
 #include "storage/log/replay/transaction_check.h"
+#include "storage/log/write/log_tail.h"
 
 namespace pelton::storage {
 
@@ -101,7 +102,25 @@ Result<FileSlice, ErrorCode> LogReader::read(int64_t offset, uint32_t max_bytes,
   slice.first_batch_bytes = first.size;
   slice.first_batch_offset = first.base_offset;
   slice.pin = SegmentPin(&segment);
+  if (slice.position + slice.length > segment.file_end()) copy_from_tail(slice, needed);
   return slice;
+}
+
+// Without room for the copy, the slice ends with the file, which gets the rest in time for the next read.
+void LogReader::copy_from_tail(FileSlice& slice, bool needed) {
+  const FileTail& tail = *slice.pin.segment().tail();
+  slice.file_bytes = static_cast<uint32_t>(tail.bytes_in_file(slice.position, slice.length));
+  if (!log_.storage.copied_tails.has_room(slice.length - slice.file_bytes)) {
+    clear_tail(log_);
+    slice.length = slice.file_bytes == 0 && needed ? slice.first_batch_bytes : slice.file_bytes;
+  }
+  if (slice.length == 0) {
+    slice = {};
+  } else if (slice.length > slice.file_bytes) {
+    tail.read(slice.position + slice.file_bytes, slice.make_copy(log_.storage.copied_tails));
+  } else {
+    slice.file_bytes = 0;
+  }
 }
 
 std::optional<LogPosition> LogReader::position_of(int64_t offset) {

@@ -1,7 +1,9 @@
 // LogReader, lookups by time: which bytes of which segment are to be searched.
 #include <algorithm>
 
+#include "storage/file/lookup_files.h"
 #include "storage/log/core/log_parts.h"
+#include "storage/log/write/log_tail.h"
 #include "storage/segment/timestamp_search.h"
 
 namespace pelton::storage {
@@ -127,6 +129,12 @@ Result<TimeIndexEntry> largest_of_records(FileSystem& files, Segment& segment, i
 
 Result<TimestampSearch, ErrorCode> LogReader::make_search(Segment& segment, uint64_t position,
                                                           uint64_t end, int64_t timestamp) {
+  // Other threads may continue the search, so it covers only the file. The lookup starts again when that has the tail.
+  if (position >= segment.file_end() && position < end) {
+    clear_tail(log_);
+    if (!log_.tail.stuck && !log_.state.failed()) log_.storage.files->await_work(*log_.directory);
+    return std::unexpected(ErrorCode::kKafkaStorageError);
+  }
   Result<FileFd> file = segment.file();
   if (!file) return unreadable(file.error());
   TimestampSearch search;
@@ -134,8 +142,9 @@ Result<TimestampSearch, ErrorCode> LogReader::make_search(Segment& segment, uint
   search.file = *file;
   search.pin = SegmentPin(&segment);
   search.segment_end = log_.segments.end_of(log_.segments.index_of(segment.base_offset()), INT64_MAX);
+  if (end > segment.file_end()) search.segment_end = log_.offsets.file_end().offset;
   search.position = position;
-  search.end = end;
+  search.end = std::min(end, segment.file_end());
   search.timestamp = timestamp;
   search.from_offset = log_.offsets.start();
   return search;
@@ -154,7 +163,7 @@ Result<std::optional<TimestampSearch>, ErrorCode> LogReader::search_timestamp(in
     if (i + 1 < log_.segments.size() && segment.removed()) continue;
     if (!largest) return unreadable(segment, largest.error());
     Result<uint64_t> by_time = segment.position_for_timestamp(timestamp);
-    Result<uint64_t> start = position_of_start(segment, log_.offsets.start(), end);
+    Result<uint64_t> start = position_of_start(segment, std::max(log_.offsets.start(), searched_to), end);
     if (!by_time) return unreadable(segment, by_time.error());
     if (!start) return unreadable(segment, start.error());
     auto search = make_search(segment, std::max(*by_time, *start), end, timestamp);

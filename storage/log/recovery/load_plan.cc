@@ -66,7 +66,8 @@ int64_t first_held_offset(const Evidence& evidence, const Expected& expected) {
     if (evidence.inherited || evidence.accepting || expected.tier || evidence.is_metadata_log) return INT64_MAX;
     // A crash can hide that retention has deleted segments, but retention leaves no index without its segment.
     const auto lone = std::ranges::lower_bound(evidence.files.lone_indexes, expected.log_start);
-    const bool was_durable = evidence.epochs && lone != evidence.files.lone_indexes.end() && *lone < expected.durable_end;
+    const bool was_durable =
+        evidence.epochs && lone != evidence.files.lone_indexes.end() && *lone < expected.durable_end;
     if (!expected.clean && !evidence.claims.was_served) return was_durable ? *lone : INT64_MAX;
   }
   // Retention raises the start of the first leader epoch at once, but the checkpointed log start only later.
@@ -110,7 +111,8 @@ bool is_explained_by_compaction(const Evidence& evidence, const LogHole& gap) {
   if (gap.covers_marker || (!compacts && gap.end_offset > evidence.claims.clean_end)) return false;
   if (gap.end_offset - gap.first_offset > kMaxGapInSegment) return true;
   // A load puts an empty segment without indexes in the place of missing oldest ones.
-  const auto at_gap = std::ranges::lower_bound(evidence.files.segments, gap.first_offset, {}, &SegmentFiles::base_offset);
+  const auto at_gap =
+      std::ranges::lower_bound(evidence.files.segments, gap.first_offset, {}, &SegmentFiles::base_offset);
   if (at_gap != evidence.files.segments.end() && at_gap->base_offset == gap.first_offset && !at_gap->has_offset_index) {
     return false;
   }
@@ -147,7 +149,7 @@ bool has_only_segments(const Evidence& evidence) {
 bool is_settled_gap(const Expected& expected, const LogHole& gap) {
   const Evidence& evidence = *expected.evidence;
   // Only durable records are compacted. A single node can lack the evidence for that if its files come from elsewhere.
-  const bool from_elsewhere = 
+  const bool from_elsewhere =
       evidence.inherited || evidence.end_unknown || evidence.claims.was_served || has_only_segments(evidence);
   const bool may_be_compacted =
       evidence.config.compact_policy &&
@@ -256,12 +258,15 @@ void plan_gaps(const Expected& expected, std::span<const LogHole> holes, Role ro
 // Other files may accept a gap that this load does not look for, such as one in the object store.
 std::vector<int64_t> acceptances_between_segments(const Expected& expected) {
   const Evidence& evidence = *expected.evidence;
-  if (evidence.files.segments.empty() || evidence.claims.after_truncation || evidence.is_metadata_log || expected.tier) {
+  if (evidence.files.segments.empty() || evidence.claims.after_truncation || evidence.is_metadata_log ||
+      expected.tier) {
     return {};
   }
   std::vector<int64_t> ends = evidence.files.accepted_gaps;
   const int64_t first = std::max(evidence.files.segments.front().base_offset, expected.log_start);
-  std::erase_if(ends, [&](int64_t end) { return end <= first || !std::ranges::binary_search(evidence.files.segments, end, {}, &SegmentFiles::base_offset); });
+  std::erase_if(ends, [&](int64_t end) {
+    return end <= first || !std::ranges::binary_search(evidence.files.segments, end, {}, &SegmentFiles::base_offset);
+  });
   return ends;
 }
 

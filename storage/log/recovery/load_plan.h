@@ -87,8 +87,8 @@ struct LoadPlan {
   bool keeps_bytes = false;  // They go to *.cut files.
   int64_t continued_at = 0;  // After such a cut, the log continues at this offset.
   int64_t log_start = 0;
-  std::vector<OffsetRange> gaps;    // These are served as missing records.
-  std::vector<OffsetRange> known_gaps;  // Later loads have to know these gaps. They ascend.
+  std::vector<OffsetRange> gaps;          // These are served as missing records.
+  std::vector<OffsetRange> known_gaps;    // Later loads have to know these gaps. They ascend.
   std::vector<int64_t> void_acceptances;  // The .accepted-gap files at these offsets match no gap.
   std::vector<LogHole> padding;
   std::vector<int64_t> compacted_gaps;  // The evidence for the gaps before these segments does not outlast a crash.

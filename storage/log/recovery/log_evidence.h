@@ -45,8 +45,8 @@ struct Evidence {
   std::string epochs_version;                           // This is the first line of that file.
   std::optional<TierMarker> tier_marker;
   std::map<int64_t, int64_t> reported_gap_starts;  // The key is the end of the gap.
-  int64_t point_offset = 0;           // The resume point shows that the log was durable up to this offset.
-  std::optional<ResumePoint> resume;  // It is set if the load may also skip what precedes that point.
+  int64_t point_offset = 0;                        // The resume point shows that the log was durable up to this offset.
+  std::optional<ResumePoint> resume;               // It is set if the load may also skip what precedes that point.
   bool is_metadata_log = false;
   bool remembers_records = true;  // See remembers_its_records().
 };

@@ -85,6 +85,7 @@ class Loader {
     if (Status read = after_truncation() ? Status() : read_acceptance(); !read) return failed(read.error());
     if (Loaded known = has_accepted_loss() ? await_remote_prefix() : Loaded(); !known) return known;
     if (Loaded replayed = finish_replay(); !replayed) return replayed;
+    if (Status restored = restore_tail(); !restored) return failed(restored.error());
     if (Loaded joined = has_reply_ ? join_remote() : Loaded(); !joined) return joined;
     if (Loaded read = read_files(); !read) return read;
     // A tiered log syncs its directory before a deletion, so it cannot lose the name of its newest segment.
@@ -250,6 +251,14 @@ class Loader {
   Status remove_request() {
     const bool done = has_reply_ || (files().has_prefix_request && !parts_.config.remote_topic);
     return done ? remove_prefix_request(parts_.files, *parts_.directory) : Status();
+  }
+
+  // If the batches do not fit the files any more, the log is refused unless it reaches their end by itself.
+  Status restore_tail() {
+    if (options_.tail == nullptr) return {};
+    const RestoreOutcome outcome = restore_entries(parts_.files, *parts_.directory, {.in_memory = options_.tail});
+    acceptance_.has_marker = has_marker() && parts_.files.exists(parts_.path(kAcceptLossMarker));
+    return outcome.kind == RestoreOutcome::Kind::kFailed ? std::unexpected(outcome.error) : Status();
   }
 
   Loaded finish_replay() {

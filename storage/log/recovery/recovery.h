@@ -22,6 +22,7 @@
 #include <string>
 #include <vector>
 
+#include "storage/journal/journal_restore.h"
 #include "storage/log/core/log_parts.h"
 #include "storage/log/recovery/log_evidence.h"
 
@@ -31,6 +32,7 @@ struct LoadOptions {
   LogClaims claims;
   // If set, this receives the files of deleted segments, and the caller unlinks them.
   std::vector<std::string>* leftovers = nullptr;
+  const JournaledBatches* tail = nullptr;  // The log that this load replaces has not written these batches.
   LoadFindings* findings = nullptr;      // If set, the load fills it.
   int32_t max_leader_epoch = INT32_MAX;  // The partition has had no later leader epoch.
   // A recovery that would read more than this fails with E2BIG before it begins.

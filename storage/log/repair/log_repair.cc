@@ -8,6 +8,7 @@
 #include "storage/file/lookup_files.h"
 #include "storage/log/core/log_parts.h"
 #include "storage/log/repair/segment_install.h"
+#include "storage/log/write/log_tail.h"
 
 namespace pelton::storage {
 namespace {
@@ -70,7 +71,7 @@ LogRepair::Step LogRepair::next(bool may_reload) {
   }
   while (parts_.access.ask(Activity::kRepair) != Access::kRefused && parts_.truncations == truncations_ &&
          parts_.directory == directory_ && !segment_changed()) {
-    if (!parts_.access.may(Activity::kRepair)) return Step::kWait;
+    if (!may_after_tail(parts_, Activity::kRepair)) return Step::kWait;
     if (const std::optional<Step> step = run_phase()) return *step;
   }
   return Step::kRestart;

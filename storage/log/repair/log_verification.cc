@@ -16,7 +16,7 @@ bool LogVerification::is_current(const Log::Parts& log) const {
   if (log.directory != target_.directory || log.truncations != target_.truncations) return false;
   const Segment& segment = log.segments.holding(target_.offsets.begin);
   return &segment == target_.segment && segment.path(kLogSuffix) == target_.path &&
-         (target_.closed ? segment.written() == target_.size : segment.written() >= target_.size);
+         (target_.closed ? segment.file_end() == target_.size : segment.file_end() >= target_.size);
 }
 
 LogVerification::Plan LogVerification::plan(const Log& log) {
@@ -25,12 +25,12 @@ LogVerification::Plan LogVerification::plan(const Log& log) {
   const Access access = log.unopened() ? Access::kWait : parts.access.ask(Activity::kVerification);
   if (access != Access::kGranted) return access == Access::kWait && ++waits_ <= kMaxWaits ? Plan::kWait : Plan::kDone;
   waits_ = 0;
-  end_ = std::min(end_, log.written_end().offset);
+  end_ = std::min(end_, log.file_end().offset);
   for (offset_ = std::max(offset_, parts.local_start()); offset_ < end_;) {
     const size_t index = parts.segments.index_of(offset_);
     const Segment& segment = parts.segments[index];
-    const int64_t segment_end = parts.segments.end_of(index, log.written_end().offset);
-    if (segment.written() == 0) {
+    const int64_t segment_end = parts.segments.end_of(index, log.file_end().offset);
+    if (segment.file_end() == 0) {
       offset_ = segment_end;
       continue;
     }
@@ -40,7 +40,7 @@ LogVerification::Plan LogVerification::plan(const Log& log) {
                .truncations = parts.truncations,
                .closed = &segment != &parts.active(),
                .offsets = {segment.base_offset(), segment_end},
-               .size = segment.written(),
+               .size = segment.file_end(),
                .path = segment.path(kLogSuffix),
                .index_path = segment.path(kOffsetIndexSuffix),
                .epochs = parts.epochs.history()};

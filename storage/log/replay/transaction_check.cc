@@ -148,15 +148,15 @@ class IndexComparison {
 
   // Fails with EBADMSG if a batch is damaged. A replicated log reports that.
   Status verify() {
-    const auto scan = [size = segment_.written(), limits = written_limits(log_, index_)](FileSystem& files, FileFd file,
-                                                                                         Progress& progress) -> Status {
+    const auto scan = [size = segment_.file_end(), limits = written_limits(log_, index_)](
+                          FileSystem& files, FileFd file, Progress& progress) -> Status {
       const Result<std::optional<int64_t>> damaged = find_damaged_batch(files, file, size, limits);
       if (!damaged) return std::unexpected(damaged.error());
       progress.verified = true;
       progress.damaged_offset = *damaged;
       return {};
     };
-    const Status scanned = check().progress.verified ? Status() : run_pass(segment_, segment_.written(), scan);
+    const Status scanned = check().progress.verified ? Status() : run_pass(segment_, segment_.file_end(), scan);
     if (!scanned) return LogReader(log_).suspect(segment_, segment_.base_offset(), scanned.error());
     const std::optional<int64_t> damaged = check().progress.damaged_offset;
     return damaged ? Status(LogReader(log_).suspect(segment_, *damaged, {EBADMSG})) : Status();
@@ -179,7 +179,7 @@ class IndexComparison {
     for (size_t i = log_.segments.index_of(check().progress.state.end_offset()); i < index_; ++i) {
       Segment& earlier = log_.segments[i];
       if (earlier.removed()) continue;
-      const auto pass = [base = earlier.base_offset(), size = earlier.written(),
+      const auto pass = [base = earlier.base_offset(), size = earlier.file_end(),
                          end = log_.segments[i + 1].base_offset()](FileSystem& files, FileFd file, Progress& progress) {
         uint64_t position = 0;
         SegmentAborts ignored;
@@ -194,7 +194,10 @@ class IndexComparison {
 
   // An active segment may have grown while a worker was reading it. With `indexed`, the pass may skip ahead.
   Status replay(std::optional<std::vector<AbortedTransaction>> indexed = std::nullopt) {
-    const uint64_t size = segment_.written();
+    // A worker cannot read the tail, which is left to the next lookup.
+    const uint64_t rest = segment_.written() - check().progress.position;
+    const uint64_t size =
+        rest > budget_ ? std::max(segment_.file_end(), check().progress.position) : segment_.written();
     const auto pass = [base = segment_.base_offset(), size, directory = log_.directory, entries = std::move(indexed)](
                           FileSystem& files, FileFd file, Progress& progress) {
       const auto point =
@@ -203,7 +206,7 @@ class IndexComparison {
         skip_to_resume_point(*point, *entries, progress);
       return replay_headers(files, file, base, progress.position, size, progress.state, progress.aborts);
     };
-    return run_pass(segment_, size - check().progress.position, pass);
+    return run_pass(segment_, rest, pass);
   }
 
   // Runs a pass over `bytes` of a segment at once if the budget covers them, and otherwise starts it on a worker.

@@ -11,6 +11,7 @@
 #include "storage/log/truncation/log_cut.h"
 #include "storage/log/write/append_queue.h"
 #include "storage/log/write/log_deletion.h"
+#include "storage/log/write/log_tail.h"
 #include "storage/log/write/resume_points.h"
 #include "storage/log/write/sync_queue.h"
 
@@ -90,7 +91,7 @@ void LogTruncation::step() {
 bool LogTruncation::drained() {
   ShardStorage& storage = log_.storage;
   if (log_.unmade && !log_.state.paused(storage.loop.now_ns())) storage.appends->create_files(log_);
-  if (!log_.access.may(Activity::kCut) || log_.pending) return false;
+  if (!may_after_tail(log_, Activity::kCut) || log_.pending) return false;
   const bool synced = log_.sync.end().offset >= log_.offsets.written_end().offset && !SyncQueue::has_new_files(log_);
   if (!synced) {
     storage.syncs->want(log_, log_.offsets.written_end().offset);
@@ -107,6 +108,7 @@ void LogTruncation::take_files() {
   log_.storage.syncs->forget(log_);
   log_.storage.loop.timers().cancel(log_.sync.flush_timer());
   log_.sync.journal() = {};
+  log_.tail = {};
   end_renames(log_);
   log_.compaction.end_swap();
   cutter_ = std::make_shared<LogCutter>(log_, request_);

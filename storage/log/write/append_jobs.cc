@@ -16,6 +16,7 @@
 #include "storage/log/write/append_queue.h"
 #include "storage/log/write/log_creation.h"
 #include "storage/log/write/log_deletion.h"
+#include "storage/log/write/log_tail.h"
 #include "storage/log/write/sync_queue.h"
 #include "storage/producer/producer_snapshot.h"
 
@@ -72,19 +73,26 @@ void note_files_created(Log::Parts& log, bool may_block) {
 void run_job(Log::Parts& log, DirectoryWork::Work work, DirectoryWork::Done done) {
   DirectoryWork& jobs = log.storage.files->work();
   jobs.run(*log.directory, log.pending.get(), std::move(work), std::move(done));
-  if (log.pending->has_queued() || log.pending->done) jobs.prioritize(*log.directory);
+  const bool tail_is_awaited = log.tail.awaited_goal > log.offsets.file_end().offset;
+  if (log.pending->has_queued() || log.pending->done || tail_is_awaited) jobs.prioritize(*log.directory);
 }
 
-// The small files that accompany the active segment.
+// The tail of the active segment, and the small files that accompany it. No index entry is stored before its batch.
 struct SideFiles {
   // `queued` is the state of the segment before its first unwritten batch, or null.
   SideFiles(Log::Parts& log, const Segment::Standing* queued, bool last)
       : indexes(log.active().begin_index_writes(queued, last)), epochs_path(log.path(kLeaderEpochCheckpoint)) {
     epochs = log.epochs.begin_write();
+    if (!log.has_tail()) return;
+    // A sync that follows, or that is in flight, writes these pages itself.
+    const bool is_awaited = last || log.tail.awaited_goal > log.offsets.file_end().offset || log.sync.in_flight();
+    tail.emplace(log, /*starts_writeback=*/!is_awaited);
   }
 
   Status write(FileSystem& files) {
+    if (const Status wrote = tail ? tail->perform(files) : Status(); !wrote) return wrote;
     for (std::optional<IndexWrite>& index : indexes) {
+      if (index) index->starts_writeback = tail && tail->starts_writeback();
       if (const Status wrote = index ? index->perform(files) : Status(); !wrote) return wrote;
     }
     if (epochs.empty()) return {};
@@ -102,8 +110,10 @@ struct SideFiles {
     }
     if (epochs_written) unsynced.add({.path = epochs_path});
     if (!epochs_written && !epochs.empty()) log.epochs.note_write_failed();
+    if (tail) tail->note_result(log);
   }
 
+  std::optional<TailWrite> tail;
   Segment::IndexWrites indexes;
   std::string epochs_path;
   std::string epochs;  // It is empty if the file is up to date.
@@ -260,10 +270,13 @@ const Segment::Standing* before_queued(Log::Parts& log) {
 }  // namespace
 
 bool has_files_to_save(Log::Parts& log) {
+  if (log.has_tail() && log.offsets.file_end().segment_base != log.active().base_offset()) return is_tail_due(log);
+  if (log.has_tail()) return is_tail_due(log) || log.epochs.write_due() || log.active().has_rebuilt_indexes();
   return log.epochs.write_due() || log.active().has_indexes_to_write(before_queued(log));
 }
 
 void start_save_job(Log::Parts& log) {
+  log.storage.appends->pending_of(log);
   const auto job = std::make_shared<SideFiles>(log, before_queued(log), /*last=*/false);
   log.pending->saving = true;
   run_job(
@@ -272,7 +285,12 @@ void start_save_job(Log::Parts& log) {
         log.pending->saving = false;
         job->note_result(log);
         // The batches stay written, and the next write after the pause tries these files again.
-        if (!wrote) log.suspend_or_fail(wrote.error());
+        if (!wrote && log.tail.stuck && log.pending->has_queued()) {
+          log.take_back(wrote.error());
+        } else if (!wrote) {
+          log.suspend_or_fail(wrote.error());
+        }
+        if (job->tail) log.storage.appends->mark_dirty(log);
         log.storage.appends->on_saved(log);
       });
 }

@@ -19,8 +19,9 @@ void start_creation_job(Log::Parts& log);
 void start_roll_job(Log::Parts& log);
 // Reads the inode and the last page of the active segment into memory.
 void start_prefetch_job(Log::Parts& log);
-// Returns whether a full index block, an aborted transaction or a leader epoch is due to be written.
+// Returns whether the tail, a full index block, an aborted transaction or a leader epoch is due to be written.
 bool has_files_to_save(Log::Parts& log);
+// Writes all of those. The log need not have PendingAppends yet, but no such job may be in flight.
 void start_save_job(Log::Parts& log);
 // Detaches the jobs from a log that is being deleted, and removes the files that a creation in flight leaves.
 void abandon_jobs(Log::Parts& log);

@@ -10,6 +10,7 @@
 #include "storage/log/core/log_parts.h"
 #include "storage/log/write/append_jobs.h"
 #include "storage/log/write/catch_up.h"
+#include "storage/log/write/log_tail.h"
 #include "storage/log/write/sync_queue.h"
 #include "storage/log/write/write_gate.h"
 #include "storage/segment/read_windows.h"
@@ -18,6 +19,7 @@ namespace pelton::storage {
 namespace {
 
 constexpr size_t kSpareWrites = 64;  // kept for the next turns
+constexpr uint64_t kTailRetryNs = 1'000'000'000;
 
 // Opens the active segment if that is possible without the disk, and returns whether its last page is in memory too.
 bool end_is_in_memory(Log::Parts& log) {
@@ -133,6 +135,11 @@ void AppendQueue::write_oldest(Log::Parts& log, bool may_block) {
   PendingWrite& batches = pending.oldest();
   Segment& active = log.active();
   expect_invariant(log.access.may(Activity::kWrite) && !log.access.is_active(Activity::kCut), "a write needs access");
+  if (!may_block && join_tail(log, batches)) return end_write(log, batches, {});
+  if (log.has_tail()) {
+    clear_tail(log);
+    return pending.saving ? log.storage.files->work().prioritize(*log.directory) : start_save_job(log);
+  }
   if (!may_block) {
     // Producers have had the end of the log read before their append, but coordinators have not.
     const bool prefetched = std::exchange(pending.prefetched, false);
@@ -159,9 +166,10 @@ void AppendQueue::end_write(Log::Parts& log, PendingWrite& batches, const WriteO
     return log.take_back(outcome.wrote.error());
   }
   counters_.bytes_written += batches.bytes;
-  if (ReadWindow* window = active.window()) window->on_written(active.written(), batches.pieces, batches.bytes);
+  ReadWindow* window = log.has_tail() ? nullptr : active.window();
+  if (window != nullptr) window->on_written(active.written(), batches.pieces, batches.bytes);
   active.set_written(active.written() + batches.bytes);
-  log.offsets.note_written({batches.end_offset, active.base_offset(), active.written()});
+  log.offsets.note_written({batches.end_offset, active.base_offset(), active.written()}, !log.has_tail());
   log.sync.note_written(batches.records);
   log.producers.state().keep_below(batches.end_offset);
   if (!log.state.failed()) syncs_.note_written(log, batches.pieces, batches.bytes);
@@ -174,7 +182,7 @@ void AppendQueue::on_saved(Log::Parts& log) {
     after_write(log);
     loop_.at_turn_end(write_end_);
   }
-  if (log.state.failed() || !log.pending->rolls.empty() || has_files_to_save(log)) return mark_dirty(log);
+  if (log.state.failed() || log.pending->has_queued() || has_files_to_save(log)) return mark_dirty(log);
   if (!log.ListHook<DirtyTag>::is_linked()) release_if_idle(log);
 }
 
@@ -225,8 +233,9 @@ void AppendQueue::write_first(DirtyLogs& logs) {
   const bool writable = log.access.may(Activity::kDirectory) && !log.state.paused(loop_.now_ns());
   const bool has_job = log.pending && (log.pending->saving || !log.pending->rolls.empty());
   if (writable && !has_job && has_files_to_save(log)) {
-    pending_of(log);
     start_save_job(log);
+  } else if (log.tail.stuck && !log.state.failed() && !log.sync.flush_timer().active()) {
+    loop_.timers().start(log.sync.flush_timer(), loop_.now_ns() + kTailRetryNs);
   }
   notify(log);
 }

@@ -1,6 +1,7 @@
 // AppendQueue writes the batches that the logs of one shard have accepted. At the end of an event loop iteration, each
-// log is written with one pwritev, its observer is notified, and the syncs that it needs are started. The logs that
-// do not fit into the iteration's work budget are deferred. Those of large requests have a queue of their own (Bulk).
+// log is written with one pwritev or into its tail (log_tail.h), its observer is notified, and its syncs are started.
+// The logs that do not fit into the iteration's work budget are deferred. Those of large requests have a queue of
+// their own (Bulk).
 //
 // Nothing that may wait for the disk runs on the shard. While the disk is congested, AppendWorkers performs the writes.
 // Creating files, rolling and saving small files are always jobs for a worker (append_jobs.h). A log's batches wait

@@ -25,13 +25,18 @@ constexpr uint64_t kMaxCheckpointNs = 20'000'000'000;
 
 }  // namespace
 
-void CheckpointPace::begin(const Checkpoint& checkpoint, uint64_t now_ns) {
+void CheckpointPace::begin(const Checkpoint& checkpoint, bool writes_tails, uint64_t now_ns) {
   checkpoint_ = checkpoint;
   const uint64_t for_logs_ns = checkpoint.logs_on_disk * kCheckpointIntervalPerLogNs / 5 * 4;
   const uint64_t allowed_ns = std::max(for_logs_ns, checkpoint.interval_ns / 2);
   deadline_ns_ = now_ns + std::clamp(allowed_ns, kMinCheckpointNs, kMaxCheckpointNs);
   last_start_ns_ = now_ns;
   group_ = std::clamp(checkpoint.logs_on_disk / kLogsPerGroupedSync, 1UZ, kMaxGroupedSyncs);
+  // Nothing waits for the writeback of a tail, so only time can keep those of all shards apart.
+  const uint64_t share_ns =
+      std::max(checkpoint.interval_ns, kMinCheckpointNs) / 2 / std::max(checkpoint.logs_on_disk, 1UZ);
+  tail_slot_ns_ = writes_tails ? std::min(share_ns, kMaxSyncGapNs) : 0;
+  if (writes_tails) group_ = 1;
   started_ = 0;
   next_sync_ns_ = 0;
   has_slot_ = has_measured_ = false;
@@ -41,10 +46,15 @@ bool CheckpointPace::update(size_t logs, double urgency, uint64_t now_ns) {
   remaining_ = logs;
   backlog_.set(logs == 0 ? 0 : checkpoint_.bytes / checkpoint_.logs * logs);
   urgency_ = std::max(urgency, disk().urgency(DiskWork::kCheckpoint));
-  return disk().pacing(now_ns) && urgency_ < 1;
+  return is_paced(now_ns) && urgency_ < 1;
+}
+
+bool CheckpointPace::is_paced(uint64_t now_ns) const {
+  return disk().pacing(now_ns) && disk().urgency(DiskWork::kCheckpoint) < 1;
 }
 
 uint64_t CheckpointPace::slot_ns() const {
+  if (tail_slot_ns_ > 0) return tail_slot_ns_;
   return static_cast<uint64_t>(static_cast<double>(mean_sync_ns_) * (1 + (kPausePerSync * (1 - urgency_))));
 }
 

@@ -26,7 +26,10 @@ class CheckpointPace {
   explicit CheckpointPace(std::shared_ptr<DiskScheduler> disk) : backlog_(std::move(disk), DiskWork::kCheckpoint) {}
 
   [[nodiscard]] DiskScheduler& disk() const { return backlog_.disk(); }
-  void begin(const Checkpoint& checkpoint, uint64_t now_ns);
+  // With `writes_tails`, each of the following syncs stands for the write of a tail.
+  void begin(const Checkpoint& checkpoint, bool writes_tails, uint64_t now_ns);
+  [[nodiscard]] bool is_paced(uint64_t now_ns) const;
+  [[nodiscard]] size_t started() const { return started_; }
   // `logs` are left to sync. Returns whether their syncs have to wait for next_sync_ns().
   bool update(size_t logs, double urgency, uint64_t now_ns);
   // Returns when the next sync may start. Call it again at that time. One `overlaps` another only if the
@@ -49,6 +52,7 @@ class CheckpointPace {
   double urgency_ = 0;  // At 1, the syncs are not spread.
   uint64_t mean_sync_ns_ = 0;
   Checkpoint checkpoint_;
+  uint64_t tail_slot_ns_ = 0;
   size_t remaining_ = 0;
   size_t group_ = 1;  // This many syncs start together.
   size_t started_ = 0;

@@ -9,6 +9,7 @@
 #include "storage/file/write_budget.h"
 #include "storage/journal/shared_journal.h"
 #include "storage/log/core/log_parts.h"
+#include "storage/log/write/log_tail.h"
 #include "storage/log/write/sync_batch.h"
 #include "storage/log/write/sync_queue.h"
 
@@ -28,6 +29,8 @@ constexpr uint64_t kRoomPollNs = 1'000'000;
 constexpr uint64_t kBusyLogNs = 10'000'000'000;
 constexpr size_t kReadBackCost = 4;
 constexpr uint64_t kJournalTickNs = 1'000'000'000;
+constexpr uint64_t kErasurePollNs = 10'000'000'000;
+constexpr double kMaxUrgencyForTails = 0.5;
 constexpr uint64_t kMaxEntryAgeNs = 30'000'000'000;
 // The metadata log decides which topics exist and whether a journal is replayed, so it cannot depend on one.
 constexpr std::string_view kUnjournaledLog = "__cluster_metadata-0";
@@ -61,10 +64,12 @@ JournalBegins files_begun_at(const Log::Parts& log, uint64_t position) {
 }  // namespace
 
 Journal::Journal(Loop& loop, UnsyncedFiles& unsynced, DirectorySync& directory, StorageCounters& counters,
-                 std::shared_ptr<SharedJournal> shared, Shard* shard, std::shared_ptr<DiskScheduler> disk)
+                 uint64_t tail_budget, std::shared_ptr<SharedJournal> shared, Shard* shard,
+                 std::shared_ptr<DiskScheduler> disk)
     : loop_(loop),
       directory_(directory),
       counters_(counters),
+      tail_budget_(tail_budget),
       shared_(std::move(shared)),
       lane_(shared_->attach({this, &loop, &unsynced, shard})),
       pace_(std::move(disk)) {}
@@ -86,8 +91,8 @@ uint64_t Journal::bulk_bytes(const DiskScheduler& disk) {
   return disk.write_budget().is_saturated() ? kBulkBytes / 2 : kBulkBytes;
 }
 
-// Returns whether the last `bytes` of the log may be an entry, if there is room.
-bool Journal::may_take(Log::Parts& log, uint64_t bytes) {
+// Returns whether the last `bytes` of the log may be an entry, if there is room. `queued_bytes` are about to follow.
+bool Journal::may_take(Log::Parts& log, uint64_t bytes, uint64_t queued_bytes) {
   const std::string_view name = directory_name_of(log);
   if (life_ != Life::kOpen || abandoned_ || !log.access.may(Activity::kBookkeeping) || !log.config.synced())
     return false;
@@ -95,7 +100,7 @@ bool Journal::may_take(Log::Parts& log, uint64_t bytes) {
     return false;
   }
   JournalState& state = log.sync.journal();
-  if (bytes == 0 || log.sync.end().offset < state.direct_until) return false;
+  if (bytes + queued_bytes == 0 || log.sync.end().offset < state.direct_until) return false;
   const LogPosition covered = covered_end(log);
   const LogPosition& written = log.offsets.written_end();
   const bool in_active = covered.segment_base == written.segment_base;
@@ -105,9 +110,16 @@ bool Journal::may_take(Log::Parts& log, uint64_t bytes) {
   const bool is_busy = loop_.now_ns() < state.busy_until_ns || pace_.disk().write_budget().is_saturated();
   const uint64_t limit = is_busy ? bulk_bytes(pace_.disk()) : kMaxBacklogBytes;
   const uint64_t backlog = log.segments.bytes_between(later_of(log.sync.end(), state.durable), written);
-  if (backlog <= limit && !state.writes_bulk) return true;
+  if (backlog + queued_bytes <= limit && !state.writes_bulk) return true;
   state.busy_until_ns = loop_.now_ns() + kBusyLogNs;
   return false;
+}
+
+// Other writers may use the rest before the next measurement.
+bool Journal::disk_has_room_for_tails() const { return shared_->usable_bytes() >= 2 * tail_budget_; }
+
+bool Journal::expects(Log::Parts& log, uint64_t bytes) {
+  return shared_->room() > bytes && disk_has_room_for_tails() && may_take(log, uncovered_bytes(log), bytes);
 }
 
 // Returns when that many bytes can be published.
@@ -210,12 +222,13 @@ void Journal::serve_waiting() {
 }
 
 bool Journal::read_back(Log::Parts& log, uint64_t bytes) {
-  if (!log.active().ready_for_append()) return false;
-  const Result<FileFd> file = log.active().file();
-  if (!file) return false;
+  Segment& active = log.active();
+  const uint64_t position = active.written() - bytes;
   const MutableBytes into(begin_entry(log, bytes), bytes);
-  if (std::cmp_not_equal(loop_.io().try_read(*file, into, log.offsets.written_end().position - bytes), bytes))
-    return false;
+  if (const size_t in_file = bytes - (active.tail() ? active.tail()->read(position, into) : 0); in_file > 0) {
+    const Result<FileFd> file = active.ready_for_append() ? active.file() : sys_error(EAGAIN);
+    if (!file || std::cmp_not_equal(loop_.io().try_read(*file, into.first(in_file), position), in_file)) return false;
+  }
   end_entry(log, bytes);
   flush();
   return true;
@@ -270,7 +283,7 @@ void Journal::run() {
   on_lane_changed();
   serve_waiting();
   if (std::exchange(starts_syncs_, false)) directory_.queue.start();
-  if (phase_ == Phase::kSyncing && sync_members()) report_synced();
+  continue_checkpoint();
   if (life_ == Life::kDraining && entries_.empty() && waiting_.empty()) {
     life_ = Life::kClosing;
     request(JournalLane::kClose);
@@ -326,7 +339,8 @@ void Journal::confirm_entries(uint64_t durable) {
   directory_.queue.report_durable();
 }
 
-// The batches are in their segments, and no sync of those has failed, so a later entry or a sync makes them durable.
+// The batches are in their segments or tails, and no sync of those has failed, so a later entry or a sync makes them
+// durable.
 void Journal::take_entries_back() {
   for (const Entry& entry : entries_) {
     if (entry.log == nullptr) continue;
@@ -386,6 +400,11 @@ bool Journal::may_rebuild_forgotten() const {
   });
 }
 
+bool Journal::keeps_entries(const Log::Parts& log) const {
+  const int32_t member = log.sync.journal().member;
+  return life_ == Life::kClosed && member >= 0 && members_[member].kept;
+}
+
 bool Journal::has_unreleased_forgotten() const {
   return std::ranges::any_of(members_, [](const Member& each) { return each.log == nullptr && each.release_end == 0; });
 }
@@ -402,7 +421,8 @@ bool Journal::release_forgotten() {
 }
 
 void Journal::note_progress() {
-  if (phase_ == Phase::kSyncing && !running_ && !abandoned_) loop_.at_turn_end(run_);
+  const bool waits = phase_ == Phase::kWriting || phase_ == Phase::kSyncing;
+  if (waits && !running_ && !abandoned_) loop_.at_turn_end(run_);
 }
 
 void Journal::close() {
@@ -425,10 +445,10 @@ void Journal::want_checkpoint() {
 
 // The shard may have published entries between the cut and this call. They stay live.
 void Journal::begin_checkpoint() {
-  CheckpointPace::Checkpoint checkpoint{.logs = members_.size(),
-                                        .logs_on_disk = shared_->logs_on_disk(),
-                                        .interval_ns = loop_.now_ns() - std::exchange(cut_ns_, loop_.now_ns()),
-                                        .spreads = !std::exchange(checkpoint_wanted_, false)};
+  checkpoint_ = {.logs = members_.size(),
+                 .logs_on_disk = shared_->logs_on_disk(),
+                 .interval_ns = loop_.now_ns() - std::exchange(cut_ns_, loop_.now_ns()),
+                 .spreads = !std::exchange(checkpoint_wanted_, false)};
   cut_sequence_ = lane_.cut.sequence;
   for (Member& member : members_) {
     if (member.log == nullptr && member.lane_end > lane_.cut.position) continue;
@@ -436,7 +456,7 @@ void Journal::begin_checkpoint() {
     if (member.before_cut.offset < 0) member.before_cut = newer;
     if (member.log == nullptr) continue;
     member.cut_offset = member.log->sync.journal().staged.offset;
-    checkpoint.bytes += member.log->segments.bytes_between(member.log->sync.end(), member.log->sync.journal().staged);
+    checkpoint_.bytes += member.log->segments.bytes_between(member.log->sync.end(), member.log->sync.journal().staged);
   }
   for (const Entry& entry : entries_) {
     if (entry.log == nullptr || entry.lane_end <= lane_.cut.position) continue;
@@ -446,17 +466,40 @@ void Journal::begin_checkpoint() {
     member.cut_offset = entry.start_offset;
   }
   schedule_run();
-  phase_ = Phase::kSyncing;
   cut_members_ = members_.size();
-  next_member_ = offered_until_ = 0;
-  pace_.begin(checkpoint, loop_.now_ns());
+  begin_phase(Phase::kWriting);
 }
 
-// Returns whether the member is synced up to the cut, or never will be.
+void Journal::begin_phase(Phase phase) {
+  phase_ = phase;
+  next_member_ = offered_until_ = 0;
+  syncing_.clear();
+  pace_.begin(checkpoint_, /*writes_tails=*/phase == Phase::kWriting, loop_.now_ns());
+}
+
+// All tails are written before the first sync, so one commit of the file system serves them all. Their writeback has no
+// bound but their pace. Without one, each sync therefore writes its own tail.
+void Journal::continue_checkpoint() {
+  if (phase_ == Phase::kWriting) {
+    const bool spreads = shared_->checkpoint_urgency() < kMaxUrgencyForTails && pace_.is_paced(loop_.now_ns());
+    if ((spreads || is_quiet()) && !sync_members()) return;
+    checkpoint_.spreads = checkpoint_.spreads && pace_.started() < checkpoint_.logs / 2 + 1;
+    begin_phase(Phase::kSyncing);
+  }
+  if (phase_ == Phase::kSyncing && sync_members()) report_synced();
+}
+
+bool Journal::is_quiet() const {
+  return life_ != Life::kOpen || loop_.now_ns() >= pace_.disk().last_client_sync_ns() + kJournalTickNs;
+}
+
+// Returns whether the member has done its part of the phase up to the cut, or cannot do it.
 bool Journal::is_settled(size_t index) const {
   const Log::Parts* log = members_[index].log;
-  return log == nullptr || !log->access.may(Activity::kBookkeeping) ||
-         log->sync.end().offset >= members_[index].cut_offset;
+  if (log == nullptr || !log->access.may(Activity::kBookkeeping)) return true;
+  const int64_t cut_offset = members_[index].cut_offset;
+  if (log->offsets.file_end().offset < cut_offset && log->has_tail()) return log->tail.stuck;
+  return phase_ == Phase::kWriting || log->sync.end().offset >= cut_offset;
 }
 
 // Returns whether every member is settled.
@@ -479,21 +522,25 @@ bool Journal::start_member_syncs() {
   const double urgency = life_ == Life::kOpen ? shared_->checkpoint_urgency() : 1;
   const bool paced = pace_.update(cut_members_ - next_member_ + syncing_.size(), urgency, now_ns);
   // syncfs passes twice over the files that appends keep dirtying, and fills the disk's queue ahead of the rounds.
-  const bool is_quiet = life_ != Life::kOpen || now_ns >= pace_.disk().last_client_sync_ns() + kJournalTickNs;
+  const bool quiet = is_quiet();
+  const bool writes = phase_ == Phase::kWriting;
   const size_t already_syncing = syncing_.size();
   for (; next_member_ < cut_members_ && syncing_.size() < pace_.max_syncs(); ++next_member_) {
     if (is_settled(next_member_)) continue;
-    if (const uint64_t due_ns = paced ? pace_.next_sync_ns(now_ns, !syncing_.empty()) : now_ns; due_ns > now_ns) {
+    const bool waits = paced && !(writes && quiet);
+    if (const uint64_t due_ns = waits ? pace_.next_sync_ns(now_ns, !syncing_.empty()) : now_ns; due_ns > now_ns) {
       loop_.timers().start(sync_due_, std::min(due_ns, now_ns + kCheckpointPollNs));
       break;
     }
-    const bool offers = is_quiet && next_member_ >= offered_until_ && (!paced || pace_.needs_shared_sync());
+    const bool offers = quiet && !writes && next_member_ >= offered_until_ && (!paced || pace_.needs_shared_sync());
     if (offers) offered_until_ = std::min(cut_members_, next_member_ + kOfferedLogs);
     for (size_t index = next_member_; offers && index < offered_until_; ++index) {
       if (!is_settled(index)) directory_.batch->offer(*members_[index].log);
     }
-    pace_.on_sync_started(now_ns, /*measured=*/paced && !offers && syncing_.empty());
-    directory_.queue.want(*members_[next_member_].log, members_[next_member_].cut_offset);
+    pace_.on_sync_started(now_ns, /*measured=*/paced && !offers && !writes && syncing_.empty());
+    const Member& member = members_[next_member_];
+    writes ? want_in_file(*member.log, member.cut_offset, /*awaited=*/quiet)
+           : directory_.queue.want(*member.log, member.cut_offset);
     syncing_.push_back(next_member_);
   }
   return syncing_.size() > already_syncing;
@@ -536,24 +583,34 @@ void Journal::on_release_done(bool released) {
   }
 }
 
-// An idle journal is emptied, frees its buffers and shrinks, and then it has no timer.
+// An idle journal is emptied, frees its buffers, shrinks and erases its rounds, and then it has no timer.
 void Journal::on_tick() {
   const uint64_t rounds = shared_->rounds();
   const bool quiet = std::exchange(rounds_at_tick_, rounds) == rounds;
   const bool has_work =
       std::exchange(release_failed_, false) || std::ranges::any_of(members_, [](const Member& member) {
-        return member.log == nullptr || !member.kept || member.after_cut.offset >= 0;
+        if (member.log == nullptr || !member.kept || member.after_cut.offset >= 0) return true;
+        return member.log->access.may(Activity::kBookkeeping) && !member.log->tail.stuck;
       });
   if (!has_work && idle()) {
     lane_.free_buffer();
-    request(JournalLane::kTrim);
     entries_.shrink_to_fit();
     members_.shrink_to_fit();
-    if (shared_->above_base_size()) start_tick();
+    trim();
+    const bool awaits_tail = std::ranges::any_of(members_, [](const Member& each) { return each.log->tail.stuck; });
+    if (awaits_tail || shared_->above_base_size()) start_tick();
     return;
+  }
+  for (const Member& member : disk_has_room_for_tails() ? std::span<Member>() : members_) {
+    if (member.log != nullptr) want_in_file(*member.log, INT64_MAX);
   }
   if (phase_ == Phase::kNone && (quiet || loop_.now_ns() - cut_ns_ >= kMaxEntryAgeNs)) want_checkpoint();
   start_tick();
+}
+
+void Journal::trim() {
+  request(JournalLane::kTrim);
+  if (shared_->has_stale_rounds()) loop_.timers().start(erasure_due_, loop_.now_ns() + kErasurePollNs);
 }
 
 }  // namespace pelton::storage

@@ -1,7 +1,7 @@
 // One shard's part of the commit journal in one log directory (docs/design/journal.md).
 //
-// Batches that have been written to their segments are published as entries to a SharedJournal, where one write makes
-// many of them durable. A checkpoint later syncs those segments and releases the entries. A log waits in a queue while
+// Written batches are published as entries to a SharedJournal, where one write makes many of them durable. A checkpoint
+// later writes the tails (log_tail.h), syncs the segments and releases the entries. A log waits in a queue while
 // room for its entry is about to become free. Whatever the journal declines is synced directly by SyncQueue.
 //
 // Invariants:
@@ -43,15 +43,18 @@ class Journal final : JournalClient {
   static uint64_t bulk_bytes(const DiskScheduler& disk);
 
   Journal(Loop& loop, UnsyncedFiles& unsynced, DirectorySync& directory, StorageCounters& counters,
-          std::shared_ptr<SharedJournal> shared, Shard* shard, std::shared_ptr<DiskScheduler> disk);
+          uint64_t tail_budget, std::shared_ptr<SharedJournal> shared, Shard* shard,
+          std::shared_ptr<DiskScheduler> disk);
   ~Journal();
   Journal(const Journal&) = delete;
   Journal& operator=(const Journal&) = delete;
 
+  // Returns whether the journal is likely to take the log's next `bytes`, so that they need not be in the file.
+  bool expects(Log::Parts& log, uint64_t bytes);
   // Adds the batches that end at the log's written end to the next round, if the journal can take them.
   void add(Log::Parts& log, std::span<const iovec> batches, uint64_t bytes);
   // Takes on what add() has left out, now or when there is room, and returns whether it does. The batches are read from
-  // the page cache. Without this, a log that always has a sync in flight would never return to the journal.
+  // memory. Without this, a log that always has a sync in flight would never return to the journal.
   bool catch_up(Log::Parts& log);
   // See SyncQueue::may_change_below.
   bool may_change_below(Log::Parts& log, int64_t end_offset);
@@ -61,6 +64,8 @@ class Journal final : JournalClient {
   bool release_forgotten();
   // Returns whether a destroyed log has a live entry at offset 0, from which a replay may create its directory.
   [[nodiscard]] bool may_rebuild_forgotten() const;
+  // See SyncQueue::keeps_entries.
+  [[nodiscard]] bool keeps_entries(const Log::Parts& log) const;
   // Call when a sync may have ended or a log may have failed.
   void note_progress();
   // Takes no more entries. When all shards of the journal have called it, a last checkpoint removes the file, unless a
@@ -98,10 +103,11 @@ class Journal final : JournalClient {
     uint64_t lane_end;
   };
   enum class Life { kOpen, kDraining, kClosing, kClosed };
-  enum class Phase { kNone, kSyncing, kReleasing };
+  enum class Phase { kNone, kWriting, kSyncing, kReleasing };
   enum class Room { kNow, kAfterRound, kAfterRelease, kNone };
 
-  bool may_take(Log::Parts& log, uint64_t bytes);
+  bool may_take(Log::Parts& log, uint64_t bytes, uint64_t queued_bytes = 0);
+  [[nodiscard]] bool disk_has_room_for_tails() const;
   Room find_room(size_t bytes);
   Room room_for(Log::Parts& log, uint64_t bytes);
   bool read_back(Log::Parts& log, uint64_t bytes);
@@ -124,16 +130,21 @@ class Journal final : JournalClient {
   void want_checkpoint();
   void begin_checkpoint();
   void hurry();
+  void begin_phase(Phase phase);
+  void continue_checkpoint();
+  [[nodiscard]] bool is_quiet() const;
   bool sync_members();
   bool start_member_syncs();
   bool is_settled(size_t index) const;
   void report_synced();
   void on_release_done(bool released);
   void on_tick();
+  void trim();
 
   Loop& loop_;
   DirectorySync& directory_;
   StorageCounters& counters_;
+  const uint64_t tail_budget_;
   std::shared_ptr<SharedJournal> shared_;
   JournalLane& lane_;
   std::vector<Entry> entries_;  // They have been published, but their logs have not been told of a result.
@@ -151,7 +162,8 @@ class Journal final : JournalClient {
   size_t cut_members_ = 0;       // The checkpoint covers this many members, from the first on.
   size_t next_member_ = 0;
   size_t offered_until_ = 0;     // The members before this one have been offered to a shared sync, or are synced.
-  std::vector<size_t> syncing_;  // These members have a checkpoint sync in flight.
+  std::vector<size_t> syncing_;  // These members have the write or the sync of the checkpoint in flight.
+  CheckpointPace::Checkpoint checkpoint_;
   CheckpointPace pace_;
   DiskScheduler::Sync in_flight_;  // It lasts for as long as there are entries.
 
@@ -167,6 +179,7 @@ class Journal final : JournalClient {
   Timer gather_limit_ = Timer::bind<&Journal::flush>(this);
   Timer sync_due_ = Timer::bind<&Journal::note_progress>(this);
   Timer room_due_ = Timer::bind<&Journal::schedule_run>(this);
+  Timer erasure_due_ = Timer::bind<&Journal::trim>(this);
   Timer tick_ = Timer::bind<&Journal::on_tick>(this);
 };
 

@@ -91,6 +91,7 @@ void Log::Parts::take_back(SysError error) {
   storage.appends->drop(*this, error);
   WriteGate::forget(*this);  // The end of the iteration counts what is left.
   offsets.roll_back();
+  tail.goal = std::min(tail.goal, offsets.next());
   sync.journal().gathered_until = 0;  // Other requests get these offsets.
   producers.state().go_back(offsets.next());
   producers.lower_idle_offset(offsets.next());
@@ -159,10 +160,10 @@ ErrorCode Log::Parts::queue_batch(const proto::BatchView& batch, AppendOrigin or
     suspend_or_fail(error);
     return ErrorCode::kKafkaStorageError;
   };
-  Result<bool> full = tail().must_roll(batch, batch.last_offset(), config, now_ms);
+  Result<bool> full = newest_segment().must_roll(batch, batch.last_offset(), config, now_ms);
   // A replica repairs unreadable batches, and continues in a new segment meanwhile.
-  if (!full && full.error().code == EIO && config.replicated && tail().size() > 0) {
-    LogReader(*this).suspect(tail(), tail().base_offset(), full.error());
+  if (!full && full.error().code == EIO && config.replicated && newest_segment().size() > 0) {
+    LogReader(*this).suspect(newest_segment(), newest_segment().base_offset(), full.error());
     full = true;
   }
   if (!full) return fail_with(full.error());
@@ -170,7 +171,7 @@ ErrorCode Log::Parts::queue_batch(const proto::BatchView& batch, AppendOrigin or
   storage.appends->mark_dirty(*this);
   if (*full && !may_roll()) return ErrorCode::kKafkaStorageError;
   if (*full) start_roll();
-  Segment& segment = tail();
+  Segment& segment = newest_segment();
   PendingWrite& write = queued.newest;
   if (write.empty()) write.before = segment.standing();
   producers.state().remember();
@@ -213,7 +214,7 @@ ErrorCode Log::Parts::queue_batch(const proto::BatchView& batch, AppendOrigin or
 void Log::Parts::note_appended(const proto::BatchView& batch, uint64_t position) {
   epochs.note_batch(batch.partition_leader_epoch(), batch.base_offset());
   int64_t last_offset = batch.last_offset();
-  segments.remember_batch(tail().base_offset(),
+  segments.remember_batch(newest_segment().base_offset(),
                           {batch.base_offset(), last_offset, position, static_cast<uint32_t>(batch.size())});
   offsets.assign_below(last_offset + 1);
   bytes_after_resume_point += batch.size();
@@ -222,10 +223,10 @@ void Log::Parts::note_appended(const proto::BatchView& batch, uint64_t position)
 
 bool Log::Parts::rolling() const { return pending && !pending->rolls.empty(); }
 
-Segment& Log::Parts::tail() { return rolling() ? *pending->rolls.back().segment : active(); }
+Segment& Log::Parts::newest_segment() { return rolling() ? *pending->rolls.back().segment : active(); }
 
 void Log::Parts::start_roll() {
-  CHECK(offsets.next() > tail().base_offset(), "a roll needs a new base offset");
+  CHECK(offsets.next() > newest_segment().base_offset(), "a roll needs a new base offset");
   producers.expire(*this, storage.loop.wall_ms());
   producers.state().set_end_offset(offsets.next());
   PendingAppends& queued = storage.appends->pending_of(*this);
@@ -243,7 +244,7 @@ void Log::Parts::start_roll() {
 // The name of the new file becomes durable with the next sync.
 void Log::Parts::activate(std::unique_ptr<Segment> segment) {
   const int64_t base_offset = segment->base_offset();
-  offsets.note_written({base_offset, base_offset, 0});
+  offsets.note_written({base_offset, base_offset, 0}, !has_tail());
   sync.note_roll(active().base_offset(), offsets.written_end());
   segments.push_back(std::move(segment));
   segments.follow_active();
@@ -257,7 +258,7 @@ void Log::Parts::draw_roll_jitter() {
   int64_t most = std::min(config.segment_jitter_ms, config.segment_ms);
   if (most <= 0) return;
   uint64_t drawn = storage.loop.io().random() % static_cast<uint64_t>(most);
-  tail().set_roll_jitter(static_cast<int64_t>(drawn));
+  newest_segment().set_roll_jitter(static_cast<int64_t>(drawn));
 }
 
 void Log::create_files(std::function<void(Status)> done) {
@@ -276,6 +277,7 @@ void Log::abandon_writes(std::function<void()> released) {
 }
 
 void Log::Parts::on_flush_due() {
+  if (tail.stuck) storage.appends->mark_dirty(*this);
   is_catching_up(*this) ? want_catch_up_sync(*this) : storage.syncs->want(*this, offsets.written_end().offset);
   storage.syncs->start();
 }

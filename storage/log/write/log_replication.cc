@@ -31,7 +31,7 @@ proto::ErrorCode append_replicated_batch(Log::Parts& log, const proto::BatchView
   const bool is_marker = is_gap_marker(batch);
   if (is_marker) {
     if (!log.may_roll()) return proto::ErrorCode::kKafkaStorageError;
-    if (log.tail().size() > 0) log.start_roll();
+    if (log.newest_segment().size() > 0) log.start_roll();
     // A repair replaces the segment, so no journal entry may name it.
     log.sync.journal().direct_until = batch.next_offset();
   }

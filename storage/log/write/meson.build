@@ -10,6 +10,7 @@ sources = files(
   'log_creation.cc',
   'log_deletion.cc',
   'log_replication.cc',
+  'log_tail.cc',
   'resume_points.cc',
   'sync_batch.cc',
   'sync_queue.cc',

@@ -23,7 +23,7 @@ void ResumePoints::take_if_due(Log::Parts& log, const proto::BatchView& batch, u
 
 void ResumePoints::forget(Log::Parts& log) {
   log.resume_points.reset();
-  log.bytes_after_resume_point = log.tail().size();
+  log.bytes_after_resume_point = log.newest_segment().size();
 }
 
 ResumePoints::~ResumePoints() {

@@ -27,7 +27,7 @@ bool SyncBatch::enabled() const {
 }
 
 void SyncBatch::offer(Log::Parts& log) {
-  if (enabled() && log.sync.end().offset < log.offsets.written_end().offset) queue_.want(log, log.sync.goal());
+  if (enabled() && log.sync.end().offset < log.offsets.file_end().offset) queue_.want(log, log.sync.goal());
 }
 
 bool SyncBatch::queue_is_long() const {
@@ -89,7 +89,7 @@ void SyncBatch::continue_start() {
 void SyncBatch::add(Log::Parts& log) {
   const bool due = SyncQueue::is_due(log);
   const bool offered = log.access.may(Activity::kBookkeeping) && log.config.synced() &&
-                       log.sync.end().offset < log.offsets.written_end().offset;
+                       log.sync.end().offset < log.offsets.file_end().offset;
   if (!due && !offered) return;
   SyncPlan& plan = plans_.emplace_back();
   queue_.plan(log, plan, due);

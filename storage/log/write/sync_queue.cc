@@ -11,6 +11,7 @@
 #include "storage/log/write/append_queue.h"
 #include "storage/log/write/catch_up.h"
 #include "storage/log/write/cut_barrier.h"
+#include "storage/log/write/log_tail.h"
 #include "storage/log/write/resume_points.h"
 #include "storage/log/write/sync_batch.h"
 #include "storage/log/write/write_gate.h"
@@ -117,6 +118,9 @@ void SyncQueue::want(Log::Parts& log, int64_t offset) {
   log.sync.raise_goal(offset);
   log.writeback.sync_requested = true;
   Writeback::make_way(log);
+  // The end of the tail's write asks again. What is in the file does not wait for a tail that is stuck.
+  want_in_file(log, offset);
+  if (log.has_tail() && offset > log.offsets.file_end().offset && !log.tail.stuck) return;
   if (!log.sync.in_flight() && !log.ListHook<SyncTag>::is_linked()) log.sync.directory()->wanted.push_back(log);
 }
 
@@ -189,8 +193,8 @@ void SyncQueue::note_written(Log::Parts& log, std::span<const iovec> batches, ui
     if (is_catching_up(log)) return;  // The journal would grow for a shard on which no client waits yet.
     auto shared = journal_groups_ ? journal_groups_->journal(shard_->id(), within.path)
                                   : std::make_shared<SharedJournal>(within.path, journal_options_, 1);
-    within.journal = std::make_unique<Journal>(loop_, unsynced_, within, counters_, std::move(shared), shard_,
-                                               log.home->scheduler);
+    within.journal = std::make_unique<Journal>(loop_, unsynced_, within, counters_, log.storage.tail_budget->limit,
+                                               std::move(shared), shard_, log.home->scheduler);
   }
   within.journal->add(log, batches, bytes);
 }
@@ -201,6 +205,10 @@ void SyncQueue::note_cut(Log::Parts& log) { log.sync.journal().direct_until = lo
 bool SyncQueue::may_change_below(Log::Parts& log, int64_t end_offset) {
   Journal* journal = journal_of(log);
   return journal == nullptr || journal->may_change_below(log, end_offset);
+}
+
+bool SyncQueue::keeps_entries(const Log::Parts& log) {
+  return journal_of(log) != nullptr && journal_of(log)->keeps_entries(log);
 }
 
 void SyncQueue::close_journals() {
@@ -300,8 +308,11 @@ bool SyncQueue::is_due(Log::Parts& log) {
     uint64_t bytes = log.segments.bytes_between(durable, log.offsets.written_end());
     log.sync.journal().writes_bulk = bytes > Journal::bulk_bytes(*log.home->scheduler);
   }
-  bool goal_reached = std::min(log.sync.goal(), log.offsets.written_end().offset) <= log.sync.end().offset;
-  return log.access.may(Activity::kBookkeeping) && (!goal_reached || has_new_files(log));
+  if (!log.access.may(Activity::kBookkeeping)) return false;
+  want_in_file(log, log.sync.goal());
+  const LogPosition& file_end = log.offsets.file_end();
+  if (std::min(log.sync.goal(), file_end.offset) > log.sync.end().offset) return true;
+  return has_new_files(log) && file_end.segment_base == log.active().base_offset();
 }
 
 // Returns whether the sync covers records that a client waits for, unlike that of a checkpoint or a catch-up.
@@ -328,8 +339,8 @@ void SyncQueue::plan(Log::Parts& log, SyncPlan& sync, bool due) {
   }
   // The roll of a log that is not synced after every write does not ask for the records in the new segment.
   int64_t active = log.active().base_offset();
-  bool closed_only = !log.config.synced() && log.sync.goal() <= active;
-  sync.covers = closed_only ? LogPosition{active, active, 0} : log.offsets.written_end();
+  bool closed_only = !log.config.synced() && log.sync.goal() <= active && active <= log.offsets.file_end().offset;
+  sync.covers = closed_only ? LogPosition{active, active, 0} : log.offsets.file_end();
   sync.next_segment = log.segments[first_unsynced(log)].base_offset();
   sync.last_segment = sync.covers.offset > active ? active : active - 1;
   sync.log = &log;

@@ -169,6 +169,8 @@ class SyncQueue {
   static void note_cut(Log::Parts& log);
   // Returns whether no live journal entry refers to offsets below `end_offset`. Until then, call it repeatedly.
   bool may_change_below(Log::Parts& log, int64_t end_offset);
+  // Returns whether the last checkpoint of a closed journal has left entries of the log in it.
+  static bool keeps_entries(const Log::Parts& log);
   // Empties and removes the journals, for a shutdown. idle() returns true when that is done.
   void close_journals();
   // Call before the shard is torn down. The journals keep their entries, as they would after a crash.

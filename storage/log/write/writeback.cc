@@ -63,7 +63,7 @@ Writeback::Dirty Writeback::find_dirty(const Log::Parts& log) const {
   for (size_t i = log.segments.size(); i > 0 && log.segments[i - 1].base_offset() >= base; --i) {
     Segment& segment = log.segments[i - 1];
     const uint64_t begin = segment.base_offset() == base ? position : 0;
-    const uint64_t end = i == log.segments.size() ? segment.written() / unit * unit : segment.written();
+    const uint64_t end = i == log.segments.size() ? segment.file_end() / unit * unit : segment.file_end();
     if (begin >= end) continue;
     const uint64_t before_goal = segment.base_offset() < log.writeback.goal ? end - begin : 0;
     dirty = {&segment, begin, end, dirty.total_bytes + (end - begin), dirty.bytes_before_goal + before_goal};

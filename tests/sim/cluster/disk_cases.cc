@@ -200,7 +200,51 @@ void require_handover(Script& s, int32_t from) {
   s.await_leader(s.state().leader);
 }
 
+// Otherwise the journal takes the first appends to a full disk.
+void turn_tails_off(Script& s) {
+  for (const int32_t id : kBrokerIds) s.machine(id).process.shard(0).storage.tail_budget->limit = 0;
+}
+
+// Returns when the next batch would join a tail on every broker.
+void create_with_journals(Script& s) {
+  for (const int32_t id : kBrokerIds) {
+    s.shut_down(id);
+    s.machine(id).process.config().journal_bytes = 1 << 20;
+    s.start(id);
+    s.await_healthy();
+  }
+  s.create();
+  s.commit("a");
+  s.run_for(5 * kSecond);
+}
+
+void unwritable_tail_hands_over(Script& s) {
+  create_with_journals(s);
+  s.commit("b");
+  s.require(s.replica(1, s.route)->log().file_end().offset == 1, "the batch is in the tail");
+  s.machine(1).disk.set_space(0);
+  s.await("a handover", [&] { return !has(s.state().isr, 1); });
+  s.commit("c");
+  s.machine(1).disk.set_space(std::nullopt);
+  s.require_log("abc");
+  s.move_leader(1);
+}
+
+void no_replica_can_write_its_tail(Script& s) {
+  create_with_journals(s);
+  s.commit("b");
+  for (const int32_t id : kBrokerIds) s.machine(id).disk.set_space(0);
+  s.run_for(4 * kHandoverNs);
+  s.require(s.state().leader > 0 && s.read(s.state().leader) == "ab", "a replica keeps serving reads");
+  s.require(try_write(s, -1) != proto::ErrorCode::kNone, "appends are refused");
+  for (const int32_t id : kBrokerIds) s.machine(id).disk.set_space(std::nullopt);
+  s.await_healthy();
+  s.commit("c");
+  s.require_log("abc");
+}
+
 void full_disk_hands_over(Script& s) {
+  turn_tails_off(s);
   s.create();
   s.commit("a");
   s.machine(1).disk.set_space(0);
@@ -214,6 +258,7 @@ void full_disk_hands_over(Script& s) {
 }
 
 void all_disks_are_full(Script& s) {
+  turn_tails_off(s);
   s.create();
   s.commit("a");
   s.commit("b");
@@ -752,6 +797,8 @@ constexpr DirectedCase kDiskCases[] = {
     {"failed_copy_vouches_for_no_other", failed_copy_vouches_for_no_other},
     {"killed_while_waiting_for_controller", killed_while_waiting_for_controller},
     {"full_disk_hands_over", full_disk_hands_over},
+    {"unwritable_tail_hands_over", unwritable_tail_hands_over},
+    {"no_replica_can_write_its_tail", no_replica_can_write_its_tail},
     {"all_disks_are_full", all_disks_are_full},
     {"hung_disk_hands_over", hung_disk_hands_over},
     {"failed_write", [](Script& s) { failed_disk_returns(s, /*sync_fails=*/false); }},

@@ -76,6 +76,8 @@ foreach name : [
   'failed_copy_vouches_for_no_other',
   'killed_while_waiting_for_controller',
   'full_disk_hands_over',
+  'unwritable_tail_hands_over',
+  'no_replica_can_write_its_tail',
   'all_disks_are_full',
   'hung_disk_hands_over',
   'failed_write',

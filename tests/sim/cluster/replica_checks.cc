@@ -15,9 +15,19 @@
 #include "storage/log/core/log_compaction.h"
 #include "storage/log/core/log_findings.h"
 #include "storage/producer/producer_map.h"
+#include "storage/segment/segment.h"
 
 namespace pelton::sim {
 namespace {
+
+// Adds what the log has only in memory to the contents of a segment's file.
+std::string with_tail(storage::Log& log, const std::string& path, std::string bytes) {
+  if (log.file_end().offset == log.written_end().offset) return bytes;
+  const auto last = log.read(log.written_end().offset - 1, 1, log.written_end(), true);
+  if (!last || !last->pin || last->pin.segment().path(storage::kLogSuffix) != path) return bytes;
+  bytes.resize(log.file_end().position);
+  return bytes += as_text(last->pin.segment().tail()->copy());
+}
 
 bool add_stored_records(Bytes segment, std::map<int64_t, StoredRecord>& out) {
   proto::BatchIterator batches(segment);
@@ -169,12 +179,13 @@ void compare_producers(Cluster& cluster, const Route& route) {
 }  // namespace
 
 std::map<int64_t, StoredRecord> stored_records(Cluster& cluster, int32_t broker, const Route& route) {
-  const storage::Log& log = cluster.replica(broker, route)->log();
+  storage::Log& log = cluster.replica(broker, route)->log();
   const SimDisk& disk = cluster.machine(broker).disk;
   std::map<int64_t, StoredRecord> records;
   for (const std::string& name : disk.names_in(log.directory())) {
     std::string path = log.directory() + "/" + name;
-    if (name.ends_with(".log") && !add_stored_records(as_bytes(disk.contents_of(path)), records)) {
+    if (name.ends_with(".log") &&
+        !add_stored_records(as_bytes(with_tail(log, path, disk.contents_of(path))), records)) {
       cluster.report.fail(fmt::format("{} on broker {} is corrupt", path, broker), kPromiseBroken);
     }
   }

@@ -127,7 +127,12 @@ void Script::accept_loss(int32_t broker) {
   }
 }
 
-StoredBatch Script::batch_at(int32_t broker, int64_t offset) const {
+StoredBatch Script::batch_at(int32_t broker, int64_t offset) {
+  await("the batch in its file", [&] {
+    broker::Partition* partition = replica(broker, route);
+    return partition == nullptr ||
+           partition->log().file_end().offset > std::min(offset, partition->log().written_end().offset - 1);
+  });
   for (const StoredBatch& each : damage.batches(broker, route)) {
     if (each.next_offset > offset) return each;
   }

@@ -223,8 +223,18 @@ void SimDisk::tear_as_ordered(const Write& write) {
 }
 
 // A journal begins with two control blocks, and it is filled with zeros before its first use.
+bool SimDisk::is_round(const Write& write) {
+  return write.durable && write.position >= 2 * kDirectAlignment && !is_all_zeros(write.bytes);
+}
+
+bool SimDisk::overlaps_earlier_round(uint64_t id, const Write& write) const {
+  return is_round(write) && std::any_of(writes_.begin(), writes_.lower_bound(id), [&](const auto& earlier) {
+           return earlier.second.file == write.file && is_round(earlier.second);
+         });
+}
+
 void SimDisk::count_journal_write(const Write& write) {
-  if (write.position < 2 * kDirectAlignment || is_all_zeros(write.bytes)) return;
+  if (!is_round(write)) return;
   world_.count(Fault::kJournalWrite);
   uint64_t last = std::exchange(last_journal_position_[write.file->id()], write.position);
   if (write.position < last) world_.count(Fault::kJournalWrap);
@@ -277,6 +287,7 @@ int64_t SimDisk::finish_write(uint64_t id, const iovec* pieces, int count) {
   Write write = std::move(writes_.extract(id).mapped());
   CHECK(open_.contains(write.fd), "a file was closed while a write to it was in flight");
   CHECK(write.bytes == joined(pieces, count), "the bytes of a write changed while it was in flight");
+  if (overlaps_earlier_round(id, write)) world_.count(Fault::kRoundsOutOfOrder);
   uint64_t unit = write.durable ? kDirectAlignment : 1;
   if (write.bytes.size() > unit && world_.chance(faults.short_write)) {
     world_.count(Fault::kShortWrite);
@@ -296,6 +307,9 @@ std::pair<uint64_t, uint64_t> SimDisk::newest_durable_write() const {
 }
 
 void SimDisk::interrupt_writes() {
+  for (const auto& [id, write] : writes_) {
+    if (overlaps_earlier_round(id, write)) world_.count(Fault::kCrashWithRounds);
+  }
   uint64_t ordered = faults.sector_arrives ? newest_durable_write().first : 0;
   for (const auto& [id, write] : std::exchange(writes_, {})) {
     if (write.durable) {

@@ -206,6 +206,8 @@ class SimDisk : public FileSystem {
   void put(const Write& write, uint64_t from, uint64_t to);
   void tear(const Write& write);
   void tear_as_ordered(const Write& write);
+  static bool is_round(const Write& write);
+  [[nodiscard]] bool overlaps_earlier_round(uint64_t id, const Write& write) const;
   void count_journal_write(const Write& write);
   void interrupt_writes();
   Result<Place> find(const std::string& path) const;

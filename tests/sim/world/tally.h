@@ -64,6 +64,9 @@ enum class Fault : size_t {
   kRetention,           // A client sees that retention has raised the log start offset.
   kJournalWrite,        // A kDurableWrite with entries has completed.
   kJournalWrap,
+  kRoundsOutOfOrder,    // A round has completed before an earlier one.
+  kCrashWithRounds,     // Several rounds were in flight.
+  kCrashWithTail,
   kJournalReplay,       // A startup has restored records from a journal.
   kCrashInReplay,       // A crash interrupts a startup that has found a journal.
   kStartWithUnopenedLogs,
@@ -172,7 +175,8 @@ inline constexpr std::array<std::string_view, static_cast<size_t>(Fault::kCount)
     "interrupted tasks", "kills at a start", "power losses between processes", "graceful restarts",
     "crashes in a shutdown", "changed shard counts", "starts without a journal", "crashes with a resume point",
     "changes of flush.messages",
-    "DeleteRecords requests", "deletions by retention", "journal writes", "journal wraps", "replays",
+    "DeleteRecords requests", "deletions by retention", "journal writes", "journal wraps",
+    "rounds out of order", "crashes with several rounds", "crashes with tails", "replays",
     "crashes in a replay", "starts with unopened logs", "exits with unopened logs", "reports of writeback pressure",
     "shared syncs", "writeback steps", "steps that shrink a deleted file",
     "expired locks", "renewed locks", "stale acknowledgements", "dropped share sessions", "rejected records",

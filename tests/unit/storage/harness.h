@@ -574,8 +574,7 @@ class Harness {
     auto slice = log->read(offset, max_bytes, log->written_end(), whole);
     if (!slice || slice->length == 0) return {};
     std::string bytes(slice->length, '\0');
-    auto got = io.fs.pread(slice->file, MutableBytes(reinterpret_cast<uint8_t*>(bytes.data()), bytes.size()),
-                           slice->position);
+    auto got = slice->read(io.fs, MutableBytes(reinterpret_cast<uint8_t*>(bytes.data()), bytes.size()));
     EXPECT_EQ(*got, bytes.size());
     return bytes;
   }

@@ -78,7 +78,8 @@ RecoveryPlan plan_recovery(const BrokerIds& replicas, const CopiesByBroker& copi
   for (const int32_t broker : replicas) {
     if (plan.refusal.empty()) plan.refusal = doubt_about(copies, broker);
   }
-  if (plan.refusal.empty() && replicas.size() == 1 && chosen.state == CopyState::kUnverified && chosen.end_offset == 0) {
+  if (plan.refusal.empty() && replicas.size() == 1 && chosen.state == CopyState::kUnverified &&
+      chosen.end_offset == 0) {
     plan.refusal = "a reassignment has left only an empty replica; copy the previous one from its -stray directory";
   }
   if (!plan.refusal.empty() && can_force) plan.refusal += ", or add --force to give up its records";

@@ -1,8 +1,7 @@
-"""This broker and the last release replay each other's commit journal, and that release refuses a later version."""
+"""This broker replays the commit journal of the last release, and that release refuses the journal of this broker."""
 
 import os
 
-from tests.compatibility import stored_journals
 from tests.e2e.case import case, expect, expect_equal
 from tests.support import brokers, journals, kafka_codec, processes, released
 from tests.support.cluster import own_cluster
@@ -11,7 +10,6 @@ from tests.support.connection import Connection
 _TOPIC, _PARTITIONS = "orders", 4
 _SETTINGS = {"pelton.shards": 2}
 _REFUSAL = "a newer release wrote the commit journal"
-_LATER_VERSION = 1000  # No release knows this version of the journal.
 # The broker syncs the segments of an idle journal after a second, so a stalled test can find nothing to cut.
 _ATTEMPTS, _REQUESTS = 10, 30
 
@@ -50,11 +48,8 @@ class _Node:
             self.start_and_compare(self.broker.binary)
         raise AssertionError("the segments were always synced before the kill")
 
-    def expect_refusal_of_a_later_version(self, binary):
+    def expect_refusal(self, binary):
         self.broker.binary = binary
-        originals = {path: path.read_bytes() for path in journals.live(self.broker.data_dir)}
-        for path in originals:
-            stored_journals.set_version(path, _LATER_VERSION)
         before = self._segments_and_journals()
         environment = os.environ | getattr(self.broker, "environment", {})
         done = processes.run(self.broker.command(), timeout=60, check=False, env=environment)
@@ -63,8 +58,6 @@ class _Node:
         after = self._segments_and_journals()
         changed = sorted(path for path in before.keys() | after.keys() if before.get(path) != after.get(path))
         expect_equal(changed, [], "segments and journals that the refusing release has changed")
-        for path, data in originals.items():
-            path.write_bytes(data)
 
     def _segments_and_journals(self):
         folder = self.broker.data_dir
@@ -78,9 +71,7 @@ def _upgrade_and_go_back(node):
     node.start_and_compare(current)
 
     node.kill_with_live_entries()
-    node.expect_refusal_of_a_later_version(release)
-    node.start_and_compare(release)
-    node.broker.stop()
+    node.expect_refusal(release)
     node.start_and_compare(current)
 
     node.produce()

@@ -70,7 +70,8 @@ struct Directory {
   void end_round() {
     const size_t length = round.size();
     round.resize(padded_round_size(length));
-    seal_journal_round(kJournalId, sequence++, round.data(), length);
+    seal_journal_round({kJournalId, sequence, static_cast<uint32_t>(length), sequence}, round.data());
+    ++sequence;
     file << as_text(round) << std::flush;
     round.resize(kJournalRoundHeader);
   }

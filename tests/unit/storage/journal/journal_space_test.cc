@@ -13,20 +13,58 @@ namespace {
 
 constexpr uint64_t position_of(uint64_t block) { return kJournalRingStart + (block * kJournalBlock); }
 
+// Returns the position of a round that ends at once.
+uint64_t write(JournalSpace& space, uint64_t blocks, uint64_t preferred_end = UINT64_MAX) {
+  const JournalExtent round = space.take(blocks * kJournalBlock, preferred_end);
+  space.on_round_ended(round);
+  return round.position;
+}
+
 TEST(JournalSpace, SpaceThatIsAddedAfterAWrapIsUsedAtOnce) {
   JournalSpace space;
   space.extend(position_of(4));
-  EXPECT_EQ(space.take(2 * kJournalBlock, UINT64_MAX), position_of(0));
+  EXPECT_EQ(write(space, 2), position_of(0));
   space.cut();
   space.release();
-  EXPECT_EQ(space.take(3 * kJournalBlock, UINT64_MAX), position_of(0));
+  EXPECT_EQ(write(space, 3), position_of(0));
   space.cut();
-  EXPECT_EQ(space.take(kJournalBlock, UINT64_MAX), position_of(3));
+  EXPECT_EQ(write(space, 1), position_of(3));
   space.release();
-  EXPECT_EQ(space.take(3 * kJournalBlock, UINT64_MAX), position_of(0));
+  EXPECT_EQ(write(space, 3), position_of(0));
   EXPECT_EQ(space.room(), 0U);
   space.extend(position_of(6));
-  EXPECT_EQ(space.take(2 * kJournalBlock, UINT64_MAX), position_of(4));
+  EXPECT_EQ(write(space, 2), position_of(4));
+}
+
+TEST(JournalSpace, ACutDoesNotPassARoundInFlight) {
+  JournalSpace space;
+  space.extend(position_of(2));
+  write(space, 1);
+  const JournalExtent in_flight = space.take(kJournalBlock, UINT64_MAX);
+  space.cut();
+  space.on_round_ended(in_flight);
+  space.release();
+  EXPECT_EQ(space.live(), kJournalBlock);
+  EXPECT_EQ(space.room(), kJournalBlock);
+}
+
+TEST(JournalSpace, OnlyOldReleasedRoundsThatNothingHasOverwrittenAreErased) {
+  JournalSpace space;
+  space.extend(position_of(8));
+  write(space, 6);
+  space.cut();
+  space.release();
+  space.age();
+  EXPECT_FALSE(space.take_stale(UINT64_MAX));
+  ASSERT_EQ(write(space, 4), position_of(0));
+  space.age();
+  const JournalExtent erased = space.take_stale(UINT64_MAX).value();
+  EXPECT_EQ(erased.position, position_of(4));
+  EXPECT_EQ(erased.end(), position_of(6));
+  EXPECT_EQ(space.room(), 2 * kJournalBlock);
+  space.on_erased(erased);
+  EXPECT_EQ(space.room(), 4 * kJournalBlock);
+  EXPECT_FALSE(space.has_stale());
 }
 
 TEST(JournalSpace, NoLiveRoundIsOverwrittenOrCutOff) {
@@ -51,7 +89,7 @@ TEST(JournalSpace, NoLiveRoundIsOverwrittenOrCutOff) {
       space.release();
       std::ranges::replace(blocks, kBeforeCut, kFree);
     } else if (count * kJournalBlock <= space.room()) {
-      const uint64_t first = (space.take(count * kJournalBlock, position_of(40)) - kJournalRingStart) / kJournalBlock;
+      const uint64_t first = (write(space, count, position_of(40)) - kJournalRingStart) / kJournalBlock;
       for (uint64_t i = first; i < first + count; ++i) ASSERT_EQ(std::exchange(blocks.at(i), kSinceCut), kFree);
     }
     ASSERT_EQ(space.live(), (blocks.size() - std::ranges::count(blocks, kFree)) * kJournalBlock);

@@ -37,12 +37,14 @@ void expect_answers(const AccessState& state) {
   const bool in_place = !state.has(kSwitch);
   const bool named = in_place && !state.has(kRenames);
   const bool merged = !state.has(kSwap);
+  const bool in_file = !state.has(kTail);
   const std::vector<std::pair<Activity, bool>> granted = {{kCreation, running && whole && made && named && merged},
                                                           {kTruncation, running && whole},
-                                                          {kCut, running && made && in_place},
+                                                          {kCut, running && made && in_place && in_file},
                                                           {kRenames, running && whole && named},
                                                           {kSwap, running && whole && merged && in_place},
                                                           {kSwitch, whole && made && named && merged},
+                                                          {kTail, running && whole && made && in_place},
                                                           {kRead, whole},
                                                           {kUpdate, whole},
                                                           {kBookkeeping, running},
@@ -56,7 +58,7 @@ void expect_answers(const AccessState& state) {
                                                           {kCompaction, running && whole},
                                                           {kUpload, running && whole && made},
                                                           {kVerification, running && whole && named},
-                                                          {kRepair, running && whole && named && merged},
+                                                          {kRepair, running && whole && named && merged && in_file},
                                                           {kCopy, whole && made && merged}};
   ASSERT_EQ(granted.size(), SegmentAccess::kActivities);
   for (const auto& [activity, expected] : granted) {

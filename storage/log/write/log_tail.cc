@@ -1,0 +1,151 @@
+#include "storage/log/write/log_tail.h"
+
+#include <algorithm>
+#include <cerrno>
+#include <utility>
+
+#include "storage/file/open_file.h"
+#include "storage/log/write/append_queue.h"
+#include "storage/log/write/catch_up.h"
+#include "storage/log/write/sync_queue.h"
+
+namespace pelton::storage {
+namespace {
+
+// A round waits behind the write of a whole tail. Each tail draws its size, so logs with equal rates do not all reach
+// it together.
+constexpr uint32_t kMinDueBytes = uint32_t{64} << 10;
+constexpr uint32_t kMaxDueBytes = uint32_t{192} << 10;
+// Beyond this, the batches wait for the write in flight.
+constexpr uint64_t kMaxTailBytes = uint64_t{512} << 10;
+// The batch after a tail waits for a file thread, so a log does not alternate between the two ways.
+constexpr uint64_t kTailPauseNs = 1'000'000'000;
+
+Segment& segment_of_tail(const Log::Parts& log) { return log.segments.holding(log.offsets.file_end().segment_base); }
+
+void pause_tail(Log::Parts& log) { log.tail.paused_until_ns = log.storage.loop.now_ns() + kTailPauseNs; }
+
+bool may_join(Log::Parts& log, uint64_t bytes) {
+  if (log.tail.stuck || log.tail.goal > log.offsets.written_end().offset || !log.access.may(Activity::kTail)) {
+    return false;
+  }
+  const uint64_t size = log.active().written() - log.active().file_end();
+  // The metadata of tiered topics may use the disk's reserve, which no tail does.
+  return size + bytes <= kMaxTailBytes && log.storage.tail_budget->has_room(bytes) && !log.home->short_of_space() &&
+         !is_catching_up(log) && !log.directory->contains("/__remote_log_metadata-") &&
+         log.sync.directory()->journal->expects(log, bytes);
+}
+
+}  // namespace
+
+bool join_tail(Log::Parts& log, const PendingWrite& batches) {
+  if (!log.config.synced() || !log.sync.directory()->journal) return false;
+  if (!may_join(log, batches.bytes)) pause_tail(log);
+  if (log.storage.loop.now_ns() < log.tail.paused_until_ns) return false;
+  Segment& active = log.active();
+  if (!log.has_tail()) {
+    log.access.begin(Activity::kTail);
+    active.set_tail(std::make_shared<FileTail>(log.storage.tail_budget, active.written()));
+    log.tail.due_bytes = kMinDueBytes + (log.storage.loop.io().random() % (kMaxDueBytes - kMinDueBytes));
+  }
+  active.tail()->append(batches.pieces);
+  return true;
+}
+
+void want_in_file(Log::Parts& log, int64_t offset, bool awaited) {
+  offset = std::min(offset, log.offsets.written_end().offset);
+  TailState& state = log.tail;
+  if (offset <= std::max(log.offsets.file_end().offset, awaited ? state.awaited_goal : state.goal)) return;
+  state.goal = std::max(state.goal, offset);
+  if (awaited) state.awaited_goal = offset;
+  log.storage.appends->mark_dirty(log);
+}
+
+void clear_tail(Log::Parts& log) {
+  pause_tail(log);
+  want_in_file(log, INT64_MAX);
+}
+
+bool may_after_tail(Log::Parts& log, Activity activity) {
+  if (log.access.may(activity)) return true;
+  if (log.has_tail()) clear_tail(log);
+  return false;
+}
+
+bool is_tail_due(const Log::Parts& log) {
+  if (!log.has_tail()) return false;
+  const Segment& segment = segment_of_tail(log);
+  if (&segment != &log.active()) return !log.access.is_active(Activity::kRenames);
+  return log.tail.stuck || log.tail.goal > log.offsets.file_end().offset || !log.config.synced() ||
+         segment.tail()->size() >= log.tail.due_bytes;
+}
+
+std::optional<JournaledBatches> copy_tail(const Log::Parts& log) {
+  if (!log.has_tail()) return std::nullopt;
+  const LogPosition& begin = log.offsets.file_end();
+  return JournaledBatches{.segment_base = begin.segment_base,
+                          .position = begin.position,
+                          .base_offset = begin.offset,
+                          .next_offset = log.offsets.written_end().offset,
+                          .bytes = segment_of_tail(log).tail()->copy()};
+}
+
+void drop_tail(Log::Parts& log) {
+  if (!log.has_tail()) return;
+  segment_of_tail(log).set_tail(nullptr);
+  log.access.end(Activity::kTail);
+  log.tail.stuck = false;
+  log.offsets.note_in_file(log.offsets.written_end());
+}
+
+TailWrite::TailWrite(Log::Parts& log, bool starts_writeback)
+    : tail_(segment_of_tail(log).tail()),
+      pieces_(tail_->pieces()),
+      position_(tail_->begin()),
+      end_{log.offsets.written_end().offset, log.offsets.file_end().segment_base, tail_->end()},
+      path_(segment_of_tail(log).path(kLogSuffix)),
+      home_(log.home),
+      starts_writeback_(starts_writeback) {}
+
+Status TailWrite::perform(FileSystem& files) { return outcome_ = write(files); }
+
+// What a failed write has left in the file stays, because the next one writes the same bytes there.
+Status TailWrite::write(FileSystem& files) {
+  if (home_->short_of_space()) return sys_error(ENOSPC);
+  const Result<OpenFile> file = OpenFile::open(files, path_, OpenMode::kReadWrite);
+  const Result<uint64_t> size = file ? files.size(file->fd()) : std::unexpected(file.error());
+  if (!size) return std::unexpected(size.error());
+  if (*size < position_ || *size > end_.position) return sys_error(ENOENT);  // Somebody has replaced the file.
+  ++calls_;
+  const Status wrote = files.pwritev(file->fd(), pieces_.data(), static_cast<int>(pieces_.size()), position_);
+  if (!wrote || !starts_writeback_) return wrote;
+  const Status started = files.start_write_back(file->fd(), position_, end_.position - position_);
+  writeback_failed_ = !started;
+  return started;
+}
+
+void TailWrite::note_result(Log::Parts& log) const {
+  log.storage.counters.writes += calls_;
+  if (!log.has_tail() || segment_of_tail(log).tail() != tail_) return;
+  if (writeback_failed_) {
+    if (log.sync.directory()->marks) log.sync.directory()->marks->note_failed_sync();
+    return log.fail(outcome_.error());
+  }
+  log.tail.stuck = !outcome_;
+  if (outcome_ && end_.offset == log.offsets.written_end().offset) {
+    drop_tail(log);
+  } else if (outcome_) {
+    segment_of_tail(log).tail()->drop_before(end_.position);
+    log.offsets.note_in_file(end_);
+  }
+  WritebackState& written_back = log.writeback;
+  const auto clean_end = std::max(std::pair(written_back.segment_base, written_back.position),
+                                  std::pair(log.sync.end().segment_base, log.sync.end().position));
+  if (outcome_ && starts_writeback_ && clean_end == std::pair(end_.segment_base, position_)) {
+    written_back.segment_base = end_.segment_base;
+    written_back.position = end_.position;
+  }
+  if (log.sync.goal() > log.sync.end().offset) log.storage.syncs->want(log, log.sync.goal());
+}
+
+}  // namespace pelton::storage
