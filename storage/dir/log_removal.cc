@@ -183,7 +183,13 @@ void LogRemoval::remove(std::unique_ptr<Log> log, const TopicPartition& id, File
     // A copy that is kept should have every record. The rename follows this job.
     storage_.files->work().run(
         *parts.directory, nullptr,
-        [write = TailWrite(parts, false)](FileSystem& disk) mutable { return write.perform(disk); }, nullptr);
+        [write = TailWrite(parts, false)](FileSystem& disk) mutable { return write.write(disk); },
+        [name = id.directory_name(), first = log->file_end().offset](Status wrote) {
+          if (wrote) return;
+          log_error(
+              "The -stray copy of {} lacks the records from offset {} on: {}. Do not prefer it to another replica",
+              name, first, to_string(wrote.error()));
+        });
   }
   if (parts.sync.mark()) parts.sync.directory()->marks->set(*parts.sync.mark(), 0);
   add(*log->home(),

@@ -121,7 +121,7 @@ class JournalReplay::Pass {
     if (found.damaged) {
       log_error(
           "The commit journal {0} is damaged. {2} readable entries are replayed, and after that it is kept as {0}{1}. "
-          "After a power loss, acknowledged records may be missing and their offsets may be used again; check the disk",
+          "Acknowledged records may be missing and their offsets may be used again; check the disk",
           path, kUnreplayedSuffix, entries);
     } else if (context_.emptied && entries > 0) {
       file.set_aside = true;

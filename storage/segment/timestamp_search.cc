@@ -37,6 +37,10 @@ Answer find_record(const TimestampSearch& search, const proto::BatchView& batch,
 
 Answer search_until(const TimestampSearch& search, uint64_t end, const TimestampSearch::Limits& limits,
                     proto::CodecContexts* contexts) {
+  if (!search.copy.empty()) {
+    if (search.copy.size() > limits.batch) return std::nullopt;
+    return find_record(search, proto::BatchView(search.copy), limits.output, contexts);
+  }
   HeaderReader headers(*search.files, search.file, search.position, end);
   std::vector<uint8_t> batch;
   size_t looked_at = 0;
@@ -63,7 +67,24 @@ Answer TimestampSearch::run(const Limits& limits, proto::CodecContexts* contexts
   return search_until(*this, end, limits, contexts);
 }
 
+Status TimestampSearch::copy_first_candidate() {
+  HeaderReader headers(*files, file, position, end);
+  ReadStep step = headers.next();
+  while (step == ReadStep::kBatch && !may_hold_record(*this, headers.header())) step = headers.next();
+  if (step == ReadStep::kFailed) return std::unexpected(headers.error());
+  if (step == ReadStep::kBad) return sys_error(EBADMSG);
+  position = end = headers.position();
+  if (step == ReadStep::kEnd) return {};
+  segment_end = headers.header().next_offset();
+  end += headers.size();
+  copy.resize(headers.size());
+  const Result<size_t> got = files->pread(file, copy, position);
+  return got ? Status() : std::unexpected(got.error());
+}
+
 Status TimestampSearch::prefetch() {
+  prefetched_bytes = static_cast<uint32_t>(copy.size());
+  if (!copy.empty()) return {};
   HeaderReader headers(*files, file, position, end);
   for (size_t skipped = 0; prefetched_bytes == 0; ++skipped) {
     const ReadStep step = headers.next();

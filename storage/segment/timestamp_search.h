@@ -7,6 +7,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <vector>
 
 #include "proto/compression/compression.h"
 #include "reactor/base/result.h"
@@ -34,6 +35,9 @@ struct TimestampSearch {
   // Searches that batch like run(), and moves `position` past it.
   Result<std::optional<TimestampOffset>> run_prefetched(proto::CodecContexts* contexts);
 
+  // Narrows the search to a copy of the first batch that may hold the record, or to nothing. `files` reads the tail.
+  Status copy_first_candidate();
+
   FileSystem* files = nullptr;
   FileFd file = -1;
   SegmentPin pin;
@@ -41,6 +45,7 @@ struct TimestampSearch {
   uint64_t position = 0;
   uint64_t end = 0;
   uint32_t prefetched_bytes = 0;
+  std::vector<uint8_t> copy;  // If it is not empty, it has the bytes from `position` to `end`.
   int64_t timestamp = 0;    // the first record at or after it,
   int64_t from_offset = 0;  // and not before this offset
 };

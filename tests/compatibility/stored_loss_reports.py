@@ -104,8 +104,8 @@ def _enlarge_losses(broker):
 
 
 def check_archive(archive, work_dir):
-    """The reported losses are accepted, and larger ones are not. As a control, those are accepted with a wider report of
-    _PLAIN and without the origin of the request."""
+    """The reported losses are accepted, and larger ones are not. As a control, those are accepted with a wider report
+    of _PLAIN and without the origin of the request."""
     with _unpacked(archive, work_dir / "reported") as (state, broker):
         _file(broker, _PLAIN, _MARKER).touch()
         _expect_accepted(broker.start(), state, _INTACT)

@@ -61,7 +61,8 @@ Status Log::Parts::close() {
   const Status written = storage.appends->write(*this);
   resume_points.reset();
   storage.files->work().finish(*directory);
-  if (has_tail() && !state.failed()) {
+  clear_tail();
+  if (is_tail_due(*this) && !state.failed()) {
     start_save_job(*this);
     storage.files->work().finish(*directory);
   }
@@ -78,16 +79,17 @@ Status Log::Parts::close() {
   }
   if (unmade) state.close();
   if (state.offline() || unmade) return {};  // Nothing was done with it, and its files stay as they are.
+  const bool lacks_tail = has_tail() || (!state.failed() && !state.closed() && SyncQueue::keeps_entries(*this));
+  if (lacks_tail) {
+    log_error(
+        "{} lacks the records from offset {} on, which could not be written to it. The commit journal keeps them, "
+        "so check the disk and its free space, and start this release again. Do not delete the .journal.* files",
+        *directory, sync.end().offset);
+  }
   if (state.failed()) return std::unexpected(state.failure());
   if (state.closed()) return {};
   if (int32_t result = storage.files->unsynced().failure_of(*directory); result < 0) return sys_error(-result);
-  if (has_tail() || SyncQueue::keeps_entries(*this)) {
-    log_error(
-        "{} lacks the records from offset {} on, which could not be written to it. The commit journal keeps them, "
-        "so free some space and start this release again. Do not delete the .journal.* files",
-        *directory, sync.end().offset);
-    return sys_error(ENOSPC);
-  }
+  if (lacks_tail) return sys_error(ENOSPC);
   if (!written) return written;
   if (Status synced = sync_all(); !synced) {
     if (sync.directory()->marks) sync.directory()->marks->note_failed_sync();

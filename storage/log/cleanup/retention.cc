@@ -350,7 +350,7 @@ int Retention::step(Log::Parts& log, Gaps gaps, int64_t now_ms, int64_t high_wat
     if (!roll_outcome_) log.suspend_or_fail(roll_outcome_.error());
     if (--count == 0 || log.state.failed()) return 0;
   }
-  // A stuck tail is deleted with its segment. A replay drops its entries, which are then below the oldest segment.
+  // A stuck tail is deleted with its segment. A replay can bring back at most what has expired.
   const int64_t first_kept = log.segments[count].base_offset();
   if (!has_tail_below(log, first_kept) && !log.storage.syncs->may_change_below(log, first_kept)) return 1;
   if (!roll_outcome_) roll_ = Roll::kNone;  // The deletion may make room for the roll.

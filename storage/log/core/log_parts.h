@@ -75,7 +75,7 @@ struct Log::Parts : ListHook<DirtyTag>,
   bool may_roll() const;
   // Returns the segment that takes the next batch. It is ahead of active() while a roll is queued.
   Segment& newest_segment();
-  // Queues the end of newest_segment() and the creation of the next segment, which joins `segments` when its file exists.
+  // Queues the end of that segment and the creation of the next one, which joins `segments` when its file exists.
   void start_roll();
   bool rolling() const;
   // Makes a segment whose file has been created the active one.
@@ -95,6 +95,10 @@ struct Log::Parts : ListHook<DirtyTag>,
   void suspend_or_fail(SysError error);
   // Rolls back everything that is queued, so that the log ends where its file does, and then suspends or fails it.
   void take_back(SysError error);
+
+  // --- log_tail.cc ---
+  // Has the whole tail written, and lets no new one begin for a second, so that a caller that polls finds none.
+  void clear_tail();
 
   // --- retention.cc ---
   void set_log_start_offset(int64_t offset);

@@ -4,7 +4,6 @@
 #include "storage/log/core/log_parts.h"
 #include "storage/log/read/offset_order.h"
 #include "storage/log/replay/transaction_check.h"
-#include "storage/log/write/log_tail.h"
 
 namespace pelton::storage {
 
@@ -111,7 +110,7 @@ void LogReader::copy_from_tail(FileSlice& slice, bool needed) {
   const FileTail& tail = *slice.pin.segment().tail();
   slice.file_bytes = static_cast<uint32_t>(tail.bytes_in_file(slice.position, slice.length));
   if (!log_.storage.copied_tails.has_room(slice.length - slice.file_bytes)) {
-    clear_tail(log_);
+    log_.clear_tail();
     slice.length = slice.file_bytes == 0 && needed ? slice.first_batch_bytes : slice.file_bytes;
   }
   if (slice.length == 0) {

@@ -3,7 +3,6 @@
 
 #include "storage/file/lookup_files.h"
 #include "storage/log/core/log_parts.h"
-#include "storage/log/write/log_tail.h"
 #include "storage/segment/timestamp_search.h"
 
 namespace pelton::storage {
@@ -129,12 +128,6 @@ Result<TimeIndexEntry> largest_of_records(FileSystem& files, Segment& segment, i
 
 Result<TimestampSearch, ErrorCode> LogReader::make_search(Segment& segment, uint64_t position,
                                                           uint64_t end, int64_t timestamp) {
-  // Other threads may continue the search, so it covers only the file. The lookup starts again when that has the tail.
-  if (position >= segment.file_end() && position < end) {
-    clear_tail(log_);
-    if (!log_.tail.stuck && !log_.state.failed()) log_.storage.files->await_work(*log_.directory);
-    return std::unexpected(ErrorCode::kKafkaStorageError);
-  }
   Result<FileFd> file = segment.file();
   if (!file) return unreadable(file.error());
   TimestampSearch search;
@@ -142,11 +135,18 @@ Result<TimestampSearch, ErrorCode> LogReader::make_search(Segment& segment, uint
   search.file = *file;
   search.pin = SegmentPin(&segment);
   search.segment_end = log_.segments.end_of(log_.segments.index_of(segment.base_offset()), INT64_MAX);
-  if (end > segment.file_end()) search.segment_end = log_.offsets.file_end().offset;
   search.position = position;
-  search.end = std::min(end, segment.file_end());
+  search.end = end;
   search.timestamp = timestamp;
   search.from_offset = log_.offsets.start();
+  if (end <= segment.file_end()) return search;
+  // Other threads may continue the search, so it never reads the tail itself.
+  if (position < segment.file_end()) {
+    search.end = segment.file_end();
+    search.segment_end = log_.offsets.file_end().offset;
+  } else if (const Status copied = search.copy_first_candidate(); !copied) {
+    return unreadable(copied.error());
+  }
   return search;
 }
 

@@ -624,8 +624,8 @@ class Loader {
                           "them. Otherwise put the files back and restart the broker, or accept the loss with "
                           "'pelton-cli partition accept-loss {}'",
                           partition_argument(*parts_.directory))
-            : fmt::format("Consumers skip them{}{}. Put the files back, also over empty ones, and restart the broker, or "
-                          "stop it and accept the loss with 'pelton-cli log repair {} --execute'",
+            : fmt::format("Consumers skip them{}{}. Put the files back, also over empty ones, and restart the broker, "
+                          "or stop it and accept the loss with 'pelton-cli log repair {} --execute'",
                           parts_.config.remote_storage ? " unless the object store has them" : "",
                           parts_.config.compact_policy ? ", and the log is not compacted" : "", *parts_.directory);
     log_error("{}: segments with offsets {} to {} are missing{}. {}, or by creating the empty file {} before a restart",

@@ -137,7 +137,8 @@ void AppendQueue::write_oldest(Log::Parts& log, bool may_block) {
   expect_invariant(log.access.may(Activity::kWrite) && !log.access.is_active(Activity::kCut), "a write needs access");
   if (!may_block && join_tail(log, batches)) return end_write(log, batches, {});
   if (log.has_tail()) {
-    clear_tail(log);
+    log.clear_tail();
+    if (!is_tail_due(log)) return log.take_back({ENOSPC});  // Retention is deleting its segment.
     return pending.saving ? log.storage.files->work().prioritize(*log.directory) : start_save_job(log);
   }
   if (!may_block) {
@@ -230,11 +231,13 @@ void AppendQueue::write_first(DirtyLogs& logs) {
   Log::Parts& log = logs.front();
   logs.pop_front();
   if (log.pending) advance(log, /*may_block=*/false);
-  const bool writable = log.access.may(Activity::kDirectory) && !log.state.paused(loop_.now_ns());
+  // Checkpoints wait for a tail until it is written or stuck, so its first attempt ignores a pause.
+  const bool pauses = log.state.paused(loop_.now_ns()) && (log.tail.stuck || !is_tail_due(log));
+  const bool writable = log.access.may(Activity::kDirectory) && !pauses;
   const bool has_job = log.pending && (log.pending->saving || !log.pending->rolls.empty());
   if (writable && !has_job && has_files_to_save(log)) {
     start_save_job(log);
-  } else if (log.tail.stuck && !log.state.failed() && !log.sync.flush_timer().active()) {
+  } else if (log.tail.stuck && !log.state.failed()) {
     loop_.timers().start(log.sync.flush_timer(), loop_.now_ns() + kTailRetryNs);
   }
   notify(log);

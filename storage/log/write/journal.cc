@@ -601,7 +601,9 @@ void Journal::on_tick() {
     if (awaits_tail || shared_->above_base_size()) start_tick();
     return;
   }
-  for (const Member& member : disk_has_room_for_tails() ? std::span<Member>() : members_) {
+  // The checkpoint in progress leaves out what has come after its cut.
+  const bool writes_tails = (quiet && phase_ != Phase::kNone) || !disk_has_room_for_tails();
+  for (const Member& member : writes_tails ? members_ : std::span<Member>()) {
     if (member.log != nullptr) want_in_file(*member.log, INT64_MAX);
   }
   if (phase_ == Phase::kNone && (quiet || loop_.now_ns() - cut_ns_ >= kMaxEntryAgeNs)) want_checkpoint();

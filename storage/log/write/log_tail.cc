@@ -61,14 +61,14 @@ void want_in_file(Log::Parts& log, int64_t offset, bool awaited) {
   log.storage.appends->mark_dirty(log);
 }
 
-void clear_tail(Log::Parts& log) {
-  pause_tail(log);
-  want_in_file(log, INT64_MAX);
+void Log::Parts::clear_tail() {
+  pause_tail(*this);
+  want_in_file(*this, INT64_MAX);
 }
 
 bool may_after_tail(Log::Parts& log, Activity activity) {
   if (log.access.may(activity)) return true;
-  if (log.has_tail()) clear_tail(log);
+  if (log.has_tail()) log.clear_tail();
   return false;
 }
 
@@ -107,11 +107,12 @@ TailWrite::TailWrite(Log::Parts& log, bool starts_writeback)
       home_(log.home),
       starts_writeback_(starts_writeback) {}
 
-Status TailWrite::perform(FileSystem& files) { return outcome_ = write(files); }
+Status TailWrite::perform(FileSystem& files) {
+  return outcome_ = home_->short_of_space() ? sys_error(ENOSPC) : write(files);
+}
 
 // What a failed write has left in the file stays, because the next one writes the same bytes there.
 Status TailWrite::write(FileSystem& files) {
-  if (home_->short_of_space()) return sys_error(ENOSPC);
   const Result<OpenFile> file = OpenFile::open(files, path_, OpenMode::kReadWrite);
   const Result<uint64_t> size = file ? files.size(file->fd()) : std::unexpected(file.error());
   if (!size) return std::unexpected(size.error());

@@ -26,8 +26,6 @@ bool join_tail(Log::Parts& log, const PendingWrite& batches);
 
 // Has the tail written soon, if the file end is below `offset`. Unless it is `awaited`, its writeback starts too.
 void want_in_file(Log::Parts& log, int64_t offset, bool awaited = true);
-// Has the whole tail written, and lets no new one begin for a second, so that a caller that polls finds none.
-void clear_tail(Log::Parts& log);
 // Returns whether the activity may begin. If not, this removes a tail that may be in its way.
 bool may_after_tail(Log::Parts& log, Activity activity);
 bool is_tail_due(const Log::Parts& log);
@@ -43,12 +41,12 @@ class TailWrite {
   TailWrite(Log::Parts& log, bool starts_writeback);
 
   Status perform(FileSystem& files);
+  // Unlike perform(), it may use the reserve of the disk, and has no result to note.
+  Status write(FileSystem& files);
   void note_result(Log::Parts& log) const;
   [[nodiscard]] bool starts_writeback() const { return starts_writeback_; }
 
  private:
-  Status write(FileSystem& files);
-
   std::shared_ptr<const FileTail> tail_;
   std::vector<iovec> pieces_;
   uint64_t position_;

@@ -345,7 +345,7 @@ void SyncQueue::plan(Log::Parts& log, SyncPlan& sync, bool due) {
   sync.last_segment = sync.covers.offset > active ? active : active - 1;
   sync.log = &log;
   log.sync.attach_plan(sync);
-  log.sync.start(sync.covers, closed_only || !due);
+  log.sync.start(sync.covers, closed_only || !due || log.has_tail());
 }
 
 void SyncQueue::withdraw(const SyncPlan& sync) {

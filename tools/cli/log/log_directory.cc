@@ -17,6 +17,7 @@
 #include "storage/format/meta_properties.h"
 #include "storage/format/own_files.h"
 #include "tools/cli/log/log_backup.h"
+#include "tools/cli/log/log_segment_bytes.h"
 
 namespace pelton::cli::logs {
 namespace {
@@ -183,6 +184,29 @@ class DirectoryReader {
     return {};
   }
 
+  Outcome<> note_journal_before_kafka(const std::string& name, storage::JournalReader& reader) {
+    std::set<std::string> lacking;
+    const Status read = reader.for_each_entry([&](const storage::JournalEntry& entry) {
+      const std::string partition(entry.target.directory_name);
+      if (lacking.contains(partition)) return;
+      Outcome<SegmentBytes> segment = SegmentBytes::open(
+          path_of(partition + "/" + storage::segment_file_name(entry.target.segment_base, storage::kLogSuffix)));
+      if (segment && !std::ranges::equal(segment->read(entry.target.position, entry.batches.size()), entry.batches)) {
+        lacking.insert(partition);
+      }
+    });
+    if (!read) return file_error(path_of(name), read.error());
+    const std::string problem = "Apache Kafka has run since this commit journal was written";
+    if (lacking.empty()) {
+      note(Finding::Kind::kLeftover, name, problem, "set it aside without replaying it");
+    } else {
+      note(Finding::Kind::kDamage, name,
+           fmt::format("{}, and {} partitions lack records of it", problem, lacking.size()),
+           "keep those records in files named *.journal.cut, and set it aside");
+    }
+    return {};
+  }
+
   Outcome<> read_journal(const std::string& name) {
     Result<storage::JournalReader> reader = storage::JournalReader::open(files(), path_of(name));
     if (!reader && reader.error().code == ENOTSUP) {
@@ -194,9 +218,7 @@ class DirectoryReader {
     directory_.journals.push_back(name);
     const int64_t kafka_epoch = directory_.kafka_epoch.value_or(-1);
     if (kafka_epoch >= 0 && summary.control && kafka_epoch != summary.control->kafka_epoch) {
-      note(Finding::Kind::kLeftover, name, "Apache Kafka has run since this commit journal was written",
-           "set it aside without replaying it");
-      return {};
+      return note_journal_before_kafka(name, *reader);
     }
     size_t entries = 0;
     const Status read = reader->for_each_entry([&](const storage::JournalEntry& entry) {
@@ -206,8 +228,7 @@ class DirectoryReader {
     });
     if (!read) return file_error(path_of(name), read.error());
     if (summary.damaged) {
-      note(Finding::Kind::kDamage, name,
-           "the commit journal is damaged, so acknowledged records may be missing if the power was lost",
+      note(Finding::Kind::kDamage, name, "the commit journal is damaged, so acknowledged records may be missing",
            fmt::format("replay its {} readable entries and set it aside", entries));
     } else {
       note(Finding::Kind::kLeftover, name, fmt::format("the commit journal has {} entries", entries), "replay it");

@@ -17,6 +17,7 @@
 #include "tools/cli/base/format.h"
 #include "tools/cli/base/terminal.h"
 #include "tools/cli/log/log_plan.h"
+#include "tools/cli/log/log_tails.h"
 
 namespace pelton::cli::logs {
 namespace {
@@ -169,7 +170,26 @@ class Dumper {
       if (bytes->status()) note_damage(position, end - position, reason);
       position = end;
     }
-    return bytes->status();
+    return bytes->status() ? dump_tail(path, bytes->size()) : bytes->status();
+  }
+
+  Outcome<> dump_tail(const std::string& path, uint64_t size) {
+    const auto tail = tails_.after(path, size);
+    if (!tail) return std::unexpected(tail.error());
+    if (tail->empty()) return {};
+    if (options_.json) {
+      write_json(typed_json("journal").bytes("file", path));
+    } else {
+      write("journal: the following batches of this segment are only in the commit journal\n");
+    }
+    for (const storage::JournaledBatches* entry : *tail) {
+      proto::BatchIterator batches(entry->bytes);
+      while (const auto batch = batches.next()) {
+        const uint64_t end = entry->position + batches.position();
+        if (end > size) dump_batch(*batch, end - batch->size());
+      }
+    }
+    return {};
   }
 
   void note_damage(uint64_t position, uint64_t size, std::string_view reason) {
@@ -249,6 +269,7 @@ class Dumper {
   }
 
   DumpOptions options_;
+  JournaledTails tails_;
   std::string out_;
   Outcome<> written_;
   std::vector<uint8_t> plain_;

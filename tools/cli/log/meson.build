@@ -14,5 +14,6 @@ cli_log_sources = files(
   'log_repair.cc',
   'log_scan.cc',
   'log_segment_bytes.cc',
+  'log_tails.cc',
   'log_transactions.cc',
 )

@@ -1,5 +1,6 @@
 #include <gtest/gtest.h>
 
+#include <array>
 #include <cerrno>
 #include <cstddef>
 #include <cstdint>
@@ -161,6 +162,33 @@ TEST_F(LogTail, ItOutlastsAShortageAndOnlyAppendsAreRefused) {
     EXPECT_EQ(live_entries(), 0U);
   }
   EXPECT_FALSE(h.log->failed());
+}
+
+TEST_F(LogTail, APauseOfItsLogDelaysNoCheckpoint) {
+  commit();
+  for (int i = 0; i < 40; ++i) {
+    h.log->suspend({ENOSPC});
+    pass_ms(100);
+  }
+  EXPECT_EQ(h.log->synced_end().offset, 2);
+  EXPECT_EQ(live_entries(), 0U);
+}
+
+TEST_F(LogTail, SearchesByTimeFindItsRecordsWithoutAWrite) {
+  constexpr int64_t kFirst = 1'700'000'000'000;
+  for (const int64_t later : {30, 10, 50, 40}) commit({.records = 2, .timestamp = kFirst + later, .timestamp_step = 1});
+  h.io.fs.write_error = ENOSPC;
+  idle();
+  ASSERT_EQ(h.log->file_end().offset, 1);
+  const auto offset_at = [&](int64_t later) {
+    return offset_for_timestamp(*h.log, kFirst + later, h.log->written_end()).value().offset;
+  };
+  EXPECT_EQ(offset_at(0), 0);
+  EXPECT_EQ(offset_at(10), 1);
+  EXPECT_EQ(offset_at(31), 2);
+  EXPECT_EQ(offset_at(40), 5);
+  EXPECT_EQ(offset_at(52), -1);
+  EXPECT_EQ(max_timestamp(*h.log, h.log->written_end()).value().offset, 6);
 }
 
 TEST_F(LogTail, RetentionFreesItsSegmentWithoutWritingIt) {
