@@ -1,8 +1,10 @@
 // RoundDepth decides whether a journal may start a round while others are in flight (docs/design/journal.md#rounds).
 //
-// It compares the latency of such rounds with that of rounds that had the disk alone. The JournalRing owns it.
+// It compares the latency of such rounds with that of rounds that had the disk alone, and lets one of those
+// happen now and then. The JournalRing owns it.
 #pragma once
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
 
@@ -24,11 +26,17 @@ class RoundDepth {
   static constexpr uint64_t kGapNs = 500'000;
   static constexpr uint64_t kFirstPauseNs = 1'000'000'000;
 
+  static constexpr size_t kSamples = 7;
+
+  void note_lone_round(uint64_t took_ns);
   void raise(uint64_t now_ns);
 
   uint64_t gap_ns_;
-  uint64_t due_ns_ = 0;    // At the highest rate, the rounds so far would have started by this time.
-  uint64_t usual_ns_ = 0;  // This approaches the median latency of a round that has the disk alone.
+  uint64_t due_ns_ = 0;                       // At the highest rate, the rounds so far would have started by this time.
+  std::array<uint64_t, kSamples> lone_ns_{};  // These are the latencies of the latest rounds that had the disk alone.
+  uint64_t lone_rounds_ = 0;
+  uint64_t usual_ns_ = 0;       // This is their median.
+  uint32_t overlaps_left_ = 0;  // After this many, the next round has the disk alone.
   size_t depth_ = 2;
   uint32_t judged_ = 0;
   uint32_t slow_ = 0;

@@ -57,8 +57,8 @@ class BusyJournal {
 };
 
 TEST(RoundDepth, TheRoundsOfAllJournalsStayWithinTheirRate) {
-  EXPECT_NEAR(BusyJournal(1).run({1000, 100'000}, 10).size(), 20'000, 10);
-  EXPECT_NEAR(BusyJournal(2).run({1500, 100'000}, 10).size(), 10'000, 10);
+  EXPECT_NEAR(BusyJournal(1).run({1000, 100'000}, 10).size(), 19'900, 100);
+  EXPECT_NEAR(BusyJournal(2).run({1500, 100'000}, 10).size(), 9950, 50);
 }
 
 TEST(RoundDepth, AFastDiskIsNotHeldBack) { EXPECT_GE(BusyJournal().run({100, 100'000}, 1).size(), 9999U); }
@@ -66,6 +66,13 @@ TEST(RoundDepth, AFastDiskIsNotHeldBack) { EXPECT_GE(BusyJournal().run({100, 100
 TEST(RoundDepth, ADiskWithoutSpareOperationsGetsOneRoundAtATime) {
   const std::vector<uint64_t> latencies_us = BusyJournal().run({2000, 500}, 60);
   EXPECT_EQ(latencies_us[latencies_us.size() * 99 / 100], 2000U);
+}
+
+TEST(RoundDepth, ABusyDiskAtTheStartDoesNotMakeOverlapLookHarmless) {
+  BusyJournal journal;
+  journal.run({10'000, 500}, 1);
+  const std::vector<uint64_t> latencies_us = journal.run({2000, 500}, 5);
+  EXPECT_EQ(latencies_us[latencies_us.size() * 8 / 10], 2000U);
 }
 
 TEST(RoundDepth, OverlapReturnsWhenTheDiskHasSpareOperationsAgain) {

@@ -4,6 +4,7 @@
 #include <cerrno>
 #include <cstddef>
 #include <filesystem>
+#include <optional>
 #include <string>
 #include <utility>
 
@@ -14,7 +15,24 @@ namespace {
 
 class JournalRounds : public JournalTest {
  protected:
-  // Offsets 1 and 2 of "t-0" are then in two rounds in flight.
+  static constexpr int kLoneRounds = 7;
+
+  // The journal learns the latency of the disk from the rounds of another log.
+  void SetUp() override {
+    JournalTest::SetUp();
+    if (IsSkipped()) return;
+    Log& other = add_log(1);
+    for (int i = 0; i < kLoneRounds; ++i) {
+      h.io.holds_writes = true;
+      append_to(other);
+      run();
+      h.io.holds_writes = false;
+      pass_ms(2);
+    }
+    idle();
+    first_round = parse(read_all(journal())).next_sequence;
+  }
+  // The next two offsets of "t-0" are then in two rounds in flight.
   void start_two_rounds() {
     h.io.holds_writes = true;
     commit();
@@ -27,8 +45,15 @@ class JournalRounds : public JournalTest {
     run();
   }
   [[nodiscard]] std::string journal_without_round(size_t index) const {
-    return read_all(journal()).replace(kJournalRingStart + (index * kJournalBlock), kJournalBlock, kJournalBlock, '\0');
+    std::string bytes = read_all(journal());
+    for (size_t at = kJournalRingStart; at < bytes.size(); at += kJournalBlock) {
+      const std::optional<JournalRoundHeader> header = parse_round_header(as_bytes(bytes).subspan(at), {});
+      if (header && header->sequence == first_round + index) bytes.replace(at, kJournalBlock, kJournalBlock, '\0');
+    }
+    return bytes;
   }
+
+  uint64_t first_round = 0;
 };
 
 TEST_F(JournalRounds, TheyAreAcknowledgedInOrder) {
@@ -85,14 +110,14 @@ TEST_F(JournalRounds, ALaterReplayAlsoIgnoresTheRoundsAfterAGap) {
 TEST_F(JournalRounds, CheckpointsContinueWhileARoundIsAlwaysInFlight) {
   h.io.holds_writes = true;
   commit();
-  for (int i = 0; i < 200; ++i) {
+  for (int i = 0; i < 100; ++i) {
     h.io.time_ns += 1'000'000;
     commit();
     while (h.io.writes.size() > 1) h.io.end_write();
     run();
   }
-  EXPECT_GT(h.log->synced_end().offset, 150);
-  EXPECT_GT(h.storage->counters.journal_writes, 190U);
+  EXPECT_GT(h.log->synced_end().offset, 50);
+  EXPECT_GT(h.storage->counters.journal_writes, 100U);
 }
 
 TEST_F(JournalRounds, ReleasedRoundsAreErasedOnceWithinTwoMinutes) {
