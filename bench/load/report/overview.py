@@ -6,6 +6,7 @@ from bench.load.report import charts, metrics, tables
 from bench.load.report.metrics import METRICS
 from bench.load.report.tables import Document, paragraph, version
 from bench.load.suite import sections
+from bench.load.suite.machine import DEFAULT_DIRTY_EXPIRY
 from bench.load.suite.results import short, value
 
 # A figure has a row, a metric and a label.
@@ -54,7 +55,6 @@ CHART = charts.Chart(
 _BROKERS = ("pelton", "kafka")
 _HEAD = ["Measurement", "Pelton", "Apache Kafka", "Pelton to Kafka"]
 _NOT_MEASURED = "not measured"
-_DEFAULT_DIRTY_EXPIRY = "3000"
 _UNCERTAIN = "†"
 # These metrics explain or repeat others.
 _DETAILS = {"fetch_mb_per_s", "average_ms", "ack_p50_us", "ack_p99_us", "other_max_us"}
@@ -114,11 +114,11 @@ def _slow_disk(document: Document) -> str:
 
 def _host_tuning(document: Document, docs: str) -> str:
     found = {source["machine"].get("dirty_expire_centisecs") for source in tables.sources(document).values()}
-    if not (tuned := sorted(found - {None, _DEFAULT_DIRTY_EXPIRY})):
+    if not (tuned := sorted(found - {None, DEFAULT_DIRTY_EXPIRY})):
         return ""
     return (
-        f"{'All' if len(found) == 1 else 'Some'} runs had `vm.dirty_expire_centisecs={' or '.join(tuned)}`. The "
-        f"kernel's default raises Pelton's p99 with [many partitions]({docs}low-latency.md#cloud-volumes)."
+        f"{'All' if len(found) == 1 else 'Some'} runs had `vm.dirty_expire_centisecs={' or '.join(tuned)}`. "
+        f"[Cloud volumes]({docs}low-latency.md#cloud-volumes) has figures with the kernel's default."
     )
 
 

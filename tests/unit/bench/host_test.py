@@ -8,10 +8,28 @@ import unittest
 import unittest.mock
 
 from bench.load.report import tables
-from bench.load.suite import context, host, results, runner
+from bench.load.suite import context, host, machine, results, runner
 from bench.load.suite.case import Case
 
 QUIET, STOLEN, FROZEN = {"stolen_cores": 0}, {"stolen_cores": 1000}, {"frozen_share": 0.021}
+
+
+class Writeback(unittest.TestCase):
+    def setUp(self) -> None:
+        self.setting = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()), "dirty_expire_centisecs")
+        self.setting.write_text("60000\n")
+
+    def test_a_run_has_the_default_and_restores_the_value_of_the_host(self) -> None:
+        seen = []
+        with self.assertRaises(SystemExit), machine.default_writeback(self.setting):
+            seen.append(self.setting.read_text())
+            raise SystemExit
+        self.assertEqual([*seen, self.setting.read_text()], ["3000", "60000"])
+
+    def test_a_run_without_the_right_names_the_value(self) -> None:
+        refusal = unittest.mock.patch.object(pathlib.Path, "write_text", side_effect=PermissionError)
+        with refusal, contextlib.redirect_stdout(io.StringIO()) as output, machine.default_writeback(self.setting):
+            self.assertIn("vm.dirty_expire_centisecs=60000", output.getvalue())
 
 
 class Repeats(unittest.TestCase):

@@ -1,5 +1,6 @@
 """The commit journal: its files, replay after a power loss, Apache Kafka on the same directory, and the fallbacks."""
 
+import contextlib
 import json
 import os
 import shutil
@@ -9,7 +10,7 @@ import time
 from tests.compatibility import stored_comparison, stored_data, stored_state
 from tests.e2e.case import await_log, await_that, case, expect, expect_equal
 from tests.e2e.cases.disk.bad_disk import mounted_disk
-from tests.support import journals, kafka_codec, log_tool, metrics
+from tests.support import journals, kafka_codec, log_tool, loop_mount, metrics
 from tests.support.connection import Connection
 
 _JOURNAL_BYTES = 256 << 10
@@ -47,6 +48,19 @@ class _Topic:
     def produce_until_journaled(self, broker):
         with Connection(broker.port) as connection:
             await_that(lambda: journals.hold(broker.data_dir, *self.produce(connection)), "no journal has the records")
+
+    def produce_until_in_tails(self, broker):
+        """Returns the values of a request that are in no segment."""
+        last = []
+
+        def is_only_in_journals():
+            last[:] = self.produce(connection)
+            stored = b"".join(path.read_bytes() for path in broker.data_dir.glob(f"{self.name}-*/*.log"))
+            return not any(value in stored for value in last)
+
+        with Connection(broker.port) as connection:
+            await_that(is_only_in_journals, "every batch is written at once")
+        return last
 
     def lose_power(self, broker, torn_bytes=0):
         """Kills the broker and leaves acknowledged records only in its journals. Returns their first offsets."""
@@ -100,6 +114,54 @@ def replay(context):
         await_that(lambda old=old: not any(path.exists() for path in old), "a replayed journal stays")
     broker.kill9()
     topic.check(broker.start())
+
+
+@case(brokers=("pelton",))
+def dump_shows_the_tails_of_a_killed_broker(context):
+    broker = context.own(_SETTINGS)
+    topic = _Topic(broker, partitions=1)
+    topic.produce_until_in_tails(broker)
+    broker.kill9()
+    dumped = log_tool.run("dump", broker.data_dir / f"{topic.name}-0")
+    expect_equal(dumped.count("batch offsets="), len(topic.values[0]), "batches in the dump")
+    topic.check(broker.start())
+
+
+def _fill(path):
+    with path.open("wb", buffering=0) as file:
+        size = 0
+        for step in (1 << 26, 1 << 20, 1 << 12):
+            with contextlib.suppress(OSError):
+                while True:
+                    os.posix_fallocate(file.fileno(), size, step)
+                    size += step
+
+
+@case(brokers=("pelton",), long=True)
+def another_process_fills_the_disk(context):
+    """The acknowledged records stay readable, also after a kill, and reach their segments when there is space."""
+    with loop_mount.mounted(context.folder("disk")) as root:
+        broker = context.own_unstarted()
+        broker.start(context.overrides | _SETTINGS, data_dir=root / "data")
+        topic = _Topic(broker)
+        for is_killed in (False, True):
+            topic.produce_until_in_tails(broker)
+            with Connection(broker.port) as connection:
+                values = topic.produce(connection, size=10_000)
+            _fill(root / "filler")
+            time.sleep(4)
+            topic.check(broker)
+            if is_killed:
+                broker.kill9()
+            (root / "filler").unlink()
+            if is_killed:
+                broker.start()
+            for index, value in enumerate(values):
+                segment = broker.data_dir / f"{topic.name}-{index}" / _FIRST_SEGMENT
+                await_that(lambda value=value, path=segment: value in path.read_bytes(), f"{segment} lacks a record")
+            topic.check(broker)
+            await_that(lambda: journals.are_empty(broker.data_dir), "the entries are still live")
+        broker.stop()
 
 
 @case(brokers=("pelton",))

@@ -22,15 +22,16 @@ class JournalRounds : public JournalTest {
     JournalTest::SetUp();
     if (IsSkipped()) return;
     Log& other = add_log(1);
-    for (int i = 0; i < kLoneRounds; ++i) {
-      h.io.holds_writes = true;
-      append_to(other);
-      run();
-      h.io.holds_writes = false;
-      pass_ms(2);
-    }
+    for (int i = 0; i < kLoneRounds; ++i) commit_alone(other);
     idle();
     first_round = parse(read_all(journal())).next_sequence;
+  }
+  void commit_alone(Log& log) {
+    h.io.holds_writes = true;
+    append_to(log);
+    run();
+    h.io.holds_writes = false;
+    pass_ms(1);
   }
   // The next two offsets of "t-0" are then in two rounds in flight.
   void start_two_rounds() {
@@ -92,7 +93,7 @@ TEST_F(JournalRounds, AGapIsDamageOnlyIfALaterRoundShowsThatItWasAcknowledged) {
 }
 
 TEST_F(JournalRounds, ALaterReplayAlsoIgnoresTheRoundsAfterAGap) {
-  commit();
+  commit_alone(*h.log);
   ASSERT_NO_FATAL_FAILURE(start_two_rounds());
   h.io.holds_writes = false;
   run();
