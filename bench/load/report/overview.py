@@ -169,7 +169,7 @@ def _figures(document: Document, figures: Iterable[Figure]) -> str:
 def _kernel_tls(document: Document) -> str:
     if not document.get("guest"):
         return ""
-    link = "[counts its work in a virtual machine](performance-report.md#kernel-tls-counted-in-a-virtual-machine)"
+    link = "[counts its work in a virtual machine](../bench/report.md#kernel-tls-counted-in-a-virtual-machine)"
     return f"Kernel TLS has not been timed on hardware. The report\n{link}.\n"
 
 

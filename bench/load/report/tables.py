@@ -1,4 +1,4 @@
-"""The tables of all sections, for the terminal, results.md, the HTML report and docs/performance-report.md."""
+"""The tables of all sections, for the terminal, results.md, the HTML report and bench/report.md."""
 
 import textwrap
 from collections.abc import Iterable

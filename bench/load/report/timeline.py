@@ -36,7 +36,7 @@ def markdown(timelines: Timelines, *, with_chart: bool = False) -> list[str]:
     if not timelines:
         return []
     head, *rows = (f"| {' | '.join(cells)} |" for cells in table(timelines))
-    chart = ["", f"![Latency from producer to consumer over time]({CHART})"] if with_chart else []
+    chart = ["", f"![Latency from producer to consumer over time](../docs/{CHART})"] if with_chart else []
     return [*chart, "", CAPTION, "", head, "|---" * (head.count("|") - 1) + "|", *rows]
 
 

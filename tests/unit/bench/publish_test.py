@@ -42,10 +42,10 @@ class Publish(unittest.TestCase):
         self.readme, self.page = self.root / "README.md", self.root / published.REPORT
         self.overview = self.root / published.OVERVIEW
         self.plot, self.result_set = self.overview.with_suffix(".svg"), self.root / published.RESULT_SET
-        for path, text in ((self.readme, PAGE), (self.page, PAGE), (self.result_set, "old")):
+        files = {self.readme: PAGE, self.page: PAGE, self.overview: OVERVIEW, self.result_set: "old"}
+        for path, text in files.items():
             path.parent.mkdir(parents=True, exist_ok=True)
             path.write_text(text)
-        self.overview.write_text(OVERVIEW)
         self.samples = {
             row: {"pelton": [{metric: 111}, {metric: 111}], "kafka": [{metric: 444}, {metric: 444}]}
             for row, metric, _ in overview.REQUIRED
@@ -196,7 +196,7 @@ class Publish(unittest.TestCase):
 
     def test_every_page_and_chart_names_the_measured_commit(self):
         self.run_script("--publish", *ROWS)
-        for path in self.page.parent.iterdir():
+        for path in (self.page, *self.overview.parent.iterdir()):
             self.assertIn("commit abc1234", path.read_text())
 
     def test_the_overview_has_no_hand_written_figure(self):

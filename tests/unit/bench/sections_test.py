@@ -98,7 +98,7 @@ class Publishing(unittest.TestCase):
         self.assertEqual(published.stale_files(self.root), [])
 
     def files(self) -> dict[pathlib.Path, str]:
-        return {path: path.read_text() for path in (self.readme, *self.page.parent.iterdir())}
+        return {path: path.read_text() for path in (self.readme, self.page, *self.overview.parent.iterdir())}
 
     def test_one_run_becomes_a_result_set_for_each_section(self) -> None:
         self.publish(samples_of(*NAMES, metrics=["p99_us"]))
@@ -144,10 +144,10 @@ class Publishing(unittest.TestCase):
     def test_a_deleted_result_file_leaves_no_figure_chart_or_link(self) -> None:
         before = self.files()
         self.publish(samples_of(*NAMES, metrics=["p99_us"]))
-        self.assertIn(self.page.with_name(overview.CHART_FILE), self.files())
+        self.assertIn(self.overview.with_name(overview.CHART_FILE), self.files())
         for name in NAMES:
             (self.root / published.RESULT_SET.with_stem(name)).unlink()
-        self.assertIn(self.page.with_name(overview.CHART_FILE), published.stale_files(self.root))
+        self.assertIn(self.overview.with_name(overview.CHART_FILE), published.stale_files(self.root))
         published.publish(self.root, [])
         self.assertEqual(self.files(), before)
         self.assertNotIn(overview.CHART_FILE, "".join(before.values()))
@@ -171,7 +171,7 @@ class Publishing(unittest.TestCase):
         self.assertIn("| 600 (600–600) µs | 300 (300–300) µs | **2.0× more (2.00–2.00), worse** |", shown)
         self.assertIn("50 MB/s to 16 partitions. Latency, median | 600 ", behind)
         self.assertNotIn("p99", behind)
-        self.assertIn("def5678", self.page.with_name(overview.CHART_FILE).read_text())
+        self.assertIn("def5678", self.overview.with_name(overview.CHART_FILE).read_text())
 
     def test_the_readme_names_an_uncertain_figure_and_a_tuned_host(self) -> None:
         samples = samples_of("volume")
