@@ -73,6 +73,15 @@ void ReadWindows::copy_tail(FileSlice& slice) {
   if (held ? own->capacity_ == ReadWindow::kTailBytes : is_short_tail(slice)) copy(slice);
 }
 
+MutableBytes ReadWindows::lend(FileSlice& slice) {
+  const uint32_t bytes = slice.length - slice.file_bytes;
+  ReadWindow* window = bytes <= lent_.window_bytes ? lent_.take_unpinned() : nullptr;
+  if (window == nullptr) return {};
+  window->pins_.fetch_add(1, std::memory_order_relaxed);
+  slice.copy = SliceCopy(window->bytes_.get(), {&window->pins_});
+  return {window->bytes_.get(), bytes};
+}
+
 ReadWindow* ReadWindows::fill(Segment& segment, const FileSlice& slice) {
   ReadWindow* own = segment.window();
   Pool& pool = is_short_tail(slice) ? tails_ : large_;

@@ -65,6 +65,9 @@ class ReadWindows {
   void copy(FileSlice& slice);
   // As copy(), but only with a window of kTailBytes.
   void copy_tail(FileSlice& slice);
+  // Sets the slice's `copy` to a window of no segment, and returns it for the bytes after `file_bytes`. The result is
+  // empty if they do not fit, or if all such windows are pinned.
+  MutableBytes lend(FileSlice& slice);
 
  private:
   struct Pool {
@@ -81,6 +84,7 @@ class ReadWindows {
   Io& io_;
   Pool large_{kCount, ReadWindow::kBytes};
   Pool tails_{kTailCount, ReadWindow::kTailBytes};
+  Pool lent_{kCount, ReadWindow::kBytes / 4};
 };
 
 }  // namespace pelton::storage

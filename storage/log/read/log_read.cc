@@ -4,6 +4,7 @@
 #include "storage/log/core/log_parts.h"
 #include "storage/log/read/offset_order.h"
 #include "storage/log/replay/transaction_check.h"
+#include "storage/segment/read_windows.h"
 
 namespace pelton::storage {
 
@@ -116,7 +117,8 @@ void LogReader::copy_from_tail(FileSlice& slice, bool needed) {
   if (slice.length == 0) {
     slice = {};
   } else if (slice.length > slice.file_bytes) {
-    tail.read(slice.position + slice.file_bytes, slice.make_copy(log_.storage.copied_tails));
+    const MutableBytes lent = log_.storage.windows->lend(slice);
+    tail.read(slice.position + slice.file_bytes, lent.empty() ? slice.make_copy(log_.storage.copied_tails) : lent);
   } else {
     slice.file_bytes = 0;
   }

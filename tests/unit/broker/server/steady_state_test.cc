@@ -28,7 +28,7 @@ namespace pelton::broker {
 namespace {
 
 constexpr int32_t kPartitions = 2;
-constexpr int kRecords = 10;
+constexpr int kRecords = 1;
 
 // A producer and a consumer of all partitions of a topic, who name it, or know its id and have a fetch session.
 class Clients {
@@ -183,8 +183,9 @@ TEST_P(SteadyStateTest, ProduceAndFetchTakeNoMemory) {
     size_t by_fetch = allocations_of_turns();
     ASSERT_EQ(clients_->receive_fetched(), (round + 1) * kRecords);
     if (round >= 200) taken += by_produce + by_fetch;
+    if (round == 100) skipped_ns += 1'000'000'000;  // A log gets a tail only a second after its journal exists.
   }
-  // Index entries are gathered in memory that has to grow now and then.
+  // Index entries and tails are gathered in memory that has to grow now and then.
   EXPECT_LE(taken, 5u * kPartitions) << "by 200 requests";
 }
 

@@ -13,6 +13,7 @@
 
 #include "storage/dir/log_load.h"
 #include "storage/dir/log_move.h"
+#include "storage/segment/read_windows.h"
 #include "tests/unit/storage/log/journal_fixture.h"
 
 namespace pelton::storage::test {
@@ -67,10 +68,20 @@ TEST_F(LogTail, ASliceHasACopyOfItsPartOfTheTailAlone) {
   commit();
   const FileSlice slice = h.log->read(0, 1000, h.log->written_end(), true).value();
   EXPECT_EQ(slice.file_bytes, synced_size);
-  EXPECT_EQ(h.storage->copied_tails.used, slice.length - synced_size);
   idle();
   EXPECT_EQ(h.storage->tail_budget->used, 0U);
   EXPECT_EQ(as_text(Bytes(slice.copy.get(), slice.length - synced_size)), read_all(segment()).substr(synced_size));
+}
+
+TEST_F(LogTail, CopiesBeyondTheWindowsCountAgainstTheirBudget) {
+  commit();
+  std::vector<FileSlice> slices(ReadWindows::kCount + 1);
+  for (FileSlice& slice : slices) slice = h.log->read(1, 1000, h.log->written_end(), true).value();
+  EXPECT_EQ(h.storage->copied_tails.used, slices.back().length);
+  const std::string batch = contents().substr(synced_size);
+  for (const FileSlice& slice : slices) EXPECT_EQ(as_text(Bytes(slice.copy.get(), slice.length)), batch);
+  slices.clear();
+  EXPECT_EQ(h.storage->copied_tails.used, 0U);
 }
 
 TEST_F(LogTail, WithoutRoomForCopiesItIsReadFromTheFile) {
