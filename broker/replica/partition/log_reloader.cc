@@ -173,7 +173,8 @@ void LogReloader::on_inspected(int32_t /*result*/) {
     finish(/*again=*/true);
     return;
   }
-  if (!exists_ && (old.next_offset() > 0 || (here_.config.cluster.can_refill_logs() && is_damaged(*partition_)))) {
+  const bool had_stored_records = old.file_end().offset > 0;  // The load writes the tail.
+  if (!exists_ && (had_stored_records || (here_.config.cluster.can_refill_logs() && is_damaged(*partition_)))) {
     missing_.insert({current_.topic_id, current_.index});
     note_failure(current_, *partition_, {.text = missing_directory(*partition_)}, 0);
     finish(/*again=*/true);

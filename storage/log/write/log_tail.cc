@@ -40,8 +40,9 @@ bool may_join(Log::Parts& log, uint64_t bytes) {
 
 bool join_tail(Log::Parts& log, const PendingWrite& batches) {
   if (!log.config.synced() || !log.sync.directory()->journal) return false;
-  if (!may_join(log, batches.bytes)) pause_tail(log);
-  if (log.storage.loop.now_ns() < log.tail.paused_until_ns) return false;
+  const bool fits = may_join(log, batches.bytes);
+  if (!fits) pause_tail(log);
+  if (!fits || log.storage.loop.now_ns() < log.tail.paused_until_ns) return false;
   Segment& active = log.active();
   if (!log.has_tail()) {
     log.access.begin(Activity::kTail);
@@ -87,7 +88,8 @@ std::optional<JournaledBatches> copy_tail(const Log::Parts& log) {
                           .position = begin.position,
                           .base_offset = begin.offset,
                           .next_offset = log.offsets.written_end().offset,
-                          .bytes = segment_of_tail(log).tail()->copy()};
+                          .bytes = segment_of_tail(log).tail()->copy(),
+                          .begins = begin.offset == 0 ? JournalBegins::kLog : JournalBegins::kNothing};
 }
 
 void drop_tail(Log::Parts& log) {
