@@ -76,6 +76,9 @@ bool CopyConfirmer::is_due(Partition& partition, const storage::RemoteSegment& c
   if (!local || config.remote_copy_disabled) return false;
   // An accepted loss spares the records that a confirmed copy has.
   if (partition.log().findings().gap_from(confirmed_end_)) return true;
+  // The readers of a single node's missing segment wait until they can be sent to the store.
+  const auto missing = partition.log().findings().missing_from(confirmed_end_);
+  if (missing && missing->end <= recorded_end_) return true;
   const int64_t time_ms = std::min(copy.max_timestamp_ms, copy.event_timestamp_ms);
   if (config.local_retention_ms >= 0 && time_ms < target_.context.now_ms() - config.local_retention_ms) return true;
   return local->size == 0 ||
