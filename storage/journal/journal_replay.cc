@@ -205,8 +205,9 @@ class JournalReplay::Pass {
           directory.empty() ? sys_error(ENOENT) : keep_entries(files_, directory, {journal_paths_, rest});
       log_error(
           "{} lacks the records that Pelton had stored at offsets {} to {} before it was killed or lost power, because "
-          "Apache Kafka has run since and does not read the commit journal. They are kept in {}. Produce them again "
-          "unless another replica had them or compaction has removed them",
+          "Apache Kafka has run since and does not read the commit journal. They are kept in {}. Unless another "
+          "replica had them, read them with 'pelton-cli log dump --records' and decide which to produce again, because "
+          "they can include aborted and compacted ones",
           printable(partition.name), rest.front().base_offset, partition.end_offset - 1,
           saved.value_or(path + kUnreplayedSuffix));
     }

@@ -176,11 +176,11 @@ Error run_check(Arguments& arguments) {
   if (const Outcome<> done = execute_repair(*directory, found.plans, show_kept); !done) {
     return failure(done.error() + "; the repair is incomplete, so run it again before you start a broker");
   }
-  found.write(
-      typed_json("repaired")
-          .integer("partitions", std::ssize(found.plans))
-          .integer("journals", std::ssize(directory->journals)),
-      fmt::format("Repaired partitions: {}, replayed journals: {}", found.plans.size(), directory->journals.size()));
+  found.write(typed_json("repaired")
+                  .integer("partitions", std::ssize(found.plans))
+                  .integer("journals", directory->replayable_journals),
+              fmt::format("Repaired partitions: {}, replayed journals: {}", found.plans.size(),
+                          directory->replayable_journals));
   return verdict(found, true);
 }
 

@@ -201,8 +201,8 @@ class DirectoryReader {
       note(Finding::Kind::kLeftover, name, problem, "set it aside without replaying it");
     } else {
       note(Finding::Kind::kDamage, name,
-           fmt::format("{}, and {} partitions lack records of it", problem, lacking.size()),
-           "keep those records in files named *.journal.cut, and set it aside");
+           fmt::format("{}, and {} partitions lack some of the journal's records", problem, lacking.size()),
+           "keep those records in files named *.journal.cut, and set the journal aside");
     }
     return {};
   }
@@ -220,6 +220,7 @@ class DirectoryReader {
     if (kafka_epoch >= 0 && summary.control && kafka_epoch != summary.control->kafka_epoch) {
       return note_journal_before_kafka(name, *reader);
     }
+    ++directory_.replayable_journals;
     size_t entries = 0;
     const Status read = reader->for_each_entry([&](const storage::JournalEntry& entry) {
       ++entries;

@@ -54,6 +54,7 @@ struct LogDirectory {
   // Apache Kafka last ran on the directory with this broker epoch, or never if it is -1. It is unset if unknown.
   std::optional<int64_t> kafka_epoch;
   std::vector<std::string> journals;
+  int64_t replayable_journals = 0;  // Apache Kafka has not run since these were written.
   // The live entries ascend by offset. The key is the topic ID and the partition's name.
   std::map<std::pair<Uuid, std::string>, std::vector<storage::JournaledBatches>> journaled;
   std::vector<Finding> findings;

@@ -5,15 +5,20 @@
 #include <algorithm>
 #include <array>
 #include <cerrno>
+#include <filesystem>
 #include <iterator>
 #include <optional>
+#include <span>
 #include <string_view>
 #include <utility>
 #include <vector>
 
 #include "proto/records/batch_builder.h"
 #include "reactor/base/printable.h"
+#include "storage/format/journal_reader.h"
 #include "storage/format/log_dir_names.h"
+#include "storage/format/own_files.h"
+#include "storage/segment/segment.h"
 #include "tools/cli/base/format.h"
 #include "tools/cli/base/terminal.h"
 #include "tools/cli/log/log_plan.h"
@@ -150,6 +155,9 @@ class Dumper {
     for (const char* suffix : {"index", storage::kSnapshotSuffix}) {
       if (path.ends_with(suffix)) return std::unexpected(path + " holds no batches; 'log verify' checks such files");
     }
+    if (std::filesystem::path(path).filename().string().starts_with(storage::kJournalPrefix)) return dump_journal(path);
+    const auto journaled = tails_.entries_of(path);
+    if (!journaled) return std::unexpected(journaled.error());
     Outcome<SegmentBytes> bytes = SegmentBytes::open(path);
     if (!bytes) return std::unexpected(bytes.error());
     set_activity("dumping " + path);
@@ -170,26 +178,55 @@ class Dumper {
       if (bytes->status()) note_damage(position, end - position, reason);
       position = end;
     }
-    return bytes->status() ? dump_tail(path, bytes->size()) : bytes->status();
+    dump_lacking(path, *bytes, *journaled);
+    return bytes->status();
   }
 
-  Outcome<> dump_tail(const std::string& path, uint64_t size) {
-    const auto tail = tails_.after(path, size);
-    if (!tail) return std::unexpected(tail.error());
-    if (tail->empty()) return {};
-    if (options_.json) {
-      write_json(typed_json("journal").bytes("file", path));
-    } else {
-      write("journal: the following batches of this segment are only in the commit journal\n");
-    }
-    for (const storage::JournaledBatches* entry : *tail) {
+  // Prints the journal's batches that the segment does not have in their places.
+  void dump_lacking(const std::string& path, SegmentBytes& segment,
+                    std::span<const storage::JournaledBatches* const> entries) {
+    bool announced = false;
+    uint64_t end = segment.size();
+    for (const storage::JournaledBatches* entry : entries) {
+      if (entry->position > end) {
+        note_damage(end, entry->position - end, "neither the segment nor the commit journal has these bytes");
+      }
+      end = std::max(end, entry->position + entry->bytes.size());
       proto::BatchIterator batches(entry->bytes);
       while (const auto batch = batches.next()) {
-        const uint64_t end = entry->position + batches.position();
-        if (end > size) dump_batch(*batch, end - batch->size());
+        const uint64_t position = entry->position + batches.position() - batch->size();
+        if (!is_selected(*batch) || std::ranges::equal(segment.read(position, batch->size()), batch->bytes())) continue;
+        if (!segment.status()) return;
+        if (!std::exchange(announced, true)) announce_journaled(path);
+        dump_batch(*batch, position);
       }
     }
+  }
+
+  Outcome<> dump_journal(const std::string& path) {
+    Result<storage::JournalReader> reader = storage::JournalReader::open(files(), path);
+    if (!reader) return file_error(path, reader.error());
+    const Status read = reader->for_each_entry([this](const storage::JournalEntry& entry) {
+      announce_journaled(fmt::format("{}/{}", entry.target.directory_name,
+                                     storage::segment_file_name(entry.target.segment_base, storage::kLogSuffix)));
+      proto::BatchIterator batches(entry.batches);
+      while (const auto batch = batches.next()) {
+        dump_batch(*batch, entry.target.position + batches.position() - batch->size());
+      }
+    });
+    if (!read) return file_error(path, read.error());
+    if (reader->summary().damaged)
+      note_damage(0, reader->summary().size, "some of the journal's entries are unreadable");
     return {};
+  }
+
+  void announce_journaled(const std::string& segment) {
+    if (options_.json) return write_json(typed_json("journal").bytes("file", segment));
+    write("journal: the commit journal has these batches for {}\n", printable(segment));
+  }
+
+  [[nodiscard]] bool is_selected(const proto::BatchView& batch) const {
+    return batch.last_offset() >= options_.from_offset && batch.base_offset() <= options_.to_offset;
   }
 
   void note_damage(uint64_t position, uint64_t size, std::string_view reason) {
@@ -202,7 +239,7 @@ class Dumper {
     if (const auto valid = proto::validate(batch.bytes(), {proto::BatchOrigin::kLog, false}); !valid) {
       return note_damage(position, batch.size(), to_string(valid.error()));
     }
-    if (batch.last_offset() < options_.from_offset || batch.base_offset() > options_.to_offset) return;
+    if (!is_selected(batch)) return;
     dump_header(batch, position);
     if (batch.count() > 0 && (options_.records || batch.control())) dump_records(batch, position);
   }

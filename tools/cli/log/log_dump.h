@@ -15,7 +15,8 @@ struct DumpOptions {
   int64_t to_offset = INT64_MAX;
 };
 
-// `path` is a file of batches, a partition's directory or a log directory. Returns the number of damaged places.
+// `path` is a file of batches, a commit journal, a partition's directory or a log directory. Returns the number of
+// damaged places.
 Outcome<int64_t> dump(const std::string& path, const DumpOptions& options);
 
 }  // namespace pelton::cli::logs

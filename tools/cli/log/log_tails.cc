@@ -30,8 +30,7 @@ Outcome<> JournaledTails::read_journals(const std::filesystem::path& directory) 
   return {};
 }
 
-Outcome<std::vector<const storage::JournaledBatches*>> JournaledTails::after(const std::string& segment,
-                                                                             uint64_t size) {
+Outcome<std::vector<const storage::JournaledBatches*>> JournaledTails::entries_of(const std::string& segment) {
   std::error_code error;
   const std::filesystem::path path = std::filesystem::absolute(segment, error).lexically_normal();
   const std::filesystem::path partition = path.parent_path();
@@ -44,9 +43,7 @@ Outcome<std::vector<const storage::JournaledBatches*>> JournaledTails::after(con
       read_file(files(), partition / storage::kPartitionMetadata, storage::kMaxSmallFileBytes).value_or(""));
   const auto entries = entries_.find({topic_id.value_or(Uuid()), partition.filename() / path.filename()});
   if (entries == entries_.end()) return found;
-  for (const auto& [position, batches] : entries->second) {
-    if (position + batches.bytes.size() > size) found.push_back(&batches);
-  }
+  for (const auto& [position, batches] : entries->second) found.push_back(&batches);
   return found;
 }
 

@@ -1,4 +1,4 @@
-// Finds the batches that a broker has in its commit journals, but has not written to their segments yet.
+// Finds the batches that a broker has in its commit journals, and may not have written to their segments yet.
 #pragma once
 
 #include <cstdint>
@@ -15,8 +15,9 @@ namespace pelton::cli::logs {
 
 class JournaledTails {
  public:
-  // Returns the entries that end after the first `size` bytes of a segment, in their order. It takes no lock.
-  Outcome<std::vector<const storage::JournaledBatches*>> after(const std::string& segment, uint64_t size);
+  // Returns the entries of a segment, in their order. It takes no lock. A running broker writes an entry to the segment
+  // before it releases it, so open the segment afterwards.
+  Outcome<std::vector<const storage::JournaledBatches*>> entries_of(const std::string& segment);
 
  private:
   Outcome<> read_journals(const std::filesystem::path& directory);

@@ -124,6 +124,14 @@ def dump_shows_the_tails_of_a_killed_broker(context):
     broker.kill9()
     dumped = log_tool.run("dump", broker.data_dir / f"{topic.name}-0")
     expect_equal(dumped.count("batch offsets="), len(topic.values[0]), "batches in the dump")
+    last = dumped.splitlines()[-1]
+    expect(any(last in log_tool.run("dump", path) for path in journals.live(broker.data_dir)), "a journal's dump")
+    copy = shutil.copytree(broker.data_dir, context.folder("copy") / "data") / f"{topic.name}-0"
+    with (copy / _FIRST_SEGMENT).open("ab") as segment:
+        segment.write(kafka_codec.batch([(b"other", b"x" * 100_000)]))
+    expect(last in log_tool.run("dump", copy), "a batch whose place another one has taken is not shown")
+    (copy / _FIRST_SEGMENT).write_bytes(b"")
+    expect("neither the segment nor" in log_tool.run("dump", copy, code=log_tool.DAMAGE), "the gap is not shown")
     topic.check(broker.start())
 
 
@@ -315,10 +323,12 @@ def _start_on_kafka_directory(context):
 
 @case(long=True, brokers=("pelton",))
 def kafka_opens_the_directory(context):
-    """Apache Kafka finds every record after a clean shutdown and after kill -9, and so does Pelton afterwards."""
+    """Apache Kafka finds every record after a clean shutdown and after a kill of an idle broker. So does Pelton."""
     kafka, pelton, topic = _start_on_kafka_directory(context)
     for stop in (pelton.stop, pelton.kill9):
         topic.produce_until_journaled(pelton)
+        if stop == pelton.kill9:
+            journals.await_written(pelton.data_dir)
         stop()
         topic.check(kafka.start())
         kafka.stop()
