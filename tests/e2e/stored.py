@@ -1,8 +1,9 @@
-"""What the broker stored, read from its segment files: the client's word is not asked."""
+"""What the broker stored, read from its segment files and journals: the client's word is not asked."""
 
 import struct
 
 from tests.e2e.case import expect, expect_equal
+from tests.support import journals
 from tests.support.client import CODECS
 
 _HEADER = 61
@@ -11,8 +12,8 @@ _HEADER = 61
 def batches(broker, topic, partition):
     """(records, codec, whether timestamps are the broker's) of each batch of a partition."""
     found = []
-    for segment in sorted((broker.data_dir / f"{topic}-{partition}").glob("*.log")):
-        data, position = segment.read_bytes(), 0
+    for data in journals.stored_segments(broker.data_dir / f"{topic}-{partition}"):
+        position = 0
         while position + _HEADER <= len(data):
             size, = struct.unpack_from(">i", data, position + 8)
             if size == 0:  # preallocated

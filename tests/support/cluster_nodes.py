@@ -8,7 +8,7 @@ import signal
 import subprocess
 import time
 
-from tests.support import brokers, kafka_tools, kraft, metrics, processes
+from tests.support import brokers, journals, kafka_tools, kraft, metrics, processes
 from tests.support.connection import Connection
 
 _BOTH_KINDS = (
@@ -212,10 +212,11 @@ class Member(Node):
         return sorted(path for folder in self.log_dirs() for path in folder.glob(f"{topic}-[0-9]*"))
 
     def stored_batches(self, topic, partition=0):
-        """Returns the whole batches in the replica's segment files, as {base offset: bytes}."""
+        """Returns the whole batches in the replica's segment files and journals, as {base offset: bytes}."""
         found = {}
-        for segment in sorted(path for top in self.log_dirs() for path in top.glob(f"{topic}-{partition}/*.log")):
-            data, position = segment.read_bytes(), 0
+        folders = [folder for top in self.log_dirs() for folder in top.glob(f"{topic}-{partition}")]
+        for data in (each for folder in folders for each in journals.stored_segments(folder)):
+            position = 0
             while (size := int.from_bytes(data[position + 8 : position + 12])) and position + 12 + size <= len(data):
                 base = int.from_bytes(data[position : position + 8])
                 assert base not in found, f"{self.name} stores offset {base} of {topic}-{partition} twice"

@@ -5,6 +5,7 @@ import struct
 import subprocess
 import time
 
+from tests.support import journals
 from tests.support.built import built
 from tests.support.connection import Connection
 from tests.support.kafka_codec import batch
@@ -86,13 +87,14 @@ def flip(path, position, mask=1):
 
 
 def fill(broker, topic, partitions=1, count=20, configs=None, size=200):
-    """Creates a topic with `count` batches of one record in each partition, and returns its ID."""
+    """Creates a topic with `count` batches of one record in the files of each partition, and returns its ID."""
     with Connection(broker.port) as connection:
         topic_id = connection.create_topic(topic, partitions, configs)
         for partition in range(partitions):
             for number in range(count):
                 records = batch([(b"k%d" % number, b"v" * size)], timestamp=4_000_000_000 + number)
                 assert connection.produce(topic_id, partition, records)["ErrorCode"] == 0
+    journals.await_written(broker.data_dir)
     return topic_id
 
 

@@ -149,6 +149,7 @@ void unreadable_end_is_refilled(Script& s) {
   s.commit("a");
   s.run_for(kSecond);
   s.commit("b");
+  s.await_in_file(2, 1);
   s.crash(2, CrashKind::kProcessKill);
   // The journal may still hold the second batch.
   for (const int64_t offset : {0, 1}) s.make_unreadable(2, offset);

@@ -127,12 +127,16 @@ void Script::accept_loss(int32_t broker) {
   }
 }
 
-StoredBatch Script::batch_at(int32_t broker, int64_t offset) {
+void Script::await_in_file(int32_t broker, int64_t offset) {
   await("the batch in its file", [&] {
     broker::Partition* partition = replica(broker, route);
     return partition == nullptr ||
            partition->log().file_end().offset > std::min(offset, partition->log().written_end().offset - 1);
   });
+}
+
+StoredBatch Script::batch_at(int32_t broker, int64_t offset) {
+  await_in_file(broker, offset);
   for (const StoredBatch& each : damage.batches(broker, route)) {
     if (each.next_offset > offset) return each;
   }

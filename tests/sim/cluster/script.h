@@ -51,6 +51,7 @@ class Script : public Cluster {
   void require_log(std::string_view letters);
 
   // These act on the broker's copy of the batch that holds the offset.
+  void await_in_file(int32_t broker, int64_t offset);
   StoredBatch batch_at(int32_t broker, int64_t offset);
   void flip_bit(int32_t broker, int64_t offset, BatchField field, uint64_t bit = 0) {
     damage.flip_bit(batch_at(broker, offset), field, bit);

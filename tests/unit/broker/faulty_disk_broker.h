@@ -25,6 +25,8 @@ class FaultyDiskIo final : public pelton::test::TestIo {
 
 class FaultyDiskBroker final : public ServedBroker {
  public:
+  // An append that joins a tail makes no file call, so it would not meet the ordered fault.
+  FaultyDiskBroker() { config.tail_bytes = 0; }
   ~FaultyDiskBroker() override {
     if (server != nullptr) stop();
   }

@@ -7,7 +7,7 @@ import shutil
 import time
 
 from tests.e2e.case import await_equal, await_log, await_that, case, expect, expect_equal
-from tests.support import hand_made, kafka_codec, transactional
+from tests.support import hand_made, journals, kafka_codec, transactional
 from tests.support.connection import Connection
 from tests.support.transactional import Producer, checked_calls
 
@@ -37,7 +37,7 @@ def _stored_batches(data):
 
 def _without_last_marker(broker, topic):
     """Returns the only segment of partition 0 as a power loss before the sync of its last marker leaves it."""
-    data = (broker.data_dir / f"{topic}-0" / f"{0:020}.log").read_bytes()
+    (data,) = journals.stored_segments(broker.data_dir / f"{topic}-0")
     position, batch = list(_stored_batches(data))[-1]
     expect(batch["attributes"] & hand_made.CONTROL, f"{topic} does not end with a marker: {batch}")
     return {0: data[:position]}

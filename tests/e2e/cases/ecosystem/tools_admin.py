@@ -6,7 +6,7 @@ import re
 from tests.e2e.case import case, expect, expect_equal
 from tests.e2e.cases.ecosystem.tools import create, tool
 from tests.e2e.cases.ecosystem.tools_options import filled, refused
-from tests.support import kafka_tools
+from tests.support import journals, kafka_tools
 
 
 def _configs(broker, topic, *arguments):
@@ -104,7 +104,7 @@ def log_dirs(context):
                      (1, None, str(broker.data_dir)), said)
         sizes = {entry["partition"]: (entry["size"], entry["offsetLag"], entry["isFuture"])
                  for entry in folder["partitions"]}
-        wanted = {path.name: (sum(f.stat().st_size for f in path.glob("*.log")), 0, False)
+        wanted = {path.name: (journals.stored_size([path]), 0, False)
                   for path in broker.partition_dirs(name)}
         expect_equal(sizes, wanted, "sizes")
 

@@ -7,7 +7,7 @@ import socket
 from tests.e2e.case import await_equal, await_that, case, expect, expect_equal
 from tests.e2e.cases.library.cli import _error_line, _Tool, _Topic
 from tests.e2e.cases.library.cli_admin import _LossyTap, _SecuredSite, _setting
-from tests.support import brokers, console, kraft, processes, secured
+from tests.support import brokers, console, journals, kraft, processes, secured
 from tests.support.cluster import BROKER, TOPIC, own_cluster, shared_cluster
 
 _NO = 4
@@ -66,7 +66,7 @@ def single_node(context):
     expect(_result(tool, "broker is-empty 7")["ok"], "an unknown broker has replicas")
     expect("not registered" in _result(tool, "broker caught-up 7 --wait 1", _NO)["reason"], "no reason")
     expect(not _result(tool, "broker unregister 7 --yes")["was_registered"], "broker 7 was registered")
-    stored = sum(path.stat().st_size for path in topic.broker.data_dir.glob(f"{name}-0/*.log"))
+    stored = journals.stored_size([topic.broker.data_dir / f"{name}-0"])
     expect_equal(
         [row["bytes"] for row in _result(tool, f"broker log-dirs --topic {name}")["replicas"]], [stored], "size"
     )

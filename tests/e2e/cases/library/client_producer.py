@@ -11,7 +11,7 @@ import time
 
 from tests.e2e import records, stored
 from tests.e2e.case import await_that, case, expect, expect_equal
-from tests.support import clients, processes
+from tests.support import clients, journals, processes
 from tests.support import producer_driver as driver
 from tests.support.connection import Connection
 
@@ -71,7 +71,7 @@ def small_batches_hold_8_records(context):
     topic = _Topic(context)
     topic.send(200, _NO_LINGER_EXPIRY | {"batch.size": 1024}, timestamp=_now_ms(), await_=192)
     expect_equal(topic.batches(), [8] * 25, "records in each batch")
-    data = topic.broker.segments(topic.name)[0].read_bytes()
+    data = journals.stored_segments(topic.broker.partition_dirs(topic.name)[0])[0]
     sizes = [12 + int.from_bytes(data[933 * index + 8 : 933 * index + 12], "big") for index in range(25)]
     expect_equal(sizes, [933] * 25, "bytes in each batch")
     with Connection(topic.broker.port) as connection:

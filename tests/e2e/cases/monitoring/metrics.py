@@ -8,7 +8,7 @@ import socket
 import time
 
 from tests.e2e.case import await_equal, await_log, await_that, case, expect, expect_equal
-from tests.support import brokers, kafka_codec, metrics, processes, wire
+from tests.support import brokers, journals, kafka_codec, metrics, processes, wire
 from tests.support.connection import Connection
 
 _DRAIN_SECONDS = 2  # ServerStop::kDrainNs
@@ -187,9 +187,8 @@ def right_values(context):
         with Connection(broker.port) as other:
             other.call("Metadata", 12, {"Topics": []})
             expect_equal(metrics.value(broker, "kafka_connections"), 2, "connections")
-        files = (broker.data_dir / "counted-5").glob("*.log")
         expect_equal(after[("kafka_log_size_bytes", (("partition", "5"), ("topic", "counted")))],
-                     sum(file.stat().st_size for file in files), "bytes of a partition")
+                     journals.stored_size([broker.data_dir / "counted-5"]), "bytes of a partition")
         for name, wanted in (("kafka_log_start_offset", 0), ("kafka_last_stable_offset", 1)):
             expect_equal(metrics.total(after, name, topic="counted", partition="5"), wanted, name)
         expect_equal(metrics.total(after, "pelton_connections_limit"), 77, "the limit of connections")

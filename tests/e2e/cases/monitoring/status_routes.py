@@ -10,7 +10,7 @@ import threading
 
 from tests.e2e.case import await_equal, await_that, case, expect, expect_equal
 from tests.e2e.cases.storage.unopened_logs import _killed_broker, _started_with_held_load
-from tests.support import certificates, kafka_codec, metrics, sasl, secured, status
+from tests.support import certificates, journals, kafka_codec, metrics, sasl, secured, status
 from tests.support.connection import Connection
 
 _SMALL = {"pelton.shards": 3, "offsets.topic.num.partitions": 4, "group.initial.rebalance.delay.ms": 0}
@@ -33,7 +33,7 @@ def topics_and_overview(context):
         for partition in (1, 2, 2):
             connection.produce(ids[1], partition, _RECORDS)
         connection.fetch(ids[1], 1, 0)
-    size = sum(file.stat().st_size for file in broker.data_dir.glob("alpha-*/*.log"))
+    size = journals.stored_size(broker.partition_dirs("alpha"))
     for limit in (1, 3, 4, 500):
         topics = status.items(broker, "topics", limit)
         expect_equal(_fields(topics, "name", "partitions"), [(name, 5) for name in names], f"topics by {limit}")

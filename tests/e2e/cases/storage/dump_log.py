@@ -7,7 +7,7 @@ import time
 
 from tests.e2e import records
 from tests.e2e.case import case, expect, expect_equal
-from tests.support import clients, hand_made, kafka_codec, kafka_tools
+from tests.support import clients, hand_made, journals, kafka_codec, kafka_tools
 from tests.support.connection import Connection
 
 _COMPLAINT = re.compile(
@@ -26,6 +26,7 @@ _DUMPED = (".log", ".index", ".timeindex", ".snapshot", ".txnindex", ".checkpoin
 @case(smoke=True)
 def after_kill(context):
     broker, written = _loaded(context)
+    journals.await_written(broker.data_dir)
     broker.kill9()
     _dump_everything(broker, written)
 
@@ -119,7 +120,8 @@ def _await_load(broker, topics):
 
 
 def _commits(broker, group):
-    return sum(path.read_bytes().count(group.encode()) for path in broker.data_dir.glob("__consumer_offsets-*/*.log"))
+    folders = broker.partition_dirs("__consumer_offsets")
+    return sum(data.count(group.encode()) for folder in folders for data in journals.stored_segments(folder))
 
 
 def _loaded(context):

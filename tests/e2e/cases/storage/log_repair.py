@@ -9,7 +9,7 @@ import time
 import zlib
 
 from tests.e2e.case import Impossible, Skip, await_log, await_that, case, expect, expect_equal
-from tests.support import hand_made, log_tool
+from tests.support import hand_made, journals, log_tool
 from tests.support.connection import Connection
 from tests.support.kafka_codec import batch
 from tests.support.log_tool import DAMAGE, append, fill, flip, offsets, positions, segment
@@ -265,6 +265,8 @@ def _journaled(context):
     for _ in range(20):
         ends = [[append(broker, topic_id, partition) for partition in (0, 1)] for _ in range(30)][-1]
         broker.kill9()
+        for folder in broker.partition_dirs("logged"):
+            journals.write_tails(folder)
         probe = context.folder("probe") / "data"
         shutil.copytree(broker.data_dir, probe, ignore=shutil.ignore_patterns(".reserve.*"))
         for partition in (0, 1):

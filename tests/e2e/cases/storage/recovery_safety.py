@@ -5,6 +5,7 @@ import time
 import zlib
 
 from tests.e2e.case import await_log, case, expect_equal
+from tests.support import journals
 from tests.support.connection import Connection, batches
 from tests.support.kafka_codec import batch
 
@@ -50,6 +51,7 @@ def old_message_format(context):
         for path in broker.data_dir.glob(pattern):
             path.unlink()
     folder = broker.data_dir / "old-0"
+    journals.write_tails(folder)
     body = struct.pack(">bbqii", 1, 0, 0, -1, 1) + b"v"
     (folder / f"{5:020}.log").write_bytes(struct.pack(">qiI", 5, len(body) + 4, zlib.crc32(body)) + body)
     (folder / f"{6:020}.log").write_bytes(struct.pack(">q", 6) + batch([(b"k", b"v")])[8:])

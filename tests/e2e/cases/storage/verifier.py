@@ -4,7 +4,7 @@ import subprocess
 import time
 
 from tests.e2e.case import Impossible, await_equal, await_log, await_that, case, expect, expect_equal
-from tests.support import alerts, log_tool, metrics, page_cache, processes, status
+from tests.support import alerts, journals, log_tool, metrics, page_cache, processes, status
 from tests.support.built import built
 from tests.support.connection import Connection
 from tests.support.kafka_codec import batch
@@ -21,6 +21,7 @@ _BASE_OFFSET, _LENGTH, _EPOCH, _MAGIC, _RECORDS = 6, 10, 15, 16, 100
 
 
 def _damage(broker, partition, offset, field):
+    journals.await_written(broker.data_dir)
     path = segment(broker, partition)
     flip(path, positions(path)[offset] + field)
 
