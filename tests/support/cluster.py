@@ -15,6 +15,7 @@ for metadata ends when all running brokers agree, or those whose ids are in `see
 """
 
 import pathlib
+import re
 import time
 
 from tests.e2e.case import expect, expect_equal
@@ -324,6 +325,12 @@ class Cluster:
                         values += [record[4] for record in batch["records"] if batch["base"] + record[0] >= offset]
                     offset = batch["base"] + batch["last delta"] + 1
         return values
+
+    def await_checkpoint(self, topic, node_id):
+        """Waits until the broker has stored a high watermark above 0. Without one, it takes its replica for an
+        unfinished copy after a crash."""
+        path = self.brokers[node_id].data_dir / "replication-offset-checkpoint"
+        self.until(lambda: path.exists() and re.search(f"(?m)^{topic} 0 [1-9]", path.read_text()), bool, "a checkpoint")
 
     def await_identical(self, topic, partition=0, ids=None):
         """Waits until the replicas, or the brokers in `ids`, store the same bytes from the leader's log start to their

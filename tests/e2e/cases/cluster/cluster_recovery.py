@@ -43,6 +43,7 @@ def last_leader_returns_empty(context):
     cluster.produce("automatic", _VALUES[:10])
     cluster.brokers[2].stop()
     cluster.produce("wide", _VALUES[10:])
+    cluster.await_checkpoint("wide", 3)
     _kill_with_broker_1_last(cluster, 3)
     shutil.rmtree(cluster.brokers[1].data_dir)
     cluster.brokers[1].start()

@@ -4,7 +4,7 @@ import os
 import shutil
 
 from tests.e2e.case import case, expect, expect_equal
-from tests.support import log_tool
+from tests.support import journals, log_tool
 from tests.support.cluster import own_cluster
 from tests.support.log_tool import DAMAGE, flip, positions, segment
 
@@ -61,10 +61,10 @@ def repair_replays_journals_without_a_metadata_log(context):
 
     cluster.until(crash, lambda text: "the first of log.dirs, in --metadata-dir" in text, "journal entries", 300)
     path = segment(node, "t-0")
-    complete = path.read_bytes()
+    (complete,) = journals.stored_segments(path.parent)
     log_tool.run("repair", node.data_dir, "--metadata-dir", node.data_dir, "--execute")
     expect("commit journal" not in (report := log_tool.run("verify", node.data_dir)), report)
-    expect(path.read_bytes() == complete, "the replay has changed the segment")
+    expect(path.read_bytes() == complete, "the segment is not what the broker had stored")
 
 
 @case(long=True, brokers=("pelton",))

@@ -4,6 +4,7 @@ import subprocess
 import time
 
 from tests.e2e.case import case, expect_equal
+from tests.support import journals
 from tests.support.built import built
 from tests.support.cluster import own_cluster
 from tests.support.kafka_codec import batch
@@ -24,6 +25,7 @@ def _fill_and_damage(cluster, topic, replicas, field, mask, padding=1):
     for value in _VALUES:
         cluster.produce(topic, [value * padding], node=cluster.brokers[replicas[0]])
     cluster.await_identical(topic)
+    journals.await_written(cluster.brokers[1].data_dir)
     path = _segment(cluster.brokers[1], topic)
     intact = path.read_bytes()
     flip(path, positions(path)[17] + field, mask)

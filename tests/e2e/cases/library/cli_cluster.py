@@ -325,6 +325,7 @@ def failures(context):
     cluster.create_topic("b-pair", [[2, 3]], {"min.insync.replicas": 1})
     cluster.create_topic("c-lone", [[3]], {"min.insync.replicas": 1})
     cluster.produce("b-pair", [b"kept"])  # An empty replica would need --force to lead.
+    cluster.await_checkpoint("b-pair", 3)
     tool.run("broker can-stop 1 --wait 50")
     cluster.brokers[3].pause()
     refusal = _result(tool, "broker can-stop 1", _NO)
