@@ -234,10 +234,12 @@ void CommitWatch::check() {
       if (replica->is_leader() && replica->leader_epoch() >= known.first_epoch) {
         known.end = std::max(known.end, replica->high_watermark().offset);
       }
+      // The controller can take a new replica for complete, and even end the reassignment with it. Such a copy never
+      // leads, and withdraws as soon as it reaches the controller.
+      if (has(state.adding, id)) known.added_unverified.insert(id);
+      if (replica->replica()->condition().verified() || replica->is_leader()) known.added_unverified.erase(id);
       const bool eligible = has(state.elr, id) && cluster_.controller.is_online(state, id);
-      if (!has(state.isr, id) && !eligible) continue;
-      // The controller can take a new replica for complete. Such a copy never leads, and withdraws at once.
-      if (has(state.adding, id) && !replica->replica()->condition().verified() && !replica->is_leader()) continue;
+      if ((!has(state.isr, id) && !eligible) || known.added_unverified.contains(id)) continue;
       int64_t end = (synced ? replica->log().durable_end() : replica->log().written_end()).offset;
       if (end >= known.end) continue;
       cluster_.report.fail(fmt::format("{}-{} is committed up to {}, but ends at {} on broker {} ({})", route.topic,

@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <map>
+#include <set>
 #include <string>
 #include <utility>
 
@@ -43,6 +44,7 @@ class CommitWatch {
   struct Committed {
     int64_t end = 0;
     int32_t first_epoch = 0;  // Leaders of earlier epochs are ignored.
+    std::set<int32_t> added_unverified;
   };
 
   Committed& committed(const Route& route);
