@@ -278,7 +278,13 @@ void FaultSchedule::replace_lost_leaders() {
     const int32_t last = state.last_known_leader.at(0);
     broker::Partition* replica = cluster_.replica(last, route);
     const bool unverified = replica != nullptr && !replica->replica()->condition().verified();
-    if (unverified && last != damaged_broker_) {
+    // The controller may have elected a replica that a reassignment was adding again, and whose log is empty.
+    const auto has_more = [&](int32_t id) {
+      broker::Partition* other = cluster_.replica(id, route);
+      return other != nullptr && other->replica()->condition().verified() && other->log().next_offset() > 0 &&
+             replica->log().next_offset() == 0;
+    };
+    if (unverified && last != damaged_broker_ && std::ranges::none_of(state.replicas, has_more)) {
       cluster_.adopt(last, route);
     } else if (unverified || (workload_.disks_failed && cluster_.log_directory(last, route).empty())) {
       elect_most_complete(route);
