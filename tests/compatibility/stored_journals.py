@@ -13,7 +13,6 @@ BEGINS_SEGMENT, BEGINS_LOG = 1, 2
 _BLOCK = 4096
 # The fields are the magic, the version and the generation.
 _CONTROL = struct.Struct(">4x4sH16xQ")
-_VERSION_POSITION = 8
 # The fields are the magic and the length.
 _ROUND = struct.Struct(">4x4s24xI")
 # The fields are half of the topic id, the segment's base offset, the position in it, and the lengths of the batches and
@@ -82,15 +81,6 @@ def version(journal):
 
 def _seal(data, start, length):
     struct.pack_into(">I", data, start, kafka_codec.crc32c(bytes(data[start + 4 : start + length])))
-
-
-def set_version(journal, number):
-    data = bytearray(journal.read_bytes())
-    for start in (0, _BLOCK):
-        if _CONTROL.unpack_from(data, start)[0] == b"PJCB":
-            struct.pack_into(">H", data, start + _VERSION_POSITION, number)
-            _seal(data, start, _BLOCK)
-    journal.write_bytes(data)
 
 
 def void_releases(journal):
