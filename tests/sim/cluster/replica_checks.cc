@@ -235,9 +235,10 @@ void CommitWatch::check() {
         known.end = std::max(known.end, replica->high_watermark().offset);
       }
       // The controller can take a new replica for complete, and even end the reassignment with it. Such a copy never
-      // leads, and withdraws as soon as it reaches the controller.
+      // serves: it withdraws as soon as it reaches the controller, or regains its records as a recovering leader.
       if (has(state.adding, id)) known.added_unverified.insert(id);
-      if (replica->replica()->condition().verified() || replica->is_leader()) known.added_unverified.erase(id);
+      const bool trusted = replica->replica()->condition().verified() && state.recovering == 0;
+      if (trusted || replica->is_leader()) known.added_unverified.erase(id);
       const bool eligible = has(state.elr, id) && cluster_.controller.is_online(state, id);
       if ((!has(state.isr, id) && !eligible) || known.added_unverified.contains(id)) continue;
       int64_t end = (synced ? replica->log().durable_end() : replica->log().written_end()).offset;
