@@ -27,6 +27,7 @@ Log::Parts::Parts(ShardStorage& storage_, LogObserver& observer_, const std::str
       sync(Timer::bind<&Parts::on_flush_due>(this)) {}
 
 Log::Parts::~Parts() {
+  offsets.set_observer(nullptr);  // The invariants do not hold for a log that is half destroyed.
   truncation.reset();
   resume_points.reset();
   storage.loop.timers().cancel(sync.flush_timer());
