@@ -67,7 +67,7 @@ DescriptorShares share_descriptors(size_t limit, size_t shards) {
   size_t rest = limit - std::min(limit, needed(shards));
   size_t remote_cache = store_descriptors > 0 && shards > 4 ? std::min(rest / kParts / 2, kMaxOfRemoteCache) : 0;
   rest -= remote_cache;
-  size_t lendable = 4 * (rest / kParts) / shards;
+  size_t lendable = 10 * (rest / kParts) / shards;
   size_t waiting = rest / kParts / 2;
   return {.segments = kFewestSegments + lendable,
           .lendable = lendable,

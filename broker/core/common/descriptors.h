@@ -1,6 +1,6 @@
 // How the descriptors that the process may have are shared. Some are set aside for what every broker needs (listeners,
 // rings, pipes, log directories, files that are just being written, a few segment files). Of the rest, 1/30 is for
-// sockets that wait for admission, and connections may take all others. Segment files use up to 4/15 while connections
+// sockets that wait for admission, and connections may take all others. Segment files use up to 2/3 while connections
 // do not need them (net/descriptor_loan.h).
 #pragma once
 
