@@ -3,6 +3,7 @@ sources = files(
   'cgroup.cc',
   'cpu_losses.cc',
   'deferred_discards.cc',
+  'device_load.cc',
   'direct_read.cc',
   'disk_id.cc',
   'doorbell.cc',

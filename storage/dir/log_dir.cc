@@ -77,6 +77,7 @@ Result<std::unique_ptr<LogDir>, LogDirFault> LogDir::open(Io& io, const LogDirOp
   return directory;
 }
 
+const DiskHealth& LogDir::health() const { return *state_->health; }
 const std::string& LogDir::path() const { return state_->options.path; }
 const std::string& LogDir::cluster_id() const { return state_->properties.cluster_id; }
 int32_t LogDir::node_id() const { return state_->properties.node_id; }
@@ -136,7 +137,7 @@ Result<std::unique_ptr<Log>> LogDir::create_log(ShardStorage& storage, LogObserv
   parts->draw_roll_jitter();
   if (when == MakeFiles::kOnRequest) return std::make_unique<Log>(std::move(parts));
   // A disk that has stalled would block the shard even in exists(). The worker finds what is in the way instead.
-  const bool stalled = (*sync)->congestion.stalled(storage.loop.now_ns());
+  const bool stalled = (*sync)->watch->has_stopped(patience::kPromptly, storage.loop.now_ns());
   if (stalled || (when == MakeFiles::kLater && !parts->files.exists(*parts->directory))) {
     storage.creations->make_later(*parts);
   } else if (Status made = parts->make_files(); !made) {

@@ -28,6 +28,7 @@
 #include "reactor/base/uuid.h"
 #include "reactor/core/io.h"
 #include "storage/dir/load_error.h"
+#include "storage/file/disk_health.h"
 #include "storage/log/core/log.h"
 #include "storage/log/core/log_home.h"
 
@@ -102,6 +103,7 @@ class LogDir final : public LogHome {
   bool offline() const;
   bool take_offline();
   void sync_later(std::vector<SyncPath> paths) override;
+  [[nodiscard]] const DiskHealth& health() const;
   // Its disk reserve is released or incomplete, so only writes that free space are allowed. Any thread may call these.
   bool short_of_space() const override;
   void set_short_of_space(bool is_short);

@@ -338,7 +338,11 @@ Result<void, std::string> LogDir::State::read_marks(const std::vector<DirectoryE
 }
 
 void LogDir::State::open_marks(DirectorySync& sync) {
-  if (!sync.shared) sync.shared = shared_sync;
+  if (sync.health == nullptr) {
+    sync.shared = shared_sync;
+    sync.health = health;
+    health->add(sync.watch);
+  }
   if (sync.marks) return;
   auto marks = DurableMarks::create(files, path(kDurableMarks + std::to_string(next_marks++)));
   if (marks) sync.marks = std::move(*marks);

@@ -93,6 +93,7 @@ struct LogDir::State {
   LogDirOptions options;
   MetaProperties properties;
   std::shared_ptr<SharedSync> shared_sync;
+  const std::shared_ptr<DiskHealth> health = std::make_shared<DiskHealth>();
   FileFd lock = -1;
   FileFd directory_lock = -1;
   std::vector<std::string> extended;  // directories in which open() made one

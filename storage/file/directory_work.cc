@@ -19,6 +19,7 @@ struct DirectoryWork::Job {
   std::string directory;
   const void* owner = nullptr;
   Done done;
+  DiskQueue queue = DiskQueue::kJobs;
   bool started = false;
   bool completed = false;
 
@@ -45,17 +46,25 @@ DirectoryWork::Lane& DirectoryWork::lane_of(const std::string& directory) {
   return lanes_[directory.substr(0, directory.rfind('/'))];
 }
 
-void DirectoryWork::run(const std::string& directory, const void* owner, Work work, Done done) {
+void DirectoryWork::run(const std::string& directory, const void* owner, Work work, Done done, DiskQueue kind) {
   auto job = std::make_shared<Job>();
   job->directory = directory;
   job->owner = owner;
+  job->queue = kind;
   job->work = std::move(work);
   job->done = std::move(done);
   auto& queue = queues_[directory];
   Lane& lane = lane_of(directory);
   if (queue.empty()) lane.startable.push_back(job);
-  queue.push_back(std::move(job));
+  queue.push_back(job);
   start_jobs(lane);
+  if (kind != DiskQueue::kWrites || job->started || !lane.watch) return;
+  // Appends now wait for the earlier jobs of the directory, or else for all runners.
+  for (Runner& runner : lane.runners) {
+    if (!runner.job || (queue.front()->started && runner.job != queue.front())) continue;
+    if (std::exchange(runner.job->queue, kind) != kind) lane.watch->track(kind, runner.operation, io_.now_ns());
+  }
+  for (const std::shared_ptr<Job>& earlier : queue) earlier->queue = kind;
 }
 
 void DirectoryWork::detach(const std::string& directory, const void* owner) {
@@ -118,6 +127,7 @@ void DirectoryWork::start_jobs(Lane& lane) {
       const bool paced = parent.ends_with(kPacedLane);
       runner.task.on_disk(paced ? parent.substr(0, parent.size() - kPacedLane.size()) : parent);
       if (paced) ++runner.task.disk;  // This is the disk's id for bulk work.
+      if (lane.watch) lane.watch->track(runner.job->queue, runner.operation, io_.now_ns());
       io_.run_task(runner.task);
     }
   }
@@ -143,6 +153,7 @@ int32_t DirectoryWork::Runner::work(FileSystem& files) {
 // A negative result means that the task has not run.
 void DirectoryWork::Runner::on_done(int32_t result) {
   const std::shared_ptr<Job> ended = std::exchange(job, nullptr);
+  operation.end(parent->io_.now_ns());
   if (result < 0) ended->outcome = sys_error(-result);
   parent->complete(ended);
   parent->start_jobs(*lane);

@@ -17,9 +17,11 @@
 #include <memory>
 #include <string>
 #include <unordered_map>
+#include <utility>
 
 #include "reactor/core/file_system.h"
 #include "reactor/core/io.h"
+#include "storage/file/disk_health.h"
 
 namespace pelton::storage {
 
@@ -37,7 +39,11 @@ class DirectoryWork {
   DirectoryWork& operator=(const DirectoryWork&) = delete;
 
   // `done` may be empty. `owner` only identifies the job for detach() and cancel().
-  void run(const std::string& directory, const void* owner, Work work, Done done);
+  void run(const std::string& directory, const void* owner, Work work, Done done, DiskQueue kind = DiskQueue::kJobs);
+  // Tracks the running jobs of the log directory's lane.
+  void watch(const std::string& log_directory, std::shared_ptr<DiskWatch> watch) {
+    lanes_[log_directory].watch = std::move(watch);
+  }
   // Drops the `done` callbacks of an owner that is being destroyed. Its work still runs.
   void detach(const std::string& directory, const void* owner);
   // Drops the jobs of an owner whose members they use. It blocks while one of them is running.
@@ -66,12 +72,14 @@ class DirectoryWork {
     DirectoryWork* parent = nullptr;
     Lane* lane = nullptr;
     std::shared_ptr<Job> job;  // It is null while the runner is free.
+    DiskWatch::Operation operation;
     FileTask task = FileTask::bind<&Runner::work, &Runner::on_done>(this);
   };
 
   struct Lane {
     // Holds the first jobs of their queues. A job that has started or finished meanwhile is skipped.
     std::list<std::shared_ptr<Job>> startable;
+    std::shared_ptr<DiskWatch> watch;
     std::array<Runner, kMaxParallelJobs> runners;
   };
 

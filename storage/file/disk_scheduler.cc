@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "storage/file/backlog_trend.h"
+#include "storage/file/disk_times.h"
 #include "storage/file/limit_pace.h"
 #include "storage/file/step_queue.h"
 #include "storage/file/write_budget.h"
@@ -15,9 +16,6 @@
 namespace pelton::storage {
 namespace {
 
-constexpr uint64_t kPacedForNs = 10'000'000'000;
-// This bounds the wait for a checkpoint's slot. Beyond it, slots overlap.
-constexpr uint64_t kMaxReservedNs = 1'000'000'000;
 // Work gets more urgent when the free space falls below 1/8 of the disk and below this size.
 constexpr uint64_t kAmpleSpaceBytes = uint64_t{16} << 30;
 constexpr uint64_t kMinTypicalSyncNs = 10'000;
@@ -30,8 +28,6 @@ constexpr uint64_t kSilencePerStep = 4;
 constexpr uint64_t kLongestPerShortestStep = 32;
 // Cached and clean ranges make the disk look fast, so a step has at most its smallest size for each of these times.
 constexpr uint64_t kFastestStepNs = 32'000;
-// A thread whose turn is not next looks this often whether it has to hurry.
-constexpr uint64_t kHurryPollNs = 20'000'000;
 
 // Retention waits for checkpoints and uploads.
 bool frees_space(DiskWork kind) {
@@ -93,6 +89,7 @@ struct DiskScheduler::Shared {
 
   // Shards change these with every sync.
   alignas(64) std::atomic<uint32_t> syncs_in_flight{0};
+  std::atomic<uint64_t> in_flight_ns{0};
   std::atomic<uint32_t> measured_syncs{0};
   std::atomic<uint64_t> typical_sync_ns{500'000};
   std::atomic<uint64_t> last_sync_ns{0};
@@ -115,15 +112,19 @@ struct DiskScheduler::Shared {
   std::array<std::atomic<double>, 2> limit_ns_per_byte{};
 };
 
-void DiskScheduler::Sync::begin(DiskScheduler& disk) {
+void DiskScheduler::Sync::begin(DiskScheduler& disk, uint64_t cost_ns) {
   if (disk_ != nullptr) return;
   disk_ = &disk;
+  cost_ns_ = cost_ns;
   disk.shared_->syncs_in_flight.fetch_add(1, std::memory_order_relaxed);
+  disk.shared_->in_flight_ns.fetch_add(cost_ns, std::memory_order_relaxed);
 }
 
 void DiskScheduler::Sync::end() {
   if (disk_ == nullptr) return;
-  std::exchange(disk_, nullptr)->shared_->syncs_in_flight.fetch_sub(1, std::memory_order_relaxed);
+  Shared& shared = *std::exchange(disk_, nullptr)->shared_;
+  shared.syncs_in_flight.fetch_sub(1, std::memory_order_relaxed);
+  shared.in_flight_ns.fetch_sub(cost_ns_, std::memory_order_relaxed);
 }
 
 DiskScheduler::DiskScheduler(std::string directory, uint64_t device, Io* simulated)
@@ -149,8 +150,8 @@ uint64_t DiskScheduler::now_ns() const {
 
 // The store is skipped most of the time, so that shards do not take the cache line from each other.
 void DiskScheduler::note_waiting_clients(uint64_t now_ns) {
-  if (pacing_until_ns_.load(std::memory_order_relaxed) > now_ns + (kPacedForNs / 2)) return;
-  pacing_until_ns_.store(now_ns + kPacedForNs, std::memory_order_relaxed);
+  if (pacing_until_ns_.load(std::memory_order_relaxed) > now_ns + (kMemoryNs / 2)) return;
+  pacing_until_ns_.store(now_ns + kMemoryNs, std::memory_order_relaxed);
 }
 
 // The estimate falls three times as fast as it rises, so it settles at the lower quartile. A lost update is harmless.
@@ -173,11 +174,20 @@ uint64_t DiskScheduler::last_client_sync_ns() const { return shared_->last_sync_
 
 uint64_t DiskScheduler::typical_sync_ns() const { return shared_->typical_sync_ns.load(std::memory_order_relaxed); }
 
+// A disk serves about four small syncs at once.
+uint64_t DiskScheduler::sync_cost_ns(uint64_t bytes) const {
+  return (write_budget_->unloaded_sync_ns() / 4) + write_budget_->time_for(bytes);
+}
+
+bool DiskScheduler::is_occupied(uint64_t now_ns) const {
+  return pacing(now_ns) && shared_->in_flight_ns.load(std::memory_order_relaxed) >= write_budget_->in_flight_limit_ns();
+}
+
 uint64_t DiskScheduler::reserve_checkpoint_slot(uint64_t now_ns, uint64_t slot_ns) {
   std::atomic<uint64_t>& reserved_ns = shared_->reserved_until_ns;
   uint64_t until_ns = reserved_ns.load(std::memory_order_relaxed);
   uint64_t start_ns = 0;
-  do start_ns = std::clamp(until_ns, now_ns, now_ns + kMaxReservedNs);
+  do start_ns = std::clamp(until_ns, now_ns, now_ns + kTickNs);
   while (!reserved_ns.compare_exchange_weak(until_ns, start_ns + slot_ns, std::memory_order_relaxed));
   return start_ns;
 }
@@ -295,6 +305,7 @@ uint64_t DiskScheduler::try_begin_locked(DiskStep& step, bool at_once) {
       ns_per_byte > 0 ? static_cast<uint64_t>(ns_per_byte * static_cast<double>(step.bytes)) : step.limit_ns;
   if (const uint64_t retry_ns = queue.blocked_until(step, clients, now); retry_ns > 0 && !at_once) return retry_ns;
   queue.begin(step, clients, now);
+  shared_->in_flight_ns.fetch_add(step.expected_ns, std::memory_order_relaxed);
   queue.wake(now);
   return 0;
 }
@@ -304,7 +315,7 @@ void DiskScheduler::begin_step(DiskStep& step, const std::atomic<bool>& hurried)
   shared_->queue.add(step, now_ns());
   while (const uint64_t retry_ns = try_begin_locked(step, simulated_ != nullptr || hurried)) {
     const uint64_t now = now_ns();
-    step.turn.wait_for(lock, std::chrono::nanoseconds(std::min(retry_ns - std::min(retry_ns, now), kHurryPollNs)));
+    step.turn.wait_for(lock, std::chrono::nanoseconds(std::min(retry_ns - std::min(retry_ns, now), kMomentNs)));
   }
 }
 
@@ -344,6 +355,7 @@ void DiskScheduler::end_step(DiskStep& step, uint64_t bytes, uint64_t flushed_by
   std::unique_lock lock(shared.mutex);
   const uint64_t now = now_ns();
   const uint64_t served_ns = shared.queue.end(step, now);
+  shared.in_flight_ns.fetch_sub(step.expected_ns, std::memory_order_relaxed);
   if (shared.limits) observe_limits(step, bytes, now);
   shared.queue.wake(now);
   // One slow operation, such as the read of a bad sector, changes a speed only a little.

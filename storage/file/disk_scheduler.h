@@ -37,12 +37,13 @@ class DiskScheduler {
     Sync(const Sync&) = delete;
     Sync& operator=(const Sync&) = delete;
 
-    // Both calls may be repeated. The scheduler must live until end().
-    void begin(DiskScheduler& disk);
+    // Both calls may be repeated. The scheduler must live until end(). Until then, `cost_ns` counts as in flight.
+    void begin(DiskScheduler& disk, uint64_t cost_ns = 0);
     void end();
 
    private:
     DiskScheduler* disk_ = nullptr;
+    uint64_t cost_ns_ = 0;
   };
 
   // `directory` is a log directory on the disk. With `simulated`, its clock is used and no thread ever waits.
@@ -83,6 +84,10 @@ class DiskScheduler {
   [[nodiscard]] uint64_t last_client_sync_ns() const;
   // Returns the time of a round or a sync that nothing has delayed.
   [[nodiscard]] uint64_t typical_sync_ns() const;
+  // Returns how much of the disk's time a sync of that many bytes takes.
+  [[nodiscard]] uint64_t sync_cost_ns(uint64_t bytes) const;
+  // Returns whether a round would wait too long if more work were started.
+  [[nodiscard]] bool is_occupied(uint64_t now_ns) const;
   // Takes the next `slot_ns` for a checkpoint's sync, so that the shards spread theirs together. Returns their start.
   uint64_t reserve_checkpoint_slot(uint64_t now_ns, uint64_t slot_ns);
   // Adds the time of such a sync to the totals.

@@ -2,6 +2,7 @@ sources = files(
   'backlog_trend.cc',
   'batch_reader.cc',
   'directory_work.cc',
+  'disk_health.cc',
   'disk_job.cc',
   'disk_scheduler.cc',
   'file_removal.cc',

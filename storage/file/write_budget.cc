@@ -8,14 +8,13 @@ namespace {
 
 // A writer keeps most of the disk's speed only if the horizon is long beside the fixed cost of a sync.
 constexpr uint64_t kSyncsPerHorizon = 10;
-// The first bound is this multiple of the smallest one, which assumes 100 MB/s.
-constexpr uint64_t kInitialBounds = 4;
-// A sample of the speed fades while the disk writes this many bounds.
-constexpr double kMeasuredBounds = 4;
-// The bound grows until each busy log has 128 KiB for its sync. With less than 1/3 of that, the logs use the journal
+// A sample of the speed fades while the disk writes this many bounds. The first bound is as many times the smallest
+// one, which assumes 100 MB/s.
+constexpr uint64_t kMeasuredBounds = 4;
+// The bound grows until each busy log has 256 KiB for its sync. With less than 1/6 of that, the logs use the journal
 // anyway, and a larger bound would only lengthen its queue.
-constexpr uint64_t kLogsPerMinBound = 8;
-constexpr uint64_t kMaxLogShortfall = 3;
+constexpr uint64_t kLogsPerMinBound = 4;
+constexpr uint64_t kMaxLogShortfall = 6;
 // Small writers may use 1/4 of the disk's speed beyond the bound. Copies keep 1/4 of the bound beside live writes.
 constexpr uint64_t kShareDivisor = 4;
 
@@ -23,7 +22,7 @@ constexpr uint64_t kShareDivisor = 4;
 
 void WriteBudget::set_min_bound(uint64_t bytes) {
   min_bound_ = bytes;
-  bound_ = kInitialBounds * bytes;
+  bound_ = kMeasuredBounds * bytes;
   measured_bytes_ = static_cast<double>(bound());
   measured_ns_ = kMinHorizonNs;
   ns_per_byte_ = measured_ns_ / measured_bytes_;
@@ -53,9 +52,7 @@ void WriteBudget::report(WriteClass kind, uint64_t from_bytes, uint64_t to_bytes
   if (is_progress) {
     const uint64_t since_ns = progress_ns_.exchange(now_ns, std::memory_order_relaxed);
     if (2 * before >= bound()) measure(written_bytes, now_ns - std::min(now_ns, since_ns));
-    // One sync can cover everything that is unwritten.
-    const uint64_t left = std::max(before + to_bytes, from_bytes) - from_bytes;
-    hung_ns_ = now_ns + patience_ns(left);
+    drain_ns_ = drain_ns(std::max(before + to_bytes, from_bytes) - from_bytes);
   }
   accounts_[std::to_underlying(kind)].unwritten_bytes += to_bytes - from_bytes;
 }
@@ -64,11 +61,14 @@ void WriteBudget::measure(uint64_t written_bytes, uint64_t took_ns) {
   unmeasured_ns_ += took_ns;
   unmeasured_bytes_ += written_bytes;
   if (measuring_.exchange(true)) return;
-  const auto bytes = static_cast<double>(unmeasured_bytes_.exchange(0));
+  // No sample weighs more than one bound, so none can raise the speed much.
+  const auto all_bytes = static_cast<double>(unmeasured_bytes_.exchange(0));
+  const double bytes = std::min(all_bytes, static_cast<double>(bound()));
+  const double took = static_cast<double>(unmeasured_ns_.exchange(0)) * (bytes < all_bytes ? bytes / all_bytes : 1);
   const double kept = 1 / (1 + (bytes / kMeasuredBounds / static_cast<double>(bound())));
   measured_bytes_ = (measured_bytes_ * kept) + bytes;
   // The second term limits the speed to 100 GB/s, because a sample can seem to take no time.
-  measured_ns_ = (measured_ns_ * kept) + std::max(static_cast<double>(unmeasured_ns_.exchange(0)), bytes / 100);
+  measured_ns_ = (measured_ns_ * kept) + std::max(took, bytes / 100);
   const double ns_per_byte = measured_ns_ / measured_bytes_;
   ns_per_byte_.store(ns_per_byte, std::memory_order_relaxed);
   measured_logs_ = std::max(measured_logs_ * kept, static_cast<double>(logs_));
@@ -96,11 +96,11 @@ void WriteBudget::return_ticket(WriteClass kind, uint64_t bytes) {
 }
 
 // The first in line may exceed the bound with one batch. The others have to leave room for all who are ahead.
-bool WriteBudget::has_room(WriteClass kind, uint64_t bytes, uint64_t now_ns, uint64_t ticket) const {
+bool WriteBudget::has_room(WriteClass kind, uint64_t bytes, uint64_t ticket) const {
   const Account& account = accounts_[std::to_underlying(kind)];
   const uint64_t returned = account.returned_bytes;
   const uint64_t ahead = std::max(std::min(ticket, account.taken_bytes.load()), returned) - returned;
-  return used_bytes(kind) + (ahead > 0 ? ahead + bytes : 1) <= bound() || is_hung(now_ns);
+  return used_bytes(kind) + (ahead > 0 ? ahead + bytes : 1) <= bound();
 }
 
 // This is a token bucket that holds the tokens of 1/4 of the bound.

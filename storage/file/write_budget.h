@@ -1,5 +1,5 @@
 // WriteBudget bounds the bytes that one disk still has to write for producers and followers, across all shards
-// (docs/design/write-budget.md). The bound is what the disk writes within the horizon, at its measured speed.
+// (docs/design/disk.md#the-bound). The bound is what the disk writes within the horizon, at its measured speed.
 //
 // Each WriteGate reports its part of those bytes, and keeps the writers that have to wait. No call blocks.
 #pragma once
@@ -18,7 +18,9 @@ class WriteBudget {
   // The shortest horizon suits a disk whose syncs take up to 4 ms.
   static constexpr uint64_t kMinHorizonNs = 40'000'000;
   static constexpr uint64_t kMaxHorizonNs = 250'000'000;
-  static constexpr uint64_t kHungNs = 3'000'000'000;
+  // A writer is small while it needs at most one of this many units of the bound in each horizon. Shards report only
+  // whole units of the smallest bound, so those with a light load share no cache line.
+  static constexpr uint64_t kUnits = 16;
 
   WriteBudget() { set_min_bound(uint64_t{1} << 20); }
   // A simulation lowers it, so that its small loads reach the bound. Call it before the first write.
@@ -27,13 +29,19 @@ class WriteBudget {
 
   [[nodiscard]] uint64_t bound() const { return bound_.load(std::memory_order_relaxed); }
   [[nodiscard]] uint64_t horizon_ns() const;
+  [[nodiscard]] uint64_t unloaded_sync_ns() const { return unloaded_sync_ns_.load(std::memory_order_relaxed); }
+  // Syncs, steps and bulk entries start only while less than this time is in flight at the device.
+  [[nodiscard]] uint64_t in_flight_limit_ns() const { return horizon_ns() / 2; }
   [[nodiscard]] uint64_t unwritten_bytes() const;
   // Returns whether live writes need all of the disk's bandwidth.
   [[nodiscard]] bool is_saturated() const { return 2 * used_bytes(WriteClass::kLive) >= bound(); }
 
-  // Returns for how long a disk with that backlog may write nothing before it counts as hung.
-  [[nodiscard]] uint64_t patience_ns(uint64_t bytes) const { return kHungNs + (2 * time_for(bytes)); }
-  [[nodiscard]] bool is_hung(uint64_t now_ns) const { return now_ns >= hung_ns_; }
+  // Returns the time in which the disk writes that many bytes.
+  [[nodiscard]] uint64_t time_for(uint64_t bytes) const;
+  // Returns how long one sync of that many bytes may take.
+  [[nodiscard]] uint64_t drain_ns(uint64_t bytes) const { return 2 * time_for(bytes); }
+  // Returns that for the backlog which the disk had when it last wrote something.
+  [[nodiscard]] uint64_t drain_ns() const { return drain_ns_; }
 
   // Changes a gate's part. The disk has written `written_bytes` of it since the gate's last call.
   void report(WriteClass kind, uint64_t from_bytes, uint64_t to_bytes, uint64_t written_bytes, uint64_t now_ns);
@@ -46,7 +54,7 @@ class WriteBudget {
   uint64_t take_ticket(WriteClass kind, uint64_t bytes);
   void return_ticket(WriteClass kind, uint64_t bytes);
   // Returns whether the bytes may be appended now. A writer without a ticket comes after all that have one.
-  [[nodiscard]] bool has_room(WriteClass kind, uint64_t bytes, uint64_t now_ns, uint64_t ticket = UINT64_MAX) const;
+  [[nodiscard]] bool has_room(WriteClass kind, uint64_t bytes, uint64_t ticket = UINT64_MAX) const;
   // Takes the bytes from the share that small writers have beyond the bound, unless that is used up.
   bool take_reserve(uint64_t bytes, uint64_t now_ns);
 
@@ -59,7 +67,6 @@ class WriteBudget {
   };
 
   [[nodiscard]] uint64_t used_bytes(WriteClass kind) const;
-  [[nodiscard]] uint64_t time_for(uint64_t bytes) const;
   void measure(uint64_t written_bytes, uint64_t took_ns);
 
   // Every append reads these, and a light load changes none of them.
@@ -69,7 +76,7 @@ class WriteBudget {
   std::atomic<uint64_t> bound_{0};
   std::atomic<double> ns_per_byte_{0};
   std::atomic<uint64_t> progress_ns_{0};  // The disk has last written something, or has got work, at this time.
-  std::atomic<uint64_t> hung_ns_{0};
+  std::atomic<uint64_t> drain_ns_{0};
   std::atomic<uint64_t> reserve_used_until_ns_{0};
 
   alignas(64) std::atomic<uint64_t> unloaded_sync_ns_{0};

@@ -79,8 +79,6 @@ class JournalRing {
   // is larger than the file.
   void fit(bool is_full);
   [[nodiscard]] bool may_grow() const { return writable() && !stopped_ && space_.size() < capacity(); }
-  // Returns the size that the latest step of the growth leads to.
-  [[nodiscard]] uint64_t growth_end() const { return growth_end_; }
   [[nodiscard]] bool above_base_size() const { return writable() && space_.size() > base_size(); }
   [[nodiscard]] bool has_stale_rounds() const { return writable() && space_.has_stale(); }
   // While the journal is in use, this is measured every second.

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "storage/file/disk_times.h"
+
 namespace pelton::storage {
 namespace {
 
@@ -10,7 +12,6 @@ namespace {
 constexpr uint32_t kJudgedRounds = 16;
 constexpr double kSlowFactor = 1.3;
 constexpr uint32_t kOverlapsPerSample = 128;
-constexpr uint64_t kMaxPauseNs = 64'000'000'000;
 
 bool is_slower(uint64_t ns, uint64_t than_ns) {
   return static_cast<double>(ns) > kSlowFactor * static_cast<double>(than_ns);
@@ -49,10 +50,10 @@ void RoundDepth::on_ended(bool overlapped, uint64_t took_ns, uint64_t now_ns) {
   if (std::exchange(slow_, 0) > kJudgedRounds / 2) {
     --depth_;
     raise_after_ns_ = now_ns + pause_ns_;
-    pause_ns_ = std::min(2 * pause_ns_, kMaxPauseNs);
+    pause_ns_ = std::min(2 * pause_ns_, kReviewNs);
     return;
   }
-  if (was_raised) pause_ns_ = kFirstPauseNs;
+  if (was_raised) pause_ns_ = kTickNs;
   raise(now_ns);
 }
 

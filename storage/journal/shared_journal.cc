@@ -10,8 +10,6 @@ namespace pelton::storage {
 namespace {
 
 constexpr double kUrgencyLevels = 16;
-// A checkpoint, or the growth of the file, counts as stalled when it has not advanced for this long.
-constexpr uint64_t kStalledSpaceNs = 250'000'000;
 
 // All shards read these cache lines for every entry.
 template <class T>
@@ -44,10 +42,6 @@ void SharedJournal::abandon(const JournalLane& caller) {
 void SharedJournal::end_gathering(Shard& here) {
   JournalLane* lane = gathering_.exchange(nullptr);
   if (lane != nullptr && !abandoned_) lane->notify(&here, JournalLane::kGathered);
-}
-
-bool SharedJournal::expects_room(size_t length, uint64_t now_ns) const {
-  return length <= coming_room_ && now_ns < progress_ns_ + kStalledSpaceNs;
 }
 
 // The writer resigns only if no call has arrived since it read the requests, so no request is overlooked.
@@ -127,7 +121,6 @@ void SharedJournal::update_room() {
   store_if_changed(above_base_size_, ring_.above_base_size());
   store_if_changed(has_stale_rounds_, ring_.has_stale_rounds());
   store_if_changed(usable_bytes_, ring_.usable_bytes());
-  if (std::exchange(grown_to_, ring_.growth_end()) < ring_.growth_end()) note_progress(now_ns());
 }
 
 void SharedJournal::write_round() {
@@ -188,7 +181,7 @@ void SharedJournal::begin_checkpoint() {
   phase_ = Phase::kSyncing;
   ring_.cut();
   logs_at_cut_ = logs_;
-  note_progress(cut_ns_ = now_ns());
+  cut_ns_ = now_ns();
   for (Member& member : members_) {
     member.in_checkpoint = member.in_checkpoint || member.has_new_entries || member.wants_checkpoint;
     member.has_new_entries = member.wants_checkpoint = false;

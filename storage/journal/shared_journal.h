@@ -50,10 +50,8 @@ class SharedJournal final : JournalRing::Listener {
 
   // Returns the largest possible size of the next round, or 0. Other shards may use that space first.
   size_t room() const { return room_; }
-  // Returns whether a round of this length will fit soon, because the file grows or a checkpoint advances.
-  bool expects_room(size_t length, uint64_t now_ns) const;
-  // A sync of the checkpoint has ended.
-  void note_progress(uint64_t now_ns) { progress_ns_ = now_ns; }
+  // Returns whether a round of this length will fit when the file has grown or the checkpoint has ended.
+  bool expects_room(size_t length) const { return length <= coming_room_; }
   // A shard reports how many of its logs have live entries.
   void change_logs(size_t from, size_t to) { logs_ += to - from; }
   // Estimates how many logs the checkpoints of all journals in the log directory have to sync.
@@ -108,7 +106,6 @@ class SharedJournal final : JournalRing::Listener {
   std::atomic<size_t> next_lane_{0};
   std::atomic<size_t> room_{0};
   std::atomic<size_t> coming_room_{0};
-  std::atomic<uint64_t> progress_ns_{0};
   std::atomic<size_t> logs_{0};
   std::atomic<bool> above_base_size_{false};
   std::atomic<bool> has_stale_rounds_{false};
@@ -127,7 +124,6 @@ class SharedJournal final : JournalRing::Listener {
   size_t open_lanes_ = 0;
   size_t logs_at_cut_ = 0;
   uint64_t cut_ns_ = 0;
-  uint64_t grown_to_ = 0;
   size_t unsynced_lanes_ = 0;
   Phase phase_ = Phase::kNone;
   Life life_ = Life::kOpen;

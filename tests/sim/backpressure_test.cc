@@ -34,9 +34,18 @@ broker::BrokerConfig two_shards(World& /*world*/) {
   return broker::load_config(sources, notices).value();
 }
 
+broker::BrokerConfig few_buffers(World& world) {
+  broker::BrokerConfig config = two_shards(world);
+  config.queued_max_request_bytes = 8 << 20;
+  config.socket_request_max_bytes = 2 << 20;
+  return config;
+}
+
 // Each response adds its base offset, or the negative error code, to a list.
 class BackpressureTest : public testing::Test {
  protected:
+  explicit BackpressureTest(broker::BrokerConfig (*config)(World&) = two_shards) : machine_(Machine::create(config)) {}
+
   void SetUp() override {
     ASSERT_TRUE(machine_.broker().start());
     large_ = &machine_.connect();
@@ -58,14 +67,15 @@ class BackpressureTest : public testing::Test {
   }
   storage::WriteBudget& budget() { return log().home()->scheduler->write_budget(); }
 
-  static void produce(Link& link, int16_t acks, size_t bytes, std::vector<int64_t>& results) {
+  static void produce(Link& link, int16_t acks, size_t bytes, std::vector<int64_t>& results,
+                      std::string_view topic = "t") {
     proto::BatchBuilder builder;
     const std::vector<uint8_t> value(bytes);
     builder.append(0, std::nullopt, Bytes(value));
     std::vector<uint8_t> batch;
     ASSERT_TRUE(builder.build(batch));
     proto::ProduceRequest::PartitionProduceData data{.index = 0, .records = proto::Records::of(batch)};
-    proto::ProduceRequest::TopicProduceData row{.name = "t", .partition_data = {&data, 1}};
+    proto::ProduceRequest::TopicProduceData row{.name = topic, .partition_data = {&data, 1}};
     const proto::ProduceRequest request{.acks = acks, .timeout_ms = 10'000, .topic_data = {&row, 1}};
     const auto on_response = [&link, &results](proto::WireReader& in) {
       proto::ProduceResponse response;
@@ -82,7 +92,7 @@ class BackpressureTest : public testing::Test {
     machine_.run_for(kSlowSyncNs / 4 * 3);
   }
 
-  Machine& machine_ = Machine::create(two_shards);
+  Machine& machine_;
   Link* large_ = nullptr;
   Link* small_ = nullptr;
   std::vector<int64_t> large_results_;
@@ -114,7 +124,7 @@ TEST_F(BackpressureTest, ASmallWriterOfTheSamePartitionDoesNotWait) {
 
 TEST_F(BackpressureTest, AHungDiskStillAcknowledgesFromThePageCache) {
   flood(1, 60 * kSecond);
-  machine_.run_for(storage::WriteBudget::kHungNs);
+  machine_.run_for(storage::patience::kBound.silent_ns());
   EXPECT_EQ(large_results_.size(), kFloodBatches);
   machine_.disk().faults.syncs_hang_until_ns = 0;
   machine_.run_for(60 * kSecond);
@@ -133,6 +143,29 @@ TEST_F(BackpressureTest, AClientThatLeavesHoldsNoRoom) {
   machine_.abort_links();
   machine_.run_for(5 * kSecond);
   EXPECT_EQ(budget().unwritten_bytes(), 0U);
+}
+
+class FewBuffersTest : public BackpressureTest {
+ protected:
+  FewBuffersTest() : BackpressureTest(few_buffers) {}
+};
+
+TEST_F(FewBuffersTest, ManyWaitingProducersLeaveBuffersToOthers) {
+  constexpr size_t kProducers = 60;
+  constexpr size_t kBatchesOfEach = 4;
+  constexpr size_t kBatchBytes = 500'000;
+  machine_.disk().faults.syncs_hang_until_ns = machine_.world().now_ns() + kSlowSyncNs;
+  for (size_t i = 0; i < kProducers; ++i) {
+    Link& link = machine_.connect();
+    for (size_t batch = 0; batch < kBatchesOfEach; ++batch) produce(link, 1, kBatchBytes, large_results_);
+  }
+  machine_.run_for(kSlowSyncNs / 2);
+  produce(*small_, 1, kBatchBytes, small_results_, "unknown");
+  machine_.run_for(kSlowSyncNs / 4);
+  EXPECT_EQ(small_->unanswered(), 0U);
+  EXPECT_LE(log().next_offset(), 2 * kProducers) << "the producers still wait";
+  machine_.until([&] { return large_results_.size() == kProducers * kBatchesOfEach; }, 5);
+  EXPECT_EQ(log().next_offset(), 1 + (kProducers * kBatchesOfEach));
 }
 
 }  // namespace

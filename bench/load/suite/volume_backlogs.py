@@ -73,8 +73,8 @@ def _figures(small: paced_load.Client, span: Span, errors: list[int], written: f
     }
 
 
-def producer(partitions: int, mb_per_s: int, site: Site) -> Sample:
-    """A producer with acks=1 floods a synced topic. Its speed is that at which its consumer gets the records."""
+def producer(partitions: int, mb_per_s: int, acks: str, site: Site) -> Sample:
+    """A producer floods a synced topic. Its speed is that at which its consumer gets the records."""
     load = Load(partitions, _FLOOD_MB_PER_S * 1000, 1000, 1024 * MIB, has_retention=False)
     broker = site.start_broker(_SMALL, 2 * load.bytes_per_s * (_FLOOD_WARM_UP_S + _FLOOD_S))
     subject = Subject(broker, [broker.data_dir])
@@ -85,7 +85,7 @@ def producer(partitions: int, mb_per_s: int, site: Site) -> Sample:
         small = site.send(broker, _SMALL, trace=True, topic=_SMALL_TOPIC)
         small.begin()
         time.sleep(site.warm_up_s)
-        flood = site.send(broker, load, trace=True, acks="1")
+        flood = site.send(broker, load, trace=True, acks=acks)
         flood.begin()
         began = time.monotonic() + _FLOOD_WARM_UP_S
         time.sleep(_FLOOD_WARM_UP_S + _FLOOD_S)

@@ -249,10 +249,11 @@ def _backlog_cases() -> Iterator[Case]:
         _at_most("unused_percent", 15, "share of the bandwidth that the writer does not get", "%"),
     ]
     goals = [*beside, _at_most("longest_gap_us", 500_000, "longest pause of the writer's consumer", "µs")]
-    for partitions, mb_per_s in ((1, 50), (1, 125), (24, 125), (64, 125), (200, 125), (1000, 125)):
-        label = f"small writes beside a flood with acks=1 to {partitions:,} partitions, on {mb_per_s} MB/s"
-        flood = functools.partial(volume_backlogs.producer, partitions, mb_per_s)
-        yield _case(f"flood-{partitions}-at-{mb_per_s}", label, flood, goals)
+    floods = [(1, 50, "1"), *((partitions, 125, "1") for partitions in (1, 24, 64, 200, 1000)), (1000, 125, "all")]
+    for partitions, mb_per_s, acks in floods:
+        label = f"small writes beside a flood with acks={acks} to {partitions:,} partitions, on {mb_per_s} MB/s"
+        flood = functools.partial(volume_backlogs.producer, partitions, mb_per_s, acks)
+        yield _case(f"{'flood' if acks == '1' else 'synced-flood'}-{partitions}-at-{mb_per_s}", label, flood, goals)
     for partitions in (24, 240):
         label = f"small writes beside a restarted follower of {partitions} partitions"
         yield _case(

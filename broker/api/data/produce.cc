@@ -23,6 +23,7 @@
 #include "broker/security/auth/authorize.h"
 #include "broker/security/quota/connection_quota.h"
 #include "reactor/base/duration.h"
+#include "storage/log/write/journal.h"
 
 namespace pelton::broker::produce_api {
 namespace {
@@ -217,7 +218,10 @@ void append_all(ProduceOrder::Place& place) {
   const BufferPressure pressure = buffer_pressure(state);
   const uint64_t muted_ns = ns_of_ms(state.request.throttle_ms());
   bool has_refusals = false;
+  size_t bytes = 0;
+  for (const ProduceSlot& slot : state.slots) bytes += slot.batch.size();
   for (ProduceSlot& slot : state.slots) {
+    slot.bulk = bytes > storage::Journal::kBulkBytes;
     if (slot.shard != kNoShard) slot.produce = &state.home.services->produce_shards[slot.shard];
     slot.pressure = pressure;
     slot.muted_ns = muted_ns;

@@ -9,7 +9,7 @@
 #include <utility>
 
 #include "broker/core/shard/broker_shard.h"
-#include "broker/replica/partition/directory_choice.h"
+#include "storage/file/disk_health.h"
 #include "storage/file/lookup_files.h"
 #include "storage/file/open_file.h"
 
@@ -36,7 +36,7 @@ void DiskProbes::probe(Done done) {
     disks_[index] = {};
     if (here_.log_dirs.places()[index].online()) start_job(index);
   }
-  here_.start_timer(finish_, awaited_.empty() ? 0 : kHungAfterNs);
+  here_.start_timer(finish_, awaited_.empty() ? 0 : storage::patience::kHung.oldest_ns());
 }
 
 void DiskProbes::start_job(size_t index) {
@@ -61,7 +61,16 @@ void DiskProbes::start_job(size_t index) {
 
 void DiskProbes::finish() {
   awaited_.clear();
-  std::exchange(done_, nullptr)(disks_);
+  // A probe ends in the page cache, so it can succeed while the syncs of the logs hang.
+  std::vector<DiskProbe> found = disks_;
+  for (size_t index = 0; index < found.size(); ++index) {
+    const storage::LogDirs::Place& place = here_.log_dirs.places()[index];
+    if (place.online() &&
+        place.directory->health().has_stopped(storage::patience::kHung, here_.shard.loop().now_ns())) {
+      found[index].hangs = true;
+    }
+  }
+  std::exchange(done_, nullptr)(std::move(found));
 }
 
 }  // namespace pelton::broker

@@ -23,7 +23,7 @@ struct BrokerShard;
 
 // An offline directory is not probed, and has the default values.
 struct DiskProbe {
-  bool hangs = false;  // The job has not returned within kHungAfterNs.
+  bool hangs = false;  // The job, a write or a sync has outlasted patience::kHung.
   std::optional<FileSystemSpace> space;
   std::optional<SysError> write_error;
 };

@@ -10,8 +10,6 @@
 #include "broker/api/problems/replica_problems.h"
 #include "broker/api/services/services.h"
 #include "broker/core/shard/broker_shard.h"
-#include "broker/replica/partition/directory_choice.h"
-#include "storage/log/write/sync_queue.h"
 
 namespace pelton::broker {
 namespace {
@@ -27,7 +25,6 @@ class ProblemSearch {
     if (stopping_) return true;
     WorkStep step(here.shard.loop().budget());
     if (!replicas_.visit(here, step)) return false;
-    note_stalled_disks(here);
     check_shard(here, problems_);
     remote_.visit(here);
     return true;
@@ -42,17 +39,6 @@ class ProblemSearch {
   }
 
  private:
-  // A probe ends in the page cache, so it can succeed while the syncs of the logs hang.
-  void note_stalled_disks(const BrokerShard& here) {
-    const uint64_t now_ns = here.shard.loop().now_ns();
-    for (size_t index = 0; index < disks_.size(); ++index) {
-      const storage::LogDirs::Place& place = here.log_dirs.places()[index];
-      const storage::DirectorySync* sync = place.online() ? here.storage.syncs->find(place.directory->path()) : nullptr;
-      if (sync != nullptr && sync->congestion.stalled(now_ns - std::min(now_ns, kHungAfterNs)))
-        disks_[index].hangs = true;
-    }
-  }
-
   std::vector<DiskProbe> disks_;
   ProblemList problems_;
   ReplicaProblems replicas_{problems_};

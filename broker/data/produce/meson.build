@@ -3,6 +3,7 @@ sources = files(
   'batch_check.cc',
   'commit_gather.cc',
   'compression_cost.cc',
+  'held_producers.cc',
   'marker_history.cc',
   'marker_writer.cc',
   'output_watch.cc',

@@ -12,8 +12,8 @@
 #include "broker/replica/partition/replica.h"
 #include "reactor/base/duration.h"
 #include "storage/dir/log_dir.h"
+#include "storage/file/disk_health.h"
 #include "storage/log/core/active_producers.h"
-#include "storage/log/write/sync_queue.h"
 
 namespace pelton::broker {
 namespace {
@@ -69,23 +69,14 @@ void start_timeout(ProduceSlot& slot) {
   loop.timers().start(slot.timeout, loop.now_ns() + late_ns);
 }
 
-// An idle log shows no stall, but the first batches of all logs on a hung disk would fill the overdraft.
-bool disk_is_stalled(BrokerShard& here, const storage::Log& log) {
-  const uint64_t now_ns = here.shard.loop().now_ns();
-  if (log.failed() || log.home() == nullptr || now_ns < kStalledNs) return false;
-  // The directory of an open log is known, so this makes no system call.
-  const auto directory = here.storage.syncs->directory(log.home()->path());
-  return directory && (*directory)->congestion.stalled(now_ns - kStalledNs);
-}
-
 // A batch needs its frame until it is written. It must not wait for a stalled log in the overdraft of the receive pool.
 bool refuse_if_stalled(BrokerShard& here, ProduceSlot& slot, Partition& partition) {
-  if (slot.pressure == BufferPressure::kNone) return false;
-  StalledLogs& logs = slot.produce->stalled_logs();
-  const uint64_t now_ns = here.shard.loop().now_ns();
-  const bool stalled = logs.sample(partition, now_ns) || logs.sample_unprepared(*here.partitions, partition, now_ns);
-  if (slot.pressure != BufferPressure::kOverdrawn) return false;
-  if (!stalled && !disk_is_stalled(here, partition.log())) return false;
+  const storage::Log& log = partition.log();
+  if (slot.pressure != BufferPressure::kOverdrawn || log.home() == nullptr) return false;
+  const bool is_blocked = log.unopened() || log.holds_writes_back();
+  if (!is_blocked && !log.home()->health().has_stopped(storage::patience::kWaiters, here.shard.loop().now_ns())) {
+    return false;
+  }
   log_limit(Limit::kStalledBatches, partition.id().directory_name());
   slot.error = ErrorCode::kRequestTimedOut;
   slot.message = "too many batches are waiting for the partition's log";
@@ -188,6 +179,7 @@ bool append_admitted(ProduceSlot& slot, Partition& partition) {
     return true;
   }
   slot.partition = &partition;
+  if (slot.bulk && slot.synced) partition.log().note_bulk(slot.appended);
   join_commit_gather(slot, partition);
   slot.waiter.offset = slot.appended.last_offset + 1;
   slot.waiter.done = &on_append_done;
@@ -239,6 +231,10 @@ bool ProduceSlot::is_admitted(BrokerShard& owner) {
   storage::WriteGate* gate = its->log().write_gate(storage::WriteClass::kLive);
   const uint64_t writer = FanOut<ProduceSlot>::connection_of(*this);
   if (gate == nullptr || gate->admit(writer, batch.size())) return true;
+  if (pressure != BufferPressure::kNone) {
+    produce->held().hold(*gate, FanOut<ProduceSlot>::origin_of(*this), writer, batch.size());
+    return true;
+  }
   admission = std::make_unique<storage::WriteGate::Waiter>([this] { FanOut<ProduceSlot>::resume(*this); });
   gate->wait(writer, batch.size(), *admission);
   return false;

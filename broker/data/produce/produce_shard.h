@@ -9,10 +9,10 @@
 
 #include "broker/core/common/notices.h"
 #include "broker/core/shard/sharded.h"
+#include "broker/data/produce/held_producers.h"
 #include "broker/data/produce/marker_writer.h"
 #include "broker/data/produce/produce_order.h"
 #include "broker/data/produce/refused_batches.h"
-#include "broker/data/produce/stalled_logs.h"
 #include "broker/data/produce/transaction_verifier.h"
 #include "proto/compression/compression.h"
 
@@ -38,7 +38,7 @@ class ProduceShard {
 
   TransactionVerifier& verifier() { return verifier_; }
   RefusedBatches& refused() { return refused_; }
-  StalledLogs& stalled_logs() { return stalled_logs_; }
+  HeldProducers& held() { return held_; }
   // The number of requests whose recompressed batches an OutputWatch has moved to the request memory.
   int& overdue_outputs() { return overdue_outputs_; }
   MarkerWriter& markers() { return markers_; }
@@ -65,7 +65,7 @@ class ProduceShard {
   BrokerShard& here_;
   const Sharded<ConnectionSet>& connections_;
   RefusedBatches refused_;
-  StalledLogs stalled_logs_;
+  HeldProducers held_{here_, connections_};
   TransactionVerifier verifier_;
   MarkerWriter markers_;
   RepeatedNotice hanging_;

@@ -15,6 +15,10 @@
 namespace pelton::broker {
 namespace {
 
+// A coordinator is stalled if batches have waited for it this long without any progress. It is less than kOverdueNs, so
+// a stall is known by the time that the receive pool opens its overdraft.
+constexpr uint64_t kStalledNs = 1'000'000'000;
+
 using proto::ErrorCode;
 
 constexpr int16_t kFirstVersionWithAbortable = 11;

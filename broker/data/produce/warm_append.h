@@ -41,7 +41,9 @@ class WarmAppend {
 
   // Returns false if on_read() is called later.
   static bool read_end(Slot& slot, Partition& partition) {
-    return run_lookup(slot.here->storage, slot.cold, &slot, &on_read, [&] { partition.log().look_at_end(); });
+    if (run_lookup(slot.here->storage, slot.cold, &slot, &on_read, [&] { partition.log().look_at_end(); })) return true;
+    partition.log().track(storage::DiskQueue::kWrites, slot.cold->operation);
+    return false;
   }
 
   static void on_read(void* owner) {

@@ -224,6 +224,13 @@ void Connection::release_requests() {
   here_.shard.loop().at_turn_end(flush_);  // flush() resumes reading.
 }
 
+// The connection may have arrived from another shard since the beginning was sent.
+void Connection::hold_for_disk(bool held) {
+  if (ends() || (!held && !waits_for_disk())) return;
+  rare().disk_holds += held ? 1 : -1;
+  held ? reader_.pause() : here_.shard.loop().at_turn_end(flush_);  // flush() resumes reading.
+}
+
 void Connection::release_frame(Request& request) {
   responses_.release_frame(request);
   if (reader_.paused()) here_.shard.loop().at_turn_end(flush_);  // flush() resumes reading.
@@ -321,7 +328,7 @@ void Connection::on_sent(Request& request, SendEnd end) {
 void Connection::update_reading() {
   if (ends()) return;
   bool full = waits_to_move() || (rare_ && rare_->mute_timer.active()) || waits_for_ != nullptr || had_its_turn_ ||
-              holds_ > 0 || next_turn_.pending() || responses_.is_full();
+              holds_ > 0 || waits_for_disk() || next_turn_.pending() || responses_.is_full();
   if (authenticator_ && limit_for_login()) full = true;
   // Who has nothing under way is always served: what it waits for would not free the memory.
   if (set_.memory().is_short() && requests() > 0) {

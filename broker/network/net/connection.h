@@ -88,6 +88,8 @@ class Connection final : public FrameSink,
   bool closed() const { return state_ >= State::kClosed; }
   // Returns whether the client has exceeded a quota, so that no request is started for a while.
   bool is_muted() const;
+  // Begins or ends a time in which a disk's budget keeps the connection from being read. Such times may overlap.
+  void hold_for_disk(bool held);
   int requests() const { return responses_.size(); }
   // Returns whether every response before that of the request has been sent.
   bool is_next(const Request& request) const { return responses_.sending() == 0 && responses_.is_first(request); }
@@ -157,6 +159,7 @@ class Connection final : public FrameSink,
     explicit RarePauses(Connection* owner);
     Timer move_timer;  // While it runs, a migration waits for the requests in flight.
     Timer mute_timer;
+    uint32_t disk_holds = 0;
     BufferWaiter memory_waiter;
     std::optional<uint64_t> memory_pause_began_ns;  // It is set while a shortage of memory delays reading.
     uint64_t unread_ns = 0;                         // Such shortages have delayed the next request for this long.
@@ -165,6 +168,7 @@ class Connection final : public FrameSink,
   // Requests and responses (connection.cc).
   RarePauses& rare();
   bool waits_to_move() const { return rare_ && rare_->move_timer.active(); }
+  bool waits_for_disk() const { return rare_ && rare_->disk_holds > 0; }
   void count_frame(size_t frame_bytes);
   const ApiHandler* find_handler(const proto::RequestHead& head);
   Request& begin_request(const FrameHold& hold, MutableBytes frame, const proto::RequestHead& head);

@@ -45,7 +45,7 @@ void Connection::begin_move() {
 
 void Connection::move_if_ready() {
   if (!waits_to_move() || ends() || requests() > 0 || !responses_.sender().idle() || is_muted()) return;
-  if (authenticator_ && authenticator_->in_progress()) return;
+  if (waits_for_disk() || (authenticator_ && authenticator_->in_progress())) return;
   here_.shard.loop().timers().cancel(rare().move_timer);
   // More bytes are arriving, so the connection tries again later.
   if (!reader_.can_hand_over() || !stream_->can_move()) return update_reading();

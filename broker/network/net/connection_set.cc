@@ -71,6 +71,10 @@ void ConnectionSet::close(uint64_t id, CloseReason reason, const char* why) {
   for (auto [each, end] = by_id_.equal_range(id); each != end; ++each) each->close(reason, why);
 }
 
+void ConnectionSet::hold_for_disk(uint64_t id, bool held) {
+  for (auto [each, end] = by_id_.equal_range(id); each != end; ++each) each->hold_for_disk(held);
+}
+
 ClientSockets* ConnectionSet::client_sockets() const { return all_sets_[kCatalogShard].client_sockets_.get(); }
 
 void ConnectionSet::close_socket(SocketFd socket) {

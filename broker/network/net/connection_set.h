@@ -70,6 +70,7 @@ class ConnectionSet {
   void close_socket(SocketFd socket);
   // Does nothing if the shard no longer has that connection.
   void close(uint64_t id, CloseReason reason, const char* why);
+  void hold_for_disk(uint64_t id, bool held);
   // Returns null on a single node.
   ClientSockets* client_sockets() const;
   // For Admission: what became of it.

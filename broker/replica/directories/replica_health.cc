@@ -3,7 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <iterator>
+#include <map>
 #include <memory>
 #include <string>
 #include <tuple>
@@ -30,7 +30,8 @@ constexpr int64_t kFirstAbsenceMs = 2'000;
 constexpr int64_t kMaxAbsenceMs = 16'000;
 constexpr int64_t kForgetTroubleMs = 120'000;
 constexpr int64_t kDiskReportIntervalMs = 2'000;
-constexpr size_t kMaxProbesPerJob = 64;
+// The results of one probe are applied in one step.
+constexpr size_t kMaxReplicasPerProbe = 1024;
 constexpr size_t kProbeBytes = size_t{256} << 10;
 
 const char* describe(Impairment cause) {
@@ -47,14 +48,14 @@ const char* describe(Impairment cause) {
   return "its log has failed";
 }
 
-bool can_write(FileSystem& files, const std::string& path, Bytes contents) {
+Status write_probe(FileSystem& files, const std::string& path, Bytes contents) {
   Status wrote = sys_error(EIO);
   if (const auto file = storage::OpenFile::open(files, path, OpenMode::kCreate)) {
     const iovec piece{const_cast<uint8_t*>(contents.data()), contents.size()};
     wrote = files.pwritev(file->fd(), &piece, 1, 0);
   }
   std::ignore = files.unlink(path);
-  return wrote.has_value();
+  return wrote;
 }
 
 // DirectoryWork runs the jobs of one key in order, and a probe that hangs must not delay other jobs.
@@ -125,8 +126,7 @@ void ReplicaHealth::examine(const ReplicaKey& key, const Trouble& trouble) {
   if (home->short_of_space() && !partition->may_use_reserve()) return;
   const bool stalled = trouble.cause == Impairment::kStalled && StallWatch::has_unfinished_work(*partition);
   if (now_ns < trouble.next_ns || stalled || partition->log().failed()) return;
-  found.due.emplace(trouble.next_ns, key);
-  if (found.due.size() > kMaxProbesPerJob) found.due.erase(std::prev(found.due.end()));
+  if (found.due.size() < kMaxReplicasPerProbe) found.due.push_back(key);
 }
 
 void ReplicaHealth::act_on_findings() {
@@ -141,13 +141,7 @@ void ReplicaHealth::act_on_findings() {
     }
     // The disk may fail as a whole only after its logs have.
     if (found.has_failed_log && reports) here_.disk_failures.probe(here_, *home);
-    std::vector<ReplicaKey> keys;
-    for (const auto& [due_ns, key] : found.due) {
-      // The replica may have been removed or probed since an earlier step.
-      const auto trouble = troubles_.find(key);
-      if (trouble != troubles_.end() && trouble->second.next_ns == due_ns) keys.push_back(key);
-    }
-    if (!keys.empty() && !probing_.contains(home)) probe(*home, std::move(keys));
+    if (!found.due.empty() && !probing_.contains(home)) probe(*home, found.due);
   }
   findings_.clear();
 }
@@ -161,35 +155,41 @@ void ReplicaHealth::confirm(Partition& partition, Impairment cause) {
   condition.on_impaired(cause, *partition.replica());
 }
 
+// A replica that has failed again after a probe may have a fault in its own directory, which then gets a small probe.
 void ReplicaHealth::probe(storage::LogDir& home, std::vector<ReplicaKey> keys) {
-  std::vector<std::string> paths;
+  const std::string name = fmt::format("/{}{}.tmp", storage::kProbePrefix, here_.shard.id());
+  const auto suspects = std::make_shared<std::map<ReplicaKey, std::string>>();
   for (const ReplicaKey& key : keys) {
-    const storage::Log& log = here_.partitions->find(key.topic_id, key.index)->log();
-    paths.push_back(fmt::format("{}/{}{}.tmp", log.has_files() ? log.directory() : home.path(), storage::kProbePrefix,
-                                here_.shard.id()));
+    const auto trouble = troubles_.find(key);
+    if (trouble == troubles_.end() || trouble->second.episodes < 2) continue;
+    Partition* partition = here_.partitions->find(key.topic_id, key.index);
+    if (trouble->second.cause == Impairment::kStalled || !partition->log().has_files()) continue;
+    suspects->emplace(key, partition->log().directory() + name);
   }
-  const auto works = std::make_shared<std::vector<bool>>();
   probing_.insert(&home);
   here_.storage.files->work().run(
       probe_key(home), this,
-      [works, probes = std::move(paths), state = here_.shard.io().random() | 1](FileSystem& files) mutable {
+      [path = home.path() + name, suspects, state = here_.shard.io().random() | 1](FileSystem& files) mutable {
         // A file system that compresses would not store zeros.
         std::vector<uint8_t> noise(kProbeBytes);
         for (uint8_t& byte : noise) byte = static_cast<uint8_t>((state *= 0x9E3779B97F4A7C15) >> 56);
-        for (const std::string& path : probes) works->push_back(can_write(files, path, noise));
-        return Status();
+        const Status wrote = write_probe(files, path, noise);
+        const Bytes page = Bytes(noise).first(4096);
+        std::erase_if(*suspects, [&](const auto& each) { return wrote && write_probe(files, each.second, page); });
+        return wrote;
       },
-      [this, &home, works, probed = std::move(keys)](Status /*outcome*/) {
+      [this, &home, suspects, probed = std::move(keys)](Status wrote) {
         probing_.erase(&home);
-        for (size_t i = 0; i < works->size(); ++i) on_probed(probed[i], (*works)[i]);
+        for (const ReplicaKey& key : probed) on_probed(key, wrote && !suspects->contains(key));
       });
 }
 
 void ReplicaHealth::on_probed(const ReplicaKey& key, bool works) {
   const auto found = troubles_.find(key);
   if (found == troubles_.end() || !found->second.active || here_.stopping) return;
-  Partition& partition = *here_.partitions->find(key.topic_id, key.index);
   Trouble& trouble = found->second;
+  if (here_.shard.loop().now_ns() < trouble.next_ns) return;  // An earlier probe or a new failure has come first.
+  Partition& partition = *here_.partitions->find(key.topic_id, key.index);
   trouble.active = !works || partition.log().failed();
   trouble.next_ns = here_.shard.loop().now_ns() + ns_of_ms(trouble.active ? kProbeIntervalMs : kForgetTroubleMs);
   if (trouble.active || !partition.replica()->condition().impairment()) return;

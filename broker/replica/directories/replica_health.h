@@ -2,14 +2,13 @@
 // recovered (docs/design/replicas.md#replicas-that-cannot-work). The result is ReplicaCondition::impairment().
 //
 // A withdrawn replica gets no requests that could show its recovery, so a file thread writes a probe file of 256 KiB
-// once per second instead. The first probe comes after 2 to 16 s, depending on the number of relapses. One shard owns
-// the object. It has no timer while no replica has had trouble.
+// to its log directory once per second instead, for all replicas of the shard. The first probe comes after 2 to 16 s,
+// depending on the number of relapses. One shard owns the object. It has no timer while no replica has had trouble.
 #pragma once
 
 #include <cstdint>
 #include <map>
 #include <set>
-#include <utility>
 #include <vector>
 
 #include "broker/core/common/notices.h"
@@ -41,7 +40,7 @@ class ReplicaHealth final : private ReplicaListener {
 
   // What a check has found in one log directory.
   struct Findings {
-    std::set<std::pair<uint64_t, ReplicaKey>> due;  // These probes have been due for the longest time.
+    std::vector<ReplicaKey> due;  // These replicas wait for a probe.
     bool has_failed_log = false;
     bool is_full = false;
     bool needs_reserve = false;

@@ -1,5 +1,5 @@
 // FetchAdmission decides whether one replica may request more records from its leader, within the write budget of its
-// disk (docs/design/write-budget.md). One admission covers the next response that has records.
+// disk (docs/design/disk.md). One admission covers the next response that has records.
 //
 // The replica waits before the request, because a response that waited would hold its fetcher's receive buffer.
 #pragma once

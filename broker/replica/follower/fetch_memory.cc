@@ -1,6 +1,5 @@
 #include "broker/replica/follower/fetch_memory.h"
 
-#include <algorithm>
 #include <utility>
 
 namespace pelton::broker {
@@ -24,21 +23,6 @@ ResponseRef FetchMemory::take() {
 
 void FetchMemory::lend(HeldResponse& response, int64_t bytes) {
   borrowed_ += bytes - std::exchange(response.borrowed_bytes, bytes);
-}
-
-void FetchMemory::watch(DiskDeadline& operation, const storage::LogDir* disk, bool commits_wait, uint64_t now_ns) {
-  operation.hung_ns = now_ns + (commits_wait ? kHungNs : kHungInBackgroundNs);
-  watched_[disk][commits_wait ? 1 : 0].push_back(operation);
-}
-
-bool FetchMemory::is_hung(const storage::LogDir* disk, uint64_t now_ns) const {
-  const auto found = watched_.find(disk);
-  const auto is_late = [&](const auto& list) { return !list.empty() && list.front().hung_ns < now_ns; };
-  return found != watched_.end() && std::ranges::any_of(found->second, is_late);
-}
-
-bool FetchMemory::has_hung_disk(uint64_t now_ns) const {
-  return std::ranges::any_of(watched_, [&](const auto& each) { return is_hung(each.first, now_ns); });
 }
 
 }  // namespace pelton::broker

@@ -5,13 +5,11 @@
 // outlive the fetchers and the responses.
 #pragma once
 
-#include <array>
 #include <boost/intrusive_ptr.hpp>
 #include <cstddef>
 #include <cstdint>
 #include <deque>
 #include <list>
-#include <map>
 #include <memory>
 #include <vector>
 
@@ -40,13 +38,8 @@ inline void intrusive_ptr_add_ref(HeldResponse* response) { ++response->users; }
 void intrusive_ptr_release(HeldResponse* response);
 using ResponseRef = boost::intrusive_ptr<HeldResponse>;
 
-// A disk operation that holds a response. The disk hangs if it is still linked at this time.
-struct DiskDeadline : ListHook<DiskDeadline> {
-  uint64_t hung_ns = 0;
-};
-
 // The batches of one response row, which the log has accepted and not yet written.
-struct UnwrittenRow : DiskDeadline {
+struct UnwrittenRow {
   RowWriter* writer = nullptr;
   ResponseRef response;
   CommitWaiter waiter;
@@ -54,10 +47,6 @@ struct UnwrittenRow : DiskDeadline {
 
 class FetchMemory {
  public:
-  // These limit an operation that commits wait for, and any other. The partitions of a hung disk accept no more rows.
-  static constexpr uint64_t kHungNs = 1'000'000'000;
-  static constexpr uint64_t kHungInBackgroundNs = 5'000'000'000;
-
   explicit FetchMemory(size_t budget) : quarter_(static_cast<int64_t>(budget / 4)) {}
 
   [[nodiscard]] int64_t own_bytes(bool copies, int64_t sharers) const { return (copies ? 1 : 2) * quarter_ / sharers; }
@@ -65,10 +54,6 @@ class FetchMemory {
   ResponseRef take();
   // Replaces the response's loan.
   void lend(HeldResponse& response, int64_t bytes);
-
-  void watch(DiskDeadline& operation, const storage::LogDir* disk, bool commits_wait, uint64_t now_ns);
-  [[nodiscard]] bool is_hung(const storage::LogDir* disk, uint64_t now_ns) const;
-  [[nodiscard]] bool has_hung_disk(uint64_t now_ns) const;
 
   std::list<UnwrittenRow> spare_rows;  // The partitions borrow these, so that an append allocates nothing.
 
@@ -79,8 +64,6 @@ class FetchMemory {
   int64_t borrowed_ = 0;
   std::deque<HeldResponse> responses_;
   std::vector<HeldResponse*> unused_;
-  // The index says whether commits wait, so the deadlines in each list ascend.
-  std::map<const storage::LogDir*, std::array<IntrusiveList<DiskDeadline, DiskDeadline>, 2>> watched_;
 };
 
 }  // namespace pelton::broker

@@ -214,9 +214,9 @@ PipelineFacts Fetcher::pipeline_facts() const {
                       .drops = must_drop_};
   for (const Call& call : calls_) facts.used_bytes += call.response->record_bytes;
   // What a hung disk holds cannot grow any more, and must not stop the partitions of the other disks.
-  const bool skips_old = memory.has_hung_disk(loop_.now_ns());
+  const bool skips_old = shard_.has_hung_disk();
   for (const HeldResponse& response : held_) {
-    if (skips_old && response.received_ns + FetchMemory::kHungNs < loop_.now_ns()) continue;
+    if (skips_old && response.received_ns + storage::patience::kFollower.silent_ns() < loop_.now_ns()) continue;
     ++facts.held;
     facts.used_bytes += response.record_bytes;
   }

@@ -119,9 +119,7 @@ bool FollowedPartition::is_current() const {
          !partition_.log().failed() && partition_.log().next_offset() == stream_.end;
 }
 
-bool FollowedPartition::has_hung_disk() const {
-  return shard_.memory_.is_hung(partition_.log().home(), shard_.here_.shard.loop().now_ns());
-}
+bool FollowedPartition::has_hung_disk() const { return shard_.is_hung(partition_.log().home()); }
 
 int64_t FollowedPartition::lag() const {
   return fetcher_ == nullptr ? 0 : std::max<int64_t>(leader_.high_watermark - partition_.log().next_offset(), 0);
@@ -440,7 +438,7 @@ void FollowedPartition::append(const LeaderRow& row) {
   leader_.min_fetch_offset = 0;
   partition_.replica()->watch_disk();
   end_row(row.next_offset, appended->ends_in_gap);
-  writer_.await_write(row.response, role_.awaited);
+  writer_.await_write(row.response);
   if (appended->ends_in_gap) return condition().reload().on_marker_copied(*partition_.replica());
   if (!role_.in_isr) advance();
 }

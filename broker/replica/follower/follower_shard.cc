@@ -11,6 +11,7 @@
 #include "broker/replica/partition/partition_set.h"
 #include "broker/replica/partition/replica.h"
 #include "reactor/base/duration.h"
+#include "storage/file/disk_health.h"
 
 namespace pelton::broker {
 namespace {
@@ -56,6 +57,16 @@ void FollowerShard::add_status(const Partition& partition, FollowerStatus& statu
   ++status.partitions;
   status.failed_partitions += followed->failing() ? 1 : 0;
   status.max_lag = std::max(status.max_lag, followed->lag());
+}
+
+bool FollowerShard::is_hung(const storage::LogDir* directory) const {
+  return here_.log_dirs.places().size() > 1 && directory != nullptr &&
+         directory->health().has_stopped(storage::patience::kFollower, here_.shard.loop().now_ns());
+}
+
+bool FollowerShard::has_hung_disk() const {
+  return std::ranges::any_of(here_.log_dirs.places(),
+                             [this](const auto& place) { return is_hung(place.directory.get()); });
 }
 
 bool FollowerShard::has_applied_catalog() const { return changes_.has_reached(here_.catalog); }

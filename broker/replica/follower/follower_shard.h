@@ -85,6 +85,10 @@ class FollowerShard final : public ClusterService, private ReplicaListener {
     }
   };
 
+  // Returns false if the broker has only one disk, because no partition would gain if those of that disk paused.
+  [[nodiscard]] bool is_hung(const storage::LogDir* directory) const;
+  [[nodiscard]] bool has_hung_disk() const;
+
   void on_log_opened(Partition& partition) override;
   void on_log_offline(Partition& partition) override;
   void on_condition_changed(Partition& partition) override;

@@ -14,7 +14,7 @@ std::optional<storage::ReplicatedAppend> RowWriter::append(const LeaderRow& row,
   storage::Log& log = partition_.log();
   const auto resume = [](void* self) { static_cast<RowWriter*>(self)->on_warmed(); };
   if (!log.ready_for_append() && !storage::run_lookup(here.storage, cold_, this, resume, [&] { log.look_at_end(); })) {
-    watch(warming_, /*commits_wait=*/false);
+    log.track(storage::DiskQueue::kWrites, cold_->operation);
     waiting_row_ = row;
     waiting_row_->next_offset = -1;  // The rows that arrive meanwhile are discarded.
     return std::nullopt;
@@ -26,28 +26,19 @@ std::optional<storage::ReplicatedAppend> RowWriter::append(const LeaderRow& row,
                                row.idle_offset);
 }
 
-// With one disk, no partition gains if the others stop.
-void RowWriter::watch(DiskDeadline& operation, bool commits_wait) {
-  const BrokerShard& here = shard_.here_;
-  if (here.log_dirs.places().size() < 2) return;
-  shard_.memory_.watch(operation, partition_.log().home(), commits_wait, here.shard.loop().now_ns());
-}
-
 void RowWriter::on_warmed() {
-  warming_.unlink();
   const LeaderRow row = *std::exchange(waiting_row_, std::nullopt);
   owner_.on_warmed(row);
   if (!warming()) cold_.reset();
 }
 
-void RowWriter::await_write(ResponseRef response, bool commits_wait) {
+void RowWriter::await_write(ResponseRef response) {
   std::list<UnwrittenRow>& spare = shard_.memory_.spare_rows;
   if (spare.empty()) spare.emplace_back();
   unwritten_.splice(unwritten_.end(), spare, spare.begin());
   UnwrittenRow& row = unwritten_.back();
   row.writer = this;
   row.response = std::move(response);
-  watch(row, commits_wait);
   row.waiter.offset = partition_.log().next_offset();
   row.waiter.owner = &row;
   row.waiter.done = [](void* self, proto::ErrorCode error) {
@@ -57,7 +48,6 @@ void RowWriter::await_write(ResponseRef response, bool commits_wait) {
 }
 
 void RowWriter::on_written(UnwrittenRow& row, proto::ErrorCode error) {
-  row.unlink();
   row.response.reset();
   std::list<UnwrittenRow>& spare = shard_.memory_.spare_rows;
   spare.splice(spare.begin(), unwritten_, std::ranges::find(unwritten_, &row, [](auto& each) { return &each; }));

@@ -32,14 +32,13 @@ class RowWriter {
   // Returns nothing if the end of the log has to be read first. The owner's on_warmed() then gets the row back.
   std::optional<storage::ReplicatedAppend> append(const LeaderRow& row, int32_t leader_epoch);
   // It must follow an append of any bytes. The owner's on_written() gets the result, and only a failure at once.
-  void await_write(ResponseRef response, bool commits_wait);
+  void await_write(ResponseRef response);
 
   [[nodiscard]] bool warming() const { return waiting_row_.has_value(); }
   [[nodiscard]] int64_t unwritten_rows() const { return std::ssize(unwritten_); }
   [[nodiscard]] bool is_busy() const { return warming() || !unwritten_.empty(); }
 
  private:
-  void watch(DiskDeadline& operation, bool commits_wait);
   void on_warmed();
   void on_written(UnwrittenRow& row, proto::ErrorCode error);
 
@@ -47,7 +46,6 @@ class RowWriter {
   Partition& partition_;
   FollowedPartition& owner_;
   std::optional<LeaderRow> waiting_row_;
-  DiskDeadline warming_;
   std::unique_ptr<storage::ColdRead> cold_;
   std::list<UnwrittenRow> unwritten_;
 };

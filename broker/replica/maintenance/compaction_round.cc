@@ -85,8 +85,8 @@ void CompactionRound::submit() {
   bytes_before_ = round_->bytes_moved();
   cpu_ns_ = 0;
   if (!scheduler_.submit(permit_, here_.shard, job_, {.cpu_ns = &cpu_ns_})) return wait(kLongestPauseNs);
-  scheduler_.set_io_began(permit_, began_ns_);
   in_step_ = find_partition();
+  in_step_->log().track(storage::DiskQueue::kCompaction, operation_);
   here_.partitions->file_users().begin_compaction_step(in_step_);
 }
 
@@ -119,7 +119,7 @@ void CompactionRound::apply_step() {
     return end_round();
   const uint64_t took_ns = here_.shard.loop().now_ns() - began_ns_;
   if (step_pending_) return wait(std::min(took_ns / 8, kMaxRenamePollNs));
-  scheduler_.set_io_began(permit_, std::nullopt);
+  operation_.end(here_.shard.loop().now_ns());
   report_backlog();
   // A single thread leaves its core to the shards for as long as the step has used it, unless it falls behind.
   const bool rests = compaction_limits(here_.config, here_.shard.count()).threads == 1 &&
@@ -142,6 +142,7 @@ bool CompactionRound::round_is_valid(Partition* partition) const {
 }
 
 void CompactionRound::end_round() {
+  operation_.end(here_.shard.loop().now_ns());
   here_.partitions->file_users().end_compaction(key_);
   // The round may hold the last descriptor of an unlinked segment, and closing that frees the segment's blocks.
   here_.storage.files->work().run(

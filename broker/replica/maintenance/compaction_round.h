@@ -82,6 +82,7 @@ class CompactionRound {
   const storage::LogDir& directory_;
   CompactionScheduler& scheduler_;
   const CompactionScheduler::Permit permit_;
+  storage::DiskWatch::Operation operation_;  // It lasts from the start of a step until that has been applied.
   CompactionFailures& failures_;
   CompactionBacklog& backlog_;
   const std::function<void(bool advanced)> on_end_;
@@ -99,7 +100,7 @@ class CompactionRound {
 
   // These members describe the latest step.
   storage::Compaction::Step step_ = storage::Compaction::Step::kMore;
-  const Partition* in_step_ = nullptr;
+  Partition* in_step_ = nullptr;
   bool step_pending_ = false;  // The log has not finished the renames of step_.
   uint64_t began_ns_ = 0;
   uint64_t cpu_ns_ = 0;

@@ -51,8 +51,11 @@ void CompactionThrottle::advance(uint64_t now_ns, double bytes_per_second) {
   advanced_ns_ = now_ns;
 }
 
-CompactionScheduler::CompactionScheduler(size_t disks, size_t shards, bool has_threads)
-    : shards_(shards), has_threads_(has_threads), disks_(disks) {}
+CompactionScheduler::CompactionScheduler(std::span<const storage::DiskHealth* const> disks, size_t shards,
+                                         bool has_threads)
+    : shards_(shards), has_threads_(has_threads), disks_(disks.size()) {
+  for (size_t index = 0; index < disks.size(); ++index) disks_[index].health = disks[index];
+}
 
 CompactionScheduler::Permit CompactionScheduler::request(size_t disk, uint64_t copy_bytes) {
   const std::lock_guard lock(mutex_);
@@ -68,9 +71,9 @@ bool CompactionScheduler::poll(Permit permit, const CompactionLimits& limits, ui
 void CompactionScheduler::grant_waiting(const CompactionLimits& limits, uint64_t now_ns) {
   max_key_bytes_ = limits.key_bytes;
   const size_t share = limits.key_bytes / limits.threads;
-  for (Disk& disk : disks_) disk.stalled = disk.deferred = false;
-  for (const Entry& entry : running_) {
-    if (entry.io_began_ns && *entry.io_began_ns + kStalledNs <= now_ns) disks_[entry.disk].stalled = true;
+  for (Disk& disk : disks_) {
+    disk.stalled = disk.rounds > 0 && disk.health->has_stopped(storage::patience::kCleaner, now_ns);
+    disk.deferred = false;
   }
   for (auto next = waiting_.begin(); next != waiting_.end();) {
     const auto permit = next++;
@@ -107,11 +110,6 @@ void CompactionScheduler::release(Permit permit) {
   copy_bytes_ -= permit->copy_bytes;
   if (Disk& disk = disks_[permit->disk]; --disk.rounds == 0) disk.usable_bytes = 0;
   running_.erase(permit);
-}
-
-void CompactionScheduler::set_io_began(Permit permit, std::optional<uint64_t> now_ns) {
-  const std::lock_guard lock(mutex_);
-  permit->io_began_ns = now_ns;
 }
 
 bool CompactionScheduler::submit(Permit permit, Shard& origin, HelperJob& job, const HelperTurn& turn) const {

@@ -12,11 +12,12 @@
 #include <list>
 #include <memory>
 #include <mutex>
-#include <optional>
+#include <span>
 #include <vector>
 
 #include "broker/core/config/broker_config.h"
 #include "reactor/workers/helper_threads.h"
+#include "storage/file/disk_health.h"
 
 namespace pelton::broker {
 
@@ -55,16 +56,14 @@ class CompactionScheduler {
     size_t key_bytes = 0;
     size_t used_key_bytes = 0;
     Worker* worker = nullptr;  // It is null until the permit is granted.
-    std::optional<uint64_t> io_began_ns = std::nullopt;
   };
 
  public:
   // One round's place in the queue, and later its right to run. It is valid until release().
   using Permit = std::list<Entry>::iterator;
-  // A disk counts as stalled while a round has been waiting this long for it.
-  static constexpr uint64_t kStalledNs = 5'000'000'000;
 
-  CompactionScheduler(size_t disks, size_t shards, bool has_threads);
+  // The disks outlive it. The health of one that is offline is null.
+  CompactionScheduler(std::span<const storage::DiskHealth* const> disks, size_t shards, bool has_threads);
 
   // Queues a round whose temporary files need up to `copy_bytes` on the disk with this index.
   Permit request(size_t disk, uint64_t copy_bytes);
@@ -74,8 +73,6 @@ class CompactionScheduler {
   void release(Permit permit);
   // Releases unused key memory above the round's share, which a change of the limits may lower. Call it between steps.
   void trim_keys(Permit permit, const CompactionLimits& limits);
-  // Records since when the round has been waiting for its disk, or that it no longer does.
-  void set_io_began(Permit permit, std::optional<uint64_t> now_ns);
   // Runs the job on the thread of a granted permit. Returns false if that thread cannot be started.
   bool submit(Permit permit, Shard& origin, HelperJob& job, const HelperTurn& turn) const;
   // Removes the threads that no permit holds. Destroying them waits for their end, which a shard must not do.
@@ -88,6 +85,7 @@ class CompactionScheduler {
 
  private:
   struct Disk {
+    const storage::DiskHealth* health = nullptr;
     size_t rounds = 0;
     bool stalled = false;
     bool deferred = false;                  // An earlier permit in the queue waits for space on this disk.

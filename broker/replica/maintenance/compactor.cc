@@ -64,7 +64,11 @@ void Compactor::on_due() {
   wait(walks_again_ ? 0 : ns_of_ms(here_.config.log_cleaner_backoff_ms));
 }
 
-void Compactor::on_cold_read(void* self) { static_cast<Compactor*>(self)->on_due(); }
+void Compactor::on_cold_read(void* self) {
+  auto& compactor = *static_cast<Compactor*>(self);
+  compactor.cold_->operation.end(compactor.here_.shard.loop().now_ns());
+  compactor.on_due();
+}
 
 // A round that has made no progress would be repeated without end.
 void Compactor::on_round_ended(bool advanced) {
@@ -129,8 +133,10 @@ bool Compactor::start_round(ReplicaKey key) {
   const bool planned = run_lookup(here_.storage, cold_, this, &Compactor::on_cold_read, [&] {
     plan = partition->log().compaction().plan(here_.shard.loop().wall_ms(), limit);
   });
-  if (permit_) scheduler_.set_io_began(*permit_, planned ? std::nullopt : std::optional(here_.shard.loop().now_ns()));
-  if (!planned) return false;
+  if (!planned) {
+    partition->log().track(storage::DiskQueue::kCompaction, cold_->operation);
+    return false;
+  }
   // Finishing a swap frees space, and retention waits for it.
   if (!plan || (directory_.short_of_space() && !plan->unfinished_swap)) return true;
   if (here_.partitions->file_users().is_moving(key)) return true;

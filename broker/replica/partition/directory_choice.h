@@ -1,12 +1,9 @@
 // DirectoryChoice selects the log directories of one shard's new replicas.
 //
-// With several directories, it also checks every second whether this shard's work on one of them is overdue.
-//
 // It also remembers the directory that a request has named for a replica that does not exist yet, until the broker
 // creates the replica or restarts, for up to 100,000 partitions.
 #pragma once
 
-#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <map>
@@ -14,16 +11,11 @@
 #include <vector>
 
 #include "broker/core/metadata/snapshot.h"
-#include "reactor/core/timer_wheel.h"
 #include "storage/dir/log_dirs.h"
-#include "storage/log/write/disk_congestion.h"
 
 namespace pelton::broker {
 
 struct BrokerShard;
-
-// A disk counts as hung if an operation takes this long. One that is only busy keeps its share of the new partitions.
-inline constexpr uint64_t kHungAfterNs = 3'000'000'000;
 
 // Returns null unless a directory with this id is online and takes partitions.
 storage::LogDir* find_online_directory(const storage::LogDirs& directories, Uuid id);
@@ -47,26 +39,15 @@ class DirectoryChoice {
   // Records that a directory, which may be null, has gained (1) or lost (-1) a log.
   void count(const storage::LogDir* directory, int change);
 
-  // The log's directory counts as hung until the log has no queued work.
-  void note_overdue_creation(const storage::Log& log);
-  // Returns whether a write, a sync or the creation of a log is overdue in the directory, on any shard.
+  // Returns whether the directory's disk has stopped, and others could be used instead.
   [[nodiscard]] bool hangs(const storage::LogDir& directory) const;
 
  private:
-  struct Disk {
-    int logs = 0;
-    const storage::DiskCongestion* congestion = nullptr;  // It is null until the shard has had a log there.
-    std::string overdue_path;
-    std::atomic<bool> hung{false};  // Other shards read it.
-  };
-
   [[nodiscard]] size_t index_of(const storage::LogDir* directory) const;
-  void check_disks();
 
   BrokerShard& here_;
-  std::vector<Disk> disks_;  // The order is that of LogDirs::places().
+  std::vector<int> logs_;  // The order is that of LogDirs::places().
   std::map<std::string, storage::LogDir*> preferred_;
-  Timer check_ = Timer::bind<&DirectoryChoice::check_disks>(this);
 };
 
 }  // namespace pelton::broker

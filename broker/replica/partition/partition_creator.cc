@@ -121,7 +121,6 @@ void PartitionCreator::on_files_created(Partition& partition, Status created) {
 void PartitionCreator::on_creation_overdue() {
   if (!opening_) return;
   opening_->overdue = true;
-  for (const auto& partition : opening_->creating) set_.directory_choice().note_overdue_creation(partition->log());
   while (!opening_->creating.empty()) on_files_created(*opening_->creating.back(), {});
 }
 

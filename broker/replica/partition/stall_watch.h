@@ -1,20 +1,14 @@
 // StallWatch finds the replicas of one shard whose writes, syncs or truncations have stopped returning.
 //
-// A log that only waits in a long queue is not stalled, so it gets more time while similar logs on its disk advance.
+// A log that only waits in a long queue is not stalled, so the health of its disk decides (storage/file/disk_health.h).
 // Only replicas with unfinished work are visited.
 #pragma once
 
 #include <cstdint>
-#include <map>
-#include <utility>
 
 #include "reactor/base/intrusive_list.h"
 #include "reactor/core/timer_wheel.h"
 #include "reactor/core/work_budget.h"
-
-namespace pelton::storage {
-class LogDir;
-}
 
 namespace pelton::broker {
 
@@ -41,18 +35,13 @@ class StallWatch {
   void add(Entry& entry, Partition& partition);
   void check();
   void continue_check();
-  void note_progress(Entry& entry);
-  uint64_t& disk_advanced_at(Partition& partition);
+  void judge(Entry& entry);
 
   BrokerShard& here_;
   IntrusiveList<Entry, StallWatch> entries_;
-  // A check moves the entries through these two lists, because it needs the progress of all before it judges one.
-  IntrusiveList<Entry, StallWatch> to_measure_;
   IntrusiveList<Entry, StallWatch> to_judge_;
   // Checks are counted instead of timed, so that a pause of the whole process does not look like a stall.
   uint64_t checks_ = 0;
-  // The key is a log directory and whether the topics are synced. The value is as in Entry.
-  std::map<std::pair<const storage::LogDir*, bool>, uint64_t> advanced_at_;
   Timer timer_ = Timer::bind<&StallWatch::check>(this);
   DeferredWork rest_ = DeferredWork::bind<&StallWatch::continue_check>(this);
 };

@@ -136,8 +136,9 @@ void Server::create_shared_services(const Options& options) {
       shards_.size(), worker_options(config_, shards_.size(), options.has_threads), &BrokerHelperContext::make);
   helpers_->start_early();  // At a thread limit, jobs then wait for this thread instead of being refused.
   for (auto& here : broker_shards_) here->helpers = helpers_.get();
-  compaction_scheduler_ =
-      std::make_unique<CompactionScheduler>(log_dirs_->places().size(), shards_.size(), options.has_threads);
+  std::vector<const storage::DiskHealth*> disks;
+  for (const auto& place : log_dirs_->places()) disks.push_back(place.directory ? &place.directory->health() : nullptr);
+  compaction_scheduler_ = std::make_unique<CompactionScheduler>(disks, shards_.size(), options.has_threads);
   disk_threads_ = std::make_unique<DiskThreads>(*log_dirs_, shards_.size(), options.has_threads);
   if (options.has_threads) {
     // With several directories the wait for a reserve is limited, so its jobs must not queue behind a checkpoint.

@@ -129,6 +129,13 @@ void Log::gather_commit(const AppendResult& batch) {
   if (!batch.duplicate && batch.base_offset <= std::max(until, written_end().offset)) until = batch.last_offset + 1;
 }
 
+void Log::note_bulk(const AppendResult& batch) {
+  JournalState& state = parts_->sync.journal();
+  if (batch.duplicate) return;
+  if (batch.base_offset != state.bulk_until) state.bulk_from = batch.base_offset;
+  state.bulk_until = batch.last_offset + 1;
+}
+
 const LogPosition& Log::durable_end() const {
   const SyncState& sync = parts_->sync;
   return sync.journal().durable.offset > sync.end().offset ? sync.journal().durable : sync.end();

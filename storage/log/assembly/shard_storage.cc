@@ -22,7 +22,7 @@ ShardStorage::ShardStorage(Loop& loop_, size_t max_open_files)
       index_blocks(std::make_unique<IndexBlockCache>()),
       windows(std::make_unique<ReadWindows>(loop.io())),
       descriptors(std::make_unique<DescriptorCache>(loop, *files, max_open_files)),
-      syncs(std::make_unique<SyncQueue>(loop, files->unsynced(), counters, max_open_files)),
+      syncs(std::make_unique<SyncQueue>(loop, *files, counters, max_open_files)),
       creations(std::make_unique<LogCreation>(loop)),
       deletions(std::make_unique<LogDeletion>(loop, *syncs, files->work())),
       appends(std::make_unique<AppendQueue>(loop, *syncs, counters)) {}

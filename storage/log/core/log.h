@@ -20,6 +20,7 @@
 #include "reactor/base/bytes.h"
 #include "reactor/base/result.h"
 #include "reactor/base/uuid.h"
+#include "storage/file/disk_health.h"
 #include "storage/file/file_slice.h"
 #include "storage/file/log_config.h"
 #include "storage/file/log_types.h"
@@ -279,6 +280,8 @@ class Log {
   // Lets the journal entry of the batch that has just been appended wait for the rest of its request on other shards.
   // The caller must arrange a call of JournalGroups::end_gathering() after the batch has been written.
   void gather_commit(const AppendResult& batch);
+  // Lets the journal entries and syncs of other logs pass those of this batch, which has just been appended.
+  void note_bulk(const AppendResult& batch);
   // The queued batches below `end_offset` do not wait in memory for a checkpoint. on_written() finds them in the file.
   void write_to_file(int64_t end_offset);
   // The file that is appended to is never closed to make room for others.
@@ -294,6 +297,10 @@ class Log {
   // Creates the files of such a log on a worker thread. `done` runs at the end of an iteration, unless the log is
   // closed or destroyed first, and may destroy the log. It alone gets an error: the observer is not notified.
   void create_files(std::function<void(Status)> done);
+  // Returns whether appended batches would stay queued until a move has switched the log's directory.
+  bool holds_writes_back() const;
+  // Tells the health of the log's disk that an operation begins. The log must be open.
+  void track(DiskQueue queue, DiskWatch::Operation& operation) const;
   // Returns whether a worker thread may be reading the bytes of appended batches.
   bool write_in_flight() const;
   // Drops the queued batches of a log that is about to be deleted. If a write is in flight, `released` runs when it

@@ -15,7 +15,8 @@ class Writeback;
 struct UnwrittenShare : ListHook<> {
   WriteGate* gate = nullptr;
   uint64_t bytes = 0;
-  uint64_t stuck_ns = 0;  // Without progress, the log counts as stuck from this time on.
+  uint64_t stuck_ns = 0;      // Without progress, the log counts as stuck from this time on.
+  bool may_be_clean = false;  // The kernel may have written the bytes long ago, so their sync shows no speed.
 };
 
 struct WritebackState {

@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "reactor/core/io.h"
+#include "storage/file/disk_health.h"
 #include "storage/file/lookup_files.h"
 #include "storage/log/core/shard_storage.h"
 
@@ -41,6 +42,8 @@ class ColdRead {
   }
   // The lookup has ended: the next one begins anew.
   void ended() { known_.clear(); }
+
+  DiskWatch::Operation operation;  // The owner may track it after run_lookup() has returned false.
 
  private:
   // The kernel takes little more at once.
@@ -71,6 +74,7 @@ template <class Lookup>
 bool run_lookup(ShardStorage& storage, std::unique_ptr<ColdRead>& cold, void* owner, ColdRead::Done done,
                 Lookup&& lookup) {
   std::optional<MissingPiece> missing;
+  if (cold) cold->operation.end(storage.loop.now_ns());
   if (cold && cold->gives_up()) {
     lookup();
   } else {

@@ -72,7 +72,7 @@ void note_files_created(Log::Parts& log, bool may_block) {
 // The job's key is the directory, so renames and deletions stay in order with it.
 void run_job(Log::Parts& log, DirectoryWork::Work work, DirectoryWork::Done done) {
   DirectoryWork& jobs = log.storage.files->work();
-  jobs.run(*log.directory, log.pending.get(), std::move(work), std::move(done));
+  jobs.run(*log.directory, log.pending.get(), std::move(work), std::move(done), DiskQueue::kWrites);
   const bool tail_is_awaited = log.tail.awaited_goal > log.offsets.file_end().offset;
   if (log.pending->has_queued() || log.pending->done || tail_is_awaited) jobs.prioritize(*log.directory);
 }

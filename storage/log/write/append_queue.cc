@@ -6,6 +6,7 @@
 
 #include "reactor/base/duration.h"
 #include "storage/file/directory_work.h"
+#include "storage/file/disk_times.h"
 #include "storage/file/lookup_files.h"
 #include "storage/log/core/log_parts.h"
 #include "storage/log/write/append_jobs.h"
@@ -19,7 +20,6 @@ namespace pelton::storage {
 namespace {
 
 constexpr size_t kSpareWrites = 64;  // kept for the next turns
-constexpr uint64_t kTailRetryNs = 1'000'000'000;
 
 // Opens the active segment if that is possible without the disk, and returns whether its last page is in memory too.
 bool end_is_in_memory(Log::Parts& log) {
@@ -145,14 +145,14 @@ void AppendQueue::write_oldest(Log::Parts& log, bool may_block) {
     // Producers have had the end of the log read before their append, but coordinators have not.
     const bool prefetched = std::exchange(pending.prefetched, false);
     if (!active.is_open() && !prefetched && !end_is_in_memory(log)) return start_prefetch_job(log);
-    const bool congested = workers_.must_defer(log.sync.directory()->congestion, batches.bytes);
+    const bool congested = workers_.must_defer(*log.sync.directory(), batches.bytes);
     if (congested || is_bulk_catch_up(log, batches.end_offset, batches.bytes)) return workers_.add(pending);
   }
   const Result<FileFd> file = active.file();
   if (!file) return log.take_back(file.error());
   const uint64_t started_ns = loop_.io().now_ns();
   const WriteOutcome outcome = write_batches(log.files, *file, active.written(), batches.pieces);
-  workers_.note_direct_write(log.sync.directory()->congestion, batches.bytes, loop_.io().now_ns() - started_ns);
+  workers_.note_direct_write(*log.sync.directory(), batches.bytes, loop_.io().now_ns() - started_ns);
   end_write(log, batches, outcome);
 }
 
@@ -238,7 +238,7 @@ void AppendQueue::write_first(DirtyLogs& logs) {
   if (writable && !has_job && has_files_to_save(log)) {
     start_save_job(log);
   } else if (log.tail.stuck && !log.state.failed()) {
-    loop_.timers().start(log.sync.flush_timer(), loop_.now_ns() + kTailRetryNs);
+    loop_.timers().start(log.sync.flush_timer(), loop_.now_ns() + kTickNs);
   }
   notify(log);
 }

@@ -1,8 +1,10 @@
 #include "storage/log/write/append_workers.h"
 
 #include <algorithm>
+#include <climits>
 #include <utility>
 
+#include "storage/file/disk_times.h"
 #include "storage/file/drain.h"
 #include "storage/log/core/log_parts.h"
 #include "storage/log/write/append_queue.h"
@@ -12,15 +14,10 @@
 namespace pelton::storage {
 namespace {
 
-constexpr size_t kMaxPieces = 1024;  // IOV_MAX
-
 // The kernel's counters are sampled after this many bytes. Each write counts at least kMinWriteWeight, and there is a
 // minimum interval, so that sampling takes less than 1% of the time and affects less than 1% of the writes.
 constexpr uint64_t kSampleBytes = uint64_t{8} << 20;
 constexpr uint64_t kMinWriteWeight = kSampleBytes / 256;
-constexpr uint64_t kMinSampleIntervalNs = 20'000'000;
-constexpr uint64_t kCongestedSampleIntervalNs = 100'000'000;
-constexpr uint64_t kCongestedNs = 1'000'000'000;
 
 // A write that takes longer than this, plus its copying time, has slept in the kernel and was not merely preempted.
 constexpr uint64_t kSlowWriteNs = 10'000'000;
@@ -64,7 +61,7 @@ WriteOutcome write_batches(FileSystem& files, FileFd file, uint64_t position, st
   const std::vector<iovec> parts = call_bytes > 0 ? split_pieces(pieces, position, call_bytes) : std::vector<iovec>();
   if (call_bytes > 0) pieces = parts;
   for (uint64_t end = position; !pieces.empty(); ++outcome.calls) {
-    const std::span<const iovec> some = pieces.first(call_bytes > 0 ? 1 : std::min(pieces.size(), kMaxPieces));
+    const std::span<const iovec> some = pieces.first(call_bytes > 0 ? 1 : std::min(pieces.size(), size_t{IOV_MAX}));
     outcome.wrote = files.pwritev(file, some.data(), static_cast<int>(some.size()), end);
     if (!outcome.wrote) {
       outcome.cut = files.truncate(file, position);
@@ -91,14 +88,13 @@ bool AppendWorkers::busy() const {
   return std::ranges::any_of(lanes_, [&](const Lane& lane) { return std::ranges::any_of(lane.workers, in_use); });
 }
 
-bool AppendWorkers::must_defer(const DiskCongestion& disk, uint64_t bytes) {
+bool AppendWorkers::must_defer(const DirectorySync& disk, uint64_t bytes) {
   const uint64_t now_ns = loop_.now_ns();
   bytes_to_next_sample_ -= std::min(bytes_to_next_sample_, std::max(bytes, kMinWriteWeight));
   const uint64_t age_ns = now_ns - sampled_ns_;
   // The first write after a congested period samples too, because the congestion may have outlasted a pause.
   const bool was_congested = sampled_ns_ < any_congested_until_ns_;
-  if ((bytes_to_next_sample_ == 0 && age_ns >= kMinSampleIntervalNs) ||
-      (was_congested && age_ns >= kCongestedSampleIntervalNs)) {
+  if ((bytes_to_next_sample_ == 0 && age_ns >= kMomentNs) || (was_congested && age_ns >= kPauseNs)) {
     sampled_ns_ = now_ns;
     bytes_to_next_sample_ = kSampleBytes;
     if (loop_.io().writeback_pressure()) expect_congestion();
@@ -106,22 +102,28 @@ bool AppendWorkers::must_defer(const DiskCongestion& disk, uint64_t bytes) {
   return congested(disk);
 }
 
-void AppendWorkers::note_direct_write(DiskCongestion& disk, uint64_t bytes, uint64_t took_ns) {
+void AppendWorkers::note_direct_write(DirectorySync& disk, uint64_t bytes, uint64_t took_ns) {
   if (was_slow(bytes, took_ns)) expect_congestion(disk);
 }
 
 // The loop's time is that of the start of the iteration, which a blocked write leaves far behind.
-void AppendWorkers::expect_congestion(DiskCongestion& disk) {
-  any_congested_until_ns_ = loop_.io().now_ns() + kCongestedNs;
-  disk.expect_until(any_congested_until_ns_);
+void AppendWorkers::expect_congestion(DirectorySync& disk) {
+  any_congested_until_ns_ = loop_.io().now_ns() + kTickNs;
+  disk.congested_until_ns = std::max(disk.congested_until_ns, any_congested_until_ns_);
+}
+
+// A disk that hangs gives no other signal than an overdue operation.
+bool AppendWorkers::congested(const DirectorySync& disk) const {
+  return loop_.now_ns() < std::max(all_congested_until_ns_, disk.congested_until_ns) ||
+         disk.watch->has_stopped(patience::kPromptly, loop_.now_ns());
 }
 
 void AppendWorkers::expect_congestion() {
-  all_congested_until_ns_ = any_congested_until_ns_ = loop_.io().now_ns() + kCongestedNs;
+  all_congested_until_ns_ = any_congested_until_ns_ = loop_.io().now_ns() + kTickNs;
 }
 
 void AppendWorkers::add(PendingAppends& pending) {
-  DiskCongestion* disk = &pending.log->sync.directory()->congestion;
+  DirectorySync* disk = pending.log->sync.directory();
   const bool large = pending.oldest().bytes >= kLargeWriteBytes;
   auto lane = std::ranges::find_if(lanes_, [&](const Lane& each) { return each.disk == disk && each.large == large; });
   if (lane == lanes_.end()) {
@@ -168,7 +170,7 @@ void AppendWorkers::fill(Worker& worker, Lane& lane) {
   if (worker.writes.empty()) return;
   worker.parent = this;
   worker.disk = lane.disk;
-  lane.disk->track(worker.operation, loop_.io().now_ns());
+  lane.disk->watch->track(DiskQueue::kWrites, worker.operation, loop_.io().now_ns());
   const std::string_view directory = *worker.writes.front()->log->directory;
   worker.task.on_disk(directory.substr(0, directory.rfind('/')));
   if (lane.large) ++worker.task.disk;  // Small writes must not wait behind the bulk data of other shards.
@@ -199,9 +201,9 @@ int32_t AppendWorkers::Worker::work(FileSystem& files) {
 // A negative result means that the task has not run.
 void AppendWorkers::Worker::on_done(int32_t result) {
   const std::vector<std::unique_ptr<DeferredWrite>> ended = std::exchange(writes, {});
-  operation.unlink();
+  operation.end(parent->loop_.io().now_ns());
   if (parent->stopping_) return;
-  if (was_slow(bytes, parent->loop_.io().now_ns() - operation.started_ns)) parent->expect_congestion(*disk);
+  if (was_slow(bytes, parent->loop_.io().now_ns() - operation.started_ns())) parent->expect_congestion(*disk);
   for (const std::unique_ptr<DeferredWrite>& write : ended) {
     if (result < 0 && write->log != nullptr) write->outcome.wrote = sys_error(-result);
     deliver(*write);

@@ -27,11 +27,13 @@
 #include <vector>
 
 #include "reactor/core/loop.h"
+#include "storage/file/disk_health.h"
 #include "storage/file/file_slice.h"
 #include "storage/log/core/pending_appends.h"
-#include "storage/log/write/disk_congestion.h"
 
 namespace pelton::storage {
+
+struct DirectorySync;
 
 struct WriteOutcome {
   Status wrote;
@@ -73,15 +75,13 @@ class AppendWorkers {
   AppendWorkers& operator=(const AppendWorkers&) = delete;
 
   // Returns whether a write of this size, which follows now, has to leave the shard.
-  bool must_defer(const DiskCongestion& disk, uint64_t bytes);
+  bool must_defer(const DirectorySync& disk, uint64_t bytes);
   // Reports how long a write on the shard took.
-  void note_direct_write(DiskCongestion& disk, uint64_t bytes, uint64_t took_ns);
+  void note_direct_write(DirectorySync& disk, uint64_t bytes, uint64_t took_ns);
   // These treat one disk, or all disks, as congested for the next second.
-  void expect_congestion(DiskCongestion& disk);
+  void expect_congestion(DirectorySync& disk);
   void expect_congestion();
-  bool congested(const DiskCongestion& disk) const {
-    return loop_.now_ns() < all_congested_until_ns_ || disk.congested(loop_.now_ns());
-  }
+  bool congested(const DirectorySync& disk) const;
   // Returns whether expect_congestion() has been called for any disk within the last second.
   bool congested() const { return loop_.now_ns() < any_congested_until_ns_; }
 
@@ -101,12 +101,12 @@ class AppendWorkers {
     AppendWorkers* parent = nullptr;
     std::vector<std::unique_ptr<DeferredWrite>> writes;  // It is empty while the worker is free.
     uint64_t bytes = 0;
-    DiskCongestion* disk = nullptr;
-    DiskCongestion::Operation operation;
+    DirectorySync* disk = nullptr;
+    DiskWatch::Operation operation;
     FileTask task = FileTask::bind<&Worker::work, &Worker::on_done>(this);
   };
   struct Lane {
-    DiskCongestion* disk = nullptr;
+    DirectorySync* disk = nullptr;
     bool large = false;
     IntrusiveList<PendingAppends> waiting;
     std::array<Worker, 2> workers;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "storage/file/disk_times.h"
 #include "storage/journal/shared_journal.h"
 
 namespace pelton::storage {
@@ -12,7 +13,6 @@ namespace {
 constexpr uint64_t kMaxSyncGapNs = 50'000'000;
 // A sync cannot be divided into steps. Without urgency, those of all shards therefore use 1/6 of the disk's time.
 constexpr double kPausePerSync = 5;
-constexpr uint64_t kMaxMeasuredSyncNs = 20'000'000;
 // More syncs at a time would fill the disk's queue ahead of the rounds, and take the slots of direct syncs.
 constexpr size_t kMaxCheckpointSyncs = 3;
 // Each commit of the file system's journal writes the inodes of all logs that have had an append since the last one.
@@ -95,7 +95,7 @@ void CheckpointPace::on_sync_ended(uint64_t now_ns) {
   const uint64_t took_ns = now_ns - *std::exchange(sync_began_ns_, std::nullopt);
   disk().note_busy(DiskWork::kCheckpoint, took_ns);
   // One slow sync moves the mean only a little.
-  const uint64_t sample_ns = std::min(took_ns, kMaxMeasuredSyncNs);
+  const uint64_t sample_ns = std::min(took_ns, kMomentNs);
   mean_sync_ns_ = mean_sync_ns_ == 0 ? sample_ns : ((7 * mean_sync_ns_) + std::min(sample_ns, 4 * mean_sync_ns_)) / 8;
   has_measured_ = true;
 }

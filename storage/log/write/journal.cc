@@ -6,7 +6,9 @@
 #include <string_view>
 #include <utility>
 
+#include "storage/file/disk_times.h"
 #include "storage/file/write_budget.h"
+#include "storage/format/log_dir_names.h"
 #include "storage/journal/shared_journal.h"
 #include "storage/log/core/log_parts.h"
 #include "storage/log/write/log_tail.h"
@@ -17,23 +19,8 @@ namespace pelton::storage {
 namespace {
 
 static_assert(Journal::kMaxBacklogBytes + kJournalBlock <= kMaxJournalEntryBytes);
-// If a part of a request is stalled, the consumers of its other parts wait at most this long.
-constexpr uint64_t kMaxCommitGatherNs = 50'000'000;
-// Syncs that producers wait for queue behind the offered logs, so those are few enough for one shared sync.
-constexpr size_t kOfferedLogs = 2048;
-// Another shard can make the checkpoint urgent without a message.
-constexpr uint64_t kCheckpointPollNs = 20'000'000;
-constexpr uint64_t kMaxWaitForRoomNs = 1'000'000'000;
-// The writer does not know which shards wait for room.
-constexpr uint64_t kRoomPollNs = 1'000'000;
-constexpr uint64_t kBusyLogNs = 10'000'000'000;
 constexpr size_t kReadBackCost = 4;
-constexpr uint64_t kJournalTickNs = 1'000'000'000;
-constexpr uint64_t kErasurePollNs = 10'000'000'000;
 constexpr double kMaxUrgencyForTails = 0.5;
-constexpr uint64_t kMaxEntryAgeNs = 30'000'000'000;
-// The metadata log decides which topics exist and whether a journal is replayed, so it cannot depend on one.
-constexpr std::string_view kUnjournaledLog = "__cluster_metadata-0";
 
 std::string_view directory_name_of(const Log::Parts& log) {
   return std::string_view(*log.directory).substr(log.sync.directory()->path.size() + 1);
@@ -88,7 +75,7 @@ bool Journal::idle() const {
 }
 
 uint64_t Journal::bulk_bytes(const DiskScheduler& disk) {
-  return disk.write_budget().is_saturated() ? kBulkBytes / 2 : kBulkBytes;
+  return disk.write_budget().is_saturated() ? kBulkBytes / 4 : kBulkBytes;
 }
 
 // Returns whether the last `bytes` of the log may be an entry, if there is room. `queued_bytes` are about to follow.
@@ -96,7 +83,8 @@ bool Journal::may_take(Log::Parts& log, uint64_t bytes, uint64_t queued_bytes) {
   const std::string_view name = directory_name_of(log);
   if (life_ != Life::kOpen || abandoned_ || !log.access.may(Activity::kBookkeeping) || !log.config.synced())
     return false;
-  if (log.topic_id.is_zero() || name == kUnjournaledLog || name.size() > std::numeric_limits<uint8_t>::max()) {
+  // The metadata log decides which topics exist and whether a journal is replayed, so it cannot depend on one.
+  if (log.topic_id.is_zero() || name == kMetadataLog || name.size() > std::numeric_limits<uint8_t>::max()) {
     return false;
   }
   JournalState& state = log.sync.journal();
@@ -111,7 +99,7 @@ bool Journal::may_take(Log::Parts& log, uint64_t bytes, uint64_t queued_bytes) {
   const uint64_t limit = is_busy ? bulk_bytes(pace_.disk()) : kMaxBacklogBytes;
   const uint64_t backlog = log.segments.bytes_between(later_of(log.sync.end(), state.durable), written);
   if (backlog + queued_bytes <= limit && !state.writes_bulk) return true;
-  state.busy_until_ns = loop_.now_ns() + kBusyLogNs;
+  state.busy_until_ns = loop_.now_ns() + kMemoryNs;
   return false;
 }
 
@@ -127,10 +115,13 @@ Journal::Room Journal::find_room(size_t bytes) {
   if (life_ != Life::kOpen || abandoned_) return Room::kNone;
   const size_t room = shared_->room();
   const size_t length = kJournalRoundHeader + bytes;
-  if (length + lane_.queued() <= room) return Room::kNow;
+  if (length + lane_.queued() <= room) {
+    room_is_overdue_ = false;
+    return Room::kNow;
+  }
   if (room < kMaxJournalRoundBytes) request(JournalLane::kSpace);
   if (length <= room) return Room::kAfterRound;
-  return shared_->expects_room(length, loop_.now_ns()) ? Room::kAfterRelease : Room::kNone;
+  return shared_->expects_room(length) && !room_is_overdue_ ? Room::kAfterRelease : Room::kNone;
 }
 
 Journal::Room Journal::room_for(Log::Parts& log, uint64_t bytes) {
@@ -145,7 +136,7 @@ uint8_t* Journal::begin_entry(const Log::Parts& log, uint64_t bytes) {
   return encode_journal_entry_header(target, static_cast<uint32_t>(bytes), lane_.begin_entry());
 }
 
-void Journal::start_tick() { loop_.timers().start(tick_, loop_.now_ns() + kJournalTickNs); }
+void Journal::start_tick() { loop_.timers().start(tick_, loop_.now_ns() + kTickNs); }
 
 void Journal::report_logs() { shared_->change_logs(std::exchange(reported_logs_, members_.size()), members_.size()); }
 
@@ -159,16 +150,30 @@ void Journal::end_entry(Log::Parts& log, uint64_t bytes) {
   }
   Member& member = members_[log.sync.journal().member];
   const int64_t start_offset = covered_end(log).offset;
+  const uint64_t bulk_before = std::exchange(bulk_end_, bulk_end_ + (SyncQueue::is_bulk(log) ? bytes : 0));
   if (member.after_cut.offset < 0) member.after_cut = {start_offset, cut_sequence_};
   member.lane_end = lane_.publish(entry_size(log, bytes));
   log.sync.journal().staged = log.offsets.written_end();
-  if (entries_.empty()) directory_.congestion.track(oldest_entry_, loop_.io().now_ns());
+  if (entries_.empty()) directory_.watch->track(DiskQueue::kSyncs, oldest_entry_, loop_.io().now_ns());
   in_flight_.begin(pace_.disk());
-  entries_.push_back({&log, start_offset, log.offsets.written_end(), member.lane_end});
+  entries_.push_back({&log, start_offset, log.offsets.written_end(), member.lane_end, bulk_before});
+}
+
+// Bulk entries take at most half of the time that may be in flight.
+bool Journal::is_lane_long() const {
+  const WriteBudget& budget = pace_.disk().write_budget();
+  return !entries_.empty() &&
+         2 * budget.time_for(bulk_end_ - entries_.front().bulk_before) >= budget.in_flight_limit_ns();
+}
+
+// Small requests pass large ones.
+bool Journal::must_queue(const Log::Parts& log) const {
+  if (SyncQueue::is_bulk(log)) return !waiting_.empty() || is_lane_long();
+  return !waiting_.empty() && !SyncQueue::is_bulk(waiting_.front());
 }
 
 void Journal::add(Log::Parts& log, std::span<const iovec> batches, uint64_t bytes) {
-  if (!waiting_.empty() || !may_take(log, bytes)) return;
+  if (must_queue(log) || !may_take(log, bytes)) return;
   const Room room = find_room(entry_size(log, bytes));
   // Batches that find no journal are synced, even if its file is ready before that sync starts.
   if (room == Room::kNone) log.sync.journal().direct_until = log.offsets.written_end().offset;
@@ -180,7 +185,7 @@ void Journal::add(Log::Parts& log, std::span<const iovec> batches, uint64_t byte
   const bool may_block_rest = pace_.disk().write_budget().is_saturated();
   if (log.offsets.written_end().offset > log.sync.journal().gathered_until || may_block_rest) return flush();
   shared_->begin_gathering(lane_);
-  if (!gather_limit_.active()) loop_.timers().start(gather_limit_, loop_.now_ns() + kMaxCommitGatherNs);
+  if (!gather_limit_.active()) loop_.timers().start(gather_limit_, loop_.now_ns() + (kPauseNs / 2));
 }
 
 bool Journal::catch_up(Log::Parts& log) {
@@ -190,7 +195,10 @@ bool Journal::catch_up(Log::Parts& log) {
     stop_waiting(log);
     return false;
   }
-  if (room == Room::kNow && waiting_.empty()) return read_back(log, bytes);
+  if (room == Room::kNow && !must_queue(log)) {
+    log.ListHook<JournalTag>::unlink();
+    return read_back(log, bytes);
+  }
   wait_for_room(log);
   return true;
 }
@@ -202,6 +210,14 @@ void Journal::wait_for_room(Log::Parts& log) {
   schedule_run();
 }
 
+// The syncs of a checkpoint that frees room follow each other closely.
+bool Journal::is_overdue(uint64_t waiting_ns) const {
+  const DiskActivity syncs = directory_.health->activity(DiskQueue::kSyncs);
+  const uint64_t silent_since_ns = std::max(std::min(waiting_ns, syncs.oldest_ns), syncs.advanced_ns);
+  const Patience& limit = patience::kJournal;
+  return loop_.now_ns() >= std::min(silent_since_ns + limit.silent_ns(), waiting_ns + limit.oldest_ns());
+}
+
 // The wait for a round has no limit, like that of the entries in the round.
 void Journal::serve_waiting() {
   WorkStep step(loop_.budget());
@@ -209,8 +225,11 @@ void Journal::serve_waiting() {
     Log::Parts& log = waiting_.front();
     const uint64_t bytes = uncovered_bytes(log);
     const Room room = room_for(log, bytes);
-    if (room == Room::kAfterRound) return flush();
-    if (room == Room::kAfterRelease && loop_.now_ns() < log.sync.journal().waiting_ns + kMaxWaitForRoomNs) break;
+    if (room == Room::kAfterRound || (room == Room::kNow && SyncQueue::is_bulk(log) && is_lane_long())) return flush();
+    if (room == Room::kAfterRelease) {
+      room_is_overdue_ = is_overdue(log.sync.journal().waiting_ns);
+      if (!room_is_overdue_) break;
+    }
     waiting_.pop_front();
     if (room == Room::kNow && read_back(log, bytes)) continue;
     stop_waiting(log);
@@ -218,7 +237,7 @@ void Journal::serve_waiting() {
     directory_.queue.want(log, log.sync.journal().goal);
     starts_syncs_ = true;
   }
-  if (!waiting_.empty()) loop_.timers().start(room_due_, loop_.now_ns() + kRoomPollNs);
+  if (!waiting_.empty()) loop_.timers().start(room_due_, loop_.now_ns() + kPollNs);
 }
 
 bool Journal::read_back(Log::Parts& log, uint64_t bytes) {
@@ -319,7 +338,8 @@ void Journal::on_lane_changed() {
 void Journal::confirm_entries(uint64_t durable) {
   confirmed_ = std::max(confirmed_, durable);
   if (entries_.empty() || entries_.front().lane_end > durable) return;
-  pace_.disk().note_client_sync(loop_.now_ns() - std::min(loop_.now_ns(), oldest_entry_.started_ns), loop_.now_ns());
+  pace_.disk().note_client_sync(time_between(oldest_entry_.started_ns(), loop_.now_ns()), loop_.now_ns());
+  oldest_entry_.end(loop_.now_ns());
   const auto first_open = std::ranges::upper_bound(entries_, durable, {}, &Entry::lane_end);
   for (const Entry& entry : std::span(entries_.begin(), first_open)) {
     if (entry.log == nullptr || !entry.log->access.may(Activity::kBookkeeping)) continue;
@@ -329,12 +349,11 @@ void Journal::confirm_entries(uint64_t durable) {
   }
   entries_.erase(entries_.begin(), first_open);
   if (entries_.empty()) {
-    oldest_entry_.unlink();
     in_flight_.end();
     loop_.timers().cancel(gather_limit_);
   } else {
-    directory_.congestion.track(oldest_entry_, loop_.now_ns());
-    if (gather_limit_.active()) loop_.timers().start(gather_limit_, loop_.now_ns() + kMaxCommitGatherNs);
+    directory_.watch->track(DiskQueue::kSyncs, oldest_entry_, loop_.now_ns());
+    if (gather_limit_.active()) loop_.timers().start(gather_limit_, loop_.now_ns() + (kPauseNs / 2));
   }
   directory_.queue.report_durable();
 }
@@ -356,7 +375,7 @@ void Journal::take_entries_back() {
   }
   forgotten_end_ = std::min(forgotten_end_, confirmed_);
   has_forgotten_ = has_unreleased_forgotten();
-  oldest_entry_.unlink();
+  oldest_entry_.drop();
   in_flight_.end();
   lane_.discard();
 }
@@ -490,7 +509,7 @@ void Journal::continue_checkpoint() {
 }
 
 bool Journal::is_quiet() const {
-  return life_ != Life::kOpen || loop_.now_ns() >= pace_.disk().last_client_sync_ns() + kJournalTickNs;
+  return life_ != Life::kOpen || loop_.now_ns() >= pace_.disk().last_client_sync_ns() + kTickNs;
 }
 
 // Returns whether the member has done its part of the phase up to the cut, or cannot do it.
@@ -506,10 +525,7 @@ bool Journal::is_settled(size_t index) const {
 bool Journal::sync_members() {
   const auto settled = [this](size_t index) { return is_settled(index); };
   do {
-    if (std::erase_if(syncing_, settled) > 0) {
-      pace_.on_sync_ended(loop_.now_ns());
-      shared_->note_progress(loop_.now_ns());
-    }
+    if (std::erase_if(syncing_, settled) > 0) pace_.on_sync_ended(loop_.now_ns());
     // start() makes the journals of other directories run, so two waiting journals would keep each other busy.
     if (start_member_syncs()) directory_.queue.start();
   } while (std::ranges::any_of(syncing_, settled));
@@ -529,11 +545,11 @@ bool Journal::start_member_syncs() {
     if (is_settled(next_member_)) continue;
     const bool waits = paced && !(writes && quiet);
     if (const uint64_t due_ns = waits ? pace_.next_sync_ns(now_ns, !syncing_.empty()) : now_ns; due_ns > now_ns) {
-      loop_.timers().start(sync_due_, std::min(due_ns, now_ns + kCheckpointPollNs));
+      loop_.timers().start(sync_due_, std::min(due_ns, now_ns + kMomentNs));
       break;
     }
     const bool offers = quiet && !writes && next_member_ >= offered_until_ && (!paced || pace_.needs_shared_sync());
-    if (offers) offered_until_ = std::min(cut_members_, next_member_ + kOfferedLogs);
+    if (offers) offered_until_ = std::min(cut_members_, next_member_ + SyncBatch::kMaxLogs);
     for (size_t index = next_member_; offers && index < offered_until_; ++index) {
       if (!is_settled(index)) directory_.batch->offer(*members_[index].log);
     }
@@ -606,13 +622,13 @@ void Journal::on_tick() {
   for (const Member& member : writes_tails ? members_ : std::span<Member>()) {
     if (member.log != nullptr) want_in_file(*member.log, INT64_MAX);
   }
-  if (phase_ == Phase::kNone && (quiet || loop_.now_ns() - cut_ns_ >= kMaxEntryAgeNs)) want_checkpoint();
+  if (phase_ == Phase::kNone && (quiet || loop_.now_ns() - cut_ns_ >= kEntryAgeNs)) want_checkpoint();
   start_tick();
 }
 
 void Journal::trim() {
   request(JournalLane::kTrim);
-  if (shared_->has_stale_rounds()) loop_.timers().start(erasure_due_, loop_.now_ns() + kErasurePollNs);
+  if (shared_->has_stale_rounds()) loop_.timers().start(erasure_due_, loop_.now_ns() + kMemoryNs);
 }
 
 }  // namespace pelton::storage

@@ -20,10 +20,10 @@
 #include <vector>
 
 #include "reactor/core/loop.h"
+#include "storage/file/disk_health.h"
 #include "storage/journal/journal_lane.h"
 #include "storage/log/core/log.h"
 #include "storage/log/write/checkpoint_pace.h"
-#include "storage/log/write/disk_congestion.h"
 
 namespace pelton::storage {
 
@@ -101,6 +101,7 @@ class Journal final : JournalClient {
     int64_t start_offset;
     LogPosition end;
     uint64_t lane_end;
+    uint64_t bulk_before = 0;
   };
   enum class Life { kOpen, kDraining, kClosing, kClosed };
   enum class Phase { kNone, kWriting, kSyncing, kReleasing };
@@ -108,10 +109,13 @@ class Journal final : JournalClient {
 
   bool may_take(Log::Parts& log, uint64_t bytes, uint64_t queued_bytes = 0);
   [[nodiscard]] bool disk_has_room_for_tails() const;
+  [[nodiscard]] bool is_lane_long() const;
+  [[nodiscard]] bool must_queue(const Log::Parts& log) const;
   Room find_room(size_t bytes);
   Room room_for(Log::Parts& log, uint64_t bytes);
   bool read_back(Log::Parts& log, uint64_t bytes);
   void wait_for_room(Log::Parts& log);
+  [[nodiscard]] bool is_overdue(uint64_t waiting_ns) const;
   void serve_waiting();
   Room publish_release(Member& member, const Log::Parts& log, int64_t offset);
   bool has_unreleased_forgotten() const;
@@ -148,11 +152,13 @@ class Journal final : JournalClient {
   std::shared_ptr<SharedJournal> shared_;
   JournalLane& lane_;
   std::vector<Entry> entries_;  // They have been published, but their logs have not been told of a result.
-  DiskCongestion::Operation oldest_entry_;
+  DiskWatch::Operation oldest_entry_;
   std::vector<Member> members_;
   size_t reported_logs_ = 0;
   uint64_t confirmed_ = 0;  // The lane is durable up to this position.
+  uint64_t bulk_end_ = 0;   // Counts the bytes of all bulk entries so far.
   IntrusiveList<Log::Parts, JournalTag> waiting_;
+  bool room_is_overdue_ = false;  // No log waits for a checkpoint until there is room again.
 
   Phase phase_ = Phase::kNone;
   bool checkpoint_wanted_ = false;

@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "storage/file/directory_work.h"
+#include "storage/file/disk_times.h"
 #include "storage/file/lookup_files.h"
 #include "storage/format/checkpoint.h"
 #include "storage/log/core/log_parts.h"
@@ -42,7 +43,6 @@ void Log::Parts::tell_failure() {
 
 namespace {
 
-constexpr uint64_t kSuspendedNs = 1'000'000'000;
 // Each queued roll holds a producer snapshot. Above this total, a batch that needs another roll is rejected.
 constexpr uint64_t kMaxRollMemory = uint64_t{16} << 20;
 
@@ -82,7 +82,7 @@ void Log::Parts::suspend_or_fail(SysError error) {
 }
 
 void Log::Parts::suspend(SysError error) {
-  state.suspend(error, storage.loop.now_ns() + kSuspendedNs);
+  state.suspend(error, storage.loop.now_ns() + kTickNs);
   storage.appends->mark_dirty(*this);
 }
 
@@ -92,7 +92,7 @@ void Log::Parts::take_back(SysError error) {
   WriteGate::forget(*this);  // The end of the iteration counts what is left.
   offsets.roll_back();
   tail.goal = std::min(tail.goal, offsets.next());
-  sync.journal().gathered_until = 0;  // Other requests get these offsets.
+  sync.journal().gathered_until = sync.journal().bulk_until = 0;  // Other requests get these offsets.
   producers.state().go_back(offsets.next());
   producers.lower_idle_offset(offsets.next());
   if (resume_points) resume_points->roll_back();
@@ -268,6 +268,12 @@ void Log::create_files(std::function<void(Status)> done) {
   if (parts_->unmade && !parts_->state.failed()) return appends.create_files(*parts_);
   pending.outcome = parts_->state.failed() ? std::unexpected(parts_->state.failure()) : Status();
   appends.mark_dirty(*parts_);
+}
+
+bool Log::holds_writes_back() const { return !parts_->access.may(Activity::kWrite); }
+
+void Log::track(DiskQueue queue, DiskWatch::Operation& operation) const {
+  parts_->sync.directory()->watch->track(queue, operation, parts_->storage.loop.now_ns());
 }
 
 bool Log::write_in_flight() const { return parts_->pending && parts_->pending->in_flight != nullptr; }

@@ -1,5 +1,6 @@
 #include "storage/log/write/log_creation.h"
 
+#include "storage/file/disk_times.h"
 #include "storage/log/core/log_parts.h"
 #include "storage/log/write/append_queue.h"
 
@@ -9,8 +10,6 @@ namespace {
 // Who has asked for the logs is answered first.
 constexpr uint64_t kFirstDelayNs = 50'000'000;
 constexpr int kMadeAtATime = 4;
-constexpr uint64_t kRoundIntervalNs = 1'000'000;
-constexpr uint64_t kRetryNs = 1'000'000'000;
 
 }  // namespace
 
@@ -34,7 +33,7 @@ void LogCreation::retry_later(Log::Parts& log) {
   Queue& queue = queue_of(log);
   log.ListHook<UnmadeTag>::unlink();
   queue.unmade.push_back(log);
-  loop_.timers().start(queue.next, loop_.now_ns() + kRetryNs);
+  loop_.timers().start(queue.next, loop_.now_ns() + kTickNs);
 }
 
 // A round starts only when the one before it has ended, so a slow disk does not collect jobs.
@@ -48,7 +47,7 @@ void LogCreation::Queue::make_some() {
     started.push_back(log);
     log.storage.appends->create_files(log);
   }
-  if (!unmade.empty()) loop.timers().start(next, loop.now_ns() + kRoundIntervalNs);
+  if (!unmade.empty()) loop.timers().start(next, loop.now_ns() + kPollNs);
 }
 
 }  // namespace pelton::storage

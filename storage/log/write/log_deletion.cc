@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "reactor/base/log.h"
+#include "storage/file/disk_times.h"
 #include "storage/file/unsynced_files.h"
 #include "storage/format/checkpoint.h"
 #include "storage/log/write/sync_queue.h"
@@ -12,7 +13,6 @@
 namespace pelton::storage {
 namespace {
 
-constexpr uint64_t kRenamePauseNs = 10'000'000'000;
 constexpr int kRenames = 24 * 360;  // a day of them
 
 std::string_view topic_of(std::string_view partition_path) {
@@ -153,7 +153,7 @@ void LogDeletion::on_rename_due() {
 }
 
 void LogDeletion::start_rename_timer() {
-  loop_.timers().start(rename_timer_, loop_.now_ns() + kRenamePauseNs);
+  loop_.timers().start(rename_timer_, loop_.now_ns() + kMemoryNs);
 }
 
 UnlinkQueue& LogDeletion::queue_of(const std::string& log_directory) {

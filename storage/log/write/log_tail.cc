@@ -4,6 +4,7 @@
 #include <cerrno>
 #include <utility>
 
+#include "storage/file/disk_times.h"
 #include "storage/file/open_file.h"
 #include "storage/log/write/append_queue.h"
 #include "storage/log/write/catch_up.h"
@@ -12,18 +13,14 @@
 namespace pelton::storage {
 namespace {
 
-// A round waits behind the write of a whole tail. Each tail draws its size, so logs with equal rates do not all reach
-// it together.
-constexpr uint32_t kMinDueBytes = uint32_t{64} << 10;
-constexpr uint32_t kMaxDueBytes = uint32_t{192} << 10;
-// Beyond this, the batches wait for the write in flight.
-constexpr uint64_t kMaxTailBytes = uint64_t{512} << 10;
-// The batch after a tail waits for a file thread, so a log does not alternate between the two ways.
-constexpr uint64_t kTailPauseNs = 1'000'000'000;
+// A round waits behind the write of a whole tail. Each tail draws its size around this one, so logs with equal rates do
+// not all reach it together. At 4 times that, the batches wait for the write in flight.
+constexpr uint32_t kTailBytes = uint32_t{128} << 10;
 
 Segment& segment_of_tail(const Log::Parts& log) { return log.segments.holding(log.offsets.file_end().segment_base); }
 
-void pause_tail(Log::Parts& log) { log.tail.paused_until_ns = log.storage.loop.now_ns() + kTailPauseNs; }
+// The batch after a tail waits for a file thread, so a log does not alternate between the two ways.
+void pause_tail(Log::Parts& log) { log.tail.paused_until_ns = log.storage.loop.now_ns() + kTickNs; }
 
 bool may_join(Log::Parts& log, uint64_t bytes) {
   if (log.tail.stuck || log.tail.goal > log.offsets.written_end().offset || !log.access.may(Activity::kTail)) {
@@ -31,8 +28,8 @@ bool may_join(Log::Parts& log, uint64_t bytes) {
   }
   const uint64_t size = log.active().written() - log.active().file_end();
   // The metadata of tiered topics may use the disk's reserve, which no tail does.
-  return size + bytes <= kMaxTailBytes && log.storage.tail_budget->has_room(bytes) && !log.home->short_of_space() &&
-         !is_catching_up(log) && !log.directory->contains("/__remote_log_metadata-") &&
+  return size + bytes <= uint64_t{4} * kTailBytes && log.storage.tail_budget->has_room(bytes) &&
+         !log.home->short_of_space() && !is_catching_up(log) && !log.directory->contains("/__remote_log_metadata-") &&
          log.sync.directory()->journal->expects(log, bytes);
 }
 
@@ -40,14 +37,13 @@ bool may_join(Log::Parts& log, uint64_t bytes) {
 
 bool join_tail(Log::Parts& log, const PendingWrite& batches) {
   if (!log.config.synced() || !log.sync.directory()->journal) return false;
-  const bool fits = may_join(log, batches.bytes);
-  if (!fits) pause_tail(log);
-  if (!fits || log.storage.loop.now_ns() < log.tail.paused_until_ns) return false;
+  if (!may_join(log, batches.bytes)) pause_tail(log);
+  if (log.storage.loop.now_ns() < log.tail.paused_until_ns) return false;
   Segment& active = log.active();
   if (!log.has_tail()) {
     log.access.begin(Activity::kTail);
     active.set_tail(std::make_shared<FileTail>(log.storage.tail_budget, active.written()));
-    log.tail.due_bytes = kMinDueBytes + (log.storage.loop.io().random() % (kMaxDueBytes - kMinDueBytes));
+    log.tail.due_bytes = (kTailBytes / 2) + (log.storage.loop.io().random() % kTailBytes);
   }
   active.tail()->append(batches.pieces);
   return true;

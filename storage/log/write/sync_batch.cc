@@ -4,6 +4,7 @@
 #include <string>
 #include <utility>
 
+#include "storage/file/disk_times.h"
 #include "storage/file/write_budget.h"
 #include "storage/log/core/log_parts.h"
 #include "storage/log/write/append_queue.h"
@@ -12,13 +13,8 @@
 namespace pelton::storage {
 namespace {
 
-// The results of a batch are recorded in one step, and its paths take memory.
-constexpr size_t kMaxLogsInBatch = 2048;
 // A new log has a segment, partition.metadata, the leader epochs and its directory.
 constexpr size_t kPathsOfNewLog = 4;
-// The logs that a batch has returned get their own syncs during this time.
-constexpr uint64_t kBatchPauseNs = 100'000'000;
-constexpr uint64_t kMaxGatherNs = 20'000'000;
 
 }  // namespace
 
@@ -49,7 +45,7 @@ bool SyncBatch::gather() {
   if (!gathers(newest) || !gathers(within_.wanted.front())) return false;
   if (running()) return true;
   if (!within_.shared->may_replace(newest.storage.appends->pending_logs() * kPathsOfNewLog) && !gathered_) return false;
-  if (!std::exchange(gathered_, true)) queue_.loop_.timers().start(gather_timer_, queue_.loop_.now_ns() + kMaxGatherNs);
+  if (!std::exchange(gathered_, true)) queue_.loop_.timers().start(gather_timer_, queue_.loop_.now_ns() + kMomentNs);
   return gather_timer_.active() && newest.storage.appends->pending_logs() > 0;
 }
 
@@ -68,7 +64,7 @@ bool SyncBatch::claim_queue() {
 void SyncBatch::start() {
   gathered_ = false;
   WorkStep step(queue_.loop_.budget());
-  while (!within_.wanted.empty() && plans_.size() < kMaxLogsInBatch) {
+  while (!within_.wanted.empty() && plans_.size() < kMaxLogs) {
     if (step.must_yield()) return queue_.loop_.budget().defer(more_plans_);
     Log::Parts& log = within_.wanted.front();
     within_.wanted.pop_front();
@@ -76,7 +72,7 @@ void SyncBatch::start() {
   }
   if (plans_.empty()) return;
   queued_ = within_.wanted.size();
-  within_.congestion.track(operation_, queue_.io_.now_ns());
+  within_.watch->track(DiskQueue::kSyncs, operation_, queue_.io_.now_ns());
   in_flight_.begin(*within_.disk);
   queue_.io_.run_task(task_.on_disk(within_.path));
 }
@@ -115,21 +111,21 @@ void SyncBatch::requeue_unsynced() {
     queue_.withdraw(plan);
     plan.log->sync.detach_plan();
     returned.push_back(*std::exchange(plan.log, nullptr));
-    paused_until_ns_ = queue_.loop_.now_ns() + kBatchPauseNs;
+    paused_until_ns_ = queue_.loop_.now_ns() + kPauseNs;
   }
   within_.wanted.splice(within_.wanted.begin(), returned);
   unsynced_.clear();
 }
 
 void SyncBatch::on_done(int32_t result) {
-  operation_.unlink();
+  operation_.end(queue_.io_.now_ns());
   in_flight_.end();
   if (std::ranges::any_of(plans_, &SyncQueue::is_awaited)) {
-    within_.disk->note_client_sync(queue_.io_.now_ns() - operation_.started_ns, queue_.io_.now_ns());
+    within_.disk->note_client_sync(queue_.io_.now_ns() - operation_.started_ns(), queue_.io_.now_ns());
   }
   if (result == 0) {
     ++queue_.counters_.file_system_syncs;
-    queue_.counters_.file_system_sync_times.add(queue_.io_.now_ns() - operation_.started_ns);
+    queue_.counters_.file_system_sync_times.add(queue_.io_.now_ns() - operation_.started_ns());
   }
   requeue_unsynced();
   Log::Parts* marked = nullptr;

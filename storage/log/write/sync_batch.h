@@ -11,12 +11,16 @@
 #include <list>
 #include <vector>
 
+#include "storage/file/disk_health.h"
 #include "storage/log/write/sync_queue.h"
 
 namespace pelton::storage {
 
 class SyncBatch {
  public:
+  // The results of a batch are recorded in one step, and its paths take memory.
+  static constexpr size_t kMaxLogs = 2048;
+
   explicit SyncBatch(DirectorySync& within) : within_(within), queue_(within.queue) {}
   ~SyncBatch() { queue_.loop_.timers().cancel(gather_timer_); }
   SyncBatch(const SyncBatch&) = delete;
@@ -53,7 +57,7 @@ class SyncBatch {
   uint64_t paused_until_ns_ = 0;
   bool gathered_ = false;  // The timer has been started for the logs that are queued now.
   Timer gather_timer_ = Timer::bind<&SyncBatch::on_gathered>(this);
-  DiskCongestion::Operation operation_;
+  DiskWatch::Operation operation_;
   DiskScheduler::Sync in_flight_;
 
   // The worker thread uses these two while the task is in flight.

@@ -4,7 +4,10 @@
 #include <tuple>
 #include <utility>
 
+#include "storage/file/disk_times.h"
 #include "storage/file/drain.h"
+#include "storage/file/lookup_files.h"
+#include "storage/file/write_budget.h"
 #include "storage/format/checkpoint.h"
 #include "storage/journal/shared_journal.h"
 #include "storage/log/core/log_parts.h"
@@ -23,10 +26,7 @@ namespace {
 // These limits apply to one log directory.
 constexpr size_t kMinRunning = 4;
 constexpr size_t kMaxRunning = 12;
-constexpr uint64_t kPostponeNs = 100'000'000;
 constexpr uint64_t kLongSyncBytes = uint64_t{32} << 20;
-// Clients wait for syncs steadily if their writes are no further apart than this.
-constexpr uint64_t kSteadyWritesNs = 1'000'000'000;
 
 // The first segment with bytes that are not synced. A synced end at the end of a closed segment is the
 // beginning of the next.
@@ -39,6 +39,15 @@ OpenMode open_mode_of(const SyncPath& path) { return path.is_directory ? OpenMod
 
 Journal* journal_of(const Log::Parts& log) {
   return log.sync.directory() != nullptr ? log.sync.directory()->journal.get() : nullptr;
+}
+
+// Returns how much a sync up to `end` has to write.
+uint64_t unwritten_bytes(const Log::Parts& log, const LogPosition& end) {
+  const LogPosition& synced = log.sync.end();
+  const LogPosition written_back{synced.offset, log.writeback.segment_base, log.writeback.position};
+  const auto place = [](const LogPosition& at) { return std::pair(at.segment_base, at.position); };
+  const LogPosition& from = place(written_back) > place(synced) ? written_back : synced;
+  return place(from) < place(end) ? log.segments.bytes_between(from, end) : 0;
 }
 
 // Returns whether the log has to become durable beyond what is synced or in the journal.
@@ -64,10 +73,11 @@ DirectorySync::DirectorySync(SyncQueue& queue_, std::string path_)
 
 DirectorySync::~DirectorySync() = default;
 
-SyncQueue::SyncQueue(Loop& loop, UnsyncedFiles& unsynced, StorageCounters& counters, size_t max_open_files)
+SyncQueue::SyncQueue(Loop& loop, LookupFiles& files, StorageCounters& counters, size_t max_open_files)
     : loop_(loop),
       io_(loop.io()),
-      unsynced_(unsynced),
+      jobs_(files.work()),
+      unsynced_(files.unsynced()),
       counters_(counters),
       max_open_files_(max_open_files),
       retry_(Timer::bind<&SyncQueue::on_retry_due>(this)) {}
@@ -93,7 +103,7 @@ bool SyncQueue::busy() const {
 
 bool SyncQueue::idle() const {
   auto is_idle = [](const auto& each) {
-    if (each->batch->running()) return false;
+    if (each->batch->running() || !each->bulk.empty()) return false;
     return each->wanted.empty() && (!each->journal || each->journal->idle()) && (!each->cuts || each->cuts->idle());
   };
   return postponed_.empty() && unreported_.empty() && !busy() && std::ranges::all_of(directories_, is_idle);
@@ -108,8 +118,10 @@ Result<DirectorySync*> SyncQueue::directory(const std::string& path) {
   directories_.push_back(std::make_unique<DirectorySync>(*this, path));
   directories_.back()->directory = *fd;
   directories_.back()->batch = std::make_unique<SyncBatch>(*directories_.back());
+  jobs_.watch(path, directories_.back()->watch);
+  // Every write to such a file system waits for its server.
   if (io_.files().space(path).value_or(FileSystemSpace{}).write_through)
-    directories_.back()->congestion.set_write_through();
+    directories_.back()->congested_until_ns = UINT64_MAX;
   return directories_.back().get();
 }
 
@@ -121,7 +133,18 @@ void SyncQueue::want(Log::Parts& log, int64_t offset) {
   // The end of the tail's write asks again. What is in the file does not wait for a tail that is stuck.
   want_in_file(log, offset);
   if (log.has_tail() && offset > log.offsets.file_end().offset && !log.tail.stuck) return;
-  if (!log.sync.in_flight() && !log.ListHook<SyncTag>::is_linked()) log.sync.directory()->wanted.push_back(log);
+  if (log.sync.in_flight()) return;
+  bool& queued_as_bulk = log.sync.journal().queued_as_bulk;
+  if (queued_as_bulk && !is_bulk(log)) log.ListHook<SyncTag>::unlink();
+  if (log.ListHook<SyncTag>::is_linked()) return;
+  queued_as_bulk = is_bulk(log) && log.home->scheduler->write_budget().is_saturated();
+  (queued_as_bulk ? log.sync.directory()->bulk : log.sync.directory()->wanted).push_back(log);
+}
+
+bool SyncQueue::is_bulk(const Log::Parts& log) {
+  const JournalState& state = log.sync.journal();
+  return log.offsets.written_end().offset <= state.bulk_until &&
+         later_of(log.sync.end(), state.staged).offset >= state.bulk_from;
 }
 
 void SyncQueue::want(DirectorySync& within, std::vector<SyncPath> paths, SyncWaiter& waiter) {
@@ -157,7 +180,7 @@ void SyncQueue::want_after_roll(Log::Parts& log) {
   if (writeback != nullptr && writeback->sync_later(log, offset)) return;
   // The sync of a large segment that has not been written back fills the disk's queue.
   if (writeback == nullptr && !log.config.synced() && log.segments[log.segments.size() - 2].size() >= kLongSyncBytes) {
-    log.storage.appends->workers().expect_congestion(log.sync.directory()->congestion);
+    log.storage.appends->workers().expect_congestion(*log.sync.directory());
   }
   want(log, base_offset);
 }
@@ -167,7 +190,7 @@ void SyncQueue::pace_writes(Log::Parts& log) {
   const uint64_t now_ns = loop_.now_ns();
   if (log.config.synced() && !is_catching_up(log) && !log.directory->ends_with("/__cluster_metadata-0")) {
     const uint64_t before_ns = std::exchange(log.sync.directory()->awaited_write_ns, now_ns);
-    const bool steady = before_ns != 0 && before_ns != now_ns && now_ns - before_ns < kSteadyWritesNs;
+    const bool steady = before_ns != 0 && before_ns != now_ns && now_ns - before_ns < kTickNs;
     if (steady) log.home->scheduler->note_waiting_clients(now_ns);
   }
   if (Writeback* writeback = Writeback::of(log)) writeback->note_written(log);
@@ -243,6 +266,12 @@ std::vector<SyncPath> SyncQueue::take_unsynced_paths(Log::Parts& log) {
   return unsynced_.take(*log.directory);
 }
 
+// Only the end of one of its own syncs wakes a shard, so it may always have one. A sync that hangs holds up no other.
+bool SyncQueue::must_wait(const DirectorySync& within) const {
+  return within.file_syncs > 0 && within.disk && within.disk->is_occupied(loop_.now_ns()) &&
+         !within.health->has_stopped(patience::kPromptly, loop_.now_ns());
+}
+
 // A sync can end before it has started an operation, and its observer may then call start() again.
 void SyncQueue::start() {
   if (std::exchange(starting_, true)) return;
@@ -250,9 +279,14 @@ void SyncQueue::start() {
   for (size_t served = 0; served < directories_.size();) {
     DirectorySync& within = *directories_[served];
     const size_t limit = std::clamp(max_open_files_ / 4 / directories_.size(), kMinRunning, kMaxRunning);
-    const bool has_log = !within.batch->claim_queue() && !within.wanted.empty();
+    const bool has_small = !within.batch->claim_queue() && !within.wanted.empty();
+    bool has_log = has_small || !within.bulk.empty();
+    if (has_log && must_wait(within)) {
+      has_log = false;
+      if (!retry_.active()) loop_.timers().start(retry_, loop_.now_ns() + kPauseNs);
+    }
     if (within.file_syncs < limit && (has_log || !within.waiters.empty())) {
-      start_next(within);
+      start_next(within, has_small);
       served = 0;
     } else {
       ++served;
@@ -265,14 +299,16 @@ void SyncQueue::start() {
   starting_ = false;
 }
 
-void SyncQueue::start_next(DirectorySync& within) {
+void SyncQueue::start_next(DirectorySync& within, bool has_small) {
   if (!within.waiters.empty()) {
     SyncWaiter& waiter = within.waiters.front();
     within.waiters.pop_front();
     return start_waiter(waiter);
   }
-  Log::Parts& log = within.wanted.front();
-  within.wanted.pop_front();
+  const bool takes_bulk = !within.bulk.empty() && (!has_small || within.bulk_is_next);
+  within.bulk_is_next = !takes_bulk;
+  Log::Parts& log = (takes_bulk ? within.bulk : within.wanted).front();
+  log.ListHook<SyncTag>::unlink();
   start_log(log);
 }
 
@@ -292,7 +328,7 @@ void SyncQueue::release_slot(FileSync& sync) {
   sync.paths.clear();
   sync.next_path = 0;
   sync.inode_loaded = false;
-  sync.operation.unlink();
+  sync.operation.drop();
   sync.in_flight.end();
   --sync.within->file_syncs;
   auto slot = std::ranges::find(running_file_syncs_, &sync, &std::unique_ptr<FileSync>::get);
@@ -326,7 +362,8 @@ void SyncQueue::start_log(Log::Parts& log) {
   if (!is_due(log)) return;
   FileSync& sync = take_slot(*log.sync.directory());
   plan(log, sync, /*due=*/true);
-  sync.in_flight.begin(*sync.within->disk);
+  DiskScheduler& disk = *sync.within->disk;
+  sync.in_flight.begin(disk, disk.sync_cost_ns(unwritten_bytes(log, sync.covers)));
   step(sync);
 }
 
@@ -363,7 +400,7 @@ void SyncQueue::start_waiter(SyncWaiter& waiter) {
 void SyncQueue::step(FileSync& sync) {
   bool wanted = sync.log != nullptr ? sync.log->access.may(Activity::kBookkeeping) : !sync.waiter.empty();
   if (!wanted) return end(sync, -ECANCELED);
-  sync.within->congestion.track(sync.operation, io_.now_ns());
+  sync.within->watch->track(DiskQueue::kSyncs, sync.operation, io_.now_ns());
   Result<bool> started = sync_next_segment(sync);
   if (started && !*started) started = sync_next_path(sync);
   if (!started) return is_transient(started.error()) ? postpone(sync) : end(sync, -started.error().code);
@@ -435,13 +472,14 @@ Result<bool> SyncQueue::sync_next_path(FileSync& sync) {
 }
 
 void FileSync::on_done(int32_t result) {
+  operation.end(queue.io_.now_ns());
   if (file) {
     file.reset();
     const SyncPath& synced = paths[next_path++];
     if (result < 0 && synced.is_directory) queue.unsynced_.note_failed_sync(synced.path, result);
   } else {
     pin.reset();
-    const uint64_t took_ns = queue.io_.now_ns() - operation.started_ns;
+    const uint64_t took_ns = queue.io_.now_ns() - operation.started_ns();
     queue.counters_.sync_times.add(took_ns);
     if (SyncQueue::is_awaited(*this)) within->disk->note_client_sync(took_ns, queue.io_.now_ns());
   }
@@ -461,7 +499,7 @@ void SyncQueue::postpone(FileSync& sync) {
   }
   postponed_waiters_.splice(postponed_waiters_.end(), sync.waiter);
   release_slot(sync);
-  if (!retry_.active()) loop_.timers().start(retry_, loop_.now_ns() + kPostponeNs);
+  if (!retry_.active()) loop_.timers().start(retry_, loop_.now_ns() + kPauseNs);
 }
 
 void SyncQueue::on_retry_due() {
@@ -504,7 +542,7 @@ void SyncQueue::write_marks(Log::Parts& log) {
   DurableMarks* marks = log.sync.directory()->marks.get();
   if (marks == nullptr) return;
   AppendWorkers& workers = log.storage.appends->workers();
-  DiskCongestion& disk = log.sync.directory()->congestion;
+  DirectorySync& disk = *log.sync.directory();
   if (workers.congested(disk)) return marks->flush_in_background(io_);
   const uint64_t started_ns = io_.now_ns();
   marks->flush();
@@ -514,12 +552,12 @@ void SyncQueue::write_marks(Log::Parts& log) {
 void SyncQueue::start_directory_sync(DirectorySync& directory) {
   directory.covered.swap(directory.waiting);
   directory.running = true;
-  directory.congestion.track(directory.operation, io_.now_ns());
+  directory.watch->track(DiskQueue::kSyncs, directory.operation, io_.now_ns());
   io_.sync_directory(directory.directory, directory.op);
 }
 
 void DirectorySync::on_done(int32_t result) {
-  operation.unlink();
+  operation.end(queue.io_.now_ns());
   if (result < 0) queue.unsynced_.note_failed_sync(path, result);
   result = queue.unsynced_.failure_of(path);
   if (result < 0 && marks) marks->note_failed_sync();

@@ -26,6 +26,8 @@
 #include "reactor/base/intrusive_list.h"
 #include "reactor/core/io.h"
 #include "reactor/core/loop.h"
+#include "storage/file/directory_work.h"
+#include "storage/file/disk_health.h"
 #include "storage/file/file_slice.h"
 #include "storage/file/open_file.h"
 #include "storage/file/shared_sync.h"
@@ -33,12 +35,12 @@
 #include "storage/format/durable_marks.h"
 #include "storage/journal/journal_groups.h"
 #include "storage/log/core/log.h"
-#include "storage/log/write/disk_congestion.h"
 #include "storage/log/write/journal.h"
 
 namespace pelton::storage {
 
 class CutBarrier;
+class LookupFiles;
 class ResumePoints;
 class SyncBatch;
 class SyncQueue;
@@ -85,7 +87,7 @@ struct FileSync : SyncPlan {
   size_t next_path = 0;
   SegmentPin pin;                // Set while a segment is being synced.
   std::optional<OpenFile> file;  // Set while a path is being synced.
-  DiskCongestion::Operation operation;
+  DiskWatch::Operation operation;
   DiskScheduler::Sync in_flight;
   Op op;
 
@@ -102,18 +104,23 @@ struct DirectorySync {
 
   SyncQueue& queue;
   std::string path;
+  const std::shared_ptr<DiskWatch> watch = std::make_shared<DiskWatch>();
+  std::shared_ptr<const DiskHealth> health;  // The log directory sets it together with `shared`.
   std::unique_ptr<DurableMarks> marks;  // null when they cannot be written
   std::unique_ptr<Journal> journal;     // It is null until a synced topic is written, and if journals are off.
   FileFd directory = -1;
   bool running = false;
   SyncList covered;  // by the one in flight
   SyncList waiting;  // for the next one
-  DiskCongestion::Operation operation;
+  DiskWatch::Operation operation;
   Op op;
 
-  DiskCongestion congestion;
+  // A buffered write may block until this time (append_workers.h).
+  uint64_t congested_until_ns = 0;
   SyncList wanted;      // These logs wait for a FileSync.
-  SyncWaiters waiters;  // They go before `wanted`.
+  SyncList bulk;        // These do too, but only for large requests. The two lists take turns.
+  bool bulk_is_next = false;
+  SyncWaiters waiters;  // They go before the logs.
   size_t file_syncs = 0;
 
   std::shared_ptr<SharedSync> shared;  // The log directory sets it before the first log uses this object.
@@ -133,8 +140,11 @@ struct DirectorySync {
 class SyncQueue {
  public:
   // A sync in flight holds a descriptor, so a low `max_open_files` lowers the number that run in parallel.
-  SyncQueue(Loop& loop, UnsyncedFiles& unsynced, StorageCounters& counters, size_t max_open_files);
+  SyncQueue(Loop& loop, LookupFiles& files, StorageCounters& counters, size_t max_open_files);
   ~SyncQueue();
+
+  // Returns whether all batches that still need an entry or a sync are from large requests.
+  static bool is_bulk(const Log::Parts& log);
 
   // What logs in this data directory share. Opened when first asked for, kept open: the kernel reports
   // write-back errors since then.
@@ -197,7 +207,8 @@ class SyncQueue {
   void release_slot(FileSync& sync);
   void pace_writes(Log::Parts& log);
   void pursue_goal(Log::Parts& log);
-  void start_next(DirectorySync& within);
+  [[nodiscard]] bool must_wait(const DirectorySync& within) const;
+  void start_next(DirectorySync& within, bool has_small);
   static bool is_due(Log::Parts& log);
   static bool is_awaited(const SyncPlan& sync);
   void plan(Log::Parts& log, SyncPlan& sync, bool due);
@@ -223,6 +234,7 @@ class SyncQueue {
 
   Loop& loop_;
   Io& io_;
+  DirectoryWork& jobs_;
   UnsyncedFiles& unsynced_;
   StorageCounters& counters_;
   size_t max_open_files_;

@@ -8,6 +8,7 @@
 #include "reactor/base/duration.h"
 #include "reactor/base/log.h"
 #include "storage/file/drain.h"
+#include "storage/log/write/sync_batch.h"
 #include "storage/log/write/sync_queue.h"
 
 namespace pelton::storage {
@@ -99,9 +100,8 @@ void UnlinkQueue::collect_due() {
 
 // Files that are due together need one sync, for which the shard lists their directories.
 void UnlinkQueue::take_due() {
-  constexpr size_t kMaxFilesPerSync = 1024;
   current_ = std::move(due_.front());
-  for (due_.pop_front(); !due_.empty() && current_.files.size() < kMaxFilesPerSync; due_.pop_front()) {
+  for (due_.pop_front(); !due_.empty() && current_.files.size() < SyncBatch::kMaxLogs; due_.pop_front()) {
     Doomed& next = due_.front();
     const bool files_alone = current_.directories.empty() && next.directories.empty();
     if (!files_alone || next.renamed_in != current_.renamed_in) return;

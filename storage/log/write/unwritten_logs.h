@@ -1,5 +1,5 @@
 // UnwrittenLogs adds up the unwritten bytes of one WriteGate's logs, and reports them to the disk's WriteBudget
-// (docs/design/write-budget.md).
+// (docs/design/disk.md).
 //
 // A log that makes no progress while its disk does is stuck. It does not count until it advances again, because it
 // would otherwise keep the budget full for all other logs.
@@ -9,6 +9,7 @@
 
 #include "reactor/base/intrusive_list.h"
 #include "reactor/core/loop.h"
+#include "storage/file/disk_health.h"
 #include "storage/file/write_budget.h"
 #include "storage/log/core/writeback_state.h"
 
@@ -16,8 +17,11 @@ namespace pelton::storage {
 
 class UnwrittenLogs {
  public:
-  UnwrittenLogs(Loop& loop, WriteBudget& budget, WriteClass kind) : loop_(loop), budget_(budget), kind_(kind) {}
+  UnwrittenLogs(Loop& loop, WriteBudget& budget, const DiskHealth& health, WriteClass kind)
+      : loop_(loop), budget_(budget), health_(health), kind_(kind) {}
 
+  // Returns whether the disk has written nothing for longer than its backlog explains.
+  [[nodiscard]] bool is_disk_hung() const;
   static bool is_stuck(const UnwrittenShare& share) { return share.bytes > 0 && !share.is_linked(); }
   // A decrease counts as progress of the disk if `written` is true.
   void set(UnwrittenShare& share, uint64_t bytes, bool written);
@@ -32,6 +36,7 @@ class UnwrittenLogs {
 
   Loop& loop_;
   WriteBudget& budget_;
+  const DiskHealth& health_;
   const WriteClass kind_;
 
   IntrusiveList<UnwrittenShare> shares_;  // The first one has gone longest without progress.

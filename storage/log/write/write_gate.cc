@@ -11,8 +11,6 @@
 namespace pelton::storage {
 namespace {
 
-// A writer is small while it needs at most this part of the bound in each horizon.
-constexpr uint64_t kAllowanceDivisor = 16;
 constexpr size_t kMinPrunedWriters = 64;
 
 uint64_t queued_bytes(const PendingAppends& pending) {
@@ -43,8 +41,8 @@ uint64_t unwritten_bytes_of(const Log::Parts& log) {
 
 }  // namespace
 
-WriteGate::WriteGate(Loop& loop, std::shared_ptr<DiskScheduler> disk, WriteClass kind)
-    : loop_(loop), disk_(std::move(disk)), kind_(kind), logs_(loop, disk_->write_budget(), kind) {}
+WriteGate::WriteGate(Loop& loop, std::shared_ptr<DiskScheduler> disk, const DiskHealth& health, WriteClass kind)
+    : loop_(loop), disk_(std::move(disk)), kind_(kind), logs_(loop, disk_->write_budget(), health, kind) {}
 
 WriteGate::~WriteGate() { return_ticket(); }
 
@@ -60,7 +58,7 @@ WriteGate* WriteGate::find(Log::Parts& log, WriteClass kind) {
     return nullptr;
   }
   std::unique_ptr<WriteGate>& gate = within->gates[std::to_underlying(kind)];
-  if (!gate) gate = std::make_unique<WriteGate>(log.storage.loop, log.home->scheduler, kind);
+  if (!gate) gate = std::make_unique<WriteGate>(log.storage.loop, log.home->scheduler, *within->health, kind);
   return gate.get();
 }
 
@@ -79,6 +77,8 @@ void WriteGate::recount(Log::Parts& log) {
   WriteGate* gate = bytes > 0 ? find(log, class_of(log)) : nullptr;
   if (gate != share.gate) forget(log);
   share.gate = gate;
+  // count_append() has not seen these bytes, so they are from before the topic became synced.
+  if (bytes > share.bytes && log.config.synced()) share.may_be_clean = true;
   if (gate != nullptr) gate->logs_.set(share, bytes, /*written=*/false);
 }
 
@@ -87,7 +87,15 @@ void WriteGate::forget(Log::Parts& log) {
     gate->logs_.set(log.unwritten, 0, /*written=*/false);
 }
 
-uint64_t WriteGate::allowance() const { return budget().bound() / kAllowanceDivisor; }
+bool WriteGate::has_room(uint64_t bytes, uint64_t ticket) const {
+  return budget().has_room(kind_, bytes, ticket) || logs_.is_disk_hung();
+}
+
+// A bound that has grown beyond the horizon does not make more writers small.
+uint64_t WriteGate::allowance() const {
+  const uint64_t horizons = std::max<uint64_t>(budget().time_for(budget().bound()) / budget().horizon_ns(), 1);
+  return std::max(budget().bound() / horizons, budget().min_bound()) / WriteBudget::kUnits;
+}
 
 // The virtual time also advances by one allowance in each horizon, because the large writers may be on other shards.
 uint64_t& WriteGate::finish_of(uint64_t writer) {
@@ -107,9 +115,7 @@ uint64_t& WriteGate::finish_of(uint64_t writer) {
 }
 
 bool WriteGate::admit(uint64_t writer, uint64_t bytes) {
-  if (waiters_.empty() && budget().has_room(kind_, bytes, loop_.now_ns(), ticket_ ? ticket_->number : UINT64_MAX)) {
-    return true;
-  }
+  if (waiters_.empty() && has_room(bytes, ticket_ ? ticket_->number : UINT64_MAX)) return true;
   uint64_t& finish = finish_of(writer);
   if (finish + bytes > virtual_time_ + allowance() || !budget().take_reserve(bytes, loop_.now_ns())) return false;
   finish += bytes;
@@ -117,7 +123,7 @@ bool WriteGate::admit(uint64_t writer, uint64_t bytes) {
 }
 
 bool WriteGate::exceeds_bound_by(uint64_t bytes) const {
-  return budget().unwritten_bytes() > budget().bound() + bytes && !budget().has_room(kind_, 0, loop_.now_ns());
+  return budget().unwritten_bytes() > budget().bound() + bytes && !has_room(0);
 }
 
 void WriteGate::wait(uint64_t writer, uint64_t bytes, Waiter& waiter) {
@@ -144,8 +150,8 @@ void WriteGate::poll() {
     Waiter& first = *waiters_.begin();
     const Ticket& ticket = hold_ticket();
     // A shard that is ahead in the line may be blocked.
-    const bool is_overdue = loop_.now_ns() >= ticket.taken_ns + WriteBudget::kHungNs;
-    if (!is_overdue && !budget().has_room(kind_, first.bytes_, loop_.now_ns(), ticket.number)) break;
+    const bool is_overdue = loop_.now_ns() >= ticket.taken_ns + patience::kBound.silent_ns();
+    if (!is_overdue && !has_room(first.bytes_, ticket.number)) break;
     first.unlink();
     virtual_time_ = std::max(virtual_time_, first.start_);
     expect(first.bytes_);

@@ -1,5 +1,5 @@
 // WriteGate admits the appends of one shard and one WriteClass to a log directory, within the WriteBudget of its disk
-// (docs/design/write-budget.md).
+// (docs/design/disk.md).
 //
 // Waiters are served by start-time fair queuing, so each writer gets the same number of bytes. A writer that stays
 // within its allowance does not wait at all. No shard wakes another, so the gate polls the budget while it has waiters.
@@ -39,7 +39,7 @@ class WriteGate {
     uint64_t bytes_ = 0;
   };
 
-  WriteGate(Loop& loop, std::shared_ptr<DiskScheduler> disk, WriteClass kind);
+  WriteGate(Loop& loop, std::shared_ptr<DiskScheduler> disk, const DiskHealth& health, WriteClass kind);
   ~WriteGate();
   WriteGate(const WriteGate&) = delete;
   WriteGate& operator=(const WriteGate&) = delete;
@@ -71,6 +71,7 @@ class WriteGate {
 
   static WriteGate* find(Log::Parts& log, WriteClass kind);
   [[nodiscard]] WriteBudget& budget() const { return disk_->write_budget(); }
+  [[nodiscard]] bool has_room(uint64_t bytes, uint64_t ticket = UINT64_MAX) const;
   [[nodiscard]] uint64_t allowance() const;
   uint64_t& finish_of(uint64_t writer);
   void poll_soon();

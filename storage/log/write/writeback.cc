@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "storage/file/disk_times.h"
 #include "storage/log/core/log_parts.h"
 #include "storage/log/write/catch_up.h"
 #include "storage/log/write/sync_queue.h"
@@ -12,9 +13,6 @@ namespace {
 
 // The disk idles while the shard starts the next task, so one task covers at least 1 MiB.
 constexpr uint64_t kStepsPerWritebackTask = 8;
-// The tasks of all shards share a few threads.
-constexpr uint64_t kMaxWritebackTaskNs = 20'000'000;
-constexpr uint64_t kStepWatchNs = 50'000'000;
 constexpr uint64_t kCancelled = UINT64_MAX;
 
 }  // namespace
@@ -177,7 +175,7 @@ bool Writeback::begin_step(Log::Parts& log) {
   log.sync.attach_plan(step_);
   log.sync.block();
   step_began_ns_ = 0;
-  queue_.loop_.timers().start(watch_, queue_.loop_.now_ns() + kStepWatchNs);
+  queue_.loop_.timers().start(watch_, queue_.loop_.now_ns() + (patience::kPromptly.oldest_ns() / 2));
   task_.paced = true;
   queue_.io_.run_task(task_.on_disk(within_.path));
   return true;
@@ -190,7 +188,7 @@ int32_t Writeback::work(FileSystem& files) {
     uint64_t between_steps = 0;
     return step_began_ns_.compare_exchange_strong(between_steps, std::max<uint64_t>(disk.now_ns(), 1));
   };
-  const uint64_t until_ns = disk.now_ns() + kMaxWritebackTaskNs;
+  const uint64_t until_ns = disk.now_ns() + kMomentNs;
   while (written_bytes_ < range_.length && takes_steps() && disk.now_ns() < until_ns) {
     const FileRange rest{range_.file, range_.position + written_bytes_, range_.length - written_bytes_};
     const Result<uint64_t> wrote = job_.write_back_step(files, rest, confirm);
@@ -204,15 +202,16 @@ int32_t Writeback::work(FileSystem& files) {
 
 // The wait for a thread or a turn is no sign of a congested disk.
 void Writeback::watch_step() {
-  operation_.unlink();
+  operation_.drop();
   const uint64_t began_ns = step_began_ns_;
-  if (began_ns != 0 && began_ns != kCancelled) within_.congestion.track(operation_, began_ns);
-  queue_.loop_.timers().start(watch_, queue_.loop_.now_ns() + kStepWatchNs);
+  if (began_ns != 0 && began_ns != kCancelled) within_.watch->track(DiskQueue::kSyncs, operation_, began_ns);
+  queue_.loop_.timers().start(watch_, queue_.loop_.now_ns() + (patience::kPromptly.oldest_ns() / 2));
 }
 
 void Writeback::on_done(int32_t result) {
   queue_.loop_.timers().cancel(watch_);
-  operation_.unlink();
+  operation_.drop();
+  if (written_bytes_ > 0) within_.watch->note_advance(DiskQueue::kSyncs, queue_.loop_.now_ns());
   pin_.reset();
   if (result < 0 && within_.marks) within_.marks->note_failed_sync();
   if (Log::Parts* log = std::exchange(step_.log, nullptr)) {

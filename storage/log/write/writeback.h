@@ -12,6 +12,7 @@
 #include <memory>
 #include <optional>
 
+#include "storage/file/disk_health.h"
 #include "storage/file/disk_job.h"
 #include "storage/log/write/sync_queue.h"
 
@@ -84,7 +85,7 @@ class Writeback {
   SegmentPin pin_;
   FileRange range_;
   uint64_t written_bytes_ = 0;
-  DiskCongestion::Operation operation_;
+  DiskWatch::Operation operation_;
   FileTask task_ = FileTask::bind<&Writeback::work, &Writeback::on_done>(this);
 };
 

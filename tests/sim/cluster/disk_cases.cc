@@ -289,6 +289,30 @@ void hung_disk_hands_over(Script& s) {
   s.move_leader(1);
 }
 
+// Without a journal, each new log needs several syncs of its own.
+void backlog_moves_no_leader(Script& s) {
+  constexpr int32_t kPartitions = 300;
+  for (const int32_t id : {1, 2, 3}) s.machine(id).disk.faults.no_direct_io = true;
+  s.controller.create_topic(s.route.topic, std::vector<BrokerIds>(kPartitions, {1, 2, 3}));
+  s.await_healthy();
+  for (const int32_t id : {1, 2, 3}) {
+    s.machine(id).disk.sharing.min_paths = 0;
+    s.machine(id).disk.faults.queued_sync_ns = 50 * kMilli;
+  }
+  const std::vector<Route> routes = s.partitions();
+  for (const Route& route : routes) s.caller.send(1, append_request(route, s.batch("a"), 1));
+  const auto is_durable = [&](const Route& route) { return s.replica(1, route)->log().durable_end().offset > 0; };
+  s.run_for(4 * kHandoverNs);
+  s.require(!std::ranges::all_of(routes, is_durable), "the backlog outlasts the patience for a single operation");
+  for (const int32_t id : {1, 2, 3}) s.machine(id).disk.faults.queued_sync_ns = 0;
+  s.await("the end of the backlog", [&] { return std::ranges::all_of(routes, is_durable); });
+  for (const Route& route : routes) {
+    s.route = route;
+    s.require(s.state().leader == 1 && s.state().leader_epoch == 0, "no leader has moved");
+  }
+  s.await_healthy();
+}
+
 // A broker with several directories takes the whole directory offline instead, until it restarts.
 void failed_disk_returns(Script& s, bool sync_fails) {
   s.create();
@@ -801,6 +825,7 @@ constexpr DirectedCase kDiskCases[] = {
     {"no_replica_can_write_its_tail", no_replica_can_write_its_tail},
     {"all_disks_are_full", all_disks_are_full},
     {"hung_disk_hands_over", hung_disk_hands_over},
+    {"backlog_moves_no_leader", backlog_moves_no_leader},
     {"failed_write", [](Script& s) { failed_disk_returns(s, /*sync_fails=*/false); }},
     {"failed_sync", [](Script& s) { failed_disk_returns(s, /*sync_fails=*/true); }},
     {"member_exits_on_a_dead_disk", member_exits_on_a_dead_disk},

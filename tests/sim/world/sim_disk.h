@@ -45,6 +45,7 @@ class SimDisk : public FileSystem {
     bool sync_lies = false;    // asynchronous syncs report success and do nothing
     double sync_stall = 0.0;   // chance that one takes seconds
     uint64_t syncs_hang_until_ns = 0;  // No asynchronous sync or durable write completes before this time.
+    uint64_t queued_sync_ns = 0;       // Asynchronous syncs also pass through one queue, in which each takes this long.
     double sync_error = 0.0;   // chance that a sync fails with EIO
     double read_error = 0.0;   // that a read from the device does
     double write_error = 0.0;  // that a write, or a change of directories, does
@@ -173,6 +174,11 @@ class SimDisk : public FileSystem {
   void finish_sync(const Sync& sync);
   void fail_sync(const Sync& sync);
   uint64_t hang_ns() const { return std::max(faults.syncs_hang_until_ns, world_.now_ns()) - world_.now_ns(); }
+  // Returns how long a sync that begins now stays in the queue.
+  uint64_t enqueue_sync() {
+    queue_end_ns_ = std::max(queue_end_ns_, world_.now_ns()) + faults.queued_sync_ns;
+    return queue_end_ns_ - world_.now_ns();
+  }
   bool sync_fails() { return world_.chance(faults.sync_error); }
 
  private:
@@ -253,6 +259,7 @@ class SimDisk : public FileSystem {
   uint64_t io_errors_ = 0;
   uint64_t refusals_ = 0;
   uint64_t single_syncs_ = 0;
+  uint64_t queue_end_ns_ = 0;
   uint64_t writeback_errors_ = 0;
 };
 

@@ -387,7 +387,7 @@ void SimIo::start_sync(SimDisk::Sync sync, Op& op, uint64_t id) {
   if (stalls) world_.count(Fault::kSlowSync);
   uint64_t takes = stalls ? world_.between(kSecond, 5 * kSecond)
                           : world_.latency(shape_.sync_low_ns, shape_.sync_high_ns);
-  end_later(op.done, takes + disk_.hang_ns(),
+  end_later(op.done, takes + disk_.hang_ns() + disk_.enqueue_sync(),
             [this, promise = std::move(sync), fails, id]() -> int64_t {
               world_.trace(fails ? "sync failed" : "synced", id);
               if (disk_.lost_power()) return -EIO;

@@ -20,7 +20,9 @@ class CompactionSchedulerTest : public ::testing::Test {
     return permit;
   }
 
-  CompactionScheduler scheduler_{3, 1, false};
+  std::array<storage::DiskHealth, 3> health_;
+  const std::array<const storage::DiskHealth*, 3> disks_{health_.data(), &health_[1], &health_[2]};
+  CompactionScheduler scheduler_{disks_, 1, false};
   CompactionLimits limits_{.threads = 2, .key_bytes = 1200};
   uint64_t now_ns_ = 0;
 };
@@ -81,12 +83,16 @@ TEST_F(CompactionSchedulerTest, ParallelRoundsUseAtMostHalfOfTheFreeSpace) {
 }
 
 TEST_F(CompactionSchedulerTest, OneRoundRunsBesideAHungDiskThatHoldsEverything) {
-  scheduler_.set_io_began(start(), 0);
+  const auto watch = std::make_shared<storage::DiskWatch>();
+  health_[0].add(watch);
+  storage::DiskWatch::Operation step;
+  watch->track(storage::DiskQueue::kCompaction, step, 0);
+  start();
   start();
   const auto hung = scheduler_.request(0, 0);
   const auto healthy = scheduler_.request(1, 0);
   const auto later = scheduler_.request(2, 0);
-  now_ns_ = CompactionScheduler::kStalledNs - 1;
+  now_ns_ = storage::patience::kCleaner.oldest_ns();
   EXPECT_FALSE(granted(healthy));
   ++now_ns_;
   EXPECT_TRUE(granted(healthy));
@@ -118,7 +124,6 @@ TEST_F(CompactionSchedulerTest, TheLimitsHoldWithRealThreads) {
       for (int round = 0; round < 50; ++round) {
         const auto permit = scheduler_.request(i % 2, 10);
         while (!granted(permit)) std::this_thread::yield();
-        scheduler_.set_io_began(permit, 0);
         scheduler_.set_usable_space(permit, 1000);
         const size_t bytes = scheduler_.reserve_keys(permit, 700) ? 700 : 400;
         EXPECT_LE(++rounds, 3U);

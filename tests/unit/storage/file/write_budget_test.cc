@@ -47,10 +47,10 @@ TEST_F(WriteBudgetTest, TheBoundFollowsTheSpeedInBothDirections) {
 }
 
 TEST_F(WriteBudgetTest, TheBoundLeavesEachLogEnoughForASyncIfThatIsPossible) {
-  budget.report_logs(0, 80);
+  budget.report_logs(0, 40);
   saturate(100);
   EXPECT_NEAR(bound_mb(), 10.5, 0.1);
-  budget.report_logs(80, 400);
+  budget.report_logs(40, 400);
   saturate(100);
   EXPECT_NEAR(bound_mb(), 25, 0.1);
   budget.report_logs(400, 1000);
@@ -85,47 +85,53 @@ TEST_F(WriteBudgetTest, ASyncBehindABacklogDoesNotLengthenTheHorizon) {
 }
 
 TEST_F(WriteBudgetTest, OneBatchOfAnySizeIsAdmittedBelowTheBound) {
-  EXPECT_TRUE(budget.has_room(kLive, 1000 * kMb, now_ns));
+  EXPECT_TRUE(budget.has_room(kLive, 1000 * kMb));
   set(kLive, 0, budget.bound() - 1);
-  EXPECT_TRUE(budget.has_room(kLive, 1000 * kMb, now_ns));
+  EXPECT_TRUE(budget.has_room(kLive, 1000 * kMb));
   set(kLive, budget.bound() - 1, budget.bound());
-  EXPECT_FALSE(budget.has_room(kLive, 1, now_ns));
+  EXPECT_FALSE(budget.has_room(kLive, 1));
 }
 
 TEST_F(WriteBudgetTest, CopiesWaitFirstButKeepAShare) {
   const uint64_t bound = budget.bound();
   set(kCopy, 0, bound);
-  EXPECT_FALSE(budget.has_room(kCopy, kMb, now_ns));
-  EXPECT_TRUE(budget.has_room(kLive, kMb, now_ns));
+  EXPECT_FALSE(budget.has_room(kCopy, kMb));
+  EXPECT_TRUE(budget.has_room(kLive, kMb));
   set(kLive, 0, bound);
   set(kCopy, bound, bound / 4);
-  EXPECT_FALSE(budget.has_room(kCopy, kMb, now_ns));
+  EXPECT_FALSE(budget.has_room(kCopy, kMb));
   set(kCopy, bound / 4, 0);
-  EXPECT_TRUE(budget.has_room(kCopy, kMb, now_ns));
-  EXPECT_FALSE(budget.has_room(kLive, kMb, now_ns));
+  EXPECT_TRUE(budget.has_room(kCopy, kMb));
+  EXPECT_FALSE(budget.has_room(kLive, kMb));
 }
 
 TEST_F(WriteBudgetTest, AShardLeavesRoomForThoseThatHaveWaitedLonger) {
   const uint64_t first = budget.take_ticket(kLive, kMb);
   const uint64_t second = budget.take_ticket(kLive, kMb);
   set(kLive, 0, budget.bound() - kMb);
-  EXPECT_TRUE(budget.has_room(kLive, kMb, now_ns, first));
-  EXPECT_FALSE(budget.has_room(kLive, kMb, now_ns, second));
-  EXPECT_FALSE(budget.has_room(kLive, kMb, now_ns));
+  EXPECT_TRUE(budget.has_room(kLive, kMb, first));
+  EXPECT_FALSE(budget.has_room(kLive, kMb, second));
+  EXPECT_FALSE(budget.has_room(kLive, kMb));
   budget.return_ticket(kLive, kMb);
-  EXPECT_TRUE(budget.has_room(kLive, kMb, now_ns, second));
-  EXPECT_FALSE(budget.has_room(kLive, kMb, now_ns));
+  EXPECT_TRUE(budget.has_room(kLive, kMb, second));
+  EXPECT_FALSE(budget.has_room(kLive, kMb));
 }
 
-TEST_F(WriteBudgetTest, AHungDiskHasNoBoundUntilItWritesAgain) {
+TEST_F(WriteBudgetTest, OnlyTheBacklogAtTheLastWriteExplainsSilence) {
   const uint64_t bound = budget.bound();
   set(kLive, 0, bound);
-  EXPECT_FALSE(budget.has_room(kLive, kMb, now_ns + WriteBudget::kHungNs));
-  now_ns += 2 * WriteBudget::kHungNs;
-  EXPECT_TRUE(budget.has_room(kLive, kMb, now_ns));
   set(kLive, bound, 500 * kMb);
+  EXPECT_NEAR(static_cast<double>(budget.drain_ns()), 80 * kMs, kMs);
+  now_ns += 6000 * kMs;
   budget.report(kLive, 500 * kMb, (500 * kMb) - bound, bound, now_ns);
-  EXPECT_FALSE(budget.has_room(kLive, kMb, now_ns + (5000 * kMs))) << "the sync of that backlog may take long";
+  EXPECT_GT(budget.drain_ns(), 5000 * kMs) << "the sync of that backlog may take long";
+}
+
+TEST_F(WriteBudgetTest, OneInstantSyncHardlyRaisesTheBound) {
+  saturate(125);
+  set(kLive, 0, 1000 * kMb);
+  budget.report(kLive, 1000 * kMb, 0, 1000 * kMb, now_ns);
+  EXPECT_LT(bound_mb(), 7);
 }
 
 TEST_F(WriteBudgetTest, TheReserveIsAQuarterOfTheSpeed) {

@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "storage/dir/log_start_checkpoint.h"
+#include "storage/file/lookup_files.h"
 #include "storage/log/core/log_compaction.h"
 #include "storage/log/write/log_deletion.h"
 #include "tests/unit/storage/compaction/keyed_log_fixture.h"
@@ -238,6 +239,21 @@ TEST_F(HeldWorkerTest, JobsRunOnceAndInOrderWhenTheShardFinishesThem) {
   run_tasks();
   EXPECT_EQ(events, "a.c.");
   EXPECT_TRUE(work.idle());
+}
+
+TEST_F(HeldWorkerTest, AJobThatAnAppendWaitsForCountsAsAWrite) {
+  const auto nothing = [](FileSystem&) { return Status(); };
+  const auto has_stopped = [&] {
+    return h.log_dir->health().has_stopped(patience::kWaiters, h.io.time_ns + (2 * patience::kWaiters.oldest_ns()));
+  };
+  DirectoryWork& jobs = h.storage->files->work();
+  h.settle();
+  on_shard([&] { jobs.run(h.log->directory(), nullptr, nothing, nullptr); });
+  EXPECT_FALSE(has_stopped());
+  jobs.run(h.log->directory(), nullptr, nothing, nullptr, DiskQueue::kWrites);
+  EXPECT_TRUE(has_stopped());
+  run_tasks();
+  EXPECT_FALSE(has_stopped());
 }
 
 }  // namespace
