@@ -51,6 +51,7 @@ struct BrokerConfig {
   std::vector<std::string> log_dirs;            // log.dirs, at least one
   Cordons cordons;                              // cordoned.log.dirs
   std::string metadata_log_dir;                 // metadata.log.dir; empty: the first of them
+  bool format_unmounted = false;                // pelton.log.dirs.format.unmounted
   int shards = 0;                               // pelton.shards; 0 = number of cores
   bool pin_shards = true;
   std::optional<SocketAddress> metrics_listener;  // pelton.metrics.listener; none: off

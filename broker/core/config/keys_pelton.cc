@@ -69,6 +69,9 @@ constexpr BrokerKey kPeltonTable[] = {
          "makes appends to many partitions durable. If it is not set, a journal grows beyond the default while many "
          "partitions are busy. Values below 32768 count as 32768; 0 = sync each partition.",
          number<&B::journal_bytes>),
+    acts("pelton.log.dirs.format.unmounted", any(kBoolean), "false", kLow, kReadOnly,
+         "Formats a log directory although it is at or below a mount point that the host declares and has not mounted.",
+         flag<&B::format_unmounted>),
     acts("pelton.log.format", one_of(kString, "text,json"), "text", kLow, kReadOnly,
          "Format of the log on standard error. json: one object on each line.",
          text<&B::log_format>),
