@@ -11,6 +11,7 @@ sources = files(
   'pem_store.cc',
   'pem_text.cc',
   'pkcs12_store.cc',
+  'session_tickets.cc',
   'store_file.cc',
   'subject_name.cc',
   'system_trust.cc',

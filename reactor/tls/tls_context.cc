@@ -6,6 +6,7 @@
 #include <openssl/err.h>
 
 #include "reactor/tls/client_trust.h"
+#include "reactor/tls/session_tickets.h"
 #include "reactor/tls/system_trust.h"
 
 namespace pelton {
@@ -45,6 +46,7 @@ void set_options(SSL_CTX* context, const TlsSettings& settings) {
   SSL_CTX_set_session_cache_mode(context, SSL_SESS_CACHE_OFF);
   SSL_CTX_set_session_id_context(context, reinterpret_cast<const uint8_t*>(kSessionName.data()), kSessionName.size());
   SSL_CTX_set_num_tickets(context, 1);
+  if (settings.revocation == nullptr) limit_session_tickets(context);
   SSL_CTX_set_max_cert_list(context, kLongestClientChain);
   // Without parameters, OpenSSL never selects a DHE cipher suite, even if the settings list it.
   SSL_CTX_set_dh_auto(context, 1);

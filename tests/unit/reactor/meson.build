@@ -35,6 +35,7 @@ unit_programs += {
     'net/socket_test.cc',
     'tls/dialer_test.cc',
     'tls/handshake_line_test.cc',
+    'tls/session_tickets_test.cc',
     'tls/tls_context_test.cc',
     'tls/tls_session_test.cc',
     'tls/tls_stream_test.cc',
