@@ -27,7 +27,8 @@ void copy_record(void* to, const void* from, size_t size) {
   std::memcpy(out, in, size);
 }
 
-std::string_view advice_for_certificate(long verify_result) {
+// `peer` is "client" or "server".
+std::string advice_for_certificate(long verify_result, std::string_view peer) {
   switch (verify_result) {
     case X509_V_ERR_HOSTNAME_MISMATCH:
     case X509_V_ERR_IP_ADDRESS_MISMATCH:
@@ -36,9 +37,21 @@ std::string_view advice_for_certificate(long verify_result) {
     case X509_V_ERR_CERT_NOT_YET_VALID:
       return "renew the certificate, or correct this machine's clock";
     case X509_V_ERR_CERT_REVOKED:
-      return "replace the server's certificate";
+      return fmt::format("replace the {}'s certificate", peer);
     case X509_V_ERR_UNABLE_TO_GET_CRL:
       return "provide a current revocation list of the CA that issued it";
+    case X509_V_ERR_INVALID_PURPOSE:
+      return fmt::format("reissue it with {}Auth in extendedKeyUsage and digitalSignature in keyUsage, or without "
+                         "these extensions; anyExtendedKeyUsage is not enough, and its CAs must allow that use too",
+                         peer);
+    // Without key identifiers, OpenSSL takes a certificate that has the subject of its CA to be self-signed.
+    case X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT:
+      return "add it to ssl.truststore.location or, if a CA with the same subject issued it, reissue it with another "
+             "subject or with subject and authority key identifiers";
+    case X509_V_ERR_EE_KEY_TOO_SMALL:
+    case X509_V_ERR_CA_KEY_TOO_SMALL:
+    case X509_V_ERR_CA_MD_TOO_WEAK:
+      return "reissue the chain with longer keys, such as RSA with 2048 bits, and signatures with SHA-256";
     default:
       return "check that ssl.truststore.location names the CA that issued it";
   }
@@ -185,13 +198,13 @@ int TlsSession::failure_code() const {
 }
 
 std::string TlsSession::explain_failure() const {
+  if (const long result = SSL_get_verify_result(ssl_.get()); result != X509_V_OK) {
+    return fmt::format("{} ({}); {}", is_client() ? "the server's certificate was rejected" : failure_,
+                       X509_verify_cert_error_string(result),
+                       advice_for_certificate(result, is_client() ? "server" : "client"));
+  }
   if (!is_client()) return std::string(failure_);
   switch (failure_reason_) {
-    case SSL_R_CERTIFICATE_VERIFY_FAILED: {
-      long result = SSL_get_verify_result(ssl_.get());
-      return fmt::format("the server's certificate was rejected ({}); {}", X509_verify_cert_error_string(result),
-                         advice_for_certificate(result));
-    }
     case SSL_R_SSLV3_ALERT_HANDSHAKE_FAILURE:
       return fmt::format("the server refused the handshake ({}); it may require a client certificate "
                          "(ssl.keystore.location) or other cipher suites (ssl.cipher.suites)",

@@ -76,7 +76,7 @@ class TlsSession {
   // Returns -EPROTO, except that a client gets -ECONNABORTED if a new connection may well succeed.
   // That holds for a corrupt record, the alert internal_error, and any error after the server's first data.
   int failure_code() const;
-  // Returns failure(), for a client with the result of the certificate check and with advice.
+  // Returns failure() with the result of the certificate check and with advice.
   std::string explain_failure() const;
   bool offloaded() const { return offloaded_; }
   std::optional<DirectSocket> direct_socket() const;

@@ -99,7 +99,7 @@ void Arrival::on_handshake(int32_t result) {
   const TlsSession& session = stream_->session();
   const TlsFailure failure = tls_failure(session.failure_reason());
   const std::string advice = handshake_advice(failure, stream_->session().ssl());
-  fail(failure, fmt::format("the TLS handshake failed: {}{}", session.failure(), advice));
+  fail(failure, fmt::format("the TLS handshake failed: {}{}", session.explain_failure(), advice));
 }
 
 void Arrival::fail(TlsFailure failure, const std::string& why) {
