@@ -286,7 +286,8 @@ class AllTopics {
   }
 
   KeptMetadata::Asker asker() const {
-    return {request_.version(), request_.connection().listener, request_.connection().dialled.to_string()};
+    const ConnectionInfo& connection = request_.connection();
+    return {request_.version(), connection.listener, connection.dialled.to_string(), connection.advertised_name};
   }
 
   bool respond_from_cache() {

@@ -18,6 +18,7 @@ struct ConnectionInfo {
   int32_t first_broker_id = -1;  // It is at least 0 on a direct listener. See ListenerConfig.
   SocketAddress client;          // The address of the peer.
   SocketAddress dialled;         // The local address that the client connected to. It is advertised by default.
+  std::string advertised_name;   // If it is not empty, it is advertised instead of the host of `dialled`.
   std::string principal = "User:ANONYMOUS";
   bool sasl = false;                    // The listener requires SASL.
   bool delegation_token = false;        // The client logged in with a delegation token that `principal` owns.

@@ -23,6 +23,7 @@ class KeptMetadata {
     int16_t version = 0;
     std::string listener;
     std::string dialled;  // host and port
+    std::string advertised_name{};
     bool operator==(const Asker&) const = default;
   };
 

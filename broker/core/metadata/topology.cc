@@ -13,9 +13,10 @@ namespace pelton::broker {
 namespace {
 
 // A client that came over IPv4 to a dual stack socket dialled the IPv4 address.
-std::string_view dialled_host(const SocketAddress& address) {
+std::string_view default_host(const ConnectionInfo& connection) {
+  if (!connection.advertised_name.empty()) return connection.advertised_name;
   constexpr std::string_view kMapped = "::ffff:";
-  std::string_view host = address.host;
+  std::string_view host = connection.dialled.host;
   return host.starts_with(kMapped) ? host.substr(kMapped.size()) : host;
 }
 
@@ -27,7 +28,7 @@ BrokerNode make_node(const ConnectionInfo& connection, const BrokerConfig& confi
   auto listener = std::ranges::find(listeners, connection.listener, &ListenerConfig::name);
   bool known = listener != listeners.end();
   node.host = known && !listener->advertised_host.empty() ? std::string_view(listener->advertised_host)
-                                                          : dialled_host(connection.dialled);
+                                                          : default_host(connection);
   // Of a direct listener's shards, the first.
   uint16_t own = connection.direct() && known ? listener->bind.port : connection.dialled.port;
   node.port = known && listener->advertised_port != 0 ? listener->advertised_port : own;

@@ -8,6 +8,7 @@
 #include "broker/core/shard/broker_shard.h"
 #include "broker/network/net/client_sockets.h"
 #include "broker/network/net/socket_growth.h"
+#include "broker/security/tls/advertised_name.h"
 #include "reactor/tls/make_stream.h"
 #include "reactor/tls/tls_session.h"
 
@@ -167,6 +168,10 @@ ConnectionInfo ConnectionSet::describe(const ListenerConfig& listener, const Soc
   info.sasl = listener.sasl;
   info.client = client;
   info.dialled = local;
+  if (const auto context = tls_contexts().find(listener.name)) {
+    for (const Certificate& each : context->certificates())
+      if (info.advertised_name.empty()) info.advertised_name = advertised_name(here_.config, listener, each.get());
+  }
   info.id = (uint64_t{here_.shard.id()} << 48) | ++next_id_;
   return info;
 }

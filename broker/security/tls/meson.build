@@ -1,4 +1,5 @@
 sources = files(
+  'advertised_name.cc',
   'cipher_suites.cc',
   'crl.cc',
   'crl_cache.cc',

@@ -7,6 +7,7 @@
 #include <ctime>
 #include <string_view>
 
+#include "broker/security/tls/advertised_name.h"
 #include "client/config/tls_config.h"
 #include "reactor/base/printable.h"
 #include "reactor/tls/certificate_info.h"
@@ -84,8 +85,9 @@ Result<void, std::string> check_renewal(const TlsContext* now, const TlsContext*
   if (has_matching_truststore(texts) && trusts_own_certificate(*now) && !trusts_own_certificate(*next))
     return refusal("has no chain to a CA in the truststore");
   for (const ListenerConfig& listener : config.listeners) {
-    // Without an advertised host, a single node advertises the address that the client connected to.
-    const std::string& host = listener.advertised_host.empty() ? listener.bind.host : listener.advertised_host;
+    std::string host = listener.advertised_host;
+    if (host.empty()) host = advertised_name(config, listener, before);
+    if (host.empty()) host = listener.bind.host;
     if (!listener.tls || host.empty() || !certifies_host(before, host) || certifies_host(after, host)) continue;
     if (SslTexts(config.layers, listener.name).at(kProvidedChain).name == setting.name)
       return refusal("does not name the advertised host " + printable(host));
