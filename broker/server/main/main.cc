@@ -40,6 +40,7 @@
 #include "broker/server/service/directory_owners.h"
 #include "broker/server/service/io_backend.h"
 #include "broker/server/service/own_addresses.h"
+#include "broker/server/service/program_output.h"
 #include "broker/server/service/start_signals.h"
 #include "broker/server/service/startup_deadline.h"
 #include "broker/server/service/supervision.h"
@@ -49,7 +50,7 @@
 #include "reactor/base/log_format.h"
 #include "reactor/base/printable.h"
 #include "reactor/base/version.h"
-#include "reactor/linux/posix_sockets.h"
+#include "reactor/linux/standard_streams.h"
 
 namespace pelton::broker {
 namespace {
@@ -233,17 +234,17 @@ int serve(BrokerConfig config, const std::vector<std::string>& notices) {
 }
 
 int run(int argc, char** argv) {
+  posix::prepare_streams();
 #ifndef PELTON_SANITIZED  // The sanitizers write their own reports.
   install_crash_handler(version_with_commit());
 #endif
-  posix::ignore_sigpipe();  // sendfile and splice cannot suppress it.
   auto command = read_command_line(argc, argv, version_with_commit());
-  if (!command) return command.error();
-  if (command->check_config) return check_config(*command);
+  if (!command) return finish_output(command.error());
+  if (command->check_config) return finish_output(check_config(*command));
   std::vector<std::string> notices;
   auto config = load_config(command->sources, notices);
   if (!config) {
-    for (const std::string& error : config.error()) fmt::print(stderr, "pelton: {}\n", printable(error));
+    for (const std::string& error : config.error()) print_to_stderr(fmt::format("pelton: {}\n", printable(error)));
     return kExitConfig;
   }
   kerberos::select_krb5_conf(config->layers);

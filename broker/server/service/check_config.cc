@@ -23,6 +23,7 @@
 #include "broker/server/service/check_store.h"
 #include "broker/server/service/command_line.h"
 #include "broker/server/service/host_advice.h"
+#include "broker/server/service/program_output.h"
 #include "broker/server/startup/backup_warning.h"
 #include "broker/server/startup/lockout_warnings.h"
 #include "reactor/base/printable.h"
@@ -34,20 +35,20 @@ namespace {
 void print_setting(const EffectiveSetting& setting) {
   std::string assignment =
       setting.value ? fmt::format("{}={}", setting.key, *setting.value) : setting.key + " is unset";
-  fmt::print("  {:<64} # {}{}\n", printable(assignment), printable(setting.origin),
-             setting.is_ignored ? "; ignored" : "");
+  print_to_stdout(fmt::format("  {:<64} # {}{}\n", printable(assignment), printable(setting.origin),
+                              setting.is_ignored ? "; ignored" : ""));
 }
 
 // The long list comes first, so that the end of the output shows what the operator chose.
 void print_settings(const BrokerConfig& config) {
   std::vector<EffectiveSetting> settings = effective_settings(config, ProviderValues::kShow);
-  fmt::print("Defaults:\n");
+  print_to_stdout("Defaults:\n");
   for (const EffectiveSetting& setting : settings)
     if (setting.is_default && !setting.is_ignored) print_setting(setting);
-  fmt::print("\nSettings (dynamic values in the metadata log override them and are not shown):\n");
+  print_to_stdout("\nSettings (dynamic values in the metadata log override them and are not shown):\n");
   for (const EffectiveSetting& setting : settings)
     if (!setting.is_default) print_setting(setting);
-  fmt::print("\n");
+  print_to_stdout("\n");
 }
 
 bool addresses_collide(const SocketAddress& a, const SocketAddress& b) {
@@ -146,7 +147,7 @@ int check_config(const CommandLine& command) {
     resource_warnings = fit_to_limits(*config);
     if (!command.brief) print_settings(*config);
   }
-  if (!command.brief) fmt::print("Checks:\n");
+  if (!command.brief) print_to_stdout("Checks:\n");
   for (const std::string& notice : notices) report.warn("configuration", notice);
   if (!config) {
     for (const std::string& error : config.error()) report.error(kExitConfig, "configuration", error);

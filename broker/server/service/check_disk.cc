@@ -12,7 +12,6 @@
 #include <csignal>
 #include <cstddef>
 #include <cstdint>
-#include <cstdio>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -167,7 +166,6 @@ void test_disks(const std::vector<std::string>& directories, bool wants_journal,
       report.error(kExitStart, subject, locks.error());
       continue;
     }
-    std::fflush(stdout);
     const std::string path = fmt::format("{}/{}-disk-test.tmp", existing, storage::kProbePrefix);
     const DiskTestGuard guard(path, std::chrono::floor<std::chrono::seconds>(kDiskTestLimit - spent));
     if (const auto trial = run_disk_trial(path, wants_journal, phase)) {

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <string_view>
 
+#include "broker/server/service/program_output.h"
 #include "reactor/base/printable.h"
 
 namespace pelton::broker {
@@ -44,15 +45,15 @@ class CheckReport {
 
   // Prints the summary and returns the exit code.
   [[nodiscard]] int finish() const {
-    if (!brief_) fmt::print("\n");
-    fmt::print("The check {} with {} error{} and {} warning{}.\n", errors_ == 0 ? "passed" : "failed", errors_,
-               errors_ == 1 ? "" : "s", warnings_, warnings_ == 1 ? "" : "s");
+    if (!brief_) print_to_stdout("\n");
+    print_to_stdout(fmt::format("The check {} with {} error{} and {} warning{}.\n", errors_ == 0 ? "passed" : "failed",
+                                errors_, errors_ == 1 ? "" : "s", warnings_, warnings_ == 1 ? "" : "s"));
     return exit_code_;
   }
 
  private:
   static void print(std::string_view verdict, std::string_view subject, std::string_view text) {
-    fmt::print("{:<8} {}: {}\n", verdict, printable(subject), printable(text));
+    print_to_stdout(fmt::format("{:<8} {}: {}\n", verdict, printable(subject), printable(text)));
   }
 
   bool brief_;

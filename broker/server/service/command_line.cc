@@ -5,6 +5,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <sstream>
 #include <string>
 #include <string_view>
 
@@ -13,6 +14,7 @@
 #include <unistd.h>
 
 #include "broker/core/config/misplaced_secret.h"
+#include "broker/server/service/program_output.h"
 #include "reactor/base/result.h"
 
 namespace pelton::broker {
@@ -90,25 +92,28 @@ std::expected<CommandLine, int> read_command_line(int argc, char** argv, const s
       "  2  invalid configuration or command line\n"
       "  3  unclean shutdown; the next startup will run recovery\n"
       "--check-config exits with 1 or 2 if it finds that startup would, and with 1 if a test\n"
-      "fails or the files of a partition belong to another user.");
+      "fails, the files of a partition belong to another user, or the report cannot be written.");
   app.failure_message([&](const CLI::App* failed, const CLI::Error& error) {
     return without_secrets(CLI::FailureMessage::simple(failed, error), argc, argv);
   });
   try {
     app.parse(argc, argv);
   } catch (const CLI::ParseError& error) {
-    return std::unexpected(app.exit(error) == 0 ? 0 : kExitConfig);
+    std::ostringstream help;
+    const int code = app.exit(error, help) == 0 ? 0 : kExitConfig;
+    print_to_stdout(help.str());
+    return std::unexpected(code);
   }
   for (char** each = environ; *each != nullptr; ++each) sources.environment.emplace_back(*each);
   if (sources.file_name.empty()) {
     // `pelton "$FILE"` passes an empty name if the variable is not set.
     if (app.count("server.properties") > 0)
-      fmt::print(stderr, "pelton: warning: the name of the configuration file is empty, so no file is read\n");
+      print_to_stderr("pelton: warning: the name of the configuration file is empty, so no file is read\n");
     return command;
   }
   if (Status read = read_file(sources.file_name, sources.file_text); !read) {
-    fmt::print(stderr, "pelton: cannot read {}: {}\n", without_secrets(sources.file_name, argc, argv),
-               to_string(read.error()));
+    print_to_stderr(fmt::format("pelton: cannot read {}: {}\n", without_secrets(sources.file_name, argc, argv),
+                                to_string(read.error())));
     return std::unexpected(kExitConfig);
   }
   return command;

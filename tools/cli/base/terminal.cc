@@ -1,6 +1,5 @@
 #include "tools/cli/base/terminal.h"
 
-#include <fcntl.h>
 #include <fmt/format.h>
 #include <poll.h>
 #include <unistd.h>
@@ -50,15 +49,6 @@ int write_all(int descriptor, std::string_view text) {
     if (written > 0) text.remove_prefix(static_cast<size_t>(written));
   }
   return 0;
-}
-
-void prepare_streams() {
-  // A closed pipe then shows as EPIPE, and the command can end normally.
-  std::signal(SIGPIPE, SIG_IGN);
-  // A socket must not get the number of a closed stream. The placeholder has the wrong direction, so its use fails.
-  for (int descriptor : {STDIN_FILENO, STDOUT_FILENO, STDERR_FILENO}) {
-    if (::fcntl(descriptor, F_GETFD) < 0) ::open("/dev/null", descriptor == STDIN_FILENO ? O_WRONLY : O_RDONLY);
-  }
 }
 
 void catch_interrupts() {

@@ -19,9 +19,6 @@ constexpr std::chrono::milliseconds kWaitSlice{100};
 // The time for which a command still tries to deliver its records or its output after an interrupt.
 constexpr std::chrono::seconds kInterruptGrace{3};
 
-// Call it before any descriptor is opened.
-void prepare_streams();
-
 // After this call, SIGINT and SIGTERM only set interrupted(). A second SIGINT ends the process.
 void catch_interrupts();
 bool interrupted();

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "broker/server/service/version.h"
+#include "reactor/linux/standard_streams.h"
 #include "tools/cli/admin/admin_commands.h"
 #include "tools/cli/apply/apply_command.h"
 #include "tools/cli/base/command.h"
@@ -162,6 +163,6 @@ int run_tool(std::span<const std::string_view> words) {
 }  // namespace pelton::cli
 
 int main(int argc, char** argv) {
-  pelton::cli::prepare_streams();
+  pelton::posix::prepare_streams();
   return pelton::cli::run_tool(std::vector<std::string_view>(argv + 1, argv + argc));
 }
