@@ -34,6 +34,11 @@ struct Loss {
   [[nodiscard]] BrokerIds replicas(Holding holding) const {
     return replicas_holding(partition->replicas, reports, holding);
   }
+  // Returns the running replicas whose logs keep the partition offline. Such a log reports no range to give up.
+  [[nodiscard]] BrokerIds unusable() const {
+    const bool is_stuck = partition->leader < 0 && replicas(Holding::kLacksRecords).empty();
+    return is_stuck ? replicas(Holding::kUnusable) : BrokerIds();
+  }
 };
 using Losses = std::map<client::TopicPartition, Loss>;
 
@@ -44,11 +49,16 @@ Expected<Losses> find_losses(client::Admin& admin, ClusterState& cluster, const 
     Loss& loss = losses[partition.id];
     loss.partition = &partition;
     loss.reports[broker] = copy;
+    // A single node reports no state.
+    if (copy.state == client::CopyState::kUnknown && has_id(partition.offline, broker))
+      loss.reports[broker].state = client::CopyState::kOffline;
   };
+  if (Error error = read_failed_logs(admin, cluster)) return error;
   if (Error error = query_copies(admin, cluster, is_selected, take)) return error;
   std::erase_if(losses, [](const auto& entry) {
     const Loss& loss = entry.second;
-    return loss.replicas(Holding::kLacksRecords).empty() && loss.replicas(Holding::kCannotAccept).empty();
+    return loss.replicas(Holding::kLacksRecords).empty() && loss.replicas(Holding::kCannotAccept).empty() &&
+           loss.unusable().empty();
   });
   return losses;
 }
@@ -175,6 +185,13 @@ Error run_partition_accept_loss(Arguments& arguments) {
   client::PartitionErrors errors;
   for (const auto& [id, loss] : *losses) {
     partitions.push_back(loss.partition);
+    if (const BrokerIds unusable = loss.unusable(); !unusable.empty()) {
+      errors[id] = Error(ErrorCode::kInvalidArgument,
+                         fmt::format("the partition is offline, because broker {} cannot use its log. That broker has "
+                                     "logged the reason; if it is damage, stop the broker and run 'pelton-cli log "
+                                     "repair'. See also 'pelton-cli cluster status'",
+                                     unusable.front()));
+    }
     const BrokerIds unable = loss.replicas(Holding::kCannotAccept);
     if (unable.empty()) continue;
     errors[id] = Error(ErrorCode::kUnsupportedVersion,
