@@ -1,8 +1,11 @@
 // The admin client's operations on the configuration of topics, brokers and groups.
 #include <algorithm>
 #include <functional>
+#include <optional>
 #include <string>
+#include <string_view>
 #include <utility>
+#include <vector>
 
 #include "client/admin/admin_core.h"
 #include "client/admin/admin_results.h"
@@ -70,32 +73,56 @@ Error send_alter_configs(detail::AdminCore& core, const ConfigResource& resource
   });
 }
 
-}  // namespace
+using DescribedConfig = proto::DescribeConfigsResponse::DescribeConfigsResourceResult;
 
-Expected<std::vector<ConfigEntry>> Admin::describe_configs(const ConfigResource& resource) {
+ConfigEntry config_entry(const DescribedConfig& setting, std::string_view name, std::optional<std::string_view> value,
+                         int8_t source) {
+  ConfigEntry entry{std::string(name), std::nullopt, static_cast<ConfigSource>(source), setting.is_sensitive,
+                    setting.read_only};
+  if (!setting.is_sensitive) entry.value = value;
+  return entry;
+}
+
+// Calls `add(result, setting)` for each setting of the resource.
+template <class Settings, class Add>
+Expected<Settings> query_configs(detail::AdminCore& core, const ConfigResource& resource, bool with_synonyms, Add add) {
   using Request = proto::DescribeConfigsRequest;
   if (Error error = check_config_resource(resource)) return error;
-  return core_->query<std::vector<ConfigEntry>>([&](detail::Call& call, std::vector<ConfigEntry>& result) {
+  return core.query<Settings>([&](detail::Call& call, Settings& result) {
     auto write = [&](int16_t, auto send) {
       Request::DescribeConfigsResource entry{static_cast<int8_t>(resource.type), resource.name, std::nullopt};
-      send(Request{.resources = {&entry, 1}});
+      send(Request{.resources = {&entry, 1}, .include_synonyms = with_synonyms});
     };
     auto read = [&](const proto::DescribeConfigsResponse& reply, int16_t) {
       if (Error error = detail::only_result_error(reply.results, "DescribeConfigs", config_resource_text(resource))) {
         return call.fail(error);
       }
-      for (const auto& entry : reply.results[0].configs) {
-        ConfigEntry& added =
-            result.emplace_back(std::string(entry.name), std::nullopt, static_cast<ConfigSource>(entry.config_source),
-                                entry.is_sensitive, entry.read_only);
-        if (!entry.is_sensitive) added.value = entry.value;
-      }
-      std::ranges::sort(result, {}, &ConfigEntry::name);
+      for (const DescribedConfig& setting : reply.results[0].configs) add(result, setting);
     };
     with_config_broker(call, resource, [&call, write, read](int32_t broker) {
       call.request<Request, proto::DescribeConfigsResponse>(broker, Request::kMaxVersion, write, read);
     });
   });
+}
+
+}  // namespace
+
+Expected<std::vector<ConfigEntry>> Admin::describe_configs(const ConfigResource& resource) {
+  auto add = [](std::vector<ConfigEntry>& result, const DescribedConfig& setting) {
+    result.push_back(config_entry(setting, setting.name, setting.value, setting.config_source));
+  };
+  auto entries = query_configs<std::vector<ConfigEntry>>(*core_, resource, false, add);
+  if (entries) std::ranges::sort(*entries, {}, &ConfigEntry::name);
+  return entries;
+}
+
+Expected<ConfigSynonyms> Admin::describe_config_synonyms(const ConfigResource& resource) {
+  auto add = [](ConfigSynonyms& result, const DescribedConfig& setting) {
+    std::vector<ConfigEntry>& levels = result[std::string(setting.name)];
+    for (const auto& each : setting.synonyms)
+      levels.push_back(config_entry(setting, each.name, each.value, each.source));
+  };
+  return query_configs<ConfigSynonyms>(*core_, resource, true, add);
 }
 
 Expected<std::map<std::string, std::string>> Admin::topic_configs(const std::string& name) {

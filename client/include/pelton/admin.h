@@ -89,6 +89,10 @@ struct ConfigEntry {
   bool read_only = false;
 };
 
+// Maps the name of a setting to its values at all levels, starting with the one in force. An inherited value may have
+// another name and unit, such as log.retention.hours for retention.ms.
+using ConfigSynonyms = std::map<std::string, std::vector<ConfigEntry>>;
+
 // Maps names to their new values. std::nullopt removes a setting.
 using ConfigChanges = std::map<std::string, std::optional<std::string>>;
 
@@ -217,6 +221,7 @@ class Admin {
 
   // Returns the effective settings, sorted by name.
   Expected<std::vector<ConfigEntry>> describe_configs(const ConfigResource& resource);
+  Expected<ConfigSynonyms> describe_config_synonyms(const ConfigResource& resource);
   // Applies all changes or none. Other settings keep their values.
   [[nodiscard]] Error alter_configs(const ConfigResource& resource, const ConfigChanges& changes);
 

@@ -2,8 +2,13 @@
 
 #include <gtest/gtest.h>
 
+#include <optional>
+#include <string>
+
 namespace pelton::cli {
 namespace {
+
+using enum client::ConfigSource;
 
 TEST(RetentionChange, Topics) {
   SettingValues before{{"retention.ms", "5000"},
@@ -25,13 +30,43 @@ TEST(RetentionChange, Topics) {
 }
 
 TEST(RetentionChange, BrokerDefaults) {
-  SettingValues before{{"log.retention.hours", "1"}};
-  EXPECT_EQ(default_deletion_warnings(before, {{"log.retention.ms", "3600000"}}).size(), 0U);
-  EXPECT_EQ(default_deletion_warnings(before, {{"log.retention.ms", "3599999"}}).size(), 1U);
-  before["log.retention.minutes"] = "1";
-  EXPECT_EQ(default_deletion_warnings(before, {{"log.retention.ms", "60000"}}).size(), 0U);
-  before["log.retention.ms"] = "-1";
-  EXPECT_EQ(default_deletion_warnings(before, {{"log.retention.ms", "60000"}}).size(), 1U);
+  client::ConfigSynonyms synonyms;
+  auto add = [&](const char* name, const char* value, client::ConfigSource source) {
+    auto& levels = synonyms["log.retention.ms"];
+    levels.insert(levels.begin(), {name, value, source});
+  };
+  auto count = [&](const std::optional<std::string>& value) {
+    return default_deletion_warnings(values_after(synonyms, kBrokerDefaults, {}),
+                                     values_after(synonyms, kBrokerDefaults, {{"log.retention.ms", value}}))
+        .size();
+  };
+  add("log.retention.hours", "1", kStatic);
+  EXPECT_EQ(count("3600000"), 0U);
+  EXPECT_EQ(count("3599999"), 1U);
+  add("log.retention.minutes", "1", kStatic);
+  EXPECT_EQ(count("60000"), 0U);
+  EXPECT_EQ(count(std::nullopt), 0U);
+  add("log.retention.ms", "-1", kBrokerDefaults);
+  EXPECT_EQ(count("60000"), 1U);
+  EXPECT_EQ(count(std::nullopt), 1U) << "the static minute applies again";
+  add("log.retention.ms", "5", kBroker);
+  EXPECT_EQ(count("60000"), 1U) << "other brokers may lack this broker's own value";
+}
+
+TEST(RetentionChange, NewRulesOfDeletion) {
+  const SettingValues week{{"retention.ms", "604800000"}, {"retention.bytes", "-1"}, {"cleanup.policy", "delete"}};
+  auto with = [&](SettingValues changes) {
+    changes.insert(week.begin(), week.end());
+    return changes;
+  };
+  EXPECT_EQ(new_deletion(week, with({{"retention.ms", "7"}})), NewDeletion{.max_age_ms = 7});
+  EXPECT_EQ(new_deletion(week, with({{"retention.bytes", "0"}})), NewDeletion{.max_bytes = 0});
+  EXPECT_EQ(new_deletion(week, with({{"retention.ms", "-1"}, {"local.retention.ms", "7"}})), NewDeletion());
+  const SettingValues compact = with({{"cleanup.policy", "compact"}});
+  EXPECT_EQ(new_deletion(week, compact), NewDeletion{.compacts = true});
+  EXPECT_EQ(new_deletion(compact, week), NewDeletion{.max_age_ms = 604'800'000});
+  EXPECT_EQ(new_deletion(compact, with({{"cleanup.policy", "compact"}, {"retention.ms", "7"}})), NewDeletion());
+  EXPECT_EQ(new_deletion(with({{"remote.storage.enable", "true"}}), week), NewDeletion{.drops_remote = true});
 }
 
 }  // namespace

@@ -9,6 +9,7 @@
 
 #include "reactor/base/printable.h"
 #include "tools/cli/admin/admin_commands.h"
+#include "tools/cli/base/confirm.h"
 #include "tools/cli/base/format.h"
 #include "tools/cli/base/results.h"
 #include "tools/cli/base/terminal.h"
@@ -172,18 +173,6 @@ std::vector<std::string> unknown_broker_settings(client::Admin& admin, client::C
   return names;
 }
 
-// Call it after the change, because only the broker knows the value that a removed setting inherits.
-SettingValues removal_warnings(client::Admin& admin, const ConfigTarget& target, const ConfigEntries& before,
-                               const client::ConfigChanges& changes) {
-  if (std::ranges::all_of(changes, [](const auto& change) { return change.second.has_value(); })) return {};
-  const auto after = admin.describe_configs(target.resource);
-  client::ConfigChanges inherited;
-  for (const auto& [name, value] : changes) {
-    if (const ConfigEntry* entry = value || !after ? nullptr : find_entry(*after, name)) inherited[name] = entry->value;
-  }
-  return deletion_warnings(admin, target.resource, before, inherited);
-}
-
 Error run_config_set(Arguments& arguments) {
   ConfigTarget target = read_config_target(arguments);
   client::ConfigChanges changes = read_config_changes(arguments);
@@ -194,7 +183,6 @@ Error run_config_set(Arguments& arguments) {
 
   // Brokers accept the removal of a setting that is not set, or whose name is misspelt.
   auto before = admin->describe_configs(target.resource);
-  const bool is_described = static_cast<bool>(before);
   if (!before && !arguments.has("--delete-config")) before = ConfigEntries();
   if (!before) return explain_config_error(*admin, before.error(), target, "AlterConfigs and DescribeConfigs");
   std::string done;
@@ -213,8 +201,9 @@ Error run_config_set(Arguments& arguments) {
     done += arguments.has("--json") ? JsonObject().bytes("name", name).bytes("action", action).line()
                                     : printable(line) + '\n';
   }
-  SettingValues warnings =
-      is_described ? deletion_warnings(*admin, target.resource, *before, changes) : SettingValues();
+  SettingValues warnings = deletion_warnings(*admin, target.resource, changes);
+  const std::string loss = typed_at_prompt() ? deletion_estimate(*admin, target.resource, changes) : "";
+  if (Error error = loss.empty() ? Error() : confirm(arguments, loss)) return error;
   if (Error error = admin->alter_configs(target.resource, changes)) {
     std::map<std::string, std::string> values;
     for (const auto& [name, value] : changes) values[name] = value.value_or("");
@@ -223,7 +212,6 @@ Error run_config_set(Arguments& arguments) {
   for (const std::string& name : unknown) {
     report(fmt::format("warning: the broker did not list a setting '{}' before; check the spelling", name));
   }
-  warnings.merge(removal_warnings(*admin, target, *before, changes));
   if (target.resource.type == ConfigResourceType::kGroup) warnings[""] = name_warning("group", target.resource.name);
   for (const auto& [name, warning] : warnings) {
     if (!warning.empty()) report("warning: " + warning);
@@ -268,10 +256,12 @@ Command config_set_command() {
           {"--add-config", "NAME=VALUE", "Set one setting. The value may contain commas.", true},
           {"--add-config-file", "FILE", "Set the settings in this properties file. Use it for passwords."},
           {"--delete-config", "NAME", "Remove a setting, so that the inherited value applies.", true},
+          kYesOption,
           kJsonLinesOption,
       }),
       .notes =
-          "The changes are applied together, and other settings keep their values.\n\n"
+          "The changes are applied together, and other settings keep their values.\n"
+          "At a shell's prompt, the command asks before a change that deletes existing records.\n\n"
           "Example:\n  pelton-cli config set --topic orders retention.ms=3600000 --delete-config segment.bytes",
       .run = run_config_set,
   };

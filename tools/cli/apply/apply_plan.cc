@@ -13,6 +13,7 @@
 
 #include "broker/core/metadata/well_known.h"
 #include "reactor/base/java_values.h"
+#include "tools/cli/base/confirm.h"
 #include "tools/cli/operations/cluster_reader.h"
 #include "tools/cli/operations/deletion_warnings.h"
 #include "tools/cli/security/acl_options.h"
@@ -106,8 +107,11 @@ class ApplyPlanner {
       changes[name] = setting.value;
     }
     if (changes.empty()) return;
-    for (const auto& [name, warning] : deletion_warnings(admin_, resource, *entries, changes)) {
+    for (const auto& [name, warning] : deletion_warnings(admin_, resource, changes)) {
       plan_.warnings.emplace(declared.settings.at(name).line, warning);
+    }
+    if (const std::string loss = can_ask() ? deletion_estimate(admin_, resource, changes) : ""; !loss.empty()) {
+      plan_.warnings.emplace(declared.line, loss);
     }
     const Error error = admin_.validate_alter_configs(resource, changes);
     check(rejected_line(declared, error), explain_denial(error, permission));

@@ -12,8 +12,6 @@
 namespace pelton::cli {
 namespace {
 
-bool can_ask() { return ::isatty(STDIN_FILENO) == 1 && ::isatty(STDERR_FILENO) == 1; }
-
 bool user_agrees() {
   print_to_stderr("Continue? [y/N] ");
   for (LineReader reader; !reader.at_end();) {
@@ -28,6 +26,8 @@ bool user_agrees() {
 }
 
 }  // namespace
+
+bool can_ask() { return ::isatty(STDIN_FILENO) == 1 && ::isatty(STDERR_FILENO) == 1; }
 
 Error confirm(const Arguments& arguments, std::string_view plan, std::string_view details) {
   print_to_stderr(fmt::format("{}\n{}", printable(plan), details));

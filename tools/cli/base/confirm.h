@@ -9,6 +9,9 @@ namespace pelton::cli {
 
 constexpr Option kYesOption = {"--yes", "", "Do not ask for confirmation."};
 
+// Returns whether a terminal can show a question and take the reply.
+bool can_ask();
+
 // Shows `plan` on standard error, and succeeds if --yes is present or the user agrees on a terminal. The plan is a
 // sentence such as "This deletes topic orders.", and is escaped here. `details` is the result of table().
 Error confirm(const Arguments& arguments, std::string_view plan, std::string_view details = {});

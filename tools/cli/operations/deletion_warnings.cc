@@ -1,44 +1,114 @@
 #include "tools/cli/operations/deletion_warnings.h"
 
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cstdint>
+#include <map>
 #include <string>
-#include <utility>
+#include <string_view>
 #include <vector>
+
+#include "tools/cli/operations/cluster_format.h"
+#include "tools/cli/operations/deletion_count.h"
 
 namespace pelton::cli {
 namespace {
 
-// Values that are already present take precedence.
-void add_setting_values(SettingValues& values, const std::vector<client::ConfigEntry>& entries) {
-  for (const client::ConfigEntry& entry : entries) {
-    if (entry.value) values.emplace(entry.name, *entry.value);
-  }
+using client::ConfigResourceType;
+using client::ConfigSource;
+
+struct SettingsChange {
+  SettingValues before;
+  SettingValues after;
+};
+
+bool may_delete_records(const client::ConfigResource& resource, const client::ConfigChanges& changes) {
+  return std::ranges::any_of(changes, [&](const auto& change) {
+    const std::string_view name = change.first;
+    if (resource.type == ConfigResourceType::kTopic) return can_delete_records(name);
+    return resource.type == ConfigResourceType::kBroker && name.starts_with(kDefaultPrefix) &&
+           can_delete_records(name.substr(kDefaultPrefix.size()));
+  });
 }
 
-// The description of the brokers' defaults has only the dynamic values, so one broker supplies the others.
-void add_static_defaults(client::Admin& admin, SettingValues& values) {
-  const auto ids = admin.list_brokers();
-  if (!ids || ids->empty()) return;
-  auto entries = admin.describe_configs({client::ConfigResourceType::kBroker, std::to_string(ids->front())});
-  if (!entries) return;
-  std::erase_if(*entries,
-                [](const client::ConfigEntry& entry) { return entry.source == client::ConfigSource::kBroker; });
-  add_setting_values(values, *entries);
+client::Expected<SettingsChange> read_settings_change(client::Admin& admin, client::ConfigResource resource,
+                                                      const client::ConfigChanges& changes) {
+  ConfigSource level = resource.type == ConfigResourceType::kTopic ? ConfigSource::kTopic : ConfigSource::kBroker;
+  // The description of the brokers' defaults has only the dynamic values, so one broker stands for all.
+  if (resource.name.empty()) {
+    level = ConfigSource::kBrokerDefaults;
+    const auto ids = admin.list_brokers();
+    if (!ids) return ids.error();
+    if (!ids->empty()) resource.name = std::to_string(ids->front());
+  }
+  const auto synonyms = admin.describe_config_synonyms(resource);
+  if (!synonyms) return synonyms.error();
+  return SettingsChange{values_after(*synonyms, level, {}), values_after(*synonyms, level, changes)};
+}
+
+SettingValues with_broker_defaults(SettingValues own, const SettingValues& defaults) {
+  for (const auto& [name, value] : defaults) {
+    if (name.starts_with(kDefaultPrefix)) own.emplace(name.substr(kDefaultPrefix.size()), value);
+  }
+  return own;
+}
+
+// Returns the counts of the topics that lose records.
+client::Expected<std::map<std::string, DeletionCount>> count_by_topic(client::Admin& admin,
+                                                                      const client::ConfigResource& resource,
+                                                                      const client::ConfigChanges& changes) {
+  const auto change = read_settings_change(admin, resource, changes);
+  if (!change) return change.error();
+  const auto topics = admin.list_topics();
+  if (!topics) return topics.error();
+  const bool is_topic = resource.type == ConfigResourceType::kTopic;
+  std::map<std::string, DeletionCount> counts;
+  for (const client::TopicDescription& topic : *topics) {
+    if (is_topic && topic.name != resource.name) continue;
+    NewDeletion deletion = new_deletion(change->before, change->after);
+    if (!is_topic) {
+      const auto own = admin.topic_configs(topic.name);
+      if (!own) return own.error();
+      deletion = new_deletion(with_broker_defaults(*own, change->before), with_broker_defaults(*own, change->after));
+    }
+    const auto count = count_deleted_records(admin, topic, deletion);
+    if (!count) return count.error();
+    if (count->deleted > 0) counts[topic.name] = *count;
+  }
+  return counts;
 }
 
 }  // namespace
 
 SettingValues deletion_warnings(client::Admin& admin, const client::ConfigResource& resource,
-                                const std::vector<client::ConfigEntry>& entries, const client::ConfigChanges& changes) {
-  SettingValues before;
-  add_setting_values(before, entries);
-  SettingValues after;
-  for (const auto& [name, value] : changes) {
-    if (value) after[name] = *value;
+                                const client::ConfigChanges& changes) {
+  if (!may_delete_records(resource, changes)) return {};
+  const auto change = read_settings_change(admin, resource, changes);
+  if (!change) return {};
+  return resource.type == ConfigResourceType::kTopic
+             ? topic_deletion_warnings(resource.name, change->before, change->after)
+             : default_deletion_warnings(change->before, change->after);
+}
+
+std::string deletion_estimate(client::Admin& admin, const client::ConfigResource& resource,
+                              const client::ConfigChanges& changes) {
+  if (!may_delete_records(resource, changes)) return {};
+  // A change that the cluster will reject deletes nothing.
+  if (const auto error = admin.validate_alter_configs(resource, changes); error && !error.retriable()) return {};
+  const auto counts = count_by_topic(admin, resource, changes);
+  if (!counts) return fmt::format("This may delete records, which cannot be counted: {}.", counts.error().message());
+  if (counts->empty()) return {};
+  DeletionCount sum;
+  for (const auto& [topic, count] : *counts) {
+    sum.deleted += count.deleted;
+    sum.records += count.records;
+    sum.is_upper_bound |= count.is_upper_bound;
   }
-  if (resource.type == client::ConfigResourceType::kTopic) return topic_deletion_warnings(resource.name, before, after);
-  if (resource.type != client::ConfigResourceType::kBroker) return {};
-  add_static_defaults(admin, before);
-  return default_deletion_warnings(std::move(before), after);
+  const auto worst = std::ranges::max_element(*counts, {}, [](const auto& entry) { return entry.second.deleted; });
+  return fmt::format("This deletes {} {} of the {} of topic {}{}.", sum.is_upper_bound ? "up to" : "about", sum.deleted,
+                     count_text(static_cast<size_t>(sum.records), "record"), worst->first,
+                     counts->size() == 1 ? "" : " and " + count_text(counts->size() - 1, "other topic"));
 }
 
 }  // namespace pelton::cli

@@ -1,6 +1,7 @@
 cli_operations_sources = files(
   'cluster_format.cc',
   'cluster_reader.cc',
+  'deletion_count.cc',
   'deletion_warnings.cc',
   'group_reader.cc',
   'offset_reset.cc',

@@ -2,9 +2,9 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <cstdint>
 #include <string_view>
-#include <utility>
 
 #include "reactor/base/java_values.h"
 
@@ -35,7 +35,41 @@ std::string deletion_warning(std::string_view topics, const std::string& name, c
                      before.empty() ? "" : fmt::format("from {} ", before), after, topics);
 }
 
+// Only the retention time has spellings in other units.
+std::string value_in_ms(const client::ConfigEntry& entry) {
+  const int64_t unit_ms = entry.name == "log.retention.hours"     ? 3'600'000
+                          : entry.name == "log.retention.minutes" ? 60'000
+                                                                  : 1;
+  const auto count = parse_java_long(entry.value.value_or(""));
+  if (unit_ms == 1 || !count || *count > INT32_MAX) return entry.value.value_or("");
+  return std::to_string(*count < 0 ? -1 : *count * unit_ms);
+}
+
 }  // namespace
+
+bool can_delete_records(std::string_view name) {
+  return name == "retention.ms" || name == "retention.bytes" || name == "cleanup.policy" ||
+         name == "remote.storage.enable";
+}
+
+SettingValues values_after(const client::ConfigSynonyms& synonyms, client::ConfigSource level,
+                           const client::ConfigChanges& changes) {
+  SettingValues values;
+  for (const auto& [name, value] : changes) {
+    if (value) values[name] = *value;
+  }
+  for (const auto& [name, entries] : synonyms) {
+    if (!can_delete_records(
+            std::string_view(name).substr(name.starts_with(kDefaultPrefix) ? kDefaultPrefix.size() : 0)))
+      continue;
+    // The sources are numbered in order of precedence. A change of the defaults ignores one broker's own values.
+    const auto first = std::ranges::find_if(entries, [&](const client::ConfigEntry& entry) {
+      return entry.source > level || (entry.source == level && !changes.contains(entry.name));
+    });
+    if (first != entries.end()) values.emplace(name, value_in_ms(*first));
+  }
+  return values;
+}
 
 SettingValues topic_deletion_warnings(const std::string& topic, const SettingValues& before,
                                       const SettingValues& changes) {
@@ -50,20 +84,32 @@ SettingValues topic_deletion_warnings(const std::string& topic, const SettingVal
   return warnings;
 }
 
-SettingValues default_deletion_warnings(SettingValues before, const SettingValues& changes) {
-  constexpr std::string_view kPrefix = "log.";
-  for (const auto& [name, unit_ms] : {std::pair("log.retention.minutes", 60'000), {"log.retention.hours", 3'600'000}}) {
-    const auto count = parse_java_long(setting_value(before, name));
-    if (!count || *count > INT32_MAX) continue;
-    before.emplace("log.retention.ms", std::to_string(*count < 0 ? -1 : *count * unit_ms));
-  }
+SettingValues default_deletion_warnings(const SettingValues& before, const SettingValues& changes) {
   SettingValues warnings;
   for (const auto& [name, after] : changes) {
     const std::string old = setting_value(before, name);
-    if (!name.starts_with(kPrefix) || !deletes_records(name.substr(kPrefix.size()), old, after)) continue;
+    if (!name.starts_with(kDefaultPrefix) || !deletes_records(name.substr(kDefaultPrefix.size()), old, after)) continue;
     warnings[name] = deletion_warning("the topics that use this default", name, old, after);
   }
   return warnings;
+}
+
+NewDeletion new_deletion(const SettingValues& before, const SettingValues& after) {
+  auto has_policy = [](const SettingValues& values, std::string_view policy) {
+    return setting_value(values, "cleanup.policy", "delete").contains(policy);
+  };
+  auto lowered = [&](const std::string& name) -> std::optional<int64_t> {
+    auto limit = [&](const SettingValues& values) {
+      return has_policy(values, "delete") ? retention_limit(setting_value(values, name)) : INT64_MAX;
+    };
+    return limit(after) < limit(before) ? std::optional(limit(after)) : std::nullopt;
+  };
+  const std::string remote = "remote.storage.enable";
+  return {
+      .max_age_ms = lowered("retention.ms"),
+      .max_bytes = lowered("retention.bytes"),
+      .compacts = has_policy(after, "compact") && !has_policy(before, "compact"),
+      .drops_remote = deletes_records(remote, setting_value(before, remote), setting_value(after, remote, "false"))};
 }
 
 }  // namespace pelton::cli
