@@ -20,6 +20,7 @@ struct DirectoryWork::Job {
   const void* owner = nullptr;
   Done done;
   DiskQueue queue = DiskQueue::kJobs;
+  bool only_waits = false;
   bool started = false;
   bool completed = false;
 
@@ -51,6 +52,7 @@ void DirectoryWork::run(const std::string& directory, const void* owner, Work wo
   job->directory = directory;
   job->owner = owner;
   job->queue = kind;
+  job->only_waits = !work;
   job->work = std::move(work);
   job->done = std::move(done);
   auto& queue = queues_[directory];
@@ -84,6 +86,10 @@ void DirectoryWork::cancel(const std::string& directory, const void* owner) {
     const std::scoped_lock lock(job->mutex);
     job->work = nullptr;
   }
+}
+
+void DirectoryWork::cancel(const void* owner) {
+  for (const auto& [directory, jobs] : queues_) cancel(directory, owner);
 }
 
 bool DirectoryWork::has_jobs(const void* owner) const {
@@ -133,16 +139,22 @@ void DirectoryWork::start_jobs(Lane& lane) {
   }
 }
 
-void DirectoryWork::complete(const std::shared_ptr<Job>& job) {
-  if (std::exchange(job->completed, true)) return;
-  const auto queue = queues_.find(job->directory);
-  queue->second.pop_front();
-  if (queue->second.empty()) {
-    queues_.erase(queue);
-  } else {
-    lane_of(job->directory).startable.push_back(queue->second.front());
+void DirectoryWork::complete(std::shared_ptr<Job> job) {
+  while (job && !std::exchange(job->completed, true)) {
+    const auto queue = queues_.find(job->directory);
+    queue->second.pop_front();
+    std::shared_ptr<Job> next;
+    if (queue->second.empty()) {
+      queues_.erase(queue);
+    } else if (queue->second.front()->only_waits) {
+      next = queue->second.front();
+      next->started = true;
+    } else {
+      lane_of(job->directory).startable.push_back(queue->second.front());
+    }
+    if (job->done) std::exchange(job->done, nullptr)(job->outcome);
+    job = std::move(next);
   }
-  if (job->done) std::exchange(job->done, nullptr)(job->outcome);
 }
 
 int32_t DirectoryWork::Runner::work(FileSystem& files) {

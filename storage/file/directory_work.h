@@ -38,7 +38,8 @@ class DirectoryWork {
   DirectoryWork(const DirectoryWork&) = delete;
   DirectoryWork& operator=(const DirectoryWork&) = delete;
 
-  // `done` may be empty. `owner` only identifies the job for detach() and cancel().
+  // `done` may be empty. `owner` only identifies the job for detach() and cancel(). A job without `work` only waits for
+  // the earlier ones, and then needs no thread.
   void run(const std::string& directory, const void* owner, Work work, Done done, DiskQueue kind = DiskQueue::kJobs);
   // Tracks the running jobs of the log directory's lane.
   void watch(const std::string& log_directory, std::shared_ptr<DiskWatch> watch) {
@@ -48,6 +49,7 @@ class DirectoryWork {
   void detach(const std::string& directory, const void* owner);
   // Drops the jobs of an owner whose members they use. It blocks while one of them is running.
   void cancel(const std::string& directory, const void* owner);
+  void cancel(const void* owner);
   // Serves this directory before the others that are waiting, because a client waits for one of its jobs.
   void prioritize(const std::string& directory);
   bool busy(const std::string& directory) const { return queues_.contains(directory); }
@@ -85,7 +87,7 @@ class DirectoryWork {
 
   Lane& lane_of(const std::string& directory);
   void start_jobs(Lane& lane);
-  void complete(const std::shared_ptr<Job>& job);
+  void complete(std::shared_ptr<Job> job);
 
   Io& io_;
   std::unordered_map<std::string, std::list<std::shared_ptr<Job>>> queues_;  // No queue is empty.

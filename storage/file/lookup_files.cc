@@ -143,6 +143,7 @@ Result<size_t> LookupFiles::read_file_part(FileFd fd, MutableBytes into, uint64_
   if (const MissingPiece* brought = known(piece))
     return brought->error != 0 ? sys_error(brought->error) : files_.pread(fd, into, position);
   scope_->missing_ = piece;
+  missed_.insert(fd);
   auto lent = std::ranges::find(lent_, fd, &Lent::file);
   if (lent == lent_.end()) lent = lent_.insert(lent, {fd, 0, false});
   ++lent->readers;
@@ -150,6 +151,7 @@ Result<size_t> LookupFiles::read_file_part(FileFd fd, MutableBytes into, uint64_
 }
 
 void LookupFiles::close(FileFd fd) {
+  missed_.erase(fd);
   auto lent = std::ranges::find(lent_, fd, &Lent::file);
   if (lent == lent_.end()) return files_.close(fd);
   lent->closed = true;

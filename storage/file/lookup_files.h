@@ -10,6 +10,7 @@
 #include <optional>
 #include <string>
 #include <unordered_map>
+#include <unordered_set>
 #include <vector>
 
 #include "reactor/core/io.h"
@@ -61,6 +62,9 @@ class LookupFiles final : public FileSystem {
   void close_off_shard(FileFd fd);
   // Returns the queue for the blocking calls of this shard.
   DirectoryWork& work() { return work_; }
+  bool in_lookup() const { return scope_ != nullptr; }
+  // Returns whether a lookup has missed a page of this file since the last call.
+  bool take_miss(FileFd fd) { return !missed_.empty() && missed_.erase(fd) > 0; }
   // Makes the running lookup, if there is one, start again when the jobs that are now in this queue have ended.
   void await_work(const std::string& queue);
   // Keeps `path` usable while a worker renames the file from `from` to `to`: open() and modified_ms() try the two names
@@ -120,6 +124,7 @@ class LookupFiles final : public FileSystem {
   DirectoryWork work_;
   std::unordered_map<std::string, Rename> renames_;
   std::unordered_map<FileFd, const FileTail*> tails_;
+  std::unordered_set<FileFd> missed_;
   uint64_t failed_syncs_ = 0;
   class ReadsAtOnce* scope_ = nullptr;
   struct Opened {

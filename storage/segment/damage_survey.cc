@@ -65,6 +65,8 @@ void add_fix(DamageSurvey& survey, SalvageWindow& bytes, const HeaderFix& fix) {
   }
   if (front == stored) return;
   span.may_be_intact = bytes.is_unreadable(span.begin, span.end);
+  span.has_only_wrong_epoch = !span.may_be_intact && front.back() == stored.back() &&
+                              std::equal(front.begin(), front.begin() + proto::kBatchLengthEnd, stored.begin());
   if (!span.may_be_intact) span.corrected_front = std::move(front);
   list_epochs(span, survey.epochs, epoch);
   survey.spans.push_back(std::move(span));
@@ -107,21 +109,28 @@ Status DamageSurvey::step(FileSystem& files, uint64_t max_bytes) {
   const Result<uint64_t> stored = file ? files.size(file->fd()) : uint64_t{0};
   if (!stored) return std::unexpected(stored.error());
   SalvageWindow bytes(files, file ? file->fd() : -1, std::min(size, *stored));
+  scan(bytes, (cursor ? cursor->position : 0) + max_bytes);
+  return bytes.failed() ? Status(std::unexpected(bytes.error())) : Status();
+}
+
+void DamageSurvey::scan(SalvageWindow& bytes, uint64_t pause_at) {
   SegmentLimits bounds = limits;
   bounds.epochs = &epochs;
-  const BatchScan scan =
-      scan_batches(bytes, bounds, {.from = cursor, .pause_at = (cursor ? cursor->position : 0) + max_bytes});
-  for (const Hole& hole : scan.holes) add_hole(*this, bytes, hole);
-  for (const HeaderFix& fix : scan.fixes) add_fix(*this, bytes, fix);
-  std::ranges::sort(spans, {}, &DamagedSpan::begin);
-  cursor = {scan.position, scan.next_offset, scan.epoch};
-  foreign = scan.foreign;
-  done = scan.position >= bytes.size() || !foreign.empty() || spans.size() > kMaxScanFindings;
-  if (done && scan.position < size && (spans.empty() || spans.back().end < size)) {
-    add_hole(*this, bytes, {.begin = scan.position, .end = bytes.size(), .first_offset = scan.next_offset});
-    spans.back().may_be_intact = scan.position < bytes.size();
-  }
-  return bytes.failed() ? Status(std::unexpected(bytes.error())) : Status();
+  const BatchScan found = scan_batches(bytes, bounds, {.from = cursor, .pause_at = pause_at});
+  for (const Hole& hole : found.holes) add_hole(*this, bytes, hole);
+  for (const HeaderFix& fix : found.fixes) add_fix(*this, bytes, fix);
+  if (!found.holes.empty() || !found.fixes.empty()) std::ranges::sort(spans, {}, &DamagedSpan::begin);
+  cursor = {found.position, found.next_offset, found.epoch};
+  foreign = found.foreign;
+  if (found.position >= bytes.size() || !foreign.empty() || spans.size() > kMaxScanFindings) give_up(bytes);
+}
+
+void DamageSurvey::give_up(SalvageWindow& bytes) {
+  done = true;
+  const ScanCursor at = cursor.value_or(ScanCursor{.next_offset = limits.base_offset});
+  if (at.position >= size || (!spans.empty() && spans.back().end >= size)) return;
+  add_hole(*this, bytes, {.begin = at.position, .end = bytes.size(), .first_offset = at.next_offset});
+  spans.back().may_be_intact = at.position < bytes.size();
 }
 
 int32_t likely_epoch(int32_t damaged, int32_t lowest, int32_t highest) {

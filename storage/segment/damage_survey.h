@@ -47,6 +47,10 @@ class SalvageWindow final : public SegmentWindow {
 struct DamageSurvey {
   // Scans about `max_bytes` more, and sets `done` at the end. Bytes that the file no longer has count as damage.
   Status step(FileSystem& files, uint64_t max_bytes = UINT32_MAX);
+  // Does the same in an open file, up to the first valid batch that reaches `pause_at`.
+  void scan(SalvageWindow& bytes, uint64_t pause_at);
+  // Ends the survey, and counts the bytes after the cursor as damage.
+  void give_up(SalvageWindow& bytes);
 
   std::string path;
   uint64_t size = 0;

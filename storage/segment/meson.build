@@ -1,10 +1,12 @@
 sources = files(
   'batch_scanner.cc',
+  'checked_runs.cc',
   'damage_survey.cc',
   'descriptor_cache.cc',
   'kept_files.cc',
   'loss_marker.cc',
   'partition_contents.cc',
+  'range_check.cc',
   'read_windows.cc',
   'segment.cc',
   'segment_indexes.cc',

@@ -56,6 +56,12 @@ Segment::~Segment() {
   descriptors_.close(*this);
 }
 
+void Segment::set_size(uint64_t size) {
+  size_ = written_ = size;
+  checked = {};
+  read_checks.reset();
+}
+
 void Segment::move_to(std::shared_ptr<const std::string> directory) {
   directory_ = std::move(directory);
   offset_index_path_.clear();
@@ -338,16 +344,17 @@ Status Segment::truncate(uint64_t size) {
   Result<FileFd> fd = file();
   if (!fd) return std::unexpected(fd.error());
   if (Status cut = files_.truncate(*fd, size); !cut) return cut;
-  size_ = written_ = size;
+  set_size(size);
   records_end.reset();
   return {};
 }
 
 Result<int64_t> Segment::modified_ms() const { return files_.modified_ms(path(kLogSuffix)); }
 
-Result<std::optional<BatchPlace>> Segment::locate(int64_t offset, uint64_t end) {
+Result<std::optional<BatchPlace>> Segment::locate(int64_t offset, uint64_t end, uint64_t begin) {
   if (window_ != nullptr) {
-    if (auto found = window_->locate(offset); found && found->position + found->size <= end) return found;
+    const std::optional<BatchPlace> found = window_->locate(offset);
+    if (found && found->position >= begin && found->position + found->size <= end) return found;
   }
   // An index that is too short, or not what the batches say, costs time, never records.
   Result<OffsetIndex::Around> entries = offset_index_.around(offset_index_path(), offset);
@@ -359,10 +366,10 @@ Result<std::optional<BatchPlace>> Segment::locate(int64_t offset, uint64_t end) 
   // The search stays between two damaged spans.
   const auto later = std::ranges::upper_bound(damage, offset, {}, &DamagedSpan::end_offset);
   if (later != damage.end() && offset < later->first_offset) end = std::min(end, later->begin);
-  if (const uint64_t from = later == damage.begin() ? 0 : std::prev(later)->end; floor.position < from) {
-    if (from >= end) return std::nullopt;
-    return locate_from(*fd, {INT64_MAX, static_cast<uint32_t>(from)}, offset, end);
-  }
+  if (later != damage.begin()) begin = std::max(begin, std::prev(later)->end);
+  if (begin >= end) return std::nullopt;
+  const OffsetIndexEntry first{begin == 0 ? base_offset_ : INT64_MAX, static_cast<uint32_t>(begin)};
+  if (floor.position < begin) return locate_from(*fd, first, offset, end);
   // Batches larger than index.interval.bytes have an entry each, and who reads on asks for what follows one.
   if (next && offset == floor.offset + 1) {
     if (auto found = locate_at(*fd, *next, offset, end); !found || *found) return found;
@@ -372,7 +379,7 @@ Result<std::optional<BatchPlace>> Segment::locate(int64_t offset, uint64_t end) 
   if (!misled) return found;
   // An entry of a batch that lies after `end` may well be right.
   if (floor.position < end || floor.position >= size_) index_misled_ = true;
-  return locate_from(*fd, {base_offset_, 0}, offset, end);
+  return locate_from(*fd, first, offset, end);
 }
 
 // The entry's own batch, if that begins with `offset`.
@@ -394,8 +401,8 @@ Result<std::optional<BatchPlace>> Segment::locate_from(FileFd fd, const OffsetIn
   // An entry has the position of the first batch of an append and, as Apache Kafka wrote it before 4.0, the last
   // offset of its last batch.
   bool other = from.position > 0 && step == ReadStep::kBatch &&
-               (headers.header().base_offset() > offset || headers.header().last_offset() > from.offset ||
-                headers.header().base_offset() < base_offset_);
+               ((headers.header().base_offset() > offset && from.offset != INT64_MAX) ||
+                headers.header().last_offset() > from.offset || headers.header().base_offset() < base_offset_);
   if (other || (from.position > 0 && step == ReadStep::kEnd)) return sys_error(EBADMSG);
   int64_t expected = from.position > 0 && step == ReadStep::kBatch ? headers.header().base_offset() : base_offset_;
   while (step == ReadStep::kBatch) {

@@ -17,6 +17,7 @@
 
 #include "proto/records/batch.h"
 #include "reactor/base/intrusive_list.h"
+#include "reactor/net/cached_range.h"
 #include "storage/file/batch_reader.h"
 #include "storage/file/file_slice.h"
 #include "storage/file/file_tail.h"
@@ -25,6 +26,7 @@
 #include "storage/format/offset_index.h"
 #include "storage/format/time_index.h"
 #include "storage/format/transaction_index.h"
+#include "storage/segment/checked_runs.h"
 #include "storage/segment/descriptor_cache.h"
 
 namespace pelton::storage {
@@ -60,11 +62,13 @@ struct DamagedSpan {
   bool may_be_intact = false;  // The bytes could not be read, or have an unknown format.
   bool has_headers = false;    // The batch headers agree with the neighbors.
   bool cut_short = false;      // The file ends inside the first batch.
+  bool has_only_wrong_epoch = false;
 };
 
 enum class SurveyState : uint8_t { kNone, kRunning, kDone };
 
 class ReadWindow;         // read_windows.h
+struct ReadChecks;        // storage/log/read/read_check.cc
 struct ResumePoint;       // storage/format/resume_point.h
 struct TransactionCheck;  // storage/log/replay/transaction_check.cc
 
@@ -102,7 +106,7 @@ class Segment : public ListHook<DescriptorTag> {
   const std::shared_ptr<FileTail>& tail() const { return tail_; }
   void set_tail(std::shared_ptr<FileTail> tail);
   // The file's size, found at load.
-  void set_size(uint64_t size) { size_ = written_ = size; }
+  void set_size(uint64_t size);
   std::string path(std::string_view suffix) const;
   // Continues with identical files in another directory. Slices keep their descriptor of the old file.
   void move_to(std::shared_ptr<const std::string> directory);
@@ -162,8 +166,9 @@ class Segment : public ListHook<DescriptorTag> {
   // Cuts the file; the indexes are the caller's (reset_for_scan).
   Status truncate(uint64_t size);
 
-  // The first batch, below `end`, whose last offset is at or after `offset`. nullopt: none.
-  Result<std::optional<BatchPlace>> locate(int64_t offset, uint64_t end);
+  // The first batch, below `end`, whose last offset is at or after `offset`. nullopt: none. The search reads
+  // nothing before `begin`, where a batch starts.
+  Result<std::optional<BatchPlace>> locate(int64_t offset, uint64_t end, uint64_t begin = 0);
   // The position of the first batch that may hold a record of `timestamp` or later.
   Result<uint64_t> position_for_timestamp(int64_t timestamp);
   // Largest timestamp of the segment and the last offset of the batch that holds it; -1 when unknown.
@@ -206,6 +211,11 @@ class Segment : public ListHook<DescriptorTag> {
   // Only transaction markers follow this offset. If the scan of the segment's end began with a marker, an earlier one
   // may precede it. It is empty until a batch has been appended or next_offset() has seen one.
   std::optional<int64_t> records_end;
+  // These four are the state of storage/log/read/read_check.h.
+  CheckedRuns checked;
+  CachedRange cached;
+  std::shared_ptr<ReadChecks> read_checks;
+  bool had_miss = false;  // A lookup has missed a page through a descriptor that is now closed.
   bool future_timestamp_logged = false;
   bool compaction_stop_logged = false;
   // Only replicated logs set these three. The spans ascend, and lookups of other offsets do not touch them.

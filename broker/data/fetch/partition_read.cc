@@ -94,7 +94,10 @@ bool PartitionRead::read_to_limit_at_once() {
 }
 
 void PartitionRead::watch_for_damage() {
-  if (slot_.error == ErrorCode::kKafkaStorageError) return partition_->suspect_damage({slot_.fetch_offset});
+  if (slot_.error == ErrorCode::kKafkaStorageError) {
+    if (!limits_.is_consumer()) return partition_->suspect_damage({slot_.fetch_offset});
+    slot_.error = partition_->explain_failed_read(slot_.fetch_offset);
+  }
   // A fetch that has waited for more bytes reads the same offset again.
   if (!first_read_ || slot_.slice.length == 0) return;
   partition_->watch_for_repeats(limits_.reader, slot_.fetch_offset, slot_.slice, here_.shard.loop().now_ns());

@@ -134,8 +134,8 @@ bool ShareFetchPart::acquire(ShareSlot& slot, Partition& partition, SharePartiti
   if (*outcome != ErrorCode::kNone) {
     if (scan.disk_error().code != 0 && storage::says_disk_failed(scan.disk_error()))
       partition.on_read_failed(scan.disk_error());
-    if (*outcome == ErrorCode::kKafkaStorageError) partition.suspect_damage({bounds.first_offset});
-    slot.error = *outcome;
+    const bool is_unreadable = *outcome == ErrorCode::kKafkaStorageError;
+    slot.error = is_unreadable ? partition.explain_failed_read(bounds.first_offset) : *outcome;
     return true;
   }
   slot.records = shared.acquire(scan, bounds, request, slot.acquired);

@@ -133,6 +133,13 @@ void Partition::suspect_damage(const Suspicion& cause) {
   if (owner_ != nullptr && !retired_) owner_->on_suspected(*this, cause);
 }
 
+proto::ErrorCode Partition::explain_failed_read(int64_t offset) {
+  suspect_damage({offset});
+  const std::optional<storage::OffsetRange> damage = log_->findings().damage_from(offset);
+  const bool is_final = damage && damage->begin <= offset && (!replica_ || replica_->admit_consumer(offset, false));
+  return is_final && !log_->failed() ? proto::ErrorCode::kCorruptMessage : proto::ErrorCode::kKafkaStorageError;
+}
+
 void Partition::suspect_segment(int64_t offset) {
   const std::optional<storage::ClosedSegment> segment =
       retired_ ? std::nullopt : log_->tiering().closed_segment(offset);

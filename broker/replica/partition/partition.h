@@ -184,6 +184,9 @@ class Partition final : public storage::LogObserver {
   void note_read(const PartialReads::Read& read);
   // These two have a part of the log verified soon, on a worker thread. Its findings go to report_damage().
   void suspect_damage(const Suspicion& cause);
+  // Returns the error for a client whose read at `offset` has failed in the log. Damage that nobody can repair is no
+  // retriable error, and any other failure is a reason to suspect the offset.
+  proto::ErrorCode explain_failed_read(int64_t offset);
   // It covers the closed segment that holds `offset`, unless that is known to be damaged.
   void suspect_segment(int64_t offset);
   // Notes that a reader gets `slice` for `offset`, and suspects it if readers keep coming back to that offset.

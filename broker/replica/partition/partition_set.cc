@@ -330,6 +330,7 @@ void PartitionSet::on_damaged(Partition& partition, storage::OffsetRange range) 
                    ? "It is repaired from another replica if one has these records"
                    : "Restore the segment from a copy, or stop the broker and run 'pelton-cli log repair' on that "
                      "directory");
+  for (ReplicaListener* listener : listeners_) listener->on_damaged(partition, range.begin);
   announce_condition(partition);
 }
 

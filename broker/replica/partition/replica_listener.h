@@ -4,6 +4,8 @@
 // possibly from inside an operation on the log, so they should only take note and do their work later.
 #pragma once
 
+#include <cstdint>
+
 #include "broker/replica/rules/replica_condition.h"
 
 namespace pelton::broker {
@@ -25,6 +27,8 @@ class ReplicaListener {
   virtual void on_condition_changed(Partition& /*partition*/) {}
   // A part of the log may be damaged.
   virtual void on_suspected(Partition& /*partition*/, const Suspicion& /*cause*/) {}
+  // Damage has been found at this offset. The call may come from inside a lookup.
+  virtual void on_damaged(Partition& /*partition*/, int64_t /*offset*/) {}
   // The partition has been retired and is destroyed after this call. Another one may follow with the same topic id and
   // index, even though the catalog has not changed.
   virtual void on_replica_removed(Partition& /*partition*/) {}

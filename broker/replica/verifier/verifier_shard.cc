@@ -56,13 +56,15 @@ void VerifierShard::report(Partition& partition, storage::LogVerification& verif
     if (ranges.error().code == ENOENT && partition.is_replicated()) partition.report_damage({offset, offset + 1});
     return;
   }
-  if (ranges->empty()) return;
-  const storage::TopicPartition& id = partition.id();
-  here_.calls.post(kCatalogShard,
-                   [&shared = shared_, directory = partition.log().home(),
-                    place = storage::OffsetCheckpointEntry{id.topic, id.partition, ranges->front().begin}](
-                       BrokerShard& /*there*/) { shared.remember_finding(*directory, place); });
   for (const storage::OffsetRange& range : *ranges) partition.report_damage(range);
+}
+
+void VerifierShard::on_damaged(Partition& partition, int64_t offset) {
+  if (partition.log().home() == nullptr) return;
+  const storage::TopicPartition& id = partition.id();
+  here_.calls.post(kCatalogShard, [&shared = shared_, directory = partition.log().home(),
+                                   place = storage::OffsetCheckpointEntry{id.topic, id.partition, offset}](
+                                      BrokerShard& /*there*/) { shared.remember_finding(*directory, place); });
 }
 
 void VerifierShard::on_suspected(Partition& partition, const Suspicion& cause) {

@@ -58,6 +58,7 @@ class VerifierShard final : private ReplicaListener {
   };
 
   void on_suspected(Partition& partition, const Suspicion& cause) override;
+  void on_damaged(Partition& partition, int64_t offset) override;
   void schedule();
   void check_suspects();
   void on_suspect_step(std::list<Suspect>::iterator suspect, Plan plan);

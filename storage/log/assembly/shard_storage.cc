@@ -30,6 +30,7 @@ ShardStorage::ShardStorage(Loop& loop_, size_t max_open_files)
 // The destructors of the members run completions, which must not release the entries of logs that are gone by now.
 ShardStorage::~ShardStorage() {
   closing = true;
+  files->work().cancel(this);  // The checks of reads pin segments.
   syncs->abandon_journals();
 }
 

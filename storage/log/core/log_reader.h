@@ -18,13 +18,15 @@ class LogReader {
   struct Found {
     Segment* segment = nullptr;  // It is null if there is no such batch.
     BatchPlace place;
+    uint64_t intact_end = UINT64_MAX;
   };
   using VisitBatch = bool (*)(void* visitor, Bytes batch);
   using Search = Result<std::optional<TimestampSearch>, proto::ErrorCode>;
 
   explicit LogReader(Log::Parts& log) : log_(log) {}
 
-  Result<Found> find_batch(int64_t offset);
+  // With `checked_bytes`, the batch and that many bytes are checked for a client (read_check.h).
+  Result<Found> find_batch(int64_t offset, std::optional<uint32_t> checked_bytes = std::nullopt);
   Result<FileSlice, proto::ErrorCode> read(int64_t offset, uint32_t max_bytes, const LogPosition& upper,
                                            bool first_batch_whole, bool needed);
   std::optional<LogPosition> position_of(int64_t offset);

@@ -35,12 +35,10 @@ void ColdRead::start(const MissingPiece& piece) {
 // The jobs of a queue run in order, so an empty one ends after those before it.
 void ColdRead::await_work(const std::string& queue) {
   awaits_work_ = true;
-  storage_.files->work().run(
-      queue, this, [](FileSystem&) { return Status(); },
-      [this](Status) {
-        awaits_work_ = false;
-        done_(owner_);
-      });
+  storage_.files->work().run(queue, this, nullptr, [this](Status) {
+    awaits_work_ = false;
+    done_(owner_);
+  });
 }
 
 // Asks for what lies between `begin` and `end`, and waits for what of it lies before `awaited`. Pages are filled in

@@ -3,6 +3,7 @@
 
 #include "storage/log/core/log_parts.h"
 #include "storage/log/read/offset_order.h"
+#include "storage/log/read/read_check.h"
 #include "storage/log/replay/transaction_check.h"
 #include "storage/segment/read_windows.h"
 
@@ -37,14 +38,25 @@ uint64_t LogReader::readable_end(const Segment& segment, const LogPosition& uppe
 }
 
 // Compaction and retention leave gaps: the batch may be in a later segment than the offset's own.
-Result<LogReader::Found> LogReader::find_batch(int64_t offset) {
+Result<LogReader::Found> LogReader::find_batch(int64_t offset, std::optional<uint32_t> checked_bytes) {
   if (!log_.access.may(Activity::kRead)) return sys_error(ECANCELED);
+  const auto find_in = [&](size_t index, std::optional<BatchPlace> known) -> Result<Found> {
+    Segment& segment = log_.segments[index];
+    if (!checked_bytes) {
+      const Result<std::optional<BatchPlace>> place = known ? known : segment.locate(offset, segment.written());
+      if (!place) return suspect(segment, offset, place.error());
+      return *place ? Found{&segment, **place} : Found{};
+    }
+    const Result<std::optional<CheckedBatch>> batch = locate_checked(log_, index, offset, *checked_bytes, known);
+    if (!batch) return suspect(segment, offset, batch.error());
+    return *batch ? Found{&segment, (*batch)->place, (*batch)->end.position} : Found{};
+  };
   for (const SegmentList::RecentBatch& entry : log_.segments.recent_batches()) {
     const BatchPlace& place = entry.place;
     if (entry.segment_base < 0 || offset < place.base_offset || offset > place.last_offset) continue;
     if (place.last_offset >= log_.offsets.written_end().offset) continue;
-    Segment* segment = &log_.segments.holding(place.base_offset);
-    if (segment == &log_.active() || !segment->removed()) return Found{segment, place};
+    const size_t index = log_.segments.index_of(place.base_offset);
+    if (index + 1 == log_.segments.size() || !log_.segments[index].removed()) return find_in(index, place);
   }
   for (size_t i = log_.segments.index_of(offset); i < log_.segments.size(); ++i) {
     if (i + 1 < log_.segments.size() && log_.segments[i].removed()) {
@@ -53,9 +65,7 @@ Result<LogReader::Found> LogReader::find_batch(int64_t offset) {
       log_.observer.report_damage({log_.segments[i].base_offset(), log_.segments[i + 1].base_offset()});
       continue;
     }
-    Result<std::optional<BatchPlace>> place = log_.segments[i].locate(offset, log_.segments[i].written());
-    if (!place) return suspect(log_.segments[i], offset, place.error());
-    if (*place) return Found{&log_.segments[i], **place};
+    if (Result<Found> found = find_in(i, std::nullopt); !found || found->segment != nullptr) return found;
   }
   return Found{};
 }
@@ -74,12 +84,13 @@ Result<FileSlice, ErrorCode> LogReader::read(int64_t offset, uint32_t max_bytes,
   }
   FileSlice slice;
   if (offset >= upper.offset || offset >= log_.offsets.written_end().offset) return slice;
-  Result<Found> found = find_batch(offset);
+  if (max_bytes == 0 && !first_batch_whole) return slice;
+  Result<Found> found = find_batch(offset, max_bytes);
   if (!found) return unreadable(found.error());
   if (found->segment == nullptr) return slice;
   Segment& segment = *found->segment;
   const BatchPlace& first = found->place;
-  uint64_t end = readable_end(segment, upper);
+  uint64_t end = std::min(readable_end(segment, upper), found->intact_end);
   if (first.position + first.size > end) return slice;
   const auto damaged = std::ranges::lower_bound(segment.damage, first.position + first.size, {}, &DamagedSpan::begin);
   if (damaged != segment.damage.end()) end = std::min(end, damaged->begin);

@@ -3,6 +3,7 @@
 
 #include "storage/file/lookup_files.h"
 #include "storage/log/core/log_parts.h"
+#include "storage/log/read/read_check.h"
 #include "storage/segment/timestamp_search.h"
 
 namespace pelton::storage {
@@ -42,6 +43,19 @@ Result<uint64_t> position_of_start(Segment& segment, int64_t log_start, uint64_t
   Result<std::optional<BatchPlace>> place = segment.locate(log_start, end);
   if (!place) return std::unexpected(place.error());
   return *place ? (*place)->position : end;
+}
+
+// Returns the batch at which a search from `offset` and `position` on can start. The record usually follows closely, so
+// only a search that has to continue gets a long range.
+Result<std::optional<CheckedBatch>> checked_start(Log::Parts& log, size_t index, int64_t offset, uint64_t position) {
+  Segment& segment = log.segments[index];
+  const auto entry = segment.offset_index().last_before(segment.path(kOffsetIndexSuffix), position + 1);
+  if (!entry && entry.error().code != EBADMSG) return std::unexpected(entry.error());
+  const bool has_entry = entry && *entry && (*entry)->offset > offset;
+  const Result<bool> is_right = has_entry ? segment.verify(**entry) : false;
+  if (!is_right) return std::unexpected(is_right.error());
+  const bool continues = !*is_right && offset > std::max(segment.base_offset(), log.offsets.start());
+  return locate_checked(log, index, *is_right ? (*entry)->offset : offset, continues ? 1 << 20 : 16 << 10);
 }
 
 // Largest timestamp among the batches of a segment below `end`, and its batch's last offset. The time index
@@ -163,11 +177,15 @@ Result<std::optional<TimestampSearch>, ErrorCode> LogReader::search_timestamp(in
     if (i + 1 < log_.segments.size() && segment.removed()) continue;
     if (!largest) return unreadable(segment, largest.error());
     Result<uint64_t> by_time = segment.position_for_timestamp(timestamp);
-    Result<uint64_t> start = position_of_start(segment, std::max(log_.offsets.start(), searched_to), end);
     if (!by_time) return unreadable(segment, by_time.error());
+    auto start = checked_start(log_, i, std::max(log_.offsets.start(), searched_to), *by_time);
     if (!start) return unreadable(segment, start.error());
-    auto search = make_search(segment, std::max(*by_time, *start), end, timestamp);
+    if (!*start) continue;
+    const ScanCursor& intact = (*start)->end;
+    end = std::min(end, intact.position);
+    auto search = make_search(segment, std::min(std::max(*by_time, (*start)->place.position), end), end, timestamp);
     if (!search) return std::unexpected(search.error());
+    search->segment_end = std::min(search->segment_end, intact.next_offset);
     return std::move(*search);
   }
   return std::nullopt;
@@ -200,10 +218,11 @@ Result<std::optional<TimestampSearch>, ErrorCode> LogReader::search_max_timestam
       candidates.erase(holder);
       continue;
     }
-    Result<std::optional<BatchPlace>> place = segment.locate(holder->largest.offset, holder->end);
-    if (!place) return unreadable(segment, place.error());
-    if (!*place) return std::nullopt;
-    Result<bool> any = has_records(log_.files, segment, **place);
+    const auto found = locate_checked(log_, log_.segments.index_of(segment.base_offset()), holder->largest.offset, 0);
+    if (!found) return unreadable(segment, found.error());
+    if (!*found || (*found)->place.position >= holder->end) return std::nullopt;
+    const BatchPlace& place = (*found)->place;
+    Result<bool> any = has_records(log_.files, segment, place);
     if (!any) return unreadable(segment, any.error());
     if (!*any && !holder->of_records) {
       Result<TimeIndexEntry> entry = largest_of_records(log_.files, segment, log_.offsets.start(), holder->end);
@@ -212,8 +231,7 @@ Result<std::optional<TimestampSearch>, ErrorCode> LogReader::search_max_timestam
       holder->of_records = true;
       continue;
     }
-    auto search =
-        make_search(segment, (*place)->position, (*place)->position + (*place)->size, holder->largest.timestamp);
+    auto search = make_search(segment, place.position, place.position + place.size, holder->largest.timestamp);
     if (!search) return std::unexpected(search.error());
     return std::move(*search);
   }

@@ -5,4 +5,5 @@ sources = files(
   'log_read.cc',
   'log_timestamps.cc',
   'offset_order.cc',
+  'read_check.cc',
 )

@@ -179,6 +179,7 @@ ErrorCode Log::Parts::queue_batch(const proto::BatchView& batch, AppendOrigin or
   // Nothing is counted in when it fails.
   Status noted = segment.note_append(batch, config.index_interval_bytes);
   if (!noted) return fail_with(noted.error());
+  segment.checked.note_append({position, std::max(offsets.next(), segment.base_offset())}, storage.loop.now_ns());
   if (batch.has_producer_id()) {
     const size_t known = producers.table_at(*this, now_ms, historic).size();
     auto completed = producers.apply(batch, segment, position);

@@ -1,0 +1,237 @@
+#include "storage/log/read/read_check.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <memory>
+#include <string>
+#include <tuple>
+#include <utility>
+#include <vector>
+
+#include "reactor/net/read_ahead.h"
+#include "storage/file/disk_job.h"
+#include "storage/file/lookup_files.h"
+#include "storage/log/core/log_parts.h"
+#include "storage/segment/range_check.h"
+
+namespace pelton::storage {
+
+// What a segment needs once a client reads more than its latest appends.
+struct ReadChecks {
+  struct Pending {
+    uint64_t begin = 0;
+    uint64_t end = 0;
+    std::string queue;
+  };
+
+  std::vector<Pending> pending;
+  std::vector<std::pair<int64_t, int64_t>> unreported;  // A check may outlive the log, so the next read reports these.
+  uint64_t requested_end = 0;                           // The kernel has been asked to read ahead up to here.
+  // A check has failed without a result. Reads that need one get its error for a moment.
+  SysError failure;
+  uint64_t failure_until_ns = 0;
+};
+
+namespace {
+
+// This bounds a check, and so the wait of a reader. A slice may end early once it has this size.
+constexpr uint64_t kMaxCheckBytes = uint64_t{8} << 20;
+constexpr uint64_t kMinCheckAheadBytes = uint64_t{128} << 10;
+// The kernel's readahead may load this much after the range of a check.
+constexpr uint64_t kReadAheadReach = uint64_t{16} << 20;
+
+class ReadCheck {
+ public:
+  using Run = CheckedRuns::Run;
+  using Located = Result<std::optional<CheckedBatch>>;
+
+  ReadCheck(Log::Parts& log, size_t index, FileFd file)
+      : log_(log),
+        segment_(log.segments[index]),
+        file_(file),
+        file_end_{.position = segment_.file_end(),
+                  .next_offset = log.segments.end_of(index, log.offsets.file_end().offset)},
+        now_ns_(log.storage.loop.now_ns()) {}
+
+  Located locate(int64_t offset, uint64_t max_bytes, std::optional<BatchPlace> known) {
+    // The lookup that has missed a page has loaded others without a check.
+    if (log_.storage.files->take_miss(file_)) segment_.had_miss = true;
+    if (std::exchange(segment_.had_miss, false)) forget();
+    for (;;) {
+      report();
+      const Run* run = segment_.checked.floor(offset);
+      Status checked;
+      if (run == nullptr || offset >= run->end.next_offset || (run->error != 0 && now_ns_ >= run->fresh_until_ns)) {
+        checked = check_for_reader(offset, max_bytes);
+      } else if (run->error != 0) {
+        return sys_error(run->error);
+      } else {
+        const Result<std::optional<BatchPlace>> place = known ? known : locate_in(*run, offset);
+        if (!place) return std::unexpected(place.error());
+        if (!*place) return std::nullopt;
+        const BatchPlace batch = place->value_or(BatchPlace{});
+        const uint64_t wanted_end = batch.position + std::max<uint64_t>(max_bytes, batch.size);
+        const uint64_t needed_end = std::min(wanted_end, batch.position + kMaxCheckBytes);
+        if (!is_cached(*run, batch.position, wanted_end)) {
+          forget();
+        } else if (run->end.position < needed_end && may_grow(*run)) {
+          checked = check_for_reader(run->end.next_offset, needed_end - run->end.position);
+        } else {
+          const CheckedBatch found{batch, run->end};
+          check_ahead(*run, batch.position, wanted_end);
+          return found;
+        }
+      }
+      if (!checked) return std::unexpected(checked.error());
+    }
+  }
+
+ private:
+  [[nodiscard]] Io& io() const { return log_.storage.loop.io(); }
+  void forget() { segment_.checked.forget(file_end_, now_ns_); }
+
+  ReadChecks& checks() {
+    if (!segment_.read_checks) segment_.read_checks = std::make_shared<ReadChecks>();
+    return *segment_.read_checks;
+  }
+
+  void report() {
+    if (!segment_.read_checks) return;
+    for (const auto& [begin, end] : std::exchange(checks().unreported, {})) log_.observer.report_damage({begin, end});
+  }
+
+  Result<std::optional<BatchPlace>> locate_in(const Run& run, int64_t offset) {
+    const auto place = segment_.locate(offset, std::min(run.end.position, segment_.written()), run.begin.position);
+    // The offset lies in a gap, and the reader must not pass the damaged batch after it.
+    if (place && !*place && run.end.position < file_end_.position) return sys_error(EBADMSG);
+    return place;
+  }
+
+  bool is_cached(const Run& run, uint64_t begin, uint64_t end) {
+    end = std::min({end, run.end.position, file_end_.position, now_ns_ < run.fresh_until_ns ? run.fresh_from : end});
+    return begin >= end || segment_.cached.contains(io(), {file_, begin, end - begin}, now_ns_);
+  }
+
+  // Returns whether unchecked bytes follow the run.
+  [[nodiscard]] bool may_grow(const Run& run) const {
+    const Run* next = segment_.checked.after(&run);
+    return run.end.position < file_end_.position &&
+           (next == nullptr ||
+            (next->begin.position > run.end.position && next->begin.next_offset > run.end.next_offset));
+  }
+
+  // The check of a reader's next slice runs while this one is sent. The disk reads further ahead only for a reader that
+  // comes back quickly, so that many slow ones do not evict each other's pages.
+  void check_ahead(const Run& run, uint64_t begin, uint64_t end) {
+    const uint64_t bytes = std::clamp(end - begin, kMinCheckAheadBytes, kMaxCheckBytes / 2);
+    const bool reads_on = begin >= run.begin.position + (bytes / 2) || end - begin >= kMinCheckAheadBytes;
+    if (!log_.storage.files->in_lookup() || !reads_on || !may_grow(run) || run.end.position >= end + bytes) return;
+    const uint64_t from = run.end.position;
+    const uint64_t ahead =
+        now_ns_ < run.fresh_until_ns ? std::min(begin - run.begin.position, ReadAhead::kFarthest) : 0;
+    std::ignore = start(run.end.next_offset, bytes);
+    uint64_t& requested = checks().requested_end;
+    if (requested < from + bytes || requested > from + (2 * kMaxCheckBytes)) requested = from + bytes;
+    for (; requested + ReadAhead::kStep <= std::min(from + bytes + ahead, file_end_.position);
+         requested += ReadAhead::kStep) {
+      if (!io().cached(file_, requested, ReadAhead::kStep)) io().read_ahead(file_, requested, ReadAhead::kStep);
+    }
+  }
+
+  Status check_for_reader(int64_t offset, uint64_t bytes) {
+    const Result<std::string> queue = start(offset, std::min(bytes, kMaxCheckBytes));
+    if (!queue) return std::unexpected(queue.error());
+    if (queue->empty()) return {};
+    log_.storage.files->work().prioritize(*queue);
+    log_.storage.files->await_work(*queue);
+    return sys_error(EAGAIN);
+  }
+
+  // Finds the places from which a check may reach `offset`. A damaged header confirms no entry, so there are two.
+  Status find_start(RangeCheck& check) {
+    ScanCursor from{.next_offset = segment_.base_offset()};
+    if (const Run* run = segment_.checked.floor(check.offset)) {
+      from = check.offset < run->end.next_offset ? run->begin : run->end;
+    }
+    check.survey.cursor = from;
+    for (int64_t offset = check.offset; offset > from.next_offset && check.entries.size() < 2;) {
+      const Result<OffsetIndexEntry> entry = segment_.offset_index().lookup(segment_.path(kOffsetIndexSuffix), offset);
+      if (!entry && entry.error().code != EBADMSG) return std::unexpected(entry.error());
+      if (!entry || entry->position <= from.position || entry->position >= file_end_.position) break;
+      check.entries.push_back(*entry);
+      offset = entry->offset - 1;
+    }
+    return {};
+  }
+
+  // Returns the queue of the check that covers `offset`. Outside a lookup, the check runs at once and has none.
+  Result<std::string> start(int64_t offset, uint64_t bytes) {
+    if (now_ns_ < checks().failure_until_ns) return std::unexpected(checks().failure);
+    auto check = std::make_shared<RangeCheck>(RangeCheck{.file = file_, .offset = offset, .bytes = bytes});
+    if (const Status found = find_start(*check); !found) return std::unexpected(found.error());
+    const uint64_t begin =
+        check->entries.empty() ? check->survey.cursor.value_or(ScanCursor{}).position : check->entries[0].position;
+    const bool waits = log_.storage.files->in_lookup();
+    for (const ReadChecks::Pending& each : checks().pending) {
+      if (waits && each.begin <= begin && begin <= each.end) return each.queue;
+    }
+    if (const Run* next = segment_.checked.after(segment_.checked.floor(offset));
+        next != nullptr && next->error == 0 &&
+        !is_cached(*next, next->begin.position, begin + bytes + kReadAheadReach)) {
+      forget();
+    }
+    check->pin = SegmentPin(&segment_);
+    check->survey.size = file_end_.position;
+    check->survey.limits = {segment_.base_offset(), file_end_.next_offset, file_end_.next_offset};
+    check->survey.epochs = log_.epochs.history();
+    auto run = [check, &closing = log_.storage.closing](FileSystem& files) { return check->run(files, closing); };
+    auto finish = [check, state = segment_.read_checks, begin, &loop = log_.storage.loop](Status outcome) {
+      std::erase_if(state->pending, [&](const ReadChecks::Pending& each) { return each.begin == begin; });
+      take_result(*check, outcome, state.get(), loop.now_ns());
+    };
+    if (!waits) {
+      finish(run(io().files()));
+      return std::string();
+    }
+    if (log_.home != nullptr && log_.home->scheduler) check->pacer = make_read_pacer(log_.home->scheduler);
+    // Each log directory has a lane for these jobs, so no roll waits behind them. Cached ranges have another one.
+    const bool is_cold = !io().cached(file_, begin, std::min(bytes + 1, file_end_.position - begin));
+    const std::string queue =
+        fmt::format("{}:{}#{}@{}", is_cold ? "reads" : "checks", *log_.directory, segment_.base_offset(), begin);
+    checks().pending.push_back({begin, begin + bytes, queue});
+    log_.storage.files->work().run(queue, &log_.storage, std::move(run), std::move(finish));
+    return queue;
+  }
+
+  static void take_result(const RangeCheck& check, Status outcome, ReadChecks* state, uint64_t now_ns) {
+    Segment& segment = check.pin.segment();
+    if (segment.read_checks.get() != state) return;  // The segment has been truncated.
+    if (!outcome) {
+      state->failure = outcome.error();
+      state->failure_until_ns = now_ns + CheckedRuns::kFreshNs;
+    }
+    for (const Run& run : check.runs) segment.checked.add(run, now_ns);
+    state->unreported.insert(state->unreported.end(), check.damaged.begin(), check.damaged.end());
+  }
+
+  Log::Parts& log_;
+  Segment& segment_;
+  FileFd file_;
+  ScanCursor file_end_;
+  uint64_t now_ns_;
+};
+
+}  // namespace
+
+Result<std::optional<CheckedBatch>> locate_checked(Log::Parts& log, size_t index, int64_t offset, uint64_t max_bytes,
+                                                   std::optional<BatchPlace> known) {
+  Segment& segment = log.segments[index];
+  if (segment.written() == 0) return std::nullopt;
+  const Result<FileFd> file = segment.file();
+  if (!file) return std::unexpected(file.error());
+  return ReadCheck(log, index, *file).locate(std::max(offset, segment.base_offset()), max_bytes, known);
+}
+
+}  // namespace pelton::storage
