@@ -1,8 +1,8 @@
 // A budget that several shards use without a lock. Each shard has a guaranteed amount, and borrows more in chunks from
 // a common pool. A shard that stays within its guarantee writes no shared memory.
 //
-// The loans never exceed the pool, and a loan is never revoked. A caller checks limit() before it records its usage,
-// so shards that compete for the rest of the pool can each exceed their limit by one request.
+// A loan is never revoked, so the loans exceed the pool only after that has shrunk. A caller checks limit() before it
+// records its usage, so shards that compete for the rest of the pool can each exceed their limit by one request.
 #pragma once
 
 #include <algorithm>
@@ -24,19 +24,25 @@ class alignas(64) SharedBudget {
     size_t cover_percent = 100;
   };
 
-  explicit SharedBudget(const Terms& terms) : terms_(terms), free_(terms.pool) {}
+  explicit SharedBudget(const Terms& terms) : terms_(terms), scarce_above_(terms.pool - terms.max_loan) {}
 
   // Returns whether loans have lowered the limit of any shard at some time since the previous call.
   bool poll_scarcity() { return scarce_.exchange(false) || is_scarce(); }
+  // A restricted budget gives its accounts 1/4 of their limits. The end of a restriction wakes no waiter.
+  void set_restricted(bool restricted) { restricted_.store(restricted, std::memory_order_relaxed); }
+  [[nodiscard]] bool is_restricted() const { return restricted_.load(std::memory_order_relaxed); }
 
  private:
   friend class BudgetAccount;
 
-  [[nodiscard]] bool is_scarce() const { return free_.load(std::memory_order_relaxed) < terms_.max_loan; }
+  [[nodiscard]] size_t lent() const { return lent_.load(std::memory_order_relaxed); }
+  [[nodiscard]] bool is_scarce() const { return lent() > scarce_above_.load(std::memory_order_relaxed); }
 
-  const Terms terms_;
-  std::atomic<size_t> free_;
+  const Terms terms_;  // Accounts begin with these terms.
+  std::atomic<size_t> scarce_above_;
+  std::atomic<size_t> lent_ = 0;
   std::atomic<bool> scarce_ = false;  // A loan was returned while the pool was scarce.
+  std::atomic<bool> restricted_ = false;
   std::atomic<uint64_t> shortages_ = 0;
 };
 
@@ -54,13 +60,25 @@ class BudgetAccount {
     terms_ = budget.terms_;
     budget_ = &budget;
   }
+  // Takes the terms of `resized`, and keeps drawing from the same pool. Every account of the budget must follow.
+  void resize(const SharedBudget& resized) {
+    terms_ = resized.terms_;
+    budget_->scarce_above_.store(terms_.pool - terms_.max_loan, std::memory_order_relaxed);
+    adjust_loan();
+  }
 
   [[nodiscard]] size_t used() const { return used_; }
   [[nodiscard]] size_t max_limit() const { return terms_.guaranteed + terms_.max_loan; }
   // Returns the amount that this shard can use now, including the amount that it already uses.
-  [[nodiscard]] size_t limit() const {
+  [[nodiscard]] size_t limit() const { return is_restricted() ? unrestricted_limit() / 4 : unrestricted_limit(); }
+  [[nodiscard]] bool is_restricted() const { return budget_ != nullptr && budget_->is_restricted(); }
+  [[nodiscard]] size_t unrestricted_limit() const {
     if (terms_.max_loan == 0) return terms_.guaranteed;
-    return terms_.guaranteed + std::min(terms_.max_loan, loan_ + budget_->free_.load(std::memory_order_relaxed));
+    return terms_.guaranteed + std::min(terms_.max_loan, loan_ + unlent(budget_->lent()));
+  }
+  // Returns the part of the pool that all shards together have borrowed.
+  [[nodiscard]] double pool_fill() const {
+    return terms_.pool == 0 ? 0 : static_cast<double>(budget_->lent()) / static_cast<double>(terms_.pool);
   }
 
   // The usage may exceed the limit.
@@ -73,7 +91,7 @@ class BudgetAccount {
 
   // Call this after rejecting a request. It has no effect unless the loans of other shards have lowered the limit.
   void report_shortage() {
-    if (limit() < max_limit()) budget_->shortages_.fetch_add(1, std::memory_order_relaxed);
+    if (unrestricted_limit() < max_limit()) budget_->shortages_.fetch_add(1, std::memory_order_relaxed);
   }
   // Returns whether this shard has a loan, and a shortage has been reported since the previous call.
   bool poll_shortage() {
@@ -84,6 +102,8 @@ class BudgetAccount {
   }
 
  private:
+  [[nodiscard]] size_t unlent(size_t lent) const { return terms_.pool - std::min(terms_.pool, lent); }
+
   [[nodiscard]] size_t wanted_loan() const {
     const size_t covered = used_ * terms_.cover_percent / 100;
     if (covered <= terms_.guaranteed) return 0;
@@ -95,14 +115,14 @@ class BudgetAccount {
     const size_t wanted = wanted_loan();
     if (wanted < loan_) {
       if (budget_->is_scarce()) budget_->scarce_.store(true, std::memory_order_relaxed);
-      budget_->free_.fetch_add(loan_ - wanted, std::memory_order_relaxed);
+      budget_->lent_.fetch_sub(loan_ - wanted, std::memory_order_relaxed);
       loan_ = wanted;
     }
     while (loan_ < wanted) {
-      size_t available = budget_->free_.load(std::memory_order_relaxed);
-      if (available == 0) return;
-      const size_t taken = std::min(available, wanted - loan_);
-      if (budget_->free_.compare_exchange_weak(available, available - taken, std::memory_order_relaxed)) loan_ += taken;
+      size_t lent = budget_->lent();
+      const size_t taken = std::min(unlent(lent), wanted - loan_);
+      if (taken == 0) return;
+      if (budget_->lent_.compare_exchange_weak(lent, lent + taken, std::memory_order_relaxed)) loan_ += taken;
     }
   }
 

@@ -11,6 +11,7 @@
 #include "broker/api/services/services.h"
 #include "broker/control/cluster/membership_status.h"
 #include "broker/coordinator/group/group_shard.h"
+#include "broker/coordinator/runtime/memory_report.h"
 #include "broker/coordinator/share_state/share_state_shard.h"
 #include "broker/coordinator/transaction/transaction_shard.h"
 #include "broker/core/config/log_dir_paths.h"
@@ -86,15 +87,8 @@ void check_listeners(const BrokerShard& here, ProblemList& problems) {
   }
 }
 
-struct CoordinatorTerms {
-  std::string_view memory_code;
-  std::string_view memory;
-  std::string_view rejected;
-  std::string_view setting;
-};
-
 template <class Coordinators>
-void check_coordinators(const BrokerShard& here, const Coordinators& host, const CoordinatorTerms& terms,
+void check_coordinators(const BrokerShard& here, const Coordinators& host, const MemoryTerms& terms,
                         ProblemList& problems) {
   const coordinator::CoordinatorShard::Options& options = host.coordinators().options();
   for (const auto& [index, failure] : host.coordinators().load_failures()) {
@@ -104,12 +98,8 @@ void check_coordinators(const BrokerShard& here, const Coordinators& host, const
                              options.topic, index, options.keys, failure, options.contents));
   }
   const MemoryGauge& memory = host.memory();
-  if (!uses_percent(memory.used(), memory.limit(), 90)) return;
-  // A request is rejected when it does not fit, so the usage may stay just below the limit.
-  const bool exhausted = uses_percent(memory.used(), memory.limit(), 99);
-  problems.add({terms.memory_code, exhausted},
-               fmt::format("Shard {} uses {} of its {}. At the limit, it rejects {}. Raise {}.", here.shard.id(),
-                           exhausted ? "all" : "over 90%", terms.memory, terms.rejected, terms.setting));
+  if (memory.fill() < MemoryGauge::kWarningFill) return;
+  problems.add({terms.code, memory.is_full()}, describe_memory(memory, terms, here.shard.id()));
 }
 
 std::string_view backlog_remedy(storage::DiskWork kind) {
@@ -187,6 +177,7 @@ void check_process(const BrokerShard& here, ProblemList& problems) {
                  "Background work is not paced, because pelton.disk.step.us is -1, so it can delay producers. Remove "
                  "that setting when the work is no longer urgent.");
   }
+  if (here.services->groups.memory().is_restricted()) problems.add({"process_memory", true}, kProcessMemoryText);
   const storage::ProducerBudget& producers = *here.storage.producer_budget;
   if (!producers.admits(producers.typical_count())) {
     problems.add({"producer_memory", true},
@@ -198,14 +189,9 @@ void check_process(const BrokerShard& here, ProblemList& problems) {
 
 void check_shard(const BrokerShard& here, ProblemList& problems) {
   const Services& services = *here.services;
-  check_coordinators(here, services.groups,
-                     {"group_memory", "group memory", "new members and offsets", "pelton.groups.max.bytes"}, problems);
-  check_coordinators(
-      here, services.transactions,
-      {"transaction_memory", "transaction memory", "new transactional IDs", "pelton.transactions.max.bytes"}, problems);
-  check_coordinators(here, services.share_states,
-                     {"share_memory", "memory for share groups", "new delivery state", "pelton.groups.max.bytes"},
-                     problems);
+  check_coordinators(here, services.groups, kGroupMemory, problems);
+  check_coordinators(here, services.transactions, kTransactionMemory, problems);
+  check_coordinators(here, services.share_states, kShareMemory, problems);
   const RequestMemory& requests = services.connections.memory();
   if (uses_percent(requests.used_bytes(), requests.limit_bytes(), 90)) {
     problems.add({"request_memory", false},

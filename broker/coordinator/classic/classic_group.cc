@@ -39,6 +39,7 @@ ClassicGroup::ClassicGroup(SessionOwner& sessions, MemoryGauge& memory, std::str
       state_timestamp_(now_ms),
       charge_(memory) {
   constexpr size_t kTimers = 2 * sizeof(Timer) + 64;  // what its owner keeps beside it
+  charge_.attribute_to(this->id());
   charge_.set(sizeof(ClassicGroup) + kTimers + kNodeBytes + 2 * this->id().size());
 }
 

@@ -101,7 +101,7 @@ bool ClassicGroups::memory_admits(const Entry* group, const JoinGroupRequest& re
   } else {
     bytes -= std::min(bytes, member->protocol_bytes());
   }
-  return memory_.admits(bytes);
+  return memory_.admits(bytes, groups_.is_new(request.group_id));
 }
 
 void ClassicGroups::join_new(Entry& group, const Join& join) {

@@ -74,7 +74,8 @@ Status ConsumerGroups::update_member(Group& group, std::string_view member_id, c
   // A subscription is stored in the member and, if no other member has it, once more in the group.
   size_t growth = 2 * (std::max(metadata.memory_bytes(), before.memory_bytes()) - before.memory_bytes());
   if (old == nullptr) growth += sizeof(Member) + id.size();
-  if (!memory_.admits(growth + bytes_of_new_topics(group, delta))) return modern::out_of_group_memory();
+  growth += bytes_of_new_topics(group, delta);
+  if (!memory_.admits(growth, groups_.is_new(group.id()))) return modern::out_of_group_memory();
 
   const bool resubscribes = changes_target(group, before, metadata, config().assignors.front());
   const std::string_view reason = old == nullptr ? "member_joined"

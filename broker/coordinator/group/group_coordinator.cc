@@ -30,6 +30,7 @@ void GroupCoordinator::topics_changed(const TopicChanges& changes) {
 }
 
 void GroupCoordinator::loaded() {
+  memory_.accept_usage();
   for (GroupProtocol* protocol : protocols_) protocol->loaded();
   start_expiry_timer();
   // Topics may have been deleted before their groups' offsets were. In a cluster, the expiry check finds them.

@@ -217,7 +217,7 @@ class GroupCoordinator final : public coordinator::StateMachine, public GroupOwn
   coordinator::RecordWriter& writer_;
   MemoryGauge& memory_;
   const TopicDirectory& directory_;
-  GroupMap all_groups_;
+  GroupMap all_groups_{[this](std::string_view id) { return offsets_.find(id) != nullptr; }};
   ClassicGroups groups_;
   OffsetStore offsets_;
   CommittedOffsets committed_offsets_{offsets_, environment_};

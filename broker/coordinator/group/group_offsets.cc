@@ -171,7 +171,9 @@ std::optional<ErrorCode> GroupCoordinator::prepare_commit(const OffsetCommit& co
       return ErrorCode::kUnknownServerError;
     }
   }
-  return memory_.admits(progress.growth) ? ErrorCode::kNone : ErrorCode::kCoordinatorLoadInProgress;
+  // A group without offsets counts as new even if it has joined, because a join takes little memory.
+  const bool is_new = offsets_.find(commit.group_id) == nullptr;
+  return memory_.admits(progress.growth, is_new) ? ErrorCode::kNone : ErrorCode::kCoordinatorLoadInProgress;
 }
 
 }  // namespace pelton::broker::group

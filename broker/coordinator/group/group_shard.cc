@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "broker/coordinator/runtime/memory_report.h"
 #include "broker/core/config/shared_budgets.h"
 #include "broker/core/metadata/well_known.h"
 #include "broker/core/shard/broker_shard.h"
@@ -74,6 +75,8 @@ void GroupShard::complete_transaction(int32_t partition, const coordinator::Mark
                                                             coordinator::continue_with(std::move(done)));
 }
 
+void GroupShard::on_config_changed() { memory_.resize(shared_budgets(here_.config, here_.shard.count()).groups); }
+
 void GroupShard::on_catalog_applied(BrokerShard& here) {
   constexpr size_t kMaxPendingCatalogs = 256;
   coordinators_.follow_catalog();
@@ -108,9 +111,8 @@ bool GroupShard::exists(std::string_view name, Uuid id) const {
 void GroupShard::memory_is_short() {
   uint64_t passed_over = 0;
   if (!short_log_.allow(here_.shard.loop().now_ns(), passed_over)) return;
-  log_warn("Groups use {} bytes of memory on shard {} and the limit is {}: rejecting new members and offsets; delete "
-           "unused groups, or raise pelton.groups.max.bytes and restart the broker ({} similar messages suppressed)",
-           memory_.used(), here_.shard.id(), memory_.limit(), passed_over);
+  log_warn("Rejected a group request because of its memory limit. {} ({} similar messages suppressed)",
+           describe_memory(memory_, kGroupMemory, here_.shard.id()), passed_over);
   remove_unused_groups();
 }
 

@@ -29,6 +29,7 @@ class GroupShard final : public MetadataListener,
 
   // After the shard's partitions have followed here.catalog.
   void on_catalog_applied(BrokerShard& here) override;
+  void on_config_changed() override;
   // Answers everything that waits; from now on every group is elsewhere.
   void stop() { coordinators_.stop(); }
 

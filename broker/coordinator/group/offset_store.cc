@@ -29,18 +29,32 @@ bool free_offsets(GroupOffsets& offsets, WorkStep& step) {
   return true;
 }
 
+OffsetStore::~OffsetStore() {
+  release();
+  while (!pending_.empty()) end_transaction(pending_.begin()->first, false);
+}
+
+GroupOffsets OffsetStore::release() {
+  for (auto& group : offsets_) recharge(group, 0);
+  return std::exchange(offsets_, {});
+}
+
+void OffsetStore::recharge(GroupOffsets::value_type& group, size_t bytes) {
+  memory_.change(group.first, std::exchange(group.second.bytes, bytes), bytes);
+}
+
 size_t OffsetStore::bytes_of(const CommittedOffset& offset) {
   return kNodeBytes + sizeof(CommittedOffset) + offset.metadata.size();
 }
 
 void OffsetStore::add_topic_use(std::string_view topic) {
-  if (topic_uses_[std::string(topic)]++ == 0) add_bytes(bytes_of_name(topic));
+  if (topic_uses_[std::string(topic)]++ == 0) add_index_bytes(bytes_of_name(topic));
 }
 
 void OffsetStore::remove_topic_use(std::string_view topic) {
   auto uses = topic_uses_.find(topic);
   if (--uses->second > 0) return;
-  take_off_bytes(bytes_of_name(topic));
+  take_off_index_bytes(bytes_of_name(topic));
   topic_uses_.erase(uses);
 }
 
@@ -59,9 +73,8 @@ void OffsetStore::put_into(GroupOffsets& offsets, std::string_view group, std::s
     add_topic_use(topic);
   }
   auto [at, is_new] = in_topic->second.try_emplace(partition);
-  if (!is_new) take_off_bytes(bytes_of(at->second));
+  recharge(*in_group, in_group->second.bytes + bytes - (is_new ? 0 : bytes_of(at->second)));
   at->second = std::move(offset);
-  add_bytes(bytes);
 }
 
 void OffsetStore::erase_from(GroupOffsets& offsets, std::string_view group, std::string_view topic,
@@ -79,11 +92,9 @@ void OffsetStore::erase_from(GroupOffsets& offsets, std::string_view group, std:
     remove_topic_use(in_topic->first);
     in_group->second.erase(in_topic);
   }
-  if (in_group->second.empty()) {
-    bytes += bytes_of_name(in_group->first);
-    offsets.erase(in_group);
-  }
-  take_off_bytes(bytes);
+  const bool was_last = in_group->second.empty();
+  recharge(*in_group, was_last ? 0 : in_group->second.bytes - bytes);
+  if (was_last) offsets.erase(in_group);
 }
 
 void OffsetStore::put(std::string_view group, std::string_view topic, int32_t partition,
@@ -97,7 +108,7 @@ void OffsetStore::put_pending(int64_t producer_id, std::string_view group, std::
   put_into(pending, group, topic, partition, std::move(offset));
   const auto& [stored_group, topics] = *pending.find(group);
   if (pending_index_.insert({stored_group, topics.find(topic)->first, partition, producer_id}).second)
-    add_bytes(kPendingKeyBytes);
+    add_index_bytes(kPendingKeyBytes);
 }
 
 void OffsetStore::remove(std::string_view group, std::string_view topic, int32_t partition) {
@@ -106,7 +117,7 @@ void OffsetStore::remove(std::string_view group, std::string_view topic, int32_t
        at = first_pending(group, topic, partition)) {
     auto pending = pending_.find(at->producer_id);
     pending_index_.erase(at);
-    take_off_bytes(kPendingKeyBytes);
+    take_off_index_bytes(kPendingKeyBytes);
     erase_from(pending->second, group, topic, partition);
     if (pending->second.empty()) pending_.erase(pending);
   }
@@ -117,13 +128,12 @@ void OffsetStore::end_transaction(int64_t producer_id, bool committed) {
   if (found == pending_.end()) return;
   GroupOffsets ended = std::move(found->second);
   pending_.erase(found);
-  for (auto& [group, topics] : ended) {
-    size_t bytes = bytes_of_name(group);
+  for (auto& of_group : ended) {
+    auto& [group, topics] = of_group;
     for (auto& [topic, partitions] : topics) {
-      bytes += bytes_of_name(topic);
       remove_topic_use(topic);
       for (auto& [partition, offset] : partitions) {
-        bytes += bytes_of(offset) + kPendingKeyBytes;
+        take_off_index_bytes(kPendingKeyBytes);
         pending_index_.erase({group, topic, partition, producer_id});
         if (!committed) continue;
         // A plain commit made after the transactional one wins.
@@ -132,7 +142,7 @@ void OffsetStore::end_transaction(int64_t producer_id, bool committed) {
         put(group, topic, partition, std::move(offset));
       }
     }
-    take_off_bytes(bytes);
+    recharge(of_group, 0);
   }
 }
 

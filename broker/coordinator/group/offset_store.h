@@ -10,7 +10,6 @@
 #include <set>
 #include <string>
 #include <string_view>
-#include <utility>
 
 #include "broker/coordinator/runtime/memory_gauge.h"
 #include "reactor/base/uuid.h"
@@ -29,7 +28,9 @@ struct CommittedOffset {
 };
 
 using PartitionOffsets = std::map<int32_t, CommittedOffset>;
-using TopicOffsets = std::map<std::string, PartitionOffsets, std::less<>>;
+struct TopicOffsets : std::map<std::string, PartitionOffsets, std::less<>> {
+  size_t bytes = 0;  // The store has charged this much to the group.
+};
 using GroupOffsets = std::map<std::string, TopicOffsets, std::less<>>;
 
 // A position among the offsets of one group. The default is before all of them.
@@ -43,7 +44,10 @@ bool free_offsets(GroupOffsets& offsets, WorkStep& step);
 
 class OffsetStore {
  public:
-  explicit OffsetStore(MemoryGauge& memory) : charge_(memory) {}
+  explicit OffsetStore(MemoryGauge& memory) : memory_(memory), index_charge_(memory) {}
+  ~OffsetStore();
+  OffsetStore(const OffsetStore&) = delete;
+  OffsetStore& operator=(const OffsetStore&) = delete;
 
   void put(std::string_view group, std::string_view topic, int32_t partition,
            CommittedOffset offset);
@@ -74,7 +78,7 @@ class OffsetStore {
     return true;
   }
   // Takes the offsets out of a store that is about to be destroyed.
-  GroupOffsets release() { return std::exchange(offsets_, {}); }
+  GroupOffsets release();
   bool has_pending(std::string_view group, std::string_view topic, int32_t partition) const;
   bool has_pending(std::string_view group) const;
   // Returns null if the producer's transaction has no offsets here.
@@ -114,10 +118,12 @@ class OffsetStore {
                   int32_t partition);
   void add_topic_use(std::string_view topic);
   void remove_topic_use(std::string_view topic);
-  void add_bytes(size_t bytes) { charge_.set(charge_.bytes() + bytes); }
-  void take_off_bytes(size_t bytes) { charge_.set(charge_.bytes() - bytes); }
+  void recharge(GroupOffsets::value_type& group, size_t bytes);
+  void add_index_bytes(size_t bytes) { index_charge_.set(index_charge_.bytes() + bytes); }
+  void take_off_index_bytes(size_t bytes) { index_charge_.set(index_charge_.bytes() - bytes); }
 
-  MemoryCharge charge_;
+  MemoryGauge& memory_;
+  MemoryCharge index_charge_;  // It covers pending_index_ and topic_uses_.
   GroupOffsets offsets_;
   std::map<int64_t, GroupOffsets> pending_;  // by producer id
   std::set<PendingKey> pending_index_;       // It has one entry for each offset in pending_.

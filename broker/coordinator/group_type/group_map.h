@@ -19,6 +19,13 @@ namespace pelton::broker::group {
 
 class GroupMap {
  public:
+  using HasOffsets = std::function<bool(std::string_view id)>;
+
+  explicit GroupMap(HasOffsets has_offsets = [](std::string_view) { return false; })
+      : has_offsets_(std::move(has_offsets)) {}
+
+  // An empty group is deleted before a group of another type takes its id, but its offsets stay.
+  bool is_new(std::string_view id) const { return find(id) == nullptr && !has_offsets_(id); }
   Group* find(std::string_view id) const {
     auto found = groups_.find(id);
     return found == groups_.end() ? nullptr : found->second.get();
@@ -54,6 +61,7 @@ class GroupMap {
   GroupTasks& tasks() { return tasks_; }
 
  private:
+  const HasOffsets has_offsets_;
   std::map<std::string, std::unique_ptr<Group>, std::less<>> groups_;
   GroupTasks tasks_;
 };

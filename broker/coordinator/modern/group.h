@@ -60,6 +60,7 @@ class ModernGroup : public group::Group {
 
   ModernGroup(std::string group_id, Listener<Traits>& listener, MemoryGauge& memory)
       : group::Group(kType, std::move(group_id)), listener_(listener), memory_(memory), charge_(memory) {
+    charge_.attribute_to(id());
     charge_.set(sizeof(typename Traits::Group) + 2 * id().size() + kNodeBytes);
   }
 

@@ -133,7 +133,7 @@ Status ShareGroups::update_member(const Group* group, const Request& request, co
     growth += Group::kTopicBytes + 2 * name.size();
     if (const TopicInfo* topic = catalog().find(name)) growth += topic->partitions.size() * Group::kPartitionBytes;
   }
-  if (!memory_.admits(growth)) return modern::out_of_group_memory();
+  if (!memory_.admits(growth, groups_.is_new(request.group_id))) return modern::out_of_group_memory();
 
   RecordBuffer records;
   add_member_metadata(records, request.group_id, request.member_id, metadata);

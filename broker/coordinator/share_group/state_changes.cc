@@ -155,7 +155,7 @@ void ShareGroups::alter_offsets(std::string_view group_id, std::vector<Partition
     if (group == nullptr || !has_partition(group->state_partitions().initialized, call.topic_id, call.partition))
       growth += Group::kPartitionBytes;
   }
-  if (!memory_.admits(growth)) return done(modern::out_of_group_memory(), {});
+  if (!memory_.admits(growth, groups_.is_new(group_id))) return done(modern::out_of_group_memory(), {});
   // The new state epoch fences the partition leaders that still hold the previous state.
   begin_initialization(group_id, std::move(calls), true, true, std::move(done));
 }

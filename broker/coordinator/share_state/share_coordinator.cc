@@ -133,9 +133,8 @@ StateResult ShareCoordinator::admit(const StateCall& call, const StoredState* st
     return {ErrorCode::kUnknownTopicOrPartition, "This server does not host this topic-partition."};
   }
   if (call.operation == StateOperation::kWrite) return admit_ranges(call.state, *stored);
-  // New share partitions leave 1/4 of the memory to the ranges of the existing ones.
   const bool is_new = call.operation == StateOperation::kInitialize && stored == nullptr;
-  if (is_new && !memory_.admits(StateTable::bytes_for(call.key) + memory_.limit() / 4)) return out_of_state_memory();
+  if (is_new && !memory_.admits(StateTable::bytes_for(call.key), is_new)) return out_of_state_memory();
   return {};
 }
 
@@ -144,9 +143,7 @@ StateResult ShareCoordinator::admit(const StateCall& call, const StoredState* st
 StateResult ShareCoordinator::admit_ranges(const ShareState& change, const StoredState& stored) {
   const size_t before = stored.ranges.size();
   const size_t growth = 2 * change.batches.size();
-  if (before + growth <= kMaxRanges && memory_.used() + growth * StateTable::kBytesPerRange <= memory_.limit()) {
-    return {};
-  }
+  if (before + growth <= kMaxRanges && growth * StateTable::kBytesPerRange <= memory_.room()) return {};
   StateRanges merged = stored.ranges;
   merged.merge(change.batches, std::max(change.start_offset, stored.start_offset));
   if (merged.size() <= before) return {};
@@ -200,6 +197,7 @@ bool ShareCoordinator::replay(const coordinator::ReplayedRecord& record) {
 }
 
 void ShareCoordinator::loaded() {
+  memory_.accept_usage();
   committed_end_ = table_.end();
   cleaner_.start();
 }

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "broker/coordinator/runtime/memory_report.h"
 #include "broker/core/config/shared_budgets.h"
 #include "broker/core/metadata/well_known.h"
 #include "broker/core/shard/broker_shard.h"
@@ -28,6 +29,10 @@ ShareStateShard::ShareStateShard(BrokerShard& here)
     : here_(here),
       memory_(here.budgets->share_state, this),
       coordinators_(here, share_state_shard_options(here.config.share_state), *this) {}
+
+void ShareStateShard::on_config_changed() {
+  memory_.resize(shared_budgets(here_.config, here_.shard.count()).share_state);
+}
 
 void ShareStateShard::on_catalog_applied(BrokerShard& /*here*/) {
   coordinators_.follow_catalog();
@@ -63,11 +68,8 @@ std::unique_ptr<coordinator::StateMachine> ShareStateShard::make(coordinator::Re
 void ShareStateShard::memory_is_short() {
   uint64_t suppressed = 0;
   if (!memory_log_.allow(here_.shard.loop().now_ns(), suppressed)) return;
-  log_warn(
-      "The delivery state of share groups uses {} bytes of memory on shard {} and the limit is {}: rejecting new "
-      "share partitions from 3/4 of the limit on, and new ranges at the limit; delete unused share groups, or raise "
-      "pelton.groups.max.bytes and restart the broker ({} similar messages suppressed)",
-      memory_.used(), here_.shard.id(), memory_.limit(), suppressed);
+  log_warn("Rejected a share state request because of its memory limit. {} ({} similar messages suppressed)",
+           describe_memory(memory_, kShareMemory, here_.shard.id()), suppressed);
 }
 
 const ShareStateConfig& ShareStateShard::config() const { return here_.config.share_state; }

@@ -23,6 +23,7 @@ class ShareStateShard final : public MetadataListener,
   explicit ShareStateShard(BrokerShard& here);
 
   void on_catalog_applied(BrokerShard& here) override;
+  void on_config_changed() override;
   // Fails everything that waits. Later calls get kNotCoordinator.
   void stop() { coordinators_.stop(); }
 

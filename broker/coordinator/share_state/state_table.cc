@@ -15,6 +15,7 @@ void StateTable::apply(const share::ShareKey& key, const StateRecord& record, in
   StoredState& stored = found->second;
   if (added) {
     stored.key = &found->first;
+    stored.charge.attribute_to(stored.key->group_id);
     ++topics_[key.topic_id];
   }
   // A pruned log may begin with updates whose snapshot is gone. A later snapshot or tombstone replaces their result.

@@ -298,7 +298,7 @@ Status StreamsGroups::write_update(Heartbeat& beat, const MemberMetadata& member
                                   : member_changes || metadata.metadata_hash == beat.group->metadata().metadata_hash
                                       ? "metadata_changed"
                                       : "topics_changed";
-  if (!memory_.admits(growth)) return modern::out_of_group_memory();
+  if (!memory_.admits(growth, groups_.is_new(group_id))) return modern::out_of_group_memory();
   if (!write(records)) return modern::records_too_large();
   beat.group = find(group_id);
   beat.member = beat.group->find(member_id);

@@ -83,10 +83,9 @@ void TransactionCoordinator::when_confirmed(std::string_view id, ErrorCode resul
 // Only a new id or an addition is ever rejected, so that a transaction can always end.
 ErrorCode TransactionCoordinator::admit(std::string_view id, const Entry* entry, const TransactionMetadata& next) {
   if (entry != nullptr && !next.ongoing()) return ErrorCode::kNone;
-  // New ids leave a quarter of the memory to the transactions of the existing ones.
-  size_t bytes =
-      entry == nullptr ? memory_of(id, next) + memory_.limit() / 4 : memory_of(id, next) - entry->charge.bytes();
-  if (!memory_.admits(bytes)) return ErrorCode::kCoordinatorLoadInProgress;
+  const bool is_new = entry == nullptr;
+  const size_t bytes = memory_of(id, next) - (is_new ? 0 : entry->charge.bytes());
+  if (!memory_.admits(bytes, is_new)) return ErrorCode::kCoordinatorLoadInProgress;
   static const std::string headroom(kPrepareHeadroomBytes, ' ');
   records_.clear();
   add_transaction_record(records_, id, next, context_.feature_level());

@@ -112,6 +112,7 @@ bool TransactionCoordinator::replay(const coordinator::ReplayedRecord& record) {
   if (found == entries_.end()) found = entries_.try_emplace(std::string(*id), *this).first;
   Entry& entry = found->second;
   entry.id = found->first;
+  entry.charge.attribute_to(found->first);
   entry.metadata = std::move(*metadata);
   // Each transaction adds 1 to the sequence and more to the offset, so another load in this epoch never lowers it.
   if (!active_) entry.marker_sequence = record.offset;
@@ -150,6 +151,7 @@ size_t TransactionCoordinator::memory_of(std::string_view id, const TransactionM
 // has its own epoch, that marker could end the next one. Committing any record first removes that Complete record.
 void TransactionCoordinator::loaded() {
   active_ = std::make_shared<bool>();
+  memory_.accept_usage();
   uint64_t now_ns = environment_.now_ns();
   std::vector<Entry*> inherited;
   for (auto& [id, entry] : entries_) {

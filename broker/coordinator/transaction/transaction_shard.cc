@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "broker/coordinator/runtime/memory_report.h"
 #include "broker/core/config/shared_budgets.h"
 #include "broker/core/metadata/well_known.h"
 #include "broker/core/shard/broker_shard.h"
@@ -31,6 +32,10 @@ TransactionShard::TransactionShard(BrokerShard& here, coordinator::TransactionCh
       coordinators_(here, transaction_shard_options(here.config.transactions), *this) {}
 
 TransactionShard::~TransactionShard() = default;
+
+void TransactionShard::on_config_changed() {
+  memory_.resize(shared_budgets(here_.config, here_.shard.count()).transactions);
+}
 
 void TransactionShard::on_catalog_applied(BrokerShard&) { coordinators_.follow_catalog(); }
 
@@ -92,11 +97,8 @@ std::unique_ptr<coordinator::StateMachine> TransactionShard::make(coordinator::R
 void TransactionShard::memory_is_short() {
   uint64_t suppressed = 0;
   if (!memory_log_.allow(environment().now_ns(), suppressed)) return;
-  log_warn(
-      "Transactional ids use {} bytes of memory on shard {} and the limit is {}: rejecting new ids from 3/4 of "
-      "the limit on, and new partitions of transactions at the limit; lower transactional.id.expiration.ms or "
-      "raise pelton.transactions.max.bytes, and restart the broker ({} similar messages suppressed)",
-      memory_.used(), here_.shard.id(), memory_.limit(), suppressed);
+  log_warn("Rejected a transaction request because of its memory limit. {} ({} similar messages suppressed)",
+           describe_memory(memory_, kTransactionMemory, here_.shard.id()), suppressed);
 }
 
 const TransactionConfig& TransactionShard::config() const { return here_.config.transactions; }

@@ -27,6 +27,7 @@ class TransactionShard final : public MetadataListener,
   ~TransactionShard();
 
   void on_catalog_applied(BrokerShard& here) override;
+  void on_config_changed() override;
   // Fails everything that waits. Later calls get kNotCoordinator.
   void stop();
 

@@ -56,9 +56,8 @@ constexpr BrokerKey kPeltonTable[] = {
          "Feature levels of a new directory, such as transaction.version=1,group.version=0. The default is the highest "
          "level. Use pelton-cli feature to change them later.",
          text<&B::format_features>),
-    acts("pelton.groups.max.bytes", at_least(kLong, -1), "-1", kLow, kReadOnly,
-         "Memory limit for group members and committed offsets; -1 = 1/8 of the available memory, or 1/16 of a tight "
-         "memory limit.",
+    acts("pelton.groups.max.bytes", at_least(kLong, -1), "-1", kLow, kClusterWide,
+         "Memory limit for group members and committed offsets; -1 = 1/8 of the available memory.",
          number<&B::groups_max_bytes>),
     acts("pelton.io.backend", one_of(kString, "auto,io_uring,epoll"), "auto", kLow, kReadOnly,
          "The kernel interface of the event loops. auto: io_uring if the host allows it, otherwise epoll with a "
@@ -141,9 +140,8 @@ constexpr BrokerKey kPeltonTable[] = {
          "auto: use kernel TLS (kTLS) for sending where possible, so that records go from file to socket without a "
          "copy through user space. off: always encrypt in user space. Per listener: "
          "listener.name.<listener>.pelton.tls.kernel.offload."),
-    acts("pelton.transactions.max.bytes", at_least(kLong, -1), "-1", kLow, kReadOnly,
-         "Memory limit for transactional ids and their partitions; -1 = 1/16 of the available memory, or 1/32 of a "
-         "tight memory limit.",
+    acts("pelton.transactions.max.bytes", at_least(kLong, -1), "-1", kLow, kClusterWide,
+         "Memory limit for transactional ids and their partitions; -1 = 1/8 of the available memory.",
          part<&B::transactions, &TransactionConfig::max_bytes>),
 };
 

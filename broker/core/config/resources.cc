@@ -227,8 +227,8 @@ MemoryBudgets memory_budgets(const BrokerConfig& config, size_t shards, const Ho
   set_request_budgets(config, shards, budgets);
   budgets.kept_buffers = fixed_per_shard(8 * kMebibyte, 32);
   budgets.io_buffers = fixed_per_shard(17 * kMebibyte, 24);
-  budgets.groups = configured(config.groups_max_bytes, memory / (tight ? 16 : 8));
-  budgets.transactions = configured(config.transactions.max_bytes, memory / (tight ? 32 : 16));
+  budgets.groups = configured(config.groups_max_bytes, memory / 8);
+  budgets.transactions = configured(config.transactions.max_bytes, memory / 8);
   budgets.producers = configured(config.producers_max_bytes, memory / 8);
   budgets.share_partitions = memory / 8;
   budgets.leader_responses = configured(config.cluster.leader_response_bytes, memory / (tight ? 16 : 8));

@@ -10,7 +10,7 @@ namespace {
 
 constexpr size_t kGuaranteedCoordinatorBytes = size_t{1} << 20;
 constexpr size_t kGuaranteedSessionBytes = size_t{16} << 10;
-// The transaction and share coordinators keep the last 1/4 of their limit for existing keys.
+// The coordinators keep the last 1/4 of their limit for established keys.
 constexpr size_t kCoverLastQuarter = 134;
 // Backpressure begins at half of the limit.
 constexpr size_t kCoverSecondHalf = 200;
@@ -63,7 +63,7 @@ SharedBudgets shared_budgets(const BrokerConfig& config, size_t shards, const Ho
           .read_buffers = traffic_budget(shards, equal.read_buffers, largest.read_buffers),
           .request_memory = traffic_budget(shards, equal.request_memory, largest.request_memory),
           .large_responses = large_response_budget(equal, largest),
-          .groups = state_budget(shards, equal.groups, kGuaranteedCoordinatorBytes),
+          .groups = state_budget(shards, equal.groups, kGuaranteedCoordinatorBytes, kCoverLastQuarter),
           .share_state = state_budget(shards, equal.groups / 2, kGuaranteedCoordinatorBytes, kCoverLastQuarter),
           .transactions = state_budget(shards, equal.transactions, kGuaranteedCoordinatorBytes, kCoverLastQuarter),
           .session_slots = state_budget(shards, slots, slots > 0 && slots < kMaxEqualShares ? 1 : 0),

@@ -326,7 +326,7 @@ void write_groups(MetricText& out, Shards shards, const ReadableRanges& ranges) 
   per_shard(out, shards, [](const ShardSample& s) { return s.groups.count; });
   out.gauge("pelton_group_memory_bytes", "Memory used by group members and committed offsets.");
   per_shard(out, shards, [](const ShardSample& s) { return s.group_memory_used; });
-  out.gauge("pelton_group_memory_limit_bytes", "Group memory limit. Above it, new members and offsets are rejected.");
+  out.gauge("pelton_group_memory_limit_bytes", "Group memory limit. New groups are rejected from 3/4 of it.");
   per_shard(out, shards, [](const ShardSample& s) { return s.group_memory_limit; });
   out.counter("pelton_group_requests_turned_away_total",
               "Group requests rejected because the group memory limit was reached.");
@@ -371,6 +371,16 @@ void write_transactions(MetricText& out, Shards shards) {
   out.counter("pelton_transaction_requests_rejected_total",
               "Transaction requests rejected because the transaction memory limit was reached.");
   per_shard(out, shards, [](const ShardSample& s) { return s.transaction_requests_rejected; });
+}
+
+void write_memory_fills(MetricText& out, Shards shards) {
+  out.gauge("pelton_coordinator_memory_fill_ratio",
+            "Used part of the memory for new groups, transactional ids or share partitions, which are rejected at 1.");
+  for (const ShardSample* shard : shards) {
+    const fmt::format_int id(shard->shard);
+    for (const auto& [budget, fill, prefix] : shard->memory_fills)
+      out.sample({{"shard", id.c_str()}, {"budget", budget}, {"largest_prefix", prefix}}, fill);
+  }
 }
 
 void write_shared(MetricText& out, Shards shards) {
@@ -444,6 +454,7 @@ std::string metrics_page(Shards shards, const ProcessFacts& facts, std::span<con
   write_groups(out, shards, ranges);
   write_share_metrics(out, shards, ranges);
   write_transactions(out, shards);
+  write_memory_fills(out, shards);
   return out.take();
 }
 

@@ -71,6 +71,13 @@ void ShardSampler::begin(BrokerShard& here) {
   sample_.share_state_memory_used = share_memory.used();
   sample_.share_state_memory_limit = share_memory.limit();
   sample_.share_state_requests_rejected = share_memory.turned_away();
+  // The prefix is omitted below the warning level, so that a healthy broker keeps the same series.
+  const auto fill_of = [](std::string_view budget, const MemoryGauge& gauge) {
+    const double fill = gauge.fill();
+    return MemoryFillSample{budget, fill, fill < MemoryGauge::kWarningFill ? "" : gauge.largest_prefix().text};
+  };
+  sample_.memory_fills = {fill_of("groups", group_memory), fill_of("transactions", memory),
+                          fill_of("share_state", share_memory)};
   if (sample_.shard == kCatalogShard) take_process(here);
   sample_.delayed_fetches = here.delayed_fetches;
   sample_.delayed_produces = here.delayed_produces;

@@ -87,6 +87,12 @@ struct ProcessSample {
   std::vector<DiskWorkSample> disks;
 };
 
+struct MemoryFillSample {
+  std::string_view budget;  // It is a literal.
+  double fill = 0;
+  std::string largest_prefix;
+};
+
 struct ShardSample {
   ShardId shard = 0;
   ShardCounters counters;
@@ -125,6 +131,7 @@ struct ShardSample {
   uint64_t share_state_memory_used = 0;
   uint64_t share_state_memory_limit = 0;
   uint64_t share_state_requests_rejected = 0;
+  std::array<MemoryFillSample, 3> memory_fills;
   std::optional<ProcessSample> process;  // told by the catalog's shard
   uint64_t fetch_sessions = 0;
   uint64_t fetch_session_partitions = 0;

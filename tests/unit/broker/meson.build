@@ -5,6 +5,7 @@ unit_programs += {
   'files' : [
     'assignor/assignor_test.cc',
     'common/notices_test.cc',
+    'coordinator/memory_gauge_test.cc',
     'controller/catalog_config_changes_test.cc',
     'controller/catalog_snapshot_test.cc',
     'controller/catalog_topic_changes_test.cc',

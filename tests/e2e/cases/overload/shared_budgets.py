@@ -58,14 +58,15 @@ def offsets_and_large_response(context):
 
 @case(brokers=_PELTON)
 def group_total(context):
-    """Offsets fill the budget of 8 shards up to its total, plus 1 MiB for each shard beyond the fourth."""
+    """Offsets fill the budget of 8 shards up to its total, plus 1 MiB for each shard beyond the fourth. The groups
+    first commit one offset, because only established groups can use the last quarter."""
     broker = context.measured(
         {"pelton.shards": 8, "pelton.groups.max.bytes": 16 * _MIB, "offsets.topic.num.partitions": 8}
     )
     with Connection(broker.port, timeout=120) as connection:
         connection.create_topic("t", 50)
         wait_for_coordinators(connection)
-        errors = set().union(*(_commit(connection, f"group-{number}", 50) for number in range(130)))
+        errors = {code for size in (1, 50) for number in range(130) for code in _commit(connection, f"{number}", size)}
     expect_equal(errors, {0, _LOAD_IN_PROGRESS}, "the results of the commits")
     used = metrics.total(metrics.page(broker), "pelton_group_memory_bytes")
     expect(16 * _MIB <= used <= 20 * _MIB, f"groups use {used} bytes")

@@ -35,7 +35,7 @@ TEST(ResourcesTest, WithoutLimitsTheDefaultsStay) {
   EXPECT_EQ(budgets.request_memory, mib(512));
   EXPECT_EQ(budgets.io_buffers, 128U * 136 * 1024);
   EXPECT_EQ(budgets.groups, mib(32'768));
-  EXPECT_EQ(budgets.transactions, mib(16'384));
+  EXPECT_EQ(budgets.transactions, mib(32'768));
   EXPECT_EQ(budgets.compaction_keys, mib(128));
   EXPECT_EQ(budgets.large_response, mib(144));
 }
@@ -78,6 +78,13 @@ TEST(ResourcesTest, AmpleLimitActsLikeAMachineOfThatSize) {
   EXPECT_EQ(budgets.read_buffers, machine.read_buffers);
   EXPECT_EQ(budgets.groups, machine.groups);
   EXPECT_EQ(fitted_to(large_host({}, mib(2048))).socket_request_max_bytes, 104'857'600);
+}
+
+TEST(ResourcesTest, GroupsAndTransactionsKeepTheirShareUnderATightLimit) {
+  const HostLimits host = large_host(2, mib(1024));
+  const MemoryBudgets budgets = memory_budgets(fitted_to(host), 2, host);
+  EXPECT_EQ(budgets.groups, mib(128));
+  EXPECT_EQ(budgets.transactions, mib(128));
 }
 
 TEST(ResourcesTest, QuotaBoundsShardsAndWorkers) {

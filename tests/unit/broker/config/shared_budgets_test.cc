@@ -56,7 +56,7 @@ TEST(SharedBudgets, TotalsHold) {
   EXPECT_EQ(exhaust(budgets.request_memory, 64), 512 * kMiB);
   EXPECT_EQ(exhaust(budgets.groups, 4), 512 * kMiB);
   EXPECT_EQ(exhaust(budgets.groups, 64), (512 + 60) * kMiB);
-  EXPECT_EQ(exhaust(budgets.transactions, 64), (256 + 60) * kMiB);
+  EXPECT_EQ(exhaust(budgets.transactions, 64), (512 + 60) * kMiB);
   EXPECT_EQ(exhaust(budgets.session_slots, 64), 1000U);
 }
 

@@ -73,6 +73,25 @@ TEST_F(MemoryTest, MembersAndOffsetsPastTheLimitAreTurnedAway) {
             ErrorCode::kCoordinatorLoadInProgress);
 }
 
+TEST_F(MemoryTest, AGroupWithOffsetsJoinsAndCommitsBesideLeftoversThatExceedTheLimit) {
+  ASSERT_EQ(commit_offset("g", 0), ErrorCode::kNone);
+  int leftovers = 0;
+  while (commit_offset("app-" + std::to_string(leftovers), 0) == ErrorCode::kNone) ASSERT_LT(++leftovers, 1'000);
+  EXPECT_EQ(small->largest_prefix().text, "app-");
+  EXPECT_EQ(commit_offset("g", 1), ErrorCode::kNone);
+
+  const size_t loaded = small->used();
+  runtime.reset();
+  small.emplace(loaded / 2);
+  start();
+  EXPECT_EQ(small->used(), loaded);
+  EXPECT_EQ(commit_offset("new", 0), ErrorCode::kCoordinatorLoadInProgress);
+  EXPECT_EQ(commit_offset("g", 2), ErrorCode::kNone);
+  stable_group();
+  EXPECT_EQ(join({.protocols = {{"range", std::string(loaded / 2, 'x')}}}).error,
+            ErrorCode::kCoordinatorLoadInProgress);
+}
+
 TEST_F(MemoryTest, ReliefTakesGroupsThatNobodyUses) {
   for (int i = 0; i < 30; ++i) new_id({.group = "n" + std::to_string(i)});
   ASSERT_EQ(commit_offset("kept", 0), ErrorCode::kNone);

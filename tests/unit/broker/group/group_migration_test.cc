@@ -353,6 +353,19 @@ TEST_F(MixedGroupTest, OffsetsKeepAGroupWhenTheJoinOfTheOtherProtocolIsRejected)
   EXPECT_NE(status(), "none");
 }
 
+TEST_F(MixedGroupTest, OnlyAGroupWithOffsetsUsesTheLastQuarterWhateverItsProtocol) {
+  MemoryCharge leftovers(memory);
+  leftovers.set(memory.limit() / 4 * 3);
+  EXPECT_EQ(beat("b", 0).status.error, ErrorCode::kCoordinatorLoadInProgress);
+  EXPECT_EQ(join({}).error, ErrorCode::kCoordinatorLoadInProgress);
+  leftovers.set(0);
+  commit_offset("t");
+  leftovers.set(memory.limit() / 4 * 3);
+  EXPECT_TRUE(beat("b", 0).status.ok());
+  beat("b", -1);
+  EXPECT_EQ(join({}).error, ErrorCode::kMemberIdRequired);
+}
+
 TEST_F(MixedGroupTest, GroupsOfBothKindsAreVisitedInTheOrderOfTheirIds) {
   for (std::string_view id : {"z", "a", "h"}) commit_offset("t", id);
   beat("b", 0);

@@ -121,6 +121,17 @@ TEST_F(ShareMembership, MemoryLimitRejectsOnlyGrowthAndDeletionReleasesEverythin
   EXPECT_EQ(memory.used(), 0U);
 }
 
+TEST_F(ShareMembership, OnlyAnExistingGroupUsesTheLastQuarter) {
+  MemoryCharge leftovers(memory);
+  leftovers.set(memory.limit() / 4 * 3);
+  EXPECT_EQ(join("a").status.error, ErrorCode::kCoordinatorLoadInProgress);
+  leftovers.set(0);
+  consume(1);
+  leave("a");
+  leftovers.set(memory.limit() / 4 * 3);
+  EXPECT_TRUE(join("b").status.ok());
+}
+
 TEST_F(ShareMembership, MembersStayAliveWhileWritesAreRefused) {
   consume(1);
   log->too_few_replicas = true;

@@ -222,6 +222,17 @@ TEST_F(HeartbeatTest, LimitsRejectNewMembersAndTasksButNotARebalance) {
   EXPECT_EQ(acknowledge("b").assignment.value()[kActive].size(), 5U);
 }
 
+TEST_F(HeartbeatTest, OnlyAnExistingGroupUsesTheLastQuarter) {
+  MemoryCharge leftovers(memory);
+  leftovers.set(memory.limit() / 4 * 3);
+  EXPECT_EQ(enter("a").status.error, ErrorCode::kCoordinatorLoadInProgress);
+  leftovers.set(0);
+  enter("a");
+  send({.member = "a", .epoch = kLeaveEpoch});
+  leftovers.set(memory.limit() / 4 * 3);
+  EXPECT_TRUE(enter("b").status.ok());
+}
+
 TEST_F(HeartbeatTest, AdmittedTasksTakeMemoryBeforeAMemberHoldsThem) {
   constexpr size_t kTasks = 2500;  // A worker computes this target, so the join assigns nothing.
   grow_topic("t", kTasks);

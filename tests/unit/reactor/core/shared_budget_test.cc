@@ -35,6 +35,23 @@ TEST(SharedBudget, OtherShardsCannotTakeTheCoveredPart) {
   EXPECT_EQ(second.limit(), 80U);
 }
 
+TEST(SharedBudget, ASmallerPoolLendsNothingUntilItsLoansFit) {
+  SharedBudget budget({.max_loan = 100, .pool = 200});
+  const SharedBudget smaller({.max_loan = 50, .pool = 60});
+  BudgetAccount first(budget);
+  BudgetAccount second(budget);
+  BudgetAccount idle(budget);
+  first.set_used(100);
+  second.set_used(40);
+  for (BudgetAccount* account : {&first, &second, &idle}) account->resize(smaller);
+  EXPECT_EQ(first.limit(), 50U);
+  EXPECT_EQ(idle.limit(), 0U);
+  first.set_used(0);
+  EXPECT_EQ(idle.limit(), 20U);
+  idle.resize(budget);
+  EXPECT_EQ(idle.limit(), 100U);
+}
+
 TEST(SharedBudget, BorrowersSeeAShortageOnce) {
   SharedBudget budget({.max_loan = 10, .pool = 10});
   BudgetAccount borrower(budget);
