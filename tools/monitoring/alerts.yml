@@ -159,6 +159,22 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} uses more than 90% of its CPU limit."
 
+      - alert: PeltonCoordinatorMemoryFilling
+        expr: max without (shard) (pelton_coordinator_memory_fill_ratio) >= 0.75
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            {{ $labels.instance }} has used {{ $value | humanizePercentage }} of the memory for new
+            {{ if eq $labels.budget "transactions" }}transactional IDs{{ else }}groups{{ end }}.
+            {{- with $labels.largest_prefix }} The largest prefix is {{ printf "%q" . }}.{{ end }}
+            {{ if eq $labels.budget "transactions" -}}
+            Reuse IDs (in Flink, with the transaction naming strategy POOLING), lower transactional.id.expiration.ms,
+            or raise pelton.transactions.max.bytes.
+            {{- else -}}
+            Use fixed group IDs, delete unused groups, lower offsets.retention.minutes, or raise
+            pelton.groups.max.bytes.
+            {{- end }}
+
       - alert: PeltonCoordinatorMemoryFull
         expr: |
           sum without (shard) (increase(pelton_group_requests_turned_away_total[5m])) > 0

@@ -34,6 +34,30 @@ tests:
       - {expr: *firing, eval_time: 30m, exp_samples: []}
       - {expr: *firing, eval_time: 55m, exp_samples: [{labels: '{alertname="PeltonCpuSaturated"}', value: 1}]}
 
+  - name: Leftovers are reported with their prefix and their remedies.
+    interval: 1m
+    input_series:
+      - series: 'pelton_coordinator_memory_fill_ratio{instance="a",shard="0",budget="transactions",largest_prefix="x-"}'
+        values: 0.74 0.8
+      - {series: 'pelton_coordinator_memory_fill_ratio{instance="a",shard="0",budget="groups"}', values: 0.74 0.75}
+      - {series: 'pelton_coordinator_memory_fill_ratio{instance="a",shard="1",budget="groups"}', values: 0.74 0.9}
+    alert_rule_test:
+      - {alertname: PeltonCoordinatorMemoryFilling, eval_time: 0m, exp_alerts: []}
+      - alertname: PeltonCoordinatorMemoryFilling
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: {instance: a, budget: transactions, largest_prefix: x-, severity: warning}
+            exp_annotations:
+              summary: >-
+                a has used 80% of the memory for new transactional IDs. The largest prefix is "x-". Reuse IDs (in
+                Flink, with the transaction naming strategy POOLING), lower transactional.id.expiration.ms, or raise
+                pelton.transactions.max.bytes.
+          - exp_labels: {instance: a, budget: groups, severity: warning}
+            exp_annotations:
+              summary: >-
+                a has used 90% of the memory for new groups. Use fixed group IDs, delete unused groups, lower
+                offsets.retention.minutes, or raise pelton.groups.max.bytes.
+
   - name: Offline partitions are summed over the shards.
     interval: 1m
     input_series:
