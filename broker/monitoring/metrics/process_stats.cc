@@ -6,7 +6,8 @@
 #include <system_error>
 
 #include <sys/resource.h>
-#include <unistd.h>
+
+#include "broker/core/common/resident_memory.h"
 
 namespace pelton::broker {
 namespace {
@@ -30,10 +31,7 @@ ProcessStats read_process_stats() {
   rusage usage{};
   if (getrusage(RUSAGE_SELF, &usage) == 0)
     stats.cpu_seconds = seconds(usage.ru_utime) + seconds(usage.ru_stime);
-  std::ifstream memory("/proc/self/statm");
-  uint64_t total_pages = 0, resident_pages = 0;
-  if (memory >> total_pages >> resident_pages)
-    stats.resident_bytes = resident_pages * static_cast<uint64_t>(sysconf(_SC_PAGESIZE));
+  stats.resident_bytes = read_resident_memory().bytes;
   rlimit limit{};
   if (getrlimit(RLIMIT_NOFILE, &limit) == 0) stats.max_descriptors = limit.rlim_cur;
   for_each_entry("/proc/self/fd", [&](const auto&) { ++stats.open_descriptors; });

@@ -2,12 +2,11 @@
 // the page derives its plots. Its cost depends only on the number of shards, brokers and problems.
 #include <fmt/ranges.h>
 #include <sys/resource.h>
-#include <unistd.h>
 
-#include <fstream>
 #include <utility>
 
 #include "broker/api/services/services.h"
+#include "broker/core/common/resident_memory.h"
 #include "broker/core/config/resources.h"
 #include "broker/monitoring/status/json.h"
 #include "broker/monitoring/status/query.h"
@@ -21,14 +20,11 @@ namespace {
 Json process_json() {
   rusage usage{};
   getrusage(RUSAGE_SELF, &usage);
-  uint64_t total_pages = 0;
-  uint64_t resident_pages = 0;
-  std::ifstream("/proc/self/statm") >> total_pages >> resident_pages;
   const HostLimits& host = host_limits();
   Json process;
   process["cpu_ms"] =
       (usage.ru_utime.tv_sec + usage.ru_stime.tv_sec) * 1000 + (usage.ru_utime.tv_usec + usage.ru_stime.tv_usec) / 1000;
-  process["resident_bytes"] = resident_pages * static_cast<uint64_t>(sysconf(_SC_PAGESIZE));
+  process["resident_bytes"] = read_resident_memory().bytes;
   process["cores"] = host.cores;
   process["cpu_quota"] = or_null(host.cpu_quota);
   process["memory_limit_bytes"] = or_null(host.cgroup_memory);

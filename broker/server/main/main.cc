@@ -39,6 +39,7 @@
 #include "broker/server/service/command_line.h"
 #include "broker/server/service/directory_owners.h"
 #include "broker/server/service/io_backend.h"
+#include "broker/server/service/memory_guard.h"
 #include "broker/server/service/own_addresses.h"
 #include "broker/server/service/program_output.h"
 #include "broker/server/service/start_signals.h"
@@ -197,6 +198,8 @@ int serve(BrokerConfig config, const std::vector<std::string>& notices) {
   if (auto listening = (*server)->listen_metrics(project_version()); !listening) give_up(listening.error());
   if ((*server)->ready()) startup_deadline.reset();
   start_signals.reset();  // who has had an answer may ask for an orderly stop
+  std::optional<MemoryGuard> memory_guard;
+  if (const auto limit = host_limits().cgroup_memory) memory_guard.emplace((*server)->shard(kCatalogShard), *limit);
   std::unique_ptr<ShardThreads> threads;
   if (Status running = ShardThreads::start((*server)->shards(), config.pin_shards, threads); !running)
     give_up(explain_thread_failure(fmt::format("the threads of {} shards", config.shards), running.error().code));

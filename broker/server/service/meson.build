@@ -8,6 +8,7 @@ sources = files(
   'hang_guard.cc',
   'host_advice.cc',
   'io_backend.cc',
+  'memory_guard.cc',
   'own_addresses.cc',
   'start_signals.cc',
   'supervision.cc',

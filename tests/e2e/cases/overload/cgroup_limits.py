@@ -9,11 +9,13 @@ import threading
 import time
 
 from tests.e2e.case import Impossible, Skip, await_equal, await_log, case, expect, expect_equal
-from tests.support import brokers, cgroups, kafka_codec, wire
+from tests.e2e.compare.group_members import wait_for_coordinators
+from tests.support import brokers, cgroups, kafka_codec, leftovers, producer_flood, transactional, wire
 from tests.support.connection import Connection
+from tests.support.share_member import ShareMember
 
 _MIB = 1 << 20
-_PARTITIONS = 32  # The largest request has a batch of 1 MB for each of at most 27 partitions.
+_PARTITIONS = 64  # The largest request has a batch of 1 MB for each of at most 53 partitions.
 _REQUEST_TIMED_OUT = 7
 _PELTON = ("pelton",)
 
@@ -129,6 +131,13 @@ class _Flood:
                 if self.stopping.is_set():
                     return
 
+    def repeat(self, frame):
+        """Connects for each request, because the broker closes a connection whose request finds no memory."""
+        while not self.stopping.is_set():
+            with wire.connect(self.broker.port, timeout=300) as connection, contextlib.suppress(ConnectionError):
+                connection.sendall(frame)
+                wire.receive(connection)
+
     def consume(self, topic_id, partition):
         """Follows a partition, and starts again at its beginning, which has left the page cache by then."""
         offset = 0
@@ -210,11 +219,50 @@ def _producers(largest_request, scale):
     return producers + [("cached", _largest_request(largest_request), 1)] * (2 * scale)
 
 
-def _flood_in_128_mib(context, scale, total_bytes):
+def _fill_lasting_state(broker):
+    """Fills the budgets of groups, transactional ids, share groups, producers and fetch sessions."""
+    with Connection(broker.port, timeout=300) as connection:
+        topic_id = connection.create_topic("wide", 200)
+        wait_for_coordinators(connection)
+        transactional.wait_for_transaction_coordinators(connection)
+        topics = [{"TopicId": topic_id, "Partitions": [{"PartitionIndex": index} for index in range(200)]}]
+        for number in range(8):
+            member = ShareMember(connection, f"{number}".zfill(32_000))
+            body = {"GroupId": member.group, "MemberId": member.id, "SubscribedTopicNames": ["wide"]}
+            for _ in range(2):
+                connection.call("ShareGroupHeartbeat", 1, body)
+            member.fetch(topic_id, Topics=topics)
+        for partitions in (range(50), range(50, 100)):
+            leftovers.groups(broker.port, "group-", "wide", partitions, "m" * 4000)
+        leftovers.transactional_ids(broker.port, "x" * 8000)
+        producer_flood.flood(broker.port, "wide", range(10_000, 11_700), 200)
+        rows = [{"Partition": index, "FetchOffset": 0, "PartitionMaxBytes": 1} for index in range(200)]
+        session = {"MaxBytes": 1, "SessionEpoch": 0, "Topics": [{"TopicId": topic_id, "Partitions": rows}]}
+        frame = kafka_codec.encode_request("Fetch", 17, 1, session)
+        for _ in range(500):
+            connection.socket.sendall(frame)
+            wire.receive(connection.socket)
+
+
+def _other_jobs(flood):
+    """Returns clients that request large responses, and one that feeds the log cleaner."""
+    groups = [{"GroupId": f"group-{number:08}", "Topics": None} for number in range(300)]
+    resources = [{"ResourceType": 4, "ResourceName": "1", "ConfigurationKeys": None}] * 1000
+    frames = [
+        kafka_codec.encode_request("OffsetFetch", 8, 1, {"Groups": groups}),
+        kafka_codec.encode_request("DescribeConfigs", 4, 1, {"Resources": resources, "IncludeDocumentation": True}),
+    ]
+    keyed = kafka_codec.batch([(b"%d" % key, b"") for key in range(50_000)], timestamp=int(time.time() * 1000))
+    with Connection(flood.broker.port) as connection:
+        connection.create_topic("compacted", 1, {"cleanup.policy": "compact", "segment.bytes": 16 * _MIB})
+    return [(flood.repeat, frame) for frame in frames * 4] + [(flood.repeat, _produce_frame("compacted", [(0, keyed)]))]
+
+
+def _flood_in(context, mib, scale, total_bytes, all_kinds=False):
     if brokers.sanitized():
-        raise Skip("AddressSanitizer needs more than 128 MiB")
-    with _broker_in_cgroup(context, memory=128 * _MIB) as (broker, cgroup):
-        await_log(broker, "memory 128 MiB from the cgroup")
+        raise Skip(f"AddressSanitizer needs more than {mib} MiB")
+    with _broker_in_cgroup(context, memory=mib * _MIB) as (broker, cgroup):
+        await_log(broker, f"memory {mib} MiB from the cgroup")
         largest = int(_setting(broker, "socket.request.max.bytes"))
         configs = {"cached": {}, "synced": {"flush.messages": 1}, "recompressed": {"compression.type": "lz4"}}
         with Connection(broker.port) as connection:
@@ -222,6 +270,10 @@ def _flood_in_128_mib(context, scale, total_bytes):
         flood = _Flood(broker, total_bytes)
         jobs = [(flood.produce, *arguments) for arguments in _producers(largest, scale)]
         jobs += [(flood.consume, ids[topic], number) for topic in ("cached", "synced") for number in range(2 * scale)]
+        if all_kinds:
+            jobs += _other_jobs(flood)
+            _fill_lasting_state(broker)
+            context.note(f"resident memory with all lasting state {broker.rss_bytes() // _MIB} MiB")
         with concurrent.futures.ThreadPoolExecutor(len(jobs)) as threads:
             running = [threads.submit(*job) for job in jobs]
             concurrent.futures.wait(running, return_when=concurrent.futures.FIRST_EXCEPTION)
@@ -249,10 +301,16 @@ def _flood_in_128_mib(context, scale, total_bytes):
 @case(brokers=_PELTON)
 def flood(context):
     """Producers that send all they can get backpressure, and the broker survives in 128 MiB."""
-    _flood_in_128_mib(context, scale=1, total_bytes=100 * _MIB)
+    _flood_in(context, 128, scale=1, total_bytes=100 * _MIB)
 
 
 @case(brokers=_PELTON, only_with_all="its 1,500 MiB delay the syncs of other cases")
 def long_flood(context):
     """The flood has 4 times as many clients, and writes more than 10 times the limit."""
-    _flood_in_128_mib(context, scale=4, total_bytes=1500 * _MIB)
+    _flood_in(context, 128, scale=4, total_bytes=1500 * _MIB)
+
+
+@case(brokers=_PELTON, only_with_all="its 1,500 MiB delay the syncs of other cases")
+def all_kinds_of_load(context):
+    """The lasting state fills its budgets in 512 MiB, and then the flood runs beside large responses and compaction."""
+    _flood_in(context, 512, scale=2, total_bytes=1500 * _MIB, all_kinds=True)
