@@ -14,6 +14,8 @@
 #include <utility>
 #include <vector>
 
+#include "reactor/linux/mounts.h"
+
 namespace pelton {
 namespace {
 
@@ -56,19 +58,6 @@ std::optional<uint64_t> read_limit(const std::string& path, size_t index = 0, st
   return std::nullopt;
 }
 
-// mountinfo writes a space, tab, newline or backslash in a path as a backslash and three octal digits.
-std::string unescape_mount_path(std::string_view text) {
-  std::string path;
-  while (!text.empty()) {
-    unsigned char code = 0;
-    const bool escaped = text.size() >= 4 && text.front() == '\\' &&
-                         std::from_chars(text.begin() + 1, text.begin() + 4, code, 8).ec == std::errc();
-    path += escaped ? static_cast<char>(code) : text.front();
-    text.remove_prefix(escaped ? 4 : 1);
-  }
-  return path;
-}
-
 // Returns the process's cgroup in the v1 hierarchy of `controller`, or in the v2 hierarchy if that name is empty.
 std::optional<std::string> own_cgroup(const std::string& root, std::string_view controller) {
   for (const std::string& line : read_lines(root + "/proc/self/cgroup")) {
@@ -84,26 +73,18 @@ std::optional<std::string> own_cgroup(const std::string& root, std::string_view 
 // Returns the directories of the process's cgroup and of its ancestors, in every mount that shows them. A container's
 // mount starts at the container's cgroup, so the mount's root is removed from the path.
 std::vector<std::string> cgroup_directories(const std::string& root, std::string_view controller) {
-  constexpr size_t kRootField = 3;
-  constexpr size_t kMountPointField = 4;
   std::vector<std::string> directories;
   const std::optional<std::string> own = own_cgroup(root, controller);
   if (!own) return directories;
-  for (const std::string& line : read_lines(root + "/proc/self/mountinfo")) {
-    const size_t dash = line.find(" - ");
-    if (dash == std::string::npos) continue;
-    const std::vector<std::string> mount = split_at(line.substr(0, dash), ' ');
-    const std::vector<std::string> source = split_at(line.substr(dash + 3), ' ');  // type, device, options
-    if (mount.size() <= kMountPointField || source.size() < 3) continue;
-    if (controller.empty() ? source[0] != "cgroup2" : source[0] != "cgroup" || !list_contains(source[2], controller)) {
-      continue;
-    }
-    std::string top = unescape_mount_path(mount[kRootField]);
+  for (const Mount& mount : read_mounts(root)) {
+    const bool has_controller = mount.type == "cgroup" && list_contains(mount.super_options, controller);
+    if (controller.empty() ? mount.type != "cgroup2" : !has_controller) continue;
+    std::string top = mount.root;
     if (top == "/") top.clear();
     if (!(*own + "/").starts_with(top + "/")) continue;
     const std::vector<std::string> names = split_at(own->substr(top.size()), '/');
     if (std::ranges::count(names, "..") > 0) continue;  // The process is outside of the namespace of this mount.
-    directories.push_back(root + unescape_mount_path(mount[kMountPointField]));
+    directories.push_back(root + mount.point);
     for (const std::string& name : names) {
       if (!name.empty()) directories.push_back(directories.back() + "/" + name);
     }

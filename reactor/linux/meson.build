@@ -13,6 +13,7 @@ sources = files(
   'file_workers.cc',
   'held_receives.cc',
   'linux_io.cc',
+  'mounts.cc',
   'page_cache.cc',
   'page_loading.cc',
   'pipe_pool.cc',

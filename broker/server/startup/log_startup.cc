@@ -9,6 +9,7 @@
 #include "broker/core/metadata/well_known.h"
 #include "broker/replica/maintenance/strays.h"
 #include "broker/replica/partition/partition_set.h"
+#include "broker/server/startup/missing_mounts.h"
 #include "broker/server/startup/takeover.h"
 #include "reactor/base/log.h"
 #include "storage/format/own_files.h"
@@ -20,6 +21,7 @@ Result<JournalStartup, std::string> inspect_and_replay(Shard& first, const Broke
                                                        std::span<storage::LogDirSurvey> directories,
                                                        OpenedLogDirs& opened) {
   FileSystem& files = first.io().files();
+  if (auto usable = withhold_unmounted(files, config, directories); !usable) return std::unexpected(usable.error());
   if (config.cluster.enabled) {
     auto accepted = opened.member.inspect(files, config, directories);
     if (!accepted) return std::unexpected(accepted.error());

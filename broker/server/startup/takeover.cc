@@ -264,7 +264,7 @@ class Inspection {
     std::optional<std::string> missing = find_partition_on_missing_disk();
     if (!missing) return;
     for (storage::LogDirSurvey& directory : directories_) {
-      if (!directory.blank) continue;
+      if (!directory.blank || !directory.withheld.empty()) continue;
       directory.withheld = fmt::format(
           "it is missing or empty, and partitions such as {} are in no other log directory. Mount its disk "
           "and restart the broker. To use it as a new directory instead, create the empty file {}/{} and "
