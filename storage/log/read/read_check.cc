@@ -198,7 +198,7 @@ class ReadCheck {
     if (log_.home != nullptr && log_.home->scheduler) check->pacer = make_read_pacer(log_.home->scheduler);
     // Each log directory has a lane for these jobs, so no roll waits behind them. Cached ranges have another one.
     const bool is_cold = !io().cached(file_, begin, std::min(bytes + 1, file_end_.position - begin));
-    const std::string queue =
+    std::string queue =
         fmt::format("{}:{}#{}@{}", is_cold ? "reads" : "checks", *log_.directory, segment_.base_offset(), begin);
     checks().pending.push_back({begin, begin + bytes, queue});
     log_.storage.files->work().run(queue, &log_.storage, std::move(run), std::move(finish));

@@ -352,13 +352,17 @@ class TestIo final : public Io {
   void finish_sending(SocketFd) override {}
   void shutdown(SocketFd) override {}
   void close(SocketFd) override {}
-  bool cached(FileFd, uint64_t, size_t) override { return true; }
+  bool cached(FileFd, uint64_t, size_t) override { return says_cached; }
+  void load_all(const std::string& path) {
+    for (uint64_t page = 0; page * kPage < std::filesystem::file_size(path); ++page) in_memory_.insert({path, page});
+  }
 
   FaultyFiles fs;
   bool auto_complete = true;
   int read_error = 0;  // of reads off the shard's path
   int tried_reads = 0;
   bool tells_what_is_cached = true;
+  bool says_cached = true;
   std::deque<Started> started;
   uint64_t time_ns = 1'700'000'000'000'000'000;
   uint64_t random_state = 1;
@@ -391,6 +395,8 @@ struct Observer final : LogObserver {
     ++unread;
     last_error = error;
   }
+  void report_damage(OffsetRange range) override { damage.push_back(range); }
+  std::vector<OffsetRange> damage;
   int unread = 0;
   int written = 0;
   int synced = 0;

@@ -38,6 +38,7 @@ unit_programs += {
     'log/loss_report_test.cc',
     'log/paced_work_test.cc',
     'log/write_gate_test.cc',
+    'log/read_check_test.cc',
     'log/recovery_test.cc',
     'log/range_copy_test.cc',
     'log/replication_test.cc',

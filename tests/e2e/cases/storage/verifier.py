@@ -108,6 +108,37 @@ def readers_and_jobs_give_cause(context):
 
 
 @case(brokers=_PELTON)
+def cold_reads_are_checked(context):
+    """Damage on the disk is found by the first fetch, after an eviction and after a restart. A consumer gets the
+    batches before it, an error at it, and the batches after it."""
+    fields = (_BASE_OFFSET, _BASE_OFFSET + 1, _LENGTH, _MAGIC, _RECORDS)
+    broker = context.measured({_RATE: 0})
+    topic_id = fill(broker, "cold", len(fields), count=20, size=20_000)
+    paths = [segment(broker, f"cold-{partition}") for partition in range(len(fields))]
+    intact = [path.read_bytes() for path in paths]
+    starts = positions(paths[0])
+    for partition, field in enumerate(fields):
+        _damage(broker, f"cold-{partition}", 9, field)
+    time.sleep(0.2)  # The latest appends count as cached for 100 ms.
+    page_cache.drop(paths)
+    if page_cache.resident_bytes(paths[0]) > 0:
+        raise Impossible("the file system of the work directory keeps its files in memory")
+    for _ in ("evicted", "restarted"):
+        with Connection(broker.port) as connection:
+            for partition, stored in enumerate(intact):
+                expect(connection.fetch(topic_id, partition, 0)["Records"] == stored[: starts[9]], "the first batches")
+                expect(_damaged(broker) > partition, "the first fetch has caused no finding")
+                expect_equal(connection.fetch(topic_id, partition, 9)["ErrorCode"], 2, "the error at the damage")
+                expect(connection.fetch(topic_id, partition, 10)["Records"] == stored[starts[10] :], "later batches")
+        expect_equal(metrics.value(broker, "pelton_damaged_offsets"), len(fields), "damaged offsets")
+        checkpoint = broker.data_dir / "verifier-checkpoint"
+        await_that(lambda: checkpoint.exists() and "cold 4 9" in checkpoint.read_text(), "a finding is not saved")  # noqa: B023
+        broker.stop()
+        checkpoint.unlink()
+        broker.start()
+
+
+@case(brokers=_PELTON)
 def the_pass_resumes(context):
     """After a crash, the pass continues at its saved offset, so it misses damage before that and finds damage after."""
     broker = context.measured({_RATE: 0})

@@ -28,7 +28,9 @@ class ColdReadTest : public ::testing::Test {
     bool again = false;
     while (!run_lookup(*h_.storage, cold_, &again, [](void* flag) { *static_cast<bool*>(flag) = true; }, lookup)) {
       again = false;
+      const int reads = h_.io.fs.reads;
       while (!again) h_.turn();
+      h_.io.fs.reads = reads;  // File threads may wait for the disk.
     }
   }
 
@@ -72,6 +74,7 @@ TEST_F(ColdReadTest, HundredsOfSegmentsAreLookedThroughWithoutWaiting) {
 TEST_F(ColdReadTest, WhatTheDiskDoesNotGiveIsToldAndNotAskedForAgain) {
   fill(20);
   h_.io.read_error = EIO;
+  h_.io.fs.unreadable = ".log";
   proto::ErrorCode error{};
   run([&] {
     auto slice = h_.log->read(5, 1000, h_.log->written_end(), true);
