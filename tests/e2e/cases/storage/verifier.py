@@ -123,6 +123,7 @@ def cold_reads_are_checked(context):
     page_cache.drop(paths)
     if page_cache.resident_bytes(paths[0]) > 0:
         raise Impossible("the file system of the work directory keeps its files in memory")
+    checkpoint = broker.data_dir / "verifier-checkpoint"
     for _ in ("evicted", "restarted"):
         with Connection(broker.port) as connection:
             for partition, stored in enumerate(intact):
@@ -131,8 +132,7 @@ def cold_reads_are_checked(context):
                 expect_equal(connection.fetch(topic_id, partition, 9)["ErrorCode"], 2, "the error at the damage")
                 expect(connection.fetch(topic_id, partition, 10)["Records"] == stored[starts[10] :], "later batches")
         expect_equal(metrics.value(broker, "pelton_damaged_offsets"), len(fields), "damaged offsets")
-        checkpoint = broker.data_dir / "verifier-checkpoint"
-        await_that(lambda: checkpoint.exists() and "cold 4 9" in checkpoint.read_text(), "a finding is not saved")  # noqa: B023
+        await_that(lambda: checkpoint.exists() and "cold 4 9" in checkpoint.read_text(), "a finding is not saved")
         broker.stop()
         checkpoint.unlink()
         broker.start()
