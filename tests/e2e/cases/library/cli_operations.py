@@ -244,8 +244,14 @@ def hidden_transaction(context):
 
 
 def _on_terminal(broker, command, reply, job_control=True):
+    """Returns the exit code, and whether the tool asked for a confirmation."""
+    code, shown = _terminal_session(broker, command, reply, job_control)
+    return code, "Continue? [y/N]" in shown
+
+
+def _terminal_session(broker, command, reply, job_control=True):
     """Runs the tool from a shell on a terminal. With job control, the shell starts it as it would at its prompt.
-    Returns the exit code, and whether the tool asked for a confirmation."""
+    Returns the exit code and the text on the terminal."""
     line = f"{shlex.quote(str(built('tools/pelton-cli')))} {command} --bootstrap-server {broker.bootstrap}"
     shell = ["setsid", "--ctty", "--wait", "bash", "-mc" if job_control else "-c", f"{line}; echo code=$?"]
     ours, theirs = pty.openpty()
@@ -259,7 +265,7 @@ def _on_terminal(broker, command, reply, job_control=True):
         os.close(ours)
         os.close(theirs)
         child.wait(_DEADLINE_S)
-    return int(code[1]), b"Continue? [y/N]" in shown
+    return int(code[1]), shown.decode()
 
 
 @case(brokers=_PELTON)

@@ -9,6 +9,7 @@ import time
 import zlib
 
 from tests.e2e.case import Impossible, Skip, await_log, await_that, case, expect, expect_equal
+from tests.e2e.cases.library.cli import _Tool
 from tests.support import hand_made, journals, log_tool
 from tests.support.connection import Connection
 from tests.support.kafka_codec import batch
@@ -181,6 +182,9 @@ def advice_of_the_broker(context):
     status = log_tool.cluster_status(broker.bootstrap)
     _expect_in(status, "is not healthy", "Offline partitions: 3, including advice-0", "3 offline")
     expect("--unclean" not in status, f"the status suggests an election on a single node:\n{status}")
+    for number in range(3):
+        command = f"partition accept-loss advice:{number} --yes"
+        _Tool("-b", broker.bootstrap).fails(command, "stop the broker and run 'pelton-cli log repair'")
     broker.stop()
     target = shutil.move(broker.data_dir / "advice-0", context.folder("disk"))
     (broker.data_dir / "advice-0").symlink_to(target)
