@@ -121,6 +121,8 @@ Expected<ConfigSynonyms> Admin::describe_config_synonyms(const ConfigResource& r
     std::vector<ConfigEntry>& levels = result[std::string(setting.name)];
     for (const auto& each : setting.synonyms)
       levels.push_back(config_entry(setting, each.name, each.value, each.source));
+    // Brokers list no synonym for a value that they derive from another key.
+    if (levels.empty()) levels.push_back(config_entry(setting, setting.name, setting.value, setting.config_source));
   };
   return query_configs<ConfigSynonyms>(*core_, resource, true, add);
 }

@@ -40,7 +40,7 @@ TEST(RetentionChange, BrokerDefaults) {
                                      values_after(synonyms, kBrokerDefaults, {{"log.retention.ms", value}}))
         .size();
   };
-  add("log.retention.hours", "1", kStatic);
+  synonyms["log.retention.hours"] = {{"log.retention.hours", "1", kStatic}};
   EXPECT_EQ(count("3600000"), 0U);
   EXPECT_EQ(count("3599999"), 1U);
   add("log.retention.minutes", "1", kStatic);

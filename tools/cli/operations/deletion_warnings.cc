@@ -21,6 +21,7 @@ using client::ConfigSource;
 struct SettingsChange {
   SettingValues before;
   SettingValues after;
+  client::Error unknown_retention{};  // It is set if `after` lacks the retention time that a topic will inherit.
 };
 
 bool may_delete_records(const client::ConfigResource& resource, const client::ConfigChanges& changes) {
@@ -32,8 +33,8 @@ bool may_delete_records(const client::ConfigResource& resource, const client::Co
   });
 }
 
-client::Expected<SettingsChange> read_settings_change(client::Admin& admin, client::ConfigResource resource,
-                                                      const client::ConfigChanges& changes) {
+client::Expected<SettingsChange> read_own_change(client::Admin& admin, client::ConfigResource resource,
+                                                 const client::ConfigChanges& changes) {
   ConfigSource level = resource.type == ConfigResourceType::kTopic ? ConfigSource::kTopic : ConfigSource::kBroker;
   // The description of the brokers' defaults has only the dynamic values, so one broker stands for all.
   if (resource.name.empty()) {
@@ -45,6 +46,17 @@ client::Expected<SettingsChange> read_settings_change(client::Admin& admin, clie
   const auto synonyms = admin.describe_config_synonyms(resource);
   if (!synonyms) return synonyms.error();
   return SettingsChange{values_after(*synonyms, level, {}), values_after(*synonyms, level, changes)};
+}
+
+// A topic's synonyms omit a retention time that the brokers have in hours or minutes.
+client::Expected<SettingsChange> read_settings_change(client::Admin& admin, const client::ConfigResource& resource,
+                                                      const client::ConfigChanges& changes) {
+  auto change = read_own_change(admin, resource, changes);
+  if (!change || resource.type != ConfigResourceType::kTopic || change->after.contains("retention.ms")) return change;
+  auto defaults = read_own_change(admin, {ConfigResourceType::kBroker, ""}, {});
+  change->unknown_retention = defaults.error();
+  if (defaults) change->after["retention.ms"] = defaults->before["log.retention.ms"];
+  return change;
 }
 
 SettingValues with_broker_defaults(SettingValues own, const SettingValues& defaults) {
@@ -60,6 +72,7 @@ client::Expected<std::map<std::string, DeletionCount>> count_by_topic(client::Ad
                                                                       const client::ConfigChanges& changes) {
   const auto change = read_settings_change(admin, resource, changes);
   if (!change) return change.error();
+  if (change->unknown_retention) return change->unknown_retention;
   const auto topics = admin.list_topics();
   if (!topics) return topics.error();
   const bool is_topic = resource.type == ConfigResourceType::kTopic;
@@ -86,9 +99,11 @@ SettingValues deletion_warnings(client::Admin& admin, const client::ConfigResour
   if (!may_delete_records(resource, changes)) return {};
   const auto change = read_settings_change(admin, resource, changes);
   if (!change) return {};
-  return resource.type == ConfigResourceType::kTopic
-             ? topic_deletion_warnings(resource.name, change->before, change->after)
-             : default_deletion_warnings(change->before, change->after);
+  if (resource.type != ConfigResourceType::kTopic) return default_deletion_warnings(change->before, change->after);
+  SettingValues warnings = topic_deletion_warnings(resource.name, change->before, change->after);
+  if (change->unknown_retention && changes.contains("retention.ms"))
+    warnings["retention.ms"] = "retention.ms changes to the brokers' default, so older records may be deleted";
+  return warnings;
 }
 
 std::string deletion_estimate(client::Admin& admin, const client::ConfigResource& resource,

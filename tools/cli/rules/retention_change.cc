@@ -64,9 +64,15 @@ SettingValues values_after(const client::ConfigSynonyms& synonyms, client::Confi
       continue;
     // The sources are numbered in order of precedence. A change of the defaults ignores one broker's own values.
     const auto first = std::ranges::find_if(entries, [&](const client::ConfigEntry& entry) {
-      return entry.source > level || (entry.source == level && !changes.contains(entry.name));
+      return entry.value && (entry.source > level || (entry.source == level && !changes.contains(entry.name)));
     });
     if (first != entries.end()) values.emplace(name, value_in_ms(*first));
+  }
+  // Brokers list these as synonyms only while log.retention.ms is set.
+  for (const char* name : {"log.retention.minutes", "log.retention.hours"}) {
+    const auto found = synonyms.find(name);
+    if (found != synonyms.end() && !found->second.empty() && found->second.front().value)
+      values.emplace("log.retention.ms", value_in_ms(found->second.front()));
   }
   return values;
 }

@@ -15,10 +15,13 @@ def shorter_retention(context):
     tool.run("topic create t")
     deletes = "so older records will be deleted"
     for command, warns in (
+        ("--topic t retention.ms=700000000", False),
         ("--topic t retention.ms=1000", True),
         ("--topic t retention.ms=-1", False),
         ("--topic t --delete-config retention.ms", True),
         ("--topic t segment.ms=60000", False),
+        ("--broker-defaults log.retention.ms=700000000", False),
+        ("--broker-defaults --delete-config log.retention.ms", True),
         ("--broker-defaults log.retention.ms=1000", True),
     ):
         expect_equal(deletes in tool.run(f"config set {command}")[1], warns, f"the warning of `{command}`")
