@@ -212,8 +212,8 @@ Result<std::optional<int64_t>> Segment::newest_ms() const {
 }
 
 Result<std::optional<int64_t>> Segment::indexed_newest_ms(uint64_t& budget) {
-  if (Status checked = timestamps_loaded_ ? Status() : check_indexes(budget); !checked) {
-    return std::unexpected(checked.error());
+  if (Status indexed = timestamps_loaded_ ? Status() : check_indexes(budget); !indexed) {
+    return std::unexpected(indexed.error());
   }
   return timestamps_loaded_ ? newest_ms() : std::nullopt;
 }
