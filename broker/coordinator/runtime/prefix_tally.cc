@@ -38,13 +38,13 @@ void PrefixTally::add(std::string_view id, int64_t bytes) {
 }
 
 PrefixTally::Prefix PrefixTally::largest() const {
-  const Bucket* found = std::ranges::max_element(buckets_, {}, &Bucket::lead);
-  if (found->lead == 0) return {};
-  const int64_t nearly = found->lead - (found->lead / 4);
+  const auto leader_bytes = [](const Bucket& bucket) { return static_cast<size_t>(bucket.bytes + bucket.lead) / 2; };
+  const Bucket* found = std::ranges::max_element(buckets_, {}, leader_bytes);
+  const size_t nearly = leader_bytes(*found) / 4 * 3;
   for (const Bucket& bucket : buckets_) {
-    if (bucket.lead >= nearly && bucket.leader.starts_with(found->leader)) found = &bucket;
+    if (leader_bytes(bucket) > nearly && bucket.leader.starts_with(found->leader)) found = &bucket;
   }
-  return {found->leader, static_cast<size_t>(found->lead)};
+  return {found->leader, leader_bytes(*found)};
 }
 
 }  // namespace pelton::broker

@@ -49,6 +49,14 @@ TEST(MemoryGauge, TheLargestPrefixFollowsBytesAndRemovals) {
   EXPECT_EQ(gauge.largest_prefix().text, "small-");
 }
 
+TEST(MemoryGauge, PrefixesThatShareABucketDoNotHideEachOther) {
+  for (int number = 0; number < 2'000; ++number) {
+    MemoryGauge gauge(1 << 20);
+    gauge.change(fmt::format("app-{}", number), 0, 100);
+    ASSERT_EQ(gauge.largest_prefix().bytes, 100U) << number;
+  }
+}
+
 TEST(MemoryGauge, TheReportEscapesThePrefix) {
   MemoryGauge gauge(1 << 20);
   change_ids(gauge, "a\n{{}}-{1}", 0, 600);
