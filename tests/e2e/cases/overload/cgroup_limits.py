@@ -10,7 +10,7 @@ import time
 
 from tests.e2e.case import Impossible, Skip, await_equal, await_log, case, expect, expect_equal
 from tests.e2e.compare.group_members import wait_for_coordinators
-from tests.support import brokers, cgroups, kafka_codec, leftovers, producer_flood, transactional, wire
+from tests.support import brokers, cgroups, kafka_codec, leftovers, metrics, producer_flood, status, transactional, wire
 from tests.support.connection import Connection
 from tests.support.share_member import ShareMember
 
@@ -21,7 +21,9 @@ _PELTON = ("pelton",)
 
 
 @contextlib.contextmanager
-def _broker_in_cgroup(context, **limits):
+def _broker_in_cgroup(context, settings=None, **limits):
+    if "memory" in limits and brokers.sanitized():
+        raise Skip("AddressSanitizer needs more memory")
     try:
         cgroup = cgroups.Cgroup(**limits)
     except cgroups.Unavailable as problem:
@@ -30,7 +32,7 @@ def _broker_in_cgroup(context, **limits):
     broker.runner = cgroup.runner()
     try:
         # The run's own overrides are left out, because they may set the number of shards.
-        yield broker.start(brokers.NO_RETENTION), cgroup
+        yield broker.start(brokers.NO_RETENTION | (settings or {})), cgroup
     finally:
         broker.close()
         cgroup.remove()
@@ -91,6 +93,22 @@ def large_response(context):
         connection.send("DescribeConfigs", 4, request)
         size = len(wire.receive(connection.socket))
     expect(_MIB < size < 6 * _MIB, f"the response has {size} bytes, but its budget is 1/3 of 16 MiB")
+
+
+@case(brokers=_PELTON)
+def budget_beyond_the_limit(context):
+    """New groups are rejected before the kernel kills the broker, and are admitted again when others are deleted."""
+    settings = metrics.listener() | {"pelton.groups.max.bytes": 1024 * _MIB}
+    with _broker_in_cgroup(context, settings, memory=128 * _MIB) as (broker, _), Connection(broker.port) as connection:
+        connection.create_topic("t", 10)
+        wait_for_coordinators(connection)
+        status.commit(connection, "service", "t", {0: 1})
+        codes = leftovers.groups(broker.port, "app-", "t", range(10), "m" * 4000)
+        expect_equal(set(codes), {0, leftovers.LOAD_IN_PROGRESS}, "the error codes of new groups")
+        await_log(broker, "over 3/4 of its cgroup's memory limit")
+        status.commit(connection, "service", "t", {1: 1})
+        connection.call("DeleteGroups", 2, {"GroupsNames": [f"app-{number:08}" for number in range(codes[0])]})
+        status.commit(connection, "new", "t", {0: 1})
 
 
 def _produce_frame(topic, batches):
@@ -259,8 +277,6 @@ def _other_jobs(flood):
 
 
 def _flood_in(context, mib, scale, total_bytes, all_kinds=False):
-    if brokers.sanitized():
-        raise Skip(f"AddressSanitizer needs more than {mib} MiB")
     with _broker_in_cgroup(context, memory=mib * _MIB) as (broker, cgroup):
         await_log(broker, f"memory {mib} MiB from the cgroup")
         largest = int(_setting(broker, "socket.request.max.bytes"))
