@@ -66,7 +66,7 @@ def deleting_settings_ask_at_a_prompt(context):
     expect_no_question("config set --broker-defaults log.retention.ms=7")
     tool.run(f"config set --broker-defaults log.retention.ms={5 * day_ms}")
     await_value("--broker 1 log.retention.ms", 5 * day_ms)
-    expect_no_question(f"{own} --delete-config retention.ms")
+    expect_no_question(f"{own} --delete-config retention.ms --delete-config retention.bytes")
     await_value(f"--topic {topic.name} retention.ms", 5 * day_ms)
     expect_question("config set --broker-defaults log.retention.ms=7", "about 40")
     expect_question("config set --broker-defaults --delete-config log.retention.ms", "about 30")
