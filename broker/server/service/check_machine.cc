@@ -30,6 +30,7 @@
 #include "broker/server/service/directory_owners.h"
 #include "broker/server/service/host_advice.h"
 #include "broker/server/service/io_backend.h"
+#include "broker/server/startup/missing_mounts.h"
 #include "reactor/linux/posix_files.h"
 #include "storage/dir/log_dir_survey.h"
 #include "storage/format/meta_properties.h"
@@ -155,9 +156,14 @@ Result<std::string, std::string> check_directory_owner(const std::string& direct
   return fmt::format("node {} of cluster {}", properties->node_id, properties->cluster_id);
 }
 
-void check_log_directory(const std::string& directory, storage::LogDirOptions& owner, CheckReport& report) {
+void check_log_directory(const BrokerConfig& config, const std::string& directory, storage::LogDirOptions& owner,
+                         CheckReport& report) {
   constexpr uint64_t kLowSpaceBytes = 64 << 20;
   std::string subject = "log directory " + directory;
+  const auto unmounted =
+      check_mount(config, directory, access((directory + "/" + storage::kMetaPropertiesFile).c_str(), F_OK) == 0);
+  if (!unmounted) return report.error(kExitStart, subject, unmounted.error());
+  if (!unmounted->empty()) report.warn(subject, *unmounted);
   std::filesystem::path existing = nearest_existing(directory);
   if (auto writable = check_writable(existing, existing != directory); !writable)
     return report.error(kExitStart, subject, writable.error());
@@ -207,7 +213,7 @@ void check_machine(const BrokerConfig& config, bool test_disk, CheckReport& repo
   std::vector<std::string> usable;
   for (const std::string& directory : all_log_directories(config)) {
     const int earlier_errors = report.errors();
-    check_log_directory(directory, owner, report);
+    check_log_directory(config, directory, owner, report);
     if (report.errors() == earlier_errors) usable.push_back(directory);
   }
   if (config.remote.enabled) check_file_owners("pelton.remote.cache.dir", config.remote.cache_dir, report);

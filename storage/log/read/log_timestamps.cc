@@ -48,14 +48,22 @@ Result<uint64_t> position_of_start(Segment& segment, int64_t log_start, uint64_t
 // Returns the batch at which a search from `offset` and `position` on can start. The record usually follows closely, so
 // only a search that has to continue gets a long range.
 Result<std::optional<CheckedBatch>> checked_start(Log::Parts& log, size_t index, int64_t offset, uint64_t position) {
+  constexpr uint64_t kShortSearchBytes = 16 << 10;
+  constexpr uint64_t kLongSearchBytes = 1 << 20;
   Segment& segment = log.segments[index];
-  const auto entry = segment.offset_index().last_before(segment.path(kOffsetIndexSuffix), position + 1);
-  if (!entry && entry.error().code != EBADMSG) return std::unexpected(entry.error());
-  const bool has_entry = entry && *entry && (*entry)->offset > offset;
-  const Result<bool> is_right = has_entry ? segment.verify(**entry) : false;
-  if (!is_right) return std::unexpected(is_right.error());
-  const bool continues = !*is_right && offset > std::max(segment.base_offset(), log.offsets.start());
-  return locate_checked(log, index, *is_right ? (*entry)->offset : offset, continues ? 1 << 20 : 16 << 10);
+  const int64_t end_offset = log.segments.end_of(index, log.offsets.written_end().offset);
+  // An entry may be wrong, or have the last offset of several batches, and then leads past the position.
+  uint64_t before = position + 1;
+  for (int attempt = 0; attempt < 2; ++attempt) {
+    const auto entry = segment.offset_index().last_before(segment.path(kOffsetIndexSuffix), before);
+    if (!entry && entry.error().code != EBADMSG) return std::unexpected(entry.error());
+    if (!entry || !*entry || (*entry)->offset <= offset || (*entry)->offset >= end_offset) break;
+    const auto batch = locate_checked(log, index, (*entry)->offset, kShortSearchBytes);
+    if (!batch || (*batch && (*batch)->place.position <= position)) return batch;
+    before = (*entry)->position;
+  }
+  const bool continues = offset > std::max(segment.base_offset(), log.offsets.start());
+  return locate_checked(log, index, offset, continues ? kLongSearchBytes : kShortSearchBytes);
 }
 
 // Largest timestamp among the batches of a segment below `end`, and its batch's last offset. The time index
@@ -178,6 +186,7 @@ Result<std::optional<TimestampSearch>, ErrorCode> LogReader::search_timestamp(in
     if (!largest) return unreadable(segment, largest.error());
     Result<uint64_t> by_time = segment.position_for_timestamp(timestamp);
     if (!by_time) return unreadable(segment, by_time.error());
+    if (searched_to >= log_.offsets.written_end().offset) break;
     auto start = checked_start(log_, i, std::max(log_.offsets.start(), searched_to), *by_time);
     if (!start) return unreadable(segment, start.error());
     if (!*start) continue;

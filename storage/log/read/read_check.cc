@@ -59,7 +59,7 @@ class ReadCheck {
     // The lookup that has missed a page has loaded others without a check.
     if (log_.storage.files->take_miss(file_)) segment_.had_miss = true;
     if (std::exchange(segment_.had_miss, false)) forget();
-    for (;;) {
+    for (bool has_failed = false;;) {
       report();
       const Run* run = segment_.checked.floor(offset);
       Status checked;
@@ -69,6 +69,11 @@ class ReadCheck {
         return sys_error(run->error);
       } else {
         const Result<std::optional<BatchPlace>> place = known ? known : locate_in(*run, offset);
+        // The bytes have changed since their check, and a new one finds out where the later batches begin.
+        if (!place && place.error().code == EBADMSG && !std::exchange(has_failed, true)) {
+          forget();
+          continue;
+        }
         if (!place) return std::unexpected(place.error());
         if (!*place) return std::nullopt;
         const BatchPlace batch = place->value_or(BatchPlace{});

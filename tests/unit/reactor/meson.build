@@ -23,6 +23,7 @@ unit_programs += {
     'linux/file_calls_test.cc',
     'linux/file_gates_test.cc',
     'linux/file_shrinking_test.cc',
+    'linux/mounts_test.cc',
     'linux/page_cache_test.cc',
     'linux/posix_files_test.cc',
     'linux/posix_sockets_test.cc',

@@ -343,9 +343,7 @@ Error run_consume(Arguments& arguments) {
   Error error = consume_topic(arguments);
   if (error.code() != ErrorCode::kCorruptMessage) return error;
   return {ErrorCode::kCorruptMessage,
-          error.message() +
-              "; consume this offset again in a second, which makes the broker check it and repair it from another "
-              "replica. If there is none, stop the broker and run 'pelton-cli log verify'"};
+          error.message() + "; 'pelton-cli cluster status' names the damage and its remedy"};
 }
 
 }  // namespace

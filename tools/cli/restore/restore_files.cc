@@ -16,6 +16,7 @@
 #include "proto/messages/metadata_records.h"
 #include "proto/messages/offset_records.h"
 #include "proto/records/batch_builder.h"
+#include "reactor/linux/mounts.h"
 #include "storage/dir/log_dir_survey.h"
 #include "storage/dir/restore_marker.h"
 #include "storage/file/open_file.h"
@@ -273,6 +274,10 @@ class NodeWriter {
 
 Outcome<> check_directories_are_empty(const broker::BrokerConfig& config) {
   for (const std::string& path : all_log_dirs(config)) {
+    if (const auto missing = describe_missing_mount(path); missing && !config.format_unmounted) {
+      return std::unexpected(
+          fmt::format("{}: {}; mount the disk, or set pelton.log.dirs.format.unmounted=true", path, *missing));
+    }
     if (files().exists(path + "/" + storage::kRestoreMarker)) return std::unexpected(storage::unfinished_restore(path));
     const auto entries = files().list(path);
     if (!entries && entries.error().code != ENOENT) return file_error(path, entries.error());

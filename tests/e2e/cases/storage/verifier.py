@@ -94,7 +94,7 @@ def readers_and_jobs_give_cause(context):
     expect(fetch(0, 0)["Records"] == segment(broker, "read-0").read_bytes(), "a read has changed after the finding")
     consume = [built("tools/pelton-cli"), "-b", broker.bootstrap, "consume", "read", "--partition", "0"]
     errors = processes.run([*consume, "--exit-at-end"], timeout=60, check=False).stderr
-    expect("consume this offset again" in errors and "pelton-cli log verify" in errors, errors)
+    expect("'pelton-cli cluster status' names the damage" in errors, errors)
     expect_equal(log_tool.append(broker, topic_id), 20, "the next offset")
     expect_equal(fetch(1, 1)["ErrorCode"], 56, "the error of a lookup")
     _await_damaged(broker, 2)

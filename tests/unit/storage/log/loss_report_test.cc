@@ -60,7 +60,12 @@ struct DamagedLog : test::Harness {
   // Returns how many records the log has from offset 0 on, before the first one that is missing.
   int64_t kept_records() {
     int64_t offset = 0;
-    while (offset < log->next_offset() && test::fetched_offset(*this, offset) == offset) ++offset;
+    // A fetch would refuse a damaged batch that the log has kept.
+    const auto is_stored = [&] {
+      const auto found = log->reader().find_batch(offset);
+      return found && found->segment != nullptr && found->place.base_offset == offset;
+    };
+    while (offset < log->next_offset() && is_stored()) ++offset;
     return offset;
   }
   void refuse_198(bool with_unnoticed_damage) {

@@ -1,5 +1,6 @@
 // What a reader gets from the disk has been checked, and is checked again only after an eviction.
 #include <gtest/gtest.h>
+#include <unistd.h>
 
 #include <cstddef>
 #include <cstdint>
@@ -29,9 +30,10 @@ Offsets read_from(Harness& h, int64_t offset, uint32_t max_bytes = 1 << 20) {
     for (again = false; !again;) h.turn();
   }
   if (!slice) return {kRefused};
-  const std::string file = test::read_all(test::file_of(h, slice->segment_base, ".log"));
+  std::vector<uint8_t> sent(slice->length);
+  EXPECT_EQ(::pread(slice->file, sent.data(), sent.size(), static_cast<off_t>(slice->position)), std::ssize(sent));
   Offsets found;
-  for (Bytes rest = as_bytes(file).subspan(slice->position, slice->length); rest.size() >= proto::kBatchHeaderSize;) {
+  for (Bytes rest = sent; rest.size() >= proto::kBatchHeaderSize;) {
     if (proto::BatchView(rest).size() > rest.size()) break;
     const proto::BatchView batch(rest.first(proto::BatchView(rest).size()));
     EXPECT_EQ(batch.crc(), batch.computed_crc());
