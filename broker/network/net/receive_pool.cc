@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <functional>
 #include <utility>
 
 #include "broker/core/config/frame_permits.h"
@@ -56,12 +57,13 @@ FrameHold ReceivePool::acquire_beyond(size_t capacity, const void* grower, size_
   if (grower_ != grower) {
     if (grower_ != nullptr || (!beyond_.empty() && buffers_.used_bytes() > limit_bytes())) return {};
   }
-  const bool needs_permit = permits_ != nullptr && frame_bytes > permits_->allowance();
+  // A frame that is far beyond the limit when the allowance falls must finish, because only that frees its memory.
+  const auto is_large = [](const FrameBlock* block) { return block->capacity > kSmallFrame; };
+  const bool predates_permits = grower_ == grower && permitted_.empty() && std::ranges::any_of(beyond_, is_large);
+  const bool needs_permit = permits_ != nullptr && frame_bytes > permits_->allowance() && !predates_permits;
   if (needs_permit && permitted_.empty() && !acquire_permit()) {
     // The frame may have passed the limit with a small block before its size was known. It must not block the others.
-    if (std::exchange(grower_, nullptr) != nullptr) {
-      std::erase_if(beyond_, [](const FrameBlock* block) { return block->capacity <= kSmallFrame; });
-    }
+    if (std::exchange(grower_, nullptr) != nullptr) std::erase_if(beyond_, std::not_fn(is_large));
     return {};
   }
   grower_ = grower;

@@ -97,7 +97,9 @@ ServerShard::ServerShard(Shard& its_shard, const BrokerConfig& its_config, const
     recovery_ = std::make_unique<TransactionRecovery>(*this);
     metadata_listeners.push_back(recovery_.get());
   }
-  if (shard.count() > kMaxEqualShares && shard.id() == kCatalogShard) start_timer(shortage_poll_, kShortagePollNs);
+  // Under a memory limit, even a few shards can compete for a frame permit.
+  const bool shares_budgets = shard.count() > kMaxEqualShares || config.memory_bytes >= 0;
+  if (shares_budgets && shard.id() == kCatalogShard) start_timer(shortage_poll_, kShortagePollNs);
 }
 
 // One shard polls for all, so that the others sleep while the budgets are ample.

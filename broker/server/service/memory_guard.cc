@@ -1,7 +1,5 @@
 #include "broker/server/service/memory_guard.h"
 
-#include <utility>
-
 #include "broker/coordinator/runtime/memory_report.h"
 #include "broker/core/common/resident_memory.h"
 #include "broker/core/config/shared_budgets.h"
@@ -22,16 +20,20 @@ MemoryGuard::MemoryGuard(BrokerShard& here, uint64_t limit_bytes) : here_(here),
   here_.start_timer(timer_, 0);
 }
 
-// The last 1/4 of the limit is for requests that were already admitted, and for the kernel's own memory.
+// The last 1/3 of the limit is for requests that were already admitted, and for the kernel's own memory. Large frames
+// are restricted earlier, because together they can take 1/4 of the limit at once.
 void MemoryGuard::poll() {
   if (here_.stopping) return;
   const uint64_t used = read_resident_memory().anonymous_bytes;
   const uint64_t now_ns = here_.shard.loop().now_ns();
-  here_.start_timer(timer_, ns_of_ms(used > limit_bytes_ / 2 ? kFastPollMs : kSlowPollMs));
-  if (used > limit_bytes_ / 4 * 3) restricted_until_ns_ = now_ns + ns_of_ms(kHoldMs);
+  if (used > limit_bytes_ / 2) watchful_until_ns_ = now_ns + ns_of_ms(kHoldMs);
+  if (used > limit_bytes_ / 3 * 2) restricted_until_ns_ = now_ns + ns_of_ms(kHoldMs);
+  const bool watchful = now_ns < watchful_until_ns_;
   const bool restricted = now_ns < restricted_until_ns_;
-  if (std::exchange(restricted_, restricted) == restricted) return;
+  here_.start_timer(timer_, ns_of_ms(watchful ? kFastPollMs : kSlowPollMs));
   SharedBudgets& all = *here_.budgets;
+  all.frame_permits.set_restricted(watchful);
+  if (all.groups.is_restricted() == restricted) return;
   for (SharedBudget* budget : {&all.receive_buffers, &all.request_memory, &all.large_responses, &all.groups,
                                &all.share_state, &all.transactions}) {
     budget->set_restricted(restricted);

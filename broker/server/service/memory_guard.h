@@ -20,8 +20,8 @@ class MemoryGuard {
 
   BrokerShard& here_;
   const uint64_t limit_bytes_;
+  uint64_t watchful_until_ns_ = 0;
   uint64_t restricted_until_ns_ = 0;
-  bool restricted_ = false;
   LogLimiter log_;
   Timer timer_ = Timer::bind<&MemoryGuard::poll>(this);
 };

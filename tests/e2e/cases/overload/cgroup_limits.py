@@ -105,7 +105,7 @@ def budget_beyond_the_limit(context):
         status.commit(connection, "service", "t", {0: 1})
         codes = leftovers.groups(broker.port, "app-", "t", range(10), "m" * 4000)
         expect_equal(set(codes), {0, leftovers.LOAD_IN_PROGRESS}, "the error codes of new groups")
-        await_log(broker, "over 3/4 of its cgroup's memory limit")
+        await_log(broker, "over 2/3 of its cgroup's memory limit")
         status.commit(connection, "service", "t", {1: 1})
         connection.call("DeleteGroups", 2, {"GroupsNames": [f"app-{number:08}" for number in range(codes[0])]})
         status.commit(connection, "new", "t", {0: 1})

@@ -97,21 +97,36 @@ class FrameReaderTest : public ::testing::Test {
   int here_ = -1, peer_ = -1;
 };
 
+constexpr size_t kLarge = 4 << 20;
+
+struct ShardPool {
+  ShardPool(Loop& loop, FramePermits& shared) : buffers(loop, kLarge / 4, 0), pool(loop.io(), buffers) {
+    pool.use_permits(shared, loop);
+  }
+  FrameHold receive(size_t bytes) {
+    FrameHold frame = pool.acquire_beyond(bytes, this, bytes);
+    pool.end_growing(this);
+    return frame;
+  }
+  BufferPool buffers;
+  ReceivePool pool;
+};
+
+TEST_F(FrameReaderTest, ARestrictionAdmitsOneLargeFrameAndLetsAGrowingOneFinish) {
+  FramePermits permits(FramePermits::Terms{});
+  ShardPool early(loop_, permits), second(loop_, permits), third(loop_, permits);
+  FrameHold half = early.pool.acquire_beyond(kLarge, &early, 2 * kLarge);
+  permits.set_restricted(true);
+  FrameHold permitted = second.receive(2 * kLarge);
+  ASSERT_TRUE(half && permitted);
+  EXPECT_TRUE(early.receive(2 * kLarge));
+  EXPECT_FALSE(third.receive(2 * kLarge));
+  permits.set_restricted(false);
+  EXPECT_TRUE(third.receive(2 * kLarge));
+}
+
 TEST_F(FrameReaderTest, ThePermitOfAStalledFrameIsReplacedOnce) {
-  constexpr size_t kLarge = 4 << 20;
   FramePermits permits({.allowance = kLarge / 2, .permits = 1});
-  struct ShardPool {
-    ShardPool(Loop& loop, FramePermits& shared) : buffers(loop, kLarge / 4, 0), pool(loop.io(), buffers) {
-      pool.use_permits(shared, loop);
-    }
-    FrameHold receive(size_t bytes) {
-      FrameHold frame = pool.acquire_beyond(bytes, this, bytes);
-      pool.end_growing(this);
-      return frame;
-    }
-    BufferPool buffers;
-    ReceivePool pool;
-  };
   ShardPool first(loop_, permits), second(loop_, permits), third(loop_, permits);
 
   FrameHold stalled = first.receive(kLarge);
