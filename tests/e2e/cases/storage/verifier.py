@@ -91,12 +91,13 @@ def readers_and_jobs_give_cause(context):
             return connection.fetch(topic_id, partition, offset)
 
     await_that(lambda: fetch(0, 0)["Records"] and _damaged(broker) == 1, "the repeated fetch has caused no finding")
-    expect(fetch(0, 0)["Records"] == segment(broker, "read-0").read_bytes(), "a read has changed after the finding")
+    stored = segment(broker, "read-0")
+    expect(fetch(0, 0)["Records"] == stored.read_bytes()[: positions(stored)[7]], "a read passes the finding")
     consume = [built("tools/pelton-cli"), "-b", broker.bootstrap, "consume", "read", "--partition", "0"]
     errors = processes.run([*consume, "--exit-at-end"], timeout=60, check=False).stderr
     expect("'pelton-cli cluster status' names the damage" in errors, errors)
     expect_equal(log_tool.append(broker, topic_id), 20, "the next offset")
-    expect_equal(fetch(1, 1)["ErrorCode"], 56, "the error of a lookup")
+    expect_equal(fetch(1, 1)["ErrorCode"], 2, "the error of a lookup")
     _await_damaged(broker, 2)
     with Connection(broker.port) as connection:
         connection.produce(compacted_id, 0, batch([(b"k0", b"rolls")], timestamp=5_000_000_000))
