@@ -166,7 +166,8 @@ class Flood:
 def many_groups(context):
     """Tens of thousands of group ids that nobody comes back for, then as many groups with offsets: what they take is
     bounded, what was there goes on, and groups that nobody uses make room."""
-    broker, topic = context.own({"pelton.groups.max.bytes": 16 << 20}), "flooded"
+    # New groups get 3/4 of the budget, which is 16 MiB.
+    broker, topic = context.own({"pelton.groups.max.bytes": (16 << 20) * 4 // 3}), "flooded"
     fill(broker, topic)
     commit(broker, "before", topic)
     before = broker.rss_bytes()
