@@ -79,7 +79,7 @@ FileFd DescriptorCache::release(Segment& segment) {
   by_use_.erase(by_use_.iterator_to(segment));
   --open_files_;
   if (segment.tail_) files_.set_tail(segment.file_, nullptr);
-  if (files_.take_miss(segment.file_)) segment.had_miss = true;
+  if (files_.take_miss(segment.file_)) segment.distrusts_checks = true;
   return std::exchange(segment.file_, -1);
 }
 

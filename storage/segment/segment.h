@@ -215,7 +215,7 @@ class Segment : public ListHook<DescriptorTag> {
   CheckedRuns checked;
   CachedRange cached;
   std::shared_ptr<ReadChecks> read_checks;
-  bool had_miss = false;  // A lookup has missed a page through a descriptor that is now closed.
+  bool distrusts_checks = false;  // A page was missing or damage was found, so the next read drops the checked runs.
   bool future_timestamp_logged = false;
   bool compaction_stop_logged = false;
   // Only replicated logs set these three. The spans ascend, and lookups of other offsets do not touch them.

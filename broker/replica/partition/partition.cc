@@ -135,9 +135,9 @@ void Partition::suspect_damage(const Suspicion& cause) {
 
 proto::ErrorCode Partition::explain_failed_read(int64_t offset) {
   suspect_damage({offset});
-  const std::optional<storage::OffsetRange> damage = log_->findings().damage_from(offset);
-  const bool is_final = damage && damage->begin <= offset && (!replica_ || replica_->admit_consumer(offset, false));
-  return is_final && !log_->failed() ? proto::ErrorCode::kCorruptMessage : proto::ErrorCode::kKafkaStorageError;
+  const bool is_final = !log_->failed() && log_->reader().is_corrupt(offset) &&
+                        (!replica_ || (log_->findings().gap_from(offset) && replica_->admit_consumer(offset, false)));
+  return is_final ? proto::ErrorCode::kCorruptMessage : proto::ErrorCode::kKafkaStorageError;
 }
 
 void Partition::suspect_segment(int64_t offset) {

@@ -61,7 +61,7 @@ bool LogFindings::on_damage(OffsetRange range) {
   const SegmentList& segments = log_.segments;
   for (size_t i = segments.index_of(range.begin); i <= segments.index_of(range.end - 1); ++i) {
     if (segments[i].survey == SurveyState::kDone) segments[i].survey = SurveyState::kNone;
-    segments[i].had_miss = true;
+    segments[i].distrusts_checks = true;
   }
   return true;
 }

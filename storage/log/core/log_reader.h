@@ -29,6 +29,8 @@ class LogReader {
   Result<Found> find_batch(int64_t offset, std::optional<uint32_t> checked_bytes = std::nullopt);
   Result<FileSlice, proto::ErrorCode> read(int64_t offset, uint32_t max_bytes, const LogPosition& upper,
                                            bool first_batch_whole, bool needed);
+  // Returns whether the last check has found the batch at `offset` readable but damaged. It does no I/O.
+  [[nodiscard]] bool is_corrupt(int64_t offset) const;
   std::optional<LogPosition> position_of(int64_t offset);
   Status visit_batches(int64_t from_offset, void* visitor, VisitBatch visit);
   // These two find what has to be searched, which a file thread then does (timestamp_search.h). The first returns the

@@ -117,6 +117,11 @@ Result<FileSlice, ErrorCode> LogReader::read(int64_t offset, uint32_t max_bytes,
   return slice;
 }
 
+bool LogReader::is_corrupt(int64_t offset) const {
+  const CheckedRuns::Run* run = log_.segments.holding(offset).checked.floor(offset);
+  return run != nullptr && run->error == EBADMSG && offset < run->end.next_offset;
+}
+
 // Without room for the copy, the slice ends with the file, which gets the rest in time for the next read.
 void LogReader::copy_from_tail(FileSlice& slice, bool needed) {
   const FileTail& tail = *slice.pin.segment().tail();

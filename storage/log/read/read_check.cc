@@ -57,8 +57,8 @@ class ReadCheck {
 
   Located locate(int64_t offset, uint64_t max_bytes, std::optional<BatchPlace> known) {
     // The lookup that has missed a page has loaded others without a check.
-    if (log_.storage.files->take_miss(file_)) segment_.had_miss = true;
-    if (std::exchange(segment_.had_miss, false)) forget();
+    if (log_.storage.files->take_miss(file_)) segment_.distrusts_checks = true;
+    if (std::exchange(segment_.distrusts_checks, false)) forget();
     for (bool has_failed = false;;) {
       report();
       const Run* run = segment_.checked.floor(offset);

@@ -415,8 +415,12 @@ void damaged_offsets_skip_no_record(Script& s) {
       flip.in_delta ? flip_last_offset_delta(s, flip.batch, flip.bit)
                     : s.flip_bit(1, flip.batch, BatchField::kBaseOffset, flip.bit);
       const proto::ErrorCode error = s.caller.call(1, read_request(s.route, flip.reader, [](Bytes) {})).error;
-      s.require(error == proto::ErrorCode::kKafkaStorageError || error == proto::ErrorCode::kNotLeaderOrFollower,
-                "the fetch gets a retriable error");
+      if (flip.reader >= flip.batch + 4) {
+        s.require(error == proto::ErrorCode::kNone, "the batches after the damaged one stay readable");
+      } else {
+        s.require(error == proto::ErrorCode::kKafkaStorageError || error == proto::ErrorCode::kNotLeaderOrFollower,
+                  "the fetch gets a retriable error");
+      }
       require_served_in_time(s, flip.reader, flip.first_letter);
       s.await_intact(1);
     }
