@@ -15,6 +15,7 @@
 #include "broker/coordinator/share_state/share_state_shard.h"
 #include "broker/coordinator/transaction/transaction_shard.h"
 #include "broker/core/config/log_dir_paths.h"
+#include "broker/core/config/shared_budgets.h"
 #include "broker/core/shard/broker_shard.h"
 #include "broker/network/listener/tls_watch.h"
 #include "broker/network/net/connection_limits.h"
@@ -177,7 +178,9 @@ void check_process(const BrokerShard& here, ProblemList& problems) {
                  "Background work is not paced, because pelton.disk.step.us is -1, so it can delay producers. Remove "
                  "that setting when the work is no longer urgent.");
   }
-  if (here.services->groups.memory().is_restricted()) problems.add({"process_memory", true}, kProcessMemoryText);
+  if (here.budgets->request_memory.is_restricted()) {
+    problems.add({"process_memory", here.budgets->groups.is_restricted()}, kProcessMemoryText);
+  }
   const storage::ProducerBudget& producers = *here.storage.producer_budget;
   if (!producers.admits(producers.typical_count())) {
     problems.add({"producer_memory", true},

@@ -28,7 +28,7 @@ inline constexpr MemoryTerms kShareMemory{
     "Delete unused share groups, or raise pelton.groups.max.bytes, which needs no restart."};
 
 inline constexpr std::string_view kProcessMemoryText =
-    "The broker uses over 2/3 of its cgroup's memory limit, so it slows requests down, shortens large responses, and "
+    "The broker uses over 2/3 of its cgroup's memory limit, so it slows requests down. Above 7/8, it "
     "rejects new groups and transactional IDs. Raise the limit, or reduce the load.";
 
 // Returns whole sentences with the usage, the largest prefix and the remedies. The prefix is printable.

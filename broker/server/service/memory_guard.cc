@@ -21,26 +21,27 @@ MemoryGuard::MemoryGuard(BrokerShard& here, uint64_t limit_bytes) : here_(here),
 }
 
 // The last 1/3 of the limit is for requests that were already admitted, and for the kernel's own memory. Large frames
-// are restricted earlier, because together they can take 1/4 of the limit at once.
+// are restricted earlier, because together they can take 1/4 of the limit at once. Refusals come last, because a broker
+// can run steadily above 2/3.
 void MemoryGuard::poll() {
   if (here_.stopping) return;
   const uint64_t used = read_resident_memory().anonymous_bytes;
   const uint64_t now_ns = here_.shard.loop().now_ns();
-  if (used > limit_bytes_ / 2) watchful_until_ns_ = now_ns + ns_of_ms(kHoldMs);
-  if (used > limit_bytes_ / 3 * 2) restricted_until_ns_ = now_ns + ns_of_ms(kHoldMs);
-  const bool watchful = now_ns < watchful_until_ns_;
-  const bool restricted = now_ns < restricted_until_ns_;
+  const auto is_above = [&](uint64_t level, uint64_t& until_ns) {
+    if (used > level) until_ns = now_ns + ns_of_ms(kHoldMs);
+    return now_ns < until_ns;
+  };
+  const bool watchful = is_above(limit_bytes_ / 2, watchful_until_ns_);
+  const bool slows = is_above(limit_bytes_ / 3 * 2, slows_until_ns_);
+  const bool refuses = is_above(limit_bytes_ / 8 * 7, refuses_until_ns_);
   here_.start_timer(timer_, ns_of_ms(watchful ? kFastPollMs : kSlowPollMs));
   SharedBudgets& all = *here_.budgets;
-  all.frame_permits.set_restricted(watchful);
-  if (all.groups.is_restricted() == restricted) return;
-  for (SharedBudget* budget : {&all.receive_buffers, &all.request_memory, &all.large_responses, &all.groups,
-                               &all.share_state, &all.transactions}) {
-    budget->set_restricted(restricted);
-  }
   uint64_t suppressed = 0;
-  if (restricted && log_.allow(now_ns, suppressed))
+  if (slows && !all.request_memory.is_restricted() && log_.allow(now_ns, suppressed))
     log_warn("{} ({} similar messages suppressed)", kProcessMemoryText, suppressed);
+  all.frame_permits.set_restricted(watchful);
+  for (SharedBudget* budget : {&all.receive_buffers, &all.request_memory}) budget->set_restricted(slows);
+  for (SharedBudget* budget : {&all.groups, &all.share_state, &all.transactions}) budget->set_restricted(refuses);
 }
 
 }  // namespace pelton::broker

@@ -21,7 +21,8 @@ class MemoryGuard {
   BrokerShard& here_;
   const uint64_t limit_bytes_;
   uint64_t watchful_until_ns_ = 0;
-  uint64_t restricted_until_ns_ = 0;
+  uint64_t slows_until_ns_ = 0;
+  uint64_t refuses_until_ns_ = 0;
   LogLimiter log_;
   Timer timer_ = Timer::bind<&MemoryGuard::poll>(this);
 };
