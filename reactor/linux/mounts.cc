@@ -104,6 +104,8 @@ std::string resolved(const fs::path& path) {
 bool binds_itself(const Mount& mount, const std::vector<Mount>& all) {
   const auto parent = std::ranges::find(all, mount.parent_id, &Mount::id);
   if (parent == all.end() || parent->device != mount.device) return false;
+  // A btrfs subvolume may be mounted at the place where its parent has it.
+  if ((mount.super_options + ",").contains("subvol=" + mount.root + ",")) return false;
   const fs::path covered = parent->root / fs::path(mount.point).lexically_relative(parent->point) / "";
   return covered.lexically_normal() == fs::path(mount.root) / "";
 }
@@ -138,8 +140,9 @@ std::optional<std::string> describe_missing_mount(const std::string& path, const
     return [&mounts, point](const Mount& mount) { return mount.point + "/" == point && !binds_itself(mount, mounts); };
   };
   for (const DeclaredMount& each : declared) {
+    const std::string written = (fs::path(each.point) / "").lexically_normal();
     // Resolving a mounted point could wait for its disk, which may be a hung one of another program.
-    if (!is_expected(each) || std::ranges::any_of(mounts, is_mount_at(each.point + "/"))) continue;
+    if (!is_expected(each) || std::ranges::any_of(mounts, is_mount_at(written))) continue;
     const std::string point = resolved(each.point);
     if (point != "/" && directory.starts_with(point) && std::ranges::none_of(mounts, is_mount_at(point))) {
       return fmt::format("{} declares the mount point {}, which is not mounted", each.file, each.point);

@@ -61,6 +61,8 @@ TEST_F(MissingMount, IsNotHiddenByTheSandboxOfAService) {
   mount("30 22 8:1 /no/disk /no/disk rw - ext4 /dev/sda1 rw\n31 22 8:1 /srv/space /no/bound rw - ext4 /dev/sda1 rw\n");
   EXPECT_NE(missing("/no/disk"), "");
   EXPECT_EQ(missing("/no/bound"), "");
+  mount("30 22 8:1 /no/disk /no/disk rw - btrfs /dev/sda1 rw,subvolid=257,subvol=/no/disk\n");
+  EXPECT_EQ(missing("/no/disk"), "");
   mount("30 22 8:16 / /no/disk rw - ext4 /dev/sdb rw\n31 30 8:16 / /no/disk rw - ext4 /dev/sdb rw\n");
   EXPECT_EQ(missing("/no/disk"), "");
 }
