@@ -20,15 +20,17 @@ void CheckedRuns::note_append(const ScanCursor& next, uint64_t now_ns) {
   if (runs_.empty() || !runs_.back().is_open()) {
     return add({.begin = next, .end = {.position = UINT64_MAX, .next_offset = INT64_MAX}}, now_ns);
   }
-  if (Run& open = runs_.back(); now_ns >= open.fresh_until_ns) {
+  if (Run& open = runs_.back(); !open.is_fresh(next.position, now_ns)) {
     open.fresh_from = next.position;
+    open.fresh_to = open.end;
     open.fresh_until_ns = now_ns + kFreshNs;
   }
 }
 
-void CheckedRuns::add(Run run, uint64_t now_ns) {
+void CheckedRuns::add(Run run, uint64_t now_ns, uint64_t fresh_ns) {
   run.fresh_from = run.begin.position;
-  run.fresh_until_ns = now_ns + kFreshNs;
+  run.fresh_to = run.end;
+  run.fresh_until_ns = now_ns + fresh_ns;
   if (runs_.size() >= kMaxRuns) {
     runs_.erase(std::ranges::min_element(runs_.begin(), std::prev(runs_.end()), {}, &Run::fresh_until_ns));
   }
@@ -39,7 +41,6 @@ void CheckedRuns::add(Run run, uint64_t now_ns) {
     if (joins) {
       if (old.begin.next_offset < run.begin.next_offset) run.begin = old.begin;
       if (old.end.next_offset > run.end.next_offset) run.end = old.end;
-      if (now_ns < old.fresh_until_ns) run.fresh_from = std::min(run.fresh_from, old.fresh_from);
       continue;
     }
     if (old.begin.position < added.begin.position) {
@@ -55,10 +56,9 @@ void CheckedRuns::add(Run run, uint64_t now_ns) {
   runs_.insert(std::ranges::lower_bound(runs_, run.begin.position, {}, begin_of), run);
 }
 
-void CheckedRuns::forget(const ScanCursor& file_end, uint64_t now_ns) {
-  const auto is_stale = [&](const Run& run) { return !run.is_fresh(run.begin.position, now_ns); };
-  std::erase_if(runs_, [&](const Run& run) { return is_stale(run) && !run.is_open(); });
-  if (!runs_.empty() && is_stale(runs_.back())) runs_.back().begin = file_end;
+void CheckedRuns::forget(const ScanCursor& file_end) {
+  std::erase_if(runs_, [](const Run& run) { return run.error == 0 && !run.is_open(); });
+  if (!runs_.empty() && runs_.back().is_open()) runs_.back().begin = file_end;
 }
 
 }  // namespace pelton::storage

@@ -16,7 +16,7 @@ namespace pelton::storage {
 
 class CheckedRuns {
  public:
-  // Bytes count as cached for this long after their append or check. Damage is checked again after the same time.
+  // Bytes count as cached for this long after their append or check. Damage counts for at least as long.
   static constexpr uint64_t kFreshNs = 100'000'000;
   static constexpr size_t kMaxRuns = 64;
 
@@ -24,13 +24,14 @@ class CheckedRuns {
     // Returns whether the run takes in all further appends.
     [[nodiscard]] bool is_open() const { return end.position == UINT64_MAX; }
     [[nodiscard]] bool is_fresh(uint64_t position, uint64_t now_ns) const {
-      return position >= fresh_from && now_ns < fresh_until_ns;
+      return position >= fresh_from && position < fresh_to.position && now_ns < fresh_until_ns;
     }
 
     ScanCursor begin;
     ScanCursor end;
     int error = 0;  // It is EBADMSG for damaged bytes, and EIO for unreadable ones.
     uint64_t fresh_from = 0;
+    ScanCursor fresh_to;
     uint64_t fresh_until_ns = 0;
   };
 
@@ -42,10 +43,9 @@ class CheckedRuns {
   // The batch at `next` is being appended.
   void note_append(const ScanCursor& next, uint64_t now_ns);
   // The result of a check replaces what was known about its bytes.
-  void add(Run run, uint64_t now_ns);
-  // Drops the runs, because pages have been evicted. It keeps those that are wholly fresh, and the appends after
-  // `file_end`.
-  void forget(const ScanCursor& file_end, uint64_t now_ns);
+  void add(Run run, uint64_t now_ns, uint64_t fresh_ns = kFreshNs);
+  // Drops the intact runs, because pages have been evicted. It keeps the appends after `file_end`.
+  void forget(const ScanCursor& file_end);
 
  private:
   std::vector<Run> runs_;

@@ -57,12 +57,12 @@ Status RangeCheck::run(FileSystem& files, const std::atomic<bool>& cancelled) {
   const uint64_t size = std::min(survey.size, files.size(file).value_or(UINT64_MAX));
   const uint64_t window_bytes = std::min(kCheckWindowBytes, bytes + kIndexSlackBytes);
   SalvageWindow window(files, file, size, {.read_ahead = window_bytes, .max_bad_pages = 256});
-  // One request for the whole range is faster than the window's reads, which find any error.
   ScanCursor begin = survey.cursor.value_or(ScanCursor{});
   const uint64_t from = std::min<uint64_t>(entries.empty() ? begin.position : entries.front().position, size);
   const FileRange range{file, from, std::min(size - from, bytes + (2 * window_bytes))};
+  // The window's reads find any error.
   if (pacer && pacer->paces(range.length)) pacer->load(files, range);
-  if (range.length > 0) std::ignore = files.load(file, range.position, range.length);
+  if (range.length > 0 && requests_range) std::ignore = files.load(file, range.position, range.length);
 
   for (const OffsetIndexEntry& entry : entries) {
     const std::optional<ScanCursor> cursor = confirmed_cursor(window, entry);

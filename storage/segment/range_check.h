@@ -27,7 +27,8 @@ struct RangeCheck {
   DamageSurvey survey;
   std::vector<OffsetIndexEntry> entries;
   int64_t offset = 0;
-  uint64_t bytes = 0;  // The check covers this much after the batch with `offset`.
+  uint64_t bytes = 0;           // The check covers this much after the batch with `offset`.
+  bool requests_range = false;  // Otherwise the kernel's readahead loads it.
 
   std::vector<CheckedRuns::Run> runs;                // These are the run with `offset`, and the damage around it.
   std::vector<std::pair<int64_t, int64_t>> damaged;  // Each has a first offset and an end offset.

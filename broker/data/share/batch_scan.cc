@@ -20,7 +20,7 @@ ErrorCode BatchScan::run(FileSystem& files, storage::Log& log, const Bounds& bou
   slice_ = std::move(*slice);
   if (slice_.length == 0) return ErrorCode::kNone;
   if (const ErrorCode error = read_headers(files, bounds); error != ErrorCode::kNone) return error;
-  // The offsets of a gap get archived. No later batch confirms a gap before the last one, so a read there checks it.
+  // The offsets of a gap get archived, so a read there makes sure that no header has changed in the page cache.
   if (const size_t last = batches_.size() - 1; last > 0) {
     if (const int64_t gap = batches_[last - 1].last_offset + 1; gap < batches_[last].first_offset) {
       const auto checked = log.read(gap, 0, bounds.upper, /*first_batch_whole=*/true, /*needed=*/false);

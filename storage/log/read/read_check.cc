@@ -29,6 +29,10 @@ struct ReadChecks {
   std::vector<Pending> pending;
   std::vector<std::pair<int64_t, int64_t>> unreported;  // A check may outlive the log, so the next read reports these.
   uint64_t requested_end = 0;                           // The kernel has been asked to read ahead up to here.
+  uint64_t quick_until_ns = 0;
+  // The kernel's own readahead costs less CPU time, because it uses large folios, but is too short for a disk with a
+  // high latency. After a slow check, the checks up to this position request their ranges explicitly.
+  uint64_t slow_until = 0;
   // A check has failed without a result. Reads that need one get its error for a moment.
   SysError failure;
   uint64_t failure_until_ns = 0;
@@ -39,6 +43,10 @@ namespace {
 // This bounds a check, and so the wait of a reader. A slice may end early once it has this size.
 constexpr uint64_t kMaxCheckBytes = uint64_t{8} << 20;
 constexpr uint64_t kMinCheckAheadBytes = uint64_t{128} << 10;
+constexpr uint64_t kSlowNsPerByte = 2;
+constexpr uint64_t kSlowDiskBytes = uint64_t{64} << 20;
+constexpr uint64_t kQuickReaderNs = 20'000'000;
+constexpr uint64_t kMaxDamagePauseNs = 60'000'000'000;
 // The kernel's readahead may load this much after the range of a check.
 constexpr uint64_t kReadAheadReach = uint64_t{16} << 20;
 
@@ -80,7 +88,10 @@ class ReadCheck {
         const uint64_t wanted_end = batch.position + std::max<uint64_t>(max_bytes, batch.size);
         const uint64_t needed_end = std::min(wanted_end, batch.position + kMaxCheckBytes);
         if (!is_cached(*run, batch.position, wanted_end)) {
+          const CheckedBatch fresh{batch, run->fresh_to};
+          const bool is_fresh = run->is_fresh(batch.position, now_ns_);
           forget();
+          if (is_fresh) return fresh;
         } else if (run->end.position < needed_end && may_grow(*run)) {
           checked = check_for_reader(run->end.next_offset, needed_end - run->end.position);
         } else {
@@ -95,7 +106,7 @@ class ReadCheck {
 
  private:
   [[nodiscard]] Io& io() const { return log_.storage.loop.io(); }
-  void forget() { segment_.checked.forget(file_end_, now_ns_); }
+  void forget() { segment_.checked.forget(file_end_); }
 
   ReadChecks& checks() {
     if (!segment_.read_checks) segment_.read_checks = std::make_shared<ReadChecks>();
@@ -115,7 +126,9 @@ class ReadCheck {
   }
 
   bool is_cached(const Run& run, uint64_t begin, uint64_t end) {
-    end = std::min({end, run.end.position, file_end_.position, now_ns_ < run.fresh_until_ns ? run.fresh_from : end});
+    end = std::min({end, run.end.position, file_end_.position});
+    if (run.is_fresh(begin, now_ns_)) begin = run.fresh_to.position;
+    if (run.is_fresh(end - 1, now_ns_)) end = run.fresh_from;
     return begin >= end || segment_.cached.contains(io(), {file_, begin, end - begin}, now_ns_);
   }
 
@@ -127,19 +140,22 @@ class ReadCheck {
             (next->begin.position > run.end.position && next->begin.next_offset > run.end.next_offset));
   }
 
-  // The check of a reader's next slice runs while this one is sent. The disk reads further ahead only for a reader that
-  // comes back quickly, so that many slow ones do not evict each other's pages.
+  // The check of a reader's next slice runs while this one is sent. Only a reader that comes back quickly gets larger
+  // checks and the disk's read-ahead, so that many slow ones do not evict each other's pages.
   void check_ahead(const Run& run, uint64_t begin, uint64_t end) {
-    const uint64_t bytes = std::clamp(end - begin, kMinCheckAheadBytes, kMaxCheckBytes / 2);
-    const bool reads_on = begin >= run.begin.position + (bytes / 2) || end - begin >= kMinCheckAheadBytes;
-    if (!log_.storage.files->in_lookup() || !reads_on || !may_grow(run) || run.end.position >= end + bytes) return;
-    const uint64_t from = run.end.position;
-    const uint64_t ahead =
-        now_ns_ < run.fresh_until_ns ? std::min(begin - run.begin.position, ReadAhead::kFarthest) : 0;
+    if (!log_.storage.files->in_lookup() || !may_grow(run)) return;
+    const bool is_quick = now_ns_ < std::exchange(checks().quick_until_ns, now_ns_ + kQuickReaderNs);
+    const uint64_t progress = begin - run.begin.position;
+    const uint64_t ahead = is_quick ? std::min(progress, ReadAhead::kFarthest) : 0;
+    const uint64_t bytes = std::clamp(std::max(end - begin, ahead), kMinCheckAheadBytes, kMaxCheckBytes / 2);
+    const bool reads_on = std::max(end - begin, 2 * progress) >= kMinCheckAheadBytes;
+    if (!reads_on || run.end.position >= end + bytes) return;
+    const uint64_t checked_end = run.end.position + bytes;
     std::ignore = start(run.end.next_offset, bytes);
+    if (checked_end > checks().slow_until) return;
     uint64_t& requested = checks().requested_end;
-    if (requested < from + bytes || requested > from + (2 * kMaxCheckBytes)) requested = from + bytes;
-    for (; requested + ReadAhead::kStep <= std::min(from + bytes + ahead, file_end_.position);
+    if (requested < checked_end || requested > checked_end + kMaxCheckBytes) requested = checked_end;
+    for (; requested + ReadAhead::kStep <= std::min(checked_end + ahead, file_end_.position);
          requested += ReadAhead::kStep) {
       if (!io().cached(file_, requested, ReadAhead::kStep)) io().read_ahead(file_, requested, ReadAhead::kStep);
     }
@@ -188,13 +204,15 @@ class ReadCheck {
       forget();
     }
     check->pin = SegmentPin(&segment_);
+    check->requests_range = begin < checks().slow_until || !check->entries.empty();
     check->survey.size = file_end_.position;
     check->survey.limits = {segment_.base_offset(), file_end_.next_offset, file_end_.next_offset};
     check->survey.epochs = log_.epochs.history();
     auto run = [check, &closing = log_.storage.closing](FileSystem& files) { return check->run(files, closing); };
-    auto finish = [check, state = segment_.read_checks, begin, &loop = log_.storage.loop](Status outcome) {
+    auto finish = [check, state = segment_.read_checks, begin, &loop = log_.storage.loop,
+                   began_ns = now_ns_](Status outcome) {
       std::erase_if(state->pending, [&](const ReadChecks::Pending& each) { return each.begin == begin; });
-      take_result(*check, outcome, state.get(), loop.now_ns());
+      take_result(*check, outcome, state.get(), began_ns, loop.now_ns());
     };
     if (!waits) {
       finish(run(io().files()));
@@ -210,14 +228,21 @@ class ReadCheck {
     return queue;
   }
 
-  static void take_result(const RangeCheck& check, Status outcome, ReadChecks* state, uint64_t now_ns) {
+  static void take_result(const RangeCheck& check, Status outcome, ReadChecks* state, uint64_t began_ns,
+                          uint64_t now_ns) {
     Segment& segment = check.pin.segment();
     if (segment.read_checks.get() != state) return;  // The segment has been truncated.
     if (!outcome) {
       state->failure = outcome.error();
       state->failure_until_ns = now_ns + CheckedRuns::kFreshNs;
     }
-    for (const Run& run : check.runs) segment.checked.add(run, now_ns);
+    if (now_ns - began_ns > std::max(check.bytes, kMaxCheckBytes / 2) * kSlowNsPerByte) {
+      state->slow_until = check.survey.cursor.value_or(ScanCursor{}).position + kSlowDiskBytes;
+    }
+    // A bad sector can take seconds, and its readers must not occupy the disk's lane.
+    const uint64_t pause_ns = std::clamp(10 * (now_ns - began_ns), CheckedRuns::kFreshNs, kMaxDamagePauseNs);
+    for (const Run& run : check.runs)
+      segment.checked.add(run, now_ns, run.error != 0 ? pause_ns : CheckedRuns::kFreshNs);
     state->unreported.insert(state->unreported.end(), check.damaged.begin(), check.damaged.end());
   }
 
@@ -234,6 +259,8 @@ Result<std::optional<CheckedBatch>> locate_checked(Log::Parts& log, size_t index
                                                    std::optional<BatchPlace> known) {
   Segment& segment = log.segments[index];
   if (segment.written() == 0) return std::nullopt;
+  // No check would reach such an offset, which stems from a damaged header or index.
+  if (offset >= log.segments.end_of(index, log.offsets.written_end().offset)) return sys_error(EBADMSG);
   const Result<FileFd> file = segment.file();
   if (!file) return std::unexpected(file.error());
   return ReadCheck(log, index, *file).locate(std::max(offset, segment.base_offset()), max_bytes, known);

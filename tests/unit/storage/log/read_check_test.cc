@@ -148,5 +148,14 @@ TEST(ReadCheck, ALookupByTimeReturnsNoDamagedOffset) {
   EXPECT_EQ(find(19), 19);
 }
 
+TEST(ReadCheck, AnOffsetBeyondTheLogEndsTheSearchForTheLargestTime) {
+  Harness h(test::ten_batches_per_segment());
+  test::fill_four_segments(h);
+  const LogPosition upper = h.log->position_of(39).value_or(LogPosition{});
+  flip(h, 30, (static_cast<size_t>(h.config.segment_bytes) / 10 * 8 * 8) + 40);
+  evict(h);
+  EXPECT_FALSE(test::max_timestamp(*h.log, upper).has_value());
+}
+
 }  // namespace
 }  // namespace pelton::storage::read_check_test
