@@ -296,7 +296,7 @@ void backlog_moves_no_leader(Script& s) {
   s.controller.create_topic(s.route.topic, std::vector<BrokerIds>(kPartitions, {1, 2, 3}));
   s.await_healthy();
   for (const int32_t id : {1, 2, 3}) {
-    s.machine(id).disk.sharing.min_paths = 0;
+    s.machine(id).disk.sharing.declines = 1;
     s.machine(id).disk.faults.queued_sync_ns = 50 * kMilli;
   }
   const std::vector<Route> routes = s.partitions();

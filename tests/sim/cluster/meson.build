@@ -79,6 +79,7 @@ foreach name : [
   'unwritable_tail_hands_over',
   'no_replica_can_write_its_tail',
   'all_disks_are_full',
+  'backlog_moves_no_leader',
   'hung_disk_hands_over',
   'failed_write',
   'failed_sync',
