@@ -186,8 +186,12 @@ Result<std::optional<TimestampSearch>, ErrorCode> LogReader::search_timestamp(in
     if (!largest) return unreadable(segment, largest.error());
     Result<uint64_t> by_time = segment.position_for_timestamp(timestamp);
     if (!by_time) return unreadable(segment, by_time.error());
-    if (std::max(log_.offsets.start(), searched_to) >= log_.segments.end_of(i, log_.offsets.written_end().offset)) continue;
-    auto start = checked_start(log_, i, std::max(log_.offsets.start(), searched_to), *by_time);
+    const int64_t from = std::max(log_.offsets.start(), searched_to);
+    if (from >= log_.segments.end_of(i, log_.offsets.written_end().offset)) continue;
+    auto start = checked_start(log_, i, from, *by_time);
+    if (!start && !log_.config.replicated && start.error().code == EBADMSG) {
+      return std::unexpected(ErrorCode::kCorruptMessage);
+    }
     if (!start) return unreadable(segment, start.error());
     if (!*start) continue;
     const ScanCursor& intact = (*start)->end;

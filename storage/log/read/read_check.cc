@@ -66,7 +66,10 @@ class ReadCheck {
   Located locate(int64_t offset, uint64_t max_bytes, std::optional<BatchPlace> known) {
     // The lookup that has missed a page has loaded others without a check.
     if (log_.storage.files->take_miss(file_)) segment_.distrusts_checks = true;
-    if (std::exchange(segment_.distrusts_checks, false)) forget();
+    if (segment_.distrusts_checks && !was_just_checked(offset)) {
+      segment_.distrusts_checks = false;
+      forget();
+    }
     for (bool has_failed = false;;) {
       report();
       const Run* run = segment_.checked.floor(offset);
@@ -107,6 +110,12 @@ class ReadCheck {
  private:
   [[nodiscard]] Io& io() const { return log_.storage.loop.io(); }
   void forget() { segment_.checked.forget(file_end_); }
+
+  // Where nothing stays cached, each page that the lookup misses would otherwise cost another check.
+  [[nodiscard]] bool was_just_checked(int64_t offset) const {
+    const Run* run = segment_.checked.floor(offset);
+    return run != nullptr && run->is_fresh(run->begin.position, now_ns_) && offset < run->fresh_to.next_offset;
+  }
 
   ReadChecks& checks() {
     if (!segment_.read_checks) segment_.read_checks = std::make_shared<ReadChecks>();
