@@ -12,7 +12,7 @@ std::string describe_memory(const MemoryGauge& memory, const MemoryTerms& terms,
                                       : fmt::format("Shard {} has used {:.0f}% of the memory for new {}.", shard,
                                                     100 * memory.fill(), terms.keys);
   if (const PrefixTally::Prefix prefix = memory.largest_prefix(); !prefix.text.empty()) {
-    text += fmt::format(" IDs that begin with \"{}\" hold about {}% of its {} KiB.", printable(prefix.text),
+    text += fmt::format(" IDs that begin with \"{}\" hold about {}% of the {} KiB in use.", printable(prefix.text),
                         100 * prefix.bytes / memory.used(), memory.used() >> 10);
   }
   return fmt::format("{} {}", text, terms.remedies);

@@ -17,12 +17,12 @@ struct MemoryTerms {
 
 inline constexpr MemoryTerms kGroupMemory{
     "group_memory", "groups",
-    "Give applications fixed group IDs, delete unused groups, lower offsets.retention.minutes, or raise "
+    "Give applications fixed group IDs, delete unused groups, lower offsets.retention.minutes and restart, or raise "
     "pelton.groups.max.bytes, which needs no restart."};
 inline constexpr MemoryTerms kTransactionMemory{
     "transaction_memory", "transactional IDs",
-    "Reuse IDs (in Flink, with the transaction naming strategy POOLING), lower transactional.id.expiration.ms, or "
-    "raise pelton.transactions.max.bytes, which needs no restart."};
+    "Reuse IDs (in Flink, with the transaction naming strategy POOLING), lower transactional.id.expiration.ms and "
+    "restart, or raise pelton.transactions.max.bytes, which needs no restart."};
 inline constexpr MemoryTerms kShareMemory{
     "share_memory", "share partitions",
     "Delete unused share groups, or raise pelton.groups.max.bytes, which needs no restart."};

@@ -203,7 +203,11 @@ Error run_config_set(Arguments& arguments) {
   }
   SettingValues warnings = deletion_warnings(*admin, target.resource, changes);
   const std::string loss = typed_at_prompt() ? deletion_estimate(*admin, target.resource, changes) : "";
-  if (Error error = loss.empty() ? Error() : confirm(arguments, loss)) return error;
+  if (!loss.empty()) {
+    // The warnings have the old and the new value, which reveal a wrong unit.
+    for (const auto& [name, warning] : std::exchange(warnings, {})) report("warning: " + warning);
+    if (Error error = confirm(arguments, loss)) return error;
+  }
   if (Error error = admin->alter_configs(target.resource, changes)) {
     std::map<std::string, std::string> values;
     for (const auto& [name, value] : changes) values[name] = value.value_or("");

@@ -195,8 +195,8 @@ Error run_partition_accept_loss(Arguments& arguments) {
     const BrokerIds unable = loss.replicas(Holding::kCannotAccept);
     if (unable.empty()) continue;
     errors[id] = Error(ErrorCode::kUnsupportedVersion,
-                       fmt::format("broker {} cannot accept the loss while it runs, because it is a single node or has "
-                                   "release 0.3.0; stop it and run 'pelton-cli log repair', or upgrade it",
+                       fmt::format("broker {} cannot accept the loss while it runs, which needs a cluster; "
+                                   "stop it and run 'pelton-cli log repair'",
                                    unable.front()));
   }
   if (Error error = confirm_losses(arguments, *losses)) return error;
