@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <memory>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "storage/log/read/cold_read.h"
@@ -27,7 +28,7 @@ Offsets read_from(Harness& h, int64_t offset, uint32_t max_bytes = 1 << 20) {
   const auto resume = [](void* flag) { *static_cast<bool*>(flag) = true; };
   const auto lookup = [&] { slice = h.log->read(offset, max_bytes, h.log->written_end(), true); };
   while (!run_lookup(*h.storage, cold, &again, resume, lookup)) {
-    for (again = false; !again;) h.turn();
+    while (!std::exchange(again, false)) h.turn();
   }
   if (!slice) return {kRefused};
   std::vector<uint8_t> sent(slice->length);
