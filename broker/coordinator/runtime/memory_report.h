@@ -28,8 +28,8 @@ inline constexpr MemoryTerms kShareMemory{
     "Delete unused share groups, or raise pelton.groups.max.bytes, which needs no restart."};
 
 inline constexpr std::string_view kProcessMemoryText =
-    "The broker uses over 2/3 of its cgroup's memory limit, so it slows requests down. Above 7/8, it "
-    "rejects new groups and transactional IDs. Raise the limit, or reduce the load.";
+    "The broker uses over 2/3 of its cgroup's memory limit, so it slows requests down and fails those with very "
+    "large responses. Above 7/8, it rejects new groups and transactional IDs. Raise the limit, or reduce the load.";
 
 // Returns whole sentences with the usage, the largest prefix and the remedies. The prefix is printable.
 std::string describe_memory(const MemoryGauge& memory, const MemoryTerms& terms, size_t shard);

@@ -40,7 +40,8 @@ void MemoryGuard::poll() {
   if (slows && !all.request_memory.is_restricted() && log_.allow(now_ns, suppressed))
     log_warn("{} ({} similar messages suppressed)", kProcessMemoryText, suppressed);
   all.frame_permits.set_restricted(watchful);
-  for (SharedBudget* budget : {&all.receive_buffers, &all.request_memory}) budget->set_restricted(slows);
+  for (SharedBudget* budget : {&all.receive_buffers, &all.request_memory, &all.large_responses})
+    budget->set_restricted(slows);
   for (SharedBudget* budget : {&all.groups, &all.share_state, &all.transactions}) budget->set_restricted(refuses);
 }
 
