@@ -10,6 +10,7 @@
 
 #include "broker/api/services/services.h"
 #include "broker/control/cluster/membership_status.h"
+#include "broker/control/forward/authorizer_probe.h"
 #include "broker/coordinator/group/group_shard.h"
 #include "broker/coordinator/runtime/memory_report.h"
 #include "broker/coordinator/share_state/share_state_shard.h"
@@ -50,6 +51,7 @@ void check_membership(const BrokerShard& here, ProblemList& problems) {
   } else if (member.fenced) {
     problems.add({"fenced", true}, "The controller has fenced this broker, so it leads no partitions. Check its log.");
   }
+  if (member.lacks_authorizer) problems.add({"controller_without_authorizer", false}, kNoControllerAuthorizer);
   const uint64_t now_ns = here.shard.loop().now_ns();
   const uint64_t age_ms = (now_ns - std::min(member.last_fetch_ns, now_ns)) / 1'000'000;
   if (member.last_fetch_ns != 0 && std::cmp_greater(age_ms, here.config.cluster.session_timeout_ms)) {

@@ -37,6 +37,8 @@ struct MembershipStatus {
   uint64_t skipped_records = 0;     // It counts the metadata records that could not be applied.
   uint64_t copy_lag_ns = 0;         // See MetadataCopy::lag_ns().
   uint64_t unsafe_controllers = 0;  // It counts the controllers that forget eligible leader replicas.
+  bool lacks_authorizer = false;    // This broker has an authorizer, and the active controller has none.
+  bool had_metadata = true;         // At startup, the log directories may have had something of an earlier run.
   FailoverStatus failover;
   std::map<int32_t, VoterStatus> voters;  // It is empty while no active controller describes the quorum.
 };

@@ -4,6 +4,7 @@
 #include <cstddef>
 #include <utility>
 
+#include "broker/control/forward/authorizer_probe.h"
 #include "broker/core/common/voter_health.h"
 #include "broker/core/metadata/well_known.h"
 #include "proto/messages/describe_quorum.h"
@@ -57,6 +58,7 @@ void QuorumWatch::poll() {
   here_.start_timer(timer_, ns_of_ms(kQuorumPollMs));
   if (status_.controller_id < 0) return status_.voters.clear();
   if (controller_->pending() > 0) return;
+  check_authorizer();
   using Describe = proto::DescribeQuorumRequest;
   auto build = [topic = Describe::TopicData(), partition = Describe::PartitionData()](Describe& request, proto::Arena&,
                                                                                       int16_t) mutable {
@@ -66,6 +68,17 @@ void QuorumWatch::poll() {
   controller_->call<Describe, proto::DescribeQuorumResponse>(build, [this](auto& result) {
     status_.voters.clear();
     if (!result.error) on_described(result.message);
+  });
+}
+
+// A controller gets an authorizer only by a restart, which raises the epoch.
+void QuorumWatch::check_authorizer() {
+  if (here_.authorizer == nullptr || probed_epoch_ == status_.controller_epoch) return;
+  probe_authorizer(*controller_, [this, epoch = status_.controller_epoch](ControllerAuthorizer found) {
+    if (found == ControllerAuthorizer::kUnknown) return;
+    probed_epoch_ = epoch;
+    status_.lacks_authorizer = found == ControllerAuthorizer::kMissing;
+    if (status_.lacks_authorizer) log_warn("{}", kNoControllerAuthorizer);
   });
 }
 

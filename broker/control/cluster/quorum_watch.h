@@ -1,4 +1,5 @@
-// QuorumWatch: polls the active controller with DescribeQuorum, and keeps MembershipStatus::voters current.
+// QuorumWatch: polls the active controller with DescribeQuorum, and keeps MembershipStatus::voters current. It also
+// asks each new controller whether it has an authorizer.
 //
 // It belongs to kCatalogShard and serves only monitoring. It has its own connection, so it cannot delay a heartbeat.
 //
@@ -31,6 +32,7 @@ class QuorumWatch {
  private:
   void poll();
   void on_described(const proto::DescribeQuorumResponse& response);
+  void check_authorizer();
   void on_denied();
   void log_changes();
 
@@ -39,6 +41,7 @@ class QuorumWatch {
   MembershipStatus& status_;
   std::unique_ptr<Peer> controller_;
   std::map<int32_t, int64_t> polls_down_;  // For each voter, it counts the consecutive responses that show it as down.
+  int32_t probed_epoch_ = -1;
   bool denial_logged_ = false;
   Timer timer_ = Timer::bind<&QuorumWatch::poll>(this);
 };

@@ -72,7 +72,8 @@ class ForwardedResponse {
 // Sends `body` in the API and version of `request`. Then respond(Response*, const ForwardOutcome&) must respond to the
 // request. The pointer is null if the controller gave no response. Otherwise the request owns the response.
 template <class Response, class Respond>
-void forward_request(Forwarder& forwarder, Request& request, Bytes body, int32_t timeout_ms, Respond respond) {
+void forward_request(Forwarder& forwarder, Request& request, Bytes body, int32_t timeout_ms, Respond respond,
+                     proto::ErrorCode denial = proto::ErrorCode::kNone) {
   auto done = [&request, respond](ForwardOutcome outcome) {
     // The controller has changed since the client chose its version. A new connection learns the current versions.
     if (outcome.error == proto::ErrorCode::kUnsupportedVersion) {
@@ -84,7 +85,7 @@ void forward_request(Forwarder& forwarder, Request& request, Bytes body, int32_t
   // Any shard may poll the socket, because it stays open until the request has ended.
   auto has_gone = [&request] { return Connection::of(request).peer_has_finished(); };
   forwarder.forward(
-      {client_of(request), request.api_key(), request.version(), body, timeout_ms, std::move(done), has_gone});
+      {client_of(request), request.api_key(), request.version(), body, timeout_ms, std::move(done), has_gone, denial});
 }
 
 }  // namespace pelton::broker

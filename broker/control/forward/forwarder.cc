@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <iterator>
 
+#include "broker/control/forward/authorizer_probe.h"
 #include "broker/core/shard/broker_shard.h"
 #include "proto/messages/frame.h"
 #include "reactor/base/duration.h"
@@ -84,16 +85,26 @@ void Forwarder::start_next() {
   job.send();
 }
 
+void Forwarder::Job::send_envelope() {
+  peer->call<proto::EnvelopeRequest, proto::EnvelopeResponse>(
+      [this](proto::EnvelopeRequest& envelope, proto::Arena& arena, int16_t /*version*/) {
+        in_flight = true;
+        envelope = make_envelope(*call.client, call.key, call.version, call.body, arena);
+      },
+      [this](const auto& result) { owner.on_envelope(*this, result); });
+}
+
 void Forwarder::Job::send() {
-  if (call.client) {
-    peer->call<proto::EnvelopeRequest, proto::EnvelopeResponse>(
-        [this](proto::EnvelopeRequest& envelope, proto::Arena& arena, int16_t /*version*/) {
-          in_flight = true;
-          envelope = make_envelope(*call.client, call.key, call.version, call.body, arena);
-        },
-        [this](const auto& result) { owner.on_envelope(*this, result); });
-    return;
+  // The envelope follows on the probe's connection. If that ends first, the call fails and the next attempt probes
+  // again.
+  if (call.denial != ErrorCode::kNone) {
+    return probe_authorizer(*peer, [this](ControllerAuthorizer found) {
+      if (found == ControllerAuthorizer::kPresent) return send_envelope();
+      if (found == ControllerAuthorizer::kUnknown) return owner.retry(*this, false);
+      owner.finish(*this, {.error = call.denial, .why = "not authorized for a part of this request", .denied = true});
+    });
   }
+  if (call.client) return send_envelope();
   peer->call<EncodedCreateTopics, proto::CreateTopicsResponse>(
       [this](EncodedCreateTopics& request, proto::Arena& /*arena*/, int16_t /*version*/) { request.body = call.body; },
       [this](const auto& result) {

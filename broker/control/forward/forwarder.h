@@ -41,7 +41,8 @@ struct ForwardOutcome {
 
   proto::ErrorCode error = proto::ErrorCode::kNone;
   std::string_view why;
-  Bytes body;  // This is the controller's response without its header.
+  bool denied = false;  // The request was not sent, and `error` is its ForwardedCall::denial.
+  Bytes body;           // This is the controller's response without its header.
 };
 
 struct ForwardedCall {
@@ -52,6 +53,9 @@ struct ForwardedCall {
   int32_t timeout_ms = 0;  // If it is positive, it can shorten controller.socket.timeout.ms.
   std::move_only_function<void(ForwardOutcome)> done;
   std::function<bool()> client_has_gone;  // It may be null.
+  // This broker's ACLs deny the request. It is then sent only to a controller that has an authorizer, whose ACLs may be
+  // newer and which can deny single items. Otherwise it ends with this error.
+  proto::ErrorCode denial = proto::ErrorCode::kNone;
 };
 
 class Forwarder final : public ClusterService {
@@ -79,6 +83,7 @@ class Forwarder final : public ClusterService {
     void expire();
     void check_client();
     void send();
+    void send_envelope();
 
     Forwarder& owner;
     ForwardedCall call;

@@ -11,6 +11,7 @@
 
 #include "broker/control/controller/config_request.h"
 #include "broker/control/forward/forward_request.h"
+#include "broker/control/remote/forwarded_permissions.h"
 #include "broker/core/acl/acl_binding.h"
 #include "broker/core/metadata/token_store.h"
 #include "broker/core/metadata/well_known.h"
@@ -245,7 +246,12 @@ void relay(Forwarder& forwarder, Request& request) {
   if (decoded == nullptr) return;
   int32_t timeout_ms = 0;
   if constexpr (requires { decoded->timeout_ms; }) timeout_ms = decoded->timeout_ms;
+  const bool has_authorizer = request.here().authorizer != nullptr;
   auto respond = [&request, decoded](const Response* response, const ForwardOutcome& outcome) {
+    // The catalog may have changed meanwhile, so the audit log gets a new result.
+    if (const MissingPermission missing = outcome.denied ? missing_permission(request, *decoded) : std::nullopt) {
+      authorize(request, missing->operation, missing->type, missing->resource);
+    }
     if (response == nullptr) return request.respond(Failure(outcome, request.arena()).response_to<Response>(*decoded));
     Audit(request).log(*decoded, *response);
     request.respond_large(*response);
@@ -254,8 +260,13 @@ void relay(Forwarder& forwarder, Request& request) {
     return respond(nullptr, {proto::ErrorCode::kInvalidRequest,
                              "tiered topics need __remote_log_metadata as it is; repeat the request without it"});
   }
+  proto::ErrorCode denial = proto::ErrorCode::kNone;
+  if (const MissingPermission missing = has_authorizer ? missing_permission(request, *decoded) : std::nullopt) {
+    denial = missing->type == ResourceType::kTopic ? proto::ErrorCode::kTopicAuthorizationFailed
+                                                   : proto::ErrorCode::kClusterAuthorizationFailed;
+  }
   hold_connection(request);
-  forward_request<Response>(forwarder, request, request.body(), timeout_ms, respond);
+  forward_request<Response>(forwarder, request, request.body(), timeout_ms, respond, denial);
 }
 
 }  // namespace

@@ -1,4 +1,5 @@
-// The admin APIs that a broker in a cluster passes to the active controller. The controller authorizes them.
+// The admin APIs that a broker in a cluster passes to the active controller. The controller authorizes them,
+// unless it has no authorizer (forwarded_permissions.h).
 #pragma once
 
 #include "broker/control/forward/forwarder.h"

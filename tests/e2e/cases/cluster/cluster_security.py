@@ -9,7 +9,8 @@ import socket
 import time
 
 from tests.e2e.case import await_log, case, expect, expect_equal
-from tests.support import certificates, metrics, processes, sasl, secured, tokens
+from tests.e2e.cases.library.cli import _Tool
+from tests.support import certificates, log_tool, metrics, processes, sasl, secured, tokens
 from tests.support.cluster import BROKER, own_cluster
 from tests.support.connection import Connection
 from tests.support.kdc import Kdc
@@ -186,6 +187,56 @@ def fast_failover_needs_describe_configs(context):
     expect_equal(cluster.leaders("orders"), [1], "leaders")
     for node in cluster.running():
         node.kill9()
+
+
+@case(long=True, brokers=_PELTON)
+def the_broker_authorizes_for_a_controller_without_authorizer(context):
+    """Alice has one ACL from the time when the controller had an authorizer."""
+    cluster = _cluster(context, 1, "SASL_PLAINTEXT", "SASL_PLAINTEXT", _PLAIN_LOGINS, session_ms=60_000).start()
+    broker, controller = cluster.brokers[1], cluster.controllers[0]
+    kept = cluster.create_topic("kept")
+    with broker.connect() as admin:
+        secured.create_acls(admin, [secured.acl("alice", "ALL", "TOPIC", "alice-", pattern="PREFIXED")])
+
+    def errors(api, version, body):
+        with Connection(broker.internal_port, timeout=90) as connection:
+            sasl.login(connection, sasl.PLAIN, "alice", "alice-secret")
+            return error_codes(connection.call(api, version, body))
+
+    def create(*names):
+        topics = [{"Name": name, "NumPartitions": 1, "ReplicationFactor": 1} for name in names]
+        return errors("CreateTopics", 7, {"Topics": topics, "timeoutMs": 60_000})
+
+    def warns():
+        return "Set authorizer.class.name" in log_tool.cluster_status(broker.bootstrap)
+
+    expect_equal(create("alice-0", "bob-0"), {_TOPIC_DENIED}, "errors with an authorizer")
+    cluster.await_leader("alice-0")
+    expect(not warns(), "a warning without cause")
+    controller.stop()
+    del controller.overrides["authorizer.class.name"]
+    controller.start()
+    for api, version, body, error in (
+        ("DeleteTopics", 5, {"TopicNames": ["kept"], "TimeoutMs": 60_000}, _TOPIC_DENIED),
+        ("DeleteTopics", 6, {"Topics": [{"TopicId": kept}]}, _TOPIC_DENIED),
+        ("CreatePartitions", 3, {"Topics": [{"Name": "kept", "Count": 2, "Assignments": None}]}, _TOPIC_DENIED),
+        ("AlterUserScramCredentials", 0, {"Deletions": [{"Name": "bob", "Mechanism": 1}]}, _CLUSTER_DENIED),
+        ("AlterClientQuotas", 1, {"Entries": [{"Entity": [{"EntityType": "user"}]}]}, _CLUSTER_DENIED),
+        ("AlterPartitionReassignments", 0, {}, _CLUSTER_DENIED),
+        ("ListPartitionReassignments", 0, {}, _CLUSTER_DENIED),
+        ("ElectLeaders", 2, {}, _CLUSTER_DENIED),
+        ("UpdateFeatures", 1, {}, _CLUSTER_DENIED),
+        ("UnregisterBroker", 0, {"BrokerId": 1}, _CLUSTER_DENIED),
+    ):
+        expect_equal(errors(api, version, body), {error}, f"errors of {api}")
+    expect_equal(create("alice-1", "bob-1"), {_TOPIC_DENIED}, "errors without an authorizer")
+    expect_equal(create("alice-1"), set(), "errors of the allowed topic alone")
+    expect_equal(errors("DeleteTopics", 5, {"TopicNames": ["alice-0"], "TimeoutMs": 60_000}), set(), "errors")
+    names = {topic["Name"] for topic in cluster.metadata()["Topics"]}
+    expect("kept" in names and not names & {"bob-0", "bob-1"}, f"the topics are {names}")
+    await_log(broker, "Set authorizer.class.name", 'denied principal="User:alice"')
+    expect(warns(), "the status does not warn")
+    _Tool("-b", broker.bootstrap).run("cluster status --wait 60")
 
 
 @case(long=True)
