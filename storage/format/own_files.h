@@ -22,6 +22,8 @@ inline constexpr const char* kCaughtUpCheckpoint = "caught-up-time-checkpoint";
 // It has ActiveProducers::idle_offset() for the logs with many producers.
 inline constexpr const char* kIdleOffsetCheckpoint = "idle-offset-checkpoint";
 inline constexpr const char* kVerifierCheckpoint = "verifier-checkpoint";
+// A single node lists the credentials that pelton.scram.initial.users has created (initial_users.h).
+inline constexpr const char* kInitialUsersFile = "pelton-initial-users";
 inline constexpr const char* kRestoreMarker = "restore-in-progress";
 
 // A broker of a cluster adds these files to a log directory.
@@ -44,6 +46,7 @@ inline constexpr const char* kStoreReadOnlyFile = "pelton-store-read-only";
 // has not written after the record's time. Without the file, the generation is 0.
 inline constexpr const char* kStoreClaimFile = "pelton-store-claim";
 // This file beside the catalog has the name of the owner record that the node has written to a store with its segments.
+// In a cluster, each log directory has an empty one once the broker has seen a segment.
 inline constexpr const char* kStoreUsedFile = "pelton-store-used";
 // This file means that a topic may be absent from the catalog although nobody has deleted it.
 inline constexpr const char* kKeepRemoteObjects = "keep-remote-objects";

@@ -4,6 +4,7 @@ sources = files(
   'config_changes.cc',
   'config_request.cc',
   'feature_change.cc',
+  'initial_users.cc',
   'internal_topics.cc',
   'leaders.cc',
   'metadata_log.cc',

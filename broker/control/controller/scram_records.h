@@ -16,7 +16,4 @@ bool supports_scram(const CatalogReplay& state);
 void add_scram_record(proto::sasl::ScramHash hash, std::string_view user,
                       const proto::sasl::ScramCredential& credential, MetadataRecords& records);
 
-// Adds the credentials of pelton.scram.initial.users that are missing. It runs PBKDF2, so only startup may call it.
-void plan_initial_users(const CatalogReplay& state, const BrokerConfig& config, MetadataRecords& records);
-
 }  // namespace pelton::broker

@@ -9,7 +9,6 @@
 #include "broker/control/controller/feature_change.h"
 #include "broker/control/controller/leaders.h"
 #include "broker/control/controller/registration.h"
-#include "broker/control/controller/scram_records.h"
 #include "broker/core/metadata/snapshot_file.h"
 #include "broker/core/shard/disk_failure_listener.h"
 #include "broker/replica/maintenance/disk_space.h"
@@ -101,11 +100,11 @@ void CatalogWriter::continue_log(bool empty, const std::vector<std::vector<uint8
     append_at_startup(records.batch(here_.shard.io().wall_ms(), metadata_log().leader_epoch()));
   }
   // The state now includes the bootstrap records, whose users take precedence.
-  plan_initial_users(state(), here_.config, records);
+  initial_users_.plan(here_, state(), empty, records);
   if (!refused_ && !records.empty())
     append_at_startup(records.batch(here_.shard.io().wall_ms(), metadata_log().leader_epoch()));
   if (refused_) log_.fail();
-  if (log_.has_batches()) commit();
+  log_.has_batches() ? commit() : initial_users_.remember(here_);
 }
 
 void CatalogWriter::start() {
@@ -281,6 +280,7 @@ void CatalogWriter::on_committed(ErrorCode error) {
     log_.release_batches();
     return give_up_round();
   }
+  initial_users_.remember(here_);
   for (CatalogChange& change : round_) {
     change.events_.log(change.origin());
     change.committed();

@@ -28,6 +28,7 @@
 
 #include "broker/control/controller/catalog_events.h"
 #include "broker/control/controller/catalog_log.h"
+#include "broker/control/controller/initial_users.h"
 #include "broker/control/controller/removed_topics.h"
 #include "broker/control/publication/publication.h"
 #include "broker/core/metadata/metadata_record.h"
@@ -149,6 +150,7 @@ class CatalogWriter {
   RemovedTopics removed_;
   Completion turn_ = Completion::bind<&CatalogWriter::on_turn>(this);
   Timer read_again_ = Timer::bind<&CatalogWriter::give_up_round>(this);
+  InitialUsers initial_users_;
   bool refused_ = false;  // the metadata log did not take a batch of this round, or a shard did not follow
   bool removes_topics_ = false;  // this round
   bool holds_reserve_ = false;  // This round has borrowed the disk reserve.

@@ -2,7 +2,7 @@
 
 import base64
 
-from tests.e2e.case import await_that, case, expect, expect_equal
+from tests.e2e.case import await_log, await_that, case, expect, expect_equal
 from tests.support import brokers, kafka_tools, sasl
 from tests.support.connection import Connection
 from tests.support.secured import Secured, password, set_scram_users
@@ -152,6 +152,27 @@ def rejected_logins(context):
         proof = scram.final_message(_send(connection, scram.first_message())["AuthBytes"])
         set_scram_users(admin, sasl.SCRAM_256, {"alice": "replaced"})
         expect_equal(_send(connection, proof)["ErrorCode"], failed, "error of a replaced password")
+
+
+@case(brokers=("pelton",))
+def a_deleted_initial_user_stays_deleted(context):
+    site = Secured(context.own_unstarted(), users=())
+    key, entry = "pelton.scram.initial.users", "SCRAM-SHA-256=[name={0},password={0}-secret]"
+    site.start({key: entry.format("first")})
+    remembered = site.broker.data_dir / "pelton-initial-users"
+    await_that(remembered.exists, "the credential is not remembered")
+    with Connection(site.broker.port) as admin:
+        deletion = {"Deletions": [{"Name": "first", "Mechanism": 1}]}
+        expect_equal(admin.call("AlterUserScramCredentials", 0, deletion)["Results"][0]["ErrorCode"], 0, "the error")
+    site.broker.kill9()
+    site.broker.start({key: f"{entry.format('first')},{entry.format('second')}"})
+    expect(not site.can_log_in("first", sasl.SCRAM_256), "the deleted user is back")
+    expect(site.can_log_in("second", sasl.SCRAM_256), "the new user cannot log in")
+    await_log(site.broker, f"delete {remembered}")
+    site.broker.stop()
+    remembered.unlink()
+    site.broker.start()
+    expect(site.can_log_in("first", sasl.SCRAM_256), "the way out does not work")
 
 
 @case(brokers=("pelton",))
