@@ -136,10 +136,37 @@ def an_empty_controller_needs_a_majority_of_others():
         expect_equal(done.returncode, code, f"exit code for {table}")
 
 
+def an_empty_controller_formats_only_on_evidence():
+    """A status of "-" is silence. The script ends with 7 when it has waited 3 times."""
+    script = """
+        set -eu
+        source "$0"
+        probe_broker() { local all=($STATUSES); [ "${all[$1]}" = - ] || echo "${all[$1]}"; }
+        listening_controllers() { echo "$LISTENING"; }
+        majority_has_the_log() { return "$QUORUM"; }
+        sleep() { ((++pauses < 3)) || exit 7; }
+        pauses=0
+        await_safe_format 2>/dev/null"""
+    for statuses, listening, quorum, formats in (
+        ("200 200 200", "", "2", True),
+        ("- 200 200", "", "2", True),
+        ("- - -", "01", "0", True),
+        ("503 503 503", "01", "0", True),
+        ("- - -", "", "2", False),
+        ("- - -", "0", "1", False),
+        ("200 - -", "0", "2", False),
+        ("200 200 503", "0", "2", False),
+        ("200 200 404", "0", "1", False),
+    ):
+        done = _bash("peers", script, STATUSES=statuses, LISTENING=listening, QUORUM=quorum)
+        expect_equal(done.returncode, 0 if formats else 7, f"exit code for {statuses} and the quorum's {quorum}")
+
+
 CASES = [
     stop_hook_outlasts_a_failed_probe,
     only_overridden_changes_are_refused,
     controllers_restart_in_separate_slots,
     controllers_take_only_usable_renewals,
     an_empty_controller_needs_a_majority_of_others,
+    an_empty_controller_formats_only_on_evidence,
 ]

@@ -60,7 +60,12 @@ class Member final : public Membership, MetadataObserver::Listener, BrokerLifecy
         peers_(peers),
         producer_ids_(producer_ids),
         previous_epoch_(previous_epoch),
-        hooks_(std::move(hooks)) {}
+        hooks_(std::move(hooks)) {
+    // An offline directory may hold a copy, and partitions may stem from Apache Kafka or outlast a lost copy.
+    status_.had_metadata = copy_.has_files() || std::ranges::any_of(here.log_dirs.places(), [](const auto& place) {
+                             return !place.online() || !place.directory->partitions().empty();
+                           });
+  }
 
   void join() override { here_.shard.send_from_outside(join_); }
 

@@ -40,6 +40,7 @@ class MetadataCopy {
   // Starts a new file if one is needed. `catalog` is the newest snapshot of `state`.
   void rewrite_if_due(const CatalogReplay& state, const std::shared_ptr<const CatalogSnapshot>& catalog);
 
+  [[nodiscard]] bool has_files() const { return !holders_.empty(); }
   [[nodiscard]] bool refused() const { return refused_; }
   // Stores that the controllers lack last_change(). Returns the directories in which an operator can accept that.
   const std::set<std::string>& refuse();

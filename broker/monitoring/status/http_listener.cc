@@ -54,6 +54,7 @@ void HttpListener::serve(HttpConnection& connection, const HttpParsed& parsed) {
   if (path == "/health" || path == "/ready") return check_health(connection);
   if (path == "/caught-up") return restart_probes_.check_caught_up(connection);
   if (path == "/can-stop") return restart_probes_.check_can_stop(connection);
+  if (path == "/new") return check_new(connection);
   if (status_page_.serve(connection, parsed.request)) return;
   answer_text(connection, 404, "not found; try /metrics, /health or /ready\n");
 }
@@ -71,6 +72,15 @@ bool HttpListener::reject_if_unready(HttpConnection& connection) {
   if (!here_.stopping && (!member || member->running())) return false;
   answer_text(connection, 503, here_.stopping ? "stopping\n" : fmt::format("{}\n", member->state));
   return true;
+}
+
+// A controller with an empty volume asks this before it takes the cluster for a new one.
+void HttpListener::check_new(HttpConnection& connection) {
+  const auto member = MembershipSample::of(here_);
+  if (member && !member->status.had_metadata && member->status.high_watermark == 0) {
+    return answer_text(connection, 200, "ok\n");
+  }
+  answer_text(connection, 503, "this broker may hold a copy of the metadata\n");
 }
 
 void HttpListener::on_caught_up_checked(HttpConnection& connection, const std::string& obstacle) {

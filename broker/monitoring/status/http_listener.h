@@ -45,6 +45,7 @@ class HttpListener {
   void serve(HttpConnection& connection, const HttpParsed& parsed);
   void on_page(Scrape::Page page);
   void on_look();
+  void check_new(HttpConnection& connection);
   void check_health(HttpConnection& connection);
   // Responds and returns true if the broker does not serve clients.
   bool reject_if_unready(HttpConnection& connection);

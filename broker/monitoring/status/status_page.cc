@@ -110,7 +110,7 @@ void StatusPage::serve_index(HttpConnection& connection, const HttpRequest& requ
   const bool allowed = enabled_ && is_allowed_host(request.host, allowed_hosts_);
   if (request.accepts_html && allowed) return send_asset(connection, *find_asset("index.html"));
   if (request.accepts_html && enabled_) return send_body(connection, 403, kTextType, fmt::format("{}\n", kForeignHost));
-  std::string index = "/metrics\n/health\n/ready\n/caught-up\n/can-stop\n";
+  std::string index = "/metrics\n/health\n/ready\n/caught-up\n/can-stop\n/new\n";
   for (const Route& route : kRoutes) {
     if (allowed && route.indexed) index.append(route.path).push_back('\n');
   }

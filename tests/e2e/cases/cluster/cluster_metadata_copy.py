@@ -146,3 +146,25 @@ def an_older_history(context):
     cluster.start().await_leader("orders", 1)
     expect_equal(cluster.read("orders"), [b"one", b"two"], "values after the acceptance")
     await_that(lambda: b"orders" in (node.data_dir / _COPY).read_bytes(), "the damaged copy was not replaced")
+
+
+@case(long=True, brokers=("pelton",))
+def only_a_broker_without_a_copy_is_new(context):
+    """The Helm chart's controllers ask this while no controller runs."""
+    cluster = own_cluster(context, 1, start=False)
+    node = cluster.brokers[1]
+
+    def await_probe(status):
+        cluster.until(lambda: metrics.get(node, "/new")[0], lambda seen: seen == status, f"the status {status}")
+
+    for _ in range(2):
+        node.launch()
+        await_probe(200)
+        node.kill9()
+    cluster.start()
+    await_probe(503)
+    node.stop()
+    cluster.controllers[0].stop()
+    node.launch()
+    cluster.until(lambda: metrics.get(node, "/health")[0], lambda seen: seen == 200, "the HTTP listener")
+    expect_equal(metrics.get(node, "/new")[0], 503, "the status after a restart")

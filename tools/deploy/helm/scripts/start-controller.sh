@@ -18,15 +18,7 @@ java=(java -XX:+ExitOnOutOfMemoryError -Dlog4j2.configurationFile=/etc/pelton/co
   -cp '/opt/kafka/libs/*')
 
 if [ ! -e /var/lib/kafka/data/logs/meta.properties ]; then
-  # A ready broker shows that the cluster is not new. With an empty log, this controller could then help to elect a
-  # leader that lacks committed records.
-  if ready_broker >/dev/null; then
-    until majority_has_the_log; do
-      echo "This volume is empty. Waiting until a majority of the controllers is up and has the whole metadata log." \
-        "See \"Replace a controller\" in docs/kubernetes.md." >&2
-      sleep 10
-    done
-  fi
+  await_safe_format
   # A file of arguments keeps the password out of the process list.
   {
     printf '%s\n' format "--config=$config" "--cluster-id=$CLUSTER_ID"
