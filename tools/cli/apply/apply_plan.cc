@@ -16,6 +16,7 @@
 #include "tools/cli/base/confirm.h"
 #include "tools/cli/operations/cluster_reader.h"
 #include "tools/cli/operations/deletion_warnings.h"
+#include "tools/cli/rules/name_warnings.h"
 #include "tools/cli/security/acl_options.h"
 #include "tools/cli/security/quota_entity.h"
 
@@ -231,21 +232,27 @@ class ApplyPlanner {
     if (missing.empty() || unavailable_) return;
     const auto existing = admin_.list_acls();
     if (!existing)
-      return check(missing.begin()->second, explain_acl_error(existing.error(), "Describe on the cluster"));
+      return check(missing.begin()->second.line, explain_acl_error(existing.error(), "Describe on the cluster"));
     for (const client::Acl& acl : *existing) missing.erase(acl);
     if (missing.empty()) return;
     std::vector<client::Acl> acls;
     std::set<size_t> lines_with_ranges;
-    for (const auto& [acl, line] : missing) {
+    std::set<size_t> refused_lines;
+    for (const auto& [acl, declared] : missing) {
+      const std::string doubt = declared.forced ? "" : ineffective_denial(acl);
+      if (!doubt.empty() && refused_lines.insert(declared.line).second) {
+        check(declared.line,
+              {ErrorCode::kInvalidArgument, doubt + ". Add 'force: true' to the entry if this is intended"});
+      }
       add_change("create", "acl", acl.principal,
                  fmt::format("{}:{}:{}", acl_name(acl.resource_type), acl_name(acl.pattern_type), acl.resource_name),
                  {}, fmt::format("{} {} from {}", acl_name(acl.permission), acl_name(acl.operation), acl.host));
-      if (acl.host.contains('/')) lines_with_ranges.insert(line);
+      if (acl.host.contains('/')) lines_with_ranges.insert(declared.line);
       acls.push_back(acl);
     }
     if (!lines_with_ranges.empty()) check(*lines_with_ranges.begin(), check_ranges_supported(admin_));
     auto create = [acls](Admin& admin) { return explain_acl_error(admin.create_acls(acls), "Alter on the cluster"); };
-    plan_.steps.push_back({missing.begin()->second, std::move(create)});
+    plan_.steps.push_back({missing.begin()->second.line, std::move(create)});
   }
 
   Admin& admin_;

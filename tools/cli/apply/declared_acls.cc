@@ -50,21 +50,24 @@ void fail_with_acl_keys(YamlFields& fields, std::string message) {
 }
 
 // CreateAcls has no dry run, so the broker's rules are applied here.
-void check_declared_acl(YamlFields& fields, const client::Acl& acl) {
-  if (!broker::HostKey::of_acl(acl.host).is_valid()) {
-    return fields.fail(
+bool check_declared_acl(YamlFields& fields, const client::Acl& acl, bool forced) {
+  if (!forced && !broker::HostKey::of_acl(acl.host).is_valid()) {
+    fields.fail(
         acl.permission == client::AclPermission::kDeny ? "denyHost" : "host",
         fmt::format("the host '{}' matches no client; use a form such as 10.0.0.7, 10.0.0.0/8 or ::1/128", acl.host));
+    return false;
   }
-  if (acl.resource_type == client::AclResourceType::kTopic &&
+  if (!forced && acl.resource_type == client::AclResourceType::kTopic &&
       acl.resource_name.find_first_of(", ") != std::string::npos) {
-    return fields.fail("topic", fmt::format("'{}' matches no topic; write several as [a, b]", acl.resource_name));
+    fields.fail("topic", fmt::format("'{}' matches no topic; write several as [a, b]", acl.resource_name));
+    return false;
   }
   const std::string_view problem = broker::check_new_acl(
       {static_cast<broker::ResourceType>(acl.resource_type), acl.resource_name,
        static_cast<broker::PatternType>(acl.pattern_type), acl.principal, acl.host,
        static_cast<broker::Operation>(acl.operation), static_cast<broker::Permission>(acl.permission)});
   if (!problem.empty()) fields.fail({}, std::string(problem));
+  return problem.empty();
 }
 
 }  // namespace
@@ -82,6 +85,7 @@ void read_acl_entry(YamlFields fields, DeclaredAcls& acls) {
     for (const std::string& value : values) words.push_back(fmt::format("{}={}", option, value));
     combinations *= std::max(1.0, static_cast<double>(values.size()));
   }
+  const bool forced = fields.flag("force");
   if (!fields.finish()) return;
   if (combinations + static_cast<double>(acls.size()) > kMaxDeclaredAcls) {
     return fields.fail({}, "the ACLs have more than 100,000 combinations; use prefixes, or split the file");
@@ -90,9 +94,10 @@ void read_acl_entry(YamlFields fields, DeclaredAcls& acls) {
   const std::vector<client::Acl> expanded = read_new_acls(arguments);
   if (arguments.error()) return fail_with_acl_keys(fields, arguments.error().message());
   for (const client::Acl& acl : expanded) {
-    check_declared_acl(fields, acl);
-    for (std::string& warning : acl_warnings(acl)) fields.warn({}, std::move(warning));
-    acls.emplace(acl, fields.line({}));
+    if (!check_declared_acl(fields, acl, forced)) continue;
+    for (std::string& warning : forced ? std::vector<std::string>() : acl_warnings(acl))
+      fields.warn({}, std::move(warning));
+    acls.try_emplace(acl, fields.line({})).first->second.forced |= forced;
   }
 }
 

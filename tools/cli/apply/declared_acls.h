@@ -9,8 +9,12 @@
 
 namespace pelton::cli {
 
-// Maps each ACL to the line of the first entry that declares it.
-using DeclaredAcls = std::map<client::Acl, size_t>;
+struct DeclaredAcl {
+  size_t line = 0;      // The first entry that declares the ACL is there.
+  bool forced = false;  // An entry insists on it, although it may match nothing.
+};
+
+using DeclaredAcls = std::map<client::Acl, DeclaredAcl>;
 
 void read_acl_entry(YamlFields fields, DeclaredAcls& acls);
 

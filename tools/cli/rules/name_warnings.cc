@@ -1,7 +1,11 @@
 #include "tools/cli/rules/name_warnings.h"
 
+#include <arpa/inet.h>
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
+#include <array>
+#include <cstdint>
 #include <string>
 #include <utility>
 #include <vector>
@@ -32,6 +36,20 @@ std::string acl_resource_warning(client::AclResourceType type, std::string_view 
   return name_warning(type == kGroup ? "group" : "ID", name);
 }
 
+// Brokers accept any host, but compare it as text with the client's address in Java's notation. They validate ranges.
+bool can_match_a_client(const std::string& host) {
+  std::array<uint16_t, 8> groups{};
+  if (host == "*" || host.contains('/') || ::inet_pton(AF_INET, host.c_str(), groups.data()) == 1) return true;
+  if (::inet_pton(AF_INET6, host.c_str(), groups.data()) != 1) return false;
+  for (uint16_t& group : groups) group = ntohs(group);
+  return host == fmt::format("{:x}", fmt::join(groups, ":"));
+}
+
+std::string host_warning(const std::string& host) {
+  if (can_match_a_client(host)) return {};
+  return fmt::format("the host '{}' matches no client; use a form such as 10.0.0.7, 10.0.0.0/8 or ::1/128", host);
+}
+
 }  // namespace
 
 std::string name_warning(std::string_view kind, std::string_view name) {
@@ -45,9 +63,14 @@ std::string name_warning(std::string_view kind, std::string_view name) {
 
 std::vector<std::string> acl_warnings(const client::Acl& acl) {
   std::vector<std::string> warnings{mistake_warning("principal", acl.principal, principal_mistake(acl.principal)),
-                                    acl_resource_warning(acl.resource_type, acl.resource_name)};
+                                    host_warning(acl.host), acl_resource_warning(acl.resource_type, acl.resource_name)};
   std::erase(warnings, "");
   return warnings;
+}
+
+std::string ineffective_denial(const client::Acl& acl) {
+  const std::vector<std::string> warnings = acl_warnings(acl);
+  return acl.permission != client::AclPermission::kDeny || warnings.empty() ? "" : warnings.front();
 }
 
 }  // namespace pelton::cli

@@ -1,10 +1,8 @@
 // The ACL commands: list, add and delete.
-#include <arpa/inet.h>
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include <algorithm>
-#include <array>
+#include <iterator>
 #include <set>
 #include <string>
 #include <string_view>
@@ -66,23 +64,18 @@ Expected<AclSet> find_acls(client::Admin& admin, const std::vector<client::AclFi
   return acls;
 }
 
-// Brokers accept any host, but compare it as text with the client's address in Java's notation. They validate ranges.
-bool can_match_a_client(const std::string& host) {
-  std::array<uint16_t, 8> groups{};
-  if (host == "*" || host.contains('/') || ::inet_pton(AF_INET, host.c_str(), groups.data()) == 1) return true;
-  if (::inet_pton(AF_INET6, host.c_str(), groups.data()) != 1) return false;
-  for (uint16_t& group : groups) group = ntohs(group);
-  return host == fmt::format("{:x}", fmt::join(groups, ":"));
-}
-
-void warn_of_ineffective_hosts(const Arguments& arguments) {
-  for (std::string_view option : {"--allow-host", "--deny-host"}) {
-    for (const std::string& host : arguments.texts(option)) {
-      if (can_match_a_client(host)) continue;
-      report(fmt::format("warning: {} '{}' matches no client; use a form such as 10.0.0.7, 10.0.0.0/8 or ::1/128",
-                         option, host));
-    }
-  }
+// A denial that the cluster already has stays accepted, so that a script can run again.
+Error check_new_denials(client::Admin& admin, const AclSet& acls) {
+  AclSet doubtful;
+  std::ranges::copy_if(acls, std::inserter(doubtful, doubtful.end()),
+                       [](const client::Acl& acl) { return !ineffective_denial(acl).empty(); });
+  if (doubtful.empty()) return {};
+  const auto stored = admin.list_acls();
+  if (!stored) return explain_acl_error(stored.error(), kAclChangePermission);
+  for (const client::Acl& acl : *stored) doubtful.erase(acl);
+  if (doubtful.empty()) return {};
+  return {ErrorCode::kInvalidArgument,
+          ineffective_denial(*doubtful.begin()) + ". No ACL was added; add --force if this is intended"};
 }
 
 void warn_of_ineffective_names(const AclSet& acls) {
@@ -106,10 +99,10 @@ Error run_acl_add(Arguments& arguments) {
   auto admin = Clients(arguments).admin();
   if (!admin) return admin.error();
   const AclSet acls(named.begin(), named.end());
+  if (Error error = arguments.has("--force") ? Error() : check_new_denials(*admin, acls)) return error;
   if (Error error = admin->create_acls({acls.begin(), acls.end()})) {
     return explain_acl_error(error, kAclChangePermission);
   }
-  warn_of_ineffective_hosts(arguments);
   warn_of_ineffective_names(acls);
   return print_acls(arguments, acls, fmt::format("Added {}.", acl_count(acls)));
 }
@@ -169,7 +162,8 @@ Command acl_add_command() {
   return {
       .name = "acl add",
       .summary = "Add ACLs that allow or deny operations.",
-      .options = acl_options_and(AclUse::kAdd, {kAclJsonOption}),
+      .options = acl_options_and(
+          AclUse::kAdd, {{"--force", "", "Add a denial even if it probably matches nothing."}, kAclJsonOption}),
       .notes = "Example:\n  pelton-cli acl add --allow-principal User:alice --consumer --topic orders --group billing",
       .run = run_acl_add,
   };

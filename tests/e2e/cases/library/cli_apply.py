@@ -4,7 +4,7 @@ import contextlib
 import json
 import re
 
-from tests.e2e.case import await_equal, case, expect, expect_equal
+from tests.e2e.case import await_equal, await_that, case, expect, expect_equal
 from tests.e2e.cases.library.cli import _error_line, _Tool
 from tests.e2e.cases.library.cli_admin import _SecuredSite, _stored_acls
 from tests.support import processes, secured
@@ -216,8 +216,21 @@ def ordinary_files_and_commands(context):
     tool.fails("topic create other --config retention.bytes=1Gi", "write 1073741824")
     tool.fails("quota set --user a producer_byte_rate=10.000", "write 10000", code=2)
     for principal in ("User:alice, User:bob", "user:alice"):
-        errors = tool.run("acl add --topic audit --operation All --deny-principal", principal)[1]
-        expect(f"'{principal}' probably matches nothing" in errors, errors)
+        add = "acl add --topic audit --operation All --deny-principal"
+        entry = f'{{denyPrincipal: "{principal}", topic: audit, operations: All}}'
+        file = f"topics: [{{name: too-early}}]\nacls: [{entry}]"
+        expect("--force" in tool.run(add, principal, code=2)[1], "the refusal names no override")
+        expect("force: true" in tool.run(_APPLY, given=file.encode(), code=2)[1], "the refusal names no key")
+        expect("too-early" not in tool.text("topic list"), "the refused file has changed the cluster")
+        expect("matches nothing" in tool.run(f"{_APPLY} --check", given=file.encode())[1], "--check does not warn")
+        if "," in principal:
+            errors = tool.run(add, principal, "--force")[1]
+            expect(f"'{principal}' probably matches nothing" in errors, errors)
+        else:
+            tool.run(_APPLY, given=f"acls: [{entry[:-1]}, force: true}}]".encode())
+        await_that(lambda name=principal: name in tool.text("acl list"), "the denial is not stored")
+        tool.run(add, principal)
+        tool.run(_APPLY, given=f"acls: [{entry}]".encode())
         expect("Deleted 1 ACL" in tool.text("acl delete --principal", principal), "the ACL was not deleted")
 
     jaas = context.folder("jaas") / "jaas.conf"
