@@ -8,6 +8,8 @@
 #include "broker/replica/partition/partition_set.h"
 #include "broker/replica/partition/replica.h"
 #include "broker/replica/remote_cache/remote_reader.h"
+#include "reactor/base/event_log.h"
+#include "storage/format/placeholders.h"
 #include "storage/log/core/active_producers.h"
 #include "storage/segment/read_windows.h"
 #include "storage/segment/whole_batches.h"
@@ -17,6 +19,19 @@ namespace pelton::broker {
 using proto::ErrorCode;
 
 namespace {
+
+constinit EventKind gap_sent_event{
+    "gap_sent", "A follower gets a gap in place of missing records. Apache Kafka would not report it"};
+
+void log_sent_gap(const Partition& partition, int32_t follower, const storage::FileSlice& slice) {
+  if (slice.pin || !slice.copy || slice.length < proto::kBatchHeaderSize) return;
+  const proto::BatchView first(Bytes(slice.copy.get(), slice.length));
+  if (!storage::is_gap_marker(first) || !gap_sent_event.admit()) return;
+  gap_sent_event.log({{"topic", partition.id().topic},
+                      {"partition", partition.id().partition},
+                      {"follower", follower},
+                      {"first_offset", first.base_offset()}});
+}
 
 // The slice has no place in a segment, and waiting for min_bytes would not make it longer.
 void respond_with_placeholders(FetchSlot& slot, storage::FileSlice slice) {
@@ -77,6 +92,7 @@ bool PartitionRead::read(uint64_t bytes_before, std::unique_ptr<storage::ColdRea
   }
   const bool finished = storage::run_lookup(here_.storage, cold, waiter, resume, [&] { read_records(bytes_before); });
   if (finished && slot_.slice.length > 0 && limits_.follower < 0 && slot_.start.segment_base >= 0) count_records();
+  if (finished && limits_.follower >= 0) log_sent_gap(*partition_, limits_.follower, slot_.slice);
   if (finished) watch_for_damage();
   return finished;
 }

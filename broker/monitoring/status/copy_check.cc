@@ -82,6 +82,7 @@ void CopyCheck::request_reports(int32_t broker, size_t first) {
         if (known != nullptr && !counts_as_copy(facts)) uncounted_[broker].push_back({known->id, row.partition});
       }
     }
+    if (!can_report) unable_.insert(broker);
     can_report ? request_reports(broker, next) : end(broker);
   };
   peers_.at(broker).call<Body, Response>(build, std::move(on_response));

@@ -12,6 +12,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <set>
 #include <vector>
 
 #include "broker/core/shard/broker_shard.h"
@@ -29,6 +30,9 @@ class CopyCheck {
   // `replicas` must not be empty, and `catalog` must have their topics. `done` runs later, and may destroy this object.
   CopyCheck(BrokerShard& here, std::shared_ptr<const CatalogSnapshot> catalog, ReplicasByBroker replicas, Done done);
 
+  // Returns the brokers that have responded but cannot report, such as Apache Kafka's.
+  [[nodiscard]] const std::set<int32_t>& unable() const { return unable_; }
+
  private:
   void request_list(int32_t broker);
   void request_reports(int32_t broker, size_t first);
@@ -38,6 +42,7 @@ class CopyCheck {
   std::shared_ptr<const CatalogSnapshot> catalog_;
   ReplicasByBroker unchecked_;
   ReplicasByBroker uncounted_;
+  std::set<int32_t> unable_;
   Done done_;
   std::map<int32_t, Peer> peers_;
   Lifetime lifetime_;

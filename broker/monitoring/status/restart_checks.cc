@@ -70,7 +70,8 @@ bool can_lose_isr_member(const TopicInfo& topic, const PartitionInfo& partition,
 
 }  // namespace
 
-RestartVerdict judge_caught_up(const CatalogSnapshot& catalog, int32_t self, const ReplicasByBroker& uncounted) {
+RestartVerdict judge_caught_up(const CatalogSnapshot& catalog, int32_t self, const ReplicasByBroker& uncounted,
+                               const std::set<int32_t>& /*unable*/) {
   const BrokerInfo* broker = catalog.find_broker(self);
   if (broker == nullptr) return {.obstacle = "unregistered\n", .assumed_copies = {}};
   RestartVerdict verdict;
@@ -96,7 +97,8 @@ RestartVerdict judge_caught_up(const CatalogSnapshot& catalog, int32_t self, con
   return verdict;
 }
 
-RestartVerdict judge_can_stop(const CatalogSnapshot& catalog, int32_t self, const ReplicasByBroker& uncounted) {
+RestartVerdict judge_can_stop(const CatalogSnapshot& catalog, int32_t self, const ReplicasByBroker& uncounted,
+                              const std::set<int32_t>& unable) {
   RestartVerdict verdict;
   PartitionNames offline;
   PartitionNames below_minimum;
@@ -108,15 +110,18 @@ RestartVerdict judge_can_stop(const CatalogSnapshot& catalog, int32_t self, cons
       if (partition.leader < 0 || !lists_broker(partition.isr, self)) continue;
       const ReplicaKey key{topic->id, partition.index};
       int64_t successors = 0;
+      bool has_proven_copy = false;
       lacking.clear();
       for (const int32_t id : partition.isr) {
         if (id == self || !is_electable(catalog, partition, id)) continue;
         ++successors;
         lists_replica(uncounted, id, key) ? lacking.push_back(id) : verdict.assumed_copies[id].push_back(key);
+        has_proven_copy = has_proven_copy || (!lists_broker(lacking, id) && !unable.contains(id));
       }
       if (!can_lose_isr_member(*topic, partition, successors)) {
         (successors == 0 ? offline : below_minimum).add(*topic, partition);
-      } else if (!can_lose_isr_member(*topic, partition, successors - std::ssize(lacking))) {
+      } else if (!can_lose_isr_member(*topic, partition, successors - std::ssize(lacking)) ||
+                 (!lacking.empty() && !has_proven_copy)) {  // Apache Kafka may have copied the gap.
         few_copies.add(*topic, partition);
         lacking_brokers.insert(lacking.begin(), lacking.end());
       }

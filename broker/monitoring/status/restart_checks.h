@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <map>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -19,9 +20,12 @@ struct RestartVerdict {
   ReplicasByBroker assumed_copies;
 };
 
-// `uncounted` has the replicas that are known not to count as copies (copy_rule.h), sorted for each broker. Both
-// functions visit every partition, so they belong on a worker thread.
-RestartVerdict judge_caught_up(const CatalogSnapshot& catalog, int32_t self, const ReplicasByBroker& uncounted);
-RestartVerdict judge_can_stop(const CatalogSnapshot& catalog, int32_t self, const ReplicasByBroker& uncounted);
+// `uncounted` has the replicas that are known not to count as copies (copy_rule.h), sorted for each broker.
+// `unable` has the brokers that cannot report on their copies. Both functions visit every partition, so they belong on
+// a worker thread.
+RestartVerdict judge_caught_up(const CatalogSnapshot& catalog, int32_t self, const ReplicasByBroker& uncounted,
+                               const std::set<int32_t>& unable = {});
+RestartVerdict judge_can_stop(const CatalogSnapshot& catalog, int32_t self, const ReplicasByBroker& uncounted,
+                              const std::set<int32_t>& unable = {});
 
 }  // namespace pelton::broker::status

@@ -35,7 +35,7 @@ void RestartProbe::submit() {
 
 void RestartProbe::judge(HelperContext& /*context*/) {
   for (auto& [broker, keys] : uncounted_) std::ranges::sort(keys);
-  verdict_ = rule_(*catalog_, self_, uncounted_);
+  verdict_ = rule_(*catalog_, self_, uncounted_, unable_);
 }
 
 void RestartProbe::on_judged(Shard& /*shard*/) {
@@ -49,6 +49,7 @@ void RestartProbe::on_judged(Shard& /*shard*/) {
 }
 
 void RestartProbe::on_copies_checked(ReplicasByBroker uncounted) {
+  unable_ = copies_->unable();
   copies_.reset();
   uncounted_ = std::move(uncounted);
   uncounted_.empty() ? finish({}) : submit();

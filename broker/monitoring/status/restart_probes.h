@@ -8,6 +8,7 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 
@@ -22,7 +23,8 @@ namespace pelton::broker::status {
 // RestartProbe runs one check at a time, whose result all of its requests get.
 class RestartProbe {
  public:
-  using Rule = RestartVerdict (*)(const CatalogSnapshot& catalog, int32_t self, const ReplicasByBroker& uncounted);
+  using Rule = RestartVerdict (*)(const CatalogSnapshot& catalog, int32_t self, const ReplicasByBroker& uncounted,
+                                  const std::set<int32_t>& unable);
   // `obstacle` is the reason for a failure, or empty.
   using Done = std::function<void(HttpConnection& connection, const std::string& obstacle)>;
 
@@ -52,8 +54,9 @@ class RestartProbe {
   IntrusiveList<HttpConnection, HttpWaitTag> next_;
   std::shared_ptr<const CatalogSnapshot> catalog_;  // It is null unless a check is running.
   bool judging_ = false;
-  // The worker owns these two members while judging_ is set.
+  // The worker owns these three members while judging_ is set.
   ReplicasByBroker uncounted_;
+  std::set<int32_t> unable_;
   RestartVerdict verdict_;
   std::unique_ptr<CopyCheck> copies_;
   std::optional<int64_t> passed_end_;

@@ -15,8 +15,7 @@ ClusterState with_up(const BrokerIds& ids) {
 }
 
 PartitionState partition(const BrokerIds& replicas, const BrokerIds& isr, const BrokerIds& lacking = {}) {
-  PartitionState state{
-      .id = {"t", 0}, .leader = isr.front(), .replicas = replicas, .isr = isr, .copies_reported = true};
+  PartitionState state{.id = {"t", 0}, .leader = isr.front(), .replicas = replicas, .isr = isr, .reporting = replicas};
   for (int32_t id : lacking) {
     state.incomplete[id] = {.state = client::CopyState::kElectable, .lack = {5, 9}, .lack_offsets = 4};
   }
@@ -36,6 +35,27 @@ TEST(ReplicaRemoval, AnInSyncCopyMustRemain) {
 TEST(ReplicaRemoval, AnAbsentReplicaMayHaveWhatTheOthersLack) {
   EXPECT_FALSE(removal_risks_records(with_up({2}), partition({1, 2}, {2}), {2}));
   EXPECT_TRUE(removal_risks_records(with_up({2}), partition({1, 2}, {2}, {2}), {2}));
+}
+
+TEST(ReplicaRemoval, AnApacheKafkaReplicaMayHaveCopiedTheGap) {
+  const ClusterState cluster = with_up({1, 2, 3, 4, 5});
+  PartitionState mixed = partition({1, 2, 3, 4}, {1, 2, 3, 4}, {1});
+  mixed.reporting = {1, 2};
+  EXPECT_TRUE(removal_risks_records(cluster, mixed, {1, 3, 4}));
+  EXPECT_TRUE(removal_risks_records(with_up({1, 3, 4}), mixed, {1, 3, 4}));
+  EXPECT_TRUE(needs_two_steps(cluster, mixed, {1, 3, 4, 5}));
+  EXPECT_EQ(cluster.stop_effect(mixed, 2), StopEffect::kHarmful);
+  for (const int32_t other : {1, 3}) {
+    EXPECT_EQ(cluster.stop_effect(mixed, other), StopEffect::kNone);
+    EXPECT_FALSE(removal_risks_records(cluster, mixed, without_ids(mixed.replicas, {other})));
+  }
+  mixed.reporting = {1, 2, 3};
+  EXPECT_EQ(cluster.stop_effect(mixed, 2), StopEffect::kNone) << "another Pelton replica has the records";
+  mixed.incomplete[3] = mixed.incomplete[1];
+  EXPECT_EQ(cluster.stop_effect(mixed, 2), StopEffect::kHarmful);
+  mixed.incomplete.clear();
+  mixed.reporting = {2};
+  EXPECT_EQ(cluster.stop_effect(mixed, 2), StopEffect::kNone) << "no replica lacks records";
 }
 
 TEST(ReplicaRemoval, WithoutALeaderOnlyAKnownLackKeepsTheOthers) {
@@ -77,7 +97,7 @@ TEST(ReplicaRemoval, AMoveTakesTwoStepsUnlessTwoCopiesStay) {
   EXPECT_FALSE(needs_two_steps(cluster, partition({1, 4}, {1}), {2, 4}));
   EXPECT_FALSE(needs_two_steps(cluster, partition({1}, {1}), {1, 2}));
   PartitionState on_kafka = partition({1}, {1});
-  on_kafka.copies_reported = false;
+  on_kafka.reporting.clear();
   EXPECT_FALSE(needs_two_steps(cluster, on_kafka, {2}));
 }
 

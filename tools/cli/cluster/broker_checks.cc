@@ -102,10 +102,14 @@ Expected<Finding> find_can_stop(const Arguments& arguments, client::Admin& admin
   };
   const PartitionList harmed = partitions_where(cluster, suffers(StopEffect::kHarmful));
   if (!harmed.empty()) {
-    return Finding{false,
-                   fmt::format("Broker {} cannot stop now: {} would be offline or below the minimum ISR.{}", id,
-                               count_text(harmed.size(), "partition"), repair_advice(cluster, harmed)),
-                   harmed};
+    return Finding{
+        false,
+        fmt::format("Broker {} cannot stop now: {} would {}.{}", id, count_text(harmed.size(), "partition"),
+                    cluster.leaves_only_unproven_copies(*harmed.front(), {id})
+                        ? "be offline, below the minimum ISR, or without a Pelton replica that has the missing records"
+                        : "be offline or below the minimum ISR",
+                    repair_advice(cluster, harmed)),
+        harmed};
   }
   std::string reason = fmt::format("Broker {} can stop.", id);
   if (const size_t count = partitions_where(cluster, suffers(StopEffect::kUnavoidable)).size(); count > 0) {

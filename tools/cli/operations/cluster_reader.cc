@@ -185,7 +185,8 @@ Error query_copies(client::Admin& admin, ClusterState& cluster, const PartitionT
 
 Error read_copies(client::Admin& admin, ClusterState& cluster, const PartitionTest& wanted) {
   const auto take = [](PartitionState& partition, int32_t broker, const client::CopyIntegrity& copy) {
-    partition.copies_reported |= copy.state != client::CopyState::kUnknown;
+    if (copy.state != client::CopyState::kUnknown && !has_id(partition.reporting, broker))
+      partition.reporting.push_back(broker);
     if (!counts_as_copy(copy)) partition.incomplete[broker] = copy;
   };
   return query_copies(admin, cluster, wanted, take);

@@ -34,6 +34,11 @@ bool has_complete_local_log(const client::CopyIntegrity& copy) {
   return copy.intact && broker::counts_as_copy({.copy_state = std::to_underlying(copy.state), .intact = true});
 }
 
+bool lack_the_same(const client::CopyIntegrity& one, const client::CopyIntegrity& other) {
+  return one.lack_offsets > 0 && one.lack_offsets == other.lack_offsets && one.lack.begin == other.lack.begin &&
+         one.lack.end == other.lack.end;
+}
+
 bool BrokerState::has_severe_problem() const { return std::ranges::any_of(problems, &client::BrokerProblem::severe); }
 
 bool BrokerState::cordoned() const {
@@ -74,6 +79,19 @@ BrokerIds ClusterState::lacking(const PartitionState& partition) const {
   return ids;
 }
 
+bool ClusterState::leaves_only_unproven_copies(const PartitionState& partition, const BrokerIds& leaving) const {
+  return std::ranges::any_of(lacking(partition), [&](int32_t damaged) {
+    const client::CopyIntegrity& lack = partition.incomplete.at(damaged);
+    const auto may_have_them = [&](int32_t id) {
+      const auto report = partition.incomplete.find(id);
+      if (report == partition.incomplete.end()) return has_id(partition.reporting, id) || !is_up(id);
+      return id != damaged && has_id(partition.isr, id) && !lack_the_same(report->second, lack);
+    };
+    return (lack.lack_offsets > 0 || lack.has_damage) && std::ranges::any_of(leaving, may_have_them) &&
+           std::ranges::none_of(without_ids(live_isr(partition), leaving), may_have_them);
+  });
+}
+
 Health ClusterState::health(const PartitionState& partition) const {
   if (!is_up(partition.leader)) return Health::kOffline;
   const size_t in_sync = live_isr(partition).size();
@@ -98,6 +116,8 @@ std::vector<const PartitionState*> ClusterState::unhealthy_partitions() const {
 
 StopEffect ClusterState::stop_effect(const PartitionState& partition, int32_t broker) const {
   if (partition.leader < 0) return StopEffect::kNone;
+  if (is_up(broker) && has_id(partition.replicas, broker) && leaves_only_unproven_copies(partition, {broker}))
+    return StopEffect::kHarmful;
   if (!has_id(partition.isr, broker)) {
     // A replica outside the ISR can still supply the records that all members lack.
     const bool supplies =

@@ -23,6 +23,7 @@ BrokerIds without_ids(BrokerIds ids, const BrokerIds& removed);
 bool counts_as_copy(const client::CopyIntegrity& copy);
 // Returns whether a replica of a cluster would count without a hole in tiered storage, which only a leader reports.
 bool has_complete_local_log(const client::CopyIntegrity& copy);
+bool lack_the_same(const client::CopyIntegrity& one, const client::CopyIntegrity& other);
 
 struct BrokerState {
   std::string address;
@@ -49,7 +50,7 @@ struct PartitionState {
   BrokerIds offline;   // The controller cannot elect these replicas, even if they are in the ISR.
   // The only replica is up, but has no usable log. `leader` is then -1, although the metadata names that broker.
   bool log_failed = false;
-  bool copies_reported = false;                         // At least one replica can report on its copy.
+  BrokerIds reporting;                                  // These replicas can report on their copies.
   std::map<int32_t, client::CopyIntegrity> incomplete;  // These replicas have responded, and do not count as copies.
   // If it is not empty, `adding` and `removing` come from this marker, and not from the controller (replica_removal.h).
   std::string move_marker;
@@ -90,6 +91,9 @@ struct ClusterState {
   [[nodiscard]] BrokerIds copies(const PartitionState& partition) const;
   // Returns the other members of the live ISR, except those that are only busy, as while their log is being created.
   [[nodiscard]] BrokerIds lacking(const PartitionState& partition) const;
+  // Returns whether an in-sync replica lacks records, and the last Pelton replicas that may have them are `leaving`. An
+  // Apache Kafka replica is no substitute, because it does not report a gap that it has copied.
+  [[nodiscard]] bool leaves_only_unproven_copies(const PartitionState& partition, const BrokerIds& leaving) const;
   [[nodiscard]] Health health(const PartitionState& partition) const;
   // Lists the partitions of the user's topics before the internal ones, and the worst of each first.
   [[nodiscard]] std::vector<const PartitionState*> unhealthy_partitions() const;

@@ -11,11 +11,6 @@
 namespace pelton::cli {
 namespace {
 
-bool lack_the_same(const client::CopyIntegrity& one, const client::CopyIntegrity& other) {
-  return one.lack_offsets > 0 && one.lack_offsets == other.lack_offsets && one.lack.begin == other.lack.begin &&
-         one.lack.end == other.lack.end;
-}
-
 // The topic id keeps a marker from applying to a later topic of the same name.
 std::string marker_stem(const ClusterState& cluster, const PartitionState& partition, const BrokerIds& replicas) {
   return fmt::format("{}{}.{}.{}.", kMoveMarkerPrefix, cluster.topic_ids.at(partition.id.topic), partition.id.partition,
@@ -45,7 +40,8 @@ bool removal_risks_records(const ClusterState& cluster, const PartitionState& pa
     });
   }
   const BrokerIds copies = cluster.copies(partition);
-  return without_ids(copies, leaving).empty() || without_ids(copies, partition.adding).empty();
+  return without_ids(copies, leaving).empty() || without_ids(copies, partition.adding).empty() ||
+         cluster.leaves_only_unproven_copies(partition, leaving);
 }
 
 bool cancellation_risks_records(const ClusterState& cluster, const PartitionState& partition) {
@@ -64,8 +60,9 @@ bool needs_two_steps(const ClusterState& cluster, const PartitionState& partitio
   if (!partition.move_marker.empty()) return true;
   const BrokerIds leaving = without_ids(partition.replicas, to);
   // The controller does not forget the replicas that a running reassignment removes, unless another removes some too.
-  if (leaving.empty() || !partition.removing.empty() || !partition.copies_reported) return false;
-  if (without_ids(without_ids(cluster.copies(partition), partition.adding), leaving).size() >= 2) return false;
+  if (leaving.empty() || !partition.removing.empty() || partition.reporting.empty()) return false;
+  const size_t staying = without_ids(without_ids(cluster.copies(partition), partition.adding), leaving).size();
+  if (staying >= 2 && !cluster.leaves_only_unproven_copies(partition, leaving)) return false;
   // The controller completes a second step only when all remaining replicas are in sync.
   return !partition.incomplete.empty() || std::ranges::all_of(to, [&](int32_t id) { return cluster.is_up(id); });
 }

@@ -3,7 +3,7 @@
 import json
 import shutil
 
-from tests.e2e.case import await_that, case, expect, expect_equal
+from tests.e2e.case import await_log, await_that, case, expect, expect_equal
 from tests.e2e.cases.cluster.cluster_recovery import _kill_with_broker_1_last
 from tests.e2e.cases.cluster.cluster_repair import _FIRST_RECORD_POSITION, _VALUES, _fill
 from tests.e2e.cases.library.cli import _Tool
@@ -77,6 +77,33 @@ def missing_segments_are_no_copy(context):
     expect_equal(_result(tool, "partition accept-loss t")["accepted"], [], "a second acceptance")
     tool.run("partition reassign t --replicas 1 --execute")
     cluster.await_replicas("t", [1])
+
+
+@case(long=True, brokers=_PELTON)
+def a_copied_gap_is_no_copy(context):
+    """Apache Kafka's broker 3 copies the gap of broker 1, while broker 2 is down with the only copy of the records."""
+    cluster = own_cluster(context, ["pelton", "pelton", "kafka"], _NO_VERIFIER)
+    first, second, _ = cluster.brokers.values()
+    tool = _Tool("-b", first.bootstrap)
+    _fill(cluster, "t", [1, 2], {"min.insync.replicas": 1, "internal.segment.bytes": 100})
+    cluster.await_identical("t")
+    second.stop()
+    first.stop()
+    for base in (3, 4):
+        for path in (first.data_dir / "t-0").glob(f"{base:020}.*"):
+            path.unlink()
+    first.start()
+    cluster.await_leader("t", 1)
+    move = {"Topics": [{"Name": "t", "Partitions": [{"PartitionIndex": 0, "Replicas": [1, 2, 3]}]}]}
+    cluster.change("AlterPartitionReassignments", 0, move)
+    cluster.await_isr("t", {1, 3})
+    await_log(first, 'topic="t" partition=0 follower=3 first_offset=3')
+    tool.fails("broker unregister 2 --force --yes", "accept-loss t:0")
+    tool.fails("partition reassign t --replicas 1,3 --execute", "accept-loss t:0")
+    cluster.await_replicas("t", [1, 2, 3])
+    second.start()
+    tool.run("broker can-stop 2 --wait 80")
+    expect_equal(cluster.read("t"), _VALUES, "the values after the repair")
 
 
 @case(long=True, brokers=_PELTON)

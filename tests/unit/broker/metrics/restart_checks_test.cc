@@ -58,6 +58,8 @@ TEST(RestartChecksTest, TheOnlyCompleteCopyCannotStop) {
   EXPECT_TRUE(obstacle.contains("--allow-incomplete")) << obstacle;
   EXPECT_EQ(judge_can_stop(*pair, 1, first).obstacle, "") << "the incomplete replica itself may stop";
   EXPECT_EQ(judge_can_stop(*in_sync_catalog(3), 2, first).obstacle, "") << "a third replica is complete";
+  EXPECT_NE(judge_can_stop(*in_sync_catalog(3), 2, first, {3}).obstacle, "") << "it may have copied the gap";
+  EXPECT_EQ(judge_can_stop(*in_sync_catalog(3), 2, {}, {1, 3}).obstacle, "");
 }
 
 }  // namespace
