@@ -1,4 +1,5 @@
 sources = files(
+  'open_transactions.cc',
   'packed_producers.cc',
   'producer_budget.cc',
   'producer_entry.cc',

@@ -2,6 +2,7 @@
 
 #include <cerrno>
 #include <optional>
+#include <vector>
 
 #include "broker/replica/partition/lacking_replicas.h"
 #include "broker/replica/partition/partition.h"
@@ -9,6 +10,8 @@
 #include "storage/file/lookup_files.h"
 #include "storage/format/checkpoint.h"
 #include "storage/format/own_files.h"
+#include "storage/producer/open_transactions.h"
+#include "storage/remote/index_download.h"
 #include "storage/segment/kept_files.h"
 
 namespace pelton::broker {
@@ -61,7 +64,29 @@ void HoleRepair::on_imported(bool complete) {
   target_.wake();
   if (!complete || import_.imported() > 0) return end();
   next_search_ns_ = context.now_ns() + ns_of_ms(backoff_after(searches_++, kFirstSearchPauseMs, kMaxSearchPauseMs));
-  look_for_acceptance(/*searched=*/true);
+  find_open_transactions();
+}
+
+// The producer snapshot of the segment before the gap has them. A gap at the log start follows no records.
+void HoleRepair::find_open_transactions() {
+  const TieringContext& context = target_.context;
+  const Partition* leader = target_.replica();
+  const storage::RemoteSegments* segments = target_.segments();
+  transactions_.clear();
+  if (leader == nullptr || segments == nullptr || gap_.start_offset <= leader->log().log_start_offset()) {
+    return look_for_acceptance(/*searched=*/true);
+  }
+  auto describe = [this](const storage::StoreResult<std::vector<uint8_t>>& snapshot) {
+    transactions_ =
+        ". " + storage::describe_open_transactions(gap_.start_offset, snapshot ? Bytes(*snapshot) : Bytes());
+    look_for_acceptance(/*searched=*/true);
+  };
+  const storage::RemoteSegment* before = segments->find(leader->log().leader_epochs(), gap_.start_offset - 1);
+  if (before == nullptr || before->size_bytes == 0 || before->end_offset + 1 != gap_.start_offset) {
+    return describe(std::vector<uint8_t>());
+  }
+  storage::download_index(context.tier.store, context.tier.key_prefix, target_.id, *before,
+                          storage::RemoteIndex::kProducerSnapshot, context.lifetime.guard(describe));
 }
 
 void HoleRepair::look_for_acceptance(bool searched) {
@@ -104,14 +129,15 @@ void HoleRepair::conclude(bool accepted) {
   }
   leader->set_remote_hole(has_epochs ? std::optional(hole) : std::nullopt);
   const char* first = leader->is_replicated() ? "Let a replica lead that has them" : "Put their files back";
-  target_.set_error(RemoteActivity::kMetadata,
-                    has_epochs
-                        ? fmt::format("{}: they are neither local nor in the object store. {}, or "
-                                      "let consumers skip only these offsets with {}, or by creating the empty file {}",
-                                      offsets, first, accept_loss_command(*leader), acceptance_path(directory_, gap_))
-                        : fmt::format("{}: their leader epochs are lost. {}, or stop the broker and create the empty "
-                                      "file {}/{}. The next startup then takes them from the object store",
-                                      offsets, first, directory_, storage::kAcceptLossMarker));
+  target_.set_error(
+      RemoteActivity::kMetadata,
+      has_epochs
+          ? fmt::format("{}: they are neither local nor in the object store. {}, or "
+                        "let consumers skip only these offsets with {}, or by creating the empty file {}{}",
+                        offsets, first, accept_loss_command(*leader), acceptance_path(directory_, gap_), transactions_)
+          : fmt::format("{}: their leader epochs are lost. {}, or stop the broker and create the empty "
+                        "file {}/{}. The next startup then takes them from the object store",
+                        offsets, first, directory_, storage::kAcceptLossMarker));
   target_.context.tier.health.report_lost(RemoteActivity::kMetadata, target_.last_error);
   end();
 }

@@ -21,6 +21,7 @@ class HoleRepair {
 
  private:
   void on_imported(bool complete);
+  void find_open_transactions();
   void look_for_acceptance(bool searched);
   void conclude(bool accepted);
   void end();
@@ -29,6 +30,7 @@ class HoleRepair {
   ManifestImport import_;
   storage::RemoteSegment gap_;
   std::string directory_;
+  std::string transactions_;  // It describes those that were open at the gap's start, and may be empty.
   int32_t leader_epoch_ = -1;
   uint64_t next_search_ns_ = 0;
   int searches_ = 0;

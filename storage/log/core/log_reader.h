@@ -35,7 +35,7 @@ class LogReader {
   Status visit_batches(int64_t from_offset, void* visitor, VisitBatch visit);
   // These two find what has to be searched, which a file thread then does (timestamp_search.h). The first returns the
   // next segment that ends after the offset `searched_to` and may hold the first record at or after `timestamp` and
-  // before `upper`, if there is one. The only error is kKafkaStorageError.
+  // before `upper`, if there is one. The errors are kKafkaStorageError and kCorruptMessage.
   Search search_timestamp(int64_t timestamp, const LogPosition& upper, int64_t searched_to = -1);
   // Returns the batch that has the largest timestamp before `upper`.
   Search search_max_timestamp(const LogPosition& upper);

@@ -17,6 +17,8 @@
 #include "storage/log/replay/transaction_check.h"
 #include "storage/log/write/log_deletion.h"
 #include "storage/producer/producer_snapshot.h"
+#include "storage/producer/open_transactions.h"
+#include "storage/producer/producer_snapshot.h"
 #include "storage/segment/damage_survey.h"
 #include "storage/segment/kept_files.h"
 #include "storage/segment/loss_marker.h"
@@ -628,10 +630,16 @@ class Loader {
                           "or stop it and accept the loss with 'pelton-cli log repair {} --execute'",
                           parts_.config.remote_storage ? " unless the object store has them" : "",
                           parts_.config.compact_policy ? ", and the log is not compacted" : "", *parts_.directory);
-    log_error("{}: segments with offsets {} to {} are missing{}. {}, or by creating the empty file {} before a restart",
-              *parts_.directory, gaps.front().begin, gaps.front().end - 1,
+    const OffsetRange& gap = gaps.front();
+    const Result<std::string> snapshot =
+        read_file(parts_.files, parts_.path(segment_file_name(gap.begin, kSnapshotSuffix)), kMaxSnapshotBytes);
+    const bool follows_records = gap.begin > parts_.offsets.start();
+    log_error("{}: segments with offsets {} to {} are missing{}. {}, or by creating the empty file {} before a "
+              "restart{}",
+              *parts_.directory, gap.begin, gap.end - 1,
               gaps.size() > 1 ? fmt::format(", in the first of {} gaps", gaps.size()) : "", remedy,
-              parts_.path(segment_file_name(gaps.front().end, kAcceptedGapSuffix)));
+              parts_.path(segment_file_name(gap.end, kAcceptedGapSuffix)),
+              follows_records ? ". " + describe_open_transactions(gap.begin, as_bytes(snapshot.value_or(""))) : "");
     return {};
   }
 

@@ -8,6 +8,7 @@
 #include <tuple>
 
 #include "storage/format/checkpoint.h"
+#include "storage/producer/open_transactions.h"
 #include "storage/remote/backup_format.h"
 #include "storage/remote/object_names.h"
 
@@ -207,6 +208,25 @@ Outcome<const Manifest*> RestoreBucket::choose(const std::vector<Manifest>& cand
   return nullptr;
 }
 
+// A chain without damage has only gaps that were accepted earlier.
+Outcome<> RestoreBucket::describe_gaps(const std::vector<Manifest>& candidates, SegmentChain& chain) {
+  for (size_t i = 1; i < chain.segments.size() && !chain.damage.empty(); ++i) {
+    if (!chain.segments[i].id.is_zero()) continue;
+    const auto before =
+        std::ranges::find(candidates, chain.segments[i - 1].id, [](const Manifest& each) { return each.segment.id; });
+    storage::StoreResult<std::vector<uint8_t>> snapshot;
+    if (before != candidates.end()) {
+      const std::string key = object_key(prefix_, before->partition, before->segment, ObjectKind::kIndexes);
+      snapshot = store_.get_range(key, before->range_of(storage::RemoteIndex::kProducerSnapshot));
+      if (!snapshot && snapshot.error().kind == StoreError::Kind::kUnavailable)
+        return unreadable_object(key, snapshot.error());
+    }
+    chain.gap_transactions.push_back(
+        storage::describe_open_transactions(chain.segments[i].start_offset, snapshot ? Bytes(*snapshot) : Bytes()));
+  }
+  return {};
+}
+
 Outcome<SegmentChain> RestoreBucket::find_chain(const PartitionKey& key, const storage::HistoryChoice& choice,
                                                 int64_t log_start_offset) {
   SegmentChain chain;
@@ -224,6 +244,7 @@ Outcome<SegmentChain> RestoreBucket::find_chain(const PartitionKey& key, const s
     if (*damaged == nullptr) break;
     manifests->erase(manifests->begin() + (*damaged - manifests->data()));
   }
+  if (Outcome<> described = describe_gaps(*manifests, chain); !described) return std::unexpected(described.error());
   chain.unused -= std::ranges::count_if(chain.segments, [](const auto& segment) { return !segment.id.is_zero(); });
   chain.prefix.log_start_offset = std::max(chain.prefix.log_start_offset, log_start_offset);
   return chain;

@@ -27,9 +27,10 @@ struct ListedPartition {
 };
 
 struct SegmentChain : storage::ChosenHistory {
-  storage::RemotePrefix prefix;  // It is set if there are segments.
-  int32_t highest_epoch = 0;     // It also covers the segments that are not in the chain.
-  int64_t unused = 0;            // These intact segments are duplicates, or belong to another history.
+  storage::RemotePrefix prefix;               // It is set if there are segments.
+  int32_t highest_epoch = 0;                  // It also covers the segments that are not in the chain.
+  int64_t unused = 0;                         // These intact segments are duplicates, or belong to another history.
+  std::vector<std::string> gap_transactions;  // Each text describes those that were open at the start of a gap.
 };
 
 class RestoreBucket {
@@ -65,6 +66,7 @@ class RestoreBucket {
   // Completes the chain, or returns a candidate whose indexes are damaged.
   Outcome<const storage::Manifest*> choose(const std::vector<storage::Manifest>& candidates,
                                            const storage::HistoryChoice& choice, SegmentChain& chain);
+  Outcome<> describe_gaps(const std::vector<storage::Manifest>& candidates, SegmentChain& chain);
 
   storage::BlockingStore store_;
   std::string prefix_;

@@ -65,6 +65,10 @@ class RestoreReport {
       json_ += typed_json("damage").bytes("topic", topic.name).integer("partition", index).bytes("text", damage).line();
       notes_ += fmt::format("Damage in {}-{}: {}.\n", topic.name, index, printable(damage));
     }
+    for (const std::string& text : chain.gap_transactions) {
+      json_ += typed_json("gap").bytes("topic", topic.name).integer("partition", index).bytes("text", text).line();
+      notes_ += fmt::format("Gap in {}-{}: {}.\n", topic.name, index, text);
+    }
   }
 
   void add_skipped(const ListedPartition& partition) {

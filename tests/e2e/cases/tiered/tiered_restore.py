@@ -4,6 +4,7 @@ import concurrent.futures
 import contextlib
 import copy
 import json
+import re
 import shutil
 import struct
 import subprocess
@@ -282,6 +283,32 @@ def open_transaction_is_aborted(context):
         producer.end(True)
         wanted = [b"committed", b"later"]
         await_equal(lambda: [row[1][:9] for row in transactional.read_committed(connection, events.id)], wanted, "read")
+
+
+@case(brokers=_PELTON)
+def a_gap_lists_its_open_transactions(context):
+    """The abort marker is in the second segment, which is lost."""
+    broker = tiered.own_broker(context, _BACKUP)
+    events = Topic(broker, "events")
+    with Connection(broker.port) as connection:
+        transactional.wait_for_transaction_coordinators(connection)
+        producer = transactional.Producer(transactional.checked_calls(connection), "writer")
+        producer.init()
+        for count, commit in ((5, False), (9, True)):
+            for _ in range(count):
+                producer.produce("events", 0, tiered.value(0))
+            producer.end(commit)
+    await_that(lambda: len(events.objects(".log")) >= 3, "too few segments are uploaded")
+    _await_backup(broker)
+    broker.stop()
+    _lose_disk(broker)
+    for path in events.objects()[3:6]:
+        path.unlink()
+    report = _restore(broker, code=log_tool.DAMAGE)
+    expect(re.search(r"appear committed.*These were open: producer \d+ from offset 0", report), report)
+    indexes = events.objects(".indexes")[0]
+    indexes.write_bytes(bytes(indexes.stat().st_size))
+    expect("unknown which transactions were open at offset 4" in _restore(broker, code=log_tool.DAMAGE), "the report")
 
 
 @case(brokers=_PELTON)
