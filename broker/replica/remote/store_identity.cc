@@ -6,10 +6,13 @@
 #include <cstdint>
 #include <utility>
 
+#include "broker/core/shard/broker_shard.h"
 #include "broker/replica/remote/remote_budgets.h"
 #include "broker/replica/remote/remote_tier.h"
 #include "broker/replica/remote/store_access.h"
 #include "reactor/base/printable.h"
+#include "storage/file/lookup_files.h"
+#include "storage/format/own_files.h"
 #include "storage/remote/object_names.h"
 
 namespace pelton::broker {
@@ -25,6 +28,12 @@ void add_distinct_key(std::vector<std::string>& keys, std::string key) {
 void find_any_object(RemoteTier& tier, std::vector<std::string> keys, size_t next,
                      storage::ObjectStore::Callback<void> done) {
   using Kind = storage::StoreError::Kind;
+  if (next == keys.size() && keys.front() == tier.key_prefix) {
+    return done(std::unexpected(storage::StoreError{
+        Kind::kNotFound, fmt::format("the object store is empty although this broker has seen segments, so the "
+                                     "partition waits. {}",
+                                     wrong_store_advice(tier.key_prefix))}));
+  }
   if (next == keys.size()) {
     const char* problem = keys.front() == tier.access.expected_record ? "lacks this node's owner record"
                                                                       : "has none of the known segments, such as";
@@ -40,7 +49,8 @@ void find_any_object(RemoteTier& tier, std::vector<std::string> keys, size_t nex
     if (read.error().kind != Kind::kNotFound) return then(std::unexpected(std::move(read.error())));
     find_any_object(tier, std::move(all), next + 1, std::move(then));
   };
-  if (!key.ends_with('/')) return tier.store.get_range(std::move(key), {0, 1}, std::move(on_read));
+  if (!key.ends_with('/') && key != tier.key_prefix)
+    return tier.store.get_range(std::move(key), {0, 1}, std::move(on_read));
   tier.store.list(std::move(key), {},
                   [then = std::move(on_read)](storage::StoreResult<storage::ObjectPage> page) mutable {
                     if (!page) return then(std::unexpected(std::move(page.error())));
@@ -88,7 +98,8 @@ std::string wrong_store_advice(std::string_view prefix) {
       printable(prefix), kAcceptStoreObject);
 }
 
-void check_store_identity(RemoteTier& tier, std::vector<std::string> keys, storage::ObjectStore::Callback<void> done) {
+void check_store_identity(RemoteTier& tier, std::vector<std::string> keys, storage::ObjectStore::Callback<void> done,
+                          bool may_give_up) {
   if (tier.budgets.known_objects.is_usable()) {
     for (std::string& key : tier.budgets.known_objects.sample()) add_distinct_key(keys, std::move(key));
   } else if (keys.empty()) {
@@ -96,9 +107,24 @@ void check_store_identity(RemoteTier& tier, std::vector<std::string> keys, stora
   }
   // A node that knows no segment may have lost __remote_log_metadata.
   if (keys.empty() && !tier.access.expected_record.empty()) keys.push_back(tier.access.expected_record);
+  if (keys.empty() && may_give_up && tier.access.member_has_seen_segment) keys.push_back(tier.key_prefix);
   if (keys.empty()) return done({});
   keys.push_back(tier.key_prefix + kAcceptStoreObject);
   find_any_object(tier, std::move(keys), 0, std::move(done));
+}
+
+// Any of the disks may be lost with the segments' metadata, so each gets the file.
+void note_seen_segment(BrokerShard& here, RemoteTier& tier) {
+  if (!here.config.cluster.has_other_brokers() || tier.access.member_has_seen_segment.exchange(true)) return;
+  for (const storage::LogDir* directory : here.log_dirs.online()) {
+    const std::string path = directory->path() + "/" + storage::kStoreUsedFile;
+    here.storage.files->work().run(
+        path, nullptr,
+        [path](FileSystem& files) { return files.exists(path) ? Status() : write_file_atomically(files, path, ""); },
+        [&seen = tier.access.member_has_seen_segment](Status written) {
+          if (!written) seen = false;  // The next round tries again.
+        });
+  }
 }
 
 }  // namespace pelton::broker

@@ -16,6 +16,7 @@
 
 namespace pelton::broker {
 
+struct BrokerShard;
 struct RemoteTier;
 
 // With this object after the key prefix, the operator declares a store right although it has lost all segments.
@@ -47,6 +48,12 @@ std::string wrong_store_advice(std::string_view prefix);
 // Succeeds if the store has one of `keys` or of the broker's known objects, or if there are none. kNotFound means that
 // the store is the wrong one. A key that ends in a slash stands for any object below it. `done` may run inside the
 // call.
-void check_store_identity(RemoteTier& tier, std::vector<std::string> keys, storage::ObjectStore::Callback<void> done);
+//
+// A caller that `may_give_up` records needs any object instead of none, if this member has ever seen a segment.
+void check_store_identity(RemoteTier& tier, std::vector<std::string> keys, storage::ObjectStore::Callback<void> done,
+                          bool may_give_up = false);
+
+// Writes kStoreUsedFile if this is the first time that the member of a cluster sees a segment.
+void note_seen_segment(BrokerShard& here, RemoteTier& tier);
 
 }  // namespace pelton::broker

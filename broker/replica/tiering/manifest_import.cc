@@ -27,7 +27,7 @@ void ManifestImport::start(storage::OffsetRange range, std::function<void(bool)>
   imported_ = 0;
   token_.clear();
   manifests_.clear();
-  target_.check_store([this] { list(); }, [this](std::string_view cause) { fail(cause); });
+  target_.check_store([this] { list(); }, [this](std::string_view cause) { fail(cause); }, /*may_give_up=*/true);
 }
 
 void ManifestImport::list() {

@@ -29,7 +29,8 @@ Partition* TieringTarget::replica() const {
   return partition != nullptr && !partition->retired() ? partition : nullptr;
 }
 
-void TieringTarget::check_store(std::function<void()> passed, std::function<void(std::string_view)> failed) {
+void TieringTarget::check_store(std::function<void()> passed, std::function<void(std::string_view)> failed,
+                                bool may_give_up) {
   std::vector<std::string> keys;
   if (segments() != nullptr) keys = sample_segment_keys(context.tier.key_prefix, id, *segments());
   if (segments() != nullptr && replica() != nullptr && has_forgotten_segments(*replica(), *segments())) {
@@ -46,7 +47,7 @@ void TieringTarget::check_store(std::function<void()> passed, std::function<void
     }
     fail(result.error().message);
   };
-  check_store_identity(context.tier, std::move(keys), context.lifetime.guard(std::move(done)));
+  check_store_identity(context.tier, std::move(keys), context.lifetime.guard(std::move(done)), may_give_up);
 }
 
 }  // namespace pelton::broker

@@ -78,7 +78,8 @@ struct TieringTarget {
   [[nodiscard]] Partition* replica() const;
   // Checks that the store is the one with the known segments. Otherwise `failed` gets the cause, which is empty if it
   // is not worth a report yet. Either callback may run inside the call.
-  void check_store(std::function<void()> passed, std::function<void(std::string_view cause)> failed);
+  void check_store(std::function<void()> passed, std::function<void(std::string_view cause)> failed,
+                   bool may_give_up = false);
 
   void set_error(RemoteActivity activity, std::string message) {
     last_error = std::move(message);

@@ -150,6 +150,7 @@ void TieringShard::walk(WorkStep& step) {
     if (round_.active() && round_.deadline_ns() > context_->now_ns() + soon_ns) here_.start_timer(round_, soon_ns);
     return;
   }
+  if (!keys.empty()) note_seen_segment(here_, context_->tier);
   known.set(here_.shard.id(), std::move(keys));
 }
 

@@ -43,6 +43,9 @@ StoreOwnership::StoreOwnership(BrokerShard& home, RemoteTier& remote)
   FileSystem& files = home.shard.io().files();
   for (const storage::LogDir* directory : home.log_dirs.online()) {
     if (files.exists(directory->path() + "/" + storage::kStoreReadOnlyFile)) remote.access.state = State::kReadOnly;
+    if (home.config.cluster.enabled && files.exists(directory->path() + "/" + storage::kStoreUsedFile)) {
+      remote.access.member_has_seen_segment = true;
+    }
     const auto text = read_file(files, directory->path() + "/" + storage::kStoreClaimFile, storage::kMaxOwnerBytes);
     const auto permit = storage::OwnerRecord::parse(text.value_or(""));
     if (permit && permit->supersedes(permit_)) permit_ = *permit;

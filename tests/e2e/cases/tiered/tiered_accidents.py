@@ -8,6 +8,7 @@ import subprocess
 import time
 
 from tests.e2e.case import Impossible, await_equal, await_log, await_that, case, expect, expect_equal
+from tests.e2e.cases.library.cli import _Tool
 from tests.support import alerts, brokers, kafka_codec, log_tool, metrics, status, tiered
 from tests.support.cluster import own_cluster
 from tests.support.connection import Connection
@@ -141,6 +142,40 @@ def deleted_topic_identifies_the_store_of_a_cluster(context):
     await_equal(old.objects, [], "the objects of the deleted topic")
     new.await_offset(EARLIEST_LOCAL, 4)
     new.expect_values(0, 5)
+
+
+@case(long=True, brokers=_PELTON)
+def a_cluster_that_has_lost_its_segments_waits_for_the_store(context):
+    bucket = context.folder("bucket")
+    settings = tiered.settings(bucket) | {
+        "rlmm.config.remote.log.metadata.topic.replication.factor": 1,
+        "rlmm.config.remote.log.metadata.topic.min.isr": 1,
+        "rlmm.config.remote.log.metadata.topic.num.partitions": 1,
+    }
+    cluster = own_cluster(context, 1, settings, controller_overrides={"remote.log.storage.system.enable": "true"})
+    node = cluster.brokers[1]
+    node.bucket = bucket
+    topic = Topic(node, "orders", {"min.insync.replicas": 1})
+    cluster.await_leader("orders", 1)
+    topic.write(10)
+    topic.await_offset(EARLIEST_LOCAL, 8)
+    await_that((node.data_dir / "pelton-store-used").exists, "the broker does not note the segments")
+    node.stop()
+    for name in ("orders-0", "__remote_log_metadata-0"):
+        shutil.rmtree(node.data_dir / name)
+    _empty(node.data_dir, "pelton-remote-metadata.*")
+    real = bucket.rename(f"{bucket}-unmounted")
+    bucket.mkdir()
+    node.start()
+    tool = _Tool("-b", node.bootstrap)
+    for name in ("__remote_log_metadata", "orders"):
+        await_that(lambda lost=name: cluster.leaders(lost) == [-1], f"{name} keeps its leader")
+        tool.run(f"partition elect {name} --unclean --force --yes")
+    await_log(node, "the object store is empty although")
+    expect(not list(bucket.iterdir()), "the broker has written to the mount point")
+    real.rename(bucket)
+    cluster.await_leader("orders", 1)
+    _expect_offsets(topic, [*range(8)])
 
 
 @case(long=True, brokers=_PELTON)
@@ -305,7 +340,7 @@ def lost_metadata(context):
     deleted.call("DeleteTopics", 5, {"TopicNames": ["deleted"], "TimeoutMs": 30_000})
     await_equal(deleted.objects, [], "the objects of a deleted topic")
     marker = broker.data_dir / f"kept-0/{12:020}.accepted-gap"
-    _await_error(broker, "kept", marker.name)
+    _await_error(broker, "kept", f"{marker.name}. No transaction was open at offset 8")
     warnings = {warning["code"] for warning in status.get(broker, "overview")["warnings"]}
     expect("remote_data_missing" in warnings, "the status page has no error")
     marker.touch()
