@@ -70,7 +70,7 @@ void HoleRepair::on_imported(bool complete) {
 // The producer snapshot of the segment before the gap has them. A gap at the log start follows no records.
 void HoleRepair::find_open_transactions() {
   const TieringContext& context = target_.context;
-  const Partition* leader = target_.replica();
+  Partition* leader = target_.replica();
   const storage::RemoteSegments* segments = target_.segments();
   transactions_.clear();
   if (leader == nullptr || segments == nullptr || gap_.start_offset <= leader->log().log_start_offset()) {

@@ -82,10 +82,10 @@ BrokerIds ClusterState::lacking(const PartitionState& partition) const {
 bool ClusterState::leaves_only_unproven_copies(const PartitionState& partition, const BrokerIds& leaving) const {
   return std::ranges::any_of(lacking(partition), [&](int32_t damaged) {
     const client::CopyIntegrity& lack = partition.incomplete.at(damaged);
-    const auto may_have_them = [&](int32_t id) {
-      const auto report = partition.incomplete.find(id);
-      if (report == partition.incomplete.end()) return has_id(partition.reporting, id) || !is_up(id);
-      return id != damaged && has_id(partition.isr, id) && !lack_the_same(report->second, lack);
+    const auto may_have_them = [&](int32_t replica) {
+      const auto report = partition.incomplete.find(replica);
+      if (report == partition.incomplete.end()) return has_id(partition.reporting, replica) || !is_up(replica);
+      return replica != damaged && has_id(partition.isr, replica) && !lack_the_same(report->second, lack);
     };
     return (lack.lack_offsets > 0 || lack.has_damage) && std::ranges::any_of(leaving, may_have_them) &&
            std::ranges::none_of(without_ids(live_isr(partition), leaving), may_have_them);
