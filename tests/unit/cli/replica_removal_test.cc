@@ -53,6 +53,14 @@ TEST(ReplicaRemoval, AnApacheKafkaReplicaMayHaveCopiedTheGap) {
   EXPECT_EQ(cluster.stop_effect(mixed, 2), StopEffect::kNone) << "another Pelton replica has the records";
   mixed.incomplete[3] = mixed.incomplete[1];
   EXPECT_EQ(cluster.stop_effect(mixed, 2), StopEffect::kHarmful);
+  mixed.incomplete[3].lack.end = 20;
+  EXPECT_EQ(cluster.stop_effect(mixed, 2), StopEffect::kHarmful) << "the two gaps overlap";
+  EXPECT_TRUE(removal_risks_records(cluster, mixed, {1, 3, 4}));
+  mixed.adding = {2};
+  EXPECT_TRUE(cancellation_risks_records(cluster, mixed));
+  mixed.incomplete[3].lack.begin = 9;
+  EXPECT_FALSE(cancellation_risks_records(cluster, mixed)) << "each has what the other lacks";
+  mixed.adding.clear();
   mixed.incomplete.clear();
   mixed.reporting = {2};
   EXPECT_EQ(cluster.stop_effect(mixed, 2), StopEffect::kNone) << "no replica lacks records";

@@ -52,7 +52,7 @@ Error read_failed_logs(client::Admin& admin, ClusterState& cluster);
 // Passes the report of each running replica of the wanted partitions to `take`.
 Error query_copies(client::Admin& admin, ClusterState& cluster, const PartitionTest& wanted,
                    const std::function<void(PartitionState&, int32_t, const client::CopyIntegrity&)>& take);
-// Sets PartitionState::incomplete and copies_reported.
+// Sets PartitionState::incomplete and reporting.
 Error read_copies(client::Admin& admin, ClusterState& cluster, const PartitionTest& wanted);
 // Sets BrokerState::problems for the brokers that can list them.
 Error read_problems(client::Admin& admin, ClusterState& cluster);

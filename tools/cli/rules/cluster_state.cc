@@ -87,8 +87,15 @@ bool ClusterState::leaves_only_unproven_copies(const PartitionState& partition, 
       if (report == partition.incomplete.end()) return has_id(partition.reporting, replica) || !is_up(replica);
       return replica != damaged && has_id(partition.isr, replica) && !lack_the_same(report->second, lack);
     };
+    const auto has_them = [&](int32_t replica) {
+      const auto report = partition.incomplete.find(replica);
+      if (report == partition.incomplete.end()) return has_id(partition.reporting, replica);
+      const client::CopyIntegrity& other = report->second;
+      return other.lack_offsets > 0 && lack.lack_offsets > 0 &&
+             (other.lack.end <= lack.lack.begin || lack.lack.end <= other.lack.begin);
+    };
     return (lack.lack_offsets > 0 || lack.has_damage) && std::ranges::any_of(leaving, may_have_them) &&
-           std::ranges::none_of(without_ids(live_isr(partition), leaving), may_have_them);
+           std::ranges::none_of(without_ids(live_isr(partition), leaving), has_them);
   });
 }
 

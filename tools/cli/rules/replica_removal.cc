@@ -46,6 +46,7 @@ bool removal_risks_records(const ClusterState& cluster, const PartitionState& pa
 
 bool cancellation_risks_records(const ClusterState& cluster, const PartitionState& partition) {
   const BrokerIds lacking = without_ids(cluster.lacking(partition), partition.adding);
+  if (!lacking.empty() && cluster.leaves_only_unproven_copies(partition, partition.adding)) return true;
   if (lacking.empty() || !without_ids(cluster.copies(partition), partition.adding).empty()) return false;
   return std::ranges::any_of(partition.adding, [&](int32_t id) {
     const auto report = partition.incomplete.find(id);
