@@ -63,10 +63,10 @@ def value(offset):
 class Topic:
     """Creates a tiered topic on a single node. Each call has its own connection, so the broker may restart."""
 
-    def __init__(self, broker, name, configs=None, partitions=1):
+    def __init__(self, broker, name, configs=None, partitions=1, existing_id=None):
         self.broker, self.name = broker, name
         with Connection(broker.port) as connection:
-            self.id = connection.create_topic(name, partitions, TOPIC | (configs or {}))
+            self.id = existing_id or connection.create_topic(name, partitions, TOPIC | (configs or {}))
 
     def call(self, api, version, body):
         with Connection(self.broker.port, timeout=60) as connection:

@@ -44,7 +44,8 @@ struct StoreAccess {
   storage::OwnerRecord claim;  // It is set once, before the state becomes kOwner.
   // The key of the owner record that kStoreUsedFile names, or an empty text. It is set before the event loops start.
   std::string expected_record;
-  std::atomic<bool> member_has_seen_segment{false};  // kStoreUsedFile says so, or is being written.
+  std::atomic<bool> member_has_seen_segment{false};  // It is set in this run or by a kStoreUsedFile.
+  std::atomic<bool> seen_segment_noted{false};       // This run has given kStoreUsedFile to each log directory.
   // The shard that sets the flag has the function run on kCatalogShard. The function is empty without a backup.
   std::atomic<bool> backup_outdated{false};
   std::function<void()> on_removal;

@@ -115,14 +115,15 @@ void check_store_identity(RemoteTier& tier, std::vector<std::string> keys, stora
 
 // Any of the disks may be lost with the segments' metadata, so each gets the file.
 void note_seen_segment(BrokerShard& here, RemoteTier& tier) {
-  if (!here.config.cluster.has_other_brokers() || tier.access.member_has_seen_segment.exchange(true)) return;
+  if (!here.config.cluster.has_other_brokers() || tier.access.seen_segment_noted.exchange(true)) return;
+  tier.access.member_has_seen_segment = true;
   for (const storage::LogDir* directory : here.log_dirs.online()) {
     const std::string path = directory->path() + "/" + storage::kStoreUsedFile;
     here.storage.files->work().run(
         path, nullptr,
         [path](FileSystem& files) { return files.exists(path) ? Status() : write_file_atomically(files, path, ""); },
-        [&seen = tier.access.member_has_seen_segment](Status written) {
-          if (!written) seen = false;  // The next round tries again.
+        [&noted = tier.access.seen_segment_noted](Status written) {
+          if (!written) noted = false;  // The next round tries again.
         });
   }
 }

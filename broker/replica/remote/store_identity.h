@@ -53,7 +53,7 @@ std::string wrong_store_advice(std::string_view prefix);
 void check_store_identity(RemoteTier& tier, std::vector<std::string> keys, storage::ObjectStore::Callback<void> done,
                           bool may_give_up = false);
 
-// Writes kStoreUsedFile if this is the first time that the member of a cluster sees a segment.
+// Writes kStoreUsedFile to the log directories that lack it, once in each run of a cluster's member.
 void note_seen_segment(BrokerShard& here, RemoteTier& tier);
 
 }  // namespace pelton::broker

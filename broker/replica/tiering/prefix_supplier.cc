@@ -57,11 +57,19 @@ bool PrefixSupplier::start(bool may_import) {
   // Objects beyond a single node's last offset belong to a history that it has abandoned.
   const int64_t former_end = partition->log().next_offset();
   if (!partition->is_replicated() && former_end > 0) unknown.end = std::min(unknown.end, former_end);
-  const bool follows = partition->leader_id() >= 0 && partition->leader_id() != context.here.config.node_id;
-  if ((follows && partition->is_replicated()) || unknown.begin >= unknown.end) {
+  const bool follows = partition->is_replicated() && partition->leader_id() >= 0 &&
+                       partition->leader_id() != context.here.config.node_id;
+  if ((follows && last != nullptr) || unknown.begin >= unknown.end) {
     download();
   } else if (!may_import) {
     end_job();
+  } else if (follows) {
+    // The leader may be waiting for the store. A follower that opened an empty log meanwhile could lead next.
+    auto wait = [this](std::string_view cause) {
+      target_.report_error(RemoteActivity::kMetadata, "search the store for the segments", cause);
+      end_job();
+    };
+    target_.check_store([this] { download(); }, wait, /*may_give_up=*/true);
   } else {
     import_.start(unknown, [this](bool complete) { complete ? download() : end_job(); });
   }

@@ -148,34 +148,44 @@ def deleted_topic_identifies_the_store_of_a_cluster(context):
 def a_cluster_that_has_lost_its_segments_waits_for_the_store(context):
     bucket = context.folder("bucket")
     settings = tiered.settings(bucket) | {
-        "rlmm.config.remote.log.metadata.topic.replication.factor": 1,
+        "rlmm.config.remote.log.metadata.topic.replication.factor": 2,
         "rlmm.config.remote.log.metadata.topic.min.isr": 1,
         "rlmm.config.remote.log.metadata.topic.num.partitions": 1,
     }
-    cluster = own_cluster(context, 1, settings, controller_overrides={"remote.log.storage.system.enable": "true"})
-    node = cluster.brokers[1]
-    node.bucket = bucket
-    topic = Topic(node, "orders", {"min.insync.replicas": 1})
-    cluster.await_leader("orders", 1)
+    cluster = own_cluster(context, 2, settings, controller_overrides={"remote.log.storage.system.enable": "true"})
+    nodes = list(cluster.brokers.values())
+    topic_id = cluster.create_topic("orders", [[1, 2]], tiered.TOPIC | {"min.insync.replicas": 1})
+    topic = Topic(cluster.leader("orders"), "orders", existing_id=topic_id)
     topic.write(10)
     topic.await_offset(EARLIEST_LOCAL, 8)
-    await_that((node.data_dir / "pelton-store-used").exists, "the broker does not note the segments")
-    node.stop()
-    for name in ("orders-0", "__remote_log_metadata-0"):
-        shutil.rmtree(node.data_dir / name)
-    _empty(node.data_dir, "pelton-remote-metadata.*")
+    for node in nodes:
+        await_that((node.data_dir / "pelton-store-used").exists, "a broker does not note the segments")
+    for node in nodes:
+        node.stop()
+        for name in ("orders-0", "__remote_log_metadata-0"):
+            shutil.rmtree(node.data_dir / name)
+        _empty(node.data_dir, "pelton-remote-metadata.*")
     real = bucket.rename(f"{bucket}-unmounted")
     bucket.mkdir()
-    node.start()
-    tool = _Tool("-b", node.bootstrap)
+    for node in nodes:
+        node.start()
+    tool = _Tool("-b", cluster.bootstrap)
     for name in ("__remote_log_metadata", "orders"):
         await_that(lambda lost=name: cluster.leaders(lost) == [-1], f"{name} keeps its leader")
-        tool.run(f"partition elect {name} --unclean --force --yes")
-    await_log(node, "the object store is empty although")
-    expect(not list(bucket.iterdir()), "the broker has written to the mount point")
-    real.rename(bucket)
-    cluster.await_leader("orders", 1)
+    tool.run("partition elect __remote_log_metadata --unclean --force --yes")
+
+    def logged(text):
+        return any(text in node.log_file.read_text(errors="replace") for node in nodes)
+
+    with tool.started("partition elect orders --unclean --force --yes"):
+        await_that(lambda: logged("is empty although"), "no broker waits")
+        time.sleep(5)  # A follower that does not wait would open an empty log by now.
+        expect(not logged("orders-0 is online again"), "a replica has not waited")
+        expect(not list(bucket.iterdir()), "a broker has written to the mount point")
+        real.rename(bucket)
+        topic.broker = cluster.leader("orders")
     _expect_offsets(topic, [*range(8)])
+    cluster.await_isr("orders", [1, 2])
 
 
 @case(long=True, brokers=_PELTON)
