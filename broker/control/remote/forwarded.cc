@@ -240,6 +240,19 @@ bool endangers_remote_records(Request& request, const auto& decoded) {
                      [](const auto& entry) { return entry.second->log_config.remote_topic; });
 }
 
+// A controller without an authorizer describes a new topic to every client.
+void hide_unauthorized(const Request& /*request*/, auto& /*response*/) {}
+void hide_unauthorized(const Request& request, proto::CreateTopicsResponse& response) {
+  for (auto& topic : response.topics) {
+    if (topic.error_code != 0) continue;
+    if (authorize_quietly(request, Operation::kDescribeConfigs, ResourceType::kTopic, topic.name)) continue;
+    topic.topic_config_error_code = static_cast<int16_t>(proto::ErrorCode::kTopicAuthorizationFailed);
+    topic.num_partitions = -1;
+    topic.replication_factor = -1;
+    topic.configs = decltype(topic.configs)(std::in_place);
+  }
+}
+
 template <class Decoded, class Response>
 void relay(Forwarder& forwarder, Request& request) {
   const auto* decoded = request.decode<Decoded>();
@@ -247,13 +260,14 @@ void relay(Forwarder& forwarder, Request& request) {
   int32_t timeout_ms = 0;
   if constexpr (requires { decoded->timeout_ms; }) timeout_ms = decoded->timeout_ms;
   const bool has_authorizer = request.here().authorizer != nullptr;
-  auto respond = [&request, decoded](const Response* response, const ForwardOutcome& outcome) {
+  auto respond = [&request, decoded](Response* response, const ForwardOutcome& outcome) {
     // The catalog may have changed meanwhile, so the audit log gets a new result.
     if (const MissingPermission missing = outcome.denied ? missing_permission(request, *decoded) : std::nullopt) {
       authorize(request, missing->operation, missing->type, missing->resource);
     }
     if (response == nullptr) return request.respond(Failure(outcome, request.arena()).response_to<Response>(*decoded));
     Audit(request).log(*decoded, *response);
+    hide_unauthorized(request, *response);
     request.respond_large(*response);
   };
   if (endangers_remote_records(request, *decoded)) {

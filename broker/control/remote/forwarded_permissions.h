@@ -33,7 +33,7 @@ using MissingPermission = std::optional<NeededPermission>;
 // A controller accepts no more topics in a request, and checking them would delay the shard.
 inline constexpr size_t kMaxAuthorizedTopics = 10'000;
 
-// name_of(topic) is empty for an unknown topic, which needs the permission for all topics.
+// name_of(topic) is empty for an unknown topic, which needs the cluster's permission.
 template <class Topic, class NameOf>
 MissingPermission missing_for_topics(const Request& request, Operation operation, std::span<Topic> topics,
                                      NameOf name_of) {

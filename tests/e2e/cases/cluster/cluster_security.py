@@ -191,12 +191,13 @@ def fast_failover_needs_describe_configs(context):
 
 @case(long=True, brokers=_PELTON)
 def the_broker_authorizes_for_a_controller_without_authorizer(context):
-    """Alice has one ACL from the time when the controller had an authorizer."""
+    """Alice has her ACLs from the time when the controller had an authorizer."""
     cluster = _cluster(context, 1, "SASL_PLAINTEXT", "SASL_PLAINTEXT", _PLAIN_LOGINS, session_ms=60_000).start()
     broker, controller = cluster.brokers[1], cluster.controllers[0]
     kept = cluster.create_topic("kept")
     with broker.connect() as admin:
         secured.create_acls(admin, [secured.acl("alice", "ALL", "TOPIC", "alice-", pattern="PREFIXED")])
+        secured.create_acls(admin, [secured.acl("alice", "CREATE", "TOPIC", "blind")])
 
     def errors(api, version, body):
         with Connection(broker.internal_port, timeout=90) as connection:
@@ -231,6 +232,12 @@ def the_broker_authorizes_for_a_controller_without_authorizer(context):
         expect_equal(errors(api, version, body), {error}, f"errors of {api}")
     expect_equal(create("alice-1", "bob-1"), {_TOPIC_DENIED}, "errors without an authorizer")
     expect_equal(create("alice-1"), set(), "errors of the allowed topic alone")
+    with Connection(broker.internal_port) as connection:
+        sasl.login(connection, sasl.PLAIN, "alice", "alice-secret")
+        for name, described in (("alice-2", True), ("blind", False)):
+            topics = [{"Name": name, "NumPartitions": 1, "ReplicationFactor": 1}]
+            [topic] = connection.call("CreateTopics", 7, {"Topics": topics, "timeoutMs": 60_000})["Topics"]
+            expect_equal((topic["ErrorCode"], bool(topic["Configs"])), (0, described), f"the description of {name}")
     expect_equal(errors("DeleteTopics", 5, {"TopicNames": ["alice-0"], "TimeoutMs": 60_000}), set(), "errors")
     names = {topic["Name"] for topic in cluster.metadata()["Topics"]}
     expect("kept" in names and not names & {"bob-0", "bob-1"}, f"the topics are {names}")
