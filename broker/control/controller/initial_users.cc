@@ -3,6 +3,8 @@
 #include <fmt/format.h>
 
 #include <cerrno>
+#include <ranges>
+#include <set>
 #include <utility>
 #include <vector>
 
@@ -11,6 +13,8 @@
 #include "broker/core/metadata/scram_users.h"
 #include "reactor/base/log.h"
 #include "reactor/base/printable.h"
+#include "reactor/base/text_encoding.h"
+#include "reactor/base/trim.h"
 #include "storage/file/lookup_files.h"
 #include "storage/format/own_files.h"
 
@@ -43,33 +47,35 @@ void InitialUsers::plan(BrokerShard& here, const CatalogReplay& state, bool is_n
   const std::string path = initial_users_path(here);
   const Result<std::string> stored =
       is_new_log ? std::string() : read_file(here.shard.io().files(), path, kMaxInitialUsersFileBytes);
-  if (!stored && stored.error().code != ENOENT) {
+  const Result<std::string, std::string> text = stored || stored.error().code == ENOENT
+                                                    ? decode_text_file(stored.value_or(""), path)
+                                                    : std::unexpected(to_string(stored.error()));
+  if (!text) {
     return log_error("{} is ignored, because {} cannot be read: {}. Correct or delete that file and restart",
-                     kInitialScramUsersKey, path, to_string(stored.error()));
+                     kInitialScramUsersKey, path, text.error());
   }
-  // An editor may have changed the line ends.
-  std::string known = "\n" + stored.value_or("");
-  std::erase(known, '\r');
-  if (!known.ends_with('\n')) known += '\n';
-  const size_t known_bytes = known.size();
+  std::set<std::string_view> known;
+  for (const auto line : std::views::split(*text, '\n')) known.insert(trim(std::string_view(line)));
+  std::string added;
   for (InitialScramUser& user : parse_initial_scram_users(value->second).value_or(std::vector<InitialScramUser>())) {
     const std::string_view mechanism = proto::sasl::mechanism_name(user.hash);
     const std::string name = printable(user.name);
     const std::string line = fmt::format("{} {}\n", mechanism, name);
-    const bool is_known = known.contains("\n" + line);
-    if (!is_known) known += line;
+    const bool is_known = known.contains(trim(line));
+    if (!is_known) added += line;
     if (state.scram_users().find(user.hash, user.name) != nullptr) continue;
     if (is_known) {
       log_warn(
-          "{} does not create the {} credential of user {} again, which has been deleted. To get it back, delete "
-          "{} and restart",
+          "{} does not create the {} credential of user {} again, which has been deleted. Remove it from the key. "
+          "To get it back instead, delete "
+          "its line from {} and restart. Deleting the file brings back all users of the key",
           kInitialScramUsersKey, mechanism, name, path);
     } else {
       add_initial_user(user, records);
       log_info("Creating the {} credential of user {} from {}", mechanism, name, kInitialScramUsersKey);
     }
   }
-  if (known.size() > known_bytes) unsaved_ = known.substr(1);
+  if (!added.empty()) unsaved_ = *text + (text->empty() || text->ends_with('\n') ? "" : "\n") + added;
 }
 
 void InitialUsers::remember(BrokerShard& here) {
