@@ -16,7 +16,6 @@
 #include "storage/log/replay/segment_scan.h"
 #include "storage/log/replay/transaction_check.h"
 #include "storage/log/write/log_deletion.h"
-#include "storage/producer/producer_snapshot.h"
 #include "storage/producer/open_transactions.h"
 #include "storage/producer/producer_snapshot.h"
 #include "storage/segment/damage_survey.h"
@@ -635,11 +634,14 @@ class Loader {
         read_file(parts_.files, parts_.path(segment_file_name(gap.begin, kSnapshotSuffix)), kMaxSnapshotBytes);
     const bool follows_records = gap.begin > parts_.offsets.start();
     log_error("{}: segments with offsets {} to {} are missing{}. {}, or by creating the empty file {} before a "
-              "restart{}",
+              "restart{}{}",
               *parts_.directory, gap.begin, gap.end - 1,
               gaps.size() > 1 ? fmt::format(", in the first of {} gaps", gaps.size()) : "", remedy,
               parts_.path(segment_file_name(gap.end, kAcceptedGapSuffix)),
-              follows_records ? ". " + describe_open_transactions(gap.begin, as_bytes(snapshot.value_or(""))) : "");
+              follows_records ? ". " + describe_open_transactions(gap.begin, as_bytes(snapshot.value_or(""))) : "",
+              gaps.size() > 1 ? ". The transactions that were open at the later gaps are unknown, so aborted records "
+                                "before those may appear committed"
+                              : "");
     return {};
   }
 

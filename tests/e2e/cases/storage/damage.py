@@ -406,7 +406,7 @@ def missing_segments_are_reported(context):
     for stop in (broker.kill9, broker.stop):
         broker.start()
         await_equal(lambda: len(problems()), 3, "the number of reports")
-        expect("It is unknown which transactions were open" in broker.log_file.read_text(), "a lost snapshot is ignored")
+        expect("It is unknown which transactions were open" in broker.log_file.read_text(), "no word of the loss")
         for partition, (path, _, offsets) in enumerate(removed):
             expect(any(f"{offsets} of {path.parent} are missing" in text for text in problems()), f"{problems()}")
             expect_equal(log_tool.offsets(broker, topic_id, partition), kept[partition], "the remaining offsets")
