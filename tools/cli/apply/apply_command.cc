@@ -184,7 +184,8 @@ Command apply_command() {
           "  acls:\n"
           "    - {principal: \"User:alice\", topic: orders, operations: [Read, Write]}\n"
           "  quotas:\n"
-          "    - {user: alice, config: {producer_byte_rate: 1048576}}",
+          "    - {user: alice, config: {producer_byte_rate: 1048576}}\n\n"
+          "A new denial that probably matches nothing fails, unless its entry has 'force: true'.",
       .run = [](Arguments& arguments) { return ApplyRun(arguments).run(); },
   };
 }

@@ -239,10 +239,10 @@ class ApplyPlanner {
     std::set<size_t> lines_with_ranges;
     std::set<size_t> refused_lines;
     for (const auto& [acl, declared] : missing) {
-      const std::string doubt = declared.forced ? "" : ineffective_denial(acl);
-      if (!doubt.empty() && refused_lines.insert(declared.line).second) {
-        check(declared.line,
-              {ErrorCode::kInvalidArgument, doubt + ". Add 'force: true' to the entry if this is intended"});
+      // A warning has named the cause already.
+      if (!declared.forced && !ineffective_denial(acl).empty() && refused_lines.insert(declared.line).second) {
+        check(declared.line, {ErrorCode::kInvalidArgument,
+                              "this new denial probably matches nothing; correct it, or add 'force: true'"});
       }
       add_change("create", "acl", acl.principal,
                  fmt::format("{}:{}:{}", acl_name(acl.resource_type), acl_name(acl.pattern_type), acl.resource_name),

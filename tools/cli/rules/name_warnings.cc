@@ -1,15 +1,12 @@
 #include "tools/cli/rules/name_warnings.h"
 
-#include <arpa/inet.h>
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
-#include <array>
-#include <cstdint>
 #include <string>
 #include <utility>
 #include <vector>
 
+#include "broker/core/acl/host_key.h"
 #include "broker/core/common/name_mistakes.h"
 
 namespace pelton::cli {
@@ -36,17 +33,9 @@ std::string acl_resource_warning(client::AclResourceType type, std::string_view 
   return name_warning(type == kGroup ? "group" : "ID", name);
 }
 
-// Brokers accept any host, but compare it as text with the client's address in Java's notation. They validate ranges.
-bool can_match_a_client(const std::string& host) {
-  std::array<uint16_t, 8> groups{};
-  if (host == "*" || host.contains('/') || ::inet_pton(AF_INET, host.c_str(), groups.data()) == 1) return true;
-  if (::inet_pton(AF_INET6, host.c_str(), groups.data()) != 1) return false;
-  for (uint16_t& group : groups) group = ntohs(group);
-  return host == fmt::format("{:x}", fmt::join(groups, ":"));
-}
-
+// Brokers accept any host, but compare it as text with the client's address in Java's notation.
 std::string host_warning(const std::string& host) {
-  if (can_match_a_client(host)) return {};
+  if (broker::HostKey::of_acl(host).is_valid()) return {};
   return fmt::format("the host '{}' matches no client; use a form such as 10.0.0.7, 10.0.0.0/8 or ::1/128", host);
 }
 

@@ -300,7 +300,7 @@ def _check_acls(context, site):
     tool.fails(f"acl add --allow-principal User:x {hosts} --cluster --operation ALTER_CONFIGS", "1 of the 2 changes")
     expect_stored(consumer | {"ALLOW User:x 10.0.0.0/8 ALTER_CONFIGS CLUSTER LITERAL kafka-cluster"})
     hosts = [f"--deny-host={host}" for host in ("localhost", "::1", "0:0:0:0:0:0:0:1", "10.0.0.7", "::1/128")]
-    tool.run("acl add --deny-principal User:z --cluster --operation All", *hosts, code=2)
+    tool.run("acl add --deny-principal User:z --cluster --operation All", *hosts, code=1)
     _, warnings = tool.run("acl add --force --deny-principal User:z --cluster --operation All", *hosts)
     expect_equal(warnings.split("'")[1::2], ["::1", "localhost"], "hosts that match no client")
     many = [f"--topic=t{number}" for number in range(3400)]

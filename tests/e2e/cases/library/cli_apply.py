@@ -219,7 +219,7 @@ def ordinary_files_and_commands(context):
         add = "acl add --topic audit --operation All --deny-principal"
         entry = f'{{denyPrincipal: "{principal}", topic: audit, operations: All}}'
         file = f"topics: [{{name: too-early}}]\nacls: [{entry}]"
-        expect("--force" in tool.run(add, principal, code=2)[1], "the refusal names no override")
+        expect("--force" in tool.run(add, principal, code=1)[1], "the refusal names no override")
         expect("force: true" in tool.run(_APPLY, given=file.encode(), code=2)[1], "the refusal names no key")
         expect("too-early" not in tool.text("topic list"), "the refused file has changed the cluster")
         expect("matches nothing" in tool.run(f"{_APPLY} --check", given=file.encode())[1], "--check does not warn")
@@ -227,7 +227,7 @@ def ordinary_files_and_commands(context):
             errors = tool.run(add, principal, "--force")[1]
             expect(f"'{principal}' probably matches nothing" in errors, errors)
         else:
-            tool.run(_APPLY, given=f"acls: [{entry[:-1]}, force: true}}]".encode())
+            tool.run(_APPLY, "--yes", given=f"acls: [{entry[:-1]}, force: true}}]".encode())
         await_that(lambda name=principal: name in tool.text("acl list"), "the denial is not stored")
         tool.run(add, principal)
         tool.run(_APPLY, given=f"acls: [{entry}]".encode())
