@@ -757,7 +757,10 @@ void FaultSchedule::move_logs(int32_t) {
 
 void FaultSchedule::fail_controller(int32_t) {
   if (!cluster_.quorum.available()) return;
-  cluster_.quorum.begin_outage(static_cast<ControllerQuorum::Outage>(world_.below(3)));
+  using enum ControllerQuorum::Outage;
+  // Only an uncommitted tail makes the brokers' copies diverge, and other faults cause kNoLeader too.
+  constexpr std::array kKinds{kUncommittedTail, kUncommittedTail, kUncommittedTail, kOpenTransaction, kNoLeader};
+  cluster_.quorum.begin_outage(kKinds[world_.below(kKinds.size())]);
   after(draw_duration(), [this] { cluster_.quorum.end_outage(); });
 }
 
