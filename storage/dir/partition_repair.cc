@@ -8,6 +8,7 @@
 #include <string_view>
 #include <vector>
 
+#include "storage/file/file_replacement.h"
 #include "storage/file/open_file.h"
 #include "storage/file/unsynced_files.h"
 #include "storage/format/checkpoint.h"
@@ -70,7 +71,9 @@ Result<void, LoadError> claim_partition_directory(FileSystem& files, const std::
         LoadError{.text = fmt::format("{} names topic id {}, but the topic has id {}; move the directory away", path,
                                       owner->to_string(), topic_id.to_string())});
   }
-  const Status wrote = replace_file_unsynced(files, path, format_partition_metadata(topic_id));
+  // A missing or empty file has no durable bytes to lose, which saves a sync for each such partition.
+  const auto replace = text && !text->empty() ? replace_file_synced : replace_file_unsynced;
+  const Status wrote = replace(files, path, format_partition_metadata(topic_id));
   if (!wrote) return std::unexpected(LoadError{.text = sentence(path, wrote.error()), .cause = wrote.error()});
   return {};
 }

@@ -11,6 +11,8 @@
 
 #include "reactor/core/loop.h"
 #include "storage/dir/log_dir.h"
+#include "storage/dir/partition_repair.h"
+#include "storage/format/checkpoint.h"
 #include "storage/log/core/shard_storage.h"
 #include "storage/log/files/remote_prefix.h"
 #include "tests/sim/world/sim_io.h"
@@ -105,6 +107,14 @@ class EvidenceTest : public testing::Test, public storage::LogObserver {
   Uuid topic_id_{{1}};
   std::deque<std::vector<uint8_t>> batches_;
 };
+
+TEST_F(EvidenceTest, ARewrittenTopicIdSurvives) {
+  const std::string path = "/data/t-0/partition.metadata";
+  ASSERT_TRUE(write_file_atomically(io_.files(), path, "torn"));
+  ASSERT_TRUE(storage::claim_partition_directory(io_.files(), "/data/t-0", topic_id_));
+  crash(CrashKind::kPowerLoss);
+  EXPECT_EQ(storage::parse_partition_metadata(read_file(io_.files(), path, 100).value()), topic_id_);
+}
 
 TEST_F(EvidenceTest, APeriodicCheckpointSurvives) {
   append(10);
