@@ -325,11 +325,17 @@ void PartitionSet::on_suspected(Partition& partition, const Suspicion& cause) {
 }
 
 void PartitionSet::on_damaged(Partition& partition, storage::OffsetRange range) {
-  unread_.tell("{} is damaged or unreadable near offset {}. {}", partition.log().directory(), range.begin,
-               partition.is_replicated()
-                   ? "It is repaired from another replica if one has these records"
-                   : "Restore the segment from a copy, or stop the broker and run 'pelton-cli log repair' on that "
-                     "directory");
+  // This line has its own limit, so that it does not suppress the one with the disk's error.
+  thread_local LogLimiter limiter;
+  if (uint64_t suppressed = 0; limiter.allow(here_.shard.loop().now_ns(), suppressed)) {
+    log_error("{} is damaged or unreadable near offset {}. {} ({} similar messages suppressed)",
+              partition.log().directory(), range.begin,
+              partition.is_replicated()
+                  ? "It is repaired from another replica if one has these records"
+                  : "Restore the segment from a copy, or stop the broker and run 'pelton-cli log repair' on that "
+                    "directory",
+              suppressed);
+  }
   for (ReplicaListener* listener : listeners_) listener->on_damaged(partition, range.begin);
   announce_condition(partition);
 }

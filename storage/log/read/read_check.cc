@@ -36,6 +36,7 @@ struct ReadChecks {
   // A check has failed without a result. Reads that need one get its error for a moment.
   SysError failure;
   uint64_t failure_until_ns = 0;
+  uint64_t paused_until_ns = 0;  // A slow check has found unreadable bytes, whose error lasts until then.
 };
 
 namespace {
@@ -46,6 +47,7 @@ constexpr uint64_t kMinCheckAheadBytes = uint64_t{128} << 10;
 constexpr uint64_t kSlowNsPerByte = 2;
 constexpr uint64_t kSlowDiskBytes = uint64_t{64} << 20;
 constexpr uint64_t kQuickReaderNs = 20'000'000;
+constexpr uint64_t kSlowFailureNs = 1'000'000'000;
 constexpr uint64_t kMaxDamagePauseNs = 60'000'000'000;
 // The kernel's readahead may load this much after the range of a check.
 constexpr uint64_t kReadAheadReach = uint64_t{16} << 20;
@@ -77,7 +79,7 @@ class ReadCheck {
       if (run == nullptr || offset >= run->end.next_offset || (run->error != 0 && now_ns_ >= run->fresh_until_ns)) {
         checked = check_for_reader(offset, max_bytes);
       } else if (run->error != 0) {
-        return sys_error(run->error);
+        return deliver(SysError{run->error});
       } else {
         const Result<std::optional<BatchPlace>> place = known ? known : locate_in(*run, offset);
         // The bytes have changed since their check, and a new one finds out where the later batches begin.
@@ -103,13 +105,27 @@ class ReadCheck {
           return found;
         }
       }
-      if (!checked) return std::unexpected(checked.error());
+      if (!checked) return deliver(checked.error());
     }
   }
 
  private:
   [[nodiscard]] Io& io() const { return log_.storage.loop.io(); }
   void forget() { segment_.checked.forget(file_end_); }
+
+  // The disk may recover at any time. Once a reader has its error, the next turn tries again, unless that is slow.
+  std::unexpected<SysError> deliver(SysError error) {
+    if (error.code == EAGAIN || error.code == EBADMSG || now_ns_ < checks().paused_until_ns) {
+      return std::unexpected(error);
+    }
+    checks().failure_until_ns = std::min(checks().failure_until_ns, now_ns_ + 1);
+    std::vector<Run> unreadable;
+    for (const Run* run = segment_.checked.after(nullptr); run != nullptr; run = segment_.checked.after(run)) {
+      if (run->error == EIO && now_ns_ < run->fresh_until_ns) unreadable.push_back(*run);
+    }
+    for (const Run& run : unreadable) segment_.checked.add(run, now_ns_, 1);
+    return std::unexpected(error);
+  }
 
   // Where nothing stays cached, each page that the lookup misses would otherwise cost another check.
   [[nodiscard]] bool was_just_checked(int64_t offset) const {
@@ -250,8 +266,10 @@ class ReadCheck {
     }
     // A bad sector can take seconds, and its readers must not occupy the disk's lane.
     const uint64_t pause_ns = std::clamp(10 * (now_ns - began_ns), CheckedRuns::kFreshNs, kMaxDamagePauseNs);
-    for (const Run& run : check.runs)
+    for (const Run& run : check.runs) {
       segment.checked.add(run, now_ns, run.error != 0 ? pause_ns : CheckedRuns::kFreshNs);
+      if (run.error == EIO && now_ns - began_ns >= kSlowFailureNs) state->paused_until_ns = now_ns + pause_ns;
+    }
     state->unreported.insert(state->unreported.end(), check.damaged.begin(), check.damaged.end());
   }
 

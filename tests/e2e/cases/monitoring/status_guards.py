@@ -10,7 +10,7 @@ from tests.support import brokers, metrics, processes, status, wire
 
 _ROOT = pathlib.Path(__file__).resolve().parents[4]
 _BROWSER = {"Accept": "text/html,application/xhtml+xml,*/*;q=0.8"}
-_OPEN_INDEX = b"/metrics\n/health\n/ready\n/caught-up\n/can-stop\n"
+_OPEN_INDEX = b"/metrics\n/health\n/ready\n/caught-up\n/can-stop\n/new\n"
 _GUARDED = (
     "/status/main.js",
     *(f"/api/{route}" for route in ("overview", "topics", "groups", "connections", "disks", "config")),
