@@ -83,15 +83,17 @@ def _step_through_reads(disk, earlier, steps, fetch):
     return arrived - earlier
 
 
-def _error(connection, log):
-    return connection.fetch(log.topic_id, log.partition, 0, max_wait=0)["ErrorCode"]
-
-
 def _expect_unreadable(broker, log):
-    """A fetch is an error, or its connection ends: the answer had begun when the disk did not give more."""
-    with Connection(broker.port) as connection:
-        with contextlib.suppress(ConnectionError):
-            expect_equal(_error(connection, log), _STORAGE_ERROR, "a fetch that cannot be read")
+    """A fetch is an error, or its connection ends: the answer had begun when the disk did not give more. The first
+    batches may be served before that, because a pipe or a socket can keep their pages in the cache."""
+    with Connection(broker.port) as connection, contextlib.suppress(ConnectionError):
+        offset = 0
+        while not (answer := connection.fetch(log.topic_id, log.partition, offset, max_wait=0))["ErrorCode"]:
+            records, begin = answer["Records"], log.batch_start[offset]
+            expect(records and log.stored.startswith(records, begin), f"wrong bytes or none at offset {offset}")
+            offset = log.batch_start.index(begin + len(records))
+            expect(offset < log.count, "the whole log was read")
+        expect_equal(answer["ErrorCode"], _STORAGE_ERROR, "a fetch that cannot be read")
 
 
 def _produced(connection, log):
