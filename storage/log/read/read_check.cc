@@ -176,7 +176,7 @@ class ReadCheck {
     const bool reads_on = std::max(end - begin, 2 * progress) >= kMinCheckAheadBytes;
     if (!reads_on || run.end.position >= end + bytes) return;
     const uint64_t checked_end = run.end.position + bytes;
-    std::ignore = start(run.end.next_offset, bytes);
+    std::ignore = start(run.end.next_offset, bytes, /*is_ahead=*/true);
     if (checked_end > checks().slow_until) return;
     uint64_t& requested = checks().requested_end;
     if (requested < checked_end || requested > checked_end + kMaxCheckBytes) requested = checked_end;
@@ -213,7 +213,7 @@ class ReadCheck {
   }
 
   // Returns the queue of the check that covers `offset`. Outside a lookup, the check runs at once and has none.
-  Result<std::string> start(int64_t offset, uint64_t bytes) {
+  Result<std::string> start(int64_t offset, uint64_t bytes, bool is_ahead = false) {
     if (now_ns_ < checks().failure_until_ns) return std::unexpected(checks().failure);
     auto check = std::make_shared<RangeCheck>(RangeCheck{.file = file_, .offset = offset, .bytes = bytes});
     if (const Status found = find_start(*check); !found) return std::unexpected(found.error());
@@ -235,9 +235,9 @@ class ReadCheck {
     check->survey.epochs = log_.epochs.history();
     auto run = [check, &closing = log_.storage.closing](FileSystem& files) { return check->run(files, closing); };
     auto finish = [check, state = segment_.read_checks, begin, &loop = log_.storage.loop,
-                   began_ns = now_ns_](Status outcome) {
+                   began_ns = now_ns_, is_ahead](Status outcome) {
       std::erase_if(state->pending, [&](const ReadChecks::Pending& each) { return each.begin == begin; });
-      take_result(*check, outcome, state.get(), began_ns, loop.now_ns());
+      take_result(*check, outcome, state.get(), began_ns, loop.now_ns(), is_ahead);
     };
     if (!waits) {
       finish(run(io().files()));
@@ -254,12 +254,14 @@ class ReadCheck {
   }
 
   static void take_result(const RangeCheck& check, Status outcome, ReadChecks* state, uint64_t began_ns,
-                          uint64_t now_ns) {
+                          uint64_t now_ns, bool is_ahead) {
     Segment& segment = check.pin.segment();
     if (segment.read_checks.get() != state) return;  // The segment has been truncated.
+    // An I/O error is kept only for the reader that has asked for the check.
+    const uint64_t error_ns = is_ahead ? 0 : CheckedRuns::kFreshNs;
     if (!outcome) {
       state->failure = outcome.error();
-      state->failure_until_ns = now_ns + CheckedRuns::kFreshNs;
+      state->failure_until_ns = std::max(state->failure_until_ns, now_ns + error_ns);
     }
     if (now_ns - began_ns > std::max(check.bytes, kMaxCheckBytes / 2) * kSlowNsPerByte) {
       state->slow_until = check.survey.cursor.value_or(ScanCursor{}).position + kSlowDiskBytes;
@@ -267,8 +269,10 @@ class ReadCheck {
     // A bad sector can take seconds, and its readers must not occupy the disk's lane.
     const uint64_t pause_ns = std::clamp(10 * (now_ns - began_ns), CheckedRuns::kFreshNs, kMaxDamagePauseNs);
     for (const Run& run : check.runs) {
-      segment.checked.add(run, now_ns, run.error != 0 ? pause_ns : CheckedRuns::kFreshNs);
-      if (run.error == EIO && now_ns - began_ns >= kSlowFailureNs) state->paused_until_ns = now_ns + pause_ns;
+      const bool is_quick_error = run.error == EIO && now_ns - began_ns < kSlowFailureNs;
+      if (run.error == EIO && !is_quick_error) state->paused_until_ns = now_ns + pause_ns;
+      const uint64_t kept_ns = is_quick_error ? error_ns : pause_ns;
+      segment.checked.add(run, now_ns, run.error != 0 ? kept_ns : CheckedRuns::kFreshNs);
     }
     state->unreported.insert(state->unreported.end(), check.damaged.begin(), check.damaged.end());
   }

@@ -83,6 +83,10 @@ def _step_through_reads(disk, earlier, steps, fetch):
     return arrived - earlier
 
 
+def _error(connection, log):
+    return connection.fetch(log.topic_id, log.partition, 0, max_wait=0)["ErrorCode"]
+
+
 def _expect_unreadable(broker, log):
     """A fetch is an error, or its connection ends: the answer had begun when the disk did not give more. The first
     batches may be served before that, because a pipe or a socket can keep their pages in the cache."""
