@@ -234,8 +234,8 @@ class ReadCheck {
     check->survey.limits = {segment_.base_offset(), file_end_.next_offset, file_end_.next_offset};
     check->survey.epochs = log_.epochs.history();
     auto run = [check, &closing = log_.storage.closing](FileSystem& files) { return check->run(files, closing); };
-    auto finish = [check, state = segment_.read_checks, begin, &loop = log_.storage.loop,
-                   began_ns = now_ns_, is_ahead](Status outcome) {
+    auto finish = [check, state = segment_.read_checks, begin, &loop = log_.storage.loop, began_ns = now_ns_,
+                   is_ahead](Status outcome) {
       std::erase_if(state->pending, [&](const ReadChecks::Pending& each) { return each.begin == begin; });
       take_result(*check, outcome, state.get(), began_ns, loop.now_ns(), is_ahead);
     };
