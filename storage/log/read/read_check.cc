@@ -47,7 +47,7 @@ constexpr uint64_t kMinCheckAheadBytes = uint64_t{128} << 10;
 constexpr uint64_t kSlowNsPerByte = 2;
 constexpr uint64_t kSlowDiskBytes = uint64_t{64} << 20;
 constexpr uint64_t kQuickReaderNs = 20'000'000;
-constexpr uint64_t kSlowFailureNs = 1'000'000'000;
+constexpr uint64_t kSlowFailureNs = 5'000'000'000;  // A check's duration includes its wait in the queue.
 constexpr uint64_t kMaxDamagePauseNs = 60'000'000'000;
 // The kernel's readahead may load this much after the range of a check.
 constexpr uint64_t kReadAheadReach = uint64_t{16} << 20;
