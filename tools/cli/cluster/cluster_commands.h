@@ -11,6 +11,7 @@ inline constexpr Option kWaitOption{"--wait", "SECONDS", "Repeat the check for t
 inline constexpr Option kJsonReportOption{"--json", "", "Print a JSON object."};
 
 Command cluster_status_command();
+Command cluster_load_command();
 Command broker_caught_up_command();
 Command broker_can_stop_command();
 Command broker_is_empty_command();

@@ -1,6 +1,7 @@
 cli_cluster_sources = files(
   'broker_checks.cc',
   'broker_log_dirs.cc',
+  'cluster_load.cc',
   'cluster_status.cc',
   'drain_cordon.cc',
   'move_commands.cc',

@@ -55,6 +55,7 @@ struct PartitionState {
   // If it is not empty, `adding` and `removing` come from this marker, and not from the controller (replica_removal.h).
   std::string move_marker;
   BrokerIds controller_adding;  // With a marker, the controller knows only these replicas as new ones.
+  uint64_t write_rate = 0;      // Each replica receives about this many bytes per second, if they were sampled.
 
   [[nodiscard]] bool reassigning() const { return !adding.empty() || !removing.empty(); }
   // Metadata responses do not mark all internal topics, so the name decides.

@@ -1,4 +1,5 @@
 cli_rules_sources = files(
+  'broker_load.cc',
   'cluster_problems.cc',
   'cluster_state.cc',
   'group_lag.cc',
@@ -6,9 +7,11 @@ cli_rules_sources = files(
   'recovery_plan.cc',
   'move_pace.cc',
   'name_warnings.cc',
+  'offset_csv.cc',
   'perf_rounds.cc',
   'replica_planner.cc',
   'replica_removal.cc',
   'retention_change.cc',
   'whole_number.cc',
+  'write_rate.cc',
 )
