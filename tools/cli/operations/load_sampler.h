@@ -9,10 +9,13 @@
 
 namespace pelton::cli {
 
-inline constexpr Option kSampleOption{"--sample", "SECONDS", "Measure the traffic for this long (default: 3)."};
+inline constexpr std::chrono::seconds kDefaultSample{3};
+inline constexpr Option kSampleOption{"--sample", "SECONDS",
+                                      "Measure the traffic for this long (default: 3). With 0, ignore the traffic."};
 
 std::chrono::seconds sample_duration(Arguments& arguments);
-// Sets PartitionState::write_rate. The state must have been read with kAllReplicas.
+// Sets PartitionState::write_rate. The state must have been read with kAllReplicas. A broker that stops responding is
+// marked as down. With a duration of 0, the call sends no request and all rates are 0.
 Error sample_write_rates(client::Admin& admin, ClusterState& cluster, std::chrono::seconds duration);
 
 }  // namespace pelton::cli
