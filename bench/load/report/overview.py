@@ -118,7 +118,7 @@ def _host_tuning(document: Document, docs: str) -> str:
         return ""
     return (
         f"{'All' if len(found) == 1 else 'Some'} runs had `vm.dirty_expire_centisecs={' or '.join(tuned)}`. "
-        f"[Cloud volumes]({docs}low-latency.md#cloud-volumes) has figures with the kernel's default."
+        f"[Cloud volumes]({docs}low-latency.md#cloud-volumes) explains that setting."
     )
 
 
