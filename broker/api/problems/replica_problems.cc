@@ -78,6 +78,7 @@ bool ReplicaProblems::visit(const BrokerShard& here, WorkStep& step) {
 void ReplicaProblems::check_troubled(Partition& partition) {
   constexpr ProblemKind kImpaired{"replica_impaired", true};
   constexpr ProblemKind kRefillWaits{"refill_waiting", true};
+  constexpr ProblemKind kReassignmentWaits{"reassignment_waiting", false};
   if (partition.log().failed()) {
     ++offline_;
     if (offline_examples_.size() < ProblemList::kMaxPerKind)
@@ -85,16 +86,21 @@ void ReplicaProblems::check_troubled(Partition& partition) {
     return;
   }
   const ReplicaCondition& condition = partition.replica()->condition();
-  const std::optional<PartialCopy>& copy = condition.trust().partial();
-  const bool lacks_room = copy && copy->behind && copy->max_bytes == 0;
+  const bool lacks_room = condition.space().paused && condition.space().max_bytes == 0;
   if (!condition.impairment() && !condition.refill().exists() && !lacks_room) return;
-  const ProblemKind kind = condition.impairment() ? kImpaired : kRefillWaits;
+  const bool is_added = lacks_room && (condition.complete() || partition.replica()->being_added());
+  const ProblemKind kind = condition.impairment() ? kImpaired : (is_added ? kReassignmentWaits : kRefillWaits);
   if (!problems_.has_room(kind)) return problems_.count(kind);
   const std::string& path = partition.log().directory();
   if (condition.impairment()) {
     problems_.add(kind, fmt::format("The replica in {} cannot work, because {}. It returns by itself when that has "
                                     "been fixed.",
                                     path, explain_impairment(*condition.impairment())));
+  } else if (is_added) {
+    problems_.add(kind, fmt::format("The copy of {} for a reassignment is paused, because its disk is nearly full. It "
+                                    "continues when there is room. Free space on that disk, or cancel the reassignment "
+                                    "by repeating its command with --cancel.",
+                                    path));
   } else if (lacks_room) {
     problems_.add(kind, fmt::format("The refill of {} waits for disk space. Free space on that disk.", path));
   } else {

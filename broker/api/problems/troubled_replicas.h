@@ -1,5 +1,5 @@
-// TroubledReplicas knows which of a shard's replicas are offline, impaired, being refilled or affected by a false
-// eligibility, so that a search for problems does not have to visit the others.
+// TroubledReplicas knows which of a shard's replicas are offline, impaired, being refilled, without room for their copy
+// or affected by a false eligibility, so that a search for problems does not have to visit the others.
 //
 // A replica enters with an event of its log or its metadata. It may recover without one, so the set can have healthy
 // replicas too.
@@ -49,7 +49,7 @@ class TroubledReplicas final : public MetadataListener, private ReplicaListener 
     if (!partition.is_replicated()) return false;
     const ReplicaCondition& condition = partition.replica()->condition();
     return condition.impairment() || condition.refill().exists() || !condition.complete() ||
-           condition.reload().has_new_marker() ||
+           condition.reload().has_new_marker() || condition.space().max_bytes == 0 ||
            find_false_eligibility(here_, partition).kind != FalseEligibility::Kind::kNone;
   }
 

@@ -72,9 +72,11 @@ void DirectoryAssigner::stop() {
   if (has_elections()) guard_->stop();
 }
 
-// The new copy of a refill appears without a change of the catalog, and fetches only after a check.
+// The new copy of a refill appears without a change of the catalog, and fetches only after a check. An added
+// replica needs the check for its disk space.
 void DirectoryAssigner::on_replica_added(Partition& partition) {
-  if (!partition.replica()->condition().complete()) mark({partition.topic_id(), partition.id().partition});
+  Replica& replica = *partition.replica();
+  if (!replica.condition().complete() || replica.being_added()) mark({partition.topic_id(), partition.id().partition});
 }
 
 void DirectoryAssigner::on_log_opened(Partition& partition) {

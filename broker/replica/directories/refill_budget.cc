@@ -37,6 +37,11 @@ int64_t bytes_in_segments(FileSystem& files, const std::string& directory) {
   return static_cast<int64_t>(bytes);
 }
 
+void set_limit(Partition& partition, std::optional<int64_t> max_bytes) {
+  const std::optional<int64_t> before = std::exchange(partition.replica()->condition().space().max_bytes, max_bytes);
+  if ((before == 0) != (max_bytes == 0)) RefillNeed::on_room_changed(*partition.replica());
+}
+
 }  // namespace
 
 struct RefillBudget::Measurement {
@@ -88,6 +93,7 @@ RefillBudget::RefillBudget(BrokerShard& here, OtherCopies& others)
     : here_(here),
       others_(others),
       shortages_(here.shard.loop(), LogLevel::kWarn, "refills wait for disk space on this shard"),
+      pauses_(here.shard.loop(), LogLevel::kWarn, "copies for reassignments wait for disk space on this shard"),
       early_deletions_(here.shard.loop(), LogLevel::kInfo, "old copies were deleted early on this shard") {}
 
 std::optional<storage::LogRemoval::Files> RefillBudget::request(Partition& partition, bool temporary) {
@@ -97,7 +103,7 @@ std::optional<storage::LogRemoval::Files> RefillBudget::request(Partition& parti
   if (entry.home != partition.log().home() || entry.stage == Stage::kCopying || entry.temporary != temporary) {
     if (entry.home != nullptr) reserve(entry, 0);
     entry = {.id = partition.id(), .home = partition.log().home(), .temporary = temporary};
-    partition.replica()->condition().trust().on_space_limit(std::nullopt);
+    partition.replica()->condition().space().max_bytes.reset();
     poll_soon();
   }
   if (entry.stage == Stage::kWaiting) return std::nullopt;
@@ -109,7 +115,7 @@ void RefillBudget::cancel(Partition& partition) {
   if (found == entries_.end() || found->second.stage > Stage::kAdmitted) return;
   reserve(found->second, 0);
   entries_.erase(found);
-  if (!partition.replica()->condition().complete()) watch(partition);
+  if (partition.replica()->condition().space().budgeted) watch(partition);
 }
 
 bool RefillBudget::is_measuring(const ReplicaKey& key) const {
@@ -135,12 +141,18 @@ void RefillBudget::on_discarded(const ReplicaKey& key) {
 
 void RefillBudget::watch(Partition& partition) {
   const ReplicaKey key{partition.topic_id(), partition.id().partition};
-  if (partition.log().home() != nullptr) {
-    entries_.try_emplace(key, Entry{partition.id(), partition.log().home(), Stage::kCopying, /*temporary=*/true});
+  ReplicaCondition& condition = partition.replica()->condition();
+  condition.space().budgeted = true;
+  Entry entry{partition.id(), partition.log().home(), Stage::kCopying, /*temporary=*/!condition.complete()};
+  // Only a refill has an old copy to measure.
+  if (condition.complete()) {
+    entry.log_bytes = 0;
+    entry.measure_ns = UINT64_MAX;
   }
+  if (entry.home != nullptr) entries_.try_emplace(key, std::move(entry));
   const auto found = entries_.find(key);
   if (found == entries_.end() || found->second.stage != Stage::kCopying) return;
-  if (found->second.kept_bytes > 0) partition.replica()->condition().trust().on_space_limit(0);
+  if (found->second.kept_bytes > 0) condition.space().max_bytes = 0;
   poll_soon();
 }
 
@@ -201,7 +213,9 @@ void RefillBudget::on_measured(storage::LogDir& home, const Measurement& result)
       continue;
     }
     if (Partition* partition = here_.partitions->find(key.topic_id, key.index)) {
-      partition->replica()->condition().trust().on_space_limit(std::nullopt);
+      // A copy that has moved to another log directory is watched again there.
+      partition->replica()->condition().space() = {};
+      RefillNeed::on_room_changed(*partition->replica());
     }
     reserve(entry, 0);
     each = entries_.erase(each);
@@ -223,7 +237,15 @@ bool RefillBudget::update(const ReplicaKey& key, Entry& entry, const FileSystemS
     entry.measure_ns = UINT64_MAX;
   }
   if (entry.kept_bytes == 0) entry.temporary = false;
-  if (partition->replica()->condition().complete()) return entry.temporary && entry.stage == Stage::kDeleting;
+  const bool in_isr = std::ranges::count(info->isr, here_.config.node_id) > 0;
+  entry.added = !in_isr && (entry.added || partition->replica()->being_added());
+  if (partition->replica()->condition().complete() && !entry.added) {
+    set_limit(*partition, std::nullopt);
+    return entry.temporary && entry.stage == Stage::kDeleting;
+  }
+  // Each restart and each further reassignment would otherwise take half of what the previous one has left.
+  if (entry.added)
+    entry.min_free = static_cast<int64_t>(storage::headroom_bytes({space.total_bytes, space.total_bytes}));
   if (entry.min_free < 0) entry.min_free = static_cast<int64_t>(storage::headroom_bytes(space));
   limit_copy(*partition, *info, entry, static_cast<int64_t>(space.usable_bytes) - entry.min_free, copies);
   return true;
@@ -249,7 +271,7 @@ void RefillBudget::try_admit(Partition& partition, const PartitionInfo& info, En
   entry.stage = Stage::kAdmitted;
   entry.measure_ns = UINT64_MAX;
   entry.reported = false;
-  RefillNeed::on_room_granted(*partition.replica());
+  RefillNeed::on_room_changed(*partition.replica());
 }
 
 // The leader's log may be larger than the old copy, and other logs grow too.
@@ -258,13 +280,17 @@ void RefillBudget::limit_copy(Partition& partition, const PartitionInfo& info, E
   const bool works = !partition.log().failed();
   const int64_t size = works ? static_cast<int64_t>(partition.log().size_bytes()) : 0;
   const int64_t remaining = std::max<int64_t>(entry.kept_bytes - size, 1);
-  Trust& trust = partition.replica()->condition().trust();
   // The copy waits for the space of its old copy, because a single response can exceed the rest.
-  trust.on_space_limit(spare > 0 && entry.stage != Stage::kDeleting ? size + (spare / copies) + 1 : 0);
+  set_limit(partition, spare > 0 && entry.stage != Stage::kDeleting ? size + (spare / copies) + 1 : 0);
   // A refill that cannot advance, or whose size is unknown, must not make others wait.
   const bool advances = works && info.leader >= 0 && (spare > 0 || entry.stage == Stage::kDeleting);
   reserve(entry, advances && entry.kept_bytes > 0 ? remaining : 0);
+  if (spare > entry.min_free) entry.reported = false;
   if (!works || entry.stage == Stage::kDeleting || spare >= remaining) return;
+  if (entry.added && !entry.temporary) {
+    if (partition.replica()->condition().space().paused) report_pause(entry);
+    return;
+  }
   const std::optional<bool> deletable = may_delete_early(partition, info, entry);
   if (deletable == false && spare <= 0) report_shortage(entry, remaining - spare);
   if (deletable != true) return;
@@ -273,7 +299,7 @@ void RefillBudget::limit_copy(Partition& partition, const PartitionInfo& info, E
       entry.id.directory_name(), entry.home->path());
   here_.partitions->remover().removal().delete_refilled(*entry.home, entry.id, partition.topic_id());
   await_deletion(entry);
-  trust.on_space_limit(0);
+  set_limit(partition, 0);
 }
 
 std::optional<bool> RefillBudget::may_delete_early(Partition& partition, const PartitionInfo& info,
@@ -300,6 +326,14 @@ void RefillBudget::report_shortage(Entry& entry, int64_t missing_bytes) {
       entry.temporary && !entry.name_taken
           ? ". It continues by itself when intact other replicas meet min.insync.replicas"
           : "");
+}
+
+void RefillBudget::report_pause(Entry& entry) {
+  if (std::exchange(entry.reported, true)) return;
+  pauses_.tell(
+      "The copy of {} for a reassignment is paused, because it leaves {} bytes of {} to other partitions. It continues "
+      "when more than that is free. Free space on that disk, or cancel the reassignment",
+      entry.id.directory_name(), entry.min_free, entry.home->path());
 }
 
 }  // namespace pelton::broker

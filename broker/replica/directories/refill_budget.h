@@ -1,8 +1,9 @@
-// RefillBudget keeps a refill from filling its disk (docs/design/replicas.md#disk-space).
+// RefillBudget keeps a refill, or a copy for a reassignment, from filling its disk
+// (docs/design/replicas.md#disk-space).
 //
 // A refill reserves the size of its old copy, if it has one, in LogDir::refill_bytes, which all shards share. A file
 // thread measures the copies and the free space. One shard owns the object, and it has no timer while that shard has no
-// refill.
+// such copy.
 //
 // An old copy that is kept only for missed deletions is deleted when the new one is verified and has no gap. It goes
 // earlier if the rest of the refill does not fit, and other replicas that count as copies meet the minimum ISR.
@@ -35,7 +36,7 @@ class RefillBudget {
   void on_discarded(const ReplicaKey& key);
   // The old copy is being deleted. The next refill waits for that space, instead of deleting its own old copy early.
   void on_old_copy_deleted(const ReplicaKey& key);
-  // Call it once for each unverified copy. It may continue the refill of an earlier process.
+  // Call it once for each unverified or added copy. It may continue the refill of an earlier process.
   void watch(Partition& partition);
 
  private:
@@ -47,6 +48,7 @@ class RefillBudget {
     bool temporary = false;
     bool name_taken = false;  // An earlier temporary copy remains, so this one becomes an ordinary stray.
     bool reported = false;
+    bool added = false;  // A reassignment has added the replica. A later reassignment can hide that in the metadata.
     int64_t log_bytes = -1;  // This is the size of the copy to be discarded, or -1 before the first measurement.
     int64_t kept_bytes = 0;  // This is the size of the copy that has been set aside.
     int64_t reserved = 0;
@@ -68,6 +70,7 @@ class RefillBudget {
   std::optional<bool> may_delete_early(Partition& partition, const PartitionInfo& info, const Entry& entry);
   void await_deletion(Entry& entry) const;
   void report_shortage(Entry& entry, int64_t missing_bytes);
+  void report_pause(Entry& entry);
   // Returns the reservations of all other refills in the directory.
   static int64_t reserve(Entry& entry, int64_t bytes);
 
@@ -77,6 +80,7 @@ class RefillBudget {
   std::set<const storage::LogDir*> measuring_;
   bool poll_again_ = false;
   RepeatedNotice shortages_;
+  RepeatedNotice pauses_;
   RepeatedNotice early_deletions_;
   Timer timer_ = Timer::bind<&RefillBudget::poll>(this);
   Lifetime lifetime_;

@@ -50,10 +50,8 @@ RefillStep Refills::advance(Partition& partition, const PartitionInfo& info, con
   using enum RefillStep::Action;
   ReplicaCondition& condition = partition.replica()->condition();
   RefillFacts facts = facts_of(partition);
-  if (!condition.complete() && !facts.log_failed && !condition.trust().partial()->budgeted) {
-    condition.trust().on_budgeted();
-    budget_.watch(partition);
-  }
+  const bool copies = !condition.complete() || (partition.replica()->being_added() && !standing.in_isr);
+  if (copies && !facts.log_failed && !condition.space().budgeted) budget_.watch(partition);
   const RefillReason reason = refill_reason(standing, facts);
   if (reason == RefillReason::kNone) condition.refill().on_indispensable();
   facts.dispensable = reason == RefillReason::kCopiesDiffer && advance_departure(partition, info);

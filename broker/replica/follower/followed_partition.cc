@@ -98,18 +98,27 @@ FetchLane FollowedPartition::wanted_lane() {
   return choose_lane({lane_, log, responses, leader_.rejoins});
 }
 
+int64_t FollowedPartition::room() const {
+  const BrokerShard& here = shard_.here_;
+  const uint64_t max_lag_ns = ns_of_ms(here.config.cluster.replica_lag_time_max_ms);
+  return room_for_copy({.max_bytes = condition().space().max_bytes,
+                        .being_added = partition_.replica()->being_added(),
+                        .in_isr = role_.in_isr,
+                        .keeps_up = caught_up_ns_ && here.shard.loop().now_ns() - *caught_up_ns_ <= max_lag_ns,
+                        .end = partition_.log().next_offset(),
+                        .leader_high_watermark = leader_.high_watermark,
+                        .log_bytes = role_.in_isr ? 0 : static_cast<int64_t>(partition_.log().size_bytes())});
+}
+
 GrantStep FollowedPartition::apply_grant_rule(bool admitted) const {
-  const std::optional<PartialCopy>& copy = condition().trust().partial();
   const int64_t window_bytes = int64_t{fetcher_->stream_window()} * shard_.here_.config.cluster.replica_fetch_max_bytes;
-  const bool nears_limit =
-      copy && copy->max_bytes && std::cmp_greater(partition_.log().size_bytes(), *copy->max_bytes - window_bytes);
   return next_grant({.state = state(),
                      .log = log_facts(),
                      .last = stream_.grant,
                      .written_responses = std::max<int64_t>(stream_.responses - writer_.unwritten_rows(), 0),
                      .window = admission_.was_delayed() ? 1 : fetcher_->stream_window(),
                      .verified = condition().verified(),
-                     .sparing = role_.throttled || nears_limit,
+                     .sparing = role_.throttled || room() < window_bytes,
                      .admitted = admitted});
 }
 
@@ -143,7 +152,9 @@ void FollowedPartition::follow(const Role& role) {
   if (role.awaited && (fetcher_ == nullptr || !before.awaited || role.in_isr != before.in_isr)) end_catch_up();
   if (fetcher_ == nullptr) return join(same_leader ? lane_ : wanted_lane());
   fetcher_->update_throttle(*this);
-  advance();
+  // The leader may admit a copy that has paused since its proposal.
+  const bool waits = state() == FollowState::kPaused || state() == FollowState::kQuerying;
+  role.in_isr&& waits&& std::exchange(stream_.is_paused, false) ? restart() : advance();
 }
 
 void FollowedPartition::join(FetchLane lane) {
@@ -166,6 +177,7 @@ void FollowedPartition::unfollow() {
   withdraw(FollowState::kUnassigned);
   std::exchange(fetcher_, nullptr)->leave();
   if (partition_.is_leader()) end_catch_up();
+  condition().space().paused = false;
   backlog_.clear();
   admission_.reset();
   rebuild_.reset();
@@ -312,8 +324,7 @@ void FollowedPartition::offer() {
     if (needs_required_end(trust, leader_.required_end)) return query(OffsetQuery::kEpochEnd);
     const CatchUp progress = judge_catch_up(*trust.partial(), {.end = stream_.grant.acknowledged,
                                                                .required_end = leader_.required_end,
-                                                               .leader_high_watermark = leader_.high_watermark,
-                                                               .log_bytes = partition_.log().size_bytes()});
+                                                               .leader_high_watermark = leader_.high_watermark});
     trust.on_progress(progress.behind);
     // This offset would admit the replica to the ISR, so it waits until the controller can elect the replica.
     if (role_.mode == FollowerMode::kIncomplete && progress.caught_up) {
@@ -321,14 +332,40 @@ void FollowedPartition::offer() {
       if (!condition().verified()) condition().on_caught_up(*partition_.replica());
       return;
     }
-    if (progress.lacks_room) return pause(ns_of_ms(kDiskPollMs));
   }
+  if (!fit_into_room()) return;
   condition().fence().on_fetch();
   if (offered()) note_idle_fetches();
   stream_.offered_ms = shard_.here_.shard.loop().wall_ms();
   stream_.owes_row = false;
   if (!streams()) enter(FollowState::kProbing);
   fetcher_->offer(*this);
+}
+
+// Returns whether the partition may be offered, and limits the size of its probe. A paused copy polls the leader's log
+// start. It fetches only to report its own, because DeleteRecords waits for that.
+bool FollowedPartition::fit_into_room() {
+  const storage::Log& log = partition_.log();
+  if (!role_.in_isr) caught_up_ns_ = std::max(caught_up_ns_, high_watermarks_.reach(log.next_offset()));
+  const int64_t bytes = room();
+  CopySpace& space = condition().space();
+  space.paused = stream_.is_paused = bytes == 0 && space.max_bytes == 0;
+  if (bytes == 0 && !space.paused) {
+    pause(ns_of_ms(kDiskPollMs));  // The next measurement gives the copy a further share of the free space.
+    return false;
+  }
+  if (space.paused) backlog_.clear();
+  if (space.paused && (streams() || log.log_start_offset() == leader_.known_log_start)) {
+    query(OffsetQuery::kStart);
+    return false;
+  }
+  if (streams()) return true;
+  const int32_t most = shard_.here_.config.cluster.replica_fetch_max_bytes;
+  stream_.max_bytes =
+      static_cast<int32_t>(std::clamp<int64_t>(stream_.is_sample ? 0 : bytes, most / kSampleDivisor, most));
+  stream_.is_sample = stream_.is_sample || bytes < most;
+  stream_.log_start = log.log_start_offset();
+  return true;
 }
 
 void FollowedPartition::describe(proto::FetchRequest::FetchPartition& row) const {
@@ -338,7 +375,7 @@ void FollowedPartition::describe(proto::FetchRequest::FetchPartition& row) const
   if (streams()) row.response_limit = stream_.grant.response_limit;
   row.last_fetched_epoch = stream_.epoch;
   row.log_start_offset = partition_.log().log_start_offset();
-  row.partition_max_bytes = config.replica_fetch_max_bytes / (stream_.is_sample ? kSampleDivisor : 1);
+  row.partition_max_bytes = stream_.max_bytes;
   // The leader then responds whenever its high watermark moves. Only consumers of this replica need that round trip.
   if (config.rack_aware_reads) row.high_watermark = leader_.high_watermark;
 }
@@ -411,8 +448,13 @@ void FollowedPartition::take_records(const proto::FetchResponse::PartitionData& 
   leader_.has_responded = true;
   leader_.high_watermark = std::max<int64_t>(row.high_watermark, -1);
   partition_.replica()->follow(leader_.high_watermark, row.log_start_offset);
+  if (!role_.in_isr && leader_.high_watermark >= 0) {
+    high_watermarks_.add(leader_.high_watermark, shard_.here_.shard.loop().now_ns(),
+                         ns_of_ms(shard_.here_.config.cluster.replica_lag_time_max_ms));
+  }
+  if (stream_.is_paused) leader_.known_log_start = stream_.log_start;
   // A leader that has little room left in its response may send only the beginning of a batch.
-  if (proto::BatchIterator batches(records); batches.next() || batches.error()) {
+  if (proto::BatchIterator batches(records); !stream_.is_paused && (batches.next() || batches.error())) {
     return append({records, leader_.high_watermark, row.idle_offset, row.next_offset, response});
   }
   end_row(row.records.bytes.empty() ? row.next_offset : -1, /*ends_in_gap=*/false);
@@ -453,7 +495,8 @@ void FollowedPartition::end_row(int64_t next_offset, bool ends_in_gap) {
   if (state() != FollowState::kAppending) return;
   const storage::Log& log = partition_.log();
   const StreamRow row{next_offset, log.next_offset(), log.latest_epoch() == stream_.epoch, ends_in_gap};
-  if (stream_.is_sample || !continues_stream(row) || !fetcher_->continue_stream(*this)) {
+  if (stream_.is_sample || stream_.is_paused || room() < stream_.max_bytes || !continues_stream(row) ||
+      !fetcher_->continue_stream(*this)) {
     return enter(FollowState::kStoring);
   }
   enter(FollowState::kStreaming);
@@ -499,7 +542,8 @@ void FollowedPartition::on_offset(OffsetQuery asked, const LeaderOffset& result)
     case kEnd:
       return result.offset >= stream_.end ? query(kStart) : cut({result.offset, "ahead_of_leader"});
     case kStart:
-      if (role_.mode == FollowerMode::kWithdrawn) {
+      // A paused copy that ends before the leader's log start drops its records, like any other follower.
+      if (role_.mode == FollowerMode::kWithdrawn || (stream_.is_paused && result.offset <= stream_.end)) {
         if (is_current()) partition_.raise_log_start(std::min(result.offset, partition_.high_watermark().offset));
         return pause(ns_of_ms(kLogStartPollMs));
       }

@@ -8,6 +8,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string_view>
 
 #include "broker/replica/follower/catch_up_backlog.h"
@@ -19,6 +20,7 @@
 #include "broker/replica/follower/row_writer.h"
 #include "broker/replica/follower/truncation.h"
 #include "broker/replica/rules/follower_rules.h"
+#include "broker/replica/rules/unreached_ends.h"
 
 namespace pelton::broker {
 
@@ -70,6 +72,7 @@ class FollowedPartition final : public SessionMember, public ListHook<Fetcher> {
     int64_t high_watermark = -1;
     int64_t required_end = -1;              // See CatchUpFacts.
     int64_t min_fetch_offset = 0;           // See Truncation::Cut.
+    int64_t known_log_start = -1;           // The leader has got this log start from the paused copy.
     int64_t lag_bytes = 0;                  // The fetcher has so much in its sum.
     FetchLane target = FetchLane::kSynced;  // A move leads there.
     int rejoins = 0;                        // See LaneFacts.
@@ -84,8 +87,11 @@ class FollowedPartition final : public SessionMember, public ListHook<Fetcher> {
     // extra round.
     int32_t epoch = -1;
     StreamGrant grant;
-    bool is_sample = false;  // The probe asks for few bytes, because the lag is unknown.
+    bool is_sample = false;  // The probe asks for few bytes, because the lag is unknown or the disk is nearly full.
+    bool is_paused = false;  // The copy has no room, so the request only exchanges log starts with the leader.
     bool owes_row = false;   // The log start or the high watermark may have changed since the last grant.
+    int32_t max_bytes = 0;
+    int64_t log_start = -1;  // The log started here when the probe was offered.
     int64_t responses = 0;
     int64_t offered_ms = 0;
   };
@@ -93,6 +99,7 @@ class FollowedPartition final : public SessionMember, public ListHook<Fetcher> {
   [[nodiscard]] ReplicaCondition& condition() const;
   [[nodiscard]] FollowerLog log_facts() const;
   [[nodiscard]] FetchAdmission::Demand demand() const;
+  [[nodiscard]] int64_t room() const;
   [[nodiscard]] GrantStep apply_grant_rule(bool admitted) const;
   [[nodiscard]] bool is_current() const;
   [[nodiscard]] bool has_hung_disk() const;
@@ -112,6 +119,7 @@ class FollowedPartition final : public SessionMember, public ListHook<Fetcher> {
   void acknowledge();
   bool is_admitted();
   void offer();
+  bool fit_into_room();
   void await_disk(DiskWait wait);
   void end_wait();
   void on_timer();
@@ -133,6 +141,9 @@ class FollowedPartition final : public SessionMember, public ListHook<Fetcher> {
   Role role_;
   Leader leader_;
   Stream stream_;
+  // A copy mirrors the leader's rule for a follower that keeps up. That outlasts a leader epoch on Apache Kafka.
+  UnreachedEnds high_watermarks_;
+  std::optional<uint64_t> caught_up_ns_;
   RowWriter writer_{shard_, partition_, *this};
   Truncation truncation_{shard_, partition_};
   RemoteRebuild rebuild_{shard_, partition_};

@@ -33,6 +33,8 @@ class Replica final : public ListHook<ReplicaShard>, public ConditionListener {
   // Returns null unless the metadata names this broker as the leader.
   [[nodiscard]] IsrState* isr_state() const { return isr_.get(); }
   [[nodiscard]] bool leader_throttled() const { return leader_throttled_; }
+  // Returns whether a reassignment in progress adds this replica.
+  [[nodiscard]] bool being_added() const { return being_added_; }
   // Returns false while the position of the high watermark is behind its offset.
   [[nodiscard]] bool position_known() const { return position_known_; }
   ReplicaCondition& condition() { return condition_; }

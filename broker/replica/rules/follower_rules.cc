@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <cmath>
-#include <utility>
 
 #include "broker/core/metadata/broker_info.h"
 
@@ -43,9 +42,16 @@ CatchUp judge_catch_up(const PartialCopy& copy, const CatchUpFacts& facts) {
   const bool behind = facts.end < (committed >= 0 ? committed : facts.required_end);
   const bool has_all =
       facts.required_end >= 0 && committed >= 0 && facts.end >= std::max(facts.required_end, committed);
-  return {.behind = behind,
-          .caught_up = has_all || facts.end >= copy.sufficient_end,
-          .lacks_room = behind && copy.max_bytes && std::cmp_greater_equal(facts.log_bytes, *copy.max_bytes)};
+  return {.behind = behind, .caught_up = has_all || facts.end >= copy.sufficient_end};
+}
+
+int64_t room_for_copy(const RoomFacts& facts) {
+  const bool has_committed = facts.leader_high_watermark >= 0 && facts.end >= facts.leader_high_watermark;
+  if (facts.in_isr || facts.keeps_up || has_committed || (!facts.max_bytes && !facts.being_added)) {
+    return kUnlimitedRoom;
+  }
+  // An added replica gets only its first response before its disk has been measured.
+  return std::max<int64_t>(facts.max_bytes.value_or(1) - facts.log_bytes, 0);
 }
 
 int64_t divergence_offset(int64_t own_end, int64_t leader_end) {

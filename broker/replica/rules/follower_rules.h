@@ -62,17 +62,31 @@ struct CatchUpFacts {
   int64_t end = 0;
   int64_t required_end = -1;  // This is the leader's end before the first fetch, or -1 if unknown.
   int64_t leader_high_watermark = -1;
-  uint64_t log_bytes = 0;
 };
 struct CatchUp {
   bool behind = false;
   bool caught_up = false;
-  bool lacks_room = false;
 };
 
 // Returns whether the follower has to request its leader's log end before it fetches.
 bool needs_required_end(const Trust& trust, int64_t required_end);
 CatchUp judge_catch_up(const PartialCopy& copy, const CatchUpFacts& facts);
+
+struct RoomFacts {
+  std::optional<int64_t> max_bytes;  // See CopySpace.
+  bool being_added = false;
+  bool in_isr = false;
+  // The log has reached a high watermark that the leader reported within the lag time. Commits may then wait for the
+  // replica, even though it is outside the ISR.
+  bool keeps_up = false;
+  int64_t end = 0;
+  int64_t leader_high_watermark = -1;
+  int64_t log_bytes = 0;
+};
+inline constexpr int64_t kUnlimitedRoom = INT64_MAX;
+
+// Returns how many more bytes a follower may copy. A replica that a commit may wait for has no limit.
+int64_t room_for_copy(const RoomFacts& facts);
 
 // Takes the ends that the two logs have for the diverging epoch. The follower's is -1 if it does not know the epoch.
 int64_t divergence_offset(int64_t own_end, int64_t leader_end);

@@ -27,14 +27,6 @@ void Trust::on_leaderless(bool leaderless, uint64_t now_ns) {
   since_ns = leaderless ? std::optional(since_ns.value_or(now_ns)) : std::nullopt;
 }
 
-void Trust::on_budgeted() {
-  if (partial_) partial_->budgeted = true;
-}
-
-void Trust::on_space_limit(std::optional<int64_t> max_bytes) {
-  if (partial_) partial_->max_bytes = max_bytes;
-}
-
 void RefillNeed::on_copies_differ() {
   if (state_ == State::kNone) change_state(ReplicaEvent::kCopiesDiffer, state_, State::kCopiesDiffer);
 }

@@ -45,10 +45,16 @@ inline constexpr int64_t kNeverCaughtUpMs = 1;
 struct PartialCopy {
   bool behind = true;                     // It is not known to have reached its leader's high watermark.
   int64_t sufficient_end = INT64_MAX;     // A copy that catches up is verified here, even if the leader has more.
-  bool budgeted = false;                  // RefillBudget knows it.
-  std::optional<int64_t> max_bytes;       // The follower pauses at this size, because its disk is short of space.
   std::optional<int64_t> moved_end;       // The log was closed cleanly at this offset, in another log directory.
   std::optional<uint64_t> leaderless_ns;  // This broker has been active without a leader since this time.
+};
+
+// The disk space of a replica that copies its leader's log, for a refill or for a reassignment.
+struct CopySpace {
+  bool budgeted = false;  // RefillBudget knows the copy.
+  // The log may grow to this size until the next measurement. The size is 0 while the disk has no room for copies.
+  std::optional<int64_t> max_bytes;
+  bool paused = false;  // The follower has stopped copying, because that size is 0.
 };
 
 // Whether this copy is the one that the ISR and the eligible leader replicas refer to. A complete copy ignores the
@@ -69,8 +75,6 @@ class Trust {
   // The copy has been compared with the metadata. Only the first comparison can show that it was moved by hand.
   void on_compared();
   void on_leaderless(bool leaderless, uint64_t now_ns);
-  void on_budgeted();
-  void on_space_limit(std::optional<int64_t> max_bytes);
 
  private:
   friend class ReplicaCondition;
@@ -100,8 +104,8 @@ class RefillNeed {
   // The other replicas can do without this one. The first such event sets the time at which it leaves.
   void on_dispensable(uint64_t leave_ns);
   void on_indispensable() { leave_ns_.reset(); }
-  // The disk has room for the new copy.
-  static void on_room_granted(ConditionListener& listener) { listener.on_condition_changed(); }
+  // RefillBudget has changed its decision on whether the disk has room for a copy.
+  static void on_room_changed(ConditionListener& listener) { listener.on_condition_changed(); }
   // The wait for the other replicas has been logged.
   void on_postponed() { postponed_ = true; }
 
@@ -214,11 +218,13 @@ class ReplicaCondition {
   FetchFence& fence() { return fence_; }
   GapSearch& gaps() { return gaps_; }
   PlannedReload& reload() { return reload_; }
+  CopySpace& space() { return space_; }
   [[nodiscard]] const Trust& trust() const { return trust_; }
   [[nodiscard]] const RefillNeed& refill() const { return refill_; }
   [[nodiscard]] const FetchFence& fence() const { return fence_; }
   [[nodiscard]] const GapSearch& gaps() const { return gaps_; }
   [[nodiscard]] const PlannedReload& reload() const { return reload_; }
+  [[nodiscard]] const CopySpace& space() const { return space_; }
 
   // Returns whether the metadata may name this copy, so that the controller can elect it.
   [[nodiscard]] bool verified() const { return complete() || trust_.state() == Trust::State::kJoining; }
@@ -262,6 +268,7 @@ class ReplicaCondition {
   FetchFence fence_;
   GapSearch gaps_;
   PlannedReload reload_;
+  CopySpace space_;
   std::optional<Impairment> impairment_;
   bool confirmed_ = false;
   int64_t caught_up_ms_ = 0;

@@ -76,17 +76,35 @@ TEST(FollowerRules, ACopyCatchesUpWithBothTheLogEndAndTheHighWatermark) {
   using C = CatchUpFacts;
   for (const C& facts : Combinations<C>({.end = 10})
                             .vary(&C::required_end, {-1, 10, 11})
-                            .vary(&C::leader_high_watermark, {-1, 10, 11})
-                            .vary(&C::log_bytes, {99, 100})) {
-    const CatchUp result = judge_catch_up({.max_bytes = 100}, facts);
+                            .vary(&C::leader_high_watermark, {-1, 10, 11})) {
+    const CatchUp result = judge_catch_up({}, facts);
     ASSERT_EQ(result.caught_up, facts.required_end == 10 && facts.leader_high_watermark == 10);
     ASSERT_EQ(result.behind,
               facts.leader_high_watermark == 11 || (facts.leader_high_watermark < 0 && facts.required_end == 11));
-    ASSERT_EQ(result.lacks_room, result.behind && facts.log_bytes == 100);
-    ASSERT_FALSE(judge_catch_up({}, facts).lacks_room);
     ASSERT_TRUE(judge_catch_up({.sufficient_end = 10}, facts).caught_up);
     ASSERT_EQ(judge_catch_up({.sufficient_end = 11}, facts).caught_up, result.caught_up);
   }
+}
+
+TEST(FollowerRules, OnlyACopyThatNoCommitWaitsForHasALimit) {
+  using R = RoomFacts;
+  for (const R& facts : Combinations<R>({.max_bytes = 100, .end = 10})
+                            .vary(&R::being_added)
+                            .vary(&R::in_isr)
+                            .vary(&R::keeps_up)
+                            .vary(&R::leader_high_watermark, {-1, 9, 10, 11})
+                            .vary(&R::log_bytes, {70, 100, 101})) {
+    const bool is_behind = facts.leader_high_watermark == -1 || facts.leader_high_watermark == 11;
+    const int64_t rest = facts.log_bytes == 70 ? 30 : 0;
+    ASSERT_EQ(room_for_copy(facts), is_behind && !facts.in_isr && !facts.keeps_up ? rest : kUnlimitedRoom);
+  }
+}
+
+TEST(FollowerRules, AnAddedReplicaWaitsForItsFirstLimit) {
+  EXPECT_EQ(room_for_copy({.leader_high_watermark = 11, .log_bytes = 70}), kUnlimitedRoom);
+  EXPECT_EQ(room_for_copy({.being_added = true, .leader_high_watermark = 11, .log_bytes = 70}), 0);
+  EXPECT_GT(room_for_copy({.being_added = true}), 0);
+  EXPECT_EQ(room_for_copy({.max_bytes = 0, .being_added = true}), 0);
 }
 
 TEST(FollowerRules, OnlyAPartialCopyRequestsTheLeadersEnd) {

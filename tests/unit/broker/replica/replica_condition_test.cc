@@ -103,11 +103,11 @@ TEST(ReplicaState, AWithdrawnLeaderStartsWithoutEvidence) {
 TEST(ReplicaState, AVerifiedCopyKeepsItsSpaceLimitUntilItHasJoined) {
   C condition;
   condition.on_found_unverified(std::nullopt);
-  condition.trust().on_space_limit(7);
+  condition.space().max_bytes = 7;
   condition.on_excluded();
   condition.on_loaded(1, 1);
   EXPECT_TRUE(condition.verified() && !condition.complete());
-  EXPECT_EQ(condition.trust().partial()->max_bytes, 7);
+  EXPECT_EQ(condition.space().max_bytes, 7);
   condition.on_completed();
   EXPECT_TRUE(condition.complete());
 }
