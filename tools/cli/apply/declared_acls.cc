@@ -9,7 +9,6 @@
 #include <vector>
 
 #include "broker/core/acl/acl_binding.h"
-#include "broker/core/acl/host_key.h"
 #include "tools/cli/rules/name_warnings.h"
 #include "tools/cli/security/acl_options.h"
 
@@ -51,10 +50,8 @@ void fail_with_acl_keys(YamlFields& fields, std::string message) {
 
 // CreateAcls has no dry run, so the broker's rules are applied here.
 bool check_declared_acl(YamlFields& fields, const client::Acl& acl, bool forced) {
-  if (!forced && !broker::HostKey::of_acl(acl.host).is_valid()) {
-    fields.fail(
-        acl.permission == client::AclPermission::kDeny ? "denyHost" : "host",
-        fmt::format("the host '{}' matches no client; use a form such as 10.0.0.7, 10.0.0.0/8 or ::1/128", acl.host));
+  if (std::string warning = forced ? "" : host_warning(acl.host); !warning.empty()) {
+    fields.fail(acl.permission == client::AclPermission::kDeny ? "denyHost" : "host", std::move(warning));
     return false;
   }
   if (!forced && acl.resource_type == client::AclResourceType::kTopic &&

@@ -33,13 +33,13 @@ std::string acl_resource_warning(client::AclResourceType type, std::string_view 
   return name_warning(type == kGroup ? "group" : "ID", name);
 }
 
+}  // namespace
+
 // Brokers accept any host, but compare it as text with the client's address in Java's notation.
 std::string host_warning(const std::string& host) {
   if (broker::HostKey::of_acl(host).is_valid()) return {};
   return fmt::format("the host '{}' matches no client; use a form such as 10.0.0.7, 10.0.0.0/8 or ::1/128", host);
 }
-
-}  // namespace
 
 std::string name_warning(std::string_view kind, std::string_view name) {
   if ((kind == "user" || kind == "client-id") && (name == "*" || name == "<default>")) {
