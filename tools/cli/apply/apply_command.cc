@@ -3,44 +3,21 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <array>
-#include <cerrno>
 #include <chrono>
-#include <fstream>
 #include <ranges>
 #include <string>
 #include <thread>
 #include <vector>
 
-#include "reactor/base/text_encoding.h"
 #include "tools/cli/apply/apply_plan.h"
 #include "tools/cli/base/confirm.h"
 #include "tools/cli/base/terminal.h"
+#include "tools/cli/base/text_file.h"
 #include "tools/cli/operations/cluster_format.h"
 #include "tools/cli/operations/cluster_reader.h"
 
 namespace pelton::cli {
 namespace {
-
-// This code gives the exit code 2.
-constexpr ErrorCode kBadFile = ErrorCode::kInvalidProperty;
-
-// The file may be a pipe.
-Expected<std::string> read_declaration_file(const std::string& path) {
-  constexpr size_t kMaxFileBytes = size_t{8} << 20;
-  std::ifstream file(path, std::ios::binary);
-  std::string bytes;
-  for (std::array<char, 4096> block{}; file && bytes.size() <= kMaxFileBytes;) {
-    file.read(block.data(), block.size());
-    bytes.append(block.data(), static_cast<size_t>(file.gcount()));
-  }
-  const int code = errno;
-  if (bytes.size() > kMaxFileBytes) return Error(kBadFile, path + " exceeds 8 MiB; split the file");
-  if (!file.eof()) return stream_error("read " + path, code);
-  const auto text = decode_text_file(bytes, path);
-  if (!text) return Error(kBadFile, text.error());
-  return *text;
-}
 
 // Another client may have made the change, or the broker's metadata may lag behind the controller's.
 bool may_be_outdated(const Error& error) {
@@ -67,7 +44,7 @@ class ApplyRun {
     const bool form_only = arguments_.has("--form-only");
     if (form_only && !arguments_.has("--check")) arguments_.fail("--form-only needs --check");
     if (arguments_.error()) return arguments_.error();
-    const auto text = read_declaration_file(path_);
+    const auto text = read_text_file(path_);
     if (!text) return text.error();
     FileFindings findings;
     const Declarations declared = parse_declarations(*text, findings);

@@ -6,5 +6,6 @@ cli_base_sources = files(
   'password.cc',
   'results.cc',
   'terminal.cc',
+  'text_file.cc',
   'times.cc',
 )

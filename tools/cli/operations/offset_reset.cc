@@ -42,7 +42,7 @@ Expected<GroupOffsets> offsets_of_inactive_group(client::Admin& admin, const cli
 }
 
 Expected<ResetPlan> plan_reset(client::Admin& admin, const std::vector<client::TopicPartition>& partitions,
-                               const GroupCommits& commits, ResetTarget target) {
+                               const GroupCommits& commits, const ResetTarget& target) {
   auto starts = admin.beginning_offsets(partitions);
   if (!starts) return starts.error();
   // The ends are read before the time is looked up. Otherwise a record that arrives in between could be skipped.
@@ -59,6 +59,8 @@ Expected<ResetPlan> plan_reset(client::Admin& admin, const std::vector<client::T
     }
     int64_t wanted = target.value;
     if (target.kind == ResetTarget::kTime) wanted = timed->contains(partition) ? timed->at(partition) : step.end;
+    if (target.kind == ResetTarget::kSaved) wanted = target.saved.at(partition).offset;
+    if (target.kind == ResetTarget::kCurrent) wanted = step.current.value_or(step.end);
     if (target.kind == ResetTarget::kShift) {
       if (!step.current) {
         return Error(ErrorCode::kNoOffset, fmt::format("partition {} of topic '{}' has no committed offset to shift",
@@ -66,7 +68,7 @@ Expected<ResetPlan> plan_reset(client::Admin& admin, const std::vector<client::T
       }
       wanted = *step.current + std::min(target.value, INT64_MAX - *step.current);
     }
-    step.offset = std::max(step.start, std::min(wanted, step.end));
+    step.offset = target.kind == ResetTarget::kCurrent ? wanted : std::max(step.start, std::min(wanted, step.end));
     step.clamped = step.offset != wanted;
     plan.push_back(std::move(step));
   }

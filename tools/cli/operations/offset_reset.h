@@ -9,15 +9,17 @@
 
 #include "pelton/admin.h"
 #include "tools/cli/base/command.h"
+#include "tools/cli/rules/offset_csv.h"
 
 namespace pelton::cli {
 
 using GroupCommits = std::map<client::TopicPartition, client::CommittedOffset>;
 
 struct ResetTarget {
-  enum Kind { kOffset, kShift, kTime };
+  enum Kind { kOffset, kShift, kTime, kCurrent, kSaved };
   Kind kind = kOffset;
   int64_t value = 0;
+  SavedOffsets saved{};  // With kSaved, it has every partition of the plan.
 };
 
 struct PlannedReset {
@@ -43,9 +45,9 @@ struct GroupOffsets {
 
 // Fails if the group has members.
 Expected<GroupOffsets> offsets_of_inactive_group(client::Admin& admin, const client::GroupDescription& group);
-// Clamps each new offset to the range of its log.
+// Clamps each new offset to the range of its log. Like Apache Kafka, kCurrent keeps a committed offset even outside it.
 Expected<ResetPlan> plan_reset(client::Admin& admin, const std::vector<client::TopicPartition>& partitions,
-                               const GroupCommits& commits, ResetTarget target);
+                               const GroupCommits& commits, const ResetTarget& target);
 // If the broker accepts only some partitions, the error contains their number.
 Error commit_reset(const GroupOffsets& group, const ResetPlan& plan);
 
