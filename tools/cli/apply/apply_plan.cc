@@ -11,7 +11,6 @@
 #include <utility>
 #include <vector>
 
-#include "broker/core/metadata/well_known.h"
 #include "reactor/base/java_values.h"
 #include "tools/cli/base/confirm.h"
 #include "tools/cli/operations/cluster_reader.h"
@@ -48,7 +47,7 @@ size_t rejected_line(const DeclaredResource& resource, const Error& error) {
 }
 
 Error check_not_internal(const std::string& topic) {
-  if (!broker::is_internal_topic(topic) && topic != broker::kRemoteMetadataTopic) return {};
+  if (!is_created_by_brokers(topic)) return {};
   return {ErrorCode::kInvalidTopic,
           fmt::format("topic '{}' is internal, so the brokers create it and choose its partitions", topic)};
 }
@@ -195,13 +194,27 @@ class ApplyPlanner {
   // Another replication factor copies or deletes data, which needs a throttle and a plan of its own.
   void compare_replication(const DeclaredTopic& topic, const client::TopicDescription& existing) {
     const int16_t factor = topic.request.replication_factor;
-    const auto other = std::ranges::find_if(
-        existing.partitions, [&](const client::PartitionInfo& info) { return std::ssize(info.replicas) != factor; });
-    if (factor < 0 || other == existing.partitions.end()) return;
-    plan_.warnings.emplace(topic.replication_factor_line,
-                           fmt::format("topic '{0}' keeps its replication factor of {1}; to change it, run "
-                                       "'pelton-cli partition reassign {0} --replication-factor {2}'",
-                                       existing.name, other->replicas.size(), factor));
+    if (factor < 0) return;
+    for (const client::PartitionInfo& info : existing.partitions) {
+      if (std::ssize(info.replicas) == factor) continue;
+      const size_t replicas = replicas_after_move(existing.name, info);
+      if (std::cmp_equal(replicas, factor)) continue;
+      plan_.warnings.emplace(topic.replication_factor_line,
+                             fmt::format("topic '{0}' keeps its replication factor of {1}; to change it, run "
+                                         "'pelton-cli partition reassign {0} --replication-factor {2}'",
+                                         existing.name, replicas, factor));
+      return;
+    }
+  }
+
+  // During a move, the metadata lists the old and the new replicas together.
+  size_t replicas_after_move(const std::string& topic, const client::PartitionInfo& info) {
+    if (!cluster_) {
+      auto cluster = read_for_planning(admin_);
+      cluster_ = cluster ? std::move(*cluster) : ClusterState();
+    }
+    const PartitionState* partition = cluster_->find({topic, info.partition});
+    return partition == nullptr ? info.replicas.size() : partition->target().size();
   }
 
   void add_quotas(const Declarations& declared) {
@@ -258,7 +271,8 @@ class ApplyPlanner {
   Admin& admin_;
   bool create_only_;
   ApplyPlan& plan_;
-  bool unavailable_ = false;  // After one timeout, every further request would probably wait for its own.
+  std::optional<ClusterState> cluster_;  // It is read on first use, and is empty if that fails.
+  bool unavailable_ = false;             // After one timeout, every further request would probably wait for its own.
 };
 
 }  // namespace

@@ -19,14 +19,6 @@
 namespace pelton::cli {
 namespace {
 
-struct QuotaKeys {
-  const char* type;
-  std::string_view named;
-  std::string_view defaults;
-};
-constexpr QuotaKeys kQuotaKeys[] = {
-    {"user", "user", "userDefaults"}, {"client-id", "clientId", "clientIdDefaults"}, {"ip", "ip", "ipDefaults"}};
-
 broker::ConfigType type_of_quota(std::string_view name) {
   return is_integer_quota(name) ? broker::ConfigType::kLong : broker::ConfigType::kUnknown;
 }

@@ -3,6 +3,7 @@
 
 #include <map>
 #include <string>
+#include <string_view>
 
 #include "pelton/admin.h"
 #include "tools/cli/apply/declared_acls.h"
@@ -10,6 +11,15 @@
 #include "tools/cli/apply/yaml_fields.h"
 
 namespace pelton::cli {
+
+// The keys that select a type of entity in an entry of the section "quotas".
+struct QuotaKeys {
+  const char* type;
+  std::string_view named;
+  std::string_view defaults;
+};
+inline constexpr QuotaKeys kQuotaKeys[] = {
+    {"user", "user", "userDefaults"}, {"client-id", "clientId", "clientIdDefaults"}, {"ip", "ip", "ipDefaults"}};
 
 struct Declarations {
   DeclaredResource broker_defaults;

@@ -3,8 +3,13 @@
 #include <cstdint>
 
 #include "broker/core/config/topic_keys.h"
+#include "broker/core/metadata/well_known.h"
 
 namespace pelton::cli {
+
+bool is_created_by_brokers(std::string_view topic) {
+  return broker::is_internal_topic(topic) || topic == broker::kRemoteMetadataTopic;
+}
 
 DeclaredTopic read_declared_topic(YamlFields& fields, std::string_view name_key, std::string_view factor_key) {
   DeclaredTopic topic;

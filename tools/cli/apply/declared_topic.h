@@ -15,6 +15,9 @@ struct DeclaredTopic : DeclaredResource {
   size_t replication_factor_line = 0;
 };
 
+// Returns whether the topic is internal, so that a file cannot create it.
+bool is_created_by_brokers(std::string_view topic);
+
 // The two formats have different keys for the name and the replication factor.
 DeclaredTopic read_declared_topic(YamlFields& fields, std::string_view name_key, std::string_view factor_key);
 

@@ -42,8 +42,7 @@ void read_kafka_topic(YamlFields& resource, FileFindings& findings, std::vector<
                                                             topic.request.name, annotation->key));
     return;
   }
-  if (broker::is_internal_topic(topic.request.name) || topic.request.name == broker::kRemoteMetadataTopic ||
-      topic.request.name == broker::kMetadataTopic) {
+  if (is_created_by_brokers(topic.request.name) || topic.request.name == broker::kMetadataTopic) {
     findings.warnings.emplace(
         topic.line,
         fmt::format("topic '{}' is skipped, because the brokers manage internal topics", topic.request.name));

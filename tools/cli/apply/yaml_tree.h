@@ -1,4 +1,4 @@
-// Parses YAML, and thereby JSON, into trees whose nodes know their lines. No other file uses libyaml.
+// Parses YAML, and thereby JSON, into trees whose nodes know their lines.
 #pragma once
 
 #include <cstddef>
@@ -21,6 +21,7 @@ struct YamlNode {
   std::string key;   // It is empty unless the node is a member of a mapping.
   std::string text;  // A scalar has no type, so names such as 007 and no stay as they are written.
   std::vector<YamlNode> children;
+  bool is_typed = false;  // write_yaml() omits the quotes of this scalar, because it is a number or a flag.
 
   // Returns null if the mapping has no such member.
   [[nodiscard]] const YamlNode* find(std::string_view name) const;

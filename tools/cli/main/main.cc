@@ -11,6 +11,7 @@
 #include "reactor/linux/standard_streams.h"
 #include "tools/cli/admin/admin_commands.h"
 #include "tools/cli/apply/apply_command.h"
+#include "tools/cli/apply/export_command.h"
 #include "tools/cli/base/command.h"
 #include "tools/cli/base/help.h"
 #include "tools/cli/base/terminal.h"
@@ -76,6 +77,7 @@ int run_tool(std::span<const std::string_view> words) {
       consume_command(),
       console_command(),
       apply_command(),
+      export_command(),
       topic_list_command(),
       topic_create_command(),
       topic_describe_command(),
