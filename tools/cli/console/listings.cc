@@ -66,6 +66,24 @@ Cached<ClusterSurvey>::Value checked_survey(Backend& backend, const Query& query
   return backend.cluster.get();
 }
 
+Cached<LoadReport>::Value checked_load(Backend& backend, const Query& query) {
+  if (Error error = query.check()) return error;
+  return backend.load.get();
+}
+
+// The field `scale` is the value of a full bar.
+Body ranking_page(Backend& backend, Query& query, std::vector<PartitionState> LoadReport::* ranking,
+                  uint64_t PartitionState::* value) {
+  Listing listing(query);
+  const auto cached = checked_load(backend, query);
+  if (!cached) return cached.error();
+  const std::vector<PartitionState>& partitions = (**cached).*ranking;
+  for (const PartitionState& each : partitions) {
+    listing.add(each.id.topic, {}, [&] { return partition_load_json(each).raw("scale", known(partitions[0].*value)); });
+  }
+  return listing.page();
+}
+
 JsonObject topic_json(const TopicSurvey& topic, const ClusterState& state) {
   return JsonObject()
       .bytes("name", topic.name)
@@ -209,6 +227,40 @@ Body unhealthy_route(Backend& backend, Query& query) {
     listing.add(each->id.topic, {}, [each, &survey] { return surveyed_partition_json(*each, survey); });
   }
   return listing.page();
+}
+
+Body traffic_route(Backend& backend, Query& query) {
+  Listing listing(query);
+  const auto cached = checked_load(backend, query);
+  if (!cached) return cached.error();
+  const LoadReport& report = **cached;
+  uint64_t scale = 0;
+  for (const auto& each : report.cluster.brokers) {
+    if (each.second.up()) scale = std::max(scale, report.brokers.at(each.first).write_rate());
+    listing.add(each.second.address, {},
+                [&] { return broker_load_json(report, each.first).raw("scale", known(scale)); });
+  }
+  return listing.page();
+}
+
+Body disks_route(Backend& backend, Query& query) {
+  Listing listing(query);
+  const auto cached = checked_load(backend, query);
+  if (!cached) return cached.error();
+  for (const auto& each : (*cached)->cluster.brokers) {
+    for (const client::LogDirDescription& directory : each.second.log_dirs) {
+      listing.add(directory.path, {}, [&] { return disk_use_json(directory).integer("broker", each.first); });
+    }
+  }
+  return listing.page();
+}
+
+Body busiest_route(Backend& backend, Query& query) {
+  return ranking_page(backend, query, &LoadReport::busiest, &PartitionState::write_rate);
+}
+
+Body largest_route(Backend& backend, Query& query) {
+  return ranking_page(backend, query, &LoadReport::largest, &PartitionState::bytes);
 }
 
 Body topics_route(Backend& backend, Query& query) {

@@ -13,6 +13,8 @@
 #include "tools/cli/console/cached.h"
 #include "tools/cli/console/client_pool.h"
 #include "tools/cli/console/survey.h"
+#include "tools/cli/operations/load_report.h"
+#include "tools/cli/operations/load_sampler.h"
 
 namespace pelton::cli::console {
 
@@ -30,6 +32,7 @@ struct Backend {
     if (!survey) return survey.error();
     return survey_groups(admin, **survey);
   }};
+  Cached<LoadReport> load{[this](const LoadReport*) { return read_load(admin, kDefaultSample); }};
 };
 
 class Query : public broker::QueryString {
@@ -64,6 +67,10 @@ Body overview_route(Backend& backend, Query& query);
 Body brokers_route(Backend& backend, Query& query);
 Body controllers_route(Backend& backend, Query& query);
 Body unhealthy_route(Backend& backend, Query& query);
+Body traffic_route(Backend& backend, Query& query);
+Body disks_route(Backend& backend, Query& query);
+Body busiest_route(Backend& backend, Query& query);
+Body largest_route(Backend& backend, Query& query);
 Body topics_route(Backend& backend, Query& query);
 Body partitions_route(Backend& backend, Query& query);
 Body config_route(Backend& backend, Query& query);

@@ -1,22 +1,19 @@
 // The views of the cluster, its topics and its groups. Each returns elements, or objects with `node` and stop().
 
 import { button, createTopic, produceRecord, resetOffsets } from "./forms.js";
+import { loadView } from "./load.js";
 import { RecordBrowser } from "./records.js";
 import { request } from "./request.js";
 import { repeat } from "./status/api.js";
 import { badge, element, link, muted, tile, update, visible, withDetail } from "./status/dom.js";
 import { UNKNOWN, bytes, count, ranges, rate } from "./status/format.js";
-import { Table } from "./status/table.js";
+import { name, number, table, text } from "./tables.js";
 
 const HEALTH_TONES = { healthy: "ok", "under-replicated": "warning" };
 const STATE_TONES = { Stable: "ok", Empty: "" };
 const CONTROLLER_TONES = { active: "ok", down: "error" };
 const OFFLINE_NOTE = "partitions are offline";
 
-const table = (title, route, options, columns) => new Table({ title, route, request, columns, ...options });
-const name = (title, cell, sort) => ({ title, class: "name", cell, sort });
-const text = (title, field) => ({ title, class: "wraps", cell: (item) => visible(item[field] || UNKNOWN) });
-const number = (title, field, format = count) => ({ title, class: "number", cell: (item) => format(item[field]) });
 const sorted = (title, field, format) => ({ ...number(title, field, format), sort: field });
 const health = (item) => badge(item.health, HEALTH_TONES[item.health] ?? "error");
 const state = (group) => badge(group.state || UNKNOWN, STATE_TONES[group.state] ?? "warning");
@@ -212,6 +209,7 @@ function groupView(group, writable) {
 
 export const views = new Map([
   ["cluster", clusterView],
+  ["load", loadView],
   ["topics", (query, writable) => (query.has("name") ? topicView(query, writable) : topicsView(writable))],
   ["groups", (query, writable) => (query.has("name") ? groupView(query.get("name"), writable) : [groupTable()])],
 ]);
