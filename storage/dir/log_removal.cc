@@ -38,11 +38,17 @@ class LogRemoval::Rounds {
     if (!busy_) begin_after(0);
   }
 
+  void retry_now() {
+    if (awaits_repeat_) begin_after(0);
+  }
+
  private:
   static constexpr uint64_t kPollNs = 2'000'000;
   static constexpr uint64_t kRepeatNs = 1'000'000'000;
   static constexpr uint64_t kMaxReleaseNs = 5'000'000'000;
   static constexpr size_t kEntryCost = 8;
+  // The disk reserve usually lets an earlier attempt succeed.
+  static constexpr size_t kFailuresBeforeWarning = 5;
 
   DirectoryWork& work() { return storage_.files->work(); }
   [[nodiscard]] std::string path_of(const Entry& entry) const { return home_.path() + "/" + entry.id.directory_name(); }
@@ -50,6 +56,8 @@ class LogRemoval::Rounds {
   void begin_after(uint64_t delay_ns) {
     busy_ = true;
     outcome_ = {};
+    must_repeat_ = false;
+    awaits_repeat_ = delay_ns > 0;
     release_deadline_ns_ = storage_.loop.now_ns() + delay_ns + kMaxReleaseNs;
     storage_.loop.timers().start(timer_, storage_.loop.now_ns() + delay_ns);
   }
@@ -68,16 +76,17 @@ class LogRemoval::Rounds {
   }
 
   void await_release() {
+    awaits_repeat_ = false;
     if (current_.empty()) current_.swap(queued_);
     std::ranges::move(std::exchange(queued_, {}), std::back_inserter(current_));
     if (home_.offline()) return end(sys_error(EIO));
     if (!release()) {
       const uint64_t now_ns = storage_.loop.now_ns();
       if (now_ns < release_deadline_ns_) return storage_.loop.timers().start(timer_, now_ns + kPollNs);
+      must_repeat_ = true;
       // A replay would bring the renamed directory back.
       const Journal* journal = storage_.syncs->find(home_.path())->journal.get();
-      if (journal != nullptr && journal->may_rebuild_forgotten()) return end(sys_error(ENOSPC));
-      note(sys_error(ENOSPC));
+      if (journal != nullptr && journal->may_rebuild_forgotten()) return end({});
     }
     work().run(
         home_.path(), this, [this](FileSystem& files) { return erase_offsets(files, home_, current_); },
@@ -118,6 +127,7 @@ class LogRemoval::Rounds {
     if (renamed && entry.files == Files::kDelete) {
       storage_.deletions->delete_directory(to, entry.delete_delay_ms, entry.bytes);
     }
+    if (renamed && entry.files == Files::kKeepReassigned) entry.set_aside = true;
     if (renamed || renamed.error().code == ENOENT) {
       entry.files = Files::kGone;
     } else if (renamed.error().code == EEXIST) {
@@ -128,7 +138,7 @@ class LogRemoval::Rounds {
       }
       entry.files = entry.files == Files::kKeepReassigned ? Files::kKeepAsStray : Files::kDelete;
       entry.delete_delay_ms = 0;
-      note(sys_error(ENOSPC));  // A transient error repeats the round.
+      must_repeat_ = true;
     } else {
       note(renamed);
     }
@@ -136,17 +146,37 @@ class LogRemoval::Rounds {
     work().run(
         home_.path(), this,
         [this](FileSystem& files) { return sync_once(files, {.path = home_.path(), .is_directory = true}); },
-        [this](Status synced) { end(synced); });
+        [this](Status synced) { on_synced(synced); });
   }
+
+  void on_synced(Status synced) {
+    if (synced && repeats()) {
+      for (const Entry& entry : current_) {
+        if (entry.set_aside) removal_.set_aside_.insert(entry.id.directory_name());
+      }
+    }
+    end(synced);
+  }
+
+  [[nodiscard]] bool repeats() const { return outcome_ ? must_repeat_ : is_transient(outcome_.error()); }
 
   void end(Status last_step) {
     note(last_step);
-    if (!outcome_ && is_transient(outcome_.error())) {
-      busy_ = false;
-      if (!removal_.stopped_) begin_after(kRepeatNs);
-      return;
+    if (!repeats()) {
+      failures_ = 0;
+      return report();
     }
-    report();
+    busy_ = false;
+    if (removal_.stopped_) return;
+    if (!outcome_) report_failure(outcome_.error());
+    begin_after(kRepeatNs);
+  }
+
+  void report_failure(SysError error) {
+    storage_.deletions->on_blocked(home_.path(), error);
+    if (++failures_ != kFailuresBeforeWarning) return;
+    log_warn("Cannot finish the removal of {}: {}; will retry. No new replica can take its name until then",
+             path_of(current_.front()), to_string(error));
   }
 
   void report() {
@@ -165,6 +195,9 @@ class LogRemoval::Rounds {
   std::deque<Entry> queued_;
   std::deque<Entry> current_;
   bool busy_ = false;
+  bool must_repeat_ = false;  // The round has left work undone, although the disk has reported no error.
+  bool awaits_repeat_ = false;
+  size_t failures_ = 0;
   size_t next_ = 0;  // The renames of the entries before this one have been queued.
   size_t renames_ = 0;
   uint64_t release_deadline_ns_ = 0;
@@ -215,6 +248,10 @@ bool LogRemoval::holds(const TopicPartition& id) const {
   return !names_.empty() && names_.contains(id.directory_name());
 }
 
+bool LogRemoval::has_set_aside(const TopicPartition& id) const { return set_aside_.contains(id.directory_name()); }
+
+void LogRemoval::retry_now() { std::ranges::for_each(rounds_, &Rounds::retry_now); }
+
 bool LogRemoval::busy() const { return std::ranges::any_of(rounds_, &Rounds::busy); }
 
 void LogRemoval::add(LogDir& home, Entry entry) {
@@ -232,6 +269,7 @@ void LogRemoval::add(LogDir& home, Entry entry) {
 void LogRemoval::finish(LogDir& home, const Entry& entry, Status outcome) {
   const std::string name = entry.id.directory_name();
   names_.erase(names_.find(name));
+  if (entry.set_aside) set_aside_.erase(name);
   if (outcome) {
     const std::lock_guard guard(home.state_->checkpoints_mutex);
     home.state_->offline_logs.erase(name);

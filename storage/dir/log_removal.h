@@ -6,7 +6,7 @@
 // 2. Their checkpoint entries are removed, and the checkpoints and marks are synced.
 // 3. Their directories are renamed, and the log directory is synced.
 // A crash therefore leaves either nothing, or a log of which nothing more is expected. On a full disk, step 3 goes
-// ahead because it frees space, and the round is repeated every second.
+// ahead because it frees space, and the round is repeated every second. LogDeletion::on_blocked reports each failure.
 //
 // One shard owns the object. A partition's name determines its shard, so no other shard uses these names.
 #pragma once
@@ -49,6 +49,11 @@ class LogRemoval {
 
   // Returns whether a removal of this name is in progress. No log may get the name meanwhile.
   [[nodiscard]] bool holds(const TopicPartition& id) const;
+  // Returns whether a removal in progress has durably given its files the name for kKeepReassigned. They may then be
+  // deleted, although the round still has to be repeated.
+  [[nodiscard]] bool has_set_aside(const TopicPartition& id) const;
+  // Repeats the rounds that have failed without waiting for their time, because the disk may have room now.
+  void retry_now();
   [[nodiscard]] size_t size() const { return names_.size(); }
   // After this call, a round that fails is not repeated.
   void stop() { stopped_ = true; }
@@ -61,6 +66,7 @@ class LogRemoval {
     Files files = Files::kGone;
     int64_t delete_delay_ms = 0;
     uint64_t bytes = 0;
+    bool set_aside = false;  // The files have the name for kKeepReassigned.
   };
   class Rounds;
 
@@ -72,6 +78,7 @@ class LogRemoval {
   Done done_;
   std::vector<std::unique_ptr<Rounds>> rounds_;  // There is at most one for each log directory.
   std::multiset<std::string> names_;
+  std::set<std::string> set_aside_;
   bool stopped_ = false;
 };
 

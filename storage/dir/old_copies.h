@@ -10,7 +10,8 @@
 
 namespace pelton::storage {
 
-// The copy's *.cut files move to a new -stray directory first, because no other replica has their bytes.
+// The copy's *.cut files move to a new -stray directory first, because no other replica has their bytes. A step
+// that fails is repeated, as LogDeletion::delete_partition() repeats its rename.
 void delete_old_copy(ShardStorage& storage, const LogDir& home, const TopicPartition& id, LogDeletion::Unrenamed copy);
 
 // Gives the copy a random -stray name, under which the broker never deletes it. `kept` gets the path of the copy, which

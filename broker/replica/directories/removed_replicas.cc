@@ -20,6 +20,8 @@ namespace {
 
 // A copy that has caught up can become the only one a moment before it is verified.
 constexpr uint64_t kVerificationGraceNs = 5'000'000'000;
+// A replica that works has responded long before this time.
+constexpr uint64_t kSilentWaitNs = 30'000'000'000;
 
 }  // namespace
 
@@ -65,7 +67,10 @@ bool RemovedReplicas::check(const ReplicaKey& key, const PartitionInfo* info) {
   if (here_.partitions->is_changing()) return true;
   Entry& entry = found->second;
   const Fate fate = info == nullptr ? Fate::kDelete : decide(key, entry, *info);
-  if (fate == Fate::kUndecided || here_.partitions->remover().holds(entry.id.topic, key.index)) return true;
+  if (fate == Fate::kUndecided) return true;
+  // On a full disk, the rest of the removal may need the space of these files.
+  PartitionRemover& remover = here_.partitions->remover();
+  if (remover.holds(entry.id.topic, key.index) && !remover.removal().has_set_aside(entry.id)) return true;
   for (storage::LogDir* home : here_.log_dirs.online()) {
     if (fate == Fate::kKeep) {
       keep(*home, key, entry);
@@ -76,7 +81,9 @@ bool RemovedReplicas::check(const ReplicaKey& key, const PartitionInfo* info) {
                              {.path = home->path() + "/" + storage::reassigned_directory_name(entry.id, key.topic_id),
                               .to = home->path() + "/" + storage::deleted_directory_name(entry.id, unique),
                               .delay_ms = entry.delete_delay_ms,
-                              .bytes = entry.bytes});
+                              .bytes = entry.bytes,
+                              // The other copy may not be on its disk yet.
+                              .keeps_delay = info != nullptr});
   }
   entries_.erase(found);
   return false;
@@ -98,13 +105,21 @@ RemovedReplicas::Fate RemovedReplicas::decide(const ReplicaKey& key, Entry& entr
   }
   if (tally.copies > 0) return Fate::kDelete;
   if (tally.incomplete > 0 && tally.incomplete == info.isr.size()) return Fate::kKeep;
-  if (info.leader < 0 && !std::exchange(entry.reported, true)) {
-    waiting_.tell(
-        "{} is no longer assigned to this broker, but has no leader. Its files stay in a -stray directory until an "
-        "in-sync replica reports that it is intact. Start the brokers of its replicas",
-        entry.id.directory_name());
-  }
+  report_wait(entry, info);
   return Fate::kUndecided;
+}
+
+void RemovedReplicas::report_wait(Entry& entry, const PartitionInfo& info) {
+  const uint64_t now_ns = here_.shard.loop().now_ns();
+  if (!entry.undecided_ns) entry.undecided_ns = now_ns;
+  if (info.leader >= 0 && now_ns < *entry.undecided_ns + kSilentWaitNs) return;
+  if (std::exchange(entry.reported, true)) return;
+  waiting_.tell(
+      "{} is no longer assigned to this broker, but has no {}. Its files stay in a -stray directory until an in-sync "
+      "replica reports that it is intact. {}",
+      entry.id.directory_name(), info.leader < 0 ? "leader" : "confirmed copy",
+      info.leader < 0 ? "Start the brokers of its replicas"
+                      : "Run 'pelton-cli cluster status', and check that this broker can reach the others");
 }
 
 void RemovedReplicas::keep(storage::LogDir& home, const ReplicaKey& key, const Entry& entry) {

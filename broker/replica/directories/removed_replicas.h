@@ -40,12 +40,14 @@ class RemovedReplicas final : private ReplicaListener {
     bool had_gap = false;
     // Since this time, the only remaining replica has been incomplete.
     std::optional<uint64_t> irreplaceable_ns;
-    bool reported = false;  // The wait for the other replicas has been logged.
+    std::optional<uint64_t> undecided_ns;  // The wait for the other replicas began at this time.
+    bool reported = false;                 // The wait for the other replicas has been logged.
   };
 
   void on_replica_removed(Partition& partition) override;
 
   Fate decide(const ReplicaKey& key, Entry& entry, const PartitionInfo& info);
+  void report_wait(Entry& entry, const PartitionInfo& info);
   void keep(storage::LogDir& home, const ReplicaKey& key, const Entry& entry);
 
   BrokerShard& here_;

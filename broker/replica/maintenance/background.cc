@@ -1,12 +1,15 @@
 #include "broker/replica/maintenance/background.h"
 
 #include <algorithm>
+#include <functional>
 
 #include "broker/core/metadata/well_known.h"
+#include "broker/core/shard/disk_failure_listener.h"
 #include "broker/replica/partition/checkpoints.h"
 #include "broker/replica/partition/partition_set.h"
 #include "reactor/base/duration.h"
 #include "reactor/base/log.h"
+#include "storage/dir/disk_reserve.h"
 #include "storage/dir/log_starts.h"
 #include "storage/log/core/active_producers.h"
 
@@ -43,6 +46,14 @@ int64_t checkpoint_interval_ms(const BrokerConfig& config) {
   return shortened_to(configured_interval_ms(config), high_watermark_interval_ms(config));
 }
 
+// A removal has to write before it frees space, so it gets the part of the disk reserve that retention would get.
+void make_room_for_removal(BrokerShard& here, const std::string& log_directory, SysError error) {
+  if (here.stopping || !storage::is_out_of_space(error)) return;
+  for (const storage::LogDir* directory : here.log_dirs.online()) {
+    if (directory->path() == log_directory) here.disk_failures.report_full(here, *directory, /*blocks_retention=*/true);
+  }
+}
+
 }  // namespace
 
 Background::Background(BrokerShard& here, storage::LogStarts& log_starts, const MetadataCheckpoint& checkpoint_metadata,
@@ -72,6 +83,7 @@ Background::Disk* Background::disk_of(const storage::LogHome* home) {
 void Background::start() {
   const BrokerConfig& config = here_.config;
   start_retention_timer(first_run_delay_ms(config, config.log_retention_check_interval_ms));
+  here_.storage.deletions->on_blocked = std::bind_front(&make_room_for_removal, std::ref(here_));
   producer_expiry_.start();
   producer_eviction_.start();
   if (here_.shard.id() != kCatalogShard) return;

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "broker/core/shard/disk_failure_listener.h"
+#include "broker/replica/partition/partition_set.h"
 #include "reactor/base/backoff.h"
 #include "reactor/base/log.h"
 #include "storage/dir/disk_reserve.h"
@@ -249,6 +250,7 @@ void DiskSpace::visit(Shard& shard) {
     storage::LogDeletion& deletions = *shard.context<BrokerShard>().storage.deletions;
     for (const storage::LogDir* directory : tour_directories_) deletions.expedite(directory->path());
     if (tour_runs_retention_) run_retention_(shard.id());
+    if (retention_has_room_) shard.context<BrokerShard>().partitions->remover().removal().retry_now();
   }
   if (visits_++ < 2 * shards) {
     shard.send(static_cast<ShardId>(visits_ % shards), tour_);

@@ -102,12 +102,13 @@ class DiskSpace {
   uint64_t urgent_delay_ns_ = 0;
   bool refill_due_ = false;
   bool retention_due_ = false;
-  bool retention_has_room_ = false;  // A part of the reserve has been released for retention since the last refill.
-  bool urgent_ = false;              // The refill timer runs with its short interval.
+  bool urgent_ = false;  // The refill timer runs with its short interval.
 
   // The shards read these members during a tour, so they change only between tours.
   size_t visits_ = 0;
   bool tour_runs_retention_ = false;
+  // A part of the reserve has been released for retention and for removals since the last refill.
+  bool retention_has_room_ = false;
   std::vector<const storage::LogDir*> tour_directories_;
 
   std::atomic<bool> report_in_flight_{false};

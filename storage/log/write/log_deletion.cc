@@ -28,7 +28,8 @@ Status rename_deleted_partition(FileSystem& files, const LogDeletion::Unrenamed&
     if (!text) return std::unexpected(text.error());
     if (parse_partition_metadata(*text) != directory.topic_id) return sys_error(ENOENT);
   }
-  return files.rename(directory.path, directory.to);
+  const Status prepared = directory.prepare ? directory.prepare(files) : Status();
+  return prepared ? files.rename(directory.path, directory.to) : prepared;
 }
 
 }  // namespace
@@ -56,9 +57,9 @@ void LogDeletion::delete_files(std::vector<std::string> paths, int64_t delay_ms,
   queue.add_files(std::move(paths), delay_ms, renamed_in, bytes);
 }
 
-void LogDeletion::delete_directory(std::string path, int64_t delay_ms, uint64_t bytes) {
+void LogDeletion::delete_directory(std::string path, int64_t delay_ms, uint64_t bytes, bool keeps_delay) {
   UnlinkQueue& queue = queue_of(directory_part(path));
-  queue.add_directory(std::move(path), delay_ms, bytes);
+  queue.add_directory(std::move(path), delay_ms, bytes, keeps_delay);
 }
 
 void LogDeletion::delete_leftovers(std::vector<std::string> directories) {
@@ -78,7 +79,7 @@ void LogDeletion::delete_partition(Unrenamed directory) {
 // A log that was offline may have had no directory, and somebody else may have removed it.
 void LogDeletion::on_renamed(Unrenamed directory, Status outcome) {
   if (outcome) {
-    delete_directory(std::move(directory.to), directory.delay_ms, directory.bytes);
+    delete_directory(std::move(directory.to), directory.delay_ms, directory.bytes, directory.keeps_delay);
   } else if (outcome.error().code != ENOENT && directory.retries) {
     // Only the first failure is logged, because a full disk may affect every partition of a topic.
     if (!directory.failed_before && unrenamed_.empty())
@@ -87,6 +88,7 @@ void LogDeletion::on_renamed(Unrenamed directory, Status outcome) {
     directory.error = outcome.error();
     unrenamed_.insert_or_assign(directory.path, directory);
     if (!rename_timer_.active()) start_rename_timer();
+    on_blocked(directory_part(directory.path), outcome.error());
   }
   end_renaming(directory.path);
 }
@@ -136,7 +138,7 @@ void LogDeletion::expedite(const std::string& log_directory) {
   std::string prefix = log_directory + "/";
   for (auto at = unrenamed_.lower_bound(prefix); at != unrenamed_.end() && at->first.starts_with(prefix);) {
     Unrenamed directory = std::move(unrenamed_.extract(at++).mapped());
-    directory.delay_ms = 0;
+    if (!directory.keeps_delay) directory.delay_ms = 0;
     delete_partition(std::move(directory));
   }
   queue_of(log_directory).expedite();

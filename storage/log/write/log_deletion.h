@@ -41,7 +41,7 @@ class LogDeletion {
   // `renamed_in`: the data directory whose names have to be on stable storage first; null when they need not.
   void delete_files(std::vector<std::string> paths, int64_t delay_ms, DirectorySync* renamed_in = nullptr,
                     uint64_t bytes = 0);
-  void delete_directory(std::string path, int64_t delay_ms, uint64_t bytes = 0);
+  void delete_directory(std::string path, int64_t delay_ms, uint64_t bytes = 0, bool keeps_delay = false);
   // Those of earlier processes, once.
   void delete_leftovers(std::vector<std::string> directories);
 
@@ -52,6 +52,9 @@ class LogDeletion {
     Uuid topic_id;
     int64_t delay_ms = 0;
     uint64_t bytes = 0;
+    bool keeps_delay = false;  // expedite() does not shorten the delay.
+    // If it is set, it runs on the worker before each attempt to rename, and its error is that of the attempt.
+    std::function<Status(FileSystem&)> prepare;
     bool retries = true;  // A rename that fails, for lack of space for example, is tried again for a day.
     bool failed_before = false;
     SysError error;  // This is the result of the last attempt.
@@ -72,6 +75,9 @@ class LogDeletion {
 
   // Nothing waits and nothing is being unlinked.
   bool idle() const;
+
+  // It is called for each failed step of a removal that will be repeated, so that the owner can make room for it.
+  std::function<void(const std::string& log_directory, SysError error)> on_blocked = [](const auto&, auto) {};
 
  private:
   struct RenameWaiter {

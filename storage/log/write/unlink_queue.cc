@@ -49,8 +49,8 @@ void UnlinkQueue::add_files(std::vector<std::string> paths, int64_t delay_ms, Di
   add({.files = std::move(paths), .renamed_in = renamed_in, .bytes = bytes}, delay_ms);
 }
 
-void UnlinkQueue::add_directory(std::string path, int64_t delay_ms, uint64_t bytes) {
-  add({.directories = {{std::move(path)}}, .bytes = bytes}, delay_ms);
+void UnlinkQueue::add_directory(std::string path, int64_t delay_ms, uint64_t bytes, bool keeps_delay) {
+  add({.directories = {{std::move(path)}}, .bytes = bytes, .keeps_delay = keeps_delay}, delay_ms);
 }
 
 void UnlinkQueue::add_leftovers(std::vector<std::string> directories) {
@@ -63,7 +63,9 @@ void UnlinkQueue::add_leftovers(std::vector<std::string> directories) {
 void UnlinkQueue::expedite() {
   const uint64_t now_ns = loop_.now_ns();
   for (auto at = waiting_.upper_bound(now_ns); at != waiting_.end();) {
-    auto node = waiting_.extract(at++);
+    const auto current = at++;
+    if (current->second.keeps_delay) continue;
+    auto node = waiting_.extract(current);
     node.key() = now_ns;
     waiting_.insert(std::move(node));
   }

@@ -34,10 +34,10 @@ class UnlinkQueue {
   void use_scheduler(const std::shared_ptr<DiskScheduler>& disk);
   // If `renamed_in` is set, the names of the files are synced there before the files are unlinked.
   void add_files(std::vector<std::string> paths, int64_t delay_ms, DirectorySync* renamed_in, uint64_t bytes);
-  void add_directory(std::string path, int64_t delay_ms, uint64_t bytes);
+  void add_directory(std::string path, int64_t delay_ms, uint64_t bytes, bool keeps_delay);
   // Takes the directories that earlier processes have left. Call it at most once.
   void add_leftovers(std::vector<std::string> directories);
-  // Ends the delay and the pacing of everything that waits.
+  // Ends the pacing of everything that waits, and the delay of everything that was added without `keeps_delay`.
   void expedite();
   // Leaves everything that has not been removed to the next startup.
   void stop();
@@ -55,6 +55,7 @@ class UnlinkQueue {
     DirectorySync* renamed_in = nullptr;
     uint64_t bytes = 0;  // This much of it is known to be left.
     bool leftover = false;
+    bool keeps_delay = false;
   };
 
   [[nodiscard]] bool busy() const { return listing_ || synced_.is_linked() || in_flight(); }
