@@ -80,6 +80,17 @@ Expected<std::vector<LogDirDescription>> log_dirs_of(const proto::DescribeLogDir
   return result;
 }
 
+BrokerDetails details_of(const proto::DescribeLogDirsResponse& reply) {
+  if (reply.software_name.empty()) return {};
+  BrokerDetails details{std::string(reply.software_name), std::string(reply.software_version)};
+  for (const auto& entry : reply.results) {
+    if (entry.error_code != 0) continue;
+    details.kept_files[std::string(entry.log_dir)] = {std::max<int64_t>(entry.stray_bytes, -1),
+                                                      std::max<int64_t>(entry.cut_bytes, -1)};
+  }
+  return details;
+}
+
 Error add_tiered_replicas(const proto::DescribeLogDirsResponse& reply, std::map<TopicPartition, TieredReplica>& all) {
   for (const auto& directory : reply.results) {
     for (const auto& topic : directory.topics) {
@@ -290,6 +301,24 @@ Expected<std::map<TopicPartition, TieredReplica>> Admin::describe_tiering(
   });
   if (error) return error;
   return result;
+}
+
+Expected<BrokerDetails> Admin::describe_broker(int32_t broker) {
+  using Request = proto::DescribeLogDirsRequest;
+  using Reply = proto::DescribeLogDirsResponse;
+  if (Error error = check_replica_broker(broker)) return error;
+  EntriesByTopic<Request::DescribableLogDirTopic> no_topics;
+  BrokerDetails details;
+  Error error = core_->caller().run({.timeout_ms = core_->timeout_ms(), .retries = false}, [&](detail::Call& call) {
+    auto write = [&](int16_t, auto send) { send(Request{.topics = no_topics.topics(), .describe_details = true}); };
+    auto read = [&](const Reply& reply, int16_t) {
+      if (reply.error_code != 0) return call.fail(detail::broker_error(reply.error_code, "describing the broker"));
+      details = details_of(reply);
+    };
+    call.request<Request, Reply>(broker, Request::kMaxVersion, write, read);
+  });
+  if (error) return error;
+  return details;
 }
 
 Expected<ReplicaCopies> Admin::describe_copies(int32_t broker, const std::vector<TopicPartition>& partitions) {

@@ -2,6 +2,7 @@ sources = files(
   'disk_probe.cc',
   'disk_reserve.cc',
   'future_logs.cc',
+  'kept_file_scan.cc',
   'log_copy.cc',
   'log_dir.cc',
   'log_dir_checkpoints.cc',

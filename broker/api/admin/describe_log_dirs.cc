@@ -1,5 +1,6 @@
 // DescribeLogDirs: the data directories, their room, and the sizes of the partitions in each.
-// With Pelton's tagged fields, it also lists the broker's problems and the replicas that lack records.
+// With Pelton's tagged fields, it also lists the broker's problems and the replicas that lack records, and gives the
+// broker's version and the space of the files that retention does not delete.
 
 #include "proto/messages/describe_log_dirs.h"
 
@@ -11,6 +12,7 @@
 #include <utility>
 #include <vector>
 
+#include "broker/api/problems/kept_space.h"
 #include "broker/api/problems/problem_finder.h"
 #include "broker/api/problems/replica_problems.h"
 #include "broker/api/services/handlers.h"
@@ -28,6 +30,7 @@
 #include "broker/replica/remote/store_access.h"
 #include "broker/replica/tiering/tiering_shard.h"
 #include "broker/security/auth/authorize.h"
+#include "reactor/base/version.h"
 #include "reactor/core/work_budget.h"
 #include "storage/file/lookup_files.h"
 #include "storage/log/core/log_tiering.h"
@@ -120,8 +123,9 @@ class LogDirsListing {
         asked_(asked),
         lists_all_(!asked.topics),
         unlisted_(catalog_->topics().begin()),
-        fan_out_(here, request, &look_up, &resume<&LogDirsListing::list_incomplete>),
+        fan_out_(here, request, &look_up, &resume<&LogDirsListing::measure_kept_files>),
         spaces_(here.log_dirs.places().size()),
+        kept_(spaces_.size()),
         rows_(spaces_.size()) {
     if (asked.topics) unread_ = *asked.topics;
     request.state = this;
@@ -199,6 +203,14 @@ class LogDirsListing {
     fan_out_.start();
   }
 
+  void measure_kept_files() {
+    if (!asked_.describe_details) return list_incomplete();
+    measure_kept_space(here_, [this](KeptSpaceReport report) {
+      kept_ = std::move(report);
+      list_incomplete();
+    });
+  }
+
   void list_incomplete() {
     if (!asked_.describe_incomplete) return list_problems();
     find_incomplete_replicas(here_, [this](const std::optional<std::vector<ReplicaKey>>& keys) {
@@ -210,8 +222,9 @@ class LogDirsListing {
 
   // The search measures the disks too, and responds even if one of them hangs.
   void list_problems() {
-    // A broker that asks only for the incomplete replicas must not wait for statvfs.
-    const bool needs_space = !asked_.describe_incomplete || lists_all_ || !selected_.empty();
+    // A request that is only for the incomplete replicas or for the details must not wait for statvfs.
+    const bool is_ordinary = !asked_.describe_incomplete && !asked_.describe_details;
+    const bool needs_space = is_ordinary || lists_all_ || !selected_.empty();
     if (!asked_.describe_problems) return needs_space ? measure_space() : add_rows();
     find_problems(here_, [this](SharedProblemReport report) {
       report_ = std::move(report);
@@ -274,6 +287,10 @@ class LogDirsListing {
       }
       result.is_cordoned = here_.config.cordons.has(place.path);
       result.topics = rows_[i];
+      if (kept_[i]) {
+        result.stray_bytes = static_cast<int64_t>(kept_[i]->stray);
+        result.cut_bytes = static_cast<int64_t>(kept_[i]->cut);
+      }
       if (!spaces_[i]) continue;
       result.total_bytes = static_cast<int64_t>(spaces_[i]->total_bytes);
       result.usable_bytes = static_cast<int64_t>(spaces_[i]->usable_bytes);
@@ -284,6 +301,10 @@ class LogDirsListing {
     response.problems = problems_;
     response.lists_incomplete = asked_.describe_incomplete;
     response.incomplete_replicas = incomplete_;
+    if (asked_.describe_details) {
+      response.software_name = "Pelton";
+      response.software_version = project_version();
+    }
     request_.respond_large(response);
   }
 
@@ -298,6 +319,7 @@ class LogDirsListing {
   SelectedByName::iterator next_;
   FanOut<SizeSlot> fan_out_;
   Spaces spaces_;
+  KeptSpaceReport kept_;
   std::vector<std::vector<TopicRow>> rows_;  // It has the rows of each of LogDirs::places().
   std::vector<DescribeLogDirsResponse::DescribeLogDirsResult> results_;
   SharedProblemReport report_;  // `problems_` points into it.

@@ -20,6 +20,7 @@ class DiskSpace;
 class FetchSessions;
 class FollowerShard;
 class IsrShard;
+class KeptSpace;
 class Listening;
 class LogVerifier;
 class PeerShard;
@@ -92,6 +93,7 @@ struct Services {
   const Sharded<share::ShareShard>& share_shards;
   TroubledReplicas& troubled_replicas;
   ProblemFinder* problem_finder = nullptr;              // It is null except on kCatalogShard.
+  KeptSpace* kept_space = nullptr;                      // It is null except on kCatalogShard.
   const CatalogShardServices* catalog_shard = nullptr;  // It is null on the other shards.
   RecoveryShard* recovery = nullptr;                    // It is null on a single node.
   RemoteTier* remote = nullptr;                         // It is null unless the broker enables tiering.

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "broker/api/dispatch/dispatch.h"
+#include "broker/api/problems/kept_space.h"
 #include "broker/api/problems/problem_finder.h"
 #include "broker/api/problems/troubled_replicas.h"
 #include "broker/api/services/services.h"
@@ -189,10 +190,12 @@ void ServerShard::create_request_path(ShardLinks& links, coordinator::Transactio
   troubled_replicas_ = std::make_unique<TroubledReplicas>(*this);
   metadata_listeners.push_back(troubled_replicas_.get());
   if (shard.id() == kCatalogShard) problem_finder_ = std::make_unique<ProblemFinder>(*this);
+  if (shard.id() == kCatalogShard) kept_space_ = std::make_unique<KeptSpace>(*this);
   services_ = std::make_unique<Services>(*sasl_, *quotas_, *connections_, *controller_, *peer_shard_, *isr_,
                                          *followers_, *directories_, *sessions_, *produce_, *groups_, *transactions_,
                                          channel, *shares_, *share_states_, *share_router_, *share_lag_, links.fetch,
                                          links.produce, links.shares, *troubled_replicas_, problem_finder_.get());
+  services_->kept_space = kept_space_.get();
   if (tiered_) services_->remote = &tiered_->tier();
   services_->recovery = replica_recovery_.get();
   services = services_.get();

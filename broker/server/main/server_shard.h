@@ -16,6 +16,7 @@ namespace pelton::broker {
 
 class ClusterService;
 class FetchSubscriptions;
+class KeptSpace;
 class LocalLeader;
 class LocalTransactionChannel;
 class PeerShard;
@@ -103,6 +104,7 @@ class ServerShard final : public BrokerShard {
   std::unique_ptr<share::ShareShard> shares_;
   std::unique_ptr<TroubledReplicas> troubled_replicas_;
   std::unique_ptr<ProblemFinder> problem_finder_;
+  std::unique_ptr<KeptSpace> kept_space_;
   std::set<ShardId> relieving_;  // A call to these shards is in flight.
   Timer shortage_poll_ = Timer::bind<&ServerShard::poll_shortages>(this);
 };

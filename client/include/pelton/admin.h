@@ -299,6 +299,9 @@ class Admin {
   Expected<PartitionErrors> hand_over(int32_t leader, const std::vector<TopicPartition>& partitions);
   // Returns the broker's current problems. Apache Kafka and Pelton up to 0.3.0 give kUnsupportedVersion.
   Expected<std::vector<BrokerProblem>> list_problems(int32_t broker);
+  // Returns the broker's software and the sizes of its kept files, which may be up to 5 minutes old. The call makes no
+  // retries.
+  Expected<BrokerDetails> describe_broker(int32_t broker);
   // Starts to move replicas to other directories of their broker. Naming a replica's present directory cancels its
   // move. A replica that does not exist yet gets REPLICA_NOT_AVAILABLE, and is later created in that directory.
   Expected<PartitionErrors> alter_replica_log_dirs(int32_t broker, const std::map<TopicPartition, std::string>& paths);

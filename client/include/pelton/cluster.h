@@ -114,6 +114,19 @@ struct BrokerProblem {
   std::string text;     // It gives the cause and the remedy, and may contain any characters.
 };
 
+// The sizes of the files that retention does not delete. They are -1 if they are unknown.
+struct KeptFiles {
+  int64_t stray_bytes = -1;  // It counts all files in *-stray directories.
+  int64_t cut_bytes = -1;    // It counts the *.cut files of the other partition directories.
+};
+
+// A broker that cannot tell, such as Apache Kafka or an older Pelton, leaves all members empty.
+struct BrokerDetails {
+  std::string software{};
+  std::string version{};
+  std::map<std::string, KeptFiles> kept_files{};  // The key is the path of an online log directory.
+};
+
 struct LogDirDescription {
   std::string path;
   bool online = true;

@@ -14,7 +14,12 @@
 namespace pelton::cli {
 namespace {
 
-using BrokerDirectories = std::vector<std::pair<int32_t, client::LogDirDescription>>;
+struct BrokerDirectory {
+  int32_t broker = -1;
+  client::LogDirDescription description;
+  client::KeptFiles kept;
+};
+using BrokerDirectories = std::vector<BrokerDirectory>;
 
 const char* directory_state(const client::LogDirDescription& directory) {
   return !directory.online ? "offline" : directory.cordoned ? "cordoned" : "online";
@@ -22,20 +27,20 @@ const char* directory_state(const client::LogDirDescription& directory) {
 
 std::string directories_table(const BrokerDirectories& directories) {
   auto known = [](int64_t bytes) { return bytes < 0 ? "" : size_text(static_cast<uint64_t>(bytes)); };
-  TableRows rows = {{"BROKER", "DIRECTORY", "STATE", "REPLICAS", "SIZE", "FREE", "CAPACITY"}};
-  for (const auto& [id, directory] : directories) {
+  TableRows rows = {{"BROKER", "DIRECTORY", "STATE", "REPLICAS", "SIZE", "FREE", "CAPACITY", "STRAY", "CUT"}};
+  for (const auto& [id, directory, kept] : directories) {
     uint64_t bytes = 0;
     for (const client::StoredReplica& replica : directory.replicas) bytes += static_cast<uint64_t>(replica.bytes);
     rows.push_back({std::to_string(id), directory.path, directory_state(directory),
                     std::to_string(directory.replicas.size()), size_text(bytes), known(directory.usable_bytes),
-                    known(directory.total_bytes)});
+                    known(directory.total_bytes), known(kept.stray_bytes), known(kept.cut_bytes)});
   }
   return table(std::move(rows));
 }
 
 std::string stored_replicas_table(const BrokerDirectories& directories) {
   TableRows rows = {{"BROKER", "DIRECTORY", "PARTITION", "SIZE", "LAG", "STATE"}};
-  for (const auto& [id, directory] : directories) {
+  for (const auto& [id, directory, kept] : directories) {
     for (const client::StoredReplica& replica : directory.replicas) {
       rows.push_back({std::to_string(id), directory.path, partition_label(replica.partition),
                       size_text(static_cast<uint64_t>(replica.bytes)), std::to_string(replica.offset_lag),
@@ -47,7 +52,7 @@ std::string stored_replicas_table(const BrokerDirectories& directories) {
 
 std::string directories_json(const BrokerDirectories& directories) {
   std::string lines;
-  for (const auto& [id, directory] : directories) {
+  for (const auto& [id, directory, kept] : directories) {
     std::vector<std::string> replicas;
     replicas.reserve(directory.replicas.size());
     for (const client::StoredReplica& replica : directory.replicas) {
@@ -63,6 +68,8 @@ std::string directories_json(const BrokerDirectories& directories) {
                  .bytes("state", directory_state(directory))
                  .integer("total_bytes", directory.total_bytes)
                  .integer("usable_bytes", directory.usable_bytes)
+                 .integer("stray_bytes", kept.stray_bytes)
+                 .integer("cut_bytes", kept.cut_bytes)
                  .raw("replicas", json_array(replicas))
                  .line();
   }
@@ -85,13 +92,16 @@ Error run_broker_log_dirs(Arguments& arguments) {
   if (ids.empty()) {
     for (const auto& entry : cluster->brokers) ids.push_back(entry.first);
   }
+  std::erase_if(cluster->brokers, [&](const auto& entry) { return !has_id(ids, entry.first); });
+  read_broker_details(*admin, *cluster);
   BrokerDirectories directories;
   std::string missing;
   for (int32_t id : ids) {
     if (Error error = check_up(*cluster, id)) missing += (missing.empty() ? "" : "; ") + error.message();
     for (client::LogDirDescription& directory : cluster->brokers[id].log_dirs) {
       std::ranges::sort(directory.replicas, [](const auto& a, const auto& b) { return a.partition < b.partition; });
-      directories.emplace_back(id, std::move(directory));
+      const client::KeptFiles kept = cluster->brokers[id].details.kept_files[directory.path];
+      directories.push_back({id, std::move(directory), kept});
     }
   }
   auto* show = listed || arguments.has("--replicas") ? stored_replicas_table : directories_table;
@@ -113,7 +123,9 @@ Command broker_log_dirs_command() {
               {"--topic", "TOPIC", "List the replicas of this topic.", true},
               {"--json", "", "Print each directory as a JSON object on one line."},
           },
-      .notes = "If a broker is down, the command shows the others, names it, and exits with 1.",
+      .notes =
+          "STRAY and CUT are the sizes of the *-stray directories and *.cut files, if the broker can tell.\n"
+          "If a broker is down, the command shows the others, names it, and exits with 1.",
       .run = run_broker_log_dirs,
   };
 }

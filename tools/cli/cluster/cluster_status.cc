@@ -32,6 +32,32 @@ std::string leaderless_remedy(const ClusterState& cluster) {
       replicated ? "To let another replica lead" : "If the only replica has lost its data");
 }
 
+// Returns the sum over the broker's online log directories, or -1 if a part is unknown.
+int64_t kept_bytes(const BrokerState& broker, int64_t client::KeptFiles::* kind) {
+  int64_t sum = broker.details.kept_files.empty() ? -1 : 0;
+  for (const auto& [path, files] : broker.details.kept_files) {
+    if (files.*kind < 0) return -1;
+    sum += std::min(files.*kind, INT64_MAX - sum);
+  }
+  return sum;
+}
+
+// Returns a line for each log directory that has such files.
+std::string kept_files_text(int32_t id, const BrokerState& broker) {
+  std::string text;
+  for (const auto& [path, files] : broker.details.kept_files) {
+    if (files.stray_bytes <= 0 && files.cut_bytes <= 0) continue;
+    const auto size = [](int64_t bytes) { return size_text(static_cast<uint64_t>(std::max<int64_t>(bytes, 0))); };
+    text += fmt::format("Broker {} keeps {} in *-stray directories and {} in *.cut files in {}.\n", id,
+                        size(files.stray_bytes), size(files.cut_bytes), printable(path));
+  }
+  return text;
+}
+
+std::string software_text(const client::BrokerDetails& details) {
+  return details.software.empty() ? "" : details.software + " " + details.version;
+}
+
 // Collects the text and the JSON of the report side by side.
 class StatusReport {
  public:
@@ -43,14 +69,15 @@ class StatusReport {
       ++leaders[partition.leader];
       for (int32_t id : partition.replicas) ++replicas[id];
     }
-    TableRows rows = {{"BROKER", "STATE", "ADDRESS", "RACK", "REPLICAS", "LEADERS"}};
+    TableRows rows = {{"BROKER", "STATE", "ADDRESS", "RACK", "REPLICAS", "LEADERS", "SOFTWARE"}};
     std::vector<std::string> objects;
-    std::string cordons;
+    std::string cordons, kept_files;
     for (const auto& [id, broker] : cluster_.brokers) {
       if (broker.cordoned()) cordons += fmt::format("Broker {} is cordoned and receives no new partitions.\n", id);
+      kept_files += kept_files_text(id, broker);
       const char* state = broker.up() ? "up" : "down";
       rows.push_back({std::to_string(id), state, broker.address, broker.rack, std::to_string(replicas[id]),
-                      std::to_string(leaders[id])});
+                      std::to_string(leaders[id]), software_text(broker.details)});
       objects.push_back(JsonObject()
                             .integer("id", id)
                             .bytes("state", state)
@@ -59,10 +86,15 @@ class StatusReport {
                             .integer("replicas", replicas[id])
                             .integer("leaders", leaders[id])
                             .boolean("cordoned", broker.cordoned())
+                            .bytes("software", broker.details.software)
+                            .bytes("version", broker.details.version)
+                            .integer("stray_bytes", kept_bytes(broker, &client::KeptFiles::stray_bytes))
+                            .integer("cut_bytes", kept_bytes(broker, &client::KeptFiles::cut_bytes))
                             .text());
     }
     add_table(table(std::move(rows)));
     add_table(cordons);
+    if (!kept_files.empty()) add_table(kept_files + "docs/log-directories.md describes when you can delete them.\n");
     json_.raw("brokers", json_array(objects));
   }
 
@@ -145,6 +177,7 @@ Error run_cluster_status(Arguments& arguments) {
     auto cluster = read_cluster(admin, kNoReplicas);
     if (!cluster) return cluster.error();
     if (Error error = read_faults(admin, *cluster)) return error;
+    read_broker_details(admin, *cluster);
     auto unhealthy = [&](const PartitionState& partition) { return cluster->health(partition) != Health::kHealthy; };
     if (Error error = read_min_isr(admin, *cluster, unhealthy)) return error;
     if (Error error = read_controllers(admin, *cluster)) return error;

@@ -203,6 +203,13 @@ Error read_problems(client::Admin& admin, ClusterState& cluster) {
   return {};
 }
 
+void read_broker_details(client::Admin& admin, ClusterState& cluster) {
+  for (auto& [id, broker] : cluster.brokers) {
+    if (broker.log_dirs.empty()) continue;  // The broker is down, or the user may not describe the cluster.
+    if (auto details = admin.describe_broker(id)) broker.details = std::move(*details);
+  }
+}
+
 Error read_faults(client::Admin& admin, ClusterState& cluster) {
   for (const Error& error :
        {read_failed_logs(admin, cluster), read_copies(admin, cluster, any_partition), read_problems(admin, cluster)}) {

@@ -56,6 +56,8 @@ Error query_copies(client::Admin& admin, ClusterState& cluster, const PartitionT
 Error read_copies(client::Admin& admin, ClusterState& cluster, const PartitionTest& wanted);
 // Sets BrokerState::problems for the brokers that can list them.
 Error read_problems(client::Admin& admin, ClusterState& cluster);
+// Sets BrokerState::details. They say nothing about health, so a broker whose query fails merely has none.
+void read_broker_details(client::Admin& admin, ClusterState& cluster);
 // Reads the failed logs, the copies and the problems. It continues after an error, and returns the first one.
 Error read_faults(client::Admin& admin, ClusterState& cluster);
 Expected<MoveMarkers> read_move_markers(client::Admin& admin);

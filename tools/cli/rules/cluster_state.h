@@ -31,6 +31,7 @@ struct BrokerState {
   std::string down_reason = "it is not registered";  // It is empty if the broker is unfenced and responds.
   std::vector<client::LogDirDescription> log_dirs;
   std::vector<client::BrokerProblem> problems;
+  client::BrokerDetails details;  // It is empty unless read_broker_details() has found a broker that can tell.
 
   [[nodiscard]] bool up() const { return down_reason.empty(); }
   // Returns whether cordons leave no directory for a new replica.
