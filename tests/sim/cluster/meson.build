@@ -298,6 +298,8 @@ foreach name : [
   'removed_replica_keeps_its_gap',
   'removed_replica_keeps_what_others_lack',
   'refill_without_an_old_copy_leaves_space',
+  'added_copy_pauses_until_it_fits',
+  'joining_copy_does_not_pause_for_space',
 ]
   seeds = sanitized ? ['--seeds', '1'] : []
   test('cluster ' + name, cluster_sim_test, args : ['--case', name] + seeds, suite : slow_suite, timeout : 300)

@@ -11,6 +11,7 @@
 #include "broker/replica/partition/partition_set.h"
 #include "broker/replica/partition/replica.h"
 #include "tests/sim/cluster/directed_cases.h"
+#include "tests/sim/cluster/pipeline_cases.h"
 #include "tests/sim/cluster/replica_checks.h"
 
 namespace pelton::sim {
@@ -330,6 +331,59 @@ void refill_without_an_old_copy_leaves_space(Script& s) {
   compare_replicas(s);
 }
 
+// Returns the disk of broker 3, which has no replica of the new topic.
+SimDisk& create_without_broker_3(Script& s) {
+  s.controller.create_topic(s.route.topic, {{1, 2}}, {{"internal.segment.bytes", "50000"}, {"file.delete.delay.ms", "0"}});
+  s.await_healthy();
+  write_bulk_records(s);
+  return s.machine(3).disk;
+}
+
+// Broker 3 has room for 1/3 of the log, until DeleteRecords leaves only 1/12 of it.
+void added_copy_pauses_until_it_fits(Script& s) {
+  constexpr uint64_t kHeadroomBytes = uint64_t{1} << 30;
+  SimDisk& disk = create_without_broker_3(s);
+  disk.set_space(kHeadroomBytes + (kBulkRecords * kBulkValueBytes / 3));
+  s.controller.reassign(s.route, {1, 2, 3});
+  s.await("the pause", [&] { return condition_of(s, 3).space().paused; });
+  if (s.world.chance(0.5)) s.move_leader(2);
+  if (s.world.chance(0.5)) {
+    s.shut_down(3);
+    start_and_await(s, 3);
+  }
+  s.commit("a");
+  s.run_for(5 * kSecond);
+  s.require(!has(s.state().isr, 3) && s.replica(3, s.route)->log().next_offset() < kBulkRecords * 2 / 3,
+            "the copy stays paused");
+  s.caller.call_leader(s.route, delete_records_request(s.route, 1));
+  s.require(s.log_start(3) == 1, "the paused copy has the leader's log start");
+  s.caller.call_leader(s.route, delete_records_request(s.route, kBulkRecords * 11 / 12));
+  s.await_isr({1, 2, 3});
+  disk.set_space(std::nullopt);
+  compare_replicas(s);
+}
+
+// The room ends when the leader begins to hold its high watermark for the copy, which may still be below it.
+void joining_copy_does_not_pause_for_space(Script& s) {
+  SimDisk& disk = create_without_broker_3(s);
+  set_round_trip(s, 3, 100 * kMilli);
+  s.controller.reassign(s.route, {1, 2, 3});
+  const auto is_awaited = [](const broker::FollowerState& each) { return each.id == 3 && each.caught_up_ns; };
+  for (int writes = 0; !has(s.state().isr, 3); ++writes) {
+    s.require(writes < 3'000, "the copy joins the ISR");
+    s.caller.send(1, append_request(s.route, s.batch("x"), 1));
+    s.run_for(20 * kMilli);
+    if (std::ranges::none_of(s.replica(1, s.route)->replica()->isr_state()->followers(), is_awaited)) continue;
+    disk.set_space(100 * kBulkRecords * kBulkValueBytes);
+    broker::CopySpace& space = s.replica(3, s.route)->replica()->condition().space();
+    s.require(!space.paused, "a copy that commits wait for does not pause");
+    if (space.budgeted) space.max_bytes = 0;  // The next measurement would come too late.
+  }
+  s.commit("a");
+  disk.set_space(std::nullopt);
+  compare_replicas(s);
+}
+
 // Otherwise /caught-up would take the replica for one on a failed disk, and let a rolling restart continue.
 void new_disk_is_reported_before_unfencing(Script& s) {
   s.create();
@@ -428,6 +482,8 @@ std::vector<DirectedCase> refill_cases() {
       {"old_copy_goes_only_when_others_suffice", old_copy_goes_only_when_others_suffice},
       {"idle_replica_is_not_overdue", idle_replica_is_not_overdue},
       {"refill_without_an_old_copy_leaves_space", refill_without_an_old_copy_leaves_space},
+      {"added_copy_pauses_until_it_fits", added_copy_pauses_until_it_fits},
+      {"joining_copy_does_not_pause_for_space", joining_copy_does_not_pause_for_space},
       {"new_disk_is_reported_before_unfencing", new_disk_is_reported_before_unfencing},
       {"refill_follows_one_that_kept_its_old_copy", refill_follows_one_that_kept_its_old_copy},
       {"removed_replica_waits_for_a_copy", removed_replica_waits_for_a_copy},
