@@ -9,6 +9,7 @@ unit_programs += {
     'compaction/merge_test.cc',
     'compaction/unreadable_test.cc',
     'dir/log_dir_survey_test.cc',
+    'dir/kept_files_test.cc',
     'dir/log_dir_test.cc',
     'dir/log_dirs_test.cc',
     'dir/log_start_checkpoint_test.cc',
