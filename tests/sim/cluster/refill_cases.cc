@@ -333,7 +333,8 @@ void refill_without_an_old_copy_leaves_space(Script& s) {
 
 // Returns the disk of broker 3, which has no replica of the new topic.
 SimDisk& create_without_broker_3(Script& s) {
-  s.controller.create_topic(s.route.topic, {{1, 2}}, {{"internal.segment.bytes", "50000"}, {"file.delete.delay.ms", "0"}});
+  s.controller.create_topic(s.route.topic, {{1, 2}},
+                            {{"internal.segment.bytes", "50000"}, {"file.delete.delay.ms", "0"}});
   s.await_healthy();
   write_bulk_records(s);
   return s.machine(3).disk;
