@@ -4,9 +4,11 @@ import contextlib
 import json
 
 from tests.e2e.case import Skip, await_equal, await_that, case, expect, expect_equal
+from tests.e2e.cases.cluster.cluster_traffic import writing_to
 from tests.e2e.cases.library.console_routes import Topic
 from tests.e2e.cases.monitoring.status_page import Page
 from tests.support import browser, console, kafka_codec, status
+from tests.support.cluster import own_cluster
 from tests.support.connection import Connection
 
 _MARKUP = '<img src=x onerror="window.injected=1">'
@@ -18,6 +20,9 @@ _SEARCH_TWICE = """{
   window.fetch = original;
   signals.map((signal) => signal?.aborted);
 }"""
+# Returns the widths of the parts of each bar in the first table, in percent of the bar.
+_TRAFFIC_BARS = """[...document.querySelectorAll("section:first-child .share")].map((bar) =>
+  [...bar.children].map((part) => Math.round((100 * part.getBoundingClientRect().width) / bar.clientWidth)))"""
 
 
 class _ConsolePage(Page):
@@ -119,6 +124,8 @@ def in_a_browser(context):
     with _opened(context, topic.broker, "--allow-writes") as (page, site):
         page.check("console-cluster", "Brokers up", topic.broker.bootstrap, "of 1, 1 needed", "Controller 1")
         expect(site.token not in page.tab.evaluate("location.href"), "the address still has the token")
+        page.click("Load")
+        page.check("console-node-load", "as follower", "Broker 1", "%")
         page.click("Topics")
         page.follow("Create topic")
         page.fill("dialog [name=topic]", f"new-{topic.name}")
@@ -140,6 +147,24 @@ def in_a_browser(context):
             page.tab.evaluate(f'location.hash = "#{kind}s?name=no+{kind}"')
             page.await_texts(f"'no {kind}' does not exist")
             expect(page.tab.evaluate('document.querySelector(".heading button").hidden'), f"the {kind} has a form")
+
+
+@case(long=True, brokers=("pelton",))
+def load_view(context):
+    """The bars show which broker leads the busy partition and which one follows. A directory's name stays text."""
+    cluster = own_cluster(context, start=False, session_ms=60_000)
+    cluster.brokers[3].overrides["log.dirs"] = f"{cluster.brokers[3].data_dir},{context.folder('disks') / '&lt;b'}"
+    busy = cluster.start().create_topic("orders", [[1, 2]])
+    cluster.create_topic("archive", [[3]])
+    cluster.produce("archive", [b"v" * 5000] * 100)
+    with writing_to(cluster.brokers[1].port, [busy]), _opened(context, cluster) as (page, _):
+        page.await_texts("Brokers up")
+        page.click("Load")
+        page.await_texts("orders-0", selector="section:nth-of-type(3) tbody")
+        page.check("console-load", "Broker 3", "&lt;b", "archive-0", "Rates are estimates")
+        expect_equal(page.tab.evaluate(_TRAFFIC_BARS), [[100, 0], [0, 100], [0, 0]], "the bars")
+        page.follow("archive-0")
+        page.await_texts("archive", selector="h1")
 
 
 @case(long=True, brokers=("pelton",))
