@@ -141,6 +141,16 @@ def _groups(context, cluster):
     expect("readers" not in tool.text("group list"), "the group remains")
 
 
+def _export(_context, cluster):
+    tool = _tool(cluster)
+    cluster.create_topic("exported", [[1, 2]], {"retention.ms": 5000})
+    tool.run("group reset-offsets exporter --topic exported --to-earliest --execute")
+    entry = "- name: exported\n  partitions: 1\n  replicationFactor: 2\n  config:\n    retention.ms: 5000\n"
+    await_that(lambda: entry in tool.text("export"), "the export lacks the topic")
+    plan = tool.text("apply /dev/stdin --dry-run --json", given=tool.run("export")[0])
+    expect_equal(plan, "", "the plan for the export")
+
+
 def _failover(context, cluster):
     """The killed broker leads a partition and coordinates a group. With ZooKeeper it is also the controller."""
     killed = cluster.active_controller() if cluster.has_zookeeper else cluster.brokers[1]
@@ -184,7 +194,7 @@ def _check(context, version, authorizer):
             ),
         }
     cluster.start()
-    for check in (_topics, _replicas, _security, _transactions, _groups, _failover):
+    for check in (_topics, _replicas, _security, _transactions, _groups, _export, _failover):
         check(context, cluster)
 
 
