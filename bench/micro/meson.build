@@ -7,6 +7,7 @@ if benchmark_dep.found() and not sanitized
     'idle_bench.cc',
     'mailbox_bench.cc',
     'main.cc',
+    'planner_bench.cc',
     'produce_bench.cc',
     'record_bench.cc',
     'remote_segments_bench.cc',
@@ -15,7 +16,8 @@ if benchmark_dep.found() and not sanitized
   micro_bench = executable(
     'micro_bench',
     folder_units ? custom_target(input : sources, output : 'micro_unit.cc', kwargs : unit_of) : sources,
-    dependencies : [benchmark_dep, broker_dep],
+    link_with : cli_rules_lib,
+    dependencies : [benchmark_dep, broker_dep, client_uses],
     build_by_default : false,
   )
   tls_bench = executable(

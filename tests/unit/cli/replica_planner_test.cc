@@ -47,8 +47,8 @@ uint64_t carry_out(ClusterState& cluster, const PlanGoal& goal) {
   uint64_t bytes = 0;
   for (size_t i = 0; plan && i < plan->size(); ++i) {
     PartitionState& partition = cluster.partitions[i];
-    bytes += partition.bytes * without_ids((*plan)[i], partition.replicas).size();
-    partition.replicas = partition.isr = (*plan)[i];
+    bytes += partition.bytes * without_ids((*plan)[i].replicas, partition.replicas).size();
+    partition.replicas = partition.isr = (*plan)[i].replicas;
   }
   return bytes;
 }
@@ -151,7 +151,7 @@ TEST(ReplicaPlanner, RandomClustersEndSpreadBalancedAndStable) {
     const auto again = *plan_replicas(cluster, {.rebalance = true});
     for (size_t i = 0; i < again.size(); ++i) {
       const BrokerIds& replicas = cluster.partitions[i].replicas;
-      ASSERT_EQ(again[i], replicas);
+      ASSERT_EQ(again[i].replicas, replicas);
       ASSERT_EQ(std::set(replicas.begin(), replicas.end()).size(), 1 + i / 20);
       ASSERT_EQ(racks_of(cluster, replicas), std::min(replicas.size(), racks_of(cluster, ids)));
     }

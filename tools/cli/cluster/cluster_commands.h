@@ -18,6 +18,7 @@ Command broker_is_empty_command();
 Command broker_unregister_command();
 Command broker_log_dirs_command();
 Command cluster_rebalance_command();
+Command broker_demote_command();
 Command broker_drain_command();
 Command partition_reassign_command();
 Command partition_elect_command();
@@ -25,11 +26,11 @@ Command partition_hand_over_command();
 Command partition_accept_loss_command();
 
 inline std::vector<Command> cluster_commands() {
-  return {cluster_status_command(),       cluster_load_command(),      cluster_rebalance_command(),
-          broker_caught_up_command(),     broker_can_stop_command(),   broker_is_empty_command(),
-          broker_drain_command(),         broker_unregister_command(), broker_log_dirs_command(),
-          partition_reassign_command(),   partition_elect_command(),   partition_hand_over_command(),
-          partition_accept_loss_command()};
+  return {cluster_status_command(),      cluster_load_command(),         cluster_rebalance_command(),
+          broker_caught_up_command(),    broker_can_stop_command(),      broker_is_empty_command(),
+          broker_demote_command(),       broker_drain_command(),         broker_unregister_command(),
+          broker_log_dirs_command(),     partition_reassign_command(),   partition_elect_command(),
+          partition_hand_over_command(), partition_accept_loss_command()};
 }
 
 }  // namespace pelton::cli

@@ -1,5 +1,6 @@
 cli_cluster_sources = files(
   'broker_checks.cc',
+  'broker_demote.cc',
   'broker_log_dirs.cc',
   'cluster_load.cc',
   'cluster_status.cc',
@@ -7,10 +8,13 @@ cli_cluster_sources = files(
   'move_commands.cc',
   'move_plan.cc',
   'move_runner.cc',
+  'move_space.cc',
   'move_steps.cc',
   'move_throttle.cc',
   'partition_accept_loss.cc',
   'partition_elect.cc',
   'partition_hand_over.cc',
+  'plan_report.cc',
+  'preferred_election.cc',
   'unclean_election.cc',
 )

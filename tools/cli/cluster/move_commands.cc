@@ -2,6 +2,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <chrono>
 #include <set>
 #include <string>
 #include <utility>
@@ -11,9 +12,12 @@
 #include "tools/cli/cluster/cluster_commands.h"
 #include "tools/cli/cluster/drain_cordon.h"
 #include "tools/cli/cluster/move_runner.h"
+#include "tools/cli/cluster/move_space.h"
 #include "tools/cli/cluster/partition_selection.h"
+#include "tools/cli/cluster/plan_report.h"
 #include "tools/cli/operations/cluster_format.h"
 #include "tools/cli/operations/cluster_reader.h"
+#include "tools/cli/operations/load_sampler.h"
 #include "tools/cli/rules/replica_planner.h"
 #include "tools/cli/rules/replica_removal.h"
 
@@ -37,6 +41,11 @@ struct MoveRequest {
   BrokerIds replicas;  // They replace the planner's choice.
   PathByBroker log_dirs;
   std::string from_log_dir;
+  std::chrono::seconds sample{0};
+
+  [[nodiscard]] bool uses_planner() const {
+    return goal.rebalance || goal.replication_factor > 0 || !goal.drained.empty();
+  }
 };
 
 std::string without_final_slashes(std::string path) {
@@ -87,23 +96,28 @@ Expected<std::vector<Move>> plan_moves(const ClusterState& cluster, const MoveRe
   const PlanGoal& goal = request.goal;
   std::vector<Move> moves;
   if (goal.only.empty()) return moves;
-  const bool uses_planner = goal.rebalance || goal.replication_factor > 0 || !goal.drained.empty();
-  auto planned = uses_planner ? plan_replicas(cluster, goal) : std::vector<BrokerIds>();
+  auto planned = request.uses_planner() ? plan_replicas(cluster, goal) : std::vector<Placement>();
   if (!planned) return planned.error();
   const ReplicaLocations locations(cluster);
   for (size_t i = 0; i < cluster.partitions.size(); ++i) {
     const PartitionState& partition = cluster.partitions[i];
     if (!goal.only.contains(partition.id)) continue;
-    Move move{&partition, uses_planner               ? (*planned)[i]
-                          : request.replicas.empty() ? partition.target()
-                                                     : request.replicas};
+    Placement placement = request.uses_planner()
+                              ? std::move((*planned)[i])
+                              : Placement{request.replicas.empty() ? partition.target() : request.replicas};
+    Move move{&partition, std::move(placement.replicas), std::move(placement.log_dirs), placement.round};
+    if (move.to.empty()) continue;
     for (int32_t id : without_ids(move.to, partition.replicas)) {
       if (Error error = check_up(cluster, id)) return error;
     }
-    move.log_dirs = log_dir_changes(request, locations, move);
-    const bool changes = move.to != partition.replicas || partition.reassigning() || !move.log_dirs.empty();
-    if (changes && !move.to.empty()) moves.push_back(std::move(move));
+    for (const auto& [id, path] : log_dir_changes(request, locations, move)) move.log_dirs[id] = path;
+    // A plan counts on the preferred leaders, which do not lead for a while after a restart.
+    const int32_t preferred = move.to.front();
+    const bool elects = goal.rebalance && partition.leader != preferred && !has_id(goal.excluded, preferred) &&
+                        has_id(cluster.copies(partition), preferred);
+    if (elects || !move.only_elects()) moves.push_back(std::move(move));
   }
+  order_for_execution(moves);
   return moves;
 }
 
@@ -158,7 +172,7 @@ Error list_or_cancel(const Arguments& arguments, client::Admin& admin, ClusterSt
   std::string text = moves_table(cluster, moves);
   if (cancel) text += fmt::format("Cancelled {}.\n", count_text(moves.size(), "move"));
   if (moves.empty() && kept.empty()) text = "No move is in progress.\n";
-  if (Error error = print(arguments.has("--json") ? moves_json(cluster, moves) : text)) return error;
+  if (Error error = print(arguments.has("--json") ? moves_json(cluster, moves).line() : text)) return error;
   if (kept.empty()) return {};
   print_to_stderr(health_table(cluster, kept));
   return {ErrorCode::kInvalidArgument,
@@ -207,22 +221,32 @@ Error check_drained(client::Admin& admin, const PlanGoal& goal, const PartitionS
   return {};
 }
 
-std::string plan_text(const ClusterState& cluster, const std::vector<Move>& moves, MoveLimits limits, bool execute) {
-  if (moves.empty()) return "Nothing needs to move.\n";
-  return fmt::format("{}\n{}\nThe plan changes {} and copies {}, at up to {}/s per broker.\n{}",
-                     moves_table(cluster, moves), load_table(cluster, moves), count_text(moves.size(), "partition"),
-                     size_text(bytes_to_copy(moves)), size_text(static_cast<uint64_t>(limits.bytes_per_second)),
-                     execute ? "" : "Add --execute to apply it.\n");
+// A rebalance stays within the limit by itself, and replicas that the user has chosen get only a warning.
+Error check_space(const ClusterState& cluster, const MoveRequest& request, const std::vector<Move>& moves) {
+  for (int32_t id : brokers_with_unknown_space(cluster, moves)) {
+    report(fmt::format("warning: the free space of broker {} is unknown, so its copies may not fit", id));
+  }
+  const std::string missing = request.goal.rebalance ? "" : missing_space_text(cluster, moves);
+  if (missing.empty()) return {};
+  if (request.uses_planner() && !request.goal.ignore_space) {
+    return {ErrorCode::kInvalidArgument,
+            fmt::format("the plan does not fit, because {}; free that space, add a broker, or add --ignore-space",
+                        missing)};
+  }
+  report(fmt::format("warning: {}", missing));
+  return {};
 }
 
 Error run_moves(Arguments& arguments, MoveRequest request) {
   PlanGoal& goal = request.goal;
   goal.excluded = broker_ids_option(arguments, "--exclude");
   goal.ignore_racks = arguments.has("--ignore-racks");
+  goal.ignore_space = arguments.has("--ignore-space");
   const PartitionSelection selection(arguments);
   const MoveLimits limits{
       arguments.number("--throttle", 1024).value_or(kDefaultThrottle),
-      static_cast<size_t>(arguments.number("--batch-size", 1, kMaxBatchSize).value_or(kDefaultBatchSize))};
+      static_cast<size_t>(arguments.number("--batch-size", 1, kMaxBatchSize).value_or(kDefaultBatchSize)),
+      request.uses_planner() && !goal.ignore_space ? kMaxDiskFill : kLastDiskFill};
   arguments.exclusive({"--execute", "--cancel", "--list"});
   if (arguments.has("--force") && !arguments.has("--cancel")) arguments.fail("--force needs --cancel");
   auto admin = cluster_admin(Clients(arguments));
@@ -242,15 +266,21 @@ Error run_moves(Arguments& arguments, MoveRequest request) {
   }
 
   if (Error error = check_move_request(*admin, *cluster, request)) return error;
+  // One broker or no selected partition leaves no choice that the traffic could decide.
+  if (cluster->brokers.size() < 2 || goal.only.empty()) request.sample = {};
+  if (Error error = sample_write_rates(*admin, *cluster, request.sample)) return error;
+  // A broker may have stopped responding during the sample.
+  if (Error error = check_move_request(*admin, *cluster, request)) return error;
   const auto plan = plan_with_cordons(*admin, *cluster, request);
   if (!plan) return plan.error();
   const std::vector<Move>& moves = plan->moves;
   const bool json = arguments.has("--json"), execute = arguments.has("--execute");
-  if (Error error = print(json ? moves_json(*cluster, moves) : plan_text(*cluster, moves, limits, execute)))
-    return error;
+  const PlanReport shown{*cluster, moves, limits, request.sample.count() > 0, too_busy_partitions(*cluster, goal)};
+  if (Error error = print(json ? shown.json() : shown.text())) return error;
   if (Error error = warn_of_fewer_replicas(*admin, *cluster, moves)) return error;
   warn_of_incomplete_replicas(*cluster, moves);
-  if (!execute) return {};
+  if (Error error = check_space(*cluster, request, moves)) return error;
+  if (!execute) return json || moves.empty() ? Error() : print("Add --execute to apply it.\n");
   if (Error error = lift_drain_cordons(*admin, plan->lifted)) return error;
   cordon_drained(*admin, *cluster, emptied);
   const auto deleted = execute_moves(*admin, moves, limits);
@@ -267,7 +297,8 @@ Error run_moves(Arguments& arguments, MoveRequest request) {
 
 Error run_broker_drain(Arguments& arguments) {
   arguments.required_text("--broker");
-  return run_moves(arguments, {.goal = {.drained = broker_ids_option(arguments, "--broker")}});
+  return run_moves(
+      arguments, {.goal = {.drained = broker_ids_option(arguments, "--broker")}, .sample = sample_duration(arguments)});
 }
 
 Error run_partition_reassign(Arguments& arguments) {
@@ -301,6 +332,7 @@ std::vector<Option> with_move_options(std::vector<Option> options) {
   constexpr Option kShared[] = {
       {"--exclude", "ID", "Place no new replicas on this broker.", true},
       {"--ignore-racks", "", "Plan as if all brokers were in one rack."},
+      {"--ignore-space", "", "Allow disks to become more than 85% full."},
       {"--execute", "", "Apply the plan and wait for its end."},
       {"--throttle", "BYTES", "The bytes per second that each broker may copy (default: 52428800)."},
       {"--batch-size", "N", "The number of partitions that are copied at a time (default: 100)."},
@@ -317,10 +349,13 @@ std::vector<Option> with_move_options(std::vector<Option> options) {
 Command cluster_rebalance_command() {
   return {
       .name = "cluster rebalance",
-      .summary = "Spread replicas and leaders evenly over the racks and brokers.",
-      .options = with_move_options({{"--topic", "TOPIC", "Move only this topic.", true}}),
+      .summary = "Even out the traffic, the disk usage and the leaders of the brokers.",
+      .options = with_move_options({{"--topic", "TOPIC", "Move only this topic.", true}, kSampleOption}),
       .notes = kMoveNotes,
-      .run = [](Arguments& arguments) { return run_moves(arguments, {.goal = {.rebalance = true}}); },
+      .run =
+          [](Arguments& arguments) {
+            return run_moves(arguments, {.goal = {.rebalance = true}, .sample = sample_duration(arguments)});
+          },
   };
 }
 
@@ -330,7 +365,8 @@ Command broker_drain_command() {
       .summary = "Move all replicas away from a broker, and keep new ones off it.",
       .positional = "--broker",
       .options = with_move_options({{"--broker", "ID", "A broker to drain. It may be down.", true},
-                                    {"--topic", "TOPIC", "Move only this topic.", true}}),
+                                    {"--topic", "TOPIC", "Move only this topic.", true},
+                                    kSampleOption}),
       .notes = kMoveNotes,
       .run = run_broker_drain,
   };

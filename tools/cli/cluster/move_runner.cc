@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "tools/cli/base/terminal.h"
+#include "tools/cli/cluster/move_space.h"
 #include "tools/cli/cluster/move_steps.h"
 #include "tools/cli/cluster/move_throttle.h"
 #include "tools/cli/operations/cluster_format.h"
@@ -52,6 +53,7 @@ Expected<ClusterState> read_moving(client::Admin& admin, std::span<const Move> m
     topics.push_back(std::move(*topic));
   }
   add_topics(*cluster, std::move(topics));
+  cluster->take_listed_sizes();
   if (Error error = read_reassignments(admin, *cluster)) return error;
   apply_move_markers(*cluster, markers);
   // The copies come last, so that they show all damage that was found before a new replica joined the ISR.
@@ -93,6 +95,23 @@ void sample_copies(const Move& move, const PartitionState& now, const ReplicaLoc
   }
 }
 
+// Other files or new records can take the space of a copy that has started. A Pelton broker then pauses that copy.
+std::string overrun_text(const ClusterState& cluster, const ReplicaLocations& locations, std::span<const Move> moves) {
+  DiskSpace space(cluster, locations);
+  for (const Move& move : moves) {
+    for (int32_t broker : move.added()) {
+      const ReplicaLocations::Location location = locations.of(move.partition->id, broker);
+      const Disk* disk = space.find(broker, location.path);
+      if (disk == nullptr || disk->room(1) >= 0) continue;
+      return fmt::format(
+          "broker {} lacks {} to finish its copies, such as {}; free some space, or interrupt the "
+          "command and use --cancel",
+          broker, size_text(static_cast<uint64_t>(-disk->room(1))), partition_label(move.partition->id));
+    }
+  }
+  return {};
+}
+
 std::string stall_text(MovePace::Stall stall, int64_t throttle) {
   const std::string advice =
       std::cmp_greater(stall.needed_rate, throttle)
@@ -109,13 +128,7 @@ class MoveRunner {
       : admin_(admin), steps_(steps), moves_(moves), limits_(limits), total_bytes_(bytes_to_copy(moves)) {}
 
   Error run() {
-    for (std::span<const Move> rest = moves_; !rest.empty();) {
-      size_t size = 0;
-      for (size_t copies = 0; size < std::min(rest.size(), kPartitionsPerRequest) && copies < limits_.batch_size;) {
-        copies += rest[size++].copying().empty() ? 0 : 1;
-      }
-      pending_.assign(rest.begin(), rest.begin() + static_cast<ptrdiff_t>(size));
-      rest = rest.subspan(size);
+    while (started_ < moves_.size()) {
       if (Error error = repeat(&MoveRunner::start_batch)) return error;
       if (Error error = repeat(&MoveRunner::poll_batch)) return error;
     }
@@ -133,15 +146,38 @@ class MoveRunner {
       if (done && *done) return {};
       if (done) last_success = MoveClock::now();
       if (!done && (!done.error().retriable() || MoveClock::now() > last_success + kMaxOutage)) return done.error();
-      show_progress(done.error());
+      show_progress(done ? lack_of_space_ : done.error().message());
       for (int i = 0; i < slices && !interrupted(); ++i) std::this_thread::sleep_for(kWaitSlice);
     }
     return {ErrorCode::kAborted, "the command was interrupted"};
   }
 
+  // Returns the moves before the first that does not fit. Apache Kafka's followers copy until their disk is full.
+  std::span<const Move> fitting(const ClusterState& cluster, std::span<const Move> batch) {
+    const ReplicaLocations locations(cluster);
+    DiskSpace space(cluster, locations);
+    for (size_t i = 0; i < batch.size(); ++i) {
+      const PartitionState* now = cluster.find(batch[i].partition->id);
+      if (now == nullptr || batch[i].copying().empty()) continue;
+      reserve_copies(space, locations, batch[i], *now);
+      const std::string missing = missing_space_text(space, limits_.disk_fill);
+      if (missing.empty()) continue;
+      lack_of_space_ = fmt::format(
+          "{} for a copy of {}; removed replicas free their space after file.delete.delay.ms, "
+          "and otherwise free some, or interrupt the command and plan again",
+          missing, partition_label(now->id));
+      return batch.first(i);
+    }
+    return batch;
+  }
+
   Expected<bool> start_batch() {
-    auto cluster = read_moving(admin_, pending_, steps_.markers());
+    std::span<const Move> batch = first_batch(moves_.subspan(started_), limits_);
+    auto cluster = read_moving(admin_, batch, steps_.markers());
     if (!cluster) return cluster.error();
+    batch = fitting(*cluster, batch);
+    if (batch.empty()) return false;
+    pending_.assign(batch.begin(), batch.end());
     MoveTargets targets;
     DirectoryRequests directories;
     for (const Move& move : pending_) {
@@ -162,6 +198,8 @@ class MoveRunner {
     // Another command that has just ended may have removed the throttles, which no running move needed yet.
     if (Error error = set_throttles(admin_, pending_, limits_.bytes_per_second)) return error;
     idle_since_.clear();
+    lack_of_space_.clear();
+    started_ += pending_.size();
     return true;
   }
 
@@ -189,8 +227,8 @@ class MoveRunner {
       }
       if (arrived && !running) {
         const int32_t preferred = move.to.front();
-        const bool reassigned = move.to != move.partition->original();
-        if (reassigned && now->leader != preferred && has_id(cluster->live_isr(*now), preferred))
+        const bool elects = move.to != move.partition->original() || move.only_elects();
+        if (elects && now->leader != preferred && has_id(cluster->live_isr(*now), preferred))
           elections.push_back(now->id);
         continue;
       }
@@ -209,19 +247,20 @@ class MoveRunner {
     finished_bytes_ += bytes_to_copy(pending_) - bytes_to_copy(unfinished);
     pending_ = std::move(unfinished);
     pending_bytes_ = 0;
-    for (const Move& move : pending_) pending_bytes_ += locations.copied_bytes(move);
+    for (const Move& move : pending_) pending_bytes_ += move.copied_bytes(locations);
     pace_.add(samples, MoveClock::now().time_since_epoch() / std::chrono::milliseconds(1));
+    lack_of_space_ = overrun_text(*cluster, locations, pending_);
     if (obstacle) return obstacle;
     return pending_.empty();
   }
 
-  void show_progress(const Error& obstacle) {
+  void show_progress(const std::string& obstacle) {
     if (MoveClock::now() < next_progress_) return;
     next_progress_ = MoveClock::now() + kProgressInterval;
     report(fmt::format("moved {} of {}, copied {} of {}{}{}", finished_, count_text(moves_.size(), "partition"),
                        size_text(finished_bytes_ + pending_bytes_), size_text(total_bytes_),
-                       obstacle ? "; waiting because " : "", obstacle.message()));
-    if (!obstacle && pace_.stall()) report(stall_text(*pace_.stall(), limits_.bytes_per_second));
+                       obstacle.empty() ? "" : "; waiting because ", obstacle));
+    if (obstacle.empty() && pace_.stall()) report(stall_text(*pace_.stall(), limits_.bytes_per_second));
   }
 
   client::Admin& admin_;
@@ -233,6 +272,8 @@ class MoveRunner {
   std::map<client::TopicPartition, MoveClock::time_point> idle_since_;  // These are neither running nor finished.
   std::set<client::TopicPartition> deleted_;
   MovePace pace_;
+  std::string lack_of_space_;
+  size_t started_ = 0;
   size_t finished_ = 0;
   uint64_t finished_bytes_ = 0;
   uint64_t pending_bytes_ = 0;
@@ -241,15 +282,12 @@ class MoveRunner {
 
 }  // namespace
 
-Expected<std::set<client::TopicPartition>> execute_moves(client::Admin& admin, std::vector<Move> moves,
+Expected<std::set<client::TopicPartition>> execute_moves(client::Admin& admin, std::span<const Move> moves,
                                                          MoveLimits limits) {
-  // Moves that are running come first. Partitions without a leader are skipped, so that they block no others.
-  std::ranges::stable_partition(moves, [](const Move& move) { return move.partition->reassigning(); });
-  auto blocked = std::ranges::stable_partition(
-      moves, [](const Move& move) { return move.partition->leader >= 0 || move.added().empty(); });
+  const std::span blocked(std::ranges::find_if(moves, &Move::is_blocked), moves.end());
   catch_interrupts();
   MoveSteps steps(admin, moves);
-  MoveRunner runner(admin, steps, {moves.begin(), blocked.begin()}, limits);
+  MoveRunner runner(admin, steps, moves.first(moves.size() - blocked.size()), limits);
   const Error error = runner.run();
   Error cleanup = remove_idle_throttles(admin);
   if (!cleanup) cleanup = remove_stale_markers(admin);

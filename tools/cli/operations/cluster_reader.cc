@@ -92,14 +92,7 @@ Expected<ClusterState> read_cluster(client::Admin& admin, const ListedReplicas& 
   for (auto& [id, brokers] : *offline) {
     if (PartitionState* partition = cluster->find(id)) partition->offline = std::move(brokers);
   }
-  for (const auto& [id, broker] : cluster->brokers) {
-    for (const client::LogDirDescription& directory : broker.log_dirs) {
-      for (const client::StoredReplica& replica : directory.replicas) {
-        PartitionState* partition = cluster->find(replica.partition);
-        if (partition != nullptr) partition->bytes = std::max(partition->bytes, static_cast<uint64_t>(replica.bytes));
-      }
-    }
-  }
+  cluster->take_listed_sizes();
   return cluster;
 }
 

@@ -46,6 +46,17 @@ bool BrokerState::cordoned() const {
          std::ranges::all_of(log_dirs, [](const auto& directory) { return directory.cordoned || !directory.online; });
 }
 
+void ClusterState::take_listed_sizes() {
+  for (const auto& entry : brokers) {
+    for (const client::LogDirDescription& directory : entry.second.log_dirs) {
+      for (const client::StoredReplica& replica : directory.replicas) {
+        PartitionState* partition = find(replica.partition);
+        if (partition != nullptr) partition->bytes = std::max(partition->bytes, static_cast<uint64_t>(replica.bytes));
+      }
+    }
+  }
+}
+
 bool ClusterState::is_up(int32_t broker) const {
   auto found = brokers.find(broker);
   return found != brokers.end() && found->second.up();

@@ -84,6 +84,8 @@ struct ClusterState {
   client::QuorumDescription quorum;
   client::Error controller_error;  // It is set if no active controller responds.
 
+  // Sets PartitionState::bytes from the replicas that the brokers have listed.
+  void take_listed_sizes();
   [[nodiscard]] bool is_up(int32_t broker) const;
   // Returns null for an unknown partition.
   PartitionState* find(const client::TopicPartition& partition);

@@ -3,266 +3,152 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <map>
+#include <functional>
 #include <optional>
+#include <ranges>
 #include <tuple>
 #include <utility>
+
+#include "tools/cli/rules/leader_planner.h"
+#include "tools/cli/rules/replica_layout.h"
 
 namespace pelton::cli {
 namespace {
 
-bool receives_replicas(int32_t id, const BrokerState& broker, const PlanGoal& goal) {
-  auto usable = [](const client::LogDirDescription& directory) { return directory.online && !directory.cordoned; };
-  return broker.up() && std::ranges::any_of(broker.log_dirs, usable) && !has_id(goal.drained, id) &&
-         !has_id(goal.excluded, id);
-}
+constexpr size_t kMaxRounds = 4;
 
-// Every balancing step improves one goal and harms no earlier one, so the passes end.
 class ReplicaPlanner {
  public:
-  ReplicaPlanner(const ClusterState& cluster, const PlanGoal& goal) : goal_(goal) {
-    std::map<int32_t, Node> nodes;
-    std::map<std::string, size_t> racks;
-    for (const auto& [id, broker] : cluster.brokers) {
-      const size_t rack = racks.emplace(goal.ignore_racks ? "" : broker.rack, racks.size()).first->second;
-      const bool receives = receives_replicas(id, broker, goal);
-      if (receives) receivers_.push_back(brokers_.size());
-      nodes[id] = brokers_.size();
-      brokers_.push_back({id, rack, receives, has_id(goal.drained, id)});
-    }
-    totals_.resize(brokers_.size());
-    items_.reserve(cluster.partitions.size());
-    for (const PartitionState& state : cluster.partitions) {
-      Topic& topic = topics_[state.id.topic];
-      topic.counts.resize(brokers_.size());
-      Item& item = items_.emplace_back(Item{&state, &topic.counts});
-      for (int32_t id : state.target()) {
-        item.nodes.push_back(nodes.at(id));
-        count(item, item.nodes.back(), 1);
-      }
-      if (item.nodes.empty() || !(goal.only.empty() || goal.only.contains(state.id))) continue;
-      topic.movable.push_back(&item);
-      movable_.push_back(&item);
-    }
-  }
+  ReplicaPlanner(const ClusterState& cluster, const PlanGoal& goal)
+      : cluster_(cluster),
+        goal_(goal),
+        layout_(cluster, goal),
+        balance_(layout_.pieces(), layout_.capacities()),
+        search_(balance_, layout_, layout_.pieces()) {}
 
-  client::Expected<std::vector<BrokerIds>> plan() {
-    for (Item* item : movable_) {
-      if (resize_and_drain(*item)) continue;
-      const client::TopicPartition& id = item->state->id;
-      return client::Error(
-          client::ErrorCode::kInvalidArgument,
-          fmt::format("too few brokers are available for replication factor {} of {}-{}; add a broker or "
-                      "lower the replication factor",
-                      std::max(goal_.replication_factor, item->nodes.size()), id.topic, id.partition));
+  client::Expected<std::vector<Placement>> plan() {
+    if (client::Error error = place_new_replicas()) return error;
+    for (size_t round = 0; goal_.rebalance && round < kMaxRounds; ++round) {
+      if (!rebalance() || !layout_.finish_round()) break;
     }
-    if (goal_.rebalance && !receivers_.empty()) rebalance();
-    std::vector<BrokerIds> result;
-    for (const Item& item : items_) {
-      BrokerIds& ids = result.emplace_back();
-      for (Node node : item.nodes) ids.push_back(brokers_[node].id);
-    }
-    return result;
+    return layout_.placements();
   }
 
  private:
-  using Node = size_t;                  // It is an index into brokers_.
-  using Counts = std::vector<int32_t>;  // It has a number for each Node.
-  static constexpr Node kNoNode = SIZE_MAX;
-
-  struct Broker {
-    int32_t id;
-    size_t rack;
-    bool receives;
-    bool drained;
-  };
-  struct Item {
-    const PartitionState* state;
-    Counts* topic_counts;
-    std::vector<Node> nodes;
-  };
-  using Items = std::vector<Item*>;
-  struct Topic {
-    Counts counts;
-    Items movable;
-  };
-
-  void count(Item& item, Node node, int32_t change) {
-    (*item.topic_counts)[node] += change;
-    totals_[node] += change;
-  }
-
-  void replace(Item& item, Node from, Node to) {
-    std::ranges::replace(item.nodes, from, to);
-    count(item, from, -1);
-    count(item, to, 1);
-  }
-
-  // Counts the replicas in the rack of `node`, except the one on `leaving` and those on drained brokers.
-  [[nodiscard]] int32_t rack_mates(const Item& item, Node node, Node leaving) const {
-    int32_t mates = 0;
-    for (Node other : item.nodes) {
-      if (other != leaving && !brokers_[other].drained && brokers_[other].rack == brokers_[node].rack) ++mates;
+  // Lists the pieces with the largest first, because those are the hardest to fit.
+  template <class Wanted>
+  std::vector<Piece*> pieces_where(Wanted wanted) {
+    std::vector<Piece*> pieces;
+    for (Piece& piece : layout_.pieces()) {
+      if (wanted(piece)) pieces.push_back(&piece);
     }
-    return mates;
+    std::ranges::stable_sort(pieces, std::greater(), &Piece::bytes);
+    return pieces;
   }
 
-  // A lower rank is a better place for the replica that is now on `leaving`.
-  [[nodiscard]] std::tuple<int32_t, int32_t, int32_t> rank(const Item& item, Node node, Node leaving) const {
-    return {rack_mates(item, node, leaving), (*item.topic_counts)[node], totals_[node]};
-  }
-
-  template <class Accept>
-  [[nodiscard]] Node best_place(const Item& item, Node leaving, Accept accept) const {
+  // Returns the other node with the fewest replicas in its rack, and then with the highest rank.
+  template <class Accept, class Rank>
+  Node best_place(const Piece& piece, Accept accept, Rank rank) {
+    auto order = [&](Node node) {
+      return std::tuple(SIZE_MAX - layout_.rack_mates(piece, node), rank(node), balance_.gain(piece, node));
+    };
     Node best = kNoNode;
-    for (Node node : receivers_) {
-      if (!accept(node) || std::ranges::count(item.nodes, node) > 0) continue;
-      if (best == kNoNode || rank(item, node, leaving) < rank(item, best, leaving)) best = node;
+    for (Node node : layout_.targets(piece)) {
+      if (!layout_.is_vacant(piece, node) || !accept(node)) continue;
+      if (best == kNoNode || order(node) > order(best)) best = node;
     }
     return best;
   }
-  [[nodiscard]] Node best_place(const Item& item, Node leaving) const {
-    return best_place(item, leaving, [](Node) { return true; });
+
+  // Moves a replica to a node with room and with fewer than `mates` replicas in its rack, if there is one.
+  bool evict(Piece& piece, size_t mates, double fill) {
+    auto accept = [&](Node node) {
+      return layout_.rack_mates(piece, node) < mates && layout_.room_after_copy(piece, node, fill) >= 0;
+    };
+    const Node place = best_place(piece, accept, [](Node) { return 0; });
+    if (place != kNoNode) search_.move(piece, place);
+    return place != kNoNode;
   }
 
-  // Returns false if there are too few brokers.
-  bool resize_and_drain(Item& item) {
-    const size_t wanted = goal_.replication_factor > 0 ? goal_.replication_factor : item.nodes.size();
-    while (item.nodes.size() > wanted) {
-      const Node dropped = std::ranges::max(item.nodes, {}, [&](Node node) {
-        const int32_t id = brokers_[node].id;
-        return std::tuple(!has_id(item.state->isr, id), item.state->incomplete.contains(id), !brokers_[node].receives,
-                          node != item.nodes.front(), rank(item, node, node));
-      });
-      std::erase(item.nodes, dropped);
-      count(item, dropped, -1);
+  // Each replica first goes where the most room is, so that the plan fits if it can. The search then evens the load.
+  client::Error place_new_replicas() {
+    std::vector<Piece*> pieces = pieces_where([](const Piece& piece) { return piece.node == kNoNode; });
+    for (Piece* piece : pieces) {
+      const Node place = best_place(
+          *piece, [](Node) { return true; },
+          [&](Node node) { return layout_.room_after_copy(*piece, node, kMaxDiskFill); });
+      if (place == kNoNode) {
+        const client::TopicPartition& id = cluster_.partitions[piece->partition].id;
+        return {client::ErrorCode::kInvalidArgument,
+                fmt::format("too few brokers are available for replication factor {} of {}-{}; add a broker or "
+                            "lower the replication factor",
+                            layout_.replicas_of(piece->partition).size(), id.topic, id.partition)};
+      }
+      search_.move(*piece, place);
     }
-    for (Node node : item.nodes) {
-      if (!brokers_[node].drained) continue;
-      const Node place = best_place(item, node);
-      if (place == kNoNode) return false;
-      replace(item, node, place);
-    }
-    while (item.nodes.size() < wanted) {
-      const Node place = best_place(item, kNoNode);
-      if (place == kNoNode) return false;
-      item.nodes.push_back(place);
-      count(item, place, 1);
-    }
+    search_.improve(std::move(pieces));
+    return {};
+  }
+
+  // Returns whether it has moved a replica. A running move keeps its target, so that a repeated command resumes it.
+  bool rebalance() {
+    std::vector<Piece*> pieces = pieces_where([&](const Piece& piece) {
+      const PartitionState& partition = cluster_.partitions[piece.partition];
+      return layout_.receives(piece.node) && !layout_.has_moved(piece.partition) && !partition.reassigning() &&
+             goal_.selects(partition);
+    });
+    bool forced = spread_over_racks(pieces);
+    forced |= relieve_full_disks(pieces);
+    // The search knows only brokers, so it leaves the replicas alone that have moved within theirs.
+    std::erase_if(pieces,
+                  [](const Piece* piece) { return piece->copy != nullptr && piece->is_at_home_on(piece->node); });
+    if (!forced) return search_.improve_if_worthwhile(std::move(pieces));
+    search_.improve(std::move(pieces));
     return true;
   }
 
-  void rebalance() {
-    for (Item* item : movable_) spread_over_racks(*item);
-    // In the first round, only brokers below the average receive replicas. Others would have to give some away later.
-    for (bool first = true, changed = true; changed; first = false) {
-      changed = first;
-      for (auto& [name, topic] : topics_) changed |= level(topic.movable, topic.counts, first);
-      changed |= level(movable_, totals_, first);
-    }
-    balance_leaders();
-  }
-
-  void spread_over_racks(Item& item) {
-    for (;;) {
-      const Node worst = std::ranges::max(
-          item.nodes, {}, [&](Node node) { return std::pair(brokers_[node].receives, rank(item, node, node)); });
-      const int32_t mates = rack_mates(item, worst, worst);
-      if (mates == 0 || !brokers_[worst].receives) return;
-      const Node place = best_place(item, worst, [&](Node node) { return rack_mates(item, node, worst) < mates; });
-      if (place == kNoNode) return;
-      replace(item, worst, place);
-    }
-  }
-
-  // Lists each broker's replicas with the cheapest last. A replica that the plan creates costs nothing to redirect.
-  [[nodiscard]] std::vector<Items> candidates_of(const Items& items) const {
-    std::vector<Items> lists(brokers_.size());
-    Items by_size = items;
-    std::ranges::stable_sort(by_size, [](const Item* a, const Item* b) { return a->state->bytes > b->state->bytes; });
-    for (bool stored : {true, false}) {
-      for (Item* item : by_size) {
-        for (Node node : item->nodes) {
-          if (has_id(item->state->replicas, brokers_[node].id) == stored) lists[node].push_back(item);
-        }
+  bool spread_over_racks(const std::vector<Piece*>& pieces) {
+    bool moved = false;
+    for (bool again = true; std::exchange(again, false);) {
+      for (Piece* piece : pieces) {
+        const size_t mates = layout_.rack_mates(*piece, piece->node);
+        if (mates > 0 && evict(*piece, mates, kMaxDiskFill)) moved = again = true;
       }
     }
-    return lists;
+    return moved;
   }
 
-  // Moves replicas from the brokers with the highest counts to those with at least 2 less, and returns whether it has
-  // moved any. `counts` belongs to a topic or to the cluster, and follows the moves.
-  bool level(const Items& items, const Counts& counts, bool only_below_average) {
-    int64_t sum = 0;
-    int32_t lowest = INT32_MAX, highest = 0;
-    for (Node node : receivers_) {
-      sum += counts[node];
-      lowest = std::min(lowest, counts[node]);
-      highest = std::max(highest, counts[node]);
-    }
-    if (highest - lowest < 2) return false;
-    std::vector<Items> candidates = candidates_of(items);
-    auto has_room = [&](Node node) { return !only_below_average || counts[node] * std::ssize(receivers_) < sum; };
-    for (bool moved = false;;) {
-      Node from = kNoNode;
-      lowest = INT32_MAX;
-      for (Node node : receivers_) {
-        lowest = std::min(lowest, counts[node]);
-        if (candidates[node].empty()) continue;
-        if (from == kNoNode || std::pair(counts[node], totals_[node]) > std::pair(counts[from], totals_[from]))
-          from = node;
+  // The first pass takes large replicas that do not exceed the excess, and the second covers the rest with small ones.
+  bool relieve_full_disks(const std::vector<Piece*>& pieces) {
+    bool moved = false;
+    auto relieve = [&](Piece& piece, uint64_t least_excess) {
+      const Disk* disk = piece.copy == nullptr ? layout_.home_disk(piece, piece.node) : nullptr;
+      if (disk == nullptr || piece.bytes == 0 || disk->room(kMaxDiskFill) >= 0) return;
+      if (std::cmp_less(-disk->room(kRelaxedDiskFill) - disk->outgoing, least_excess)) return;
+      if (layout_.room_after_copy(piece, piece.node, kRelaxedDiskFill) >= 0) {
+        search_.move(piece, piece.node, layout_.roomiest_disk(piece.node));
+        moved = true;
+      } else {
+        moved |= evict(piece, layout_.rack_mates(piece, piece.node) + 1, kRelaxedDiskFill);
       }
-      if (from == kNoNode || counts[from] - lowest < 2) return moved;
-      Item& item = *candidates[from].back();
-      candidates[from].pop_back();
-      const Counts& in_topic = *item.topic_counts;
-      const int32_t mates = rack_mates(item, from, from);
-      const Node to = best_place(item, from, [&](Node node) {
-        return counts[from] - counts[node] >= 2 && has_room(node) && in_topic[node] < in_topic[from] &&
-               rack_mates(item, node, from) <= mates;
-      });
-      if (to == kNoNode) continue;
-      replace(item, from, to);
-      moved = true;
-    }
+    };
+    for (Piece* piece : pieces) relieve(*piece, piece->bytes);
+    for (Piece* piece : std::views::reverse(pieces)) relieve(*piece, 1);
+    return moved;
   }
 
-  // Reorders replicas, which copies no data. The counts refer to preferred leaders from here on.
-  void balance_leaders() {
-    for (Item& item : items_) {
-      for (size_t i = 1; i < item.nodes.size(); ++i) count(item, item.nodes[i], -1);
-    }
-    for (bool changed = true; std::exchange(changed, false);) {
-      for (Item* item : movable_) {
-        const Counts& in_topic = *item->topic_counts;
-        Node& leader = item->nodes.front();
-        for (Node& node : item->nodes) {
-          const int32_t gap = in_topic[leader] - in_topic[node];
-          const bool improves = gap >= 2 || (gap == 1 && totals_[leader] - totals_[node] >= 2);
-          if (!improves || !brokers_[node].receives || !brokers_[leader].receives) continue;
-          count(*item, leader, -1);
-          count(*item, node, 1);
-          std::swap(leader, node);
-          changed = true;
-        }
-      }
-    }
-  }
-
+  const ClusterState& cluster_;
   const PlanGoal& goal_;
-  std::vector<Broker> brokers_;
-  std::vector<Node> receivers_;
-  std::map<std::string, Topic> topics_;
-  std::vector<Item> items_;
-  Items movable_;
-  Counts totals_;
+  ReplicaLayout layout_;
+  Balance balance_;
+  BalanceSearch search_;
 };
 
 // A single broker without a rack would form a rack of its own, and so receive a replica of every partition.
 client::Error check_racks(const ClusterState& cluster, const PlanGoal& goal) {
   std::optional<int32_t> with, without;
   for (const auto& [id, broker] : cluster.brokers) {
-    if (receives_replicas(id, broker, goal)) (broker.rack.empty() ? without : with) = id;
+    if (goal.receives_replicas(id, broker)) (broker.rack.empty() ? without : with) = id;
   }
   if (goal.ignore_racks || !with || !without) return {};
   return {client::ErrorCode::kInvalidArgument,
@@ -272,9 +158,32 @@ client::Error check_racks(const ClusterState& cluster, const PlanGoal& goal) {
 
 }  // namespace
 
-client::Expected<std::vector<BrokerIds>> plan_replicas(const ClusterState& cluster, const PlanGoal& goal) {
+bool PlanGoal::receives_replicas(int32_t id, const BrokerState& broker) const {
+  auto usable = [](const client::LogDirDescription& directory) { return directory.online && !directory.cordoned; };
+  return broker.up() && std::ranges::any_of(broker.log_dirs, usable) && !has_id(drained, id) && !has_id(excluded, id);
+}
+
+client::Expected<std::vector<Placement>> plan_replicas(const ClusterState& cluster, const PlanGoal& goal) {
   if (client::Error error = check_racks(cluster, goal)) return error;
-  return ReplicaPlanner(cluster, goal).plan();
+  auto placements = ReplicaPlanner(cluster, goal).plan();
+  if (placements) plan_leaders(cluster, goal, *placements);
+  return placements;
+}
+
+std::vector<const PartitionState*> too_busy_partitions(const ClusterState& cluster, const PlanGoal& goal) {
+  constexpr double kTolerance = 1.1;
+  const auto brokers = std::ranges::count_if(
+      cluster.brokers, [&](const auto& entry) { return goal.receives_replicas(entry.first, entry.second); });
+  double total = 0;
+  for (const PartitionState& partition : cluster.partitions) total += static_cast<double>(partition.write_rate);
+  const double limit =
+      std::max(kTolerance * total / static_cast<double>(std::max<ptrdiff_t>(brokers, 1)), kLeastMeanRate);
+  std::vector<const PartitionState*> partitions;
+  for (const PartitionState& partition : cluster.partitions) {
+    if (static_cast<double>(partition.write_rate) > limit) partitions.push_back(&partition);
+  }
+  std::ranges::stable_sort(partitions, std::greater(), &PartitionState::write_rate);
+  return partitions;
 }
 
 }  // namespace pelton::cli

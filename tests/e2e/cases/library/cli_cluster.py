@@ -19,6 +19,10 @@ _RATES = (
     "replica.alter.log.dirs.io.max.bytes.per.second",
 )
 _LARGE = [bytes([index]) * 900_000 for index in range(12)]  # At 1024 bytes per second, a copy outlasts any case.
+# These cases must depend neither on the free space of this machine nor on the traffic of other cases.
+_ANY_LOAD = "--ignore-space --sample 0"
+_DRAIN = f"broker drain {_ANY_LOAD}"
+_REBALANCE = f"cluster rebalance {_ANY_LOAD}"
 
 
 def _result(tool, command, code=0):
@@ -140,15 +144,15 @@ def moves(context):
     values = [b"x" * size for size in (10, 5000, 20)]
     for partition, value in enumerate(values):
         cluster.produce(topic, [value], partition)
-    rebalance = f"cluster rebalance --topic {topic}"
+    rebalance = f"{_REBALANCE} --topic {topic}"
     expect("The plan changes 2 partitions" in tool.text(rebalance), "the plan is not printed")
     expect_equal([move[0] for move in _moves(tool, rebalance)], [0, 2], "the smallest partitions")
     plan = tool.text(f"partition reassign {topic}:0,1 --replicas", "2, 3").split()
     expect_equal([word for word in plan if topic in word], [f"{topic}-1", f"{topic}-0"], "the largest copy first")
     expect_equal(sorted(_apply(cluster, tool, topic, f"{rebalance} --batch-size 1")), [[1], [2], [3]], "replicas")
-    doubled = _apply(cluster, tool, topic, f"partition reassign {topic} --replication-factor 2")
+    doubled = _apply(cluster, tool, topic, f"partition reassign {topic} --replication-factor 2 --ignore-space")
     expect_equal([len(replicas) for replicas in doubled], [2] * 3, "replication factors")
-    drained = _apply(cluster, tool, topic, f"broker drain 1 --topic {topic}")
+    drained = _apply(cluster, tool, topic, f"{_DRAIN} 1 --topic {topic}")
     expect_equal([set(replicas) for replicas in drained], [{2, 3}] * 3, "replicas")
     cluster.await_leader(topic, drained[0][0])
     cluster.reassign(topic, drained[0][::-1])
@@ -170,7 +174,7 @@ def resume_and_cancel(context):
     cluster.create_topic(topic, [[1]], {"min.insync.replicas": 1})
     for value in _LARGE:
         cluster.produce(topic, [value])
-    drain = f"broker drain 1 --topic {topic} --exclude 3"
+    drain = f"{_DRAIN} 1 --topic {topic} --exclude 3"
     for ending, replicas in (("--cancel", [1]), ("--execute", [2])):
         _start_and_interrupt(tool, drain)
         await_equal(lambda: _throttles(cluster.brokers, topic), {*_LISTS, *_RATES[:2]}, "throttles")
@@ -216,7 +220,7 @@ def drain_with_new_partitions(context):
     cluster.create_topic(topic, [[1]], {"min.insync.replicas": 1})
     for value in _LARGE:
         cluster.produce(topic, [value])
-    with tool.started(f"broker drain 1 --topic {topic} --exclude 3 --execute --throttle 1024") as child:
+    with tool.started(f"{_DRAIN} 1 --topic {topic} --exclude 3 --execute --throttle 1024") as child:
         expect(b"moved 0 of 1" in _error_line(child), "the drain has not started")
         grown = {"Name": topic, "Count": 2, "Assignments": [{"BrokerIds": [1, 2]}]}
         cluster.change("CreatePartitions", 3, {"Topics": [grown], "TimeoutMs": 60_000})
@@ -240,24 +244,24 @@ def drain_cordons(context):
         request = {"Topics": [{"Name": "wide", "NumPartitions": 1, "ReplicationFactor": 2}], "validateOnly": True}
         return cluster.active_controller().call("CreateTopics", 7, request)["Topics"][0]["ErrorCode"] == 0
 
-    tool.run("broker drain 2")
+    tool.run(f"{_DRAIN} 2")
     expect(fits_two_replicas() and not cordoned(), "the plan alone has cordoned the broker")
-    expect_equal(_apply(cluster, tool, "old", "broker drain 2"), [[1], [1]], "replicas")
+    expect_equal(_apply(cluster, tool, "old", f"{_DRAIN} 2"), [[1], [1]], "replicas")
     await_that(lambda: not fits_two_replicas(), "the controller still uses the drained broker")
-    expect_equal((_moves(tool, "cluster rebalance --exclude 2 --execute"), cordoned()), ([], [2]), "with --exclude")
-    expect_equal((_apply(cluster, tool, "old", "broker drain 1"), cordoned()), ([[2], [2]], [1]), "the next drain")
-    expect_equal((sorted(_apply(cluster, tool, "old", "cluster rebalance")), cordoned()), ([[1], [2]], []), "balanced")
-    errors = tool.run("broker drain 2 --execute")[1]
+    expect_equal((_moves(tool, f"{_REBALANCE} --exclude 2 --execute"), cordoned()), ([], [2]), "with --exclude")
+    expect_equal((_apply(cluster, tool, "old", f"{_DRAIN} 1"), cordoned()), ([[2], [2]], [1]), "the next drain")
+    expect_equal((sorted(_apply(cluster, tool, "old", _REBALANCE)), cordoned()), ([[1], [2]], []), "balanced")
+    errors = tool.run(f"{_DRAIN} 2 --execute")[1]
     expect("too few brokers remain" in errors and "offsets.topic.replication.factor" in errors, errors)
     cluster.await_replicas("old", [1], 0)
     cluster.await_replicas("old", [1], 1)
-    tool.run("broker drain 2 --cancel")
+    tool.run(f"{_DRAIN} 2 --cancel")
     await_that(fits_two_replicas, "the cancelled drain has left its cordon")
 
     tool.run("config set --broker 2 cordoned.log.dirs=*")
     await_equal(cordoned, [2], "cordoned brokers")
-    tool.run("broker drain 2 --execute")
-    expect_equal((_moves(tool, "cluster rebalance --execute"), cordoned()), ([], [2]), "with an operator's cordon")
+    tool.run(f"{_DRAIN} 2 --execute")
+    expect_equal((_moves(tool, f"{_REBALANCE} --execute"), cordoned()), ([], [2]), "with an operator's cordon")
 
 
 @case(long=True)
@@ -294,7 +298,7 @@ def hidden_topics(context):
         admin.create_topic("hidden", 1)
         secured.create_acls(admin, [secured.acl("alice", "DESCRIBE", "CLUSTER")])
     await_that(lambda: "on all topics" in tool.run("broker is-empty 1", code=1)[1], "the denial is not explained")
-    tool.fails("broker drain 1", "needs Describe on all topics")
+    tool.fails(f"{_DRAIN} 1", "needs Describe on all topics")
 
 
 @case(long=True)
@@ -339,7 +343,7 @@ def failures(context):
         worst, [("c-lone", "offline"), ("b-pair", "under-replicated"), ("a-wide", "under-replicated")], "order"
     )
     expect(b"Broker 3 is down" in tool.run("broker caught-up 3", code=_NO)[0], "broker 3 is not named")
-    for command in ("broker log-dirs", "cluster rebalance", "partition elect c-lone"):
+    for command in ("broker log-dirs", _REBALANCE, "partition elect c-lone"):
         tool.fails(command, "roker 3 is down")
 
     warning = tool.run("partition reassign a-wide --replicas 1")[1]
@@ -358,14 +362,14 @@ def failures(context):
     tool.run("broker caught-up 3 --wait 55")
     cluster.await_brokers([1, 3])
     tool.fails("broker unregister 2 --yes", "still has 2 replicas")
-    tool.fails("broker drain 2", "too few brokers")
+    tool.fails(f"{_DRAIN} 2", "too few brokers")
     expect_equal(_apply(cluster, tool, "a-wide", "partition reassign a-wide --replication-factor 2"), [[1, 3]], "kept")
-    tool.fails("broker drain 2 --execute", "without a leader could not be moved")
+    tool.fails(f"{_DRAIN} 2 --execute", "without a leader could not be moved")
     tool.fails("partition elect --unclean", "add --yes")
     expect_equal(cluster.leaders("b-pair"), [-1], "the leader before the confirmation")
     tool.run("partition elect --unclean --yes")
     cluster.await_leader("b-pair", 3)
-    expect_equal(_apply(cluster, tool, "b-pair", "broker drain 2"), [[1, 3]], "replicas")
+    expect_equal(_apply(cluster, tool, "b-pair", f"{_DRAIN} 2"), [[1, 3]], "replicas")
     tool.run("broker is-empty 2")
     tool.fails("broker unregister 2", "add --yes")
     expect(_result(tool, "broker unregister 2 --yes")["was_registered"], "broker 2 was not registered")
