@@ -43,12 +43,6 @@ Expected<LoadReport> read_load(client::Admin& admin, std::chrono::seconds sample
   return report;
 }
 
-std::optional<DiskUse> disk_use(const client::LogDirDescription& directory) {
-  const int64_t total = directory.total_bytes, free = directory.usable_bytes;
-  if (!directory.online || total <= 0 || free < 0 || free > total) return std::nullopt;
-  return DiskUse{static_cast<uint64_t>(total - free), static_cast<uint64_t>(free)};
-}
-
 JsonObject broker_load_json(const LoadReport& report, int32_t broker) {
   const BrokerLoad& load = report.brokers.at(broker);
   const bool up = report.cluster.is_up(broker);

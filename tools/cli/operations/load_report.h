@@ -3,7 +3,6 @@
 
 #include <chrono>
 #include <cstdint>
-#include <optional>
 #include <vector>
 
 #include "pelton/admin.h"
@@ -11,14 +10,9 @@
 #include "tools/cli/base/format.h"
 #include "tools/cli/rules/broker_load.h"
 #include "tools/cli/rules/cluster_state.h"
+#include "tools/cli/rules/disk_space.h"
 
 namespace pelton::cli {
-
-// Both sizes describe the file system of a log directory, so they include other files.
-struct DiskUse {
-  uint64_t used = 0;
-  uint64_t free = 0;
-};
 
 struct LoadReport {
   ClusterState cluster;
@@ -29,8 +23,6 @@ struct LoadReport {
 };
 
 Expected<LoadReport> read_load(client::Admin& admin, std::chrono::seconds sample);
-// Returns nothing if the broker does not report the space.
-std::optional<DiskUse> disk_use(const client::LogDirDescription& directory);
 
 // An unknown number is null, as are the rates of a broker that is down.
 JsonObject broker_load_json(const LoadReport& report, int32_t broker);

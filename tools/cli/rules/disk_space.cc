@@ -10,6 +10,13 @@ constexpr int64_t kMaxCapacity = int64_t{1} << 56;
 
 }  // namespace
 
+std::optional<DiskUse> disk_use(const client::LogDirDescription& directory) {
+  const int64_t total = directory.total_bytes;
+  if (!directory.online || total <= 0 || total >= kMaxCapacity || directory.usable_bytes < 0) return std::nullopt;
+  const int64_t free = std::min(directory.usable_bytes, total);
+  return DiskUse{.used = static_cast<uint64_t>(total - free), .free = static_cast<uint64_t>(free)};
+}
+
 int64_t Disk::room(double fill) const {
   return (capacity == 0 ? kMaxCapacity : static_cast<int64_t>(static_cast<double>(capacity) * fill) - used) - incoming;
 }
@@ -19,9 +26,9 @@ DiskSpace::DiskSpace(const ClusterState& cluster, const ReplicaLocations& locati
     std::vector<Disk>& disks = disks_[id];
     for (const client::LogDirDescription& directory : broker.log_dirs) {
       Disk& disk = disks.emplace_back(Disk{directory.path, directory.online && !directory.cordoned});
-      if (directory.total_bytes <= 0 || directory.total_bytes >= kMaxCapacity || directory.usable_bytes < 0) continue;
-      disk.capacity = directory.total_bytes;
-      disk.used = directory.total_bytes - std::min(directory.usable_bytes, directory.total_bytes);
+      const DiskUse use = disk_use(directory).value_or(DiskUse());
+      disk.capacity = static_cast<int64_t>(use.used + use.free);
+      disk.used = static_cast<int64_t>(use.used);
     }
   }
   for (const PartitionState& partition : cluster.partitions) {

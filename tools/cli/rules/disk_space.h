@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -13,6 +14,15 @@ namespace pelton::cli {
 
 // No plan takes a disk above this share of its file system.
 inline constexpr double kMaxDiskFill = 0.85;
+
+// Both sizes describe the file system of a log directory, so they include other files.
+struct DiskUse {
+  uint64_t used = 0;
+  uint64_t free = 0;
+};
+
+// Returns nothing if the broker does not report the space.
+std::optional<DiskUse> disk_use(const client::LogDirDescription& directory);
 
 struct Disk {
   std::string path;
