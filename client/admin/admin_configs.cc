@@ -13,6 +13,7 @@
 #include "pelton/admin.h"
 #include "proto/messages/describe_configs.h"
 #include "proto/messages/incremental_alter_configs.h"
+#include "proto/messages/list_config_resources.h"
 
 namespace pelton::client {
 namespace {
@@ -135,6 +136,24 @@ Expected<std::map<std::string, std::string>> Admin::topic_configs(const std::str
     if (entry.source == ConfigSource::kTopic) result.emplace(entry.name, entry.value.value_or(""));
   }
   return result;
+}
+
+Expected<std::vector<std::string>> Admin::list_configured_groups() {
+  using Request = proto::ListConfigResourcesRequest;
+  using Reply = proto::ListConfigResourcesResponse;
+  return core_->query<std::vector<std::string>>([](detail::Call& call, std::vector<std::string>& result) {
+    auto write = [&call](int16_t version, auto send) {
+      if (version < 1) return call.fail({ErrorCode::kUnsupportedVersion, "the broker cannot list configured groups"});
+      auto type = static_cast<int8_t>(ConfigResourceType::kGroup);
+      send(Request{.resource_types = {&type, 1}});
+    };
+    auto read = [&](const Reply& reply, int16_t) {
+      if (reply.error_code != 0) return call.fail(detail::broker_error(reply.error_code, "listing configured groups"));
+      for (const auto& resource : reply.config_resources) result.emplace_back(resource.resource_name);
+      std::ranges::sort(result);
+    };
+    call.request<Request, Reply>(detail::kAnyBroker, Request::kMaxVersion, write, read);
+  });
 }
 
 Error Admin::alter_configs(const ConfigResource& resource, const ConfigChanges& changes) {

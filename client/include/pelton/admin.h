@@ -222,6 +222,9 @@ class Admin {
   // Returns the effective settings, sorted by name.
   Expected<std::vector<ConfigEntry>> describe_configs(const ConfigResource& resource);
   Expected<ConfigSynonyms> describe_config_synonyms(const ConfigResource& resource);
+  // Returns the groups that have settings, in sorted order, including those without members or offsets. Apache Kafka
+  // before 4.1 gives kUnsupportedVersion.
+  Expected<std::vector<std::string>> list_configured_groups();
   // Applies all changes or none. Other settings keep their values.
   [[nodiscard]] Error alter_configs(const ConfigResource& resource, const ConfigChanges& changes);
 

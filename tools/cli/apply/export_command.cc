@@ -127,17 +127,29 @@ class ClusterExport {
     return {};
   }
 
-  Error add_groups() {
+  Expected<std::vector<std::string>> group_names() {
+    auto names = admin_.list_configured_groups();
+    const ErrorCode code = names.error().code();
+    if (code != ErrorCode::kUnsupportedVersion && code != ErrorCode::kClusterAuthorizationFailed) return names;
+    file_.omit("the settings of any group that has neither members nor offsets",
+               "listing it needs Apache Kafka 4.1 or Pelton, and DescribeConfigs on the cluster");
     const auto groups = admin_.list_groups();
     if (!groups) return groups.error();
-    file_.omit("the settings of any group that has neither members nor offsets", "the brokers do not list it");
-    for (const client::GroupListing& group : *groups) {
-      if (group.id.empty()) continue;  // Such a group can have offsets, but no settings.
-      const std::string subject = fmt::format("group '{}'", group.id);
-      const auto settings = own_settings({ConfigResourceType::kGroup, group.id}, ConfigSource::kGroup, subject);
+    std::vector<std::string> ids;
+    for (const client::GroupListing& group : *groups) ids.push_back(group.id);
+    return ids;
+  }
+
+  Error add_groups() {
+    const auto names = group_names();
+    if (!names) return names.error();
+    for (const std::string& name : *names) {
+      if (name.empty()) continue;  // Such a group can have offsets, but no settings.
+      const std::string subject = fmt::format("group '{}'", name);
+      const auto settings = own_settings({ConfigResourceType::kGroup, name}, ConfigSource::kGroup, subject);
       // Groups have settings from Apache Kafka 4.0 on.
       if (settings.error().code() == ErrorCode::kInvalidRequest) break;
-      if (settings) file_.add_group(group.id, *settings);
+      if (settings) file_.add_group(name, *settings);
       if (Error error = omit_if_denied(settings.error(), subject, "DescribeConfigs on it")) return error;
     }
     return {};

@@ -62,8 +62,7 @@ def round_trip(context):
         secured.create_acls(admin, _ACLS)
         for entity, values in _QUOTAS:
             secured.set_quotas(admin, entity, values)
-    create_group = "group reset-offsets billing --topic orders --to-earliest --execute"
-    tool.run(create_group)
+    tool.run("group reset-offsets billing --topic orders --to-earliest --execute")
     tool.run("config set --group billing consumer.session.timeout.ms=50000")
     tool.run("config set --broker-defaults message.max.bytes=2097152")
     await_that(lambda: "/message.max.bytes" in _state(source), "the broker default is not set")
@@ -86,8 +85,6 @@ def round_trip(context):
 
     copy = target.tool("admin")
     copy.run(f"{_APPLY} --yes", given=text.encode())
-    await_that(lambda: "orders" in copy.text("topic list"), "the topic was not created")
-    copy.run(create_group)
     await_equal(lambda: _state(target), wanted, "the state of the copy")
     expect_equal(_export(copy)[0], text, "the export of the copy")
 
