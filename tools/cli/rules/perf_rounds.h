@@ -1,5 +1,5 @@
 // Decides how many rounds a comparison has, in which order its sides run, and when two sides differ.
-// docs/design/client.md derives the chance of a false difference.
+// bench/design.md derives the chance of a false difference.
 #pragma once
 
 #include <cstddef>
