@@ -1,6 +1,7 @@
 """cluster rebalance, broker drain and broker demote under traffic and on small disks."""
 
 import contextlib
+import functools
 import shutil
 import subprocess
 import threading
@@ -12,6 +13,7 @@ from tests.e2e.cases.tiered.tiered_accidents import small_disk
 from tests.support.cluster import own_cluster
 
 _REBALANCE = "cluster rebalance --ignore-space"  # The disk of this machine may be full.
+_NOT_LEADER = 6
 _HOT = range(0, 12, 3)
 _QUARTER_MIB = bytes(256 << 10)
 
@@ -26,7 +28,9 @@ def _traffic(cluster, topic, partitions):
             for number in range(20_000):
                 for index in partitions:
                     value = b"%8d" % number * 1000
-                    cluster.produce(topic, [value], index)
+                    send = functools.partial(cluster.try_produce, topic, [value], index)
+                    row = cluster.until(send, lambda row: row["ErrorCode"] != _NOT_LEADER, "a write")
+                    expect_equal(row["ErrorCode"], 0, f"a write to {topic}-{index}")
                     written[index].add(value)
                 if stop.wait(0.03):
                     return

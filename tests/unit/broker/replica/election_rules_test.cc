@@ -1,4 +1,4 @@
-// Tests the election rules against the tables, histories and promises of docs/design/replicas.md.
+// Tests the election rules against the tables and promises of docs/design/replicas.md.
 #include "broker/replica/rules/election_rules.h"
 
 #include <gtest/gtest.h>
