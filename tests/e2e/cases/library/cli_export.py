@@ -67,6 +67,7 @@ def round_trip(context):
     tool.run("config set --broker-defaults message.max.bytes=2097152")
     await_that(lambda: "/message.max.bytes" in _state(source), "the broker default is not set")
     wanted = _state(source)
+    del wanted["__consumer_offsets"]  # The copy has no group yet.
 
     tool.run("config set --broker-defaults plugin.password=hunter2")
     tool.run("config set --broker 1 log.cleaner.backoff.ms=20000")
