@@ -43,7 +43,7 @@ std::vector<ReplicaKey> RemovedReplicas::resume() {
       const PartitionInfo* info = topic->partition(id->partition);
       if (info == nullptr || info->shard != here_.shard.id()) continue;
       keys.push_back({topic->id, id->partition});
-      entries_.try_emplace(keys.back(), Entry{.id = *id});
+      entries_.try_emplace(keys.back(), Entry{.id = *id, .delete_delay_ms = topic->log_config.file_delete_delay_ms});
     }
   }
   return keys;

@@ -154,7 +154,8 @@ void FollowedPartition::follow(const Role& role) {
   fetcher_->update_throttle(*this);
   // The leader may admit a copy that has paused since its proposal.
   const bool waits = state() == FollowState::kPaused || state() == FollowState::kQuerying;
-  role.in_isr&& waits&& std::exchange(stream_.is_paused, false) ? restart() : advance();
+  if (role.in_isr && waits && std::exchange(stream_.is_paused, false)) return restart();
+  advance();
 }
 
 void FollowedPartition::join(FetchLane lane) {
