@@ -147,6 +147,47 @@ TEST(Balancing, ADrainFitsWhereItCanAndCountsRunningCopies) {
   EXPECT_EQ(result.loads[3].bytes, 800 * kMiB);
 }
 
+TEST(Balancing, ADrainPacksTightlyIfItMust) {
+  ClusterState cluster = empty_brokers(3);
+  for (uint64_t mib : {300, 200, 200}) add(cluster, "t", {1}, mib);
+  cluster.brokers[2].log_dirs[0].usable_bytes = (150 + 410) * kMiB;
+  cluster.brokers[3].log_dirs[0].usable_bytes = (150 + 310) * kMiB;
+  EXPECT_EQ(planned(cluster, {.drained = {1}}).loads[3].bytes, 300 * kMiB);
+}
+
+// Other files fill the disks, so that the brokers' replicas are even.
+ClusterState with_free_mib(const std::vector<uint64_t>& free) {
+  ClusterState cluster = empty_brokers(static_cast<int32_t>(free.size()));
+  for (auto& [id, broker] : cluster.brokers) {
+    for (int i = 0; i < 10; ++i) add(cluster, "t", {id}, 20);
+    broker.log_dirs[0].usable_bytes = static_cast<int64_t>(free[static_cast<size_t>(id - 1)] * kMiB);
+  }
+  return cluster;
+}
+
+TEST(Balancing, AFullDiskIsRelievedOnceAndAsFarAsOthersAllow) {
+  EXPECT_EQ(planned(with_free_mib({10, 210, 210})).copied_mib, 120U);
+  ClusterState cluster = with_free_mib({100, 700});
+  const auto plan = *plan_replicas(cluster, kRebalance);
+  EXPECT_EQ(outcome(cluster, plan).copied_mib, 100U);
+  for (size_t i = 0; i < plan.size(); ++i) {
+    PartitionState& partition = cluster.partitions[i];
+    if (plan[i].replicas == partition.replicas) continue;
+    partition.replicas = {2, 1};
+    partition.adding = {2};
+    partition.removing = {1};
+  }
+  EXPECT_EQ(planned(cluster).copied_mib, 0U);
+}
+
+TEST(Balancing, APartitionWhoseMoveMightNotFinishStays) {
+  ClusterState cluster = empty_brokers(3);
+  for (int i = 0; i < 2; ++i) add(cluster, "t", {1}, 100);
+  cluster.partitions[0].leader = -1;
+  cluster.partitions[1].incomplete[1] = {};
+  EXPECT_EQ(planned(cluster).copied_mib, 0U);
+}
+
 TEST(Balancing, ARunningMoveKeepsItsTarget) {
   ClusterState cluster = empty_brokers(3);
   add(cluster, "t", {2}, 10, kMiB);
@@ -195,6 +236,9 @@ TEST(Balancing, TheSuccessorOfADemotedLeaderIsACompleteReplicaInSync) {
   cluster.partitions[0].isr = {1, 3, 4};
   cluster.partitions[0].incomplete[3] = {};
   EXPECT_EQ(plan_demotion(cluster, 1)[0].replicas, (BrokerIds{4, 2, 3, 1}));
+  cluster.partitions[0].isr = {1, 3};
+  cluster.partitions[0].incomplete[3].has_damage = true;
+  EXPECT_EQ(plan_demotion(cluster, 1)[0].replicas, (BrokerIds{1, 2, 3, 4}));
 }
 
 // Within a round, the copies may all finish before any space is freed.

@@ -103,17 +103,10 @@ Error run_broker_demote(Arguments& arguments) {
   const std::chrono::seconds sample = sample_duration(arguments);
   auto admin = cluster_admin(Clients(arguments));
   if (!admin) return admin.error();
-  auto sampled = read_cluster(*admin, kAllReplicas);
-  if (!sampled) return sampled.error();
-  if (Error error = check_known(*sampled, broker)) return error;
-  if (Error error = check_all_visible(*admin, *sampled, broker)) return error;
-  if (Error error = sample_write_rates(*admin, *sampled, sample)) return error;
-  // A list from before the sample could undo a reassignment that has happened since.
-  auto cluster = read_for_planning(*admin);
+  auto cluster = read_with_write_rates(*admin, sample);
   if (!cluster) return cluster.error();
-  for (PartitionState& partition : cluster->partitions) {
-    if (const PartitionState* earlier = sampled->find(partition.id)) partition.write_rate = earlier->write_rate;
-  }
+  if (Error error = check_known(*cluster, broker)) return error;
+  if (Error error = check_all_visible(*admin, *cluster, broker)) return error;
   print_to_stderr(down_brokers_text(*cluster));
   Demotion demotion;
   if (Error error = reorder_replicas(*admin, *cluster, broker, demotion)) return error;

@@ -246,12 +246,13 @@ Error run_moves(Arguments& arguments, MoveRequest request) {
   const MoveLimits limits{
       arguments.number("--throttle", 1024).value_or(kDefaultThrottle),
       static_cast<size_t>(arguments.number("--batch-size", 1, kMaxBatchSize).value_or(kDefaultBatchSize)),
-      request.uses_planner() && !goal.ignore_space ? kMaxDiskFill : kLastDiskFill};
+      request.uses_planner() && !goal.ignore_space ? kMaxDiskFill : 1};
   arguments.exclusive({"--execute", "--cancel", "--list"});
   if (arguments.has("--force") && !arguments.has("--cancel")) arguments.fail("--force needs --cancel");
   auto admin = cluster_admin(Clients(arguments));
   if (!admin) return admin.error();
-  auto cluster = read_for_planning(*admin);
+  const bool plans = !arguments.has("--list") && !arguments.has("--cancel");
+  auto cluster = read_with_write_rates(*admin, plans ? request.sample : std::chrono::seconds());
   if (!cluster) return cluster.error();
   if (Error error = selection.check_exists(*cluster)) return error;
   print_to_stderr(down_brokers_text(*cluster));
@@ -260,16 +261,11 @@ Error run_moves(Arguments& arguments, MoveRequest request) {
     if (affected && selection.contains(partition.id)) goal.only.insert(goal.only.end(), partition.id);
   }
   const BrokerIds emptied = arguments.has("--topic") ? BrokerIds() : goal.drained;
-  if (arguments.has("--list") || arguments.has("--cancel")) {
+  if (!plans) {
     if (Error error = list_or_cancel(arguments, *admin, *cluster, goal)) return error;
     return cancel_drain_cordons(*admin, *cluster, emptied);
   }
 
-  if (Error error = check_move_request(*admin, *cluster, request)) return error;
-  // One broker or no selected partition leaves no choice that the traffic could decide.
-  if (cluster->brokers.size() < 2 || goal.only.empty()) request.sample = {};
-  if (Error error = sample_write_rates(*admin, *cluster, request.sample)) return error;
-  // A broker may have stopped responding during the sample.
   if (Error error = check_move_request(*admin, *cluster, request)) return error;
   const auto plan = plan_with_cordons(*admin, *cluster, request);
   if (!plan) return plan.error();
@@ -291,6 +287,7 @@ Error run_moves(Arguments& arguments, MoveRequest request) {
             fmt::format("topic '{}' was deleted during its move", deleted->begin()->topic)};
   }
   if (Error error = check_drained(*admin, goal, selection)) return error;
+  if (goal.rebalance && !goal.ignore_space) await_relief(*admin, *cluster, moves);
   if (json || moves.empty()) return {};
   return print(fmt::format("Moved {}.\n", count_text(moves.size() - deleted->size(), "partition")));
 }

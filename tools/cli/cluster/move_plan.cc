@@ -34,6 +34,7 @@ void order_for_execution(std::vector<Move>& moves) {
 std::span<const Move> first_batch(std::span<const Move> moves, MoveLimits limits) {
   size_t size = 0;
   for (size_t copies = 0; size < std::min(moves.size(), kPartitionsPerRequest) && copies < limits.batch_size;) {
+    if (moves[size].round != moves.front().round) break;
     copies += moves[size++].copying().empty() ? 0 : 1;
   }
   return moves.first(size);

@@ -25,6 +25,8 @@ using MoveClock = std::chrono::steady_clock;
 using DirectoryRequests = std::map<int32_t, std::map<client::TopicPartition, std::string>>;
 
 constexpr std::chrono::seconds kProgressInterval{5};
+// Removed replicas free their space only after file.delete.delay.ms, which is 1 minute by default.
+constexpr std::chrono::minutes kMaxWaitForSpace{10};
 constexpr int kMaxSlicesPerPoll = 10;
 
 Error request_directories(client::Admin& admin, const DirectoryRequests& requests) {
@@ -125,10 +127,15 @@ std::string stall_text(MovePace::Stall stall, int64_t throttle) {
 class MoveRunner {
  public:
   MoveRunner(client::Admin& admin, MoveSteps& steps, std::span<const Move> moves, MoveLimits limits)
-      : admin_(admin), steps_(steps), moves_(moves), limits_(limits), total_bytes_(bytes_to_copy(moves)) {}
+      : admin_(admin),
+        steps_(steps),
+        moves_(moves.begin(), moves.end()),
+        limits_(limits),
+        total_bytes_(bytes_to_copy(moves)) {}
 
   Error run() {
     while (started_ < moves_.size()) {
+      space_deadline_ = MoveClock::now() + kMaxWaitForSpace;
       if (Error error = repeat(&MoveRunner::start_batch)) return error;
       if (Error error = repeat(&MoveRunner::poll_batch)) return error;
     }
@@ -152,32 +159,45 @@ class MoveRunner {
     return {ErrorCode::kAborted, "the command was interrupted"};
   }
 
-  // Returns the moves before the first that does not fit. Apache Kafka's followers copy until their disk is full.
-  std::span<const Move> fitting(const ClusterState& cluster, std::span<const Move> batch) {
+  // Makes the moves of the next batch that fit pending, since Apache Kafka's followers copy until their disk is full.
+  // The others go to the end of their round.
+  void select_fitting(const ClusterState& cluster, size_t count) {
     const ReplicaLocations locations(cluster);
     DiskSpace space(cluster, locations);
-    for (size_t i = 0; i < batch.size(); ++i) {
-      const PartitionState* now = cluster.find(batch[i].partition->id);
-      if (now == nullptr || batch[i].copying().empty()) continue;
-      reserve_copies(space, locations, batch[i], *now);
-      const std::string missing = missing_space_text(space, limits_.disk_fill);
-      if (missing.empty()) continue;
-      lack_of_space_ = fmt::format(
-          "{} for a copy of {}; removed replicas free their space after file.delete.delay.ms, "
-          "and otherwise free some, or interrupt the command and plan again",
-          missing, partition_label(now->id));
-      return batch.first(i);
+    std::vector<Move> postponed;
+    pending_.clear();
+    for (const Move& move : unstarted().first(count)) {
+      const PartitionState* now = cluster.find(move.partition->id);
+      if (now != nullptr && !move.copying().empty()) {
+        DiskSpace after = space;
+        reserve_copies(after, locations, move, *now);
+        if (const std::string missing = missing_space_text(after, limits_.disk_fill); !missing.empty()) {
+          lack_of_space_ = fmt::format("{} with a copy of {}", missing, partition_label(now->id));
+          postponed.push_back(move);
+          continue;
+        }
+        space = std::move(after);
+      }
+      pending_.push_back(move);
     }
-    return batch;
+    const std::span<Move> rest = unstarted();
+    const size_t round = rest.front().round;
+    const auto end = std::ranges::find_if(rest, [&](const Move& move) { return move.round != round; });
+    const auto first = std::ranges::copy(pending_, rest.begin()).out;
+    std::rotate(first, std::ranges::move(postponed, first).out, end);
   }
 
+  std::span<Move> unstarted() { return std::span(moves_).subspan(started_); }
+
   Expected<bool> start_batch() {
-    std::span<const Move> batch = first_batch(moves_.subspan(started_), limits_);
+    const std::span<const Move> batch = first_batch(unstarted(), limits_);
     auto cluster = read_moving(admin_, batch, steps_.markers());
     if (!cluster) return cluster.error();
-    batch = fitting(*cluster, batch);
-    if (batch.empty()) return false;
-    pending_.assign(batch.begin(), batch.end());
+    select_fitting(*cluster, batch.size());
+    if (pending_.empty()) {
+      if (MoveClock::now() < space_deadline_) return false;
+      return Error{ErrorCode::kInvalidArgument, lack_of_space_ + "; free some space, or plan again"};
+    }
     MoveTargets targets;
     DirectoryRequests directories;
     for (const Move& move : pending_) {
@@ -265,7 +285,7 @@ class MoveRunner {
 
   client::Admin& admin_;
   MoveSteps& steps_;
-  const std::span<const Move> moves_;
+  std::vector<Move> moves_;
   const MoveLimits limits_;
   const uint64_t total_bytes_;
   std::vector<Move> pending_;  // These moves of the present batch have not finished.
@@ -273,6 +293,7 @@ class MoveRunner {
   std::set<client::TopicPartition> deleted_;
   MovePace pace_;
   std::string lack_of_space_;
+  MoveClock::time_point space_deadline_;
   size_t started_ = 0;
   size_t finished_ = 0;
   uint64_t finished_bytes_ = 0;

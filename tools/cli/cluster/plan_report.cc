@@ -24,19 +24,9 @@ using Outlooks = std::map<int32_t, BrokerOutlook>;
 
 // Returns each broker's state after the moves, and after the moves that are running.
 Outlooks outlooks_after(const ClusterState& cluster, std::span<const Move> moves) {
-  const ReplicaLocations locations(cluster);
-  DiskSpace space(cluster, locations);
+  DiskSpace space = space_with(cluster, moves);
   std::map<const PartitionState*, const Move*> planned;
-  for (const Move& move : moves) {
-    planned[move.partition] = &move;
-    reserve_copies(space, locations, move, *move.partition);
-    for (int32_t id : move.partition->replicas) {
-      const ReplicaLocations::Location location = locations.of(move.partition->id, id);
-      Disk* disk = space.find(id, location.path);
-      const bool leaves = !has_id(move.to, id) || (move.log_dirs.contains(id) && move.log_dirs.at(id) != location.path);
-      if (disk != nullptr && leaves) disk->outgoing += static_cast<int64_t>(location.bytes);
-    }
-  }
+  for (const Move& move : moves) planned[move.partition] = &move;
   BrokerLoads loads;
   for (const PartitionState& partition : cluster.partitions) {
     if (const auto found = planned.find(&partition); found != planned.end()) {

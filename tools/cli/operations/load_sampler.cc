@@ -165,4 +165,16 @@ Error sample_write_rates(client::Admin& admin, ClusterState& cluster, std::chron
   return {};
 }
 
+Expected<ClusterState> read_with_write_rates(client::Admin& admin, std::chrono::seconds duration) {
+  auto sampled = duration.count() == 0 ? ClusterState() : read_cluster(admin, kAllReplicas);
+  if (!sampled) return sampled;
+  if (Error error = sample_write_rates(admin, *sampled, duration)) return error;
+  auto cluster = read_for_planning(admin);
+  if (!cluster) return cluster;
+  for (PartitionState& partition : cluster->partitions) {
+    if (const PartitionState* earlier = sampled->find(partition.id)) partition.write_rate = earlier->write_rate;
+  }
+  return cluster;
+}
+
 }  // namespace pelton::cli

@@ -17,5 +17,7 @@ std::chrono::seconds sample_duration(Arguments& arguments);
 // Sets PartitionState::write_rate. The state must have been read with kAllReplicas. A broker that stops responding is
 // marked as down. With a duration of 0, the call sends no request and all rates are 0.
 Error sample_write_rates(client::Admin& admin, ClusterState& cluster, std::chrono::seconds duration);
+// Works like read_for_planning(), and adds the write rates. It reads the cluster after the sample, which may be long.
+Expected<ClusterState> read_with_write_rates(client::Admin& admin, std::chrono::seconds duration);
 
 }  // namespace pelton::cli

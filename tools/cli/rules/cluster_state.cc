@@ -51,7 +51,7 @@ void ClusterState::take_listed_sizes() {
     for (const client::LogDirDescription& directory : entry.second.log_dirs) {
       for (const client::StoredReplica& replica : directory.replicas) {
         PartitionState* partition = find(replica.partition);
-        if (partition != nullptr) partition->bytes = std::max(partition->bytes, static_cast<uint64_t>(replica.bytes));
+        if (partition != nullptr) partition->bytes = std::max(partition->bytes, bounded_size(replica.bytes));
       }
     }
   }

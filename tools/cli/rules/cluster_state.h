@@ -1,6 +1,7 @@
 // A snapshot of a cluster, and the rules that judge its health. Nothing here performs I/O.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <map>
@@ -18,6 +19,11 @@ using BrokerIds = std::vector<int32_t>;
 bool has_id(const BrokerIds& ids, int32_t id);
 // Keeps the order of `ids`.
 BrokerIds without_ids(BrokerIds ids, const BrokerIds& removed);
+
+// Limits a size that a broker has reported, so that the sum over all replicas cannot overflow.
+inline uint64_t bounded_size(int64_t bytes) {
+  return static_cast<uint64_t>(std::clamp<int64_t>(bytes, 0, int64_t{1} << 44));
+}
 
 // Applies the rule of broker/core/common/copy_rule.h to a broker's report.
 bool counts_as_copy(const client::CopyIntegrity& copy);

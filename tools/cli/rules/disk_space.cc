@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "storage/file/space_limit.h"
+
 namespace pelton::cli {
 namespace {
 
@@ -18,7 +20,10 @@ std::optional<DiskUse> disk_use(const client::LogDirDescription& directory) {
 }
 
 int64_t Disk::room(double fill) const {
-  return (capacity == 0 ? kMaxCapacity : static_cast<int64_t>(static_cast<double>(capacity) * fill) - used) - incoming;
+  if (capacity == 0) return kMaxCapacity - incoming;
+  const auto size = static_cast<uint64_t>(capacity);
+  const auto headroom = static_cast<int64_t>(storage::headroom_bytes({.total_bytes = size, .usable_bytes = size}));
+  return std::min(static_cast<int64_t>(static_cast<double>(capacity) * fill), capacity - headroom) - used - incoming;
 }
 
 DiskSpace::DiskSpace(const ClusterState& cluster, const ReplicaLocations& locations) {

@@ -33,6 +33,7 @@ struct Disk {
   int64_t outgoing = 0;  // These bytes are freed only after their moves, so no copy can count on them.
 
   // Returns the bytes that still fit below `fill`. It is negative above that, and huge if the space is unknown.
+  // Even a fill of 1 leaves the headroom at which a Pelton broker pauses its copies.
   [[nodiscard]] int64_t room(double fill) const;
 };
 

@@ -111,7 +111,9 @@ std::vector<Placement> plan_demotion(const ClusterState& cluster, int32_t broker
   placements.reserve(cluster.partitions.size());
   for (const PartitionState& partition : cluster.partitions) {
     BrokerIds& replicas = placements.emplace_back(partition.target()).replicas;
-    std::ranges::stable_partition(replicas, [&](int32_t id) { return id != broker; });
+    // The controller would elect a new preferred leader that is in the ISR, even if it lacks records.
+    const bool is_only_copy = cluster.copies(partition) == BrokerIds{broker} && !cluster.lacking(partition).empty();
+    if (!is_only_copy) std::ranges::stable_partition(replicas, [&](int32_t id) { return id != broker; });
   }
   Leaderships(cluster, placements, [&](size_t index) {
     const PartitionState& partition = cluster.partitions[index];

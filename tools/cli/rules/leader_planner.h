@@ -12,8 +12,8 @@ namespace pelton::cli {
 // Evens out the leader traffic and the leader counts. Without goal.rebalance, only drained leaders are replaced.
 void plan_leaders(const ClusterState& cluster, const PlanGoal& goal, std::vector<Placement>& placements);
 
-// Returns a placement for each partition, in which the broker comes last. Its successors are in-sync replicas where
-// there are any, and are chosen for an even load.
+// Returns a placement for each partition, in which the broker comes last, unless its in-sync successors lack records.
+// The successors are chosen for an even load.
 std::vector<Placement> plan_demotion(const ClusterState& cluster, int32_t broker);
 
 }  // namespace pelton::cli

@@ -59,6 +59,13 @@ ReplicaLayout::ReplicaLayout(const ClusterState& cluster, const PlanGoal& goal)
     const bool selected = goal.selects(partition) && !partition.target().empty();
     const BrokerIds ids =
         selected ? kept_replicas(cluster, goal, partition, counts[partition.id.topic], totals) : partition.target();
+    // A repeated command must not relieve a disk again of the bytes that are leaving it already.
+    for (int32_t id : partition.replicas) {
+      const ReplicaLocations::Location location = locations_.of(partition.id, id);
+      Disk* disk = space_.find(id, location.path);
+      if (disk != nullptr && (has_id(partition.removing, id) || !location.future_path.empty()))
+        disk->outgoing += static_cast<int64_t>(location.bytes);
+    }
     starts_.push_back(pieces_.size());
     for (size_t slot = 0; slot < std::max(ids.size(), selected ? goal.replication_factor : 0); ++slot) {
       Piece& piece = pieces_.emplace_back(Piece{i, topic, partition.write_rate, partition.bytes});

@@ -8,7 +8,7 @@ ReplicaLocations::ReplicaLocations(const ClusterState& cluster) {
       for (const client::StoredReplica& replica : directory.replicas) {
         Location& location = locations_[replica.partition][id];
         (replica.future ? location.future_path : location.path) = directory.path;
-        (replica.future ? location.future_bytes : location.bytes) = static_cast<uint64_t>(replica.bytes);
+        (replica.future ? location.future_bytes : location.bytes) = bounded_size(replica.bytes);
       }
     }
   }

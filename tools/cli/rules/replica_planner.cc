@@ -19,8 +19,9 @@ constexpr size_t kMaxRounds = 4;
 
 class ReplicaPlanner {
  public:
-  ReplicaPlanner(const ClusterState& cluster, const PlanGoal& goal)
-      : cluster_(cluster),
+  ReplicaPlanner(const ClusterState& cluster, const PlanGoal& goal, bool packs_tightly)
+      : packs_tightly_(packs_tightly),
+        cluster_(cluster),
         goal_(goal),
         layout_(cluster, goal),
         balance_(layout_.pieces(), layout_.capacities()),
@@ -33,6 +34,9 @@ class ReplicaPlanner {
     }
     return layout_.placements();
   }
+
+  // Returns whether each replica that had to be placed has found room.
+  [[nodiscard]] bool fits() const { return fits_; }
 
  private:
   // Lists the pieces with the largest first, because those are the hardest to fit.
@@ -74,9 +78,11 @@ class ReplicaPlanner {
   client::Error place_new_replicas() {
     std::vector<Piece*> pieces = pieces_where([](const Piece& piece) { return piece.node == kNoNode; });
     for (Piece* piece : pieces) {
-      const Node place = best_place(
-          *piece, [](Node) { return true; },
-          [&](Node node) { return layout_.room_after_copy(*piece, node, kMaxDiskFill); });
+      auto rank = [&](Node node) {
+        const int64_t room = layout_.room_after_copy(*piece, node, kMaxDiskFill);
+        return std::pair(room >= 0, packs_tightly_ && room >= 0 ? -room : room);
+      };
+      const Node place = best_place(*piece, [](Node) { return true; }, rank);
       if (place == kNoNode) {
         const client::TopicPartition& id = cluster_.partitions[piece->partition].id;
         return {client::ErrorCode::kInvalidArgument,
@@ -84,6 +90,7 @@ class ReplicaPlanner {
                             "lower the replication factor",
                             layout_.replicas_of(piece->partition).size(), id.topic, id.partition)};
       }
+      fits_ &= rank(place).first;
       search_.move(*piece, place);
     }
     search_.improve(std::move(pieces));
@@ -91,11 +98,12 @@ class ReplicaPlanner {
   }
 
   // Returns whether it has moved a replica. A running move keeps its target, so that a repeated command resumes it.
+  // A partition whose move might not finish stays too, because later rounds would wait for its space.
   bool rebalance() {
     std::vector<Piece*> pieces = pieces_where([&](const Piece& piece) {
       const PartitionState& partition = cluster_.partitions[piece.partition];
       return layout_.receives(piece.node) && !layout_.has_moved(piece.partition) && !partition.reassigning() &&
-             goal_.selects(partition);
+             partition.leader >= 0 && partition.incomplete.empty() && goal_.selects(partition);
     });
     bool forced = spread_over_racks(pieces);
     forced |= relieve_full_disks(pieces);
@@ -118,25 +126,29 @@ class ReplicaPlanner {
     return moved;
   }
 
-  // The first pass takes large replicas that do not exceed the excess, and the second covers the rest with small ones.
+  // Large replicas that do not exceed the excess go first, and small ones cover the rest. If the other disks are nearly
+  // full too, the relief ends at the limit itself.
   bool relieve_full_disks(const std::vector<Piece*>& pieces) {
     bool moved = false;
-    auto relieve = [&](Piece& piece, uint64_t least_excess) {
-      const Disk* disk = piece.copy == nullptr ? layout_.home_disk(piece, piece.node) : nullptr;
-      if (disk == nullptr || piece.bytes == 0 || disk->room(kMaxDiskFill) >= 0) return;
-      if (std::cmp_less(-disk->room(kRelaxedDiskFill) - disk->outgoing, least_excess)) return;
-      if (layout_.room_after_copy(piece, piece.node, kRelaxedDiskFill) >= 0) {
-        search_.move(piece, piece.node, layout_.roomiest_disk(piece.node));
-        moved = true;
-      } else {
-        moved |= evict(piece, layout_.rack_mates(piece, piece.node) + 1, kRelaxedDiskFill);
-      }
-    };
-    for (Piece* piece : pieces) relieve(*piece, piece->bytes);
-    for (Piece* piece : std::views::reverse(pieces)) relieve(*piece, 1);
+    for (double fill : {kRelaxedDiskFill, kMaxDiskFill}) {
+      for (Piece* piece : pieces) moved |= relieve(*piece, piece->bytes, fill);
+      for (Piece* piece : std::views::reverse(pieces)) moved |= relieve(*piece, 1, fill);
+    }
     return moved;
   }
 
+  bool relieve(Piece& piece, uint64_t least_excess, double fill) {
+    const Disk* disk = piece.copy == nullptr ? layout_.home_disk(piece, piece.node) : nullptr;
+    if (disk == nullptr || piece.bytes == 0 || disk->room(kMaxDiskFill) >= 0) return false;
+    if (std::cmp_less(-disk->room(fill) - disk->outgoing, least_excess)) return false;
+    if (layout_.room_after_copy(piece, piece.node, fill) < 0)
+      return evict(piece, layout_.rack_mates(piece, piece.node) + 1, fill);
+    search_.move(piece, piece.node, layout_.roomiest_disk(piece.node));
+    return true;
+  }
+
+  const bool packs_tightly_;  // Each new replica takes the least room that is enough, and not the most.
+  bool fits_ = true;
   const ClusterState& cluster_;
   const PlanGoal& goal_;
   ReplicaLayout layout_;
@@ -165,7 +177,12 @@ bool PlanGoal::receives_replicas(int32_t id, const BrokerState& broker) const {
 
 client::Expected<std::vector<Placement>> plan_replicas(const ClusterState& cluster, const PlanGoal& goal) {
   if (client::Error error = check_racks(cluster, goal)) return error;
-  auto placements = ReplicaPlanner(cluster, goal).plan();
+  ReplicaPlanner planner(cluster, goal, false);
+  auto placements = planner.plan();
+  if (!planner.fits()) {
+    ReplicaPlanner tight(cluster, goal, true);
+    if (auto packed = tight.plan(); packed && tight.fits()) placements = std::move(packed);
+  }
   if (placements) plan_leaders(cluster, goal, *placements);
   return placements;
 }

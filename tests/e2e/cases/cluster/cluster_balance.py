@@ -150,3 +150,22 @@ def drain_to_a_small_disk(context):
             (disk / "filler").write_bytes(bytes(32 << 20))
         tool.run("partition reassign large:0 --replicas 1 --execute")
         await_that(lambda: shutil.disk_usage(disk).free > 10 << 20, "the removed replica has not freed its space")
+
+
+@case(long=True)
+def full_disk_is_relieved_once(context):
+    """Other files fill a disk. Its removed replicas stay for some seconds, which a second run must not mistake."""
+    settings = {"log.segment.delete.delay.ms": 5000, "log.index.size.max.bytes": 4096}
+    cluster = own_cluster(context, 2, settings, start=False)
+    with small_disk(context) as first, small_disk(context) as second, contextlib.closing(cluster):
+        for node, disk in zip(cluster.brokers.values(), (first, second), strict=True):
+            node.data_dir = disk / "data"
+        tool = _Tool("--bootstrap-server", cluster.start().bootstrap)
+        cluster.create_topic("t", [[1], [2]] * 8, {"min.insync.replicas": 1})
+        for number in range(64):
+            cluster.produce("t", [_QUARTER_MIB], number % 16)
+        (first / "filler").write_bytes(bytes(shutil.disk_usage(first).free - (3 << 20)))
+        out, errors = tool.run("cluster rebalance --sample 0 --execute")
+        expect(b"Moved 4 partitions" in out and "waiting until broker 1 has deleted" in errors, f"{out!r} {errors}")
+        expect(shutil.disk_usage(first).free > 0.15 * (32 << 20), "the disk is still above 85%")
+        expect_equal(_moves(tool, "cluster rebalance --sample 0"), [], "the moves of a second run")

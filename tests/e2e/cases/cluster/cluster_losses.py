@@ -159,7 +159,8 @@ def a_drain_keeps_a_damaged_sole_replica(context):
     cluster.await_in_sync()
     _cordon(cluster, tool, 1)
 
-    errors = tool.run("broker drain 1 --ignore-space --sample 0 --execute", code=1, deadline_s=180)[1]
+    # The free space of this machine must not decide the case.
+    errors = tool.run("broker drain 1 --ignore-space --execute", code=1, deadline_s=180)[1]
     expect("partition accept-loss damaged:0" in errors, errors)
     cluster.await_replicas("intact", [2])
     cluster.await_replicas("damaged", [2, 1])
@@ -176,7 +177,7 @@ def a_drain_keeps_a_damaged_sole_replica(context):
     expect_equal([(move["from"], move["to"]) for move in moves], [([1], [2])], "the unfinished moves")
 
     tool.run("partition accept-loss damaged --yes")
-    tool.run("broker drain 1 --ignore-space --sample 0 --execute")
+    tool.run("broker drain 1 --ignore-space --execute")
     cluster.await_replicas("damaged", [2])
     expect_equal(cluster.read("damaged"), _VALUES[:5] + _VALUES[6:], "the values")
     expect_equal(_cordoned(tool), [1], "the cordoned brokers")

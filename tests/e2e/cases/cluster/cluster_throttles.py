@@ -38,13 +38,14 @@ def a_drain_under_load(context):
         cluster.produce("busy", [bytes(500_000)])
     progress = context.folder("drain") / "progress"
     with _traffic(cluster, "busy"), progress.open("wb") as errors:
-        with tool.started("broker drain 3 --ignore-space --sample 0 --execute --throttle 10000", stderr=errors):
+        # The free space of this machine must not decide the case.
+        with tool.started("broker drain 3 --ignore-space --execute --throttle 10000", stderr=errors):
             await_that(lambda: "moved 0 of 1" in progress.read_text(), "the drain has not started")
             cluster.brokers[2].stop()
             cluster.brokers[2].start()
             cluster.await_isr("busy", {1, 2, 3})
             advice = cluster.until(lambda: re.search(r"--throttle (\d+) or", progress.read_text()), bool, "a rate")
         expect(10_000 < int(advice[1]) < 4_000_000, progress.read_text())
-        tool.run("broker drain 3 --ignore-space --sample 0 --execute --throttle 1000000", deadline_s=180)
+        tool.run("broker drain 3 --ignore-space --execute --throttle 1000000", deadline_s=180)
     cluster.await_isr("busy", {1, 2, 4})
     cluster.await_identical("busy")

@@ -60,9 +60,7 @@ def _replicas(_context, cluster):
     expect_equal([row["state"] for row in status["brokers"]], ["up"] * 3, "the brokers")
     expect_equal(len(status["controllers"]), int(not cluster.has_zookeeper), "the size of the quorum")
     tool.run("broker can-stop 1")
-    (replicas,) = _apply(
-        cluster, tool, "moved", "broker drain 1 --topic moved --ignore-space --sample 0 --throttle 10000000"
-    )
+    (replicas,) = _apply(cluster, tool, "moved", "broker drain 1 --topic moved --ignore-space --throttle 10000000")
     expect_equal(set(replicas), {2, 3}, "the replicas")
     await_equal(lambda: _throttles(cluster.brokers, "moved"), set(), "throttles")
     leader = cluster.leader("moved").id
