@@ -230,6 +230,15 @@ TEST(Balancing, ADemotedBrokerComesLastUntilARebalance) {
   }
 }
 
+TEST(Balancing, ADrainGivesADemotedBrokerReplicasButNoLeaderships) {
+  ClusterState cluster = empty_brokers(3);
+  add(cluster, "t", {2, 1}, 10);
+  for (int i = 0; i < 4; ++i) add(cluster, "t", {3, 2}, 10);
+  Outcome result = planned(cluster, {.drained = {3}});
+  EXPECT_EQ(result.loads[1].replicas, 5U);
+  EXPECT_EQ(result.loads[1].leaders, 0U);
+}
+
 TEST(Balancing, TheSuccessorOfADemotedLeaderIsACompleteReplicaInSync) {
   ClusterState cluster = empty_brokers(4);
   add(cluster, "t", {1, 2, 3, 4}, 1);

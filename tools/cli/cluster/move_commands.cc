@@ -223,17 +223,19 @@ Error check_drained(client::Admin& admin, const PlanGoal& goal, const PartitionS
 
 // A rebalance stays within the limit by itself, and replicas that the user has chosen get only a warning.
 Error check_space(const ClusterState& cluster, const MoveRequest& request, const std::vector<Move>& moves) {
-  for (int32_t id : brokers_with_unknown_space(cluster, moves)) {
+  DiskSpace space = space_with(cluster, moves);
+  for (int32_t id : brokers_with_unknown_space(space)) {
     report(fmt::format("warning: the free space of broker {} is unknown, so its copies may not fit", id));
   }
-  const std::string missing = request.goal.rebalance ? "" : missing_space_text(cluster, moves);
+  const std::string missing = request.goal.rebalance ? "" : missing_space_text(space, kMaxDiskFill);
   if (missing.empty()) return {};
+  const bool can_finish = missing_space_text(space, 1).empty();
   if (request.uses_planner() && !request.goal.ignore_space) {
     return {ErrorCode::kInvalidArgument,
-            fmt::format("the plan does not fit, because {}; free that space, add a broker, or add --ignore-space",
-                        missing)};
+            fmt::format("the plan does not fit, because {}; free that space or add a broker. With --ignore-space, {}",
+                        missing, can_finish ? "the disks get fuller" : "it moves what fits and then waits for space")};
   }
-  report(fmt::format("warning: {}", missing));
+  report(fmt::format("warning: {}{}", missing, can_finish ? "" : "; some copies will wait until space is freed"));
   return {};
 }
 
@@ -327,7 +329,7 @@ Error run_partition_reassign(Arguments& arguments) {
 
 std::vector<Option> with_move_options(std::vector<Option> options) {
   constexpr Option kShared[] = {
-      {"--exclude", "ID", "Place no new replicas on this broker.", true},
+      {"--exclude", "ID", "Place no new replicas or leaderships on this broker.", true},
       {"--ignore-racks", "", "Plan as if all brokers were in one rack."},
       {"--ignore-space", "", "Allow disks to become more than 85% full."},
       {"--execute", "", "Apply the plan and wait for its end."},

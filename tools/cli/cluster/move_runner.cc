@@ -328,7 +328,8 @@ Expected<std::set<client::TopicPartition>> execute_moves(client::Admin& admin, s
   }
   if (blocked.empty()) return runner.deleted();
   return Error{ErrorCode::kLeaderNotAvailable,
-               fmt::format("{} without a leader could not be moved, such as {}",
+               fmt::format("{} without a leader could not be moved, such as {}; start a broker with a replica, or see "
+                           "docs/log-directories.md#a-partition-without-a-leader",
                            count_text(blocked.size(), "partition"), partition_label(blocked.front().partition->id))};
 }
 

@@ -58,13 +58,7 @@ std::string missing_space_text(DiskSpace& space, double fill) {
   return fmt::format("{}", fmt::join(parts, ", and "));
 }
 
-std::string missing_space_text(const ClusterState& cluster, std::span<const Move> moves) {
-  DiskSpace space = space_with(cluster, moves);
-  return missing_space_text(space, kMaxDiskFill);
-}
-
-BrokerIds brokers_with_unknown_space(const ClusterState& cluster, std::span<const Move> moves) {
-  DiskSpace space = space_with(cluster, moves);
+BrokerIds brokers_with_unknown_space(DiskSpace& space) {
   BrokerIds ids;
   for (const auto& [id, disks] : space.by_broker()) {
     if (std::ranges::any_of(disks, [](const Disk& disk) { return disk.capacity == 0 && disk.incoming > 0; }))
@@ -74,7 +68,7 @@ BrokerIds brokers_with_unknown_space(const ClusterState& cluster, std::span<cons
 }
 
 void await_relief(client::Admin& admin, const ClusterState& cluster, std::span<const Move> moves) {
-  constexpr std::chrono::seconds kPatience{90};  // It exceeds the default of file.delete.delay.ms.
+  constexpr std::chrono::seconds kPatience{150};  // Apache Kafka can need 1.5 times the default file.delete.delay.ms.
   const auto deadline = std::chrono::steady_clock::now() + kPatience;
   DiskSpace planned = space_with(cluster, moves);
   for (const auto& [id, disks] : planned.by_broker()) {

@@ -16,10 +16,8 @@ DiskSpace space_with(const ClusterState& cluster, std::span<const Move> moves);
 void reserve_copies(DiskSpace& space, const ReplicaLocations& locations, const Move& move, const PartitionState& now);
 // Names each disk that its incoming copies take above `fill`, with the missing bytes. It is empty if there is none.
 std::string missing_space_text(DiskSpace& space, double fill);
-// This form checks all moves of a plan at once, against kMaxDiskFill.
-std::string missing_space_text(const ClusterState& cluster, std::span<const Move> moves);
 // Returns the brokers that receive copies, and do not report their free space.
-BrokerIds brokers_with_unknown_space(const ClusterState& cluster, std::span<const Move> moves);
+BrokerIds brokers_with_unknown_space(DiskSpace& space);
 // Waits until the full disks from which the finished moves have taken replicas have freed that space. A rebalance
 // before that would relieve them again.
 void await_relief(client::Admin& admin, const ClusterState& cluster, std::span<const Move> moves);

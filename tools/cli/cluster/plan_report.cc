@@ -127,10 +127,13 @@ std::string PlanReport::text() const {
   }
   for (const auto& [id, outlook] : outlooks_after(cluster, moves)) {
     if (outlook.fill > kMaxDiskFill)
-      notes += fmt::format("A disk of broker {} stays {:.0f}% full.\n", id, 100 * outlook.fill.value_or(0));
+      notes += fmt::format("A disk of broker {} {} {:.0f}% full.\n", id, moves.empty() ? "is" : "would then be",
+                           100 * outlook.fill.value_or(0));
   }
   if (moves.empty()) return "Nothing needs to move.\n" + notes;
-  const uint64_t bytes = bytes_to_copy(moves);
+  const ReplicaLocations locations(cluster);
+  uint64_t bytes = bytes_to_copy(moves);
+  for (const Move& move : moves) bytes -= move.copied_bytes(locations);
   const std::string cost = bytes == 0 ? "no data."
                                       : fmt::format("{}, at up to {}/s per broker. {}", size_text(bytes),
                                                     size_text(static_cast<uint64_t>(limits.bytes_per_second)),

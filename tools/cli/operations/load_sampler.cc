@@ -48,7 +48,7 @@ class LoadSampler {
     forget_replaced_topics(now);
     Readings readings;
     if (auto complete = read_sizes(now, readings); !complete || !*complete) return complete;
-    if (Error error = read_offsets(readings)) return error;
+    if (Error error = read_offsets(now, readings)) return error;
     for (const auto& [id, reading] : readings) rates_[id].add(reading);
     return true;
   }
@@ -103,11 +103,15 @@ class LoadSampler {
 
   // The library waits for a missing leader, so this queries only partitions whose leaders have just listed their logs.
   // If it fails anyway, as when a topic has just been deleted, the sizes alone have to do.
-  Error read_offsets(Readings& readings) {
+  Error read_offsets(const ClusterState& now, Readings& readings) {
     if (offsets_time_out_) return {};
     std::vector<client::TopicPartition> partitions;
     partitions.reserve(readings.size());
-    for (const auto& entry : readings) partitions.push_back(entry.first);
+    for (const auto& entry : readings) {
+      // Below the minimum ISR, a new leader refuses the query until the timeout.
+      const PartitionState* known = cluster_.find(entry.first);
+      if (known == nullptr || now.find(entry.first)->isr.size() >= known->min_isr) partitions.push_back(entry.first);
+    }
     auto ends = admin_.end_offsets(partitions);
     auto starts = ends ? admin_.beginning_offsets(partitions) : ends;
     if (starts.error().code() == ErrorCode::kTopicAuthorizationFailed) {
@@ -115,7 +119,8 @@ class LoadSampler {
     }
     offsets_time_out_ = starts.error().code() == ErrorCode::kTimedOut;
     if (!starts) return {};
-    for (auto& [id, reading] : readings) {
+    for (const client::TopicPartition& id : partitions) {
+      LogReading& reading = readings[id];
       reading.start_offset = (*starts)[id];
       reading.end_offset = (*ends)[id];
     }
@@ -151,6 +156,8 @@ Error sample_write_rates(client::Admin& admin, ClusterState& cluster, std::chron
   for (PartitionState& partition : cluster.partitions) partition.write_rate = 0;
   if (duration.count() == 0) return {};
   if (Error error = check_load_visible(admin, cluster)) return error;
+  // Without the permission for this, the sample only takes longer while a partition is below its minimum ISR.
+  read_min_isr(admin, cluster, [&](const auto& each) { return cluster.live_isr(each).size() < each.replicas.size(); });
   LoadSampler sampler(admin, cluster);
   auto due = SampleClock::now();
   if (Error error = read_at(sampler, due)) return error;

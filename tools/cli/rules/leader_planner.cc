@@ -67,18 +67,27 @@ class Leaderships final : public PlacementRules {
   std::vector<Piece> pieces_;
 };
 
-// Returns the brokers that come first in a list with others, or before such a broker. The rest may have been demoted.
-std::set<int32_t> undemoted_brokers(const ClusterState& cluster) {
-  std::set<int32_t> preferred, ids;
+// Returns the brokers that share partitions with others, and come neither first in such a list nor before a broker that
+// does. A demotion leaves no other trace.
+BrokerIds demoted_brokers(const ClusterState& cluster) {
+  std::set<int32_t> preferred, demoted;
   for (const PartitionState& partition : cluster.partitions) {
-    if (const BrokerIds replicas = partition.target(); replicas.size() > 1) preferred.insert(replicas.front());
+    const BrokerIds replicas = partition.target();
+    if (replicas.size() < 2) continue;
+    preferred.insert(replicas.front());
+    demoted.insert(replicas.begin(), replicas.end());
   }
   for (const PartitionState& partition : cluster.partitions) {
     BrokerIds replicas = partition.target();
     while (!replicas.empty() && !preferred.contains(replicas.back())) replicas.pop_back();
-    ids.insert(replicas.begin(), replicas.end());
+    for (int32_t id : replicas) demoted.erase(id);
   }
-  return ids;
+  return {demoted.begin(), demoted.end()};
+}
+
+BrokerIds avoiding(const BrokerIds& ids, const BrokerIds& demoted) {
+  BrokerIds others = without_ids(ids, demoted);
+  return others.empty() ? ids : others;
 }
 
 }  // namespace
@@ -88,7 +97,7 @@ void plan_leaders(const ClusterState& cluster, const PlanGoal& goal, std::vector
   for (const auto& [id, broker] : cluster.brokers) {
     if (!goal.receives_replicas(id, broker)) passive.push_back(id);
   }
-  const std::set<int32_t> undemoted = undemoted_brokers(cluster);
+  const BrokerIds demoted = demoted_brokers(cluster);
   bool copies = false;
   Leaderships leaderships(cluster, placements, [&](size_t index) {
     const PartitionState& partition = cluster.partitions[index];
@@ -99,14 +108,13 @@ void plan_leaders(const ClusterState& cluster, const PlanGoal& goal, std::vector
     const bool replaced = has_id(goal.drained, present.front());
     const bool free = goal.rebalance && !has_id(passive, present.front()) && (copied || !partition.reassigning());
     if (!goal.selects(partition) || !(free || replaced)) return BrokerIds();
-    if (!goal.rebalance) std::erase_if(ids, [&](int32_t id) { return has_id(present, id) && !undemoted.contains(id); });
-    return ids;
+    return goal.rebalance ? ids : avoiding(ids, demoted);
   });
   leaderships.plan(!copies);
 }
 
 std::vector<Placement> plan_demotion(const ClusterState& cluster, int32_t broker) {
-  const std::set<int32_t> undemoted = undemoted_brokers(cluster);
+  const BrokerIds demoted = demoted_brokers(cluster);
   std::vector<Placement> placements;
   placements.reserve(cluster.partitions.size());
   for (const PartitionState& partition : cluster.partitions) {
@@ -118,10 +126,7 @@ std::vector<Placement> plan_demotion(const ClusterState& cluster, int32_t broker
   Leaderships(cluster, placements, [&](size_t index) {
     const PartitionState& partition = cluster.partitions[index];
     if (partition.leader != broker && partition.target().front() != broker) return BrokerIds();
-    BrokerIds ids = without_ids(without_ids(cluster.copies(partition), partition.removing), {broker});
-    BrokerIds willing = ids;
-    std::erase_if(willing, [&](int32_t id) { return !undemoted.contains(id); });
-    return willing.empty() ? ids : willing;
+    return avoiding(without_ids(without_ids(cluster.copies(partition), partition.removing), {broker}), demoted);
   }).plan(false);
   return placements;
 }
