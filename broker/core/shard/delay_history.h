@@ -59,10 +59,18 @@ struct StalledIteration {
   CutText<kKeptClientIdBytes> client_id;
 };
 
+inline uint64_t delay_ns(const SlowRequest& request) { return request.counted_ns; }
+inline uint64_t delay_ns(const StalledIteration& iteration) { return iteration.stall.duration_ns; }
+
+// Keeps the newest events, and of the older ones the longest in each period of the last hour. With a single ranking for
+// the hour, a burst of long events would displace all later ones and then expire, which would leave nothing.
 template <class Event>
 class RecentEvents {
  public:
-  static constexpr size_t kKept = 50;
+  static constexpr size_t kNewest = 50;
+  static constexpr size_t kLongestPerPeriod = 5;
+  static constexpr uint64_t kPeriodUs = 600'000'000;
+  static constexpr size_t kPeriods = 7;  // The current period is one of them.
   struct Entry {
     uint64_t monotonic_us = 0;  // It rises from each entry to the next.
     int64_t time_ms = 0;
@@ -72,12 +80,31 @@ class RecentEvents {
   void add(const Event& event, uint64_t now_ns, int64_t wall_ms) {
     const uint64_t earliest_us = entries_.empty() ? 0 : entries_.back().monotonic_us + 1;
     entries_.push_back({std::max(now_ns / 1000, earliest_us), wall_ms, event});
+    ++added_;
+    while (entries_.size() > kNewest && period(entries_.front()) + kPeriods <= period(entries_.back()))
+      entries_.pop_front();
+    if (entries_.size() > kNewest) drop_shortest_of_period();
   }
   // The oldest entry is the first.
   [[nodiscard]] const boost::circular_buffer<Entry>& entries() const { return entries_; }
+  // Returns the number of events since startup that are no longer kept.
+  [[nodiscard]] uint64_t omitted() const { return added_ - entries_.size(); }
 
  private:
-  boost::circular_buffer<Entry> entries_ = boost::circular_buffer<Entry>(kKept);
+  static constexpr size_t kCapacity = kNewest + (kPeriods * kLongestPerPeriod) + 1;
+
+  static uint64_t period(const Entry& entry) { return entry.monotonic_us / kPeriodUs; }
+
+  // One entry has just ceased to be among the newest, so only its period can have too many.
+  void drop_shortest_of_period() {
+    const auto end = entries_.end() - kNewest;
+    const auto begin = std::ranges::find(entries_.begin(), end, period(*(end - 1)), period);
+    if (static_cast<size_t>(end - begin) <= kLongestPerPeriod) return;
+    entries_.rerase(std::ranges::min_element(begin, end, {}, [](const Entry& each) { return delay_ns(each.event); }));
+  }
+
+  boost::circular_buffer<Entry> entries_ = boost::circular_buffer<Entry>(kCapacity);
+  uint64_t added_ = 0;
 };
 
 struct DelayHistory {

@@ -46,35 +46,13 @@ const TrafficField* read_connection_order(Parameters& parameters) {
   return nullptr;
 }
 
-// The place of a connection in the listing. Higher counts come first.
-struct ConnectionRank {
-  uint64_t count = 0;
-  uint64_t id = 0;
-
-  bool operator<(const ConnectionRank& other) const {
-    return count != other.count ? count > other.count : id < other.id;
-  }
-};
-
-// The cursor is an id, or COUNT:ID in a listing that is sorted by a counter.
-ConnectionRank read_connection_cursor(Parameters& parameters, bool has_count) {
-  if (!has_count) return {.id = parameters.numeric_cursor()};
-  const std::optional<std::string> cursor = parameters.text("cursor");
-  if (!cursor) return {.count = UINT64_MAX};
-  const size_t colon = cursor->find(':');
-  const auto count = parse_unsigned(cursor->substr(0, colon));
-  const auto id = colon == std::string::npos ? std::nullopt : parse_unsigned(cursor->substr(colon + 1));
-  if (!count || !id) parameters.reject("cursor must be a value from an earlier response");
-  return {count.value_or(0), id.value_or(0)};
-}
-
 class ConnectionsQuery final : public Query {
  public:
   explicit ConnectionsQuery(Parameters& parameters)
       : limit_(parameters.limit()),
         filter_(parameters),
         counter_(read_connection_order(parameters)),
-        first_(read_connection_cursor(parameters, counter_ != nullptr)),
+        first_(counter_ != nullptr ? parameters.rank_cursor() : Rank{.id = parameters.numeric_cursor()}),
         next_id_(first_id()) {}
 
   // `rows_` keeps one connection more than the page, which is the cursor of the next page.
@@ -83,7 +61,7 @@ class ConnectionsQuery final : public Query {
     const uint64_t now_ns = here.shard.loop().now_ns();
     for (auto each = connections.lower_bound(next_id_); each != connections.end(); ++each) {
       next_id_ = each->info().id;
-      const ConnectionRank rank{counter_ != nullptr ? counter_->of(each->details(), now_ns) : 0, next_id_};
+      const Rank rank{counter_ != nullptr ? counter_->of(each->details(), now_ns) : 0, next_id_};
       const bool is_beyond_page = rows_.size() > limit_ && rows_.rbegin()->first < rank;
       if (is_beyond_page && counter_ == nullptr) break;
       if (step.must_yield(4)) return false;
@@ -137,8 +115,8 @@ class ConnectionsQuery final : public Query {
 
   uint64_t first_id() const { return counter_ != nullptr ? 0 : first_.id; }
 
-  std::string cursor_of(const ConnectionRank& rank) const {
-    return (counter_ != nullptr ? std::to_string(rank.count) + ":" : "") + std::to_string(rank.id);
+  std::string cursor_of(const Rank& rank) const {
+    return counter_ != nullptr ? rank.cursor() : std::to_string(rank.id);
   }
 
   bool matches(const Connection& connection) const {
@@ -152,9 +130,9 @@ class ConnectionsQuery final : public Query {
   size_t limit_;
   Filter filter_;
   const TrafficField* counter_;
-  ConnectionRank first_;
+  Rank first_;
   uint64_t next_id_;
-  std::map<ConnectionRank, Row> rows_;
+  std::map<Rank, Row> rows_;
 };
 
 }  // namespace

@@ -1,8 +1,7 @@
 // The routes /api/slow_requests, /api/loop_stalls and /api/delays, which lists both. Each merges the shards' histories,
-// with the newest entry first.
+// with the newest or the longest entry first.
 #include <cstddef>
 #include <cstdint>
-#include <functional>
 #include <iterator>
 #include <map>
 #include <memory>
@@ -63,7 +62,11 @@ class DelaysQuery final : public Query {
   };
 
   DelaysQuery(Parameters& parameters, Kinds kinds)
-      : kinds_(kinds), limit_(parameters.limit()), first_id_(parameters.numeric_cursor()) {}
+      : kinds_(kinds), limit_(parameters.limit()), first_(parameters.rank_cursor()) {
+    const std::string sort = parameters.text("sort").value_or("time");
+    by_duration_ = sort == "duration";
+    if (!by_duration_ && sort != "time") parameters.reject("sort must be time or duration");
+  }
 
   // A history is short enough for one step.
   bool visit(BrokerShard& here, WorkStep& step) override {
@@ -74,16 +77,17 @@ class DelaysQuery final : public Query {
 
   [[nodiscard]] JsonResponse render() const override {
     Json::array_t items;
-    for (const auto& [id, row] : rows_) {
-      if (items.size() == limit_) return page_response(std::move(items), std::to_string(id));
+    const Json body = {{"omitted", omitted_}};
+    for (const auto& [rank, row] : rows_) {
+      if (items.size() == limit_) return page_response(std::move(items), rank.cursor(), body);
       Json& item = items.emplace_back();
-      item["id"] = std::to_string(id);
+      item["id"] = std::to_string(rank.id);
       item["event"] = std::holds_alternative<SlowRequest>(row.event) ? "slow_request" : "loop_stall";
       item["time_ms"] = row.time_ms;
-      item["shard"] = id % kMaxShards;
+      item["shard"] = rank.id % kMaxShards;
       std::visit([&](const auto& event) { add_delay_fields(event, item); }, row.event);
     }
-    return page_response(std::move(items), std::nullopt);
+    return page_response(std::move(items), std::nullopt, body);
   }
 
  private:
@@ -97,19 +101,23 @@ class DelaysQuery final : public Query {
   template <class Event>
   void add_rows(const RecentEvents<Event>& history, ShardId shard, WorkStep& step) {
     step.add_cost(history.entries().size());
+    omitted_ += history.omitted();
     for (const auto& entry : history.entries()) {
       const uint64_t id =
           (((entry.monotonic_us * 2) + (std::is_same_v<Event, SlowRequest> ? 1 : 0)) * kMaxShards) + shard;
-      if (first_id_ != 0 && id > first_id_) break;
-      rows_.emplace(id, Row{entry.time_ms, entry.event});
+      const Rank rank{by_duration_ ? delay_ns(entry.event) : id, id};
+      if (rank < first_) continue;
+      rows_.emplace(rank, Row{entry.time_ms, entry.event});
       if (rows_.size() > limit_ + 1) rows_.erase(std::prev(rows_.end()));
     }
   }
 
   Kinds kinds_;
   size_t limit_;
-  uint64_t first_id_;
-  std::map<uint64_t, Row, std::greater<>> rows_;
+  Rank first_;
+  bool by_duration_ = false;
+  uint64_t omitted_ = 0;
+  std::map<Rank, Row> rows_;
 };
 
 }  // namespace

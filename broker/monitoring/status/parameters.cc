@@ -22,4 +22,14 @@ std::optional<std::pair<std::string, int32_t>> Parameters::partition_cursor() {
   return std::nullopt;
 }
 
+Rank Parameters::rank_cursor() {
+  const std::optional<std::string> cursor = text("cursor");
+  if (!cursor) return {.count = UINT64_MAX};
+  const size_t colon = cursor->find(':');
+  const auto count = parse_unsigned(cursor->substr(0, colon));
+  const auto id = colon == std::string::npos ? std::nullopt : parse_unsigned(cursor->substr(colon + 1));
+  if (!count || !id) reject("cursor must be a value from an earlier response");
+  return {count.value_or(0), id.value_or(0)};
+}
+
 }  // namespace pelton::broker::status

@@ -14,10 +14,11 @@ export function svgElement(tag, attributes = {}, ...children) {
   return fill(document.createElementNS("http://www.w3.org/2000/svg", tag), attributes, children);
 }
 
+export const escaped = (character) => `\\u{${character.codePointAt(0).toString(16)}}`;
+
 // Shows control characters as escapes, because they could hide or reorder the text around them.
 export function visible(text) {
-  const escape = (character) => `\\u{${character.codePointAt(0).toString(16)}}`;
-  return text === "" ? '""' : text.replace(/[\p{Cc}\p{Bidi_Control}\u2028\u2029]/gu, escape);
+  return text === "" ? '""' : text.replace(/[\p{Cc}\p{Bidi_Control}\u2028\u2029]/gu, escaped);
 }
 
 // `tone` is "ok", "warning", "error" or "".

@@ -8,6 +8,8 @@ import { Table } from "./table.js";
 import { views } from "./views.js";
 
 const POLL_MS = 1000;
+// With POLL_MS, this bounds the time for which a broker that hangs is shown as healthy.
+const OVERDUE_MS = 1500;
 const HEALTH_LABELS = { ok: "Healthy", warning: "Warning", error: "Degraded" };
 
 const overview = new Overview();
@@ -31,16 +33,28 @@ function showHealth(label, tone, notices) {
   document.title = tone === "ok" ? "Pelton" : `${label} · Pelton`;
 }
 
+function showOutage({ label, reason }) {
+  const age = lastContact ? ` The data below is from ${lastContact.toLocaleTimeString()}.` : "";
+  showHealth(label, "error", [{ severity: "error", message: `${reason}${age} The page keeps trying.` }]);
+  main.classList.add("stale");
+}
+
+// The request continues, so a slow broker still delivers its data. An earlier diagnosis is more exact, and stays.
+function showOverdue() {
+  if (main.classList.contains("stale")) return;
+  showOutage({ label: "No response", reason: "The broker's response is overdue." });
+}
+
 async function poll() {
+  const overdue = setTimeout(showOverdue, OVERDUE_MS);
   let sample;
   try {
     sample = await get("overview");
   } catch (error) {
-    const { label, reason } = await diagnose(error);
-    const age = lastContact ? ` The data below is from ${lastContact.toLocaleTimeString()}.` : "";
-    showHealth(label, "error", [{ severity: "error", message: `${reason}${age} The page keeps trying.` }]);
-    main.classList.add("stale");
+    showOutage(await diagnose(error));
     return;
+  } finally {
+    clearTimeout(overdue);
   }
   lastContact = new Date();
   main.classList.remove("stale");

@@ -1,11 +1,22 @@
 // A table over a paged JSON route, with an optional filter. It reloads its current page until it is stopped.
 
 import { ApiError, get, repeat } from "./api.js";
-import { element, update } from "./dom.js";
+import { element, escaped, update } from "./dom.js";
 
 const PAGE_SIZE = 50;
 const REFRESH_MS = 2000;
 const TYPING_DELAY_MS = 200;
+
+// Text that is copied from a page or a chat often has blanks or invisible characters around it. A filter matches a part
+// of a name, so a name that really begins or ends with them is still found.
+export const trimmed = (text) => text.replace(/^[\s\p{Cf}]+|[\s\p{Cf}]+$/gu, "");
+
+// Reveals the characters that look like a plain blank or like nothing.
+function noMatch(filter) {
+  const shown = filter.replace(/[^\S ]|[\p{Cc}\p{Cf}]/gu, escaped);
+  const hint = shown === filter ? "" : ` It contains a special blank or an invisible character: ${shown}`;
+  return `Nothing matches this filter.${hint}`;
+}
 
 export class Table {
   #options;
@@ -27,7 +38,8 @@ export class Table {
   //   columns  Each has a title, cell(item, rateOf) and optionally a class. rateOf(field) is the change per second.
   //            If columns have `sort`, the user can choose one, and its value is sent as the parameter `sort`.
   //   filter   The placeholder of the filter field, if the route has one.
-  //   toggle   The label and the name of a boolean parameter, which is false at first.
+  //   toggle   The label and the name of a boolean parameter that includes more items. It is false at first, and true
+  //            while there is a filter, so that a search covers all items.
   //   request  It replaces get() of api.js.
   //   onPage   It is called with each response.
   constructor(options) {
@@ -44,7 +56,7 @@ export class Table {
   }
 
   #controls() {
-    const { columns, filter, toggle } = this.#options;
+    const { columns, filter, parameters, toggle } = this.#options;
     const controls = [];
     const apply = (name, value) => {
       this.#filters[name] = value;
@@ -53,6 +65,7 @@ export class Table {
     const sortable = columns.filter((column) => column.sort);
     if (sortable.length > 0) {
       const choice = element("select", {}, ...sortable.map(({ title, sort }) => new Option(title, sort)));
+      if (parameters?.sort) choice.value = parameters.sort;
       choice.addEventListener("change", () => apply("sort", choice.value));
       controls.push(element("label", {}, "Sort by", choice));
       for (const column of sortable) {
@@ -61,10 +74,16 @@ export class Table {
         heading.addEventListener("click", () => apply("sort", (choice.value = column.sort)));
       }
     }
+    const box = element("input", { type: "checkbox" });
+    let chosen = false;
+    const search = (text) => {
+      box.disabled = text !== "";
+      if (toggle) this.#filters[toggle.name] = box.checked = chosen || box.disabled;
+      apply("filter", text);
+    };
     if (toggle) {
-      const box = element("input", { type: "checkbox" });
       this.#filters[toggle.name] = false;
-      box.addEventListener("change", () => apply(toggle.name, box.checked));
+      box.addEventListener("change", () => apply(toggle.name, (chosen = box.checked)));
       controls.push(element("label", {}, box, toggle.label));
     }
     if (filter) {
@@ -72,7 +91,7 @@ export class Table {
       let timer;
       field.addEventListener("input", () => {
         clearTimeout(timer);
-        timer = setTimeout(() => apply("filter", field.value.trim()), TYPING_DELAY_MS);
+        timer = setTimeout(() => search(trimmed(field.value)), TYPING_DELAY_MS);
       });
       controls.push(field);
     }
@@ -117,7 +136,7 @@ export class Table {
     });
     let message = "";
     if (page.incomplete) message = "Some coordinators are loading or offline, so their groups are missing.";
-    else if (rows.length === 0) message = this.#filters.filter ? "Nothing matches this filter." : empty;
+    else if (rows.length === 0) message = this.#filters.filter ? noMatch(this.#filters.filter) : empty;
     this.#show(rows, page.next, message);
     onPage?.(page);
   }

@@ -271,6 +271,32 @@ function durations(item, names) {
   return shown.map((name) => `${words(name)} ${micros(item[`${name}_us`])}`).join(", ");
 }
 
+// These explain the values of `waited_for`.
+const WAITS = {
+  disk: "It waited for a write, a sync or a read. Check the disk's load and rate limit.",
+  follower: "It waited for the replica on that broker. Check that broker's delays and the network.",
+  quota: "The client has exceeded its quota.",
+  memory: "It waited for buffers or request memory, which other requests held.",
+  event_loop: "The thread of its connection was busy or did not run. Look for a stall at that time.",
+  shard: "The thread of that shard was busy or did not run. Look for a stall at that time.",
+  object_store: "It waited for a download from tiered storage.",
+  worker: "It waited for a thread that checks or compresses batches, or encodes large responses.",
+  coordinator: "It waited for a group, share or transaction coordinator.",
+  controller: "It waited for the cluster's controller.",
+  earlier_request: "It waited behind a slow request on the same connection.",
+  client: "The client or the network was slow to take the response.",
+  other: "The broker does not track this wait. The parts show when it happened.",
+};
+
+// These explain the values of a stall's `cause`.
+const STALL_CAUSES = {
+  computing: "The broker was busy with one piece of work, which this row names.",
+  asleep_in_kernel: "A system call or a page fault blocked the thread. Check the disk and swapping.",
+  paused: "The process was stopped, or its virtual machine did not run. Check steal time, migrations and snapshots.",
+  no_core: "Another thread had the CPU core, or the CPU quota was used up. Give the broker its own cores or more quota.",
+  off_cpu: "The thread did not run, and the kernel does not report why. Check the machine's CPU load and the disk.",
+};
+
 function slowRequestCells(item) {
   const stages = ["unread", "queue", "local", "remote", "response_queue", "response_send", "intended", "frozen"];
   const partition = item.topic && visible(item.topic + (item.partition === null ? "" : `-${item.partition}`));
@@ -279,7 +305,7 @@ function slowRequestCells(item) {
     delay: withDetail(`Slow ${item.api}`, partition),
     client: withDetail(withDetail(text(item.client_id), item.client_address), text(item.principal)),
     duration: micros(item.counted_us),
-    cause: withDetail(cause, micros(item.waited_us)),
+    cause: withDetail(`${cause}, ${micros(item.waited_us)}`, WAITS[item.waited_for]),
     parts: durations(item, stages),
   };
 }
@@ -289,26 +315,39 @@ function stallCells(item) {
     delay: withDetail("Event loop stall", item.work),
     client: withDetail(text(item.client_id), item.api),
     duration: micros(item.duration_us),
-    cause: words(item.cause),
+    cause: withDetail(words(item.cause), STALL_CAUSES[item.cause]),
     parts: durations(item, ["cpu", "asleep", "no_core"]),
   };
 }
 
-function delaysTable() {
+function omittedDelays({ omitted }) {
+  if (omitted === 0) return "The list has every delay since the broker started.";
+  return (
+    `The list omits ${format.count(omitted)} of the delays since the broker started. Of slow requests and of stalls, ` +
+    "each shard keeps the latest 50, and for an hour the 5 longest of every 10 minutes."
+  );
+}
+
+function delaysParts() {
+  const meaning = "A shard is one of the broker's threads. While its event loop stalls, all of its clients wait.";
+  const note = element("p", { class: "note" });
   const cell = (name) => (item) => (item.event === "loop_stall" ? stallCells : slowRequestCells)(item)[name];
-  return new Table({
+  const table = new Table({
     title: "Slow requests and stalls",
     route: "delays",
+    parameters: { sort: "duration" },
+    onPage: (page) => update(note, document.createTextNode(`${meaning} ${omittedDelays(page)}`)),
     empty: "No request has taken longer than pelton.slow.request.ms, and no event loop has stalled.",
     columns: [
       column("Delay", cell("delay"), "name"),
-      column("Time", timeAndShard),
+      { ...column("Time", timeAndShard), sort: "time" },
       column("Client", cell("client"), "wraps"),
-      column("Duration", cell("duration"), "number"),
-      column("Cause", cell("cause")),
-      column("Parts", cell("parts"), "wide"),
+      { ...column("Duration", cell("duration"), "number"), sort: "duration" },
+      column("Cause", cell("cause"), "wide"),
+      column("Parts", cell("parts"), "wraps"),
     ],
   });
+  return [note, table];
 }
 
 function usage(disk) {
@@ -369,7 +408,7 @@ export const views = new Map(
     groups: (parameters, inCluster) =>
       parameters.has("key") ? groupParts(parameters.get("key"), parameters.get("type")) : [groupsTable(inCluster)],
     connections: () => [connectionsTable()],
-    delays: () => [delaysTable()],
+    delays: delaysParts,
     disks: () => [disksTable()],
     config: () => [configTable()],
   }),

@@ -1,9 +1,12 @@
 // The names and rates with which the broker explains a delay.
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <cstdint>
+#include <type_traits>
 
 #include "broker/core/common/waits.h"
+#include "broker/core/shard/delay_history.h"
 #include "broker/core/shard/stall_log.h"
 #include "broker/core/shard/stall_reporter.h"
 #include "broker/network/net/client_details.h"
@@ -64,6 +67,56 @@ TEST(Delays, AConnectionsRateForgetsItsPast) {
   EXPECT_EQ(send(100, 112, 10), 10U);
   EXPECT_EQ(details.rate(&ClientTraffic::requests, ns_of_ms(125'000)), 0U);
   EXPECT_EQ(send(500, 505, 70), 70U);
+}
+
+template <class Event>
+class DelayHistoryTest : public ::testing::Test {
+ protected:
+  void add(uint64_t second, uint64_t duration_ns) {
+    Event event;
+    if constexpr (std::is_same_v<Event, SlowRequest>) {
+      event.counted_ns = duration_ns;
+    } else {
+      event.stall.duration_ns = duration_ns;
+    }
+    history_.add(event, second * 1'000'000'000, 0);
+  }
+  void add_each_second(uint64_t from, uint64_t to, uint64_t duration_ns) {
+    for (uint64_t second = from; second < to; ++second) add(second, duration_ns);
+  }
+  size_t kept(uint64_t duration_ns) const {
+    return std::ranges::count(history_.entries(), duration_ns, [](const auto& each) { return delay_ns(each.event); });
+  }
+
+  RecentEvents<Event> history_;
+};
+
+using DelayKinds = ::testing::Types<SlowRequest, StalledIteration>;
+TYPED_TEST_SUITE(DelayHistoryTest, DelayKinds);
+
+TYPED_TEST(DelayHistoryTest, ALongDelayOutlastsShortOnesForAnHour) {
+  this->add(599, 1000);
+  this->add_each_second(600, 4200, 10);
+  EXPECT_EQ(this->kept(1000), 1U);
+  this->add(4200, 10);
+  EXPECT_EQ(this->kept(1000), 0U);
+}
+
+TYPED_TEST(DelayHistoryTest, AnEarlierBurstDoesNotDisplaceALaterDelay) {
+  this->add_each_second(0, 600, 5000);
+  this->add(600, 1000);
+  this->add_each_second(601, 1000, 10);
+  EXPECT_EQ(this->kept(5000), 5U);
+  EXPECT_EQ(this->kept(1000), 1U);
+}
+
+TYPED_TEST(DelayHistoryTest, KeepsTheNewestWithinItsBoundAndCountsTheRest) {
+  this->add_each_second(0, 11'950, 1000);
+  this->add_each_second(11'950, 12'000, 10);
+  EXPECT_EQ(this->kept(10), 50U);
+  EXPECT_EQ(this->kept(1000), 35U);
+  EXPECT_EQ(this->history_.omitted(), 12'000U - 85);
+  EXPECT_TRUE(std::ranges::is_sorted(this->history_.entries(), {}, [](const auto& each) { return each.monotonic_us; }));
 }
 
 }  // namespace
