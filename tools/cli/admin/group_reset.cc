@@ -30,9 +30,8 @@ ResetTarget read_reset_target(Arguments& arguments) {
                        "--to-current", "--from-file"});
   if (arguments.has("--to-current")) return {ResetTarget::kCurrent};
   if (arguments.has("--from-file")) return {ResetTarget::kSaved};
-  // The plan clamps these two offsets to the log's range.
-  if (arguments.has("--to-earliest")) return {ResetTarget::kOffset, 0};
-  if (arguments.has("--to-latest")) return {ResetTarget::kOffset, INT64_MAX};
+  if (arguments.has("--to-earliest")) return {ResetTarget::kStart};
+  if (arguments.has("--to-latest")) return {ResetTarget::kEnd};
   if (auto offset = arguments.number("--to-offset", 0)) return {ResetTarget::kOffset, *offset};
   if (arguments.has("--shift-by")) {
     std::string text = arguments.text("--shift-by");
@@ -174,7 +173,7 @@ Error reset_group_offsets(Arguments& arguments) {
   auto plan = plan_reset(*admin, *partitions, *commits, target);
   if (!plan) return plan.error();
   auto clamped = std::ranges::count(*plan, true, &PlannedReset::clamped);
-  if (clamped > 0 && (arguments.has("--to-offset") || arguments.has("--shift-by") || !path.empty())) {
+  if (clamped > 0) {
     report(fmt::format("warning: the offset is outside the log in {} of {} partitions, so the nearest end is used",
                        clamped, plan->size()));
   }

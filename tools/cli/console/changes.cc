@@ -39,6 +39,19 @@ SelectedTopic read_selection(Query& query) {
   return topic;
 }
 
+ResetTarget read_reset_target(Query& query) {
+  std::vector<ResetTarget> targets;
+  if (query.flag("start", false)) targets.push_back({ResetTarget::kStart});
+  if (query.flag("end", false)) targets.push_back({ResetTarget::kEnd});
+  if (const auto offset = query.number("offset")) targets.push_back({ResetTarget::kOffset, *offset});
+  if (const auto time = query.number("time")) targets.push_back({ResetTarget::kTime, *time});
+  if (targets.size() == 1) return targets[0];
+  query.reject("exactly one of start, end, offset and time is required");
+  return {};
+}
+
+std::string number_or_null(std::optional<int64_t> number) { return number ? fmt::to_string(*number) : "null"; }
+
 }  // namespace
 
 Body produce_route(Backend& backend, Query& query) {
@@ -78,9 +91,8 @@ Body create_topic_route(Backend& backend, Query& query) {
 Body reset_offsets_route(Backend& backend, Query& query) {
   const std::string id = query.required_text("group");
   const SelectedTopic topic = read_selection(query);
-  const auto offset = query.number("offset"), time = query.number("time");
+  const ResetTarget target = read_reset_target(query);
   const bool execute = query.flag("execute", false);
-  if (offset.has_value() == time.has_value()) query.reject("either offset or time is required");
   if (Error error = query.check()) return error;
   const auto description = describe_existing_group(backend.admin, id);
   if (!description) return description.error();
@@ -90,7 +102,6 @@ Body reset_offsets_route(Backend& backend, Query& query) {
   if (!commits) return commits.error();
   const auto partitions = selected_partitions(backend.admin, {topic});
   if (!partitions) return partitions.error();
-  const ResetTarget target{time ? ResetTarget::kTime : ResetTarget::kOffset, time.value_or(offset.value_or(0))};
   const auto plan = plan_reset(backend.admin, *partitions, *commits, target);
   if (!plan) return plan.error();
   if (execute) {
@@ -102,7 +113,10 @@ Body reset_offsets_route(Backend& backend, Query& query) {
   for (const PlannedReset& step : *plan) {
     items.push_back(partition_object(step.partition)
                         .integer("offset", step.offset)
-                        .boolean("outside_log", step.clamped && offset.has_value())
+                        .integer("start", step.start)
+                        .raw("current", number_or_null(step.current))
+                        .raw("skipped", number_or_null(step.skipped()))
+                        .boolean("outside_log", step.clamped)
                         .text());
   }
   return JsonObject().raw("items", json_array(items)).line();

@@ -9,6 +9,18 @@
 #include "tools/cli/rules/group_lag.h"
 
 namespace pelton::cli {
+namespace {
+
+int64_t within_log(const PlannedReset& step, int64_t offset) {
+  return std::max(step.start, std::min(offset, step.end));
+}
+
+}  // namespace
+
+std::optional<int64_t> PlannedReset::skipped() const {
+  if (!current) return std::nullopt;
+  return within_log(*this, offset) - within_log(*this, *current);
+}
 
 Expected<GroupCommits> GroupOffsets::read() const {
   if (!share) return admin.group_offsets(id);
@@ -58,7 +70,11 @@ Expected<ResetPlan> plan_reset(client::Admin& admin, const std::vector<client::T
       step.current = commit->second.offset;
     }
     int64_t wanted = target.value;
-    if (target.kind == ResetTarget::kTime) wanted = timed->contains(partition) ? timed->at(partition) : step.end;
+    if (target.kind == ResetTarget::kStart) wanted = step.start;
+    if (target.kind == ResetTarget::kEnd) wanted = step.end;
+    if (target.kind == ResetTarget::kTime) {
+      wanted = timed->contains(partition) ? within_log(step, timed->at(partition)) : step.end;
+    }
     if (target.kind == ResetTarget::kSaved) wanted = target.saved.at(partition).offset;
     if (target.kind == ResetTarget::kCurrent) wanted = step.current.value_or(step.end);
     if (target.kind == ResetTarget::kShift) {
@@ -68,7 +84,7 @@ Expected<ResetPlan> plan_reset(client::Admin& admin, const std::vector<client::T
       }
       wanted = *step.current + std::min(target.value, INT64_MAX - *step.current);
     }
-    step.offset = target.kind == ResetTarget::kCurrent ? wanted : std::max(step.start, std::min(wanted, step.end));
+    step.offset = target.kind == ResetTarget::kCurrent ? wanted : within_log(step, wanted);
     step.clamped = step.offset != wanted;
     plan.push_back(std::move(step));
   }

@@ -16,7 +16,7 @@ namespace pelton::cli {
 using GroupCommits = std::map<client::TopicPartition, client::CommittedOffset>;
 
 struct ResetTarget {
-  enum Kind { kOffset, kShift, kTime, kCurrent, kSaved };
+  enum Kind { kOffset, kStart, kEnd, kShift, kTime, kCurrent, kSaved };
   Kind kind = kOffset;
   int64_t value = 0;
   SavedOffsets saved{};  // With kSaved, it has every partition of the plan.
@@ -28,7 +28,10 @@ struct PlannedReset {
   int64_t start = 0;
   int64_t end = 0;
   int64_t offset = 0;
-  bool clamped = false;
+  bool clamped = false;  // The user has named an offset outside the log.
+
+  // Returns how many offsets of the log the group will skip, which is negative if it will read them again.
+  [[nodiscard]] std::optional<int64_t> skipped() const;
 };
 using ResetPlan = std::vector<PlannedReset>;
 

@@ -107,7 +107,7 @@ def _check_groups(page, topic, group):
     page.follow("Reset offsets")
     page.follow("Preview")
     page.follow("Commit")
-    page.check_dialog("console-reset", "Committed", "Partition 2: offset 0")
+    page.check_dialog("console-reset", "Committed", "10 will be read again")
     page.await_texts("43", selector="td[data-title=Lag]")
     with Connection(topic.broker.port, client_id=_MARKUP) as connection:
         status.join_consumer_group(connection, group, "member-1", topic.name)

@@ -2,8 +2,9 @@
 
 import { explain, request } from "./request.js";
 import { element, visible } from "./status/dom.js";
+import { count } from "./status/format.js";
 
-const MAX_OFFSET = "9223372036854775807";
+const PREVIEW_ROWS = 8;
 
 export const labelled = (label, control) => element("label", {}, label, control);
 export const input = (label, name, attributes) => labelled(label, element("input", { name, ...attributes }));
@@ -43,28 +44,59 @@ export function openDialog(title, ...content) {
   dialog.showModal();
 }
 
-// `submit` receives the values of the fields, and returns the message to show.
-function openForm(title, action, fields, submit) {
-  const outcome = element("p", { role: "status", hidden: "" });
-  const confirm = element("button", { class: "primary" }, action);
-  const form = element("form", {}, ...fields, outcome, confirm);
-  const show = (tone, textContent) => Object.assign(outcome, { className: `banner ${tone}`, textContent });
-  // A double click would otherwise produce two records, or commit offsets right after their preview.
-  confirm.addEventListener("click", (event) => event.detail > 1 && event.preventDefault());
-  form.addEventListener("input", () => (outcome.hidden = true));
-  form.addEventListener("submit", async (event) => {
-    event.preventDefault();
-    confirm.disabled = outcome.hidden = true;
+function banner(tone, ...lines) {
+  return element("p", { class: `banner ${tone}` }, ...lines.map((line) => element("span", {}, line)));
+}
+
+// Only the button `action` calls `commit`; Enter in a field never does. If the form has a `preview`, that button exists
+// only while the preview of the current values is shown. Both functions receive the values and return elements to show.
+function openForm(title, action, fields, commit, preview = null) {
+  const outcome = element("div", { role: "status", hidden: "" });
+  const previewButton = preview && element("button", {}, "Preview");
+  const commitButton = button(action, () => form.reportValidity() && run(commit), "primary");
+  const actions = element("div", { class: "actions" }, commitButton, previewButton);
+  const form = element("form", {}, ...fields, outcome, actions);
+  let edits = 0;
+  let busy = false;
+  function clear() {
+    outcome.hidden = true;
+    commitButton.hidden = preview !== null;
+  }
+  async function run(step) {
+    if (busy) return;
+    const editsBefore = edits;
+    busy = actions.ariaBusy = true;
+    clear();
     try {
-      show("ok", await submit(fieldsOf(form)));
+      outcome.replaceChildren(...(await step(fieldsOf(form))));
+      if (step === preview && edits === editsBefore) commitButton.hidden = false;
     } catch (error) {
-      show("error", visible(explain(error)));
+      outcome.replaceChildren(banner("error", visible(explain(error))));
     }
-    confirm.disabled = outcome.hidden = false;
+    outcome.hidden = step === preview && edits !== editsBefore;
+    busy = actions.ariaBusy = false;
+  }
+  // The second click of a double click and the repetitions of a held key are not separate actions.
+  actions.addEventListener("click", (event) => event.detail > 1 && cancel(event), { capture: true });
+  form.addEventListener("keydown", (event) => {
+    if (event.repeat && event.key === "Enter" && !event.target.matches("textarea")) cancel(event);
   });
+  form.addEventListener("input", () => {
+    ++edits;
+    clear();
+  });
+  form.addEventListener("submit", (event) => {
+    event.preventDefault();
+    if (preview) run(preview);
+  });
+  clear();
   openDialog(title, form);
   form.elements[0].focus();
-  return confirm;
+}
+
+function cancel(event) {
+  event.preventDefault();
+  event.stopPropagation();
 }
 
 export function createTopic() {
@@ -76,7 +108,7 @@ export function createTopic() {
   ];
   openForm("Create a topic", "Create", fields, async (values) => {
     await request("create_topic", values);
-    return `Created the topic ${values.topic}.`;
+    return [banner("ok", `Created the topic ${values.topic}.`)];
   });
 }
 
@@ -91,31 +123,70 @@ export function produceRecord(topic, onWritten) {
   openForm(`Produce to ${topic}`, "Produce", fields, async ({ key, value, tombstone, ...rest }) => {
     const written = await request("produce", { topic, key: key || null, value: tombstone ? null : value, ...rest });
     onWritten();
-    return `Wrote offset ${written.offset} of partition ${written.partition}.`;
+    return [banner("ok", `Wrote offset ${written.offset} of partition ${written.partition}.`)];
   });
 }
 
-// The first submission shows the new offsets, and a second one with the same values commits them.
+const counted = (number, noun) => `${count(number)} ${noun}${number === 1 ? "" : "s"}`;
+const sum = (items, part) => items.reduce((total, item) => total + part(item), 0);
+
+function resetSummary(items, committed) {
+  const skipped = sum(items, (item) => Math.max(item.skipped, 0));
+  const repeated = sum(items, (item) => Math.max(-item.skipped, 0));
+  const effect = `${counted(skipped, "record")} will be skipped, and ${count(repeated)} will be read again.`;
+  const lines = [element("strong", {}, effect)];
+  const fresh = items.filter((item) => item.current === null);
+  const passed = sum(fresh, (item) => item.offset - item.start);
+  if (fresh.length > 0) {
+    const where = `${counted(fresh.length, "partition")} without a committed offset`;
+    lines.push(`In addition, the group will start after ${counted(passed, "record")} in ${where}.`);
+  }
+  const outside = items.filter((item) => item.outside_log).length;
+  if (outside > 0) {
+    lines.push(`The offset is outside the log in ${counted(outside, "partition")}, so the nearest end is used.`);
+  }
+  lines.push(committed ? "Committed the new offsets." : "Nothing has changed yet.");
+  return banner(!committed && outside > 0 ? "warning" : "ok", ...lines);
+}
+
+function resetEffect({ skipped }) {
+  if (skipped === null) return "First commit";
+  if (skipped === 0) return "None";
+  return skipped > 0 ? `Skips ${count(skipped)}` : `Reads ${count(-skipped)} again`;
+}
+
+function resetTable(items) {
+  const columns = Object.entries({
+    Partition: (item) => String(item.partition),
+    "Current offset": (item) => count(item.current),
+    "New offset": (item) => count(item.offset),
+    Effect: resetEffect,
+  });
+  const distance = (item) => Math.abs(item.skipped ?? item.offset - item.start);
+  const shown = items.length > PREVIEW_ROWS ? items.toSorted((a, b) => distance(b) - distance(a)) : items;
+  const cells = (item) => columns.map(([title, text]) => element("td", { class: "", "data-title": title }, text(item)));
+  const omission =
+    `These are the ${PREVIEW_ROWS} of ${count(items.length)} partitions that move furthest. ` +
+    "To see another one, preview it alone.";
+  return element(
+    "table",
+    {},
+    items.length > PREVIEW_ROWS ? element("caption", {}, omission) : null,
+    element("thead", {}, element("tr", {}, ...columns.map(([title]) => element("th", { scope: "col" }, title)))),
+    element("tbody", {}, ...shown.slice(0, PREVIEW_ROWS).map((item) => element("tr", {}, ...cells(item)))),
+  );
+}
+
 export function resetOffsets(group, topic) {
   const fields = [
     input("Topic", "topic", { required: "", value: topic }),
     numberInput("Partition", "partition", "All"),
     ...positionFields("Move to", { start: "The oldest record", end: "The end", offset: "An offset", time: "A time" }),
   ];
-  let previewed = null;
-  function setPreviewed(values) {
-    previewed = values;
-    confirm.textContent = values ? "Commit" : "Preview";
-  }
-  const confirm = openForm(`Reset the offsets of ${group}`, "Preview", fields, async (values) => {
-    const { from, offset, time, ...rest } = values;
-    const execute = previewed === JSON.stringify(values);
-    const target = { offset: { start: 0, end: MAX_OFFSET, offset }[from] ?? null, time: milliseconds(time) };
+  async function reset(execute, { from, offset = null, time, ...rest }) {
+    const target = { start: from === "start", end: from === "end", offset, time: milliseconds(time) };
     const { items } = await request("reset_offsets", { group, execute, ...target, ...rest });
-    setPreviewed(execute ? null : JSON.stringify(values));
-    const warning = (item) => (item.outside_log ? ", the nearest end, because the offset is outside the log" : "");
-    const lines = items.map((item) => `Partition ${item.partition}: offset ${item.offset}${warning(item)}`);
-    return [execute ? "Committed these offsets." : "Nothing has changed yet.", ...lines].join("\n");
-  });
-  confirm.form.addEventListener("input", () => setPreviewed(null));
+    return execute ? [resetSummary(items, true)] : [resetSummary(items, false), resetTable(items)];
+  }
+  openForm(`Reset the offsets of ${group}`, "Commit", fields, reset.bind(null, true), reset.bind(null, false));
 }
