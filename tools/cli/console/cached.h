@@ -34,6 +34,12 @@ class Cached {
     return value_;
   }
 
+  // Returns the result of the last read, however old, without waiting. It is null if that read has failed.
+  std::shared_ptr<const T> peek() {
+    const std::lock_guard lock(mutex_);
+    return value_ ? *value_ : nullptr;
+  }
+
   // Makes the next get() wait for a read that starts after this call. It does not wait itself, because a slow read
   // would make a change that has succeeded look like a timeout.
   void invalidate() {

@@ -13,6 +13,13 @@ Error ClientPool::open(bool with_producer) {
   auto consumer = clients_.consumer();
   if (!consumer) return consumer.error();
   idle_.push_back(std::move(*consumer));
+  Clients impatient = clients_;
+  for (const char* name : {"default.api.timeout.ms", "request.timeout.ms"}) impatient.set(name, "1500");
+  auto prober = impatient.admin();
+  if (!prober) return prober.error();
+  prober_ = std::move(*prober);
+  // The client learns the brokers' addresses now, because it might later pick a silent broker for that.
+  static_cast<void>(prober_->list_brokers());
   if (!with_producer) return {};
   auto created = clients_.producer();
   if (created) producer_ = std::move(*created);

@@ -1,5 +1,5 @@
-// ClientPool keeps the console's producer and its idle consumers, so that a request needs no new login. After open(),
-// any thread may use it.
+// ClientPool keeps the console's producer, its idle consumers and its probing client, so that a request needs no new
+// login. After open(), any thread may use it.
 #pragma once
 
 #include <functional>
@@ -21,6 +21,8 @@ class ClientPool {
   // Creates the first clients, which checks their properties.
   Error open(bool with_producer);
   client::Producer& producer() { return *producer_; }
+  // This client has a short timeout, and connections of its own, so that its requests never wait behind a survey.
+  client::Admin& prober() { return *prober_; }
   // Calls `use` with a consumer that has no group and no partitions.
   Expected<std::string> with_consumer(const std::function<Expected<std::string>(client::Consumer&)>& use);
 
@@ -28,6 +30,7 @@ class ClientPool {
   Expected<client::Consumer> take();
 
   std::optional<client::Producer> producer_;
+  std::optional<client::Admin> prober_;
   std::mutex mutex_;
   Clients clients_;
   std::vector<client::Consumer> idle_;

@@ -11,6 +11,7 @@
 
 #include "tools/cli/base/format.h"
 #include "tools/cli/base/terminal.h"
+#include "tools/cli/operations/cluster_format.h"
 
 namespace pelton::cli::console {
 
@@ -31,8 +32,20 @@ constexpr size_t kMaxJobs = 16;
 // Percent-encoding can triple the size of a record of 1 MiB.
 constexpr broker::HttpLimits kHttpLimits{.body_bytes = 4 << 20, .response_ns = 60'000'000'000};
 
+// A survey can be 15 s old and take as long to fail, so the page learns from this route that a broker has stopped.
+Body probe_route(Backend& backend, Query& query) {
+  if (Error error = query.check()) return error;
+  const auto probe = probe_brokers(backend.pool.prober(), backend.cluster.peek().get());
+  if (!probe) return probe.error();
+  return JsonObject()
+      .integer("probed", static_cast<int64_t>(probe->probed))
+      .raw("silent", ids_json(probe->silent))
+      .line();
+}
+
 constexpr Route kRoutes[] = {
     {"/api/session", session_route},
+    {"/api/probe", probe_route},
     {"/api/overview", overview_route},
     {"/api/brokers", brokers_route},
     {"/api/controllers", controllers_route},

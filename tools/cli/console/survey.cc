@@ -122,4 +122,29 @@ GroupProgress survey_group(client::Admin& admin, const ClusterSurvey& cluster, c
   return group;
 }
 
+Expected<BrokerProbe> probe_brokers(client::Admin& admin, const ClusterSurvey* last) {
+  const auto no_response = [](const Error& cause) {
+    return Error(cause.code(), "no broker responds, so this page is out of date: " + cause.message());
+  };
+  BrokerIds up;
+  if (last != nullptr) {
+    for (const auto& [id, node] : last->state.brokers) {
+      if (node.up()) up.push_back(id);
+    }
+  }
+  if (up.empty()) {
+    const auto listed = admin.list_brokers();
+    return listed ? Expected<BrokerProbe>(BrokerProbe()) : no_response(listed.error());
+  }
+  const auto responses = admin.describe_log_dirs(up, std::vector<TopicPartition>());
+  if (!responses) return responses.error();
+  BrokerProbe probe{.probed = up.size()};
+  for (const auto& [id, response] : *responses) {
+    // A denial is a response too.
+    if (!response && response.error().code() != ErrorCode::kClusterAuthorizationFailed) probe.silent.push_back(id);
+  }
+  if (probe.silent.size() == up.size()) return no_response(responses->begin()->second.error());
+  return probe;
+}
+
 }  // namespace pelton::cli::console

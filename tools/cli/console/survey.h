@@ -44,10 +44,17 @@ struct ClusterSurvey {
   std::vector<std::string> problems;
 };
 
+struct BrokerProbe {
+  size_t probed = 0;
+  BrokerIds silent;
+};
+
 using GroupSurveys = std::vector<GroupProgress>;
 
 Expected<ClusterSurvey> survey_cluster(client::Admin& admin, const ClusterSurvey* previous);
 Expected<GroupSurveys> survey_groups(client::Admin& admin, const ClusterSurvey& cluster);
 GroupProgress survey_group(client::Admin& admin, const ClusterSurvey& cluster, const std::string& id);
+// Sends a small request to each broker that was up in `last`, which may be null. It fails if no broker responds.
+Expected<BrokerProbe> probe_brokers(client::Admin& admin, const ClusterSurvey* last);
 
 }  // namespace pelton::cli::console

@@ -7,10 +7,15 @@ import { count } from "./status/format.js";
 import { showTotals, views } from "./views.js";
 
 const POLL_MS = 2000;
+const PROBE_MS = 700;
+const PROBE_TIMEOUT_MS = 2200; // pelton-cli itself waits 1.5 s for the brokers.
 
 const main = document.getElementById("view");
 let session = null;
 let parts = [];
+// These are the last results of poll() and probe(). Each has the field `failure` if its request has failed.
+let overview = null;
+let probed = { silent: [] };
 
 function showHealth(label, tone, problems) {
   const health = document.getElementById("health");
@@ -21,11 +26,12 @@ function showHealth(label, tone, problems) {
   update(document.getElementById("notices"), ...(lines.length > 0 ? [banner] : []));
 }
 
-function showOverview(overview) {
+function showOverview() {
   const unhealthy = Object.entries(overview.health).filter(([state, number]) => state !== "healthy" && number > 0);
   const sentence = ([state, number]) =>
     `${count(number)} ${number === 1 ? "partition is" : "partitions are"} ${state}.`;
-  const problems = [...overview.problems, ...unhealthy.map(sentence)];
+  const silent = probed.silent.map((id) => `Broker ${id} does not respond.`);
+  const problems = [...silent, ...overview.problems, ...unhealthy.map(sentence)];
   const degraded =
     overview.no_active_controller ||
     overview.severe_problem ||
@@ -38,6 +44,14 @@ function showOverview(overview) {
   showTotals(overview);
 }
 
+function showState() {
+  const failure = probed.failure ?? overview?.failure;
+  main.classList.toggle("stale", Boolean(failure));
+  if (failure) showHealth("Unavailable", "error", [failure]);
+  else if (overview) showOverview();
+  else showHealth("Connecting", "", []);
+}
+
 async function poll() {
   try {
     const current = await request("session");
@@ -45,12 +59,23 @@ async function poll() {
       session = current;
       openView();
     }
-    showOverview(await request("overview"));
-    main.classList.remove("stale");
+    overview = await request("overview");
   } catch (error) {
-    showHealth("Unavailable", "error", [explain(error)]);
-    main.classList.add("stale");
+    overview = { failure: explain(error) };
   }
+  showState();
+}
+
+async function probe() {
+  try {
+    const result = await request("probe", {}, AbortSignal.timeout(PROBE_TIMEOUT_MS));
+    // pelton-cli does not probe a broker that it knows to be down. The notice stays until the overview has that news.
+    const overviewLags = result.probed < overview?.brokers_up;
+    if (!overviewLags) probed = result;
+  } catch (error) {
+    probed = { failure: explain(error) };
+  }
+  showState();
 }
 
 function openView() {
@@ -70,3 +95,4 @@ function openView() {
 addEventListener("hashchange", openView);
 adoptToken();
 repeat(poll, POLL_MS);
+repeat(probe, PROBE_MS);

@@ -35,6 +35,8 @@ export async function request(route, parameters, signal) {
 }
 
 export function explain(error) {
+  // Requests that wait for a silent cluster can occupy all of the browser's connections to pelton-cli.
+  if (error.name === "TimeoutError") return "The cluster or pelton-cli does not respond.";
   if (!(error instanceof ApiError)) return "pelton-cli does not respond.";
   return `${error.message.charAt(0).toUpperCase()}${error.message.slice(1)}.`;
 }
