@@ -2,7 +2,9 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <chrono>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -13,8 +15,11 @@
 #include "tools/cli/base/format.h"
 #include "tools/cli/base/results.h"
 #include "tools/cli/base/terminal.h"
+#include "tools/cli/base/times.h"
 #include "tools/cli/connection/clients.h"
+#include "tools/cli/operations/cluster_format.h"
 #include "tools/cli/operations/group_reader.h"
+#include "tools/cli/operations/lag_timer.h"
 #include "tools/cli/operations/topic_selection.h"
 
 namespace pelton::cli {
@@ -22,6 +27,30 @@ namespace {
 
 std::string number_or(std::optional<int64_t> number, const char* absent) {
   return number ? std::to_string(*number) : absent;
+}
+
+using TableRow = std::vector<std::string>;
+
+// Returns the cells before and after the columns of the backlog, with those in between.
+TableRow around(TableRow row, const TableRow& backlog, const TableRow& after = {}) {
+  row.insert(row.end(), backlog.begin(), backlog.end());
+  row.insert(row.end(), after.begin(), after.end());
+  return row;
+}
+
+TableRow backlog_heading() { return {"LAG", "LOST", "AGE", "EXPIRES-IN"}; }
+
+TableRow backlog_cells(const Backlog& backlog) {
+  auto time = [](std::optional<int64_t> ms) {
+    return !ms ? "" : *ms == kNeverExpires ? "never" : format_duration(*ms);
+  };
+  return {number_or(backlog.lag, ""), number_or(backlog.lost, ""), time(backlog.age_ms), time(backlog.expires_in_ms)};
+}
+
+// The lag in offsets needs fewer permissions, so an error here is only a warning.
+void add_lag_times(const Clients& clients, client::Admin& admin, std::span<GroupProgress> groups) {
+  if (Error error = LagTimer(clients, std::chrono::seconds(5)).read(admin, groups))
+    report("warning: some ages or expiries are unknown: " + error.message());
 }
 
 std::string group_json(const client::GroupDescription& group, const GroupLags& lags) {
@@ -37,8 +66,8 @@ std::string group_json(const client::GroupDescription& group, const GroupLags& l
     object.bytes("topic", partition.topic)
         .integer("partition", partition.partition)
         .raw(is_share_group(group) ? "start_offset" : "current_offset", number_or(state.committed, "null"))
-        .raw("log_end_offset", number_or(state.end, "null"))
-        .raw("lag", number_or(state.lag, "null"));
+        .raw("log_end_offset", number_or(state.end, "null"));
+    object = with_backlog(std::move(object), state);
     std::vector<std::string> ids;
     ids.reserve(state.members.size());
     for (size_t index : state.members) ids.push_back(json_bytes(group.members[index].id));
@@ -59,11 +88,16 @@ std::string group_json(const client::GroupDescription& group, const GroupLags& l
       .line();
 }
 
+TableRow offset_cells(const client::TopicPartition& partition, const PartitionLag& state) {
+  return {partition.topic, std::to_string(partition.partition), number_or(state.committed, ""),
+          number_or(state.end, "")};
+}
+
 std::string share_tables(const client::GroupDescription& group, const GroupLags& lags) {
-  TableRows rows = {{"TOPIC", "PARTITION", "START-OFFSET", "LOG-END-OFFSET", "LAG", "MEMBERS"}};
+  TableRows rows = {around({"TOPIC", "PARTITION", "START-OFFSET", "LOG-END-OFFSET"}, backlog_heading(), {"MEMBERS"})};
   for (const auto& [partition, state] : lags) {
-    rows.push_back({partition.topic, std::to_string(partition.partition), number_or(state.committed, ""),
-                    number_or(state.end, ""), number_or(state.lag, ""), std::to_string(state.members.size())});
+    rows.push_back(
+        around(offset_cells(partition, state), backlog_cells(state), {std::to_string(state.members.size())}));
   }
   if (group.members.empty()) return table(rows);
   TableRows members = {{"CONSUMER-ID", "HOST", "CLIENT-ID", "PARTITIONS"}};
@@ -74,13 +108,13 @@ std::string share_tables(const client::GroupDescription& group, const GroupLags&
 }
 
 std::string offset_table(const client::GroupDescription& group, const GroupLags& lags) {
-  TableRows rows = {
-      {"TOPIC", "PARTITION", "CURRENT-OFFSET", "LOG-END-OFFSET", "LAG", "CONSUMER-ID", "HOST", "CLIENT-ID"}};
+  TableRows rows = {around({"TOPIC", "PARTITION", "CURRENT-OFFSET", "LOG-END-OFFSET"}, backlog_heading(),
+                           {"CONSUMER-ID", "HOST", "CLIENT-ID"})};
   const client::GroupMember no_member;
   for (const auto& [partition, state] : lags) {
     const client::GroupMember& member = state.members.empty() ? no_member : group.members[state.members.back()];
-    rows.push_back({partition.topic, std::to_string(partition.partition), number_or(state.committed, ""),
-                    number_or(state.end, ""), number_or(state.lag, ""), member.id, member.host, member.client_id});
+    rows.push_back(
+        around(offset_cells(partition, state), backlog_cells(state), {member.id, member.host, member.client_id}));
   }
   return table(rows);
 }
@@ -113,22 +147,31 @@ Error run_group_list(Arguments& arguments) {
   std::ranges::sort(*groups, {}, &client::GroupListing::id);
   auto details = clients.admin_with_timeout();
   if (!details) return details.error();
-  ResultTable rows{"group", "type", "state", "lag"};
-  for (const GroupProgress& progress : read_listed_groups(*details, *groups)) {
+  std::vector<GroupProgress> listed = read_listed_groups(*details, *groups);
+  add_lag_times(clients, *details, listed);
+  TableRows rows = {around({"GROUP", "TYPE", "STATE"}, backlog_heading())};
+  std::string json;
+  for (const GroupProgress& progress : listed) {
     const client::GroupDescription& group = progress.description;
-    rows.add({group.id, group.type, group.state, progress.total_lag().value_or(-1)});
+    const Backlog total = progress.total();
+    rows.push_back(around({group.id, group.type, group.state}, backlog_cells(total)));
+    json +=
+        with_backlog(JsonObject().bytes("group", group.id).bytes("type", group.type).bytes("state", group.state), total)
+            .line();
   }
-  return rows.print(arguments);
+  return print(arguments.has("--json") ? json : table(std::move(rows)));
 }
 
 Error run_group_describe(Arguments& arguments) {
   std::string id = arguments.required_text("--group");
-  auto admin = Clients(arguments).admin();
+  Clients clients(arguments);
+  auto admin = clients.admin();
   if (!admin) return admin.error();
   GroupProgress group;
   group.description.id = id;
   if (Error error = read_members_and_progress(*admin, group)) return error;
   if (Error error = read_lag(*admin, {&group, 1})) return error;
+  add_lag_times(clients, *admin, {&group, 1});
   return print(arguments.has("--json") ? group_json(group.description, group.partitions)
                                        : group_text(group.description, group.partitions));
 }

@@ -1,5 +1,7 @@
 #include "tools/cli/base/times.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <chrono>
 #include <ctime>
@@ -63,6 +65,13 @@ std::optional<int64_t> parse_duration(std::string_view text) {
   const std::optional<int64_t> duration = parse_java_duration_ms(text);
   // The bound keeps the callers' arithmetic from overflowing.
   return duration && *duration <= INT64_MAX / 2 ? duration : parse_short_duration(text);
+}
+
+std::string format_duration(int64_t milliseconds) {
+  const int64_t seconds = milliseconds / 1000, minutes = seconds / 60, hours = minutes / 60;
+  if (hours >= 24) return fmt::format("{}d{}h", hours / 24, hours % 24);
+  if (hours > 0) return fmt::format("{}h{}m", hours, minutes % 60);
+  return minutes > 0 ? fmt::format("{}m{}s", minutes, seconds % 60) : fmt::format("{}s", seconds);
 }
 
 std::string format_time(int64_t milliseconds) {

@@ -28,7 +28,7 @@ std::string known(Number number) {
 
 std::string known(std::optional<int64_t> number) { return number ? fmt::to_string(*number) : "null"; }
 
-double lag_rank(std::optional<int64_t> lag) { return static_cast<double>(lag.value_or(INT64_MIN)); }
+double rank_of(std::optional<int64_t> value) { return static_cast<double>(value.value_or(INT64_MIN)); }
 
 // Collects the rows of a table, and encodes only those of the requested page.
 class Listing {
@@ -44,6 +44,13 @@ class Listing {
   // `ranks` has a number for each order. The highest comes first, and equal rows keep their order.
   void add(std::string_view name, std::initializer_list<double> ranks, std::function<JsonObject()> encode) {
     if (filter_.matches(name)) rows_.emplace(order_ < ranks.size() ? -ranks.begin()[order_] : 0, std::move(encode));
+  }
+
+  static std::vector<std::string_view> backlog_orders() { return {"lag", "lost", "age_ms", "expires_in_ms"}; }
+  // The listing must have backlog_orders(). The earliest expiry comes first.
+  void add_backlog(std::string_view name, const Backlog& backlog, std::function<JsonObject()> encode) {
+    const double urgency = -static_cast<double>(backlog.expires_in_ms.value_or(kNeverExpires));
+    add(name, {rank_of(backlog.lag), rank_of(backlog.lost), rank_of(backlog.age_ms), urgency}, std::move(encode));
   }
 
   std::string page(JsonObject body = {}) const {
@@ -132,14 +139,15 @@ JsonObject surveyed_partition_json(const PartitionState& partition, const Cluste
       .raw("bytes", known(number_of(survey.sizes, partition.id)));
 }
 
-JsonObject group_json(const GroupProgress& group, std::optional<int64_t> lag) {
-  return JsonObject()
-      .bytes("name", group.description.id)
-      .bytes("type", group.description.type)
-      .bytes("state", group.description.state)
-      .raw("members", group.error ? "null" : known(group.description.members.size()))
-      .raw("lag", known(lag))
-      .bytes("problem", group.error.message());
+JsonObject group_json(const GroupProgress& group, const Backlog& backlog) {
+  return with_backlog(JsonObject()
+                          .bytes("name", group.description.id)
+                          .bytes("type", group.description.type)
+                          .bytes("state", group.description.state)
+                          .raw("members", group.error ? "null" : known(group.description.members.size()))
+                          .bytes("problem", group.error.message())
+                          .bytes("times_problem", group.times_error.message()),
+                      backlog);
 }
 
 JsonObject member_json(const client::GroupMember& member) {
@@ -311,7 +319,7 @@ Body config_route(Backend& backend, Query& query) {
 
 // With the parameter `topic`, the route lists the groups of that topic with their lag in it.
 Body groups_route(Backend& backend, Query& query) {
-  Listing listing(query, {"lag"});
+  Listing listing(query, Listing::backlog_orders());
   const auto topic = query.text("topic");
   if (Error error = query.check()) return error;
   const auto groups = backend.groups.get();
@@ -320,8 +328,8 @@ Body groups_route(Backend& backend, Query& query) {
   for (const GroupProgress& group : **groups) {
     const bool listed =
         !topic || std::ranges::any_of(group.partitions, [&](const auto& each) { return each.first.topic == *topic; });
-    const std::optional<int64_t> lag = group.total_lag(topic);
-    if (listed) listing.add(group.description.id, {lag_rank(lag)}, [&group, lag] { return group_json(group, lag); });
+    const Backlog total = group.total(topic);
+    if (listed) listing.add_backlog(group.description.id, total, [&group, total] { return group_json(group, total); });
     incomplete |= !listed && group.error.retriable();
   }
   return listing.page(JsonObject().boolean("incomplete", incomplete));
@@ -338,21 +346,20 @@ Body members_route(Backend& backend, Query& query) {
 }
 
 Body offsets_route(Backend& backend, Query& query) {
-  Listing listing(query, {"lag"});
+  Listing listing(query, Listing::backlog_orders());
   const std::string id = query.required_text("group");
   const auto cached = checked_survey(backend, query);
   if (!cached) return cached.error();
   const GroupProgress group = survey_group(backend.admin, **cached, id);
   if (group.error) return group.error;
   for (const auto& each : group.partitions) {
-    listing.add(each.first.topic, {lag_rank(each.second.lag)}, [&] {
-      return partition_object(each.first)
-          .raw("committed", known(each.second.committed))
-          .raw("end", known(each.second.end))
-          .raw("lag", known(each.second.lag));
+    listing.add_backlog(each.first.topic, each.second, [&] {
+      JsonObject object = partition_object(each.first);
+      object.raw("committed", known(each.second.committed)).raw("end", known(each.second.end));
+      return with_backlog(std::move(object), each.second);
     });
   }
-  return listing.page(group_json(group, group.total_lag()));
+  return listing.page(group_json(group, group.total()));
 }
 
 }  // namespace pelton::cli::console

@@ -52,6 +52,14 @@ JsonObject partition_object(const client::TopicPartition& partition) {
   return JsonObject().bytes("topic", partition.topic).integer("partition", partition.partition);
 }
 
+JsonObject with_backlog(JsonObject object, const Backlog& backlog) {
+  auto known = [](std::optional<int64_t> number) { return number ? std::to_string(*number) : "null"; };
+  return object.raw("lag", known(backlog.lag))
+      .raw("lost", known(backlog.lost))
+      .raw("age_ms", known(backlog.age_ms))
+      .raw("expires_in_ms", known(backlog.expires_in_ms == kNeverExpires ? -1 : backlog.expires_in_ms));
+}
+
 std::string short_table(TableRows rows) {
   constexpr size_t kMaxLines = 51;
   if (rows.size() <= 1) return {};

@@ -9,6 +9,7 @@
 
 #include "tools/cli/base/format.h"
 #include "tools/cli/rules/cluster_state.h"
+#include "tools/cli/rules/group_lag.h"
 
 namespace pelton::cli {
 
@@ -26,6 +27,9 @@ std::string partition_label(const client::TopicPartition& partition);
 std::string partition_argument(const client::TopicPartition& partition);
 // Returns an object with the fields topic and partition.
 JsonObject partition_object(const client::TopicPartition& partition);
+
+// Adds the fields lag, lost, age_ms and expires_in_ms. Each is null if it is unknown, and the last is -1 for never.
+JsonObject with_backlog(JsonObject object, const Backlog& backlog);
 
 // Shows the heading and at most 50 rows. It returns nothing if there is only the heading.
 std::string short_table(TableRows rows);

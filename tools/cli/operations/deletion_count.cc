@@ -7,12 +7,10 @@
 #include <vector>
 
 #include "tools/cli/operations/cluster_format.h"
+#include "tools/cli/operations/leader_sizes.h"
 
 namespace pelton::cli {
 namespace {
-
-using PartitionsByLeader = std::map<int32_t, std::vector<client::TopicPartition>>;
-using ReplicaSizes = std::map<client::TopicPartition, client::TieredReplica>;
 
 // Returns the first offset that is young enough to stay. A partition without such a record is omitted.
 client::Expected<std::map<client::TopicPartition, int64_t>> first_kept_offsets(
@@ -23,19 +21,9 @@ client::Expected<std::map<client::TopicPartition, int64_t>> first_kept_offsets(
   return admin.offsets_for_time(partitions, std::max<int64_t>(soon_ms - max_age_ms, 0));
 }
 
-client::Expected<ReplicaSizes> read_leader_sizes(client::Admin& admin, const PartitionsByLeader& by_leader) {
-  ReplicaSizes sizes;
-  for (const auto& [leader, partitions] : by_leader) {
-    auto reported = admin.describe_tiering(leader, partitions);
-    if (!reported) return reported.error();
-    sizes.merge(*reported);
-  }
-  return sizes;
-}
-
 // Returns the fraction of a partition's bytes that the new rules leave no room for.
 double excess_fraction(const client::TieredReplica& size, const NewDeletion& deletion) {
-  const int64_t total = std::max(size.local_bytes, size.remote_bytes + std::max<int64_t>(size.local_only_bytes, 0));
+  const int64_t total = stored_bytes(size);
   const int64_t kept = std::min(deletion.max_bytes.value_or(total), deletion.drops_remote ? size.local_bytes : total);
   return total > kept ? static_cast<double>(total - kept) / static_cast<double>(total) : 0;
 }

@@ -4,6 +4,7 @@ cli_operations_sources = files(
   'deletion_count.cc',
   'deletion_warnings.cc',
   'group_reader.cc',
+  'lag_timer.cc',
   'load_report.cc',
   'load_sampler.cc',
   'offset_reset.cc',

@@ -60,6 +60,10 @@ def _await_progress(context, tool, group, start_offset, lag):
         expect_equal(row["start_offset"], start_offset, "the start offset")
 
 
+def _listed_groups(tool):
+    return [(row["group"], row["type"], row["state"], row["lag"]) for row in tool.json("group list")]
+
+
 @case()
 def acknowledgements(context):
     """Only released records and those of a closed consumer are delivered again."""
@@ -150,7 +154,7 @@ def consume_command(context):
         expect_equal(child.wait(60), 0, "the exit code after Ctrl-C")
     _await_progress(context, tool, group, 8, 0)
     expect(
-        {"group": group, "type": "share", "state": "Empty", "lag": 0} in tool.json("group list"),
+        (group, "share", "Empty", 0) in _listed_groups(tool),
         "the group is not listed",
     )
 
@@ -220,7 +224,7 @@ def streams_group(context):
     tool.run(f"group reset-offsets {group} --topic {topic.name} --to-offset 2 --execute")
     expect_equal([row["lag"] for row in tool.json(f"group describe {group}")[0]["partitions"]], [3], "lag")
     expect(
-        {"group": group, "type": "streams", "state": "Empty", "lag": 3} in tool.json("group list"),
+        (group, "streams", "Empty", 3) in _listed_groups(tool),
         "the group is not listed",
     )
     tool.run(f"group delete {group}")

@@ -6,7 +6,7 @@ import { RecordBrowser } from "./records.js";
 import { request } from "./request.js";
 import { repeat } from "./status/api.js";
 import { badge, element, link, muted, tile, update, visible, withDetail } from "./status/dom.js";
-import { UNKNOWN, bytes, count, ranges, rate } from "./status/format.js";
+import { UNKNOWN, bytes, count, duration, ranges, rate } from "./status/format.js";
 import { name, number, table, text } from "./tables.js";
 
 const HEALTH_TONES = { healthy: "ok", "under-replicated": "warning" };
@@ -27,6 +27,15 @@ const REPLICATION_COLUMNS = [
   { title: "Leader", cell: (item) => item.leader ?? UNKNOWN },
   { title: "Replicas", cell: (item) => item.replicas.join(", ") },
   { title: "In sync", cell: (item) => item.isr.join(", ") || UNKNOWN },
+];
+
+const expiry = (ms) => (ms === -1 ? "never" : duration(ms));
+const lost = (item) => (item.lost > 0 ? badge(count(item.lost), "error") : count(item.lost));
+const BACKLOG_COLUMNS = [
+  sorted("Lag", "lag"),
+  { title: "Lost", class: "number", cell: lost, sort: "lost" },
+  sorted("Age", "age_ms", duration),
+  sorted("Expires in", "expires_in_ms", expiry),
 ];
 
 const totals = element("div", { class: "tiles" });
@@ -107,7 +116,7 @@ function groupTable(topic = null) {
     { title: "State", cell: state },
     { title: "Type", cell: (group) => group.type || "classic" },
     number("Members", "members"),
-    sorted("Lag", "lag"),
+    ...BACKLOG_COLUMNS,
   ]);
 }
 
@@ -184,7 +193,14 @@ function groupView(group, writable) {
     reset.hidden = false;
     firstTopic = page.items[0]?.topic ?? "";
     const facts = { State: page.state, Type: page.type, Members: count(page.members), Lag: count(page.lag) };
-    update(summary, ...Object.entries(facts).map(([label, value]) => tile(label, value, null)));
+    const note = (value, meaning) => (value === null && page.times_problem ? visible(page.times_problem) : meaning);
+    update(
+      summary,
+      ...Object.entries(facts).map(([label, value]) => tile(label, value, null)),
+      tile("Lost", count(page.lost), "offsets deleted unread"),
+      tile("Age", duration(page.age_ms), note(page.age_ms, "of the oldest unread record")),
+      tile("Expires in", expiry(page.expires_in_ms), note(page.expires_in_ms, "until retention takes it")),
+    );
   }
   const nextRecord = ({ topic, partition, committed: offset }) =>
     offset === null ? UNKNOWN : link(count(offset), "topics", { name: topic, partition, from: "offset", offset });
@@ -202,7 +218,7 @@ function groupView(group, writable) {
       number("Partition", "partition"),
       { title: "Group offset", class: "number", cell: nextRecord },
       number("End offset", "end"),
-      sorted("Lag", "lag"),
+      ...BACKLOG_COLUMNS,
     ]),
   ];
 }

@@ -1,0 +1,166 @@
+#include "tools/cli/operations/lag_timer.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <string>
+#include <vector>
+
+#include "tools/cli/base/terminal.h"
+#include "tools/cli/operations/cluster_format.h"
+#include "tools/cli/operations/leader_sizes.h"
+
+namespace pelton::cli {
+namespace {
+
+// A topic of the same name, or a new permission, is noticed after this time.
+constexpr std::chrono::seconds kTimestampLifetime{30};
+
+using Retentions = std::map<client::TopicPartition, Retention>;
+
+// A size stays unknown if the user may not describe the cluster, or if Apache Kafka has tiered the partition.
+void add_stored_sizes(client::Admin& admin, const client::SettingsByTopic& settings, Retentions& retentions) {
+  if (std::ranges::none_of(retentions, [](const auto& entry) { return entry.second.bytes >= 0; })) return;
+  const auto topics = admin.list_topics();
+  if (!topics) return;
+  PartitionsByLeader by_leader;
+  for (const client::TopicDescription& topic : *topics) {
+    for (const client::PartitionInfo& info : topic.partitions) {
+      const auto found = retentions.find({topic.name, info.partition});
+      if (found != retentions.end() && found->second.bytes >= 0 && info.leader >= 0)
+        by_leader[info.leader].push_back(found->first);
+    }
+  }
+  const auto sizes = read_leader_sizes(admin, by_leader);
+  if (!sizes) return;
+  for (auto& [id, retention] : retentions) {
+    const auto size = sizes->find(id);
+    if (size == sizes->end()) continue;
+    const auto& values = settings.at(id.topic);
+    const bool tiered = values.contains("remote.storage.enable") && values.at("remote.storage.enable") == "true";
+    if (!tiered || size->second.remote_bytes >= 0) retention.stored_bytes = stored_bytes(size->second);
+  }
+}
+
+Expected<Retentions> read_retentions(client::Admin& admin, const std::set<client::TopicPartition>& partitions) {
+  std::vector<std::string> topics;
+  for (const client::TopicPartition& id : partitions) {
+    if (topics.empty() || topics.back() != id.topic) topics.push_back(id.topic);
+  }
+  auto settings =
+      admin.topic_settings(topics, {"cleanup.policy", "retention.ms", "retention.bytes", "remote.storage.enable"});
+  if (!settings) return explain_denial(settings.error(), "DescribeConfigs on the topics");
+  Retentions retentions;
+  for (const client::TopicPartition& id : partitions) {
+    const auto found = settings->find(id.topic);
+    if (found == settings->end()) continue;
+    Retention& retention = retentions[id];
+    if (!found->second["cleanup.policy"].contains("delete")) continue;
+    retention.ms = parse_integer(found->second["retention.ms"]).value_or(-1);
+    retention.bytes = parse_integer(found->second["retention.bytes"]).value_or(-1);
+  }
+  add_stored_sizes(admin, *settings, retentions);
+  return retentions;
+}
+
+}  // namespace
+
+LagTimer::LagTimer(Clients clients, std::chrono::milliseconds patience)
+    : clients_(std::move(clients)), patience_(patience) {
+  clients_.set("allow.auto.create.topics", "false");
+  clients_.set("auto.offset.reset", "earliest");
+  clients_.set("enable.partition.eof", "true");
+  clients_.set("isolation.level", "read_uncommitted");
+  clients_.set("fetch.max.wait.ms", "10");
+  clients_.set("max.partition.fetch.bytes", "32768");
+}
+
+Error LagTimer::read(client::Admin& admin, std::span<GroupProgress> groups) {
+  const std::lock_guard lock(mutex_);
+  std::erase_if(found_, [now = Clock::now()](const auto& entry) { return entry.second.valid_until < now; });
+  Wanted wanted;
+  std::set<client::TopicPartition> lagging;
+  for (const GroupProgress& group : groups) {
+    for (const auto& [id, state] : group.partitions) {
+      const std::optional<int64_t> offset = state.first_unread();
+      if (offset) lagging.insert(id);
+      if (offset && !found_.contains({id, *offset})) wanted[id].insert(*offset);
+    }
+  }
+  if (lagging.empty()) return {};
+  Error failure = fetch(std::move(wanted));
+  const auto retentions = read_retentions(admin, lagging);
+  const int64_t now_ms = std::chrono::system_clock::now().time_since_epoch() / std::chrono::milliseconds(1);
+  for (GroupProgress& group : groups) {
+    for (auto& [id, state] : group.partitions) {
+      const auto found = found_.find({id, state.first_unread().value_or(-1)});
+      if (found == found_.end()) continue;
+      const auto& timestamp = found->second.timestamp;
+      if (!timestamp) {
+        failure = explain_denial(timestamp.error(), "Read on the topics");
+        continue;
+      }
+      const bool is_known = retentions && retentions->contains(id);
+      state.set_times(*timestamp, now_ms, is_known ? &retentions->at(id) : nullptr);
+    }
+  }
+  return failure ? failure : retentions.error();
+}
+
+void LagTimer::settle(Wanted& wanted, const client::TopicPartition& partition, int64_t last, const Found& found) {
+  const auto entry = wanted.find(partition);
+  if (entry == wanted.end()) return;
+  for (std::set<int64_t>& offsets = entry->second; !offsets.empty() && *offsets.begin() <= last;) {
+    found_.insert_or_assign({partition, offsets.extract(offsets.begin()).value()}, found);
+  }
+}
+
+// Each partition is read at its wanted offsets in ascending order, so one batch can serve several groups.
+Error LagTimer::fetch(Wanted wanted) {
+  if (wanted.empty()) return {};
+  if (!consumer_) {
+    auto created = clients_.consumer();
+    if (!created) return created.error();
+    consumer_ = std::move(*created);
+  }
+  client::Consumer::Partitions moved;
+  for (const auto& entry : wanted) moved.push_back(entry.first);
+  Error error = consumer_->assign(moved);
+  for (const auto deadline = Clock::now() + patience_; !error;) {
+    for (const client::TopicPartition& id : std::exchange(moved, {})) {
+      const auto entry = wanted.find(id);
+      if (entry == wanted.end() || error) continue;
+      error = entry->second.empty() ? consumer_->pause({id}) : consumer_->seek(id, *entry->second.begin());
+      if (entry->second.empty()) wanted.erase(entry);
+    }
+    if (wanted.empty() || error) break;
+    if (Clock::now() > deadline || interrupted()) {
+      error = {ErrorCode::kTimedOut,
+               fmt::format("records of {}, such as {}, did not arrive in time", count_text(wanted.size(), "partition"),
+                           partition_label(wanted.begin()->first))};
+      break;
+    }
+    std::optional<client::TopicPartition> failed;
+    const auto records = consumer_->poll(kWaitSlice, failed);
+    const auto valid_until = Clock::now() + kTimestampLifetime;
+    if (records) {
+      for (const client::ConsumerRecord& record : *records) {
+        const client::TopicPartition id{std::string(record.topic), record.partition};
+        settle(wanted, id, record.offset, {std::optional(record.timestamp), valid_until});
+        if (moved.empty() || moved.back() != id) moved.push_back(id);
+      }
+    } else if (!failed) {
+      error = records.error();
+    } else {
+      // A record can follow the markers at any time, so that finding is not kept.
+      const bool at_end = records.error().code() == ErrorCode::kPartitionEof;
+      settle(wanted, *failed, INT64_MAX,
+             at_end ? Found{std::optional<int64_t>(), Clock::now()} : Found{records.error(), valid_until});
+      moved.push_back(*failed);
+    }
+  }
+  const Error closing = consumer_->unsubscribe();
+  return error ? explain_denial(error, "Read on the topics") : closing;
+}
+
+}  // namespace pelton::cli
