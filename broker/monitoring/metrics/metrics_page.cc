@@ -143,6 +143,8 @@ void write_certificates(MetricText& out, Shards shards) {
   per_listener([](const auto& each) { return each.loaded_s; });
   out.counter("pelton_tls_reload_failures_total", "Failed reloads of the listener's TLS files or settings.");
   per_listener([](const auto& each) { return each.failures; });
+  out.gauge("pelton_tls_reload_rejected", "1 while the listener rejects its present TLS files or settings.");
+  per_listener([](const auto& each) { return int64_t{each.rejection.empty() ? 0 : 1}; });
 }
 
 void write_security(MetricText& out, Shards shards) {
@@ -306,22 +308,7 @@ ReadableRanges current_ranges(Shards shards) {
   return ranges;
 }
 
-void write_groups(MetricText& out, Shards shards, const ReadableRanges& ranges) {
-  auto per_offset = [&](auto&& value) {
-    for (const ShardSample* shard : shards) {
-      for (const auto& [group, offsets] : shard->groups.offsets) {
-        for (const OffsetSample& each : offsets) {
-          const std::optional<int64_t> number = value(each);
-          if (!number) continue;
-          out.sample({{"group", group.name},
-                      {"consumergroup", group.name},
-                      {"topic", each.topic},
-                      {"partition", fmt::format_int(each.partition).c_str()}},
-                     *number);
-        }
-      }
-    }
-  };
+void write_groups(MetricText& out, Shards shards) {
   out.gauge("kafka_groups", "Groups coordinated by the shard, including empty groups.");
   per_shard(out, shards, [](const ShardSample& s) { return s.groups.count; });
   out.gauge("pelton_group_memory_bytes", "Memory used by group members and committed offsets.");
@@ -331,18 +318,6 @@ void write_groups(MetricText& out, Shards shards, const ReadableRanges& ranges) 
   out.counter("pelton_group_requests_turned_away_total",
               "Group requests rejected because the group memory limit was reached.");
   per_shard(out, shards, [](const ShardSample& s) { return s.group_requests_turned_away; });
-  out.gauge("kafka_consumergroup_current_offset", "The committed offset of a group in a partition.");
-  per_offset([](const OffsetSample& each) -> std::optional<int64_t> { return each.offset; });
-  out.gauge("kafka_consumergroup_lag",
-            "Records between the group's committed offset and the partition's high watermark.");
-  per_offset([&](const OffsetSample& each) -> std::optional<int64_t> {
-    auto range = ranges.find({each.topic, each.partition});
-    if (range == ranges.end() || !each.offset) return std::nullopt;
-    return range->second.lag_of(*each.offset);
-  });
-  out.gauge("pelton_consumergroup_uncommitted",
-            "1 for a partition that a member of the group has, and for which the group has no committed offset.");
-  per_offset([](const OffsetSample& each) { return each.offset ? std::nullopt : std::optional(1); });
   out.gauge("pelton_metrics_left_out",
             "Partitions, committed offsets and share partitions omitted from this scrape because of its size limits.");
   per_shard(out, shards, [](const ShardSample& s) { return s.left_out + s.groups.left_out; });
@@ -432,7 +407,8 @@ void write_process(MetricText& out, const ProcessFacts& facts) {
 
 }  // namespace
 
-std::string metrics_page(Shards shards, const ProcessFacts& facts, std::span<const DiskSample> disks) {
+std::string metrics_page(Shards shards, const ProcessFacts& facts, EndHistories& histories,
+                         std::span<const DiskSample> disks) {
   MetricText out;
   write_process(out, facts);
   write_requests(out, shards);
@@ -450,9 +426,9 @@ std::string metrics_page(Shards shards, const ProcessFacts& facts, std::span<con
   write_remote_metrics(out, shards);
   write_cluster_metrics(out, shards);
   write_group_counts(out, shards);
-  const ReadableRanges ranges = current_ranges(shards);
-  write_groups(out, shards, ranges);
-  write_share_metrics(out, shards, ranges);
+  write_groups(out, shards);
+  write_lag_metrics(out, shards, histories);
+  write_share_metrics(out, shards, current_ranges(shards));
   write_transactions(out, shards);
   write_memory_fills(out, shards);
   return out.take();

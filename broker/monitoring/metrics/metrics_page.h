@@ -1,5 +1,5 @@
 // The page that a scrape gets, made of the samples of all shards and of what the kernel tells about the
-// process. Pure but for reading /proc; run on a helper thread.
+// process. It reads /proc and updates the histories, and runs on a worker thread.
 //
 // What has Apache Kafka's meaning is named kafka_..., what only this broker has pelton_..., what every
 // process has process_...
@@ -10,6 +10,7 @@
 #include <string>
 
 #include "broker/monitoring/metrics/disk_sampler.h"
+#include "broker/monitoring/metrics/lag_metrics.h"
 #include "broker/monitoring/metrics/shard_sample.h"
 
 namespace pelton::broker {
@@ -22,6 +23,6 @@ struct ProcessFacts {
 };
 
 std::string metrics_page(std::span<const ShardSample* const> shards, const ProcessFacts& facts,
-                         std::span<const DiskSample> disks = {});
+                         EndHistories& histories, std::span<const DiskSample> disks = {});
 
 }  // namespace pelton::broker

@@ -51,7 +51,7 @@ void Scrape::render(HelperContext&) { write_text(); }
 void Scrape::write_text() {
   std::vector<const ShardSample*> samples;
   for (const ShardSampler& sampler : samplers_) samples.push_back(&sampler.sample());
-  text_ = metrics_page(samples, facts_, disks_);
+  text_ = metrics_page(samples, facts_, histories_, disks_);
   samplers_.clear();  // Freeing tens of thousands of names would stall the shard too.
 }
 

@@ -44,6 +44,7 @@ class Scrape {
   size_t away_ = 0;  // It counts the visits and the disk measurement.
   DiskSampler disk_sampler_;
   std::vector<DiskSample> disks_;
+  EndHistories histories_;  // Only write_text() uses them.
   std::string text_;
   HelperJob job_;
 };

@@ -25,6 +25,7 @@ namespace pelton::broker {
 namespace {
 
 constexpr size_t kPartitionSampleCost = 2;
+constexpr size_t kSegmentsPerUnit = 4;
 
 }  // namespace
 
@@ -164,11 +165,11 @@ bool ShardSampler::take_transactions(BrokerShard& here, WorkStep& step) {
 }
 
 bool ShardSampler::take_partitions(BrokerShard& here, WorkStep& step) {
-  partitions_.step(here, step, kPartitionSampleCost, [&](Partition& partition) { take_partition(here, partition); });
+  partitions_.step(here, step, kPartitionSampleCost, [&](Partition& each) { take_partition(here, each, step); });
   return partitions_.finished();
 }
 
-void ShardSampler::take_partition(const BrokerShard& here, Partition& partition) {
+void ShardSampler::take_partition(const BrokerShard& here, Partition& partition, WorkStep& step) {
   sample_.led.add(partition, here.shard.loop().now_ns());
   here.services->followers.add_status(partition, sample_.followed);
   const storage::Log& log = partition.log();
@@ -198,7 +199,12 @@ void ShardSampler::take_partition(const BrokerShard& here, Partition& partition)
                                 .records_end = std::min(log.records_end(), partition.high_watermark().offset),
                                 .bytes = log.size_bytes(),
                                 .leads = partition.is_leader(),
-                                .current = has_current_offsets(here, partition)});
+                                .current = has_current_offsets(here, partition),
+                                .topic_id = partition.topic_id(),
+                                .monotonic_ms = static_cast<int64_t>(here.shard.loop().now_ns() / 1'000'000),
+                                .wall_ms = here.shard.loop().wall_ms(),
+                                .outline = LogOutline::of(here, partition)});
+  step.add_cost(sample_.partitions.back().outline.segments.size() / kSegmentsPerUnit);
 }
 
 bool ShardSampler::take_share_partitions(BrokerShard& here, WorkStep& step) {

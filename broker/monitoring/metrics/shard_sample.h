@@ -25,6 +25,7 @@
 #include "broker/core/shard/share_state_channel.h"
 #include "broker/data/share/share_counters.h"
 #include "broker/monitoring/metrics/group_sampler.h"
+#include "broker/monitoring/metrics/log_outline.h"
 #include "broker/monitoring/metrics/replication_summary.h"
 #include "broker/network/listener/tls_watch.h"
 #include "broker/network/net/connection_limits.h"
@@ -54,6 +55,10 @@ struct PartitionSample {
   uint64_t bytes = 0;
   bool leads = true;
   bool current = true;  // It is false for a follower outside the ISR.
+  Uuid topic_id{};
+  int64_t monotonic_ms = 0;  // The sample was taken at these two times.
+  int64_t wall_ms = 0;
+  LogOutline outline{};
 };
 
 struct SharePartitionSample {
@@ -188,7 +193,7 @@ class ShardSampler {
   bool take_topics(BrokerShard& here, WorkStep& step);
   bool take_transactions(BrokerShard& here, WorkStep& step);
   bool take_partitions(BrokerShard& here, WorkStep& step);
-  void take_partition(const BrokerShard& here, Partition& partition);
+  void take_partition(const BrokerShard& here, Partition& partition, WorkStep& step);
   bool take_share_partitions(BrokerShard& here, WorkStep& step);
   void take_share_partition(const share::ShareKey& key, share::ShareProgress progress);
 

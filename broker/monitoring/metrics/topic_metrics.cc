@@ -89,13 +89,6 @@ void write_partition_metrics(MetricText& out, std::span<const ShardSample* const
         &PartitionSample::high_watermark, /*leaders_only=*/true);
   write("pelton_listed_end_offset", "The highest offset at which a consumer without a commit may have started.",
         &PartitionSample::listed_end, /*leaders_only=*/true);
-  out.gauge("pelton_records_end_offset", "The offset after the last record, if only transaction markers follow it.");
-  for (const ShardSample* shard : shards) {
-    for (const PartitionSample& each : shard->partitions) {
-      if (!each.current || each.records_end >= each.high_watermark) continue;
-      out.sample({{"topic", each.topic}, {"partition", fmt::format_int(each.index).c_str()}}, each.records_end);
-    }
-  }
 }
 
 }  // namespace pelton::broker

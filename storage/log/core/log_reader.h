@@ -13,6 +13,8 @@
 
 namespace pelton::storage {
 
+class SegmentList;  // segment_list.h
+
 class LogReader {
  public:
   struct Found {
@@ -25,6 +27,7 @@ class LogReader {
 
   explicit LogReader(Log::Parts& log) : log_(log) {}
 
+  [[nodiscard]] const SegmentList& segments() const;
   // With `checked_bytes`, the batch and that many bytes are checked for a client (read_check.h).
   Result<Found> find_batch(int64_t offset, std::optional<uint32_t> checked_bytes = std::nullopt);
   Result<FileSlice, proto::ErrorCode> read(int64_t offset, uint32_t max_bytes, const LogPosition& upper,

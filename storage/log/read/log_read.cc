@@ -117,6 +117,8 @@ Result<FileSlice, ErrorCode> LogReader::read(int64_t offset, uint32_t max_bytes,
   return slice;
 }
 
+const SegmentList& LogReader::segments() const { return log_.segments; }
+
 bool LogReader::is_corrupt(int64_t offset) const {
   const CheckedRuns::Run* run = log_.segments.holding(offset).checked.floor(offset);
   return run != nullptr && run->error == EBADMSG && offset < run->end.next_offset;

@@ -36,6 +36,7 @@ unit_programs += {
     'metadata/topology_test.cc',
     'metrics/http_listener_test.cc',
     'metrics/label_values_test.cc',
+    'metrics/lag_metrics_test.cc',
     'metrics/metrics_test.cc',
     'metrics/problem_list_test.cc',
     'metrics/restart_checks_test.cc',

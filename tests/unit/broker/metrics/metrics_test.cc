@@ -160,7 +160,8 @@ TEST(MetricsPageTest, LagIsFromTheCommittedOffsetToTheHighWatermarkOfAnyShard) {
   offsets.push_back({"t", 3, 40});
   offsets.push_back({"t", 4, 40});   // a partition that is not there (any more)
   const ShardSample* shards[] = {&owner, &coordinator};
-  std::string page = metrics_page(shards, {.cluster_id = "c", .node_id = 1});
+  EndHistories histories;
+  std::string page = metrics_page(shards, {.cluster_id = "c", .node_id = 1}, histories);
   const std::string labels = R"({group="g",consumergroup="g",topic="t",partition=)";
   EXPECT_NE(page.find("kafka_consumergroup_lag" + labels + "\"3\"} 60\n"), std::string::npos);
   EXPECT_NE(page.find("kafka_consumergroup_current_offset" + labels + "\"4\"} 40\n"), std::string::npos);
@@ -174,7 +175,8 @@ TEST(MetricsPageTest, GroupsAreSummedByTypeAndStateAndTransactionsAreCountedBySh
   second.groups.by_status[{"consumer", "Stable"}] = {.groups = 3, .members = 7};
   second.transactions = {.ids = 5, .open = 4, .commits = 3, .aborts = 2, .timeouts = 1};
   const ShardSample* shards[] = {&first, &second};
-  std::string page = metrics_page(shards, {.cluster_id = "c", .node_id = 1});
+  EndHistories histories;
+  std::string page = metrics_page(shards, {.cluster_id = "c", .node_id = 1}, histories);
   for (std::string_view line :
        {R"(kafka_groups_by_state{type="consumer",state="Stable"} 4)",
         R"(kafka_groups_by_state{type="classic",state="Stable"} 0)",
