@@ -2,6 +2,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <map>
 #include <optional>
 #include <string>
 #include <utility>
@@ -47,31 +48,45 @@ std::string detail_json(const ConsumerRecord& record) {
   return json.raw("headers", json_array(headers)).integer("header_count", std::ssize(all)).line();
 }
 
-// A cursor has the form PARTITION:OFFSET,PARTITION:OFFSET.
-std::string cursor_json(const PartitionNumbers& offsets) {
+// A cursor has a position for each partition, in the form PARTITION:OFFSET[:BOUND],PARTITION:OFFSET[:BOUND]. The bounds
+// spare the next page the reading of partitions that cannot be on it.
+struct CursorPosition {
+  int64_t offset = 0;
+  int64_t bound = RecordMerge::kNoBound;
+};
+using Cursor = std::map<int32_t, CursorPosition>;
+
+std::string cursor_json(const Cursor& cursor) {
   std::string text;
-  for (const auto& [id, offset] : offsets) text += fmt::format(",{}:{}", id.partition, offset);
+  for (const auto& [partition, position] : cursor) {
+    text += fmt::format(",{}:{}", partition, position.offset);
+    if (position.bound != RecordMerge::kNoBound) text += fmt::format(":{}", position.bound);
+  }
   return text.empty() ? "null" : json_bytes(text.substr(1));
 }
 
-PartitionNumbers read_cursor(Query& query, std::string_view name, const std::string& topic) {
-  PartitionNumbers offsets;
+Cursor read_cursor(Query& query, std::string_view name) {
+  Cursor cursor;
   const auto text = query.text(name);
-  if (!text) return offsets;
-  for (const std::string& pair : comma_separated(*text)) {
-    const size_t colon = pair.find(':');
-    const int64_t partition = parse_integer(pair.substr(0, colon)).value_or(-1);
-    const int64_t offset = parse_integer(pair.substr(colon + 1)).value_or(-1);
-    if (colon == std::string::npos || partition < 0 || partition > INT32_MAX || offset < 0) {
+  if (!text) return cursor;
+  for (const std::string& entry : comma_separated(*text)) {
+    const size_t first = entry.find(':'), second = entry.find(':', first + 1);
+    const int64_t partition = parse_integer(entry.substr(0, first)).value_or(-1);
+    const int64_t offset = parse_integer(entry.substr(first + 1, second - first - 1)).value_or(-1);
+    std::optional<int64_t> bound = RecordMerge::kNoBound;
+    if (second != std::string::npos) bound = parse_integer(entry.substr(second + 1));
+    if (first == std::string::npos || partition < 0 || partition > INT32_MAX || offset < 0 || !bound) {
       query.reject(fmt::format("{} must be a value from an earlier response", name));
+      break;
     }
-    offsets[{topic, static_cast<int32_t>(partition)}] = offset;
+    cursor[static_cast<int32_t>(partition)] = {offset, *bound};
   }
-  return offsets;
+  return cursor;
 }
 
 // A search returns the newest records unless it has `offset` or `time`. `cursor` takes `next` of the previous page. A
-// live tail passes `ends` of the previous response as `after`.
+// live tail passes `ends` and `topic_id` of the previous response as `after` and `topic_id`. Its `skipped` counts the
+// new offsets that the page does not cover.
 class Search {
  public:
   explicit Search(Query& query)
@@ -79,44 +94,78 @@ class Search {
         partition_(query.number("partition", INT32_MAX)),
         offset_(query.number("offset")),
         time_(query.number("time")),
-        cursor_(read_cursor(query, "cursor", topic_)),
-        after_(read_cursor(query, "after", topic_)),
+        cursor_(read_cursor(query, "cursor")),
+        after_(read_cursor(query, "after")),
+        topic_id_(query.text("topic_id").value_or("")),
         filter_(query),
         limit_(query.limit()) {}
 
   Body run(client::Admin& admin, client::Consumer& consumer, const std::atomic<bool>& abandoned) {
     if (Error error = find_partitions(admin)) return error;
     // The consumer's ends respect isolation.level. They are read first, so that no record is skipped after a time.
-    auto ends = consumer.end_offsets(online_);
+    const auto ends = consumer.end_offsets(online_);
     if (!ends) return ends.error();
     const auto starts = time_ ? admin.offsets_for_time(online_, *time_) : admin.beginning_offsets(online_);
     if (!starts) return starts.error();
-    const bool forward = offset_ || time_;
-    RecordScan scan(consumer, topic_, forward ? RecordScan::Order::kOldestFirst : RecordScan::Order::kNewestFirst,
-                    limit_, [&](const ConsumerRecord& record) { return select(record); });
+    RecordMerge merge(forward() ? RecordMerge::Order::kOldestFirst : RecordMerge::Order::kNewestFirst, limit_);
+    int64_t skipped = 0;
     for (const auto& [id, start] : *starts) {
-      const int64_t resume = number_of(cursor_, id);
-      if (!cursor_.empty() && resume < 0) continue;
-      const int64_t low = std::max({start, offset_.value_or(0), number_of(after_, id), forward ? resume : 0});
-      scan.add_range(id.partition, low, forward || resume < 0 ? (*ends)[id] : std::min((*ends)[id], resume));
+      const int64_t end = number_of(*ends, id);
+      // An offline partition keeps its place in a live tail.
+      const int64_t seen = std::exchange(after_[id.partition].offset, std::max<int64_t>(end, 0));
+      skipped += std::max<int64_t>(std::min(start, end) - seen, 0);
+      merge.add_range(id.partition, resumed(id.partition, {std::max({start, offset_.value_or(0), seen}), end}));
     }
-    const auto items = scan.run(abandoned);
-    if (!items) return items.error();
-    ends->merge(after_);  // An offline partition keeps its place in a live tail.
+    RecordScan scan(consumer, topic_, [&](const ConsumerRecord& record) { return select(record); });
+    const auto page = scan.run(merge, abandoned);
+    if (!page) return page.error();
+    for (const auto& [partition, range] : page->remaining) skipped += range.high - range.low;
     return JsonObject()
-        .raw("items", json_array(*items))
-        .raw("next", cursor_json(scan.remaining()))
-        .raw("ends", cursor_json(*ends))
+        .raw("items", json_array(page->items))
+        .raw("next", cursor_json(next_cursor(*page)))
+        .raw("ends", cursor_json(after_))
+        .bytes("topic_id", topic_id_)
+        .integer("skipped", skipped)
         .raw("offline", ids_json(offline_))
+        .raw("unread", ids_json(page->unread))
         .integer("scanned", scan.scanned())
-        .boolean("limited", scan.limited())
+        .boolean("limited", !page->unread.empty())
         .line();
   }
 
  private:
+  bool forward() const { return offset_ || time_; }
+
+  // Returns the part of a range that earlier pages have not covered.
+  RecordMerge::Range resumed(int32_t partition, RecordMerge::Range range) const {
+    if (cursor_.empty()) return range;
+    const auto found = cursor_.find(partition);
+    if (found == cursor_.end()) return {};
+    const auto [offset, bound] = found->second;
+    if (forward()) return {std::max(range.low, offset), range.high, bound};
+    return {range.low, std::min(range.high, offset), bound};
+  }
+
+  // An offline partition keeps its position while there are more pages, so its records appear when it returns.
+  Cursor next_cursor(const RecordMerge::Page& page) const {
+    Cursor next;
+    for (const auto& [partition, range] : page.remaining) {
+      next[partition] = {forward() ? range.low : range.high, range.bound};
+    }
+    if (next.empty()) return next;
+    for (const int32_t partition : offline_) {
+      const RecordMerge::Range range = resumed(partition, {0, INT64_MAX});
+      if (range.low < range.high) next[partition] = {forward() ? range.low : range.high, range.bound};
+    }
+    return next;
+  }
+
   Error find_partitions(client::Admin& admin) {
     const auto topic = admin.describe_topic(topic_);
     if (!topic) return topic_error(topic.error(), topic_);
+    // All records of a topic that was created again are new to a live tail.
+    if (!topic_id_.empty() && topic_id_ != topic->id) after_.clear();
+    topic_id_ = topic->id;
     for (const client::PartitionInfo& info : topic->partitions) {
       if (partition_ && *partition_ != info.partition) continue;
       info.leader < 0 ? offline_.push_back(info.partition) : online_.push_back({topic_, info.partition});
@@ -135,7 +184,8 @@ class Search {
 
   std::string topic_;
   std::optional<int64_t> partition_, offset_, time_;
-  PartitionNumbers cursor_, after_;
+  Cursor cursor_, after_;
+  std::string topic_id_;
   broker::Filter filter_;
   size_t limit_;
   std::vector<TopicPartition> online_;
@@ -150,12 +200,12 @@ Body read_one(Backend& backend, Query& query, const RecordScan::Select& encode) 
   return backend.pool.with_consumer([&](client::Consumer& consumer) -> Body {
     const auto ends = consumer.end_offsets({id});
     if (!ends) return ends.error();
-    RecordScan scan(consumer, topic, RecordScan::Order::kOldestFirst, 1, encode);
-    scan.add_range(id.partition, offset, std::min(offset + 1, number_of(*ends, id)));
-    auto found = scan.run(query.abandoned);
-    if (!found) return found.error();
-    if (!found->empty()) return std::move(found->front());
-    if (scan.limited()) return Error(ErrorCode::kTimedOut, "the broker did not return the record in time");
+    RecordMerge merge(RecordMerge::Order::kOldestFirst, 1);
+    merge.add_range(id.partition, {offset, std::min(offset + 1, number_of(*ends, id))});
+    auto page = RecordScan(consumer, topic, encode).run(merge, query.abandoned);
+    if (!page) return page.error();
+    if (!page->items.empty()) return std::move(page->items.front());
+    if (!page->unread.empty()) return Error(ErrorCode::kTimedOut, "the broker did not return the record in time");
     return Error(ErrorCode::kOffsetOutOfRange, fmt::format("there is no record at offset {}", offset));
   });
 }

@@ -8,6 +8,7 @@ cli_rules_sources = files(
   'group_lag.cc',
   'leader_planner.cc',
   'loss_plan.cc',
+  'record_merge.cc',
   'recovery_plan.cc',
   'move_pace.cc',
   'name_warnings.cc',

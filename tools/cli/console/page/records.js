@@ -10,6 +10,7 @@ import { UNKNOWN, bytes, count, ranges } from "./status/format.js";
 const PAGE_SIZE = 50;
 const TAIL_ROWS = 200;
 const TAIL_MS = 1000;
+const MAX_NAMED_PARTITIONS = 10;
 const POSITIONS = { newest: "Newest", live: "Live tail", oldest: "Oldest", offset: "From offset", time: "From time" };
 
 function localTime(timestamp) {
@@ -70,6 +71,13 @@ function openRecord(id) {
   request("record", id).then(show, fail);
 }
 
+function unreadNote(unread) {
+  if (unread.length === 0) return "";
+  const named = `${unread.length === 1 ? "partition" : "partitions"} ${ranges(unread)}`;
+  const which = unread.length > MAX_NAMED_PARTITIONS ? `${count(unread.length)} partitions` : named;
+  return ` The scan reached its limit before it had read the rest of ${which}; Next continues it.`;
+}
+
 export class RecordBrowser {
   #topic;
   #form;
@@ -79,11 +87,12 @@ export class RecordBrowser {
   #next = null;
   #loading = null; // A browser opens only six connections, so scans that nobody awaits would stall the page.
   #stopTail = null;
+  #followed; // This is the position of the live tail and what it has missed. It outlasts a pause.
   #rows = element("tbody");
   #status = muted("");
   #back = button("Previous", () => this.#go(this.#cursors.slice(0, -1)));
   #forward = button("Next", () => this.#go([...this.#cursors, this.#next]));
-  #pause = button("Pause", () => (this.#stopTail ? this.stop() : this.search()));
+  #pause = button("Pause", () => (this.#stopTail ? this.stop() : this.#tail()));
 
   // `query` has the first values of the form's fields.
   constructor(topic, query) {
@@ -125,13 +134,15 @@ export class RecordBrowser {
     const fields = fieldsOf(this.#form);
     const given = Object.entries({ name: this.#topic, ...fields }).filter(([, value]) => value !== "");
     if (this.node.isConnected) history.replaceState(null, "", `#topics?${new URLSearchParams(given)}`);
-    const { from, time, ...rest } = fields;
+    const { from, time, ...rest } = { ...fields, filter: fields.filter.trim() };
     const offset = from === "oldest" ? 0 : null;
     this.#parameters = { topic: this.#topic, limit: PAGE_SIZE, offset, time: milliseconds(time), ...rest };
     this.#pause.hidden = from !== "live";
     this.#back.hidden = this.#forward.hidden = from === "live";
-    if (from === "live") this.#tail();
-    else this.#go([null]);
+    if (from !== "live") return this.#go([null]);
+    this.#followed = { position: {}, skipped: 0, recreated: false };
+    this.#rows.replaceChildren();
+    this.#tail();
   }
 
   // `show` receives the page, adds its rows, and returns the status text.
@@ -151,7 +162,7 @@ export class RecordBrowser {
     this.#back.disabled = cursors.length === 1;
     this.node.ariaBusy = this.#forward.disabled = true;
     this.#status.textContent = "Reading…";
-    this.#load({ cursor: cursors.at(-1) }, ({ items, next, ends, scanned, limited, offline }) => {
+    this.#load({ cursor: cursors.at(-1) }, ({ items, next, ends, scanned, limited, unread, offline }) => {
       this.#rows.replaceChildren(...items.map((record) => this.#row(record)));
       this.#next = next;
       this.#forward.disabled = next === null;
@@ -160,25 +171,30 @@ export class RecordBrowser {
       if (end > 0 && this.#parameters.offset >= end) return `No records: the highest offset is ${end - 1}.`;
       const found = `Page ${cursors.length}: ${items.length || "no"} ${items.length === 1 ? "record" : "records"}`;
       const effort = this.#parameters.filter ? ` of ${count(scanned)} scanned` : "";
-      return `${found}${effort}.${limited ? " The scan has reached its limit; Next continues it." : ""}`;
+      return `${found}${effort}.${unreadNote(unread)}`;
     });
   }
 
   // Each request returns the newest records, so a busy topic leaves gaps instead of a growing delay.
   #tail() {
-    let after = null;
-    let skipped = false;
-    const show = ({ items, next, ends }) => {
-      skipped ||= after !== null && next !== null;
-      after = ends;
+    const followed = this.#followed;
+    const show = ({ items, ends, topic_id, skipped }) => {
+      if (followed.position.after) followed.skipped += skipped;
+      if (followed.position.after && followed.position.topic_id !== topic_id) {
+        followed.recreated = true;
+        this.#rows.replaceChildren(); // An old row would open the new topic's record at its offset.
+      }
+      followed.position = { after: ends, topic_id };
       this.#rows.prepend(...items.map((record) => this.#row(record)));
       while (this.#rows.children.length > TAIL_ROWS) this.#rows.lastChild.remove();
-      return `Following new records.${skipped ? " Some were skipped, because too many arrived at once." : ""}`;
+      const recreated = followed.recreated ? " The topic was deleted and created again; its old records are gone." : "";
+      // The count is one of offsets, so it includes transaction markers and records that the filter would hide.
+      const missed = followed.skipped > 0 ? ` Skipped: up to ${count(followed.skipped)}.` : "";
+      return `Following new records.${recreated}${missed}`;
     };
-    this.#rows.replaceChildren();
     this.#pause.textContent = "Pause";
     this.#status.textContent = "Reading…";
-    this.#stopTail = repeat(() => this.#load({ after }, show), TAIL_MS);
+    this.#stopTail = repeat(() => this.#load(followed.position, show), TAIL_MS);
   }
 
   #row(record) {
