@@ -34,6 +34,14 @@ bool is_still_needed(const BrokerShard& here, ReplicaKey key, const RemoteHealth
 
 }  // namespace
 
+size_t count_remote_losses(const BrokerShard& here) {
+  const RemoteHealth& health = here.services->remote->health;
+  size_t count = health.failures(RemoteActivity::kMetadata).size();
+  for (const auto& [key, error] : health.read_errors())
+    count += error.lost && !error.resolved && is_still_needed(here, key, error) ? 1 : 0;
+  return count;
+}
+
 bool& RemoteProblems::is_listed(RemoteActivity activity) { return listed_[std::to_underlying(activity)]; }
 
 void RemoteProblems::visit(const BrokerShard& here) {

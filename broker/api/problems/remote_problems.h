@@ -5,6 +5,7 @@
 #pragma once
 
 #include <array>
+#include <cstddef>
 
 #include "broker/api/problems/problem_list.h"
 #include "broker/replica/remote/remote_health.h"
@@ -12,6 +13,9 @@
 namespace pelton::broker {
 
 struct BrokerShard;
+
+// Returns the number of the shard's problems with the code remote_data_missing. The broker must enable tiering.
+size_t count_remote_losses(const BrokerShard& here);
 
 class RemoteProblems {
  public:

@@ -83,6 +83,10 @@ void write_remote_metrics(MetricText& out, std::span<const ShardSample* const> s
   for (const ShardSample* shard : shards) loading += shard->tiered_loading;
   out.gauge("pelton_remote_loading_partitions", "Tiered replicas that wait for __remote_log_metadata to be read.");
   out.sample({}, loading);
+  uint64_t losses = 0;
+  for (const ShardSample* shard : shards) losses += shard->remote_losses;
+  out.gauge("pelton_remote_unresolved_losses", "Findings of missing or damaged remote data that still apply.");
+  out.sample({}, losses);
 }
 
 }  // namespace pelton::broker

@@ -4,6 +4,7 @@
 #include <ranges>
 #include <utility>
 
+#include "broker/api/problems/remote_problems.h"
 #include "broker/api/services/services.h"
 #include "broker/coordinator/group/group_shard.h"
 #include "broker/coordinator/share_state/share_state_shard.h"
@@ -98,7 +99,10 @@ void ShardSampler::begin(BrokerShard& here) {
   sample_.isr = here.services->isr.counters();
   sample_.follower_counters = here.services->followers.counters();
   sample_.pipeline_depths = here.services->followers.pipeline_depths();
-  if (here.services->remote != nullptr) sample_.remote = here.services->remote->health.report();
+  if (here.services->remote != nullptr) {
+    sample_.remote = here.services->remote->health.report();
+    sample_.remote_losses = count_remote_losses(here);
+  }
   partitions_.start(here);
 }
 

@@ -166,6 +166,7 @@ struct ShardSample {
   std::optional<RemoteReport> remote;
   std::vector<std::pair<size_t, TieringStatus>> tiered;  // The number is a position in `partitions`.
   uint64_t tiered_loading = 0;
+  uint64_t remote_losses = 0;
   std::vector<SharePartitionSample> share_partitions;
   GroupsSample groups;
   uint64_t left_out = 0;  // It counts the partitions and share partitions beyond the limits.
