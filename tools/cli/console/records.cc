@@ -84,6 +84,14 @@ Cursor read_cursor(Query& query, std::string_view name) {
   return cursor;
 }
 
+// A single node still names itself as the leader of a failed log, which only the survey of the cluster detects.
+bool is_offline(Backend& backend, const TopicPartition& id, const client::PartitionInfo& info) {
+  if (info.leader < 0 || info.replicas.size() > 1) return info.leader < 0;
+  const auto survey = backend.cluster.get();
+  const PartitionState* state = survey ? (*survey)->state.find(id) : nullptr;
+  return state != nullptr && state->log_failed;
+}
+
 // A search returns the newest records unless it has `offset` or `time`. `cursor` takes `next` of the previous page. A
 // live tail passes `ends` and `topic_id` of the previous response as `after` and `topic_id`. Its `skipped` counts the
 // new offsets that the page does not cover.
@@ -100,8 +108,9 @@ class Search {
         filter_(query),
         limit_(query.limit()) {}
 
-  Body run(client::Admin& admin, client::Consumer& consumer, const std::atomic<bool>& abandoned) {
-    if (Error error = find_partitions(admin)) return error;
+  Body run(Backend& backend, client::Consumer& consumer, const std::atomic<bool>& abandoned) {
+    if (Error error = find_partitions(backend)) return error;
+    client::Admin& admin = backend.admin;
     // The consumer's ends respect isolation.level. They are read first, so that no record is skipped after a time.
     const auto ends = consumer.end_offsets(online_);
     if (!ends) return ends.error();
@@ -160,15 +169,16 @@ class Search {
     return next;
   }
 
-  Error find_partitions(client::Admin& admin) {
-    const auto topic = admin.describe_topic(topic_);
+  Error find_partitions(Backend& backend) {
+    const auto topic = backend.admin.describe_topic(topic_);
     if (!topic) return topic_error(topic.error(), topic_);
     // All records of a topic that was created again are new to a live tail.
     if (!topic_id_.empty() && topic_id_ != topic->id) after_.clear();
     topic_id_ = topic->id;
     for (const client::PartitionInfo& info : topic->partitions) {
       if (partition_ && *partition_ != info.partition) continue;
-      info.leader < 0 ? offline_.push_back(info.partition) : online_.push_back({topic_, info.partition});
+      const TopicPartition id{topic_, info.partition};
+      is_offline(backend, id, info) ? offline_.push_back(id.partition) : online_.push_back(id);
     }
     if (!online_.empty() || !offline_.empty()) return {};
     return {ErrorCode::kInvalidArgument, fmt::format("topic '{}' has no partition {}", topic_, partition_.value_or(0))};
@@ -216,7 +226,7 @@ Body records_route(Backend& backend, Query& query) {
   Search search(query);
   if (Error error = query.check()) return error;
   return backend.pool.with_consumer(
-      [&](client::Consumer& consumer) { return search.run(backend.admin, consumer, query.abandoned); });
+      [&](client::Consumer& consumer) { return search.run(backend, consumer, query.abandoned); });
 }
 
 Body record_route(Backend& backend, Query& query) { return read_one(backend, query, detail_json); }
