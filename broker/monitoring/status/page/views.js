@@ -291,7 +291,7 @@ const WAITS = {
 // These explain the values of a stall's `cause`.
 const STALL_CAUSES = {
   computing: "The broker was busy with one piece of work, which this row names.",
-  asleep_in_kernel: "A system call or a page fault blocked the thread. Check the disk and swapping.",
+  asleep_in_kernel: "A system call, a page fault or a pause blocked the thread. Check the disk, swap and steal time.",
   paused: "The process was stopped, or its virtual machine did not run. Check steal time, migrations and snapshots.",
   no_core: "Another thread had the CPU core, or the CPU quota was used up. Give the broker its own cores or more quota.",
   off_cpu: "The thread did not run, and the kernel does not report why. Check the machine's CPU load and the disk.",
