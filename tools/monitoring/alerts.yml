@@ -84,6 +84,61 @@ groups:
         annotations:
           summary: "Group {{ $labels.consumergroup }} lags in {{ $labels.topic }} and commits no progress."
 
+      # The next 3 rules take a partition's offsets from any broker, because a coordinator may have no replica of it.
+      - alert: PeltonConsumerGroupFallingBehind
+        # It sums the growth of the lag over the partitions in which the group advances and is 5 minutes behind.
+        expr: |
+          sum without (partition, group) (
+            -(kafka_consumergroup_current_offset - kafka_consumergroup_current_offset offset 10m > 0)
+              + on (job, topic, partition) group_left () (
+                max by (job, topic, partition) (kafka_topic_partition_current_offset)
+                - max by (job, topic, partition) (kafka_topic_partition_current_offset offset 10m))
+            and kafka_consumergroup_current_offset < on (job, topic, partition) group_left ()
+              max by (job, topic, partition) (kafka_topic_partition_current_offset offset 5m)
+          ) > 0
+        for: 20m
+        labels: {severity: warning}
+        annotations:
+          summary: "The lag of group {{ $labels.consumergroup }} in {{ $labels.topic }} keeps growing. Add consumers."
+
+      - alert: PeltonUnreadRecordsExpiring
+        # Records with old timestamps are expiring when they arrive, so the group gets 2 minutes to commit them.
+        expr: |
+          count without (partition, group) (
+            (kafka_consumergroup_current_offset >= 0)
+              < on (job, topic, partition) group_left () max by (job, topic, partition) (pelton_expiring_end_offset)
+              < on (job, topic, partition) group_left ()
+                max by (job, topic, partition) (pelton_expiring_end_offset offset 2m)
+            unless kafka_consumergroup_current_offset
+              >= on (job, topic, partition) group_left () max by (job, topic, partition) (pelton_records_end_offset)
+          )
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            Retention will soon delete records of {{ $labels.topic }} that group {{ $labels.consumergroup }} has not
+            read. Raise the topic's retention, or let the group catch up.
+
+      - alert: PeltonConsumerGroupLostOffsets
+        # A consumer soon commits past its loss, so the alert stays for 15 minutes. A single offset is tolerated,
+        # because a restarted broker cannot tell whether it was a transaction marker. Brokers are scraped at different
+        # times, so min_over_time() spares a group that deletes the records which it has just committed.
+        expr: |
+          max without (partition, group) (
+            max_over_time(pelton_consumergroup_lost_offsets[15m]) > 1
+            or (
+              -(kafka_consumergroup_current_offset >= 0 unless kafka_consumergroup_lag)
+                + on (job, topic, partition) group_left ()
+                  max by (job, topic, partition) (min_over_time(kafka_log_start_offset[2m])) > 1
+              unless kafka_consumergroup_current_offset
+                >= on (job, topic, partition) group_left () max by (job, topic, partition) (pelton_records_end_offset)
+            )
+          ) and on (job, consumergroup) pelton_consumergroup_idle_seconds < 3600
+        labels: {severity: critical}
+        annotations:
+          summary: >-
+            Retention or DeleteRecords has removed records of {{ $labels.topic }} that group
+            {{ $labels.consumergroup }} had not read. Run pelton-cli group describe.
+
       # This keeps the highest offset at which a new member may have started, because other clients raise it later.
       - record: pelton:uncommitted_since_offset
         expr: |
@@ -222,7 +277,7 @@ groups:
           summary: "The certificate of {{ $labels.listener }} on {{ $labels.instance }} expires within 14 days."
 
       - alert: PeltonCertificateRejected
-        expr: increase(pelton_tls_reload_failures_total[15m]) > 0
+        expr: pelton_tls_reload_rejected > 0
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.listener }} on {{ $labels.instance }} rejected new TLS files and keeps the old ones."
@@ -230,7 +285,10 @@ groups:
   - name: pelton-tiered-storage
     rules:
       - alert: PeltonRemoteDataMissing
-        expr: increase(pelton_remote_data_errors_total[15m]) > 0
+        # A loss is counted only when something meets it, so the gauge keeps the alert until the loss is resolved.
+        expr: |
+          increase(pelton_remote_data_errors_total[15m]) > 0
+          or pelton_remote_unresolved_losses > 0 and pelton_remote_data_errors_total > 0
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} found remote data missing or damaged. Its log names the partition."
@@ -379,7 +437,8 @@ groups:
           summary: "{{ $labels.instance }} has controllers that forget eligible leader replicas. Upgrade them."
 
       - alert: PeltonMetadataErrors
-        expr: increase(kafka_metadata_errors_total[15m]) > 0
+        # A skipped record stays missing until a restart, which resets the counter.
+        expr: kafka_metadata_errors_total > 0
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} could not apply metadata records. Its log names them."

@@ -302,3 +302,163 @@ tests:
           - {labels: '{alertname="PeltonRemoteMetadataNotLoaded"}', value: 1}
           - {labels: '{alertname="PeltonRemoteStoreMismatch"}', value: 1}
           - {labels: '{alertname="PeltonUploadLag"}', value: 1}
+
+  - name: A group that commits 5 of 100 records a second falls behind, unlike a stopped, delayed or periodic one.
+    interval: 1m
+    input_series:
+      - {series: 'kafka_topic_partition_current_offset{job="pelton",topic="t",partition="0",instance="leader"}', values: 600000+6000x90}
+      - series: 'kafka_consumergroup_current_offset{job="pelton",topic="t",partition="0",consumergroup="slow"}'
+        values: 600000+300x90
+      - series: 'kafka_consumergroup_current_offset{job="pelton",topic="t",partition="0",consumergroup="current"}'
+        values: 599000+6000x90
+      - series: 'kafka_consumergroup_current_offset{job="pelton",topic="t",partition="0",consumergroup="delayed"}'
+        values: 0+6000x90
+      - series: 'kafka_consumergroup_current_offset{job="pelton",topic="t",partition="0",consumergroup="stopped"}'
+        values: 600000x90
+      - series: 'kafka_consumergroup_current_offset{job="pelton",topic="t",partition="0",consumergroup="periodic"}'
+        values: 600000x14 690000x14 780000x14 870000x14 960000x14 1050000x14
+    promql_expr_test:
+      - expr: >-
+          count by (consumergroup) (last_over_time(ALERTS{alertstate="firing",alertname=~".*FallingBehind"}[25m]))
+        eval_time: 25m
+        exp_samples: []
+      - expr: >-
+          count by (consumergroup) (last_over_time(ALERTS{alertstate="firing",alertname=~".*FallingBehind"}[85m]))
+        eval_time: 85m
+        exp_samples:
+          - {labels: '{consumergroup="slow"}', value: 1}
+
+  - name: A group that slowly catches up after a burst does not fall behind.
+    interval: 1m
+    input_series:
+      - {series: 'kafka_topic_partition_current_offset{job="pelton",topic="t",partition="0",instance="leader"}', values: 0+6000x20 200000+200000x4 1006000+6000x90}
+      - series: 'kafka_consumergroup_current_offset{job="pelton",topic="t",partition="0",consumergroup="g"}'
+        values: 0+6000x20 127000+7000x95
+    promql_expr_test:
+      - expr: >-
+          count by (consumergroup) (last_over_time(ALERTS{alertstate="firing",alertname=~".*FallingBehind"}[110m]))
+        eval_time: 110m
+        exp_samples: []
+
+  - name: Unread records expire for a group that is behind, until retention is raised.
+    interval: 1m
+    input_series:
+      - {series: 'pelton_expiring_end_offset{job="pelton",topic="t",partition="0",instance="leader"}', values: _x10 100x10 stale}
+      - series: 'kafka_consumergroup_current_offset{job="pelton",topic="t",partition="0",consumergroup="behind"}'
+        values: 99x30
+      - series: 'kafka_consumergroup_current_offset{job="pelton",topic="t",partition="0",consumergroup="ahead"}'
+        values: 100x30
+      - series: 'kafka_consumergroup_current_offset{job="pelton",topic="t",partition="0",consumergroup="unset"}'
+        values: -1x30
+    promql_expr_test:
+      - expr: >-
+          count by (consumergroup) (last_over_time(ALERTS{alertstate="firing",alertname=~".*Expiring"}[9m]))
+        eval_time: 9m
+        exp_samples: []
+      - expr: >-
+          count by (consumergroup) (last_over_time(ALERTS{alertstate="firing",alertname=~".*Expiring"}[20m]))
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{consumergroup="behind"}', value: 1}
+      - expr: >-
+          count by (consumergroup) (last_over_time(ALERTS{alertstate="firing",alertname=~".*Expiring"}[30s]))
+        eval_time: 22m
+        exp_samples: []
+
+  - name: Records with old timestamps do not expire unread if the group keeps up.
+    interval: 1m
+    input_series:
+      - {series: 'pelton_expiring_end_offset{job="pelton",topic="t",partition="0",instance="leader"}', values: 6000+6000x30}
+      - series: 'kafka_consumergroup_current_offset{job="pelton",topic="t",partition="0",consumergroup="current"}'
+        values: 100+6000x30
+    promql_expr_test:
+      - expr: >-
+          count by (consumergroup) (last_over_time(ALERTS{alertstate="firing",alertname=~".*Expiring"}[30m]))
+        eval_time: 30m
+        exp_samples: []
+
+  - name: The markers at the end of a quiet topic neither expire unread nor get lost.
+    interval: 1m
+    input_series:
+      - {series: 'pelton_expiring_end_offset{job="pelton",topic="t",partition="0",instance="leader"}', values: 12x10 stale}
+      - {series: 'kafka_log_start_offset{job="pelton",topic="t",partition="0",instance="leader"}', values: 0x10 12x20}
+      - {series: 'kafka_topic_partition_current_offset{job="pelton",topic="t",partition="0",instance="leader"}', values: 12x30}
+      - {series: 'pelton_records_end_offset{job="pelton",topic="t",partition="0",instance="leader"}', values: 10x30}
+      - series: 'kafka_consumergroup_current_offset{job="pelton",topic="t",partition="0",consumergroup="g"}'
+        values: 10x30
+      - {series: 'pelton_consumergroup_idle_seconds{job="pelton",consumergroup="g"}', values: 0x30}
+    promql_expr_test:
+      - expr: >-
+          count by (consumergroup) (last_over_time(ALERTS{alertstate="firing",alertname=~".+"}[30m]))
+        eval_time: 30m
+        exp_samples: []
+
+  - name: Lost offsets fire for an active group, and for 15 minutes after it has moved on.
+    interval: 1m
+    input_series:
+      - series: 'pelton_consumergroup_lost_offsets{job="pelton",topic="t",partition="0",consumergroup="active"}'
+        values: _x5 990x60
+      - {series: 'pelton_consumergroup_idle_seconds{job="pelton",consumergroup="active"}', values: 0x65}
+      - series: 'pelton_consumergroup_lost_offsets{job="pelton",topic="t",partition="0",consumergroup="reset"}'
+        values: _x5 990 stale
+      - {series: 'pelton_consumergroup_idle_seconds{job="pelton",consumergroup="reset"}', values: 0x65}
+      - series: 'pelton_consumergroup_lost_offsets{job="pelton",topic="t",partition="0",consumergroup="abandoned"}'
+        values: 990x65
+      - {series: 'pelton_consumergroup_idle_seconds{job="pelton",consumergroup="abandoned"}', values: 3600+60x65}
+      - series: 'pelton_consumergroup_lost_offsets{job="pelton",topic="t",partition="0",consumergroup="marker"}'
+        values: 1x65
+      - {series: 'pelton_consumergroup_idle_seconds{job="pelton",consumergroup="marker"}', values: 0x65}
+    promql_expr_test:
+      - expr: >-
+          count by (consumergroup) (last_over_time(ALERTS{alertstate="firing",alertname=~".*LostOffsets"}[4m]))
+        eval_time: 4m
+        exp_samples: []
+      - expr: >-
+          count by (consumergroup) (last_over_time(ALERTS{alertstate="firing",alertname=~".*LostOffsets"}[30s]))
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{consumergroup="active"}', value: 1}
+          - {labels: '{consumergroup="reset"}', value: 1}
+      - expr: >-
+          count by (consumergroup) (last_over_time(ALERTS{alertstate="firing",alertname=~".*LostOffsets"}[30s]))
+        eval_time: 60m
+        exp_samples:
+          - {labels: '{consumergroup="active"}', value: 1}
+
+  - name: A coordinator without a replica notices lost offsets, but not for a group that deletes what it has read.
+    interval: 1m
+    input_series:
+      - {series: 'kafka_log_start_offset{job="pelton",topic="t",partition="0",instance="leader"}', values: 0x4 1000+1000x30}
+      - series: 'kafka_consumergroup_current_offset{job="pelton",topic="t",partition="0",consumergroup="behind"}'
+        values: 10x35
+      - {series: 'pelton_consumergroup_idle_seconds{job="pelton",consumergroup="behind"}', values: 0x35}
+      - series: 'kafka_consumergroup_current_offset{job="pelton",topic="t",partition="0",consumergroup="purging"}'
+        values: 0x4 500+1000x30
+      - {series: 'pelton_consumergroup_idle_seconds{job="pelton",consumergroup="purging"}', values: 0x35}
+    promql_expr_test:
+      - expr: >-
+          count by (consumergroup) (last_over_time(ALERTS{alertstate="firing",alertname=~".*LostOffsets"}[4m]))
+        eval_time: 4m
+        exp_samples: []
+      - expr: >-
+          count by (consumergroup) (last_over_time(ALERTS{alertstate="firing",alertname=~".*LostOffsets"}[30m]))
+        eval_time: 30m
+        exp_samples:
+          - {labels: '{consumergroup="behind"}', value: 1}
+
+  - name: Alerts about a lasting state end with that state, and not with its first event.
+    interval: 1m
+    input_series:
+      - {series: 'pelton_tls_reload_rejected{instance="a",listener="SSL"}', values: &lasting 0 1x60 0x5}
+      - {series: 'kafka_metadata_errors_total{instance="a"}', values: *lasting}
+      - {series: 'pelton_remote_unresolved_losses{instance="a"}', values: *lasting}
+      - {series: 'pelton_remote_data_errors_total{instance="a"}', values: 0 1x66}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 0m, exp_samples: []}
+      - expr: *firing
+        eval_time: 60m
+        exp_samples:
+          - {labels: '{alertname="PeltonCertificateRejected"}', value: 1}
+          - {labels: '{alertname="PeltonMetadataErrors"}', value: 1}
+          - {labels: '{alertname="PeltonRemoteDataMissing"}', value: 1}
+      - {expr: *firing, eval_time: 63m, exp_samples: []}

@@ -8,7 +8,7 @@ import time
 from tests.e2e.case import Skip, await_log, case, expect, expect_equal
 from tests.e2e.cases.monitoring.monitoring_files import check_cluster_queries
 from tests.e2e.cases.monitoring.status_page import Page
-from tests.support import alerts, browser, console, metrics, processes, status
+from tests.support import alerts, browser, console, metrics, processes, status, transactional
 from tests.support.cluster import own_cluster, shared_cluster
 
 _METADATA_TOPIC_ID = (1).to_bytes(16)
@@ -24,6 +24,19 @@ def _await_metric(cluster, node, name, wanted, **labels):
 
 def _sum(pages, name, **labels):
     return sum(value for page in pages for value in metrics.select(page, name, **labels).values())
+
+
+def _end_with_marker(cluster, node):
+    """Commits a transaction in partition 0 of the topic "watched", which the node leads."""
+    with cluster.coordinator("watched", transaction=True).connect() as control, node.connect() as data:
+
+        def call(api, version, body):
+            return transactional.checked_calls(data if api == "Produce" else control)(api, version, body)
+
+        producer = transactional.Producer(call, "watched")
+        producer.init()
+        producer.produce("watched", 0)
+        producer.end(True)
 
 
 def _rows(node, route, *fields, **parameters):
@@ -66,7 +79,9 @@ def healthy(context):
     elsewhere = status.call(cluster.brokers[second], "members", group="watchers")
     expect_equal(elsewhere, (404, {"error": f"broker {node.id} coordinates this group"}), "a group of another broker")
     expect_equal(status.request(node, "/ready")[0], 200, "readiness")
-    page = cluster.until(lambda: metrics.text(node), lambda text: "kafka_quorum_voters{" in text, "the quorum's state")
+    _end_with_marker(cluster, node)
+    for name in ("kafka_quorum_voters", "pelton_records_end_offset"):
+        page = cluster.until(lambda: metrics.text(node), lambda text, name=name: name + "{" in text, name)
     check_cluster_queries(page)
 
 

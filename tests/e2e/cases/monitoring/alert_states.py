@@ -7,6 +7,7 @@ import shutil
 import time
 
 from tests.e2e.case import Impossible, await_equal, await_that, case, expect, expect_equal
+from tests.e2e.cases.monitoring.lag_in_time import delete_records
 from tests.e2e.cases.monitoring.share_and_streams import consume_as_share_group
 from tests.e2e.cases.tiered.tiered_accidents import small_disk
 from tests.support import (
@@ -57,9 +58,16 @@ def group_work(connection, topic, topic_id):
     share_member.configure_group(connection, "workers", share_member.FROM_THE_START)
     member = share_member.ShareMember(connection, "workers").join(topic)
 
+    def end_offset():
+        latest = {"Name": topic, "Partitions": [{"PartitionIndex": 0, "Timestamp": -1}]}
+        response = connection.call("ListOffsets", 7, {"ReplicaId": -1, "Topics": [latest]})
+        return response["Topics"][0]["Partitions"][0]["Offset"]
+
     def work():
         offsets = [producer.produce(topic, 0)["Responses"][0]["PartitionResponses"][0]["BaseOffset"] for _ in range(2)]
         producer.end(commit=True)
+        # A scrape before the marker would make the log seem to grow faster than the group advances.
+        transactional.retry(end_offset, lambda end: end > offsets[-1] + 1)
         status.commit(connection, "readers", topic, {0: offsets[-1]})
         # A client also acknowledges the transaction markers that it has acquired.
         (row,) = transactional.retry(lambda: _acquire(member, topic_id), bool)
@@ -210,6 +218,10 @@ def tiered_faults(context):
         connection.fetch(topic.id, 0, 0)
     await_that(lambda: metrics.value(broker, "pelton_remote_data_errors_total"), "the loss is not counted")
     alerts.expect_firing("PeltonRemoteDataMissing", healthy, alerts.scrape(broker), once=True)
+    alerts.expect_firing("PeltonRemoteDataMissing", alerts.scrape(broker))  # It lasts without a further read.
+    with Connection(broker.port) as connection:
+        delete_records(connection, "orders", tiered.PER_SEGMENT)
+    await_equal(lambda: metrics.value(broker, "pelton_remote_unresolved_losses"), 0, "the losses that still apply")
 
     blocked = tiered.Topic(broker, "blocked")
     (broker.bucket / f"blocked-{status.items(broker, 'topics', filter='blocked')[0]['id']}").touch()

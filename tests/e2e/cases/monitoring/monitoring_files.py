@@ -3,8 +3,10 @@
 import json
 import re
 import shutil
+import time
 
 from tests.e2e.case import Skip, await_that, case, expect, expect_equal
+from tests.e2e.cases.monitoring.lag_in_time import delete_records
 from tests.e2e.cases.monitoring.share_and_streams import consume_as_share_group
 from tests.support import (
     certificates,
@@ -96,6 +98,12 @@ def _live_page(context):
         producer.produce("orders", 0)
         producer.end(True)
         connection.create_topic("archive", configs=tiered.TOPIC)
+        expiring = connection.create_topic("expiring", configs={"retention.ms": 100_000_000})
+        metrics.text(site.broker)  # An age has an upper bound only if a scrape precedes the record.
+        old = kafka_codec.batch([(None, b"v")] * 3, timestamp=int(time.time() * 1000) - 90_000_000)
+        connection.produce(expiring, 0, old)
+        status.commit(connection, "group", "expiring", {0: 0})
+        delete_records(connection, "expiring", 2)
     for name in ("kafka_remote_log_segments", "pelton_records_end_offset"):
         await_that(lambda name=name: name + "{" in metrics.text(site.broker), f"{name} has no series")
     return metrics.text(site.broker)
