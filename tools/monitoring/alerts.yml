@@ -132,7 +132,8 @@ groups:
               unless kafka_consumergroup_current_offset
                 >= on (job, topic, partition) group_left () max by (job, topic, partition) (pelton_records_end_offset)
             )
-          ) and on (job, consumergroup) pelton_consumergroup_idle_seconds < 3600
+          )
+          and on (job, consumergroup) pelton_consumergroup_idle_seconds < 3600
         labels: {severity: critical}
         annotations:
           summary: >-

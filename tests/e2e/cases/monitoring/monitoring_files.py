@@ -111,6 +111,10 @@ def _live_page(context):
 
 def _problems(query, used_labels, series):
     """Yields each selector that matches no series, and each label that the selected series lack."""
+    query, _, condition = query.partition("\nand on ")
+    if condition:  # Both sides need the labels of the match, and the result takes its labels from the left one.
+        yield from _problems("on " + condition, [], series)
+        used_labels = [*used_labels, *re.findall(r"\w+", condition.partition(")")[0])]
     query, *other_sides = re.split(r"\n(?:or|>) ", query)
     for side in other_sides:  # An aggregation applies only to its own side.
         yield from _problems(side, used_labels, series)
