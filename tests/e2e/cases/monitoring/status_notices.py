@@ -123,15 +123,12 @@ def longest_delays_stay(context):
         def displaced():
             for _ in range(30):
                 pause(short, 0.02)
-            newest = [item for route in routes for item in status.get(broker, route, limit=50)["items"]]
-            return all(int(item["id"]) > int(old["id"]) for item in newest for old in longest.values())
+            for route, old in longest.items():
+                expect(old in status.items(broker, route), f"{route} has lost {old}")
+            pages = {route: status.get(broker, route, limit=50) for route in routes}
+            return all(longest[route] not in page["items"] and page["omitted"] > 0 for route, page in pages.items())
 
-        await_that(displaced, "the long pause is still among the newest 50")
-        for _ in range(10):
-            pause(short, 0.02)
-    for route, item in longest.items():
-        expect(item in status.items(broker, route), f"{route} has lost {item}")
-        expect(status.get(broker, route)["omitted"] > 0, f"{route} counts no omitted delay")
+        await_that(displaced, "the short pauses have not filled both lists")
     durations = [duration(item) for item in status.items(broker, "delays", 7, sort="duration")]
     expect_equal(durations, sorted(durations, reverse=True), "the order by duration")
     expect(len(durations) > 100, f"the pages have only {len(durations)} delays")
