@@ -74,6 +74,7 @@ function openForm(title, action, fields, commit, preview = null) {
       outcome.replaceChildren(banner("error", visible(explain(error))));
     }
     outcome.hidden = step === preview && edits !== editsBefore;
+    outcome.scrollIntoView({ block: "nearest" });
     busy = actions.ariaBusy = false;
   }
   // The second click of a double click and the repetitions of a held key are not separate actions.
