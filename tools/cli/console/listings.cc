@@ -350,7 +350,7 @@ Body offsets_route(Backend& backend, Query& query) {
   const std::string id = query.required_text("group");
   const auto cached = checked_survey(backend, query);
   if (!cached) return cached.error();
-  const GroupProgress group = survey_group(backend.admin, **cached, id);
+  const GroupProgress group = survey_group(backend.admin, backend.lag_timer, **cached, id);
   if (group.error) return group.error;
   for (const auto& each : group.partitions) {
     listing.add_backlog(each.first.topic, each.second, [&] {

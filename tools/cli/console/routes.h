@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 
 #include <atomic>
+#include <chrono>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -21,16 +22,20 @@ namespace pelton::cli::console {
 // All members are thread-safe.
 struct Backend {
   Backend(client::Admin connected, const Clients& clients, bool allow_writes)
-      : writable(allow_writes), admin(std::move(connected)), pool(clients) {}
+      : writable(allow_writes),
+        admin(std::move(connected)),
+        pool(clients),
+        lag_timer(clients, std::chrono::seconds(1)) {}
 
   const bool writable;
   client::Admin admin;
   ClientPool pool;
+  LagTimer lag_timer;
   Cached<ClusterSurvey> cluster{[this](const ClusterSurvey* previous) { return survey_cluster(admin, previous); }};
   Cached<GroupSurveys> groups{[this](const GroupSurveys*) -> Expected<GroupSurveys> {
     const auto survey = cluster.get();
     if (!survey) return survey.error();
-    return survey_groups(admin, **survey);
+    return survey_groups(admin, lag_timer, **survey);
   }};
   Cached<LoadReport> load{[this](const LoadReport*) { return read_load(admin, kDefaultSample); }};
 };

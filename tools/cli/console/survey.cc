@@ -64,8 +64,11 @@ void add_up(TopicSurvey& topic, const ClusterSurvey& survey, const ClusterSurvey
 }
 
 // If this fails, the lag stays unknown.
-void read_online_lag(client::Admin& admin, const ClusterSurvey& cluster, std::span<GroupProgress> groups) {
+void read_online_lag(client::Admin& admin, LagTimer& timer, const ClusterSurvey& cluster,
+                     std::span<GroupProgress> groups) {
   read_lag(admin, groups, [&](const TopicPartition& partition) { return cluster.ends.contains(partition); });
+  const Error error = timer.read(admin, groups);
+  for (GroupProgress& group : groups) group.times_error = error;
 }
 
 }  // namespace
@@ -102,7 +105,7 @@ Expected<ClusterSurvey> survey_cluster(client::Admin& admin, const ClusterSurvey
   return survey;
 }
 
-Expected<GroupSurveys> survey_groups(client::Admin& admin, const ClusterSurvey& cluster) {
+Expected<GroupSurveys> survey_groups(client::Admin& admin, LagTimer& timer, const ClusterSurvey& cluster) {
   const auto listings = admin.list_groups();
   if (!listings) return listings.error();
   const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(20);
@@ -110,15 +113,15 @@ Expected<GroupSurveys> survey_groups(client::Admin& admin, const ClusterSurvey& 
     if (std::chrono::steady_clock::now() > deadline) return {ErrorCode::kTimedOut, "the group was not read in time"};
     return group.description.state == "Empty" ? read_progress(admin, group) : read_members_and_progress(admin, group);
   });
-  read_online_lag(admin, cluster, groups);
+  read_online_lag(admin, timer, cluster, groups);
   return groups;
 }
 
-GroupProgress survey_group(client::Admin& admin, const ClusterSurvey& cluster, const std::string& id) {
+GroupProgress survey_group(client::Admin& admin, LagTimer& timer, const ClusterSurvey& cluster, const std::string& id) {
   GroupProgress group;
   group.description.id = id;
   group.error = read_members_and_progress(admin, group);
-  read_online_lag(admin, cluster, {&group, 1});
+  read_online_lag(admin, timer, cluster, {&group, 1});
   return group;
 }
 

@@ -10,6 +10,7 @@
 
 #include "pelton/admin.h"
 #include "tools/cli/base/command.h"
+#include "tools/cli/operations/lag_timer.h"
 #include "tools/cli/rules/cluster_state.h"
 #include "tools/cli/rules/group_lag.h"
 
@@ -52,8 +53,8 @@ struct BrokerProbe {
 using GroupSurveys = std::vector<GroupProgress>;
 
 Expected<ClusterSurvey> survey_cluster(client::Admin& admin, const ClusterSurvey* previous);
-Expected<GroupSurveys> survey_groups(client::Admin& admin, const ClusterSurvey& cluster);
-GroupProgress survey_group(client::Admin& admin, const ClusterSurvey& cluster, const std::string& id);
+Expected<GroupSurveys> survey_groups(client::Admin& admin, LagTimer& timer, const ClusterSurvey& cluster);
+GroupProgress survey_group(client::Admin& admin, LagTimer& timer, const ClusterSurvey& cluster, const std::string& id);
 // Sends a small request to each broker that was up in `last`, which may be null. It fails if no broker responds.
 Expected<BrokerProbe> probe_brokers(client::Admin& admin, const ClusterSurvey* last);
 

@@ -15,6 +15,7 @@ namespace {
 
 // A topic of the same name, or a new permission, is noticed after this time.
 constexpr std::chrono::seconds kTimestampLifetime{30};
+constexpr std::chrono::milliseconds kPollTimeout{20};
 
 using Retentions = std::map<client::TopicPartition, Retention>;
 
@@ -42,16 +43,16 @@ void add_stored_sizes(client::Admin& admin, const client::SettingsByTopic& setti
   }
 }
 
-Expected<Retentions> read_retentions(client::Admin& admin, const std::set<client::TopicPartition>& partitions) {
+Expected<Retentions> read_retentions(client::Admin& admin, const PartitionNumbers& partitions) {
   std::vector<std::string> topics;
-  for (const client::TopicPartition& id : partitions) {
+  for (const auto& [id, end] : partitions) {
     if (topics.empty() || topics.back() != id.topic) topics.push_back(id.topic);
   }
   auto settings =
       admin.topic_settings(topics, {"cleanup.policy", "retention.ms", "retention.bytes", "remote.storage.enable"});
   if (!settings) return explain_denial(settings.error(), "DescribeConfigs on the topics");
   Retentions retentions;
-  for (const client::TopicPartition& id : partitions) {
+  for (const auto& [id, end] : partitions) {
     const auto found = settings->find(id.topic);
     if (found == settings->end()) continue;
     Retention& retention = retentions[id];
@@ -69,7 +70,6 @@ LagTimer::LagTimer(Clients clients, std::chrono::milliseconds patience)
     : clients_(std::move(clients)), patience_(patience) {
   clients_.set("allow.auto.create.topics", "false");
   clients_.set("auto.offset.reset", "earliest");
-  clients_.set("enable.partition.eof", "true");
   clients_.set("isolation.level", "read_uncommitted");
   clients_.set("fetch.max.wait.ms", "10");
   clients_.set("max.partition.fetch.bytes", "32768");
@@ -79,16 +79,16 @@ Error LagTimer::read(client::Admin& admin, std::span<GroupProgress> groups) {
   const std::lock_guard lock(mutex_);
   std::erase_if(found_, [now = Clock::now()](const auto& entry) { return entry.second.valid_until < now; });
   Wanted wanted;
-  std::set<client::TopicPartition> lagging;
+  PartitionNumbers lagging;  // It has the end offsets.
   for (const GroupProgress& group : groups) {
     for (const auto& [id, state] : group.partitions) {
       const std::optional<int64_t> offset = state.first_unread();
-      if (offset) lagging.insert(id);
+      if (offset) lagging[id] = state.end.value_or(0);
       if (offset && !found_.contains({id, *offset})) wanted[id].insert(*offset);
     }
   }
   if (lagging.empty()) return {};
-  Error failure = fetch(std::move(wanted));
+  Error failure = fetch(std::move(wanted), lagging);
   const auto retentions = read_retentions(admin, lagging);
   const int64_t now_ms = std::chrono::system_clock::now().time_since_epoch() / std::chrono::milliseconds(1);
   for (GroupProgress& group : groups) {
@@ -115,8 +115,33 @@ void LagTimer::settle(Wanted& wanted, const client::TopicPartition& partition, i
   }
 }
 
+Error LagTimer::poll(Wanted& wanted, const PartitionNumbers& ends, client::Consumer::Partitions& moved) {
+  std::optional<client::TopicPartition> failed;
+  const auto records = consumer_->poll(kPollTimeout, failed);
+  const auto valid_until = Clock::now() + kTimestampLifetime;
+  auto note = [&](const client::TopicPartition& id, int64_t last, const Found& found) {
+    settle(wanted, id, last, found);
+    if (moved.empty() || moved.back() != id) moved.push_back(id);
+  };
+  if (!records && !failed) return records.error();
+  if (!records) {
+    note(*failed, INT64_MAX, {records.error(), valid_until});
+    return {};
+  }
+  for (const client::ConsumerRecord& record : *records) {
+    note({std::string(record.topic), record.partition}, record.offset, {std::optional(record.timestamp), valid_until});
+  }
+  if (!records->empty()) return {};
+  for (const auto& entry : wanted) {
+    // A record can follow the markers at any time, so this finding is not kept.
+    const auto position = consumer_->position(entry.first);
+    if (position && *position >= ends.at(entry.first)) note(entry.first, INT64_MAX, {std::optional<int64_t>(), {}});
+  }
+  return {};
+}
+
 // Each partition is read at its wanted offsets in ascending order, so one batch can serve several groups.
-Error LagTimer::fetch(Wanted wanted) {
+Error LagTimer::fetch(Wanted wanted, const PartitionNumbers& ends) {
   if (wanted.empty()) return {};
   if (!consumer_) {
     auto created = clients_.consumer();
@@ -140,24 +165,7 @@ Error LagTimer::fetch(Wanted wanted) {
                            partition_label(wanted.begin()->first))};
       break;
     }
-    std::optional<client::TopicPartition> failed;
-    const auto records = consumer_->poll(kWaitSlice, failed);
-    const auto valid_until = Clock::now() + kTimestampLifetime;
-    if (records) {
-      for (const client::ConsumerRecord& record : *records) {
-        const client::TopicPartition id{std::string(record.topic), record.partition};
-        settle(wanted, id, record.offset, {std::optional(record.timestamp), valid_until});
-        if (moved.empty() || moved.back() != id) moved.push_back(id);
-      }
-    } else if (!failed) {
-      error = records.error();
-    } else {
-      // A record can follow the markers at any time, so that finding is not kept.
-      const bool at_end = records.error().code() == ErrorCode::kPartitionEof;
-      settle(wanted, *failed, INT64_MAX,
-             at_end ? Found{std::optional<int64_t>(), Clock::now()} : Found{records.error(), valid_until});
-      moved.push_back(*failed);
-    }
+    error = poll(wanted, ends, moved);
   }
   const Error closing = consumer_->unsubscribe();
   return error ? explain_denial(error, "Read on the topics") : closing;

@@ -33,7 +33,9 @@ class LagTimer {
     Clock::time_point valid_until;
   };
 
-  Error fetch(Wanted wanted);
+  Error fetch(Wanted wanted, const PartitionNumbers& ends);
+  // Settles the offsets that one poll reveals, and adds their partitions to `moved`.
+  Error poll(Wanted& wanted, const PartitionNumbers& ends, client::Consumer::Partitions& moved);
   // Stores the result for the partition's wanted offsets up to `last`.
   void settle(Wanted& wanted, const client::TopicPartition& partition, int64_t last, const Found& found);
 

@@ -22,7 +22,8 @@ def _backlog(row):
 
 def _write_aged(connection, topic, hours, count=10, size=10):
     records = batch([(b"k", bytes(size))] * count, timestamp=int(time.time() * 1000) - hours * _HOUR)
-    expect_equal(connection.produce(connection.topic_id(topic), 0, records)["ErrorCode"], 0, "a write")
+    topic_id = connection.call("Metadata", 12, {"Topics": [{"Name": topic}]})["Topics"][0]["TopicId"]
+    expect_equal(connection.produce(topic_id, 0, records)["ErrorCode"], 0, "a write")
 
 
 @case()
