@@ -76,7 +76,8 @@ bool GroupSampler::read_commits(const group::OffsetStore& store, WorkStep& step)
       return false;
     }
     reading_->active_ms = std::max(reading_->active_ms, commit.commit_timestamp);
-    add(topic, partition, commit.offset);
+    if (add(topic, partition, commit.offset))
+      reading_->offsets.back().pending = store.has_pending(*group_, topic, partition);
     return true;
   });
 }

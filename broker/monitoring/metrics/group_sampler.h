@@ -29,6 +29,7 @@ struct OffsetSample {
   std::string topic;
   int32_t partition = 0;
   std::optional<int64_t> offset;  // It is empty if a member has the partition and the group has not committed for it.
+  bool pending = false;           // A transaction may be about to replace the offset.
 };
 
 // Groups are ordered from the one that was active last.

@@ -20,17 +20,21 @@ struct PartitionTimes {
 };
 using TimesByPartition = std::map<std::pair<std::string_view, int32_t>, PartitionTimes>;
 
-// Each value is empty if it is unknown or does not apply.
 struct GroupLag {
   std::string_view group;
   const OffsetSample* commit = nullptr;
-  std::optional<int64_t> lag;
+  std::optional<int64_t> lag;  // It is empty if this broker has no current replica, or nothing is committed.
+};
+
+// The losses and times of a group in one partition, or in a whole topic. Each is empty if unknown or not applicable.
+struct Backlog {
   std::optional<int64_t> lost;
   std::optional<double> min_age;
   std::optional<double> max_age;
   std::string_view clock;
   std::optional<double> seconds_left;
 };
+using Backlogs = std::map<std::pair<std::string_view, std::string_view>, Backlog>;  // The key is a group and a topic.
 
 TimesByPartition observe_partitions(std::span<const ShardSample* const> shards, EndHistories& histories) {
   EndHistories previous = std::exchange(histories, {});
@@ -47,7 +51,7 @@ TimesByPartition observe_partitions(std::span<const ShardSample* const> shards, 
   return all;
 }
 
-void estimate_times(const PartitionTimes& times, int64_t unread, GroupLag& result) {
+void estimate_times(const PartitionTimes& times, int64_t unread, Backlog& result) {
   const PartitionSample& sample = *times.sample;
   const auto since = [](int64_t then_ms, int64_t now_ms) {
     return static_cast<double>(std::max<int64_t>(now_ms - then_ms, 0)) / 1e3;
@@ -71,19 +75,27 @@ void estimate_times(const PartitionTimes& times, int64_t unread, GroupLag& resul
     result.max_age = age;
 }
 
-GroupLag lag_of(std::string_view group, const OffsetSample& commit, const TimesByPartition& partitions) {
-  GroupLag result{.group = group, .commit = &commit};
-  const auto found = partitions.find({commit.topic, commit.partition});
-  if (found == partitions.end() || !commit.offset) return result;
-  const PartitionTimes& times = found->second;
-  const ReadableRange range{times.sample->log_start, times.sample->high_watermark};
-  result.lag = range.lag_of(*commit.offset);
-  if (*commit.offset < 0) return result;  // A client commits -1 to remove its position.
+Backlog backlog_of(const PartitionTimes& times, const OffsetSample& commit) {
+  Backlog result;
   const int64_t next = times.history->skip_markers(*commit.offset);
-  if (next < range.start) result.lost = range.start - next;
-  const int64_t unread = times.history->skip_markers(std::max(next, range.start));
-  if (unread < range.end) estimate_times(times, unread, result);
+  // A restarted broker cannot tell whether a single deleted offset was a transaction marker. A client may delete
+  // records as soon as EndTxn has returned, which is before the offsets of its transaction take effect.
+  if (const int64_t lost = times.sample->log_start - next; lost > 1 && !commit.pending) result.lost = lost;
+  const int64_t unread = times.history->skip_markers(std::max(next, times.sample->log_start));
+  if (unread < times.sample->high_watermark) estimate_times(times, unread, result);
   return result;
+}
+
+// Sums the losses and keeps the worst times. The age has an upper bound only if it has one in every partition.
+void add_partition(Backlog& topic, const Backlog& partition) {
+  if (partition.lost) topic.lost = topic.lost.value_or(0) + *partition.lost;
+  if (!partition.min_age) return;
+  const bool bounded = partition.max_age && (topic.max_age || !topic.min_age);
+  topic.max_age = bounded ? std::max(topic.max_age, partition.max_age) : std::nullopt;
+  topic.min_age = std::max(topic.min_age, partition.min_age);
+  if (topic.clock != "records") topic.clock = partition.clock;
+  if (partition.seconds_left && (!topic.seconds_left || *partition.seconds_left < *topic.seconds_left))
+    topic.seconds_left = partition.seconds_left;
 }
 
 void write_partition_ends(MetricText& out, const TimesByPartition& partitions) {
@@ -103,16 +115,17 @@ void write_partition_ends(MetricText& out, const TimesByPartition& partitions) {
 }
 
 void write_group_lags(MetricText& out, std::span<const GroupLag> lags) {
-  const auto write = [&](std::string_view family, std::string_view help, auto value_of, bool with_clock = false) {
+  const auto write = [&](std::string_view family, std::string_view help, auto value_of) {
     out.gauge(family, help);
     for (const GroupLag& each : lags) {
       const auto value = std::invoke(value_of, each);
       if (!value) continue;
       const fmt::format_int index(each.commit->partition);
-      const Label group{"group", each.group}, alias{"consumergroup", each.group};
-      const Label topic{"topic", each.commit->topic}, partition{"partition", index.c_str()};
-      with_clock ? out.sample({group, alias, topic, partition, {"clock", each.clock}}, *value)
-                 : out.sample({group, alias, topic, partition}, *value);
+      out.sample({{"group", each.group},
+                  {"consumergroup", each.group},
+                  {"topic", each.commit->topic},
+                  {"partition", index.c_str()}},
+                 *value);
     }
   };
   write("kafka_consumergroup_current_offset", "The committed offset of a group in a partition.",
@@ -122,14 +135,27 @@ void write_group_lags(MetricText& out, std::span<const GroupLag> lags) {
   write("pelton_consumergroup_uncommitted",
         "1 for a partition that a member of the group has, and for which the group has no committed offset.",
         [](const GroupLag& each) { return each.commit->offset ? std::nullopt : std::optional<int64_t>(1); });
+}
+
+void write_backlogs(MetricText& out, const Backlogs& backlogs) {
+  const auto write = [&](std::string_view family, std::string_view help, auto member, bool with_clock = false) {
+    out.gauge(family, help);
+    for (const auto& [key, each] : backlogs) {
+      const auto value = each.*member;
+      if (!value) continue;
+      const Label group{"group", key.first}, alias{"consumergroup", key.first}, topic{"topic", key.second};
+      with_clock ? out.sample({group, alias, topic, {"clock", each.clock}}, *value)
+                 : out.sample({group, alias, topic}, *value);
+    }
+  };
   write("pelton_consumergroup_lost_offsets",
-        "Offsets after the group's committed offset that retention or DeleteRecords has removed.", &GroupLag::lost);
+        "Offsets after the group's committed offsets that retention or DeleteRecords has removed.", &Backlog::lost);
   write("pelton_consumergroup_lag_min_seconds", "Lower bound of the age of the group's oldest unread record.",
-        &GroupLag::min_age, /*with_clock=*/true);
+        &Backlog::min_age, /*with_clock=*/true);
   write("pelton_consumergroup_lag_max_seconds", "Upper bound of the age of the group's oldest unread record.",
-        &GroupLag::max_age, /*with_clock=*/true);
+        &Backlog::max_age, /*with_clock=*/true);
   write("pelton_consumergroup_retention_left_seconds",
-        "Estimated time until retention may delete the group's oldest unread record.", &GroupLag::seconds_left);
+        "Estimated time until retention may delete the group's oldest unread record.", &Backlog::seconds_left);
 }
 
 }  // namespace
@@ -138,14 +164,24 @@ void write_lag_metrics(MetricText& out, std::span<const ShardSample* const> shar
   const TimesByPartition partitions = observe_partitions(shards, histories);
   write_partition_ends(out, partitions);
   std::vector<GroupLag> lags;
+  Backlogs backlogs;
   out.gauge("pelton_consumergroup_idle_seconds", "Time since the group last had a member or committed an offset.");
   for (const ShardSample* shard : shards) {
     for (const auto& [group, offsets] : shard->groups.offsets) {
       out.sample({{"group", group.name}, {"consumergroup", group.name}}, std::max<int64_t>(group.idle_ms, 0) / 1000);
-      for (const OffsetSample& each : offsets) lags.push_back(lag_of(group.name, each, partitions));
+      for (const OffsetSample& each : offsets) {
+        lags.push_back({group.name, &each, std::nullopt});
+        const auto found = partitions.find({each.topic, each.partition});
+        if (found == partitions.end() || !each.offset) continue;
+        const PartitionTimes& times = found->second;
+        lags.back().lag = ReadableRange{times.sample->log_start, times.sample->high_watermark}.lag_of(*each.offset);
+        // A client commits -1 to remove its position.
+        if (*each.offset >= 0) add_partition(backlogs[{group.name, each.topic}], backlog_of(times, each));
+      }
     }
   }
   write_group_lags(out, lags);
+  write_backlogs(out, backlogs);
 }
 
 }  // namespace pelton::broker

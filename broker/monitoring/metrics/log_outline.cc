@@ -20,10 +20,12 @@ LogOutline LogOutline::of(const BrokerShard& here, Partition& partition) {
   storage::Log& log = partition.log();
   if (log.offline() || log.truncating()) return outline;
   int64_t covered = log.log_start_offset();
+  const storage::SegmentList& local = log.reader().segments();
+  size_t total = local.size();
   const auto add = [&](int64_t base, const Segment& segment) {
     if (segment.end_offset <= covered || segment.bytes == 0) return;
     if (outline.segments.empty()) outline.base_offset = base;
-    outline.segments.push_back(segment);
+    outline.append(segment, total, segment.end_offset == log.next_offset());
     covered = segment.end_offset;
   };
   if (const int64_t local_start = log.local_log_start_offset(); covered < local_start) {
@@ -31,12 +33,12 @@ LogOutline LogOutline::of(const BrokerShard& here, Partition& partition) {
     const storage::RemoteSegments* remote =
         tier != nullptr ? tier->metadata.segments({partition.topic_id(), partition.id().partition}) : nullptr;
     if (remote == nullptr) return outline;
+    total += remote->finished().size();
     for (const storage::RemoteSegment* each : remote->finished()) {
       if (each->start_offset >= local_start) break;
       add(each->start_offset, {std::min(each->end_offset + 1, local_start), each->max_timestamp_ms, each->size_bytes});
     }
   }
-  const storage::SegmentList& local = log.reader().segments();
   for (size_t i = 0; i < local.size(); ++i) {
     add(local[i].base_offset(), {local.end_of(i, log.next_offset()), local[i].standing().largest.timestamp,
                                  static_cast<int64_t>(local[i].size())});
@@ -48,6 +50,19 @@ LogOutline LogOutline::of(const BrokerShard& here, Partition& partition) {
   if (const auto active = static_cast<int64_t>(local.active().size()); active > 0 && config.retention_bytes > 0)
     outline.bytes_until_roll = std::max<int64_t>(config.segment_bytes - active, 0);
   return outline;
+}
+
+void LogOutline::append(const Segment& segment, size_t total, bool ends_log) {
+  const size_t stride = total <= kMaxSegments ? 1 : total / (kMaxSegments - 1) + 1;
+  if (appended++ % stride == 0 || ends_log) {
+    segments.push_back(segment);
+    return;
+  }
+  Segment& merged = segments.back();
+  merged.end_offset = segment.end_offset;
+  merged.bytes += segment.bytes;
+  const bool known = merged.newest_ms >= 0 && segment.newest_ms >= 0;
+  merged.newest_ms = known ? std::max(merged.newest_ms, segment.newest_ms) : -1;
 }
 
 // Retention deletes whole segments from the front: one whose newest record has expired, or one that is followed by
@@ -64,10 +79,11 @@ LogOutline::Forecast LogOutline::forecast(int64_t wall_ms, double offsets_per_ms
   double left_ms = 0;
   bool expiring = true;
   for (const Segment& segment : segments) {
+    const double after_first = later_bytes - real(segment.first_bytes);
     later_bytes -= real(segment.bytes);
-    const bool ages = retention_ms >= 0 && segment.newest_ms >= 0;
-    const double by_time = ages ? real(segment.newest_ms) + real(retention_ms) - real(wall_ms) : kNever;
-    const double room = real(retention_bytes) - later_bytes + (later_bytes == 0 ? real(bytes_until_roll) : 0);
+    const bool ages = retention_ms >= 0 && segment.first_newest_ms >= 0;
+    const double by_time = ages ? real(segment.first_newest_ms) + real(retention_ms) - real(wall_ms) : kNever;
+    const double room = real(retention_bytes) - after_first + (after_first == 0 ? real(bytes_until_roll) : 0);
     double by_size = kNever;
     if (retention_bytes >= 0 && (room <= 0 || bytes_per_ms > 0)) by_size = room <= 0 ? 0 : room / bytes_per_ms;
     left_ms = std::max(left_ms, std::min(by_time, by_size));

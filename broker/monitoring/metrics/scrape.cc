@@ -24,6 +24,7 @@ void Scrape::start(const SampleLimits& limits) {
   CHECK(!running_, "one scrape at a time");
   running_ = true;
   away_ = home_.shard.count() + size_t{1};
+  before_groups_ = home_.shard.count();
   disk_sampler_.measure([this](std::vector<DiskSample> disks) {
     disks_ = std::move(disks);
     one_is_back();
@@ -33,6 +34,17 @@ void Scrape::start(const SampleLimits& limits) {
       if (!std::exchange(begun, true)) sampler.begin(there);
       return sampler.take_some(there);
     };
+    home_.calls.visit(id, step, [this] {
+      if (--before_groups_ == 0) sample_groups();
+    });
+  }
+}
+
+// Commits are sampled after the log starts of all shards. Otherwise a group that commits and then deletes what it has
+// read could appear to have lost offsets.
+void Scrape::sample_groups() {
+  for (ShardId id = 0; id < home_.shard.count(); ++id) {
+    auto step = [&sampler = samplers_[id]](BrokerShard& there) { return sampler.take_groups(there); };
     home_.calls.visit(id, step, [this] { one_is_back(); });
   }
 }

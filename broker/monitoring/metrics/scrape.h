@@ -30,6 +30,7 @@ class Scrape {
   void start(const SampleLimits& limits);
 
  private:
+  void sample_groups();
   void one_is_back();
   void write_text();
   void render(HelperContext&);
@@ -41,6 +42,7 @@ class Scrape {
   Done done_;
   bool running_ = false;
   std::deque<ShardSampler> samplers_;
+  size_t before_groups_ = 0;  // It counts the shards whose partitions are still being sampled.
   size_t away_ = 0;  // It counts the visits and the disk measurement.
   DiskSampler disk_sampler_;
   std::vector<DiskSample> disks_;

@@ -133,7 +133,12 @@ void ShardSampler::take_process(BrokerShard& here) {
 bool ShardSampler::take_some(BrokerShard& here) {
   WorkStep step(here.shard.loop().budget());
   return take_topics(here, step) && take_transactions(here, step) && take_partitions(here, step) &&
-         groups_.take_some(here, step) && take_share_partitions(here, step);
+         take_share_partitions(here, step);
+}
+
+bool ShardSampler::take_groups(BrokerShard& here) {
+  WorkStep step(here.shard.loop().budget());
+  return groups_.take_some(here, step);
 }
 
 bool ShardSampler::take_topics(BrokerShard& here, WorkStep& step) {
@@ -207,8 +212,10 @@ void ShardSampler::take_partition(const BrokerShard& here, Partition& partition,
                                 .topic_id = partition.topic_id(),
                                 .monotonic_ms = static_cast<int64_t>(here.shard.loop().now_ns() / 1'000'000),
                                 .wall_ms = here.shard.loop().wall_ms(),
-                                .outline = LogOutline::of(here, partition)});
-  step.add_cost(sample_.partitions.back().outline.segments.size() / kSegmentsPerUnit);
+                                .outline = {}});
+  PartitionSample& added = sample_.partitions.back();
+  if (added.current) added.outline = LogOutline::of(here, partition);
+  step.add_cost(added.outline.appended / kSegmentsPerUnit);
 }
 
 bool ShardSampler::take_share_partitions(BrokerShard& here, WorkStep& step) {

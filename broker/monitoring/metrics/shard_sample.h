@@ -185,8 +185,10 @@ class ShardSampler {
   ShardSampler(const SampleLimits& limits, std::shared_ptr<const CatalogSnapshot> catalog);
 
   void begin(BrokerShard& here);
-  // Does one step, and returns whether the sample is complete.
+  // Does one step, and returns whether the sample is complete except for the groups.
   bool take_some(BrokerShard& here);
+  // Does one step, and returns whether the groups are complete.
+  bool take_groups(BrokerShard& here);
   const ShardSample& sample() const { return sample_; }
 
  private:

@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include <cmath>
+#include <cstddef>
 #include <cstdint>
 #include <limits>
 #include <vector>
@@ -68,6 +69,30 @@ TEST(LogOutlineTest, TheSizeLimitThreatensOnlyAGrowingLog) {
   EXPECT_EQ(growing.expiring_end, 10);
   EXPECT_TRUE(std::isinf(log.forecast(0, 0).seconds_left[0]));
   EXPECT_FALSE(log.forecast(0, 0).expiring_end);
+}
+
+TEST(LogOutlineTest, ALongLogIsMergedAndExpiresNoLater) {
+  for (const size_t total : {256u, 257u, 510u, 511u, 10'000u}) {
+    for (const bool by_size : {false, true}) {
+      LogOutline exact{
+          .segments = {}, .retention_ms = by_size ? -1 : kHourMs, .retention_bytes = by_size ? 2'000'000 : -1};
+      LogOutline merged = exact;
+      for (size_t i = 1; i <= total; ++i) {
+        exact.segments.push_back({static_cast<int64_t>(i), static_cast<int64_t>(i) * 1000, 100});
+        merged.append(exact.segments.back(), total, i == total);
+      }
+      ASSERT_LE(merged.segments.size(), LogOutline::kMaxSegments);
+      const std::vector<double> wanted = exact.forecast(0, 1).seconds_left, got = merged.forecast(0, 1).seconds_left;
+      size_t first = 0;
+      for (size_t i = 0; i < got.size(); ++i) {
+        ASSERT_DOUBLE_EQ(got[i], wanted[first]) << total;
+        ASSERT_EQ(merged.segments[i].newest_ms, merged.segments[i].end_offset * 1000);
+        first = static_cast<size_t>(merged.segments[i].end_offset);
+      }
+      EXPECT_EQ(first, total);
+      EXPECT_DOUBLE_EQ(got.back(), wanted.back());
+    }
+  }
 }
 
 TEST(LogOutlineTest, TheLargestLimitsDoNotOverflow) {
