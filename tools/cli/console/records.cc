@@ -118,12 +118,15 @@ class Search {
     if (!starts) return starts.error();
     RecordMerge merge(forward() ? RecordMerge::Order::kOldestFirst : RecordMerge::Order::kNewestFirst, limit_);
     int64_t skipped = 0;
+    Cursor range_ends;
     for (const auto& [id, start] : *starts) {
       const int64_t end = number_of(*ends, id);
       // An offline partition keeps its place in a live tail.
       const int64_t seen = std::exchange(after_[id.partition].offset, std::max<int64_t>(end, 0));
       skipped += std::max<int64_t>(std::min(start, end) - seen, 0);
-      merge.add_range(id.partition, resumed(id.partition, {std::max({start, offset_.value_or(0), seen}), end}));
+      const RecordMerge::Range range = resumed(id.partition, {std::max({start, offset_.value_or(0), seen}), end});
+      merge.add_range(id.partition, range);
+      if (forward() && range.low < range.high) range_ends[id.partition] = {range.high};
     }
     RecordScan scan(consumer, topic_, [&](const ConsumerRecord& record) { return select(record); });
     const auto page = scan.run(merge, abandoned);
@@ -131,7 +134,7 @@ class Search {
     for (const auto& [partition, range] : page->remaining) skipped += range.high - range.low;
     return JsonObject()
         .raw("items", json_array(page->items))
-        .raw("next", cursor_json(next_cursor(*page)))
+        .raw("next", cursor_json(next_cursor(*page, std::move(range_ends))))
         .raw("ends", cursor_json(after_))
         .bytes("topic_id", topic_id_)
         .integer("skipped", skipped)
@@ -145,23 +148,26 @@ class Search {
  private:
   bool forward() const { return offset_ || time_; }
 
-  // Returns the part of a range that earlier pages have not covered.
+  // Returns the part of a range that earlier pages have not covered. A partition that a forward cursor omits has
+  // had no record for the search yet, or did not exist. A backward cursor omits the partitions that are exhausted.
   RecordMerge::Range resumed(int32_t partition, RecordMerge::Range range) const {
     if (cursor_.empty()) return range;
     const auto found = cursor_.find(partition);
-    if (found == cursor_.end()) return {};
+    if (found == cursor_.end()) return forward() ? range : RecordMerge::Range{};
     const auto [offset, bound] = found->second;
     if (forward()) return {std::max(range.low, offset), range.high, bound};
     return {range.low, std::min(range.high, offset), bound};
   }
 
-  // An offline partition keeps its position while there are more pages, so its records appear when it returns.
-  Cursor next_cursor(const RecordMerge::Page& page) const {
-    Cursor next;
+  // While there are more pages, an offline partition keeps its position, so its records appear when it returns. In a
+  // forward search an exhausted partition does too, because it may receive records.
+  Cursor next_cursor(const RecordMerge::Page& page, Cursor range_ends) const {
+    if (page.remaining.empty()) return {};
+    Cursor next = std::move(range_ends);
+    if (forward()) next.insert(cursor_.begin(), cursor_.end());
     for (const auto& [partition, range] : page.remaining) {
       next[partition] = {forward() ? range.low : range.high, range.bound};
     }
-    if (next.empty()) return next;
     for (const int32_t partition : offline_) {
       const RecordMerge::Range range = resumed(partition, {0, INT64_MAX});
       if (range.low < range.high) next[partition] = {forward() ? range.low : range.high, range.bound};

@@ -114,6 +114,53 @@ def offline_between_pages(context):
     expect_equal(sorted(rows), sorted(written), "records")
 
 
+def _page_while_writing(site, topic, **start):
+    search, written = {"topic": topic.name, "limit": 2, **start}, []
+
+    def write(*partitions):
+        for partition in partitions:
+            time = TIME + len(written)
+            topic.append(kafka_codec.batch([(None, b"v")], timestamp=time), partition)
+            written.append((partition, time))
+
+    write(0, *[1] * 6)
+    pages = [site.get("records", **search)]
+    # Partition 0 is exhausted on the first page, and has nothing for the second one.
+    pages.append(site.get("records", cursor=pages[-1]["next"], **search))
+    with Connection(topic.broker.port) as connection:
+        grown = {"Name": topic.name, "Count": 4, "Assignments": None}
+        connection.call("CreatePartitions", 3, {"Topics": [grown], "TimeoutMs": 30_000, "ValidateOnly": False})
+    await_equal(lambda: site.call("records", topic=topic.name, partition=3).get("offline"), [], "partition 3")
+    write(0, 2, 3, 1)
+    while pages[-1]["next"] and len(pages) < len(written):
+        pages.append(site.get("records", cursor=pages[-1]["next"], **search))
+    rows = [(item["partition"], item["timestamp"]) for page in pages for item in page["items"]]
+    expect_equal(rows, written, f"pages with {start}")
+
+
+@case()
+def records_between_pages(context):
+    """Forward pages show what arrives in an exhausted (0), a busy (1), an empty (2) and an added (3) partition."""
+    broker = context.shared()
+    with console.started(broker.bootstrap) as site:
+        _page_while_writing(site, Topic(broker, context.topic("offset"), 3), offset=0)
+        _page_while_writing(site, Topic(broker, context.topic("time"), 3), time=TIME)
+
+
+@case(brokers=("pelton",))
+def pasted_filter(context):
+    """Blanks and invisible characters around a filter are ignored."""
+    topic = Topic(context.shared(), context.topic("pasted"))
+    topic.write([(None, b"needle"), (None, b"hay")])
+    with _opened(context, topic.broker) as (page, _):
+        page.await_texts("Brokers up")
+        page.tab.evaluate(f'location.hash = "#topics?name={topic.name}"')
+        page.await_texts("Page 1: 2 records")
+        page.fill("[name=filter]", "\u200b needle \u200b")
+        page.follow("Search")
+        page.await_texts("Page 1: 1 record of 2 scanned")
+
+
 @case(brokers=("pelton",))
 def live_tail(context):
     """Records that arrive during a pause, or in a topic that was created again, are shown or counted."""

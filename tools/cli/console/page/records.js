@@ -6,6 +6,7 @@ import { explain, request, send } from "./request.js";
 import { repeat } from "./status/api.js";
 import { element, muted, visible } from "./status/dom.js";
 import { UNKNOWN, bytes, count, ranges } from "./status/format.js";
+import { trimmed } from "./status/table.js";
 
 const PAGE_SIZE = 50;
 const TAIL_ROWS = 200;
@@ -134,7 +135,7 @@ export class RecordBrowser {
     const fields = fieldsOf(this.#form);
     const given = Object.entries({ name: this.#topic, ...fields }).filter(([, value]) => value !== "");
     if (this.node.isConnected) history.replaceState(null, "", `#topics?${new URLSearchParams(given)}`);
-    const { from, time, ...rest } = { ...fields, filter: fields.filter.trim() };
+    const { from, time, ...rest } = { ...fields, filter: trimmed(fields.filter) };
     const offset = from === "oldest" ? 0 : null;
     this.#parameters = { topic: this.#topic, limit: PAGE_SIZE, offset, time: milliseconds(time), ...rest };
     this.#pause.hidden = from !== "live";
