@@ -62,6 +62,8 @@ TEST(GroupLag, AShareGroupKeepsTheLagThatTheBrokerReports) {
   EXPECT_EQ(group.total().lag, std::nullopt);
   group.set_end_offsets({{kRefunds, 10}});
   EXPECT_EQ(group.total().lag, 2);
+  group.exclude_deleted({{kOrders, 4}, {kRefunds, 0}});
+  EXPECT_EQ(group.total().lost, std::nullopt);
 }
 
 constexpr int64_t kNow = 1'000'000;
@@ -84,9 +86,12 @@ TEST(GroupLag, TheEarlierOfBothLimitsTakesARecord) {
   EXPECT_EQ(expiry(40'000, {}), kNeverExpires);
   EXPECT_EQ(expiry(40'000, {.ms = 100'000}), 60'000);
   EXPECT_EQ(expiry(40'000, {.ms = 30'000}), 0);
-  // 40,000 bytes are unread and have taken 40 s, so another 80,000 take 80 s.
-  EXPECT_EQ(expiry(40'000, {.bytes = 120'000, .stored_bytes = 100'000}), 80'000);
-  EXPECT_EQ(expiry(40'000, {.ms = 100'000, .bytes = 120'000, .stored_bytes = 100'000}), 60'000);
+  // The limit has room for 120 records. 40 are unread, and 80 more take 80 s.
+  Retention sized{.bytes = 120'000, .stored_bytes = 100'000, .recent_offsets = 600};
+  EXPECT_EQ(expiry(40'000, sized), 80'000);
+  sized.ms = 100'000;
+  EXPECT_EQ(expiry(40'000, sized), 60'000);
+  EXPECT_EQ(expiry(40'000, {.bytes = 1000, .stored_bytes = 100'000}), kNeverExpires) << "a quiet log stays";
   EXPECT_EQ(expiry(40'000, {.ms = 100'000, .bytes = 120'000}), std::nullopt);
   EXPECT_EQ(expiry(0, {.ms = INT64_MAX}), kNeverExpires);
 }

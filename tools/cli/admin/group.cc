@@ -25,9 +25,7 @@
 namespace pelton::cli {
 namespace {
 
-std::string number_or(std::optional<int64_t> number, const char* absent) {
-  return number ? std::to_string(*number) : absent;
-}
+std::string number_cell(std::optional<int64_t> number) { return number ? std::to_string(*number) : ""; }
 
 using TableRow = std::vector<std::string>;
 
@@ -41,10 +39,11 @@ TableRow around(TableRow row, const TableRow& backlog, const TableRow& after = {
 TableRow backlog_heading() { return {"LAG", "LOST", "AGE", "EXPIRES-IN"}; }
 
 TableRow backlog_cells(const Backlog& backlog) {
-  auto time = [](std::optional<int64_t> ms) {
-    return !ms ? "" : *ms == kNeverExpires ? "never" : format_duration(*ms);
-  };
-  return {number_or(backlog.lag, ""), number_or(backlog.lost, ""), time(backlog.age_ms), time(backlog.expires_in_ms)};
+  const std::optional<int64_t> left = backlog.expires_in_ms;
+  std::string expiry = !left || backlog.lag <= 0 ? "" : format_duration(*left);
+  if (!expiry.empty() && (left == 0 || left == kNeverExpires)) expiry = left == 0 ? "due" : "never";
+  return {number_cell(backlog.lag), number_cell(backlog.lost), backlog.age_ms ? format_duration(*backlog.age_ms) : "",
+          expiry};
 }
 
 // The lag in offsets needs fewer permissions, so an error here is only a warning.
@@ -65,8 +64,8 @@ std::string group_json(const client::GroupDescription& group, const GroupLags& l
     JsonObject object;
     object.bytes("topic", partition.topic)
         .integer("partition", partition.partition)
-        .raw(is_share_group(group) ? "start_offset" : "current_offset", number_or(state.committed, "null"))
-        .raw("log_end_offset", number_or(state.end, "null"));
+        .integer_or_null(is_share_group(group) ? "start_offset" : "current_offset", state.committed)
+        .integer_or_null("log_end_offset", state.end);
     object = with_backlog(std::move(object), state);
     std::vector<std::string> ids;
     ids.reserve(state.members.size());
@@ -89,8 +88,7 @@ std::string group_json(const client::GroupDescription& group, const GroupLags& l
 }
 
 TableRow offset_cells(const client::TopicPartition& partition, const PartitionLag& state) {
-  return {partition.topic, std::to_string(partition.partition), number_or(state.committed, ""),
-          number_or(state.end, "")};
+  return {partition.topic, std::to_string(partition.partition), number_cell(state.committed), number_cell(state.end)};
 }
 
 std::string share_tables(const client::GroupDescription& group, const GroupLags& lags) {

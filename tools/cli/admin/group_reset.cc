@@ -47,7 +47,7 @@ ResetTarget read_reset_target(Arguments& arguments) {
   if (arguments.has("--by-duration")) {
     std::optional<int64_t> duration = parse_duration(arguments.text("--by-duration"));
     if (!duration) arguments.fail("--by-duration must be a duration such as 15m, 1d12h or PT15M");
-    int64_t now = std::chrono::system_clock::now().time_since_epoch() / std::chrono::milliseconds(1);
+    int64_t now = wall_clock_ms();
     return {ResetTarget::kTime, std::max<int64_t>(now - duration.value_or(0), 0)};
   }
   arguments.fail(

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -21,6 +22,9 @@ class JsonObject {
   JsonObject& raw(std::string_view name, std::string_view json);
   JsonObject& bytes(std::string_view name, client::NullableBytes value) { return raw(name, json_bytes(value)); }
   JsonObject& integer(std::string_view name, int64_t value) { return raw(name, std::to_string(value)); }
+  JsonObject& integer_or_null(std::string_view name, std::optional<int64_t> value) {
+    return value ? integer(name, *value) : raw(name, "null");
+  }
   JsonObject& boolean(std::string_view name, bool value) { return raw(name, value ? "true" : "false"); }
   // Writes null for an infinity or a NaN.
   JsonObject& real(std::string_view name, double value);

@@ -36,7 +36,7 @@ std::optional<int64_t> parse_short_duration(std::string_view text) {
 std::optional<int64_t> parse_time(const std::string& text) {
   if (std::optional<int64_t> milliseconds = parse_integer(text)) return milliseconds;
   if (std::optional<int64_t> age = parse_duration(std::string_view(text).substr(text.starts_with('-') ? 1 : 0))) {
-    const int64_t now = std::chrono::system_clock::now().time_since_epoch() / std::chrono::milliseconds(1);
+    const int64_t now = wall_clock_ms();
     return std::max<int64_t>(now - *age, 0);
   }
   std::tm fields{};
@@ -66,6 +66,8 @@ std::optional<int64_t> parse_duration(std::string_view text) {
   // The bound keeps the callers' arithmetic from overflowing.
   return duration && *duration <= INT64_MAX / 2 ? duration : parse_short_duration(text);
 }
+
+int64_t wall_clock_ms() { return std::chrono::system_clock::now().time_since_epoch() / std::chrono::milliseconds(1); }
 
 std::string format_duration(int64_t milliseconds) {
   const int64_t seconds = milliseconds / 1000, minutes = seconds / 60, hours = minutes / 60;

@@ -19,6 +19,8 @@ std::optional<int64_t> parse_time(const std::string& text);
 // Accepts numbers with the units w, d, h, m, s and ms, such as 1h30m. It also accepts the form PnDTnHnMnS of ISO 8601,
 // in which each part is optional and the seconds may have a fraction.
 std::optional<int64_t> parse_duration(std::string_view text);
+// Returns the milliseconds since the epoch.
+int64_t wall_clock_ms();
 // Returns the two largest units, such as 2d3h, 5m10s or 0s, which parse_duration() accepts.
 std::string format_duration(int64_t milliseconds);
 // Returns YYYY-MM-DDThh:mm:ssZ.

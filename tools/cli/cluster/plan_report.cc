@@ -158,9 +158,8 @@ std::string PlanReport::json() const {
     busy.push_back(
         partition_object(partition->id).raw("bytes_per_second", std::to_string(partition->write_rate)).text());
   }
-  const std::optional<int64_t> seconds = expected_seconds(moves, limits);
   return moves_json(cluster, moves)
-      .raw("expected_seconds", seconds ? std::to_string(*seconds) : "null")
+      .integer_or_null("expected_seconds", expected_seconds(moves, limits))
       .raw("brokers", json_array(brokers))
       .raw("too_busy", json_array(busy))
       .line();

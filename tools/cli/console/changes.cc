@@ -50,8 +50,6 @@ ResetTarget read_reset_target(Query& query) {
   return {};
 }
 
-std::string number_or_null(std::optional<int64_t> number) { return number ? fmt::to_string(*number) : "null"; }
-
 }  // namespace
 
 Body produce_route(Backend& backend, Query& query) {
@@ -114,8 +112,8 @@ Body reset_offsets_route(Backend& backend, Query& query) {
     items.push_back(partition_object(step.partition)
                         .integer("offset", step.offset)
                         .integer("start", step.start)
-                        .raw("current", number_or_null(step.current))
-                        .raw("skipped", number_or_null(step.skipped()))
+                        .integer_or_null("current", step.current)
+                        .integer_or_null("skipped", step.skipped())
                         .boolean("outside_log", step.clamped)
                         .text());
   }

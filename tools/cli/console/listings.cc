@@ -26,8 +26,6 @@ std::string known(Number number) {
   return number < 0 ? "null" : fmt::to_string(number);
 }
 
-std::string known(std::optional<int64_t> number) { return number ? fmt::to_string(*number) : "null"; }
-
 double rank_of(std::optional<int64_t> value) { return static_cast<double>(value.value_or(INT64_MIN)); }
 
 // Collects the rows of a table, and encodes only those of the requested page.
@@ -355,7 +353,7 @@ Body offsets_route(Backend& backend, Query& query) {
   for (const auto& each : group.partitions) {
     listing.add_backlog(each.first.topic, each.second, [&] {
       JsonObject object = partition_object(each.first);
-      object.raw("committed", known(each.second.committed)).raw("end", known(each.second.end));
+      object.integer_or_null("committed", each.second.committed).integer_or_null("end", each.second.end);
       return with_backlog(std::move(object), each.second);
     });
   }

@@ -53,11 +53,10 @@ JsonObject partition_object(const client::TopicPartition& partition) {
 }
 
 JsonObject with_backlog(JsonObject object, const Backlog& backlog) {
-  auto known = [](std::optional<int64_t> number) { return number ? std::to_string(*number) : "null"; };
-  return object.raw("lag", known(backlog.lag))
-      .raw("lost", known(backlog.lost))
-      .raw("age_ms", known(backlog.age_ms))
-      .raw("expires_in_ms", known(backlog.expires_in_ms == kNeverExpires ? -1 : backlog.expires_in_ms));
+  return object.integer_or_null("lag", backlog.lag)
+      .integer_or_null("lost", backlog.lost)
+      .integer_or_null("age_ms", backlog.age_ms)
+      .integer_or_null("expires_in_ms", backlog.expires_in_ms == kNeverExpires ? -1 : backlog.expires_in_ms);
 }
 
 std::string short_table(TableRows rows) {

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "tools/cli/base/terminal.h"
+#include "tools/cli/base/times.h"
 #include "tools/cli/operations/cluster_format.h"
 #include "tools/cli/operations/leader_sizes.h"
 
@@ -14,13 +15,14 @@ namespace pelton::cli {
 namespace {
 
 // A topic of the same name, or a new permission, is noticed after this time.
-constexpr std::chrono::seconds kTimestampLifetime{30};
+constexpr std::chrono::minutes kTimestampLifetime{2};
 constexpr std::chrono::milliseconds kPollTimeout{20};
 
 using Retentions = std::map<client::TopicPartition, Retention>;
 
 // A size stays unknown if the user may not describe the cluster, or if Apache Kafka has tiered the partition.
-void add_stored_sizes(client::Admin& admin, const client::SettingsByTopic& settings, Retentions& retentions) {
+void add_growth(client::Admin& admin, const client::SettingsByTopic& settings, const PartitionNumbers& ends,
+                Retentions& retentions) {
   if (std::ranges::none_of(retentions, [](const auto& entry) { return entry.second.bytes >= 0; })) return;
   const auto topics = admin.list_topics();
   if (!topics) return;
@@ -34,9 +36,14 @@ void add_stored_sizes(client::Admin& admin, const client::SettingsByTopic& setti
   }
   const auto sizes = read_leader_sizes(admin, by_leader);
   if (!sizes) return;
+  std::vector<client::TopicPartition> sized;
+  for (const auto& entry : *sizes) sized.push_back(entry.first);
+  const auto recent = admin.offsets_for_time(sized, wall_clock_ms() - kGrowthWindowMs);
+  if (!recent) return;
   for (auto& [id, retention] : retentions) {
     const auto size = sizes->find(id);
     if (size == sizes->end()) continue;
+    if (recent->contains(id)) retention.recent_offsets = ends.at(id) - std::max<int64_t>(recent->at(id), 0);
     const auto& values = settings.at(id.topic);
     const bool tiered = values.contains("remote.storage.enable") && values.at("remote.storage.enable") == "true";
     if (!tiered || size->second.remote_bytes >= 0) retention.stored_bytes = stored_bytes(size->second);
@@ -60,7 +67,7 @@ Expected<Retentions> read_retentions(client::Admin& admin, const PartitionNumber
     retention.ms = parse_integer(found->second["retention.ms"]).value_or(-1);
     retention.bytes = parse_integer(found->second["retention.bytes"]).value_or(-1);
   }
-  add_stored_sizes(admin, *settings, retentions);
+  add_growth(admin, *settings, partitions, retentions);
   return retentions;
 }
 
@@ -76,21 +83,26 @@ LagTimer::LagTimer(Clients clients, std::chrono::milliseconds patience)
 }
 
 Error LagTimer::read(client::Admin& admin, std::span<GroupProgress> groups) {
-  const std::lock_guard lock(mutex_);
-  std::erase_if(found_, [now = Clock::now()](const auto& entry) { return entry.second.valid_until < now; });
   Wanted wanted;
   PartitionNumbers lagging;  // It has the end offsets.
   for (const GroupProgress& group : groups) {
     for (const auto& [id, state] : group.partitions) {
       const std::optional<int64_t> offset = state.first_unread();
-      if (offset) lagging[id] = state.end.value_or(0);
-      if (offset && !found_.contains({id, *offset})) wanted[id].insert(*offset);
+      if (!offset) continue;
+      lagging[id] = state.end.value_or(0);
+      wanted[id].insert(*offset);
     }
   }
   if (lagging.empty()) return {};
-  Error failure = fetch(std::move(wanted), lagging);
+  // This can wait for a broker that hangs, so it must not hold up other threads.
   const auto retentions = read_retentions(admin, lagging);
-  const int64_t now_ms = std::chrono::system_clock::now().time_since_epoch() / std::chrono::milliseconds(1);
+  const std::lock_guard lock(mutex_);
+  std::erase_if(found_, [now = Clock::now()](const auto& entry) { return entry.second.valid_until < now; });
+  for (auto& entry : wanted)
+    std::erase_if(entry.second, [&](int64_t offset) { return found_.contains({entry.first, offset}); });
+  std::erase_if(wanted, [](const auto& entry) { return entry.second.empty(); });
+  Error failure = fetch(std::move(wanted), lagging);
+  const int64_t now_ms = wall_clock_ms();
   for (GroupProgress& group : groups) {
     for (auto& [id, state] : group.partitions) {
       const auto found = found_.find({id, state.first_unread().value_or(-1)});

@@ -43,7 +43,7 @@ class LagTimer {
   const std::chrono::milliseconds patience_;
   std::mutex mutex_;
   std::optional<client::Consumer> consumer_;
-  // A group that stands still then costs no fetch, which could reach the disk or the object store.
+  // A fetch can reach the disk or the object store, so its result is kept for a while.
   std::map<std::pair<client::TopicPartition, int64_t>, Found> found_;
 };
 

@@ -25,14 +25,13 @@ void PartitionLag::set_times(std::optional<int64_t> timestamp_ms, int64_t now_ms
   // Doubles cannot overflow, whatever the producer and the settings say.
   double left = INFINITY;
   if (retention->ms >= 0) left = static_cast<double>(retention->ms) + static_cast<double>(*timestamp_ms - now_ms);
-  if (retention->bytes >= 0 && end > start) {
-    // The log is taken to keep growing as it has since that record. A moment is too short to tell a rate.
-    constexpr int64_t kShortestSampleMs = 10'000;
-    const double unread = static_cast<double>(retention->stored_bytes.value_or(0)) *
-                          static_cast<double>(end.value_or(0) - first_unread().value_or(0)) /
-                          static_cast<double>(end.value_or(0) - start.value_or(0));
-    const double per_ms = unread / static_cast<double>(std::max(*age_ms, kShortestSampleMs));
-    if (per_ms > 0) left = std::min(left, (static_cast<double>(retention->bytes) - unread) / per_ms);
+  // Only growth makes retention.bytes delete more than it has.
+  if (retention->bytes >= 0 && retention->stored_bytes > 0 && retention->recent_offsets > 0 && end > start) {
+    const double record_bytes = static_cast<double>(retention->stored_bytes.value_or(0)) /
+                                static_cast<double>(end.value_or(0) - start.value_or(0));
+    const double spare_offsets = (static_cast<double>(retention->bytes) / record_bytes) -
+                                 static_cast<double>(end.value_or(0) - first_unread().value_or(0));
+    left = std::min(left, spare_offsets / static_cast<double>(retention->recent_offsets) * kGrowthWindowMs);
   }
   expires_in_ms =
       left >= static_cast<double>(kNeverExpires) ? kNeverExpires : static_cast<int64_t>(std::max(left, 0.0));
@@ -53,7 +52,9 @@ void GroupProgress::exclude_deleted(const PartitionNumbers& starts) {
     if (start == starts.end() || start->second < 0 || !state.end || !state.lag) continue;
     state.lag = broker::ReadableRange{start->second, *state.end}.limit_lag(*state.lag);
     state.start = start->second;
-    if (state.committed) state.lost = std::max<int64_t>(start->second - *state.committed, 0);
+    // The start offset of a share group follows the log start, which hides its losses.
+    if (state.committed && !is_share_group(description))
+      state.lost = std::max<int64_t>(start->second - *state.committed, 0);
     if (*state.lag <= 0) state.set_times(std::nullopt, 0, nullptr);
   }
 }

@@ -21,7 +21,9 @@ struct Retention {
   int64_t ms = -1;
   int64_t bytes = -1;
   std::optional<int64_t> stored_bytes{};  // It is the partition's present size, if that is known.
+  int64_t recent_offsets = 0;             // The partition has received this many in the last kGrowthWindowMs.
 };
+inline constexpr int64_t kGrowthWindowMs = 600'000;
 
 inline constexpr int64_t kNeverExpires = INT64_MAX;
 

@@ -31,14 +31,15 @@ def lag_in_time(context):
     """Several groups stand at different records of one partition. Each kind of retention gives its own expiry."""
     broker = context.shared()
     tool = _Tool("--bootstrap-server", broker.bootstrap)
-    timed, sized, compacted, marked = (context.topic(name) for name in ("timed", "sized", "compacted", "marked"))
+    timed, sized, quiet, compacted, marked = map(context.topic, ("timed", "sized", "quiet", "compacted", "marked"))
     # Each group is named after its topic and its offset.
     wanted = {
         (timed, 3): (23, 4, 30, 18),
         (timed, 10): (20, 0, 20, 28),
         (timed, 25): (5, 0, 10, 38),
         (timed, 30): (0, 0, 0, -1),
-        (sized, 0): (10, 0, 10, 20),
+        (sized, 0): (20, 0, 10, 3),
+        (quiet, 0): (10, 0, 10, -1),
         (compacted, 0): (10, 0, 5, -1),
         (marked, 1): (1, 0, 0, -1),
     }
@@ -46,8 +47,10 @@ def lag_in_time(context):
         connection.create_topic(timed, configs={"retention.ms": 48 * _HOUR})
         for hours in (30, 20, 10):
             _write_aged(connection, timed, hours, size=10_000)
-        connection.create_topic(sized, configs={"retention.ms": -1, "retention.bytes": 300_000})
-        _write_aged(connection, sized, 10, size=10_000)
+        for topic in (sized, quiet):
+            connection.create_topic(topic, configs={"retention.ms": -1, "retention.bytes": 2_000_000})
+            _write_aged(connection, topic, 10, size=10_000)
+        _write_aged(connection, sized, 0, size=10_000)  # At 10 records in 10 minutes, the other 180 take 3 hours.
         connection.create_topic(compacted, configs={"cleanup.policy": "compact"})
         _write_aged(connection, compacted, 5)
         connection.create_topic(marked)

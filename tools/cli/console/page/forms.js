@@ -146,7 +146,8 @@ function resetSummary(items, committed) {
   if (outside > 0) {
     lines.push(`The offset is outside the log in ${counted(outside, "partition")}, so the nearest end is used.`);
   }
-  lines.push(committed ? "Committed the new offsets." : "Nothing has changed yet.");
+  if (committed) lines.unshift("Committed the new offsets.");
+  else lines.push("Nothing has changed yet.");
   return banner(!committed && outside > 0 ? "warning" : "ok", ...lines);
 }
 

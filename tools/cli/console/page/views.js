@@ -29,13 +29,20 @@ const REPLICATION_COLUMNS = [
   { title: "In sync", cell: (item) => item.isr.join(", ") || UNKNOWN },
 ];
 
-const expiry = (ms) => (ms === -1 ? "never" : duration(ms));
+const URGENT_MS = 3_600_000;
+
+function expiry({ lag, expires_in_ms: ms }) {
+  if (ms === null || lag <= 0) return UNKNOWN;
+  if (ms === -1) return "never";
+  return ms < URGENT_MS ? badge(ms === 0 ? "due" : duration(ms), "warning") : duration(ms);
+}
+
 const lost = (item) => (item.lost > 0 ? badge(count(item.lost), "error") : count(item.lost));
 const BACKLOG_COLUMNS = [
   sorted("Lag", "lag"),
   { title: "Lost", class: "number", cell: lost, sort: "lost" },
   sorted("Age", "age_ms", duration),
-  sorted("Expires in", "expires_in_ms", expiry),
+  { title: "Expires in", class: "number", cell: expiry, sort: "expires_in_ms" },
 ];
 
 const totals = element("div", { class: "tiles" });
@@ -108,8 +115,9 @@ function topicsView(writable) {
 }
 
 function groupTable(topic = null) {
+  const problem = (group) => group.problem || (group.lag > 0 && group.age_ms === null ? group.times_problem : "");
   const groupName = (group) =>
-    withDetail(link(visible(group.name), "groups", { name: group.name }), group.problem && visible(group.problem));
+    withDetail(link(visible(group.name), "groups", { name: group.name }), problem(group) && visible(problem(group)));
   const empty = topic ? "No group reads this topic." : "There are no groups.";
   return table("Groups", "groups", { parameters: { topic }, filter: "Filter by name", empty }, [
     name("Name", groupName, "name"),
@@ -192,14 +200,15 @@ function groupView(group, writable) {
   function onPage(page) {
     reset.hidden = false;
     firstTopic = page.items[0]?.topic ?? "";
-    const facts = { State: page.state, Type: page.type, Members: count(page.members), Lag: count(page.lag) };
     const note = (value, meaning) => (value === null && page.times_problem ? visible(page.times_problem) : meaning);
     update(
       summary,
-      ...Object.entries(facts).map(([label, value]) => tile(label, value, null)),
-      tile("Lost", count(page.lost), "offsets deleted unread"),
+      tile("State", page.state, `${page.type || "classic"} group`),
+      tile("Members", count(page.members), "in the group"),
+      tile("Lag", count(page.lag), "offsets unread"),
+      tile("Lost", lost(page), "offsets deleted unread"),
       tile("Age", duration(page.age_ms), note(page.age_ms, "of the oldest unread record")),
-      tile("Expires in", expiry(page.expires_in_ms), note(page.expires_in_ms, "until retention takes it")),
+      tile("Expires in", expiry(page), note(page.expires_in_ms, "until retention takes it")),
     );
   }
   const nextRecord = ({ topic, partition, committed: offset }) =>
