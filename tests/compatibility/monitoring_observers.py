@@ -1,6 +1,7 @@
 """Observes the metrics and the HTTP routes of a running broker, which may be a single node or a cluster's member."""
 
 import re
+import time
 
 from tests.compatibility.interface import json_fields
 from tests.compatibility.stored_state import RecordingClient, StoredState
@@ -23,6 +24,16 @@ def create_samples(connection):
     # This creates a share group whose partitions have start offsets, and therefore lag.
     topics = [{"TopicName": "topic", "Partitions": [{"PartitionIndex": index, "StartOffset": 0} for index in range(2)]}]
     transactional.checked_calls(connection)("AlterShareGroupOffsets", 0, {"GroupId": "share group", "Topics": topics})
+
+
+def create_lag_samples(connection, broker):
+    """Adds a group that has lost 2 offsets, and whose next record has 2 of its 10 hours of retention left."""
+    client = RecordingClient(connection, StoredState(cluster_id="", settings={}))
+    client.create_topic("expiring", 1, {"retention.ms": 36_000_000})
+    metrics.text(broker)  # An age has an upper bound only if a scrape precedes the record.
+    client.produce("expiring", 0, [(b"key", b"value", ())] * 3, timestamp=int(time.time() * 1000) - 28_800_000)
+    client.commit("other group", "expiring", 0, 0)
+    client.delete_records("expiring", 0, 2)
 
 
 def metric_families(broker):

@@ -157,6 +157,7 @@ def http_routes(work_dir):
 def metric_families(work_dir):
     with _all_listener_kinds(work_dir) as (broker, connections):
         monitoring_observers.create_samples(connections["ssl"])
+        monitoring_observers.create_lag_samples(connections["ssl"], broker)
         yield from monitoring_observers.metric_families(broker)
     (bucket := work_dir / "bucket").mkdir()
     with _running(brokers.Pelton(work_dir / "tiered"), metrics.listener() | tiered.settings(bucket)) as broker:
@@ -174,6 +175,7 @@ def cluster_member(work_dir):
         cluster.controllers[0].launch()
         with leader.start().connect() as connection:  # The only broker so far gets the group coordinators.
             monitoring_observers.create_samples(connection)
+            monitoring_observers.create_lag_samples(connection, leader)
             follower.start()
             cluster.create_topic("replicated", [[leader.id, follower.id]])
             cluster.produce("replicated", [b"value"])

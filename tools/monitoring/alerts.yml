@@ -84,25 +84,33 @@ groups:
         annotations:
           summary: "Group {{ $labels.consumergroup }} lags in {{ $labels.topic }} and commits no progress."
 
-      # The next 3 rules take a partition's offsets from any broker, because a coordinator may have no replica of it.
-      - alert: PeltonConsumerGroupFallingBehind
-        # It sums the growth of the lag over the partitions in which the group advances and is 5 minutes behind.
+      # The next rules take a partition's offsets from any broker, because a coordinator may have no replica of it.
+      # This is the part of the lag that is older than 5 minutes. It continues when a leader or a coordinator moves.
+      - record: pelton:overdue_offsets
         expr: |
-          sum without (partition, group) (
-            -(kafka_consumergroup_current_offset - kafka_consumergroup_current_offset offset 10m > 0)
-              + on (job, topic, partition) group_left () (
-                max by (job, topic, partition) (kafka_topic_partition_current_offset)
-                - max by (job, topic, partition) (kafka_topic_partition_current_offset offset 10m))
-            and kafka_consumergroup_current_offset < on (job, topic, partition) group_left ()
-              max by (job, topic, partition) (kafka_topic_partition_current_offset offset 5m)
-          ) > 0
-        for: 20m
+          sum without (partition) (clamp_min(
+            -max by (job, consumergroup, topic, partition) (last_over_time(kafka_consumergroup_current_offset[2m]) >= 0)
+              + on (job, topic, partition) group_left ()
+              max by (job, topic, partition) (last_over_time(kafka_topic_partition_current_offset[5m] offset 5m)), 0))
+
+      - alert: PeltonConsumerGroupFallingBehind
+        # Batches make the lag rise and fall, so both its peaks and its troughs must rise, the troughs by 1% of the
+        # group's progress. After a burst or an outage, the peaks rise for only 20 minutes, which `for` outlasts.
+        expr: |
+          (min_over_time(pelton:overdue_offsets[20m]) - min_over_time(pelton:overdue_offsets[20m] offset 20m)
+            and max_over_time(pelton:overdue_offsets[20m]) > max_over_time(pelton:overdue_offsets[20m] offset 20m)
+          ) > 0.01 * sum without (partition) (
+            max by (job, consumergroup, topic, partition) (max_over_time(kafka_consumergroup_current_offset[20m]))
+            - min by (job, consumergroup, topic, partition) (min_over_time(kafka_consumergroup_current_offset[20m])) > 0
+          )
+        for: 25m
         labels: {severity: warning}
         annotations:
           summary: "The lag of group {{ $labels.consumergroup }} in {{ $labels.topic }} keeps growing. Add consumers."
 
       - alert: PeltonUnreadRecordsExpiring
         # Records with old timestamps are expiring when they arrive, so the group gets 2 minutes to commit them.
+        # A new record after old markers makes those look like records, until the group commits within `for`.
         expr: |
           count without (partition, group) (
             (kafka_consumergroup_current_offset >= 0)
@@ -112,6 +120,7 @@ groups:
             unless kafka_consumergroup_current_offset
               >= on (job, topic, partition) group_left () max by (job, topic, partition) (pelton_records_end_offset)
           )
+        for: 2m
         labels: {severity: warning}
         annotations:
           summary: >-
@@ -119,19 +128,11 @@ groups:
             read. Raise the topic's retention, or let the group catch up.
 
       - alert: PeltonConsumerGroupLostOffsets
-        # A consumer soon commits past its loss, so the alert stays for 15 minutes. A single offset is tolerated,
-        # because a restarted broker cannot tell whether it was a transaction marker. Brokers are scraped at different
-        # times, so min_over_time() spares a group that deletes the records which it has just committed.
+        # A consumer soon commits past its loss, so the alert stays for 15 minutes.
         expr: |
-          max without (partition, group) (
-            max_over_time(pelton_consumergroup_lost_offsets[15m]) > 1
-            or (
-              -(kafka_consumergroup_current_offset >= 0 unless kafka_consumergroup_lag)
-                + on (job, topic, partition) group_left ()
-                  max by (job, topic, partition) (min_over_time(kafka_log_start_offset[2m])) > 1
-              unless kafka_consumergroup_current_offset
-                >= on (job, topic, partition) group_left () max by (job, topic, partition) (pelton_records_end_offset)
-            )
+          max without (group) (
+            max_over_time(pelton_consumergroup_lost_offsets[15m])
+            or max_over_time(pelton:lost_offsets_without_replica[15m])
           )
           and on (job, consumergroup) pelton_consumergroup_idle_seconds < 3600
         labels: {severity: critical}
@@ -321,6 +322,25 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Uploads of {{ $labels.topic }} lag on {{ $labels.instance }}, so its segments stay on the disk."
+
+  # A loss can be brief, so this group does not wait for the default evaluation interval of 1 minute.
+  - name: pelton-losses
+    interval: 15s
+    rules:
+      # This replaces pelton_consumergroup_lost_offsets where the coordinator has no replica. A group may delete what it
+      # has just committed, so the log start must precede the commit: 70 s cover a scrape interval of 1 minute and the
+      # scrape's timeout. A single offset may be a transaction marker.
+      - record: pelton:lost_offsets_without_replica
+        expr: |
+          sum without (partition) (
+            -(kafka_consumergroup_current_offset >= 0 unless kafka_consumergroup_lag)
+              + on (job, topic, partition) group_left () (
+                max by (job, topic, partition) (kafka_log_start_offset offset 70s)
+                  <= max by (job, topic, partition) (kafka_log_start_offset)
+              ) > 1
+            unless kafka_consumergroup_current_offset
+              >= on (job, topic, partition) group_left () max by (job, topic, partition) (pelton_records_end_offset)
+          )
 
   # These rules combine the brokers of a job, so give each cluster its own job, with a name that starts with "pelton".
   - name: pelton-cluster

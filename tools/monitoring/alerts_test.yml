@@ -396,18 +396,15 @@ tests:
   - name: Lost offsets fire for an active group, and for 15 minutes after it has moved on.
     interval: 1m
     input_series:
-      - series: 'pelton_consumergroup_lost_offsets{job="pelton",topic="t",partition="0",consumergroup="active"}'
+      - series: 'pelton_consumergroup_lost_offsets{job="pelton",topic="t",consumergroup="active"}'
         values: _x5 990x60
       - {series: 'pelton_consumergroup_idle_seconds{job="pelton",consumergroup="active"}', values: 0x65}
-      - series: 'pelton_consumergroup_lost_offsets{job="pelton",topic="t",partition="0",consumergroup="reset"}'
+      - series: 'pelton_consumergroup_lost_offsets{job="pelton",topic="t",consumergroup="reset"}'
         values: _x5 990 stale
       - {series: 'pelton_consumergroup_idle_seconds{job="pelton",consumergroup="reset"}', values: 0x65}
-      - series: 'pelton_consumergroup_lost_offsets{job="pelton",topic="t",partition="0",consumergroup="abandoned"}'
+      - series: 'pelton_consumergroup_lost_offsets{job="pelton",topic="t",consumergroup="abandoned"}'
         values: 990x65
       - {series: 'pelton_consumergroup_idle_seconds{job="pelton",consumergroup="abandoned"}', values: 3600+60x65}
-      - series: 'pelton_consumergroup_lost_offsets{job="pelton",topic="t",partition="0",consumergroup="marker"}'
-        values: 1x65
-      - {series: 'pelton_consumergroup_idle_seconds{job="pelton",consumergroup="marker"}', values: 0x65}
     promql_expr_test:
       - expr: >-
           count by (consumergroup) (last_over_time(ALERTS{alertstate="firing",alertname=~".*LostOffsets"}[4m]))
@@ -445,6 +442,115 @@ tests:
         eval_time: 30m
         exp_samples:
           - {labels: '{consumergroup="behind"}', value: 1}
+
+  - name: A slow group falls behind a batch producer, also when its coordinator moves.
+    interval: 1m
+    input_series:
+      - series: 'kafka_topic_partition_current_offset{job="pelton",topic="t",partition="0"}'
+        values: 90000x14 180000x14 270000x14 360000x14 450000x14 540000x14 630000x14
+      - series: 'kafka_consumergroup_current_offset{job="pelton",topic="t",partition="0",consumergroup="slow"}'
+        values: 0+300x100
+      - series: 'kafka_consumergroup_current_offset{job="pelton",topic="t",partition="0",consumergroup="moved",instance="a"}'
+        values: 0+300x39 stale
+      - series: 'kafka_consumergroup_current_offset{job="pelton",topic="t",partition="0",consumergroup="moved",instance="b"}'
+        values: _x40 12000+300x60
+      - series: 'kafka_consumergroup_current_offset{job="pelton",topic="t",partition="0",consumergroup="current"}'
+        values: 0+6000x100
+    promql_expr_test:
+      - expr: >-
+          count by (consumergroup) (last_over_time(ALERTS{alertstate="firing",alertname=~".*FallingBehind"}[100m]))
+        eval_time: 100m
+        exp_samples:
+          - {labels: '{consumergroup="slow"}', value: 1}
+          - {labels: '{consumergroup="moved"}', value: 1}
+      - expr: >-
+          count by (consumergroup) (last_over_time(ALERTS{alertstate="firing",alertname=~".*FallingBehind"}[30s]))
+        eval_time: 70m
+        exp_samples:
+          - {labels: '{consumergroup="slow"}', value: 1}
+          - {labels: '{consumergroup="moved"}', value: 1}
+      - expr: >-
+          count by (consumergroup) (last_over_time(ALERTS{alertstate="firing",alertname=~".*FallingBehind"}[30s]))
+        eval_time: 100m
+        exp_samples:
+          - {labels: '{consumergroup="slow"}', value: 1}
+          - {labels: '{consumergroup="moved"}', value: 1}
+
+  - name: A slow group that seldom commits falls behind, unlike a group that catches up after an outage.
+    interval: 1m
+    input_series:
+      - series: 'kafka_topic_partition_current_offset{job="pelton",topic="t",partition="0"}'
+        values: 0+6000x150
+      - series: 'kafka_consumergroup_current_offset{job="pelton",topic="t",partition="0",consumergroup="seldom"}'
+        values: 0x14 4500x14 9000x14 13500x14 18000x14 22500x14 27000x14 31500x14 36000x14 40500x14
+      - series: 'kafka_consumergroup_current_offset{job="pelton",topic="t",partition="0",consumergroup="resumed"}'
+        values: 0+6000x20 120000x39 127000+7000x90
+    promql_expr_test:
+      - expr: >-
+          count by (consumergroup) (last_over_time(ALERTS{alertstate="firing",alertname=~".*FallingBehind"}[145m]))
+        eval_time: 145m
+        exp_samples:
+          - {labels: '{consumergroup="seldom"}', value: 1}
+
+  - name: A record after old markers does not make them expire unread.
+    interval: 15s
+    input_series:
+      - series: 'pelton_expiring_end_offset{job="pelton",topic="t",partition="0"}'
+        values: 11x80
+      - series: 'pelton_records_end_offset{job="pelton",topic="t",partition="0"}'
+        values: 10x39 stale
+      - series: 'kafka_consumergroup_current_offset{job="pelton",topic="t",partition="0",consumergroup="g"}'
+        values: 10x40 12x39
+    promql_expr_test:
+      - expr: >-
+          count by (consumergroup) (last_over_time(ALERTS{alertstate="firing",alertname=~".*Expiring"}[19m]))
+        eval_time: 19m
+        exp_samples: []
+
+  # promtool ignores a group's own interval, so this loss ends just after a full minute.
+  - name: A loss of 90 s fires for 15 minutes if the coordinator has no replica.
+    interval: 15s
+    input_series:
+      - series: 'kafka_log_start_offset{job="pelton",topic="t",partition="0"}'
+        values: 0x18 1000x80
+      - series: 'kafka_consumergroup_current_offset{job="pelton",topic="t",partition="0",consumergroup="g"}'
+        values: 10x24 1005x74
+      - series: 'pelton_consumergroup_idle_seconds{job="pelton",consumergroup="g"}'
+        values: 0x99
+      - series: 'kafka_consumergroup_current_offset{job="pelton",topic="t",partition="0",consumergroup="purging"}'
+        values: 10x19 1000x79
+      - series: 'pelton_consumergroup_idle_seconds{job="pelton",consumergroup="purging"}'
+        values: 0x99
+    promql_expr_test:
+      - expr: >-
+          count by (consumergroup) (last_over_time(ALERTS{alertstate="firing",alertname=~".*LostOffsets"}[24m]))
+        eval_time: 24m
+        exp_samples:
+          - {labels: '{consumergroup="g"}', value: 1}
+      - expr: >-
+          count by (consumergroup) (last_over_time(ALERTS{alertstate="firing",alertname=~".*LostOffsets"}[30s]))
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{consumergroup="g"}', value: 1}
+      - expr: >-
+          count by (consumergroup) (last_over_time(ALERTS{alertstate="firing",alertname=~".*LostOffsets"}[30s]))
+        eval_time: 24m
+        exp_samples: []
+
+  - name: The log start of a deleted topic is no loss in its successor.
+    interval: 15s
+    input_series:
+      - series: 'kafka_log_start_offset{job="pelton",topic="t",partition="0"}'
+        values: 1000x19 0x20
+      - series: 'kafka_consumergroup_current_offset{job="pelton",topic="t",partition="0",consumergroup="g"}'
+        values: 1000x19 5x20
+      - series: 'pelton_consumergroup_idle_seconds{job="pelton",consumergroup="g"}'
+        values: 0x99
+    promql_expr_test:
+      - expr: >-
+          count by (consumergroup) (last_over_time(ALERTS{alertstate="firing",alertname=~".*LostOffsets"}[9m]))
+        eval_time: 9m
+        exp_samples: []
 
   - name: Alerts about a lasting state end with that state, and not with its first event.
     interval: 1m

@@ -1,6 +1,7 @@
 """The age of unread records, the time until retention takes them and lost offsets, in the metrics and the alerts."""
 
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 from tests.e2e.case import await_equal, await_that, case, expect, expect_equal
 from tests.support import alerts, kafka_codec, metrics, status, tiered, transactional
@@ -21,14 +22,14 @@ _EXPIRING = "PeltonUnreadRecordsExpiring"
 _LOST = "PeltonConsumerGroupLostOffsets"
 
 
-def delete_records(connection, topic, offset):
-    topics = [{"Name": topic, "Partitions": [{"PartitionIndex": 0, "Offset": offset}]}]
+def delete_records(connection, topic, offset, partition=0):
+    topics = [{"Name": topic, "Partitions": [{"PartitionIndex": partition, "Offset": offset}]}]
     transactional.checked_calls(connection)("DeleteRecords", 2, {"Topics": topics, "TimeoutMs": 30_000})
 
 
-def _write(connection, topic_id, count, timestamp=None):
+def _write(connection, topic_id, count, timestamp=None, partition=0):
     batch = kafka_codec.batch([(None, b"v")] * count, timestamp=int((timestamp or time.time()) * 1000))
-    expect_equal(connection.produce(topic_id, 0, batch)["ErrorCode"], 0, "a write")
+    expect_equal(connection.produce(topic_id, partition, batch)["ErrorCode"], 0, "a write")
 
 
 def _value(broker, name, **labels):
@@ -73,6 +74,53 @@ def age_retention_and_loss(context):
         _expect_alerts({_LOST}, "the records are deleted", alerts.scrape(broker))
         status.commit(connection, "g", "t", {0: 1000})
         _expect_alerts(set(), "the group has moved on", alerts.scrape(broker))
+
+
+@case(brokers=_PELTON)
+def one_series_for_a_topic(context):
+    """The times are those of the worst partition, and the losses are summed, except for a possible marker."""
+    broker, began = context.measured(_SETTINGS), time.time()
+    with Connection(broker.port) as connection:
+        topic_id = connection.create_topic("t", 3, _TEN_HOURS)
+        for partition, (hours, deleted) in enumerate([(2, 3), (5, 4), (1, 1)]):
+            _write(connection, topic_id, 10, began - hours * _HOUR, partition)
+            delete_records(connection, "t", deleted, partition)
+        status.commit(connection, "g", "t", dict.fromkeys(range(3), 0))
+    for name in ("lost_offsets", "lag_min_seconds", "retention_left_seconds"):
+        expect_equal(len(metrics.select(metrics.page(broker), f"pelton_consumergroup_{name}")), 1, f"series of {name}")
+    expect_equal(_value(broker, "lost_offsets"), 7, "the lost offsets")
+    expect(_value(broker, "lag_min_seconds") > 4 * _HOUR, "the age is not that of the oldest partition")
+    _expect_countdown(broker, began + 5 * _HOUR)
+
+
+@case(brokers=_PELTON)
+def deleting_what_is_committed_is_no_loss(context):
+    """A group commits and then deletes, as Streams does, while it is scraped. The last commit is still pending."""
+    broker, partitions = context.measured(_SETTINGS | {"pelton.shards": 2}), range(4)
+    with Connection(broker.port) as connection, ThreadPoolExecutor(1) as pool:
+        topic_id = connection.create_topic("t", len(partitions))
+        for partition in partitions:
+            _write(connection, topic_id, 200, partition=partition)
+
+        def purge():
+            for offset in range(0, 100, 2):
+                status.commit(connection, "g", "t", dict.fromkeys(partitions, offset))
+                for partition in partitions:
+                    delete_records(connection, "t", offset, partition)
+
+        purging = pool.submit(purge)
+        while not purging.done():
+            expect_equal(_value(broker, "lost_offsets"), None, "the lost offsets")
+        purging.result()
+        transactional.wait_for_transaction_coordinators(connection)
+        producer = transactional.Producer(transactional.checked_calls(connection), "a")
+        producer.init()
+        producer.add_offsets("g")
+        producer.commit_offsets("g", "t", {0: 200}, version=3)
+        delete_records(connection, "t", 200)
+        expect_equal(_value(broker, "lost_offsets"), None, "the lost offsets while the commit is pending")
+        producer.end(False)
+    await_equal(lambda: _value(broker, "lost_offsets"), 102, "the lost offsets after the abort")
 
 
 @case(brokers=_PELTON)
