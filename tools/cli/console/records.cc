@@ -92,8 +92,8 @@ bool is_offline(Backend& backend, const TopicPartition& id, const client::Partit
   return state != nullptr && state->log_failed;
 }
 
-// A search returns the newest records unless it has `offset` or `time`. `cursor` takes `next` of the previous page. A
-// live tail passes `ends` and `topic_id` of the previous response as `after` and `topic_id`. Its `skipped` counts the
+// A search returns the newest records unless it has `offset` or `time`. `cursor` takes `next` of the previous page, and
+// `topic_id` that field of the previous response. A live tail passes `ends` as `after`. Its `skipped` counts the
 // new offsets that the page does not cover.
 class Search {
  public:
@@ -179,7 +179,11 @@ class Search {
     const auto topic = backend.admin.describe_topic(topic_);
     if (!topic) return topic_error(topic.error(), topic_);
     // All records of a topic that was created again are new to a live tail.
-    if (!topic_id_.empty() && topic_id_ != topic->id) after_.clear();
+    if (!topic_id_.empty() && topic_id_ != topic->id) {
+      if (!cursor_.empty())
+        return {ErrorCode::kInvalidArgument, "the topic was deleted and created again; search again"};
+      after_.clear();
+    }
     topic_id_ = topic->id;
     for (const client::PartitionInfo& info : topic->partitions) {
       if (partition_ && *partition_ != info.partition) continue;

@@ -5,6 +5,7 @@ import random
 import shutil
 
 from tests.e2e.case import await_equal, case, expect, expect_equal
+from tests.e2e.cases.library.cli import _Tool
 from tests.e2e.cases.library.console_page import _opened
 from tests.e2e.cases.library.console_routes import TIME, Topic
 from tests.support import console, kafka_codec, transactional
@@ -145,6 +146,23 @@ def records_between_pages(context):
     with console.started(broker.bootstrap) as site:
         _page_while_writing(site, Topic(broker, context.topic("offset"), 3), offset=0)
         _page_while_writing(site, Topic(broker, context.topic("time"), 3), time=TIME)
+
+
+@case(brokers=("pelton",))
+def next_page_of_a_recreated_topic(context):
+    """The offsets of the old topic's cursor must not select records of the new one."""
+    broker, name = context.shared(), context.topic("recreated")
+    Topic(broker, name).write([(None, b"old")] * 60)
+    with _opened(context, broker) as (page, _):
+        page.await_texts("Brokers up")
+        page.tab.evaluate(f'location.hash = "#topics?name={name}"')
+        page.await_texts("Page 1: 50 records")
+        _Tool("--bootstrap-server", broker.bootstrap).run(f"topic delete {name}")
+        Topic(broker, name).write([(None, b"new")] * 20)
+        page.follow("Next")
+        page.await_texts("deleted and created again")
+        page.follow("Search")
+        page.await_texts("Page 1: 20 records")
 
 
 @case(brokers=("pelton",))

@@ -86,6 +86,7 @@ export class RecordBrowser {
   #parameters;
   #cursors; // These are the cursors of the pages up to the current one.
   #next = null;
+  #topicId = null;
   #loading = null; // A browser opens only six connections, so scans that nobody awaits would stall the page.
   #stopTail = null;
   #followed; // This is the position of the live tail and what it has missed. It outlasts a pause.
@@ -163,7 +164,9 @@ export class RecordBrowser {
     this.#back.disabled = cursors.length === 1;
     this.node.ariaBusy = this.#forward.disabled = true;
     this.#status.textContent = "Reading…";
-    this.#load({ cursor: cursors.at(-1) }, ({ items, next, ends, scanned, limited, unread, offline }) => {
+    const position = { cursor: cursors.at(-1), topic_id: this.#topicId };
+    this.#load(position, ({ items, next, ends, scanned, limited, unread, offline, topic_id }) => {
+      this.#topicId = topic_id;
       this.#rows.replaceChildren(...items.map((record) => this.#row(record)));
       this.#next = next;
       this.#forward.disabled = next === null;
