@@ -93,6 +93,32 @@ groups:
               + on (job, topic, partition) group_left ()
               max by (job, topic, partition) (last_over_time(kafka_topic_partition_current_offset[5m] offset 5m)), 0))
 
+      # These two give a lower bound of the age where the coordinator has no replica, and so reports none.
+      - record: pelton:first_unread_offset
+        expr: |
+          (kafka_consumergroup_current_offset >= 0 unless kafka_consumergroup_lag) + clamp_min(
+            -kafka_consumergroup_current_offset
+              + on (job, topic, partition) group_left () max by (job, topic, partition) (kafka_log_start_offset), 0)
+          unless kafka_consumergroup_current_offset
+            >= on (job, topic, partition) group_left () max by (job, topic, partition) (pelton_records_end_offset)
+
+      - record: pelton:lag_min_seconds_without_replica
+        expr: |
+          max without (partition) (kafka_consumergroup_current_offset * 0 + (
+            (pelton:first_unread_offset < on (job, topic, partition) group_left ()
+              max by (job, topic, partition) (kafka_topic_partition_current_offset offset 1d)) * 0 + 86400
+            or (pelton:first_unread_offset < on (job, topic, partition) group_left ()
+              max by (job, topic, partition) (kafka_topic_partition_current_offset offset 6h)) * 0 + 21600
+            or (pelton:first_unread_offset < on (job, topic, partition) group_left ()
+              max by (job, topic, partition) (kafka_topic_partition_current_offset offset 1h)) * 0 + 3600
+            or (pelton:first_unread_offset < on (job, topic, partition) group_left ()
+              max by (job, topic, partition) (kafka_topic_partition_current_offset offset 15m)) * 0 + 900
+            or (pelton:first_unread_offset < on (job, topic, partition) group_left ()
+              max by (job, topic, partition) (kafka_topic_partition_current_offset offset 5m)) * 0 + 300
+            or (pelton:first_unread_offset < on (job, topic, partition) group_left ()
+              max by (job, topic, partition) (kafka_topic_partition_current_offset offset 1m)) * 0 + 60
+          ))
+
       - alert: PeltonConsumerGroupFallingBehind
         # Batches make the lag rise and fall, so both its peaks and its troughs must rise, the troughs by 1% of the
         # group's progress. After a burst or an outage, the peaks rise for only 20 minutes, which `for` outlasts.

@@ -443,6 +443,31 @@ tests:
         exp_samples:
           - {labels: '{consumergroup="behind"}', value: 1}
 
+  - name: Without a replica, the leader's past ends bound the age. Deleted records and markers have none.
+    interval: 1m
+    input_series:
+      - {series: 'kafka_topic_partition_current_offset{job="pelton",topic="t",partition="0"}', values: 0+100x30}
+      - {series: 'kafka_log_start_offset{job="pelton",topic="t",partition="0"}', values: 0x30}
+      - {series: 'kafka_topic_partition_current_offset{job="pelton",topic="gone",partition="0"}', values: 100x30}
+      - {series: 'kafka_log_start_offset{job="pelton",topic="gone",partition="0"}', values: 100x30}
+      - {series: 'kafka_topic_partition_current_offset{job="pelton",topic="marked",partition="0"}', values: 11x30}
+      - {series: 'kafka_log_start_offset{job="pelton",topic="marked",partition="0"}', values: 0x30}
+      - {series: 'pelton_records_end_offset{job="pelton",topic="marked",partition="0"}', values: 10x30}
+      - series: 'kafka_consumergroup_current_offset{job="pelton",topic="t",partition="0",consumergroup="slow"}'
+        values: 1000x30
+      - series: 'kafka_consumergroup_current_offset{job="pelton",topic="t",partition="0",consumergroup="current"}'
+        values: 0+100x30
+      - series: 'kafka_consumergroup_current_offset{job="pelton",topic="gone",partition="0",consumergroup="slow"}'
+        values: 10x30
+      - series: 'kafka_consumergroup_current_offset{job="pelton",topic="marked",partition="0",consumergroup="slow"}'
+        values: 10x30
+    promql_expr_test:
+      - {expr: 'pelton:lag_min_seconds_without_replica', eval_time: 10m, exp_samples: []}
+      - expr: max by (consumergroup, topic) (pelton:lag_min_seconds_without_replica)
+        eval_time: 30m
+        exp_samples:
+          - {labels: '{consumergroup="slow",topic="t"}', value: 900}
+
   - name: A slow group falls behind a batch producer, also when its coordinator moves.
     interval: 1m
     input_series:
