@@ -207,7 +207,7 @@ Error run_export(Arguments& arguments) {
   ExportFile file;
   if (Error error = ClusterExport(*admin, file).run()) return error;
   for (const std::string& omission : file.omissions()) report(omission);
-  const std::string text = file.text();
+  const std::string text = arguments.has("--json") ? file.json() : file.text();
   warn_of_limits(text);
   return print(text);
 }
@@ -218,6 +218,7 @@ Command export_command() {
   return {
       .name = "export",
       .summary = "Print the topics, settings, ACLs and quotas as a file for apply.",
+      .options = {{"--json", "", "Print the file as JSON, and not as YAML."}},
       .notes =
           "The file has no secrets. Standard error lists what it omits. A complete export needs Describe and\n"
           "DescribeConfigs on the cluster, the topics and the groups.\n\n"

@@ -11,6 +11,7 @@
 #include "tools/cli/apply/declarations.h"
 #include "tools/cli/apply/yaml_writer.h"
 #include "tools/cli/base/command.h"
+#include "tools/cli/base/format.h"
 #include "tools/cli/security/acl_options.h"
 #include "tools/cli/security/quota_entity.h"
 
@@ -44,6 +45,20 @@ YamlNode setting_node(const std::string& name, const std::string& value) {
 std::string quota_text(double value) {
   if (value == 0x1p63) return std::to_string(INT64_MAX);
   return value == std::floor(value) ? fmt::format("{:.0f}", value) : fmt::to_string(value);
+}
+
+std::string node_json(const YamlNode& node) {
+  if (node.kind == YamlNode::Kind::kScalar) return node.is_typed ? node.text : json_bytes(node.text);
+  JsonObject object;
+  std::vector<std::string> elements;
+  for (const YamlNode& child : node.children) {
+    if (node.kind == YamlNode::Kind::kList) {
+      elements.push_back(node_json(child));
+    } else {
+      object.raw(child.key, node_json(child));
+    }
+  }
+  return node.kind == YamlNode::Kind::kList ? json_array(elements) : object.text();
 }
 
 // The result of reading a file that has only one section.
@@ -164,6 +179,8 @@ void ExportFile::omit(std::string_view subject, std::string_view reason) {
 
 // Every entry has been written once already.
 std::string ExportFile::text() const { return write_yaml(root_).value(); }
+
+std::string ExportFile::json() const { return node_json(root_) + '\n'; }
 
 void ExportFile::add_entry(const std::string& section, YamlNode entry, const Values& settings,
                            std::string_view subject) {

@@ -26,6 +26,7 @@ class ExportFile {
 
   // The sections are in the order in which they got their first entries.
   [[nodiscard]] std::string text() const;
+  [[nodiscard]] std::string json() const;
   [[nodiscard]] const std::vector<std::string>& omissions() const { return omissions_; }
 
  private:

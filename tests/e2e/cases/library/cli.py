@@ -5,6 +5,7 @@ import contextlib
 import json
 import os
 import pathlib
+import re
 import select
 import signal
 import struct
@@ -342,7 +343,8 @@ def groups(context):
     tables = tool.text("group list") + tool.text("group describe --group", group)
     expect(tables.replace("\n", "").isprintable(), f"a control character is in {tables!r}")
     expect_equal(tables.count(rf"{topic.name}\x1b[2J\x0a"), 2, "escaped names")
-    expect(f"{topic.name} 0 2 5 3 - - -" in " ".join(tables.split()), f"the lag is not in {tables!r}")
+    row = rf"{re.escape(topic.name)} 0 2 5 3 0 \d+d\d+h never - - -"
+    expect(re.search(row, " ".join(tables.split())), f"the lag is not in {tables!r}")
     tool.fails("group describe no-such-group", "does not exist")
 
 

@@ -83,6 +83,10 @@ def round_trip(context):
     _expect_all(errors, "the quotas of user '*'", "Write for 'User:eve'", "' padded'")
     expect("hunter2" not in text + errors and "follower." not in text, f"the export is {text!r}")
     expect_equal(tool.text(_APPLY, given=text.encode()), _NO_CHANGES, "the result in the same cluster")
+    as_json = tool.run("export --json")[0]
+    names = {topic["name"] for topic in json.loads(as_json)["topics"]}
+    expect_equal(names, {"orders", *_ODD_TOPICS}, "the topics of the JSON form")
+    expect_equal(tool.text(_APPLY, given=as_json), _NO_CHANGES, "the result of the JSON form")
 
     copy = target.tool("admin")
     copy.run(f"{_APPLY} --yes", given=text.encode())
