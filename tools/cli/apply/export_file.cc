@@ -61,6 +61,25 @@ std::string node_json(const YamlNode& node) {
   return node.kind == YamlNode::Kind::kList ? json_array(elements) : object.text();
 }
 
+// A reader of text files drops or refuses some characters, such as U+FEFF and U+0085. This escapes all from U+007F to
+// U+FFFF. The text must be valid UTF-8.
+std::string with_escapes(std::string_view json) {
+  std::string result;
+  for (size_t i = 0; i < json.size();) {
+    const auto lead = static_cast<uint8_t>(json[i++]);
+    if (lead < 0x7f || (lead >= 0x80 && lead < 0xc0) || lead >= 0xf0) {
+      result += static_cast<char>(lead);
+      continue;
+    }
+    const size_t more = lead == 0x7f ? 0 : lead < 0xe0 ? 1 : 2;
+    uint32_t code = more == 0 ? lead : lead & (0x3fU >> more);
+    for (const char byte : json.substr(i, more)) code = (code << 6U) | (static_cast<uint8_t>(byte) & 0x3fU);
+    i += more;
+    result += fmt::format("\\u{:04x}", code);
+  }
+  return result;
+}
+
 // The result of reading a file that has only one section.
 struct ReadBack {
   explicit ReadBack(YamlNode section) {
@@ -180,7 +199,7 @@ void ExportFile::omit(std::string_view subject, std::string_view reason) {
 // Every entry has been written once already.
 std::string ExportFile::text() const { return write_yaml(root_).value(); }
 
-std::string ExportFile::json() const { return node_json(root_) + '\n'; }
+std::string ExportFile::json() const { return with_escapes(node_json(root_)) + '\n'; }
 
 void ExportFile::add_entry(const std::string& section, YamlNode entry, const Values& settings,
                            std::string_view subject) {
