@@ -10,14 +10,14 @@ namespace pelton::broker {
 
 // What a replica has reported, in the tagged fields of its OffsetForLeaderEpoch response.
 struct CopyFacts {
-  // These are values of the field CopyState. Apache Kafka and release 0.2.0 do not send it.
+  // These are values of the field CopyState. Apache Kafka and a single node do not send it.
   static constexpr int8_t kNotReported = 0;
   static constexpr int8_t kElectable = 1;
   static constexpr int8_t kWithdrawn = 2;
 
   int8_t copy_state = kNotReported;
   bool intact = false;      // The log is open, and has no missing or damaged records whose loss is not accepted.
-  bool has_damage = false;  // A single node of release 0.3.0 reports only this.
+  bool has_damage = false;  // It decides for a single node, which has no state.
 };
 
 // Returns whether the replica has every record up to its log end, as far as anybody knows. A replica that cannot report

@@ -298,9 +298,9 @@ class Admin {
   Expected<std::map<TopicPartition, CopyIntegrity>> accept_loss(int32_t broker,
                                                                 const std::map<TopicPartition, OffsetRange>& ranges);
   // Has the leader of these partitions pass them to other in-sync replicas, and does not wait for the new leaders.
-  // The errors are kUnsupportedVersion if the leader is Apache Kafka or Pelton up to 0.3.0.
+  // The errors are kUnsupportedVersion if the leader is Apache Kafka.
   Expected<PartitionErrors> hand_over(int32_t leader, const std::vector<TopicPartition>& partitions);
-  // Returns the broker's current problems. Apache Kafka and Pelton up to 0.3.0 give kUnsupportedVersion.
+  // Returns the broker's current problems. Apache Kafka gives kUnsupportedVersion.
   Expected<std::vector<BrokerProblem>> list_problems(int32_t broker);
   // Returns the broker's software and the sizes of its kept files, which may be up to 5 minutes old. The call makes no
   // retries.

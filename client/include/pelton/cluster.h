@@ -97,12 +97,12 @@ struct OffsetRange {
   int64_t end = -1;
 };
 
-// Whether one broker's copy of a partition lacks records. Apache Kafka and Pelton 0.2.0 leave the defaults.
+// Whether one broker's copy of a partition lacks records. Apache Kafka leaves the defaults.
 struct CopyIntegrity {
   CopyState state = CopyState::kUnknown;  // A single node reports no state either.
   bool intact = false;                    // It is known only together with the state.
   bool has_damage = false;
-  bool can_accept_loss = false;  // It is false up to Pelton 0.3.0, and for the local files of a single node.
+  bool can_accept_loss = false;  // It is false for the local files of a single node.
   OffsetRange lack{};            // It encloses the missing and damaged records whose loss has not been accepted.
   int64_t lack_offsets = 0;      // This many offsets of that range are affected.
   Error error{};
@@ -120,7 +120,7 @@ struct KeptFiles {
   int64_t cut_bytes = -1;    // It counts the *.cut files of the other partition directories.
 };
 
-// A broker that cannot tell, such as Apache Kafka or an older Pelton, leaves all members empty.
+// A broker that cannot tell, such as Apache Kafka or Pelton 0.6.0, leaves all members empty.
 struct BrokerDetails {
   std::string software{};
   std::string version{};

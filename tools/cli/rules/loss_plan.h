@@ -13,7 +13,7 @@ using IntegrityByBroker = std::map<int32_t, client::CopyIntegrity>;
 
 enum class Holding {
   kLacksRecords,
-  kCannotAccept,  // The replica lacks records, but is on an older release or has a single node's local damage.
+  kCannotAccept,  // The local files of a single node lack records.
   kIntact,
   kUnusable,  // The log is offline, loading, or being refilled.
   kCannotReport,
