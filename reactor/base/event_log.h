@@ -4,8 +4,8 @@
 // uses. A flood of one kind therefore displaces neither other kinds nor errors. A thread writes the queue, and reports
 // the number of suppressed events one second after the first of them.
 //
-// Events are off before log_start(), so unit tests print none. The limit uses the process's clock and no timer of an
-// event loop. It cannot affect a simulation as long as callers do nothing but log when an event is admitted.
+// Events are off before start_event_log(), so unit tests print none. The limit uses the process's clock and no timer of
+// an event loop. It cannot affect a simulation as long as callers do nothing but log when an event is admitted.
 //
 // admit() takes a mutex, which is acceptable because plain produce and fetch cause no events.
 #pragma once
@@ -69,7 +69,7 @@ class EventKind {
 // Returns false if no event would be logged, so that callers can skip collecting their fields.
 bool events_enabled();
 
-// Only log_start() and log_stop() call these. Stopping writes the queued events and the pending counts.
+// Call them after log_start() and before log_stop(). Stopping writes the queued events and the pending counts.
 void start_event_log();
 void stop_event_log();
 

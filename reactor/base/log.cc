@@ -12,7 +12,6 @@
 #include <spdlog/async_logger.h>
 #include <spdlog/sinks/stdout_sinks.h>
 
-#include "reactor/base/event_log.h"
 #include "reactor/base/log_format.h"
 #include "reactor/base/priority_log.h"
 
@@ -146,11 +145,9 @@ void log_start(LogLevel level) {
   logger->lines->flush_on(spdlog::level::info);
   least = level;
   current = logger.release();
-  start_event_log();
 }
 
 void log_stop() {
-  stop_event_log();
   std::unique_ptr<Logger> logger(current.exchange(nullptr));
   if (logger == nullptr) return;
   logger->lines->flush();

@@ -47,6 +47,7 @@
 #include "broker/server/service/supervision.h"
 #include "broker/server/service/systemd_notify.h"
 #include "broker/server/service/version.h"
+#include "reactor/base/event_log.h"
 #include "reactor/base/log.h"
 #include "reactor/base/log_format.h"
 #include "reactor/base/printable.h"
@@ -143,6 +144,7 @@ int serve(BrokerConfig config, const std::vector<std::string>& notices) {
   const auto stopping = start_shutdown_watchdog(manager);
   log_set_format(config.log_format == "json" ? LogFormat::kJson : LogFormat::kText);
   log_start(level_of(config.log_level));
+  start_event_log();
   for (const std::string& notice : notices) log_warn("{}", notice);
   std::optional<StartupDeadline> startup_deadline(std::in_place, config.max_startup_time_ms, [] {
     log_fatal("pelton: startup took longer than server.max.startup.time.ms; raise or remove that key");
@@ -176,6 +178,7 @@ int serve(BrokerConfig config, const std::vector<std::string>& notices) {
   }
   auto fail = [](const std::string& why) {
     log_error("{}", why);
+    stop_event_log();
     log_stop();
     return kExitStart;
   };
@@ -230,6 +233,7 @@ int serve(BrokerConfig config, const std::vector<std::string>& notices) {
   warn_about_kept_journals(io_pointers.front()->files(), (*server)->log_dirs());
   bool clean = (*server)->stopped_clean();
   log_info("Stopped{}", clean ? "" : "; the next startup will run recovery");
+  stop_event_log();
   log_stop();
   // Shards are gone and everything is written: nothing is left that a destructor must do.
   if (!(*server)->failure().empty()) _exit(kExitStart);

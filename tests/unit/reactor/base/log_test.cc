@@ -112,6 +112,7 @@ TEST(Log, AFloodOfEventsDisplacesNothingWhileStderrBlocks) {
   static constinit EventKind rare{"rare", "Rare"};
   StderrPipe pipe;
   log_start(LogLevel::kInfo);
+  start_event_log();
   size_t admitted = 0;
   // The pipe is not read yet, and the burst alone overfills it.
   for (size_t i = 0; i < kEvents; ++i) {
@@ -123,6 +124,7 @@ TEST(Log, AFloodOfEventsDisplacesNothingWhileStderrBlocks) {
   }
   std::vector<std::string> lines;
   std::jthread reader([&] { lines = pipe.lines(); });
+  stop_event_log();
   log_stop();
   pipe.restore();
   reader.join();
