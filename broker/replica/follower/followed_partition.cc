@@ -252,18 +252,17 @@ void FollowedPartition::note_idle_fetches() {
 void FollowedPartition::advance() {
   using enum FollowState;
   if (state() == kUnassigned || state() == kAppending || state() == kPaused || state() == kMoving) return;
-  if (writer_.warming()) return;
   // FollowerShard applies a large change in steps, and has yet to assign the new role.
   if (partition_.leader_epoch() > role_.leader_epoch) return withdraw(kIdle);
   const bool retired = partition_.retired();
-  const FollowerStep step =
-      next_follower_step({.mode = role_.mode,
-                          .fence = condition().fence().state(),
-                          .need = condition().refill().state(),
-                          .catching_up = condition().trust().state() == Trust::State::kCatchingUp,
-                          .retired = retired,
-                          .log_usable = !retired && !partition_.log().failed() && !partition_.log().truncating()});
-  switch (step != FollowerStep::kFetch && writer_.is_busy() ? FollowerStep::kIdle : step) {
+  const bool usable = !retired && !partition_.log().failed() && !partition_.log().truncating() && !writer_.warming();
+  switch (next_follower_step({.mode = role_.mode,
+                              .fence = condition().fence().state(),
+                              .need = condition().refill().state(),
+                              .catching_up = condition().trust().state() == Trust::State::kCatchingUp,
+                              .retired = retired,
+                              .log_usable = usable,
+                              .writer_busy = writer_.is_busy()})) {
     case FollowerStep::kFetch:
       if (state() == kQuerying) return;
       leader_.target = wanted_lane();

@@ -20,11 +20,12 @@ FollowerMode follower_mode(const FollowerAssignment& facts) {
 FollowerStep next_follower_step(const FollowerFacts& facts) {
   using enum FollowerStep;
   if (facts.retired) return kIdle;
-  if (facts.fence == FetchFence::State::kStopping) return kConfirmStop;
+  if (facts.fence == FetchFence::State::kStopping) return facts.writer_busy ? kIdle : kConfirmStop;
   if (facts.fence > FetchFence::State::kStopping || !facts.log_usable) return kIdle;
   if (facts.mode == FollowerMode::kWaiting || facts.need == RefillNeed::State::kMissedDeletions) return kIdle;
   if (facts.mode == FollowerMode::kIncomplete && !facts.catching_up) return kIdle;
-  return facts.mode == FollowerMode::kWithdrawn ? kFollowLogStart : kFetch;
+  if (facts.mode != FollowerMode::kWithdrawn) return kFetch;
+  return facts.writer_busy ? kIdle : kFollowLogStart;
 }
 
 FetchLane choose_lane(const LaneFacts& facts) {

@@ -35,7 +35,8 @@ struct FollowerFacts {
   RefillNeed::State need = RefillNeed::State::kNone;
   bool catching_up = false;  // The copy is in Trust::State::kCatchingUp.
   bool retired = false;
-  bool log_usable = true;  // The log has not failed and is not being truncated.
+  bool log_usable = true;    // The log has not failed, and neither a truncation nor a read of its end is in progress.
+  bool writer_busy = false;  // A response is not written yet, so the follower must not query its leader.
 };
 enum class FollowerStep : uint8_t { kFetch, kIdle, kConfirmStop, kFollowLogStart };
 

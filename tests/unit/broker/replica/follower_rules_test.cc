@@ -41,14 +41,16 @@ TEST(FollowerRules, NoFetchPassesTheFence) {
                             .vary(&F::fence, {kNeverFetched, kFetching, kStopping, kStopped, kFenced})
                             .vary(&F::need, {Need::kNone, Need::kCopiesDiffer, Need::kMissedDeletions})
                             .vary(&F::retired)
-                            .vary(&F::log_usable)) {
+                            .vary(&F::log_usable)
+                            .vary(&F::writer_busy)) {
     const FollowerStep step = next_follower_step(facts);
     const bool works =
         !facts.retired && facts.log_usable && facts.fence <= kFetching && facts.need != Need::kMissedDeletions;
     ASSERT_EQ(step == FollowerStep::kFetch, works && (facts.mode == FollowerMode::kFetching ||
                                                       (facts.mode == FollowerMode::kIncomplete && facts.catching_up)));
-    ASSERT_EQ(step == FollowerStep::kFollowLogStart, works && facts.mode == FollowerMode::kWithdrawn);
-    ASSERT_EQ(step == FollowerStep::kConfirmStop, facts.fence == kStopping && !facts.retired);
+    ASSERT_EQ(step == FollowerStep::kFollowLogStart,
+              works && facts.mode == FollowerMode::kWithdrawn && !facts.writer_busy);
+    ASSERT_EQ(step == FollowerStep::kConfirmStop, facts.fence == kStopping && !facts.retired && !facts.writer_busy);
   }
 }
 
