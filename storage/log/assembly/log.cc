@@ -136,10 +136,7 @@ void Log::note_bulk(const AppendResult& batch) {
   state.bulk_until = batch.last_offset + 1;
 }
 
-const LogPosition& Log::durable_end() const {
-  const SyncState& sync = parts_->sync;
-  return sync.journal().durable.offset > sync.end().offset ? sync.journal().durable : sync.end();
-}
+const LogPosition& Log::durable_end() const { return parts_->sync.durable_end(); }
 const LogPosition& Log::synced_end() const { return parts_->sync.end(); }
 uint64_t Log::size_bytes() const { return parts_->segments.size_bytes(); }
 bool Log::failed() const { return parts_->state.failed(); }

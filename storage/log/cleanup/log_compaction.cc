@@ -100,8 +100,7 @@ void LogCompaction::note_late_marker(const CompletedTransaction& completed) {
 
 // A rollback or a truncation may have removed a marker, so the log can end before it. A round reads it from the file.
 void LogCompaction::forget_durable_markers() {
-  const int64_t durable =
-      std::min(later_of(log_.sync.end(), log_.sync.journal().durable).offset, log_.offsets.file_end().offset);
+  const int64_t durable = std::min(log_.sync.durable_end().offset, log_.offsets.file_end().offset);
   std::erase_if(late_markers_,
                 [&](const LateMarkers& it) { return std::min(it.end_offset, log_.offsets.next()) <= durable; });
 }

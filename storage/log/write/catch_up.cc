@@ -21,8 +21,6 @@ constexpr int64_t kMaxCatchUpSyncDelayMs = 2'000;
 
 uint64_t bytes_of_steps(const Log::Parts& log, uint64_t steps) { return steps * log.home->scheduler->min_step_bytes(); }
 
-LogPosition durable_position(const Log::Parts& log) { return later_of(log.sync.end(), log.sync.journal().durable); }
-
 bool has_sync_pending(const Log::Parts& log) { return log.sync.in_flight() || log.ListHook<SyncTag>::is_linked(); }
 
 }  // namespace
@@ -42,9 +40,9 @@ uint64_t catch_up_call_bytes(const Log::Parts& log, int64_t end_offset) {
 
 void after_catch_up_write(Log::Parts& log) {
   const bool flush_due = log.sync.flush_due(log.config.flush_messages);
-  const bool covers_more = log.sync.in_flight() && log.sync.covers().offset > durable_position(log).offset;
+  const bool covers_more = log.sync.in_flight() && log.sync.covers().offset > log.sync.durable_end().offset;
   const uint64_t uncovered_bytes =
-      log.segments.bytes_between(covers_more ? log.sync.covers() : durable_position(log), log.offsets.written_end());
+      log.segments.bytes_between(covers_more ? log.sync.covers() : log.sync.durable_end(), log.offsets.written_end());
   // A new log is not known to exist until its first sync.
   const bool is_new = !log.sync.directory_durable() && !has_sync_pending(log);
   const uint64_t steps = Writeback::of(log) != nullptr ? kStepsPerSyncAfterWriteback : kStepsPerSyncWithoutWriteback;

@@ -97,7 +97,7 @@ bool Journal::may_take(Log::Parts& log, uint64_t bytes, uint64_t queued_bytes) {
   // A backlog that keeps returning shows that the disk lacks the bandwidth to write this log twice.
   const bool is_busy = loop_.now_ns() < state.busy_until_ns || pace_.disk().write_budget().is_saturated();
   const uint64_t limit = is_busy ? bulk_bytes(pace_.disk()) : kMaxBacklogBytes;
-  const uint64_t backlog = log.segments.bytes_between(later_of(log.sync.end(), state.durable), written);
+  const uint64_t backlog = log.segments.bytes_between(log.sync.durable_end(), written);
   if (backlog + queued_bytes <= limit && !state.writes_bulk) return true;
   state.busy_until_ns = loop_.now_ns() + kMemoryNs;
   return false;

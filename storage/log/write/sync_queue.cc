@@ -340,8 +340,7 @@ void SyncQueue::release_slot(FileSync& sync) {
 bool SyncQueue::is_due(Log::Parts& log) {
   if (lacks_durability(log)) {
     log.sync.raise_goal(log.sync.journal().goal);
-    const LogPosition durable = later_of(log.sync.end(), log.sync.journal().durable);
-    uint64_t bytes = log.segments.bytes_between(durable, log.offsets.written_end());
+    uint64_t bytes = log.segments.bytes_between(log.sync.durable_end(), log.offsets.written_end());
     log.sync.journal().writes_bulk = bytes > Journal::bulk_bytes(*log.home->scheduler);
   }
   if (!log.access.may(Activity::kBookkeeping)) return false;

@@ -29,7 +29,7 @@ uint64_t unwritten_bytes_of(const Log::Parts& log) {
   const bool catches_up = is_catching_up(log);
   const bool in_writeback = catches_up && log.writeback.queue != nullptr;
   if (!log.config.synced() && !in_writeback) return 0;
-  LogPosition from = later_of(log.sync.end(), log.sync.journal().durable);
+  LogPosition from = log.sync.durable_end();
   const bool has_work = log.pending && (log.pending->has_queued() || log.pending->has_job());
   if (!has_work && !in_writeback && std::max(log.sync.goal(), log.sync.journal().goal) <= from.offset) return 0;
   const auto written_back = std::pair(log.writeback.segment_base, log.writeback.position);
