@@ -1,7 +1,7 @@
 // DiskJob performs the operations of one piece of background work on one disk, in the steps that the disk's scheduler
 // grants (docs/design/disk-scheduler.md).
 //
-// Any thread may call paced(), set_hurried() and step_bytes(). The other calls block, so a shard must not make them.
+// run_step(), write_back_step() and load() block, so a shard must not call them. Any thread may call the others.
 #pragma once
 
 #include <atomic>
@@ -23,8 +23,9 @@ class DiskJob {
   DiskJob(std::shared_ptr<DiskScheduler> disk, DiskWork kind) : disk_(std::move(disk)), kind_(kind) {}
 
   [[nodiscard]] DiskScheduler& disk() const { return *disk_; }
+  [[nodiscard]] bool takes_steps() const { return !hurried() && disk_->takes_steps(kind_); }
   // If this returns false, the owner performs its operations whole and without this object.
-  [[nodiscard]] bool paced() const { return !hurried() && disk_->pacing(disk_->now_ns()) && disk_->urgency(kind_) < 1; }
+  [[nodiscard]] bool paced() const { return disk_->pacing(disk_->now_ns()) && takes_steps(); }
   // A job is hurried while a client or another job waits for its end. That also ends its wait for a step.
   void set_hurried(bool hurried) { hurried_.store(hurried, std::memory_order_relaxed); }
   [[nodiscard]] bool hurried() const { return hurried_.load(std::memory_order_relaxed); }

@@ -98,6 +98,7 @@ class DiskScheduler {
   // Returns a value from 0 to 1, which rises while the backlog grows, and while the work frees space that is scarce.
   // Steps grow with it, and at 1 the work is not paced.
   [[nodiscard]] double urgency(DiskWork kind) const;
+  [[nodiscard]] bool takes_steps(DiskWork kind) const { return allows_steps() && urgency(kind) < 1; }
   [[nodiscard]] uint64_t step_bytes(DiskWork kind, DiskOperation operation) const;
   [[nodiscard]] Totals totals(DiskWork kind) const;
 

@@ -50,7 +50,7 @@ bool CheckpointPace::update(size_t logs, double urgency, uint64_t now_ns) {
 }
 
 bool CheckpointPace::is_paced(uint64_t now_ns) const {
-  return disk().pacing(now_ns) && disk().urgency(DiskWork::kCheckpoint) < 1;
+  return disk().pacing(now_ns) && disk().takes_steps(DiskWork::kCheckpoint);
 }
 
 uint64_t CheckpointPace::slot_ns() const {

@@ -15,6 +15,13 @@ namespace {
 constexpr uint64_t kStepsPerWritebackTask = 8;
 constexpr uint64_t kCancelled = UINT64_MAX;
 
+// On any disk, a synced copy makes room in the write budget more cheaply by writeback than by syncs.
+bool is_written_back(const Log::Parts& log, DiskWork kind, bool is_roll) {
+  const DiskScheduler& disk = *log.home->scheduler;
+  const bool on_any_disk = kind == DiskWork::kCatchUp ? log.config.synced() : is_roll;
+  return (on_any_disk || disk.pacing(log.storage.loop.now_ns())) && disk.takes_steps(kind);
+}
+
 }  // namespace
 
 Writeback::Writeback(DirectorySync& within, const std::shared_ptr<DiskScheduler>& disk, DiskWork kind)
@@ -22,31 +29,23 @@ Writeback::Writeback(DirectorySync& within, const std::shared_ptr<DiskScheduler>
   if (kind == DiskWork::kWriteback) backlog_.emplace(disk, kind);
 }
 
-Writeback* Writeback::find(const Log::Parts& log, DiskWork kind) {
+Writeback* Writeback::find(const Log::Parts& log, DiskWork kind, bool is_roll) {
   DirectorySync* within = log.sync.directory();
-  const std::shared_ptr<DiskScheduler>& disk = log.home->scheduler;
-  if (within == nullptr || !disk->allows_steps() || disk->urgency(kind) >= 1) return nullptr;
+  if (within == nullptr || !is_written_back(log, kind, is_roll)) return nullptr;
   std::unique_ptr<Writeback>& queue = kind == DiskWork::kCatchUp ? within->catch_up : within->writeback;
-  if (!queue) queue = std::make_unique<Writeback>(*within, disk, kind);
+  if (!queue) queue = std::make_unique<Writeback>(*within, log.home->scheduler, kind);
   return queue.get();
 }
 
-// On any disk, a synced copy makes room in the write budget more cheaply by writeback than by syncs.
 Writeback* Writeback::of(const Log::Parts& log) {
-  const bool catches_up = is_catching_up(log);
-  if (!(catches_up && log.config.synced()) && !log.home->scheduler->pacing(log.storage.loop.now_ns())) return nullptr;
-  if (!catches_up) return find(log, DiskWork::kWriteback);
-  return log.writeback.catch_up_paced ? find(log, DiskWork::kCatchUp) : nullptr;
+  if (!is_catching_up(log)) return find(log, DiskWork::kWriteback, /*is_roll=*/false);
+  return log.writeback.catch_up_paced ? find(log, DiskWork::kCatchUp, /*is_roll=*/false) : nullptr;
 }
 
 // If the previous roll is still waiting, further ones could postpone its sync for ever.
 Writeback* Writeback::for_roll(const Log::Parts& log) {
   if (is_catching_up(log)) return of(log);
-  return !log.config.synced() && log.writeback.goal == 0 ? find(log, DiskWork::kWriteback) : nullptr;
-}
-
-bool Writeback::takes_steps() const {
-  return !job_.hurried() && job_.disk().allows_steps() && job_.disk().urgency(kind_) < 1;
+  return !log.config.synced() && log.writeback.goal == 0 ? find(log, DiskWork::kWriteback, /*is_roll=*/true) : nullptr;
 }
 
 // A large step must not keep logs out of the queue.
@@ -154,8 +153,7 @@ bool Writeback::begin_step(Log::Parts& log) {
   if (!log.access.may(Activity::kWriteback)) return false;
   if (log.sync.in_flight() || log.ListHook<SyncTag>::is_linked()) return false;
   job_.set_hurried(false);
-  const bool on_any_disk = kind_ == DiskWork::kWriteback ? log.writeback.goal > 0 : log.config.synced();
-  if (!(on_any_disk ? takes_steps() : job_.paced())) return false;
+  if (!is_written_back(log, kind_, /*is_roll=*/log.writeback.goal > 0)) return false;
   const Dirty dirty = find_dirty(log);
   if (dirty.segment == nullptr || (log.writeback.goal > 0 && dirty.bytes_before_goal == 0)) return false;
   log.writeback.segment_base = dirty.segment->base_offset();
@@ -189,7 +187,7 @@ int32_t Writeback::work(FileSystem& files) {
     return step_began_ns_.compare_exchange_strong(between_steps, std::max<uint64_t>(disk.now_ns(), 1));
   };
   const uint64_t until_ns = disk.now_ns() + kMomentNs;
-  while (written_bytes_ < range_.length && takes_steps() && disk.now_ns() < until_ns) {
+  while (written_bytes_ < range_.length && job_.takes_steps() && disk.now_ns() < until_ns) {
     const FileRange rest{range_.file, range_.position + written_bytes_, range_.length - written_bytes_};
     const Result<uint64_t> wrote = job_.write_back_step(files, rest, confirm);
     if (!wrote) return -wrote.error().code;

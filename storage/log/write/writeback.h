@@ -53,8 +53,7 @@ class Writeback {
     uint64_t bytes_before_goal = 0;
   };
 
-  static Writeback* find(const Log::Parts& log, DiskWork kind);
-  [[nodiscard]] bool takes_steps() const;
+  static Writeback* find(const Log::Parts& log, DiskWork kind, bool is_roll);
   [[nodiscard]] Dirty find_dirty(const Log::Parts& log) const;
   [[nodiscard]] uint64_t worthwhile_bytes() const;
   static bool is_in_step(const Log::Parts& log);
