@@ -11,6 +11,8 @@ struct JsonStringStyle {
   bool short_escapes = false;
   // JSON allows U+2028 and U+2029, but some readers split lines at them.
   bool escape_line_separators = false;
+  // Escapes all from U+0080 to U+FFFF, because a reader of text files drops or refuses some, such as U+FEFF.
+  bool escape_basic_plane = false;
   // Without this, a byte that is not valid UTF-8 becomes the character with the same number.
   bool require_utf8 = false;
 };

@@ -1,6 +1,7 @@
 #include "tools/cli/apply/export_file.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <cmath>
@@ -8,6 +9,7 @@
 #include <optional>
 #include <utility>
 
+#include "reactor/base/json_string.h"
 #include "tools/cli/apply/declarations.h"
 #include "tools/cli/apply/yaml_writer.h"
 #include "tools/cli/base/command.h"
@@ -47,37 +49,20 @@ std::string quota_text(double value) {
   return value == std::floor(value) ? fmt::format("{:.0f}", value) : fmt::to_string(value);
 }
 
-std::string node_json(const YamlNode& node) {
-  if (node.kind == YamlNode::Kind::kScalar) return node.is_typed ? node.text : json_bytes(node.text);
-  JsonObject object;
-  std::vector<std::string> elements;
-  for (const YamlNode& child : node.children) {
-    if (node.kind == YamlNode::Kind::kList) {
-      elements.push_back(node_json(child));
-    } else {
-      object.raw(child.key, node_json(child));
-    }
-  }
-  return node.kind == YamlNode::Kind::kList ? json_array(elements) : object.text();
+std::string quoted_json(std::string_view text) {
+  std::string json;
+  append_json_string(json, text, {.short_escapes = true, .escape_basic_plane = true});
+  return json;
 }
 
-// A reader of text files drops or refuses some characters, such as U+FEFF and U+0085. This escapes all from U+007F to
-// U+FFFF. The text must be valid UTF-8.
-std::string with_escapes(std::string_view json) {
-  std::string result;
-  for (size_t i = 0; i < json.size();) {
-    const auto lead = static_cast<uint8_t>(json[i++]);
-    if (lead < 0x7f || (lead >= 0x80 && lead < 0xc0) || lead >= 0xf0) {
-      result += static_cast<char>(lead);
-      continue;
-    }
-    const size_t more = lead == 0x7f ? 0 : lead < 0xe0 ? 1 : 2;
-    uint32_t code = more == 0 ? lead : lead & (0x3fU >> more);
-    for (const char byte : json.substr(i, more)) code = (code << 6U) | (static_cast<uint8_t>(byte) & 0x3fU);
-    i += more;
-    result += fmt::format("\\u{:04x}", code);
-  }
-  return result;
+std::string node_json(const YamlNode& node) {
+  if (node.kind == YamlNode::Kind::kScalar) return node.is_typed ? node.text : quoted_json(node.text);
+  const bool is_list = node.kind == YamlNode::Kind::kList;
+  std::vector<std::string> parts;
+  parts.reserve(node.children.size());
+  for (const YamlNode& child : node.children)
+    parts.push_back((is_list ? "" : quoted_json(child.key) + ':') + node_json(child));
+  return is_list ? json_array(parts) : fmt::format("{{{}}}", fmt::join(parts, ","));
 }
 
 // The result of reading a file that has only one section.
@@ -199,7 +184,7 @@ void ExportFile::omit(std::string_view subject, std::string_view reason) {
 // Every entry has been written once already.
 std::string ExportFile::text() const { return write_yaml(root_).value(); }
 
-std::string ExportFile::json() const { return with_escapes(node_json(root_)) + '\n'; }
+std::string ExportFile::json() const { return node_json(root_) + '\n'; }
 
 void ExportFile::add_entry(const std::string& section, YamlNode entry, const Values& settings,
                            std::string_view subject) {

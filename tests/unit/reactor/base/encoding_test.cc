@@ -31,6 +31,9 @@ TEST(JsonString, FollowsTheStyle) {
   EXPECT_EQ(escaped({}), "\"\\\"\\u000a\u2028\\u00ff\"");
   EXPECT_EQ(escaped({.short_escapes = true, .escape_line_separators = true}), R"("\"\n\u2028\u00ff")");
   EXPECT_EQ(escaped({.require_utf8 = true}), "rejected");
+  std::string plane;
+  EXPECT_TRUE(append_json_string(plane, "a\x7f\u0085\u00e9\ufeff\U0001f600", {.escape_basic_plane = true}));
+  EXPECT_EQ(plane, R"("a\u007f\u0085\u00e9\ufeff)" + std::string("\U0001f600\""));
 }
 
 }  // namespace
