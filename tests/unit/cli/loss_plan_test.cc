@@ -18,7 +18,7 @@ CopyIntegrity lacking(int64_t begin, int64_t end) {
 
 TEST(LossPlan, NamesTheBrokersThatMayHaveTheRecords) {
   const IntegrityByBroker reports = {{1, lacking(5, 9)},
-                                     {2, {.state = kElectable, .has_damage = true}},
+                                     {2, {.has_damage = true}},
                                      {3, {.state = kElectable, .intact = true}},
                                      {4, {.state = kOffline, .can_accept_loss = true}},
                                      {5, {}}};

@@ -203,9 +203,8 @@ Error run_partition_accept_loss(Arguments& arguments) {
   if (Error error = accept_losses(*admin, *losses, errors)) return error;
   const std::string accepted = count_text(losses->size() - errors.size(), "partition");
   const std::string text =
-      losses->empty()
-          ? "No running replica reports missing or damaged records. Apache Kafka and Pelton 0.2.0 cannot report them.\n"
-          : fmt::format("Accepted the loss in {}.\n{}", accepted, errors_table(errors));
+      losses->empty() ? "No running replica reports missing or damaged records. Apache Kafka cannot report them.\n"
+                      : fmt::format("Accepted the loss in {}.\n{}", accepted, errors_table(errors));
   JsonObject json = outcomes_json("accepted", partitions, errors);
   json.raw("replicas", losses_json(*losses));
   if (Error error = print(arguments.has("--json") ? json.line() : text)) return error;

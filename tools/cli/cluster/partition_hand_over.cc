@@ -64,7 +64,7 @@ Error request_handovers(client::Admin& admin, const PartitionList& partitions, c
       Error error = refused ? refused->at(id) : refused.error();
       if (error.code() == ErrorCode::kClusterAuthorizationFailed) return explain_denial(error, "Alter on the cluster");
       if (error.code() == ErrorCode::kUnsupportedVersion) {
-        error = Error(error.code(), fmt::format("broker {} is Apache Kafka or too old; put another replica first with "
+        error = Error(error.code(), fmt::format("broker {} is Apache Kafka; put another replica first with "
                                                 "'pelton-cli partition reassign {} --replicas ID,... --execute'",
                                                 leader, partition_argument(id)));
       }

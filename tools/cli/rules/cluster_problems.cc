@@ -24,7 +24,7 @@ std::string count_partitions(const ClusterState& cluster, const auto& test) {
                      first->id.partition);
 }
 
-// A broker's own list describes these faults better, but Apache Kafka and older releases have none.
+// A broker's own list describes these faults better, but Apache Kafka has none, and not every user may read it.
 void add_observed_problems(const ClusterState& cluster, int32_t id, std::vector<std::string>& texts) {
   const std::string lacking =
       count_partitions(cluster, [&](const PartitionState& each) { return has_id(cluster.lacking(each), id); });

@@ -13,8 +13,7 @@ Holding holding_of(const IntegrityByBroker& reports, int32_t broker) {
   const client::CopyIntegrity& copy = found->second;
   if (counts_as_copy(copy)) return copy.state == kUnknown ? Holding::kCannotReport : Holding::kIntact;
   if (copy.can_accept_loss) return copy.lack_offsets > 0 ? Holding::kLacksRecords : Holding::kUnusable;
-  const bool serves = copy.state == kUnknown || copy.state == kElectable || copy.state == kWithdrawn;
-  return serves ? Holding::kCannotAccept : Holding::kUnusable;
+  return copy.state == kUnknown ? Holding::kCannotAccept : Holding::kUnusable;
 }
 
 const char* holding_name(Holding holding) {

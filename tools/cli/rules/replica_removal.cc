@@ -30,7 +30,7 @@ BrokerIds replicas_named(const BrokerIds& replicas, std::string_view text) {
 }  // namespace
 
 // Without a leader, the controller removes nothing before an election, but it does not wait for a repair after that.
-// A new replica is no proof by itself, because Apache Kafka and older releases do not report a gap that they copied.
+// A new replica is no proof by itself, because Apache Kafka does not report a gap that it has copied.
 bool removal_risks_records(const ClusterState& cluster, const PartitionState& partition, const BrokerIds& to) {
   const BrokerIds leaving = without_ids(partition.replicas, to);
   if (partition.incomplete.empty() || leaving.empty()) return false;
