@@ -7,8 +7,6 @@
 {{- end }}
 {{- $_ := set $identity "broker.storage.volumes" (.Values.broker.storage.volumes | default 1 | toString) }}
 {{- $former := include "pelton.installed" . | fromYaml }}
-{{- /* Version 0.2.0 of the chart had one volume, and did not record that. */}}
-{{- if $former }}{{ $_ := merge $former (dict "broker.storage.volumes" "1") }}{{ end }}
 {{- range $key, $installed := $former }}
   {{- if and (hasKey $identity $key) (ne $installed (get $identity $key)) }}
     {{- fail (printf "%s cannot change from %s to %s. Keep the former value, or uninstall the release and delete its volume claims and the ConfigMap %s-identity to start without data." $key $installed (get $identity $key) (include "pelton.name" $)) }}
