@@ -422,7 +422,7 @@ Properties resolve_librdkafka_meanings(Properties::Map entries) {
   for (const char* name : kUnsetWhenEmpty) {
     if (auto found = entries.find(name); found != entries.end() && found->second.empty()) entries.erase(found);
   }
-  // The weaker signs, such as sasl.mechanisms, do not suffice here: programs for 0.2.0 combine them with Java's zero.
+  // The weaker signs, such as sasl.mechanisms, do not suffice here: working programs combine them with Java's zero.
   auto has_own_name = [](const auto& entry) { return is_only_librdkafkas(entry.first); };
   if (is_librdkafkas && std::ranges::any_of(entries, has_own_name)) {
     if (entry_value(entries, "connections.max.idle.ms") == "0") entries["connections.max.idle.ms"] = "-1";

@@ -1,10 +1,7 @@
 // CopyCheck finds out which of the given replicas do not count as copies (copy_rule.h), for the restart probes.
 //
-// It asks each broker once for its incomplete replicas. Only a broker that does not list them, such as release 0.3.0,
-// is asked about each replica. No replica of a broker that does not respond counts. Destruction drops the callback.
-//
-// The list comes from DescribeLogDirs with DescribeIncomplete. A broker that does not authorize that request is also
-// asked about each replica, 1,000 at a time.
+// It asks each broker once for its incomplete replicas, with DescribeLogDirs. A broker that denies or ignores that is
+// asked about each replica. No replica of a broker that does not respond counts. Destruction drops the callback.
 #pragma once
 
 #include <cstddef>

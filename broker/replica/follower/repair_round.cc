@@ -232,8 +232,8 @@ void RepairRound::take_error(proto::ErrorCode error, const PartitionInfo& info) 
     return end_source(kNoCopy);
   }
   if (error != proto::ErrorCode::kTopicAuthorizationFailed) return end_source(kUnanswered);
-  // Apache Kafka and release 0.2.0 require the Read permission, unless a follower asks its leader. Such a fetch below
-  // the high watermark commits nothing, and the next regular one restores the follower's offset.
+  // Apache Kafka requires the Read permission, unless a follower asks its leader. Such a fetch below the high watermark
+  // commits nothing, and the next regular one restores the follower's offset.
   if (!follower_epoch_ && peer_id_ == info.leader && is_in_sync(info, context_.here.config.node_id) &&
       repair_.fetch_offset() < partition_.high_watermark().offset) {
     follower_epoch_ = info.leader_epoch;

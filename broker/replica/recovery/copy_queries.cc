@@ -88,7 +88,7 @@ void CopyQueries::request_reports(Link& link) {
   });
 }
 
-// Apache Kafka and release 0.2.0 report nothing, but their followers serve a consumer, and check its last epoch.
+// Apache Kafka reports nothing, but its followers serve a consumer, and check its last epoch.
 void CopyQueries::request_high_watermarks(Link& link) {
   using Body = proto::FetchRequest;
   const auto build = [&link](Body& request, proto::Arena& arena, int16_t /*version*/) {
