@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <iterator>
+#include <memory>
 #include <optional>
 #include <string>
 #include <utility>
@@ -18,6 +19,31 @@ using proto::ApiKey;
 using proto::ErrorCode;
 
 namespace {
+
+void begin_without_broker_3(Script& s) {
+  s.create();
+  s.cut(3, {1});
+  s.append(1, "a");
+  s.await_isr({1, 2});
+}
+
+// Lets broker 3 catch up, and returns when the leader has proposed it. That request is delayed.
+void propose_broker_3(Script& s, uint64_t delay_ns, bool delays_repetitions) {
+  const auto pending = std::make_shared<bool>(false);
+  s.quorum.interfere = [=](ApiKey api) -> ControllerQuorum::Interference {
+    if (api != ApiKey::kAlterPartition || (std::exchange(*pending, true) && !delays_repetitions)) return {};
+    return {.request_delay_ns = delay_ns};
+  };
+  s.mend(3, {1});
+  s.await("the proposal", [&] { return *pending; });
+}
+
+void require_no_admission(Script& s, uint64_t duration_ns) {
+  for (uint64_t waited_ns = 0; waited_ns < duration_ns; waited_ns += 10 * kMilli) {
+    s.run_for(10 * kMilli);
+    s.require(!has(s.state().isr, 3), "a replica that lacks a committed record stays out of the ISR");
+  }
+}
 
 void isolated_leader(Script& s) {
   s.create();
@@ -37,10 +63,7 @@ void isolated_leader(Script& s) {
 }
 
 void lost_alter_partition_response(Script& s) {
-  s.create();
-  s.cut(3, {1});
-  s.append(1, "a");
-  s.await_isr({1, 2});
+  begin_without_broker_3(s);
   s.commit("b");
   // Metadata is delayed too, so the leader sees only that its repeated request is rejected.
   bool lost = false;
@@ -62,29 +85,16 @@ void lost_alter_partition_response(Script& s) {
 
 void wiped_while_admission_is_pending(Script& s) {
   constexpr uint64_t kDelayNs = 6 * kSecond;
-  s.create();
-  s.cut(3, {1});
-  s.append(1, "a");
-  s.await_isr({1, 2});
+  begin_without_broker_3(s);
   s.commit("b");
-  bool pending = false;
-  s.quorum.interfere = [&](ApiKey api) -> ControllerQuorum::Interference {
-    if (api != ApiKey::kAlterPartition) return {};
-    pending = true;
-    return {.request_delay_ns = kDelayNs};
-  };
-  s.mend(3, {1});
-  s.await("the proposal", [&] { return pending; });
+  propose_broker_3(s, kDelayNs, /*delays_repetitions=*/true);
   s.cut(3, {1});
   s.crash(3, CrashKind::kPowerLoss);
   s.machine(3).disk.wipe();
   s.start(3);
   s.await("the empty broker", [&] { return s.machine(3).process.ready(); });
   s.quorum.interfere = nullptr;
-  for (uint64_t waited_ns = 0; waited_ns < kDelayNs; waited_ns += 10 * kMilli) {
-    s.run_for(10 * kMilli);
-    s.require(!has(s.state().isr, 3), "the empty replica stays out of the ISR");
-  }
+  require_no_admission(s, kDelayNs);
   s.commit("c");
   s.mend(3, {1});
   s.require_log("abc");
@@ -93,25 +103,13 @@ void wiped_while_admission_is_pending(Script& s) {
 // The controller rejects the repetition of a proposal while the follower is fenced, and gets the first attempt later.
 void late_admission_after_a_rejection(Script& s) {
   constexpr uint64_t kDelayNs = 8 * kSecond;
-  s.create();
-  s.cut(3, {1});
-  s.append(1, "a");
-  s.await_isr({1, 2});
-  bool pending = false;
-  s.quorum.interfere = [&](ApiKey api) -> ControllerQuorum::Interference {
-    if (api != ApiKey::kAlterPartition || std::exchange(pending, true)) return {};
-    return {.request_delay_ns = kDelayNs};
-  };
-  s.mend(3, {1});
-  s.await("the proposal", [&] { return pending; });
+  begin_without_broker_3(s);
+  propose_broker_3(s, kDelayNs, /*delays_repetitions=*/false);
   s.cut(3, {1, kControllerMachine});
   s.append(1, "b");
   s.await("the commit", [&] { return s.replica(1, s.route)->high_watermark().offset == 2; });
   s.mend(3, {kControllerMachine});
-  for (uint64_t waited_ns = 0; waited_ns < kDelayNs; waited_ns += 10 * kMilli) {
-    s.run_for(10 * kMilli);
-    s.require(!has(s.state().isr, 3), "a replica that lacks a committed record stays out of the ISR");
-  }
+  require_no_admission(s, kDelayNs);
   s.quorum.interfere = nullptr;
   s.mend(3, {1});
   s.require_log("ab");
