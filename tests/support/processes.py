@@ -1,6 +1,7 @@
 """Child processes and ports for tests: children die with the runner, ports are free ones on loopback."""
 
 import atexit
+import contextlib
 import ctypes
 import fcntl
 import functools
@@ -11,6 +12,7 @@ import select
 import signal
 import socket
 import subprocess
+from collections.abc import Iterator
 
 from tests.support import quick_run
 
@@ -68,6 +70,15 @@ def run(command, timeout, check=True, **options):
         raise AssertionError(f"{name} ended with {done.returncode}: {describe(command)}\n"
                              f"stdout: {out[-2000:]}\nstderr: {err[-2000:]}")
     return done
+
+
+@contextlib.contextmanager
+def paused(pid: int) -> Iterator[None]:
+    os.kill(pid, signal.SIGSTOP)
+    try:
+        yield
+    finally:
+        os.kill(pid, signal.SIGCONT)
 
 
 def read_line(child, seconds):

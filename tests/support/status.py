@@ -55,6 +55,11 @@ def matching(rows, fields):
     return [item for item in rows if fields.items() <= item.items()]
 
 
+def logged_events(broker, name):
+    """Returns the events with that name from the complete lines of a JSON log."""
+    return matching(map(json.loads, broker.log_file.read_bytes().split(b"\n")[:-1]), {"event": name})
+
+
 def provoke(broker, action, route="slow_requests", **fields):
     """Returns an item of the route with these fields. The action is repeated, because a busy machine can add a longer
     wait of another kind."""

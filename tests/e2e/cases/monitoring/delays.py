@@ -1,15 +1,13 @@
 """Slow requests, loop stalls and the busiest clients, in the log and on the status page."""
 
 import contextlib
-import json
 import os
 import pathlib
-import signal
 import time
 
 from tests.e2e.case import Impossible, await_equal, await_that, case, expect, expect_equal
 from tests.e2e.cases.disk.bad_disk import mounted_disk
-from tests.support import kafka_codec, loop_mount, metrics, secured, status, transactional, wire
+from tests.support import kafka_codec, loop_mount, metrics, processes, secured, status, transactional, wire
 from tests.support.cluster import own_cluster
 from tests.support.connection import Connection
 from tests.support.status import matching, provoke
@@ -26,8 +24,7 @@ def _await_logged(broker, route, item):
     wanted = {name: value for name, value in item.items() if value is not None and name not in ("id", "time_ms")}
 
     def logged():
-        lines = [json.loads(line) for line in broker.log_file.read_bytes().split(b"\n")[:-1]]
-        events = matching(lines, {"event": _EVENTS[route]})
+        events = status.logged_events(broker, _EVENTS[route])
         # The log has only the longest stall of an interval.
         longer = [event for event in events if event.get("count", 0) > 1 and event["duration_us"] > item["duration_us"]]
         return matching(events, wanted) or longer
@@ -103,13 +100,10 @@ def frozen_disk(context):
 
 @contextlib.contextmanager
 def _paused(broker):
-    os.kill(broker.pid, signal.SIGSTOP)
-    try:
+    with processes.paused(broker.pid):
         time.sleep(0.05)
         yield
         time.sleep(2 * _HOLD_SECONDS)
-    finally:
-        os.kill(broker.pid, signal.SIGCONT)
 
 
 @case(brokers=_PELTON)

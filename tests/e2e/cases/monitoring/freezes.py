@@ -1,25 +1,18 @@
 """Freezes of the whole broker are not blamed on the disk, and the log names their cause."""
 
 import contextlib
-import json
 import os
-import signal
 import subprocess
 import time
 
 from tests.e2e.case import Impossible, await_equal, await_that, case, expect, expect_equal
 from tests.e2e.cases.disk.bad_disk import mounted_disk
-from tests.support import cgroups, kafka_codec, metrics, status
+from tests.support import cgroups, kafka_codec, metrics, processes, status
 from tests.support.connection import Connection
 
 _PELTON = ("pelton",)
 _SETTINGS = {"pelton.log.format": "json", "pelton.slow.request.ms": 4, "pelton.shards": 2}
 _RECORDS = kafka_codec.batch([(None, b"v")])
-
-
-def _events(broker, name):
-    lines = [json.loads(line) for line in broker.log_file.read_bytes().split(b"\n")[:-1]]
-    return status.matching(lines, {"event": name})
 
 
 def _wake_ups(broker):
@@ -53,12 +46,9 @@ def short_pause(context):
                 disk.order("held-sync", "held-write")
                 connection.send("Produce", 13, {"Acks": -1, "TimeoutMs": 60_000, "TopicData": [topic]})
                 time.sleep(0.001)
-                os.kill(broker.pid, signal.SIGSTOP)
-                try:
+                with processes.paused(broker.pid):
                     disk.order()
                     time.sleep(0.007)
-                finally:
-                    os.kill(broker.pid, signal.SIGCONT)
                 connection.receive()
                 return [
                     item
@@ -69,7 +59,7 @@ def short_pause(context):
             await_that(frozen_requests, "no request has waited for a freeze of less than 10 ms")
         _await_idle_watch(broker)
         broker.stop()
-        expect(_events(broker, "machine_freeze"), "the log has no freeze")
+        expect(status.logged_events(broker, "machine_freeze"), "the log has no freeze")
 
 
 @case(brokers=_PELTON)
@@ -98,9 +88,9 @@ def cpu_quota(context):
             await_that(lambda: stalls() >= 20, "the quota causes no stalls")
             counted = stalls()
         broker.stop()
-        logged = _events(broker, "loop_stall")
+        logged = status.logged_events(broker, "loop_stall")
         expect(len(logged) <= 1 + (time.monotonic() - began) / 10, f"an interval has several lines: {logged}")
         expect(sum(line["count"] for line in logged) >= counted, f"the log has not counted {counted} stalls: {logged}")
         expect(any("throttled_us" in line for line in logged), f"no stall names the throttling: {logged}")
-        freezes = _events(broker, "machine_freeze")
+        freezes = status.logged_events(broker, "machine_freeze")
         expect_equal(max(freezes, key=lambda line: line["count"])["cause"], "cgroup_throttling", "the freezes' cause")

@@ -1,10 +1,8 @@
 """The searches of the log that the guides recommend, on a real log in each format."""
 
-import os
 import re
 import shlex
 import shutil
-import signal
 import time
 
 from tests.e2e.case import await_that, case, expect_equal
@@ -35,13 +33,10 @@ def _broker_with_faults(context, log_format):
     with Connection(broker.port) as connection:
 
         def ask_while_paused():
-            os.kill(broker.pid, signal.SIGSTOP)
-            try:
+            with processes.paused(broker.pid):
                 time.sleep(0.05)
                 connection.send("ListGroups", 0, {})
                 time.sleep(0.2)
-            finally:
-                os.kill(broker.pid, signal.SIGCONT)
             connection.receive()
 
         for route in ("slow_requests", "loop_stalls"):

@@ -1,8 +1,6 @@
 """What the pages show instead of nothing: pasted filters, old delays and a broker that hangs, in headless Chromium."""
 
 import contextlib
-import os
-import signal
 import time
 
 from tests.e2e.case import Skip, await_equal, await_that, case, expect, expect_equal
@@ -31,15 +29,6 @@ def _opened(context, url):
 
 def _address(broker, view):
     return f"http://{processes.LOOPBACK}:{metrics.port(broker)}/#{view}"
-
-
-@contextlib.contextmanager
-def _paused(broker):
-    os.kill(broker.pid, signal.SIGSTOP)
-    try:
-        yield
-    finally:
-        os.kill(broker.pid, signal.SIGCONT)
 
 
 def _open_view(page, view, text):
@@ -104,7 +93,7 @@ def longest_delays_stay(context):
     broker = context.measured({"pelton.shards": 1, "pelton.slow.request.ms": 5})
 
     def pause(connection, seconds):
-        with _paused(broker):
+        with processes.paused(broker.pid):
             time.sleep(0.005)
             connection.send("ListGroups", 0, {})
             time.sleep(seconds)
@@ -152,7 +141,7 @@ def hanging_broker(context):
 
         await_that(responds, "the page shows no health")
         page.tab.evaluate(_NOTE_LABELS)
-        with _paused(broker):
+        with processes.paused(broker.pid):
             outage = 'labels.find((label) => !["Healthy", "Warning"].includes(label))'
             await_that(lambda: page.tab.evaluate(outage), "the page shows no outage")
             expect_equal(page.tab.evaluate(outage), "No response", "the first notice")
