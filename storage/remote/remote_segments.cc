@@ -12,12 +12,6 @@ bool is_valid_transition(RemoteState from, RemoteState to) {
          (from == RemoteState::kCopyStarted && to == RemoteState::kDeleteStarted);
 }
 
-// Returns the number of epochs that start at or before the offset.
-size_t epochs_up_to(EpochHistory history, int64_t offset) {
-  const auto later = std::ranges::upper_bound(history, offset, {}, &LeaderEpochEntry::start_offset);
-  return static_cast<size_t>(later - history.begin());
-}
-
 int64_t end_of_epoch(EpochHistory history, size_t position) {
   return position + 1 < history.size() ? history[position + 1].start_offset : INT64_MAX;
 }
@@ -71,11 +65,17 @@ void RemoteSegments::unlink(const RemoteSegment& segment) {
     runs_.erase({segment.epochs[position].epoch, segment.offsets_of(position).end - 1, segment.end_offset, segment.id});
 }
 
-const RemoteSegments::Run* RemoteSegments::first_run(int32_t epoch, int64_t offset) const {
+const RemoteSegments::Run* RemoteSegments::first_run(int32_t epoch, int64_t offset, EpochHistory preferred) const {
   const Run* best = nullptr;
+  std::pair best_rank(INT64_MAX, true);
   for (auto at = runs_.lower_bound({epoch, offset, {}}); at != runs_.end() && at->first.epoch == epoch; ++at) {
-    if (best == nullptr || at->second.first_offset < best->first_offset) best = &at->second;
-    if (best->first_offset <= offset || at->first.last_offset - best->first_offset >= longest_run_) break;
+    const auto [first_offset, segment] = at->second;
+    const bool diverges = !preferred.empty() && segment->shared_end(preferred) <= segment->end_offset;
+    if (const std::pair rank(std::max(first_offset, offset), diverges); rank < best_rank) {
+      best = &at->second;
+      best_rank = rank;
+    }
+    if (best_rank == std::pair(offset, false) || at->first.last_offset - best_rank.first >= longest_run_) break;
   }
   return best;
 }
@@ -91,18 +91,31 @@ const RemoteSegment* RemoteSegments::find(int32_t epoch, int64_t offset) const {
 }
 
 const RemoteSegment* RemoteSegments::find(EpochHistory history, int64_t offset) const {
-  const size_t count = epochs_up_to(history, offset);
-  return count == 0 ? nullptr : find(history[count - 1].epoch, offset);
+  const RemoteLink next = link_from(history, offset);
+  return next.begin == offset ? next.copy : nullptr;
 }
 
-const RemoteSegment* RemoteSegments::at_or_after(EpochHistory history, int64_t offset) const {
-  for (size_t position = std::max<size_t>(epochs_up_to(history, offset), 1) - 1; position < history.size();
-       ++position) {
+RemoteLink RemoteSegments::link_from(EpochHistory history, int64_t offset) const {
+  const auto later = std::ranges::upper_bound(history, offset, {}, &LeaderEpochEntry::start_offset);
+  const auto started = static_cast<size_t>(later - history.begin());
+  for (size_t position = std::max<size_t>(started, 1) - 1; position < history.size(); ++position) {
     const int64_t from = std::max(offset, history[position].start_offset);
-    const Run* run = first_run(history[position].epoch, from);
-    if (run != nullptr && std::max(from, run->first_offset) < end_of_epoch(history, position)) return run->segment;
+    const Run* run = first_run(history[position].epoch, from, history);
+    const int64_t begin = run != nullptr ? std::max(from, run->first_offset) : INT64_MAX;
+    if (begin < end_of_epoch(history, position)) return {run->segment, begin, run->segment->shared_end(history)};
   }
-  return nullptr;
+  return {};
+}
+
+ChainEnds RemoteSegments::follow(EpochHistory history, ChainQuery query) const {
+  ChainEnds ends{query.from, query.from};
+  while (ends.copied <= query.last) {
+    const auto [copy, begin, end] = link_from(history, ends.copied);
+    if (copy == nullptr || begin > ends.copied || (query.whole_only && end <= copy->end_offset)) break;
+    ends.copied = end;
+    if (end <= query.durable_end) ends.deletable = end;
+  }
+  return ends;
 }
 
 int64_t RemoteSegments::highest_offset(EpochHistory history) const {
@@ -116,28 +129,6 @@ int64_t RemoteSegments::highest_offset(EpochHistory history) const {
     if (run.epoch == epoch && run.last_offset >= first) return run.last_offset;
   }
   return -1;
-}
-
-int64_t RemoteSegments::covered_end(EpochHistory history, int64_t from) const {
-  while (const RemoteSegment* segment = find(history, from)) from = segment->shared_end(history);
-  return from;
-}
-
-const RemoteSegment* RemoteSegments::find_whole(EpochHistory history, int64_t offset) const {
-  const size_t count = epochs_up_to(history, offset);
-  if (count == 0) return nullptr;
-  const int32_t epoch = history[count - 1].epoch;
-  for (auto at = runs_.lower_bound({epoch, offset, {}}); at != runs_.end() && at->first.epoch == epoch; ++at) {
-    if (at->first.last_offset - offset >= longest_run_) break;
-    const auto [first_offset, segment] = at->second;
-    if (first_offset <= offset && segment->shared_end(history) > segment->end_offset) return segment;
-  }
-  return nullptr;
-}
-
-int64_t RemoteSegments::copied_end(EpochHistory history, int64_t from) const {
-  while (const RemoteSegment* segment = find_whole(history, from)) from = segment->end_offset + 1;
-  return from;
 }
 
 }  // namespace pelton::storage

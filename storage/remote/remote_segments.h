@@ -16,6 +16,25 @@
 
 namespace pelton::storage {
 
+// The offsets from `begin` to `end`, which is exclusive, are read from `copy`. It is null after the last link.
+struct RemoteLink {
+  const RemoteSegment* copy = nullptr;
+  int64_t begin = INT64_MAX;
+  int64_t end = INT64_MAX;
+};
+
+struct ChainQuery {
+  int64_t from = 0;
+  int64_t last = INT64_MAX;  // The walk stops once it has passed this offset.
+  bool whole_only = false;   // It also stops at a copy that ends in another history.
+  int64_t durable_end = INT64_MAX;
+};
+
+struct ChainEnds {
+  int64_t copied = 0;     // The walk has stopped here, so a leader uploads this offset next.
+  int64_t deletable = 0;  // The links up to here end at or before `durable_end`.
+};
+
 class RemoteSegments {
  public:
   struct ByStartOffset {
@@ -38,20 +57,16 @@ class RemoteSegments {
 
   // Returns the segment in any state, or null.
   [[nodiscard]] const RemoteSegment* find(Uuid id) const;
-  // These return a segment that holds the offset in that epoch or history, or null. The next segment of a history is
-  // find(history, segment.shared_end(history)).
+  // Defines the copy that counts, for readers, uploads, confirmations and retention. Returns the first link of the
+  // history from the offset on, which begins later if there is a hole. A copy that ends in the history is preferred.
+  [[nodiscard]] RemoteLink link_from(EpochHistory history, int64_t offset) const;
+  // Follows the links up to the first hole, at the cost of one lookup for each.
+  [[nodiscard]] ChainEnds follow(EpochHistory history, ChainQuery query) const;
+  // These return the copy that holds the offset in that epoch or history, or null.
   [[nodiscard]] const RemoteSegment* find(int32_t epoch, int64_t offset) const;
   [[nodiscard]] const RemoteSegment* find(EpochHistory history, int64_t offset) const;
-  // Works like find(), but continues after a gap.
-  [[nodiscard]] const RemoteSegment* at_or_after(EpochHistory history, int64_t offset) const;
-  // Returns a segment that holds the offset and ends in the history, or null.
-  [[nodiscard]] const RemoteSegment* find_whole(EpochHistory history, int64_t offset) const;
   // Returns the last offset of the history that a segment holds, or -1. There may be gaps before it.
   [[nodiscard]] int64_t highest_offset(EpochHistory history) const;
-  // Returns the first offset at or after `from` that no segment holds. It costs one lookup per segment on the way.
-  [[nodiscard]] int64_t covered_end(EpochHistory history, int64_t from) const;
-  // Works like covered_end(), but ignores segments that end in another history. No follower can continue after those.
-  [[nodiscard]] int64_t copied_end(EpochHistory history, int64_t from) const;
 
   [[nodiscard]] const Ordered& finished() const { return finished_; }
   // Returns the segments in the states kCopyStarted and kDeleteStarted.
@@ -80,7 +95,7 @@ class RemoteSegments {
   void link(const RemoteSegment& segment);
   void unlink(const RemoteSegment& segment);
   // Returns a run of the epoch that holds the offset, or else the one that starts first after it, or null.
-  [[nodiscard]] const Run* first_run(int32_t epoch, int64_t offset) const;
+  [[nodiscard]] const Run* first_run(int32_t epoch, int64_t offset, EpochHistory preferred = {}) const;
 
   std::unordered_map<Uuid, RemoteSegment> by_id_;
   Ordered finished_;

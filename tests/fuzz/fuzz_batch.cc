@@ -170,7 +170,7 @@ void check_remote_formats(Bytes input) {
   RemoteSegments index;
   if (!index.apply(segment)) return;
   segment.state = RemoteState::kCopyFinished;
-  CHECK(index.apply(segment) && index.covered_end(segment.epochs, segment.start_offset) <= segment.end_offset + 1);
+  CHECK(index.apply(segment) && index.follow(segment.epochs, {segment.start_offset}).copied <= segment.end_offset + 1);
 }
 
 void run(Bytes input) {

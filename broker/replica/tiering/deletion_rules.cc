@@ -26,12 +26,9 @@ bool DeletionRules::allow(const storage::RemoteSegment& segment) const {
   if (segment.state != storage::RemoteState::kCopyStarted || segment.shared_end(history) <= segment.end_offset) {
     return false;
   }
-  for (int64_t offset = std::max(segment.start_offset, confirmed_start); offset <= segment.end_offset;) {
-    const storage::RemoteSegment* other = segments.find_whole(history, offset);
-    if (other == nullptr) return false;
-    offset = other->end_offset + 1;
-  }
-  return true;
+  const int64_t from = std::max(segment.start_offset, confirmed_start);
+  return segments.follow(history, {.from = from, .last = segment.end_offset, .whole_only = true}).copied >
+         segment.end_offset;
 }
 
 }  // namespace pelton::broker

@@ -102,10 +102,10 @@ bool ManifestImport::adds_records(const storage::RemoteSegment& segment) const {
   if (segments == nullptr || segment.end_offset < range_.begin) return false;
   // A single node's own copies never overlap each other or the start of a local segment.
   if (!target_.context.here.config.cluster.has_other_brokers()) {
-    const storage::RemoteSegment* other = segments->at_or_after(segment.epochs, segment.start_offset);
+    const storage::RemoteSegment* other = segments->link_from(segment.epochs, segment.start_offset).copy;
     return segment.end_offset < range_.end && (other == nullptr || other->start_offset > segment.end_offset);
   }
-  return segments->covered_end(segment.epochs, segment.start_offset) <= segment.end_offset;
+  return segments->follow(segment.epochs, {segment.start_offset, segment.end_offset}).copied <= segment.end_offset;
 }
 
 void ManifestImport::fail(std::string_view cause) {

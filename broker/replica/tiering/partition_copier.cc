@@ -20,7 +20,7 @@ bool PartitionCopier::start(Partition& partition, int64_t remote_end) {
     if (failures_ > 0 || copies_.back().cancelled()) return false;
     next = std::max(next, copies_.back().segment().end_offset + 1);
   }
-  next = target_.segments()->copied_end(log.leader_epochs(), next);
+  next = target_.segments()->follow(log.leader_epochs(), {.from = next, .whole_only = true}).copied;
   const std::optional<storage::ClosedSegment> segment = log.tiering().closed_segment(next);
   if (!segment || segment->end_offset > partition.last_stable().offset || !is_due(partition, *segment)) return false;
   // No lookup would find such a copy, so it would be repeated without end.

@@ -4,11 +4,12 @@
 // steps, and is only valid while the history is not truncated and its segments are not deleted.
 #pragma once
 
-#include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <optional>
 
 #include "reactor/core/work_budget.h"
+#include "storage/log/core/log.h"
 #include "storage/remote/remote_segments.h"
 
 namespace pelton::broker {
@@ -24,25 +25,20 @@ class RemoteChain {
 
   [[nodiscard]] int64_t end() const { return end_; }
   [[nodiscard]] uint64_t bytes() const { return bytes_; }
-  // Returns the end of the first range of offsets that neither tier has, or 0.
-  [[nodiscard]] int64_t first_hole_end() const;
-  // Returns the start of that range, or 0 if it begins at the log start.
-  [[nodiscard]] int64_t first_hole_start() const;
+  // Returns the first range of offsets that neither tier had. A late record may fill it, so start a new chain then.
+  [[nodiscard]] std::optional<storage::OffsetRange> first_hole() const { return first_hole_; }
 
  private:
   struct Link {
     int64_t end = 0;
     int64_t max_timestamp_ms = 0;
     uint32_t bytes = 0;
-    bool is_hole = false;
   };
-
-  void add(const Link& link);
 
   std::deque<Link> links_;
   int64_t end_ = 0;
   uint64_t bytes_ = 0;
-  size_t holes_ = 0;
+  std::optional<storage::OffsetRange> first_hole_;
 };
 
 }  // namespace pelton::broker

@@ -37,18 +37,6 @@ uint64_t local_bytes_after(const storage::Log& log, int64_t offset) {
   return shared ? bytes - shared->size : 0;
 }
 
-// Returns the end of the copies that the log has durably reached. If a replica relied on a copy that reaches further
-// and won an unclean election, its local log would start inside that copy, where no follower can continue.
-int64_t end_of_reached_copies(const storage::RemoteSegments& segments, const storage::Log& log) {
-  int64_t end = log.local_log_start_offset();
-  while (const storage::RemoteSegment* segment = segments.find(log.leader_epochs(), end)) {
-    const int64_t next = segment->shared_end(log.leader_epochs());
-    if (next > log.durable_end().offset) break;
-    end = next;
-  }
-  return end;
-}
-
 // The first leader epoch in an upload counts as the log start in a later repair or restore, so an upload without the
 // epochs of the remote records would give those up. A replica of a cluster may only have an outdated log start,
 // so it continues, and recover_prefix() completes its epochs.
@@ -118,11 +106,11 @@ void TieredPartition::update() {
 
   const storage::Log& log = partition->log();
   // A follower accepts any copy, because its leader may no longer have the records to upload them again.
-  const int64_t local_start = log.local_log_start_offset();
-  remote_end_ = partition->is_leader() ? target_.segments()->copied_end(log.leader_epochs(), local_start)
-                                       : target_.segments()->covered_end(log.leader_epochs(), local_start);
-  const int64_t deletable_end =
-      remote_end_ <= log.durable_end().offset ? remote_end_ : end_of_reached_copies(*target_.segments(), log);
+  const auto [copied_end, deletable_end] =
+      target_.segments()->follow(log.leader_epochs(), {.from = log.local_log_start_offset(),
+                                                       .whole_only = partition->is_leader(),
+                                                       .durable_end = log.durable_end().offset});
+  remote_end_ = copied_end;
   const bool relies_on_copies = partition->config().remote_storage && !cleaner_.copies_in_doubt();
   partition->log().tiering().on_listed_in_store(deletable_end);
   partition->set_remote_end(confirmer_.update(*partition, relies_on_copies ? deletable_end : -1));
@@ -171,14 +159,13 @@ void TieredPartition::apply_retention(Partition& partition) {
     raise_log_start(partition, chain.expired_end(before_ms, config.retention_bytes, local_bytes, upper), "retention");
     raise_log_start(partition, log.tiering().expired_end(), "retention");
   }
-  if (chain.first_hole_end() <= log.log_start_offset()) {
+  const std::optional<storage::OffsetRange> hole = chain.first_hole();
+  if (hole) chain = {};
+  if (!hole || hole->end <= log.log_start_offset()) {
     partition.set_remote_hole(std::nullopt);
     return target_.clear_error(RemoteActivity::kMetadata);
   }
-  if (hole_repair_.idle()) {
-    term_->hole = {std::max(chain.first_hole_start(), log.log_start_offset()), chain.first_hole_end()};
-  }
-  chain = {};  // A late record may fill the hole.
+  if (hole_repair_.idle()) term_->hole = {std::max(hole->begin, log.log_start_offset()), hole->end};
 }
 
 void TieredPartition::raise_log_start(Partition& partition, int64_t offset, const char* reason) {

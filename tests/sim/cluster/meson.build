@@ -140,6 +140,7 @@ foreach name : [
   'rebuild_misses_an_object',
   'rebuild_replays_before_an_alert',
   'unclean_leader_ends_inside_copy',
+  'counted_copy_is_confirmed',
   'stale_replica_raises_no_alert',
   'late_fetch_admits_no_empty_replica',
   'late_fetch_verifies_no_shorter_copy',

@@ -643,6 +643,27 @@ void unclean_leader_ends_inside_copy(Script& s) {
   require_remote_log(s, "a");
 }
 
+// A copy of another history shares "a" and has lost its objects. The leader has counted its own copy of "ab".
+void counted_copy_is_confirmed(Script& s) {
+  s.create({{"remote.storage.enable", "true"}, {"retention.ms", "-1"}, {"internal.segment.bytes", "150"}});
+  commit_singly(s, "abc");
+  await_finished_copies(s, 1);
+  broker::RemoteMetadata& metadata = s.shard_of(1, s.route).services->remote->metadata;
+  const Uuid topic_id = s.replica(1, s.route)->topic_id();
+  storage::RemoteSegment other = **metadata.segments({topic_id, s.route.partition})->finished().begin();
+  other.id = Uuid::from_random(1, 1);
+  other.epochs.push_back({other.epochs.back().epoch + 100, 1});
+  for (const auto state : {storage::RemoteState::kCopyStarted, storage::RemoteState::kCopyFinished}) {
+    other.state = state;
+    bool recorded = false;
+    metadata.publish({s.route.topic, topic_id, s.route.partition}, other,
+                     [&](proto::ErrorCode error) { recorded = error == proto::ErrorCode::kNone; });
+    s.await("the record of the other copy", [&] { return recorded; });
+  }
+  s.controller.configure(ConfigOwner::kTopic, s.route.topic, {{"local.retention.ms", "500"}});
+  require_remote_log(s, "abc");
+}
+
 // The broker hears from the controller, but cannot replay the deletion.
 void stale_replica_raises_no_alert(Script& s) {
   create_tiered(s);
@@ -693,6 +714,7 @@ constexpr DirectedCase kTieredCases[] = {
     {.name = "rebuild_misses_an_object", .run = rebuild_misses_an_object, .tiered = true},
     {.name = "rebuild_replays_before_an_alert", .run = rebuild_replays_before_an_alert, .tiered = true},
     {.name = "unclean_leader_ends_inside_copy", .run = unclean_leader_ends_inside_copy, .tiered = true},
+    {.name = "counted_copy_is_confirmed", .run = counted_copy_is_confirmed, .tiered = true},
     {.name = "stale_replica_raises_no_alert", .run = stale_replica_raises_no_alert, .tiered = true},
 };
 

@@ -36,7 +36,7 @@ std::string check_tiered_replicas(broker::BrokerShard& shard,
 std::string unfinished_replica_work(broker::Partition& replica, const storage::RemoteSegments& segments) {
   const storage::Log& log = replica.log();
   const storage::LogConfig& config = replica.config();
-  const int64_t covered = segments.covered_end(log.leader_epochs(), log.log_start_offset());
+  const int64_t covered = segments.follow(log.leader_epochs(), {.from = log.log_start_offset()}).copied;
   if (covered < log.local_log_start_offset()) return fmt::format("finds no remote segment for offset {}", covered);
   if (!config.remote_storage) {
     // A cluster keeps the copies of the leader's local records.

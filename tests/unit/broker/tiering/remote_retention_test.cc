@@ -67,8 +67,7 @@ TEST_F(RemoteRetention, AHoleExpiresOnlyWithALaterSegment) {
   add(0, 10);
   add(20, 30);
   ASSERT_TRUE(extend(0, 40));
-  EXPECT_EQ(chain_.first_hole_start(), 10);
-  EXPECT_EQ(chain_.first_hole_end(), 20);
+  EXPECT_TRUE(chain_.first_hole() == (storage::OffsetRange{10, 20}));
   EXPECT_EQ(chain_.expired_end(30, -1, 0, 99), 10);
   EXPECT_EQ(chain_.expired_end(99, 0, 0, 99), 30);
 }
@@ -77,7 +76,7 @@ TEST_F(RemoteRetention, RecordsThatAreOnlyLocalEndTheChain) {
   add(0, 10);
   add(20, 30);
   ASSERT_TRUE(extend(0, 10));
-  EXPECT_EQ(chain_.first_hole_end(), 0);
+  EXPECT_FALSE(chain_.first_hole());
   EXPECT_EQ(chain_.expired_end(99, 0, 0, 99), 10);
 }
 
