@@ -22,13 +22,6 @@ int64_t OwnerRecord::watch_ms(int64_t own_interval_ms) const {
   return expected_ms + std::clamp(expected_ms / 2, kMinMarginMs, kMaxMarginMs);
 }
 
-void OwnerRecord::include_old_backup(const BackupHeader& backup, int64_t backup_interval_ms, int64_t now_ms) {
-  constexpr int64_t kMaxClockSkewMs = 15 * 60'000;  // S3 refuses the requests of a clock that is further off.
-  if (backup.started_ms >= 0 || backup.time_ms <= time_ms) return;
-  time_ms = std::min(backup.time_ms, kMaxOwnerNumber);
-  interval_ms = time_ms < now_ms - backup_interval_ms - kMaxClockSkewMs ? 0 : backup_interval_ms;
-}
-
 std::string OwnerRecord::text() const { return fmt::format("1 {} {} {} {}\n", generation, term, time_ms, interval_ms); }
 
 std::optional<OwnerRecord> OwnerRecord::parse(std::string_view text) {

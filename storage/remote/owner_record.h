@@ -8,8 +8,6 @@
 #include <string>
 #include <string_view>
 
-#include "storage/remote/backup_format.h"
-
 namespace pelton::storage {
 
 inline constexpr std::string_view kOwnerFolder = "pelton-owner/";
@@ -25,8 +23,6 @@ struct OwnerRecord {
   [[nodiscard]] bool supersedes(const OwnerRecord& other) const;
   // Returns how long the record must stay unchanged to show that its writer is gone.
   [[nodiscard]] int64_t watch_ms(int64_t own_interval_ms) const;
-  // Release 0.2.0 writes no owner record, so a later backup in its format counts as one.
-  void include_old_backup(const BackupHeader& backup, int64_t backup_interval_ms, int64_t now_ms);
 
   [[nodiscard]] std::string text() const;
   static std::optional<OwnerRecord> parse(std::string_view text);

@@ -13,6 +13,7 @@
 #include "broker/replica/remote/store_access.h"
 #include "broker/replica/remote/store_identity.h"
 #include "reactor/base/duration.h"
+#include "storage/remote/backup_format.h"
 
 namespace pelton::broker {
 namespace {

@@ -19,14 +19,13 @@
 #include "storage/dir/log_dirs.h"
 #include "storage/file/lookup_files.h"
 #include "storage/format/own_files.h"
+#include "storage/remote/backup_format.h"
 
 namespace pelton::broker {
 namespace {
 
 constexpr int64_t kOwnerWatchPollMs = 2'000;
 constexpr int64_t kReadOnlyReminderMs = 120'000;
-// A backup that stays unreadable in a working store must not hold the uploads.
-constexpr int kMaxFailedBackupReads = 5;
 // A former owner's last write may replace a new claim, so the first renewals follow sooner.
 constexpr int kQuickRenewals = 2;
 // A random part keeps the terms of two nodes apart that claim the store at the same moment.
@@ -121,22 +120,16 @@ void StoreOwnership::read_record() {
       return on_read_failed(content.error());
     }
     record_missing_ = !record;
-    const State state = remote_.access.state;
-    state == State::kOwner || (state == State::kShared && record) ? on_record(record) : read_backup_header(record);
+    !record&& remote_.access.state == State::kShared ? look_for_backup() : on_record(record);
   };
   remote_.store.get(node_object_key(home_, storage::kOwnerFolder), storage::kMaxOwnerBytes, on_read);
 }
 
-void StoreOwnership::read_backup_header(std::optional<storage::OwnerRecord> record) {
-  auto on_read = [this, record](const storage::StoreResult<std::vector<uint8_t>>& content) mutable {
-    const bool failed = !content && content.error().kind == storage::StoreError::Kind::kUnavailable;
-    failed_backup_reads_ = failed ? failed_backup_reads_ + 1 : 0;
-    if (failed && failed_backup_reads_ < kMaxFailedBackupReads) return on_read_failed(content.error());
-    if (const auto header = content ? storage::peek_backup_header(*content) : std::nullopt) {
-      if (!record) record.emplace();
-      record->include_old_backup(*header, home_.config.remote.backup_interval_ms, home_.shard.loop().wall_ms());
-    }
-    on_record(record);
+// A cluster that has grown from a single node needs a record even if that node has left only its backup.
+void StoreOwnership::look_for_backup() {
+  auto on_read = [this](const storage::StoreResult<std::vector<uint8_t>>& content) {
+    if (content) return on_record(storage::OwnerRecord{});
+    if (content.error().kind == storage::StoreError::Kind::kUnavailable) on_read_failed(content.error());
   };
   remote_.store.get_range(node_object_key(home_, storage::kBackupFolder), {0, storage::kBackupHeaderBytes}, on_read);
 }
@@ -161,7 +154,7 @@ void StoreOwnership::contend(const storage::OwnerRecord& record) {
   if (record.generation > permit_.generation) return yield("Another node has taken the object store over");
   if (record.generation < permit_.generation) {
     if (record.time_ms <= permit_.time_ms) return claim(record);
-    if (record.term > 0) return yield("Another node has written to the object store since this node was restored");
+    return yield("Another node has written to the object store since this node was restored");
   }
   const uint64_t now_ns = home_.shard.loop().now_ns();
   if (watched_ != record) {

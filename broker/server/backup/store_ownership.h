@@ -36,7 +36,7 @@ class StoreOwnership final : private MetadataListener {
   void poll();
   void mention_backups();
   void read_record();
-  void read_backup_header(std::optional<storage::OwnerRecord> record);
+  void look_for_backup();
   void on_record(const std::optional<storage::OwnerRecord>& record);
   void contend(const storage::OwnerRecord& record);
   void claim(const storage::OwnerRecord& previous);
@@ -57,7 +57,6 @@ class StoreOwnership final : private MetadataListener {
   std::string noted_record_;  // kStoreUsedFile names this key, or is being written.
   uint64_t watch_until_ns_ = 0;
   int listings_left_ = 30;
-  int failed_backup_reads_ = 0;
   int writes_ = 0;  // It counts up to the end of the quick renewals.
   bool record_missing_ = false;
   bool awaits_topic_ = false;

@@ -14,23 +14,12 @@ namespace {
 constexpr std::chrono::milliseconds kOwnerPollInterval{250};
 constexpr const char* kOriginalIsRunning =
     "the original node is still writing to the store. Stop it, or add --rehearsal for a copy that changes no object. "
-    "--take-over replaces a running single node, unless it runs release 0.2.0";
+    "--take-over replaces a running single node";
 
 // The clock orders two restores whose nodes have not claimed the store yet.
 int64_t generation_after(int64_t generation) {
   const int64_t now_ms = std::chrono::system_clock::now().time_since_epoch() / std::chrono::milliseconds(1);
   return std::max(generation + 1, now_ms);
-}
-
-Outcome<> check_no_upload(const RestoreBucket& before, const RestorePlan& plan) {
-  RestoreBucket now = before;
-  if (Outcome<> listed = now.list(); !listed) return listed;
-  for (const auto& [key, partition] : now.partitions()) {
-    const auto old = before.partitions().find(key);
-    const bool changed = old == before.partitions().end() || old->second.manifests != partition.manifests;
-    if (changed && plan.partitions.contains(key)) return std::unexpected(kOriginalIsRunning);
-  }
-  return {};
 }
 
 }  // namespace
@@ -40,9 +29,7 @@ Outcome<storage::OwnerRecord> await_silence(RestoreBucket& bucket, const std::st
   const std::string node = backup_id.substr(0, backup_id.find('.'));
   Outcome<storage::OwnerRecord> first = bucket.read_owner(node);
   if (!first) return first;
-  storage::OwnerRecord owner = *first;
-  owner.include_old_backup(plan.backup.header, config.remote.backup_interval_ms, plan.now_ms);
-  const int64_t watch_ms = owner.watch_ms(storage::owner_interval_ms(config.remote.task_interval_ms));
+  const int64_t watch_ms = first->watch_ms(storage::owner_interval_ms(config.remote.task_interval_ms));
   if (watch_ms > 0) report(fmt::format("waiting {} s to see whether the original still runs", (watch_ms + 999) / 1000));
   const auto deadline = std::chrono::steady_clock::now() + std::chrono::milliseconds(watch_ms);
   for (bool last = false; !last;) {
@@ -54,10 +41,7 @@ Outcome<storage::OwnerRecord> await_silence(RestoreBucket& bucket, const std::st
     if (*record != *first || *backup_ms != plan.backup.header.time_ms) return std::unexpected(kOriginalIsRunning);
     if (!last) std::this_thread::sleep_for(kOwnerPollInterval);
   }
-  // Release 0.2.0 may have a backup interval that is longer than the wait.
-  const Outcome<> quiet = watch_ms > 0 && owner != *first ? check_no_upload(bucket, plan) : Outcome<>();
-  if (!quiet) return std::unexpected(quiet.error());
-  return storage::OwnerRecord{.generation = generation_after(owner.generation), .time_ms = owner.time_ms};
+  return storage::OwnerRecord{.generation = generation_after(first->generation), .time_ms = first->time_ms};
 }
 
 Outcome<storage::OwnerRecord> force_claim(RestoreBucket& bucket) {

@@ -1,6 +1,5 @@
 """The catalog backup, `pelton-cli log restore`, the owner of a store, and the tiered sizes in `topic describe`."""
 
-import concurrent.futures
 import contextlib
 import copy
 import json
@@ -130,16 +129,15 @@ def _extent(output):
     return _rows(output, "partition", "start_offset", "end_offset", "lost_offsets")[0]
 
 
-def _write_as_old_release(path, backup):
-    """Stores a backup without committed offsets in the format of release 0.2.0, with the present time."""
-    old, position = b"\0\1" + backup[2:30] + struct.pack(">q", time.time_ns() // 10**6), 46
+def _in_version_1(backup):
+    """Converts a backup without committed offsets to the format of release 0.2.0."""
+    old, position = b"\0\1" + backup[2:38], 46
     while position < len(backup) - 4:
         kind, length = struct.unpack_from(">bi", backup, position)
         size = {0: 5 + length, 1: 37, 3: 13, 4: 13}[kind]
         old += backup[position : position + size] if kind < 2 else b""
         position += size
-    path.with_name("new").write_bytes(old + struct.pack(">I", kafka_codec.crc32c(old)))
-    path.with_name("new").rename(path)
+    return old + struct.pack(">I", kafka_codec.crc32c(old))
 
 
 def _restore_twice(broker):
@@ -508,26 +506,19 @@ def old_copy_started_by_mistake(context):
 
 
 @case(long=True, brokers=_PELTON)
-def original_of_release_0_2(context):
-    """That release writes no owner record, so only its backups show that it runs."""
+def backup_of_release_0_2(context):
+    """That release has left no owner record."""
     broker = tiered.own_broker(context, _BACKUP)
     events = Topic(broker, "events")
     events.fill(1)
     path = _await_backup(broker)
     broker.stop()
-    backup = path.read_bytes()
     shutil.rmtree(broker.bucket / "pelton-owner")
-    _write_as_old_release(path, backup)
-    twin = _twin(context, broker, _PATIENT)
-    with concurrent.futures.ThreadPoolExecutor() as pool:
-        refusal = pool.submit(_expect_refusal, twin, "still writing")
-        await_that(lambda: _write_as_old_release(path, backup) or refusal.done(), "the restore does not end")
-        refusal.result()
-    shutil.copytree(broker.data_dir, twin.data_dir)
-    marker = twin.start().data_dir / _READ_ONLY
-    await_that(lambda: _write_as_old_release(path, backup) or marker.exists(), "the copy does not yield")
+    path.write_bytes(_in_version_1(path.read_bytes()))
+    _lose_disk(broker)
+    expect_equal(_extent(_restore(broker, "--execute", "--json")), (0, 4, 1), "the log")
     broker.start()
-    events.expect_values(0, events.fill(1))
+    events.expect_values(0, 4)
 
 
 @case(long=True, brokers=_PELTON)

@@ -145,13 +145,7 @@ TEST(OwnerRecordTest, OnlyAWholeLineIsParsed) {
 
 TEST(OwnerRecordTest, TheWaitIsBoundedAndOnlyForAWriterThatMayRun) {
   EXPECT_EQ(OwnerRecord{.interval_ms = kMaxOwnerNumber}.watch_ms(250), 130'000);
-  OwnerRecord record;
-  record.include_old_backup({.time_ms = 1, .started_ms = 0}, 60'000, 2);
-  EXPECT_EQ(record.watch_ms(250), 0);
-  record.include_old_backup({.time_ms = 1}, 60'000, 3'600'000);
-  EXPECT_EQ(record.watch_ms(250), 0);
-  record.include_old_backup({.time_ms = 2}, 60'000, 3);
-  EXPECT_EQ(record.watch_ms(250), 70'000);
+  EXPECT_EQ(OwnerRecord{}.watch_ms(250), 0);
 }
 
 }  // namespace
