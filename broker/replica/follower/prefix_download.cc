@@ -81,22 +81,17 @@ struct PrefixDownload {
     return now != nullptr && now->state == storage::RemoteState::kCopyFinished;
   }
 
-  // A deletion is recorded before its objects are removed, so a replay that begins now shows it.
-  void report_absence(std::string message) const {
-    auto report = [self = *this, text = std::move(message)](proto::ErrorCode outcome) {
-      if (self.is_needed() && outcome == proto::ErrorCode::kNone) {
-        self.tier.health.report_lost(RemoteActivity::kRebuild, text);
-      } else if (self.is_needed()) {
-        self.tier.health.report_error(RemoteActivity::kRebuild, text);
-      }
-      self.done(std::nullopt, true);
-    };
-    tier.metadata.catch_up({partition.topic_id, partition.index}, std::move(report));
+  void give_up(const std::string& message, bool lost, bool missing) const {
+    if (is_needed()) {
+      lost ? tier.health.report_lost(RemoteActivity::kRebuild, message)
+           : tier.health.report_error(RemoteActivity::kRebuild, message);
+    }
+    done(std::nullopt, missing);
   }
 
   void fail(const storage::StoreError& error) const {
-    std::string message = fmt::format("Cannot continue {}-{} after the remote segment at offset {}: {}",
-                                      partition.topic, partition.index, segment.start_offset, error.message);
+    const std::string message = fmt::format("Cannot continue {}-{} after the remote segment at offset {}: {}",
+                                            partition.topic, partition.index, segment.start_offset, error.message);
     const bool needed = is_needed();
     const bool lost = needed && (error.kind == Kind::kNotFound || error.kind == Kind::kDamaged);
     // A segment of size 0 stands for an accepted gap, and may have no objects.
@@ -110,13 +105,10 @@ struct PrefixDownload {
                                         storage::encode_producer_snapshot(storage::ProducerState())},
                   false);
     }
-    if (needed && error.kind == Kind::kNotFound && missed_before) return report_absence(std::move(message));
-    if (needed && error.kind == Kind::kDamaged) {
-      tier.health.report_lost(RemoteActivity::kRebuild, std::move(message));
-    } else if (needed) {
-      tier.health.report_error(RemoteActivity::kRebuild, std::move(message));
-    }
-    done(std::nullopt, error.kind == Kind::kNotFound);
+    const bool missing = error.kind == Kind::kNotFound;
+    if (!needed || !missing || !missed_before) return give_up(message, error.kind == Kind::kDamaged, missing);
+    tier.health.explain_absence(tier.metadata, {partition.topic_id, partition.index},
+                                [self = *this, message](bool replayed) { self.give_up(message, replayed, true); });
   }
 
   void get(storage::RemoteIndex index, storage::ObjectStore::Callback<std::vector<uint8_t>> then) const {

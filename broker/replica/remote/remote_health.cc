@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "broker/replica/remote/remote_metadata.h"
 #include "reactor/base/log.h"
 
 namespace pelton::broker {
@@ -19,11 +20,30 @@ void RemoteHealth::report_error(RemoteActivity activity, std::string message) {
 
 void RemoteHealth::report_lost(RemoteActivity activity, std::string message) {
   // An isolated broker does not learn of the segments that a new leader deletes.
-  if (!is_in_contact_at(loop_.now_ns())) return report_error(activity, std::move(message));
+  if (loop_.now_ns() >= in_contact_until_ns_) return report_error(activity, std::move(message));
   if (may_log(loss_quiet_until_ns_)) log_error("{}", message);
   ++report_.counters.lost_objects;
   report_.last_loss = message;
   record(activity, std::move(message));
+}
+
+void RemoteHealth::explain_absence(RemoteMetadata& metadata, ReplicaKey key, std::function<void(bool)> done) {
+  absences_.emplace_back(loop_.now_ns(), [&metadata, key, then = std::move(done)] {
+    metadata.catch_up(key, [then](proto::ErrorCode outcome) { then(outcome == proto::ErrorCode::kNone); });
+  });
+  replay_absences();
+}
+
+void RemoteHealth::replay_absences() {
+  constexpr uint64_t kPollNs = 100'000'000;
+  for (WorkStep step(loop_.budget()); !absences_.empty(); absences_.pop_front()) {
+    // An isolated broker stops waiting, because it reports no loss anyway.
+    const uint64_t until_ns = in_contact_until_ns_;
+    const bool awaits_contact = loop_.now_ns() < until_ns && until_ns <= absences_.front().first + session_ns_;
+    if (awaits_contact || step.must_yield(WorkBudget::kExpensive))
+      return loop_.timers().start(absence_timer_, loop_.now_ns() + kPollNs);
+    absences_.front().second();
+  }
 }
 
 bool RemoteHealth::is_recent(int64_t time_ms) const {

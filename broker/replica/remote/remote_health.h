@@ -4,14 +4,19 @@
 #include <array>
 #include <atomic>
 #include <cstdint>
+#include <deque>
+#include <functional>
 #include <map>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "broker/core/metadata/replica_key.h"
 #include "reactor/core/loop.h"
 
 namespace pelton::broker {
+
+class RemoteMetadata;
 
 enum class RemoteActivity : uint8_t { kCopy, kDelete, kFetch, kRebuild, kMetadata, kBackup, kOwnership, kConfirm };
 inline constexpr std::array<std::string_view, 8> kRemoteActivityNames{"copy",     "delete", "fetch",     "rebuild",
@@ -50,19 +55,20 @@ struct RemoteReport {
 class RemoteHealth {
  public:
   // After `in_contact_until_ns`, the broker has not heard from a controller for a whole session.
-  RemoteHealth(Loop& loop, const std::atomic<uint64_t>& in_contact_until_ns)
-      : loop_(loop), in_contact_until_ns_(in_contact_until_ns) {}
+  RemoteHealth(Loop& loop, const std::atomic<uint64_t>& in_contact_until_ns, uint64_t session_ns)
+      : loop_(loop), in_contact_until_ns_(in_contact_until_ns), session_ns_(session_ns) {}
 
   RemoteCounters& counters() { return report_.counters; }
   [[nodiscard]] const RemoteReport& report() const { return report_; }
-  // Returns whether the broker has heard from a controller later than one session before this time.
-  [[nodiscard]] bool is_in_contact_at(uint64_t time_ns) const { return time_ns < in_contact_until_ns_; }
 
   void report_success(RemoteActivity activity);
   // Also logs the message, at a limited rate. It says what failed and for which partition, and has no final period.
   void report_error(RemoteActivity activity, std::string message);
   // Works like report_error() for an object that is missing or damaged, which a retry does not repair.
   void report_lost(RemoteActivity activity, std::string message);
+  // A leader records a deletion before it removes the objects. An absent object is therefore lost only if a replay
+  // that begins after the next contact with a controller shows no deletion. `done` gets false if that replay fails.
+  void explain_absence(RemoteMetadata& metadata, ReplicaKey key, std::function<void(bool replayed)> done);
 
   // Returns whether an error is younger than a minute. Nothing shows the end of an error that no retry follows.
   [[nodiscard]] bool is_recent(int64_t time_ms) const;
@@ -89,11 +95,15 @@ class RemoteHealth {
   [[nodiscard]] const std::map<ReplicaKey, ReadError>& read_errors() const { return read_errors_; }
 
  private:
+  void replay_absences();
   void record(RemoteActivity activity, std::string message);
   bool may_log(uint64_t& quiet_until_ns);
 
   Loop& loop_;
   const std::atomic<uint64_t>& in_contact_until_ns_;
+  uint64_t session_ns_;
+  std::deque<std::pair<uint64_t, std::function<void()>>> absences_;  // Each has its time, and starts its replay.
+  Timer absence_timer_ = Timer::bind<&RemoteHealth::replay_absences>(this);
   RemoteReport report_;
   std::array<uint64_t, kRemoteActivityNames.size()> quiet_until_ns_{};
   std::array<Failures, kRemoteActivityNames.size()> failures_;

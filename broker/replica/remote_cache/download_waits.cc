@@ -51,7 +51,7 @@ void DownloadWaits::end_pause_soon(ReplicaKey key) {
 std::unexpected<RemoteWait> DownloadWaits::missing_segment(const Partition& partition, int64_t offset) {
   const ReplicaKey key{partition.topic_id(), partition.id().partition};
   // If tiering has been disabled or an earlier leader has deleted the segment, the log start is about to rise.
-  if (!partition.is_leader() || !partition.config().remote_storage || !tier_.metadata.is_current(key) ||
+  if (!is_informed_leader(key) || !partition.config().remote_storage ||
       offset < tier_.metadata.segments(key)->deleted_end()) {
     return pause(partition, ErrorCode::kReplicaNotAvailable);
   }
@@ -83,28 +83,10 @@ void DownloadWaits::on_failure(const Download& download, const storage::StoreErr
   if (error.kind != kNotFound || !is_informed_leader(key))
     return report(key, download.segment.id, error, error.kind == kDamaged);
   if (!suspected_.insert(key).second) return;
-  absences_.push_back({key, download.segment.id, error, here_.shard.loop().now_ns()});
-  explain_absences();
-}
-
-// Another leader, earlier or later, may have deleted the segment. It records that before it removes the objects. An
-// absent object is therefore lost only if this broker still leads after its next contact with a controller, and a
-// replay that began afterwards shows no deletion.
-void DownloadWaits::explain_absences() {
-  const uint64_t session_ns = ns_of_ms(here_.config.cluster.session_timeout_ms);
-  for (WorkStep step(here_.shard.loop().budget()); !absences_.empty();) {
-    // An isolated broker stops waiting, because it reports no loss anyway.
-    const bool awaits_contact = tier_.health.is_in_contact_at(here_.shard.loop().now_ns()) &&
-                                !tier_.health.is_in_contact_at(absences_.front().found_ns + session_ns);
-    if (awaits_contact || step.must_yield(WorkBudget::kExpensive)) return here_.start_timer(absence_timer_, kRetryNs);
-    const Absence absence = std::move(absences_.front());
-    absences_.pop_front();
-    tier_.metadata.catch_up(absence.key, [this, absence](ErrorCode outcome) {
-      suspected_.erase(absence.key);
-      report(absence.key, absence.segment_id, absence.error,
-             outcome == ErrorCode::kNone && is_informed_leader(absence.key));
-    });
-  }
+  tier_.health.explain_absence(tier_.metadata, key, [this, key, id = download.segment.id, error](bool replayed) {
+    suspected_.erase(key);
+    report(key, id, error, replayed && is_informed_leader(key));
+  });
 }
 
 void DownloadWaits::report(ReplicaKey key, Uuid segment_id, const storage::StoreError& error, bool lost) {

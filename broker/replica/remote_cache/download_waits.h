@@ -2,7 +2,6 @@
 #pragma once
 
 #include <cstdint>
-#include <deque>
 #include <map>
 #include <memory>
 #include <set>
@@ -56,16 +55,9 @@ class DownloadWaits {
 
  private:
   using Pauses = std::map<std::pair<ReplicaKey, proto::ErrorCode>, std::shared_ptr<RemoteWaitState>>;
-  struct Absence {
-    ReplicaKey key;
-    Uuid segment_id;
-    storage::StoreError error;
-    uint64_t found_ns = 0;
-  };
 
   std::unexpected<RemoteWait> pause(ReplicaKey key, proto::ErrorCode error, uint64_t delay_ns);
   void on_failure(const Download& download, const storage::StoreError& error);
-  void explain_absences();
   void report(ReplicaKey key, Uuid segment_id, const storage::StoreError& error, bool lost);
   // Returns whether this broker leads, and knows the deletions of earlier leader epochs.
   [[nodiscard]] bool is_informed_leader(ReplicaKey key) const;
@@ -76,11 +68,9 @@ class DownloadWaits {
   BrokerShard& here_;
   RemoteTier& tier_;
   std::set<ReplicaKey> suspected_;  // An object of each is absent, and the replay may still explain that.
-  std::deque<Absence> absences_;    // These of them wait for a contact with a controller.
   Pauses pauses_;
   Pauses expired_;  // They end in steps, during which their readers may pause again.
   Timer timer_ = Timer::bind<&DownloadWaits::end_pauses>(this);
-  Timer absence_timer_ = Timer::bind<&DownloadWaits::explain_absences>(this);
   DeferredWork ending_ = DeferredWork::bind<&DownloadWaits::end_expired>(this);
 };
 

@@ -27,7 +27,8 @@ void ManifestImport::start(storage::OffsetRange range, std::function<void(bool)>
   imported_ = 0;
   token_.clear();
   manifests_.clear();
-  target_.check_store([this] { list(); }, [this](std::string_view cause) { fail(cause); }, /*may_give_up=*/true);
+  auto search = [this] { range_.begin < range_.end ? list() : import_next(); };
+  target_.check_store(search, [this](std::string_view cause) { fail(cause); }, /*may_give_up=*/true);
 }
 
 void ManifestImport::list() {

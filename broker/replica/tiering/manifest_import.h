@@ -23,7 +23,7 @@ class ManifestImport {
  public:
   explicit ManifestImport(TieringTarget& target) : target_(target) {}
 
-  // Imports the segments that overlap the range, which no local segment may hold. It reports its failures.
+  // Checks the store, and imports the segments that overlap the range, which must not be local. It reports failures.
   void start(storage::OffsetRange range, std::function<void(bool complete)> done);
   [[nodiscard]] size_t imported() const { return imported_; }
 

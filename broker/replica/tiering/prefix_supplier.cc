@@ -63,15 +63,10 @@ bool PrefixSupplier::start(bool may_import) {
     download();
   } else if (!may_import) {
     end_job();
-  } else if (follows) {
-    // The leader may be waiting for the store. A follower that opened an empty log meanwhile could lead next.
-    auto wait = [this](std::string_view cause) {
-      target_.report_error(RemoteActivity::kMetadata, "search the store for the segments", cause);
-      end_job();
-    };
-    target_.check_store([this] { download(); }, wait, /*may_give_up=*/true);
   } else {
-    import_.start(unknown, [this](bool complete) { complete ? download() : end_job(); });
+    // A follower only checks the store. Its leader may be waiting for it, and an empty log could lead next.
+    import_.start(follows ? storage::OffsetRange{} : unknown,
+                  [this](bool complete) { complete ? download() : end_job(); });
   }
   return true;
 }

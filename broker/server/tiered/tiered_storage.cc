@@ -45,7 +45,7 @@ TieredShard::TieredShard(BrokerShard& here, PeerShard& peers, const Sharded<Cont
                          const Sharded<LocalLeader>& leaders, TieredStorage& shared)
     : here_(here),
       shared_(shared),
-      health_(here.shard.loop(), shared.in_contact_until_ns),
+      health_(here.shard.loop(), shared.in_contact_until_ns, ns_of_ms(here.config.cluster.session_timeout_ms)),
       metadata_(std::make_unique<TopicRemoteMetadata>(here, peers, controllers, leaders, health_, shared.freshness,
                                                       shared.updating_snapshot)),
       store_(shared.backend ? shared.backend->for_shard(here.shard) : shared.make_store(here.shard)) {
