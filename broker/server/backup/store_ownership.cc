@@ -120,7 +120,7 @@ void StoreOwnership::read_record() {
       return on_read_failed(content.error());
     }
     record_missing_ = !record;
-    !record&& remote_.access.state == State::kShared ? look_for_backup() : on_record(record);
+    record || remote_.access.state != State::kShared ? on_record(record) : look_for_backup();
   };
   remote_.store.get(node_object_key(home_, storage::kOwnerFolder), storage::kMaxOwnerBytes, on_read);
 }
