@@ -172,7 +172,7 @@ Result<void, std::string> BrokerProcess::start() {
   for (Shard* shard : process->shards)
     if (tls_) shard->context<broker::BrokerShard>().services->connections.tls_contexts().set(kTlsListener, tls_,
                                                                                              nullptr);
-  // The simulated topics are small. Most processes give their sessions standing watches anyway.
+  // The simulated topics are small. Most processes give their sessions watches anyway.
   if (world_.chance(0.7))
     for (Shard* shard : process->shards) shard->context<broker::BrokerShard>().services->sessions.set_min_watched(1);
   process->awake.assign(process->shards.size(), true);

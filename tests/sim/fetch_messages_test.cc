@@ -266,7 +266,7 @@ TEST(Subscriptions, ExpireWhenUnusedAndAreCreatedAgain) {
   };
   Reader reader(rig, {.session = true}, kPartitions);
   for (int i = 0; i < 3; ++i) reader.fetch(10);
-  EXPECT_EQ(count(), kPartitions * 3U / 4);
+  EXPECT_EQ(count(), size_t{kPartitions});
   rig.machine.run_for(121 * kSecond);
   EXPECT_EQ(count(), 0U);
   reader.send(kLongWaitMs);

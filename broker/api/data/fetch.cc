@@ -95,7 +95,7 @@ struct FetchState {
   std::shared_ptr<FetchSession> taken;
   DelayedFetch* delayed = nullptr;
   PipelinedFetch* pipelined = nullptr;
-  SessionWatches* watches = nullptr;  // It is null if the fetch visits every partition.
+  std::shared_ptr<SessionWatches> watches;  // It is null if the fetch visits every partition.
   int32_t most_wait_ms = std::numeric_limits<int32_t>::max();
 
   // The progress of the steps before and after the read.
@@ -495,8 +495,9 @@ class AnswerTopics {
 };
 
 // As in Apache Kafka, the response has no partitions, and a throttled full fetch creates no session.
-void respond_throttled(BrokerShard& here, Request& request, const FetchState& fetch) {
-  if (fetch.watches != nullptr) here.services->sessions.end_fetch(*fetch.watches);
+void respond_throttled(BrokerShard& here, Request& request, FetchState& fetch) {
+  if (const auto watches = std::move(fetch.watches))
+    for (FetchSlot* slot : fetch.slots) watches->return_slot(*slot, fetch.delayed->limits());
   if (fetch.session != nullptr && !fetch.incremental) here.services->sessions.close(fetch.session->id);
   FetchResponse response;
   response.session_id = fetch.incremental ? fetch.session->id : kNoSession;
@@ -512,8 +513,8 @@ void count_sent(BrokerShard& here, const FetchState& fetch, const FetchSlot& slo
     if (slot.throttle == FetchSlot::Throttle::kNone) return;
     return here.services->isr.throttle().record(slot.send_bytes);
   }
-  bool cut = slot.send_bytes < slot.slice.length;
-  uint64_t records = cut ? slot.records * slot.send_bytes / slot.slice.length : slot.records;
+  uint64_t records = static_cast<uint64_t>(std::max<int64_t>(slot.next_offset - slot.fetch_offset, 0));
+  if (slot.send_bytes < slot.slice.length) records = records * slot.send_bytes / slot.slice.length;
   here.partitions->count_sent(slot.topic_id, slot.send_bytes, records);
 }
 
@@ -531,9 +532,11 @@ void build_response(BrokerShard& here, Request& request) {
       count_sent(here, fetch, *slot);
     });
   }
+  if (fetch.watches != nullptr)
+    passes.each(fetch.slots, [&](FetchSlot* slot) { fetch.watches->return_slot(*slot, fetch.delayed->limits()); });
   topics.end_step(hints);
   if (!passes.finish()) return request.continue_later(&build_response);
-  if (fetch.watches != nullptr) here.services->sessions.end_fetch(*fetch.watches);
+  fetch.watches.reset();
   FetchResponse response;
   response.responses = topics.topics();
   response.session_id = fetch.session != nullptr ? fetch.session->id : kNoSession;
@@ -625,7 +628,7 @@ void read_and_wait(BrokerShard& here, Request& request) {
   limits.follower_epoch = asked->replica_state.replica_epoch;
   if (here.config.cluster.rack_aware_reads) limits.rack = asked->rack_id;
   limits.listener = request.connection().listener;
-  fetch.delayed->start(limits, fetch.slots, fetch.watches);
+  fetch.delayed->start(limits, fetch.slots, fetch.watches.get());
 }
 
 size_t count_partitions(const auto& topics) {
@@ -637,7 +640,8 @@ size_t count_partitions(const auto& topics) {
 // The session, if there is one, has all changes of the request.
 void choose_partitions(BrokerShard& here, Request& request) {
   FetchState& fetch = state_of(request);
-  if (fetch.incremental) fetch.watches = here.services->sessions.watches_of(fetch.session, here.shard.count());
+  const FetchShard& own = here.services->fetch_shards[here.shard.id()];
+  if (fetch.incremental) fetch.watches = own.sessions.watches_of(fetch.session, own.subscriptions);
   if (fetch.watches != nullptr) {
     const int64_t epoch = fetch.asked->replica_state.replica_epoch;
     fetch.count = fetch.watches->begin_fetch(request, {fetch.reads_to, fetch.replica, fetch.may_replicate, epoch});

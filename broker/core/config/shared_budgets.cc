@@ -68,7 +68,6 @@ SharedBudgets shared_budgets(const BrokerConfig& config, size_t shards, const Ho
           .transactions = state_budget(shards, equal.transactions, kGuaranteedCoordinatorBytes, kCoverLastQuarter),
           .session_slots = state_budget(shards, slots, slots > 0 && slots < kMaxEqualShares ? 1 : 0),
           .session_bytes = state_budget(shards, equal.fetch_sessions, kGuaranteedSessionBytes),
-          .session_and_watch_bytes = state_budget(shards, equal.fetch_sessions, kGuaranteedSessionBytes),
           .subscriptions = state_budget(shards, equal.subscriptions, kGuaranteedSessionBytes),
           .frame_permits = frame_permits(config, equal.memory, shards)};
 }

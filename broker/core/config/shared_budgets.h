@@ -23,7 +23,6 @@ struct SharedBudgets {
   SharedBudget transactions;
   SharedBudget session_slots;
   SharedBudget session_bytes;
-  SharedBudget session_and_watch_bytes;
   SharedBudget subscriptions;
   FramePermits frame_permits;
 };

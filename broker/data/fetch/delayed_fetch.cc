@@ -17,7 +17,7 @@ namespace pelton::broker {
 DelayedFetch::DelayedFetch(BrokerShard& home, const Sharded<const FetchShard>& shards, Request& request, Done done)
     : home_(home), shards_(shards), request_(request), done_(done) {
   waiter_.owner = this;
-  waiter_.moved = [](void* self) { static_cast<DelayedFetch*>(self)->on_changed(); };
+  waiter_.moved = [](PartitionWatch& told) { static_cast<DelayedFetch*>(told.owner)->on_changed(); };
 }
 
 void DelayedFetch::start(const FetchLimits& limits, std::span<FetchSlot*> slots, SessionWatches* watches) {
@@ -63,7 +63,6 @@ void DelayedFetch::distribute() {
     if (slot.shard == kNoShard) continue;
     only_shard_ = only_shard_.value_or(slot.shard) == slot.shard ? slot.shard : kNoShard;
     unwatch(slot);
-    slot.caught_up = false;  // add_changed() may have dropped its standing watch.
     if (is_remote(slot) && !needs_owner(slot)) {
       shards_[home_.shard.id()].sessions.count_visit();
       continue;
@@ -111,18 +110,11 @@ void DelayedFetch::gather() {
     found_.urgent = found_.urgent || slot.is_urgent();
     if (slot.remote_wait) found_.awaits_store = &slot;
     if (!is_remote(slot) || slot.has_unread || slot.is_urgent() || subscriptions().is_over_budget()) continue;
-    subscribe(slot);
-    if (watches_ != nullptr && is_idle_in_view(home_, limits_, slot)) watches_->arm(slot);
+    subscribe(subscriptions(), limits_, slot);
   }
   // A remote read can need several downloads in a row, such as an index and then the records.
   const bool may_wait = !has_waited_ || (std::exchange(store_progressed_, false) && found_.awaits_store != nullptr);
   may_wait && !satisfied() ? wait() : finish();
-}
-
-void DelayedFetch::subscribe(FetchSlot& slot) {
-  if (slot.subscription) return;
-  slot.subscription = subscriptions().subscribe(reader_of(slot, limits_), slot.shard);
-  slot.subscription->renew();
 }
 
 // As in Apache Kafka: at first what would be sent counts, and after that what each partition has up to its limit.
@@ -173,10 +165,8 @@ void DelayedFetch::link_more() {
     if (slot.shard == kNoShard) continue;
     slot.slice = {};  // a waiting fetch pins nothing
     slot.available = 0;
-    if (is_remote(slot)) {
-      subscribe(slot);
-      slot.version = slot.subscription->version();
-    }
+    subscribe(subscriptions(), limits_, slot);
+    slot.version = slot.subscription->version();
     measure_and_watch(slot);
   }
   stage_ = Stage::kWaiting;
@@ -196,9 +186,8 @@ FetchSlot* DelayedFetch::add_changed() {
   return slot;
 }
 
-FetchWait DelayedFetch::wait_of(const FetchSlot& slot) const {
-  return {.reader = reader_of(slot, limits_),
-          .max_bytes = slot.max_bytes,
+FetchWait DelayedFetch::wait_of(const FetchSlot& slot) {
+  return {.max_bytes = slot.max_bytes,
           .fetch_offset = slot.fetch_offset,
           .start = slot.start,
           .subscription = slot.subscription.get(),
@@ -206,41 +195,41 @@ FetchWait DelayedFetch::wait_of(const FetchSlot& slot) const {
 }
 
 void DelayedFetch::measure_and_watch(FetchSlot& slot) {
-  const FetchWait wait = wait_of(slot);
-  const std::optional<PartitionView> view = view_for(home_, wait);
-  FetchProgress progress = view ? progress_of(*view, wait) : FetchProgress();
+  FetchProgress progress = progress_of(wait_of(slot));
   if (progress.segment_ended || !progress.answer_now) {
-    if (slot.hold != FetchSlot::Hold::kNone) progress = {};
+    if (slot.throttle == FetchSlot::Throttle::kHeld) progress = {};
     if (slot.remote_wait) {
       progress = {.answer_now = slot.remote_wait->ended};
       store_progressed_ = store_progressed_ || progress.answer_now;
     }
   }
-  if (view && !progress.answer_now && limits_.follower >= 0 && home_.config.cluster.has_other_brokers())
-    progress.answer_now = has_news_for_follower(view->high_watermark, view->log_start_offset, slot);
+  if (!progress.answer_now && limits_.follower >= 0 && home_.config.cluster.has_other_brokers()) {
+    const PartitionView& view = slot.subscription->view();
+    progress.answer_now = slot.subscription->has_view_since(slot.version) &&
+                          has_news_for_follower(view.high_watermark, view.log_start_offset, slot);
+  }
   available_ += progress.bytes - std::exchange(slot.available, progress.bytes);
   wakes_ = wakes_ || progress.answer_now;
   if (must_wake()) return;
-  slot.fetch = this;
-  slot.watch.owner = &slot;
-  slot.watch.moved = &DelayedFetch::on_moved;
-  if (watch_for(home_, wait, slot.watch) && limits_.follower < 0)
+  slot.owner = this;
+  slot.moved = &DelayedFetch::on_moved;
+  if (slot.subscription->watch(slot, slot.fetch_offset) && limits_.follower < 0)
     Connection::of(request_).affinity().meter().count_shared_wait();
   ++home_.fetch_watches;
 }
 
 void DelayedFetch::unwatch(FetchSlot& slot) {
-  if (!slot.watch.is_linked()) return;
-  slot.watch.unlink();
+  if (!slot.is_linked()) return;
+  slot.unlink();
   --home_.fetch_watches;
 }
 
 // After a wait, the watches stay linked until the read reaches their slots.
-void DelayedFetch::on_moved(void* slot) {
-  DelayedFetch& fetch = *static_cast<FetchSlot*>(slot)->fetch;
+void DelayedFetch::on_moved(PartitionWatch& told) {
+  DelayedFetch& fetch = *static_cast<DelayedFetch*>(told.owner);
   --fetch.home_.fetch_watches;
   if (fetch.stage_ == Stage::kReading) return;
-  fetch.measure_and_watch(*static_cast<FetchSlot*>(slot));
+  fetch.measure_and_watch(static_cast<FetchSlot&>(told));
   if (fetch.stage_ == Stage::kWaiting && fetch.must_wake()) fetch.wake();
 }
 
@@ -294,7 +283,7 @@ void DelayedFetch::stop_waiting() {
 std::optional<ShelvedFetch::Wait> DelayedFetch::take_wait() {
   if (stage_ != Stage::kWaiting || watches_ != nullptr || slots_.size() != 1 || found_.awaits_store != nullptr)
     return std::nullopt;
-  if (slots_.front()->hold != FetchSlot::Hold::kNone) return std::nullopt;
+  if (slots_.front()->throttle == FetchSlot::Throttle::kHeld) return std::nullopt;
   const ShelvedFetch::Wait wait{
       .what = wait_of(*slots_.front()), .enough_bytes = enough_bytes(), .deadline_ns = timer_.deadline_ns()};
   stop_waiting();

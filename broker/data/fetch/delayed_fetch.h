@@ -1,7 +1,7 @@
 // DelayedFetch reads the partitions of one fetch, waits if they have too little, and reads them again.
 //
-// It runs and waits on the shard of the connection. It watches that shard's partitions directly, and the others through
-// their subscriptions. Another shard gets a FetchPart only for the slots that their subscriptions cannot serve. Only
+// It runs and waits on the shard of the connection. It watches each partition through a subscription, and reads its
+// own shard's from their logs. Another shard gets a FetchPart only for the slots that no subscription can serve. Only
 // slices and numbers cross shards, never records. Each pass over the slots runs in steps of the WorkBudget.
 //
 // A fetch of many partitions also updates its session and builds its response in steps. No other connection can resume
@@ -46,6 +46,7 @@ class DelayedFetch {
   std::optional<ShelvedFetch::Wait> take_wait();
 
   std::span<FetchSlot*> slots() const { return slots_; }
+  const FetchLimits& limits() const { return limits_; }
   bool has_waited() const { return has_waited_; }
   Request& request() const { return request_; }
 
@@ -73,17 +74,16 @@ class DelayedFetch {
   bool needs_owner(FetchSlot& slot);
   void on_part_read();
   void gather();
-  void subscribe(FetchSlot& slot);
   bool satisfied() const;
 
   // These make one wait.
   void wait();
   void link_more();
   FetchSlot* add_changed();
-  FetchWait wait_of(const FetchSlot& slot) const;
+  static FetchWait wait_of(const FetchSlot& slot);
   void measure_and_watch(FetchSlot& slot);
   void unwatch(FetchSlot& slot);
-  static void on_moved(void* slot);
+  static void on_moved(PartitionWatch& told);
   void on_changed();
   void on_timeout();
   void end_wait();

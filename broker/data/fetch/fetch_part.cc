@@ -6,7 +6,6 @@
 #include "broker/data/fetch/delayed_fetch.h"
 #include "broker/data/fetch/fetch_session.h"
 #include "broker/data/fetch/partition_read.h"
-#include "broker/data/fetch/session_watches.h"
 #include "broker/replica/partition/log_opener.h"
 #include "broker/replica/partition/partition_set.h"
 
@@ -70,7 +69,7 @@ void FetchPart::read_more() {
     if (slot.slice.length > 0) step.add_cost(kCostOfRecords);
     bytes_ += slot.slice.length;
     // The view arrives before the report, and spares the origin its next visit.
-    if (slot.subscription && !slot.has_unread && slot.error == proto::ErrorCode::kNone)
+    if (slot.subscription && here_ != &fetch_.home_ && !slot.has_unread && slot.error == proto::ErrorCode::kNone)
       slot.subscription->refresh(*here_);
   }
   cold_.reset();
@@ -104,8 +103,6 @@ bool FetchPart::read_slot(FetchSlot& slot) {
   }
   // Only the first read shows a follower's progress, which may be outdated after a wait.
   if (!attempt.prepare(/*first_read=*/!fetch_.has_waited_)) return true;
-  if (here_ == &fetch_.home_ && fetch_.watches_ != nullptr && attempt.is_idle())
-    fetch_.watches_->arm(slot, *partition);
   return attempt.read(bytes_, cold_, this, [](void* self) { static_cast<FetchPart*>(self)->read_more(); });
 }
 

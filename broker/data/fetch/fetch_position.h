@@ -7,6 +7,8 @@
 
 namespace pelton::broker {
 
+struct SessionMember;
+
 // FetchStream is a leader's state for one partition of a pipelined session (docs/design/follower.md#pipelining). It
 // keeps what the follower has acknowledged apart from what has been sent, and stops at the follower's limit.
 class FetchStream {
@@ -51,9 +53,9 @@ struct FetchPosition {
 
   Uuid topic_id;
   int32_t index = 0;
-  uint32_t member = 0;       // The partition's index in its session's watches, if the session has any.
-  int64_t fetch_offset = 0;  // In a stream, it is where the last response ended.
   int32_t max_bytes = 0;
+  SessionMember* member = nullptr;  // It is valid only while the session has watches.
+  int64_t fetch_offset = 0;         // In a stream, it is where the last response ended.
   int32_t current_leader_epoch = -1;
   int32_t last_fetched_epoch = -1;
   int64_t follower_log_start = -1;

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "broker/core/config/shared_budgets.h"
+#include "broker/core/shard/broker_shard.h"
 #include "broker/data/fetch/session_watches.h"
 #include "reactor/base/check.h"
 #include "reactor/base/log.h"
@@ -61,9 +62,6 @@ size_t session_partition_bytes(std::string_view topic) {
 
 bool has_topic_length(std::string_view topic) { return topic.size() <= kMaxTopicLength; }
 
-FetchSession::FetchSession() = default;
-FetchSession::~FetchSession() = default;
-
 size_t FetchSession::bytes() const {
   // What is forgotten leaves its place in the table.
   return kSessionBytes + partition_bytes_ + by_key_.bucket_count() * (sizeof(*by_key_.begin()) + 1);
@@ -87,44 +85,42 @@ void FetchSession::forget(const Key& key) {
   auto found = by_key_.find(key);
   if (found == by_key_.end()) return;
   auto place = *found;
-  if (watches_ != nullptr) watches_->forget(*place);
+  if (watches_ != nullptr) watches_->forget(*place->member);
   by_key_.erase(found);
   partition_bytes_ -= session_partition_bytes(place->topic);
   partitions_.erase(place);
 }
 
 void FetchSession::changed(const SessionPartition& partition) {
-  if (watches_ != nullptr) watches_->activate(partition);
+  if (watches_ != nullptr) watches_->activate(*partition.member);
 }
 
 void FetchSession::move_to_end(const Key& key) {
   auto found = by_key_.find(key);
   if (found == by_key_.end()) return;
   partitions_.splice(partitions_.end(), partitions_, *found);
-  if (watches_ != nullptr) watches_->move_to_end(**found);
+  if (watches_ != nullptr) watches_->move_to_end(*(*found)->member);
 }
 
-std::list<SessionPartition> FetchSession::replace_with_copies() {
-  std::list<SessionPartition> other = partitions_;
-  other.swap(partitions_);
-  by_key_.clear();
-  for (auto place = partitions_.begin(); place != partitions_.end(); ++place) by_key_.insert(place);
-  return other;
+void FetchSession::drop_watches() {
+  if (lends_watches()) {
+    watches_->keep(bytes(), std::exchange(partitions_, std::list(partitions_)));
+    by_key_.clear();
+    for (auto place = partitions_.begin(); place != partitions_.end(); ++place) by_key_.insert(place);
+  }
+  watches_.reset();
 }
 
 FetchSessions::FetchSessions(Bounds share, Bounds total)
-    : slots_(share.sessions), session_bytes_(share.bytes), all_bytes_(share.bytes), total_(total) {}
+    : slots_(share.sessions), session_bytes_(share.bytes), total_(total) {}
 
 FetchSessions::FetchSessions(SharedBudgets& budgets, size_t slots, size_t shards, Loop* loop)
     : slots_(budgets.session_slots),
       session_bytes_(budgets.session_bytes),
-      all_bytes_(budgets.session_and_watch_bytes),
       total_{slots, 2 * session_bytes_.max_limit()},
       replica_share_{slots == 0 ? 0 : std::max<size_t>(slots / shards, 1),
                      session_bytes_.max_limit() * std::min(shards, kMaxEqualShares) / shards},
       loop_(loop) {}
-
-FetchSessions::~FetchSessions() = default;
 
 FetchSessions::Bounds FetchSessions::bounds_for(bool privileged) const {
   const Bounds least = privileged ? replica_share_ : Bounds{};
@@ -157,7 +153,7 @@ std::shared_ptr<FetchSession> FetchSessions::resume(int32_t id, int32_t epoch, b
   session.epoch = next_epoch(epoch);
   touch(found->second, now_ns);
   // The client has not waited for the previous response, and this request may change the session.
-  if (session.watches_ != nullptr && session.watches_->in_use()) drop_watches(found->second);
+  if (session.lends_watches()) session.drop_watches();
   return found->second.session;
 }
 
@@ -252,8 +248,6 @@ void FetchSessions::count(Entry& entry) {
   session_bytes_.set_used(session_bytes_.used() + session.bytes() - entry.bytes);
   entry.partitions = session.size();
   entry.bytes = session.bytes();
-  count_watches(entry);
-  enforce_watch_memory();
 }
 
 bool FetchSessions::resized(const FetchSession& session) {
@@ -272,15 +266,14 @@ bool FetchSessions::resized(const FetchSession& session) {
 
 void FetchSessions::erase(Entries::iterator at) {
   Entry& entry = at->second;
-  if (const auto& watches = entry.session->watches_; watches != nullptr && watches->in_use()) detach_watches(entry);
-  watch_bytes_ -= entry.watch_bytes;
+  if (entry.session->lends_watches()) entry.session->watches_->keep(entry.bytes, {});
+  entry.session->watches_.reset();  // They are linked on this shard, which the session may be leaving.
   partitions_ -= entry.partitions;
   session_bytes_.subtract(entry.bytes);
   by_use_.erase(entry.used);
   if (entry.evictable) by_rank_.erase(entry.ranked());
   sessions_.erase(at);
   slots_.set_used(sessions_.size());
-  all_bytes_.set_used(bytes());
 }
 
 FetchSession* FetchSessions::find(int32_t id) const {
@@ -300,7 +293,6 @@ std::shared_ptr<FetchSession> FetchSessions::take(int32_t id) {
   if (found == sessions_.end()) return nullptr;
   // A fetch of another connection is at work on it: it must not be on two shards at once.
   if (found->second.session.use_count() > 1) return nullptr;
-  drop_watches(found->second);  // They are linked on this shard.
   std::shared_ptr<FetchSession> session = found->second.session;
   erase(found);
   return session;
@@ -316,23 +308,6 @@ void FetchSessions::abandon(int32_t id) {
   if (const FetchSession* session = find(id); session != nullptr && session->privileged) close(id);
 }
 
-void FetchSessions::count_watches(Entry& entry) {
-  const auto& watches = entry.session->watches_;
-  watch_bytes_ -= entry.watch_bytes;
-  entry.watch_bytes = watches != nullptr ? static_cast<uint32_t>(watches->bytes()) : 0;
-  watch_bytes_ += entry.watch_bytes;
-  all_bytes_.set_used(bytes());
-}
-
-// The least recently used sessions lose their watches first. Detached watches cannot be dropped, so they only
-// prevent new ones.
-void FetchSessions::enforce_watch_memory() {
-  for (int32_t id : by_use_) {
-    if (watch_bytes_ == 0 || session_bytes_.used() + watch_bytes_ <= all_bytes_.limit()) return;
-    drop_watches(sessions_.find(id)->second);
-  }
-}
-
 void FetchSessions::drop_stale_watches() {
   constexpr uint64_t kPauseNs = 1'000'000;
   const uint64_t now_ns = loop_->now_ns();
@@ -340,61 +315,27 @@ void FetchSessions::drop_stale_watches() {
   for (const int32_t id : by_use_) {
     Entry& entry = sessions_.find(id)->second;
     if (now_ns - entry.session->last_used_ns < kStaleWatchesNs) break;
-    if (entry.session->watches_ == nullptr || entry.session->watches_->in_use()) continue;
+    if (entry.session->watches_ == nullptr || entry.session->lends_watches()) continue;
     if (dropped > WorkBudget::kMaxUnits) return loop_->timers().start(stale_watches_, now_ns + kPauseNs);
     dropped += entry.partitions;
-    drop_watches(entry);
+    entry.session->drop_watches();
   }
-  if (watch_bytes_ > 0) loop_->timers().start(stale_watches_, now_ns + kStaleWatchesNs);
+  if (!sessions_.empty()) loop_->timers().start(stale_watches_, now_ns + kStaleWatchesNs);
 }
 
-void FetchSessions::drop_watches(Entry& entry) {
-  FetchSession& session = *entry.session;
-  if (session.watches_ == nullptr) return;
-  if (session.watches_->in_use()) {
-    session.watches_->keep(session.replace_with_copies());
-    return detach_watches(entry);
-  }
-  session.watches_.reset();
-  count_watches(entry);
-}
-
-// The fetch also keeps the session's partitions alive, so they count too.
-void FetchSessions::detach_watches(Entry& entry) {
-  const SessionWatches* key = entry.session->watches_.get();
-  size_t kept = entry.bytes + entry.watch_bytes;
-  detached_.emplace(key, Detached{std::move(entry.session->watches_), kept});
-  detached_bytes_ += kept;
-  count_watches(entry);
-}
-
-SessionWatches* FetchSessions::watches_of(const std::shared_ptr<FetchSession>& session, size_t shards) {
+std::shared_ptr<SessionWatches> FetchSessions::watches_of(const std::shared_ptr<FetchSession>& session,
+                                                          FetchSubscriptions& subscriptions) {
   // A session keeps its watches down to half the minimum, so that pausing a few partitions does not rebuild them.
-  bool watched = session->watches_ != nullptr;
-  bool wanted = session->size() >= (watched ? min_watched_ / 2 : min_watched_);
-  if (watched == wanted) return session->watches_.get();
-  auto found = sessions_.find(session->id);
-  if (found == sessions_.end() || found->second.session != session) return nullptr;
-  if (!wanted) {
-    drop_watches(found->second);
-    return nullptr;
-  }
+  if (session->size() < min_watched_ / 2) session->drop_watches();
+  if (session->watches_ != nullptr || session->size() < min_watched_) return session->watches_;
   // The table and the caller hold one reference each. Any other belongs to a fetch that may still change the session.
-  if (session.use_count() > 2) return nullptr;
-  if (bytes() + SessionWatches::bytes_for(session->size(), shards) > all_bytes_.limit()) return nullptr;
-  session->watches_ = std::make_unique<SessionWatches>(session->partitions_, shards);
-  count_watches(found->second);
+  if (find(session->id) != session.get() || session.use_count() > 2) return nullptr;
+  const size_t bytes = SessionWatches::bytes_for(session->size(), subscriptions.here().shard.count());
+  if (subscriptions.is_over_budget(bytes)) return nullptr;
+  session->watches_ = std::make_shared<SessionWatches>(session->partitions_, subscriptions);
   if (loop_ != nullptr && !stale_watches_.active())
     loop_->timers().start(stale_watches_, loop_->now_ns() + kStaleWatchesNs);
-  return session->watches_.get();
-}
-
-void FetchSessions::end_fetch(SessionWatches& watches) {
-  auto found = detached_.find(&watches);
-  if (found == detached_.end()) return watches.end_fetch();
-  detached_bytes_ -= found->second.bytes;
-  detached_.erase(found);
-  all_bytes_.set_used(bytes());
+  return session->watches_;
 }
 
 }  // namespace pelton::broker

@@ -31,6 +31,7 @@
 
 namespace pelton::broker {
 
+class FetchSubscriptions;
 class SessionWatches;
 struct SharedBudgets;
 
@@ -58,9 +59,6 @@ class FetchSession {
              (static_cast<size_t>(key.index) * 0x9E3779B97F4A7C15ull);
     }
   };
-
-  FetchSession();
-  ~FetchSession();
 
   int32_t id = kNoSession;
   int32_t epoch = kInitialEpoch;  // expected of the next request
@@ -97,10 +95,11 @@ class FetchSession {
     bool operator()(const auto& one, const auto& other) const noexcept { return key(one) == key(other); }
   };
 
-  // Replaces the partitions with copies and returns the originals, which keep their addresses.
-  std::list<SessionPartition> replace_with_copies();
+  // A fetch that uses the watches keeps them and the partitions, and the session continues with copies.
+  void drop_watches();
+  bool lends_watches() const { return watches_.use_count() > 1; }
 
-  std::unique_ptr<SessionWatches> watches_;  // It is null if fetches visit every partition.
+  std::shared_ptr<SessionWatches> watches_;  // It is null if fetches visit every partition.
   std::list<SessionPartition> partitions_;
   size_t partition_bytes_ = 0;
   boost::unordered_flat_set<Place, ByKey, ByKey> by_key_;
@@ -122,7 +121,6 @@ class FetchSessions final : public MigratingSessions {
   FetchSessions(Bounds share, Bounds total);
   // The broker has `slots` sessions and `shards` shards.
   FetchSessions(SharedBudgets& budgets, size_t slots, size_t shards, Loop* loop = nullptr);
-  ~FetchSessions();
 
   // Evicts stale sessions if another shard lacks slots or memory that this shard has borrowed.
   void return_borrowed(uint64_t now_ns);
@@ -146,12 +144,11 @@ class FetchSessions final : public MigratingSessions {
   void put(std::shared_ptr<FetchSession> session, uint64_t now_ns) override;
   void abandon(int32_t id) override;
 
-  // Returns the standing watches for a fetch that has just resumed the session, and creates them if necessary. Returns
-  // null if the session is small, if another fetch is using it, or if there is no memory for them.
-  SessionWatches* watches_of(const std::shared_ptr<FetchSession>& session, size_t shards);
-  // Must be called when that fetch responds. The watches may be destroyed.
-  void end_fetch(SessionWatches& watches);
-  // Sets the number of partitions from which a session gets standing watches.
+  // Returns the watches for a fetch that has just resumed the session, and creates them if necessary. Returns null if
+  // the session is small, if another fetch is using it, or if the subscriptions' budget has no room for them.
+  std::shared_ptr<SessionWatches> watches_of(const std::shared_ptr<FetchSession>& session,
+                                             FetchSubscriptions& subscriptions);
+  // Sets the number of partitions from which a session gets watches.
   void set_min_watched(size_t partitions) { min_watched_ = partitions; }
   // Counts the partitions that fetches have read on this shard, from their logs or their subscriptions.
   void count_visit() { ++visits_; }
@@ -159,7 +156,7 @@ class FetchSessions final : public MigratingSessions {
 
   size_t size() const { return sessions_.size(); }
   size_t partitions() const { return partitions_; }
-  size_t bytes() const { return session_bytes_.used() + watch_bytes_ + detached_bytes_; }
+  size_t bytes() const { return session_bytes_.used(); }
   // Sessions that made room for others.
   uint64_t evictions() const { return evictions_; }
 
@@ -179,16 +176,10 @@ class FetchSessions final : public MigratingSessions {
     size_t partitions = 0;
     size_t bytes = 0;
     bool evictable = false;  // in by_rank_
-    uint32_t watch_bytes = 0;
 
     Ranked ranked() const { return {{session->privileged, partitions}, session->id}; }
   };
   using Entries = boost::unordered_flat_map<int32_t, Entry>;
-  // Watches that their session has given up while a fetch still uses them. Their memory counts until that fetch ends.
-  struct Detached {
-    std::unique_ptr<SessionWatches> watches;
-    size_t bytes;
-  };
 
   Bounds bounds_for(bool privileged) const;
   bool make_room(uint64_t now_ns, Rank rank, size_t bytes, const Bounds& bounds);
@@ -200,25 +191,16 @@ class FetchSessions final : public MigratingSessions {
   void touch(Entry& entry, uint64_t now_ns);
   void count(Entry& entry);
   void erase(Entries::iterator at);
-  void count_watches(Entry& entry);
-  void drop_watches(Entry& entry);
-  void detach_watches(Entry& entry);
-  void enforce_watch_memory();
   void drop_stale_watches();
 
   BudgetAccount slots_;
   BudgetAccount session_bytes_;
-  BudgetAccount all_bytes_;  // It follows bytes(), and limits only the watches.
   Bounds total_;
   // A replica cannot evict the consumers of other shards, so it can always use an equal share of the budgets.
   Bounds replica_share_{};
   size_t partitions_ = 0;
-  // Watches use only the part of the share that sessions leave free, so they never cost a client its session.
-  size_t watch_bytes_ = 0;
-  size_t detached_bytes_ = 0;
   size_t min_watched_ = 32;
   uint64_t visits_ = 0;
-  boost::unordered_flat_map<const SessionWatches*, Detached> detached_;
   Loop* loop_ = nullptr;  // Watches do not expire without it.
   Timer stale_watches_ = Timer::bind<&FetchSessions::drop_stale_watches>(this);
   uint64_t evictions_ = 0;

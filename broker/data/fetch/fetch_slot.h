@@ -19,7 +19,6 @@
 
 namespace pelton::broker {
 
-class DelayedFetch;
 class FetchSessions;
 class IsrShard;
 class RemoteReader;
@@ -55,14 +54,12 @@ struct FetchLimits {
 
 // What one read of a partition has found. The next read starts with an empty one.
 struct ReadResult {
-  // The effect of leader.replication.throttled.rate on a follower's records.
   enum class Throttle : uint8_t {
     kNone,
-    kCounted,  // The follower is exempt, so its bytes only count against the rate.
-    kLimited,  // The response holds about one second of the rate.
+    kCounted,  // The follower is exempt from leader.replication.throttled.rate, so its bytes only count against it.
+    kLimited,  // The response holds about one second of that rate.
+    kHeld,     // The rate, the stream's limit or a repair allows no records, and new ones do not end the wait.
   };
-  // Why the reader gets no records, and its wait does not end when the partition has some.
-  enum class Hold : uint8_t { kNone, kRateExceeded, kStreamLimit, kAwaitsRepair };
 
   // Returns whether the read has found a reason to respond without waiting for records.
   bool is_urgent() const {
@@ -71,9 +68,7 @@ struct ReadResult {
 
   proto::ErrorCode error = proto::ErrorCode::kNone;
   Throttle throttle = Throttle::kNone;
-  Hold hold = Hold::kNone;
   bool has_news = false;    // It has remote records, or see has_news_for_follower().
-  bool caught_up = false;   // The read has found no unread data and linked the standing watch.
   bool has_unread = false;  // The offset is below the reader's limit, even if the slice is empty.
   int32_t preferred_replica = -1;
   int64_t high_watermark = -1;
@@ -82,15 +77,15 @@ struct ReadResult {
   int64_t idle_offset = 0;     // The log's idle offset, if a follower fetches from below it.
   storage::LogPosition start;  // The first unread batch lies here.
   storage::FileSlice slice;
-  uint64_t records = 0;      // The offsets that the slice covers, or 0 if PartialReads counts them later.
-  int64_t next_offset = -1;  // A stream continues here after the slice. It is -1 if that is unknown.
+  // The slice ends before this offset. It is -1 if that is unknown, and PartialReads then counts the records later.
+  int64_t next_offset = -1;
   std::vector<storage::AbortedTransaction> aborted;  // for readers of committed records
   RemoteWait remote_wait;       // It is set if the read could not get its records from the object store.
   storage::EpochEnd diverging;  // leader_epoch >= 0: the client's log has diverged
 };
 
 // One partition of a fetch: asked, read, waited for. Its `topic_id` is the catalog's, and zero for an unknown topic.
-struct FetchSlot : FetchPosition, ReadResult {
+struct FetchSlot : FetchPosition, ReadResult, private PartitionWatch {
   // The slot's topic then refers to `name`.
   void set_position(const FetchPosition& position, std::string_view name) {
     static_cast<FetchPosition&>(*this) = position;
@@ -101,16 +96,13 @@ struct FetchSlot : FetchPosition, ReadResult {
   std::string_view topic;
   ShardId shard = kNoShard;  // kNoShard: `error` is the answer
   uint32_t send_bytes = 0;   // of the slice, after the request's limit
-  // It may be set if another shard owns the partition. Views older than `version` may predate the last read.
   SubscriptionRef<FetchSubscription> subscription;
-  uint64_t version = 0;
 
  private:
   friend class DelayedFetch;
   friend class FetchPart;
-  DelayedFetch* fetch = nullptr;
   FetchSlot* next = nullptr;
-  PartitionWatch watch;
+  uint64_t version = 0;    // Older views of the subscription may predate the last read.
   uint64_t available = 0;  // bytes between start and the limit
 };
 

@@ -1,5 +1,6 @@
 #include "broker/data/fetch/fetch_subscription.h"
 
+#include <iterator>
 #include <tuple>
 #include <utility>
 
@@ -13,8 +14,14 @@ namespace {
 constexpr uint64_t kLookupIntervalNs = 50'000'000;
 
 // Everything else in a view changes only together with the subscription's version.
-auto unannounced_part(const SubscribedView& view) {
+auto unannounced_part(const PartitionView& view) {
   return std::tuple(view.serves, view.plain, view.follower_end, view.follower_log_start);
+}
+
+// The list is circular, so both neighbors of a sole watch are its head.
+bool has_neighbor(PartitionWatch& watch) {
+  const auto linked = PartitionWatches::s_iterator_to(watch);
+  return watch.is_linked() && std::prev(linked) != std::next(linked);
 }
 
 }  // namespace
@@ -22,10 +29,8 @@ auto unannounced_part(const SubscribedView& view) {
 FetchSubscription::FetchSubscription(const Key& key, FetchSubscriptions& set, ShardId owner)
     : Subscription(set, owner), key_(key) {
   armed.owner = refresh_.owner = this;
-  armed.changed = [](StandingWatch& watch, PartitionWatches& line) {
-    static_cast<FetchSubscription*>(watch.owner)->on_changed(line);
-  };
-  refresh_.moved = [](void* self) { static_cast<FetchSubscription*>(self)->on_refresh(); };
+  armed.moved = [](PartitionWatch& told) { static_cast<FetchSubscription*>(told.owner)->on_changed(); };
+  refresh_.moved = [](PartitionWatch& told) { static_cast<FetchSubscription*>(told.owner)->on_refresh(); };
 }
 
 // ---------------------------------------------------------------- the origin
@@ -46,23 +51,13 @@ void FetchSubscription::drop_lookup() {
   lookup_users_ = 0;
 }
 
-// The load keeps a poll of many idle partitions from writing to cache lines that their owners read.
-void FetchSubscription::want_offset(int64_t offset) {
+bool FetchSubscription::watch(PartitionWatch& watch, int64_t offset) {
+  add_watch(watches_, watch);
+  if (is_local()) return has_neighbor(watch) || has_neighbor(armed);
+  // The load keeps a poll of many idle partitions from writing to cache lines that their owners read.
   if (wanted_offset_.load() != offset) wanted_offset_.store(offset);
-}
-
-void FetchSubscription::watch(PartitionWatch& watch, int64_t offset) {
-  watches_.push_back(watch);
-  want_offset(offset);
-  want(kView);
-}
-
-bool FetchSubscription::watch_standing(StandingWatch& watch, int64_t offset) {
-  want_offset(offset);
-  want(kView | kListing);
-  if (!is_current()) return false;
-  watches_.push_front(watch);
-  return true;
+  want(watch.immediate ? kView | kListing : kView);
+  return has_neighbor(watch);
 }
 
 void FetchSubscription::on_delivery() {
@@ -74,11 +69,11 @@ void FetchSubscription::on_delivery() {
     lookup_ = std::move(lookup);
     static_cast<FetchSubscriptions&>(set()).note_lookup(*this);
   }
-  if (newer || !is_current()) set().here().partitions->watch_turns().tell(watches_);
+  if (!watches_.empty() && (newer || !is_current())) set().here().partitions->watch_turns().tell(watches_);
 }
 
 void FetchSubscription::on_listed() {
-  if (!is_current()) set().here().partitions->watch_turns().tell_standing(watches_);
+  if (!is_current()) set().here().partitions->watch_turns().tell_immediate(watches_);
 }
 
 void FetchSubscription::drop_pins() {
@@ -88,9 +83,12 @@ void FetchSubscription::drop_pins() {
 
 // ---------------------------------------------------------------- the owner
 
-void FetchSubscription::on_changed(PartitionWatches& line) {
+// The watches of a local subscription are told without a new view, and the first one that needs it takes it.
+void FetchSubscription::on_changed() {
   outdate();
-  if (take_wants() && !std::exchange(owes_view_, true)) line.push_back(refresh_);
+  WatchTurns& turns = owner().partitions->watch_turns();
+  if (is_local()) return turns.queue(watches_);
+  if (take_wants() && !std::exchange(owes_view_, true)) turns.queue(refresh_);
 }
 
 void FetchSubscription::on_refresh() {
@@ -100,10 +98,10 @@ void FetchSubscription::on_refresh() {
   BrokerShard& here = owner();
   const FetchShard& fetches = static_cast<FetchSubscriptions&>(set()).shards_[here.shard.id()];
   Partition* partition = here.partitions->find(key_.topic_id, key_.index);
-  const SubscribedView view = take_view(here, fetches, partition, key_);
+  const PartitionView view = take_view(here, fetches, partition, key_);
   if (armed.is_linked() && unannounced_part(view) == unannounced_part(published_)) return;
   published_ = view;
-  if (view.serves && !armed.is_linked()) partition->watch_standing(armed, key_.reads_to == ReadsTo::kLogEnd);
+  if (view.serves && !armed.is_linked()) partition->watch(armed, key_.reads_to == ReadsTo::kLogEnd);
   if (!view.serves && armed.is_linked()) outdate();
   if (const int64_t offset = wanted_offset_.load(); awaited && view.plain && offset < view.limit.offset)
     published_lookup_ = look_up_shared(here, fetches, key_, offset);

@@ -1,5 +1,5 @@
-// A FetchSubscription gives the fetches of one shard the offsets of a partition on another. If they wait,
-// the owner also looks the records up once for all of them.
+// A FetchSubscription gives the fetches of one shard the offsets of a partition, and is their only way to watch it.
+// If they wait for another shard, that owner also looks the records up once for all of them.
 //
 // The slice in the owner's message begins at the offset of the fetch that began to wait last. Each reader there takes
 // its own pins, and the origin drops the slice after at most 100 ms.
@@ -19,14 +19,6 @@ namespace pelton::broker {
 class FetchSubscriptions;
 struct FetchShard;
 
-struct SubscribedView : PartitionView {
-  // A read at the limit passes every check and has no effect, except for a follower that reports other offsets.
-  bool plain = false;
-  bool tracks_follower = false;
-  int64_t follower_end = -1;  // The leader has recorded these two for the follower, which is in the ISR.
-  int64_t follower_log_start = -1;
-};
-
 // All records from one offset up to the limit of the view. None of them belongs to an aborted transaction.
 struct SharedLookup {
   int64_t offset = -1;
@@ -44,32 +36,30 @@ class FetchSubscription final : public Subscription, public ListHook<SharedLooku
   [[nodiscard]] static size_t bytes() { return sizeof(FetchSubscription); }
 
   // The origin calls these.
-  [[nodiscard]] const SubscribedView& view() const { return view_; }
+  [[nodiscard]] const PartitionView& view() const { return view_; }
   // Returns null unless the view came with the records from this offset, and they have at most `max_bytes`.
   const SharedLookup* use_lookup(int64_t offset, int64_t max_bytes);
   // A reader is at the limit. If it alone has used the lookup, no other is likely to come.
   void note_reader_at_limit();
   void drop_lookup();
-  // The next view comes with the records from the `offset` of the latest of these calls.
-  void watch(PartitionWatch& watch, int64_t offset);
-  // Returns false, and links nothing, unless the view is current.
-  bool watch_standing(StandingWatch& watch, int64_t offset);
+  // Links a watch that is told when there may be a newer view, which comes with the records from the `offset` of the
+  // latest call. A local subscription must be current. Returns whether another reader watches the partition.
+  bool watch(PartitionWatch& watch, int64_t offset);
 
  private:
-  void want_offset(int64_t offset);
   void on_delivery() override;
   void on_listed() override;
   void drop_pins() override;
 
   void on_refresh() override;
   void unsubscribe() override;
-  void on_changed(PartitionWatches& line);
+  void on_changed();
 
   const Key key_;
   std::atomic<int64_t> wanted_offset_ = INT64_MAX;
 
   // These belong to the origin.
-  SubscribedView view_;
+  PartitionView view_;
   SharedLookup lookup_;
   uint8_t lookup_users_ = 0;  // It counts up to 2.
   PartitionWatches watches_;
@@ -77,7 +67,7 @@ class FetchSubscription final : public Subscription, public ListHook<SharedLooku
   // These belong to the owner. The origin copies the view and takes the lookup while it finishes a delivery.
   bool owes_view_ = false;  // `refresh_` is in the line of the WatchTurns, or is being told.
   PartitionWatch refresh_;
-  SubscribedView published_;
+  PartitionView published_;
   SharedLookup published_lookup_;
 };
 
@@ -87,10 +77,6 @@ class FetchSubscriptions final : public SubscriptionTable<FetchSubscription> {
  public:
   FetchSubscriptions(BrokerShard& here, SharedBudget& budget, const Sharded<const FetchShard>& shards)
       : SubscriptionTable(here, budget), shards_(shards) {}
-
-  SubscriptionRef<FetchSubscription> subscribe(const PartitionReader& reader, ShardId owner) {
-    return find_or_add(reader, *this, owner);
-  }
 
  private:
   friend class FetchSubscription;

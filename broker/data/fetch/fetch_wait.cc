@@ -2,13 +2,11 @@
 
 #include <algorithm>
 #include <functional>
-#include <iterator>
 
 #include <boost/container_hash/hash.hpp>
 
-#include "broker/core/shard/broker_shard.h"
 #include "broker/data/fetch/fetch_subscription.h"
-#include "broker/replica/partition/partition_set.h"
+#include "broker/replica/partition/partition.h"
 #include "broker/replica/partition/replica.h"
 
 namespace pelton::broker {
@@ -36,37 +34,10 @@ size_t hash_value(const PartitionReader& reader) {
   return hash;
 }
 
-PartitionView view_of(const BrokerShard& here, Partition* partition, const PartitionReader& reader) {
-  if (partition == nullptr || partition->retired() || partition->log().failed() || here.stopping) return {};
-  const bool new_epoch = reader.current_leader_epoch >= 0 && reader.current_leader_epoch != partition->leader_epoch();
-  if (new_epoch || !serves_reads(*partition, reader.leader_only)) return {};
-  return {.serves = true,
-          .limit = read_limit(*partition, reader.reads_to),
-          .high_watermark = partition->high_watermark().offset,
-          .last_stable_offset = partition->last_stable().offset,
-          .log_start_offset = partition->log().log_start_offset()};
-}
-
-std::optional<PartitionView> view_for(const BrokerShard& here, const FetchWait& wait) {
-  if (wait.subscription == nullptr)
-    return view_of(here, here.partitions->find(wait.reader.topic_id, wait.reader.index), wait.reader);
-  if (!wait.subscription->has_view_since(wait.version)) return std::nullopt;
-  return wait.subscription->view();
-}
-
-bool watch_for(const BrokerShard& here, const FetchWait& wait, PartitionWatch& watch) {
-  if (wait.subscription != nullptr) {
-    wait.subscription->watch(watch, wait.fetch_offset);
-  } else {
-    Partition& partition = *here.partitions->find(wait.reader.topic_id, wait.reader.index);
-    wait.reader.reads_to == ReadsTo::kLogEnd ? partition.watch_log_end(watch) : partition.watch(watch);
-  }
-  // The list is circular, so both neighbors of a sole watch are its head.
-  const auto linked = PartitionWatches::s_iterator_to(watch);
-  return std::prev(linked) != std::next(linked);
-}
-
-FetchProgress progress_of(const PartitionView& view, const FetchWait& wait) {
+FetchProgress progress_of(const FetchWait& wait) {
+  if (wait.subscription->is_local() && !wait.subscription->is_current()) wait.subscription->renew();
+  if (!wait.subscription->has_view_since(wait.version)) return {};
+  const PartitionView& view = wait.subscription->view();
   if (!view.serves || wait.fetch_offset < view.log_start_offset) return {.answer_now = true};
   const storage::LogPosition& limit = view.limit;
   if (wait.fetch_offset >= limit.offset || wait.start.segment_base > limit.segment_base) return {};

@@ -3,17 +3,14 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <optional>
 
 #include "reactor/base/uuid.h"
 #include "storage/log/core/log.h"
 
 namespace pelton::broker {
 
-struct BrokerShard;
 class FetchSubscription;
 class Partition;
-struct PartitionWatch;
 
 // How far a reader may see.
 enum class ReadsTo : uint8_t { kHighWatermark, kLastStable, kLogEnd };
@@ -43,25 +40,20 @@ struct PartitionView {
   int64_t high_watermark = -1;
   int64_t last_stable_offset = -1;
   int64_t log_start_offset = -1;
+  // A read at the limit passes every check and has no effect, except for a follower that reports other offsets.
+  bool plain = false;
+  bool tracks_follower = false;
+  int64_t follower_end = -1;  // The leader has recorded these two for the follower, which is in the ISR.
+  int64_t follower_log_start = -1;
 };
-// The partition belongs to `here`, and may be null.
-PartitionView view_of(const BrokerShard& here, Partition* partition, const PartitionReader& reader);
 
 struct FetchWait {
-  PartitionReader reader;
   int32_t max_bytes = 0;
   int64_t fetch_offset = 0;
   storage::LogPosition start;  // of the first unread batch
-  // These two are set if another shard owns the partition. Older views than this version may predate the read.
   FetchSubscription* subscription = nullptr;
-  uint64_t version = 0;
+  uint64_t version = 0;  // Older views may predate the read.
 };
-
-// Returns the newest view that the origin has, or nothing if none is as new as the read.
-std::optional<PartitionView> view_for(const BrokerShard& here, const FetchWait& wait);
-// Links a watch that is told when there may be a newer view. The view must serve, if there is one.
-// Returns whether another reader watches the same partition.
-bool watch_for(const BrokerShard& here, const FetchWait& wait, PartitionWatch& watch);
 
 struct FetchProgress {
   uint64_t bytes = 0;          // between the start and the limit
@@ -70,6 +62,6 @@ struct FetchProgress {
 };
 
 // Positions are subtracted; nothing is read.
-FetchProgress progress_of(const PartitionView& view, const FetchWait& wait);
+FetchProgress progress_of(const FetchWait& wait);
 
 }  // namespace pelton::broker

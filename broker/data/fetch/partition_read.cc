@@ -37,7 +37,6 @@ void log_sent_gap(const Partition& partition, int32_t follower, const storage::F
 void respond_with_placeholders(FetchSlot& slot, storage::FileSlice slice) {
   slot.slice = std::move(slice);
   slot.start = {.offset = slot.fetch_offset, .segment_base = -1};
-  slot.records = 0;
   slot.has_news = true;
 }
 
@@ -70,14 +69,6 @@ bool PartitionRead::prepare(bool first_read) {
   slot_.last_stable_offset = partition_->last_stable().offset;
   slot_.log_start_offset = log().log_start_offset();
   return reads && !limits_.only_acknowledges;
-}
-
-bool PartitionRead::is_idle() const {
-  // An offset beyond the written end is out of range if the pending write is rolled back.
-  if (slot_.fetch_offset < limit_->offset || slot_.fetch_offset > log().written_end().offset) return false;
-  if (limits_.follower < 0 || !partition_->is_replicated()) return true;
-  // Every fetch visits a partition until its follower is in the ISR and the leader has recorded its offset.
-  return partition_->is_leader() && partition_->replica()->isr_state()->is_settled(limits_.follower);
 }
 
 bool PartitionRead::read(uint64_t bytes_before, std::unique_ptr<storage::ColdRead>& cold, void* waiter,
@@ -158,10 +149,10 @@ bool PartitionRead::apply_cluster_rules(bool first_read) {
     // The Java consumer repeats a fetch at once after an error, so a leader lets it wait for the repair instead.
     const bool waits = limits_.is_consumer() && !partition_->replica()->admit_consumer(
                                                     slot_.fetch_offset, limits_.reads_to == ReadsTo::kLastStable);
-    if (waits) slot_.hold = FetchSlot::Hold::kAwaitsRepair;
+    if (waits) slot_.throttle = FetchSlot::Throttle::kHeld;
     return !waits;
   }
-  if (slot_.stream.paused()) slot_.hold = FetchSlot::Hold::kStreamLimit;
+  if (slot_.stream.paused()) slot_.throttle = FetchSlot::Throttle::kHeld;
   slot_.idle_offset = slot_.fetch_offset < log().producers().idle_offset() ? log().producers().idle_offset() : 0;
   if (!partition_->is_leader()) return true;  // The reader is a leader that recovers.
   if (first_read) note_follower(owner_.isr, *partition_, slot_, limits_);
@@ -191,7 +182,7 @@ int64_t PartitionRead::end_at_batch_boundary() {
 
 void PartitionRead::count_records() {
   const bool complete = reaches_limit();
-  slot_.records = complete ? static_cast<uint64_t>(limit_->offset - slot_.fetch_offset) : 0;
+  if (complete) slot_.next_offset = limit_->offset;
   partition_->note_read(
       {.reader = limits_.reader, .start = slot_.start, .bytes = slot_.slice.length, .partial = !complete});
 }
@@ -201,7 +192,7 @@ void PartitionRead::read_records(uint64_t bytes_before) {
   uint64_t left = static_cast<uint64_t>(std::max(limits_.max_bytes, 0));
   if (slot_.throttle == FetchSlot::Throttle::kLimited)
     left = std::min(left, static_cast<uint64_t>(here_.config.cluster.leader_throttled_rate));
-  bool paused = slot_.hold != FetchSlot::Hold::kNone;
+  bool paused = slot_.throttle == FetchSlot::Throttle::kHeld;
   left -= paused ? left : std::min(left, bytes_before);
   uint64_t most = std::min<uint64_t>(left, static_cast<uint64_t>(std::max(slot_.max_bytes, 0)));
   // A slice keeps its file open. While many files are open, only the first partition gets records, so that the client
@@ -275,7 +266,7 @@ void PartitionRead::read_remote(uint32_t max_bytes, bool first_batch_whole, bool
   }
   slot_.slice = std::move(found->slice);
   slot_.aborted = std::move(found->aborted);
-  slot_.records = static_cast<uint64_t>(found->next_offset - slot_.fetch_offset);
+  slot_.next_offset = found->next_offset;
   slot_.has_news = slot_.slice.length > 0;  // Waiting for min_bytes would not make the slice longer.
 }
 

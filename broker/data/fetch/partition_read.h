@@ -24,8 +24,6 @@ class PartitionRead {
   // Sets the slot's offsets, and returns whether it may get records. The log must have been opened. Only a request's
   // first read shows a follower's progress.
   bool prepare(bool first_read);
-  // After prepare(), this returns whether nothing is to be done for the reader until the partition changes.
-  [[nodiscard]] bool is_idle() const;
   // Looks up the records that fit into a response that has `bytes_before` already. Returns false if that needs the
   // disk, and then calls resume(waiter) later.
   bool read(uint64_t bytes_before, std::unique_ptr<storage::ColdRead>& cold, void* waiter, void (*resume)(void*));

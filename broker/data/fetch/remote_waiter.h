@@ -24,7 +24,7 @@ class RemoteWaiter {
         wait_(std::move(wait)),
         resume_(std::move(resume)) {
     watch_.owner = this;
-    watch_.moved = [](void* self) { static_cast<RemoteWaiter*>(self)->on_notified(); };
+    watch_.moved = [](PartitionWatch& told) { static_cast<RemoteWaiter*>(told.owner)->on_notified(); };
     partition.watch(watch_);
     here.shard.loop().timers().start(timer_, deadline_ns);
   }

@@ -75,8 +75,7 @@ void apply_throttle(const BrokerShard& here, const IsrShard& isr, const Partitio
   const PartitionInfo* info = topic != nullptr ? topic->partition(partition.id().partition) : nullptr;
   const ThrottlePriority priority = info != nullptr ? throttle_priority(*info, follower) : ThrottlePriority::kAdding;
   result.throttle = priority == ThrottlePriority::kExempt ? kCounted : kLimited;
-  if (result.throttle == kLimited && isr.throttle().delay_ns(priority) > 0)
-    result.hold = ReadResult::Hold::kRateExceeded;
+  if (result.throttle == kLimited && isr.throttle().delay_ns(priority) > 0) result.throttle = kHeld;
 }
 
 // An offset that the session has already reported is no news, even if the follower could not adopt it.

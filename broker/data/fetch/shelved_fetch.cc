@@ -51,15 +51,14 @@ void ShelvedFetch::shelve(BrokerShard& here, Request& request, const Wait& wait,
   ++here.delayed_fetches;
   ++here.fetch_watches;
   here.shard.loop().timers().start(fetch->timer_, wait.deadline_ns);
-  watch_for(here, fetch->wait_, fetch->watch_);
+  fetch->subscription_->watch(fetch->watch_, fetch->wait_.fetch_offset);
 }
 
-void ShelvedFetch::on_moved(void* self) {
-  auto* fetch = static_cast<ShelvedFetch*>(self);
-  const std::optional<PartitionView> view = view_for(fetch->here_, fetch->wait_);
-  const FetchProgress progress = view ? progress_of(*view, fetch->wait_) : FetchProgress();
+void ShelvedFetch::on_moved(PartitionWatch& told) {
+  auto* fetch = static_cast<ShelvedFetch*>(told.owner);
+  const FetchProgress progress = progress_of(fetch->wait_);
   if (progress.answer_now || progress.bytes >= fetch->enough_bytes_) return fetch->unshelve();
-  watch_for(fetch->here_, fetch->wait_, fetch->watch_);
+  fetch->subscription_->watch(told, fetch->wait_.fetch_offset);
 }
 
 // Many may be due at the same time.

@@ -43,7 +43,7 @@ class ShelvedFetch final : public InFlight {
   ~ShelvedFetch() = default;
 
   uint8_t* bytes() { return reinterpret_cast<uint8_t*>(this + 1); }
-  static void on_moved(void* self);
+  static void on_moved(PartitionWatch& told);
   void expire();
   void unshelve();
 

@@ -41,7 +41,7 @@ struct SampleRead {
 };
 
 // Returns whether a read's effects on a replicated partition are limited to what the view can show.
-bool add_replica_state(const Partition& partition, const PartitionReader& reader, SubscribedView& view) {
+bool add_replica_state(const Partition& partition, const PartitionReader& reader, PartitionView& view) {
   if (!partition.replica()->position_known()) return false;
   if (reader.follower < 0) return true;
   const IsrState* state = partition.is_leader() ? partition.replica()->isr_state() : nullptr;
@@ -55,7 +55,7 @@ bool add_replica_state(const Partition& partition, const PartitionReader& reader
 }
 
 bool owner_would_learn_nothing(const BrokerShard& here, const FetchLimits& limits, const FetchSlot& slot) {
-  const SubscribedView& view = slot.subscription->view();
+  const PartitionView& view = slot.subscription->view();
   if (!view.plain || may_redirect(here, slot, limits.rack)) return false;
   return !view.tracks_follower ||
          (view.follower_end == slot.reader_end() && view.follower_log_start == slot.follower_log_start);
@@ -63,11 +63,17 @@ bool owner_would_learn_nothing(const BrokerShard& here, const FetchLimits& limit
 
 }  // namespace
 
-SubscribedView take_view(BrokerShard& here, const FetchShard& fetches, Partition* partition,
-                         const PartitionReader& reader) {
-  SubscribedView view{view_of(here, partition, reader)};
-  const bool repairs = reader.follower < 0 && reader.reads_to == ReadsTo::kLogEnd;
-  if (!view.serves || repairs) return view;
+PartitionView take_view(BrokerShard& here, const FetchShard& fetches, Partition* partition,
+                        const PartitionReader& reader) {
+  if (partition == nullptr || partition->retired() || partition->log().failed() || here.stopping) return {};
+  const bool new_epoch = reader.current_leader_epoch >= 0 && reader.current_leader_epoch != partition->leader_epoch();
+  if (new_epoch || !serves_reads(*partition, reader.leader_only)) return {};
+  PartitionView view{.serves = true,
+                     .limit = read_limit(*partition, reader.reads_to),
+                     .high_watermark = partition->high_watermark().offset,
+                     .last_stable_offset = partition->last_stable().offset,
+                     .log_start_offset = partition->log().log_start_offset()};
+  if (reader.follower < 0 && reader.reads_to == ReadsTo::kLogEnd) return view;  // The reader is a repair.
   view.plain = (!partition->is_replicated() || add_replica_state(*partition, reader, view)) &&
                SampleRead(here, fetches, reader, view.limit.offset).passes_checks();
   return view;
@@ -81,15 +87,21 @@ SharedLookup look_up_shared(BrokerShard& here, const FetchShard& fetches, const 
   return {.offset = offset, .idle_offset = read.slot.idle_offset, .slice = std::move(read.slot.slice)};
 }
 
+void subscribe(FetchSubscriptions& subscriptions, const FetchLimits& limits, FetchSlot& slot) {
+  if (slot.subscription) return;
+  slot.subscription = subscriptions.find_or_add(reader_of(slot, limits), subscriptions, slot.shard);
+  if (!slot.subscription->is_local()) slot.subscription->renew();
+}
+
 bool is_idle_in_view(const BrokerShard& here, const FetchLimits& limits, const FetchSlot& slot) {
-  const SubscribedView& view = slot.subscription->view();
+  const PartitionView& view = slot.subscription->view();
   return slot.reader_end() == view.limit.offset && slot.high_watermark == view.high_watermark &&
          slot.log_start_offset == view.log_start_offset && owner_would_learn_nothing(here, limits, slot);
 }
 
 bool read_from_view(const BrokerShard& here, const FetchLimits& limits, FetchSlot& slot) {
   if (slot.stream.paused() || !owner_would_learn_nothing(here, limits, slot)) return false;
-  const SubscribedView& view = slot.subscription->view();
+  const PartitionView& view = slot.subscription->view();
   if (slot.fetch_offset == view.limit.offset) {
     slot.subscription->note_reader_at_limit();
     slot.clear_results();
@@ -102,7 +114,6 @@ bool read_from_view(const BrokerShard& here, const FetchLimits& limits, FetchSlo
     slot.clear_results();
     slot.slice = lookup->slice.share();
     slot.start = {slot.fetch_offset, slot.slice.segment_base, slot.slice.position};
-    slot.records = static_cast<uint64_t>(view.limit.offset - slot.fetch_offset);
     slot.idle_offset = lookup->idle_offset;
     slot.next_offset = view.limit.offset;
     slot.has_unread = true;

@@ -61,12 +61,11 @@ SharePartition::SharePartition(ShareShard& shard, ShareKey key)
       timer_(Timer::bind<&SharePartition::on_timer>(this)) {
   for (PartitionWatch* watch : {&watch_, &catalog_watch_}) {
     watch->owner = this;
-    watch->moved = [](void* self) { static_cast<SharePartition*>(self)->schedule(); };
+    watch->moved = [](PartitionWatch& told) { static_cast<SharePartition*>(told.owner)->schedule(); };
   }
   partition_changed_.owner = this;
-  partition_changed_.changed = [](StandingWatch& watch, PartitionWatches&) {
-    static_cast<SharePartition*>(watch.owner)->end_idle();
-  };
+  partition_changed_.moved = [](PartitionWatch& told) { static_cast<SharePartition*>(told.owner)->end_idle(); };
+  partition_changed_.immediate = true;
   sync_.owner = this;
   sync_.done = [](void* self, ErrorCode error) {
     std::exchange(static_cast<SharePartition*>(self)->after_sync_, nullptr)(error);
@@ -198,15 +197,15 @@ bool SharePartition::is_idle(Partition* partition) {
          is_ready() && !waits_for_store() && !partition->log().findings().needs_repair() && !has_records(*partition, 1);
 }
 
-bool SharePartition::watch_if_idle(StandingWatch& watch) {
+bool SharePartition::watch_if_idle(PartitionWatch& watch) {
   Partition* partition = refresh();
   if (!is_idle(partition)) return false;
   if (!watch.is_linked()) idle_watches_.push_back(watch);
-  if (!partition_changed_.is_linked()) partition->watch_standing(partition_changed_, /*log_end=*/false);
+  if (!partition_changed_.is_linked()) partition->watch(partition_changed_);
   return true;
 }
 
-void SharePartition::end_idle() { here_.partitions->watch_turns().tell_standing(idle_watches_); }
+void SharePartition::end_idle() { here_.partitions->watch_turns().tell_immediate(idle_watches_); }
 
 // Records may have become available again, or the window may have room for more.
 void SharePartition::after_release() {

@@ -61,7 +61,7 @@ class SharePartition {
   void end_offer(const ShareWaiter& waiter);
   // Returns false if a fetch would find records, an error or a state that is not ready. Otherwise it links the watch,
   // which is told before any change of that is acknowledged.
-  bool watch_if_idle(StandingWatch& watch);
+  bool watch_if_idle(PartitionWatch& watch);
   // has_records() is false until the wait has ended.
   void wait_for_store(RemoteWait wait) { remote_wait_ = std::move(wait); }
   [[nodiscard]] bool waits_for_store() const { return remote_wait_ && !remote_wait_->ended; }
@@ -152,7 +152,7 @@ class SharePartition {
   const ShareWaiter* offered_to_ = nullptr;  // It is only compared.
   Timer offer_timer_ = Timer::bind<&SharePartition::on_offer_timeout>(this);
   PartitionWatches idle_watches_;
-  StandingWatch partition_changed_;  // It tells the idle watches.
+  PartitionWatch partition_changed_;  // It tells the idle watches.
   PartitionWatch watch_;
   PartitionWatch catalog_watch_;
   uint64_t used_ns_;

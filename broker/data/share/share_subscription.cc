@@ -22,9 +22,7 @@ ShareSubscription::ShareSubscription(const Key& key, ShareShard& origin, ShardId
       key_{.group_id = group_id_, .id = key.id},
       owner_shard_(origin.all()[owner]) {
   armed.owner = this;
-  armed.changed = [](StandingWatch& watch, PartitionWatches&) {
-    static_cast<ShareSubscription*>(watch.owner)->outdate();
-  };
+  armed.moved = [](PartitionWatch& told) { static_cast<ShareSubscription*>(told.owner)->outdate(); };
 }
 
 // ---------------------------------------------------------------- the origin

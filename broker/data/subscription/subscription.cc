@@ -5,6 +5,11 @@
 
 namespace pelton::broker {
 
+Subscription::Subscription(SubscriptionSet& set, ShardId owner)
+    : set_(set), owner_id_(owner), local_(owner == set.here().shard.id()) {
+  armed.immediate = true;
+}
+
 void Subscription::acquire() {
   if (users_++ == 0) unlink();
 }
@@ -27,6 +32,7 @@ void Subscription::expect(Wants wants) {
 
 void Subscription::renew() {
   if (ending_) return;
+  if (local_) return refresh(set_.here());
   if ((wants_.fetch_or(kRenewal) & kRenewal) == 0) set_.here().shard.send(owner_id_, renewal_);
 }
 
@@ -49,6 +55,7 @@ bool Subscription::take_wants() {
 void Subscription::publish() {
   published_version_ = version();
   if (!armed.is_linked()) outdate();
+  if (local_) return on_delivery();
   delivering_.store(true);
   owner().shard.send(set_.here().shard.id(), delivery_);
 }

@@ -1,11 +1,11 @@
-// A Subscription tells one shard, its origin, about a partition that another shard owns. All fetches of the origin
-// that read the partition in the same way share it. See docs/design/fetch.md#subscriptions.
+// A Subscription tells one shard, its origin, about a partition. All fetches of the origin that read the partition in
+// the same way share it. See docs/design/fetch.md#subscriptions.
 //
 // The owner publishes *views* of the partition, which a subclass defines. A view is *current* until the owner outdates
 // it. The owner does that before it acknowledges a change, so a current view is as good as a visit.
 //
 // At most one view is in flight. If the partition changes again meanwhile, the origin finds that view outdated and asks
-// for another.
+// for another. If the origin is the owner, the subscription is *local*, and renew() takes a view inside the call.
 //
 // The origin's SubscriptionSet owns the object. Each member belongs to one of the two shards, except for the atomics.
 #pragma once
@@ -30,10 +30,13 @@ class Subscription : public ListHook<SubscriptionSet> {
   static constexpr Wants kView = 1;
   static constexpr Wants kListing = 2;  // See SubscriptionSet::notice_changes().
 
-  Subscription(SubscriptionSet& set, ShardId owner) : set_(set), owner_id_(owner) {}
+  Subscription(SubscriptionSet& set, ShardId owner);
   Subscription(const Subscription&) = delete;
   Subscription& operator=(const Subscription&) = delete;
   virtual ~Subscription() = default;
+
+  [[nodiscard]] ShardId owner_id() const { return owner_id_; }
+  [[nodiscard]] bool is_local() const { return local_; }
 
   // The origin calls these.
   [[nodiscard]] uint64_t version() const { return version_.load(); }
@@ -80,7 +83,7 @@ class Subscription : public ListHook<SubscriptionSet> {
   [[nodiscard]] SubscriptionSet& set() const { return set_; }
 
   // It is linked on the owner while the last published view is current.
-  StandingWatch armed;
+  PartitionWatch armed;
 
  private:
   friend class SubscriptionSet;
@@ -95,6 +98,7 @@ class Subscription : public ListHook<SubscriptionSet> {
 
   SubscriptionSet& set_;
   const ShardId owner_id_;
+  const bool local_;
   BrokerShard* owner_ = nullptr;  // The owner sets it.
 
   // Each shard writes one of `version_` and `wants_`, and then reads the other. At least one sees the other's write.

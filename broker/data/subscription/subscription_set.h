@@ -29,7 +29,10 @@ class SubscriptionSet {
 
   [[nodiscard]] BrokerShard& here() const { return here_; }
   [[nodiscard]] size_t bytes() const { return bytes_.used(); }
-  [[nodiscard]] bool is_over_budget() const { return bytes_.used() > bytes_.limit(); }
+  [[nodiscard]] bool is_over_budget(size_t more = 0) const { return bytes_.used() + more > bytes_.limit(); }
+  // The budget also covers the watches with which sessions keep their subscriptions.
+  void charge(size_t bytes) { bytes_.add(bytes); }
+  void discharge(size_t bytes) { bytes_.subtract(bytes); }
 
   // Calls on_listed() of the subscriptions that were outdated while they wanted kListing. A fetch that does not look at
   // each of its partitions calls this first, because the delivery of an acknowledged change may still be on its way.
@@ -38,8 +41,6 @@ class SubscriptionSet {
   }
 
  protected:
-  void charge(size_t bytes) { bytes_.add(bytes); }
-  void discharge(size_t bytes) { bytes_.subtract(bytes); }
   static void drop_pins_of(Subscription& subscription) { subscription.drop_pins(); }
   void drop_pins_of_ending();
 

@@ -303,9 +303,9 @@ void Partition::tell_watches() {
   watch_turns_.tell(log_end_watches_);
 }
 
-void Partition::tell_standing_watches() {
-  watch_turns_.tell_standing(watches_);
-  watch_turns_.tell_standing(log_end_watches_);
+void Partition::tell_immediate_watches() {
+  watch_turns_.tell_immediate(watches_);
+  watch_turns_.tell_immediate(log_end_watches_);
 }
 
 // Waiters for what is behind the log's end.
@@ -395,7 +395,7 @@ void Partition::report_damage(storage::OffsetRange range) {
   const bool is_first = !log_->findings().gap_from(0);
   if (!log_->findings().on_damage(range)) return;
   if (replica_) replica_->note_damage(is_first);
-  tell_standing_watches();
+  tell_immediate_watches();
   owner_->on_damaged(*this, range);
 }
 

@@ -141,13 +141,8 @@ class Partition final : public storage::LogObserver {
   // internal topics.
   std::optional<Wait> commit_delay_since(uint64_t since_ns) const;
   // Told once, when readers can see more or other things: the high watermark (and with it the last stable offset) or
-  // the log start moved, or the partition is going away.
-  void watch(PartitionWatch& watch) { watches_.push_back(watch); }
-  // As well when the log's end moved.
-  void watch_log_end(PartitionWatch& watch) { log_end_watches_.push_back(watch); }
-  void watch_standing(StandingWatch& watch, bool log_end) {
-    (log_end ? log_end_watches_ : watches_).push_front(watch);
-  }
+  // the log start moved, or the partition is going away. With `log_end`, it is also told when the log's end moved.
+  void watch(PartitionWatch& watch, bool log_end = false) { add_watch(log_end ? log_end_watches_ : watches_, watch); }
 
   // Records below `offset`, which is not above the high watermark, are gone for readers.
   void raise_log_start(int64_t offset);
@@ -212,7 +207,7 @@ class Partition final : public storage::LogObserver {
   void count(const TopicTraffic& traffic);
   void tell_watches();
   // This suits a change that ends no wait, and a caller that must not be entered again.
-  void tell_standing_watches();
+  void tell_immediate_watches();
   void advance_high_watermark();
   const IsrState* isr_state() const;
   void probe_commit(int64_t offset);

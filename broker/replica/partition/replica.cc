@@ -238,7 +238,7 @@ void Replica::begin_truncation(int64_t offset, std::function<void()> done) {
   for (storage::LogPosition* limit : {&partition_.high_watermark_, &partition_.last_stable_}) {
     *limit = {std::min(limit->offset, offset), kNoSegmentBase, 0};
   }
-  partition_.tell_standing_watches();
+  partition_.tell_immediate_watches();
 }
 
 void Replica::end_truncation() {

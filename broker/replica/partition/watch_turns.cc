@@ -4,22 +4,26 @@
 
 namespace pelton::broker {
 
-void WatchTurns::note_standing(PartitionWatches& watches) {
-  while (!watches.empty() && watches.front().moved == nullptr) {
-    auto& first = static_cast<StandingWatch&>(watches.front());
+static void note_immediate(PartitionWatches& watches) {
+  while (!watches.empty() && watches.front().immediate) {
+    PartitionWatch& first = watches.front();
     watches.pop_front();
-    first.changed(first, line_);
+    first.moved(first);
   }
 }
 
-void WatchTurns::tell(PartitionWatches& watches) {
-  note_standing(watches);
+void WatchTurns::queue(PartitionWatches& watches) {
+  note_immediate(watches);
   line_.splice(line_.end(), watches);
+}
+
+void WatchTurns::tell(PartitionWatches& watches) {
+  queue(watches);
   tell_some();
 }
 
-void WatchTurns::tell_standing(PartitionWatches& watches) {
-  note_standing(watches);
+void WatchTurns::tell_immediate(PartitionWatches& watches) {
+  note_immediate(watches);
   if (!line_.empty()) loop_.budget().defer(rest_);
 }
 
@@ -37,7 +41,7 @@ void WatchTurns::tell_some() {
   do {
     PartitionWatch& first = line_.front();
     line_.pop_front();
-    first.moved(first.owner);
+    first.moved(first);
   } while (!line_.empty() && !step.must_yield(WorkBudget::kExpensive));
   telling_ = false;
   if (!line_.empty()) loop_.budget().defer(rest_);

@@ -16,16 +16,16 @@ namespace pelton::broker {
 struct WatchTag;
 struct PartitionWatch : ListHook<WatchTag> {
   void* owner = nullptr;
-  void (*moved)(void* owner) = nullptr;
+  void (*moved)(PartitionWatch& watch) = nullptr;
+  // An immediate watch is told inside the change and outside the work budget, so that a fetch sees every change that
+  // has been acknowledged. `moved` may therefore only note the change, and call WatchTurns::queue() for further work.
+  bool immediate = false;
 };
 using PartitionWatches = IntrusiveList<PartitionWatch, WatchTag>;
 
-// A standing watch stays linked between requests, at the front of its list. It is unlinked and told inside the change
-// and outside the work budget, so that a fetch sees every change that has been acknowledged. `changed` may therefore
-// only note the change, and append ordinary watches to `line` for all further work.
-struct StandingWatch : PartitionWatch {
-  void (*changed)(StandingWatch& watch, PartitionWatches& line) = nullptr;
-};
+inline void add_watch(PartitionWatches& watches, PartitionWatch& watch) {
+  watch.immediate ? watches.push_front(watch) : watches.push_back(watch);
+}
 
 class WatchTurns {
  public:
@@ -37,13 +37,15 @@ class WatchTurns {
   void tell(PartitionWatches& watches);
   // Takes one, whether it is linked or not.
   void tell(PartitionWatch& watch);
-  // Takes only the standing watches. No ordinary watch is told inside the call.
-  void tell_standing(PartitionWatches& watches);
+  // Takes only the immediate watches. No other watch is told inside the call.
+  void tell_immediate(PartitionWatches& watches);
+  // Only an immediate watch that is being told may call these. The call that tells it also serves the queue.
+  void queue(PartitionWatches& watches);
+  void queue(PartitionWatch& watch) { line_.push_back(watch); }
 
   [[nodiscard]] const Loop& loop() const { return loop_; }
 
  private:
-  void note_standing(PartitionWatches& watches);
   void tell_some();
 
   Loop& loop_;

@@ -35,9 +35,9 @@ size_t exhaust(SharedBudget& budget, size_t shards) {
 }
 
 TEST(SharedBudgets, AShardGetsAsMuchAsOnFourShards) {
-  constexpr std::array kAll{
-      &B::receive_buffers, &B::read_buffers, &B::request_memory, &B::large_responses, &B::groups,
-      &B::share_state,     &B::transactions, &B::session_slots,  &B::session_bytes,   &B::session_and_watch_bytes};
+  constexpr std::array kAll{&B::receive_buffers, &B::read_buffers, &B::request_memory, &B::large_responses,
+                            &B::groups,          &B::share_state,  &B::transactions,   &B::session_slots,
+                            &B::session_bytes,   &B::subscriptions};
   for (const size_t memory_mib : {1024, 4096, 262'144}) {
     for (const size_t shards : {5, 64, 192}) {
       SharedBudgets few = budgets_for(memory_mib, 4);

@@ -240,11 +240,12 @@ TEST_P(SessionWatchesTest, PartitionsRotateUnderMaxBytes) {
 TEST_P(SessionWatchesTest, ChangesBeyondTheBudgetOfAnIterationAreVisibleAtOnce) {
   WatchTurns& turns = broker_.server->shard(0).partitions->watch_turns();
   size_t changed = 0;
-  std::deque<StandingWatch> watches(2 * WorkBudget::kMaxUnits);
+  std::deque<PartitionWatch> watches(2 * WorkBudget::kMaxUnits);
   PartitionWatches list;
-  for (StandingWatch& watch : watches) {
+  for (PartitionWatch& watch : watches) {
     watch.owner = &changed;
-    watch.changed = [](StandingWatch& told, PartitionWatches&) { ++*static_cast<size_t*>(told.owner); };
+    watch.immediate = true;
+    watch.moved = [](PartitionWatch& told) { ++*static_cast<size_t*>(told.owner); };
     list.push_front(watch);
   }
   turns.tell(list);
@@ -337,18 +338,21 @@ std::shared_ptr<FetchSession> add_session(FetchSessions& sessions, int32_t id) {
   return sessions.resized(*session) ? session : nullptr;
 }
 
-TEST(SessionWatchMemory, WatchesCountButNeverCostASession) {
+TEST_P(SessionWatchesTest, WatchesCountButNeverCostASession) {
   constexpr FetchSessions::Bounds kBounds{100, 200'000};
+  constexpr size_t kBudget = 50'000;
+  BrokerShard& here = broker_.server->shard(0);
+  SharedBudget budget({.guaranteed = kBudget});
+  FetchSubscriptions subscriptions(here, budget, here.services->fetch_shards);
   FetchSessions plain(kBounds, kBounds);
   FetchSessions watched(kBounds, kBounds);
   size_t with_watches = 0;
   for (int32_t id = 1; add_session(plain, id) != nullptr; ++id) {
     auto session = add_session(watched, id);
     ASSERT_NE(session, nullptr);
-    if (watched.watches_of(session, 1) != nullptr) {
-      ++with_watches;
-      EXPECT_GT(watched.bytes(), plain.bytes());
-    }
+    if (watched.watches_of(session, subscriptions) != nullptr) ++with_watches;
+    EXPECT_EQ(subscriptions.bytes(), with_watches * SessionWatches::bytes_for(100, here.shard.count()));
+    EXPECT_LE(subscriptions.bytes(), kBudget);
     EXPECT_LE(watched.bytes(), kBounds.bytes);
   }
   EXPECT_GT(with_watches, 0u);
