@@ -93,13 +93,6 @@ step() {
   fi
 }
 
-# may_start NAME MINUTES: fails, and lists the step as left out, if the run has already taken that long.
-may_start() {
-  ((SECONDS >= $2 * 60)) || return 0
-  echo "$1: left out: no time remained after $((SECONDS / 60)) minutes" >>"$logs/notes"
-  return 1
-}
-
 # cases RUNNER ARGUMENT...: as the command of a step, runs a pytest suite with the options of this run.
 cases() { "$@" --record="$record" --repeat="$repeat" ${resume:+--continue} ${exit_first:+--exitfirst}; }
 

@@ -37,23 +37,22 @@ _MODULES = {
     "resumed.tar.xz": stored_resumed,
 }
 
-# These cases run the last release, whose build takes as long as that of this broker.
-WITH_RELEASE = [
-    back_keys.key_values,
-    back_data.single_node,
-    back_data.cluster_state,
+LONG_GOING_BACK = [
     back_data.cluster_resume_points,
     back_data.cluster_under_load,
-    back_journals.power_loss,
     back_journals.power_loss_with_two_directories,
-    back_journals.kept_journal,
 ]
 _GOING_BACK = [
     back_keys.key_rules,
+    back_keys.key_values,
+    back_data.single_node,
+    back_data.cluster_state,
     back_journals.offline_log_warning,
     back_journals.failed_log_warning,
     back_journals.offline_directory_warning,
-    *WITH_RELEASE,
+    back_journals.power_loss,
+    back_journals.kept_journal,
+    *LONG_GOING_BACK,
 ]
 
 

@@ -1,6 +1,6 @@
 """Gives the cases of this folder to pytest."""
 
-from tests.compatibility.cases import WITH_RELEASE, all_cases
+from tests.compatibility.cases import LONG_GOING_BACK, all_cases
 from tests.runner import cases
 
 _CASES = all_cases()
@@ -8,6 +8,6 @@ _CASES = all_cases()
 _RESTORES = [case for name, case in _CASES.items() if name.endswith(".cluster.restore")]
 
 
-@cases.each(_CASES, long=_RESTORES + WITH_RELEASE)
+@cases.each(_CASES, long=_RESTORES + LONG_GOING_BACK)
 def test_case(case, work_dir):
     case(work_dir)

@@ -20,16 +20,15 @@ class Impossible(Skip):
         return f"impossible here: {super().__str__()}"
 
 
-def case(smoke=False, long=False, brokers=("pelton", "kafka"), only_with_all=None):
+def case(smoke=False, long=False, brokers=("pelton", "kafka"), heavy=None):
     """Marks a function of a case file. It takes a Context; an exception is its failure. A long case runs
-    with --all, when it is named, or when its share is selected. `only_with_all` is the reason why a case is long
-    and belongs to no share."""
+    with --all, or when it is named. `heavy` is the reason why a case is long and is left out of --long."""
 
     def mark(function):
         function.is_case = True
         function.smoke = smoke
-        function.long = long or bool(only_with_all)
-        function.only_with_all = only_with_all
+        function.long = long or bool(heavy)
+        function.heavy = heavy
         function.brokers = brokers
         return function
 

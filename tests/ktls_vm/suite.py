@@ -7,7 +7,6 @@ from tests.ktls_vm.machine import Machine
 from tests.runner import cases
 from tests.support import brokers
 
-# When CI runs only a part of the cases, tools/test names their files. Add a new file there too.
 _CASES, _LONG = {}, []
 for _file, _module in {"plain": plain, "tls": tls, "power": power, "bench": bench}.items():
     _long = getattr(_module, "LONG_CASES", ())

@@ -36,7 +36,7 @@ class Client:
         raise NotImplementedError
 
     @property
-    def only_with_all(self):
+    def heavy(self):
         return "needs a client that the default run neither downloads nor builds" if self.long else None
 
     def codecs(self):

@@ -24,11 +24,16 @@ def source(folder, path="."):
 
 
 def _build(folder):
-    tree = source(folder)
-    command = ["env", "-u", "PELTON_BUILD_DIR", "tools/build", "release", "broker/pelton"]
-    processes.run(command, timeout=7200, cwd=tree)
-    shutil.move(tree / "build/release/broker/pelton", folder)
+    """Without optimization and with clang, the build takes a fraction of the time."""
+    tree, build = source(folder), folder / "build"
+    processes.run([processes.ROOT / "tools/install_packages", "build", "sanitizers"], timeout=3600)
+    setup = ["env", "CXX=clang++-19", "CXX_LD=lld", "meson", "setup", "-Doptimization=0", "-Dtests=false", build]
+    processes.run(setup, timeout=600, cwd=tree)
+    jobs = processes.run([processes.ROOT / "tools/compiler_jobs"], timeout=60).stdout.strip()
+    processes.run(["nice", "ninja", "-j", jobs, "broker/pelton"], timeout=7200, cwd=build)
+    shutil.move(build / "broker/pelton", folder)
     shutil.rmtree(tree)
+    shutil.rmtree(build)
 
 
 def broker_binary():

@@ -17,7 +17,6 @@ from pathlib import Path
 
 from tests.support import processes
 from tools.checks import compilation
-from tools.checks.schedule import Schedule
 
 _CLANG_TIDY = "clang-tidy-22"
 _UNITS = "build/check/clang-tidy"
@@ -30,15 +29,15 @@ _KEPT_VERSIONS = 4
 _ENTRY_POINT = re.compile(rb'^(?:extern "C" )?int (?:main|LLVMFuzzerTestOneInput)\(', re.MULTILINE)
 
 
-def check(root: Path, files: list[str], schedule: Schedule) -> str:
+def check(root: Path, files: list[str]) -> str:
     compilation.generate_headers(root)
     (root / _UNITS).mkdir(parents=True, exist_ok=True)
-    checker = _Checker(root, schedule)
+    checker = _Checker(root)
     units: dict[str, list[str]] = {}
     for folder, names in _by_folder(files).items():
         module = _MODULES.match(folder) if len(names) <= _SMALL_FOLDER_FILES else None
         units.setdefault(module[1] if module else folder, []).extend(names)
-    ordered = sorted(units.values(), key=lambda unit: (schedule.rank(unit), -len(unit)))
+    ordered = sorted(units.values(), key=len, reverse=True)
     with ThreadPoolExecutor(compilation.jobs()) as pool:
         return "".join(pool.map(checker.check_files, ordered))
 
@@ -51,9 +50,8 @@ def _by_folder(files: list[str]) -> dict[str, list[str]]:
 
 
 class _Checker:
-    def __init__(self, root: Path, schedule: Schedule) -> None:
+    def __init__(self, root: Path) -> None:
         self._root = root
-        self._schedule = schedule
         self._started = time.time()
         version = subprocess.run([_CLANG_TIDY, "--version"], check=True, capture_output=True, text=True).stdout
         version = re.sub(r"Host CPU: .*", "", version)
@@ -74,7 +72,7 @@ class _Checker:
         return "".join(self.check_files(part) for part in parts)
 
     def _check_unit(self, files: list[str]) -> str:
-        if self._passed_before(files) or not self._schedule.admits(files):
+        if self._passed_before(files):
             return ""
         source = self._path(files, ".cc")
         dependency_file = self._path(files, ".d")

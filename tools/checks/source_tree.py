@@ -29,10 +29,6 @@ def has_commit(root: Path, revision: str) -> bool:
     return (root / ".git").exists() and subprocess.run(command, cwd=root, capture_output=True).returncode == 0
 
 
-def has_whole_history(root: Path) -> bool:
-    return has_commit(root, "HEAD") and git(root, "rev-parse", "--is-shallow-repository").strip() == "false"
-
-
 def language_of(path: Path) -> Language | None:
     """A script without a suffix is recognised by its first line."""
     if path.suffix:

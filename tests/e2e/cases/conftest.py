@@ -6,7 +6,6 @@ import os
 
 import pytest
 
-from tests.e2e import shares
 from tests.e2e.case import Context
 from tests.runner import cases, deadline, plugin
 from tests.support import brokers, cluster, kafka_tools, resident_tools, sanitizer_reports
@@ -33,8 +32,7 @@ def pytest_addoption(parser):
     add("--backend", choices=["auto", "io_uring", "epoll"])
     add("--override", type=setting, action="append", default=[], metavar="key=value")
     add("--smoke", action="store_true")
-    add("--share", type=int, metavar="N")
-    add("--rotating", action="store_true")
+    add("--long", action="store_true")
 
 
 def pytest_sessionstart(session):
@@ -44,8 +42,8 @@ def pytest_sessionstart(session):
 
 
 def _label(case):
-    if case.only_with_all:
-        return f" (long, only with --all: {case.only_with_all})"
+    if case.heavy:
+        return f" (heavy: {case.heavy})"
     return " (smoke)" if case.smoke else " (long)" if case.long else ""
 
 
@@ -62,8 +60,7 @@ def pytest_pycollect_makeitem(collector, name, obj):
         assert not context.shared_died(), "the shared broker died"
 
     run.case, run.job = obj, job
-    # The long cases of a share keep the default, so that CI ends in time.
-    if obj.only_with_all or (obj.long and collector.config.option.share is None):
+    if obj.long:
         pytest.mark.deadline(deadline.LONG_SECONDS)(run)
     if job in _ONE_LANE:
         pytest.mark.xdist_group(job)(run)
@@ -75,13 +72,11 @@ def _wanted(item):
     option, case, name = item.config.option, item.obj.case, cases.name_of(item)
     if option.broker not in case.brokers or (option.smoke and not case.smoke):
         return False
-    rotates = case.long and not case.only_with_all
-    in_share = rotates and (option.rotating if option.share is None else shares.contains(option.share, name))
-    if option.rotating:
-        return in_share
+    if option.long:
+        return case.long and not case.heavy
     path = name.replace(".", ".py::")
     named = any(argument == name or argument.endswith(path) for argument in option.file_or_dir)
-    return option.all or not case.long or in_share or named
+    return option.all or not case.long or named
 
 
 def pytest_collection_modifyitems(config, items):

@@ -13,7 +13,6 @@ sys.path.insert(0, str(ROOT))
 sys.dont_write_bytecode = True
 
 from tools.checks import clang_tidy, compilation, exemptions, linters, missing_includes, source_tree  # noqa: E402
-from tools.checks.schedule import Schedule  # noqa: E402
 
 LINTERS = {linter.name: linter for linter in linters.LINTERS}
 NULL_AS_ZERO = "inline int* null() { return 0; }\n"
@@ -41,12 +40,9 @@ class LinterTest(TreeTest):
         self.enterContext(mock.patch.object(compilation, "generate_headers"))
         self.enterContext(mock.patch.object(clang_tidy, "_CACHE", self.root / "build/cache"))
 
-    def clang_tidy_findings(self, schedule):
-        return clang_tidy.check(self.root, LINTERS["clang-format"].select(self.new_files()), schedule)
-
     def findings(self, name):
         if name == "clang-tidy":
-            return self.clang_tidy_findings(Schedule())
+            return clang_tidy.check(self.root, LINTERS["clang-format"].select(self.new_files()))
         return LINTERS[name].check(self.root, LINTERS[name].select(self.new_files()))
 
     def test_each_linter_finds_a_planted_fault(self):
@@ -119,25 +115,13 @@ class LinterTest(TreeTest):
         self.write(".clang-tidy", "{Checks: '-*,modernize-use-trailing-return-type', WarningsAsErrors: '*'}")
         self.assertIn("modernize-use-trailing-return-type", self.findings("clang-tidy"))
 
-    def test_a_late_clang_tidy_checks_changed_files_and_reports_the_others(self):
-        for name in ("a/changed.h", "b/unchanged.h"):
-            self.write(name, NULL_AS_ZERO)
-        self.write("c/passed.h", "inline int zero() { return 0; }\n")
-        self.assertIn("unchanged.h", self.findings("clang-tidy"))
-        schedule = Schedule(["a/changed.h"], [], 600, clock=mock.Mock(side_effect=[0, 300, 300]))
-        findings = self.clang_tidy_findings(schedule)
-        self.assertIn("a/changed.h", findings)
-        self.assertNotIn("unchanged.h", findings)
-        self.assertEqual(list(schedule.omissions()), ["left out: 1 unchanged files, at the limit of 120 s"])
-
     def test_a_source_that_relies_on_its_unit_is_found(self):
         self.write("a/type.h", "struct Type {};\n")
         self.write("a/first.cc", '#include "a/type.h"\nType first;\n')
         self.write("a/second.cc", "Type second;\n")
-        findings = missing_includes.check(self.root, ["a/first.cc", "a/second.cc"], Schedule())
+        findings = missing_includes.check(self.root, ["a/first.cc", "a/second.cc"])
         self.assertIn("a/second.cc does not compile alone", findings)
         self.assertNotIn("first.cc", findings)
-        self.assertEqual(missing_includes.check(self.root, ["a/second.cc"], Schedule(seconds=0)), "")
 
 
 class ExemptListTest(TreeTest):

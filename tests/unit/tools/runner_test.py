@@ -1,11 +1,9 @@
-"""Tests the options and the report of the Python suites, and the rotation of the long cases."""
+"""Tests the options and the report of the Python suites."""
 
-import os
 import tempfile
 import unittest
 from pathlib import Path
 
-from tests.e2e import shares
 from tests.runner import wrapper
 from tests.support import processes
 
@@ -47,12 +45,10 @@ def test_case(case, request):
 """
 
 
-class FolderTest(unittest.TestCase):
+class SuiteTest(unittest.TestCase):
     def setUp(self):
         self.root = Path(self.enterContext(tempfile.TemporaryDirectory()))
 
-
-class SuiteTest(FolderTest):
     def expect(self, arguments, calls, passed, failed, skipped=0):
         (self.root / "suite.py").write_text(SUITE)
         (self.root / "calls").write_text("")
@@ -88,26 +84,3 @@ class SuiteTest(FolderTest):
             output = self.expect(f"loops skips --deadline=500 --lanes={lanes}", "loops skips", 0, 1, 1)
             self.assertIn("the case still ran after 500 s", output)
             self.assertIn(", in loops\n", output)
-
-
-class ShareTest(FolderTest):
-    def git(self, *arguments):
-        environment = {"PATH": os.environ["PATH"], "EMAIL": "test@localhost"}
-        processes.run(["git", "-c", "user.name=test", *arguments], 60, cwd=self.root, env=environment)
-
-    def test_a_change_keeps_its_share_and_the_next_change_takes_the_next(self):
-        self.git("init")
-        changes = []
-        for change in range(shares.COUNT + 1):
-            changes.append(set())
-            for commit in range(2):
-                now = 1_800_000_000 + change * 50_000 + commit * 3600
-                (self.root / "file").write_text(str(now))
-                self.git("add", "file")
-                changes[-1].add(shares.current(self.root, now - 60))
-                self.git("commit", "-m", "test", f"--date=@{now}")
-                changes[-1].add(shares.current(self.root, now + 1_000_000))
-        self.assertCountEqual(changes[1:], [{share} for share in range(shares.COUNT)])
-
-    def test_a_case_is_in_exactly_one_share(self):
-        self.assertEqual(sum(shares.contains(share, "tls.ends") for share in range(-3, shares.COUNT - 3)), 1)

@@ -18,7 +18,7 @@ def _await_caught_up(cluster, role, node):
     cluster.until(quorum, caught_up, f"{node.name} to catch up among the {role}")
 
 
-@case(only_with_all="It starts 11 JVMs.", brokers=("pelton",))
+@case(heavy="It starts 11 JVMs.", brokers=("pelton",))
 def replacement(context):
     """The replaced controller is part of the majority after another one has failed."""
     patient = {"controller.quorum.fetch.timeout.ms": 8000}

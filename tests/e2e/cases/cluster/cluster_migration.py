@@ -85,7 +85,7 @@ def _cancel_and_finish_throttled_move(cluster, load, topic):
     expect(cluster.read(topic) == values, f"the moved replica of {topic} has other values")
 
 
-@case(only_with_all="migrates 30,000 replicas twice", brokers=("pelton",))
+@case(heavy="migrates 30,000 replicas twice", brokers=("pelton",))
 def ten_thousand_partitions(context):
     """Migrates 10,000 partitions with 3 replicas each in both directions, with throttled and cancelled reassignments
     between the two kinds. With Apache Kafka's default timeouts, the session of a Pelton broker never expires."""

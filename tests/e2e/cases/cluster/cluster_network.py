@@ -56,7 +56,7 @@ def leader_without_controller(context):
         _expect_deposed_leader_commits_nothing(cluster, network)
 
 
-@case(only_with_all="a busy machine can change the active controller before it is isolated")
+@case(heavy="a busy machine can change the active controller before it is isolated")
 def minority_with_active_controller(context):
     with _loaded_cluster(context, controllers=3) as (cluster, network, _):
         network.separate([cluster.brokers[1], cluster.active_controller()])

@@ -44,7 +44,7 @@ def clients_leave_a_hung_shard(context):
     _expect_clients_continue(context, "hung-shard")
 
 
-@case(brokers=_PELTON, only_with_all="each of five clients waits for a handover")
+@case(brokers=_PELTON, heavy="each of five clients waits for a handover")
 def clients_leave_a_hung_write(context):
     _expect_clients_continue(context, "hung-write")
 

@@ -92,7 +92,7 @@ _SECOND = (
 _FIRST = (*_SECOND, "kill_all", "stop", "wipe", "reshard", "kill_controller", "pause_controller", "reassign")
 
 
-@case(only_with_all="takes 30 minutes")
+@case(heavy="takes 30 minutes")
 def faults(context):
     """Four brokers hold three replicas of each partition. After one or two faults, the cluster must recover fully."""
     seconds = float(os.environ.get("PELTON_FAULT_SECONDS", 1800))

@@ -166,7 +166,7 @@ def loops(context):
             loop.kill9()
 
 
-@case(only_with_all="downloads Flink")
+@case(heavy="downloads Flink")
 def flink(context):
     """After a restore, Flink resumes the checkpoint's transactions by producer id and epoch, and aborts later ones."""
     broker = context.own()
@@ -212,7 +212,7 @@ def flink(context):
         job.kill9()
 
 
-@case(only_with_all="downloads Kafka Connect")
+@case(heavy="downloads Kafka Connect")
 def connect_source(context):
     """A distributed Connect worker with exactly-once source support copies a file. It is killed in a transaction."""
     broker = context.own(_SHORT_SESSIONS)

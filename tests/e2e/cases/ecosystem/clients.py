@@ -65,7 +65,7 @@ def _cases():
         function = functools.partial(write_and_resume, client=client)
         function.__module__ = __name__
         function.__doc__ = f"{client.name}: {write_and_resume.__doc__}"
-        yield client.name, case(smoke=client.name == "confluent", only_with_all=client.only_with_all)(function)
+        yield client.name, case(smoke=client.name == "confluent", heavy=client.heavy)(function)
 
 
 globals().update(_cases())

@@ -201,7 +201,7 @@ def _wait_for_empty_group(broker, group):
     raise AssertionError(f"group {group} is still not empty")
 
 
-@case(only_with_all="downloads Kafka Connect")
+@case(heavy="downloads Kafka Connect")
 def connect(context):
     """Kafka Connect standalone: a file into a topic and into a file again; restarted, it goes on at the
     offsets that it stored."""

@@ -91,7 +91,7 @@ def _cases():
     for client in clients.ALL.values():
         function = functools.partial(read_all, reader=client)
         function.__module__ = __name__
-        yield client.name, case(only_with_all=client.only_with_all)(function)
+        yield client.name, case(heavy=client.heavy)(function)
 
 
 globals().update(_cases())

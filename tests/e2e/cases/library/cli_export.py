@@ -123,7 +123,7 @@ def during_a_move(context):
     expect(out.decode() == _NO_CHANGES and "moving" not in errors, f"apply printed {out!r} and {errors!r}")
 
 
-@case(brokers=("pelton",), only_with_all="it creates 10,000 topics")
+@case(brokers=("pelton",), heavy="it creates 10,000 topics")
 def many_topics(context):
     """The export of 10,000 topics is complete, and within the limits of `apply`."""
     broker = context.own()

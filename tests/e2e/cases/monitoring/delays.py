@@ -297,7 +297,7 @@ def stopped_follower(context):
     provoke(leader, create, api="CreateTopics", waited_for="controller")
 
 
-@case(brokers=_PELTON, only_with_all="it takes a core away from the other cases")
+@case(brokers=_PELTON, heavy="it takes a core away from the other cases")
 def lost_core(context):
     """A real-time thread takes the only shard's core while the shard sleeps."""
     broker = context.measured(_SETTINGS | {"pelton.shards": 1})

@@ -240,7 +240,7 @@ def long_group_name(context):
     expect(f'pelton_metrics_left_out{{shard="0"}} {omitted}\n' in metrics.text(broker), "the omitted offsets")
 
 
-@case(brokers=_PELTON, only_with_all="its 10,000 topics delay the syncs of other cases")
+@case(brokers=_PELTON, heavy="its 10,000 topics delay the syncs of other cases")
 def beyond_the_limits(context):
     """A topic's counters include partitions that the page omits, and the totals include the topics that it omits."""
     broker = context.measured({"pelton.shards": 1})

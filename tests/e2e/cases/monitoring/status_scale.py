@@ -39,7 +39,7 @@ def _grow(connection, first, last):
             expect_equal(connection.receive()["Topics"][0]["Partitions"][0]["ErrorCode"], 0, "OffsetCommit")
 
 
-@case(only_with_all="creates 50,000 partitions", brokers=("pelton",))
+@case(heavy="creates 50,000 partitions", brokers=("pelton",))
 def fifty_thousand_partitions(context):
     """Lists everything at 5,000 and at 50,000 partitions, with a group per 10 and a connection per 5 partitions."""
     hard_limit = resource.getrlimit(resource.RLIMIT_NOFILE)[1]

@@ -26,7 +26,7 @@ def some(context):
         _rounds(context, path, 100)
 
 
-@case(brokers=("pelton",), only_with_all="repeats a default case for 13,600 rounds")
+@case(brokers=("pelton",), heavy="repeats a default case for 13,600 rounds")
 def ten_thousand(context):
     """13,600 rounds, a quarter with each path."""
     for path in _PATHS:

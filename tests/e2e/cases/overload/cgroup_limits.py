@@ -320,13 +320,13 @@ def flood(context):
     _flood_in(context, 128, scale=1, total_bytes=100 * _MIB)
 
 
-@case(brokers=_PELTON, only_with_all="its 1,500 MiB delay the syncs of other cases")
+@case(brokers=_PELTON, heavy="its 1,500 MiB delay the syncs of other cases")
 def long_flood(context):
     """The flood has 4 times as many clients, and writes more than 10 times the limit."""
     _flood_in(context, 128, scale=4, total_bytes=1500 * _MIB)
 
 
-@case(brokers=_PELTON, only_with_all="its 1,500 MiB delay the syncs of other cases")
+@case(brokers=_PELTON, heavy="its 1,500 MiB delay the syncs of other cases")
 def all_kinds_of_load(context):
     """The lasting state fills its budgets in 512 MiB, and then the flood runs beside large responses and compaction."""
     _flood_in(context, 512, scale=2, total_bytes=1500 * _MIB, all_kinds=True)

@@ -132,7 +132,7 @@ def response_follows_memory(context):
     expect(b"the response would be too large" not in response, "some resources were rejected")
 
 
-@case(only_with_all="creates 51,000 partitions", brokers=("pelton",))
+@case(heavy="creates 51,000 partitions", brokers=("pelton",))
 def request_for_every_partition(context):
     """The limit on array elements grows with the number of partitions."""
     with Connection(context.own().port, timeout=600) as connection:

@@ -266,7 +266,7 @@ def very_many_very_small(context):
     _send_huge(context, 4)
 
 
-@case(only_with_all="repeats a default case with requests of 100 MB", brokers=("pelton",))
+@case(heavy="repeats a default case with requests of 100 MB", brokers=("pelton",))
 def very_many_very_small_in_100_mb(context):
     """The same with nearly 100 MB."""
     _send_huge(context, 96)

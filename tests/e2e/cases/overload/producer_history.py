@@ -78,19 +78,19 @@ def _restart(context, broker, topic_id, partitions, retried, max_peak):
     expect(peak < max_peak, f"the restarted broker has taken {peak >> 20} MiB")
 
 
-@case(brokers=_PELTON, only_with_all=_REASON)
+@case(brokers=_PELTON, heavy=_REASON)
 def with_idle_offsets(context):
     """The files are those that a running broker leaves."""
     _replay(context, partitions=8, has_idle_offsets=True)
 
 
-@case(brokers=_PELTON, only_with_all=_REASON)
+@case(brokers=_PELTON, heavy=_REASON)
 def without_idle_offsets(context):
     """The files are those of release 0.3.0, so the replay packs the producers."""
     _replay(context, partitions=1, has_idle_offsets=False)
 
 
-@case(brokers=_PELTON, only_with_all=_REASON)
+@case(brokers=_PELTON, heavy=_REASON)
 def without_idle_offsets_in_many_partitions(context):
     """Each partition has few enough producers for the budget, but their sum does not."""
     _replay(context, partitions=100, has_idle_offsets=False)

@@ -182,7 +182,7 @@ def listeners_share_descriptors(context):
         await_that(lambda: metrics.closed(broker, "max_connections") >= 2, "no silent socket was closed")
 
 
-@case(only_with_all="needs a machine that sends 40 MiB within 3 s", brokers=("pelton",))
+@case(heavy="needs a machine that sends 40 MiB within 3 s", brokers=("pelton",))
 def waiting_requests_yield_memory(context):
     """Unfinished requests that wait for a larger buffer behind a trickling one are closed eventually."""
     broker = context.measured(

@@ -258,7 +258,7 @@ def many_names(context):
     _many_names(context, 20_000, 60_000)
 
 
-@case(only_with_all="repeats a default case with a million names", brokers=("pelton",))
+@case(heavy="repeats a default case with a million names", brokers=("pelton",))
 def a_million_names(context):
     """The same with a million of each."""
     _many_names(context, 1_000_000, 1_000_000)

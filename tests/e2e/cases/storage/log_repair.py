@@ -562,7 +562,7 @@ def random_damage(context):
     _random_damage(context, 16)
 
 
-@case(brokers=_PELTON, only_with_all="repeats a default case with 300 seeds")
+@case(brokers=_PELTON, heavy="repeats a default case with 300 seeds")
 def much_random_damage(context):
     """This is random_damage with more seeds."""
     _random_damage(context, 300)

@@ -177,7 +177,7 @@ def restarts_with_200_partitions(context):
     _restarts(context, 2, 100)
 
 
-@case(only_with_all="creates 50,000 partitions", brokers=("pelton",))
+@case(heavy="creates 50,000 partitions", brokers=("pelton",))
 def restarts_with_50000_partitions(context):
     """Partitions keep their records and checkpoint entries through clean shutdowns and a kill."""
     _restarts(context, 50, _PARTITIONS_PER_TOPIC)
