@@ -53,7 +53,8 @@ void require_reports(Script& s, uint64_t count) {
 // Broker 2 is refused by broker 1, whose own connections to it end. Broker 1 is not refused, and so reports nothing.
 void fake_death_of_broker_1(Script& s) {
   s.network.reject(2, 1);
-  s.run_for(30 * kMilli);  // The block would hold back the refusal too.
+  // The block would hold back the refusal too. Each step of the probe can meet a shard's random stall of up to 30 ms.
+  s.run_for(200 * kMilli);
   s.network.reject(1, 2);
   s.network.stop_rejecting(1, 2);
   s.network.block(1, 2);
