@@ -1,7 +1,9 @@
 """Batches that decompress to far more than they are: refused, in bounded memory and time,
 while others are served."""
 
+import contextlib
 import select
+import socket
 import struct
 import threading
 import time
@@ -9,8 +11,9 @@ import zlib
 from concurrent import futures
 
 from tests.e2e.case import case, expect, expect_equal
+from tests.e2e.cases.security.tls import _hello
 from tests.e2e.cases.security.tls_certificates import Served
-from tests.support import compression, kafka_codec
+from tests.support import compression, kafka_codec, wire
 from tests.support.certificates import Authority
 from tests.support.connection import Connection
 
@@ -163,9 +166,7 @@ def more_than_the_helpers_keep(context):
     with Connection(broker.port, timeout=60) as many, Connection(broker.port, timeout=60) as other:
         topic = many.create_topic(context.topic("anew"), 100, {"compression.type": "uncompressed"})
         batch = _mebibyte_of_records()
-        many.send("Produce", 13, {
-            "Acks": -1, "TimeoutMs": 60000, "TransactionalId": None, "TopicData": [
-                {"TopicId": topic, "PartitionData": [{"Index": i, "Records": batch} for i in range(100)]}]})
+        many.send("Produce", 13, _request(topic, [batch] * 100))
         expect_equal(other.produce(topic, 0, batch)["ErrorCode"], 0, "another client's batch")
         rows = many.receive()["Responses"][0]["PartitionResponses"]
         taken = [row["Index"] for row in rows if row["ErrorCode"] == 0]
@@ -187,9 +188,7 @@ def repeated_job_before_later_requests(context):
         large = kafka_codec.batch([(None, b"x" * 1000)] * 30_000, codec="gzip", timestamp=int(time.time() * 1000))
         usual = _mebibyte_of_records()
         for batches in ([large], [usual] * 100, [usual] * 10):
-            connection.send("Produce", 13, {
-                "Acks": -1, "TimeoutMs": 60000, "TransactionalId": None, "TopicData": [
-                    {"TopicId": topic, "PartitionData": [{"Index": i, "Records": b} for i, b in enumerate(batches)]}]})
+            connection.send("Produce", 13, _request(topic, batches))
         first, second, third = (
             [row["ErrorCode"] for row in connection.receive()["Responses"][0]["PartitionResponses"]] for _ in range(3))
         expect_equal(first, [10], "the batch that exceeds max.message.bytes once it is decompressed")
@@ -197,48 +196,65 @@ def repeated_job_before_later_requests(context):
         expect_equal(third, [0] * 10, "the batches of the third request")
 
 
+def _request(topic, batches):
+    return {"Acks": -1, "TimeoutMs": 60000, "TopicData": [
+        {"TopicId": topic, "PartitionData": [{"Index": i, "Records": b} for i, b in enumerate(batches)]}]}
+
+
+@contextlib.contextmanager
+def _just_after(broker, greedy, request):
+    """The broker gets what the block sends together with the request's last byte, however slow this client is."""
+    frame = kafka_codec.encode_request("Produce", 13, 1, request)
+    greedy.socket.sendall(frame[:-1])
+    with broker.frozen():
+        greedy.socket.sendall(frame[-1:])
+        yield
+
+
+def _accepted_rows(greedy):
+    rows = kafka_codec.decode_response("Produce", 13, wire.receive(greedy.socket))[1]["Responses"][0]
+    expect_equal({row["ErrorCode"] for row in rows["PartitionResponses"]}, {0}, "the large batches")
+    return rows["PartitionResponses"]
+
+
 @case(brokers=("pelton",))
 def helpers_in_turns(context):
     """A client that has hundreds of large batches decompressed, by Produce and by lookups of times, makes others wait
-    for the one at hand, not for all of its own."""
-    broker = context.own()
+    for the one at hand, not for all of its own. The broker takes the other client's requests one after the other."""
+    broker = context.own({"pelton.shards": 1, "pelton.max.in.flight.requests.per.connection": 1})
     with Connection(broker.port, timeout=120) as greedy, Connection(broker.port, timeout=60) as other:
-        name = context.topic("turns")
-        topic = greedy.create_topic(name, 200, _UNSYNCED)
+        topic = greedy.create_topic(context.topic("turns"), 200, _UNSYNCED)
         batch = kafka_codec.batch([(None, b"x" * 1000)] * 10_000, codec="gzip", timestamp=int(time.time() * 1000))
-        small = kafka_codec.batch([(None, b"y" * 1000)] * 100, codec="gzip", timestamp=int(time.time() * 1000))
-        greedy.send("Produce", 13, {
-            "Acks": -1, "TimeoutMs": 60000, "TransactionalId": None, "TopicData": [
-                {"TopicId": topic, "PartitionData": [{"Index": i, "Records": batch} for i in range(200)]}]})
-        answered = 0
-        while not select.select([greedy.socket], [], [], 0)[0] and answered < 1000:
-            expect_equal(other.produce(topic, 0, small)["ErrorCode"], 0, "another client's batch")
-            answered += 1
-        expect(answered >= 10, f"{answered} batches of another client while those of one request were looked at")
-        rows = greedy.receive()["Responses"][0]["PartitionResponses"]
-        expect_equal({row["ErrorCode"] for row in rows}, {0}, "the large batches")
+        small = kafka_codec.batch([(None, b"y" * 1000)] * 500, codec="gzip", timestamp=int(time.time() * 1000))
+        with _just_after(broker, greedy, _request(topic, [batch] * 200)):
+            for _ in range(20):
+                other.send("Produce", 13, _request(topic, [small]))
+        expect_equal(_accepted_rows(greedy)[0]["BaseOffset"] // 500, 20, "small batches before the large ones")
 
 
 @case(brokers=("pelton",))
 def handshakes_beside_expanding_batches(context):
     """Valid batches of 3 KiB that decompress to 90 MiB are long jobs, so TLS handshakes do not queue behind them. As
-    short jobs, 16 of them would run for each handshake."""
-    served = Served(context, Authority(context.folder("certificates")).issue("broker").pem)
+    short jobs, 8 of them would run for each ClientHello. With more than 32 of those, the shard would compute some."""
+    served = Served(context, Authority(context.folder("certificates")).issue("broker").pem, {"pelton.shards": 1})
     head, tail = _head(90 * _MIB)
     batch = kafka_codec.batch([b""], codec="zstd", timestamp=int(time.time() * 1000),
                               payload=compression.compress("zstd", head + bytes(90 * _MIB) + tail))
-    with Connection(served.broker.port, timeout=120) as greedy:
-        topic = greedy.create_topic(context.topic("expanding"), 200, _UNSYNCED)
-        greedy.send("Produce", 13, {
-            "Acks": -1, "TimeoutMs": 60000, "TransactionalId": None, "TopicData": [
-                {"TopicId": topic, "PartitionData": [{"Index": i, "Records": batch} for i in range(200)]}]})
-        handshakes = 0
-        while not select.select([greedy.socket], [], [], 0)[0] and handshakes < 40:
-            served.connect().close()
-            handshakes += 1
-        expect_equal(handshakes, 40, "handshakes before the response")
-        rows = greedy.receive()["Responses"][0]["PartitionResponses"]
-        expect_equal({row["ErrorCode"] for row in rows}, {0}, "the batches")
+    with Connection(served.broker.port, timeout=120) as greedy, contextlib.ExitStack() as stack:
+        ready = stack.enter_context(select.epoll())
+        topic = greedy.create_topic(context.topic("expanding"), 100, _UNSYNCED)
+        with _just_after(served.broker, greedy, _request(topic, [batch] * 100)):
+            clients = [stack.enter_context(wire.connect(served.port)) for _ in range(32)]
+            for client in clients:
+                client.sendall(_hello())
+            for each in [greedy.socket, *clients]:
+                ready.register(each, select.EPOLLIN)
+        greedy.socket.recv(1, socket.MSG_PEEK)
+        # epoll lists the sockets in the order in which they became readable.
+        order = [descriptor for descriptor, _ in ready.poll(0)]
+        expect_equal(order.index(greedy.socket.fileno()), 32, "handshakes before the response")
+        expect_equal({client.recv(6)[::5] for client in clients}, {b"\x16\x02"}, "the types of a ServerHello")
+        _accepted_rows(greedy)
 
 
 @case(brokers=("pelton",))
