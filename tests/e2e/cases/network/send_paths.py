@@ -15,6 +15,8 @@ _RECORDS = _BATCHES * _PER_BATCH
 _TOTAL = _RECORDS * _RECORD  # 48 MiB of values; the file is a little longer
 # What the broker may read and write besides: heads of batches when it looks an offset up, and answers' own fields.
 _LITTLE = _TOTAL // 100
+# The verifier's first pass begins a minute after startup, and would count as reading and mapping the segments.
+_NO_VERIFIER = {"pelton.log.verifier.bytes.per.second": 0}
 
 
 @case(smoke=True, brokers=("pelton",))
@@ -63,7 +65,7 @@ def copy(context):
 @case()
 def java_consumer(context):
     """Apache Kafka's consumer reads the 48 MB, from either broker, and no record goes through the broker's memory."""
-    broker = context.own()
+    broker = context.own(_NO_VERIFIER)
     topic, _, _ = _written(context, broker)
 
     def consume():
@@ -80,7 +82,7 @@ def java_consumer(context):
 @case(smoke=True, brokers=("pelton",))
 def of_three_shards(context):
     """One answer has records of six partitions, which lie on three shards: from each of their files by sendfile."""
-    broker = context.own({"pelton.shards": 3})
+    broker = context.own(_NO_VERIFIER | {"pelton.shards": 3})
     topic = context.topic("send-paths")
     with Connection(broker.port) as connection:
         topic_id = connection.create_topic(topic, 6)
@@ -108,7 +110,8 @@ def _expect_zero_copy(moved):
 
 def _fetched(context, path, isolation=0, probe="auto"):
     """48 MB by one connection, compared; how they went."""
-    broker = context.own({"pelton.fetch.send.path": path, "pelton.page.cache.probe": probe, "pelton.shards": 2})
+    settings = {"pelton.fetch.send.path": path, "pelton.page.cache.probe": probe, "pelton.shards": 2}
+    broker = context.own(_NO_VERIFIER | settings)
     topic, topic_id, wanted = _written(context, broker)
     with Connection(broker.port) as connection:
         moved = traced(context, broker, topic, lambda: _expect_bytes(connection, topic_id, wanted, isolation))
