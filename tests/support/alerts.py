@@ -145,7 +145,8 @@ def _input_series(instance, pages, families, once, moving):
     # The clock of promtool starts at 0, so timestamps move with it.
     clock_start = pages[-1].time - 60 * (_MINUTES_BEFORE + len(pages) - 1)
     for series in dict.fromkeys(key for each in samples for key in each):
-        name, _, labels = series.partition("{")
+        # promtool's CPU time grows with the length of the labels, and a group's name may have 32 KiB.
+        name, _, labels = re.sub(r"\w{1000,}", lambda long: str(hash(long[0])), series).partition("{")
         values = [each.get(series) for each in samples]
         if name.endswith("_timestamp_seconds"):
             values = [None if value is None else value - clock_start for value in values]

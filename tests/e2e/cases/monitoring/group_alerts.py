@@ -114,8 +114,9 @@ def abandoned_groups(context):
     broker.stop()
     broker.start()
     beyond = 8 * 20 + 1 - (4 << 20) // len(stopped[0])
-    for name in ("pelton_metrics_left_out", "pelton_metrics_abandoned_left_out"):
-        _await_total(broker, name, beyond)
+    left_out = dict.fromkeys(("pelton_metrics_left_out", "pelton_metrics_abandoned_left_out"), beyond)
+    for name, total in (left_out | {"kafka_consumergroup_lag": 4}).items():
+        await_equal(lambda name=name: alerts.total(alerts.scrape(broker), name), total, name)
     _expect_alerts({_STALLED}, "only abandoned groups are left out", alerts.scrape(broker))
     with Connection(broker.port) as connection:
         for group in recent:
