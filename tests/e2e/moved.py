@@ -6,6 +6,9 @@ import shutil
 from tests.e2e.case import Impossible, Skip
 from tests.support import kernel_trace, page_cache
 
+# A traced broker needs this. The verifier's first pass begins a minute after startup, and reads the segments too.
+NO_VERIFIER = {"pelton.log.verifier.bytes.per.second": 0}
+
 
 @dataclasses.dataclass
 class Moved:

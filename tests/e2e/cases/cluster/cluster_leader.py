@@ -5,7 +5,7 @@ import time
 import types
 
 from tests.e2e.case import await_log, case, expect, expect_equal
-from tests.e2e.moved import traced
+from tests.e2e.moved import NO_VERIFIER, traced
 from tests.support import kafka_codec
 from tests.support.cluster import own_cluster, shared_cluster
 from tests.support.connection import batches
@@ -65,7 +65,7 @@ def clients_follow_the_leader(context):
 @case(long=True, brokers=("pelton",))
 def followers_of_both_kinds(context):
     """Both kinds of follower serve the consumers of their racks, leave and rejoin the ISR, and are served zero-copy."""
-    settings = _RACK_AWARE | {"replica.lag.time.max.ms": 4000}
+    settings = _RACK_AWARE | NO_VERIFIER | {"replica.lag.time.max.ms": 4000}
     cluster = own_cluster(context, ["pelton", "pelton", "kafka"], settings, start=False, session_ms=120_000)
     for node in cluster.brokers.values():
         node.overrides["broker.rack"] = f"rack-{node.id}"

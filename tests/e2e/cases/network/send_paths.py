@@ -5,7 +5,7 @@ import os
 import struct
 
 from tests.e2e.case import case, expect, expect_equal
-from tests.e2e.moved import traced
+from tests.e2e.moved import NO_VERIFIER, traced
 from tests.support import kafka_codec, kafka_tools
 from tests.support.connection import Connection
 from tests.support.known_log import KnownLog
@@ -15,8 +15,6 @@ _RECORDS = _BATCHES * _PER_BATCH
 _TOTAL = _RECORDS * _RECORD  # 48 MiB of values; the file is a little longer
 # What the broker may read and write besides: heads of batches when it looks an offset up, and answers' own fields.
 _LITTLE = _TOTAL // 100
-# The verifier's first pass begins a minute after startup, and would count as reading and mapping the segments.
-_NO_VERIFIER = {"pelton.log.verifier.bytes.per.second": 0}
 
 
 @case(smoke=True, brokers=("pelton",))
@@ -65,7 +63,7 @@ def copy(context):
 @case()
 def java_consumer(context):
     """Apache Kafka's consumer reads the 48 MB, from either broker, and no record goes through the broker's memory."""
-    broker = context.own(_NO_VERIFIER)
+    broker = context.own(NO_VERIFIER)
     topic, _, _ = _written(context, broker)
 
     def consume():
@@ -82,7 +80,7 @@ def java_consumer(context):
 @case(smoke=True, brokers=("pelton",))
 def of_three_shards(context):
     """One answer has records of six partitions, which lie on three shards: from each of their files by sendfile."""
-    broker = context.own(_NO_VERIFIER | {"pelton.shards": 3})
+    broker = context.own(NO_VERIFIER | {"pelton.shards": 3})
     topic = context.topic("send-paths")
     with Connection(broker.port) as connection:
         topic_id = connection.create_topic(topic, 6)
@@ -111,7 +109,7 @@ def _expect_zero_copy(moved):
 def _fetched(context, path, isolation=0, probe="auto"):
     """48 MB by one connection, compared; how they went."""
     settings = {"pelton.fetch.send.path": path, "pelton.page.cache.probe": probe, "pelton.shards": 2}
-    broker = context.own(_NO_VERIFIER | settings)
+    broker = context.own(NO_VERIFIER | settings)
     topic, topic_id, wanted = _written(context, broker)
     with Connection(broker.port) as connection:
         moved = traced(context, broker, topic, lambda: _expect_bytes(connection, topic_id, wanted, isolation))

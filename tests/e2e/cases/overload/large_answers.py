@@ -2,8 +2,6 @@
 are served."""
 
 import contextlib
-import os
-import signal
 import socket
 import struct
 import time
@@ -258,12 +256,10 @@ def many_long_requests(context):
             session = struct.unpack_from(">i", wire.receive(consumer), 11)[0]
             expect(session != 0, "no session")
             frames.append(ask(session, 1, ()))
-        os.kill(broker.pid, signal.SIGSTOP)
-        os.waitid(os.P_PID, broker.pid, os.WSTOPPED)  # every thread of it
-        for consumer, frame in zip(consumers, frames):
-            consumer.sendall(frame)
-        quick.socket.sendall(kafka_codec.encode_request("Metadata", 12, 1, {"Topics": []}))
-        os.kill(broker.pid, signal.SIGCONT)
+        with broker.frozen():
+            for consumer, frame in zip(consumers, frames):
+                consumer.sendall(frame)
+            quick.socket.sendall(kafka_codec.encode_request("Metadata", 12, 1, {"Topics": []}))
         answered = _arrived(quick.socket)
         before = sum(_arrived(consumer) < answered for consumer in consumers)
         for consumer in consumers:

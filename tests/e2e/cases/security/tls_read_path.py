@@ -5,7 +5,7 @@ moves 12 MB, and --all moves 48 MB."""
 import pathlib
 
 from tests.e2e.case import case, expect, expect_equal
-from tests.e2e.moved import traced
+from tests.e2e.moved import NO_VERIFIER, traced
 from tests.support import kafka_tools, processes
 from tests.support.certificates import Authority, tls_settings
 from tests.support.connection import Connection
@@ -66,7 +66,7 @@ def _started(context, kind):
     """A broker with a plain and a TLS listener; the latter's address, and what clients need for it."""
     authority, port = Authority(context.folder("certificates")), processes.free_port()
     broker = context.own_unstarted(kind)
-    broker.start(tls_settings(broker, port, authority.issue("broker")))
+    broker.start(NO_VERIFIER | tls_settings(broker, port, authority.issue("broker")))
     properties = ["security.protocol=SSL", "ssl.truststore.type=PEM",
                   f"ssl.truststore.location={authority.certificate}"]
     return broker, f"127.0.0.1:{port}", properties
