@@ -7,6 +7,7 @@ namespace pelton::broker {
 
 bool RemoteChain::extend(const storage::RemoteSegments& segments, storage::EpochHistory history, int64_t log_start,
                          int64_t local_start, WorkStep& step) {
+  if (first_hole_ && first_hole_->end <= log_start) *this = {};  // Only a new walk finds the next hole.
   for (; !links_.empty() && links_.front().end <= log_start; links_.pop_front()) bytes_ -= links_.front().bytes;
   end_ = std::max(end_, log_start);
   while (!step.must_yield()) {

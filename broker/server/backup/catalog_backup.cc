@@ -215,8 +215,8 @@ bool CatalogBackup::add_segment(BrokerShard& here, Partition& partition) {
     segments = here.services->remote->metadata.segments({partition.topic_id(), partition.id().partition});
     if (segments == nullptr || log.unopened()) round_->lacks_segments = true;
     if (segments == nullptr) return false;
-    if (const storage::RemoteSegment* segment = segments->find(history, offset)) {
-      offset = std::max(segment->shared_end(history), offset + 1);
+    if (const auto [segment, begin, end] = segments->link_from(history, offset); segment && begin == offset) {
+      offset = end;
       const uint32_t tag = segment->size_bytes == 0 ? BackupSegment::kGap : BackupSegment::tag_of(segment->id);
       round_->encoder.add(BackupSegment{tag, offset});
       return true;

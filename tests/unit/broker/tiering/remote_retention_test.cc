@@ -72,6 +72,14 @@ TEST_F(RemoteRetention, AHoleExpiresOnlyWithALaterSegment) {
   EXPECT_EQ(chain_.expired_end(99, 0, 0, 99), 30);
 }
 
+TEST_F(RemoteRetention, TheNextHoleIsFirstOnceTheLogStartHasPassedOne) {
+  add(10, 20);
+  add(30, 40);
+  ASSERT_TRUE(extend(0, 40));
+  ASSERT_TRUE(extend(10, 40));
+  EXPECT_TRUE(chain_.first_hole() == (storage::OffsetRange{20, 30}));
+}
+
 TEST_F(RemoteRetention, RecordsThatAreOnlyLocalEndTheChain) {
   add(0, 10);
   add(20, 30);
