@@ -143,16 +143,6 @@ class Broker:
         if self.alive():
             self.kill9()
 
-    @contextlib.contextmanager
-    def frozen(self):
-        """Stops all threads while the block runs, so that the broker finds all that the block sends at once."""
-        self._process.send_signal(signal.SIGSTOP)
-        try:
-            os.waitid(os.P_PID, self.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
-            yield
-        finally:
-            self._process.send_signal(signal.SIGCONT)
-
     def cpu_seconds(self):
         """Of all its threads by its own clock; /proc tells hundredths only."""
         return time.clock_gettime(~self.pid << 3 | 2)  # what clock_getcpuclockid(3) makes of the pid

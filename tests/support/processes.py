@@ -74,8 +74,10 @@ def run(command, timeout, check=True, **options):
 
 @contextlib.contextmanager
 def paused(pid: int) -> Iterator[None]:
+    """Stops all threads of a child while the block runs, so that it finds all that the block sends at once."""
     os.kill(pid, signal.SIGSTOP)
     try:
+        os.waitid(os.P_PID, pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
         yield
     finally:
         os.kill(pid, signal.SIGCONT)

@@ -146,7 +146,7 @@ def rolling_restart_beside_apache_kafka(context):
     _expect_quiet_rolling_restart(context, own_cluster(context, ["pelton", "kafka", "kafka"], start=False))
 
 
-@case(brokers=("pelton",), heavy="it builds the last release")
+@case(brokers=("pelton",), long=True)
 def rolling_restart_beside_the_last_release(context):
     cluster = own_cluster(context, start=False)
     cluster.brokers[2].binary = cluster.brokers[3].binary = released.broker_binary()

@@ -25,7 +25,7 @@ def kill_and_rolling_restart(context):
     load.verify()
 
 
-@case(brokers=("pelton",), heavy="it builds the last release")
+@case(brokers=("pelton",), long=True)
 def rolling_upgrade(context):
     """Each version leads and follows the other. One old broker is killed, and no replica needs a refill."""
     cluster = own_cluster(context, start=False)

@@ -13,7 +13,7 @@ from concurrent import futures
 from tests.e2e.case import case, expect, expect_equal
 from tests.e2e.cases.security.tls import _hello
 from tests.e2e.cases.security.tls_certificates import Served
-from tests.support import compression, kafka_codec, wire
+from tests.support import compression, kafka_codec, processes, wire
 from tests.support.certificates import Authority
 from tests.support.connection import Connection
 
@@ -206,7 +206,7 @@ def _just_after(broker, greedy, request):
     """The broker gets what the block sends together with the request's last byte, however slow this client is."""
     frame = kafka_codec.encode_request("Produce", 13, 1, request)
     greedy.socket.sendall(frame[:-1])
-    with broker.frozen():
+    with processes.paused(broker.pid):
         greedy.socket.sendall(frame[-1:])
         yield
 

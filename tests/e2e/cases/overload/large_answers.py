@@ -8,7 +8,7 @@ import time
 from concurrent import futures
 
 from tests.e2e.case import await_equal, await_that, case, expect, expect_equal, expect_growth_below
-from tests.support import kafka_codec, metrics, wire
+from tests.support import kafka_codec, metrics, processes, wire
 from tests.support.connection import Connection
 
 _MIB = 1 << 20
@@ -256,7 +256,7 @@ def many_long_requests(context):
             session = struct.unpack_from(">i", wire.receive(consumer), 11)[0]
             expect(session != 0, "no session")
             frames.append(ask(session, 1, ()))
-        with broker.frozen():
+        with processes.paused(broker.pid):
             for consumer, frame in zip(consumers, frames):
                 consumer.sendall(frame)
             quick.socket.sendall(kafka_codec.encode_request("Metadata", 12, 1, {"Topics": []}))

@@ -81,7 +81,7 @@ def _upgrade_and_go_back(node):
     node.broker.stop()
 
 
-@case(brokers=("pelton",), heavy="it builds the last release")
+@case(brokers=("pelton",), long=True)
 def single_node(context):
     broker = context.own_unstarted()
     broker.binary = released.broker_binary()
@@ -90,7 +90,7 @@ def single_node(context):
     _upgrade_and_go_back(_Node(broker, topic_id))
 
 
-@case(brokers=("pelton",), heavy="it builds the last release")
+@case(brokers=("pelton",), long=True)
 def cluster_member(context):
     """The member has the only replicas, so no other broker can return a lost record."""
     cluster = own_cluster(context, 1, _SETTINGS, start=False)

@@ -115,7 +115,7 @@ def apache_kafka_removes_the_point(context):
     expect_equal(log_tool.append(broker, topic_id), _BATCHES + 1, "the next offset")
 
 
-@case(brokers=_PELTON, heavy="it builds the last release")
+@case(brokers=_PELTON, long=True)
 def the_last_release_shares_the_point(context):
     """Each version continues at a point that the other one has saved."""
     broker, topic_id = _killed_broker(context)
