@@ -74,6 +74,7 @@ SessionPartition* FetchSession::find(const Key& key) {
 
 SessionPartition& FetchSession::add(SessionPartition partition) {
   forget(key_of(partition));
+  if (watches_ != nullptr && !watches_->can_add()) drop_watches();
   auto place = partitions_.insert(partitions_.end(), std::move(partition));
   by_key_.insert(place);
   partition_bytes_ += session_partition_bytes(place->topic);

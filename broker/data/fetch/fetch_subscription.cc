@@ -20,8 +20,9 @@ auto unannounced_part(const PartitionView& view) {
 
 // The list is circular, so both neighbors of a sole watch are its head.
 bool has_neighbor(PartitionWatch& watch) {
+  if (!watch.is_linked()) return false;
   const auto linked = PartitionWatches::s_iterator_to(watch);
-  return watch.is_linked() && std::prev(linked) != std::next(linked);
+  return std::prev(linked) != std::next(linked);
 }
 
 }  // namespace

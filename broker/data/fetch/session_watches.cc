@@ -46,6 +46,8 @@ void SessionWatches::keep(size_t bytes, std::list<SessionPartition> partitions) 
   kept_ = std::move(partitions);
 }
 
+bool SessionWatches::can_add() const { return !unused_.empty() || !subscriptions_.is_over_budget(kMemberBytes); }
+
 void SessionWatches::add(SessionPartition& partition) {
   if (unused_.empty()) charge(kMemberBytes);
   SessionMember& member = unused_.empty() ? members_.emplace_back() : first_of(unused_);

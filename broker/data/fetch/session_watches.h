@@ -55,6 +55,8 @@ class SessionWatches {
   // The session has given up these watches, but their fetch keeps this much of it alive, which may be `partitions`.
   void keep(size_t bytes, std::list<SessionPartition> partitions);
 
+  // Returns whether the budget has room for another partition.
+  bool can_add() const;
   // The session reports its changes through these functions.
   void add(SessionPartition& partition);
   void forget(SessionMember& member);

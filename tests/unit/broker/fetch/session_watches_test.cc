@@ -360,6 +360,23 @@ TEST_P(SessionWatchesTest, WatchesCountButNeverCostASession) {
   EXPECT_EQ(watched.evictions(), 0u);
 }
 
+TEST_P(SessionWatchesTest, WatchesDoNotGrowBeyondTheirBudget) {
+  constexpr FetchSessions::Bounds kBounds{100, 2'000'000};
+  constexpr size_t kBudget = 50'000;
+  BrokerShard& here = broker_.server->shard(0);
+  SharedBudget budget({.guaranteed = kBudget});
+  FetchSubscriptions subscriptions(here, budget, here.services->fetch_shards);
+  FetchSessions sessions(kBounds, kBounds);
+  auto session = add_session(sessions, 1);
+  ASSERT_NE(sessions.watches_of(session, subscriptions), nullptr);
+  for (int32_t index = 100; index < 1000; ++index) {
+    session->add({{.index = index}, "t"});
+    ASSERT_LE(subscriptions.bytes(), kBudget);
+  }
+  EXPECT_EQ(sessions.watches_of(session, subscriptions), nullptr);
+  EXPECT_EQ(session->size(), 1000u);
+}
+
 // Two clients send the same random requests. The model's session never gets watches, so it visits every partition.
 class SessionModelTest : public SessionWatchesTest {
  protected:
