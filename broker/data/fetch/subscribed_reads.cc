@@ -96,8 +96,8 @@ void subscribe(FetchSubscriptions& subscriptions, const FetchLimits& limits, Fet
 bool is_idle_in_view(const BrokerShard& here, const FetchLimits& limits, const FetchSlot& slot) {
   const PartitionView& view = slot.subscription->view();
   // A read_committed consumer may have started above the last stable offset.
-  const bool at_end = slot.reader_end() >= view.limit.offset &&
-                      slot.reader_end() <= std::max(view.limit.offset, view.high_watermark);
+  const bool at_end =
+      slot.reader_end() >= view.limit.offset && slot.reader_end() <= std::max(view.limit.offset, view.high_watermark);
   return at_end && slot.diverging.leader_epoch < 0 && slot.high_watermark == view.high_watermark &&
          slot.log_start_offset == view.log_start_offset && owner_would_learn_nothing(here, limits, slot);
 }
