@@ -7,7 +7,7 @@
 
 namespace pelton::broker {
 
-struct SessionMember;
+struct WatchedPartition;
 
 // FetchStream is a leader's state for one partition of a pipelined session (docs/design/follower.md#pipelining). It
 // keeps what the follower has acknowledged apart from what has been sent, and stops at the follower's limit.
@@ -54,7 +54,7 @@ struct FetchPosition {
   Uuid topic_id;
   int32_t index = 0;
   int32_t max_bytes = 0;
-  SessionMember* member = nullptr;  // It is valid only while the session has watches.
+  WatchedPartition* member = nullptr;  // It is valid only while the session has watches.
   int64_t fetch_offset = 0;         // In a stream, it is where the last response ended.
   int32_t current_leader_epoch = -1;
   int32_t last_fetched_epoch = -1;

@@ -13,7 +13,7 @@ namespace pelton::broker {
 namespace {
 
 // A member also has an entry in the vector of slots, which may be half empty.
-constexpr size_t kMemberBytes = sizeof(SessionMember) + (2 * sizeof(void*));
+constexpr size_t kMemberBytes = sizeof(WatchedPartition) + (2 * sizeof(void*));
 // An empty std::deque allocates its map and one block.
 constexpr size_t kDequeBytes = 640;
 
@@ -22,7 +22,7 @@ bool may_read_topic(const Request& request, Uuid topic_id) {
   return topic != nullptr && authorize_quietly(request, Operation::kRead, ResourceType::kTopic, topic->name);
 }
 
-SessionMember& first_of(PartitionWatches& members) { return static_cast<SessionMember&>(members.front()); }
+WatchedPartition& first_of(PartitionWatches& members) { return static_cast<WatchedPartition&>(members.front()); }
 
 }  // namespace
 
@@ -50,7 +50,7 @@ bool SessionWatches::can_add() const { return !unused_.empty() || !subscriptions
 
 void SessionWatches::add(SessionPartition& partition) {
   if (unused_.empty()) charge(kMemberBytes);
-  SessionMember& member = unused_.empty() ? members_.emplace_back() : first_of(unused_);
+  WatchedPartition& member = unused_.empty() ? members_.emplace_back() : first_of(unused_);
   member.unlink();
   member.owner = this;
   member.moved = &SessionWatches::on_changed;
@@ -61,20 +61,20 @@ void SessionWatches::add(SessionPartition& partition) {
   active_.push_back(member);
 }
 
-void SessionWatches::forget(SessionMember& member) {
+void SessionWatches::forget(WatchedPartition& member) {
   activate(member);
   member.unlink();
   unused_.push_back(member);
 }
 
-SubscriptionRef<FetchSubscription> SessionWatches::end_idle(SessionMember& member) {
+SubscriptionRef<FetchSubscription> SessionWatches::end_idle(WatchedPartition& member) {
   member.unlink();
   --idle_;
   --idle_by_shard_[member.subscription->owner_id()];
   return std::move(member.subscription);
 }
 
-void SessionWatches::activate(SessionMember& member) {
+void SessionWatches::activate(WatchedPartition& member) {
   if (!member.subscription) return;
   end_idle(member);
   active_.push_back(member);
@@ -87,7 +87,7 @@ void SessionWatches::for_each_unauthorized(const Request& request, Visit visit) 
   if (reader_.replica >= 0) return;
   Uuid checked;
   bool allowed = false;
-  for (SessionMember& member : members_) {
+  for (WatchedPartition& member : members_) {
     if (!member.subscription) continue;
     if (member.subscription->key().topic_id != checked) {
       checked = member.subscription->key().topic_id;
@@ -100,9 +100,9 @@ void SessionWatches::for_each_unauthorized(const Request& request, Visit visit) 
 size_t SessionWatches::begin_fetch(Request& request, const Reader& reader) {
   int64_t catalog_offset = request.here().catalog->end_offset();
   if (reader != reader_) {
-    for (SessionMember& member : members_) activate(member);
+    for (WatchedPartition& member : members_) activate(member);
   } else if (catalog_offset != catalog_offset_ || request.connection().id != connection_id_) {
-    for_each_unauthorized(request, [this](SessionMember& member) { activate(member); });
+    for_each_unauthorized(request, [this](WatchedPartition& member) { activate(member); });
   }
   reader_ = reader;
   catalog_offset_ = catalog_offset;
@@ -142,7 +142,7 @@ FetchSlot* SessionWatches::add_changed(Request& request) {
 }
 
 // The subscription knows what a lookup in the catalog has found.
-FetchSlot& SessionWatches::add_idle_slot(Request& request, SessionMember& member) {
+FetchSlot& SessionWatches::add_idle_slot(Request& request, WatchedPartition& member) {
   auto& slot = request.make_state<FetchSlot>();
   slot.set_position(*member.partition, member.partition->topic);
   slot.subscription = end_idle(member);
@@ -155,13 +155,13 @@ FetchSlot& SessionWatches::add_idle_slot(Request& request, SessionMember& member
 }
 
 std::span<FetchSlot*> SessionWatches::add_unauthorized(Request& request) {
-  for_each_unauthorized(request, [&](SessionMember& member) { add_idle_slot(request, member); });
+  for_each_unauthorized(request, [&](WatchedPartition& member) { add_idle_slot(request, member); });
   sort_slots();
   return slots_;
 }
 
 bool SessionWatches::watch_if_idle(FetchSlot& slot, const FetchLimits& limits) {
-  SessionMember& member = *slot.member;
+  WatchedPartition& member = *slot.member;
   const bool knows_offsets = member.partition->told_high_watermark == slot.high_watermark &&
                              member.partition->told_log_start_offset == slot.log_start_offset;
   if (!knows_offsets || slot.has_unread || slot.error != proto::ErrorCode::kNone) return false;

@@ -28,7 +28,7 @@
 namespace pelton::broker {
 
 // The state of one partition of the session. Unless the partition has a slot, this is on exactly one list.
-struct SessionMember : PartitionWatch {
+struct WatchedPartition : PartitionWatch {
   SessionPartition* partition = nullptr;
   uint64_t order = 0;                               // Partitions are read in ascending order of this number.
   SubscriptionRef<FetchSubscription> subscription;  // It is set while the partition is idle.
@@ -59,9 +59,9 @@ class SessionWatches {
   bool can_add() const;
   // The session reports its changes through these functions.
   void add(SessionPartition& partition);
-  void forget(SessionMember& member);
-  void activate(SessionMember& member);
-  void move_to_end(SessionMember& member) { member.order = next_order_++; }
+  void forget(WatchedPartition& member);
+  void activate(WatchedPartition& member);
+  void move_to_end(WatchedPartition& member) { member.order = next_order_++; }
 
   // Returns the number of active partitions. For each of them, the caller takes a slot from add_slot() and finds it in
   // the catalog. The session must not change meanwhile.
@@ -86,15 +86,15 @@ class SessionWatches {
  private:
   static void on_changed(PartitionWatch& told);
   void charge(size_t bytes);
-  SubscriptionRef<FetchSubscription> end_idle(SessionMember& member);
-  FetchSlot& add_idle_slot(Request& request, SessionMember& member);
+  SubscriptionRef<FetchSubscription> end_idle(WatchedPartition& member);
+  FetchSlot& add_idle_slot(Request& request, WatchedPartition& member);
   bool watch_if_idle(FetchSlot& slot, const FetchLimits& limits);
   template <class Visit>
   void for_each_unauthorized(const Request& request, Visit visit);
 
   FetchSubscriptions& subscriptions_;
   size_t bytes_ = 0;
-  std::deque<SessionMember> members_;
+  std::deque<WatchedPartition> members_;
   PartitionWatches unused_;   // These members have no partition.
   PartitionWatches active_;   // These get their slots from add_slot().
   PartitionWatches changed_;  // These are idle until add_changed() finds them.
