@@ -62,8 +62,10 @@ def released_keys(work_dir):
 
 
 def new_keys(work_dir):
+    """A key that has become dynamic counts too, because the release has never found it among the stored settings."""
     known = released_keys(work_dir)
-    return [key for identity, key in keys(processes.ROOT).items() if identity not in known]
+    current = keys(processes.ROOT).items()
+    return [key for identity, key in current if identity not in known or key.dynamic > known[identity].dynamic]
 
 
 def new_words(work_dir):

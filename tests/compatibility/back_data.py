@@ -125,7 +125,8 @@ def _offline_partitions(work_dir):
     Returns the names of the files that the release has found."""
     written, intact = 5, 2
     with contextlib.closing(brokers.Pelton(work_dir)) as broker:
-        broker.start({"log.retention.ms": "-1", "pelton.metrics.listener": "", "pelton.shards": 2})
+        user = {"pelton.scram.initial.users": "SCRAM-SHA-256=[name=first,password=secret]"}  # It leaves a file too.
+        broker.start({"log.retention.ms": "-1", "pelton.metrics.listener": "", "pelton.shards": 2} | user)
         topics = {name: log_tool.fill(broker, name, count=written) for name in ("restored", "accepted")}
         broker.stop()
         segments = {name: log_tool.segment(broker, f"{name}-0") for name in topics}

@@ -77,7 +77,8 @@ def key_values(work_dir):
             broker.binary = unstarted[-1].binary = binary
             connections.append(stack.enter_context(Connection(broker.start(_SETTINGS).port)))
             connections[-1].create_topic(_NAME)
-        refused = _refused(_accepts_at_run_time, *connections, [trial for trial in trials if trial[0].dynamic])
+        dynamic = [(key, value) for key, value in trials if known[key.kind, key.name].dynamic]
+        refused = _refused(_accepts_at_run_time, *connections, dynamic)
         refused += _refused(_accepts_in_file, *unstarted, [trial for trial in trials if trial[0].kind == "broker"])
     expect_equal(sorted(set(refused)), [], "values that only the last release refuses")
 

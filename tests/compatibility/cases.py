@@ -38,13 +38,13 @@ _MODULES = {
 }
 
 LONG_GOING_BACK = [
+    back_keys.key_values,
     back_data.cluster_resume_points,
     back_data.cluster_under_load,
     back_journals.power_loss_with_two_directories,
 ]
 _GOING_BACK = [
     back_keys.key_rules,
-    back_keys.key_values,
     back_data.single_node,
     back_data.cluster_state,
     back_journals.offline_log_warning,
