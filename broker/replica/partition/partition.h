@@ -206,7 +206,7 @@ class Partition final : public storage::LogObserver {
   bool synced_policy() const { return config_.synced(); }
   void count(const TopicTraffic& traffic);
   void tell_watches();
-  // This suits a change that ends no wait, and a caller that must not be entered again.
+  // This outdates the subscriptions, and suits a caller that must not be entered again.
   void tell_immediate_watches();
   void advance_high_watermark();
   const IsrState* isr_state() const;
