@@ -55,7 +55,7 @@ struct FetchPosition {
   int32_t index = 0;
   int32_t max_bytes = 0;
   WatchedPartition* member = nullptr;  // It is valid only while the session has watches.
-  int64_t fetch_offset = 0;         // In a stream, it is where the last response ended.
+  int64_t fetch_offset = 0;            // In a stream, it is where the last response ended.
   int32_t current_leader_epoch = -1;
   int32_t last_fetched_epoch = -1;
   int64_t follower_log_start = -1;
