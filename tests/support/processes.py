@@ -73,11 +73,14 @@ def run(command, timeout, check=True, **options):
 
 
 @contextlib.contextmanager
-def paused(pid: int) -> Iterator[None]:
-    """Stops all threads of a child while the block runs, so that it finds all that the block sends at once."""
+def paused(pid: int, await_stop: bool = False) -> Iterator[None]:
+    """Stops a child while the block runs. With `await_stop`, the child finds all that the block sends at once.
+
+    That wait does not end while a thread of the child waits for a held disk."""
     os.kill(pid, signal.SIGSTOP)
     try:
-        os.waitid(os.P_PID, pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
+        if await_stop:
+            os.waitid(os.P_PID, pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
         yield
     finally:
         os.kill(pid, signal.SIGCONT)

@@ -206,7 +206,7 @@ def _just_after(broker, greedy, request):
     """The broker gets what the block sends together with the request's last byte, however slow this client is."""
     frame = kafka_codec.encode_request("Produce", 13, 1, request)
     greedy.socket.sendall(frame[:-1])
-    with processes.paused(broker.pid):
+    with processes.paused(broker.pid, await_stop=True):
         greedy.socket.sendall(frame[-1:])
         yield
 

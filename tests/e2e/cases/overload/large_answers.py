@@ -256,7 +256,7 @@ def many_long_requests(context):
             session = struct.unpack_from(">i", wire.receive(consumer), 11)[0]
             expect(session != 0, "no session")
             frames.append(ask(session, 1, ()))
-        with processes.paused(broker.pid):
+        with processes.paused(broker.pid, await_stop=True):
             for consumer, frame in zip(consumers, frames):
                 consumer.sendall(frame)
             quick.socket.sendall(kafka_codec.encode_request("Metadata", 12, 1, {"Topics": []}))
