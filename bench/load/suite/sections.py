@@ -3,8 +3,8 @@ line here; what one sample of it is, is a row class in *_rows.py."""
 
 import dataclasses
 
-from bench.load.suite import (background_rows, client_rows, failover_rows, goals, paced_rows, pair, plan, replica_rows,
-                              shard_rows, stall_rows, tiered_rows, transport_rows, volume_rows)
+from bench.load.suite import (background_rows, client_rows, failover_rows, goals, paced_rows, pair, perf_test_rows, plan,
+                              replica_rows, shard_rows, stall_rows, tiered_rows, transport_rows, volume_rows)
 from bench.load.suite.application_rows import Compressed, EndToEnd, Keyed, KeyedOnShards
 from bench.load.suite.broker_rows import Calls, Idle, IdleConnections, LongPoll, Start
 from bench.load.suite.case import Case
@@ -214,6 +214,11 @@ SECTIONS = [
         "The work is timed until it is durable, and starts after at most 20 ms. The latency is that of small writes "
         "beside it, which only Pelton syncs. With pacing off, Pelton has pelton.disk.step.us=-1.",
         background_rows.CASES),
+    _separate(
+        "perf-test", "Kafka's producer perf test",
+        "kafka-producer-perf-test sends records of 1 KiB as fast as it can, to a topic without settings. Pelton syncs "
+        "before it acknowledges. Apache Kafka does not, and a sample ends before its data reaches the disk.",
+        perf_test_rows.CASES),
     _separate(
         "volume", "A cloud volume",
         "The volume is a model with 3,000 operations and 125 MB per second, and has ext4 unless the row says "

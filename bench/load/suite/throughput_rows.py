@@ -2,10 +2,14 @@
 and the raw broker."""
 
 import os
+from collections.abc import Sequence
+from typing import Any
 
 from bench.load.suite import measure, pair
+from bench.load.suite.case import Sample
 from bench.load.suite.context import MIB, cached, touch_memory
 from bench.load.suite.results import KINDS
+from bench.load.suite.warm_tools import WarmTools
 
 # What producer-perf-test's batches come to: 15 and 126 records.
 DEFAULT_BATCH, LARGE_BATCH = 15_556, 130_400
@@ -29,11 +33,15 @@ class Produce:
         touch_memory(context, records * pair.RECORD)
         os.sync()
         with pair.topic(broker, f"{self.name}-{context.round}", self.configs, self.partitions) as name:
-            with measure.Window(broker, tools=tools) as window:
-                rate, average = pair.produce(broker, name, records, self.properties, run=tools.run)
-        gigabytes = records * pair.RECORD / 1e9
-        return {"mb_per_s": rate, "cpu_s_per_gb": window.cpu / gigabytes,
-                "average_ms": average, **window.facts()}
+            return timed_produce(broker, tools, name, records, self.properties)
+
+
+def timed_produce(broker: Any, tools: WarmTools, topic: str, records: int, properties: Sequence[str]) -> Sample:
+    """Runs producer-perf-test against an existing topic."""
+    with measure.Window(broker, tools=tools) as window:
+        rate, average = pair.produce(broker, topic, records, properties, run=tools.run)
+    gigabytes = records * pair.RECORD / 1e9
+    return {"mb_per_s": rate, "cpu_s_per_gb": window.cpu / gigabytes, "average_ms": average, **window.facts()}
 
 
 class Consume:

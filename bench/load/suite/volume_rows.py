@@ -1,17 +1,16 @@
 """The section `volume`: brokers with their default durability on a cloud volume."""
 
 import concurrent.futures
-import contextlib
 import functools
 import math
 import time
 from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
-from bench.load.suite import host, measure, paced_load, pair, volume_backlogs
+from bench.load.suite import host, measure, paced_load, pair, volume_backlogs, volume_site
 from bench.load.suite.background_writes import Span, latencies_us, percentile
 from bench.load.suite.case import BROKERS, HEADLINE_ROUNDS, PELTONS, Case, Sample
-from bench.load.suite.context import MIB, Context
+from bench.load.suite.context import MIB
 from bench.load.suite.goals import Limit
 from bench.load.suite.paced_load import Load
 from bench.load.suite.subject import Subject
@@ -198,12 +197,6 @@ def _await(holds: Callable[[], object], otherwise: str) -> None:
         time.sleep(waited_s / 50)
 
 
-def _sample(measure_site: Callable[[Site], Sample], file_system: str, context: Context, kind: str) -> Sample:
-    with contextlib.ExitStack() as held:
-        site = Site(context, kind, file_system, held)
-        return measure_site(site) | {"memory_mib": site.used_memory_mib()}
-
-
 def _case(
     name: str,
     label: str,
@@ -211,7 +204,7 @@ def _case(
     goals: Sequence[Limit],
     kinds: tuple[str, ...] = PELTONS,
 ) -> Case:
-    sample = functools.partial(_sample, measure_site, "xfs" if name.startswith("xfs") else "ext4")
+    sample = functools.partial(volume_site.sample, measure_site, "xfs" if name.startswith("xfs") else "ext4")
     rounds = HEADLINE_ROUNDS if name == "load-1000x10" else _ROUNDS
     extra = name not in ("load-1000x10", "flood-64-at-125")
     return Case(f"volume-{name}", label, kinds, sample, goals, rounds, extra, shares=(warm_kafka,))

@@ -5,7 +5,7 @@ import dataclasses
 import pathlib
 import tempfile
 import time
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import Any
 
 from bench.load.suite import modelled_disk, paced_load, pair, servers
@@ -125,3 +125,9 @@ class Site:
 
     def _rounds(self, broker: Any) -> float:
         return float(metrics.value(broker, "pelton_journal_writes_total")) if self._kind in PELTONS else 0
+
+
+def sample(measure_site: Callable[[Site], Sample], file_system: str, context: Context, kind: str) -> Sample:
+    with contextlib.ExitStack() as held:
+        site = Site(context, kind, file_system, held)
+        return measure_site(site) | {"memory_mib": site.used_memory_mib()}

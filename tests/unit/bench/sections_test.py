@@ -66,6 +66,13 @@ class Targets(unittest.TestCase):
     def test_there_is_no_verdict_without_every_peer(self) -> None:
         self.assertEqual(verdicts("client-produce", "cpu_ns_per_record", {"pelton": 1, "java": 4000}), [])
 
+    def test_every_recipe_on_the_local_disk_must_reach_nine_tenths_of_apache_kafka(self) -> None:
+        for recipe in ("1", "6", "100", "128k"):
+            for ours, expected in ((90, True), (89, False)):
+                rates = {"pelton": ours, "kafka": 100}
+                self.assertEqual(verdicts(f"perf-test-local-{recipe}", "mb_per_s", rates), [expected])
+                self.assertEqual(verdicts(f"perf-test-volume-{recipe}", "mb_per_s", rates), [])
+
     def test_equal_latency_misses_the_target(self) -> None:
         self.assertEqual(verdicts("client-latency", "ack_p99_us", dict.fromkeys(["pelton", *PEERS], 50)), [False])
 
