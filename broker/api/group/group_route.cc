@@ -11,6 +11,8 @@ namespace pelton::broker::group {
 namespace {
 
 constexpr size_t kRequestBytesPerUnit = 64;
+// A send takes about 10 us, so this cost limits an iteration to as many sends as fit into the budget's time.
+constexpr size_t kSendCost = 128;
 
 // It is the request's state on the way to the coordinator.
 class RoutedRequest final : public coordinator::Continuation {
@@ -59,12 +61,18 @@ bool go_to_coordinator(BrokerShard& here, Request& request, std::string_view gro
   return false;
 }
 
-bool must_defer_response(const Request& request, int16_t error_code) {
-  // The coordinator may be unloading because the event loop has ended.
-  if (error_code == proto::wire(proto::ErrorCode::kNotCoordinator)) return false;
+bool must_defer_response(const Request& request) {
+  // Shutdown has a time limit, and no client is left to protect from a long iteration.
+  if (request.here().stopping) return false;
   WorkStep step(request.here().shard.loop().budget());
   step.add_cost(WorkBudget::kExpensive);
   return step.must_yield(0);
+}
+
+void charge_for_send(const Request& request) {
+  WorkStep step(request.here().shard.loop().budget());
+  step.add_cost(kSendCost);
+  static_cast<void>(step.must_yield(0));  // Only a check charges the units.
 }
 
 }  // namespace pelton::broker::group

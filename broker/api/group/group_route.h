@@ -6,7 +6,6 @@
 #pragma once
 
 #include <cstddef>
-#include <cstdint>
 #include <string_view>
 
 #include "broker/core/request/request.h"
@@ -21,6 +20,8 @@ bool go_to_coordinator(BrokerShard& here, Request& request, std::string_view gro
                        size_t cost = 0);
 
 // The end of a rebalance responds to all members at once. Returns true if this response must become deferred work.
-bool must_defer_response(const Request& request, int16_t error_code);
+bool must_defer_response(const Request& request);
+// Call it before each such response. The send follows at the end of the iteration, where the budget cannot time it.
+void charge_for_send(const Request& request);
 
 }  // namespace pelton::broker::group

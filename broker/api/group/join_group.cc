@@ -23,16 +23,21 @@ struct Joining final : group::JoinWaiter {
       : request(its_request), asked(its_asked) {}
   // The leader's response is never deferred, because the other members wait for its assignment.
   void answer(const JoinGroupResponse& response) override {
-    if (!response.members.empty() || !group::must_defer_response(request, response.error_code))
-      return request.respond(response);
+    if (!response.members.empty() || !group::must_defer_response(request)) return send(response);
     auto copy = [this](std::string_view text) { return request.arena().copy(text); };
     deferred = response;
     deferred.protocol_type = response.protocol_type.transform(copy);
     deferred.protocol_name = response.protocol_name.transform(copy);
     deferred.leader = copy(response.leader);
     deferred.member_id = copy(response.member_id);
-    request.continue_later(
-        [](BrokerShard&, Request& self) { self.respond(static_cast<Joining*>(self.state)->deferred); });
+    request.continue_later([](BrokerShard&, Request& self) {
+      auto& joining = *static_cast<Joining*>(self.state);
+      joining.send(joining.deferred);
+    });
+  }
+  void send(const JoinGroupResponse& response) {
+    group::charge_for_send(request);
+    request.respond(response);
   }
 
   Request& request;

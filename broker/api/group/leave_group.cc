@@ -46,7 +46,13 @@ void leave(BrokerShard& here, Request& request) {
       request.arena().array<LeaveGroupResponse::MemberResponse>(leaving.asked.members.size());
   ErrorCode error = found.coordinator->leave(leaving.asked.group_id, leaving.asked.members, leaving.answers);
   if (error != ErrorCode::kNone) return request.respond_error<LeaveGroupResponse>(error);
-  found.writer->after_commit(found.coordinator->last_group_change(leaving.asked.group_id), leaving);
+  auto await_commit = [found, &leaving](ErrorCode unloaded) {
+    if (unloaded != ErrorCode::kNone) return leaving.done(unloaded);
+    found.writer->after_commit(found.coordinator->last_group_change(leaving.asked.group_id), leaving);
+  };
+  group::GroupTasks& tasks = found.coordinator->tasks();
+  if (!tasks.has_task(leaving.asked.group_id)) return await_commit(ErrorCode::kNone);
+  tasks.wait(here.shard.loop().budget(), leaving.asked.group_id, coordinator::continue_with(await_commit));
 }
 
 }  // namespace

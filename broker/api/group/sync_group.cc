@@ -23,14 +23,20 @@ struct Syncing final : group::SyncWaiter {
   Syncing(Request& its_request, const SyncGroupRequest& its_asked)
       : request(its_request), asked(its_asked) {}
   void answer(const SyncGroupResponse& response) override {
-    if (!group::must_defer_response(request, response.error_code)) return request.respond(response);
+    if (!group::must_defer_response(request)) return send(response);
     auto copy = [this](std::string_view text) { return request.arena().copy(text); };
     deferred = response;
     deferred.protocol_type = response.protocol_type.transform(copy);
     deferred.protocol_name = response.protocol_name.transform(copy);
     deferred.assignment = request.arena().copy(response.assignment);
-    request.continue_later(
-        [](BrokerShard&, Request& self) { self.respond(static_cast<Syncing*>(self.state)->deferred); });
+    request.continue_later([](BrokerShard&, Request& self) {
+      auto& syncing = *static_cast<Syncing*>(self.state);
+      syncing.send(syncing.deferred);
+    });
+  }
+  void send(const SyncGroupResponse& response) {
+    group::charge_for_send(request);
+    request.respond(response);
   }
 
   Request& request;

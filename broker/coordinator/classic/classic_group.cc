@@ -95,15 +95,22 @@ ClassicMember* ClassicGroup::static_member(std::string_view instance_id) const {
 
 size_t ClassicGroup::supporters(std::string_view protocol) const {
   auto found = supporters_.find(protocol);
-  return found == supporters_.end() ? 0 : found->second;
+  return found == supporters_.end() ? 0 : found->second.members;
 }
 
 void ClassicGroup::count_protocols(const ClassicMember& member, int by) {
   for (const MemberProtocol& protocol : member.protocols) {
-    size_t& count = supporters_[protocol.name];
-    count += static_cast<size_t>(by);
-    if (count == 0) supporters_.erase(protocol.name);
+    Support& support = supporters_[protocol.name];
+    support.members += static_cast<size_t>(by);
+    if (&protocol == &member.protocols.front()) support.first_choices += static_cast<size_t>(by);
+    if (support.members == 0) supporters_.erase(protocol.name);
   }
+}
+
+void ClassicGroup::count_rebalance_timeout(const ClassicMember& member, int by) {
+  size_t& count = rebalance_timeouts_[member.rebalance_timeout_ms];
+  count += static_cast<size_t>(by);
+  if (count == 0) rebalance_timeouts_.erase(member.rebalance_timeout_ms);
 }
 
 ClassicMember& ClassicGroup::add(std::unique_ptr<ClassicMember> added, JoinWaiter* waiter) {
@@ -115,6 +122,7 @@ ClassicMember& ClassicGroup::add(std::unique_ptr<ClassicMember> added, JoinWaite
   if (pending != pending_.end()) pending_.erase(pending);
   insert(std::move(added));
   count_protocols(member, 1);
+  count_rebalance_timeout(member, 1);
   member.count_memory();
   set_join_waiter(member, waiter);
   return member;
@@ -129,6 +137,7 @@ void ClassicGroup::remove(std::string_view id) {
     answer_gone(member);
     set_owes_sync(member, false);
     count_protocols(member, -1);
+    count_rebalance_timeout(member, -1);
     if (member.instance_id) static_members_.erase(*member.instance_id);
     erase(removed);
   }
@@ -189,7 +198,9 @@ void ClassicGroup::update(ClassicMember& member, JoinProtocols protocols,
     member.set_protocols(protocols);
     count_protocols(member, 1);
   }
+  count_rebalance_timeout(member, -1);
   member.rebalance_timeout_ms = rebalance_timeout_ms;
+  count_rebalance_timeout(member, 1);
   member.session_timeout_ms = session_timeout_ms;
   member.count_memory();
   set_join_waiter(member, waiter);
@@ -227,15 +238,8 @@ void ClassicGroup::set_owes_sync(ClassicMember& member, bool owes) {
   owing_sync_ = owes ? owing_sync_ + 1 : owing_sync_ - 1;
 }
 
-void ClassicGroup::forgive_syncs() {
-  for (auto at = members_.begin(); owing_sync_ > 0; ++at) set_owes_sync(*at->second, false);
-}
-
 int32_t ClassicGroup::rebalance_timeout_ms() const {
-  int32_t longest = 0;
-  for (const auto& [id, member] : members_)
-    longest = std::max(longest, member->rebalance_timeout_ms);
-  return longest;
+  return rebalance_timeouts_.empty() ? 0 : std::max(rebalance_timeouts_.rbegin()->first, 0);
 }
 
 bool ClassicGroup::elect_joined_leader() {
@@ -259,32 +263,31 @@ bool ClassicGroup::supports(std::string_view type, JoinProtocols protocols) cons
 
 std::string ClassicGroup::select_protocol() const {
   CHECK(!members_.empty());
-  auto is_common = [&](const auto& supported) { return supported.second == members_.size(); };
-  if (std::ranges::count_if(supporters_, is_common) == 1) return std::ranges::find_if(supporters_, is_common)->first;
   std::map<std::string_view, size_t> votes;
-  for (const auto& [id, member] : members_) {
-    auto favourite = std::ranges::find_if(member->protocols, [&](const MemberProtocol& protocol) {
-      return supporters(protocol.name) == members_.size();
-    });
-    CHECK(favourite != member->protocols.end(), "members of a group share a protocol");
+  size_t missing_votes = members_.size();
+  for (const auto& [name, support] : supporters_) {
+    if (support.members < members_.size()) continue;
+    votes.emplace(name, support.first_choices);
+    missing_votes -= support.first_choices;
+  }
+  CHECK(!votes.empty(), "members of a group share a protocol");
+  // A member whose first choice is not common votes for its first common protocol.
+  for (auto at = members_.begin(); missing_votes > 0 && votes.size() > 1; ++at) {
+    const std::vector<MemberProtocol>& offered = at->second->protocols;
+    auto favourite = std::ranges::find_if(offered, [&](const MemberProtocol& one) { return votes.contains(one.name); });
+    if (favourite == offered.begin()) continue;
     ++votes[favourite->name];
+    --missing_votes;
   }
   auto most = std::ranges::max_element(votes, {}, [](const auto& vote) { return vote.second; });
   return std::string(most->first);
 }
 
-void ClassicGroup::next_generation(int64_t now_ms) {
+void ClassicGroup::next_generation(std::optional<std::string> protocol, std::optional<Topics> topics, int64_t now_ms) {
   ++generation_;
-  if (members_.empty()) {
-    protocol_name_.reset();
-    compute_subscriptions();
-    transition_to(GroupState::kEmpty, now_ms);
-  } else {
-    protocol_name_ = select_protocol();
-    compute_subscriptions();
-    transition_to(GroupState::kCompletingRebalance, now_ms);
-  }
-  forgive_syncs();
+  protocol_name_ = std::move(protocol);
+  subscribed_topics_ = uses_consumer_protocol() ? std::move(topics) : std::nullopt;
+  transition_to(members_.empty() ? GroupState::kEmpty : GroupState::kCompletingRebalance, now_ms);
 }
 
 void ClassicGroup::restore(int32_t generation, std::optional<std::string> protocol_type,
@@ -302,10 +305,9 @@ void ClassicGroup::compute_subscriptions() {
   subscribed_topics_.reset();
   if (!uses_consumer_protocol()) return;
   if (!members_.empty() && !protocol_name_) return;
-  std::vector<Bytes> metadata;
-  metadata.reserve(members_.size());
-  for (const auto& [id, member] : members_) metadata.push_back(member->metadata(*protocol_name_));
-  subscribed_topics_ = all_subscribed_topics(metadata);
+  TopicCollector topics;
+  for (const auto& [id, member] : members_) topics.add(member->metadata(*protocol_name_));
+  subscribed_topics_ = topics.take();
 }
 
 bool ClassicGroup::subscribed_to(std::string_view topic) const {
@@ -325,14 +327,20 @@ bool ClassicGroup::answer_sync(ClassicMember& member, const SyncGroupResponse& r
   return true;
 }
 
+JoinGroupResponse ClassicGroup::join_response(const ClassicMember& member) const {
+  JoinGroupResponse response;
+  response.member_id = member.id();
+  response.generation_id = generation_;
+  response.protocol_type = protocol_type_;
+  response.protocol_name = protocol_name_;
+  if (leader_) response.leader = *leader_;
+  return response;
+}
+
 std::vector<JoinGroupResponse::JoinGroupResponseMember> ClassicGroup::join_members() const {
   std::vector<JoinGroupResponse::JoinGroupResponseMember> all;
   all.reserve(members_.size());
-  for (const auto& [id, member] : members_) {
-    all.push_back({.member_id = id,
-                   .group_instance_id = member->instance_id,
-                   .metadata = member->metadata(protocol_name_.value_or(""))});
-  }
+  for (const auto& [id, member] : members_) all.push_back(member->join_entry(protocol_name_.value_or("")));
   return all;
 }
 

@@ -39,6 +39,7 @@ class ClassicGroup : public Group {
   static constexpr GroupType kType = GroupType::kClassic;
   using Members = std::map<std::string, std::unique_ptr<ClassicMember>, std::less<>>;
   using JoinProtocols = std::span<const proto::JoinGroupRequest::JoinGroupRequestProtocol>;
+  using Topics = std::set<std::string, std::less<>>;
 
   ClassicGroup(SessionOwner& sessions, MemoryGauge& memory, std::string id, GroupState state,
                int64_t now_ms);
@@ -74,10 +75,9 @@ class ClassicGroup : public Group {
   Session& add_pending(std::string member_id);
   bool is_pending(std::string_view id) const { return pending_.contains(id); }
   size_t pending_count() const { return pending_.size(); }
-  // Members that have not sent SyncGroup in this generation.
+  // Members that have not sent SyncGroup since they were sent their last generation.
   size_t owing_sync() const { return owing_sync_; }
   void set_owes_sync(ClassicMember& member, bool owes);
-  void forgive_syncs();
 
   size_t awaiting_join() const { return awaiting_join_; }
   bool all_joined() const { return members_.size() == awaiting_join_ && pending_.empty(); }
@@ -94,7 +94,8 @@ class ClassicGroup : public Group {
   bool supports(std::string_view type, JoinProtocols protocols) const;
   // The protocol that all support and most prefer. Has members.
   std::string select_protocol() const;
-  void next_generation(int64_t now_ms);
+  // `protocol` has a value if the group has members. `topics` are their subscriptions under that protocol.
+  void next_generation(std::optional<std::string> protocol, std::optional<Topics> topics, int64_t now_ms);
   // From a GroupMetadata record.
   void restore(int32_t generation, std::optional<std::string> protocol_type,
                std::optional<std::string> protocol_name, std::optional<std::string> leader,
@@ -107,6 +108,8 @@ class ClassicGroup : public Group {
   // Whether one was waiting.
   bool answer_sync(ClassicMember& member, const proto::SyncGroupResponse& response);
   void reject_waiters(proto::ErrorCode error);
+  // Returns the response that gives a member the present generation, without the leader's list of members.
+  proto::JoinGroupResponse join_response(const ClassicMember& member) const;
   // What the leader gets to know of the members.
   std::vector<proto::JoinGroupResponse::JoinGroupResponseMember> join_members() const;
 
@@ -114,9 +117,7 @@ class ClassicGroup : public Group {
   std::optional<int64_t> state_timestamp() const { return state_timestamp_; }
   bool uses_consumer_protocol() const { return protocol_type_ == "consumer"; }
   // nullopt: not known (another protocol type, or metadata that does not parse).
-  const std::optional<std::set<std::string, std::less<>>>& subscribed_topics() const {
-    return subscribed_topics_;
-  }
+  const std::optional<Topics>& subscribed_topics() const { return subscribed_topics_; }
 
   // --- Group ---
   GroupStatus status() const override { return {kType, to_string(state_)}; }
@@ -146,10 +147,16 @@ class ClassicGroup : public Group {
   bool new_member_added = false;
 
  private:
+  struct Support {
+    size_t members = 0;
+    size_t first_choices = 0;  // This many of the members list the protocol first.
+  };
+
   void insert(std::unique_ptr<ClassicMember> member);
   void erase(const std::string& id);
   size_t supporters(std::string_view protocol) const;
   void count_protocols(const ClassicMember& member, int by);
+  void count_rebalance_timeout(const ClassicMember& member, int by);
   void answer_gone(ClassicMember& member);
   void set_join_waiter(ClassicMember& member, JoinWaiter* waiter);
 
@@ -167,10 +174,11 @@ class ClassicGroup : public Group {
   boost::unordered_flat_map<std::string_view, ClassicMember*> by_id_;
   std::map<std::string, std::string, std::less<>> static_members_;  // instance id -> member id
   std::map<std::string, std::unique_ptr<Session>, std::less<>> pending_;
-  std::map<std::string, size_t, std::less<>> supporters_;  // members that support each protocol
+  std::map<std::string, Support, std::less<>> supporters_;  // The key is the protocol's name.
+  std::map<int32_t, size_t> rebalance_timeouts_;            // It counts the members that have each timeout.
   size_t awaiting_join_ = 0;
   size_t owing_sync_ = 0;
-  std::optional<std::set<std::string, std::less<>>> subscribed_topics_;
+  std::optional<Topics> subscribed_topics_;
   MemoryCharge charge_;  // without members
 };
 

@@ -46,6 +46,56 @@ void ClassicGroups::start_session(ClassicMember& member, int32_t timeout_ms) {
   member.session.start(environment_.timers(), environment_.now_ns() + timeout * 1'000'000);
 }
 
+void ClassicGroups::when_idle(Entry& group, Action event) {
+  if (!groups_.tasks().is_busy(group.id())) return event();
+  auto run = [this, id = group.id(), incarnation = group.incarnation,
+              event = std::move(event)](ErrorCode error) mutable {
+    if (error == ErrorCode::kNone && entry(id, incarnation) != nullptr) event();
+  };
+  groups_.tasks().wait(environment_.budget(), group.id(), coordinator::continue_with(std::move(run)));
+}
+
+void ClassicGroups::run_task(Entry& group, coordinator::SteppedWork task) {
+  auto run = [this, id = group.id(), incarnation = group.incarnation, task = std::move(task)](WorkStep& step) mutable {
+    return entry(id, incarnation) == nullptr || task(step);
+  };
+  groups_.tasks().run(environment_.budget(), group.id(), std::move(run));
+}
+
+void ClassicGroups::walk_members(Entry& group, std::move_only_function<void(ClassicMember&)> visit, Action then) {
+  run_task(group, [&members = group.members(), next_id = std::string(), visit = std::move(visit),
+                   then = std::move(then)](WorkStep& step) mutable {
+    for (auto at = members.lower_bound(next_id); at != members.end();) {
+      ClassicMember& member = *(at++)->second;
+      if (step.must_yield(member_cost(member.charge.bytes()))) {
+        next_id = member.id();
+        return false;
+      }
+      visit(member);
+    }
+    then();
+    return true;
+  });
+}
+
+void ClassicGroups::store(Entry& group, Blob ClassicMember::*assignment, coordinator::ErrorCallback stored) {
+  auto committed = [this, id = group.id(), incarnation = group.incarnation,
+                    stored = std::move(stored)](ErrorCode error) mutable {
+    if (Entry* found = entry(id, incarnation))
+      when_idle(*found, [stored = std::move(stored), error]() mutable { stored(error); });
+  };
+  auto encoder = std::make_shared<GroupRecordEncoder>(group, assignment);
+  auto write = [this, encoder, committed = std::move(committed)]() mutable {
+    const auto position = writer_.write_ahead(encoder->finish(), 1, coordinator::continue_with(std::move(committed)));
+    if (position) owner_.before_write({.offset = *position, .key = encoder->key()});
+  };
+  auto encode = [this, &group, encoder, write = std::move(write)]() mutable {
+    encoder->begin();
+    walk_members(group, [encoder](ClassicMember& member) { encoder->add(member); }, std::move(write));
+  };
+  walk_members(group, [encoder](ClassicMember& member) { encoder->measure(member); }, std::move(encode));
+}
+
 void ClassicGroups::keep_alive(ClassicGroup& group, std::string_view member_id) {
   if (!group.is(GroupState::kStable) && !group.is(GroupState::kPreparingRebalance)) return;
   if (ClassicMember* member = group.member(member_id)) start_session(*member);

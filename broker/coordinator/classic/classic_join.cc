@@ -183,12 +183,7 @@ void ClassicGroups::rejoin(Entry& group, ClassicMember& member, const Join& join
       return;
   }
   auto members = leader ? group.join_members() : decltype(group.join_members()){};
-  JoinGroupResponse response;
-  response.member_id = member.id();
-  response.generation_id = group.generation();
-  response.protocol_type = group.protocol_type();
-  response.protocol_name = group.protocol_name();
-  if (group.leader()) response.leader = *group.leader();
+  JoinGroupResponse response = group.join_response(member);
   response.members = members;
   join.waiter.answer(response);
 }
@@ -222,7 +217,7 @@ void ClassicGroups::update_member(Entry& group, ClassicMember& member, const Joi
 
 void ClassicGroups::replace_static_member(Entry& group, const Join& join, ClassicMember& old,
                                           std::string new_id) {
-  auto write = std::make_unique<StaticReplacementWrite>(*this, group, old, join.context.version);
+  auto write = std::make_unique<StaticReplacementWrite>(group, old, join.context.version);
   ClassicMember& member = group.replace_static(old, std::move(new_id));
   write->new_member_id = member.id();
   start_session(member);
@@ -235,10 +230,9 @@ void ClassicGroups::replace_static_member(Entry& group, const Join& join, Classi
         return;
       }
       // The assignment stands: the change is stored, and no other member notices.
-      records_.clear();
-      add_group_metadata(records_, group);
-      writer_.write(records_, coordinator::Replay::kNo, write.release());
-      records_.clear();
+      store(group, &ClassicMember::assignment, [this, &group, write = std::move(write)](ErrorCode error) {
+        static_member_stored(group, *write, error);
+      });
       return;
     case GroupState::kCompletingRebalance:
       // The leader may be assigning to the old id already.
@@ -252,10 +246,7 @@ void ClassicGroups::replace_static_member(Entry& group, const Join& join, Classi
   }
 }
 
-void ClassicGroups::static_member_stored(const StaticReplacementWrite& write, ErrorCode error) {
-  Entry* found = entry(write.group_id, write.incarnation);
-  if (found == nullptr) return;
-  ClassicGroup& group = *found;
+void ClassicGroups::static_member_stored(Entry& group, const StaticReplacementWrite& write, ErrorCode error) {
   ClassicMember* member = group.member(write.new_member_id);
   // A rebalance that began meanwhile answers the join.
   if (member == nullptr || !member->awaiting_join() || !group.is(GroupState::kStable)) return;

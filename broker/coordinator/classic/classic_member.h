@@ -108,6 +108,10 @@ struct ClassicMember {
   bool supports(std::string_view protocol) const;
   // Metadata under a protocol it supports; empty for another.
   Bytes metadata(std::string_view protocol) const;
+  // Returns its entry in the leader's JoinGroup response.
+  proto::JoinGroupResponse::JoinGroupResponseMember join_entry(std::string_view protocol) const {
+    return {.member_id = id(), .group_instance_id = instance_id, .metadata = metadata(protocol)};
+  }
   // Same protocols, in the same order, with the same metadata.
   bool matches(std::span<const proto::JoinGroupRequest::JoinGroupRequestProtocol> other) const;
 
@@ -120,6 +124,7 @@ struct ClassicMember {
   std::string protocol_type;
   std::vector<MemberProtocol> protocols;  // in the member's order of preference
   Blob assignment;
+  Blob proposed_assignment;  // It replaces `assignment` when the leader's SyncGroup is stored.
   bool is_new = false;
   bool owes_sync = false;  // kept by its group
   JoinWaiter* join_waiter = nullptr;

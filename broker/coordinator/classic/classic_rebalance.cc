@@ -1,8 +1,11 @@
 // Rebalancing: waiting for the members to join, the next generation, and the timeouts.
 #include <algorithm>
+#include <memory>
+#include <utility>
 #include <vector>
 
 #include "broker/coordinator/classic/classic_groups.h"
+#include "broker/coordinator/classic/embedded_protocol.h"
 #include "reactor/base/check.h"
 
 namespace pelton::broker::group {
@@ -12,11 +15,17 @@ using proto::JoinGroupResponse;
 
 namespace {
 
-void remove_timed_out(ClassicGroup& group, const std::string& member_id, std::string_view reason) {
-  const ClassicMember& member = *group.member(member_id);
-  log_member_timed_out(group.id(), {reason, member_id, member.client_id, member.client_host});
-  group.remove(member_id);
+void remove_timed_out(ClassicGroup& group, const ClassicMember& member, std::string_view reason) {
+  log_member_timed_out(group.id(), {reason, member.id(), member.client_id, member.client_host});
+  group.remove(member.id());
 }
+
+// It is collected from the members before their group starts a generation.
+struct GenerationDraft {
+  std::optional<std::string> protocol;
+  TopicCollector topics;
+  std::vector<JoinGroupResponse::JoinGroupResponseMember> members;
+};
 
 }  // namespace
 
@@ -34,18 +43,19 @@ void ClassicGroups::log_completion(const Entry& group) {
                           environment_.now_ns() - group.rebalance_began_ns);
 }
 
-void ClassicGroups::prepare_rebalance(Entry& group, const RebalanceCause& cause) {
+void ClassicGroups::prepare_rebalance(Entry& group, const RebalanceCause& cause, ErrorCode sync_error) {
   log_rebalance_started({group.id(), "classic", group.generation()}, cause);
-  if (!group.is(GroupState::kCompletingRebalance)) group.rebalance_began_ns = environment_.now_ns();
-  if (group.is(GroupState::kCompletingRebalance)) {
-    for (const auto& [id, member] : group.members()) member->set_assignment({});
-    propagate_assignment(group, ErrorCode::kRebalanceInProgress);
-  }
-  group.forgive_syncs();
+  const bool interrupts = group.is(GroupState::kCompletingRebalance);
+  if (!interrupts) group.rebalance_began_ns = environment_.now_ns();
   environment_.timers().cancel(group.sync_timer);
-
   group.initial = group.is(GroupState::kEmpty);
   group.transition_to(GroupState::kPreparingRebalance, now_ms());
+  if (!interrupts) return await_joins(group);
+  auto reject = [this, &group, sync_error](ClassicMember& member) { settle_assignment(group, member, sync_error); };
+  walk_members(group, reject, [this, &group] { await_joins(group); });
+}
+
+void ClassicGroups::await_joins(Entry& group) {
   if (group.initial) {
     group.delay_ms = config_.initial_rebalance_delay_ms;
     group.remaining_ms = std::max(group.rebalance_timeout_ms() - group.delay_ms, 0);
@@ -62,13 +72,14 @@ void ClassicGroups::maybe_complete_join(Entry& group) {
   if (!group.is(GroupState::kPreparingRebalance) || waits_for_more) return;
   if (group.all_joined()) {
     complete_join(group);
-  } else if (group.awaiting_join() > 0 && !group.join_timer.active()) {
-    // The first to come back after nobody did.
+  } else if (group.awaiting_join() > 0 && std::exchange(group.join_timer_paused, false)) {
     start_timer(group.join_timer, group.rebalance_timeout_ms());
   }
 }
 
+// Earlier requests may have run since a timer has fired, so each timeout checks that it still applies.
 void ClassicGroups::join_due(Entry& group) {
+  if (!group.is(GroupState::kPreparingRebalance) || group.join_timer.active()) return;
   if (!group.initial || !group.new_member_added || group.remaining_ms == 0) {
     complete_join(group);
     return;
@@ -84,84 +95,80 @@ void ClassicGroups::complete_join(Entry& group) {
   CHECK(group.is(GroupState::kPreparingRebalance));
   environment_.timers().cancel(group.join_timer);
   group.initial = false;
+  if (group.awaiting_join() == group.members().size()) return start_generation(group);
+  auto remove_absent = [&group](ClassicMember& member) {
+    if (!member.awaiting_join() && !member.is_static()) remove_timed_out(group, member, "rebalance_timeout");
+  };
+  walk_members(group, remove_absent, [this, &group] { start_generation(group); });
+}
 
-  std::vector<std::string> missing;
-  size_t absent = group.members().size() - group.awaiting_join();
-  for (auto at = group.members().begin(); absent > 0; ++at) {
-    if (at->second->awaiting_join()) continue;
-    --absent;
-    if (!at->second->is_static()) missing.push_back(at->first);
-  }
-  for (const std::string& id : missing) remove_timed_out(group, id, "rebalance_timeout");
+void ClassicGroups::start_generation(Entry& group) {
+  // Only static members, none of them back: their sessions decide, or the first one that comes back.
+  // (Kafka looks again after each rebalance timeout, which a client may have set to zero.)
+  group.join_timer_paused = !group.elect_joined_leader() && !group.members().empty();
+  if (group.join_timer_paused) return;
 
-  if (!group.elect_joined_leader() && !group.members().empty()) {
-    // Only static members, none of them back: their sessions decide, or the first one that comes back.
-    // (Kafka looks again after each rebalance timeout, which a client may have set to zero.)
-    return;
-  }
-  group.next_generation(now_ms());
-  if (group.is(GroupState::kEmpty)) {
+  auto draft = std::make_unique<GenerationDraft>();
+  if (!group.members().empty()) draft->protocol = group.select_protocol();
+  draft->members.reserve(group.members().size());
+  auto add = [&next = *draft, has_topics = group.uses_consumer_protocol()](ClassicMember& member) {
+    next.members.push_back(member.join_entry(*next.protocol));
+    if (has_topics) next.topics.add(next.members.back().metadata);
+  };
+  walk_members(group, add, [this, &group, draft = std::move(draft)] {
+    group.next_generation(std::move(draft->protocol), draft->topics.take(), now_ms());
+    if (!group.is(GroupState::kEmpty)) return answer_joins(group, draft->members);
     log_completion(group);
     records_.clear();
     add_group_metadata(records_, group);
     writer_.write(records_, coordinator::Replay::kNo, nullptr);
     records_.clear();
-    return;
-  }
-  answer_joins(group);
+  });
 }
 
-void ClassicGroups::answer_joins(Entry& group) {
-  auto members = group.join_members();
-  const ClassicMember* leader = group.member(group.leader().value());
-  int32_t rebalance_timeout_ms = 0;
-  for (const auto& [id, member] : group.members()) {
-    JoinGroupResponse response;
-    response.member_id = id;
-    response.generation_id = group.generation();
-    response.protocol_type = group.protocol_type();
-    response.protocol_name = group.protocol_name();
-    response.leader = group.leader().value();
-    if (member.get() == leader) response.members = members;
-    group.answer_join(*member, response);
-    start_session(*member);
-    member->is_new = false;
-    group.set_owes_sync(*member, true);
-    rebalance_timeout_ms = std::max(rebalance_timeout_ms, member->rebalance_timeout_ms);
-  }
-  group.sync_generation = group.generation();
-  start_timer(group.sync_timer, rebalance_timeout_ms);
+// The leader goes first, so that it computes the assignment while the other responses are sent.
+void ClassicGroups::answer_joins(Entry& group, std::span<JoinGroupResponse::JoinGroupResponseMember> members) {
+  ClassicMember& leader = *group.member(group.leader().value());
+  JoinGroupResponse response = group.join_response(leader);
+  response.members = members;
+  group.answer_join(leader, response);
+  auto respond = [this, &group](ClassicMember& member) {
+    group.answer_join(member, group.join_response(member));
+    start_session(member);
+    member.is_new = false;
+    group.set_owes_sync(member, true);
+  };
+  walk_members(group, respond, [this, &group] { start_timer(group.sync_timer, group.rebalance_timeout_ms()); });
 }
 
 void ClassicGroups::sync_due(Entry& group) {
-  if (group.sync_generation != group.generation()) return;
   bool after_join = group.is(GroupState::kCompletingRebalance) || group.is(GroupState::kStable);
-  if (!after_join || group.owing_sync() == 0) return;
-  std::vector<std::string> missing;
-  for (const auto& [id, member] : group.members()) {
-    if (member->owes_sync) missing.push_back(id);
-  }
-  for (const std::string& id : missing) remove_timed_out(group, id, "sync_timeout");
-  prepare_rebalance(group, {.reason = "sync_timeout"});
+  if (!after_join || group.owing_sync() == 0 || group.sync_timer.active()) return;
+  auto remove_absent = [&group](ClassicMember& member) {
+    if (member.owes_sync) remove_timed_out(group, member, "sync_timeout");
+  };
+  walk_members(group, remove_absent, [this, &group] { prepare_rebalance(group, {.reason = "sync_timeout"}); });
 }
 
 void ClassicGroups::session_expired(std::string group_id, std::string member_id) {
-  Entry* found = entry(group_id);
-  if (found == nullptr) return;
-  ClassicGroup& group = *found;
+  Entry* group = entry(group_id);
+  if (group != nullptr) when_idle(*group, [this, group, id = std::move(member_id)] { session_due(*group, id); });
+}
+
+void ClassicGroups::session_due(Entry& group, const std::string& member_id) {
   if (group.is_pending(member_id)) {
     group.remove(member_id);
     if (group.is(GroupState::kPreparingRebalance) && group.all_joined()) {
-      complete_join(*found);
+      complete_join(group);
     } else if (group.was_never_joined() && group.pending_count() == 0) {
       owner_.group_unused(group);
     }
     return;
   }
   ClassicMember* member = group.member(member_id);
-  if (member == nullptr || member->heartbeat_satisfied()) return;
-  remove_timed_out(group, member_id, "session_timeout");
-  member_gone(*found, {.reason = "session_timeout", .member_id = member_id});
+  if (member == nullptr || member->heartbeat_satisfied() || member->session.active()) return;
+  remove_timed_out(group, *member, "session_timeout");
+  member_gone(group, {.reason = "session_timeout", .member_id = member_id});
 }
 
 void ClassicGroups::member_gone(Entry& group, const RebalanceCause& cause) {

@@ -1,5 +1,7 @@
 // SyncGroup, Heartbeat and LeaveGroup.
 #include <algorithm>
+#include <memory>
+#include <span>
 #include <utility>
 
 #include "broker/coordinator/classic/classic_groups.h"
@@ -9,27 +11,6 @@ namespace pelton::broker::group {
 using proto::ErrorCode;
 using proto::SyncGroupRequest;
 using proto::SyncGroupResponse;
-
-// The record that stores the leader's assignment; members get theirs when it is committed. Owned by
-// itself from the write until done().
-class ClassicGroups::AssignmentWrite final : public coordinator::Continuation {
- public:
-  AssignmentWrite(ClassicGroups& its_groups, const Entry& group)
-      : groups(its_groups),
-        group_id(group.id()),
-        incarnation(group.incarnation),
-        generation(group.generation()) {}
-  void done(ErrorCode error) override {
-    groups.assignment_stored(*this, error);
-    delete this;
-  }
-
-  ClassicGroups& groups;
-  const std::string group_id;
-  const uint64_t incarnation;
-  const int32_t generation;
-  Assignments assignments;
-};
 
 namespace {
 
@@ -46,16 +27,18 @@ SyncGroupResponse assignment_of(const ClassicGroup& group, const ClassicMember& 
   return response;
 }
 
+struct AssignmentBytes {
+  size_t before = 0;
+  size_t after = 0;
+};
+
 // Members that were admitted must be able to rebalance, so assignments may exceed the limit by 1/4, and small ones are
 // always stored.
-bool admits_assignments(MemoryGauge& memory, const ClassicGroup& group, const Assignments& assignments) {
+bool admits_assignments(MemoryGauge& memory, const ClassicGroup& group, AssignmentBytes bytes) {
   constexpr size_t kSmallAssignmentBytes = 512;
-  size_t before = 0, after = 0;
-  for (const auto& [id, assignment] : assignments) after += assignment.size();
-  if (after <= group.members().size() * kSmallAssignmentBytes) return true;
-  for (const auto& [id, member] : group.members()) before += member->assignment.size();
-  if (after <= before) return true;
-  return (memory.used() + after - before) / 5 * 4 <= memory.limit() || memory.admits(after - before);
+  if (bytes.after <= std::max(group.members().size() * kSmallAssignmentBytes, bytes.before)) return true;
+  const size_t growth = bytes.after - bytes.before;
+  return (memory.used() + growth) / 5 * 4 <= memory.limit() || memory.admits(growth);
 }
 
 }  // namespace
@@ -119,53 +102,49 @@ void ClassicGroups::sync_completing(Entry& group, const SyncGroupRequest& reques
   if (!group.is_leader(member.id()) || group.assigned_generation == group.generation()) return;
 
   group.assigned_generation = group.generation();
-  auto write = std::make_unique<AssignmentWrite>(*this, group);
-  write->assignments.reserve(group.members().size());
-  for (const auto& assignment : request.assignments) {
-    if (group.member(assignment.member_id) == nullptr) continue;
-    write->assignments.insert_or_assign(std::string(assignment.member_id),
-                                        to_blob(assignment.assignment));
-  }
-  if (!admits_assignments(memory_, group, write->assignments)) {
-    return assignment_stored(*write, ErrorCode::kCoordinatorNotAvailable);
-  }
-  records_.clear();
-  add_group_metadata(records_, group, write->assignments);
-  writer_.write(records_, coordinator::Replay::kNo, write.release());
-  records_.clear();
+  run_task(group, [this, &group, rest = request.assignments](WorkStep& step) mutable {
+    for (; !rest.empty(); rest = rest.subspan(1)) {
+      const auto& next = rest.front();
+      if (step.must_yield(member_cost(next.assignment.size()))) return false;
+      if (ClassicMember* named = group.member(next.member_id)) named->proposed_assignment = to_blob(next.assignment);
+    }
+    store_assignment(group);
+    return true;
+  });
 }
 
-void ClassicGroups::assignment_stored(AssignmentWrite& write, ErrorCode error) {
-  Entry* found = entry(write.group_id, write.incarnation);
-  if (found == nullptr) return;
-  ClassicGroup& group = *found;
-  // A member that joined or left meanwhile began another rebalance.
-  if (!group.is(GroupState::kCompletingRebalance) || group.generation() != write.generation) return;
-  if (error != ErrorCode::kNone) {
-    found->assigned_generation = -1;
-    for (const auto& [id, member] : group.members()) member->set_assignment({});
-    propagate_assignment(group, error);
-    prepare_or_complete(*found, {.reason = "assignment_not_stored"});
-    return;
-  }
-  for (const auto& [id, member] : group.members()) {
-    auto assigned = write.assignments.find(id);
-    member->set_assignment(assigned == write.assignments.end() ? Blob{}
-                                                               : std::move(assigned->second));
-  }
-  propagate_assignment(group, ErrorCode::kNone);
+void ClassicGroups::store_assignment(Entry& group) {
+  auto bytes = std::make_unique<AssignmentBytes>();
+  auto count = [&sum = *bytes](ClassicMember& member) {
+    sum.before += member.assignment.size();
+    sum.after += member.proposed_assignment.size();
+  };
+  walk_members(group, count, [this, &group, bytes = std::move(bytes)] {
+    if (!admits_assignments(memory_, group, *bytes))
+      return assignment_stored(group, ErrorCode::kCoordinatorNotAvailable);
+    store(group, &ClassicMember::proposed_assignment, [this, &group, generation = group.generation()](ErrorCode error) {
+      // A member that joined or left meanwhile began another rebalance.
+      if (group.is(GroupState::kCompletingRebalance) && group.generation() == generation)
+        assignment_stored(group, error);
+    });
+  });
+}
+
+void ClassicGroups::assignment_stored(Entry& group, ErrorCode error) {
+  if (error != ErrorCode::kNone) return prepare_rebalance(group, {.reason = "assignment_not_stored"}, error);
   group.transition_to(GroupState::kStable, now_ms());
-  log_completion(*found);
+  auto assign = [this, &group](ClassicMember& member) { settle_assignment(group, member, ErrorCode::kNone); };
+  walk_members(group, assign, [this, &group] { log_completion(group); });
 }
 
-void ClassicGroups::propagate_assignment(ClassicGroup& group, ErrorCode error) {
-  for (const auto& [id, member] : group.members()) {
-    SyncGroupResponse response;
-    if (error == ErrorCode::kNone) response = assignment_of(group, *member);
-    response.error_code = proto::wire(error);
-    // Sessions that ran out while the group waited were passed over: they begin again.
-    if (group.answer_sync(*member, response)) start_session(*member);
-  }
+void ClassicGroups::settle_assignment(ClassicGroup& group, ClassicMember& member, ErrorCode error) {
+  Blob proposed = std::exchange(member.proposed_assignment, Blob{});
+  member.set_assignment(error == ErrorCode::kNone ? std::move(proposed) : Blob{});
+  SyncGroupResponse response;
+  if (error == ErrorCode::kNone) response = assignment_of(group, member);
+  response.error_code = proto::wire(error);
+  // Sessions that ran out while the group waited were passed over: they begin again.
+  if (group.answer_sync(member, response)) start_session(member);
 }
 
 void ClassicGroups::sync_received(Entry& group, ClassicMember& member) {
@@ -186,23 +165,29 @@ ErrorCode ClassicGroups::heartbeat(ClassicGroup& group, const proto::HeartbeatRe
 ErrorCode ClassicGroups::leave(std::string_view group_id,
                                std::span<const proto::LeaveGroupRequest::MemberIdentity> members,
                                std::span<proto::LeaveGroupResponse::MemberResponse> answers) {
-  Entry* found = entry(group_id);
-  const proto::LeaveGroupRequest::MemberIdentity* first_left = nullptr;
   for (size_t i = 0; i < members.size(); ++i) {
-    ErrorCode error =
-        found == nullptr ? ErrorCode::kUnknownMemberId : leave_one(*found, members[i]);
-    if (error == ErrorCode::kNone && first_left == nullptr) first_left = &members[i];
     answers[i].member_id = members[i].member_id;
     answers[i].group_instance_id = members[i].group_instance_id;
-    answers[i].error_code = proto::wire(error);
+    answers[i].error_code = proto::wire(ErrorCode::kUnknownMemberId);
   }
-  if (first_left == nullptr) return ErrorCode::kNone;
-  const ClassicGroup& group = *found;
-  if (group.is(GroupState::kStable) || group.is(GroupState::kCompletingRebalance)) {
-    prepare_or_complete(*found, leave_cause(*first_left));
-  } else {
-    maybe_complete_join(*found);
-  }
+  Entry* found = entry(group_id);
+  if (found == nullptr) return ErrorCode::kNone;
+  run_task(*found, [this, &group = *found, members, answers, next = size_t{0},
+                    cause = std::optional<RebalanceCause>()](WorkStep& step) mutable {
+    for (; next < members.size(); ++next) {
+      if (step.must_yield(member_cost(members[next].member_id.size()))) return false;
+      const ErrorCode error = leave_one(group, members[next]);
+      if (error == ErrorCode::kNone && !cause) cause = leave_cause(members[next]);
+      answers[next].error_code = proto::wire(error);
+    }
+    if (!cause) return true;
+    if (group.is(GroupState::kStable) || group.is(GroupState::kCompletingRebalance)) {
+      prepare_rebalance(group, *cause);
+    } else {
+      maybe_complete_join(group);
+    }
+    return true;
+  });
   return ErrorCode::kNone;
 }
 

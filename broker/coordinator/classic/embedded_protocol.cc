@@ -49,25 +49,18 @@ assignor::Assignment existing_partitions(std::span<TopicPartitions> listed, cons
 
 }  // namespace
 
-std::optional<std::set<std::string, std::less<>>> all_subscribed_topics(std::span<const Bytes> metadata) {
-  std::set<std::string, std::less<>> topics;
-  std::vector<std::string_view> previous;
-  proto::Arena arena(0);
-  Bytes decoded;  // These are the bytes that the last decoding has read.
-  for (Bytes bytes : metadata) {
-    // The members of a group mostly differ only in the fields of later versions, or in their user data.
-    if (!decoded.empty() && as_text(bytes).starts_with(as_text(decoded))) continue;
-    arena.reset(proto::Arena::limit_for(bytes.size()));
-    proto::ConsumerProtocolSubscription subscription;
-    if (!decode_embedded(subscription, bytes, arena, 0)) return std::nullopt;
-    decoded = bytes.first(sizeof(int16_t) + subscription.size(0));
-    if (std::ranges::equal(subscription.topics, previous)) continue;
-    previous.assign(subscription.topics.begin(), subscription.topics.end());
-    for (std::string_view topic : previous) {
-      if (!topics.contains(topic)) topics.emplace(topic);
-    }
+void TopicCollector::add(Bytes metadata) {
+  // The members of a group mostly differ only in the fields of later versions, or in their user data.
+  if (!topics_ || (!decoded_.empty() && as_text(metadata).starts_with(as_text(decoded_)))) return;
+  arena_.reset(proto::Arena::limit_for(metadata.size()));
+  proto::ConsumerProtocolSubscription subscription;
+  if (!decode_embedded(subscription, metadata, arena_, 0)) return topics_.reset();
+  decoded_ = metadata.first(sizeof(int16_t) + subscription.size(0));
+  if (std::ranges::equal(subscription.topics, previous_)) return;
+  previous_.assign(subscription.topics.begin(), subscription.topics.end());
+  for (std::string_view topic : previous_) {
+    if (!topics_->contains(topic)) topics_->emplace(topic);
   }
-  return topics;
 }
 
 std::optional<EmbeddedSubscription> read_subscription(Bytes metadata, const CatalogSnapshot& catalog) {

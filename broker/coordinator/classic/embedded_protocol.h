@@ -6,19 +6,32 @@
 #include <functional>
 #include <optional>
 #include <set>
-#include <span>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "broker/coordinator/assignor/assignor.h"
 #include "broker/core/metadata/snapshot.h"
+#include "proto/wire/arena.h"
 #include "reactor/base/bytes.h"
 
 namespace pelton::broker::group {
 
-// Returns the topics of all members, or no value if the metadata of a member does not start with a subscription.
-std::optional<std::set<std::string, std::less<>>> all_subscribed_topics(std::span<const Bytes> metadata);
+// Collects the topics of a group's members.
+class TopicCollector {
+ public:
+  // The bytes must stay valid until the last call.
+  void add(Bytes metadata);
+  // Returns no value if the metadata of a member does not start with a subscription.
+  std::optional<std::set<std::string, std::less<>>> take() { return std::move(topics_); }
+
+ private:
+  std::optional<std::set<std::string, std::less<>>> topics_{std::in_place};
+  std::vector<std::string_view> previous_;
+  proto::Arena arena_{0};
+  Bytes decoded_;  // These are the bytes that the last decoding has read.
+};
 
 struct EmbeddedSubscription {
   std::vector<std::string> topics;  // These are sorted and unique.

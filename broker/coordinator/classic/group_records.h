@@ -2,10 +2,8 @@
 #pragma once
 
 #include <cstdint>
-#include <string>
 #include <string_view>
-
-#include <boost/unordered/unordered_flat_map.hpp>
+#include <vector>
 
 #include "broker/coordinator/classic/classic_group.h"
 #include "broker/coordinator/runtime/record_buffer.h"
@@ -14,14 +12,28 @@ namespace pelton::broker::group {
 
 using coordinator::RecordBuffer;
 
-// Member id -> assignment.
-using Assignments = boost::unordered_flat_map<std::string, Blob>;
+// Encodes a group's record member by member, as a batch for RecordWriter::write_ahead(). Call measure() for all
+// members, then begin(), add() for all members, and finish(). The group must not change meanwhile.
+class GroupRecordEncoder {
+ public:
+  GroupRecordEncoder(const ClassicGroup& group, Blob ClassicMember::*assignment);
+
+  void measure(const ClassicMember& member);
+  void begin();
+  void add(const ClassicMember& member);
+  std::vector<uint8_t> finish();
+  Bytes key() const { return head_.key(0); }
+
+ private:
+  const ClassicGroup& group_;
+  Blob ClassicMember::*assignment_;
+  RecordBuffer head_;  // It is the record without members.
+  size_t member_bytes_ = 0;
+  std::vector<uint8_t> batch_;
+};
 
 // A group as it is, with the assignment each member has.
 void add_group_metadata(RecordBuffer& records, const ClassicGroup& group);
-// The same with these assignments; a member without one gets an empty one.
-void add_group_metadata(RecordBuffer& records, const ClassicGroup& group,
-                        const Assignments& assignments);
 // A group that was just created.
 void add_new_group(RecordBuffer& records, const ClassicGroup& group);
 void add_group_tombstone(RecordBuffer& records, std::string_view group_id);

@@ -1,7 +1,7 @@
 // StaticReplacementWrite: the record that stores a static member's new id while its group is
 // stable; the join is answered when it is committed, and taken back when it cannot be stored.
 //
-// Owned by itself from the write until done().
+// The callback of the write owns it.
 #pragma once
 
 #include <string>
@@ -11,17 +11,13 @@
 
 namespace pelton::broker::group {
 
-class ClassicGroups::StaticReplacementWrite final : public coordinator::Continuation {
+class ClassicGroups::StaticReplacementWrite {
  public:
   static constexpr int16_t kSkipAssignmentFrom = 9;
 
   // Before `old` is replaced.
-  StaticReplacementWrite(ClassicGroups& its_groups, const Entry& group, const ClassicMember& old,
-                         int16_t its_version)
-      : groups(its_groups),
-        group_id(group.id()),
-        incarnation(group.incarnation),
-        version(its_version),
+  StaticReplacementWrite(const Entry& group, const ClassicMember& old, int16_t its_version)
+      : version(its_version),
         old_leader(group.leader().value_or("")),
         old_member_id(old.id()),
         old_rebalance_timeout_ms(old.rebalance_timeout_ms),
@@ -32,15 +28,8 @@ class ClassicGroups::StaticReplacementWrite final : public coordinator::Continua
     }
   }
 
-  void done(proto::ErrorCode error) override {
-    groups.static_member_stored(*this, error);
-    delete this;
-  }
   ClassicGroup::JoinProtocols old_protocol_views() const { return views_; }
 
-  ClassicGroups& groups;
-  const std::string group_id;
-  const uint64_t incarnation;
   const int16_t version;
   const std::string old_leader;
   const std::string old_member_id;

@@ -113,7 +113,7 @@ class GroupCoordinator final : public coordinator::StateMachine, public GroupOwn
   void join(const JoinContext& context, const proto::JoinGroupRequest& request, JoinWaiter& waiter);
   void sync(const proto::SyncGroupRequest& request, SyncWaiter& waiter);
   proto::ErrorCode heartbeat(const proto::HeartbeatRequest& request);
-  // Fills one response for each member, or returns an error. The caller then waits for the group's records.
+  // Fills one response for each member, or returns an error. The caller then waits for the group's task and records.
   proto::ErrorCode leave(std::string_view group_id, std::span<const proto::LeaveGroupRequest::MemberIdentity> members,
                          std::span<proto::LeaveGroupResponse::MemberResponse> responses);
 

@@ -4,6 +4,7 @@
 namespace pelton::broker::group {
 
 void GroupCoordinator::join(const JoinContext& context, const proto::JoinGroupRequest& request, JoinWaiter& waiter) {
+  tasks().finish(request.group_id);
   // Only a classic group that exists can be joined without a record.
   if (proto::ErrorCode error = writer_.write_error();
       error != proto::ErrorCode::kNone && groups_.find(request.group_id) == nullptr) {
@@ -31,11 +32,13 @@ void GroupCoordinator::join(const JoinContext& context, const proto::JoinGroupRe
 }
 
 void GroupCoordinator::sync(const proto::SyncGroupRequest& request, SyncWaiter& waiter) {
+  tasks().finish(request.group_id);
   consumer_group::Group* group = consumer_groups_.find(request.group_id);
   return group != nullptr ? adapter_.sync(*group, request, waiter) : groups_.sync(request, waiter);
 }
 
 proto::ErrorCode GroupCoordinator::heartbeat(const proto::HeartbeatRequest& request) {
+  tasks().finish(request.group_id);
   Group* group = all_groups_.find(request.group_id);
   if (auto* classic = group_cast<ClassicGroup>(group)) return groups_.heartbeat(*classic, request);
   if (auto* consumer = group_cast<consumer_group::Group>(group)) return adapter_.heartbeat(*consumer, request);
@@ -45,6 +48,7 @@ proto::ErrorCode GroupCoordinator::heartbeat(const proto::HeartbeatRequest& requ
 proto::ErrorCode GroupCoordinator::leave(std::string_view group_id,
                                          std::span<const proto::LeaveGroupRequest::MemberIdentity> members,
                                          std::span<proto::LeaveGroupResponse::MemberResponse> responses) {
+  tasks().finish(group_id);
   consumer_group::Group* group = consumer_groups_.find(group_id);
   if (group == nullptr) return groups_.leave(group_id, members, responses);
   proto::ErrorCode error = writer_.write_error();

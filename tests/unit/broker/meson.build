@@ -15,6 +15,7 @@ unit_programs += {
     'fetch/intended_waits_test.cc',
     'fetch/waiting_fetches_test.cc',
     'group/classic_join_test.cc',
+    'group/classic_steps_test.cc',
     'group/classic_sync_test.cc',
     'group/group_deletion_test.cc',
     'group/group_memory_test.cc',

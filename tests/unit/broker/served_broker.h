@@ -107,6 +107,12 @@ class ServedBroker {
   void send_bytes(Bytes bytes) {
     ASSERT_EQ(::send(socket_, bytes.data(), bytes.size(), 0), static_cast<ssize_t>(bytes.size()));
   }
+  // Opens another connection for the next requests. Returns the socket of the previous one, which the caller closes.
+  int reconnect() {
+    const int previous = socket_;
+    connect();
+    return previous;
+  }
   void disconnect() {
     if (socket_ >= 0) ::close(socket_);
     socket_ = -1;

@@ -153,9 +153,12 @@ class ManualEnvironment final : public Environment {
   void finish_work() {
     while (budget_.has_deferred()) run_iteration();
   }
-  void advance_to(uint64_t now_ns) {
+  void fire_timers(uint64_t now_ns) {
     now_ns_ = now_ns;
     wheel_.advance(now_ns);
+  }
+  void advance_to(uint64_t now_ns) {
+    fire_timers(now_ns);
     run_iteration();
   }
 

@@ -101,6 +101,27 @@ TEST_F(GroupTest, MostVotedCommonProtocolWins) {
   for (const auto& member : leader.members) EXPECT_EQ(member.metadata.front(), 'y');
 }
 
+TEST_F(GroupTest, AMemberWhoseFirstChoiceIsNotCommonVotesForItsNextOne) {
+  Joined& a = join_dynamic({.protocols = {{"x", ""}, {"y", ""}}});
+  join_dynamic({.protocols = {{"z", ""}, {"y", ""}, {"x", ""}}});
+  Joined& c = join_dynamic({.protocols = {{"z", ""}, {"y", ""}, {"x", ""}}});
+  pass_ms(7'000);
+  EXPECT_EQ(a.protocol, "y");
+  join({.member_id = c.member_id, .protocols = {{"x", ""}, {"y", ""}}});
+  EXPECT_EQ(groups().find("g")->select_protocol(), "x");
+}
+
+TEST_F(GroupTest, TheRebalanceTimeoutIsTheLargestOfThePresentMembers) {
+  std::string a = stable_group({.rebalance_ms = 20'000});
+  std::string b = new_id();
+  join({.member_id = b, .rebalance_ms = 30'000});
+  EXPECT_EQ(groups().find("g")->rebalance_timeout_ms(), 30'000);
+  join({.member_id = b, .rebalance_ms = 25'000});
+  EXPECT_EQ(groups().find("g")->rebalance_timeout_ms(), 25'000);
+  leave(b);
+  EXPECT_EQ(groups().find("g")->rebalance_timeout_ms(), 20'000);
+}
+
 TEST_F(GroupTest, NewMemberRebalancesAStableGroup) {
   std::string a = stable_group();
   Joined& b = join_dynamic();
