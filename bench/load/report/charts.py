@@ -28,11 +28,6 @@ class Chart:
 
 
 _CPU = "cpu_s_per_gb"
-TLS_CASES = [
-    ("produce", _CPU, "Produce, 16 KiB batches"),
-    ("consume", _CPU, "Consume"),
-    ("flat-fetch-1m", _CPU, "Fetch, 1 MiB responses"),
-]
 CHARTS = {
     "performance.svg": Chart(
         "Broker CPU seconds per GB of records",
@@ -40,7 +35,6 @@ CHARTS = {
         [
             ("defaults-produce", _CPU, "Produce, own defaults"),
             ("produce", _CPU, "Produce, 16 KiB batches"),
-            ("produce-128k", _CPU, "Produce, 128 KiB batches"),
             ("produce-synced", _CPU, "Produce, synced"),
             ("consume", _CPU, "Consume"),
             ("flat-fetch-1m", _CPU, "Fetch, 1 MiB responses"),
@@ -58,17 +52,6 @@ CHARTS = {
             ("latency-synced", "consumed_p99_us", "Synced, p99"),
         ],
     ),
-    "performance-tls.svg": Chart(
-        "Broker CPU seconds per GB, plaintext and TLS",
-        "Best round",
-        TLS_CASES,
-        (
-            Series("Pelton, plaintext", "pelton"),
-            Series("Pelton, TLS", "pelton", "-tls", opacity=0.3),
-            Series("Kafka, plaintext", "kafka"),
-            Series("Kafka, TLS", "kafka", "-tls", opacity=0.3),
-        ),
-    ),
 }
 
 # The background is opaque, so a chart stays readable on a page whose theme differs from the browser's.
@@ -81,7 +64,7 @@ _STYLE = """<style>
 }
 </style>"""
 _WIDTH, _TOP, _BARS_LEFT, _LONGEST_BAR, _BAR_HEIGHT, _BAR_PITCH, _CASE_GAP = 720, 90, 200, 456, 12, 16, 12
-_AXIS_LEFT, _AXIS_LENGTH = 266, 390
+_AXIS_LEFT, _AXIS_LENGTH = 306, 350
 # A label, and for each series its figure, its lowest round and its highest round.
 _Case = tuple[str, list[tuple[float, float, float]]]
 
@@ -107,6 +90,10 @@ def svg(chart: Chart, document: Document) -> str:
         f'<rect class="back" width="{_WIDTH}" height="{y}" rx="6"/>',
     ]
     return "\n".join([*head, *parts, "</svg>\n"])
+
+
+def has_cases(chart: Chart, document: Document) -> bool:
+    return bool(_measured_cases(chart, document))
 
 
 def _measured_cases(chart: Chart, document: Document) -> list[_Case]:

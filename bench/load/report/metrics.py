@@ -3,7 +3,7 @@
 import collections
 import math
 
-from bench.load.suite.results import differ, pairs, value
+from bench.load.suite.results import differ, pairs, ratio_terms, value
 
 Metric = collections.namedtuple("Metric", "title unit better says")
 # `better` is None for a metric that describes the load.
@@ -81,6 +81,7 @@ METRICS |= {name: Metric(title, unit, better, "") for name, (title, unit, better
     "alone_p99_us": ("Latency without the work, p99", "µs", None),
     "broker_cpu_s_per_gb": ("Broker CPU", "CPU s/GB", LESS),
     "cores": ("Broker cores", "", LESS),
+    "other_cores": ("Cores of the clients, the model and kernel threads", "", None),
     "cpu_ms_per_s": ("Broker CPU", "CPU ms/s", LESS),
     "growth_mb_per_s": ("Growth of the topic", "MB/s", LESS),
     "join_s": ("Wait for the ISR", "s", LESS),
@@ -110,7 +111,7 @@ METRICS |= {name: Metric(title, unit, better, "") for name, (title, unit, better
 
 # `verdict` is LESS or MORE, or None unless the rounds show a difference.
 Ratio = collections.namedtuple("Ratio", "short text verdict")
-_SAME = "1.0×"
+_LEAST_DIFFERENCE = 1.05  # A smaller factor gets no verdict.
 
 
 def unit(metric: str) -> str:
@@ -122,6 +123,11 @@ def title(metric: str) -> str:
     return ", ".join(filter(None, (METRICS[metric].title, unit(metric))))
 
 
+def factor_text(factor: float) -> str:
+    """A ratio and the ends of its range are all rounded by this function, so rounding cannot reorder them."""
+    return f"{factor:,.{2 if factor < 10 else 0}f}"
+
+
 def ratio_range(paired: list[tuple[float, ...]]) -> str:
     """Returns the range of the ratios within the rounds, or nothing if a value is not positive."""
     if len(paired) < 2:
@@ -129,19 +135,20 @@ def ratio_range(paired: list[tuple[float, ...]]) -> str:
     if min(map(min, paired)) <= 0:
         return ""
     ratios = [first / second for first, second in paired]
-    return "–".join(f"{each:,.{2 if each < 10 else 0}f}" for each in (min(ratios), max(ratios)))
+    return "–".join(factor_text(each) for each in (min(ratios), max(ratios)))
 
 
 def ratio(summary: dict, metric: str, *sides: tuple[str, str]) -> Ratio | None:
-    """Compares two sides, each a (row, kind), as in "3.2× less (2.90–3.41)". Both must have been measured."""
-    ours, theirs = (value(summary, row, kind, metric) for row, kind in sides)
-    if ours is None or theirs is None:
+    """Compares two sides, each a (row, kind), as in "3.21× less (2.90–3.41)". Both must have been measured."""
+    if any(value(summary, *side, metric) is None for side in sides):
         return None
+    ours, theirs = ratio_terms(summary, metric, *sides)
     low, high = sorted((ours, theirs))
-    factor = _SAME if low == high else f"{high / low:.1f}×" if low > 0 and high < math.inf else ""
-    if factor == _SAME:
+    if low == high or high < low * _LEAST_DIFFERENCE:
+        same = f"{factor_text(1 if low == high else ours / theirs)}×"
         spread = ratio_range(pairs(summary, metric, *sides))
-        return Ratio(_SAME, f"{_SAME} ({spread})" if spread else _SAME, None)
+        return Ratio(same, f"{same} ({spread})" if spread else same, None)
+    factor = f"{factor_text(high / low)}×" if low > 0 and high < math.inf else ""
     word = LESS if ours < theirs else MORE
     paired = pairs(summary, metric, *(sides[::-1] if word == LESS else sides))
     verdict = word if differ(paired) and paired[0][0] > paired[0][1] else None

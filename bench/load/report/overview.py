@@ -1,13 +1,11 @@
-"""Selects the figures of the README and docs/performance.md from the published results, and renders them."""
+"""Renders the figures of docs/performance.md and docs/kafka-perf-tools.md from the published results."""
 
 from collections.abc import Iterable, Iterator
 
-from bench.load.report import charts, metrics, tables
+from bench.load.report import charts, metrics, tables, transports
 from bench.load.report.metrics import METRICS
-from bench.load.report.tables import Document, paragraph, version
-from bench.load.suite import sections
-from bench.load.suite.machine import DEFAULT_DIRTY_EXPIRY
-from bench.load.suite.results import short, value
+from bench.load.report.tables import NOT_MEASURED, Document, paragraph, version
+from bench.load.suite import machine, perf_test_rows, sections
 
 # A figure has a row, a metric and a label.
 Figure = tuple[str, str, str]
@@ -29,141 +27,112 @@ _GAINS = [
     ("replicas-produce", "cpu_s_per_gb", "CPU of three brokers to produce 1 GB (page cache)"),
     ("tiered-read", "mb_per_s", "Remote read from tiered storage"),
 ]
-_PERCENTILES = {"p50_us": "median", "p99_us": "p99"}
-# These are the rows of the README, with their labels and metrics.
-_HEADLINES = {
-    "paced-steady": ("One broker on a local disk, 20 MB/s, with fast retention", _PERCENTILES),
-    "volume-load-1000x10": ("1,000 partitions on a modelled cloud volume, 10 MB/s", _PERCENTILES),
-    "replicas-zones-single": ("Three replicas 2 ms apart, 50 records/s", _PERCENTILES),
-    "failover-kill": ("Stall after `kill -9` of the leader", {"leader_ms": "median"}),
-}
+PERCENTILES = {"p50_us": "median", "p99_us": "p99"}
+VOLUME_ROW, REPLICAS_ROW, FAILOVER_ROW = "volume-load-200x5", "replicas-zones-single", "failover-kill"
+FAILOVER_LABEL = "Stall after `kill -9` of the leader"
 CHART_FILE = "performance-defaults.svg"
-CHART = charts.Chart(
-    "p99 latency from producer to consumer, in milliseconds",
-    "Each broker's defaults",
-    [
-        ("paced-steady", "p99_us", "One broker, 20 MB/s, 8 partitions"),
-        ("paced-heavy", "p99_us", "One broker, 50 MB/s, 16 partitions"),
-        ("paced-wide", "p99_us", "One broker, 2 MB/s, 200 partitions"),
-        ("volume-load-1000x10", "p99_us", "Modelled volume, 1,000 partitions"),
-        ("replicas-zones-single", "p99_us", "Three replicas, 50 records/s"),
-        ("replicas-zones-heavy", "p99_us", "Three replicas, 10 MB/s"),
-    ],
-    logarithmic=True,
-    divisor=1000,
-)
 _BROKERS = ("pelton", "kafka")
 _HEAD = ["Measurement", "Pelton", "Apache Kafka", "Pelton to Kafka"]
-_NOT_MEASURED = "not measured"
-_UNCERTAIN = "†"
 # These metrics explain or repeat others.
 _DETAILS = {"fetch_mb_per_s", "average_ms", "ack_p50_us", "ack_p99_us", "other_max_us"}
 
 
-def has_chart(document: Document) -> bool:
-    return any(value(document["summary"], row, "kafka", metric) for row, metric, _ in CHART.cases)
+def local_row(document: Document) -> str:
+    """The results of release 0.6 have that load only with small segments."""
+    return "paced-defaults" if document["summary"].get("paced-defaults") else "paced-steady"
 
 
-def _chart(document: Document, docs: str) -> str:
-    image = f"![Latency from producer to consumer with each broker's defaults]({docs}{CHART_FILE})\n\n"
-    return image if has_chart(document) else ""
+def latency_labels(document: Document) -> dict[str, str]:
+    """Returns the measured loads at fixed rates that the pages show."""
+    labels = {
+        local_row(document): "Local disk, 20 MB/s, 8 partitions",
+        "paced-heavy": "Local disk, 50 MB/s, 16 partitions",
+        VOLUME_ROW: "Modelled volume, 5 MB/s, 200 partitions",
+        "volume-load-1000x10": "Modelled volume, 10 MB/s, 1,000 partitions",
+        REPLICAS_ROW: "Three replicas 2 ms apart, 50 records/s",
+        "replicas-zones-heavy": "Three replicas 2 ms apart, 10 MB/s",
+    }
+    return {row: label for row, label in labels.items() if document["summary"].get(row)}
 
 
-def readme(document: Document) -> str:
-    """Returns the chart, one sentence on the method, and the rows that have been measured, in milliseconds."""
-
-    def cell(row: str, kind: str, names: Iterable[str]) -> str:
-        found = {metric: value(document["summary"], row, kind, metric) for metric in names}
-        if None in found.values():
-            return _NOT_MEASURED
-        return " / ".join(
-            short(figure / (1000 if metric.endswith("_us") else 1)) + (mark(row, metric) if kind == "pelton" else "")
-            for metric, figure in found.items()
-        )
-
-    def mark(row: str, metric: str) -> str:
-        compared = metrics.ratio(document["summary"], metric, (row, "pelton"), (row, "kafka"))
-        return _UNCERTAIN if compared and compared.verdict is None else ""
-
-    rows = [
-        [f"{label}{': median / p99' if len(names) > 1 else ''}", *(cell(row, kind, names) for kind in _BROKERS)]
-        for row, (label, names) in _HEADLINES.items()
-        if document["summary"].get(row)
+def chart(document: Document) -> charts.Chart:
+    """The chart has no room for marks, so it omits the loads in which the machine limits a broker."""
+    cases = [
+        (row, "p99_us", label)
+        for row, label in latency_labels(document).items()
+        if not tables.is_short_of_cores(document, row)
     ]
-    method = (
-        "Latency runs from producer to consumer on one machine, and Pelton syncs before it acknowledges while Apache "
-        "Kafka does not, as is their default ([ranges and machines](docs/performance.md))."
-    )
-    table = _table(["Milliseconds", *_HEAD[1:3]], rows)
-    doubt = f"{_UNCERTAIN} The rounds show no certain difference." if _UNCERTAIN in table else ""
-    notes = paragraph(f"{doubt} {_host_tuning(document, 'docs/')}".strip())
-    after = "".join(f"\n{text}\n" for text in (notes, _slow_disk(document)) if text)
-    return f"{_chart(document, 'docs/')}{paragraph(method)}\n\n{table}{after}"
+    title = "p99 latency from producer to consumer, in milliseconds"
+    return charts.Chart(title, "Only Pelton syncs", cases, logarithmic=True, divisor=1000)
 
 
-def _slow_disk(document: Document) -> str:
-    row, metric = "paced-iops", "p50_us"
-    if not _is_behind(document, row, metric):
+def chart_link(document: Document, docs: str) -> str:
+    image = f"![Latency from producer to consumer with each broker's default durability]({docs}{CHART_FILE})\n\n"
+    return image if charts.has_cases(chart(document), document) else ""
+
+
+def tuning(document: Document) -> str:
+    """Names the kernel settings of results from before a publication needed the defaults."""
+    found = {machine.sysctls(machine.tuning(source["machine"])) for source in tables.sources(document).values()}
+    if not (tuned := sorted(found - {""})):
         return ""
-    ours, theirs = (short(value(document["summary"], row, kind, metric) / 1000) for kind in _BROKERS)
-    return paragraph(
-        "With few partitions on a slow disk, [Apache Kafka is ahead](docs/performance.md#where-pelton-is-behind) in "
-        f"the median: {theirs} ms against Pelton's {ours} ms."
-    )
-
-
-def _host_tuning(document: Document, docs: str) -> str:
-    found = {source["machine"].get("dirty_expire_centisecs") for source in tables.sources(document).values()}
-    if not (tuned := sorted(found - {None, DEFAULT_DIRTY_EXPIRY})):
-        return ""
-    return (
-        f"{'All' if len(found) == 1 else 'Some'} runs had `vm.dirty_expire_centisecs={' or '.join(tuned)}`. "
-        f"[Cloud volumes]({docs}low-latency.md#cloud-volumes) explains that setting."
-    )
+    return f"{'Some' if '' in found else 'All'} runs had `{'` or `'.join(tuned)}`."
 
 
 def page_sections(document: Document) -> dict[str, str]:
     """Returns the generated sections of docs/performance.md by name."""
-    headlines = [
-        (row, metric, f"{label}: {rank}")
-        for row, (label, names) in _HEADLINES.items()
-        for metric, rank in names.items()
-        if document["summary"].get(row)
-    ]
     return {
-        "source": paragraph(f"{_source(document)} {_host_tuning(document, '')}".strip()) + "\n",
-        "defaults": _chart(document, "") + _figures(document, headlines),
+        "source": _source(document),
+        "defaults": chart_link(document, "") + tables.figures_text(_HEAD, list(_latency_rows(document))),
         "gains": _figures(document, [*REQUIRED, *_GAINS]),
-        "transports": _transports(document),
+        "transports": transports.published(document),
         "kernel-tls": _kernel_tls(document),
-        "behind": _figures(document, _behind(document)),
+        "behind": _figures(document, behind(document)),
         "method": _method(document),
     }
 
 
+def perf_tests(document: Document) -> str:
+    """Returns the generated section of docs/kafka-perf-tools.md."""
+    cases = [case for case in perf_test_rows.CASES if document["summary"].get(case.name)]
+    table = _figures(document, [(case.name, "mb_per_s", case.label) for case in cases])
+    return f"{table}\n{_source(document)}" if cases else table
+
+
 def _source(document: Document) -> str:
-    machine = document["machine"]
-    return (
-        f"These figures are from Pelton {version(document)}, against Apache Kafka {machine['apache_kafka']}, with "
-        f"clients and brokers sharing {machine['cores']} cores ({machine['processor']}) and the loopback device."
+    facts = document["machine"]
+    text = (
+        f"These figures are from Pelton {version(document)}, against Apache Kafka {facts['apache_kafka']}, with "
+        f"clients and brokers sharing {facts['cores']} cores ({facts['processor']}) and the loopback device."
     )
+    return paragraph(f"{text} {tuning(document)}".strip()) + "\n"
+
+
+def _latency_rows(document: Document) -> Iterator[list[str]]:
+    for row, label in latency_labels(document).items():
+        prefix = f"{tables.case_label(document, row, f'{label} (`{row}`)')}: "
+        for metric, rank in PERCENTILES.items():
+            yield _row(document, row, metric, prefix + rank)
+            prefix = ""
+        used = (" + ".join(f"{cores:.2f}" for cores in tables.used_cores(document, row, kind)) for kind in _BROKERS)
+        yield ["cores", *(text or NOT_MEASURED for text in used), ""]
+    if document["summary"].get(FAILOVER_ROW):
+        yield _row(document, FAILOVER_ROW, "leader_ms", tables.case_label(document, FAILOVER_ROW, FAILOVER_LABEL))
 
 
 def _cell(document: Document, row: str, kind: str, metric: str) -> str:
     text = tables.cell(document, row, kind, metric)
-    return f"{text} {metrics.unit(metric)}".strip() if text else _NOT_MEASURED
+    return f"{text} {metrics.unit(metric)}".strip() if text else NOT_MEASURED
+
+
+def _row(document: Document, row: str, metric: str, label: str) -> list[str]:
+    cells = (_cell(document, row, kind, metric) for kind in _BROKERS)
+    return [label, *cells, tables.ratio_cell(document["summary"], row, metric)]
 
 
 def _figures(document: Document, figures: Iterable[Figure]) -> str:
-    rows = [
-        [
-            tables.case_label(document, row, label),
-            *(_cell(document, row, kind, metric) for kind in _BROKERS),
-            tables.ratio_cell(document["summary"], row, metric),
-        ]
-        for row, metric, label in figures
-    ]
-    return _table(_HEAD, rows)
+    rows = [_row(document, row, metric, tables.case_label(document, row, label)) for row, metric, label in figures]
+    return tables.figures_text(_HEAD, rows)
 
 
 def _kernel_tls(document: Document) -> str:
@@ -173,29 +142,16 @@ def _kernel_tls(document: Document) -> str:
     return f"Kernel TLS has not been timed on hardware. The report\n{link}.\n"
 
 
-def _transports(document: Document) -> str:
-    summary, rows = document["summary"], []
-    for row, cpu, label in charts.TLS_CASES:
-        for metric, title in ((cpu, "broker CPU"), ("mb_per_s", "throughput")):
-            found = (value(summary, case, kind, metric) for kind in _BROKERS for case in (row, f"{row}-tls"))
-            cells = [_NOT_MEASURED if each is None else f"{short(each)} {metrics.unit(metric)}" for each in found]
-            compared = metrics.ratio(summary, metric, (f"{row}-tls", "pelton"), (row, "pelton"))
-            name = f"{tables.case_label(document, f'{row}-tls', label)}: {title}"
-            rows.append([name, *cells[:2], compared.text if compared else "", *cells[2:]])
-    head = ["Pelton, plaintext", "Pelton, TLS", "TLS to plaintext", "Kafka, plaintext", "Kafka, TLS"]
-    return _table(["Plaintext against TLS", *head], rows)
+def to_kafka(document: Document, row: str, metric: str) -> metrics.Ratio | None:
+    return metrics.ratio(document["summary"], metric, (row, "pelton"), (row, "kafka"))
 
 
-def _is_behind(document: Document, row: str, metric: str) -> bool:
-    compared = metrics.ratio(document["summary"], metric, (row, "pelton"), (row, "kafka"))
-    return compared is not None and metrics.is_worse(compared, metric)
-
-
-def _behind(document: Document) -> Iterator[Figure]:
+def behind(document: Document) -> Iterator[Figure]:
     for section in sections.SECTIONS:
         for label, row in section.cases:
             for metric in METRICS:
-                if metric not in _DETAILS and _is_behind(document, row.name, metric):
+                compared = to_kafka(document, row.name, metric)
+                if metric not in _DETAILS and compared and metrics.is_worse(compared, metric):
                     yield row.name, metric, f"{section.title}: {label}. {METRICS[metric].title}"
 
 
@@ -204,7 +160,3 @@ def _method(document: Document) -> str:
     if absent := tables.absent_rows(document):
         text += f" The results lack {len(absent)} cases of a whole publication."
     return paragraph(f"{text}{tables.chance(document)} {tables.repeats(document)}") + "\n"
-
-
-def _table(head: list[str], rows: list[list[str]]) -> str:
-    return str(tables.table_text([head, *rows])) if rows else "The published results have no such figure.\n"

@@ -1,18 +1,22 @@
 """The tables of all sections, for the terminal, results.md, the HTML report and bench/report.md."""
 
 import textwrap
-from collections.abc import Iterable
 from typing import Any
 
 from bench.load.report import metrics, timeline
 from bench.load.report.metrics import METRICS
-from bench.load.suite import goals, host, plan, sections
+from bench.load.suite import goals, host, plan, sections, transport_rows
 from bench.load.suite.results import NAMES, false_difference_chance, short, single_rounds, value
 
 # A result file, as results.write() creates it. One that merges several has them in "sources", by result set.
 Document = dict[str, Any]
 # The first row is the head.
 Table = list[list[str]]
+
+NOT_MEASURED = "not measured"
+# The machine limits a broker that needs more than the first share of its cores, or more than the second together with
+# the clients and the model. A thread that wakes then often finds no idle core.
+_MAX_BROKER_SHARE, _MAX_BUSY_SHARE = 0.5, 0.75
 
 _LEGEND = (
     "A cell has the compared value and the range of the rounds. A ratio has the range of the ratios within the rounds, "
@@ -59,6 +63,10 @@ def table_text(table: Table) -> str:
     return "\n".join([first, "|---" * len(table[0]) + "|", *others]) + "\n"
 
 
+def figures_text(head: list[str], rows: Table) -> str:
+    return table_text([head, *rows]) if rows else "The published results have no such figure.\n"
+
+
 def paragraph(text: str, indent: str = "") -> str:
     return textwrap.fill(text, 120, break_on_hyphens=False, subsequent_indent=indent)
 
@@ -69,7 +77,9 @@ def version(document: Document) -> str:
 
 
 def absent_rows(document: Document) -> list[str]:
-    return [row.name for row in sections.choose([], publishing=True) if not document["summary"].get(row.name)]
+    impossible = transport_rows.KERNEL_ROWS if document["machine"].get("kernel_tls") != "yes" else ()
+    return [row.name for row in sections.choose([], publishing=True)
+            if row.name not in impossible and not document["summary"].get(row.name)]
 
 
 def sources(document: Document) -> dict[str, Document]:
@@ -108,7 +118,7 @@ def targets(document: Document, with_unmeasured: bool = False) -> Table:
         if verdict := goal.judge(document["summary"]):
             rows.append([f"`{goal.row}`", verdict.goal, verdict.measured, goals.outcome(goal, rounds)])
         elif with_unmeasured and goal.row in absent_rows(document):
-            rows.append([f"`{goal.row}`", goal.text, "", "not measured"])
+            rows.append([f"`{goal.row}`", goal.text, "", NOT_MEASURED])
     return [["Case", "Target", "Measured", "Result"], *rows] if rows else []
 
 
@@ -128,20 +138,12 @@ def section_table(document: Document, section: sections.Section) -> Table:
         label = f"{case_label(document, row.name, text)} (`{row.name}`)"
         for metric in METRICS:
             if any(cells := [cell(document, row.name, kind, metric) for kind in kinds]):
-                rows.append([label, metrics.title(metric), *cells, *_ratios(summary, section, row.name, metric)])
+                ratios = (ratio_cell(summary, row.name, metric, other) for other in ("kafka", "baseline"))
+                rows.append([label, metrics.title(metric), *cells, *ratios])
                 label = ""
-    head = ["Case", "Metric", *(NAMES.get(kind, kind) for kind in kinds),
-            "Pelton to Kafka", "Pelton to baseline", "Pelton, TLS to plaintext"]
+    head = ["Case", "Metric", *(NAMES.get(kind, kind) for kind in kinds), "Pelton to Kafka", "Pelton to baseline"]
     used = [at for at in range(len(head)) if any(cells[at] for cells in rows)]
     return [[cells[at] for at in used] for cells in (head, *rows)] if rows else []
-
-
-def _ratios(summary: dict, section: sections.Section, row: str, metric: str) -> Iterable[str]:
-    for kind in ("kafka", "baseline"):
-        yield ratio_cell(summary, row, metric, kind)
-    plain = row.removesuffix("-tls")
-    compared = plain in section.also and metrics.ratio(summary, metric, (row, "pelton"), (plain, "pelton"))
-    yield compared.text if compared else ""
 
 
 def ratio_cell(summary: dict, row: str, metric: str, other: str = "kafka") -> str:
@@ -166,20 +168,40 @@ def _number(number: float) -> str:
 
 
 def case_label(document, row, text):
-    """With who encrypted, as the kernel told it, what there was less of than the text says, and a mark where the
-    generator or the host was the limit."""
+    """With who encrypted, as the kernel told it, what there was less of than the text says, and its limits."""
     kinds = document["summary"].get(row, {})
     here = [sample["here"] for taken in document["samples"].get(row, {}).values()
             for sample in taken if "here" in sample]
     text += f" (here: {here[0]})" if here else ""
     if "kernel_tls" in kinds.get("pelton", {}) and row.endswith("-tls"):
         text += f" ({encryption(kinds['pelton']['kernel_tls'])})"
-    if any(measured.get("generator_limit", {"max": 0})["max"] > 0 for kind, measured in kinds.items() if kind != "raw"):
-        text += " (limit: the generator)"
-    if any(host.is_disturbed(sample, document["machine"]["cores"])
-           for kind, taken in document["samples"].get(row, {}).items() for sample in taken if kind != "raw"):
-        text += " (limit: the host)"
-    return text
+    return text + limits(document, row)
+
+
+def limits(document: Document, *rows: str) -> str:
+    """Returns a mark, with a space before it, for each thing that limited a broker's figures in one of the rows."""
+    summary = document["summary"]
+    sides = [(row, kind) for row in rows for kind in summary.get(row, {}) if kind != "raw"]
+    found = {
+        "generator": any(summary[row][kind].get("generator_limit", {"max": 0})["max"] > 0 for row, kind in sides),
+        "machine": any(is_short_of_cores(document, row) for row in rows),
+        "host": any(host.is_disturbed(sample, document["machine"]["cores"])
+                    for row, kind in sides for sample in document["samples"][row][kind]),
+    }
+    return "".join(f" (limit: the {name})" for name, is_limit in found.items() if is_limit)
+
+
+def used_cores(document: Document, row: str, kind: str) -> list[float]:
+    """Returns the cores of the brokers and those of everything else, as far as they were measured."""
+    # The section `volume` had the name broker_cores in release 0.6.
+    found = (value(document["summary"], row, kind, metric) for metric in ("cores", "broker_cores", "other_cores"))
+    return [cores for cores in found if cores is not None]
+
+
+def is_short_of_cores(document: Document, row: str) -> bool:
+    cores = document["machine"]["cores"]
+    by_kind = filter(None, (used_cores(document, row, kind) for kind in ("pelton", "kafka")))
+    return any(used[0] > _MAX_BROKER_SHARE * cores or sum(used) > _MAX_BUSY_SHARE * cores for used in by_kind)
 
 
 def encryption(in_kernel):

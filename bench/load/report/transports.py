@@ -1,12 +1,12 @@
-"""Renders the terminal table and the chart of `bench/load/run tls`."""
+"""Renders the section `transports`, for `bench/load/run tls` and for docs/performance.md."""
 
-from bench.load.report import charts, tables
-from bench.load.report.metrics import ratio_range
+from bench.load.report import charts, metrics, tables
 from bench.load.report.tables import Document
 from bench.load.suite import host
-from bench.load.suite.results import NAMES, differ, false_difference_chance, pairs, short, value
+from bench.load.suite.results import NAMES, differ, false_difference_chance, pairs, ratio_terms, short, value
 from bench.load.suite.transport_rows import TRANSPORTS, row_name
 
+CHART_FILE = "performance-tls.svg"
 _LINES = [
     ("produce", "mb_per_s", "Produce throughput, MB/s"),
     ("produce", "cpu_s_per_gb", "Produce broker CPU, s/GB"),
@@ -57,11 +57,37 @@ def table(document: Document) -> str:
     return "\n".join(lines + [f"Failed: {failure.splitlines()[0]}" for failure in document["failures"]])
 
 
-def chart(document: Document) -> str:
+def chart(document: Document) -> charts.Chart:
     series = _measured_series(document)
     cases = [(row_name(load, ""), metric, label) for load, metric, label in _LINES if series]
     better = "lower is better, except for throughput"
-    return charts.svg(charts.Chart("Plaintext and TLS", "Median round (CPU: best)", cases, series, better), document)
+    return charts.Chart("Plaintext and TLS", "Median round (CPU: best)", cases, series, better)
+
+
+def cpu_chart(document: Document) -> charts.Chart:
+    whole = chart(document)
+    cases = [case for case in whole.cases if case[1] == "cpu_s_per_gb"]
+    return charts.Chart("Broker CPU with plaintext and TLS", "Best round", cases, whole.series)
+
+
+def published(document: Document) -> str:
+    """Returns the chart and the table of docs/performance.md. Each of Pelton's TLS columns has a ratio to plaintext."""
+    summary, columns = document["summary"], {}
+    for series in _measured_series(document):
+        figures, ratios = [], []
+        for load, metric, _ in _LINES:
+            side, plain = ((row_name(load, each), series.kind) for each in (series.row_suffix, "plaintext"))
+            figure, compared = value(summary, *side, metric), metrics.ratio(summary, metric, side, plain)
+            figures.append(tables.NOT_MEASURED if figure is None else short(figure))
+            ratios.append(compared.text if compared else "")
+        columns[series.name] = figures
+        if series.kind == "pelton" and series.row_suffix != "plaintext":
+            columns[f"{TRANSPORTS[series.row_suffix]} to plaintext"] = ratios
+    labels = [label + tables.limits(document, *(row_name(load, it) for it in TRANSPORTS)) for load, _, label in _LINES]
+    rows = [list(cells) for cells in zip(labels, *columns.values(), strict=True) if columns]
+    image = f"![Broker CPU time per GB with plaintext and with TLS]({CHART_FILE})\n\n"
+    text = tables.figures_text(["Measurement", *columns], rows)
+    return image + text if charts.has_cases(cpu_chart(document), document) else text
 
 
 def _measured_series(document: Document) -> tuple[charts.Series, ...]:
@@ -94,7 +120,8 @@ def _cell(document: Document, kind: str, load: str, transport: str, metric: str)
     text: str = short(figure) + ("*" if metric == "mb_per_s" and value(summary, row, kind, "generator_limit") else "")
     if len(rounds["values"]) > 1:
         text += f" ({short(rounds['min'])}–{short(rounds['max'])})"
-    if row != plain_row and (plain := value(summary, plain_row, kind, metric)):
-        paired = pairs(summary, metric, (row, kind), (plain_row, kind))
-        text += f"  {figure / plain:.2f}×{'' if differ(paired) else '?'} ({ratio_range(paired)})"
+    if row != plain_row and value(summary, plain_row, kind, metric):
+        sides = (row, kind), (plain_row, kind)
+        paired, (ours, plain) = pairs(summary, metric, *sides), ratio_terms(summary, metric, *sides)
+        text += f"  {metrics.factor_text(ours / plain)}×{'' if differ(paired) else '?'} ({metrics.ratio_range(paired)})"
     return text

@@ -13,6 +13,8 @@ PELTONS = ("pelton", "baseline")
 BROKERS = ("kafka", *PELTONS)
 # The README shows a few cases, and they have more rounds than the others.
 HEADLINE_ROUNDS = 6
+# The kernel checks every 5 s for data that has been dirty for 30 s, so such a sample includes Apache Kafka's writeback.
+HEADLINE_SECONDS = 35
 
 
 @dataclasses.dataclass
@@ -27,6 +29,7 @@ class Case:
     shares: tuple[Setup, ...] = ()  # These sites of earlier cases stay up. All others stop before the case begins.
     disk: str = ""  # The case needs this disk of disks.py.
     waits_itself: bool = False  # The sample waits for a quiet machine after its own preparation.
+    is_repeated: bool = True  # A load that keeps all cores busy can itself make the host take them away.
     own_brokers: ClassVar[bool] = True
 
     def __post_init__(self) -> None:

@@ -9,7 +9,7 @@ import os
 import pathlib
 import subprocess
 import time
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 
 from tests.support import processes
@@ -64,6 +64,32 @@ def is_disturbed(sample: Mapping[str, Any], cores: int = len(_CORES)) -> bool:
     """Looks only at the host's figures, so that no result can decide whether a round is repeated."""
     stolen_share, frozen_share = sample.get("stolen_cores", 0) / cores, sample.get("frozen_share", 0)
     return bool(stolen_share > MAX_STOLEN_SHARE or frozen_share > MAX_FROZEN_SHARE)
+
+
+def observe_cores(seconds: float, broker_cpu_s: Callable[[], float]) -> dict[str, float]:
+    """Sleeps, and returns the cores that the brokers and all other processes used meanwhile. /proc/stat cannot tell
+    that for a load with a fixed period, because the kernel only samples it at its ticks."""
+    started, broker_before, before = time.monotonic(), broker_cpu_s(), _cpu_seconds_by_process()
+    time.sleep(seconds)
+    broker_s = broker_cpu_s() - broker_before
+    all_s = sum(used - before.get(pid, 0) for pid, used in _cpu_seconds_by_process().items())
+    elapsed_s = time.monotonic() - started
+    return {"cores": broker_s / elapsed_s, "other_cores": (all_s - broker_s) / elapsed_s}
+
+
+def cpu_seconds(pid: int) -> float:
+    """Reads the clock that clock_getcpuclockid(3) derives from the process id."""
+    return time.clock_gettime(~pid << 3 | 2)
+
+
+def _cpu_seconds_by_process() -> dict[int, float]:
+    """Kernel threads count too. Processes that can run only on other cores than the suite do not."""
+    used = {}
+    for pid in (int(path.name) for path in pathlib.Path("/proc").glob("[0-9]*")):
+        with contextlib.suppress(OSError):  # The process has exited.
+            if os.sched_getaffinity(pid) & _CORES:
+                used[pid] = cpu_seconds(pid)
+    return used
 
 
 def _read() -> _Reading:

@@ -6,27 +6,54 @@ import pathlib
 import re
 import subprocess
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 
 from bench.load.suite import kernel_tls
 from tests.support import brokers, kafka_tools
 
-DEFAULT_DIRTY_EXPIRY = "3000"
-_DIRTY_EXPIRY = pathlib.Path("/proc/sys/vm/dirty_expire_centisecs")
+# These are the kernel's defaults. Writing a ratio clears the corresponding number of bytes, so the order matters.
+DEFAULT_WRITEBACK = {
+    "dirty_expire_centisecs": "3000",
+    "dirty_writeback_centisecs": "500",
+    "dirty_background_ratio": "10",
+    "dirty_ratio": "20",
+    "dirty_background_bytes": "0",
+    "dirty_bytes": "0",
+}
+_VM = pathlib.Path("/proc/sys/vm")
+
+
+def writeback() -> dict[str, str]:
+    return {name: _read(_VM / name).strip() for name in DEFAULT_WRITEBACK}
+
+
+def tuning(known: Mapping[str, object]) -> dict[str, object]:
+    """Returns the writeback settings among these facts that differ from the kernel's defaults."""
+    return {name: known[name] for name, usual in DEFAULT_WRITEBACK.items() if known.get(name, usual) != usual}
+
+
+def sysctls(settings: Mapping[str, object]) -> str:
+    return " ".join(f"vm.{name}={value}" for name, value in settings.items())
 
 
 @contextlib.contextmanager
-def default_writeback(setting: pathlib.Path = _DIRTY_EXPIRY) -> Iterator[None]:
-    """Gives the block the kernel's default, which users have, and then restores the host's value."""
-    hosts = setting.read_text().strip()
-    with contextlib.ExitStack() as restoring:
-        if hosts != DEFAULT_DIRTY_EXPIRY:
-            try:
-                setting.write_text(DEFAULT_DIRTY_EXPIRY)
-                restoring.callback(setting.write_text, hosts)
-            except OSError as error:
-                print(f"This run has vm.{setting.name}={hosts} instead of {DEFAULT_DIRTY_EXPIRY}: {error}", flush=True)
+def default_writeback() -> Iterator[None]:
+    """Gives the block the kernel's defaults, which users have, and then restores the host's values."""
+    hosts = writeback()
+    try:
+        _set_writeback(DEFAULT_WRITEBACK)
         yield
+    finally:
+        _set_writeback(hosts)
+
+
+def _set_writeback(wanted: Mapping[str, str]) -> None:
+    for name, value in wanted.items():
+        if (current := writeback()[name]) != value:
+            try:
+                (_VM / name).write_text(value)
+            except OSError as error:
+                print(f"vm.{name}={current} cannot be set to {value}: {error}", flush=True)
 
 
 def facts(work_dir, with_kafka=True):
@@ -40,7 +67,7 @@ def facts(work_dir, with_kafka=True):
         "kernel": os.uname().release,
         "system": _first(r'PRETTY_NAME="(.*)"', "/etc/os-release") or "?",
         "file_system": file_system(work_dir),
-        "dirty_expire_centisecs": _first(r"(\d+)", _DIRTY_EXPIRY),
+        **writeback(),
         "kernel_tls": "yes" if kernel_tls.is_available() else "no",
         "load_average": round(os.getloadavg()[0], 1),
         "pelton": _pelton(),

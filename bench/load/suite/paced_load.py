@@ -43,6 +43,7 @@ class Load:
 
 
 LIGHT = Load(8, 2000, 1000, 8 * MIB, has_retention=False)
+DEFAULTS = Load(8, 20_000, 1000, 1024 * MIB, has_retention=False)
 STEADY = Load(8, 20_000, 1000, 32 * MIB)
 HEAVY = Load(16, 50_000, 1000, 32 * MIB)
 WIDE = Load(200, 10_000, 200, MIB)

@@ -1,4 +1,4 @@
-"""The section `paced`: loads at fixed rates with each broker's default durability, while retention deletes."""
+"""The section `paced`: loads at fixed rates with each broker's default durability."""
 
 import contextlib
 import dataclasses
@@ -8,12 +8,12 @@ import pathlib
 import re
 import time
 
-from bench.load.suite import paced_load
-from bench.load.suite.case import BROKERS, HEADLINE_ROUNDS, Case, Sample
+from bench.load.suite import host, paced_load
+from bench.load.suite.case import BROKERS, HEADLINE_ROUNDS, HEADLINE_SECONDS, Case, Sample
 from bench.load.suite.context import Context, touch_memory_for_latency
 from bench.load.suite.disks import EXT4, IOPS, OWN, XFS, Disks
 from bench.load.suite.goals import Target
-from bench.load.suite.paced_load import HEAVY, LIGHT, STEADY, WIDE, Load
+from bench.load.suite.paced_load import DEFAULTS, HEAVY, LIGHT, STEADY, WIDE, Load
 from bench.load.suite.subject import CHECK_INTERVAL_S, SHARED, Needs, Subject, segment_sizes, started, wait_until
 from tests.e2e.case import expect
 
@@ -41,7 +41,7 @@ def _broker_with_topic(
 
 
 def _sample(load: Load, disk: str, context: Context, kind: str) -> Sample:
-    seconds = context.sample_seconds(6, 3)
+    seconds = context.sample_seconds(HEADLINE_SECONDS if load is DEFAULTS else 6, 3)
     with contextlib.ExitStack() as held:
         if kind == "raw":  # It has no retention, so each sample needs a new one.
             load = dataclasses.replace(load, has_retention=False)
@@ -56,8 +56,7 @@ def _sample(load: Load, disk: str, context: Context, kind: str) -> Sample:
             context.site(Disks).limited(disk),
             paced_load.running(load, subject.broker.port, topic, seconds + 90) as client,
         ):
-            pelton_s = _PACED_DELETION_WARM_UP_S if load.has_retention else _FIRST_WARM_UP_S
-            time.sleep(_WARM_UP_S if kind in ("kafka", "raw") else pelton_s)
+            time.sleep(_warm_up_s(load, kind))
             segments = segment_sizes(subject.log_dirs[0], topic)
             sample = _measure(subject, client, seconds)
             if not load.has_retention:
@@ -67,15 +66,20 @@ def _sample(load: Load, disk: str, context: Context, kind: str) -> Sample:
         return sample
 
 
+def _warm_up_s(load: Load, kind: str) -> float:
+    if not load.has_retention:
+        return _FIRST_WARM_UP_S
+    return _WARM_UP_S if kind == "kafka" else _PACED_DELETION_WARM_UP_S
+
+
 def _measure(subject: Subject, client: paced_load.Client, seconds: float) -> Sample:
-    cpu_before = subject.broker.cpu_seconds()
     client.begin()
-    time.sleep(seconds)
-    cpu = subject.broker.cpu_seconds() - cpu_before
+    cores = host.observe_cores(seconds, subject.broker.cpu_seconds)
     report = client.end()
     return {f"{rank}_us": report["latency_us"][rank] for rank in ("p50", "p99", "p99.9", "max")} | {
+        **cores,
         # Unlike a name that begins with "cpu_", this one is compared by its median.
-        "broker_cpu_s_per_gb": cpu * 1e9 / report["due_bytes"],
+        "broker_cpu_s_per_gb": cores["cores"] * seconds * 1e9 / report["due_bytes"],
         "dirty_mb": _dirty_bytes() / 1e6,
         "client_late_p99_us": report["generator"]["late_p99_us"],
     }
@@ -113,17 +117,18 @@ def _case(name: str, load: Load, disk: str = OWN, where: str = "", rank: str = "
     """If there is a `rank`, that percentile has a target."""
     label = f"{load.bytes_per_s / 1e6:g} MB/s to {load.partitions} partitions {where}".strip()
     goals = [Target("", f"{rank}_us", 1 / 2, "kafka", f"{rank} at most 1/2 of Apache Kafka's")] if rank else []
-    sample, rounds = functools.partial(_sample, load, disk), HEADLINE_ROUNDS if name == "steady" else 3
+    sample, rounds = functools.partial(_sample, load, disk), HEADLINE_ROUNDS if load is DEFAULTS else 3
     return Case(
         f"paced-{name}", label, (*BROKERS, "raw"), sample, goals, rounds, extra, SHARED, disk, waits_itself=True
     )
 
 
 CASES = [
-    _case("steady", STEADY, rank="p99.9"),
+    _case("defaults", DEFAULTS, where="with default segments and retention", rank="p99.9"),
+    _case("steady", STEADY, rank="p99.9", extra=True),
     _case("heavy", HEAVY, rank="p99"),
     _case("wide", WIDE, extra=True),
-    _case("iops", STEADY, IOPS, "on a disk with 3,000 IOPS"),
+    _case("iops", STEADY, IOPS, "on a disk with 3,000 IOPS", extra=True),
     _case("light", LIGHT, extra=True),
     _case("ext4", STEADY, EXT4, "on ext4 with a journal", "p99.9", extra=True),
     _case("xfs", STEADY, XFS, "on XFS", "p99.9", extra=True),

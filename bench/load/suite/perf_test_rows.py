@@ -46,10 +46,14 @@ def _tools(_context: Context, folder: pathlib.Path, held: contextlib.ExitStack) 
 
 
 def _local_broker(context: Context, folder: pathlib.Path, held: contextlib.ExitStack, kind: str) -> Any:
-    """The warm-up serves the JIT compilers of the tool and of Apache Kafka, and lets Pelton's journals grow."""
+    """The warm-up serves the JIT compilers, and lets Pelton's journals grow. Apache Kafka's compiler needs many
+    requests, and the recipe with one partition has the smallest ones."""
     broker = held.enter_context(contextlib.closing(pair.make(kind, folder)))
     broker.start()
-    for number, recipe in enumerate([*_RECIPES.values()] * context.pick(4 if kind == "kafka" else 2, 1)):
+    recipes = [*_RECIPES.values()] * context.pick(2, 1)
+    if kind == "kafka" and not context.quick:
+        recipes += [_RECIPES["1"]] * 20 + recipes
+    for number, recipe in enumerate(recipes):
         with pair.topic(broker, f"warm-up-{number}", pair.DEFAULTS, recipe.partitions) as topic:
             pair.produce(broker, topic, _warm_up_records(context), recipe.properties, run=context.site(_tools).run)
     context.await_quiet()
@@ -66,6 +70,8 @@ def _on_local_disk(name: str, context: Context, kind: str) -> Sample:
 
 def _on_volume(recipe: _Recipe, site: Site) -> Sample:
     tools, records, warm_up = site.context.site(_tools), _records(site.context), _warm_up_records(site.context)
+    if site.kind == "kafka" and site.context.round == 0:  # Its JIT compiler has not seen this load yet.
+        warm_up *= 4
     broker = site.start_broker(Load(recipe.partitions, 0, 0, 0), (warm_up + records) * pair.RECORD)
     pair.create_topic(broker, TOPIC, pair.DEFAULTS, recipe.partitions)
     pair.produce(broker, TOPIC, warm_up, recipe.properties, run=tools.run)
@@ -75,14 +81,15 @@ def _on_volume(recipe: _Recipe, site: Site) -> Sample:
 
 def _cases() -> Iterator[Case]:
     """The section `volume` follows, and uses the Apache Kafka broker of the last cases."""
+    case = functools.partial(Case, is_repeated=False)
     goals = [Target("", "mb_per_s", 0.9, "kafka", "throughput at least 0.9 of Apache Kafka's", ">=")]
     for name, recipe in _RECIPES.items():
         sample, label = functools.partial(_on_local_disk, name), f"Local disk, {recipe.label}"
-        yield Case(f"perf-test-local-{name}", label, BROKERS, sample, goals, shares=(_tools, _local_broker))
+        yield case(f"perf-test-local-{name}", label, BROKERS, sample, goals, shares=(_tools, _local_broker))
     for name, recipe in _RECIPES.items():
         sample = functools.partial(volume_site.sample, functools.partial(_on_volume, recipe), "ext4")
         label = f"Modelled volume, {recipe.label}"
-        yield Case(f"perf-test-volume-{name}", label, BROKERS, sample, shares=(_tools, warm_kafka))
+        yield case(f"perf-test-volume-{name}", label, BROKERS, sample, shares=(_tools, warm_kafka))
 
 
 CASES = list(_cases())

@@ -12,7 +12,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from bench.load.suite import host, measure, paced_load, pair, servers
-from bench.load.suite.case import BROKERS, HEADLINE_ROUNDS, Case, Sample
+from bench.load.suite.case import BROKERS, HEADLINE_ROUNDS, HEADLINE_SECONDS, Case, Sample
 from bench.load.suite.context import Context, touch_memory, touch_memory_for_latency
 from bench.load.suite.goals import Growth, Target
 from bench.load.suite.paced_load import Load
@@ -159,11 +159,9 @@ class _Zones:
             with paced_load.running(load, cluster.leader(topic).port, topic, seconds + 120) as client:
                 time.sleep(_WARM_UP_S)
                 client.begin()
-                started, before = time.monotonic(), _cpu_seconds(cluster)
-                time.sleep(seconds)
-                cores = (_cpu_seconds(cluster) - before) / (time.monotonic() - started)
+                cores = host.observe_cores(seconds, functools.partial(_cpu_seconds, cluster))
                 report = client.end()
-        return {f"{rank}_us": report["latency_us"][rank] for rank in ("p50", "p99")} | {"cores": cores}
+        return {f"{rank}_us": report["latency_us"][rank] for rank in ("p50", "p99")} | cores
 
     def _add_broker(self, kind: str, held: contextlib.ExitStack) -> _Relay:
         node = servers.add_member(self._cluster, kind)
@@ -196,7 +194,7 @@ def _across_zones(load: Load, context: Context, kind: str) -> Sample:
     if kind == "raw":
         return _raw(context)
     zones: _Zones = context.site(_Zones, kind)
-    seconds = context.sample_seconds(8, 3)
+    seconds = context.sample_seconds(HEADLINE_SECONDS if load is _SINGLE else 8, 3)
     touch_memory_for_latency(context, int(3 * load.bytes_per_s * (seconds + _WARM_UP_S)))
     context.await_quiet()
     return zones.paced(load, _ZONES_US, seconds)

@@ -37,7 +37,19 @@ def value(summaries, row, kind, metric):
     found = summaries.get(row, {}).get(kind, {}).get(metric)
     if found is None:
         return None
-    return found["min" if metric.startswith("cpu_") else "max" if metric in WORST_CASES else "median"]
+    return found[_statistic(metric)]
+
+
+def _statistic(metric: str) -> str:
+    return "min" if metric.startswith("cpu_") else "max" if metric in WORST_CASES else "median"
+
+
+def ratio_terms(summaries: dict, metric: str, *sides: tuple[str, str]) -> list[float]:
+    """Returns each side's value(), but only of the rounds that all sides have, if there are several. The quotient of
+    two medians, minima or maxima of the same rounds always lies within the range of the rounds' own quotients."""
+    if len(paired := pairs(summaries, metric, *sides)) < 2:
+        return [value(summaries, *side, metric) for side in sides]
+    return [summary(figures)[_statistic(metric)] for figures in zip(*paired)]
 
 
 def overlap(first, second):

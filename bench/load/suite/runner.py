@@ -10,6 +10,7 @@ from bench.load.suite.case import Case
 from bench.load.suite.context import UnsupportedError
 from bench.load.suite.progress import Progress
 from bench.load.suite.results import short
+from bench.load.suite.transport_rows import OverTransport
 
 MAX_REPEATS = 2  # A round that the host has disturbed is repeated at most this often.
 _SHOWN = 6  # metrics of a sample in its line of progress
@@ -20,7 +21,7 @@ WARM_UP, GUEST = ("warm-up", "both"), ("kernel TLS", "guest")
 
 class Runner:
     def __init__(self, settings, kinds, context, selected, earlier_seconds, in_guest=False):
-        """settings: rounds, own_rounds (a Case has its own number), warm_up_gb, minutes, all, baseline, repeats.
+        """settings: rounds, own_rounds (a row may have its own number), warm_up_gb, minutes, all, baseline, repeats.
         selected: rows. earlier_seconds: see Progress. in_guest: kernel TLS is counted in a guest at the end."""
         self.settings, self.kinds, self.context, self.in_guest = settings, kinds, context, in_guest
         self.samples, self.failures, self.guest = {}, [], None
@@ -36,11 +37,13 @@ class Runner:
         self.more_tls = sorted({row.tls for row in selected if isinstance(getattr(row, "tls", None), str)})
         # A row that saturates the disk evicts the page cache and slows down the samples that follow it.
         self.last = [row for row in selected if not row.own_brokers and getattr(row, "saturates_disk", False)]
-        first, later = ([row for row in rows if row not in self.last] for rows in goals.split(selected))
+        # These rows are compared with each other, so no other row runs between them.
+        self.compared = [row for row in selected if isinstance(row, OverTransport)]
+        first, later = goals.split([row for row in selected if row not in self.last + self.compared])
         # Rows with brokers of their own run while the pair is not up: nothing else runs beside them.
         self.alone, self.alone_later = ([row for row in rows if row.own_brokers] for rows in (first, later))
         self.shared, self.shared_later = ([row for row in rows if not row.own_brokers] for rows in (first, later))
-        self.paired = self.shared + self.shared_later + self.last
+        self.paired = self.shared + self.shared_later + self.compared + self.last
         steps = [(row.name, kind) for row, _, kinds in self._rounds(selected + self.cases) for kind in kinds]
         steps += [WARM_UP] if self.paired else []
         steps += [GUEST] if in_guest else []
@@ -80,6 +83,7 @@ class Runner:
             self.progress.done(*WARM_UP, f"{self.settings['warm_up_gb']:g} GB")
             self._take_rows(self.shared)
             self._take_rows(self.shared_later)
+            self._take_rows(self.compared)
             self._take_rows(self.last)
         finally:
             self._stop()
@@ -104,14 +108,15 @@ class Runner:
 
     def _rounds(self, rows):
         """(row, round, kinds). Who comes first alternates: neither always finds what the other left behind.
-        With the setting alternate_rows, for rows that are compared with each other, their order alternates too."""
+        The order of rows that are compared with each other alternates too."""
         for number in range(max(map(self._count_of_rounds, rows), default=0)):
-            for row in rows[::-1] if number % 2 and self.settings.get("alternate_rows") else rows:
+            for row in rows[::-1] if number % 2 and rows is self.compared else rows:
                 if kinds := self._kinds_of(row, number)[::-1 if number % 2 else 1]:
                     yield row, number, kinds + ["raw"] * self._is_planned(row, number, "raw")
 
     def _count_of_rounds(self, row):
-        return row.rounds if isinstance(row, Case) and self.settings.get("own_rounds") else self.settings["rounds"]
+        usual = self.settings["rounds"]
+        return getattr(row, "rounds", usual) if self.settings.get("own_rounds") else usual
 
     def _kinds_of(self, row, number):
         """Returns the kinds that run the row in the round of this number, except for the raw program."""
@@ -138,7 +143,7 @@ class Runner:
         """Repeats the round for all kinds while the host disturbs one of them. The last attempt counts, whatever its
         figures. If that is disturbed too, the load probably causes it, so later rounds of the row are not repeated.
         The raw program may be so fast that only it meets the host's limit, which must not end the brokers' repeats."""
-        limit = self.settings.get("repeats", 0)
+        limit = self.settings.get("repeats", 0) if getattr(row, "is_repeated", True) else 0
         for repeats in range(limit + 1):
             self.context.round = number + repeats * self._count_of_rounds(row)  # Rows name their topics after it.
             samples = {kind: sample | {"round": number, "repeats": repeats}

@@ -3,8 +3,8 @@ line here; what one sample of it is, is a row class in *_rows.py."""
 
 import dataclasses
 
-from bench.load.suite import (background_rows, client_rows, failover_rows, goals, paced_rows, pair, perf_test_rows, plan,
-                              replica_rows, shard_rows, stall_rows, tiered_rows, transport_rows, volume_rows)
+from bench.load.suite import (background_rows, client_rows, failover_rows, goals, paced_rows, pair, perf_test_rows,
+                              plan, replica_rows, shard_rows, stall_rows, tiered_rows, transport_rows, volume_rows)
 from bench.load.suite.application_rows import Compressed, EndToEnd, Keyed, KeyedOnShards
 from bench.load.suite.broker_rows import Calls, Idle, IdleConnections, LongPoll, Start
 from bench.load.suite.case import Case
@@ -207,7 +207,8 @@ SECTIONS = [
     _separate(
         "paced", "Latency at fixed rates",
         "A native client sends every millisecond, and latency runs to its consumer. Pelton syncs before it "
-        "acknowledges, and Apache Kafka does not. Segments are small, and retention checks them every 250 ms.",
+        "acknowledges, and Apache Kafka does not. Unless the row says otherwise, segments are small, and retention "
+        "checks them every 250 ms.",
         paced_rows.CASES),
     _separate(
         "background", "Background work",

@@ -1,4 +1,4 @@
-"""Runs the same loads in plaintext, with user-space TLS and with kernel TLS, for `bench/load/run tls`."""
+"""Runs the same loads in plaintext, with user-space TLS and with kernel TLS, for `run tls` and a publication."""
 
 from collections.abc import Callable
 from typing import Any
@@ -8,6 +8,8 @@ from bench.load.suite.context import MIB, Context, UnsupportedError
 from bench.load.suite.latency_rows import Latency
 from bench.load.suite.throughput_rows import DEFAULT_BATCH, FlatOut
 
+# With 10 rounds, a false difference in a row of two ratios is rarer than 1%. With 8, that holds for one ratio.
+ROUNDS, PUBLISHED_ROUNDS = 10, 8
 TRANSPORTS = {"plaintext": "Plaintext", "user-space": "User-space TLS", "kernel": "Kernel TLS"}
 _LISTENERS = {"plaintext": False, "user-space": pair.USER_SPACE, "kernel": True}
 _LOADS: dict[str, Callable[[str, object], Any]] = {
@@ -21,11 +23,15 @@ def row_name(load: str, transport: str) -> str:
     return f"transport-{load}-{transport}"
 
 
+KERNEL_ROWS = [row_name(load, "kernel") for load in _LOADS]
+
+
 class OverTransport:
     """Runs one load over one transport, and fails unless the kernel confirms that transport."""
 
     own_brokers = False
     has_raw = False
+    rounds = PUBLISHED_ROUNDS
 
     def __init__(self, load: str, transport: str) -> None:
         self.name, self.tls = row_name(load, transport), _LISTENERS[transport]

@@ -35,6 +35,7 @@ def _load(partitions: int, mb_per_s: int, segment_mib: int = 1024) -> Load:
 # A name has the partitions and the MB/s.
 _LOADS = {
     "8x20": _load(8, 20, segment_mib=32),
+    "200x5": _load(200, 5),
     "200x20": _load(200, 20),
     "1000x2": _load(1000, 2),
     "1000x10": _load(1000, 10),
@@ -43,6 +44,7 @@ _LOADS = {
 }
 _STEADY_TARGETS_US = {
     "8x20": {"p50": 1800, "p99": 3500, "p99.9": 10_000},
+    "200x5": {"p50": 2000, "p99": 6000, "p99.9": 15_000},
     "200x20": {"p50": 2000, "p99": 6000, "p99.9": 15_000},
     "1000x2": {"p50": 3000, "p99": 10_000},
     "1000x10": {"p50": 2200, "p99": 6000, "p99.9": 15_000},
@@ -205,8 +207,8 @@ def _case(
     kinds: tuple[str, ...] = PELTONS,
 ) -> Case:
     sample = functools.partial(volume_site.sample, measure_site, "xfs" if name.startswith("xfs") else "ext4")
-    rounds = HEADLINE_ROUNDS if name == "load-1000x10" else _ROUNDS
-    extra = name not in ("load-1000x10", "flood-64-at-125")
+    rounds = HEADLINE_ROUNDS if name == "load-200x5" else _ROUNDS
+    extra = name not in ("load-200x5", "flood-64-at-125")
     return Case(f"volume-{name}", label, kinds, sample, goals, rounds, extra, shares=(warm_kafka,))
 
 

@@ -8,7 +8,7 @@ import time
 from collections.abc import Callable, Sequence
 from typing import Any
 
-from bench.load.suite import modelled_disk, paced_load, pair, servers
+from bench.load.suite import host, modelled_disk, paced_load, pair, servers
 from bench.load.suite.background_work import make_durable
 from bench.load.suite.case import PELTONS, Sample
 from bench.load.suite.context import MIB, Context
@@ -49,8 +49,9 @@ class Site:
     """The volumes and the brokers of one sample. The volumes run at full speed until limit() is called."""
 
     def __init__(self, context: Context, kind: str, file_system: str, held: contextlib.ExitStack) -> None:
-        self.context, self.held = context, held
-        self._kind, self._file_system = kind, file_system
+        self.context, self.kind, self.held = context, kind, held
+        self._file_system = file_system
+        # Apache Kafka's writeback starts 30 to 35 s after the load, and therefore during the sample.
         self.seconds, self.warm_up_s = round(context.sample_seconds(30, 10)), context.pick(20, 2)
         self.volumes: list[modelled_disk.ModelledDisk] = []
         self._memory_mib = _MAX_MEMORY_MIB
@@ -70,13 +71,13 @@ class Site:
 
     def start_broker(self, load: Load, more_bytes: int = 0, settings: dict[str, int] | None = None) -> Any:
         """The volume has memory for the load during the warm-up and the sample, and for `more_bytes`."""
-        if self._kind == "kafka":
+        if self.kind == "kafka":
             subject, volume = self.context.site(warm_kafka, self.warm_up_s + self.seconds)
             self.volumes.append(volume)
             self.held.callback(subject.discard_topic, TOPIC)
             return subject.broker
         self._mount(1, load, more_bytes)
-        broker = self.held.enter_context(contextlib.closing(pair.make(self._kind, self._folder)))
+        broker = self.held.enter_context(contextlib.closing(pair.make(self.kind, self._folder)))
         broker.start(settings, data_dir=self.volumes[0].path / "data")
         return broker
 
@@ -84,7 +85,7 @@ class Site:
         self._mount(brokers, load, more_bytes)
         cluster = self.held.enter_context(contextlib.closing(servers.cluster(self._folder)))
         for volume in self.volumes:
-            servers.add_member(cluster, self._kind, {"log.dirs": volume.path / "data"})
+            servers.add_member(cluster, self.kind, {"log.dirs": volume.path / "data"})
         return cluster.start()
 
     def limit(self, volumes: Sequence[modelled_disk.ModelledDisk] = (), mb_per_s: int = 0) -> None:
@@ -111,20 +112,21 @@ class Site:
     def observe(self, broker: Any, requests_per_s: int = _REQUESTS_PER_S) -> Sample:
         """Waits for the length of a sample, and returns the operations of the volume with the most writes."""
         before, rounds = [volume.totals() for volume in self.volumes], self._rounds(broker)
-        cpu_before, started = broker.cpu_seconds(), time.monotonic()
-        time.sleep(self.seconds)
+        started = time.monotonic()
+        cores = host.observe_cores(self.seconds, broker.cpu_seconds)
         totals = [volume.totals().since(earlier) for volume, earlier in zip(self.volumes, before, strict=True)]
         busiest, seconds = max(totals, key=lambda each: each.writes), time.monotonic() - started
-        journal = {"journal_rounds_per_s": (self._rounds(broker) - rounds) / seconds} if self._kind in PELTONS else {}
-        return journal | {
+        journal = {"journal_rounds_per_s": (self._rounds(broker) - rounds) / seconds} if self.kind in PELTONS else {}
+        return {
+            **journal,
+            **cores,
             "writes_per_1000_requests": busiest.writes / seconds * 1000 / requests_per_s,
             "written_mb_per_s": busiest.written_bytes / 1e6 / seconds,
             "reads_per_s": busiest.reads / seconds,
-            "broker_cores": (broker.cpu_seconds() - cpu_before) / seconds,
         }
 
     def _rounds(self, broker: Any) -> float:
-        return float(metrics.value(broker, "pelton_journal_writes_total")) if self._kind in PELTONS else 0
+        return float(metrics.value(broker, "pelton_journal_writes_total")) if self.kind in PELTONS else 0
 
 
 def sample(measure_site: Callable[[Site], Sample], file_system: str, context: Context, kind: str) -> Sample:

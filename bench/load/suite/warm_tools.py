@@ -2,9 +2,8 @@
 
 import pathlib
 import subprocess
-import time
 
-from bench.load.suite import client_programs
+from bench.load.suite import client_programs, host
 from tests.support import kafka_tools, processes
 
 
@@ -31,8 +30,7 @@ class WarmTools:
         return self._jvm.poll() is None
 
     def cpu_seconds(self) -> float:
-        """Reads the clock that clock_getcpuclockid(3) derives from the process id."""
-        return time.clock_gettime(~self._jvm.pid << 3 | 2) if self.alive() else 0
+        return host.cpu_seconds(self._jvm.pid) if self.alive() else 0
 
     def close(self) -> None:
         self._jvm.kill()

@@ -94,6 +94,18 @@ class Plan(unittest.TestCase):
         names = [call.args[0].name for call in take.call_args_list if call.args[1] == "pelton"]
         self.assertEqual(names, ["consume", "consume", "produce-128k", "produce-128k", "overload", "overload"])
 
+    def test_a_publication_takes_the_transports_in_adjacent_and_alternating_samples(self) -> None:
+        plain, tls = "transport-produce-plaintext", "transport-produce-user-space"
+        rows = [row for row in sections.choose([], publishing=True) if row.name in (plain, tls, "latency-pinned")]
+        settings = {"rounds": 3, "own_rounds": True, "minutes": 60, "warm_up_gb": 0}
+        with contextlib.redirect_stdout(io.StringIO()), unittest.mock.patch.object(runner, "pair"):
+            run = runner.Runner(settings, ["kafka", "pelton"], context.Context(pathlib.Path(), quick=True), rows, {})
+            with unittest.mock.patch.object(run, "_take", return_value={"mb_per_s": 1}) as take:
+                run.run()
+        names = [call.args[0].name for call in take.call_args_list if call.args[1] == "pelton"]
+        self.assertEqual(names, ["latency-pinned"] * 3 + [plain, tls, tls, plain] * 4)
+        self.assertEqual(len(run.samples[tls]["kafka"]), 3)
+
     def test_a_row_that_the_machine_cannot_run_is_skipped_with_its_reason(self) -> None:
         row = unittest.mock.Mock(own_brokers=True, has_raw=False, tls=False, once=False, warm_up_kinds=())
         row.name, row.sample.side_effect = "row", context.UnsupportedError("no loop devices")

@@ -16,25 +16,52 @@ QUIET, STOLEN, FROZEN = {"stolen_cores": 0}, {"stolen_cores": 1000}, {"frozen_sh
 
 class Writeback(unittest.TestCase):
     def setUp(self) -> None:
-        self.setting = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()), "dirty_expire_centisecs")
-        self.setting.write_text("60000\n")
+        folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.enterContext(unittest.mock.patch.object(machine, "_VM", folder))
+        self.tuned = {"dirty_expire_centisecs": "60000", "dirty_writeback_centisecs": "0", "dirty_ratio": "80"}
+        for name, value in (machine.DEFAULT_WRITEBACK | self.tuned).items():
+            (folder / name).write_text(f"{value}\n")
 
-    def test_a_run_has_the_default_and_restores_the_value_of_the_host(self) -> None:
+    def test_a_run_has_the_defaults_and_restores_the_values_of_the_host(self) -> None:
         seen = []
-        with self.assertRaises(SystemExit), machine.default_writeback(self.setting):
-            seen.append(self.setting.read_text())
+        with self.assertRaises(SystemExit), machine.default_writeback():
+            seen.append(machine.tuning(machine.writeback()))
             raise SystemExit
-        self.assertEqual([*seen, self.setting.read_text()], ["3000", "60000"])
+        self.assertEqual([*seen, machine.tuning(machine.writeback())], [{}, self.tuned])
 
     def test_a_run_without_the_right_names_the_value(self) -> None:
         refusal = unittest.mock.patch.object(pathlib.Path, "write_text", side_effect=PermissionError)
-        with refusal, contextlib.redirect_stdout(io.StringIO()) as output, machine.default_writeback(self.setting):
+        with refusal, contextlib.redirect_stdout(io.StringIO()) as output, machine.default_writeback():
             self.assertIn("vm.dirty_expire_centisecs=60000", output.getvalue())
+
+
+class Cores(unittest.TestCase):
+    def test_the_rest_is_what_all_other_processes_used(self) -> None:
+        with (
+            unittest.mock.patch.object(host, "time", **{"monotonic.side_effect": [100, 110]}),
+            unittest.mock.patch.object(
+                host, "_cpu_seconds_by_process", side_effect=[{1: 1, 2: 5}, {1: 8.5, 2: 7, 3: 0.5}]
+            ),
+        ):
+            self.assertEqual(host.observe_cores(10, iter([1, 8.5]).__next__), {"cores": 0.75, "other_cores": 0.25})
+
+    def test_a_shortage_of_either_broker_marks_the_row(self) -> None:
+        for kind in ("pelton", "kafka", "raw"):
+            for cores, other, is_short in ((1, 0.5, False), (1.1, 0, True), (0.8, 0.8, True)):
+                samples = {"row": {kind: [{"cores": cores, "other_cores": other}]}}
+                document = {"samples": samples, "summary": results.summarise(samples), "machine": {"cores": 2}}
+                mark = " (limit: the machine)" if is_short and kind != "raw" else ""
+                self.assertEqual(tables.limits(document, "row"), mark)
 
 
 class Repeats(unittest.TestCase):
     def take(
-        self, *figures: dict[str, float], rounds: int = 1, repeats: int = runner.MAX_REPEATS, has_raw: bool = False
+        self,
+        *figures: dict[str, float],
+        rounds: int = 1,
+        repeats: int = runner.MAX_REPEATS,
+        has_raw: bool = False,
+        is_repeated: bool = True,
     ) -> dict:
         """The host has these figures in the successive samples, whose result is their number. Returns a document."""
         self.taken = []
@@ -43,7 +70,7 @@ class Repeats(unittest.TestCase):
             self.taken.append((kind, run.round))
             return {"p99_us": len(self.taken)}
 
-        case = Case("paced-steady", "", ("kafka", "pelton", *["raw"] * has_raw), sample)
+        case = Case("paced-steady", "", ("kafka", "pelton", *["raw"] * has_raw), sample, is_repeated=is_repeated)
         settings = {"all": True, "rounds": rounds, "minutes": 1, "repeats": repeats}
         with (
             contextlib.redirect_stdout(io.StringIO()),
@@ -77,6 +104,10 @@ class Repeats(unittest.TestCase):
         only_raw = (QUIET, QUIET, STOLEN)
         self.take(*only_raw * 3, QUIET, FROZEN, STOLEN, *only_raw, rounds=2, has_raw=True)
         self.assertEqual(self.kept, {"kafka": [7, 14], "pelton": [8, 13], "raw": [9, 15]})
+
+    def test_a_case_without_repeats_is_still_marked(self) -> None:
+        document = self.take(STOLEN, QUIET, is_repeated=False)
+        self.assertEqual(tables.case_label(document, "paced-steady", "x"), "x (limit: the host)")
 
     def test_a_quick_run_repeats_nothing(self) -> None:
         self.assertIn("No round was repeated", tables.repeats(self.take(STOLEN, STOLEN, repeats=0)))

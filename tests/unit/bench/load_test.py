@@ -187,14 +187,6 @@ class Order(unittest.TestCase):
         self.assertEqual(row.order, ["kafka", "pelton", "raw", "pelton", "kafka", "raw"])
         self.assertEqual(self.waits.call_count, len(row.order))
 
-    def test_rows_that_are_compared_change_their_order(self):
-        taken, rows = [], [FakeRow("plain"), FakeRow("tls")]
-        for row in rows:
-            row.has_kafka = row.has_raw = False
-            row.sample = lambda *_, name=row.name: taken.append(name) or {"mb_per_s": 1.0}
-        self.run_rows(*rows, alternate_rows=True)
-        self.assertEqual(taken, ["plain", "tls", "tls", "plain"])
-
     def test_a_load_is_measured_only_after_the_clients_compiler_has_settled(self):
         row, shares = FakeRow("one"), iter([0.9, 0.4, 0.05, 0.02, 0.01])
         row.warm_up_kinds, row.has_kafka, row.has_raw = ("pelton",), False, False

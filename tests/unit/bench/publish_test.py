@@ -6,6 +6,7 @@ import importlib.util
 import io
 import itertools
 import pathlib
+import random
 import re
 import sys
 import tempfile
@@ -16,8 +17,8 @@ import xml.etree.ElementTree
 ROOT = pathlib.Path(__file__).resolve().parents[3]
 sys.path.insert(0, str(ROOT))
 
-from bench.load.report import overview, published, transports  # noqa: E402
-from bench.load.suite import progress, results  # noqa: E402
+from bench.load.report import metrics, overview, published, transports  # noqa: E402
+from bench.load.suite import machine, progress, results  # noqa: E402
 
 ROWS = [row for row, _, _ in overview.REQUIRED]
 TEXT_FACTS = ["date", "processor", "virtual", "kernel", "system", "file_system", "pelton", "apache_kafka", "java"]
@@ -43,6 +44,8 @@ class Publish(unittest.TestCase):
         self.overview = self.root / published.OVERVIEW
         self.plot, self.result_set = self.overview.with_suffix(".svg"), self.root / published.RESULT_SET
         files = {self.readme: PAGE, self.page: PAGE, self.overview: OVERVIEW, self.result_set: "old"}
+        self.perf_tools = self.root / published.PERF_TOOLS
+        files[self.perf_tools] = PAGE
         for path, text in files.items():
             path.parent.mkdir(parents=True, exist_ok=True)
             path.write_text(text)
@@ -52,13 +55,16 @@ class Publish(unittest.TestCase):
         }
         self.runner = unittest.mock.Mock(samples=self.samples, failures=[], guest=None)
         self.runner.progress = progress.Progress([], {})
+        self.writeback = dict(machine.DEFAULT_WRITEBACK)
 
     def run_script(self, *arguments):
         script = load_script()
         script.OUTPUT, script.CHECKOUT = self.root / "build", self.root
         script.Runner, script.check_programs, script.only_one = lambda *_: self.runner, lambda *_: None, lambda: None
         with (
-            unittest.mock.patch.object(script.machine, "facts", return_value=MACHINE),
+            unittest.mock.patch.object(script.machine, "facts", return_value=MACHINE | self.writeback),
+            unittest.mock.patch.object(script.machine, "writeback", return_value=self.writeback),
+            unittest.mock.patch.object(script.machine, "default_writeback", contextlib.nullcontext),
             unittest.mock.patch.object(script.host, "watching_freezes"),
             unittest.mock.patch.object(sys, "argv", ["run", *arguments]),
             contextlib.redirect_stdout(io.StringIO()),
@@ -87,9 +93,9 @@ class Publish(unittest.TestCase):
     def test_marks_the_figures_in_which_pelton_is_worse(self):
         self.run_script("--publish", *ROWS)
         self.assertIn(
-            "| 111 (111–111) MB/s | 444 (444–444) MB/s | **4.0× less (4.00–4.00), worse** |", self.section("gains")
+            "| 111 (111–111) MB/s | 444 (444–444) MB/s | **4.00× less (4.00–4.00), worse** |", self.section("gains")
         )
-        self.assertIn("| 111 (111–111) s/GB | 444 (444–444) s/GB | 4.0× less (4.00–4.00) |", self.section("gains"))
+        self.assertIn("| 111 (111–111) s/GB | 444 (444–444) s/GB | 4.00× less (4.00–4.00) |", self.section("gains"))
 
     def test_shows_raw_and_the_verdict_on_every_design_target(self):
         self.samples["latency-synced"] = {"pelton": [{"consumed_p50_us": 1000}], "raw": [{"consumed_p50_us": 500}]}
@@ -105,9 +111,9 @@ class Publish(unittest.TestCase):
 
     def test_the_ratios_within_the_rounds_decide(self):
         for ours, ratio, is_behind in (
-            ((87, 276), "1.4× less (1.15–1.45)", True),
-            ((111, 276), "1.3× less (0.90–1.45, uncertain)", False),
-            ((87,), "2.9× less (1 round)", False),
+            ((87, 276), "1.38× less (1.15–1.45)", True),
+            ((111, 276), "1.29× less (0.90–1.45, uncertain)", False),
+            ((87,), "2.87× less (1 round)", False),
         ):
             rates = {"pelton": ours, "kafka": (100, 400)}
             self.samples["produce-synced"] = {kind: [{"mb_per_s": it} for it in each] for kind, each in rates.items()}
@@ -121,6 +127,19 @@ class Publish(unittest.TestCase):
         samples = {kind: [{"round": at, "mb_per_s": it} for at, it in each.items()] for kind, each in rates.items()}
         paired = results.pairs(results.summarise({"row": samples}), "mb_per_s", ("row", "pelton"), ("row", "kafka"))
         self.assertEqual(paired, [(2, 20), (3, 30)])
+
+    def test_every_ratio_lies_within_its_printed_range(self):
+        generator = random.Random(1)
+        for _ in range(2000):
+            metric = generator.choice(["p50_us", "cpu_s_per_gb", "longest_stall_ms"])
+            scale, spread = generator.choice([0.04, 0.3, 1, 1.03, 3.76, 10, 23]), generator.choice([0.001, 0.02, 0.5])
+            sides = {}
+            for kind, level in (("pelton", scale), ("kafka", 1)):
+                rounds = sorted(generator.sample(range(4), generator.choice([3, 4])))
+                sides[kind] = [{"round": at, metric: level * generator.uniform(1, 1 + spread)} for at in rounds]
+            text = metrics.ratio(results.summarise({"row": sides}), metric, ("row", "pelton"), ("row", "kafka")).text
+            factor, low, high = map(float, re.findall(r"[\d.]+", text))
+            self.assertTrue(low <= factor <= high, text)
 
     def test_the_tls_table_compares_with_plaintext_and_explains_a_missing_column(self):
         samples = {
@@ -146,24 +165,27 @@ class Publish(unittest.TestCase):
         for words in (["tls"], ["--quick", "tls"]):
             with unittest.mock.patch.object(sys, "argv", ["run", *words]):
                 settings = script.settings_of(script.parse_arguments())
-            self.assertTrue(settings["alternate_rows"])
+            self.assertTrue(settings["all"], "Apache Kafka runs in every round")
             rounds, ratios_per_row = settings["rounds"], 2
             differs = [results.differ(outcome) for outcome in itertools.product(((1, 2), (2, 1)), repeat=rounds)]
             self.assertLess(100 * ratios_per_row * sum(differs), len(differs), words)
             self.assertEqual(results.false_difference_chance(rounds), sum(differs) / len(differs))
 
-    def test_compares_tls_with_plaintext(self):
-        self.samples["produce-tls"] = {"pelton": [{"cpu_s_per_gb": 222}] * 2, "kafka": [{"cpu_s_per_gb": 666}] * 2}
+    def test_the_published_tls_table_has_only_the_alternating_samples(self):
+        self.samples["produce-tls"] = {"pelton": [{"cpu_s_per_gb": 999}] * 2, "kafka": [{"cpu_s_per_gb": 999}] * 2}
         self.run_script("--publish", *ROWS)
-        self.assertRegex(
-            self.page.read_text(), r"`produce-tls`.*\| 3.0× less \(3.00–3.00\) \| 2.0× more \(2.00–2.00\) \|\n"
-        )
+        self.assertEqual(self.section("transports"), "The published results have no such figure.\n")
+        self.assertFalse((chart := self.plot.with_name(transports.CHART_FILE)).exists())
+        for transport, ours, theirs in (("plaintext", 111, 444), ("user-space", 222, 666)):
+            sides = {"pelton": [{"cpu_s_per_gb": ours}] * 10, "kafka": [{"cpu_s_per_gb": theirs}] * 3}
+            self.samples[f"transport-produce-{transport}"] = sides
+        self.run_script("--publish", *ROWS)
+        table = self.section("transports")
+        self.assertIn("| Produce broker CPU, s/GB | 111 | 222 | 2.00× more (2.00–2.00) | 444 | 666 |\n", table)
+        self.assertIn("| Consume throughput, MB/s | not measured | not measured |  | not measured |", table)
         self.assertIn("wins all 3 rounds in 25% of the rows", " ".join(self.section("method").split()))
-        cells = "broker CPU | 111 s/GB | 222 s/GB | 2.0× more (2.00–2.00) | 444 s/GB | 666 s/GB |"
-        self.assertIn(f"batches: {cells}", self.section("transports"))
-        self.assertIn("responses: throughput | 111 MB/s | not measured |  | 444 MB/s |", self.section("transports"))
-        chart = xml.etree.ElementTree.parse(self.plot.with_stem("performance-tls")).getroot()
-        self.assertEqual([text for text in chart.itertext() if text.isdigit()], ["111", "222", "444", "666"])
+        texts = xml.etree.ElementTree.parse(chart).getroot().itertext()
+        self.assertEqual([text for text in texts if text.isdigit()], ["111", "222", "444", "666"])
 
     def test_shows_the_defaults_only_as_measured(self):
         self.run_script("--publish", *ROWS)
@@ -173,8 +195,8 @@ class Publish(unittest.TestCase):
             "kafka": [{"cpu_s_per_gb": 6, "mb_per_s": 20}] * 2,
         }
         self.run_script("--publish", *ROWS)
-        self.assertIn("own defaults) | 2 (2–2) s/GB | 6 (6–6) s/GB | 3.0× less (", self.section("gains"))
-        self.assertIn("own defaults) | 10 (10–10) MB/s | 20 (20–20) MB/s | **2.0× less (", self.section("gains"))
+        self.assertIn("own defaults) | 2 (2–2) s/GB | 6 (6–6) s/GB | 3.00× less (", self.section("gains"))
+        self.assertIn("own defaults) | 10 (10–10) MB/s | 20 (20–20) MB/s | **2.00× less (", self.section("gains"))
 
     def test_a_result_file_has_one_sample_on_each_line(self):
         text = results.to_json({"row": [{"a": 1, "b": [2, 3]}, {"a": 4}]})
@@ -196,7 +218,7 @@ class Publish(unittest.TestCase):
 
     def test_every_page_and_chart_names_the_measured_commit(self):
         self.run_script("--publish", *ROWS)
-        for path in (self.page, *self.overview.parent.iterdir()):
+        for path in {self.page, *self.overview.parent.iterdir()} - {self.perf_tools}:
             self.assertIn("commit abc1234", path.read_text())
 
     def test_the_overview_has_no_hand_written_figure(self):
@@ -235,10 +257,19 @@ class Publish(unittest.TestCase):
             ["--override", "a=b", *ROWS],
             ["paced-steady"],
             ["--rounds", "3", "paced/"],
+            ["--rounds", "6", *ROWS, "transports/"],
         ):
             with self.assertRaisesRegex(SystemExit, "--publish needs"):
                 self.run_script("--publish", *arguments)
         self.runner.run.assert_not_called()
+
+    def test_refuses_a_tuned_kernel_before_measuring_and_afterwards(self):
+        self.runner.run.side_effect = lambda: self.writeback.update(dirty_ratio="80")
+        for message in ("not published: .* vm.dirty_ratio=80", "--publish needs .* vm.dirty_ratio=80"):
+            with self.assertRaisesRegex(SystemExit, message):
+                self.run_script("--publish", *ROWS)
+        self.runner.run.assert_called_once()
+        self.assert_nothing_published()
 
     def test_refuses_a_run_that_lost_a_required_figure(self):
         self.samples["latency"]["kafka"] = []

@@ -13,12 +13,13 @@ from typing import Any
 
 from bench.load.report import charts, overview, published
 from bench.load.report.metrics import METRICS
-from bench.load.suite import goals, results, sections
+from bench.load.suite import goals, machine, results, sections
 from bench.load.suite.client_rows import PEERS
 from tests.docs import links
 from tests.support.processes import ROOT
 
-MACHINE = results.read(ROOT / published.RESULT_SET)["machine"] | {"pelton": "10.0.0, commit def5678"}
+MACHINE = results.read(ROOT / published.RESULT_SET)["machine"] | machine.DEFAULT_WRITEBACK
+MACHINE["pelton"] = "10.0.0, commit def5678"
 NAMES = list(dict.fromkeys(section.name for section, _ in sections.CASES))
 EVERY_METRIC = [*METRICS, *(goal.metric for goal in sections.GOALS if hasattr(goal, "metric"))]
 EVERY_METRIC += ["joined", "produced_mb_per_s"]
@@ -88,7 +89,7 @@ class Publishing(unittest.TestCase):
 
     def setUp(self) -> None:
         self.root = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
-        for name in ("README.md", published.OVERVIEW, published.REPORT, published.RESULT_SET):
+        for name in ("README.md", published.OVERVIEW, published.PERF_TOOLS, published.REPORT, published.RESULT_SET):
             (self.root / name).parent.mkdir(parents=True, exist_ok=True)
             shutil.copy(ROOT / name, self.root / name)
         self.readme, self.overview = self.root / "README.md", self.root / published.OVERVIEW
@@ -106,6 +107,20 @@ class Publishing(unittest.TestCase):
 
     def files(self) -> dict[pathlib.Path, str]:
         return {path: path.read_text() for path in (self.readme, self.page, *self.overview.parent.iterdir())}
+
+    def first_screen(self) -> str:
+        text = self.readme.read_text().partition(published.BEGIN)[2].partition(published.END)[0]
+        return " ".join(text.split())
+
+    def publish_headlines(self, changes: dict[tuple[str, str], list[dict[str, float]]]) -> str:
+        """Pelton wins every figure, except for the changed rounds of a (row, kind). Returns the first screen."""
+        samples = samples_of("paced", "volume", "replicas", "failover")
+        for row, kinds in samples.items():
+            for kind, p50, p99, stall in (("pelton", 600, 2000, 130), ("kafka", 900, 8000, 9100)):
+                usual = {"p50_us": p50, "p99_us": p99, "leader_ms": stall, "cores": 0.5, "other_cores": 0.25}
+                kinds[kind] = [usual | each for each in [*changes.get((row, kind), []), *[{}] * 6][:6]]
+        self.publish(samples)
+        return self.first_screen()
 
     def test_one_run_becomes_a_result_set_for_each_section(self) -> None:
         self.publish(samples_of(*NAMES, metrics=["p99_us"]))
@@ -142,10 +157,12 @@ class Publishing(unittest.TestCase):
         before, complete = self.files(), samples_of("paced")
         for settings in ({"quick": True}, {"overrides": {"pelton.shards": "1"}}, {"baseline": True}):
             self.assertRaises(ValueError, self.publish, complete, **settings)
-        self.assertRaises(ValueError, self.publish, {"paced-steady": complete["paced-steady"]})
+        with unittest.mock.patch.dict(MACHINE, dirty_expire_centisecs="60000"):
+            self.assertRaisesRegex(ValueError, "vm.dirty_expire_centisecs=60000", self.publish, complete)
+        self.assertRaises(ValueError, self.publish, {"paced-heavy": complete["paced-heavy"]})
         for kind in ("pelton", "kafka"):
-            few = complete["paced-steady"] | {kind: complete["paced-steady"][kind][1:]}
-            self.assertRaisesRegex(ValueError, "missing: paced-steady$", self.publish, complete | {"paced-steady": few})
+            few = complete["paced-heavy"] | {kind: complete["paced-heavy"][kind][1:]}
+            self.assertRaisesRegex(ValueError, "missing: paced-heavy$", self.publish, complete | {"paced-heavy": few})
         self.assertEqual(self.files(), before)
 
     def test_a_deleted_result_file_leaves_no_figure_chart_or_link(self) -> None:
@@ -165,53 +182,61 @@ class Publishing(unittest.TestCase):
                 if anchor := link.partition(f"{self.page.name}#")[2]:
                     self.assertIn(anchor, links.anchors(self.page), path)
 
-    def test_the_readme_has_four_rows_in_milliseconds_whoever_is_ahead(self) -> None:
-        samples = samples_of("paced", "volume", "replicas", "failover")
-        for kinds in samples.values():
-            for kind, p50, p99, stall in (("pelton", 600, 2000, 130), ("kafka", 300, 8000, 9000)):
-                kinds[kind] = [{"p50_us": p50, "p99_us": p99, "leader_ms": stall}] * 6
-        self.publish(samples)
-        generated = self.readme.read_text().partition(published.BEGIN)[2].partition(published.END)[0]
-        cells = [line.split(" | ", 1)[1] for line in generated.splitlines() if line.startswith("| ")]
-        self.assertEqual(cells, ["Pelton | Apache Kafka |", *["0.6 / 2 | 0.3 / 8 |"] * 3, "130 | 9,000 |"])
-        shown, _, behind = self.overview.read_text().partition(published.overview_marker("behind"))
-        self.assertIn("| 600 (600–600) µs | 300 (300–300) µs | **2.0× more (2.00–2.00), worse** |", shown)
-        self.assertIn("50 MB/s to 16 partitions. Latency, median | 600 ", behind)
-        self.assertNotIn("p99", behind)
+    def test_the_readme_has_its_claims_and_four_rows_in_milliseconds(self) -> None:
+        text = self.publish_headlines({})
+        self.assertIn("unsynced ones on a local disk, on a modelled cloud volume and with three replicas.", text)
+        self.assertIn("in 0.13 s** after a broker's process crashes", text)
+        cells = [line.split(" | ", 1)[1] for line in self.readme.read_text().splitlines() if line.startswith("| ")]
+        latency = "0.6 / 2 | 0.9 / 8 | 1.50× less / 4.00× less |"
+        self.assertEqual(cells, ["Pelton | Apache Kafka | Difference |", *[latency] * 3, "130 | 9,100 | 70× less |"])
+        self.assertIn("| cores | 0.50 + 0.25 | 0.50 + 0.25 |", self.overview.read_text())
         self.assertIn("def5678", self.overview.with_name(overview.CHART_FILE).read_text())
 
-    def test_the_readme_names_an_uncertain_figure_and_a_tuned_host(self) -> None:
-        samples = samples_of("volume")
-        for kind, p50, p99s in (("pelton", 600, [2000] * 5 + [9000]), ("kafka", 900, [8000] * 6)):
-            samples["volume-load-1000x10"][kind] = [{"p50_us": p50, "p99_us": p99} for p99 in p99s]
-        main = results.read(self.root / published.RESULT_SET)
-        for of_main, of_volume, runs in (
-            ("3000", "3000", []),
-            ("3000", "60000", ["Some"]),
-            ("60000", "3000", ["Some"]),
-            ("60000", "60000", ["All"]),
-        ):
-            main["machine"]["dirty_expire_centisecs"] = of_main
-            (self.root / published.RESULT_SET).write_text(results.to_json(main) + "\n")
-            with unittest.mock.patch.dict(MACHINE, dirty_expire_centisecs=of_volume):
-                self.publish(samples)
-            self.assertIn("| 0.6 / 2† | 0.9 / 8 |\n\n† The rounds show no certain", self.readme.read_text())
-            for page in (self.readme, self.overview):
-                self.assertEqual(re.findall(r"(\w+)\sruns\shad\s`vm.dirty_expire_centisecs=", page.read_text()), runs)
+    def test_one_lost_round_makes_a_figure_similar_and_removes_its_claim(self) -> None:
+        lost = [{"p99_us": 9000, "leader_ms": 10_000}]
+        text = self.publish_headlines({(overview.VOLUME_ROW, "pelton"): lost, (overview.FAILOVER_ROW, "pelton"): lost})
+        self.assertIn("unsynced ones on a local disk and with three replicas.", text)
+        self.assertIn("| 0.6 / 2 | 0.9 / 8 | 1.50× less / similar |", text)
+        self.assertIn("| 130 | 9,100 | similar |", text)
+        self.assertNotIn("Failover", text)
 
-    def test_the_readme_has_the_figures_of_a_slow_disk_if_apache_kafka_is_ahead(self) -> None:
-        samples = samples_of("paced")
-        for ours, is_behind in ((2000, True), (500, False)):
-            for kind, p50 in (("pelton", ours), ("kafka", 600)):
-                samples["paced-iops"][kind] = [{"p50_us": p50}] * len(samples["paced-iops"][kind])
-            self.publish(samples)
-            self.assertEqual("Apache Kafka is ahead" in self.readme.read_text(), is_behind)
-            self.assertEqual("0.6 ms against Pelton's 2 ms" in " ".join(self.readme.read_text().split()), is_behind)
+    def test_a_shortage_of_cores_supports_no_claim_and_is_not_drawn(self) -> None:
+        rows = ("paced-defaults", overview.VOLUME_ROW, overview.REPLICAS_ROW)
+        text = self.publish_headlines({(row, "kafka"): [{"cores": 1.2}] * 6 for row in rows})
+        self.assertNotIn("lower tail", text)
+        self.assertEqual(text.count("(limit: the machine)"), 3)
+        self.assertNotIn("Modelled volume", self.overview.with_name(overview.CHART_FILE).read_text())
+
+    def test_the_readme_says_where_apache_kafka_is_ahead(self) -> None:
+        self.assertNotIn("on a slow disk", self.publish_headlines({}))
+        text = self.publish_headlines({(overview.VOLUME_ROW, "pelton"): [{"p50_us": 1800}] * 6})
+        self.assertIn("#where-pelton-is-behind) in median latency on a slow disk", text)
+        self.assertIn("| 1.8 / 2 | 0.9 / 8 | 2.00× more / 4.00× less |", text)
+        behind = self.overview.read_text().partition(published.overview_marker("behind"))[2]
+        self.assertIn("Latency, median | 1,800 (1,800–1,800) µs | 900 (900–900) µs | **2.00× more (2.00–2.00)", behind)
+        self.assertNotIn("p99", behind)
+
+    def test_the_pages_name_a_tuned_kernel_only_while_a_result_set_has_one(self) -> None:
+        self.publish(samples_of("volume"))
+        for of_main, of_volume, runs in (("3000", "3000", []), ("3000", "60000", ["Some"]), ("1", "1", ["All"])):
+            for name, expiry in ((sections.MAIN, of_main), ("volume", of_volume)):
+                stored = results.read(path := self.root / published.RESULT_SET.with_stem(name))
+                stored["machine"]["dirty_expire_centisecs"] = expiry
+                path.write_text(results.to_json(stored))
+            published.publish(self.root, [])
+            self.assertEqual("tuned kernel" in self.first_screen(), bool(runs))
+            self.assertEqual(re.findall(r"(\w+)\sruns\shad\s`vm.dirty_expire", self.overview.read_text()), runs)
+
+    def test_the_guide_to_the_perf_tools_has_every_recipe(self) -> None:
+        self.publish(samples_of("perf-test", metrics=["mb_per_s"]))
+        guide = (self.root / published.PERF_TOOLS).read_text()
+        self.assertEqual(guide.count("| 777 (777–777) MB/s | 777 (777–777) MB/s | 1.00× (1.00–1.00) |"), 8)
+        self.assertIn("def5678", guide)
 
     def test_a_later_main_run_keeps_the_figures_of_the_readme(self) -> None:
-        self.publish(samples_of("paced"))
+        self.publish(samples_of("paced") | results.read(ROOT / published.RESULT_SET)["samples"])
         before = self.readme.read_text()
-        published.publish(self.root, [ROOT / published.RESULT_SET])
+        self.publish(results.read(ROOT / published.RESULT_SET)["samples"])
         self.assertEqual(self.readme.read_text(), before)
         self.readme.write_text(before.replace("0.777", "0.1"))
         self.assertEqual(published.stale_files(self.root), [self.readme])
@@ -219,12 +244,12 @@ class Publishing(unittest.TestCase):
     def test_the_readme_chart_has_one_logarithmic_axis(self) -> None:
         samples = {
             row: {"pelton": [{"p99_us": ours}], "kafka": [{"p99_us": each} for each in (1000, 10_000, 100_000)]}
-            for row, ours in (("paced-steady", 100), ("paced-heavy", 1000))
+            for row, ours in (("paced-defaults", 100), ("paced-heavy", 1000))
         }
         document = {"machine": MACHINE, "summary": results.summarise(samples)}
-        root = xml.etree.ElementTree.fromstring(charts.svg(overview.CHART, document))
-        self.assertEqual([float(each.get("cx")) for each in root.findall("{*}circle")], [266, 526, 396, 526])
-        self.assertIn("M396.0 112H656.0", [each.get("d") for each in root.findall("{*}path")])
+        root = xml.etree.ElementTree.fromstring(charts.svg(overview.chart(document), document))
+        self.assertEqual([float(each.get("cx")) for each in root.findall("{*}circle")], [306, 539.3, 422.7, 539.3])
+        self.assertIn("M422.7 112H656.0", [each.get("d") for each in root.findall("{*}path")])
         ticks = [each.text for each in root.findall("{*}text") if each.get("text-anchor") == "middle"]
         self.assertEqual(ticks, ["0.1", "1", "10", "100"], "the axis is in milliseconds")
 
