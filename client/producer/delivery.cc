@@ -1,18 +1,13 @@
 #include "pelton/delivery.h"
 
-#include <algorithm>
 #include <atomic>
-#include <chrono>
 #include <condition_variable>
-#include <cstdint>
 #include <mutex>
 #include <string>
-#include <thread>
 
 #include "client/producer/reporter.h"
 #include "client/producer/wait_budget.h"
 #include "client/runtime/fork_guard.h"
-#include "reactor/core/busy_poll.h"
 
 namespace pelton::client {
 
@@ -49,23 +44,8 @@ bool DeliveryFuture::ready() const { return state_->done || (state_->may_wait &&
 
 bool DeliveryFuture::wait_for(std::chrono::milliseconds timeout) const {
   if (ready() || !state_->may_wait || detail::produce::inside_callback()) return ready();
-  // Waking an idle core can take a third of a round trip to a nearby broker, so a thread with such short waits polls.
-  // It yields, because the sender or the broker may need its core.
-  constexpr uint64_t kPollNs = 200'000;
-  thread_local BusyPoll polling(kPollNs);
-  using Clock = std::chrono::steady_clock;
-  const Clock::time_point start = Clock::now();
-  const Clock::time_point deadline = start + detail::produce::bounded(timeout);
-  const Clock::time_point poll_end = std::min(deadline, start + std::chrono::nanoseconds(polling.window_ns()));
-  while (!state_->done && Clock::now() < poll_end) std::this_thread::yield();
-  if (!state_->done) {
-    std::unique_lock lock(state_->mutex);
-    state_->completed.wait_until(lock, deadline, [&] { return state_->done.load(); });
-  }
-  // A wait that times out counts as long, so that a loop of short timeouts does not poll for a slow broker.
-  const std::chrono::nanoseconds waited = Clock::now() - start;
-  polling.note_pause(state_->done ? static_cast<uint64_t>(waited.count()) : UINT64_MAX);
-  return state_->done;
+  std::unique_lock lock(state_->mutex);
+  return state_->completed.wait_for(lock, detail::produce::bounded(timeout), [&] { return state_->done.load(); });
 }
 
 Expected<RecordMetadata> DeliveryFuture::get() const {
