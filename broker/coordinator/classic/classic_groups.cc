@@ -67,7 +67,7 @@ void ClassicGroups::walk_members(Entry& group, std::move_only_function<void(Clas
                    then = std::move(then)](WorkStep& step) mutable {
     for (auto at = members.lower_bound(next_id); at != members.end();) {
       ClassicMember& member = *(at++)->second;
-      if (step.must_yield(member_cost(member.charge.bytes()))) {
+      if (step.must_yield(member_cost(member.charge.bytes() + member.proposed_assignment.size()))) {
         next_id = member.id();
         return false;
       }
