@@ -23,7 +23,7 @@ struct JournalState {
 };
 
 // Returns the later position, or `synced` if both have the same offset.
-inline const LogPosition& later_of(const LogPosition& synced, const LogPosition& journaled) {
+inline LogPosition later_of(const LogPosition& synced, const LogPosition& journaled) {
   return journaled.offset > synced.offset ? journaled : synced;
 }
 

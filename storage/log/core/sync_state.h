@@ -40,7 +40,7 @@ class SyncState : public ObservedOffsets {
   Timer& flush_timer() { return flush_timer_; }
 
   const LogPosition& end() const { return end_; }
-  const LogPosition& durable_end() const { return later_of(end_, journal_.durable); }
+  const LogPosition& durable_end() const { return journal_.durable.offset > end_.offset ? journal_.durable : end_; }
   int64_t recovery_point() const { return has_unsynced_roll() ? std::min(end_.offset, unsynced_roll_) : end_.offset; }
   // Returns false, and changes nothing, unless `position` is beyond the synced end.
   bool advance(const LogPosition& position) {
