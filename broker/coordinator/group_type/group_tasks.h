@@ -2,7 +2,7 @@
 // requests and other tasks wait in a queue. The group's timers keep running, so each step looks the group up again.
 //
 // The GroupMap owns it, on one shard. A task waits only for the shard's work budget. Each waiter is a request, the
-// coordinator's sweep or a job of the group, so the limits on requests bound the queues.
+// coordinator's sweep, a job, or a classic group's timeout or write, so the limits on requests and members bound them.
 #pragma once
 
 #include <functional>
