@@ -827,9 +827,11 @@ class Loader {
       if (i + 1 < parts_.segments.size()) {
         if (Status finished = segment.finish(); !finished) return failed(finished.error());
       }
-      if (!options_.claims.sync_failed) continue;
+      // The last process may have died, or lacked the space, before it could record a failed sync.
+      const LogClaims& claims = options_.claims;
+      if (!claims.sync_failed && (claims.clean || !claims.at_startup || !parts_.config.synced())) continue;
       Status wrote = write_again(parts_.files, segment, expected_.durable_end);
-      if (wrote && i + 1 == parts_.segments.size()) wrote = set_size_again(segment);
+      if (wrote && claims.sync_failed && i + 1 == parts_.segments.size()) wrote = set_size_again(segment);
       if (!wrote) return failed(wrote.error());
     }
     return {};

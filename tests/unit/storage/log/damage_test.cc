@@ -282,6 +282,13 @@ uint64_t fail_a_sync(Harness& h) {
   return size;
 }
 
+// Only a recorded failure makes the recovery of such a log write again.
+void start_as_page_cache_log(Harness& h) {
+  h.config.flush_messages = 1000;
+  h.io.fs.log_writes.clear();
+  h.start();
+}
+
 // The kernel takes pages whose write-back failed for clean: only what is written again gets to the disk.
 TEST(FailedSync, WhatWasNotOnDiskIsWrittenAgainByRecovery) {
   Harness h;
@@ -297,9 +304,25 @@ TEST(FailedSync, WhatWasNotOnDiskIsWrittenAgainByRecovery) {
   ASSERT_TRUE(h.log_dir->settle());
   h.log_dir->all_loaded();
   h.crash();
+  start_as_page_cache_log(h);
+  EXPECT_TRUE(h.io.fs.log_writes.empty()) << "recovery's sync went well";
+}
+
+// The kernel reports the failure only once, and the process can die before it has recorded that.
+TEST(FailedSync, NeedsNoRecordInASyncedLog) {
+  Harness h;
+  fill(h, 3);
+  uint64_t durable = read_all(h.partition(kFirst)).size();
+  h.io.auto_complete = false;
+  h.append({.records = 2, .value_bytes = 50});
+  h.turn();
+  h.io.auto_complete = true;
+  h.crash();
   h.io.fs.log_writes.clear();
   h.start();
-  EXPECT_TRUE(h.io.fs.log_writes.empty()) << "recovery's sync went well";
+  EXPECT_EQ(h.load_error, "");
+  EXPECT_EQ(h.log->next_offset(), 8);
+  EXPECT_EQ(h.io.fs.log_writes, std::vector<uint64_t>{durable});
 }
 
 TEST(FailedSync, WhosePartitionItIsIsWrittenAgainToo) {
@@ -337,8 +360,7 @@ TEST(FailedSync, IsRememberedWhileTheLogIsOffline) {
   h.log_dir->all_loaded();
   h.crash();
   h.io.fs.unreadable = "";
-  h.io.fs.log_writes.clear();
-  h.start();
+  start_as_page_cache_log(h);
   EXPECT_EQ(h.load_error, "");
   EXPECT_EQ(h.io.fs.log_writes, std::vector<uint64_t>{10 * size});
 }
@@ -358,8 +380,7 @@ TEST(FailedSync, OfRecoveryIsRememberedToo) {
   EXPECT_FALSE(h.log_dir->settle());
   h.crash();
   h.io.fs.sync_error = 0;
-  h.io.fs.log_writes.clear();
-  h.start();
+  start_as_page_cache_log(h);
   EXPECT_EQ(h.load_error, "");
   EXPECT_EQ(h.io.fs.log_writes, std::vector<uint64_t>{durable});
 }
