@@ -131,7 +131,8 @@ void LibraryProducer::on_delivery(const RecordId& id, const client::RecordMetada
   auto entry = pending_.extract(id);
   if (entry.empty()) return bug(to_string(id) + ": the callback ran twice");
   const Pending& sent = entry.mapped();
-  if (world_.now_ns() > sent.deadline_ns + kTimerSlackNs)
+  // A broker's startup blocks the simulation's thread, so a timer that was set in time can run much later.
+  if (std::min(world_.now_ns(), wake_ns_) > sent.deadline_ns + kTimerSlackNs)
     return bug(fmt::format("{}: the callback ran {} ms late, with delivery.timeout.ms={}", to_string(id),
                            (world_.now_ns() - sent.deadline_ns) / kMilli, delivery_timeout_ms_));
   if (error && !metadata.possibly_written) context_.model.never_written(id);
