@@ -3,7 +3,7 @@
 from collections.abc import Iterator, Sequence
 
 from bench.load.report import metrics, overview, tables
-from bench.load.report.overview import FAILOVER_ROW, PERCENTILES, REPLICAS_ROW, VOLUME_ROW
+from bench.load.report.overview import FAILOVER_ROW, LOCAL_ROW, PERCENTILES, REPLICAS_ROW, VOLUME_ROW
 from bench.load.report.tables import Document, paragraph
 from bench.load.suite import perf_test_rows
 from bench.load.suite.results import short, value
@@ -16,9 +16,10 @@ _METHOD = (
     "Latency runs from producer to consumer on one machine. As is their default, Pelton syncs before it acknowledges "
     "and Apache Kafka does not ([method and ranges](docs/performance.md))."
 )
+_PLACES = {LOCAL_ROW: "on a local disk", VOLUME_ROW: "on a modelled cloud volume", REPLICAS_ROW: "with three replicas"}
 # The sentence on Apache Kafka has a phrase if that broker is ahead in one of the phrase's rows.
 _KAFKA_AHEAD = [
-    ("in median latency on a slow disk", "p50_us", ["paced-iops", VOLUME_ROW]),
+    ("in median latency on a slow disk", "p50_us", [VOLUME_ROW]),
     (
         "in a single producer's throughput",
         "mb_per_s",
@@ -34,7 +35,7 @@ _KAFKA_AHEAD = [
 
 def text(document: Document) -> str:
     claims = [_tail_claim(document), _failover_claim(document), _MIGRATION]
-    notes = [_METHOD, "These runs had a tuned kernel." * bool(overview.tuning(document)), _kafka_ahead(document)]
+    notes = [_METHOD, _kafka_ahead(document)]
     head = ["Milliseconds", "Pelton", "Apache Kafka", "Difference"]
     return (
         "".join(paragraph(f"- {claim}", "  ") + "\n" for claim in claims if claim)
@@ -44,21 +45,13 @@ def text(document: Document) -> str:
     )
 
 
-def _places(document: Document) -> dict[str, str]:
-    return {
-        overview.local_row(document): "on a local disk",
-        VOLUME_ROW: "on a modelled cloud volume",
-        REPLICAS_ROW: "with three replicas",
-    }
-
-
 def _is_lower(document: Document, row: str, metric: str) -> bool:
     compared = overview.to_kafka(document, row, metric)
     return compared is not None and compared.verdict == metrics.LESS and not tables.is_short_of_cores(document, row)
 
 
 def _tail_claim(document: Document) -> str:
-    if not (places := [place for row, place in _places(document).items() if _is_lower(document, row, "p99_us")]):
+    if not (places := [place for row, place in _PLACES.items() if _is_lower(document, row, "p99_us")]):
         return ""
     return (
         "**Durable writes with a lower tail.** Pelton's synced writes have a lower p99 latency than Apache Kafka's "
@@ -75,7 +68,7 @@ def _failover_claim(document: Document) -> str:
 
 def _rows(document: Document) -> Iterator[list[str]]:
     labels = overview.latency_labels(document)
-    for row in _places(document):
+    for row in _PLACES:
         if row in labels:
             yield _row(document, row, f"{labels[row]}: median / p99", list(PERCENTILES))
     if document["summary"].get(FAILOVER_ROW):

@@ -5,7 +5,7 @@ from collections.abc import Iterable, Iterator
 from bench.load.report import charts, metrics, tables, transports
 from bench.load.report.metrics import METRICS
 from bench.load.report.tables import NOT_MEASURED, Document, paragraph, version
-from bench.load.suite import machine, perf_test_rows, sections
+from bench.load.suite import perf_test_rows, sections
 
 # A figure has a row, a metric and a label.
 Figure = tuple[str, str, str]
@@ -28,7 +28,8 @@ _GAINS = [
     ("tiered-read", "mb_per_s", "Remote read from tiered storage"),
 ]
 PERCENTILES = {"p50_us": "median", "p99_us": "p99"}
-VOLUME_ROW, REPLICAS_ROW, FAILOVER_ROW = "volume-load-200x5", "replicas-zones-single", "failover-kill"
+LOCAL_ROW, VOLUME_ROW = "paced-defaults", "volume-load-200x5"
+REPLICAS_ROW, FAILOVER_ROW = "replicas-zones-single", "failover-kill"
 FAILOVER_LABEL = "Stall after `kill -9` of the leader"
 CHART_FILE = "performance-defaults.svg"
 _BROKERS = ("pelton", "kafka")
@@ -37,18 +38,12 @@ _HEAD = ["Measurement", "Pelton", "Apache Kafka", "Pelton to Kafka"]
 _DETAILS = {"fetch_mb_per_s", "average_ms", "ack_p50_us", "ack_p99_us", "other_max_us"}
 
 
-def local_row(document: Document) -> str:
-    """The results of release 0.6 have that load only with small segments."""
-    return "paced-defaults" if document["summary"].get("paced-defaults") else "paced-steady"
-
-
 def latency_labels(document: Document) -> dict[str, str]:
     """Returns the measured loads at fixed rates that the pages show."""
     labels = {
-        local_row(document): "Local disk, 20 MB/s, 8 partitions",
+        LOCAL_ROW: "Local disk, 20 MB/s, 8 partitions",
         "paced-heavy": "Local disk, 50 MB/s, 16 partitions",
         VOLUME_ROW: "Modelled volume, 5 MB/s, 200 partitions",
-        "volume-load-1000x10": "Modelled volume, 10 MB/s, 1,000 partitions",
         REPLICAS_ROW: "Three replicas 2 ms apart, 50 records/s",
         "replicas-zones-heavy": "Three replicas 2 ms apart, 10 MB/s",
     }
@@ -69,14 +64,6 @@ def chart(document: Document) -> charts.Chart:
 def chart_link(document: Document, docs: str) -> str:
     image = f"![Latency from producer to consumer with each broker's default durability]({docs}{CHART_FILE})\n\n"
     return image if charts.has_cases(chart(document), document) else ""
-
-
-def tuning(document: Document) -> str:
-    """Names the kernel settings of results from before a publication needed the defaults."""
-    found = {machine.sysctls(machine.tuning(source["machine"])) for source in tables.sources(document).values()}
-    if not (tuned := sorted(found - {""})):
-        return ""
-    return f"{'Some' if '' in found else 'All'} runs had `{'` or `'.join(tuned)}`."
 
 
 def page_sections(document: Document) -> dict[str, str]:
@@ -105,7 +92,7 @@ def _source(document: Document) -> str:
         f"These figures are from Pelton {version(document)}, against Apache Kafka {facts['apache_kafka']}, with "
         f"clients and brokers sharing {facts['cores']} cores ({facts['processor']}) and the loopback device."
     )
-    return paragraph(f"{text} {tuning(document)}".strip()) + "\n"
+    return paragraph(text) + "\n"
 
 
 def _latency_rows(document: Document) -> Iterator[list[str]]:

@@ -193,8 +193,7 @@ def limits(document: Document, *rows: str) -> str:
 
 def used_cores(document: Document, row: str, kind: str) -> list[float]:
     """Returns the cores of the brokers and those of everything else, as far as they were measured."""
-    # The section `volume` had the name broker_cores in release 0.6.
-    found = (value(document["summary"], row, kind, metric) for metric in ("cores", "broker_cores", "other_cores"))
+    found = (value(document["summary"], row, kind, metric) for metric in ("cores", "other_cores"))
     return [cores for cores in found if cores is not None]
 
 

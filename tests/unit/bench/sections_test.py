@@ -216,17 +216,6 @@ class Publishing(unittest.TestCase):
         self.assertIn("Latency, median | 1,800 (1,800–1,800) µs | 900 (900–900) µs | **2.00× more (2.00–2.00)", behind)
         self.assertNotIn("p99", behind)
 
-    def test_the_pages_name_a_tuned_kernel_only_while_a_result_set_has_one(self) -> None:
-        self.publish(samples_of("volume"))
-        for of_main, of_volume, runs in (("3000", "3000", []), ("3000", "60000", ["Some"]), ("1", "1", ["All"])):
-            for name, expiry in ((sections.MAIN, of_main), ("volume", of_volume)):
-                stored = results.read(path := self.root / published.RESULT_SET.with_stem(name))
-                stored["machine"]["dirty_expire_centisecs"] = expiry
-                path.write_text(results.to_json(stored))
-            published.publish(self.root, [])
-            self.assertEqual("tuned kernel" in self.first_screen(), bool(runs))
-            self.assertEqual(re.findall(r"(\w+)\sruns\shad\s`vm.dirty_expire", self.overview.read_text()), runs)
-
     def test_the_guide_to_the_perf_tools_has_every_recipe(self) -> None:
         self.publish(samples_of("perf-test", metrics=["mb_per_s"]))
         guide = (self.root / published.PERF_TOOLS).read_text()
