@@ -68,13 +68,14 @@ def chart_link(document: Document, docs: str) -> str:
 
 def page_sections(document: Document) -> dict[str, str]:
     """Returns the generated sections of docs/performance.md by name."""
+    in_guide = {case.name for case in perf_test_rows.CASES}
     return {
         "source": _source(document),
         "defaults": chart_link(document, "") + tables.figures_text(_HEAD, list(_latency_rows(document))),
         "gains": _figures(document, [*REQUIRED, *_GAINS]),
         "transports": transports.published(document),
         "kernel-tls": _kernel_tls(document),
-        "behind": _figures(document, behind(document)),
+        "behind": _figures(document, (figure for figure in behind(document) if figure[0] not in in_guide)),
         "method": _method(document),
     }
 
