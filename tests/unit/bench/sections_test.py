@@ -1,7 +1,6 @@
 """Tests the selection, the targets and the publication of the sections beyond the main run."""
 
 import pathlib
-import re
 import shutil
 import subprocess
 import sys
