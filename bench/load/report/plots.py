@@ -13,6 +13,7 @@ ORDER = ("pelton", "kafka", "raw")
 SHORT_NAMES = {"pelton": "Pelton", "kafka": "Kafka", "raw": "raw"}
 _NAME, _VALUE = 46, 62  # room for names on the left, for figures on the right
 _BAR, _STEP, _LINE = 13, 17, 17
+_CHARACTER = 8  # the widest average of a figure's characters
 _WRAP = 48  # characters of a case's name in one line
 
 
@@ -58,7 +59,7 @@ def ratios(cases, says):
     """cases: [(name, times better, text)]: bars to the right of the line are better for Pelton, to the left worse."""
     reach = max(2, *(max(times, 1 / times) for _, times, _ in cases))
     left = 40 if any(times < 1 for _, times, _ in cases) else 0
-    room = WIDTH - left - 72
+    room = WIDTH - left - 5 - _CHARACTER * max(len(told) for *_, told in cases)
     parts, y = [], 0
     for name, times, told in cases:
         parts.append(text(left + 4 if left else 0, y + 12, name, "case"))
