@@ -77,8 +77,9 @@ class _Row:
         return started(context, kind, self.needs, _SHORT_DELAYS)
 
     def _settle(self, context: Context, subject: Subject, held: contextlib.ExitStack) -> None:
-        """Ends the preparation, which has run at the disk's full speed."""
+        """Ends the preparation, which has run at the disk's full speed. A virtual disk can stall seconds after it."""
         make_durable(subject.log_dirs[0].parent)
+        context.await_quiet()
         held.enter_context(context.site(Disks).limited(self.needs.disk))
 
     def _start_writes(
@@ -178,8 +179,10 @@ class _Join(_Row):
 def _case(
     name: str, label: str, row: _Row, goals: Sequence[Any], kinds: tuple[str, ...] = _PACED_OR_NOT, extra: bool = True
 ) -> Case:
-    shares = (*SHARED, _leader, _source)
-    return Case(f"background-{name}", label, kinds, row, goals, extra=extra, shares=shares, disk=row.needs.disk)
+    shares, disk = (*SHARED, _leader, _source), row.needs.disk
+    return Case(
+        f"background-{name}", label, kinds, row, goals, extra=extra, shares=shares, disk=disk, waits_itself=True
+    )
 
 
 def _work(name: str, disk: str, load: Load) -> _Work:
