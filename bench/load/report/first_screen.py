@@ -63,7 +63,7 @@ def _failover_claim(document: Document) -> str:
     if not _is_lower(document, FAILOVER_ROW, "leader_ms"):
         return ""
     seconds = float(f"{value(document['summary'], FAILOVER_ROW, 'pelton', 'leader_ms') / 1000:.2g}")
-    return f"**[Failover](docs/failover.md) in {seconds:g} s** after a broker's process crashes."
+    return f"**[Failover](docs/failover.md) in about {seconds:g} s** after a broker's process crashes."
 
 
 def _rows(document: Document) -> Iterator[list[str]]:

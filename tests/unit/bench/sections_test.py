@@ -184,7 +184,7 @@ class Publishing(unittest.TestCase):
     def test_the_readme_has_its_claims_and_four_rows_in_milliseconds(self) -> None:
         text = self.publish_headlines({})
         self.assertIn("unsynced ones on a local disk, on a modelled cloud volume and with three replicas.", text)
-        self.assertIn("in 0.13 s** after a broker's process crashes", text)
+        self.assertIn("in about 0.13 s** after a broker's process crashes", text)
         cells = [line.split(" | ", 1)[1] for line in self.readme.read_text().splitlines() if line.startswith("| ")]
         latency = "0.6 / 2 | 0.9 / 8 | 1.50× less / 4.00× less |"
         self.assertEqual(cells, ["Pelton | Apache Kafka | Difference |", *[latency] * 3, "130 | 9,100 | 70× less |"])
