@@ -11,7 +11,7 @@ namespace pelton::storage {
 
 constexpr size_t kPieceBytes = size_t{256} << 10;
 
-Status write_again(FileSystem& files, Segment& segment, int64_t offset) {
+Status write_again(FileSystem& files, Segment& segment, int64_t offset, bool failure_is_known) {
   Result<FileFd> fd = segment.file();
   if (!fd) return std::unexpected(fd.error());
   uint64_t position = 0;
@@ -24,7 +24,7 @@ Status write_again(FileSystem& files, Segment& segment, int64_t offset) {
   if (position == end) return {};
   // The kernel tells of a failure once: what it still owes of the old one is not to be held against what is
   // written now.
-  (void)files.sync(*fd);
+  if (failure_is_known) (void)files.sync(*fd);
   std::vector<uint8_t> piece(std::min<uint64_t>(end - position, kPieceBytes));
   while (position < end) {
     size_t wanted = std::min<uint64_t>(piece.size(), end - position);

@@ -13,7 +13,7 @@ namespace pelton::storage {
 class Segment;
 
 // From the batch that holds `offset` to the end. Not synced.
-Status write_again(FileSystem& files, Segment& segment, int64_t offset);
+Status write_again(FileSystem& files, Segment& segment, int64_t offset, bool failure_is_known);
 
 // Makes the next sync store the size of the active segment, because a failed sync may have dropped a truncation.
 Status set_size_again(Segment& segment);

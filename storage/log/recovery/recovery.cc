@@ -829,8 +829,9 @@ class Loader {
       }
       // The last process may have died, or lacked the space, before it could record a failed sync.
       const LogClaims& claims = options_.claims;
-      if (!claims.sync_failed && (claims.clean || !claims.at_startup || !parts_.config.synced())) continue;
-      Status wrote = write_again(parts_.files, segment, expected_.durable_end);
+      const bool follows_crash = !claims.clean && !claims.was_served && !claims.after_truncation;
+      if (!claims.sync_failed && !(follows_crash && parts_.config.synced())) continue;
+      Status wrote = write_again(parts_.files, segment, expected_.durable_end, claims.sync_failed);
       if (wrote && claims.sync_failed && i + 1 == parts_.segments.size()) wrote = set_size_again(segment);
       if (!wrote) return failed(wrote.error());
     }

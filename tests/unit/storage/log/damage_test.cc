@@ -282,6 +282,19 @@ uint64_t fail_a_sync(Harness& h) {
   return size;
 }
 
+// Returns the size of the durable batches.
+uint64_t crash_during_a_sync(Harness& h) {
+  fill(h, 3);
+  const uint64_t durable = read_all(h.partition(kFirst)).size();
+  h.io.auto_complete = false;
+  h.append({.records = 2, .value_bytes = 50});
+  h.turn();
+  h.io.auto_complete = true;
+  h.crash();
+  h.io.fs.log_writes.clear();
+  return durable;
+}
+
 // Only a recorded failure makes the recovery of such a log write again.
 void start_as_page_cache_log(Harness& h) {
   h.config.flush_messages = 1000;
@@ -311,17 +324,24 @@ TEST(FailedSync, WhatWasNotOnDiskIsWrittenAgainByRecovery) {
 // The kernel reports the failure only once, and the process can die before it has recorded that.
 TEST(FailedSync, NeedsNoRecordInASyncedLog) {
   Harness h;
-  fill(h, 3);
-  uint64_t durable = read_all(h.partition(kFirst)).size();
-  h.io.auto_complete = false;
-  h.append({.records = 2, .value_bytes = 50});
-  h.turn();
-  h.io.auto_complete = true;
-  h.crash();
-  h.io.fs.log_writes.clear();
+  const uint64_t durable = crash_during_a_sync(h);
   h.start();
   EXPECT_EQ(h.load_error, "");
   EXPECT_EQ(h.log->next_offset(), 8);
+  EXPECT_EQ(h.io.fs.log_writes, std::vector<uint64_t>{durable});
+}
+
+TEST(FailedSync, NeedsNoRecordIfTheFirstLoadFails) {
+  Harness h;
+  const uint64_t durable = crash_during_a_sync(h);
+  h.io.fs.unreadable = ".log";
+  h.start();
+  ASSERT_NE(h.load_error, "");
+  h.log = h.log_dir->offline_log(*h.storage, h.observer, h.id, h.topic_id, h.config);
+  h.io.fs.unreadable = "";
+  const auto loaded = h.log_dir->load_log(*h.storage, h.observer, h.id, h.config, h.log.get());
+  ASSERT_TRUE(loaded.has_value());
+  EXPECT_EQ((*loaded)->next_offset(), 8);
   EXPECT_EQ(h.io.fs.log_writes, std::vector<uint64_t>{durable});
 }
 
@@ -367,13 +387,7 @@ TEST(FailedSync, IsRememberedWhileTheLogIsOffline) {
 
 TEST(FailedSync, OfRecoveryIsRememberedToo) {
   Harness h;
-  fill(h, 3);
-  uint64_t durable = read_all(h.partition(kFirst)).size();
-  h.io.auto_complete = false;
-  h.append({.records = 2, .value_bytes = 50});
-  h.turn();
-  h.io.auto_complete = true;
-  h.crash();
+  const uint64_t durable = crash_during_a_sync(h);
   h.io.fs.sync_error = EIO;
   h.start();
   EXPECT_EQ(h.load_error, "");
