@@ -46,27 +46,23 @@ std::vector<uint64_t> sorted_commit_times(Script& s) {
   return *times;
 }
 
-uint64_t median_commit_ns(Script& s) {
-  const std::vector<uint64_t> times = sorted_commit_times(s);
-  return times[times.size() / 2];
-}
-
 uint64_t lower_quartile_commit_ns(Script& s) {
   const std::vector<uint64_t> times = sorted_commit_times(s);
   return times[times.size() / 4];
 }
 
-// Returns the time that a commit took before the links were delayed, which is that of the disks.
-uint64_t create_with_distant_followers(Script& s, Configs configs = {}) {
+void create_with_distant_followers(Script& s, Configs configs = {}) {
   s.create(std::move(configs));
-  const uint64_t disk_ns = median_commit_ns(s);
+  keep_writing(s, 20 * kRoundTripNs);
   for (const int32_t id : kBrokerIds) set_round_trip(s, id, kRoundTripNs);
   s.run_for(2 * kSecond);
-  return disk_ns;
 }
 
-void require_pipelining(Script& s, uint64_t disk_ns, bool expected) {
-  const uint64_t percent = 100 * (median_commit_ns(s) - disk_ns) / kRoundTripNs;
+// The slowest simulated disks delay more than half of the commits.
+void require_pipelining(Script& s, bool expected) {
+  for (const int32_t id : kBrokerIds) s.machine(id).disk.faults.steady_syncs = true;
+  const std::vector<uint64_t> times = sorted_commit_times(s);
+  const uint64_t percent = 100 * times[times.size() / 2] / kRoundTripNs;
   s.require(expected ? percent <= 115 : percent > 125,
             fmt::format("a commit takes {} one round trip, but it takes {}%", expected ? "about" : "over", percent));
 }
@@ -89,9 +85,8 @@ uint64_t fetches_in(Script& s, uint64_t duration_ns) {
 }
 
 void commit_takes_one_round_trip(Script& s) {
-  const uint64_t disk_ns =
-      create_with_distant_followers(s, {{"flush.messages", s.world.chance(0.5) ? "1" : "1000000"}});
-  require_pipelining(s, disk_ns, true);
+  create_with_distant_followers(s, {{"flush.messages", s.world.chance(0.5) ? "1" : "1000000"}});
+  require_pipelining(s, true);
   // No further record ends the waits of the fetches that the leader holds.
   s.run_for(2 * kRoundTripNs);
   s.require(committed(s) == end_of(s, 1), "the last record of a burst commits at once");
@@ -101,11 +96,11 @@ void commit_takes_one_round_trip(Script& s) {
 }
 
 void either_side_turns_pipelining_off(Script& s) {
-  const uint64_t disk_ns = create_with_distant_followers(s, {{"flush.messages", "1000000"}});
+  create_with_distant_followers(s, {{"flush.messages", "1000000"}});
   for (const int32_t id : {1, 2}) {
-    require_pipelining(s, disk_ns, true);
+    require_pipelining(s, true);
     set_pipelining(s, id, false);
-    require_pipelining(s, disk_ns, false);
+    require_pipelining(s, false);
     set_pipelining(s, id, true);
   }
   compare_replicas(s);
@@ -197,13 +192,13 @@ void follower_joins_and_stays_under_writes(Script& s) {
 
 // The fetches that the leader holds must not delay it.
 void new_partition_joins_a_pipeline(Script& s) {
-  const uint64_t disk_ns = create_with_distant_followers(s);
+  create_with_distant_followers(s);
   keep_writing(s, 20 * kRoundTripNs);
   s.controller.create_topic("other", std::vector<BrokerIds>(3, {1, 2, 3}));
   const uint64_t created_ns = s.world.now_ns();
   s.caller.call_leader({"other", 0}, append_request({"other", 0}, s.batch("b"), -1));
   s.require(s.world.now_ns() - created_ns < 6 * kRoundTripNs, "the first commit takes a few round trips");
-  require_pipelining(s, disk_ns, true);
+  require_pipelining(s, true);
 }
 
 void responses_in_flight_are_lost(Script& s) {

@@ -46,6 +46,7 @@ class SimDisk : public FileSystem {
     double sync_stall = 0.0;   // chance that one takes seconds
     uint64_t syncs_hang_until_ns = 0;  // No asynchronous sync or durable write completes before this time.
     uint64_t queued_sync_ns = 0;       // Asynchronous syncs also pass through one queue, in which each takes this long.
+    bool steady_syncs = false;         // Syncs and durable writes have no long tail.
     double sync_error = 0.0;   // chance that a sync fails with EIO
     double read_error = 0.0;   // that a read from the device does
     double write_error = 0.0;  // that a write, or a change of directories, does

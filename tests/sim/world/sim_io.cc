@@ -386,7 +386,7 @@ void SimIo::start_sync(SimDisk::Sync sync, Op& op, uint64_t id) {
   bool stalls = world_.chance(disk_.faults.sync_stall);
   if (stalls) world_.count(Fault::kSlowSync);
   uint64_t takes = stalls ? world_.between(kSecond, 5 * kSecond)
-                          : world_.latency(shape_.sync_low_ns, shape_.sync_high_ns);
+                          : world_.latency(shape_.sync_low_ns, sync_high_ns());
   end_later(op.done, takes + disk_.hang_ns() + disk_.enqueue_sync(),
             [this, promise = std::move(sync), fails, id]() -> int64_t {
               world_.trace(fails ? "sync failed" : "synced", id);
@@ -432,7 +432,7 @@ void SimIo::act_then_end(Completion& completion, uint64_t delay_ns, Act act) {
 void SimIo::write(FileFd file, uint64_t position, WriteOp& op) {
   uint64_t id = disk_.begin_write(file, op.pieces, op.count, position);
   uint64_t takes = disk_.is_durable_write(file)
-                       ? work_delay_ns(shape_.sync_low_ns, shape_.sync_high_ns, Fault::kSlowWrite) + disk_.hang_ns()
+                       ? work_delay_ns(shape_.sync_low_ns, sync_high_ns(), Fault::kSlowWrite) + disk_.hang_ns()
                        : work_delay_ns(50 * kMicro, 20 * kMilli, Fault::kSlowWrite);
   act_then_end(op.done, takes, [this, id, &op] { return disk_.finish_write(id, op.pieces, op.count); });
 }

@@ -129,6 +129,7 @@ class SimIo : public Io {
   void end_later(Completion& completion, uint64_t delay_ns, Act act);
   template <class Act>
   void act_then_end(Completion& completion, uint64_t delay_ns, Act act);
+  uint64_t sync_high_ns() const { return disk_.faults.steady_syncs ? 4 * shape_.sync_low_ns : shape_.sync_high_ns; }
   uint64_t work_delay_ns(uint64_t low_ns, uint64_t high_ns, Fault if_slow);
 
   World& world_;
