@@ -13,7 +13,7 @@ ORDER = ("pelton", "kafka", "raw")
 SHORT_NAMES = {"pelton": "Pelton", "kafka": "Kafka", "raw": "raw"}
 _NAME, _VALUE = 46, 62  # room for names on the left, for figures on the right
 _BAR, _STEP, _LINE = 13, 17, 17
-_CHARACTER = 8  # the widest average of a figure's characters
+_CHARACTER = 8  # This is the room for one character of a figure.
 _WRAP = 48  # characters of a case's name in one line
 
 
