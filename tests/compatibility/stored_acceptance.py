@@ -3,45 +3,25 @@
 acceptance.tar.xz holds a single node that was shut down. The segment of its only topic ends inside a synced batch. The
 release has written its confirmation into accept-data-loss, and has then failed to load the log. A confirmed file
 applies even if a segment has a later modification time, because the interrupted load may have changed that segment.
+
+Only 0.5.0 and 0.6.0 have this archive. Later releases write the same text, but only in an unclean election.
 """
 
 import contextlib
 import os
 
 from tests.compatibility import stored_contents, stored_data
-from tests.compatibility.stored_state import StoredState
-from tests.e2e.case import await_log, expect, expect_equal
+from tests.e2e.case import expect, expect_equal
 from tests.support import brokers, log_tool
 from tests.support.connection import Connection
 
 _TOPIC = "accepted"
-_SETTINGS = {"log.retention.ms": "-1", "pelton.metrics.listener": "", "pelton.shards": "2"}
 _WRITTEN, _INTACT = 5, 2
 _STORAGE_ERROR = 56
 
 
 def _marker(broker):
     return log_tool.segment(broker, f"{_TOPIC}-0").with_name("accept-data-loss")
-
-
-def write(work_dir):
-    """Returns the state and the directories."""
-    with contextlib.closing(brokers.Pelton(work_dir)) as broker:
-        topic_id = log_tool.fill(broker.start(_SETTINGS), _TOPIC, count=_WRITTEN)
-        broker.stop()
-        segment = log_tool.segment(broker, f"{_TOPIC}-0")
-        os.truncate(segment, log_tool.positions(segment)[_INTACT] + 100)
-        _marker(broker).touch()
-        # A directory in place of this file is unreadable even for root. It ends the load after the confirmation.
-        epochs = segment.with_name("leader-epoch-checkpoint")
-        saved = epochs.rename(work_dir / epochs.name)
-        epochs.mkdir()
-        await_log(broker.start(), f"{_TOPIC}-0 is offline")
-        broker.stop()
-        epochs.rmdir()
-        saved.rename(epochs)
-    stored_contents.check_confirmed_loss(_marker(broker))
-    return StoredState("", _SETTINGS, topics={_TOPIC: {"id": topic_id.hex()}}), [broker.data_dir]
 
 
 def _start_with_later_segment(broker, state):

@@ -52,7 +52,7 @@ def check_archive(archive, work_dir, restore_controller=False):
     with contextlib.closing(cluster_in(work_dir, state.settings, session_ms)) as cluster:
         first, second = cluster.brokers.values()
         if state.format_version >= 4:
-            stored_contents.check_cluster(cluster)
+            stored_contents.check_cluster(state, cluster)
             stored_gap.return_segment(work_dir)
             for node in (first, second):
                 stored_metadata_copy.restore(cluster, node, work_dir / f"restored-from-{node.id}")

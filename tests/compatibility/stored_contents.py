@@ -1,4 +1,4 @@
-"""Checks that an unpacked archive has the files that format versions 4, 6 and 7 have added.
+"""Checks that an unpacked archive has the files that format versions 4, 6, 7 and 8 have added.
 
 Several of them depend on timing, and a broker opens a directory without them too. write_stored_data therefore runs
 these checks before it saves an archive, and each case runs them before it starts a broker.
@@ -27,6 +27,12 @@ def _expect_caches(log_dir):
     expect((log_dir / "verifier-checkpoint").exists(), f"{log_dir} has no checkpoint of the verifier")
 
 
+def _expect_unwritten_tail(state, work_dir):
+    segments = (work_dir / name for name in state.synced_sizes)
+    lacking = [path for path in segments if path.stat().st_size < stored_journals.whole_size(path)]
+    expect(lacking, "the segments have every batch of the journals")
+
+
 def check_single_node(state, work_dir):
     data_dir, killed = work_dir / "data", bool(state.synced_sizes)
     _expect_caches(data_dir)
@@ -35,12 +41,16 @@ def check_single_node(state, work_dir):
     expect_equal([version >= 2 for version in versions], [True], "whether each backup lists its segments")
     if killed:
         stored_journals.expect_shared(state, data_dir)
+    if killed and state.format_version >= 8:
+        _expect_unwritten_tail(state, work_dir)
 
 
-def check_cluster(cluster):
+def check_cluster(state, cluster):
     stored_gap.expect_marker(cluster.brokers[1])
     for node in cluster.brokers.values():
         _expect_caches(node.log_dirs()[0])
+        for folder in node.log_dirs() if state.format_version >= 8 else ():
+            expect_equal((folder / "pelton-store-used").read_bytes(), b"", f"the note of a used store in {folder}")
     first, second = map(stored_metadata_copy.end_offset, cluster.brokers.values())
     expect(first <= second, f"the metadata copy of broker 2 ends at {second}, before that of broker 1 at {first}")
 

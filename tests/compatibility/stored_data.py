@@ -12,6 +12,7 @@ from pathlib import Path
 
 from tests.compatibility import (
     stored_contents,
+    stored_journals,
     stored_owner,
     stored_share_groups,
     stored_streams_groups,
@@ -35,6 +36,11 @@ def read_state(archive):
         return StoredState(**json.load(files.extractfile(STATE_FILE)))
 
 
+def _written_size(state, segment):
+    """Since format version 8, the last batches of a killed broker's segment may be only in a journal."""
+    return stored_journals.whole_size(segment) if state.format_version >= 8 else segment.stat().st_size
+
+
 def unpack(archive, work_dir, power_loss=False):
     """Returns the state. A power loss removes the bytes of the segments that the killed broker had not synced."""
     with tarfile.open(archive) as files:
@@ -46,7 +52,7 @@ def unpack(archive, work_dir, power_loss=False):
         state.settings["pelton.remote.backup.interval.ms"] = 1000
     if power_loss:
         for name, size in state.synced_sizes.items():
-            expect((work_dir / name).stat().st_size > size, f"{name} has no unsynced bytes")
+            expect(_written_size(state, work_dir / name) > size, f"{name} has no unsynced bytes")
             os.truncate(work_dir / name, size)
     return state
 

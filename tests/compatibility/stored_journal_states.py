@@ -1,4 +1,4 @@
-"""The promise about versions 3 and 4 of the commit journal: a replay honors each part that a release has written.
+"""The promise about versions 3 to 6 of the commit journal: a replay honors each part that a release has written.
 
 journals.tar.xz holds two single nodes, each in a folder of its own:
 
@@ -6,6 +6,8 @@ journals.tar.xz holds two single nodes, each in a folder of its own:
   release of the entries of _RELEASED, whose first segments were then deleted.
 - _KEPT was shut down while more than 250 partitions lacked the records before their entries, so its journal has a kept
   list. The folder _LOST has those records under their former paths.
+
+Format version 7 has the journal versions 3 and 4. Format version 8 has 5 and 6, with void and acknowledged sequences.
 """
 
 import contextlib
@@ -33,9 +35,14 @@ def _append_segments(client, topic, count):
         client.produce(topic, 0, [(b"%d" % number, b"x" * 930, ())])
 
 
-def _expect_killed_contents(broker):
+def _journal_version(state):
+    """A journal with a kept list has the version after this one."""
+    return 5 if state.format_version >= 8 else 3
+
+
+def _expect_killed_contents(broker, state):
     (journal,) = journals.live(broker.data_dir)
-    expect_equal(stored_journals.version(journal), 3, f"version of {journal}")
+    expect_equal(stored_journals.version(journal), _journal_version(state), f"version of {journal}")
     entries = stored_journals.live_entries(journal)
     begun = {(entry.name, entry.segment, entry.begins) for entry in entries}
     wanted = {(f"{_BEGUN}-0", 0, BEGINS_LOG), (f"{_ROLLED}-0", 1, BEGINS_SEGMENT), (f"{_RELEASED}-0", 0, BEGINS_LOG)}
@@ -60,7 +67,7 @@ def _write_killed(broker):
         await_that(lambda: not log_tool.segment(broker, f"{_RELEASED}-0", 1).exists(), "no segment was deleted")
         _append_segments(client, _RELEASED, 1)
         broker.kill9()
-    _expect_killed_contents(broker)
+    _expect_killed_contents(broker, state)
     return state
 
 
@@ -68,7 +75,7 @@ def _kept_value(partition, offset):
     return b"%d of %d" % (offset, partition)
 
 
-def _write_kept(broker):
+def _write_kept(broker, state):
     """The first round precedes a restart, so no journal has it. The first append after that may be synced directly."""
     with Connection(broker.start(_SETTINGS).port) as connection:
         topic_id = connection.create_topic(_KEPT, _KEPT_PARTITIONS)
@@ -90,14 +97,17 @@ def _write_kept(broker):
         (lost / segment.name).write_bytes(segment.read_bytes()[:first_position])
         segment.write_bytes(b"")
     broker.start().stop()
-    _expect_kept_list(broker)
+    _expect_kept_list(broker, state)
 
 
-def _expect_kept_list(broker):
+def _expect_kept_list(broker, state):
     (journal,) = journals.live(broker.data_dir)
-    expect_equal(stored_journals.version(journal), 4, f"version of {journal}")
+    expect_equal(stored_journals.version(journal), _journal_version(state) + 1, f"version of {journal}")
     expect_equal(stored_journals.live_entries(journal), [], "entries that are live without the kept list")
     expect_equal(len(list((broker.work_dir / _LOST).iterdir())), _KEPT_PARTITIONS, "partitions with kept entries")
+    if state.format_version >= 8:
+        live_from, void_from = stored_journals.live_and_void_sequences(journal)
+        expect_equal(void_from, live_from, "the first void sequence after a replay")
 
 
 def write(work_dir):
@@ -105,7 +115,7 @@ def write(work_dir):
     with contextlib.closing(brokers.Pelton(work_dir / _KILLED)) as killed:
         state = _write_killed(killed)
     with contextlib.closing(brokers.Pelton(work_dir / _KEPT)) as kept:
-        _write_kept(kept)
+        _write_kept(kept, state)
     return state, [killed.data_dir, kept.data_dir, kept.work_dir / _LOST]
 
 
@@ -114,7 +124,7 @@ def _after_power_loss(archive, work_dir):
     """Yields the state and the node _KILLED, without the directory and the segments that only its journal holds."""
     state = stored_data.unpack(archive, work_dir)
     with contextlib.closing(brokers.Pelton(work_dir / _KILLED)) as broker:
-        _expect_killed_contents(broker)
+        _expect_killed_contents(broker, state)
         shutil.rmtree(broker.data_dir / f"{_BEGUN}-0")
         for path in broker.data_dir.glob(f"{_ROLLED}-0/0*"):
             if int(path.stem) > 0:
@@ -141,10 +151,28 @@ def _check_killed(archive, work_dir):
         expect(log_tool.segment(broker, f"{_RELEASED}-0").exists(), "the segment stays deleted without the release")
 
 
+def _check_sequences(archive, work_dir):
+    """Void rounds are not replayed. An unreadable round is damage only if a later one shows it as acknowledged."""
+    with _after_power_loss(archive, work_dir / "void") as (state, broker):
+        stored_journals.void_live_rounds(journals.live(broker.data_dir)[0])
+        broker.start()
+        found = [log_tool.offsets(broker, state.topic_id(topic)) for topic in (_BEGUN, _ROLLED)]
+        expect_equal(found, [[], [0]], "offsets with void rounds")
+
+    for name, damaged_journals in (("acknowledged", 1), ("unacknowledged", 0)):
+        with _after_power_loss(archive, work_dir / name) as (_, broker):
+            (journal,) = journals.live(broker.data_dir)
+            if not damaged_journals:
+                stored_journals.forget_acknowledgements(journal)
+            stored_journals.damage_first_live_round(journal)
+            reports = broker.start().log_file.read_text().count(f"The commit journal {journal} is damaged")
+            expect_equal(reports, damaged_journals, f"reports of damage in an {name} round")
+
+
 def _check_kept(archive, work_dir):
     state = stored_data.unpack(archive, work_dir)
     with contextlib.closing(brokers.Pelton(work_dir / _KEPT)) as broker:
-        _expect_kept_list(broker)
+        _expect_kept_list(broker, state)
         with Connection(broker.start(state.settings).port) as connection:
             topic_id = connection.call("Metadata", 12, {"Topics": [{"Name": _KEPT}]})["Topics"][0]["TopicId"]
             await_equal(lambda: connection.fetch(topic_id, 0, 0, max_wait=0)["ErrorCode"], _STORAGE_ERROR, "error code")
@@ -161,4 +189,6 @@ def _check_kept(archive, work_dir):
 def check_archive(archive, work_dir):
     """Begun logs and segments return, and released entries do not. Kept entries wait for the records before them."""
     _check_killed(archive, work_dir)
+    if stored_data.read_state(archive).format_version >= 8:
+        _check_sequences(archive, work_dir)
     _check_kept(archive, work_dir / "postponed")

@@ -13,6 +13,10 @@ BEGINS_SEGMENT, BEGINS_LOG = 1, 2
 _BLOCK = 4096
 # The fields are the magic, the version and the generation.
 _CONTROL = struct.Struct(">4x4sH16xQ")
+_VERSION_POSITION = 8
+# Since version 5, the first void sequence follows the first live one, and a round's header ends with the first sequence
+# that had not been acknowledged.
+_SEQUENCES, _SEQUENCES_POSITION = struct.Struct(">QQ"), 42
 # The fields are the magic and the length.
 _ROUND = struct.Struct(">4x4s24xI")
 # The fields are half of the topic id, the segment's base offset, the position in it, and the lengths of the batches and
@@ -72,26 +76,78 @@ def released_end(folder):
     return max((each.offset for each in found if each.key == key and each.offset != _ALL_OFFSETS), default=0)
 
 
+def whole_size(segment):
+    """Returns the size of the segment together with the batches that only a journal has."""
+    index = sorted(segment.parent.glob("*.log")).index(segment)
+    return len(journals.stored_segments(segment.parent)[index])
+
+
+def _newer_control_block(data):
+    blocks = {start: _CONTROL.unpack_from(data, start) for start in (0, _BLOCK)}
+    return max((generation, start) for start, (magic, _, generation) in blocks.items() if magic == b"PJCB")[1]
+
+
 def version(journal):
-    """Returns the version in the newer control block."""
     data = journal.read_bytes()
-    blocks = [_CONTROL.unpack_from(data, start) for start in (0, _BLOCK)]
-    return max((generation, number) for magic, number, generation in blocks if magic == b"PJCB")[1]
+    return _CONTROL.unpack_from(data, _newer_control_block(data))[1]
+
+
+def live_and_void_sequences(journal):
+    data = journal.read_bytes()
+    return _SEQUENCES.unpack_from(data, _newer_control_block(data) + _SEQUENCES_POSITION)
+
+
+def _rounds(data):
+    """Yields the position and the length of each round."""
+    for start in range(2 * _BLOCK, len(data), _BLOCK):
+        magic, length = _ROUND.unpack_from(data, start)
+        if magic == b"PJRD":
+            yield start, length
 
 
 def _seal(data, start, length):
     struct.pack_into(">I", data, start, kafka_codec.crc32c(bytes(data[start + 4 : start + length])))
 
 
+def set_version(journal, number):
+    data = bytearray(journal.read_bytes())
+    for start in (0, _BLOCK):
+        if _CONTROL.unpack_from(data, start)[0] == b"PJCB":
+            struct.pack_into(">H", data, start + _VERSION_POSITION, number)
+            _seal(data, start, _BLOCK)
+    journal.write_bytes(data)
+
+
 def void_releases(journal):
     """Gives each release the offset 0, so that it ends no entry."""
     data, header = bytearray(journal.read_bytes()), journals.round_header_size(version(journal))
-    for start in range(2 * _BLOCK, len(data), _BLOCK):
-        magic, length = _ROUND.unpack_from(data, start)
-        if magic != b"PJRD":
-            continue
+    for start, length in _rounds(data):
         for release in _parse(data[start + header : start + length], Release):
             struct.pack_into(">q", data, start + header + release.start + _OFFSET_POSITION, 0)
+        _seal(data, start, length)
+    journal.write_bytes(data)
+
+
+def void_live_rounds(journal):
+    live_from, _ = live_and_void_sequences(journal)
+    data = bytearray(journal.read_bytes())
+    for start in (0, _BLOCK):
+        _SEQUENCES.pack_into(data, start + _SEQUENCES_POSITION, live_from, live_from)
+        _seal(data, start, _BLOCK)
+    journal.write_bytes(data)
+
+
+def damage_first_live_round(journal):
+    data = bytearray(journal.read_bytes())
+    data[data.index(next(journals.live_rounds(bytes(data))))] ^= 1
+    journal.write_bytes(data)
+
+
+def forget_acknowledgements(journal):
+    """Makes each round claim that no earlier one had been acknowledged when it started."""
+    data = bytearray(journal.read_bytes())
+    for start, length in _rounds(data):
+        struct.pack_into(">Q", data, start + _ROUND.size, 0)
         _seal(data, start, length)
     journal.write_bytes(data)
 

@@ -17,7 +17,7 @@ from tests.e2e.case import await_equal, await_that
 from tests.support import compression, journals, sasl, share_member, streams_member, tiered
 from tests.support.secured import acl
 
-FORMAT_VERSION = 7
+FORMAT_VERSION = 8
 BROKER_RESOURCE, CLIENT_METRICS_RESOURCE, GROUP_RESOURCE = 4, 16, 32
 THOUSAND_YEARS_MS = 1000 * 365 * 86_400_000
 # A producer expires at most 25 days after the timestamp of its last batch, so these batches are dated 2500.
@@ -207,6 +207,8 @@ def first_run(client, listener):
     """Writes the state that ends up in the metadata snapshot and in producer snapshots."""
     client.set_config(BROKER_RESOURCE, "1", "max.connections.per.ip", "777")
     client.set_config(BROKER_RESOURCE, "", "message.max.bytes", "2000000")
+    for key in ("pelton.groups.max.bytes", "pelton.transactions.max.bytes"):
+        client.set_config(BROKER_RESOURCE, "", key, "500000000")
     client.set_config(GROUP_RESOURCE, "stable", "consumer.session.timeout.ms", "50000")
     client.set_config(CLIENT_METRICS_RESOURCE, "subscription", "interval.ms", "60000")
     write_security(client)
