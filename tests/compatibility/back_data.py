@@ -125,8 +125,7 @@ def _offline_partitions(work_dir):
     Returns the names of the files that the release has found."""
     written, intact = 5, 2
     with contextlib.closing(brokers.Pelton(work_dir)) as broker:
-        user = {"pelton.scram.initial.users": "SCRAM-SHA-256=[name=first,password=secret]"}  # It leaves a file too.
-        broker.start({"log.retention.ms": "-1", "pelton.metrics.listener": "", "pelton.shards": 2} | user)
+        broker.start({"log.retention.ms": "-1", "pelton.metrics.listener": "", "pelton.shards": 2})
         topics = {name: log_tool.fill(broker, name, count=written) for name in ("restored", "accepted")}
         broker.stop()
         segments = {name: log_tool.segment(broker, f"{name}-0") for name in topics}
@@ -153,24 +152,9 @@ def _offline_partitions(work_dir):
     return files
 
 
-def _after_a_crash_of_kafka(work_dir):
-    """Returns the names of the files that the release has found."""
-    with contextlib.closing(brokers.ApacheKafka(work_dir / "kafka")) as kafka:
-        topic_id = log_tool.fill(kafka.start(), "inherited", count=5)
-        kafka.kill9()
-        with contextlib.closing(brokers.Pelton(work_dir / "pelton")) as broker:
-            broker.start({"log.retention.ms": "-1", "pelton.metrics.listener": ""}, data_dir=kafka.data_dir)
-            expect_equal(log_tool.append(broker, topic_id), 5, "the next offset")
-            files = _stop_cleanly(broker, [broker.data_dir])
-            _start_without_recovery(broker, released.broker_binary())
-            expect_equal(log_tool.offsets(broker, topic_id), [*range(6)], "the offsets")
-    return files
-
-
 def single_node(work_dir):
     """Every new name in own_files.h must occur, so a new kind of file fails here until a step leaves it behind."""
     files = _whole_state(work_dir / "whole") | _offline_partitions(work_dir / "offline")
-    files |= _after_a_crash_of_kafka(work_dir / "inherited")
     unseen = [name for name in back_changes.new_file_names(work_dir) if not any(name in file for file in files)]
     expect_equal(unseen, [], "new kinds of files that the release has never found; extend this test")
 

@@ -7,6 +7,7 @@ import contextlib
 import os
 from pathlib import Path
 
+from tests.compatibility import stored_journals
 from tests.e2e.case import Context, await_equal, await_log, await_that, expect, expect_equal
 from tests.e2e.cases.disk.bad_disk import mounted_disk
 from tests.support import brokers, journals, kafka_codec, log_tool, processes, released
@@ -14,6 +15,7 @@ from tests.support.connection import Connection
 
 _SETTINGS = {"log.retention.ms": "-1", "pelton.metrics.listener": "", "pelton.shards": 2}
 _REFUSAL = "a newer release wrote the commit journal"
+_LATER_VERSION = 1000  # No release knows this version of the journal.
 _STORAGE_ERROR = 56
 _UNCLEAN_EXIT = 3
 # The broker syncs the segments of an idle journal after a second, so a stalled test can find nothing to cut.
@@ -144,14 +146,27 @@ def offline_directory_warning(work_dir):
     _expect_warning(warnings, f"{folder} is offline, so it may keep", "start this release")
 
 
-def _expect_refusal(broker):
+@contextlib.contextmanager
+def _journals_of_a_later_release(log_dir):
+    originals = {path: path.read_bytes() for path in journals.live(log_dir)}
+    for path in originals:
+        stored_journals.set_version(path, _LATER_VERSION)
+    changed = {path: path.read_bytes() for path in originals}
+    yield
+    for path, data in originals.items():
+        expect(path.read_bytes() == changed[path], f"the refusing release has changed {path}")
+        path.write_bytes(data)
+
+
+def _expect_refusal_of_a_later_version(broker):
     """The release exits, and changes neither a segment nor a journal."""
 
     def contents():
         return {path: path.read_bytes() for name in ("*/*.log", ".journal.*") for path in broker.data_dir.glob(name)}
 
     before = contents()
-    done = processes.run([released.broker_binary(), *broker.command()[1:]], timeout=60, check=False)
+    with _journals_of_a_later_release(broker.data_dir):
+        done = processes.run([released.broker_binary(), *broker.command()[1:]], timeout=60, check=False)
     expect(done.returncode == 1 and _REFUSAL in done.stderr, f"the release ended with {done.returncode}: {done.stderr}")
     expect(contents() == before, "the refusing release has changed a segment or a journal")
 
@@ -162,35 +177,34 @@ def _start_release(broker):
 
 
 def power_loss(work_dir):
-    """The release refuses the journal, and has its records once this broker or its `log repair` has replayed it."""
-    for replayer in ("restart", "repair"):
+    """The release replays the journal. It also has the records if this broker or its `log repair` has replayed it."""
+    for replayer in ("release", "restart", "repair"):
         with contextlib.closing(brokers.Pelton(work_dir / replayer)) as broker:
             partition = _Partition(broker.start(_SETTINGS), "orders")
             partition.lose_power()
-            _expect_refusal(broker)
+            _expect_refusal_of_a_later_version(broker)
             if replayer == "restart":
                 broker.start().stop()
-            else:
+            elif replayer == "repair":
                 log_tool.run("repair", broker.data_dir, "--execute")
             _start_release(broker)
             partition.check()
 
 
 def power_loss_with_two_directories(work_dir):
-    """The release runs without the second directory until this broker has replayed the journal there."""
+    """The release replays the journal of the second directory. With a later version, it runs without that directory."""
     with contextlib.closing(brokers.Pelton(work_dir)) as broker:
         current = broker.binary
         broker.start(_SETTINGS | {"log.dirs": f"{broker.data_dir},{broker.data_dir}2"})
         first, second = sorted((_Partition(broker, name) for name in ("one", "two")), key=lambda each: each.log_dir)
         second.lose_power()
-        before = [path.read_bytes() for path in journals.live(second.log_dir)]
-        _start_release(broker)
-        await_log(broker, _REFUSAL)
-        expect_equal(second.error(), _STORAGE_ERROR, "error code in the directory with the journal")
-        first.append()
-        broker.stop()
-        expect([path.read_bytes() for path in journals.live(second.log_dir)] == before, "a journal has changed")
-        for binary in (current, released.broker_binary()):
+        with _journals_of_a_later_release(second.log_dir):
+            _start_release(broker)
+            await_log(broker, _REFUSAL)
+            expect_equal(second.error(), _STORAGE_ERROR, "error code in the directory with the journal")
+            first.append()
+            broker.stop()
+        for binary in (released.broker_binary(), current):
             broker.binary = binary
             broker.start()
             first.check()
@@ -199,11 +213,16 @@ def power_loss_with_two_directories(work_dir):
 
 
 def kept_journal(work_dir):
-    """The release starts after either remedy of the shutdown's warning. The repair keeps the journal's records."""
-    for remedy in ("restart", "repair"):
+    """The release keeps the journal's entries until the lost records are back. Both remedies of the shutdown's warning
+    also work before it starts. The repair keeps the journal's records."""
+    for remedy in ("release", "restart", "repair"):
         with contextlib.closing(brokers.Pelton(work_dir / remedy)) as broker:
             partition, lost, _ = _keep_journal(broker)
-            _expect_refusal(broker)
+            _expect_refusal_of_a_later_version(broker)
+            if remedy == "release":
+                _start_release(broker)
+                expect_equal(partition.error(), _STORAGE_ERROR, "error code without the lost records")
+                _expect_warning(_stop_and_read_warnings(broker), "keeps a commit journal with records of orders-0. ")
             if remedy == "repair":
                 log_tool.run("repair", broker.data_dir, "--execute")
                 partition.values = [value for value in partition.values if value not in lost]

@@ -7,7 +7,7 @@ import shutil
 from tests.e2e.case import Impossible
 from tests.support import cache, processes
 
-_COMMIT = "555b7a0d"
+_COMMIT = "c3bd5e9e"
 
 
 def source(folder, path="."):
