@@ -1,15 +1,14 @@
-"""This broker replays the commit journal of the last release, and that release refuses the journal of this broker."""
+"""This broker and the last release replay each other's commit journals."""
 
 import os
 
-from tests.e2e.case import case, expect, expect_equal
-from tests.support import brokers, journals, kafka_codec, processes, released
+from tests.e2e.case import case, expect_equal
+from tests.support import brokers, journals, kafka_codec, released
 from tests.support.cluster import own_cluster
 from tests.support.connection import Connection
 
 _TOPIC, _PARTITIONS = "orders", 4
 _SETTINGS = {"pelton.shards": 2}
-_REFUSAL = "a newer release wrote the commit journal"
 # The broker syncs the segments of an idle journal after a second, so a stalled test can find nothing to cut.
 _ATTEMPTS, _REQUESTS = 10, 30
 
@@ -48,21 +47,6 @@ class _Node:
             self.start_and_compare(self.broker.binary)
         raise AssertionError("the segments were always synced before the kill")
 
-    def expect_refusal(self, binary):
-        self.broker.binary = binary
-        before = self._segments_and_journals()
-        environment = os.environ | getattr(self.broker, "environment", {})
-        done = processes.run(self.broker.command(), timeout=60, check=False, env=environment)
-        output = done.stdout + done.stderr
-        expect(done.returncode == 1 and _REFUSAL in output, f"{binary} ended with {done.returncode}: {output[-2000:]}")
-        after = self._segments_and_journals()
-        changed = sorted(path for path in before.keys() | after.keys() if before.get(path) != after.get(path))
-        expect_equal(changed, [], "segments and journals that the refusing release has changed")
-
-    def _segments_and_journals(self):
-        folder = self.broker.data_dir
-        return {path: path.read_bytes() for path in (*folder.glob("*/*.log"), *folder.glob(".journal.*"))}
-
 
 def _upgrade_and_go_back(node):
     """The node must be running the last release."""
@@ -71,7 +55,9 @@ def _upgrade_and_go_back(node):
     node.start_and_compare(current)
 
     node.kill_with_live_entries()
-    node.expect_refusal(release)
+    node.start_and_compare(release)
+
+    node.kill_with_live_entries()
     node.start_and_compare(current)
 
     node.produce()
