@@ -12,6 +12,7 @@
 #include "proto/messages/create_partitions.h"
 #include "proto/messages/create_topics.h"
 #include "proto/messages/delete_topics.h"
+#include "reactor/base/printable.h"
 
 namespace pelton::client {
 namespace {
@@ -153,6 +154,25 @@ Expected<TopicDescription> Admin::describe_topic(const std::string& name) {
   if (Error error = detail::check_name("topic name", name)) return error;
   return core_->query<TopicDescription>([&](detail::Call& call, TopicDescription& result) {
     detail::query_topic(call, name, false, [&](const detail::TopicReply& topic) { result = description_of(topic); });
+  });
+}
+
+Expected<std::vector<TopicDescription>> Admin::describe_topics(const std::vector<std::string>& names) {
+  using Topics = std::vector<TopicDescription>;
+  for (const std::string& name : names) {
+    if (Error error = detail::check_name("topic name", name)) return error;
+  }
+  return core_->query_many<Topics>([&](detail::Call& call, Topics& result) {
+    detail::query_metadata(call, names, false, [&](const proto::MetadataResponse& reply) {
+      Error failure;
+      for (const detail::TopicReply& topic : reply.topics) {
+        if (topic.error_code == 0) result.push_back(description_of(topic));
+        const std::string context = "topic " + printable(topic.name.value_or(""));
+        detail::keep_decisive(failure, detail::broker_error(topic.error_code, context));
+      }
+      std::ranges::sort(result, {}, &TopicDescription::name);
+      if (failure) call.fail(failure);
+    });
   });
 }
 

@@ -1,7 +1,5 @@
-// The admin client's operations on brokers and controllers, and its survey of the settings of many topics.
+// The admin client's operations on brokers and controllers.
 #include <algorithm>
-#include <cstddef>
-#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -11,11 +9,9 @@
 #include "client/call/queries.h"
 #include "pelton/admin.h"
 #include "proto/messages/describe_cluster.h"
-#include "proto/messages/describe_configs.h"
 #include "proto/messages/describe_quorum.h"
 #include "proto/messages/error_code.h"
 #include "proto/messages/unregister_broker.h"
-#include "reactor/base/printable.h"
 
 namespace pelton::client {
 
@@ -82,40 +78,6 @@ Error Admin::unregister_broker(int32_t id) {
     };
     call.request<Request, proto::UnregisterBrokerResponse>(detail::kAnyBroker, Request::kMaxVersion, write, read);
   });
-}
-
-Expected<SettingsByTopic> Admin::topic_settings(const std::vector<std::string>& topics,
-                                                const std::vector<std::string>& names) {
-  using Request = proto::DescribeConfigsRequest;
-  constexpr size_t kTopicsPerRequest = 500;
-  for (const std::string& name : names) {
-    if (Error error = detail::check_name("configuration name", name)) return error;
-  }
-  std::vector<std::string_view> keys(names.begin(), names.end());
-  std::vector<Request::DescribeConfigsResource> resources;
-  for (const std::string& topic : topics) {
-    if (Error error = detail::check_name("topic name", topic)) return error;
-    resources.push_back({static_cast<int8_t>(ConfigResourceType::kTopic), topic, std::span(keys)});
-  }
-  SettingsByTopic result;
-  for (size_t first = 0; first < resources.size(); first += kTopicsPerRequest) {
-    auto part = std::span(resources).subspan(first, std::min(kTopicsPerRequest, resources.size() - first));
-    Error failure = core_->caller().run({core_->timeout_ms()}, [&](detail::Call& call) {
-      auto write = [&](int16_t, auto send) { send(Request{.resources = part}); };
-      auto read = [&](const proto::DescribeConfigsResponse& reply, int16_t) {
-        for (const auto& topic : reply.results) {
-          Error error = detail::result_error(topic, "the configuration of topic " + printable(topic.resource_name));
-          if (error.code() == ErrorCode::kUnknownTopicOrPartition) continue;
-          if (error) return call.fail(error);
-          auto& settings = result[std::string(topic.resource_name)];
-          for (const auto& entry : topic.configs) settings[std::string(entry.name)] = entry.value.value_or("");
-        }
-      };
-      call.request<Request, proto::DescribeConfigsResponse>(detail::kAnyBroker, Request::kMaxVersion, write, read);
-    });
-    if (failure) return failure;
-  }
-  return result;
 }
 
 }  // namespace pelton::client

@@ -1,7 +1,10 @@
 // The admin client's operations on the configuration of topics, brokers and groups.
 #include <algorithm>
+#include <cstddef>
 #include <functional>
+#include <map>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -30,11 +33,14 @@ std::string config_resource_text(const ConfigResource& resource) {
   return resource.name.empty() ? "the broker defaults" : "broker " + resource.name;
 }
 
+bool names_broker(ConfigResourceType type) {
+  return type == ConfigResourceType::kBroker || type == ConfigResourceType::kBrokerLogger;
+}
+
 // Only a broker itself handles requests for its configuration. An id that the metadata does not list goes to any
 // broker, which either rejects it or is a Pelton broker whose direct listener advertises other ids.
 void with_config_broker(detail::Call& call, const ConfigResource& resource, std::function<void(int32_t)> then) {
-  bool is_broker = resource.type == ConfigResourceType::kBroker || resource.type == ConfigResourceType::kBrokerLogger;
-  if (!is_broker || resource.name.empty()) return then(detail::kAnyBroker);
+  if (!names_broker(resource.type) || resource.name.empty()) return then(detail::kAnyBroker);
   auto choose = [&resource, then = std::move(then)](const proto::MetadataResponse& metadata) {
     for (const auto& broker : metadata.brokers) {
       if (std::to_string(broker.node_id.value) == resource.name) return then(broker.node_id.value);
@@ -75,6 +81,7 @@ Error send_alter_configs(detail::AdminCore& core, const ConfigResource& resource
 }
 
 using DescribedConfig = proto::DescribeConfigsResponse::DescribeConfigsResourceResult;
+using DescribedConfigs = std::span<const DescribedConfig>;
 
 ConfigEntry config_entry(const DescribedConfig& setting, std::string_view name, std::optional<std::string_view> value,
                          int8_t source) {
@@ -84,48 +91,128 @@ ConfigEntry config_entry(const DescribedConfig& setting, std::string_view name, 
   return entry;
 }
 
-// Calls `add(result, setting)` for each setting of the resource.
-template <class Settings, class Add>
-Expected<Settings> query_configs(detail::AdminCore& core, const ConfigResource& resource, bool with_synonyms, Add add) {
+struct ConfigQuery {
+  ConfigResourceType type = ConfigResourceType::kTopic;
+  std::span<const std::string> names;
+  std::optional<std::span<std::string_view>> keys{};  // Without a list, the broker returns all settings.
+  bool with_synonyms = false;
+};
+
+// Sends one request, and returns `convert(settings)` or an error for each resource.
+template <class Settings>
+Expected<std::map<std::string, Expected<Settings>>> request_configs(detail::AdminCore& core, const ConfigQuery& query,
+                                                                    Settings (*convert)(DescribedConfigs)) {
   using Request = proto::DescribeConfigsRequest;
-  if (Error error = check_config_resource(resource)) return error;
-  return core.query<Settings>([&](detail::Call& call, Settings& result) {
+  using Results = std::map<std::string, Expected<Settings>>;
+  std::vector<Request::DescribeConfigsResource> resources;
+  for (const std::string& name : query.names) {
+    if (Error error = check_config_resource({query.type, name})) return error;
+    resources.push_back({static_cast<int8_t>(query.type), name, query.keys});
+  }
+  const ConfigResource first{query.type, query.names.front()};
+  return core.query_many<Results>([&](detail::Call& call, Results& results) {
     auto write = [&](int16_t, auto send) {
-      Request::DescribeConfigsResource entry{static_cast<int8_t>(resource.type), resource.name, std::nullopt};
-      send(Request{.resources = {&entry, 1}, .include_synonyms = with_synonyms});
+      send(Request{.resources = resources, .include_synonyms = query.with_synonyms});
     };
     auto read = [&](const proto::DescribeConfigsResponse& reply, int16_t) {
-      if (Error error = detail::only_result_error(reply.results, "DescribeConfigs", config_resource_text(resource))) {
-        return call.fail(error);
+      for (const std::string& name : query.names) results.emplace(name, detail::incomplete_response("DescribeConfigs"));
+      Error failure;
+      for (const auto& result : reply.results) {
+        const auto found = results.find(std::string(result.resource_name));
+        if (found == results.end()) continue;
+        const Error error = detail::result_error(result, config_resource_text({query.type, found->first}));
+        found->second = error ? Expected<Settings>(error) : convert(result.configs);
       }
-      for (const DescribedConfig& setting : reply.results[0].configs) add(result, setting);
+      for (const auto& [name, result] : results) {
+        if (detail::is_transient(result.error())) detail::keep_decisive(failure, result.error());
+      }
+      if (failure) call.fail(failure);
     };
-    with_config_broker(call, resource, [&call, write, read](int32_t broker) {
+    with_config_broker(call, first, [&call, write, read](int32_t broker) {
       call.request<Request, proto::DescribeConfigsResponse>(broker, Request::kMaxVersion, write, read);
     });
   });
 }
 
-}  // namespace
+// Calls `visit(name, result)` for each resource, until that returns an error.
+template <class Settings, class Visit>
+Error query_configs(detail::AdminCore& core, ConfigQuery query, Settings (*convert)(DescribedConfigs), Visit visit) {
+  // Only a broker itself describes its configuration.
+  const size_t per_request = names_broker(query.type) ? 1 : 500;
+  for (auto rest = query.names; !rest.empty(); rest = rest.subspan(query.names.size())) {
+    query.names = rest.first(std::min(per_request, rest.size()));
+    const auto results = request_configs(core, query, convert);
+    if (!results) return results.error();
+    for (const std::string& name : query.names) {
+      if (Error error = visit(name, results->at(name))) return error;
+    }
+  }
+  return {};
+}
 
-Expected<std::vector<ConfigEntry>> Admin::describe_configs(const ConfigResource& resource) {
-  auto add = [](std::vector<ConfigEntry>& result, const DescribedConfig& setting) {
-    result.push_back(config_entry(setting, setting.name, setting.value, setting.config_source));
+template <class Settings>
+Expected<Settings> query_one_config(detail::AdminCore& core, const ConfigResource& resource, bool with_synonyms,
+                                    Settings (*convert)(DescribedConfigs)) {
+  Settings settings;
+  auto take = [&](const std::string&, const Expected<Settings>& result) {
+    if (result) settings = *result;
+    return result.error();
   };
-  auto entries = query_configs<std::vector<ConfigEntry>>(*core_, resource, false, add);
-  if (entries) std::ranges::sort(*entries, {}, &ConfigEntry::name);
+  const ConfigQuery query{.type = resource.type, .names = {&resource.name, 1}, .with_synonyms = with_synonyms};
+  if (Error error = query_configs(core, query, convert, take)) return error;
+  return settings;
+}
+
+std::vector<ConfigEntry> entries_of(DescribedConfigs settings) {
+  std::vector<ConfigEntry> entries;
+  for (const DescribedConfig& setting : settings) {
+    entries.push_back(config_entry(setting, setting.name, setting.value, setting.config_source));
+  }
+  std::ranges::sort(entries, {}, &ConfigEntry::name);
   return entries;
 }
 
-Expected<ConfigSynonyms> Admin::describe_config_synonyms(const ConfigResource& resource) {
-  auto add = [](ConfigSynonyms& result, const DescribedConfig& setting) {
+ConfigSynonyms synonyms_of(DescribedConfigs settings) {
+  ConfigSynonyms result;
+  for (const DescribedConfig& setting : settings) {
     std::vector<ConfigEntry>& levels = result[std::string(setting.name)];
     for (const auto& each : setting.synonyms)
       levels.push_back(config_entry(setting, each.name, each.value, each.source));
     // Brokers list no synonym for a value that they derive from another key.
     if (levels.empty()) levels.push_back(config_entry(setting, setting.name, setting.value, setting.config_source));
+  }
+  return result;
+}
+
+}  // namespace
+
+Expected<std::vector<ConfigEntry>> Admin::describe_configs(const ConfigResource& resource) {
+  return query_one_config(*core_, resource, false, entries_of);
+}
+
+Error Admin::visit_configs(ConfigResourceType type, const std::vector<std::string>& names, const ConfigVisitor& visit) {
+  return query_configs(*core_, {type, names}, entries_of, std::cref(visit));
+}
+
+Expected<ConfigSynonyms> Admin::describe_config_synonyms(const ConfigResource& resource) {
+  return query_one_config(*core_, resource, true, synonyms_of);
+}
+
+Expected<SettingsByTopic> Admin::topic_settings(const std::vector<std::string>& topics,
+                                                const std::vector<std::string>& names) {
+  for (const std::string& name : names) {
+    if (Error error = detail::check_name("configuration name", name)) return error;
+  }
+  std::vector<std::string_view> keys(names.begin(), names.end());
+  SettingsByTopic result;
+  auto take = [&](const std::string& topic, const Expected<std::vector<ConfigEntry>>& entries) {
+    if (!entries) return entries.error().code() == ErrorCode::kUnknownTopicOrPartition ? Error() : entries.error();
+    auto& settings = result[topic];
+    for (const ConfigEntry& entry : *entries) settings[entry.name] = entry.value.value_or("");
+    return Error();
   };
-  return query_configs<ConfigSynonyms>(*core_, resource, true, add);
+  if (Error error = query_configs(*core_, {ConfigResourceType::kTopic, topics, keys}, entries_of, take)) return error;
+  return result;
 }
 
 Expected<std::map<std::string, std::string>> Admin::topic_configs(const std::string& name) {

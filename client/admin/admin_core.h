@@ -32,6 +32,14 @@ class AdminCore final : public ClusterListener {
     if (Error error = caller_.run({timeout_ms_}, [&](Call& call) { fill(call, result = T{}); })) return error;
     return result;
   }
+  // Runs attempts that fill in the results of many topics. A topic that stays unknown does not fail the others.
+  template <class T, class Fill>
+  Expected<T> query_many(Fill fill) {
+    T result{};
+    const Error error = caller_.run({timeout_ms_}, [&](Call& call) { fill(call, result = T{}); });
+    if (error && error.code() != ErrorCode::kUnknownTopicOrPartition) return error;
+    return result;
+  }
   Caller& caller() { return caller_; }
   [[nodiscard]] bool inherited() const { return caller_.inherited(); }
   [[nodiscard]] int64_t timeout_ms() const { return timeout_ms_; }

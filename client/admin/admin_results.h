@@ -30,6 +30,11 @@ Error only_result_error(const Results& results, std::string_view api, std::strin
   return results.size() == 1 ? result_error(results[0], context) : incomplete_response(api);
 }
 
+// Keeps the error that fails an attempt of AdminCore::query_many(). An unknown topic must not hide any other error.
+inline void keep_decisive(Error& kept, const Error& error) {
+  if (error && (!kept || kept.code() == ErrorCode::kUnknownTopicOrPartition)) kept = error;
+}
+
 // Removes the partitions that have succeeded from `pending` and passes them to `take`. Any other fails the attempt.
 template <class Topics, class Take>
 void take_results(Call& call, const Topics& topics, std::set<TopicPartition>& pending, const char* action, Take take) {

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -89,6 +90,8 @@ struct ConfigEntry {
   bool read_only = false;
 };
 
+using ConfigVisitor = std::function<Error(const std::string& name, const Expected<std::vector<ConfigEntry>>& entries)>;
+
 // Maps the name of a setting to its values at all levels, starting with the one in force. An inherited value may have
 // another name and unit, such as log.retention.hours for retention.ms.
 using ConfigSynonyms = std::map<std::string, std::vector<ConfigEntry>>;
@@ -166,6 +169,8 @@ class Admin {
   // Returns the replicas whose broker or log directory is offline, for each partition that has any.
   Expected<std::map<TopicPartition, std::vector<int32_t>>> list_offline_replicas();
   Expected<TopicDescription> describe_topic(const std::string& name);
+  // Describes any number of topics with one request, sorted by name. Unknown topics are omitted.
+  Expected<std::vector<TopicDescription>> describe_topics(const std::vector<std::string>& names);
   // Returns the settings that are set on the topic itself.
   Expected<std::map<std::string, std::string>> topic_configs(const std::string& name);
   [[nodiscard]] Error create_topic(const NewTopic& topic);
@@ -221,6 +226,10 @@ class Admin {
 
   // Returns the effective settings, sorted by name.
   Expected<std::vector<ConfigEntry>> describe_configs(const ConfigResource& resource);
+  // Describes any number of topics or groups, 500 in a request, and passes the result of describe_configs() for each to
+  // `visit`, in order. The call ends with the first error that `visit` returns or that fails a whole request.
+  [[nodiscard]] Error visit_configs(ConfigResourceType type, const std::vector<std::string>& names,
+                                    const ConfigVisitor& visit);
   Expected<ConfigSynonyms> describe_config_synonyms(const ConfigResource& resource);
   // Returns the groups that have settings, in sorted order, including those without members or offsets. Apache Kafka
   // before 4.1 gives kUnsupportedVersion.

@@ -4,6 +4,8 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <iterator>
+#include <map>
 #include <optional>
 #include <set>
 #include <string>
@@ -26,6 +28,7 @@ using client::Admin;
 using client::ConfigResourceType;
 using client::ConfigSource;
 using PlanValue = std::optional<std::string>;
+using StoredSettings = Expected<std::vector<client::ConfigEntry>>;
 
 // Brokers describe a value in their own notation, such as 1.0E-4 for 0.0001.
 bool is_same_value(std::string_view stored, std::string_view declared) {
@@ -67,12 +70,10 @@ class ApplyPlanner {
       : admin_(admin), create_only_(create_only), plan_(plan) {}
 
   void add_all(const Declarations& declared) {
-    add_settings("broker-defaults", {ConfigResourceType::kBroker, ""}, ConfigSource::kBrokerDefaults,
-                 declared.broker_defaults);
+    const std::map<std::string, DeclaredResource> defaults{{"", declared.broker_defaults}};
+    add_resources("broker-defaults", ConfigResourceType::kBroker, ConfigSource::kBrokerDefaults, defaults);
     add_topics(declared);
-    for (const auto& [name, group] : declared.groups) {
-      add_settings("group", {ConfigResourceType::kGroup, name}, ConfigSource::kGroup, group);
-    }
+    add_resources("group", ConfigResourceType::kGroup, ConfigSource::kGroup, declared.groups);
     add_quotas(declared);
     // The ACLs come last, because they can deny this client the other changes.
     add_acls(declared.acls);
@@ -91,11 +92,39 @@ class ApplyPlanner {
     unavailable_ |= error.retriable();
   }
 
+  // Returns the present values of the declared settings, for those resources that have any and pass `exists`.
+  template <class Resources, class Exists>
+  std::map<std::string, StoredSettings> read_settings(ConfigResourceType type, const Resources& resources,
+                                                      Exists exists) {
+    std::vector<std::string> names;
+    for (const auto& [name, declared] : resources) {
+      if (!declared.settings.empty() && exists(name) && !unavailable_) names.push_back(name);
+    }
+    std::map<std::string, StoredSettings> stored;
+    const Error error = admin_.visit_configs(type, names, [&](const std::string& name, const StoredSettings& entries) {
+      std::vector<client::ConfigEntry> wanted;
+      auto is_declared = [&](const auto& entry) { return resources.at(name).settings.contains(entry.name); };
+      if (entries) std::ranges::copy_if(*entries, std::back_inserter(wanted), is_declared);
+      stored.emplace(name, entries ? StoredSettings(std::move(wanted)) : entries);
+      return Error();
+    });
+    // An error that ends the call is the result of each resource that has none yet.
+    for (const std::string& name : names) stored.try_emplace(name, error);
+    return stored;
+  }
+
+  template <class Resources>
+  void add_resources(const std::string& label, ConfigResourceType type, ConfigSource own_source,
+                     const Resources& resources) {
+    for (const auto& [name, entries] : read_settings(type, resources, [](const std::string&) { return true; })) {
+      add_settings(label, {type, name}, own_source, resources.at(name), entries);
+    }
+  }
+
   void add_settings(const std::string& type, const client::ConfigResource& resource, ConfigSource own_source,
-                    const DeclaredResource& declared) {
-    if (declared.settings.empty() || unavailable_) return;
+                    const DeclaredResource& declared, const StoredSettings& entries) {
+    if (unavailable_) return;
     const std::string permission = "AlterConfigs on the " + (resource.name.empty() ? "cluster" : type);
-    const auto entries = admin_.describe_configs(resource);
     if (!entries) return check(declared.line, explain_denial(entries.error(), permission));
     client::ConfigChanges changes;
     for (const auto& [name, setting] : declared.settings) {
@@ -122,29 +151,35 @@ class ApplyPlanner {
     if (declared.topics.empty() || unavailable_) return;
     const auto existing = admin_.list_topics();
     if (!existing) return check(declared.topics.begin()->second.line, existing.error());
+    auto find = [&](const std::string& name) {
+      const auto found = std::ranges::lower_bound(*existing, name, {}, &client::TopicDescription::name);
+      return found == existing->end() || found->name != name ? nullptr : &*found;
+    };
+    auto stored = read_settings(ConfigResourceType::kTopic, declared.topics, find);
     for (const auto& [name, topic] : declared.topics) {
       if (unavailable_) return;
-      const auto found = std::ranges::lower_bound(*existing, name, {}, &client::TopicDescription::name);
-      if (found == existing->end() || found->name != name) {
+      const client::TopicDescription* found = find(name);
+      const StoredSettings& entries = stored.try_emplace(name, std::vector<client::ConfigEntry>()).first->second;
+      if (found == nullptr) {
         add_new_topic(topic);
       } else if (create_only_) {
-        warn_of_differences(topic, *found);
+        warn_of_differences(topic, *found, entries);
       } else {
         add_partitions(topic, *found);
         compare_replication(topic, *found);
-        add_settings("topic", {ConfigResourceType::kTopic, name}, ConfigSource::kTopic, topic);
+        add_settings("topic", {ConfigResourceType::kTopic, name}, ConfigSource::kTopic, topic, entries);
       }
     }
   }
 
   // A client may have created the topic automatically, with the cluster's defaults.
-  void warn_of_differences(const DeclaredTopic& topic, const client::TopicDescription& existing) {
+  void warn_of_differences(const DeclaredTopic& topic, const client::TopicDescription& existing,
+                           const StoredSettings& stored) {
     bool differs = topic.request.partitions > std::ssize(existing.partitions);
-    if (!differs && !topic.settings.empty()) {
-      auto stored = admin_.topic_configs(existing.name);
+    if (!differs) {
       if (stored.error().retriable()) return check(topic.line, stored.error());
       differs = stored && std::ranges::any_of(topic.request.configs, [&](const auto& entry) {
-                  return !is_same_value((*stored)[entry.first], entry.second);
+                  return !is_same_value(own_topic_settings(*stored)[entry.first], entry.second);
                 });
     }
     if (!differs) return;

@@ -20,6 +20,7 @@ namespace {
 
 using client::ConfigResourceType;
 using client::ConfigSource;
+using DescribedSettings = Expected<std::vector<client::ConfigEntry>>;
 
 // Returns why the file must not have a setting, or an empty text.
 std::string_view omission_reason(const client::ConfigEntry& entry) {
@@ -59,9 +60,8 @@ class ClusterExport {
     return {};
   }
 
-  Expected<ExportFile::Values> own_settings(const client::ConfigResource& resource, ConfigSource own_source,
+  Expected<ExportFile::Values> own_settings(const DescribedSettings& entries, ConfigSource own_source,
                                             std::string_view subject) {
-    const auto entries = admin_.describe_configs(resource);
     if (!entries) return entries.error();
     ExportFile::Values values;
     for (const client::ConfigEntry& entry : *entries) {
@@ -99,19 +99,22 @@ class ClusterExport {
     for (const PartitionState& partition : cluster_.partitions) {
       factors[partition.id.topic].push_back(partition.target().size());
     }
+    std::vector<std::string> names;
     for (const auto& [name, of_partitions] : factors) {
-      if (Error error = add_topic(name, of_partitions)) return error;
+      if (is_created_by_brokers(name)) {
+        file_.omit(fmt::format("topic '{}'", name), "it is internal");
+      } else {
+        names.push_back(name);
+      }
     }
-    return {};
+    return admin_.visit_configs(ConfigResourceType::kTopic, names, [&](const std::string& name, const auto& entries) {
+      return add_topic(name, factors.at(name), entries);
+    });
   }
 
-  Error add_topic(const std::string& name, const std::vector<size_t>& factors) {
+  Error add_topic(const std::string& name, const std::vector<size_t>& factors, const DescribedSettings& entries) {
     const std::string subject = fmt::format("topic '{}'", name);
-    if (is_created_by_brokers(name)) {
-      file_.omit(subject, "it is internal");
-      return {};
-    }
-    const auto settings = own_settings({ConfigResourceType::kTopic, name}, ConfigSource::kTopic, subject);
+    const auto settings = own_settings(entries, ConfigSource::kTopic, subject);
     if (settings.error().code() == ErrorCode::kUnknownTopicOrPartition) {
       file_.omit(subject, "it was created or deleted during the export");
       return {};
@@ -141,23 +144,24 @@ class ClusterExport {
   }
 
   Error add_groups() {
-    const auto names = group_names();
+    auto names = group_names();
     if (!names) return names.error();
-    for (const std::string& name : *names) {
-      if (name.empty()) continue;  // Such a group can have offsets, but no settings.
+    std::erase(*names, "");  // Such a group can have offsets, but no settings.
+    auto add = [&](const std::string& name, const DescribedSettings& entries) {
       const std::string subject = fmt::format("group '{}'", name);
-      const auto settings = own_settings({ConfigResourceType::kGroup, name}, ConfigSource::kGroup, subject);
-      // Groups have settings from Apache Kafka 4.0 on.
-      if (settings.error().code() == ErrorCode::kInvalidRequest) break;
+      const auto settings = own_settings(entries, ConfigSource::kGroup, subject);
       if (settings) file_.add_group(name, *settings);
-      if (Error error = omit_if_denied(settings.error(), subject, "DescribeConfigs on it")) return error;
-    }
-    return {};
+      return omit_if_denied(settings.error(), subject, "DescribeConfigs on it");
+    };
+    const Error error = admin_.visit_configs(ConfigResourceType::kGroup, *names, add);
+    // Groups have settings from Apache Kafka 4.0 on.
+    return error.code() == ErrorCode::kInvalidRequest ? Error() : error;
   }
 
   Error add_broker_defaults() {
     constexpr std::string_view kSubject = "the broker defaults";
-    const auto settings = own_settings({ConfigResourceType::kBroker, ""}, ConfigSource::kBrokerDefaults, kSubject);
+    const auto entries = admin_.describe_configs({ConfigResourceType::kBroker, ""});
+    const auto settings = own_settings(entries, ConfigSource::kBrokerDefaults, kSubject);
     if (settings) file_.add_broker_defaults(*settings);
     return omit_if_denied(settings.error(), kSubject, "DescribeConfigs on the cluster");
   }
@@ -166,7 +170,7 @@ class ClusterExport {
   void omit_broker_settings() {
     constexpr std::string_view kReason = "apply declares only the defaults for all brokers";
     for (const auto& [id, broker] : cluster_.brokers) {
-      Expected<std::vector<client::ConfigEntry>> entries = Error(ErrorCode::kNetwork, broker.down_reason);
+      DescribedSettings entries = Error(ErrorCode::kNetwork, broker.down_reason);
       if (broker.up()) entries = admin_.describe_configs({ConfigResourceType::kBroker, std::to_string(id)});
       if (!entries) {
         file_.omit(fmt::format("any settings of broker {}", id), kReason);

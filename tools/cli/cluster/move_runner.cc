@@ -47,14 +47,9 @@ Expected<ClusterState> read_moving(client::Admin& admin, std::span<const Move> m
   }
   auto cluster = read_brokers(admin, std::vector(partitions.begin(), partitions.end()));
   if (!cluster) return cluster;
-  std::vector<client::TopicDescription> topics;
-  for (const std::string& name : names) {
-    auto topic = admin.describe_topic(name);
-    if (topic.error().code() == ErrorCode::kUnknownTopicOrPartition) continue;
-    if (!topic) return topic.error();
-    topics.push_back(std::move(*topic));
-  }
-  add_topics(*cluster, std::move(topics));
+  auto topics = admin.describe_topics({names.begin(), names.end()});
+  if (!topics) return topics.error();
+  add_topics(*cluster, std::move(*topics));
   cluster->take_listed_sizes();
   if (Error error = read_reassignments(admin, *cluster)) return error;
   apply_move_markers(*cluster, markers);

@@ -79,16 +79,16 @@ Error await_successors(client::Admin& admin, PartitionList waiting, client::Part
   const auto deadline = std::chrono::steady_clock::now() + kMaxOutage;
   while (!waiting.empty() && std::chrono::steady_clock::now() < deadline) {
     std::this_thread::sleep_for(kWaitSlice);
+    std::set<std::string> names;
+    for (const PartitionState* each : waiting) names.insert(each->id.topic);
+    auto topics = admin.describe_topics({names.begin(), names.end()});
+    if (!topics) return topics.error();
     ClusterState now;
-    for (const PartitionState* each : waiting) {
-      if (now.topic_ids.contains(each->id.topic)) continue;
-      auto topic = admin.describe_topic(each->id.topic);
-      if (!topic) return topic.error();
-      add_topics(now, {std::move(*topic)});
-    }
+    add_topics(now, std::move(*topics));
     std::erase_if(waiting, [&](const PartitionState* each) {
       const PartitionState* state = now.find(each->id);
-      return state != nullptr && state->leader >= 0 && state->leader != each->leader;
+      if (state == nullptr) errors[each->id] = no_such_topic(each->id.topic);
+      return state == nullptr || (state->leader >= 0 && state->leader != each->leader);
     });
   }
   for (const PartitionState* each : waiting) {

@@ -30,17 +30,20 @@ double excess_fraction(const client::TieredReplica& size, const NewDeletion& del
 
 }  // namespace
 
-client::Expected<DeletionCount> count_deleted_records(client::Admin& admin, const client::TopicDescription& topic,
-                                                      const NewDeletion& deletion) {
-  DeletionCount count;
-  if (deletion == NewDeletion() || topic.partitions.empty()) return count;
+client::Expected<DeletionCounts> count_deleted_records(client::Admin& admin,
+                                                       const std::vector<client::TopicDescription>& topics,
+                                                       const NewDeletion& deletion) {
+  DeletionCounts counts;
+  if (deletion == NewDeletion()) return counts;
   std::vector<client::TopicPartition> partitions;
   PartitionsByLeader by_leader;
-  for (const client::PartitionInfo& info : topic.partitions) {
-    partitions.push_back({topic.name, info.partition});
-    by_leader[info.leader].push_back(partitions.back());
-    if (info.leader < 0)
-      return client::Error(client::ErrorCode::kAborted, partition_label(partitions.back()) + " is offline");
+  for (const client::TopicDescription& topic : topics) {
+    for (const client::PartitionInfo& info : topic.partitions) {
+      partitions.push_back({topic.name, info.partition});
+      by_leader[info.leader].push_back(partitions.back());
+      if (info.leader < 0)
+        return client::Error(client::ErrorCode::kAborted, partition_label(partitions.back()) + " is offline");
+    }
   }
   auto starts = admin.beginning_offsets(partitions);
   if (!starts) return starts.error();
@@ -57,11 +60,13 @@ client::Expected<DeletionCount> count_deleted_records(client::Admin& admin, cons
     const auto excess = static_cast<int64_t>(std::ceil(excess_fraction(size, deletion) * static_cast<double>(records)));
     // Apache Kafka does not report the size of its remote segments.
     const bool is_unknown = deletion.compacts || (deletion.drops_remote && size.remote_bytes < 0);
+    DeletionCount& count = counts[id.topic];
     count.is_upper_bound |= is_unknown && expired < records;
     count.deleted += is_unknown ? records : std::max(expired, excess);
     count.records += records;
   }
-  return count;
+  std::erase_if(counts, [](const auto& entry) { return entry.second.deleted <= 0; });
+  return counts;
 }
 
 }  // namespace pelton::cli

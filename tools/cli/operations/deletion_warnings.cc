@@ -66,33 +66,46 @@ SettingValues with_broker_defaults(SettingValues own, const SettingValues& defau
   return own;
 }
 
-// Returns the counts of the topics that lose records.
-client::Expected<std::map<std::string, DeletionCount>> count_by_topic(client::Admin& admin,
-                                                                      const client::ConfigResource& resource,
-                                                                      const client::ConfigChanges& changes) {
+client::Expected<DeletionCounts> count_by_topic(client::Admin& admin, const client::ConfigResource& resource,
+                                                const client::ConfigChanges& changes) {
   const auto change = read_settings_change(admin, resource, changes);
   if (!change) return change.error();
   if (change->unknown_retention) return change->unknown_retention;
-  const auto topics = admin.list_topics();
-  if (!topics) return topics.error();
   const bool is_topic = resource.type == ConfigResourceType::kTopic;
-  std::map<std::string, DeletionCount> counts;
-  for (const client::TopicDescription& topic : *topics) {
-    if (is_topic && topic.name != resource.name) continue;
-    NewDeletion deletion = new_deletion(change->before, change->after);
-    if (!is_topic) {
-      const auto own = admin.topic_configs(topic.name);
-      if (!own) return own.error();
-      deletion = new_deletion(with_broker_defaults(*own, change->before), with_broker_defaults(*own, change->after));
-    }
-    const auto count = count_deleted_records(admin, topic, deletion);
-    if (!count) return count.error();
-    if (count->deleted > 0) counts[topic.name] = *count;
+  const auto topics = is_topic ? admin.describe_topics({resource.name}) : admin.list_topics();
+  if (!topics) return topics.error();
+  if (is_topic) return count_deleted_records(admin, *topics, new_deletion(change->before, change->after));
+  std::vector<std::string> names;
+  for (const client::TopicDescription& topic : *topics) names.push_back(topic.name);
+  // The topics for which the change has the same effect share their requests.
+  std::map<NewDeletion, std::vector<client::TopicDescription>> alike;
+  auto topic = topics->begin();
+  auto add = [&](const std::string&, const client::Expected<std::vector<client::ConfigEntry>>& entries) {
+    if (!entries) return entries.error();
+    const SettingValues own = own_topic_settings(*entries);
+    alike[new_deletion(with_broker_defaults(own, change->before), with_broker_defaults(own, change->after))].push_back(
+        *topic++);
+    return client::Error();
+  };
+  if (client::Error error = admin.visit_configs(ConfigResourceType::kTopic, names, add)) return error;
+  DeletionCounts counts;
+  for (const auto& [deletion, affected] : alike) {
+    auto more = count_deleted_records(admin, affected, deletion);
+    if (!more) return more.error();
+    counts.merge(*more);
   }
   return counts;
 }
 
 }  // namespace
+
+SettingValues own_topic_settings(const std::vector<client::ConfigEntry>& entries) {
+  SettingValues values;
+  for (const client::ConfigEntry& entry : entries) {
+    if (entry.source == ConfigSource::kTopic) values.emplace(entry.name, entry.value.value_or(""));
+  }
+  return values;
+}
 
 SettingValues deletion_warnings(client::Admin& admin, const client::ConfigResource& resource,
                                 const client::ConfigChanges& changes) {

@@ -37,7 +37,7 @@ struct NewDeletion {
   bool compacts = false;
   bool drops_remote = false;
 
-  bool operator==(const NewDeletion&) const = default;
+  auto operator<=>(const NewDeletion&) const = default;
 };
 NewDeletion new_deletion(const SettingValues& before, const SettingValues& after);
 
