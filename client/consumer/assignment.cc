@@ -12,11 +12,8 @@ void Assignment::assign(const std::vector<TopicPartition>& wanted) {
   for (const TopicPartition& id : wanted) {
     if (auto kept = previous.extract(id)) {
       partitions_.insert(std::move(kept));
-    } else if (!partitions_.contains(id)) {
-      auto partition = std::make_shared<AssignedPartition>();
-      partition->id = std::make_shared<const TopicPartition>(id);
-      drop_chunks(*partition);
-      partitions_.emplace(id, std::move(partition));
+    } else {
+      add(id);
     }
   }
   for (auto& [id, partition] : previous) {
@@ -25,10 +22,20 @@ void Assignment::assign(const std::vector<TopicPartition>& wanted) {
   }
 }
 
+AssignedPartition& Assignment::add(const TopicPartition& id) {
+  PartitionPtr& partition = partitions_[id];
+  if (partition) return *partition;
+  partition = std::make_shared<AssignedPartition>();
+  partition->id = std::make_shared<const TopicPartition>(id);
+  drop_chunks(*partition);
+  return *partition;
+}
+
 void Assignment::seek(AssignedPartition& partition, Lookup lookup, Position position) {
   drop_chunks(partition);
   partition.must_back_off = false;
   partition.stored = {};
+  partition.request.reset();
   jump(partition, lookup, position);
 }
 

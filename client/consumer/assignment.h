@@ -11,6 +11,7 @@
 #include <map>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <vector>
 
 #include "client/consumer/progress.h"
@@ -34,7 +35,8 @@ struct Prefetched {
 struct Chunk {
   RecordReader reader;
   std::shared_ptr<Prefetched> response;
-  size_t records = 0;  // This is what the batch headers claim.
+  size_t records = 0;         // This is what the batch headers claim.
+  size_t received_bytes = 0;  // It includes a partial batch at the end.
   Uuid topic_id;
   Error error;
 
@@ -68,6 +70,9 @@ struct AssignedPartition : ListHook<ReadyTag>, std::enable_shared_from_this<Assi
   Position position;        // The next record of poll(). The offset is -1 while it is unknown.
   std::list<Chunk> chunks;  // The first chunk holds batches or an error.
   CommittedOffset stored;   // The offset is -1 until the application stores one.
+  // While this is set, the partition is fetched with the request's limit, and only until it has a chunk.
+  std::optional<BatchRequest> request;
+  size_t batch_bytes = 0;  // The size of the first batch in the last response.
 
   Position fetch_position;  // It is valid if `lookup` is kNone.
   Lookup lookup = Lookup::kCommitted;
@@ -101,6 +106,8 @@ class Assignment {
 
   // The application uses these.
   void assign(const std::vector<TopicPartition>& wanted);
+  // Assigns the partition unless it is assigned already.
+  AssignedPartition& add(const TopicPartition& id);
   [[nodiscard]] const std::map<TopicPartition, PartitionPtr>& partitions() const { return partitions_; }
   void seek(AssignedPartition& partition, Lookup lookup, Position position);
   void set_paused(AssignedPartition& partition, bool paused);

@@ -55,11 +55,15 @@ Error ConsumerCore::assign(const Partitions& partitions) {
     if (Error error = check_partition(partition)) return error;
   }
   Access access(*this);
-  if (closed_) return client_closed();
-  if (group_.subscribed())
-    return {ErrorCode::kInvalidArgument, "the consumer has a subscription; call unsubscribe() first"};
+  if (Error error = check_assignable()) return error;
   replace_assignment(partitions);
   return {};
+}
+
+Error ConsumerCore::check_assignable() {
+  if (closed_) return client_closed();
+  if (!group_.subscribed()) return {};
+  return {ErrorCode::kInvalidArgument, "the consumer has a subscription; call unsubscribe() first"};
 }
 
 void ConsumerCore::replace_assignment(const Partitions& partitions) {
@@ -224,8 +228,7 @@ Expected<ConsumerRecords> ConsumerCore::read_ready(Access& access, std::optional
     size_t before = out->records.size();
     if (before == 0) out->records.reserve(std::min({config_.max_poll_records, chunk.records, kMaxReservedRecords}));
     if (Error error = chunk.reader.read(config_, *partition->id, decompressor_, *out)) {
-      chunk.error = {error.code(), "reading " + partition_name(*partition->id) + " at offset " +
-                                       std::to_string(chunk.reader.position().offset) + ": " + error.message()};
+      chunk.error = reading_error(*partition->id, chunk.reader.position(), error);
     }
     if (out->records.size() > before) {
       out->memory.push_back(chunk.response->memory);

@@ -5,6 +5,8 @@
 #include <atomic>
 #include <chrono>
 #include <cstdint>
+#include <functional>
+#include <map>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -44,6 +46,10 @@ class ConsumerCore {
   Error set_paused(const Partitions& partitions, bool paused);
   Expected<int64_t> position(const TopicPartition& id);
   Expected<ConsumerRecords> poll(std::chrono::milliseconds timeout, std::optional<TopicPartition>& failed);
+  Error request_batches(const std::map<TopicPartition, BatchRequest>& requests);
+  Expected<std::vector<FetchedBatches>> take_batches(std::chrono::milliseconds timeout);
+  Error read_batches(const FetchedBatches& batches, int64_t offset,
+                     const std::function<bool(const ConsumerRecord&)>& visit);
   void wakeup();
   int descriptor();
   Error commit_positions();
@@ -88,6 +94,7 @@ class ConsumerCore {
   bool has_events();
   void update_descriptor();
   Expected<ConsumerRecords> read_ready(Access& access, std::optional<TopicPartition>& failed);
+  Error check_assignable();
   void replace_assignment(const Partitions& partitions);
   CommitMap positions();
   Error commit_and_wait(std::unique_lock<std::mutex> lock, const CommitMap& offsets);

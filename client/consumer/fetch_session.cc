@@ -102,6 +102,7 @@ void FetchSession::add_changes(int32_t max_bytes) {
 
 void FetchSession::add(Entries::value_type& entry, int32_t max_bytes) {
   const FetchTarget& target = entry.second.sent.emplace(*entry.second.wanted);
+  if (std::cmp_less(target.max_bytes, max_bytes)) max_bytes = static_cast<int32_t>(target.max_bytes);
   append_to_topic(topics_, partitions_, entry.first.topic, target.topic_id,
                   {.partition = entry.first.partition,
                    .current_leader_epoch = target.leader_epoch,

@@ -26,6 +26,8 @@ struct FetchTarget {
   int32_t leader_epoch = -1;
   uint64_t generation = 0;  // It is not sent. The caller uses it to recognize the response to an outdated target.
   bool follower = false;    // The broker is not the partition's leader.
+  // It applies if it is below the limit that all partitions have.
+  size_t max_bytes = SIZE_MAX;
   friend bool operator==(const FetchTarget&, const FetchTarget&) = default;
 };
 

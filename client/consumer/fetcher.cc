@@ -89,15 +89,18 @@ void Fetcher::reconcile(AssignedPartition& partition) {
   }
 
   if (info == nullptr || partition.paused || partition.lookup != Lookup::kNone) return leave_session(partition);
+  if (partition.request && !partition.chunks.empty()) return leave_session(partition);
   if (awaits_leader_epoch(partition, info->leader_epoch)) return leave_session(partition);
   int32_t replica = choose_replica(partition, *info);
   if (partition.broker != replica) leave_session(partition);
   partition.broker = replica;
   FetchTarget target{topic->id, partition.fetch_position, info->leader_epoch, partition.generation,
                      replica != info->leader};
+  if (partition.request) target.max_bytes = partition.request->bytes;
   Broker& broker = brokers_[replica];
+  broker.has_requests |= partition.request.has_value();
   broker.id = replica;
-  broker.session.set(*partition.id, target, config_.partition_eof);
+  broker.session.set(*partition.id, target, reports_end(partition));
 }
 
 // Returns the partition's metadata if it can be fetched from a leader.

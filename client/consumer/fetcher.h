@@ -53,6 +53,7 @@ class Fetcher final : public ClusterListener {
     uint64_t not_before_ns = 0;
     uint64_t omit_rack_until_ns = 0;
     bool used_as_follower = false;
+    bool has_requests = false;         // The session may contain a partition that has a BatchRequest.
     uint64_t connect_deadline_ns = 0;  // It is 0 unless a fetch from this follower waits for a connection.
   };
   // A partition whose start offset is being looked up.
@@ -110,9 +111,12 @@ class Fetcher final : public ClusterListener {
   void on_fetch(Broker& broker, Response& response);
   void on_fetch_failure(Broker& broker, const Error& error);
   void read_partitions(Broker& broker, const proto::FetchResponse& reply, Response& response);
+  void enlarge_requests(Broker& broker, const proto::FetchResponse& reply);
   void on_partition_error(AssignedPartition& partition, const PartitionData& data);
   void on_records(AssignedPartition& partition, const PartitionData& data, const std::shared_ptr<Prefetched>& response,
                   bool first_in_response);
+  // A BatchRequest needs a result even if the log has no batch for it.
+  bool reports_end(const AssignedPartition& partition) const { return config_.partition_eof || partition.request; }
   Loop& loop() { return caller_.runtime().loop(); }
 
   const ConsumerConfig& config_;

@@ -1,6 +1,7 @@
 // The part of the Fetcher that sends Fetch requests and handles their responses.
 #include <algorithm>
 #include <cstddef>
+#include <utility>
 
 #include "client/call/queries.h"
 #include "client/config/errors.h"
@@ -80,6 +81,7 @@ void Fetcher::on_fetch(Broker& broker, Response& response) {
       caller_.cluster().add_broker(node.node_id.value, node.host, node.port);
     }
     read_partitions(broker, *reply, response);
+    if (broker.has_requests) enlarge_requests(broker, *reply);
   });
 }
 
@@ -144,10 +146,30 @@ void Fetcher::read_partitions(Broker& broker, const proto::FetchResponse& reply,
           broker.session.note_served(*partition.id);
           on_records(partition, data, prefetched, first_records);
         }
-        if (config_.partition_eof) assignment_.append_eof_if_due(partition);
-        if (!has_records) continue;
+        if (reports_end(partition)) assignment_.append_eof_if_due(partition);
+        if (!has_records && !partition.request) continue;
       }
       reconcile(partition);
+    }
+  }
+}
+
+// Only the first partition with records gets a batch that exceeds its limit (KIP-74). The limit of each request that
+// got no batch therefore doubles, unless the response shows another reason: it has no records at all, or it is full.
+void Fetcher::enlarge_requests(Broker& broker, const proto::FetchResponse& reply) {
+  size_t bytes = 0;
+  for (const auto& topic : reply.responses) {
+    for (const PartitionData& data : topic.partitions) bytes += data.records.bytes.size();
+  }
+  if (bytes == 0 || std::cmp_greater(2 * bytes, config_.fetch_max_bytes)) return;
+  broker.has_requests = false;
+  for (auto& [name, partitions] : topics_) {
+    for (auto& [index, partition] : partitions) {
+      if (!partition->request || partition->broker != broker.id) continue;
+      const auto sent = broker.session.find(name, partition->topic_id, index);
+      size_t& limit = partition->request->bytes;
+      if (sent && sent->target.generation == partition->generation && limit < INT32_MAX) limit *= 2;
+      reconcile(*partition);
     }
   }
 }
@@ -180,18 +202,16 @@ void Fetcher::on_records(AssignedPartition& partition, const PartitionData& data
     assignment_.append(partition, {.reader = {range.batches, partition.fetch_position, std::move(aborted)},
                                    .response = response,
                                    .records = range.records,
+                                   .received_bytes = data.records.bytes.size(),
                                    .topic_id = partition.topic_id});
     partition.fetch_position = range.end;
+    partition.batch_bytes = proto::BatchView(range.batches).size();
     partition.fetched_bytes += range.batches.size();
   } else if (first_in_response && !range.error) {
     // A broker may cut the other partitions short, but must return a whole batch for the first (KIP-74).
     range.error = {ErrorCode::kCorruptMessage, "the response contains no whole batch at this offset"};
   }
-  if (range.error) {
-    fail(partition,
-         {range.error.code(), "reading " + partition_name(*partition.id) + " at offset " +
-                                  std::to_string(partition.fetch_position.offset) + ": " + range.error.message()});
-  }
+  if (range.error) fail(partition, reading_error(*partition.id, partition.fetch_position, range.error));
 }
 
 void Fetcher::close_sessions(Call& call) {

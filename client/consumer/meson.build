@@ -3,6 +3,7 @@ sources = files(
   'classic_member.cc',
   'commit_queue.cc',
   'consumer.cc',
+  'consumer_batches.cc',
   'consumer_commits.cc',
   'consumer_config.cc',
   'consumer_core.cc',

@@ -6,6 +6,7 @@
 #include <optional>
 #include <utility>
 
+#include "client/call/queries.h"
 #include "proto/records/batch_builder.h"
 #include "proto/wire/varint.h"
 
@@ -140,6 +141,11 @@ RangeSummary summarize_range(Bytes range, Position start) {
   }
   if (batches.error()) summary.error = corrupt_batch(to_string(*batches.error()));
   return summary;
+}
+
+Error reading_error(const TopicPartition& partition, Position position, const Error& cause) {
+  return {cause.code(), "reading " + partition_name(partition) + " at offset " + std::to_string(position.offset) +
+                            ": " + cause.message()};
 }
 
 Expected<Decompressor::Output> Decompressor::run(proto::Codec codec, Bytes compressed, size_t limit) {

@@ -41,6 +41,8 @@ struct RangeSummary {
   Error error;  // It describes the header that follows `batches`.
 };
 RangeSummary summarize_range(Bytes range, Position start);
+// Adds the place to an error in the batches of a partition.
+Error reading_error(const TopicPartition& partition, Position position, const Error& cause);
 
 // The records of one poll(), and everything that their views point into.
 struct PolledRecords {
@@ -75,6 +77,12 @@ class RecordReader {
   // was not appended, and the reader must not be used again. The caller keeps the range and the topic's name alive.
   Error read(const ConsumerConfig& config, const TopicPartition& partition, Decompressor& decompressor,
              PolledRecords& out);
+  // These two need a reader that has not read yet. The first returns a copy that omits the records before `offset`.
+  [[nodiscard]] RecordReader starting_at(int64_t offset) const { return {batches_, {offset}, aborted_}; }
+  // Returns the base offset of the first batch, or the position if there is no batch.
+  [[nodiscard]] int64_t batch_offset() const {
+    return batches_.empty() ? position_.offset : proto::BatchView(batches_).base_offset();
+  }
   [[nodiscard]] bool finished() const { return batch_.empty() && batches_.empty(); }
   [[nodiscard]] Position position() const { return position_; }
 
