@@ -1,7 +1,7 @@
 #include "tools/cli/console/record_scan.h"
 
 #include <algorithm>
-#include <map>
+#include <utility>
 
 namespace pelton::cli::console {
 namespace {
@@ -19,60 +19,83 @@ Expected<RecordMerge::Page> RecordScan::run(RecordMerge& merge, const std::atomi
   while (!spent() && !abandoned) {
     RecordMerge::Windows windows = merge.plan(kMaxScanRecords / kPlansPerBudget, kMaxScanBytes / kPlansPerBudget);
     if (windows.empty()) break;
-    if (Error error = start(windows)) return error;
     if (Error error = read(windows, abandoned)) return error;
     merge.add(std::move(windows));
   }
   return merge.page();
 }
 
+// Compression can make the inspected bytes exceed the fetched ones.
 bool RecordScan::spent() const {
-  return records_ >= kMaxScanRecords || bytes_ >= kMaxScanBytes || std::chrono::steady_clock::now() > deadline_;
-}
-
-Error RecordScan::start(const RecordMerge::Windows& windows) {
-  client::Consumer::Partitions partitions;
-  for (const auto& [partition, window] : windows) partitions.push_back({topic_, partition});
-  if (Error error = consumer_.assign(partitions)) return error;
-  for (const auto& [partition, window] : windows) {
-    if (Error error = consumer_.seek({topic_, partition}, window.low)) return error;
-  }
-  return consumer_.resume(partitions);
+  return records_ >= kMaxScanRecords || std::max(fetched_bytes_, inspected_bytes_) >= kMaxScanBytes ||
+         std::chrono::steady_clock::now() > deadline_;
 }
 
 Error RecordScan::read(RecordMerge::Windows& windows, const std::atomic<bool>& abandoned) {
-  std::map<int32_t, RecordMerge::Window*> reading;
-  for (auto& [partition, window] : windows) reading[partition] = &window;
-  while (!reading.empty() && !spent() && !abandoned) {
-    const auto records = consumer_.poll(std::chrono::milliseconds(20));
-    if (!records) return records.error();
-    for (const client::ConsumerRecord& record : *records) {
-      if (const auto found = reading.find(record.partition); found != reading.end()) inspect(record, *found->second);
+  Requests requests;
+  for (auto& [partition, window] : windows) {
+    if (Error error = fill(partition, window, requests)) return error;
+  }
+  for (size_t awaited = 0; awaited + requests.size() > 0 && !spent() && !abandoned;) {
+    awaited += requests.size();
+    if (Error error = consumer_.request_batches(std::exchange(requests, {}))) return error;
+    const auto results = consumer_.take_batches(std::chrono::milliseconds(20));
+    if (!results) return results.error();
+    awaited -= results->size();
+    for (const client::FetchedBatches& batches : *results) {
+      RecordMerge::Window& window = windows.at(batches.partition.partition);
+      if (Error error = inspect(batches, window)) return error;
+      keep(batches);
+      if (Error error = fill(batches.partition.partition, window, requests)) return error;
     }
-    client::Consumer::Partitions finished;
-    for (const auto& [partition, window] : reading) {
-      if (!window->complete()) {
-        // The position also passes transaction markers, which poll() does not return.
-        const auto position = consumer_.position({topic_, partition});
-        if (!position) return position.error();
-        window->read_end = std::clamp(*position, window->read_end, window->high);
-      }
-      if (window->complete()) finished.push_back({topic_, partition});
-    }
-    for (const client::TopicPartition& each : finished) reading.erase(each.partition);
-    if (Error error = finished.empty() ? Error() : consumer_.pause(finished)) return error;
   }
   return {};
 }
 
-void RecordScan::inspect(const client::ConsumerRecord& record, RecordMerge::Window& window) {
-  if (window.complete() || record.offset < window.read_end || record.offset >= window.high) return;
-  const size_t bytes =
-      record.key.value_or("").size() + record.value.value_or("").size() + record.encoded_headers.size();
-  ++records_;
-  bytes_ += bytes;
-  window.records.push_back({record.offset, record.timestamp, bytes, select_(record)});
-  window.read_end = record.offset + 1;
+Error RecordScan::fill(int32_t partition, RecordMerge::Window& window, Requests& requests) {
+  while (!window.complete() && !spent()) {
+    const auto kept = kept_.upper_bound({partition, window.read_end});
+    if (kept != kept_.end() && kept->first.first == partition && kept->second.first_offset <= window.read_end) {
+      if (Error error = inspect(kept->second, window)) return error;
+      continue;
+    }
+    const Density last = densities_[partition];
+    const int64_t missing =
+        std::min({window.high - window.read_end, window.max_records - std::ssize(window.records), kMaxScanRecords});
+    const size_t bytes = last.bytes * static_cast<size_t>(missing) / static_cast<size_t>(last.offsets);
+    requests[{topic_, partition}] = {window.read_end, bytes};
+    break;
+  }
+  return {};
+}
+
+void RecordScan::keep(const client::FetchedBatches& batches) {
+  if (batches.bytes == 0) return;
+  const int32_t partition = batches.partition.partition;
+  Density& density = densities_[partition];
+  // A page can start only when every partition has given a record, so a partition's first batch is free.
+  if (density.bytes > 0) fetched_bytes_ += batches.bytes;
+  density = {batches.bytes, batches.next_offset - batches.first_offset};
+  kept_bytes_ += batches.bytes;
+  if (kept_bytes_ <= kMaxScanBytes) kept_.insert_or_assign({partition, batches.next_offset}, batches);
+}
+
+Error RecordScan::inspect(const client::FetchedBatches& batches, RecordMerge::Window& window) {
+  // The offsets without a record, such as transaction markers, count as read too.
+  int64_t read_end = std::min(batches.next_offset, window.high);
+  Error error = consumer_.read_batches(batches, window.read_end, [&](const client::ConsumerRecord& record) {
+    if (record.offset >= window.high) return false;
+    const size_t bytes =
+        record.key.value_or("").size() + record.value.value_or("").size() + record.encoded_headers.size();
+    ++records_;
+    inspected_bytes_ += bytes;
+    window.records.push_back({record.offset, record.timestamp, bytes, select_(record)});
+    if (!window.complete() && !spent()) return true;
+    read_end = record.offset + 1;
+    return false;
+  });
+  window.read_end = read_end;
+  return error;
 }
 
 }  // namespace pelton::cli::console

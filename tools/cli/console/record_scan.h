@@ -1,11 +1,14 @@
 // RecordScan reads the windows that a RecordMerge needs for one page, within a budget of records, bytes and time. It
-// serves one request.
+// serves one request. It fetches only what a window lacks, and keeps the batches, because the next windows of a
+// partition are often in the same batch.
 #pragma once
 
 #include <atomic>
 #include <chrono>
+#include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <optional>
 #include <string>
 #include <utility>
@@ -29,16 +32,29 @@ class RecordScan {
   int64_t scanned() const { return records_; }
 
  private:
+  using Requests = std::map<client::TopicPartition, client::BatchRequest>;
+  // The size of a partition's last result, which predicts that of the next.
+  struct Density {
+    size_t bytes = 0;
+    int64_t offsets = 1;
+  };
+
   bool spent() const;
-  Error start(const RecordMerge::Windows& windows);
   Error read(RecordMerge::Windows& windows, const std::atomic<bool>& abandoned);
-  void inspect(const client::ConsumerRecord& record, RecordMerge::Window& window);
+  // Fills the window from the kept batches, and adds a request if it is still incomplete.
+  Error fill(int32_t partition, RecordMerge::Window& window, Requests& requests);
+  void keep(const client::FetchedBatches& batches);
+  Error inspect(const client::FetchedBatches& batches, RecordMerge::Window& window);
 
   client::Consumer& consumer_;
   std::string topic_;
   Select select_;
+  std::map<std::pair<int32_t, int64_t>, client::FetchedBatches> kept_;  // The key is the partition and next_offset.
+  std::map<int32_t, Density> densities_;
   int64_t records_ = 0;
-  size_t bytes_ = 0;
+  size_t inspected_bytes_ = 0;
+  size_t fetched_bytes_ = 0;
+  size_t kept_bytes_ = 0;
   std::chrono::steady_clock::time_point deadline_;
 };
 
