@@ -79,18 +79,13 @@ LagTimer::LagTimer(Clients clients, std::chrono::milliseconds patience)
   clients_.set("auto.offset.reset", "earliest");
   clients_.set("isolation.level", "read_uncommitted");
   clients_.set("fetch.max.wait.ms", "10");
-  clients_.set("max.partition.fetch.bytes", "32768");
 }
 
 Error LagTimer::read(client::Admin& admin, std::span<GroupProgress> groups) {
-  Wanted wanted;
   PartitionNumbers lagging;  // It has the end offsets.
   for (const GroupProgress& group : groups) {
     for (const auto& [id, state] : group.partitions) {
-      const std::optional<int64_t> offset = state.first_unread();
-      if (!offset) continue;
-      lagging[id] = state.end.value_or(0);
-      wanted[id].insert(*offset);
+      if (state.first_unread()) lagging[id] = state.end.value_or(0);
     }
   }
   if (lagging.empty()) return {};
@@ -98,10 +93,17 @@ Error LagTimer::read(client::Admin& admin, std::span<GroupProgress> groups) {
   const auto retentions = read_retentions(admin, lagging);
   const std::lock_guard lock(mutex_);
   std::erase_if(found_, [now = Clock::now()](const auto& entry) { return entry.second.valid_until < now; });
-  for (auto& entry : wanted)
-    std::erase_if(entry.second, [&](int64_t offset) { return found_.contains({entry.first, offset}); });
-  std::erase_if(wanted, [](const auto& entry) { return entry.second.empty(); });
-  Error failure = fetch(std::move(wanted), lagging);
+  Wanted wanted;
+  for (const GroupProgress& group : groups) {
+    for (const auto& [id, state] : group.partitions) {
+      const std::optional<int64_t> offset = state.first_unread();
+      if (!offset || found_.contains({id, *offset})) continue;
+      Lookups& lookups = wanted[id];
+      lookups.end = lagging.at(id);
+      if (lookups.open.insert(*offset).second) lookups.queue.push_back(*offset);
+    }
+  }
+  Error failure = fetch(std::move(wanted));
   const int64_t now_ms = wall_clock_ms();
   for (GroupProgress& group : groups) {
     for (auto& [id, state] : group.partitions) {
@@ -119,66 +121,62 @@ Error LagTimer::read(client::Admin& admin, std::span<GroupProgress> groups) {
   return failure ? failure : retentions.error();
 }
 
-void LagTimer::settle(Wanted& wanted, const client::TopicPartition& partition, int64_t last, const Found& found) {
-  const auto entry = wanted.find(partition);
-  if (entry == wanted.end()) return;
-  for (std::set<int64_t>& offsets = entry->second; !offsets.empty() && *offsets.begin() <= last;) {
-    found_.insert_or_assign({partition, offsets.extract(offsets.begin()).value()}, found);
+std::optional<int64_t> LagTimer::settle(Lookups& lookups, const client::FetchedBatches& batches) {
+  const auto valid_until = Clock::now() + kTimestampLifetime;
+  // The fetch starts after the queue's first offset if only transaction markers are in between.
+  auto next = lookups.open.lower_bound(std::min(lookups.queue.front(), batches.first_offset));
+  auto settle_up_to = [&](int64_t last, const Found& found) {
+    for (; next != lookups.open.end() && *next <= last; next = lookups.open.erase(next)) {
+      found_.insert_or_assign({batches.partition, *next}, found);
+    }
+  };
+  const Error error = consumer_->read_batches(batches, *next, [&](const client::ConsumerRecord& record) {
+    settle_up_to(record.offset, {std::optional(record.timestamp), valid_until});
+    return next != lookups.open.end() && *next < batches.next_offset;
+  });
+  if (error) {
+    next = lookups.open.begin();
+    settle_up_to(INT64_MAX, {error, valid_until});
   }
+  // A record can follow the markers at any time, so this finding is not kept.
+  if (batches.next_offset >= lookups.end) settle_up_to(INT64_MAX, {std::optional<int64_t>(), {}});
+  if (lookups.open.contains(lookups.queue.front())) return batches.next_offset;
+  if (lookups.open.empty()) return std::nullopt;
+  while (!lookups.open.contains(lookups.queue.front())) lookups.queue.pop_front();
+  return lookups.queue.front();
 }
 
-Error LagTimer::poll(Wanted& wanted, const PartitionNumbers& ends, client::Consumer::Partitions& moved) {
-  std::optional<client::TopicPartition> failed;
-  const auto records = consumer_->poll(kPollTimeout, failed);
-  const auto valid_until = Clock::now() + kTimestampLifetime;
-  auto note = [&](const client::TopicPartition& id, int64_t last, const Found& found) {
-    settle(wanted, id, last, found);
-    if (moved.empty() || moved.back() != id) moved.push_back(id);
-  };
-  if (!records && !failed) return records.error();
-  if (!records) {
-    note(*failed, INT64_MAX, {records.error(), valid_until});
-    return {};
-  }
-  for (const client::ConsumerRecord& record : *records) {
-    note({std::string(record.topic), record.partition}, record.offset, {std::optional(record.timestamp), valid_until});
-  }
-  if (!records->empty()) return {};
-  for (const auto& entry : wanted) {
-    // A record can follow the markers at any time, so this finding is not kept.
-    const auto position = consumer_->position(entry.first);
-    if (position && *position >= ends.at(entry.first)) note(entry.first, INT64_MAX, {std::optional<int64_t>(), {}});
+Error LagTimer::await_batches(Wanted& wanted, Clock::time_point deadline) {
+  std::map<client::TopicPartition, client::BatchRequest> requests;
+  for (const auto& [id, lookups] : wanted) requests[id].offset = lookups.queue.front();
+  while (!wanted.empty()) {
+    if (Clock::now() > deadline || interrupted()) {
+      return {ErrorCode::kTimedOut,
+              fmt::format("records of {}, such as {}, did not arrive in time", count_text(wanted.size(), "partition"),
+                          partition_label(wanted.begin()->first))};
+    }
+    if (Error error = consumer_->request_batches(std::exchange(requests, {}))) return error;
+    const auto results = consumer_->take_batches(kPollTimeout);
+    if (!results) return results.error();
+    for (const client::FetchedBatches& batches : *results) {
+      if (const std::optional<int64_t> offset = settle(wanted.at(batches.partition), batches)) {
+        requests[batches.partition].offset = *offset;
+      } else {
+        wanted.erase(batches.partition);
+      }
+    }
   }
   return {};
 }
 
-// Each partition is read at its wanted offsets in ascending order, so one batch can serve several groups.
-Error LagTimer::fetch(Wanted wanted, const PartitionNumbers& ends) {
+Error LagTimer::fetch(Wanted wanted) {
   if (wanted.empty()) return {};
   if (!consumer_) {
     auto created = clients_.consumer();
     if (!created) return created.error();
     consumer_ = std::move(*created);
   }
-  client::Consumer::Partitions moved;
-  for (const auto& entry : wanted) moved.push_back(entry.first);
-  Error error = consumer_->assign(moved);
-  for (const auto deadline = Clock::now() + patience_; !error;) {
-    for (const client::TopicPartition& id : std::exchange(moved, {})) {
-      const auto entry = wanted.find(id);
-      if (entry == wanted.end() || error) continue;
-      error = entry->second.empty() ? consumer_->pause({id}) : consumer_->seek(id, *entry->second.begin());
-      if (entry->second.empty()) wanted.erase(entry);
-    }
-    if (wanted.empty() || error) break;
-    if (Clock::now() > deadline || interrupted()) {
-      error = {ErrorCode::kTimedOut,
-               fmt::format("records of {}, such as {}, did not arrive in time", count_text(wanted.size(), "partition"),
-                           partition_label(wanted.begin()->first))};
-      break;
-    }
-    error = poll(wanted, ends, moved);
-  }
+  const Error error = await_batches(wanted, Clock::now() + patience_);
   const Error closing = consumer_->unsubscribe();
   return error ? explain_denial(error, "Read on the topics") : closing;
 }

@@ -3,6 +3,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <deque>
 #include <map>
 #include <mutex>
 #include <optional>
@@ -18,7 +19,8 @@ namespace pelton::cli {
 
 class LagTimer {
  public:
-  // A call fetches records for at most `patience`.
+  // A call fetches records for at most `patience`. It serves the groups in their order, so that the limit leaves
+  // complete groups, and not a part of each.
   LagTimer(Clients clients, std::chrono::milliseconds patience);
 
   // Sets the ages and expiries of groups whose lag has been read. The result says why some of them remain unknown.
@@ -26,18 +28,23 @@ class LagTimer {
 
  private:
   using Clock = std::chrono::steady_clock;
-  using Wanted = std::map<client::TopicPartition, std::set<int64_t>>;
+  // The offsets of one partition whose timestamps are missing.
+  struct Lookups {
+    std::set<int64_t> open;
+    std::deque<int64_t> queue;  // It has the order of the groups. Its first offset is being fetched.
+    int64_t end = 0;
+  };
+  using Wanted = std::map<client::TopicPartition, Lookups>;
   struct Found {
     // It is empty if only transaction markers follow the offset, and holds the error if the fetch has failed.
     Expected<std::optional<int64_t>> timestamp;
     Clock::time_point valid_until;
   };
 
-  Error fetch(Wanted wanted, const PartitionNumbers& ends);
-  // Settles the offsets that one poll reveals, and adds their partitions to `moved`.
-  Error poll(Wanted& wanted, const PartitionNumbers& ends, client::Consumer::Partitions& moved);
-  // Stores the result for the partition's wanted offsets up to `last`.
-  void settle(Wanted& wanted, const client::TopicPartition& partition, int64_t last, const Found& found);
+  Error fetch(Wanted wanted);
+  Error await_batches(Wanted& wanted, Clock::time_point deadline);
+  // Stores the result for each open offset that the batches cover. Returns the offset to fetch next, if any.
+  std::optional<int64_t> settle(Lookups& lookups, const client::FetchedBatches& batches);
 
   Clients clients_;
   const std::chrono::milliseconds patience_;
