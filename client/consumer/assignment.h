@@ -14,6 +14,7 @@
 #include <optional>
 #include <vector>
 
+#include "client/consumer/batch_fetcher.h"
 #include "client/consumer/progress.h"
 #include "client/consumer/record_reader.h"
 #include "client/net/cluster.h"

@@ -107,22 +107,6 @@ Expected<ConsumerRecords> Consumer::poll(std::chrono::milliseconds timeout, std:
   return core_->poll(timeout, failed);
 }
 
-Error Consumer::request_batches(const std::map<TopicPartition, BatchRequest>& requests) {
-  if (core_->inherited()) return detail::inherited_error();
-  return core_->request_batches(requests);
-}
-
-Expected<std::vector<FetchedBatches>> Consumer::take_batches(std::chrono::milliseconds timeout) {
-  if (core_->inherited()) return detail::inherited_error();
-  return core_->take_batches(timeout);
-}
-
-Error Consumer::read_batches(const FetchedBatches& batches, int64_t offset,
-                             const std::function<bool(const ConsumerRecord&)>& visit) {
-  if (core_->inherited()) return detail::inherited_error();
-  return core_->read_batches(batches, offset, visit);
-}
-
 void Consumer::wakeup() {
   if (!core_->inherited()) core_->wakeup();
 }

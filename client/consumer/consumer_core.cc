@@ -55,15 +55,11 @@ Error ConsumerCore::assign(const Partitions& partitions) {
     if (Error error = check_partition(partition)) return error;
   }
   Access access(*this);
-  if (Error error = check_assignable()) return error;
+  if (closed_) return client_closed();
+  if (group_.subscribed())
+    return {ErrorCode::kInvalidArgument, "the consumer has a subscription; call unsubscribe() first"};
   replace_assignment(partitions);
   return {};
-}
-
-Error ConsumerCore::check_assignable() {
-  if (closed_) return client_closed();
-  if (!group_.subscribed()) return {};
-  return {ErrorCode::kInvalidArgument, "the consumer has a subscription; call unsubscribe() first"};
 }
 
 void ConsumerCore::replace_assignment(const Partitions& partitions) {

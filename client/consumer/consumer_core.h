@@ -6,7 +6,6 @@
 #include <chrono>
 #include <cstdint>
 #include <functional>
-#include <map>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -16,6 +15,7 @@
 #include "client/call/caller.h"
 #include "client/call/queries.h"
 #include "client/consumer/assignment.h"
+#include "client/consumer/batch_fetcher.h"
 #include "client/consumer/commit_queue.h"
 #include "client/consumer/consumer_config.h"
 #include "client/consumer/fetcher.h"
@@ -46,10 +46,6 @@ class ConsumerCore {
   Error set_paused(const Partitions& partitions, bool paused);
   Expected<int64_t> position(const TopicPartition& id);
   Expected<ConsumerRecords> poll(std::chrono::milliseconds timeout, std::optional<TopicPartition>& failed);
-  Error request_batches(const std::map<TopicPartition, BatchRequest>& requests);
-  Expected<std::vector<FetchedBatches>> take_batches(std::chrono::milliseconds timeout);
-  Error read_batches(const FetchedBatches& batches, int64_t offset,
-                     const std::function<bool(const ConsumerRecord&)>& visit);
   void wakeup();
   int descriptor();
   Error commit_positions();
@@ -68,6 +64,8 @@ class ConsumerCore {
   Caller& caller() { return caller_; }
 
  private:
+  friend class BatchFetcher;
+
   // Holds both mutexes, and signals the fetcher afterwards if necessary.
   class Access {
    public:
@@ -94,7 +92,6 @@ class ConsumerCore {
   bool has_events();
   void update_descriptor();
   Expected<ConsumerRecords> read_ready(Access& access, std::optional<TopicPartition>& failed);
-  Error check_assignable();
   void replace_assignment(const Partitions& partitions);
   CommitMap positions();
   Error commit_and_wait(std::unique_lock<std::mutex> lock, const CommitMap& offsets);
@@ -105,6 +102,12 @@ class ConsumerCore {
   template <class Work>
   void run_exclusively(Access& access, const Work& work);
   uint64_t now_ns() { return caller_.runtime().loop().io().now_ns(); }
+
+  // These are in batch_fetcher.cc. They move positions and pause partitions, so a Consumer must not use them.
+  Error request_batches(const BatchFetcher::Requests& requests);
+  Expected<std::vector<FetchedBatches>> take_batches(std::chrono::milliseconds timeout);
+  Error read_batches(const FetchedBatches& batches, int64_t offset,
+                     const std::function<bool(const ConsumerRecord&)>& visit);
 
   // These are in consumer_rebalance.cc, and require both mutexes.
   [[nodiscard]] Error check_outside_callback() const;

@@ -1,9 +1,9 @@
 sources = files(
   'assignment.cc',
+  'batch_fetcher.cc',
   'classic_member.cc',
   'commit_queue.cc',
   'consumer.cc',
-  'consumer_batches.cc',
   'consumer_commits.cc',
   'consumer_config.cc',
   'consumer_core.cc',

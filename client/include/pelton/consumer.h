@@ -96,26 +96,7 @@ struct RebalanceListener {
 
 namespace detail {
 class ConsumerCore;
-struct Chunk;
-}  // namespace detail
-
-// Asks for the batches of a partition that start with the one that contains `offset`.
-struct BatchRequest {
-  int64_t offset = 0;
-  // The result has about this size, at most max.partition.fetch.bytes, and at least one batch.
-  size_t bytes = 0;
-};
-
-// The result of a BatchRequest, as the broker sent it. It keeps the memory of the whole Fetch response alive.
-struct FetchedBatches {
-  TopicPartition partition;
-  Error error;
-  // The batches have all records from `first_offset` to before `next_offset`. At the end of a log, there may be none.
-  int64_t first_offset = 0;
-  int64_t next_offset = 0;
-  size_t bytes = 0;
-  std::shared_ptr<const detail::Chunk> data;
-};
+}
 
 // Calls that need a broker's response wait up to default.api.timeout.ms.
 class Consumer {
@@ -165,14 +146,6 @@ class Consumer {
   // This form also sets `failed` to the partition of the error, or clears it if no single partition has failed.
   // With enable.partition.eof, kPartitionEof reports that the partition has been read to its present end.
   Expected<ConsumerRecords> poll(std::chrono::milliseconds timeout, std::optional<TopicPartition>& failed);
-  // These three replace poll() for a program that looks up a few records, because they fetch nothing ahead. A request
-  // assigns its partition, and replaces an earlier request for it. A deleted offset follows auto.offset.reset.
-  [[nodiscard]] Error request_batches(const std::map<TopicPartition, BatchRequest>& requests);
-  // Returns the results that have arrived, or none after the timeout. Their partitions are paused.
-  Expected<std::vector<FetchedBatches>> take_batches(std::chrono::milliseconds timeout);
-  // Passes the records from `offset` on to `visit`, until that returns false. Batches can be read any number of times.
-  [[nodiscard]] Error read_batches(const FetchedBatches& batches, int64_t offset,
-                                   const std::function<bool(const ConsumerRecord&)>& visit);
   // Makes the current or the next poll() return at once.
   void wakeup();
   // Returns a descriptor that is readable whenever poll() has work, timers included, or -1 if none can be created.

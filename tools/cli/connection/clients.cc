@@ -121,6 +121,11 @@ Expected<client::Consumer> Clients::consumer() {
   return create<client::Consumer, client::ConsumerOptions>(ClientKind::kConsumer);
 }
 
+Expected<BatchFetcher> Clients::batch_fetcher() {
+  warn_of_classes({"interceptor.classes"});
+  return create<BatchFetcher, client::ConsumerOptions>(ClientKind::kConsumer);
+}
+
 Expected<client::Consumer> Clients::group_member() {
   warn_of_classes({"interceptor.classes"});
   return create<client::Consumer, client::ConsumerOptions>(ClientKind::kGroupMember);

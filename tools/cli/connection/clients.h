@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "client/consumer/batch_fetcher.h"
 #include "pelton/admin.h"
 #include "pelton/consumer.h"
 #include "pelton/producer.h"
@@ -16,6 +17,9 @@
 #include "tools/cli/connection/client_properties.h"
 
 namespace pelton::cli {
+
+using client::detail::BatchFetcher;
+using client::detail::FetchedBatches;
 
 // Each factory returns the usage error of the Arguments, if there is one. Otherwise it checks the properties, and then
 // that a broker responds, because the clients themselves would retry silently for a minute or more.
@@ -33,6 +37,7 @@ class Clients {
 
   Expected<client::Producer> producer();
   Expected<client::Consumer> consumer();
+  Expected<BatchFetcher> batch_fetcher();
   // Unlike consumer(), this passes on group.id and the other group properties.
   Expected<client::Consumer> group_member();
   Expected<client::ShareConsumer> share_consumer();

@@ -5,14 +5,14 @@ namespace pelton::cli::console {
 Error ClientPool::open(bool with_producer) {
   clients_.set("allow.auto.create.topics", "false");
   clients_.set("auto.offset.reset", "earliest");
-  // A scan reads only records that exist, and a waiting fetch would delay its next seek.
+  // A scan reads only records that exist, and a waiting fetch would delay its next request.
   clients_.set("fetch.max.wait.ms", "10");
   clients_.set_default("max.partition.fetch.bytes", "262144");
   clients_.set_default("default.api.timeout.ms", "15000");
   clients_.set_default("max.block.ms", "15000");
-  auto consumer = clients_.consumer();
-  if (!consumer) return consumer.error();
-  idle_.push_back(std::move(*consumer));
+  auto fetcher = clients_.batch_fetcher();
+  if (!fetcher) return fetcher.error();
+  idle_.push_back(std::move(*fetcher));
   Clients impatient = clients_;
   for (const char* name : {"default.api.timeout.ms", "request.timeout.ms"}) impatient.set(name, "1500");
   auto prober = impatient.admin();
@@ -31,22 +31,22 @@ ClientPool::~ClientPool() {
   if (producer_) static_cast<void>(producer_->close({}));
 }
 
-Expected<client::Consumer> ClientPool::take() {
+Expected<BatchFetcher> ClientPool::take() {
   const std::lock_guard lock(mutex_);
-  if (idle_.empty()) return clients_.consumer();
-  client::Consumer consumer = std::move(idle_.back());
+  if (idle_.empty()) return clients_.batch_fetcher();
+  BatchFetcher fetcher = std::move(idle_.back());
   idle_.pop_back();
-  return consumer;
+  return fetcher;
 }
 
-Expected<std::string> ClientPool::with_consumer(const std::function<Expected<std::string>(client::Consumer&)>& use) {
+Expected<std::string> ClientPool::with_fetcher(const std::function<Expected<std::string>(BatchFetcher&)>& use) {
   constexpr size_t kMaxIdle = 2;
-  auto consumer = take();
-  if (!consumer) return consumer.error();
-  auto result = use(*consumer);
-  const Error error = consumer->unsubscribe();
+  auto fetcher = take();
+  if (!fetcher) return fetcher.error();
+  auto result = use(*fetcher);
+  const Error error = fetcher->clear();
   const std::lock_guard lock(mutex_);
-  if (!error && idle_.size() < kMaxIdle) idle_.push_back(std::move(*consumer));
+  if (!error && idle_.size() < kMaxIdle) idle_.push_back(std::move(*fetcher));
   return result;
 }
 

@@ -1,4 +1,4 @@
-// ClientPool keeps the console's producer, its idle consumers and its probing client, so that a request needs no new
+// ClientPool keeps the console's producer, its idle fetchers and its probing client, so that a request needs no new
 // login. After open(), any thread may use it.
 #pragma once
 
@@ -23,17 +23,17 @@ class ClientPool {
   client::Producer& producer() { return *producer_; }
   // This client has a short timeout, and connections of its own, so that its requests never wait behind a survey.
   client::Admin& prober() { return *prober_; }
-  // Calls `use` with a consumer that has no group and no partitions.
-  Expected<std::string> with_consumer(const std::function<Expected<std::string>(client::Consumer&)>& use);
+  // Calls `use` with a fetcher that has no requests.
+  Expected<std::string> with_fetcher(const std::function<Expected<std::string>(BatchFetcher&)>& use);
 
  private:
-  Expected<client::Consumer> take();
+  Expected<BatchFetcher> take();
 
   std::optional<client::Producer> producer_;
   std::optional<client::Admin> prober_;
   std::mutex mutex_;
   Clients clients_;
-  std::vector<client::Consumer> idle_;
+  std::vector<BatchFetcher> idle_;
 };
 
 }  // namespace pelton::cli::console

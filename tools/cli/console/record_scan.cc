@@ -38,11 +38,11 @@ Error RecordScan::read(RecordMerge::Windows& windows, const std::atomic<bool>& a
   }
   for (size_t awaited = 0; awaited + requests.size() > 0 && !spent() && !abandoned;) {
     awaited += requests.size();
-    if (Error error = consumer_.request_batches(std::exchange(requests, {}))) return error;
-    const auto results = consumer_.take_batches(std::chrono::milliseconds(20));
+    if (Error error = fetcher_.request(std::exchange(requests, {}))) return error;
+    const auto results = fetcher_.take(std::chrono::milliseconds(20));
     if (!results) return results.error();
     awaited -= results->size();
-    for (const client::FetchedBatches& batches : *results) {
+    for (const FetchedBatches& batches : *results) {
       RecordMerge::Window& window = windows.at(batches.partition.partition);
       if (Error error = inspect(batches, window)) return error;
       keep(batches);
@@ -69,7 +69,7 @@ Error RecordScan::fill(int32_t partition, RecordMerge::Window& window, Requests&
   return {};
 }
 
-void RecordScan::keep(const client::FetchedBatches& batches) {
+void RecordScan::keep(const FetchedBatches& batches) {
   if (batches.bytes == 0) return;
   const int32_t partition = batches.partition.partition;
   Density& density = densities_[partition];
@@ -80,10 +80,10 @@ void RecordScan::keep(const client::FetchedBatches& batches) {
   if (kept_bytes_ <= kMaxScanBytes) kept_.insert_or_assign({partition, batches.next_offset}, batches);
 }
 
-Error RecordScan::inspect(const client::FetchedBatches& batches, RecordMerge::Window& window) {
+Error RecordScan::inspect(const FetchedBatches& batches, RecordMerge::Window& window) {
   // The offsets without a record, such as transaction markers, count as read too.
   int64_t read_end = std::min(batches.next_offset, window.high);
-  Error error = consumer_.read_batches(batches, window.read_end, [&](const client::ConsumerRecord& record) {
+  Error error = fetcher_.read(batches, window.read_end, [&](const client::ConsumerRecord& record) {
     if (record.offset >= window.high) return false;
     const size_t bytes =
         record.key.value_or("").size() + record.value.value_or("").size() + record.encoded_headers.size();

@@ -15,6 +15,7 @@
 
 #include "pelton/consumer.h"
 #include "tools/cli/base/command.h"
+#include "tools/cli/connection/clients.h"
 #include "tools/cli/rules/record_merge.h"
 
 namespace pelton::cli::console {
@@ -24,15 +25,15 @@ class RecordScan {
   // Returns the encoded record if it matches.
   using Select = std::function<std::optional<std::string>(const client::ConsumerRecord&)>;
 
-  RecordScan(client::Consumer& consumer, std::string topic, Select select)
-      : consumer_(consumer), topic_(std::move(topic)), select_(std::move(select)) {}
+  RecordScan(BatchFetcher& fetcher, std::string topic, Select select)
+      : fetcher_(fetcher), topic_(std::move(topic)), select_(std::move(select)) {}
 
   // Reads until the page of `merge` is complete or the budget is spent.
   Expected<RecordMerge::Page> run(RecordMerge& merge, const std::atomic<bool>& abandoned);
   int64_t scanned() const { return records_; }
 
  private:
-  using Requests = std::map<client::TopicPartition, client::BatchRequest>;
+  using Requests = BatchFetcher::Requests;
   // The size of a partition's last result, which predicts that of the next.
   struct Density {
     size_t bytes = 0;
@@ -43,13 +44,13 @@ class RecordScan {
   Error read(RecordMerge::Windows& windows, const std::atomic<bool>& abandoned);
   // Fills the window from the kept batches, and adds a request if it is still incomplete.
   Error fill(int32_t partition, RecordMerge::Window& window, Requests& requests);
-  void keep(const client::FetchedBatches& batches);
-  Error inspect(const client::FetchedBatches& batches, RecordMerge::Window& window);
+  void keep(const FetchedBatches& batches);
+  Error inspect(const FetchedBatches& batches, RecordMerge::Window& window);
 
-  client::Consumer& consumer_;
+  BatchFetcher& fetcher_;
   std::string topic_;
   Select select_;
-  std::map<std::pair<int32_t, int64_t>, client::FetchedBatches> kept_;  // The key is the partition and next_offset.
+  std::map<std::pair<int32_t, int64_t>, FetchedBatches> kept_;  // The key is the partition and next_offset.
   std::map<int32_t, Density> densities_;
   int64_t records_ = 0;
   size_t inspected_bytes_ = 0;

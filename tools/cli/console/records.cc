@@ -108,11 +108,11 @@ class Search {
         filter_(query),
         limit_(query.limit()) {}
 
-  Body run(Backend& backend, client::Consumer& consumer, const std::atomic<bool>& abandoned) {
+  Body run(Backend& backend, BatchFetcher& fetcher, const std::atomic<bool>& abandoned) {
     if (Error error = find_partitions(backend)) return error;
     client::Admin& admin = backend.admin;
-    // The consumer's ends respect isolation.level. They are read first, so that no record is skipped after a time.
-    const auto ends = consumer.end_offsets(online_);
+    // The fetcher's ends respect isolation.level. They are read first, so that no record is skipped after a time.
+    const auto ends = fetcher.end_offsets(online_);
     if (!ends) return ends.error();
     const auto starts = time_ ? admin.offsets_for_time(online_, *time_) : admin.beginning_offsets(online_);
     if (!starts) return starts.error();
@@ -128,7 +128,7 @@ class Search {
       merge.add_range(id.partition, range);
       if (forward() && range.low < range.high) range_ends[id.partition] = {range.high};
     }
-    RecordScan scan(consumer, topic_, [&](const ConsumerRecord& record) { return select(record); });
+    RecordScan scan(fetcher, topic_, [&](const ConsumerRecord& record) { return select(record); });
     const auto page = scan.run(merge, abandoned);
     if (!page) return page.error();
     for (const auto& [partition, range] : page->remaining) skipped += range.high - range.low;
@@ -217,12 +217,12 @@ Body read_one(Backend& backend, Query& query, const RecordScan::Select& encode) 
   const TopicPartition id{topic, static_cast<int32_t>(query.number("partition", INT32_MAX).value_or(0))};
   const int64_t offset = query.number("offset", INT64_MAX - 1).value_or(0);
   if (Error error = query.check()) return error;
-  return backend.pool.with_consumer([&](client::Consumer& consumer) -> Body {
-    const auto ends = consumer.end_offsets({id});
+  return backend.pool.with_fetcher([&](BatchFetcher& fetcher) -> Body {
+    const auto ends = fetcher.end_offsets({id});
     if (!ends) return ends.error();
     RecordMerge merge(RecordMerge::Order::kOldestFirst, 1);
     merge.add_range(id.partition, {offset, std::min(offset + 1, number_of(*ends, id))});
-    auto page = RecordScan(consumer, topic, encode).run(merge, query.abandoned);
+    auto page = RecordScan(fetcher, topic, encode).run(merge, query.abandoned);
     if (!page) return page.error();
     if (!page->items.empty()) return std::move(page->items.front());
     if (!page->unread.empty()) return Error(ErrorCode::kTimedOut, "the broker did not return the record in time");
@@ -235,8 +235,8 @@ Body read_one(Backend& backend, Query& query, const RecordScan::Select& encode) 
 Body records_route(Backend& backend, Query& query) {
   Search search(query);
   if (Error error = query.check()) return error;
-  return backend.pool.with_consumer(
-      [&](client::Consumer& consumer) { return search.run(backend, consumer, query.abandoned); });
+  return backend.pool.with_fetcher(
+      [&](BatchFetcher& fetcher) { return search.run(backend, fetcher, query.abandoned); });
 }
 
 Body record_route(Backend& backend, Query& query) { return read_one(backend, query, detail_json); }

@@ -121,7 +121,7 @@ Error LagTimer::read(client::Admin& admin, std::span<GroupProgress> groups) {
   return failure ? failure : retentions.error();
 }
 
-std::optional<int64_t> LagTimer::settle(Lookups& lookups, const client::FetchedBatches& batches) {
+std::optional<int64_t> LagTimer::settle(Lookups& lookups, const FetchedBatches& batches) {
   const auto valid_until = Clock::now() + kTimestampLifetime;
   // The fetch starts after the queue's first offset if only transaction markers are in between.
   auto next = lookups.open.lower_bound(std::min(lookups.queue.front(), batches.first_offset));
@@ -130,7 +130,7 @@ std::optional<int64_t> LagTimer::settle(Lookups& lookups, const client::FetchedB
       found_.insert_or_assign({batches.partition, *next}, found);
     }
   };
-  const Error error = consumer_->read_batches(batches, *next, [&](const client::ConsumerRecord& record) {
+  const Error error = fetcher_->read(batches, *next, [&](const client::ConsumerRecord& record) {
     settle_up_to(record.offset, {std::optional(record.timestamp), valid_until});
     return next != lookups.open.end() && *next < batches.next_offset;
   });
@@ -147,7 +147,7 @@ std::optional<int64_t> LagTimer::settle(Lookups& lookups, const client::FetchedB
 }
 
 Error LagTimer::await_batches(Wanted& wanted, Clock::time_point deadline) {
-  std::map<client::TopicPartition, client::BatchRequest> requests;
+  BatchFetcher::Requests requests;
   for (const auto& [id, lookups] : wanted) requests[id].offset = lookups.queue.front();
   while (!wanted.empty()) {
     if (Clock::now() > deadline || interrupted()) {
@@ -155,10 +155,10 @@ Error LagTimer::await_batches(Wanted& wanted, Clock::time_point deadline) {
               fmt::format("records of {}, such as {}, did not arrive in time", count_text(wanted.size(), "partition"),
                           partition_label(wanted.begin()->first))};
     }
-    if (Error error = consumer_->request_batches(std::exchange(requests, {}))) return error;
-    const auto results = consumer_->take_batches(kPollTimeout);
+    if (Error error = fetcher_->request(std::exchange(requests, {}))) return error;
+    const auto results = fetcher_->take(kPollTimeout);
     if (!results) return results.error();
-    for (const client::FetchedBatches& batches : *results) {
+    for (const FetchedBatches& batches : *results) {
       if (const std::optional<int64_t> offset = settle(wanted.at(batches.partition), batches)) {
         requests[batches.partition].offset = *offset;
       } else {
@@ -171,13 +171,13 @@ Error LagTimer::await_batches(Wanted& wanted, Clock::time_point deadline) {
 
 Error LagTimer::fetch(Wanted wanted) {
   if (wanted.empty()) return {};
-  if (!consumer_) {
-    auto created = clients_.consumer();
+  if (!fetcher_) {
+    auto created = clients_.batch_fetcher();
     if (!created) return created.error();
-    consumer_ = std::move(*created);
+    fetcher_ = std::move(*created);
   }
   const Error error = await_batches(wanted, Clock::now() + patience_);
-  const Error closing = consumer_->unsubscribe();
+  const Error closing = fetcher_->clear();
   return error ? explain_denial(error, "Read on the topics") : closing;
 }
 

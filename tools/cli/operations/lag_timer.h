@@ -44,12 +44,12 @@ class LagTimer {
   Error fetch(Wanted wanted);
   Error await_batches(Wanted& wanted, Clock::time_point deadline);
   // Stores the result for each open offset that the batches cover. Returns the offset to fetch next, if any.
-  std::optional<int64_t> settle(Lookups& lookups, const client::FetchedBatches& batches);
+  std::optional<int64_t> settle(Lookups& lookups, const FetchedBatches& batches);
 
   Clients clients_;
   const std::chrono::milliseconds patience_;
   std::mutex mutex_;
-  std::optional<client::Consumer> consumer_;
+  std::optional<BatchFetcher> fetcher_;
   // A fetch can reach the disk or the object store, so its result is kept for a while.
   std::map<std::pair<client::TopicPartition, int64_t>, Found> found_;
 };

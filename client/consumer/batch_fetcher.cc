@@ -1,4 +1,6 @@
-// The part of ConsumerCore that fetches batches on request, and reads them without moving a position.
+// BatchFetcher, and the part of ConsumerCore that only it uses.
+#include "client/consumer/batch_fetcher.h"
+
 #include <algorithm>
 #include <cstddef>
 #include <string>
@@ -30,13 +32,12 @@ FetchedBatches result_of(const AssignedPartition& partition, const BatchRequest&
 
 }  // namespace
 
-Error ConsumerCore::request_batches(const std::map<TopicPartition, BatchRequest>& requests) {
+Error ConsumerCore::request_batches(const BatchFetcher::Requests& requests) {
   for (const auto& [id, request] : requests) {
     if (Error error = check_partition(id)) return error;
     if (request.offset < 0) return {ErrorCode::kInvalidArgument, "an offset must not be negative"};
   }
   const Access access(*this);
-  if (Error error = check_assignable()) return error;
   for (const auto& [id, request] : requests) {
     AssignedPartition& partition = assignment_.add(id);
     assignment_.seek(partition, Lookup::kNone, {request.offset});
@@ -52,7 +53,6 @@ Expected<std::vector<FetchedBatches>> ConsumerCore::take_batches(std::chrono::mi
   const uint64_t deadline_ns = now_ns() + ns_of_ms(timeout.count());
   std::vector<FetchedBatches> results;
   for (Access access(*this);; access.wait(deadline_ns)) {
-    if (closed_) return client_closed();
     if (assignment_.fatal_error) return std::exchange(assignment_.fatal_error, {});
     while (AssignedPartition* partition = assignment_.next_ready()) {
       if (const auto request = partition->request) {
@@ -78,6 +78,34 @@ Error ConsumerCore::read_batches(const FetchedBatches& batches, int64_t offset,
     if (error) return reading_error(batches.partition, reader.position(), error);
   }
   return {};
+}
+
+Expected<BatchFetcher> BatchFetcher::create(const Properties& properties, ConsumerOptions options) {
+  auto config = read_consumer_config(properties, std::move(options.log), std::move(options.token_callback));
+  if (!config) return config.error();
+  // A request moves its partition's position, which a consumer with a group would commit.
+  if (!config->group_id.empty()) return Error(ErrorCode::kInvalidArgument, "record lookups cannot have a group.id");
+  auto runtime = Runtime::create(config->client, true);
+  if (!runtime) return runtime.error();
+  return BatchFetcher(std::make_shared<ConsumerCore>(std::move(*config), std::move(*runtime)));
+}
+
+Error BatchFetcher::request(const Requests& requests) { return core_->request_batches(requests); }
+
+Expected<std::vector<FetchedBatches>> BatchFetcher::take(std::chrono::milliseconds timeout) {
+  return core_->take_batches(timeout);
+}
+
+Error BatchFetcher::read(const FetchedBatches& batches, int64_t offset,
+                         const std::function<bool(const ConsumerRecord&)>& visit) {
+  return core_->read_batches(batches, offset, visit);
+}
+
+Error BatchFetcher::clear() { return core_->assign({}); }
+
+Expected<Consumer::Offsets> BatchFetcher::end_offsets(const Consumer::Partitions& partitions) {
+  const ConsumerConfig& config = core_->config();
+  return list_offsets(core_->caller(), config.api_timeout_ms, partitions, kLatestOffset, config.read_committed);
 }
 
 }  // namespace pelton::client::detail
