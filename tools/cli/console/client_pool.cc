@@ -7,7 +7,6 @@ Error ClientPool::open(bool with_producer) {
   clients_.set("auto.offset.reset", "earliest");
   // A scan reads only records that exist, and a waiting fetch would delay its next request.
   clients_.set("fetch.max.wait.ms", "10");
-  clients_.set_default("max.partition.fetch.bytes", "262144");
   clients_.set_default("default.api.timeout.ms", "15000");
   clients_.set_default("max.block.ms", "15000");
   auto fetcher = clients_.batch_fetcher();

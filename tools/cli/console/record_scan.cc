@@ -8,6 +8,9 @@ namespace {
 
 constexpr int64_t kMaxScanRecords = 100'000;
 constexpr size_t kMaxScanBytes = 128 << 20;
+// A page can start only when every partition has given a record, so the first result of each partition is free up to
+// this total. The allowance is shared, because a batch cannot be fetched in part, and may have several MiB.
+constexpr size_t kMaxFreeBytes = 256 << 20;
 constexpr std::chrono::seconds kMaxScanTime{10};
 // The end of the budget can waste the windows of one plan, so a plan gets only a part of it.
 constexpr int kPlansPerBudget = 4;
@@ -73,8 +76,9 @@ void RecordScan::keep(const FetchedBatches& batches) {
   if (batches.bytes == 0) return;
   const int32_t partition = batches.partition.partition;
   Density& density = densities_[partition];
-  // A page can start only when every partition has given a record, so a partition's first batch is free.
-  if (density.bytes > 0) fetched_bytes_ += batches.bytes;
+  const size_t free_bytes = density.bytes > 0 ? 0 : std::min(batches.bytes, kMaxFreeBytes - free_bytes_);
+  free_bytes_ += free_bytes;
+  fetched_bytes_ += batches.bytes - free_bytes;
   density = {batches.bytes, batches.next_offset - batches.first_offset};
   kept_bytes_ += batches.bytes;
   if (kept_bytes_ <= kMaxScanBytes) kept_.insert_or_assign({partition, batches.next_offset}, batches);

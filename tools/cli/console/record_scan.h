@@ -54,7 +54,8 @@ class RecordScan {
   std::map<int32_t, Density> densities_;
   int64_t records_ = 0;
   size_t inspected_bytes_ = 0;
-  size_t fetched_bytes_ = 0;
+  size_t fetched_bytes_ = 0;  // It excludes `free_bytes_`.
+  size_t free_bytes_ = 0;
   size_t kept_bytes_ = 0;
   std::chrono::steady_clock::time_point deadline_;
 };

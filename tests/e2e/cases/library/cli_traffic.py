@@ -87,6 +87,32 @@ def console_pages(context):
                 expect_equal((page["scanned"], page["next"]), (len(times), None), "the end of the search")
 
 
+@case(long=True, brokers=("pelton",))
+def first_batches_beyond_the_budget(context):
+    """The budget also ends a scan that lacks a record of some partitions. The page names them, and Next continues."""
+    partitions, response = 500, 4 << 20
+    rows = [kafka_codec.record(n, None, bytes(10_000), n) for n in range(100)]
+    batch = kafka_codec.batch(rows, timestamp=TIME, max_timestamp=TIME + 99)
+    option = ("--command-property", f"fetch.max.bytes={response}")
+    with _tapped(context) as (broker, tap), console.started(tap.bootstrap, *option) as site:
+        topic = Topic(broker, "wide", partitions)
+        with Connection(broker.port) as connection:
+            for partition in range(partitions):
+                expect_equal(connection.produce(topic.id, partition, batch)["ErrorCode"], 0, "error of Produce")
+        for search, offset in (({"offset": 0}, 0), ({}, 99)):
+            shown, cursor = [], None
+            for _ in range(20):
+                # A few responses can be in flight when the scan ends.
+                with tap.at_most("fetched", (384 << 20) + 8 * response, f"a page with {search}"):
+                    page = site.get("records", topic="wide", limit=50, cursor=cursor, **search)
+                expect(len(page["items"]) == 50 or page["unread"], "a short page names no unread partition")
+                shown += [(item["partition"], item["offset"]) for item in page["items"]]
+                cursor = page["next"]
+                if len(shown) >= 50:
+                    break
+            expect_equal(shown[:50], [(partition, offset) for partition in range(50)], f"the records with {search}")
+
+
 @case()
 def deleted_record(context):
     """The console does not wait for a deleted offset, even if no record follows it."""
