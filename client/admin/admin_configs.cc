@@ -96,6 +96,7 @@ struct ConfigQuery {
   std::span<const std::string> names;
   std::optional<std::span<std::string_view>> keys{};  // Without a list, the broker returns all settings.
   bool with_synonyms = false;
+  bool retries_unknown = true;  // A broker may not know a new topic yet. A retry repeats the whole request.
 };
 
 // Sends one request, and returns `convert(settings)` or an error for each resource.
@@ -124,6 +125,7 @@ Expected<std::map<std::string, Expected<Settings>>> request_configs(detail::Admi
         found->second = error ? Expected<Settings>(error) : convert(result.configs);
       }
       for (const auto& [name, result] : results) {
+        if (!query.retries_unknown && result.error().code() == ErrorCode::kUnknownTopicOrPartition) continue;
         if (detail::is_transient(result.error())) detail::keep_decisive(failure, result.error());
       }
       if (failure) call.fail(failure);
@@ -211,7 +213,8 @@ Expected<SettingsByTopic> Admin::topic_settings(const std::vector<std::string>& 
     for (const ConfigEntry& entry : *entries) settings[entry.name] = entry.value.value_or("");
     return Error();
   };
-  if (Error error = query_configs(*core_, {ConfigResourceType::kTopic, topics, keys}, entries_of, take)) return error;
+  const ConfigQuery query{.type = ConfigResourceType::kTopic, .names = topics, .keys = keys, .retries_unknown = false};
+  if (Error error = query_configs(*core_, query, entries_of, take)) return error;
   return result;
 }
 

@@ -20,11 +20,13 @@ class _CountingTap(Tap):
     def __init__(self, port, broker_port):
         self.bootstrap = f"127.0.0.1:{port}"
         self.requests, self.fetched, self.fetch_limit, self.ended = 0, 0, float("inf"), threading.Event()
+        self.before_request = lambda _frame: None
         super().__init__(port, broker_port)
 
     def _request(self, frame, open_fetches):
         key, _, correlation = struct.unpack_from(">hhi", frame)
         self.requests += 1
+        self.before_request(frame)
         if key == kafka_codec.api_key("Fetch"):
             open_fetches[correlation] = key
             if self.fetched >= self.fetch_limit:
@@ -149,6 +151,26 @@ def topics_share_requests(context):
         with tap.at_most("requests", limit, "the estimate of a shorter default retention"):
             shown = _terminal_session(tap, "config set --broker-defaults log.retention.bytes=0", b"n\n")[1]
         expect("about 1 of the 1 record of topic kept." in shown, shown)
+
+
+@case(brokers=("pelton",))
+def settings_of_a_deleted_topic(context):
+    """`group list` does not repeat its request for the topics' retention if a topic has just been deleted."""
+    with _tapped(context) as (broker, tap), Connection(broker.port) as connection:
+        for name in ("deleted", "kept"):
+            Topic(broker, name).write([(None, b"value")])
+            status.commit(connection, name, name, {0: 0})
+        requests = []
+
+        def delete_topic(frame):
+            if b"retention.bytes" in frame:
+                requests.append(frame)
+                connection.call("DeleteTopics", 5, {"TopicNames": ["deleted"], "TimeoutMs": 30_000})
+                await_equal(lambda: "deleted" in _partition_counts(connection), False, "the topic's existence")
+
+        tap.before_request = delete_topic
+        _Tool("--bootstrap-server", tap.bootstrap).run("group list")
+        expect_equal(len(requests), 1, "the number of requests for the retention")
 
 
 @case()
