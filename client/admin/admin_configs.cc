@@ -12,6 +12,7 @@
 
 #include "client/admin/admin_core.h"
 #include "client/admin/admin_results.h"
+#include "client/admin/own_settings.h"
 #include "client/call/queries.h"
 #include "pelton/admin.h"
 #include "proto/messages/describe_configs.h"
@@ -221,11 +222,7 @@ Expected<SettingsByTopic> Admin::topic_settings(const std::vector<std::string>& 
 Expected<std::map<std::string, std::string>> Admin::topic_configs(const std::string& name) {
   auto entries = describe_configs({ConfigResourceType::kTopic, name});
   if (!entries) return entries.error();
-  std::map<std::string, std::string> result;
-  for (const ConfigEntry& entry : *entries) {
-    if (entry.source == ConfigSource::kTopic) result.emplace(entry.name, entry.value.value_or(""));
-  }
-  return result;
+  return detail::own_topic_settings(*entries);
 }
 
 Expected<std::vector<std::string>> Admin::list_configured_groups() {

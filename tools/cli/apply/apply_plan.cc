@@ -13,6 +13,7 @@
 #include <utility>
 #include <vector>
 
+#include "client/admin/own_settings.h"
 #include "reactor/base/java_values.h"
 #include "tools/cli/base/confirm.h"
 #include "tools/cli/operations/cluster_reader.h"
@@ -178,9 +179,10 @@ class ApplyPlanner {
     bool differs = topic.request.partitions > std::ssize(existing.partitions);
     if (!differs) {
       if (stored.error().retriable()) return check(topic.line, stored.error());
-      differs = stored && std::ranges::any_of(topic.request.configs, [&](const auto& entry) {
-                  return !is_same_value(own_topic_settings(*stored)[entry.first], entry.second);
-                });
+      if (!stored) return;
+      SettingValues own = client::detail::own_topic_settings(*stored);
+      differs = std::ranges::any_of(topic.request.configs,
+                                    [&](const auto& entry) { return !is_same_value(own[entry.first], entry.second); });
     }
     if (!differs) return;
     plan_.warnings.emplace(

@@ -9,6 +9,7 @@
 #include <string_view>
 #include <vector>
 
+#include "client/admin/own_settings.h"
 #include "tools/cli/operations/cluster_format.h"
 #include "tools/cli/operations/deletion_count.h"
 
@@ -82,7 +83,7 @@ client::Expected<DeletionCounts> count_by_topic(client::Admin& admin, const clie
   auto topic = topics->begin();
   auto add = [&](const std::string&, const client::Expected<std::vector<client::ConfigEntry>>& entries) {
     if (!entries) return entries.error();
-    const SettingValues own = own_topic_settings(*entries);
+    const SettingValues own = client::detail::own_topic_settings(*entries);
     alike[new_deletion(with_broker_defaults(own, change->before), with_broker_defaults(own, change->after))].push_back(
         *topic++);
     return client::Error();
@@ -98,14 +99,6 @@ client::Expected<DeletionCounts> count_by_topic(client::Admin& admin, const clie
 }
 
 }  // namespace
-
-SettingValues own_topic_settings(const std::vector<client::ConfigEntry>& entries) {
-  SettingValues values;
-  for (const client::ConfigEntry& entry : entries) {
-    if (entry.source == ConfigSource::kTopic) values.emplace(entry.name, entry.value.value_or(""));
-  }
-  return values;
-}
 
 SettingValues deletion_warnings(client::Admin& admin, const client::ConfigResource& resource,
                                 const client::ConfigChanges& changes) {

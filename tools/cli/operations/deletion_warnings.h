@@ -2,15 +2,11 @@
 #pragma once
 
 #include <string>
-#include <vector>
 
 #include "pelton/admin.h"
 #include "tools/cli/rules/retention_change.h"
 
 namespace pelton::cli {
-
-// Returns the values that are set on the topic itself.
-SettingValues own_topic_settings(const std::vector<client::ConfigEntry>& entries);
 
 // Both functions must be called before the changes are made. The first returns the warnings by the names of their
 // settings.
