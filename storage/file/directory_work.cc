@@ -2,8 +2,10 @@
 
 #include <algorithm>
 #include <mutex>
+#include <ranges>
 #include <utility>
 
+#include "reactor/base/invariant.h"
 #include "storage/file/drain.h"
 #include "storage/file/paced_files.h"
 
@@ -21,6 +23,8 @@ struct DirectoryWork::Job {
   Done done;
   DiskQueue queue = DiskQueue::kJobs;
   bool only_waits = false;
+  uint64_t latest_start = 0;  // The lane starts it after at most this many jobs in all.
+  bool awaited = false;
   bool started = false;
   bool completed = false;
 
@@ -29,9 +33,30 @@ struct DirectoryWork::Job {
   Status outcome;
 };
 
+void DirectoryWork::Lane::add(const std::shared_ptr<Job>& job) {
+  auto& jobs = job->awaited ? awaited : others;
+  jobs.push_back(job);
+  job->latest_start =
+      starts + (job->awaited ? jobs.size() + (jobs.size() / kMaxAwaitedInARow) : jobs.size() * (kMaxAwaitedInARow + 1));
+}
+
+std::shared_ptr<DirectoryWork::Job> DirectoryWork::Lane::take_next() {
+  while (!awaited.empty() && awaited.front()->started) awaited.pop_front();
+  while (!others.empty() && (others.front()->started || others.front()->awaited)) others.pop_front();
+  const bool passes_others = !others.empty() && !awaited.empty() && awaited_in_a_row < kMaxAwaitedInARow;
+  awaited_in_a_row = passes_others ? awaited_in_a_row + 1 : 0;
+  auto& jobs = passes_others || others.empty() ? awaited : others;
+  if (jobs.empty()) return nullptr;
+  std::shared_ptr<Job> job = std::move(jobs.front());
+  jobs.pop_front();
+  expect_invariant(starts++ <= job->latest_start, "later jobs pass a waiting one only a bounded number of times");
+  return job;
+}
+
 DirectoryWork::~DirectoryWork() {
   for (auto& [name, lane] : lanes_) {
-    lane.startable.clear();
+    lane.awaited.clear();
+    lane.others.clear();
     for (const Runner& runner : lane.runners) {
       if (runner.job) runner.job->completed = true;
     }
@@ -57,7 +82,7 @@ void DirectoryWork::run(const std::string& directory, const void* owner, Work wo
   job->done = std::move(done);
   auto& queue = queues_[directory];
   Lane& lane = lane_of(directory);
-  if (queue.empty()) lane.startable.push_back(job);
+  if (queue.empty()) lane.add(job);
   queue.push_back(job);
   start_jobs(lane);
   if (kind != DiskQueue::kWrites || job->started || !lane.watch) return;
@@ -100,8 +125,12 @@ bool DirectoryWork::has_jobs(const void* owner) const {
 
 void DirectoryWork::prioritize(const std::string& directory) {
   const auto queue = queues_.find(directory);
-  if (queue == queues_.end() || queue->second.front()->started) return;
-  lane_of(directory).startable.push_front(queue->second.front());
+  if (queue == queues_.end()) return;
+  // The marked jobs are at the front of their queue.
+  for (const std::shared_ptr<Job>& job : queue->second | std::views::reverse) {
+    if (std::exchange(job->awaited, true)) return;
+  }
+  if (!queue->second.front()->started) lane_of(directory).add(queue->second.front());
 }
 
 void DirectoryWork::finish(const std::string& directory) {
@@ -121,21 +150,19 @@ void DirectoryWork::finish_all() {
 
 void DirectoryWork::start_jobs(Lane& lane) {
   for (Runner& runner : lane.runners) {
-    while (!runner.job && !lane.startable.empty()) {
-      std::shared_ptr<Job> job = std::move(lane.startable.front());
-      lane.startable.pop_front();
-      if (std::exchange(job->started, true)) continue;
-      runner.parent = this;
-      runner.lane = &lane;
-      runner.job = std::move(job);
-      const std::string_view directory = runner.job->directory;
-      const std::string_view parent = directory.substr(0, directory.rfind('/'));
-      const bool paced = parent.ends_with(kPacedLane);
-      runner.task.on_disk(paced ? parent.substr(0, parent.size() - kPacedLane.size()) : parent);
-      if (paced) ++runner.task.disk;  // This is the disk's id for bulk work.
-      if (lane.watch) lane.watch->track(runner.job->queue, runner.operation, io_.now_ns());
-      io_.run_task(runner.task);
-    }
+    if (runner.job) continue;
+    runner.job = lane.take_next();
+    if (!runner.job) return;
+    runner.job->started = true;
+    runner.parent = this;
+    runner.lane = &lane;
+    const std::string_view directory = runner.job->directory;
+    const std::string_view parent = directory.substr(0, directory.rfind('/'));
+    const bool paced = parent.ends_with(kPacedLane);
+    runner.task.on_disk(paced ? parent.substr(0, parent.size() - kPacedLane.size()) : parent);
+    if (paced) ++runner.task.disk;  // This is the disk's id for bulk work.
+    if (lane.watch) lane.watch->track(runner.job->queue, runner.operation, io_.now_ns());
+    io_.run_task(runner.task);
   }
 }
 
@@ -150,7 +177,7 @@ void DirectoryWork::complete(std::shared_ptr<Job> job) {
       next = queue->second.front();
       next->started = true;
     } else {
-      lane_of(job->directory).startable.push_back(queue->second.front());
+      lane_of(job->directory).add(queue->second.front());
     }
     if (job->done) std::exchange(job->done, nullptr)(job->outcome);
     job = std::move(next);

@@ -5,6 +5,9 @@
 // them in parallel. A disk that hangs therefore delays no other log directory, and leaves task threads to other users.
 // A job may also be queued under a name without a slash, which is a lane of its own.
 //
+// A lane starts the jobs that a client waits for first, in the order in which they came to be awaited. The others keep
+// their own order, and get a small share of the starts, so that they cannot starve.
+//
 // One shard owns the object. Each caller bounds its own jobs, usually to one per log.
 #pragma once
 
@@ -50,7 +53,7 @@ class DirectoryWork {
   // Drops the jobs of an owner whose members they use. It blocks while one of them is running.
   void cancel(const std::string& directory, const void* owner);
   void cancel(const void* owner);
-  // Serves this directory before the others that are waiting, because a client waits for one of its jobs.
+  // Marks the jobs that are now in this queue as awaited by a client. A job that is marked already keeps its place.
   void prioritize(const std::string& directory);
   bool busy(const std::string& directory) const { return queues_.contains(directory); }
   // Returns whether a job of this owner, even a detached one, has not ended. It visits every job.
@@ -64,6 +67,7 @@ class DirectoryWork {
 
  private:
   static constexpr size_t kMaxParallelJobs = 4;
+  static constexpr size_t kMaxAwaitedInARow = 8;
 
   struct Job;
   struct Lane;
@@ -79,8 +83,15 @@ class DirectoryWork {
   };
 
   struct Lane {
-    // Holds the first jobs of their queues. A job that has started or finished meanwhile is skipped.
-    std::list<std::shared_ptr<Job>> startable;
+    void add(const std::shared_ptr<Job>& job);
+    // Returns the job to start next, or null.
+    std::shared_ptr<Job> take_next();
+
+    // These hold the first jobs of their queues. A job that has started or changed its list meanwhile is skipped.
+    std::list<std::shared_ptr<Job>> awaited;
+    std::list<std::shared_ptr<Job>> others;
+    size_t awaited_in_a_row = 0;
+    uint64_t starts = 0;
     std::shared_ptr<DiskWatch> watch;
     std::array<Runner, kMaxParallelJobs> runners;
   };

@@ -120,9 +120,7 @@ void LogOpener::when_open(Uuid topic_id, int32_t index, Resume resume) {
   Entry& entry = found->second;
   entry.waiters.push_back(std::move(resume));
   if (entry.stage != Stage::kQueued || entry.waiters.size() > 2) return;
-  // One request, such as DescribeLogDirs, can ask for every log. A log that a second one needs does not wait for those.
-  Queue& requested = disk_of(*entry.partition).queues_of(entry).requested;
-  requested.insert(entry.waiters.size() == 1 ? requested.end() : requested.begin(), entry.partition);
+  disk_of(*entry.partition).queues_of(entry).queue_for(entry.waiters.size()).push_back(entry.partition);
   schedule();
 }
 
@@ -180,14 +178,14 @@ void LogOpener::start_batches(Disk& disk) {
   };
   const std::array kinds = {&disk.short_loads, &disk.long_loads};
   for (Queues* queues : kinds) {
-    while (disk.running < limit + extra && has_thread(*queues) && !queues->requested.empty()) {
+    while (disk.running < limit + extra && has_thread(*queues) && !queues->next_requested().empty()) {
       start_batch(disk, *queues, /*in_background=*/false);
     }
   }
   // A shutdown gives recovery a moment to finish, because only then can it write the clean-shutdown marker.
   if (here_.stopping && to_recover_ == 0) return;
   for (Queues* queues : kinds) {
-    if (!queues->requested.empty()) return;
+    if (!queues->next_requested().empty()) return;
     while (disk.running_in_background < limit && has_thread(*queues) && !queues->background.empty()) {
       start_batch(disk, *queues, /*in_background=*/true);
     }
@@ -195,7 +193,7 @@ void LogOpener::start_batches(Disk& disk) {
 }
 
 void LogOpener::start_batch(Disk& disk, Queues& queues, bool in_background) {
-  Queue& queue = in_background ? queues.background : queues.requested;
+  Queue& queue = in_background ? queues.background : queues.next_requested();
   auto free = std::ranges::find_if(batches_, [](const auto& each) { return each->jobs.empty(); });
   if (free == batches_.end()) free = batches_.insert(free, std::make_unique<Batch>(*this, here_.shard.io()));
   Batch& batch = **free;
@@ -250,7 +248,7 @@ void LogOpener::on_batch_done(Batch& batch) {
     }
     entry.stage = Stage::kQueued;
     entry.is_long = entry.is_long || i < batch.attempted;
-    Queue& queue = entry.waiters.empty() ? disk.queues_of(entry).background : disk.queues_of(entry).requested;
+    Queue& queue = disk.queues_of(entry).queue_for(entry.waiters.size());
     queue.insert(i < batch.attempted ? queue.end() : queue.begin(), entry.partition);
   }
   report_progress();

@@ -79,6 +79,11 @@ class LogOpener {
   };
   using Queue = std::deque<const Partition*>;  // It may name partitions that have no entry any more.
   struct Queues {
+    Queue& queue_for(size_t waiters) { return waiters == 0 ? background : waiters == 1 ? requested : contended; }
+    Queue& next_requested() { return contended.empty() ? requested : contended; }
+
+    // One request, such as DescribeLogDirs, can ask for every log. A log that a second one needs goes before those.
+    Queue contended;
     Queue requested;
     Queue background;
   };

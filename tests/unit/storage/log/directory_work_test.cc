@@ -241,6 +241,26 @@ TEST_F(HeldWorkerTest, JobsRunOnceAndInOrderWhenTheShardFinishesThem) {
   EXPECT_TRUE(work.idle());
 }
 
+TEST_F(HeldWorkerTest, AwaitedJobsRunInOrderAndLeaveTheOthersAShare) {
+  h.settle();
+  h.io.holds_tasks = true;
+  DirectoryWork& work = h.storage->files->work();
+  std::string order;
+  const auto add = [&](char name, char directory) {
+    const auto note = [&order, name](FileSystem&) {
+      order += name;
+      return Status();
+    };
+    work.run(std::string("lane/") + directory, nullptr, note, nullptr);
+  };
+  for (const char name : std::string("0123XYabcdefghij")) add(name, name);
+  add('k', '0');
+  for (const char directory : std::string("bacdefghij0ja")) work.prioritize(std::string("lane/") + directory);
+  run_tasks();
+  // The jobs 0 to 3 have started at once. Job k waits for job 0, and is still awaited after it.
+  EXPECT_EQ(order, "0123bacdefghXijkY");
+}
+
 TEST_F(HeldWorkerTest, AJobThatAnAppendWaitsForCountsAsAWrite) {
   const auto nothing = [](FileSystem&) { return Status(); };
   const auto has_stopped = [&] {
