@@ -20,6 +20,7 @@ sources = files(
   'posix_files.cc',
   'posix_sockets.cc',
   'probe_mappings.cc',
+  'reclaim_statistics.cc',
   'resolver.cc',
   'task_threads.cc',
   'thread_clocks.cc',

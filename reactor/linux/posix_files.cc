@@ -24,6 +24,7 @@
 #include "reactor/linux/page_cache.h"
 #include "reactor/linux/page_loading.h"
 #include "reactor/linux/probe_mappings.h"
+#include "reactor/linux/reclaim_statistics.h"
 
 namespace pelton {
 namespace {
@@ -141,6 +142,7 @@ void PosixFiles::close(FileFd fd) {
 }
 
 Result<size_t> PosixFiles::pread(FileFd fd, MutableBytes into, uint64_t position) {
+  if (posix::is_file_thread()) note_page_cache_load(into.size());
   if (posix::buffered_reads_lock(fd)) {
     if (const int64_t cached = PageCache::read(fd, into, position); cached >= 0) return static_cast<size_t>(cached);
     if (const Status loaded = posix::load_pages(fd, position, into.size()); !loaded)

@@ -8,6 +8,7 @@
 #include "broker/core/config/resources.h"
 #include "reactor/base/log.h"
 #include "reactor/epoll/epoll_io.h"
+#include "reactor/linux/reclaim_statistics.h"
 #include "reactor/linux/writeback_pressure.h"
 #include "reactor/uring/uring_io.h"
 
@@ -45,6 +46,7 @@ Result<ShardIos, std::string> make_ios_of(const char* name, const BrokerConfig& 
 Result<ShardIos, std::string> make_shard_ios(const BrokerConfig& config) {
   watch_cgroup_dirty_pages(host_limits().memory_stat_path,
                            memory_budgets(config, static_cast<size_t>(config.shards)).dirty_pages);
+  refresh_reclaim_statistics(host_limits().memory_stat_path, host_limits().cgroup_memory.value_or(0));
   if (config.io_backend != "epoll") {
     auto made = make_ios_of<UringIo, UringOptions>("io_uring", config);
     if (made || config.io_backend == "io_uring") return made;
