@@ -24,6 +24,12 @@ void LookupFiles::await_work(const std::string& queue) {
   if (scope_ != nullptr && !scope_->missing_) scope_->missing_ = MissingPiece{.path = queue, .is_work = true};
 }
 
+bool LookupFiles::gives_up_instead_of_waiting() {
+  if (scope_ == nullptr || scope_->waits_) return false;
+  await_work({});
+  return true;
+}
+
 void LookupFiles::follow_rename(const std::string& path, std::string from, std::string to) {
   renames_[path] = {.from = std::move(from), .to = std::move(to)};
 }

@@ -67,6 +67,8 @@ class LookupFiles final : public FileSystem {
   bool take_miss(FileFd fd) { return !missed_.empty() && missed_.erase(fd) > 0; }
   // Makes the running lookup, if there is one, start again when the jobs that are now in this queue have ended.
   void await_work(const std::string& queue);
+  // Returns whether the running lookup is one of try_lookup(), and gives it up if so. Call it before starting a job.
+  bool gives_up_instead_of_waiting();
   // Keeps `path` usable while a worker renames the file from `from` to `to`: open() and modified_ms() try the two names
   // in that order, so they cannot miss it. `path` is usually one of the two.
   void follow_rename(const std::string& path, std::string from, std::string to);
@@ -139,7 +141,8 @@ class LookupFiles final : public FileSystem {
 // like any other, wherever they are now.
 class ReadsAtOnce {
  public:
-  ReadsAtOnce(LookupFiles& files, const std::vector<MissingPiece>* known) : files_(files), known_(known) {
+  ReadsAtOnce(LookupFiles& files, const std::vector<MissingPiece>* known, bool waits = true)
+      : files_(files), known_(known), waits_(waits) {
     files_.scope_ = this;
     files_.opened_.clear();
   }
@@ -154,7 +157,19 @@ class ReadsAtOnce {
   friend class LookupFiles;
   LookupFiles& files_;
   const std::vector<MissingPiece>* known_;
+  bool waits_;  // The caller brings in what is missing.
   std::optional<MissingPiece> missing_;
 };
+
+// Runs `lookup` on what is in memory, and returns whether that was enough. Otherwise its result means nothing, and
+// the records that it lacks are not loaded, unlike with run_lookup() (storage/log/read/cold_read.h).
+template <class Lookup>
+bool try_lookup(LookupFiles& files, Lookup&& lookup) {
+  const ReadsAtOnce scope(files, nullptr, /*waits=*/false);
+  lookup();
+  const std::optional<MissingPiece>& missing = scope.missing();
+  if (missing && missing->file >= 0) files.give_back(missing->file);
+  return !missing;
+}
 
 }  // namespace pelton::storage

@@ -12,6 +12,7 @@ sources = files(
   'limit_pace.cc',
   'lookup_files.cc',
   'paced_files.cc',
+  'read_traffic.cc',
   'shared_sync.cc',
   'step_queue.cc',
   'unsynced_files.cc',

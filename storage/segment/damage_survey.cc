@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <tuple>
 #include <utility>
 
 #include "storage/file/open_file.h"
@@ -88,7 +89,9 @@ bool SalvageWindow::try_read(MutableBytes into, uint64_t position) {
 
 bool SalvageWindow::fill(MutableBytes into, uint64_t position) {
   bytes_read_ += into.size();
-  if (try_read(into, position)) return true;
+  // The read finds any error.
+  if (position + into.size() > options_.requests_after) std::ignore = files_.load(file_, position, into.size());
+  if (try_read(into, position) && (!options_.reads_twice || try_read(into, position))) return true;
   while (!into.empty() && error_.code == EIO) {
     const MutableBytes page = into.first(std::min(into.size(), kSalvagePageBytes - (position % kSalvagePageBytes)));
     const uint64_t number = position / kSalvagePageBytes;

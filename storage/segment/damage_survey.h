@@ -18,6 +18,10 @@ struct SalvageOptions {
   size_t read_ahead = SegmentWindow::kWindowBytes;
   decltype(&FileSystem::pread) read = &FileSystem::pread;
   size_t max_bad_pages = SIZE_MAX;  // The window fails beyond this number.
+  // A read that ends after this position requests its pages first, which keeps the kernel from reading ahead.
+  uint64_t requests_after = UINT64_MAX;
+  // The kernel evicts pages that were read once before any that were read twice, however old those are.
+  bool reads_twice = false;
 };
 
 // A window that shows 0xff bytes in place of the pages that the disk cannot read.

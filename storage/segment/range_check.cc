@@ -55,11 +55,17 @@ void collect_runs(RangeCheck& check, ScanCursor begin) {
 Status RangeCheck::run(FileSystem& files, const std::atomic<bool>& cancelled) {
   if (cancelled) return sys_error(ECANCELED);
   const uint64_t size = std::min(survey.size, files.size(file).value_or(UINT64_MAX));
-  const uint64_t window_bytes = std::min(kCheckWindowBytes, bytes + kIndexSlackBytes);
-  SalvageWindow window(files, file, size, {.read_ahead = window_bytes, .max_bad_pages = 256});
+  // The window reads past the last batch that it needs, so it is a small part of the range.
+  const uint64_t window_bytes = std::min(kCheckWindowBytes, (bytes / 8) + kIndexSlackBytes);
   ScanCursor begin = survey.cursor.value_or(ScanCursor{});
   const uint64_t from = std::min<uint64_t>(entries.empty() ? begin.position : entries.front().position, size);
-  const FileRange range{file, from, std::min(size - from, bytes + (2 * window_bytes))};
+  const FileRange range{file, from, std::min(size - from, bytes + window_bytes + kIndexSlackBytes)};
+  const uint64_t requested_end = requests_range ? range.position + range.length : UINT64_MAX;
+  SalvageWindow window(files, file, size,
+                       {.read_ahead = window_bytes,
+                        .max_bad_pages = 256,
+                        .requests_after = requested_end,
+                        .reads_twice = protects_pages});
   // The window's reads find any error.
   if (pacer && pacer->paces(range.length)) pacer->load(files, range);
   if (range.length > 0 && requests_range) std::ignore = files.load(file, range.position, range.length);

@@ -28,7 +28,9 @@ struct RangeCheck {
   std::vector<OffsetIndexEntry> entries;
   int64_t offset = 0;
   uint64_t bytes = 0;           // The check covers this much after the batch with `offset`.
-  bool requests_range = false;  // Otherwise the kernel's readahead loads it.
+  bool requests_range = false;  // Otherwise the kernel's readahead loads it, and more.
+  // Sending is a page's second read. In a small cache, slices that were sent would displace those that still wait.
+  bool protects_pages = false;
 
   std::vector<CheckedRuns::Run> runs;                // These are the run with `offset`, and the damage around it.
   std::vector<std::pair<int64_t, int64_t>> damaged;  // Each has a first offset and an end offset.

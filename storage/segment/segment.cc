@@ -352,17 +352,29 @@ Status Segment::truncate(uint64_t size) {
 Result<int64_t> Segment::modified_ms() const { return files_.modified_ms(path(kLogSuffix)); }
 
 Result<std::optional<BatchPlace>> Segment::locate(int64_t offset, uint64_t end, uint64_t begin) {
-  if (window_ != nullptr) {
-    const std::optional<BatchPlace> found = window_->locate(offset);
-    if (found && found->position >= begin && found->position + found->size <= end) return found;
-  }
-  // An index that is too short, or not what the batches say, costs time, never records.
+  if (const std::optional<BatchPlace> found = locate_in_window(offset, end, begin)) return found;
+  const Result<OffsetIndex::Around> entries = entries_around(offset);
+  if (!entries) return std::unexpected(entries.error());
+  return locate_near(*entries, offset, end, begin);
+}
+
+std::optional<BatchPlace> Segment::locate_in_window(int64_t offset, uint64_t end, uint64_t begin) {
+  const std::optional<BatchPlace> found = window_ != nullptr ? window_->locate(offset) : std::nullopt;
+  return found && found->position >= begin && found->position + found->size <= end ? found : std::nullopt;
+}
+
+// An index that is too short, or not what the batches say, costs time, never records.
+Result<OffsetIndex::Around> Segment::entries_around(int64_t offset) {
   Result<OffsetIndex::Around> entries = offset_index_.around(offset_index_path(), offset);
   if (!entries && entries.error().code == EBADMSG) entries = OffsetIndex::Around{{base_offset_, 0}, std::nullopt};
-  if (!entries) return std::unexpected(entries.error());
+  return entries;
+}
+
+Result<std::optional<BatchPlace>> Segment::locate_near(const OffsetIndex::Around& entries, int64_t offset, uint64_t end,
+                                                       uint64_t begin) {
   Result<FileFd> fd = file();
   if (!fd) return std::unexpected(fd.error());
-  const auto& [floor, next] = *entries;
+  const auto& [floor, next] = entries;
   // The search stays between two damaged spans.
   const auto later = std::ranges::upper_bound(damage, offset, {}, &DamagedSpan::end_offset);
   if (later != damage.end() && offset < later->first_offset) end = std::min(end, later->begin);

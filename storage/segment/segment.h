@@ -169,6 +169,11 @@ class Segment : public ListHook<DescriptorTag> {
   // The first batch, below `end`, whose last offset is at or after `offset`. nullopt: none. The search reads
   // nothing before `begin`, where a batch starts.
   Result<std::optional<BatchPlace>> locate(int64_t offset, uint64_t end, uint64_t begin = 0);
+  // These are the steps of locate(). The first needs no I/O, and only the last reads the segment.
+  std::optional<BatchPlace> locate_in_window(int64_t offset, uint64_t end, uint64_t begin);
+  Result<OffsetIndex::Around> entries_around(int64_t offset);
+  Result<std::optional<BatchPlace>> locate_near(const OffsetIndex::Around& entries, int64_t offset, uint64_t end,
+                                                uint64_t begin);
   // The position of the first batch that may hold a record of `timestamp` or later.
   Result<uint64_t> position_for_timestamp(int64_t timestamp);
   // Largest timestamp of the segment and the last offset of the batch that holds it; -1 when unknown.

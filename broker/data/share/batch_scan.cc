@@ -6,6 +6,7 @@
 
 #include "storage/file/batch_reader.h"
 #include "storage/format/transaction_index.h"
+#include "storage/log/core/log_reader.h"
 
 namespace pelton::broker::share {
 
@@ -15,7 +16,11 @@ ErrorCode BatchScan::run(FileSystem& files, storage::Log& log, const Bounds& bou
   batches_.clear();
   places_.clear();
   disk_error_ = {};
-  auto slice = log.read(bounds.first_offset, bounds.max_bytes, bounds.upper, bounds.first_batch_whole, bounds.needed);
+  // A group that lags acquires a small part of what its limit allows, and all of a slice is loaded and checked.
+  const bool lags = bounds.last_offset < bounds.upper.offset - 1;
+  uint32_t max_bytes = bounds.max_bytes;
+  if (lags) max_bytes = log.reader().limit_to_offsets(max_bytes, bounds.first_offset, bounds.last_offset);
+  auto slice = log.read(bounds.first_offset, max_bytes, bounds.upper, bounds.first_batch_whole, bounds.needed);
   if (!slice) return slice.error();
   slice_ = std::move(*slice);
   if (slice_.length == 0) return ErrorCode::kNone;

@@ -313,14 +313,7 @@ void Replica::find_positions() {
 }
 
 void ReplicaShard::find_positions(Replica& replica) {
-  {
-    storage::LookupFiles& files = *here_.storage.files;
-    const storage::ReadsAtOnce scope(files, nullptr);
-    replica.find_positions();
-    const auto& missing = scope.missing();
-    if (!missing) return;
-    if (missing->path.empty()) files.give_back(missing->file);
-  }
+  if (storage::try_lookup(*here_.storage.files, [&] { replica.find_positions(); })) return;
   if (replica.is_linked()) return;
   DiskQueue& queue = queues_[replica.partition_.log().home()];
   queue.storage = &here_.storage;

@@ -88,6 +88,7 @@ Result<void, std::string> Server::start_up(const Options& options) {
   for (auto& shard : shards_)
     broker_shards_.push_back(std::make_unique<ServerShard>(*shard, config_, *log_dirs_, *log_dir_failures_,
                                                            broker_shards_, links_, options.transaction_channel));
+  for (const auto& each : broker_shards_) each->storage.read_traffic = broker_shards_.front()->storage.read_traffic;
   if (options.has_threads) {
     freeze_watch_ = std::make_unique<FreezeWatch>();
     for (const auto& shard : broker_shards_) shard->stall_reporter->start(*freeze_watch_);

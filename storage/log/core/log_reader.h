@@ -32,6 +32,8 @@ class LogReader {
   Result<Found> find_batch(int64_t offset, std::optional<uint32_t> checked_bytes = std::nullopt);
   Result<FileSlice, proto::ErrorCode> read(int64_t offset, uint32_t max_bytes, const LogPosition& upper,
                                            bool first_batch_whole, bool needed);
+  // Lowers the limit of a read as far as the index shows that it still covers the batches with these offsets.
+  uint32_t limit_to_offsets(uint32_t max_bytes, int64_t first_offset, int64_t last_offset);
   // Returns whether the last check has found the batch at `offset` readable but damaged. It does no I/O.
   [[nodiscard]] bool is_corrupt(int64_t offset) const;
   std::optional<LogPosition> position_of(int64_t offset);

@@ -13,6 +13,7 @@
 #include "reactor/base/latency.h"
 #include "reactor/core/shard.h"
 #include "storage/file/byte_budget.h"
+#include "storage/file/read_traffic.h"
 
 namespace pelton::storage {
 
@@ -55,6 +56,8 @@ struct ShardStorage {
   std::shared_ptr<ProducerBudget> producer_budget;
   // The tails of all shards share it. Its limit is 0 unless the owner replaces it before the first append.
   std::shared_ptr<ByteBudget> tail_budget = std::make_shared<ByteBudget>();
+  // The owner makes all shards share it.
+  std::shared_ptr<ReadTraffic> read_traffic = std::make_shared<ReadTraffic>();
   // It counts what slices have copied from the tails of this shard.
   ByteBudget copied_tails{.limit = SIZE_MAX / 2};
   // If it is set, it runs inside the appends and loads that add producers, so it must not change a log.

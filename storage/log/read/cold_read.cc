@@ -39,6 +39,7 @@ void ColdRead::await_work(const std::string& queue) {
     awaits_work_ = false;
     done_(owner_);
   });
+  storage_.files->work().prioritize(queue);
 }
 
 // Asks for what lies between `begin` and `end`, and waits for what of it lies before `awaited`. Pages are filled in
@@ -46,9 +47,10 @@ void ColdRead::await_work(const std::string& queue) {
 void ColdRead::bring_in(uint64_t begin, uint64_t end, uint64_t awaited) {
   Io& io = storage_.loop.io();
   FileFd file = known_.back().file;
-  auto last = static_cast<size_t>(std::min<uint64_t>(bytes_.size(), awaited - begin));
+  auto last = static_cast<size_t>(std::min(kAwaitedBytes, awaited - begin));
   asked_end_ = end;
-  read_.into = MutableBytes(bytes_).first(last);
+  bytes_.resize(last);
+  read_.into = bytes_;
   if (begin + last == end) return io.read(file, begin, read_);
   io.read_with({file, begin, end - begin}, awaited - last, read_);
 }

@@ -9,7 +9,6 @@
 // storage, at the end: then it waits.
 #pragma once
 
-#include <array>
 #include <cstdint>
 #include <memory>
 #include <vector>
@@ -48,6 +47,7 @@ class ColdRead {
  private:
   // The kernel takes little more at once.
   static constexpr uint64_t kStep = 1024 * 1024;
+  static constexpr uint64_t kAwaitedBytes = 4096;
 
   void await_work(const std::string& queue);
   void bring_in(uint64_t begin, uint64_t end, uint64_t awaited);
@@ -63,7 +63,7 @@ class ColdRead {
   uint64_t asked_end_ = 0;   // of that, so far
   bool piece_there_ = false; // what is read now lies behind it
   bool awaits_work_ = false;
-  std::array<uint8_t, 4096> bytes_;
+  std::vector<uint8_t> bytes_;  // It stays empty in a lookup that only waits for jobs.
   ReadOp read_;
   Op look_up_;
 };

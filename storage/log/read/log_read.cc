@@ -85,6 +85,8 @@ Result<FileSlice, ErrorCode> LogReader::read(int64_t offset, uint32_t max_bytes,
   FileSlice slice;
   if (offset >= upper.offset || offset >= log_.offsets.written_end().offset) return slice;
   if (max_bytes == 0 && !first_batch_whole) return slice;
+  // A check pins the file too, and would load bytes that the reader cannot get.
+  if (!needed && !log_.storage.descriptors->may_pin(log_.segments.holding(offset), needed)) return slice;
   Result<Found> found = find_batch(offset, max_bytes);
   if (!found) return unreadable(found.error());
   if (found->segment == nullptr) return slice;
@@ -118,6 +120,18 @@ Result<FileSlice, ErrorCode> LogReader::read(int64_t offset, uint32_t max_bytes,
 }
 
 const SegmentList& LogReader::segments() const { return log_.segments; }
+
+uint32_t LogReader::limit_to_offsets(uint32_t max_bytes, int64_t first_offset, int64_t last_offset) {
+  if (!log_.access.may(Activity::kRead) || first_offset < log_.local_start()) return max_bytes;
+  Segment& segment = log_.segments[log_.segments.index_of(first_offset)];
+  const OffsetIndex::Around first = segment.entries_around(first_offset).value_or(OffsetIndex::Around{});
+  const OffsetIndex::Around last = segment.entries_around(last_offset).value_or(OffsetIndex::Around{});
+  if (!last.next) return max_bytes;
+  // The entry after an offset may be that of its own batch, so only the one after that bounds the batch's end.
+  const auto end = segment.entries_around(last.next->offset).value_or(OffsetIndex::Around{}).next;
+  if (!end || end->position <= first.floor.position) return max_bytes;
+  return static_cast<uint32_t>(std::min<uint64_t>(max_bytes, end->position - first.floor.position));
+}
 
 bool LogReader::is_corrupt(int64_t offset) const {
   const CheckedRuns::Run* run = log_.segments.holding(offset).checked.floor(offset);

@@ -13,6 +13,7 @@
 #include "reactor/net/read_ahead.h"
 #include "storage/file/disk_job.h"
 #include "storage/file/lookup_files.h"
+#include "storage/file/read_traffic.h"
 #include "storage/log/core/log_parts.h"
 #include "storage/segment/range_check.h"
 
@@ -29,7 +30,7 @@ struct ReadChecks {
   std::vector<Pending> pending;
   std::vector<std::pair<int64_t, int64_t>> unreported;  // A check may outlive the log, so the next read reports these.
   uint64_t requested_end = 0;                           // The kernel has been asked to read ahead up to here.
-  uint64_t quick_until_ns = 0;
+  SegmentReaders readers;
   // The kernel's own readahead costs less CPU time, because it uses large folios, but is too short for a disk with a
   // high latency. After a slow check, the checks up to this position request their ranges explicitly.
   uint64_t slow_until = 0;
@@ -46,7 +47,6 @@ constexpr uint64_t kMaxCheckBytes = uint64_t{8} << 20;
 constexpr uint64_t kMinCheckAheadBytes = uint64_t{128} << 10;
 constexpr uint64_t kSlowNsPerByte = 2;
 constexpr uint64_t kSlowDiskBytes = uint64_t{64} << 20;
-constexpr uint64_t kQuickReaderNs = 20'000'000;
 constexpr uint64_t kSlowFailureNs = 5'000'000'000;  // A check's duration includes its wait in the queue.
 constexpr uint64_t kMaxDamagePauseNs = 60'000'000'000;
 // The kernel's readahead may load this much after the range of a check.
@@ -81,9 +81,10 @@ class ReadCheck {
       } else if (run->error != 0) {
         return deliver(SysError{run->error});
       } else {
-        const Result<std::optional<BatchPlace>> place = known ? known : locate_in(*run, offset);
+        const Result<std::optional<BatchPlace>> place = known ? known : locate_in(*run, offset, max_bytes);
+        const int error = place ? 0 : place.error().code;
         // The bytes have changed since their check, and a new one finds out where the later batches begin.
-        if (!place && place.error().code == EBADMSG && !std::exchange(has_failed, true)) {
+        if (error == kEvicted || (error == EBADMSG && !std::exchange(has_failed, true))) {
           forget();
           continue;
         }
@@ -110,6 +111,9 @@ class ReadCheck {
   }
 
  private:
+  static constexpr int kEvicted = -1;  // locate_in() returns it in place of an errno.
+  enum class Purpose : uint8_t { kWaitingReader, kNextSlice, kQuickReader };
+
   [[nodiscard]] Io& io() const { return log_.storage.loop.io(); }
   void forget() { segment_.checked.forget(file_end_); }
 
@@ -143,8 +147,16 @@ class ReadCheck {
     for (const auto& [begin, end] : std::exchange(checks().unreported, {})) log_.observer.report_damage({begin, end});
   }
 
-  Result<std::optional<BatchPlace>> locate_in(const Run& run, int64_t offset) {
-    const auto place = segment_.locate(offset, std::min(run.end.position, segment_.written()), run.begin.position);
+  Result<std::optional<BatchPlace>> locate_in(const Run& run, int64_t offset, uint64_t max_bytes) {
+    const uint64_t end = std::min(run.end.position, segment_.written());
+    if (const auto found = segment_.locate_in_window(offset, end, run.begin.position)) return found;
+    const Result<OffsetIndex::Around> entries = segment_.entries_around(offset);
+    if (!entries) return std::unexpected(entries.error());
+    // A read of a header that misses its page would start the kernel's readahead. The probe also covers the slice.
+    const uint64_t first = std::max(entries->floor.position, run.begin.position);
+    const uint64_t last = entries->next.value_or(OffsetIndexEntry{.position = end}).position;
+    if (!run.is_fresh(first, now_ns_) && !is_cached(run, first, last + max_bytes)) return sys_error(kEvicted);
+    const auto place = segment_.locate_near(*entries, offset, end, run.begin.position);
     // The offset lies in a gap, and the reader must not pass the damaged batch after it.
     if (place && !*place && run.end.position < file_end_.position) return sys_error(EBADMSG);
     return place;
@@ -165,18 +177,17 @@ class ReadCheck {
             (next->begin.position > run.end.position && next->begin.next_offset > run.end.next_offset));
   }
 
-  // The check of a reader's next slice runs while this one is sent. Only a reader that comes back quickly gets larger
-  // checks and the disk's read-ahead, so that many slow ones do not evict each other's pages.
+  // The check of a reader's next slice runs while this one is sent, if the reader returns soon. Only a quick one gets
+  // larger checks and the disk's read-ahead.
   void check_ahead(const Run& run, uint64_t begin, uint64_t end) {
     if (!log_.storage.files->in_lookup() || !may_grow(run)) return;
-    const bool is_quick = now_ns_ < std::exchange(checks().quick_until_ns, now_ns_ + kQuickReaderNs);
-    const uint64_t progress = begin - run.begin.position;
-    const uint64_t ahead = is_quick ? std::min(progress, ReadAhead::kFarthest) : 0;
+    const auto [returns_soon, progress, ahead] =
+        checks().readers.note(begin, std::min(end, run.end.position), now_ns_, *log_.storage.read_traffic);
     const uint64_t bytes = std::clamp(std::max(end - begin, ahead), kMinCheckAheadBytes, kMaxCheckBytes / 2);
     const bool reads_on = std::max(end - begin, 2 * progress) >= kMinCheckAheadBytes;
-    if (!reads_on || run.end.position >= end + bytes) return;
+    if (!returns_soon || !reads_on || run.end.position >= end + bytes) return;
     const uint64_t checked_end = run.end.position + bytes;
-    std::ignore = start(run.end.next_offset, bytes, /*is_ahead=*/true);
+    std::ignore = start(run.end.next_offset, bytes, ahead > 0 ? Purpose::kQuickReader : Purpose::kNextSlice);
     if (checked_end > checks().slow_until) return;
     uint64_t& requested = checks().requested_end;
     if (requested < checked_end || requested > checked_end + kMaxCheckBytes) requested = checked_end;
@@ -187,10 +198,10 @@ class ReadCheck {
   }
 
   Status check_for_reader(int64_t offset, uint64_t bytes) {
-    const Result<std::string> queue = start(offset, std::min(bytes, kMaxCheckBytes));
+    if (log_.storage.files->gives_up_instead_of_waiting()) return sys_error(EAGAIN);
+    const Result<std::string> queue = start(offset, std::min(bytes, kMaxCheckBytes), Purpose::kWaitingReader);
     if (!queue) return std::unexpected(queue.error());
     if (queue->empty()) return {};
-    log_.storage.files->work().prioritize(*queue);
     log_.storage.files->await_work(*queue);
     return sys_error(EAGAIN);
   }
@@ -213,7 +224,8 @@ class ReadCheck {
   }
 
   // Returns the queue of the check that covers `offset`. Outside a lookup, the check runs at once and has none.
-  Result<std::string> start(int64_t offset, uint64_t bytes, bool is_ahead = false) {
+  Result<std::string> start(int64_t offset, uint64_t bytes, Purpose purpose) {
+    const bool is_ahead = purpose != Purpose::kWaitingReader;
     if (now_ns_ < checks().failure_until_ns) return std::unexpected(checks().failure);
     auto check = std::make_shared<RangeCheck>(RangeCheck{.file = file_, .offset = offset, .bytes = bytes});
     if (const Status found = find_start(*check); !found) return std::unexpected(found.error());
@@ -229,7 +241,7 @@ class ReadCheck {
       forget();
     }
     check->pin = SegmentPin(&segment_);
-    check->requests_range = begin < checks().slow_until || !check->entries.empty();
+    check->requests_range = !is_ahead || begin < checks().slow_until || !check->entries.empty();
     check->survey.size = file_end_.position;
     check->survey.limits = {segment_.base_offset(), file_end_.next_offset, file_end_.next_offset};
     check->survey.epochs = log_.epochs.history();
@@ -246,6 +258,7 @@ class ReadCheck {
     if (log_.home != nullptr && log_.home->scheduler) check->pacer = make_read_pacer(log_.home->scheduler);
     // Each log directory has a lane for these jobs, so no roll waits behind them. Cached ranges have another one.
     const bool is_cold = !io().cached(file_, begin, std::min(bytes + 1, file_end_.position - begin));
+    check->protects_pages = is_cold && purpose != Purpose::kQuickReader;
     std::string queue =
         fmt::format("{}:{}#{}@{}", is_cold ? "reads" : "checks", *log_.directory, segment_.base_offset(), begin);
     checks().pending.push_back({begin, begin + bytes, queue});

@@ -23,11 +23,8 @@ constexpr size_t kSpareWrites = 64;  // kept for the next turns
 
 // Opens the active segment if that is possible without the disk, and returns whether its last page is in memory too.
 bool end_is_in_memory(Log::Parts& log) {
-  LookupFiles& files = *log.storage.files;
-  const ReadsAtOnce scope(files, nullptr);
-  std::ignore = log.active().look_at_last_page();  // The write reports any error.
-  if (scope.missing() && scope.missing()->path.empty()) files.give_back(scope.missing()->file);
-  return !scope.missing();
+  // The write reports any error.
+  return try_lookup(*log.storage.files, [&] { std::ignore = log.active().look_at_last_page(); });
 }
 
 }  // namespace

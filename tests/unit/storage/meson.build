@@ -40,6 +40,7 @@ unit_programs += {
     'log/paced_work_test.cc',
     'log/write_gate_test.cc',
     'log/read_check_test.cc',
+    'log/read_traffic_test.cc',
     'log/recovery_test.cc',
     'log/range_copy_test.cc',
     'log/replication_test.cc',

@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "storage/log/core/log_reader.h"
 #include "storage/log/read/cold_read.h"
 #include "tests/unit/storage/log/damaged_logs.h"
 
@@ -115,6 +116,22 @@ TEST(ReadCheck, ARangeIsReadOnceWhileItStaysCached) {
   EXPECT_GE(first, h.log->size_bytes());
   EXPECT_LT(first, h.log->size_bytes() * 2);
   EXPECT_EQ(read_all(), 0U);
+}
+
+TEST(ReadCheck, AReadOfFewOffsetsNeedsLittleMoreThanTheirBatches) {
+  for (const int32_t index_interval : {1, 4096, 25'000}) {
+    Harness h({.index_interval_bytes = index_interval});
+    for (int offset = 0; offset < 100; ++offset) h.append({.value_bytes = 10'000});
+    h.settle();
+    const auto batch_bytes = static_cast<uint32_t>(h.log->size_bytes() / 100);
+    for (int64_t first = 0; first < 80; ++first) {
+      const uint32_t limit = h.log->reader().limit_to_offsets(UINT32_MAX, first, first + 9);
+      EXPECT_GE(limit, 10 * batch_bytes);
+      EXPECT_LE(limit, 20 * batch_bytes);
+    }
+    EXPECT_EQ(h.log->reader().limit_to_offsets(100, 0, 9), 100U);
+    EXPECT_GE(h.log->reader().limit_to_offsets(UINT32_MAX, 90, 1000), 10 * batch_bytes);
+  }
 }
 
 TEST(ReadCheck, TheGapsOfCompactionAreNoDamage) {
